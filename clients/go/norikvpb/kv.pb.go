@@ -251,8 +251,10 @@ func (TxnFailure_Reason) EnumDescriptor() ([]byte, []int) {
 }
 
 type OpenViewRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Kind          ViewKind               `protobuf:"varint,1,opt,name=kind,proto3,enum=norikv.v1.ViewKind" json:"kind,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Kind  ViewKind               `protobuf:"varint,1,opt,name=kind,proto3,enum=norikv.v1.ViewKind" json:"kind,omitempty"`
+	// See TxnRequest.snapshot_prefix.
+	Prefix        []byte `protobuf:"bytes,2,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -292,6 +294,13 @@ func (x *OpenViewRequest) GetKind() ViewKind {
 		return x.Kind
 	}
 	return ViewKind_VIEW_KIND_UNSPECIFIED
+}
+
+func (x *OpenViewRequest) GetPrefix() []byte {
+	if x != nil {
+		return x.Prefix
+	}
+	return nil
 }
 
 type OpenViewResponse struct {
@@ -889,7 +898,10 @@ type ScanRequest struct {
 	ForDelete bool `protobuf:"varint,14,opt,name=for_delete,json=forDelete,proto3" json:"for_delete,omitempty"`
 	// Reads in this view. Any node serves the page, without NOT_LEADER. CONSISTENCY_STALE_OK is not allowed. A node of
 	// version 0.3 refuses `with_expiry` in a transaction view with INVALID_ARGUMENT.
-	View          []byte `protobuf:"bytes,15,opt,name=view,proto3" json:"view,omitempty"`
+	View []byte `protobuf:"bytes,15,opt,name=view,proto3" json:"view,omitempty"`
+	// For a first page without `view`: opens an implicit snapshot of `prefix` (see TxnRequest), and reads the page in it.
+	// An older node ignores this field. Its page has no `covered`, and belongs to no snapshot.
+	OpenSnapshot  bool `protobuf:"varint,16,opt,name=open_snapshot,json=openSnapshot,proto3" json:"open_snapshot,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1029,6 +1041,13 @@ func (x *ScanRequest) GetView() []byte {
 	return nil
 }
 
+func (x *ScanRequest) GetOpenSnapshot() bool {
+	if x != nil {
+		return x.OpenSnapshot
+	}
+	return false
+}
+
 type ScanEntry struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Key     []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
@@ -1108,7 +1127,9 @@ type ScanResponse struct {
 	Count uint64 `protobuf:"varint,3,opt,name=count,proto3" json:"count,omitempty"`
 	// The range that this page has examined, including the gaps between its keys. The ranges of consecutive pages adjoin.
 	// Present exactly if the page was read in a view.
-	Covered       *KeyRange `protobuf:"bytes,4,opt,name=covered,proto3" json:"covered,omitempty"`
+	Covered *KeyRange `protobuf:"bytes,4,opt,name=covered,proto3" json:"covered,omitempty"`
+	// With `open_snapshot`: the view for the following pages. Empty on the last page, whose snapshot the node has closed.
+	View          []byte `protobuf:"bytes,5,opt,name=view,proto3" json:"view,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1171,6 +1192,13 @@ func (x *ScanResponse) GetCovered() *KeyRange {
 	return nil
 }
 
+func (x *ScanResponse) GetView() []byte {
+	if x != nil {
+		return x.View
+	}
+	return nil
+}
+
 // Checks and reads see the state before the writes. The writes are applied together, and only if all checks hold.
 // A transaction has up to 1,000 checks, reads, writes and unchanged ranges in all, and at most one write per key.
 type TxnRequest struct {
@@ -1204,9 +1232,13 @@ type TxnRequest struct {
 	ScanPrefix []byte `protobuf:"bytes,10,opt,name=scan_prefix,json=scanPrefix,proto3" json:"scan_prefix,omitempty"`
 	// With `open_view` of a snapshot: it serves one scan or count, whose caller may leave without closing it. At the
 	// limit of open snapshots, an idle one of these is ended to make room. An older node ignores this field.
-	Implicit      bool `protobuf:"varint,11,opt,name=implicit,proto3" json:"implicit,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Implicit bool `protobuf:"varint,11,opt,name=implicit,proto3" json:"implicit,omitempty"`
+	// With `open_view` of a snapshot: it has only the keys with this prefix, and a read beyond them fails with
+	// INVALID_ARGUMENT. If the prefix contains a whole hash tag, opening needs only the Raft group of that tag. An older
+	// node ignores this field, and opens a snapshot of all keys.
+	SnapshotPrefix []byte `protobuf:"bytes,15,opt,name=snapshot_prefix,json=snapshotPrefix,proto3" json:"snapshot_prefix,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *TxnRequest) Reset() {
@@ -1314,6 +1346,13 @@ func (x *TxnRequest) GetImplicit() bool {
 		return x.Implicit
 	}
 	return false
+}
+
+func (x *TxnRequest) GetSnapshotPrefix() []byte {
+	if x != nil {
+		return x.SnapshotPrefix
+	}
+	return nil
 }
 
 // One poll of a lock's queue. clients/locks.md has the protocol.
@@ -2374,9 +2413,10 @@ var File_norikv_v1_kv_proto protoreflect.FileDescriptor
 
 const file_norikv_v1_kv_proto_rawDesc = "" +
 	"\n" +
-	"\x12norikv/v1/kv.proto\x12\tnorikv.v1\x1a\x15norikv/v1/types.proto\":\n" +
+	"\x12norikv/v1/kv.proto\x12\tnorikv.v1\x1a\x15norikv/v1/types.proto\"R\n" +
 	"\x0fOpenViewRequest\x12'\n" +
-	"\x04kind\x18\x01 \x01(\x0e2\x13.norikv.v1.ViewKindR\x04kind\"&\n" +
+	"\x04kind\x18\x01 \x01(\x0e2\x13.norikv.v1.ViewKindR\x04kind\x12\x16\n" +
+	"\x06prefix\x18\x02 \x01(\fR\x06prefix\"&\n" +
 	"\x10OpenViewResponse\x12\x12\n" +
 	"\x04view\x18\x01 \x01(\fR\x04view\"&\n" +
 	"\x10CloseViewRequest\x12\x12\n" +
@@ -2413,7 +2453,7 @@ const file_norikv_v1_kv_proto_rawDesc = "" +
 	"\bidentity\x18\x03 \x01(\v2\x18.norikv.v1.WriteIdentityR\bidentity\"X\n" +
 	"\x0eDeleteResponse\x12\x18\n" +
 	"\adeleted\x18\x01 \x01(\bR\adeleted\x12,\n" +
-	"\aversion\x18\x02 \x01(\v2\x12.norikv.v1.VersionR\aversion\"\xf1\x03\n" +
+	"\aversion\x18\x02 \x01(\v2\x12.norikv.v1.VersionR\aversion\"\x96\x04\n" +
 	"\vScanRequest\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\fR\x06prefix\x12\x19\n" +
 	"\x05start\x18\x02 \x01(\fH\x00R\x05start\x88\x01\x01\x12'\n" +
@@ -2433,7 +2473,8 @@ const file_norikv_v1_kv_proto_rawDesc = "" +
 	"count_only\x18\r \x01(\bR\tcountOnly\x12\x1d\n" +
 	"\n" +
 	"for_delete\x18\x0e \x01(\bR\tforDelete\x12\x12\n" +
-	"\x04view\x18\x0f \x01(\fR\x04viewB\b\n" +
+	"\x04view\x18\x0f \x01(\fR\x04view\x12#\n" +
+	"\ropen_snapshot\x18\x10 \x01(\bR\fopenSnapshotB\b\n" +
 	"\x06_startB\x06\n" +
 	"\x04_end\"\x9c\x01\n" +
 	"\tScanEntry\x12\x10\n" +
@@ -2441,13 +2482,14 @@ const file_norikv_v1_kv_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12,\n" +
 	"\aversion\x18\x03 \x01(\v2\x12.norikv.v1.VersionR\aversion\x12'\n" +
 	"\rexpires_at_ms\x18\x04 \x01(\x04H\x00R\vexpiresAtMs\x88\x01\x01B\x10\n" +
-	"\x0e_expires_at_ms\"\xa2\x01\n" +
+	"\x0e_expires_at_ms\"\xb6\x01\n" +
 	"\fScanResponse\x12.\n" +
 	"\aentries\x18\x01 \x03(\v2\x14.norikv.v1.ScanEntryR\aentries\x12\x1d\n" +
 	"\n" +
 	"next_token\x18\x02 \x01(\fR\tnextToken\x12\x14\n" +
 	"\x05count\x18\x03 \x01(\x04R\x05count\x12-\n" +
-	"\acovered\x18\x04 \x01(\v2\x13.norikv.v1.KeyRangeR\acovered\"\xb0\x03\n" +
+	"\acovered\x18\x04 \x01(\v2\x13.norikv.v1.KeyRangeR\acovered\x12\x12\n" +
+	"\x04view\x18\x05 \x01(\fR\x04view\"\xd9\x03\n" +
 	"\n" +
 	"TxnRequest\x12+\n" +
 	"\x06checks\x18\x01 \x03(\v2\x13.norikv.v1.TxnCheckR\x06checks\x12\x14\n" +
@@ -2463,7 +2505,8 @@ const file_norikv_v1_kv_proto_rawDesc = "" +
 	"\vscan_prefix\x18\n" +
 	" \x01(\fR\n" +
 	"scanPrefix\x12\x1a\n" +
-	"\bimplicit\x18\v \x01(\bR\bimplicit\"i\n" +
+	"\bimplicit\x18\v \x01(\bR\bimplicit\x12'\n" +
+	"\x0fsnapshot_prefix\x18\x0f \x01(\fR\x0esnapshotPrefix\"i\n" +
 	"\bLockWait\x12\x16\n" +
 	"\x06waiter\x18\x01 \x01(\fR\x06waiter\x12\x16\n" +
 	"\x06ticket\x18\x02 \x01(\x04R\x06ticket\x12\x17\n" +

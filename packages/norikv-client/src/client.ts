@@ -11,7 +11,7 @@ import { errorText, invalidArgument, NoriError } from './common/errors.js';
 import { putKeepingTtl } from './common/keep-ttl.js';
 import { LockSession } from './common/lock-session.js';
 import type { WriteRow } from './common/rows.js';
-import { NO_KEY } from './common/transactions.js';
+import { FIRST_SHARD_KEY, NO_KEY } from './common/transactions.js';
 import type {
   AnyFormat,
   BatchOperation,
@@ -240,7 +240,7 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
   ): Promise<TxnResultFields> {
     const operation = new Operation(txnRow(key, request, isWrite), isWrite, 0);
     operation.queuedMs = queuedMs;
-    const shard = key === NO_KEY ? ALL_SHARDS : this.#shardOf(key);
+    const shard = key === NO_KEY ? ALL_SHARDS : key === FIRST_SHARD_KEY ? 0 : this.#shardOf(key);
     return this.#submit(operation, shard, options, traceparent) as Promise<TxnResultFields>;
   }
 

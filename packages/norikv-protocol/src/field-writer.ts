@@ -86,7 +86,8 @@ export class FieldWriter {
   }
 
   #head(field: number, wire: number, value: number): void {
-    this.#byte((field << 3) | wire);
+    if (field < 16) this.#byte((field << 3) | wire);
+    else this.#varint((field << 3) | wire);
     this.#varint(value);
   }
 

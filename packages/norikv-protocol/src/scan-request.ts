@@ -19,6 +19,8 @@ export interface ScanRequestFields {
   readonly countOnly: boolean;
   readonly forDelete: boolean;
   readonly view?: Uint8Array | undefined;
+  /** Only for the first page. */
+  readonly openSnapshot?: boolean | undefined;
 }
 
 /** Encodes the request for the page that follows `token`, to the same bytes as protobuf-es. */
@@ -39,4 +41,5 @@ export const encodeScanRequest = (fields: ScanRequestFields, token: Uint8Array, 
     to.integer(13, Number(scan.countOnly));
     to.integer(14, Number(scan.forDelete));
     if (scan.view !== undefined) to.bytes(15, scan.view);
+    if (scan.openSnapshot) to.integer(16, 1);
   });

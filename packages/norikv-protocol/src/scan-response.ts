@@ -20,6 +20,8 @@ export interface ScanResponsePage {
   readonly count?: number;
   /** The range that the page has examined. Present only in a view. */
   readonly covered?: KeyRangeFields;
+  /** With `open_snapshot`: the view for the following pages, if there are any. */
+  readonly view?: Uint8Array;
 }
 
 /** Protobuf tags: field number << 3 | wire type. */
@@ -28,6 +30,7 @@ const TAG = {
   nextToken: 0x12,
   count: 0x18,
   covered: 0x22,
+  view: 0x2a,
   start: 0x0a,
   end: 0x12,
   key: 0x0a,
@@ -67,8 +70,14 @@ const writeBytes = (target: Uint8Array, offset: number, tag: number, bytes: Uint
 };
 
 /** The encoded size of a page. */
-export const scanResponseSize = ({ entries, nextToken, count = 0, covered }: ScanResponsePage): number => {
-  let size = bytesSize(nextToken) + numberSize(count);
+export const scanResponseSize = ({
+  entries,
+  nextToken,
+  count = 0,
+  covered,
+  view = NO_BYTES,
+}: ScanResponsePage): number => {
+  let size = bytesSize(nextToken) + numberSize(count) + bytesSize(view);
   if (covered !== undefined) size += 1 + varintSize(rangeSize(covered)) + rangeSize(covered);
   for (const entry of entries) {
     const length = entrySize(entry, versionSize(entry));
@@ -93,10 +102,12 @@ export const writeScanResponse = (page: ScanResponsePage, target: Uint8Array, of
   }
   at = writeBytes(target, at, TAG.nextToken, page.nextToken);
   if (page.count) at = writeField(target, at, TAG.count, page.count);
-  if (page.covered === undefined) return at;
-  at = writeField(target, at, TAG.covered, rangeSize(page.covered));
-  at = writeBytes(target, at, TAG.start, page.covered.start);
-  return writeBytes(target, at, TAG.end, page.covered.end);
+  if (page.covered !== undefined) {
+    at = writeField(target, at, TAG.covered, rangeSize(page.covered));
+    at = writeBytes(target, at, TAG.start, page.covered.start);
+    at = writeBytes(target, at, TAG.end, page.covered.end);
+  }
+  return writeBytes(target, at, TAG.view, page.view ?? NO_BYTES);
 };
 
 /**
@@ -128,6 +139,7 @@ export class ScanResponseDecoder extends FieldReader {
     let nextToken: Uint8Array = NO_BYTES;
     let count = 0;
     let covered: KeyRangeFields | undefined;
+    let view: Uint8Array = NO_BYTES;
     this.begin(new Uint8Array(message.buffer, message.byteOffset, message.length));
     while (this.hasMore) {
       const tag = this.tag();
@@ -135,11 +147,13 @@ export class ScanResponseDecoder extends FieldReader {
       else if (tag >>> 3 === 2) nextToken = this.ownBytes(tag & 7);
       else if (tag >>> 3 === 3) count = this.integer(tag & 7);
       else if (tag >>> 3 === 4) covered = this.keyRange(tag & 7, covered);
+      else if (tag >>> 3 === 5) view = this.ownBytes(tag & 7);
       else this.skip(tag & 7);
     }
     this.begin(NO_BYTES);
     const page = count === 0 ? { entries, nextToken } : { entries, nextToken, count };
-    return covered === undefined ? page : { ...page, covered };
+    const inView = covered === undefined ? page : { ...page, covered };
+    return view.length === 0 ? inView : { ...inView, view };
   }
 
   #entry(wire: number): ScanResponseEntry {

@@ -50,6 +50,7 @@ export interface TxnFields {
   readonly closeView?: boolean | undefined;
   readonly scanPrefix?: Uint8Array | undefined;
   readonly implicit?: boolean | undefined;
+  readonly snapshotPrefix?: Uint8Array | undefined;
 }
 
 interface ViewFields {
@@ -59,6 +60,7 @@ interface ViewFields {
   closeView?: boolean;
   scanPrefix?: Uint8Array | undefined;
   implicit?: boolean;
+  snapshotPrefix?: Uint8Array | undefined;
 }
 
 /** In the order of their numbers, which start at 1. */
@@ -69,7 +71,19 @@ const PUT_KEEP_TTL = 5;
 const NO_BYTES = /* @__PURE__ */ new Uint8Array(0);
 
 const writeTxn = (
-  { checks, reads, writes, lock, view, unchanged, openView, closeView, scanPrefix, implicit }: TxnFields,
+  {
+    checks,
+    reads,
+    writes,
+    lock,
+    view,
+    unchanged,
+    openView,
+    closeView,
+    scanPrefix,
+    implicit,
+    snapshotPrefix,
+  }: TxnFields,
   to: FieldWriter,
 ): void => {
   for (const check of checks) {
@@ -100,6 +114,7 @@ const writeTxn = (
   if (closeView) to.integer(9, 1);
   if (scanPrefix !== undefined) to.bytes(10, scanPrefix);
   if (implicit) to.integer(11, 1);
+  if (snapshotPrefix !== undefined) to.bytes(15, snapshotPrefix);
 };
 
 const writeUnchanged = ({ start, end }: KeyRangeFields, to: FieldWriter): void => {
@@ -171,6 +186,7 @@ class TxnRequestDecoder extends FieldReader {
     else if (tag >>> 3 === 9) fields.closeView = this.uint32(wire) !== 0;
     else if (tag >>> 3 === 10) fields.scanPrefix = nonEmpty(this.bytes(wire));
     else if (tag >>> 3 === 11) fields.implicit = this.uint32(wire) !== 0;
+    else if (tag >>> 3 === 15) fields.snapshotPrefix = nonEmpty(this.bytes(wire));
     else this.skip(wire);
     return fields;
   }

@@ -33,6 +33,7 @@ test.each([
     { openView: 'snapshot', implicit: true },
     { openView: ViewKind.SNAPSHOT, implicit: true },
   ],
+  [{ openView: 'snapshot', snapshotPrefix: view }, { openView: ViewKind.SNAPSHOT }],
   [{ openView: 'transaction', scanPrefix: view }, { openView: ViewKind.TRANSACTION }],
 ])('transaction %#', (fields, inProtobuf) => {
   const txn = { checks: [], reads: [Uint8Array.of(5)], writes: [], ...fields };
@@ -67,7 +68,13 @@ test.each(RANGES)('page %#', (covered) => {
   expect(new ScanResponseDecoder().decode(bytes)).toEqual(page);
 });
 
-test('scan request', () => {
-  const request = create(ScanRequestSchema, { view });
+test('page with a view', () => {
+  const page = { entries: [], nextToken: Uint8Array.of(1), covered: RANGES[1], view };
+  expect(encodeScanResponse(page)).toEqual(reference(ScanResponseSchema, page));
+  expect(new ScanResponseDecoder().decode(encodeScanResponse(page))).toEqual(page);
+});
+
+test.each([{ view }, { openSnapshot: true }])('scan request %#', (fields) => {
+  const request = create(ScanRequestSchema, fields);
   expect(fromBinary(ScanRequestSchema, encodeScanRequest(request, none, 0))).toEqual(request);
 });

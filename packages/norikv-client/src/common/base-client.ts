@@ -68,7 +68,14 @@ import type {
 import { jsonUpdater, runUpdate, type UpdateHost } from './update.js';
 import { decodeValue, encodeJson, toFormat } from './values.js';
 import type { ViewHost } from './view-reader.js';
-import type { Committed, Snapshot, Transaction, TransactOptions, VersionedTransactOptions } from './view-types.js';
+import type {
+  Committed,
+  Snapshot,
+  SnapshotOptions,
+  Transaction,
+  TransactOptions,
+  VersionedTransactOptions,
+} from './view-types.js';
 import type { Change, ChangeOrExpiry, ExpiryWatchOptions, Watch, WatchOptions } from './watch-types.js';
 
 type Work<Result> = (tx: Transaction) => Result | PromiseLike<Result>;
@@ -295,12 +302,12 @@ export abstract class BaseClient {
   }
 
   /**
-   * Opens a snapshot of all keys, which has every write acknowledged before this call. Close it soon, because the
-   * nodes keep overwritten values for it. The options apply only to opening it.
+   * Opens a snapshot of all keys, or of a `prefix`, which has every write acknowledged before this call. Close it soon,
+   * because the nodes keep overwritten values for it.
    *
    * @throws NoriError `RESOURCE_EXHAUSTED` if too many are open, `UNIMPLEMENTED` if a node is too old
    */
-  async snapshot(options: OperationOptions = NO_OPTIONS, extra?: never): Promise<Snapshot> {
+  async snapshot(options: SnapshotOptions = NO_OPTIONS, extra?: never): Promise<Snapshot> {
     const host = this.#viewHost();
     const view = await SnapshotView.open(host, host.checkCall(options, SNAPSHOT, extra));
     return new SnapshotReader(host, view) as unknown as Snapshot;

@@ -146,7 +146,7 @@ export const SCAN: CallShape = {
   refused: [...RANGE, 'limit', 'reverse', 'withExpiry', 'maxStalenessMs', 'snapshot'],
 };
 export const CLIENT_READS: RangeShapes = { ...READS, scan: SCAN };
-export const SNAPSHOT = strict('snapshot({ timeoutMs })', 'timeoutMs signal');
+export const SNAPSHOT = strict('snapshot({ prefix })', 'prefix timeoutMs signal');
 export const SNAPSHOT_READS = readShapes('snapshot.', 'timeoutMs signal', 'withExpiry');
 export const TRANSACT = strict(
   'transact(async (tx) => { … }, { timeoutMs })',

@@ -50,7 +50,14 @@ export type {
 } from './types.js';
 export { DELETE, KEEP } from './update.js';
 export { compareVersions, formatVersion, parseVersion } from './version.js';
-export type { Committed, Snapshot, Transaction, TransactOptions, VersionedTransactOptions } from './view-types.js';
+export type {
+  Committed,
+  Snapshot,
+  SnapshotOptions,
+  Transaction,
+  TransactOptions,
+  VersionedTransactOptions,
+} from './view-types.js';
 export type {
   Change,
   ChangeOrExpiry,

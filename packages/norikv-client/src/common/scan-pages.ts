@@ -24,6 +24,8 @@ export interface ScanPage {
   readonly count?: number;
   /** In a view: the range that the page has examined. */
   readonly covered?: KeyRangeFields;
+  /** With `openSnapshot`: the view for the following pages, if there are any. */
+  readonly view?: Uint8Array;
 }
 
 /** Fetches the pages of one scan. */
@@ -41,7 +43,7 @@ export interface ScanSource {
 }
 
 /** Converts a prefix or bound, which has the same size limit as a key. */
-const toBound = (toBytes: ToBytes, name: string, bound: Bytes): Uint8Array => {
+export const toBound = (toBytes: ToBytes, name: string, bound: Bytes): Uint8Array => {
   const bytes = toBytes(name, bound);
   if (bytes.length <= LIMITS.keyBytesMax) return bytes;
   throw invalidArgument(`${name} has ${bytes.length} bytes; the limit is ${LIMITS.keyBytesMax}`);

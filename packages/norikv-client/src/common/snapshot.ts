@@ -1,12 +1,13 @@
 // Opens, renews and closes snapshots.
-import { LIMITS } from 'norikv-protocol';
+import { hashTagOf, LIMITS } from 'norikv-protocol';
 import { SNAPSHOT_READS } from './call-options.js';
 import { checkSignal } from './checks.js';
 import { invalidArgument, type NoriError } from './errors.js';
-import type { ScanPage, ScanRange, ScanSource } from './scan-pages.js';
+import { type ScanPage, type ScanRange, type ScanSource, toBound } from './scan-pages.js';
 import type { OperationOptions } from './types.js';
 import { toEntry } from './values.js';
 import { EMPTY_TXN, type Found, ignore, openedView, readInParts, type ViewHost, ViewReader } from './view-reader.js';
+import type { SnapshotOptions } from './view-types.js';
 import { Wait } from './wait.js';
 
 const RENEW_MS = LIMITS.snapshotIdleMsMax / 4;
@@ -15,10 +16,15 @@ const IDLE_RENEWALS_MAX = 40;
 /** A snapshot that cannot be closed ends by itself, so nobody waits long for that. */
 const CLOSE_TIMEOUT_MS = 1_000;
 
+const hasPrefix = (key: Uint8Array | undefined, prefix: Uint8Array): boolean =>
+  prefix.every((byte, at) => key?.[at] === byte);
+
 /** The view of one snapshot, until it or its client is closed. */
 export class SnapshotView {
   readonly #host: ViewHost;
   readonly #view: Uint8Array;
+  /** An older node ignores it, so the client checks the reads too. */
+  readonly #prefix: Uint8Array;
   #leave: (() => void) | undefined;
   #error: NoriError | undefined;
   #closing: Promise<void> | undefined;
@@ -27,16 +33,17 @@ export class SnapshotView {
    * An abort does not cancel the request, so that the snapshot can be closed when it arrives.
    * @param implicit it serves only one scan or count
    */
-  static async open(host: ViewHost, { timeoutMs, signal }: OperationOptions, implicit?: true): Promise<SnapshotView> {
+  static async open(host: ViewHost, options: SnapshotOptions, implicit?: true): Promise<SnapshotView> {
+    const { prefix = '', timeoutMs, signal } = options;
+    // The caller may reuse its bytes.
+    const snapshotPrefix = new Uint8Array(toBound(host.rows.toBytes, 'prefix', prefix));
     const wait = new Wait(host.scope.clock);
     const leave = host.scope.join('snapshot', checkSignal(signal), (error) => wait.stop(error));
     const opening = host
-      .send({ ...EMPTY_TXN, openView: 'snapshot', implicit }, { timeoutMs })
-      .then((response) => new SnapshotView(host, openedView(response)));
+      .send({ ...EMPTY_TXN, openView: 'snapshot', implicit, snapshotPrefix }, { timeoutMs })
+      .then((response) => new SnapshotView(host, openedView(response), snapshotPrefix));
     try {
-      const view = await wait.for(opening);
-      view.#leave = host.scope.join('snapshot', undefined, (error) => void view.close(error));
-      return view;
+      return (await wait.for(opening)).closeWithClient();
     } catch (error) {
       opening.then((view) => view.close(), ignore);
       throw error;
@@ -45,9 +52,24 @@ export class SnapshotView {
     }
   }
 
-  private constructor(host: ViewHost, view: Uint8Array) {
+  constructor(host: ViewHost, view: Uint8Array, prefix: Uint8Array) {
     this.#host = host;
     this.#view = view;
+    this.#prefix = prefix;
+  }
+
+  closeWithClient(): this {
+    this.#leave = this.#host.scope.join('snapshot', undefined, (error) => void this.close(error));
+    return this;
+  }
+
+  /** @throws NoriError `INVALID_ARGUMENT` unless the range's prefix, or both its bounds, have the snapshot's prefix */
+  checkRange({ prefix, start, end }: ScanRange): void {
+    const own = this.#prefix;
+    if (hasPrefix(prefix, own) || (hasPrefix(start, own) && hasPrefix(end, own))) return;
+    throw invalidArgument(
+      "The range reaches outside the snapshot's prefix. Give the scan that prefix, or open a snapshot with a shorter one",
+    );
   }
 
   get isClosed(): boolean {
@@ -62,13 +84,18 @@ export class SnapshotView {
 
   async read(keys: readonly Uint8Array[], options: OperationOptions): Promise<Found[]> {
     const view = this.bytes();
+    if (!keys.every((key) => hasPrefix(key, this.#prefix))) {
+      throw invalidArgument(
+        "A key is outside the snapshot's prefix. To read it, open a snapshot with a shorter prefix, or none",
+      );
+    }
     const found = await readInParts(keys, (reads) => this.#host.send({ ...EMPTY_TXN, reads, view }, options));
     return found.map((read) => read && toEntry(read.value, read.version, read.expiresAtMs));
   }
 
   /** The next read reports a lost snapshot. */
   renew(): void {
-    this.#host.send({ ...EMPTY_TXN, view: this.#view }, { timeoutMs: RENEW_MS }).catch(ignore);
+    this.#send({}, RENEW_MS).catch(ignore);
   }
 
   /** @param error what later reads throw */
@@ -76,9 +103,14 @@ export class SnapshotView {
     if (this.#closing !== undefined) return this.#closing;
     this.#error = error;
     this.#leave?.();
-    const sent = this.#host.send({ ...EMPTY_TXN, view: this.#view, closeView: true }, { timeoutMs: CLOSE_TIMEOUT_MS });
+    const sent = this.#send({ closeView: true }, CLOSE_TIMEOUT_MS);
     this.#closing = this.#host.scope.finishBeforeClose(sent.then(ignore, ignore));
     return this.#closing;
+  }
+
+  /** The prefix routes the request. */
+  #send(fields: { readonly closeView?: true }, timeoutMs: number): Promise<unknown> {
+    return this.#host.send({ ...EMPTY_TXN, ...fields, view: this.#view, snapshotPrefix: this.#prefix }, { timeoutMs });
   }
 }
 
@@ -94,6 +126,8 @@ export class SnapshotPages implements ScanSource {
   #unsubscribe: (() => void) | undefined;
   #stopTimer: (() => void) | undefined;
   #idleRenewals = 0;
+  /** False where the close would double the time of a scan with a `limit`. */
+  #awaitsClose = true;
 
   /** Without `view`, the first page opens a snapshot, and the end of the scan closes it. */
   constructor(host: ViewHost, range: ScanRange, timeoutMs: number | undefined, view?: SnapshotView) {
@@ -105,22 +139,46 @@ export class SnapshotPages implements ScanSource {
   }
 
   async page(token: Uint8Array, limit: number): Promise<ScanPage> {
-    this.#view ??= await SnapshotView.open(this.#host, { timeoutMs: this.#timeoutMs, signal: this.#signal }, true);
-    if (this.#pages === undefined) {
-      this.#pages = this.#host.scanSource({ ...this.#range, view: this.#view.bytes() }, this.#timeoutMs);
-      this.#unsubscribe = this.#host.scope.join('scan', this.#signal, ({ code, cause }) => {
-        // A closing client fails the page in flight itself.
-        if (code === 'CANCELLED') void this.stop(cause);
-        else this.#stopTimer?.();
-      });
-      this.#renewLater(this.#view);
+    const { prefix } = this.#range;
+    if (this.#view === undefined && hashTagOf(prefix) !== prefix) {
+      const first = await this.#openWithPage(token, limit);
+      if (first !== undefined) return first;
     }
+    const options = { prefix, timeoutMs: this.#timeoutMs, signal: this.#signal };
+    this.#view ??= await SnapshotView.open(this.#host, options, true);
+    this.#pages ??= this.#start(this.#view);
     // After an abort, the page fails with CANCELLED instead.
     if (!this.#signal?.aborted) this.#view.bytes();
     const page = await this.#pages.page(token, limit);
     // The consumer may take long for the last page, and no longer needs the nodes.
     if (this.#ownsView && page.nextToken.length === 0) void this.#view.close();
     return page;
+  }
+
+  /** Within one hash tag, a short scan takes a single request. Undefined: the node is too old for that. */
+  async #openWithPage(token: Uint8Array, limit: number): Promise<ScanPage | undefined> {
+    const source = this.#host.scanSource({ ...this.#range, openSnapshot: true }, this.#timeoutMs);
+    const unsubscribe = this.#signal && source.stopWith(this.#signal);
+    const page = await source.page(token, limit).finally(unsubscribe);
+    if (page.covered === undefined) return undefined;
+    if (page.view !== undefined) {
+      this.#view = new SnapshotView(this.#host, page.view, this.#range.prefix).closeWithClient();
+      this.#pages = this.#start(this.#view);
+      this.#awaitsClose = false;
+    }
+    return page;
+  }
+
+  #start(view: SnapshotView): ScanSource {
+    view.checkRange(this.#range);
+    const pages = this.#host.scanSource({ ...this.#range, view: view.bytes() }, this.#timeoutMs);
+    this.#unsubscribe = this.#host.scope.join('scan', this.#signal, ({ code, cause }) => {
+      // A closing client fails the page in flight itself.
+      if (code === 'CANCELLED') void this.stop(cause);
+      else this.#stopTimer?.();
+    });
+    this.#renewLater(view);
+    return pages;
   }
 
   onEntry(): void {
@@ -132,7 +190,7 @@ export class SnapshotPages implements ScanSource {
     this.#unsubscribe?.();
     void this.#pages?.stop(reason);
     const closing = this.#ownsView ? this.#view?.close() : undefined;
-    if (!this.#signal?.aborted) await closing;
+    if (this.#awaitsClose && !this.#signal?.aborted) await closing;
   }
 
   stopWith(signal: AbortSignal): () => void {

@@ -1,4 +1,11 @@
-import { encodeTxnRequest, LIMITS, type TxnFields, type TxnResultFields, type TxnWriteFields } from 'norikv-protocol';
+import {
+  encodeTxnRequest,
+  hashTagOf,
+  LIMITS,
+  type TxnFields,
+  type TxnResultFields,
+  type TxnWriteFields,
+} from 'norikv-protocol';
 import { type CallChecker, INCREMENT, TOUCH, TXN_OPTIONS } from './call-options.js';
 import { checkFlag, checkSignal, checkTimeout, toVersion } from './checks.js';
 import type { ClientScope, Clock } from './client-scope.js';
@@ -25,6 +32,8 @@ const QUEUED_MS_MAX = 12_000;
 
 /** Stands for the routing key of a request that only opens, renews or closes a view. */
 export const NO_KEY: Uint8Array = /* @__PURE__ */ new Uint8Array(1);
+/** Stands for a key of shard 0, whose leader opens the snapshots that need all Raft groups. */
+export const FIRST_SHARD_KEY: Uint8Array = /* @__PURE__ */ new Uint8Array(1);
 
 /**
  * Sends a transaction, with the retries and the idempotency key of the client's other operations.
@@ -89,6 +98,9 @@ const homeKeyOf = ({ checks, reads, writes }: TxnFields, shardOf: ShardOf): Uint
 /** Undefined if there is nothing to send. Rivals that open their views on one node take turns there. */
 const routingKeyOf = (fields: TxnFields, shardOf: ShardOf | undefined): Uint8Array | undefined => {
   const { checks, reads, writes, view, openView, scanPrefix } = fields;
+  const { snapshotPrefix } = fields;
+  if (snapshotPrefix !== undefined && hashTagOf(snapshotPrefix) !== snapshotPrefix) return snapshotPrefix;
+  if (openView === 'snapshot') return FIRST_SHARD_KEY;
   if ((view ?? openView) && checks.length + writes.length === 0)
     return reads[0] ?? (scanPrefix?.length ? scanPrefix : NO_KEY);
   if (shardOf !== undefined && checks.length + reads.length + writes.length > 1) return homeKeyOf(fields, shardOf);

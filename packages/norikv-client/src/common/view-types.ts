@@ -51,8 +51,17 @@ interface Reads<Meta, Options, More, Get = Options> {
   count(options?: Bounds & Options): Promise<number>;
 }
 
+/** Options of `snapshot`. The deadline and the signal apply only to opening it. */
+export interface SnapshotOptions extends OperationOptions {
+  /**
+   * Limits the snapshot to the keys with this prefix. Other reads fail with `INVALID_ARGUMENT`. With a whole hash tag in
+   * it, the snapshot needs only that tag's Raft group.
+   */
+  readonly prefix?: Bytes | undefined;
+}
+
 /**
- * All keys at one instant. It ends with `close`, which `await using` calls, or a minute after its last read. Reads fail
+ * All keys, or those with a prefix, at one instant. It ends with `close`, which `await using` calls, or a minute after its last read. Reads fail
  * with `COMPACTED` if the cluster has ended or lost it.
  */
 export interface Snapshot

@@ -340,6 +340,33 @@ describe('a snapshot', () => {
     ]);
   });
 
+  test('of a hash tag is opened by the first page, or by a request of its own on an older node', async () => {
+    const { db, page, txn, sent, settled } = start();
+    const [options, snapshotPrefix] = [{ prefix: '{t}', snapshot: true }, utf8('{t}')];
+    const last = { entries: [], count: 1, nextToken: utf8(''), covered };
+    page.mockResolvedValueOnce(last);
+    expect([await db.count(options), sent()]).toEqual([1, []]);
+    page.mockResolvedValueOnce({ ...last, nextToken: utf8('next'), view });
+    expect(await settled(db.count(options))).toBe(4);
+    page.mockResolvedValueOnce({ ...last, covered: undefined });
+    expect(await db.count(options)).toBe(6);
+    expect(sent()).toMatchObject([
+      { closeView: true, view },
+      { openView: 'snapshot', implicit: true, snapshotPrefix },
+      { closeView: true },
+    ]);
+    expect(txn.mock.calls.map(([, key]) => [...key])).toEqual(sent().map(() => [...snapshotPrefix]));
+  });
+
+  test('refuses reads outside its prefix, which an older node would serve', async () => {
+    const { db } = start();
+    const snapshot = await db.snapshot({ prefix: 'a' });
+    await Promise.all([snapshot.get('a'), snapshot.count({ prefix: 'ab' }), snapshot.count({ gt: 'a1', lt: 'a2' })]);
+    for (const read of [snapshot.getMany(['a', 'b']), snapshot.count(), snapshot.count({ gte: 'a' }), snapshot.page()])
+      await expect(read).rejects.toThrow("outside the snapshot's prefix");
+    await expect(db.snapshot({ prefix: 7 } as never)).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' });
+  });
+
   test('of a scan is closed at the end, after a break, an error and an abort', async () => {
     const { db, page, closes } = start();
     await db.count({ snapshot: true });

@@ -73,7 +73,9 @@ export interface ScanQuery extends ScanSelection {
   readonly forDelete?: boolean | undefined;
   /** The encoded view to read in. */
   readonly view?: Uint8Array | undefined;
-  /** See {@link TxnRequest.user}. Set only with `view`. */
+  /** Reads a first page in a new snapshot of `prefix`. */
+  readonly openSnapshot?: boolean | undefined;
+  /** See {@link TxnRequest.user}. Set only with `view` or `openSnapshot`. */
   readonly user?: string | undefined;
 }
 

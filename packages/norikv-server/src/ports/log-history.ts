@@ -21,8 +21,11 @@ export interface LogHistory {
   whenAppended(groups: readonly GroupId[]): Promise<void>;
   /** Undefined: no replica is running. */
   commitIndex(group: GroupId): number | undefined;
-  /** Keeps this node from committing entries as the leader of these groups, until the returned function is called. */
-  holdCommits(groups: readonly GroupId[]): () => void;
+  /**
+   * Keeps this node from committing entries as the leader of these groups, until the returned function is called.
+   * @param onDelay called for each group when its first entry has to wait
+   */
+  holdCommits(groups: readonly GroupId[], onDelay: () => void): () => void;
   /** The term of an entry. Also known for the entry before the first retained one. Undefined for any other index. */
   termAt(group: GroupId, index: number): number | undefined;
   /**

@@ -17,6 +17,17 @@ export interface Claim {
 export interface SnapshotView extends Claim {
   readonly pinners: readonly string[];
   readonly pinnerOfGroup: readonly number[];
+  /** Undefined rather than empty. */
+  readonly prefix?: Uint8Array | undefined;
+}
+
+export interface OpenRequest {
+  readonly handle: Handle;
+  readonly timeoutMs: number;
+}
+
+export interface PinRequest extends OpenRequest {
+  readonly prefix: Uint8Array;
 }
 
 export interface CutPosition {
@@ -43,12 +54,18 @@ export interface ReleaseRequest {
   readonly handles: readonly Handle[];
 }
 
+export interface ReleaseReport {
+  readonly unconfirmed: readonly GroupId[];
+  readonly restMs?: number | undefined;
+}
+
 /** What a member does for snapshots. Every method rejects with a `NodeError`. */
 export interface SnapshotMember {
-  open(request: { readonly handle: Handle; readonly timeoutMs: number }): Promise<SnapshotView>;
+  open(request: OpenRequest): Promise<SnapshotView>;
+  pin(request: PinRequest): Promise<SnapshotView>;
   prepare(request: { readonly cut: string }): Promise<object>;
   freeze(request: { readonly cut: string }): Promise<FreezeReport>;
-  release(request: ReleaseRequest): Promise<{ readonly unconfirmed: readonly GroupId[] }>;
+  release(request: ReleaseRequest): Promise<ReleaseReport>;
   get(request: Claim & { readonly keys: readonly Uint8Array[] }): Promise<{ readonly values: readonly StoredValue[] }>;
   scan(
     request: Claim & { readonly part: Uint8Array; readonly countOnly: boolean },

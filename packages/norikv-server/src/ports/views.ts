@@ -12,14 +12,20 @@ interface ViewReader {
   scan(view: View, query: ScanQuery): Promise<ScanPage>;
 }
 
+export interface SnapshotOptions {
+  /** It serves one scan, and may be ended early to make room for another. */
+  readonly implicit?: boolean | undefined;
+  /** It has only these keys. Default: all. */
+  readonly prefix?: Uint8Array | undefined;
+}
+
 /** Reads at one instant. Each read renews the snapshot, even one without keys. */
 export interface SnapshotViews extends ViewReader {
   /**
    * @param user see {@link View.user}
-   * @param implicit it serves one scan, and may be ended early to make room for another
    * @returns the {@link View.state} of a new view
    */
-  open(user: string, deadlineMs: number, implicit?: boolean): Promise<Uint8Array>;
+  open(user: string, deadlineMs: number, options: SnapshotOptions): Promise<Uint8Array>;
   /** Idempotent. */
   close(view: View, deadlineMs: number): Promise<void>;
 }

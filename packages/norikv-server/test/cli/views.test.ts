@@ -10,6 +10,7 @@ import { NoriClient } from 'norikv-client/web';
 import { Kv, ViewKind } from 'norikv-protocol';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { ViewDispatcher } from '../../src/core/service/view-dispatcher.js';
+import { SnapshotCuts } from '../../src/core/snapshots/snapshot-cuts.js';
 import { RivalQueues } from '../../src/core/views/rival-queues.js';
 import { type RunningNode, startNode } from '../../src/node.js';
 import { silentLogger } from '../../src/ports/logger.js';
@@ -77,6 +78,24 @@ describe('snapshots over REST', () => {
     await expectClosed();
     expect(await get(`/kv/?prefix=${'x'.repeat(2000)}&snapshot=true`)).toMatchObject({ status: 400 });
     await expectClosed();
+  });
+
+  test('only a view that reaches the caller serves keys outside the prefix, unless it was opened with one', async () => {
+    await put('old', '{tag}1', '{tag}2', 'untagged');
+    const [tag, cuts] = [encodeURIComponent('{tag}'), vi.spyOn(SnapshotCuts.prototype, 'open')];
+    onTestFinished(() => cuts.mockRestore());
+    expect(await get(`/kv/?prefix=${tag}&snapshot=true&count=true`)).toMatchObject({ count: 2 });
+    expect((await get(`/kv/?prefix=${tag}&snapshot=true`)).entries).toHaveLength(2);
+    const own = (await send('POST', `/view?prefix=${tag}`)).view;
+    expect(cuts).not.toHaveBeenCalled();
+    const { view } = await get(`/kv/?prefix=${tag}&snapshot=true&limit=1`);
+    await put('new', '{tag}1', 'untagged');
+    expect((await get(`/kv/untagged?view=${view}`)).body).toBe('old');
+    expect((await get(`/kv/${tag}1?view=${own}`)).body).toBe('old');
+    for (const path of [`/kv/untagged?view=${own}`, `/kv/?view=${own}`])
+      expect(await get(path)).toMatchObject({ status: 400, message: expect.stringContaining("the snapshot's prefix") });
+    expect(await send('POST', `/view?kind=transaction&prefix=${tag}`)).toMatchObject({ status: 400 });
+    for (const each of [view, own]) await send('DELETE', `/view?view=${each}`);
   });
 
   test('abandoned first pages leave room for other snapshots', async () => {

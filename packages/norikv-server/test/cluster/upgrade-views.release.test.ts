@@ -62,3 +62,45 @@ testWith(COMMIT)(`views are refused until an upgrade from ${COMMIT} is complete`
   const cluster = await startReleased(COMMIT);
   await Promise.race([upgrade(cluster), cluster.one.broken]);
 });
+
+const WITHOUT_PREFIXES = 'bb1a62d2';
+
+testWith(WITHOUT_PREFIXES)(
+  `snapshots of a prefix work at each step of an upgrade from ${WITHOUT_PREFIXES}`,
+  { timeout: 300_000 },
+  async () => {
+    const { one, released } = await startReleased(WITHOUT_PREFIXES);
+    const tags = Array.from({ length: 6 }, (_, i) => `{${i}}`);
+    const check = async (db, value: string): Promise<void> => {
+      for (const tag of tags) {
+        await Promise.all([db.put(`${tag}a`, value), db.put(`${tag}b`, value)]);
+        const snapshot = await db.snapshot({ prefix: tag });
+        await db.put(`${tag}a`, 'later');
+        expect([await snapshot.getString(`${tag}a`), await snapshot.count({ prefix: tag })]).toEqual([value, 2]);
+        await expect(snapshot.get('other')).rejects.toThrow("outside the snapshot's prefix");
+        await snapshot.close();
+        for (const client of [db, released]) expect(await client.count({ prefix: tag, snapshot: true })).toBe(2);
+      }
+    };
+    /** Each node serves a view of any other. */
+    const checkViews = async (opener: number): Promise<void> => {
+      for (const tag of tags.map(encodeURIComponent)) {
+        const { view } = await (await fetch(`${one.http(opener)}/view?prefix=${tag}`, { method: 'POST' })).json();
+        for (const number of one.numbers) {
+          const page = await (await fetch(`${one.http(number)}/kv/?prefix=${tag}&view=${view}`)).json();
+          expect(page.entries).toHaveLength(2);
+        }
+      }
+    };
+    const steps = async (): Promise<void> => {
+      const db = await one.client({ timeoutMs });
+      await check(db, 'old');
+      for (const number of one.numbers) {
+        await one.upgrade(number, ['--leader-placement', 'spread']).then(() => untilReady(one, number));
+        await check(db, `step ${number}`);
+        await checkViews(number);
+      }
+    };
+    await Promise.race([steps(), one.broken]);
+  },
+);

@@ -102,10 +102,14 @@ const REQUIRED = {
       'callback read after its writes',
       ...(['callback committed', 'callback unknown', 'snapshot lost', 'snapshot outlived a leader'] as const),
       'snapshot outlived its idle time',
+      ...(['prefix snapshot read', 'prefix snapshot without other groups'] as const),
     ],
   },
   viewSchedules: { common: ['schedule completed'], rare: [] },
-  viewWorkers: { common: ['snapshot read'], rare: ['snapshot outlived a replica'] },
+  viewWorkers: {
+    common: ['snapshot read'],
+    rare: ['snapshot outlived a replica', 'prefix snapshot read', 'prefix snapshot without other groups'],
+  },
   viewUpgrade: { common: ['snapshot read'], rare: ['view refused by an older cluster'] },
 } as const satisfies Partial<Record<ProfileName, Record<'common' | 'rare', readonly string[]>>>;
 

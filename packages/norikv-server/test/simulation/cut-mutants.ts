@@ -5,7 +5,7 @@ import { mutant, patch, type WorldMutant } from './mutant.js';
 const freezes = (find: string, replace: string) => patch('core/snapshots/commit-freezes', find, replace);
 const cutMutant = (id: string, what: string, ...patches) => mutant(id, 'viewSchedules', what, ...patches);
 
-const FREEZE = 'history.holdCommits(groups)';
+const FREEZE = 'history.holdCommits(groups, onDelay)';
 const CONFIRMATION = 'history.commitIndex(group) === index';
 const IS_COMMITTED = 'committed.has(partName(part.attempt, group, part.index))';
 

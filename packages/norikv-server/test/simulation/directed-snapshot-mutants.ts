@@ -2,13 +2,15 @@
 import { type DirectedMutant, directed, patch, testsOf } from './mutant.js';
 
 const snapshots = testsOf('wiring/snapshots.integration');
+const waits = testsOf('wiring/snapshot-waits.integration');
+const prefixes = testsOf('wiring/snapshot-prefixes.integration');
 
 export const DIRECTED_SNAPSHOT_MUTANTS: readonly DirectedMutant[] = [
   directed(
     'snapshot-freezes-nothing',
     snapshots('freezes commits until'),
     'A leader commits during a freeze.',
-    patch('core/snapshots/commit-freezes', 'history.holdCommits(groups)', 'history.holdCommits([])'),
+    patch('core/snapshots/commit-freezes', 'history.holdCommits(groups,', 'history.holdCommits([],'),
   ),
   directed(
     'snapshot-ignores-commits',
@@ -18,9 +20,9 @@ export const DIRECTED_SNAPSHOT_MUTANTS: readonly DirectedMutant[] = [
   ),
   directed(
     'snapshot-never-rests',
-    snapshots('freezes commits until'),
+    waits('ignores its rests'),
     'A freeze follows another at once.',
-    patch('core/snapshots/commit-freezes', ' || startMs < this.#restUntilMs', ''),
+    patch('core/snapshots/commit-freezes', ' || !this.#budget.allowsFreeze(startMs)', ''),
   ),
   directed(
     'snapshot-of-a-deposed-leader',
@@ -103,5 +105,109 @@ export const DIRECTED_SNAPSHOT_MUTANTS: readonly DirectedMutant[] = [
       'held.handles.get(handle.id)?.user !== handle.user',
       '!held.handles.has(handle.id)',
     ),
+  ),
+  directed(
+    'snapshot-rests-when-idle',
+    waits('an idle cluster opens'),
+    'A freeze that delays nothing earns a rest.',
+    patch(
+      'core/snapshots/commit-freezes',
+      'let delayedSinceMs = Number.POSITIVE_INFINITY;',
+      'let delayedSinceMs = startMs;',
+    ),
+  ),
+  directed(
+    'snapshot-ignores-rests',
+    waits('under puts'),
+    'The coordinator does not wait for the rests of the leaders.',
+    patch('core/snapshots/snapshot-cuts', 'this.#restUntil(restEndMs);', ''),
+  ),
+  directed(
+    'snapshot-delays-validations-for-free',
+    waits('a rest is proportional'),
+    'The wait of a range validation earns no rest.',
+    patch('core/snapshots/commit-freezes', 'attempt.gatedSinceMs ?? delayedSinceMs', 'delayedSinceMs'),
+  ),
+  directed(
+    'snapshot-rests-after-a-failure',
+    waits('one expired freeze'),
+    'A failed attempt earns the full rest.',
+    patch('core/snapshots/freeze-budget', 'owedMs - CREDIT_MS', 'owedMs'),
+  ),
+  directed(
+    'snapshot-hurries-older-leaders',
+    waits('an older leader'),
+    'The rest of an older leader is ignored.',
+    patch('core/snapshots/snapshot-cuts', 'OLDER_REST_FACTOR * ', '0 * '),
+  ),
+  directed(
+    'snapshot-waits-for-a-replaced-leader',
+    waits('its silent leader is replaced'),
+    'An attempt outlasts an election.',
+    patch(
+      'core/snapshots/snapshot-cuts',
+      'leaders.unlessReplaced(groups, id, step(this.#member(id)))',
+      'step(this.#member(id))',
+    ),
+  ),
+  directed(
+    'snapshot-outlasts-its-freeze',
+    waits('a freeze expires under writes'),
+    'An attempt goes on after its freeze has expired.',
+    patch('core/snapshots/snapshot-cuts', 'freezes.onExpired(cut, reject)', 'false'),
+  ),
+  directed(
+    'snapshot-freezes-for-a-silent-leader',
+    waits('falls silent'),
+    'Each attempt freezes the others again for a silent leader.',
+    patch('core/snapshots/snapshot-cuts', 'this.#hasFailed = true;', ''),
+  ),
+  directed(
+    'prefix-pinned-under-a-lock',
+    prefixes('waits for a prepared write'),
+    'A pin lacks an acknowledged transaction.',
+    patch('core/snapshots/prefix-pins', 'key.startsWith(text)', 'false'),
+  ),
+  directed(
+    'prefix-waits-for-any-lock',
+    prefixes('waits for a prepared write'),
+    'A lock outside the prefix delays a pin.',
+    patch('core/snapshots/prefix-pins', 'key.startsWith(text)', 'true'),
+  ),
+  directed(
+    'prefix-of-a-deposed-leader',
+    prefixes('may have been replaced'),
+    'A leader pins without a lease or barrier.',
+    patch('core/snapshots/prefix-pins', '!store.reads.leases()(group)', 'false'),
+  ),
+  directed(
+    'prefix-at-an-old-time',
+    prefixes('expired in an idle group'),
+    'A pin shows a key that expired before the call.',
+    patch('core/snapshots/prefix-pins', 'await commitDueExpiries(deps, group, uncommittedMs);', ''),
+  ),
+  directed(
+    'prefix-pinned-twice',
+    prefixes('after a restart'),
+    "A duplicate's pin serves the reads of the first.",
+    patch('core/snapshots/prefix-pins', 'const cut = newId();', 'const cut = handle.id;'),
+  ),
+  directed(
+    'prefix-serves-other-keys',
+    prefixes('outside the prefix is refused'),
+    'A pinner gets keys that may have been locked.',
+    patch('core/snapshots/held-cuts', 'checkKeysIn(this.#cuts.get(claim.cut)?.state.prefix, keys);', ''),
+  ),
+  directed(
+    'prefix-serves-other-ranges',
+    prefixes('outside the prefix is refused'),
+    'A pinner scans keys that may have been locked.',
+    patch('core/snapshots/held-cuts', 'checkRangeIn(pinned?.prefix, page.range);', ''),
+  ),
+  directed(
+    'prefix-without-a-limit',
+    prefixes('within the limit'),
+    'Snapshots of a hash tag are not counted.',
+    patch('core/snapshots/prefix-pins', 'cuts.makeRoom(handle.user, 0)', 'undefined'),
   ),
 ];

@@ -31,7 +31,7 @@ class Stage {
     this.#caller = caller;
     this.#histories = sim.transactions!.histories;
     const inGroup = (prefix: string, group: number): string => {
-      for (let i = 0; ; i++) if (groupOf(sim, `${prefix}${group}.${i}.`) === group) return `${prefix}${group}.${i}.`;
+      for (let i = 0; ; i++) if (groupOf(sim, `{${i}}`) === group) return `${prefix}${group}.{${i}}.`;
     };
     this.history = this.#histories.fresh((prefix) =>
       dataGroups(sim)
@@ -93,6 +93,13 @@ class Stage {
   async snapshot(read?): Promise<void> {
     if (!(await this.sim.transactions!.views!.snapshot(this.#caller, this.history, read)))
       throw new Error('A snapshot fails in a healthy cluster');
+  }
+
+  /** A snapshot of one key, which must have a hash tag. */
+  async snapshotOf(prefix: string): Promise<void> {
+    const history = { ...this.history, prefix, keys: [prefix] };
+    if (!(await this.sim.transactions!.views!.snapshot(this.#caller, history, undefined, prefix)))
+      throw new Error('A snapshot of a prefix fails in a healthy cluster');
   }
 
   async transact(callback: (run: Run) => Promise<void>): Promise<void> {
@@ -198,11 +205,11 @@ const SCHEDULES: Readonly<Record<string, (stage: Stage, keys: readonly string[])
   'a follower shows a write that its leader has not applied': (stage, keys) =>
     Promise.all([
       stage.delayApplies(keys[0], DELAY_MS),
-      stage.putDuringScan(keys).then((writes) => Promise.all([stage.snapshot(), ...writes])),
+      stage.putDuringScan(keys).then((writes) => Promise.all([stage.snapshot(), stage.snapshotOf(keys[0]), ...writes])),
     ]),
   'a cut meets an undecided part': (stage, [a, , c]) =>
     Promise.all([
-      stage.pauseAfter('prepare', c, DELAY_MS, () => stage.snapshot()),
+      stage.pauseAfter('prepare', c, DELAY_MS, () => Promise.all([stage.snapshot(), stage.snapshotOf(a)])),
       stage.txn({ writes: [stage.value(a), stage.value(c)] }),
     ]),
   'a cut meets a decided delete': async (stage, [a, , c]) => {
@@ -212,6 +219,11 @@ const SCHEDULES: Readonly<Record<string, (stage: Stage, keys: readonly string[])
       stage.txn({ writes: [{ kind: 'delete', key: a }, stage.value(c)] }),
     ]);
   },
+  'a prefix is pinned after an acknowledged transaction that it has not resolved': (stage, [a, , c]) =>
+    Promise.all([
+      stage.pauseAfter('decide', a, DELAY_MS, async () => {}),
+      stage.txn({ writes: [stage.value(a), stage.value(c)] }).then(() => stage.snapshotOf(a)),
+    ]),
   'a mirror is built before a decided put is resolved': (stage, keys) =>
     Promise.all([
       stage.pauseAfter('decide', keys[0], 3 * DELAY_MS, () =>
@@ -223,7 +235,11 @@ const SCHEDULES: Readonly<Record<string, (stage: Stage, keys: readonly string[])
     await stage.put(a, 40);
     const read = async () => {
       await stage.after(50, () => stage.advanceTime(a));
-      await Promise.all([stage.snapshot(), stage.transact(({ reader }) => reader.get(c).then(() => reader.get(a)))]);
+      await Promise.all([
+        stage.snapshot(),
+        stage.snapshotOf(a),
+        stage.transact(({ reader }) => reader.get(c).then(() => reader.get(a))),
+      ]);
     };
     await Promise.all([
       stage.loseAppends(c, 2 * DELAY_MS),

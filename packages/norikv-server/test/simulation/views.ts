@@ -3,7 +3,9 @@ import { type Rng, UNKNOWN } from 'nori-testkit';
 import { NoriError } from '../../../norikv-client/src/index.js';
 import type { Caller } from './caller.js';
 import type { TextChange } from './group-model.js';
+import { withOnlyGroup } from './groups-down.js';
 import { pinProblem } from './pins.js';
+import { groupOf } from './replicas.js';
 import { isExpectedError, TIMEOUT_MS } from './requesters.js';
 import type { SimulatedNode } from './simulated-node.js';
 import type { Simulation } from './simulation.js';
@@ -18,6 +20,8 @@ const IDLE_MS = 60_000;
 const RENEWAL_MS = 15_000;
 /** The share of runs in which one snapshot is abandoned, and another is read for longer than {@link IDLE_MS}. */
 const LIFETIME_SHARE = 0.15;
+/** The share of runs in which all groups but one are down for a while after healing. */
+const ALONE_SHARE = 0.5;
 const LONG_LIVED_MAX = 4;
 const CONTENDERS = 5;
 const ROUNDS_MAX = 5;
@@ -59,7 +63,9 @@ export class Views {
     if (roll < 50) await this.#anyCallback(caller, rng, history);
     else if (roll < 58) await this.#blink(caller, history, rng.pick(history.keys));
     else if (roll < 68) await this.#oneRange(caller, rng, history);
-    else if (roll < 80 && this.#longLived < LONG_LIVED_MAX) {
+    else if (roll < 76)
+      await this.#prefixSnapshot(caller, rng, history, rng.pick([history.tag, history.tag, history.prefix]));
+    else if (roll < 86 && this.#longLived < LONG_LIVED_MAX) {
       this.#longLived++;
       const pausesMs = [rng.int(1000), rng.int(3000), rng.int(6000)];
       this.#sim.background(this.#anySnapshot(caller, rng.fork(), history, pausesMs).then(() => this.#longLived--));
@@ -97,16 +103,17 @@ export class Views {
     caller: Caller,
     history: History,
     read = (reader: ViewReader, _snapshot) => reader.scan(),
+    prefix?: string,
   ): Promise<boolean> {
     const callAt = this.#histories.now();
-    const snapshot = await caller.client!.snapshot().catch((error) => void this.#codeOf(error));
+    const snapshot = await caller.client!.snapshot({ prefix }).catch((error) => void this.#codeOf(error));
     if (snapshot === undefined) return false;
     const pinners = this.#sim.nodes.filter((node) => pinProblem(node) !== undefined || node.harmedAtMs >= callAt);
     const reader = new ViewReader(snapshot, history, this.#histories.now);
     this.addSnapshot(caller, history, reader, callAt);
     try {
       await read(reader, snapshot);
-      this.#sim.count('snapshot read');
+      this.#sim.count(prefix === undefined ? 'snapshot read' : 'prefix snapshot read');
       return true;
     } catch (error) {
       this.#checkFailure(error, pinners, callAt, reader);
@@ -124,6 +131,34 @@ export class Views {
     const wasIdle = sim.clock.monotonic() - readAt > IDLE_MS - RENEWAL_MS;
     if (wasIdle || pinners.some((node) => node.harmedAtMs >= callAt)) return;
     throw new Error(`The snapshot of ${callAt} ms is lost, but none of its pinners is: ${error.message}`);
+  }
+
+  #prefixSnapshot(caller: Caller, rng: Rng, history: History, prefix: string): Promise<boolean> {
+    const keys = history.keys.filter((key) => key.startsWith(prefix));
+    const read = async (reader: ViewReader): Promise<void> => {
+      await reader.any(rng);
+      await this.#sim.pause(rng.int(rng.pick([20, 300])));
+      await reader.scan();
+    };
+    return this.snapshot(caller, { ...history, prefix, keys }, read, prefix);
+  }
+
+  /** @throws Error unless snapshots of a hash tag succeed while its group is the only one that works */
+  async #checkAlone(caller: Caller, rng: Rng): Promise<void> {
+    const sim = this.#sim;
+    const fresh = this.#histories.fresh((prefix) => ['a', 'b'].map((name) => `${prefix}{${prefix}}${name}`));
+    const history = { ...fresh, prefix: fresh.keys[0]!.slice(0, -1) };
+    const own = groupOf(sim, history.prefix);
+    await withOnlyGroup(sim, own, async () => {
+      for (let round = 1; ; round++) {
+        await this.#histories.send(caller, history, this.#histories.put(rng.pick(history.keys)));
+        if (await this.snapshot(caller, history, undefined, history.prefix)) break;
+        // Its leader may still be moving.
+        if (round === ROUNDS_MAX) throw new Error(`Snapshots of group ${own} fail while the other groups are down`);
+      }
+      await caller.client!.count({ prefix: history.prefix, snapshot: true });
+      sim.count('prefix snapshot without other groups');
+    });
   }
 
   /** A scan or count that opens its own snapshot. */
@@ -277,6 +312,7 @@ export class Views {
       if (round === ROUNDS_MAX) throw new Error('Snapshots or rival callbacks keep failing after healing');
       await sim.pause(2000);
     }
+    if (rng.chance(ALONE_SHARE)) await this.#checkAlone(caller, rng);
     if (!rng.chance(LIFETIME_SHARE)) return;
     await caller.client!.snapshot().catch((error) => this.#codeOf(error));
     await sim.pause(1000);

@@ -29,6 +29,44 @@ export class SnapshotCluster extends VirtualCluster {
   gauge = (id, name) => this.nodes[id].registry.snapshot().find((each) => each.name.endsWith(name)).series[0].value;
   openCounts = () => this.running.map((id) => this.gauge(id, 'kv_snapshots_open'));
 
+  /** A prefix with a whole hash tag. */
+  tagIn = (group) => `{${this.keyIn(group, 't')}}`;
+
+  /** From now on, a round trip between any two nodes takes this long. */
+  setRoundTrip(ms) {
+    const send = this.wires.send.bind(this.wires);
+    this.wires.quality = { delayMaxMs: 0 };
+    this.wires.send = (...message) => void this.clock.setTimer(ms / 2, () => send(...message));
+  }
+
+  /** The virtual time that a call takes. */
+  async time(call) {
+    const startMs = this.clock.monotonic();
+    return (await this.settle(call().then(() => this.clock.monotonic()))) - startMs;
+  }
+
+  /** Repeats a call until `stop`. `endsMs` has the times of its successes. */
+  repeat(call, pauseMs = 0) {
+    const endsMs: number[] = [];
+    let isStopped = false;
+    const loop = async () => {
+      while (!isStopped) {
+        await call().then(
+          () => endsMs.push(this.clock.monotonic()),
+          () => {},
+        );
+        await new Promise((resolve) => this.clock.setTimer(pauseMs, resolve));
+      }
+    };
+    void loop();
+    const longestGapMs = () =>
+      Math.max(...[...endsMs.slice(1), this.clock.monotonic()].map((ms, at) => ms - endsMs[at]));
+    const stop = () => {
+      isStopped = true;
+    };
+    return { endsMs, longestGapMs, stop };
+  }
+
   keyIn(group, prefix = 'k') {
     for (let i = 0; ; i++) if (this.nodes.n1.parts.router.groupOf(utf8(prefix + i)) === group) return prefix + i;
   }
@@ -52,6 +90,10 @@ export class SnapshotCluster extends VirtualCluster {
     return view;
   }
 
+  openingOf = async (prefix, via?, user?) =>
+    (await this.call({ openView: 'snapshot', snapshotPrefix: utf8(prefix) }, via, user)).view;
+  openOf = (prefix, via?, user?) => this.settle(this.openingOf(prefix, via, user));
+  openAndClose = async (via?) => this.call({ view: await this.opening(via), closeView: true }, via);
   open = (via?, user?) => this.settle(this.opening(via, user));
   get = async (view, keys, via?, user?) =>
     valuesOf(await this.settle(this.call({ view, reads: keys.map(utf8) }, via, user)));
@@ -61,14 +103,18 @@ export class SnapshotCluster extends VirtualCluster {
     await this.pass(20);
   }
 
+  page(options, via = this.running[0]) {
+    const range = { prefix: utf8(''), reverse: false, startExclusive: false, endInclusive: false };
+    const rest = { limit: 0, token: utf8(''), consistency: 'lease', maxStalenessMs: 0 };
+    return this.nodes[via].forwarder.scan({ ...range, ...rest, deadlineMs: Number.POSITIVE_INFINITY, ...options });
+  }
+
   /** Without a view, those of an ordinary scan. */
   async pages(view, options = {}, via = this.running[0]) {
-    const defaults = { prefix: utf8(''), limit: 0, reverse: false, startExclusive: false, endInclusive: false };
-    const query = { ...defaults, consistency: 'lease', maxStalenessMs: 0, deadlineMs: Number.POSITIVE_INFINITY, view };
     const pages = [];
     do {
       const token = pages.at(-1)?.nextToken ?? utf8('');
-      pages.push(await this.settle(this.nodes[via].forwarder.scan({ ...query, ...options, token })));
+      pages.push(await this.settle(this.page({ ...options, view, token }, via)));
     } while (pages.at(-1).nextToken.length > 0);
     return pages;
   }

@@ -4,7 +4,6 @@ import { Rng } from 'nori-testkit';
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { snapshotConditions } from '../../src/core/monitoring/snapshot-checks.js';
 import { decodeView, encodeView } from '../../src/core/requests/view-envelope.js';
-import { CommitFreezes } from '../../src/core/snapshots/commit-freezes.js';
 import { SnapshotScans } from '../../src/core/snapshots/snapshot-scans.js';
 import { text, utf8, write } from '../core/fixture.js';
 import { deleteOf, putOf, touchOf } from '../core/txns.js';
@@ -95,9 +94,7 @@ describe('the cut', () => {
     expect(await release()).toEqual([]);
     await c.pass(20);
     expect(done).toHaveBeenCalled();
-    await expect(freeze(id, 'early')).rejects.toThrow('has just frozen');
     await expect(freeze(id)).rejects.toThrow('has ended');
-    await c.pass(1500);
     const late = await freeze(id, 'late');
     await c.set([key], '2');
     expect(await late()).toEqual([2]);
@@ -148,25 +145,6 @@ describe('the cut', () => {
     await c.settle(c.memberOf(id).prepare({ cut: 'c' }));
     await c.settle(c.storeOf(id).validations.enter());
     await expect(freeze(id)).rejects.toThrow('still validating');
-  });
-
-  test.each([
-    ['spread', 0.1],
-    ['gather', 0],
-  ])('with %s leaders freezes commits for at most %f of the time', async (placement, share) => {
-    await launch(placement);
-    const frozenSeconds = () => c.running.map((id) => c.gauge(id, 'snapshot_hold_seconds_total'));
-    const before = frozenSeconds();
-    const untilMs = c.clock.monotonic() + 300;
-    let opened = 0;
-    const loop = async (via) => {
-      for (; c.clock.monotonic() < untilMs; opened++)
-        await c.call({ view: await c.opening(via), closeView: true }, via);
-    };
-    await c.settle(Promise.all(c.othersOf(c.leaderOf(1)).map(loop)));
-    expect(opened).toBeGreaterThan(4);
-    for (const [at, seconds] of frozenSeconds().entries())
-      expect(seconds - before[at]).toBeLessThanOrEqual(0.3 * share);
   });
 
   test('paces a crowd of callers only while there are writes', async () => {
@@ -478,21 +456,4 @@ describe('limits', () => {
       expect(c.gauge('n1', 'snapshot_pinned_bytes')).toBe(0);
     },
   );
-});
-
-test('leaders whose rests are out of step do not take turns at refusing a cut', async () => {
-  c = await SnapshotCluster.launch('spread');
-  const { release } = CommitFreezes.prototype;
-  // A busy member receives the end of an attempt late.
-  vi.spyOn(CommitFreezes.prototype, 'release').mockImplementation(async function (request) {
-    await new Promise((resolve) => c.clock.setTimer(100, resolve));
-    return release.call(this, request);
-  });
-  const member = c.memberOf(c.leaderOf(2));
-  await c.settle(member.freeze({ cut: 'earlier' }));
-  await c.settle(member.release({ cut: 'earlier', positions: [], committed: [], handles: [] }));
-  const { mock } = vi.spyOn(CommitFreezes.prototype, 'freeze');
-  await c.open();
-  const refusers = mock.contexts.filter((_, at) => mock.settledResults[at].type === 'rejected');
-  expect(new Set(refusers).size).toBe(1);
 });

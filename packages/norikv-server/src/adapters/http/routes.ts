@@ -37,7 +37,7 @@ export const KEY_ROUTE = {
 /** Transactions, those with a single write, and those that open or close a view. */
 export const TXN_ROUTES = {
   '/txn': { POST: [] },
-  '/view': { POST: ['kind'], DELETE: ['view'] },
+  '/view': { POST: ['kind', 'prefix'], DELETE: ['view'] },
   '/increment/{key}': { POST: ['by', 'min', 'max', 'ttl_ms'] },
   '/touch/{key}': { POST: ['ttl_ms', 'persist', 'if_version'] },
 } as const satisfies Readonly<Record<string, Methods>>;

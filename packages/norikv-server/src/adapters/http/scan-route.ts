@@ -111,18 +111,13 @@ const countKeys = async (pages: AsyncIterable<ScanPage>): Promise<ScanPage> => {
   return { entries: [], nextToken: NO_TOKEN, count: total };
 };
 
-interface SnapshotPage extends ScanPage {
-  /** The snapshot in which the scan continues. */
-  readonly view?: Uint8Array;
-}
-
 /** `snapshot=true`: the first page opens a snapshot, the following ones name it, and the last one closes it. */
 const readSnapshot = async (
   response: ServerResponse,
   query: ScanQuery,
   operations: SingleOperations,
   read: (query: ScanQuery) => Promise<ScanPage>,
-): Promise<SnapshotPage> => {
+): Promise<ScanPage> => {
   const problem = viewFreshnessProblem(query);
   if (problem !== undefined) throw problem;
   const isFirst = query.view === undefined;
@@ -132,9 +127,16 @@ const readSnapshot = async (
       'after with snapshot=true needs the view of the previous page: follow next, or use start to begin a new scan',
     );
   }
+  const hasTag = hashTagOf(query.prefix) !== query.prefix;
+  if (isFirst && hasTag && !query.countOnly) {
+    // A view that reaches the caller must serve any key, so one of a single group does only for a single page.
+    const page = await operations.scan({ ...query, openSnapshot: true });
+    if (page.view === undefined) return page;
+    void operations.abandonView(page.view);
+  }
+  const options = { implicit: true, snapshotPrefix: hasTag && query.countOnly ? query.prefix : undefined };
   const view =
-    query.view ??
-    (await operations.openView('snapshot', query.deadlineMs, disconnectSignal(response), { implicit: true }));
+    query.view ?? (await operations.openView('snapshot', query.deadlineMs, disconnectSignal(response), options));
   // A later page may be requested again after a failure or a HEAD. Nobody continues from such a first page.
   let isDone = isFirst;
   try {
@@ -191,7 +193,7 @@ export const sendScan = async (
     each.countOnly
       ? countKeys(allPages(response, each, context, timeoutMs))
       : firstNonEmptyPage(operations, each, timeoutMs);
-  const page: SnapshotPage = await (isOn('snapshot') ? readSnapshot(response, scan, operations, read) : read(scan));
+  const page = await (isOn('snapshot') ? readSnapshot(response, scan, operations, read) : read(scan));
   // A page of the node covers only its own part of what `read` has joined.
   const covered = scan.view && rangeJson(coveredRange(scan, page.nextToken));
   if (scan.countOnly) {

@@ -9,7 +9,7 @@ import { INT64_RANGE, parseInt64 } from './int64-text.js';
 import { decodeBody } from './json-body.js';
 import { decodeKey } from './key-path.js';
 import { nodeConditionOf, ttlOf } from './operation-parameters.js';
-import { choiceParameter, durationParameter, parseQuery } from './query.js';
+import { bytesParameter, choiceParameter, durationParameter, parseQuery } from './query.js';
 import {
   beginJson,
   disconnectSignal,
@@ -92,11 +92,17 @@ const sendIncrement = async (
   sendErrorBody(response, { ...errorBody(error), ...expiryField(expiresAtMs) });
 };
 
-const sendView = async (response: ServerResponse, query: Query, { operations }: RouteContext): Promise<void> => {
+const sendView = async (
+  response: ServerResponse,
+  query: Query,
+  search: string,
+  { operations }: RouteContext,
+): Promise<void> => {
   const deadlineMs = operations.deadline(TIMEOUT_MS);
   if (response.req.method === 'POST') {
     const kind = choiceParameter('kind', query.get('kind'), ['snapshot', 'transaction'], 'snapshot');
-    const view = await operations.openView(kind, deadlineMs, disconnectSignal(response), { pool: 'plain' });
+    const options = { pool: 'plain', snapshotPrefix: bytesParameter(search, 'prefix') } as const;
+    const view = await operations.openView(kind, deadlineMs, disconnectSignal(response), options);
     return sendJson(response, 200, { view: formatView(view) });
   }
   const view = parseView(query.get('view'));
@@ -141,7 +147,7 @@ export const serveTxn = async (
     if (route === '/txn') return await sendTxn(response, context);
     const body = await readRouteBody(response, 'The body', STRAY_BODY_BYTES_MAX, context);
     if (body.length > 0) throw invalid(`${route} takes no body: pass ${parameters.join(', ')} in the query`);
-    if (route === '/view') return await sendView(response, query, context);
+    if (route === '/view') return await sendView(response, query, search, context);
     const key = decodeKey(keyPath);
     const problem = keyProblem(key);
     if (problem !== undefined) throw problem;

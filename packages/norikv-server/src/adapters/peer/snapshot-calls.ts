@@ -3,6 +3,7 @@
 // ticket is a handle, and a holder is a pinner.
 
 import { create, fromBinary, type MessageShape, toBinary } from '@bufbuild/protobuf';
+import { NO_VALUE } from '../../domain/kv/read.js';
 import { PEER_CALLS } from '../../domain/peer-calls/call-table.js';
 import { decodeLogEnds, encodeLogEnds } from '../../domain/peer-calls/cut-step.js';
 import type { CallHandler, PeerCalls } from '../../ports/peer-calls.js';
@@ -10,6 +11,8 @@ import type {
   CutPosition,
   FreezeReport,
   Handle,
+  OpenRequest,
+  PinRequest,
   ReleaseRequest,
   SnapshotMember,
   SnapshotMembers,
@@ -22,11 +25,17 @@ const VIEW = PEER_CALLS.snapshots.service.method.open.output;
 
 type ViewMessage = MessageShape<typeof VIEW>;
 
-const messageOf = ({ cut, handle, pinners, pinnerOfGroup }: SnapshotView): ViewMessage =>
-  create(VIEW, { cut, ticket: handle, holders: [...pinners], holderOfGroup: [...pinnerOfGroup] });
+const messageOf = ({ cut, handle, pinners, pinnerOfGroup, prefix = NO_VALUE }: SnapshotView): ViewMessage =>
+  create(VIEW, { cut, ticket: handle, holders: [...pinners], holderOfGroup: [...pinnerOfGroup], prefix });
 
-const viewOf = ({ cut, ticket, holders, holderOfGroup }: ViewMessage): SnapshotView | undefined =>
-  ticket && { cut, handle: ticket, pinners: holders, pinnerOfGroup: holderOfGroup };
+const viewOf = ({ cut, ticket, holders, holderOfGroup, prefix }: ViewMessage): SnapshotView | undefined =>
+  ticket && {
+    cut,
+    handle: ticket,
+    pinners: holders,
+    pinnerOfGroup: holderOfGroup,
+    prefix: prefix.length > 0 ? prefix : undefined,
+  };
 
 export const snapshotViewCodec: SnapshotViewCodec = {
   encode: (view) => toBinary(VIEW, messageOf(view)),
@@ -63,6 +72,7 @@ export const snapshotCaller = (calls: PeerCalls): SnapshotMembers => {
         ) as Promise<never>;
     return {
       open: async (request) => viewOf(await rpc('open')(request))!,
+      pin: async (request) => viewOf(await rpc('pin')(request))!,
       prepare: rpc('prepare'),
       freeze: (request) => rpc('hold')(request).then(unpack<FreezeReport>),
       release: (request) => rpc('release')(pack(request)),
@@ -80,7 +90,8 @@ export const snapshotHandler = (member: SnapshotMember): CallHandler => {
     ({ ticket, tickets, ...rest }: { ticket?: Handle; tickets?: Handle[] }) =>
       serve({ ...rest, handle: ticket, handles: tickets } as Request);
   const calls = {
-    open: served((request: Parameters<SnapshotMember['open']>[0]) => member.open(request).then(messageOf)),
+    open: served((request: OpenRequest) => member.open(request).then(messageOf)),
+    pin: served((request: PinRequest) => member.pin(request).then(messageOf)),
     prepare: member.prepare,
     hold: (request: { readonly cut: string }) => member.freeze(request).then(pack),
     release: served((request: Packed<ReleaseRequest>) => member.release(unpack(request))),

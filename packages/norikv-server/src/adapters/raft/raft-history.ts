@@ -27,8 +27,8 @@ export class RaftHistory implements LogHistory {
     return this.#multi.group(group)?.commitIndex;
   }
 
-  holdCommits(groups: readonly GroupId[]): () => void {
-    const releases = groups.map((group) => this.#multi.group(group)?.holdCommits());
+  holdCommits(groups: readonly GroupId[], onDelay: () => void): () => void {
+    const releases = groups.map((group) => this.#multi.group(group)?.holdCommits(onDelay));
     return () => {
       for (const release of releases) release?.();
     };

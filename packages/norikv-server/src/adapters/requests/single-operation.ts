@@ -230,7 +230,7 @@ export class SingleOperations {
     kind: ViewKind,
     deadlineMs: number,
     disconnect: DisconnectSignal,
-    hints?: Pick<Txn, 'implicit' | 'pool'>,
+    hints?: Pick<Txn, 'implicit' | 'pool' | 'snapshotPrefix'>,
   ): Promise<Uint8Array> {
     const result = await this.txn({ ...EMPTY_TXN, openView: kind, ...hints }, undefined, deadlineMs, disconnect);
     if (result.ok && result.view !== undefined) return result.view;

@@ -1,6 +1,7 @@
 // Converts scan requests and pages, for both the `Scan` call and the scan rows of an operation frame.
 import { create } from '@bufbuild/protobuf';
 import { type ScanResponse, ScanResponseSchema } from 'norikv-protocol';
+import { NO_VALUE } from '../../domain/kv/read.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { ScanPage, ScanQuery, ScanSignal } from '../../ports/kv.js';
 import { fromVersion, toConsistency } from './request-fields.js';
@@ -23,6 +24,7 @@ export const toScanQuery = (request: ScanFields, deadlineMs: number, signal: Sca
   countOnly: request.countOnly,
   forDelete: request.forDelete,
   view: request.view.length > 0 ? request.view : undefined,
+  openSnapshot: request.openSnapshot,
   deadlineMs,
   signal,
 });
@@ -36,7 +38,7 @@ export const decodeScanRequest = (bytes: Uint8Array): ScanFields => {
   }
 };
 
-export const fromScanPage = ({ entries, nextToken, count = 0, covered }: ScanPage): ScanResponse =>
+export const fromScanPage = ({ entries, nextToken, count = 0, covered, view = NO_VALUE }: ScanPage): ScanResponse =>
   create(ScanResponseSchema, {
     entries: entries.map(({ key, value, version, expiresAtMs }) => ({
       key,
@@ -47,4 +49,5 @@ export const fromScanPage = ({ entries, nextToken, count = 0, covered }: ScanPag
     nextToken,
     count: BigInt(count),
     covered,
+    view,
   });

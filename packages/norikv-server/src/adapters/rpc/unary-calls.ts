@@ -79,11 +79,12 @@ export class UnaryCalls {
   }
 
   async openView(
-    { kind }: OpenViewRequest,
+    { kind, prefix }: OpenViewRequest,
     { deadlineMs, disconnect }: CallContext,
     pool?: PooledCaller,
   ): Promise<Uint8Array> {
-    return this.#operations.openView(toViewKind(kind), deadlineMs, disconnect, { pool });
+    const snapshotPrefix = prefix.length > 0 ? prefix : undefined;
+    return this.#operations.openView(toViewKind(kind), deadlineMs, disconnect, { pool, snapshotPrefix });
   }
 
   closeView({ view }: CloseViewRequest, { deadlineMs }: CallContext): Promise<void> {

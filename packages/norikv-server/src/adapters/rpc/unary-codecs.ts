@@ -46,6 +46,7 @@ const SCAN_FIELDS = [
   { flag: 'countOnly' },
   { flag: 'forDelete' },
   { bytes: 'view' },
+  { flag: 'openSnapshot' },
 ] as const;
 
 /** Decodes requests; keeps nothing between them. */
@@ -99,6 +100,7 @@ class RequestDecoder extends FieldReader {
       countOnly: false,
       forDelete: false,
       view: NO_BYTES,
+      openSnapshot: false,
     };
     while (this.hasMore) {
       const tag = this.tag();

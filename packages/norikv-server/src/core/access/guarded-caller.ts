@@ -108,7 +108,9 @@ class GuardedNode implements KvNode {
     const need = query.forDelete ? 'delete' : 'scan';
     const error = isAllowed ? undefined : this.#guard.denyKeys(need, need, coveredRange(query, NO_TOKEN));
     if (error !== undefined) throw error;
-    return this.#operations.scan(query.view === undefined ? query : { ...query, user: this.#user });
+    return this.#operations.scan(
+      query.view === undefined && !query.openSnapshot ? query : { ...query, user: this.#user },
+    );
   }
 
   /** Root has no name here, because a node without access control does not recognize it. */

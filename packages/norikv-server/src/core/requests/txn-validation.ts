@@ -82,6 +82,11 @@ const viewProblem = (txn: Txn): NodeError | undefined => {
     return invalid('A request that closes a view must have that view and nothing else.');
   }
   if (scanPrefix !== undefined && scanPrefix.length > LIMITS.keyBytesMax) return keyProblem(scanPrefix);
+  if (txn.snapshotPrefix !== undefined) {
+    if (openView === 'transaction')
+      return invalid('Only a snapshot can have a prefix. Omit it for a transaction view.');
+    if (txn.snapshotPrefix.length > LIMITS.keyBytesMax) return keyProblem(txn.snapshotPrefix);
+  }
   if (isCommit && reads.length > 0) {
     return invalid('A transaction in a view cannot have reads beside checks or writes. Read first, and then commit.');
   }

@@ -215,6 +215,7 @@ export class KvService implements KvNode {
   async scan(query: ScanQuery): Promise<ScanPage> {
     if (this.#backend === undefined) throw starting();
     try {
+      if (query.openSnapshot) return await this.#views!.scanInNewSnapshot(query);
       if (query.view !== undefined) return await this.#views!.scan(query.view, query);
       return await scanPage(query, this.#backend);
     } catch (error) {

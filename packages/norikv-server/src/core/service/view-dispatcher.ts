@@ -3,11 +3,12 @@ import type { View, ViewKind } from '../../domain/kv/view.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import type { FeatureGate } from '../../ports/feature-gate.js';
 import type { ScanPage, ScanQuery, TxnRequest } from '../../ports/kv.js';
-import type { SnapshotViews, TransactionViews } from '../../ports/views.js';
+import type { SnapshotOptions, SnapshotViews, TransactionViews } from '../../ports/views.js';
 import { PlainTxn } from '../requests/plain-txn.js';
 import { invalid, viewFreshnessProblem } from '../requests/validation.js';
 import { decodeView, encodeView } from '../requests/view-envelope.js';
 import { coveredRange } from '../scan/covered-range.js';
+import { rangeOf } from '../scan/scan-range.js';
 
 export interface ViewBackend {
   readonly features: FeatureGate;
@@ -50,6 +51,30 @@ export class ViewDispatcher {
     return { ...page, covered: coveredRange(query, page.nextToken) };
   }
 
+  /** The snapshot stays open only if the caller needs it for further pages. */
+  async scanInNewSnapshot(query: ScanQuery): Promise<ScanPage> {
+    const { features, snapshots } = this.#backend;
+    const { user = '', prefix, deadlineMs } = query;
+    const problem = viewFreshnessProblem(query);
+    if (problem !== undefined) throw problem;
+    if (query.view !== undefined || query.token.length > 0)
+      throw invalid('Only a first page without a view can open a snapshot. Pass its view with the following pages.');
+    // A request with invalid bounds must not raise the feature level.
+    rangeOf(query);
+    await features.requireViews();
+    const state = await snapshots.open(user, deadlineMs, { implicit: true, prefix }).catch(withoutRedirect);
+    const view: View = { kind: 'snapshot', user, state };
+    let isNeeded = false;
+    try {
+      const page = await snapshots.scan(view, query).catch(withoutRedirect);
+      const covered = coveredRange(query, page.nextToken);
+      isNeeded = page.nextToken.length > 0 && !query.signal?.aborted;
+      return isNeeded ? { ...page, covered, view: encodeView(view, this.#clusterId) } : { ...page, covered };
+    } finally {
+      if (!isNeeded) snapshots.close(view, Number.POSITIVE_INFINITY).catch(() => {});
+    }
+  }
+
   /** The transaction must be valid, and use a view. */
   async txn(request: TxnRequest): Promise<TxnResult> {
     const { txn, user } = request;
@@ -74,7 +99,7 @@ export class ViewDispatcher {
     const plain = new PlainTxn(request);
     const opening =
       kind === 'snapshot'
-        ? this.#openSnapshot(user, plain, request.txn.implicit)
+        ? this.#openSnapshot(user, plain, { implicit: request.txn.implicit, prefix: request.txn.snapshotPrefix })
         : this.#backend.transactionViews.openAndRead(plain);
     const { reads, view: state } = await opening.catch(withoutRedirect);
     return { ok: true, reads, writes: [], view: encodeView({ kind, user, state }, this.#clusterId) };
@@ -84,10 +109,10 @@ export class ViewDispatcher {
   async #openSnapshot(
     user: string,
     request: TxnRequest,
-    implicit?: boolean,
+    options: SnapshotOptions,
   ): Promise<Pick<TxnSuccess, 'reads'> & { view: Uint8Array }> {
     const { snapshots } = this.#backend;
-    const view: View = { kind: 'snapshot', user, state: await snapshots.open(user, request.deadlineMs, implicit) };
+    const view: View = { kind: 'snapshot', user, state: await snapshots.open(user, request.deadlineMs, options) };
     try {
       const reads = request.txn.reads.length === 0 ? [] : (await snapshots.read(view, request)).reads;
       if (request.cancelled) throw new NodeError('CANCELLED', 'The caller cancelled before the snapshot was open.');

@@ -7,16 +7,15 @@ import { ELECTION_MS } from '../../domain/timing.js';
 import { type AttemptId, nameOf } from '../../domain/txn/step.js';
 import type { PreparedPart } from '../../domain/txn/txn-table.js';
 import type { LogHistory } from '../../ports/log-history.js';
-import type { CutPosition, FreezeReport, ReleaseRequest } from '../../ports/snapshot-calls.js';
+import type { CutPosition, FreezeReport, ReleaseReport, ReleaseRequest } from '../../ports/snapshot-calls.js';
 import { type CutParticipant, PAUSE_MS_MAX } from '../cut/cut-participant.js';
 import { live } from '../state-machine/txn-evaluation.js';
 import type { Store } from '../store/store.js';
 import { sleep } from '../time/waiting.js';
+import { FreezeBudget } from './freeze-budget.js';
 import type { HeldCuts } from './held-cuts.js';
 import { type Override, PinnedState } from './pinned-state.js';
 
-/** A freeze is followed by a rest that is so many times as long. */
-export const REST_FACTOR = 9;
 /** The timeout of each step of a cut. A member forgets an attempt that lasts twice as long. */
 export const STEP_MS_MAX = ELECTION_MS + 500;
 /** How long a cut waits for range validations to end. */
@@ -53,6 +52,13 @@ interface Attempt {
   prepared?: Promise<boolean>;
   report?: Promise<FreezeReport>;
   pin?: Pin;
+  /** Since when a range validation has waited at the gate. */
+  gatedSinceMs?: number;
+  /** For how long it had waited by the freeze. */
+  gatedMs?: number;
+  /** For how long a commit or a validation has waited for the freeze. */
+  delayMs?: number;
+  onExpired?: (error: NodeError) => void;
 }
 
 /**
@@ -63,7 +69,7 @@ interface Attempt {
  *  - A pin has everything that its groups have committed, and no range validation is undecided at that moment.
  *  - `release` confirms a group only if nothing was committed or validated since the pin, under the same leader. The
  *    freeze only makes that likely, so a late, lost or repeated step can fail an attempt but cannot make it wrong.
- *  - A freeze ends after {@link PAUSE_MS_MAX}, and no coordinator can begin another before its rest is over.
+ *  - A freeze ends after {@link PAUSE_MS_MAX}, and no coordinator can begin one beyond the {@link FreezeBudget}.
  */
 export class CommitFreezes {
   readonly #deps: CommitFreezesDependencies;
@@ -71,19 +77,14 @@ export class CommitFreezes {
   /** The cuts whose release waits for a read barrier. */
   readonly #confirming = new Set<string>();
   readonly #frozenSeconds: Counter;
+  readonly #budget = new FreezeBudget();
   #isFrozen = false;
-  #restUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(deps: CommitFreezesDependencies) {
     this.#deps = deps;
     this.#frozenSeconds = deps.meter.counter('kv_snapshot_hold_seconds_total', undefined, {
-      help: 'Time for which this node has held its commits in order to open snapshots.',
+      help: 'Time for which commits on this node have waited for snapshots to open.',
     });
-  }
-
-  /** No freeze begins earlier. */
-  get restUntilMs(): number {
-    return this.#restUntilMs;
   }
 
   /** @throws NodeError */
@@ -96,6 +97,12 @@ export class CommitFreezes {
   freeze(cut: string): Promise<FreezeReport> {
     const attempt = this.#attemptOf(cut);
     return (attempt.report ??= this.prepare(cut).then((hasPrepared) => this.#freeze(attempt, hasPrepared)));
+  }
+
+  /** Calls the listener if the attempt's freeze expires and lets commits through, so that the cut cannot succeed. */
+  onExpired(cut: string, listener: (error: NodeError) => void): void {
+    const attempt = this.#attempts.get(cut);
+    if (attempt !== undefined) attempt.onExpired = listener;
   }
 
   #attemptOf(cut: string): Attempt {
@@ -113,39 +120,33 @@ export class CommitFreezes {
 
   async #prepare(attempt: Attempt): Promise<boolean> {
     const { store, clock } = this.#deps;
-    const commits = attempt.groups.flatMap((group) => this.#commitDueExpiries(group, attempt) ?? []);
+    const { groups, uncommittedMs } = attempt;
+    const commits = groups.flatMap((group) => commitDueExpiries(this.#deps, group, uncommittedMs) ?? []);
+    for (const group of groups) {
+      if (store.leads(group) && !this.#knowsCommitIndex(group)) commits.push(store.reads.barrier(group));
+    }
     if (commits.length > 0) await Promise.all(commits);
     if (attempt.isOver) throw attemptOver();
-    this.#undoWithin(attempt, DRAIN_MS_MAX + PAUSE_MS_MAX, store.validations.shut());
+    const open = store.validations.shut(() => (attempt.gatedSinceMs ??= clock.monotonic()));
+    this.#undoWithin(attempt, DRAIN_MS_MAX + PAUSE_MS_MAX, open);
     if (store.validations.isEmpty) return commits.length > 0;
     await this.#until(attempt, clock.monotonic() + DRAIN_MS_MAX, () => store.validations.isEmpty);
     if (!store.validations.isEmpty) throw stillValidating();
     return true;
   }
 
-  /** A snapshot judges expiry by the applied time, which in an idle group is old. */
-  #commitDueExpiries(group: GroupId, { uncommittedMs }: Attempt): Promise<void> | undefined {
-    const { store, clock } = this.#deps;
-    const appliedMs = store.groupTimeMs(group);
-    const roundedMs = store.reads.groupNowMs(group);
-    const nowMs = store.hasReached(group, roundedMs) ? roundedMs : roundedMs - 1;
-    const writesDueKey = ({ writes }: PreparedPart): boolean =>
-      writes.some(({ expiresAtMs }) => expiresAtMs > appliedMs && expiresAtMs <= nowMs);
-    const parts = store.tableOf(group)?.parts.values() ?? [];
-    if (!store.storage.mayExpire(group, appliedMs, nowMs) && ![...parts].some(writesDueKey)) return undefined;
-    return store.reads.commitExpiry(group, nowMs, clock.monotonic() + STEP_MS_MAX).then((isCommitted) => {
-      if (!isCommitted) uncommittedMs.set(group, nowMs);
-    });
+  /** A new leader knows it only once it has committed an entry of its own term. */
+  #knowsCommitIndex(group: GroupId): boolean {
+    const { store } = this.#deps;
+    return store.settledMachine(group)?.term === store.log.leaderTerm(group);
   }
 
   async #freeze(attempt: Attempt, hasPrepared: boolean): Promise<FreezeReport> {
     const { store, history, clock, groupCount } = this.#deps;
     if (attempt.isOver) throw attemptOver();
-    // A new leader knows its commit index only once it has committed an entry of its own term.
+    attempt.gatedMs = clock.monotonic() - (attempt.gatedSinceMs ?? clock.monotonic());
     const isServed = (group: GroupId): boolean =>
-      store.leads(group) &&
-      store.settledMachine(group)?.term === store.log.leaderTerm(group) &&
-      store.damage.leaderRefusal(group) === undefined;
+      store.leads(group) && this.#knowsCommitIndex(group) && store.damage.leaderRefusal(group) === undefined;
     const groups = attempt.groups.filter(isServed);
     const hasAppliedAll = (): boolean =>
       groups.every((group) => store.position(group)?.index === history.commitIndex(group));
@@ -163,17 +164,28 @@ export class CommitFreezes {
   #freezeCommits(attempt: Attempt, groups: readonly GroupId[]): void {
     const { history, clock } = this.#deps;
     const startMs = clock.monotonic();
-    if (this.#isFrozen || startMs < this.#restUntilMs)
+    if (this.#isFrozen || !this.#budget.allowsFreeze(startMs))
       throw unavailable('The node has just frozen its commits for another snapshot.');
-    const release = history.holdCommits(groups);
+    let delayedSinceMs = Number.POSITIVE_INFINITY;
+    const onDelay = (): void => {
+      delayedSinceMs = Math.min(delayedSinceMs, clock.monotonic());
+    };
+    const release = history.holdCommits(groups, onDelay);
     this.#isFrozen = true;
     this.#undoWithin(attempt, PAUSE_MS_MAX, () => {
       globalThis.NORI_CHECKS && mustHold('only one freeze runs at a time', this.#isFrozen);
       release();
-      const endMs = clock.monotonic();
       this.#isFrozen = false;
-      this.#restUntilMs = endMs + REST_FACTOR * Math.min(PAUSE_MS_MAX, endMs - startMs);
-      this.#frozenSeconds.inc((endMs - startMs) / 1000);
+      const sinceMs = Math.max(startMs, Math.min(delayedSinceMs, attempt.gatedSinceMs ?? delayedSinceMs));
+      if (!Number.isFinite(sinceMs)) return;
+      const endMs = clock.monotonic();
+      attempt.delayMs = endMs - sinceMs;
+      this.#budget.charge(sinceMs, endMs);
+      this.#frozenSeconds.inc(attempt.delayMs / 1000);
+      if (attempt.isOver) return;
+      // Validations need not wait for a cut that cannot succeed.
+      for (const undo of attempt.undo) undo();
+      attempt.onExpired?.(unavailable(`A leader did not respond within ${PAUSE_MS_MAX} ms.`));
     });
   }
 
@@ -202,28 +214,31 @@ export class CommitFreezes {
     return { positions, prepared, committed };
   }
 
-  /** Returns the groups that it cannot confirm. If there are none, it keeps the pin. */
-  async release({ cut, positions, committed, handles }: ReleaseRequest): Promise<GroupId[]> {
-    const { participant, held, groupCount } = this.#deps;
+  /** Keeps the pin if it confirms all positions. */
+  async release({ cut, positions, committed, handles }: ReleaseRequest): Promise<ReleaseReport> {
+    const { participant, held, groupCount, clock } = this.#deps;
     if (positions.length === 0) {
       this.#end(cut)?.state.close();
       this.#confirming.delete(cut);
       held.discard(cut);
-      return [];
+      return { unconfirmed: [], restMs: this.#budget.restMs(clock.monotonic(), 0) };
     }
-    const pin = this.#attempts.get(cut)?.pin;
-    if (pin === undefined) return positions.map(({ group }) => group);
+    const attempt = this.#attempts.get(cut);
+    if (attempt?.pin === undefined) return { unconfirmed: positions.map(({ group }) => group) };
+    const { pin, gatedMs = 0 } = attempt;
     const unchanged = positions.filter((position) => this.#isUnchanged(pin, position, positions.length === groupCount));
     // A lease counts only while all that is committed is applied, so it is tested before the freeze ends.
     const leading = participant.withoutNewerLeader(unchanged);
     this.#end(cut);
+    // Range validations get at least as much time as they have waited for others to end.
+    const restMs = Math.max(gatedMs, this.#budget.restMs(clock.monotonic(), attempt.delayMs ?? 0));
     this.#confirming.add(cut);
     const confirmed = new Set(await leading);
     const isWanted = this.#confirming.delete(cut) && !participant.isClosed;
     const unconfirmed = positions.filter((position) => !isWanted || !confirmed.has(position));
     if (unconfirmed.length > 0) pin.state.close();
     else held.add(cut, settle(pin, positions, new Set(committed)), handles);
-    return unconfirmed.map(({ group }) => group);
+    return { unconfirmed: unconfirmed.map(({ group }) => group), restMs };
   }
 
   #isUnchanged({ state, validations }: Pin, { group, index }: CutPosition, isOnlyPinner: boolean): boolean {
@@ -239,8 +254,9 @@ export class CommitFreezes {
     let isUndone = false;
     const once = (): void => {
       timer.cancel();
-      if (!isUndone) undo();
+      if (isUndone) return;
       isUndone = true;
+      undo();
     };
     const timer = this.#deps.clock.setTimer(timeoutMs, once);
     attempt.undo.push(once);
@@ -267,6 +283,27 @@ export class CommitFreezes {
     for (const cut of this.#attempts.keys()) this.#end(cut)?.state.close();
   }
 }
+
+/**
+ * A snapshot judges expiry by the applied time, which in an idle group is old. Undefined: no key can be due.
+ * @param uncommittedMs receives the time if a sole voter with a full disk cannot commit it
+ */
+export const commitDueExpiries = (
+  { store, clock }: Pick<CommitFreezesDependencies, 'store' | 'clock'>,
+  group: GroupId,
+  uncommittedMs: Map<GroupId, number>,
+): Promise<void> | undefined => {
+  const appliedMs = store.groupTimeMs(group);
+  const roundedMs = store.reads.groupNowMs(group);
+  const nowMs = store.hasReached(group, roundedMs) ? roundedMs : roundedMs - 1;
+  const writesDueKey = ({ writes }: PreparedPart): boolean =>
+    writes.some(({ expiresAtMs }) => expiresAtMs > appliedMs && expiresAtMs <= nowMs);
+  const parts = store.tableOf(group)?.parts.values() ?? [];
+  if (!store.storage.mayExpire(group, appliedMs, nowMs) && ![...parts].some(writesDueKey)) return undefined;
+  return store.reads.commitExpiry(group, nowMs, clock.monotonic() + STEP_MS_MAX).then((isCommitted) => {
+    if (!isCommitted) uncommittedMs.set(group, nowMs);
+  });
+};
 
 const partName = (attempt: AttemptId, group: GroupId, index: number): string => `${nameOf(attempt)}/${group}/${index}`;
 

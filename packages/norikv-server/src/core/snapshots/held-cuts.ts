@@ -12,6 +12,7 @@ import type { Router } from '../requests/router.js';
 import type { Part } from '../scan/scan-merge.js';
 import type { Merged } from '../scan/scan-read.js';
 import type { PinnedPage, PinnedState } from './pinned-state.js';
+import { checkKeysIn, checkRangeIn } from './prefix-checks.js';
 
 const IDLE_MS = LIMITS.snapshotIdleMsMax;
 /** Short reads keep working on a low disk. */
@@ -219,6 +220,7 @@ export class HeldCuts {
 
   /** See `SnapshotGetResponse` in the protocol. @throws NodeError */
   async get(claim: Claim, keys: readonly Uint8Array[]): Promise<StoredValue[]> {
+    checkKeysIn(this.#cuts.get(claim.cut)?.state.prefix, keys);
     const values: StoredValue[] = [];
     let bytes = 0;
     do {
@@ -244,7 +246,11 @@ export class HeldCuts {
     page: PinnedPage,
     others?: Promise<readonly Part[]>,
   ): Promise<Merged> {
-    return this.#unlessDamaged(claim, this.stateOf(claim, groups).scan(groups, page, others));
+    const pinned = this.#cuts.get(claim.cut)?.state;
+    checkRangeIn(pinned?.prefix, page.range);
+    // An older member asks for all groups if only the bounds have the prefix.
+    const own = pinned?.prefix === undefined ? groups : [...pinned.positions.keys()];
+    return this.#unlessDamaged(claim, this.stateOf(claim, own).scan(own, page, others));
   }
 
   /** A repair replaces the replica, but not the pin. */

@@ -36,13 +36,16 @@ export class PinnedState {
   readonly positions: Map<GroupId, PinnedPosition>;
   /** By `keyText`: the earlier time by which the expiry of a key is judged, because a lock postpones it. */
   readonly lockedSinceMs: Map<string, number> = new Map();
+  /** If set, the state is valid only for the keys with this prefix. */
+  readonly prefix: Uint8Array | undefined;
   readonly #storage: PinnedStorage;
   readonly #unpins: readonly (() => void)[];
   /** Ascending. */
   #overlay: readonly Override[] = [];
 
   /** Pins the store as it is now. */
-  constructor(store: Store, positions: readonly PinnedPosition[]) {
+  constructor(store: Store, positions: readonly PinnedPosition[], prefix?: Uint8Array) {
+    this.prefix = prefix;
     this.positions = new Map(positions.map((position) => [position.group, position]));
     this.#storage = store.storage.pin();
     this.#unpins = positions.map(({ group, timeMs }) =>

@@ -1,28 +1,28 @@
 import type { Clock } from 'nori-io';
 import { type GroupId, groupIdAt, groupIndexOf } from '../../domain/cluster/groups.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
-import { ELECTION_MS } from '../../domain/timing.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
 import type {
   Claim,
-  FreezeReport,
   Handle,
+  ReleaseReport,
   SnapshotMember,
   SnapshotMembers,
   SnapshotView,
 } from '../../ports/snapshot-calls.js';
 import type { CutCoordinator } from '../cut/cut-coordinator.js';
 import { type CutParticipant, PAUSE_MS_MAX } from '../cut/cut-participant.js';
+import { CutReports } from '../cut/cut-reports.js';
+import type { LeaderLocator } from '../leaders/leader-locator.js';
 import type { Store } from '../store/store.js';
-import { sleepUnref, within } from '../time/waiting.js';
-import { type CommitFreezes, REST_FACTOR, STEP_MS_MAX } from './commit-freezes.js';
+import { sleepUnref } from '../time/waiting.js';
+import { type CommitFreezes, STEP_MS_MAX } from './commit-freezes.js';
 import type { HeldCuts } from './held-cuts.js';
 
 /** Its leader takes the cuts of all snapshots. */
 export const COORDINATING_GROUP: GroupId = groupIdAt(0);
-/** For so long after a cut, the next one goes to the same leaders without locating them. */
-const LEADERS_KNOWN_MS = ELECTION_MS;
-const OPENED_MAX = 1024;
+/** An older member rests so many times as long as it has frozen, whether or not a commit has waited. */
+const OLDER_REST_FACTOR = 9;
 /** Short reads of snapshots all go to the leaders. Under writes, each caller therefore delays the next cut so long. */
 const PACE_MS = 1;
 
@@ -33,6 +33,7 @@ export interface SnapshotCutsDependencies {
   readonly held: HeldCuts;
   readonly store: Store;
   readonly peers: GroupPeers;
+  readonly leaders: LeaderLocator;
   readonly members: SnapshotMembers;
   readonly groupCount: number;
   readonly clock: Clock;
@@ -47,6 +48,8 @@ interface Caller {
 }
 
 type Pinners = Pick<SnapshotView, 'pinners' | 'pinnerOfGroup'>;
+/** The groups of each leader. */
+type Plan = ReadonlyMap<string, readonly GroupId[]>;
 
 /**
  * Takes the cuts of snapshots through the {@link CutCoordinator}, one at a time. The callers that arrive during a cut
@@ -59,18 +62,20 @@ type Pinners = Pick<SnapshotView, 'pinners' | 'pinnerOfGroup'>;
  *
  * At the last pin, every pin had exactly what its groups had committed. A backup's pause would not do: it ends before
  * its positions commit, so a snapshot could have a write that a later get still misses.
+ *
+ * The next cut waits for the longest rest that a leader asks for. An attempt ends as soon as a call fails, a leader that
+ * has not responded is replaced, or the coordinator's own freeze expires under writes. The next one then begins by
+ * locating the leaders, so that nobody freezes again for a silent member.
  */
 export class SnapshotCuts {
   readonly #deps: SnapshotCutsDependencies;
   readonly #waiting: Caller[] = [];
-  /** By handle: the latest views, so that a retry after a lost response does not open a second snapshot. */
-  readonly #opened = new Map<string, Promise<SnapshotView>>();
   #isRunning = false;
   #restUntilMs = Number.NEGATIVE_INFINITY;
   /** The sum of the last cut's indexes. */
   #lastIndexSum = 0;
   #preparesFirst = false;
-  #last: { readonly leaders: readonly string[]; readonly atMs: number } | undefined;
+  #hasFailed = false;
 
   constructor(deps: SnapshotCutsDependencies) {
     this.#deps = deps;
@@ -78,25 +83,19 @@ export class SnapshotCuts {
 
   /** Makes one attempt. @throws NodeError, `NOT_LEADER` if this member does not coordinate */
   open(handle: Handle, timeoutMs: number): Promise<SnapshotView> {
-    const earlier = this.#opened.get(handle.id);
-    if (earlier !== undefined) return earlier;
-    const opening = new Promise<SnapshotView>((resolve, reject) => {
+    return new Promise<SnapshotView>((resolve, reject) => {
       this.#waiting.push({ handle, deadlineMs: this.#deps.clock.monotonic() + timeoutMs, resolve, reject });
       if (!this.#isRunning) void this.#run();
     });
-    if (this.#opened.set(handle.id, opening).size > OPENED_MAX) this.#opened.delete(this.#opened.keys().next().value!);
-    opening.catch(() => this.#opened.delete(handle.id));
-    return opening;
   }
 
   async #run(): Promise<void> {
-    const { clock, freezes, newId } = this.#deps;
-    const restMs = (): number => Math.max(this.#restUntilMs, freezes.restUntilMs) - clock.monotonic();
+    const { clock, newId } = this.#deps;
     this.#isRunning = true;
     while (this.#waiting.length > 0) {
       // The callers of one event loop iteration share a cut, and what it has committed is mostly applied by then.
       await new Promise<void>((resolve) => clock.nextTurn(resolve));
-      while (restMs() > 0) await sleepUnref(clock, Math.ceil(restMs()));
+      await this.#rest();
       const callers = this.#admit(this.#waiting.splice(0));
       if (callers.length === 0) continue;
       const cut = newId();
@@ -113,13 +112,23 @@ export class SnapshotCuts {
     this.#isRunning = false;
   }
 
+  async #rest(): Promise<void> {
+    const { clock } = this.#deps;
+    while (this.#restUntilMs > clock.monotonic())
+      await sleepUnref(clock, Math.ceil(this.#restUntilMs - clock.monotonic()));
+  }
+
+  #restUntil(untilMs: number): void {
+    this.#restUntilMs = Math.max(this.#restUntilMs, untilMs);
+  }
+
   #admit(callers: readonly Caller[]): Caller[] {
-    const { clock, held, store } = this.#deps;
+    const { clock, store } = this.#deps;
     const admitted = new Map<string, number>();
     const refusalOf = ({ handle: { user }, deadlineMs }: Caller): NodeError | undefined => {
       if (!store.leads(COORDINATING_GROUP)) return store.log.notLeader(COORDINATING_GROUP);
       if (clock.monotonic() >= deadlineMs) return new NodeError('UNAVAILABLE', 'Earlier snapshots took too long.');
-      return held.makeRoom(user, admitted.get(user) ?? 0, (claim, message) => this.#closeOnOthers(claim, message));
+      return this.makeRoom(user, admitted.get(user) ?? 0);
     };
     return callers.filter((caller) => {
       const refusal = refusalOf(caller);
@@ -129,74 +138,113 @@ export class SnapshotCuts {
     });
   }
 
-  /** The latest leaders are nearly always the pinners. Any other one ends the snapshot as an abandoned one. */
+  /** See {@link HeldCuts.makeRoom}. */
+  makeRoom(user: string, pending: number): NodeError | undefined {
+    return this.#deps.held.makeRoom(user, pending, (claim, message) => this.#closeOnOthers(claim, message));
+  }
+
+  /** The current leaders are nearly always the pinners. Any other one ends the snapshot as an abandoned one. */
   #closeOnOthers(claim: Claim, message: string): void {
-    for (const id of this.#last?.leaders ?? this.#deps.peers.reachable()) {
+    for (const id of this.#knownLeaders()?.keys() ?? this.#deps.peers.reachable()) {
       this.#member(id)
         .close({ ...claim, message })
         .catch(() => {});
     }
   }
 
-  async #leaders(): Promise<readonly string[]> {
-    const { participant, coordinator, peers, groupCount, clock } = this.#deps;
-    if (participant.ledGroups().length === groupCount) return [peers.nodeId];
-    const last = this.#last;
-    const connected = [peers.nodeId, ...peers.reachable()];
-    const isRecent = last !== undefined && clock.monotonic() - last.atMs < LEADERS_KNOWN_MS;
-    if (isRecent && last.leaders.every((id) => connected.includes(id))) return last.leaders;
-    return [...(await coordinator.leaders()).keys()];
+  /** Undefined unless every group has a known leader that can be reached. */
+  #knownLeaders(): Plan | undefined {
+    const { leaders, peers, groupCount } = this.#deps;
+    const plan = new Map<string, GroupId[]>();
+    for (let at = 0; at < groupCount; at++) {
+      const leader = leaders.leaderOf(groupIdAt(at))?.nodeId;
+      if (leader === undefined) return undefined;
+      if (!plan.has(leader)) plan.set(leader, []);
+      plan.get(leader)!.push(groupIdAt(at));
+    }
+    return [...plan.keys()].every((id) => id === peers.nodeId || peers.reachable().includes(id)) ? plan : undefined;
+  }
+
+  async #plan(): Promise<Plan> {
+    const { participant, coordinator, peers, groupCount } = this.#deps;
+    const led = participant.ledGroups();
+    if (led.length === groupCount) return new Map([[peers.nodeId, led]]);
+    const known = this.#hasFailed ? undefined : this.#knownLeaders();
+    if (known !== undefined) return known;
+    const located = await coordinator.leaders();
+    // The responses to the last abort have arrived by now.
+    await this.#rest();
+    return new Map(Array.from(located, ([id, ends]) => [id, ends.map(({ group }) => group)]));
   }
 
   async #take(cut: string, handles: readonly Handle[]): Promise<Pinners> {
     const { clock } = this.#deps;
-    const leaders = await this.#leaders();
+    const plan = await this.#plan();
     const startMs = clock.monotonic();
-    this.#last = undefined;
-    let freezeMs: number | undefined;
-    let preparedMs = 0;
     try {
-      if (this.#preparesFirst) await Promise.all(leaders.map((id) => this.#member(id).prepare({ cut })));
-      // Range validations get at least as much time as they have waited.
-      if (this.#preparesFirst) preparedMs = clock.monotonic() - startMs;
-      freezeMs = clock.monotonic();
-      const pinners = await this.#freeze(cut, leaders, handles);
-      this.#last = { leaders: pinners.pinners, atMs: clock.monotonic() };
+      if (this.#preparesFirst) await this.#round(plan, (member) => member.prepare({ cut }));
+      const pinners = await this.#freeze(cut, plan, handles);
+      this.#hasFailed = false;
       return pinners;
     } catch (error) {
+      this.#hasFailed = true;
       this.#preparesFirst = true;
-      const abort = { cut, positions: [], committed: [], handles: [] };
-      await within(clock, PAUSE_MS_MAX, Promise.allSettled(leaders.map((id) => this.#member(id).release(abort))));
+      const frozenMs = clock.monotonic() - startMs;
+      for (const id of plan.keys()) {
+        this.#member(id)
+          .release({ cut, positions: [], committed: [], handles: [] })
+          .then((report) => this.#restUntil(this.#restEndOf(report, clock.monotonic(), frozenMs)))
+          .catch(() => {});
+      }
       throw error;
-    } finally {
-      // This rest outlasts every leader's own. Otherwise one would refuse the next cut while the others freeze for it,
-      // and those would refuse the cut after that.
-      const endMs = clock.monotonic();
-      const frozenMs = leaders.length === 1 ? 0 : Math.min(PAUSE_MS_MAX, endMs - (freezeMs ?? endMs));
-      this.#restUntilMs = Math.max(this.#restUntilMs, endMs + REST_FACTOR * frozenMs, endMs + preparedMs);
     }
   }
 
-  async #freeze(cut: string, leaders: readonly string[], handles: readonly Handle[]): Promise<Pinners> {
-    const { coordinator, peers, groupCount, clock } = this.#deps;
-    const reports = new Map<string, FreezeReport>();
-    const gathered = await coordinator.gather(leaders, async (id) => {
-      const report = await this.#member(id).freeze({ cut });
-      reports.set(id, report);
-      return report.positions;
-    });
+  /** The responses of all leaders, in the order of the plan. @throws NodeError the first failure */
+  #round<T>(plan: Plan, step: (member: SnapshotMember) => Promise<T>): Promise<T[]> {
+    const { leaders } = this.#deps;
+    return Promise.all(Array.from(plan, ([id, groups]) => leaders.unlessReplaced(groups, id, step(this.#member(id)))));
+  }
+
+  /** Call it when the report arrives. A member that refused the next cut would have the others freeze in vain. */
+  #restEndOf({ restMs }: ReleaseReport, sinceMs: number, frozenMs: number): number {
+    if (restMs !== undefined) return sinceMs + restMs;
+    return this.#deps.clock.monotonic() + OLDER_REST_FACTOR * Math.min(PAUSE_MS_MAX, frozenMs);
+  }
+
+  async #freeze(cut: string, plan: Plan, handles: readonly Handle[]): Promise<Pinners> {
+    const { coordinator, freezes, leaders, peers, groupCount, clock } = this.#deps;
+    const members = [...plan.keys()];
+    const startMs = clock.monotonic();
+    const reports = await Promise.race([
+      this.#round(plan, (member) => member.freeze({ cut })),
+      new Promise<never>((_, reject) => members.length > 1 && freezes.onExpired(cut, reject)),
+    ]);
+    const gathered = new CutReports(groupCount);
+    for (const [at, { positions }] of reports.entries()) gathered.add(members[at]!, positions);
     if (!gathered.isComplete) throw gathered.missingError((group) => peers.membersOf(group));
     const byLeader = gathered.byLeader();
+    const ends = [...byLeader.values()].flat();
+    const outdated = ends.find(({ group, term }) => (leaders.leaderOf(group)?.term ?? 0) > term);
+    if (outdated !== undefined)
+      throw new NodeError('UNAVAILABLE', `Raft group ${outdated.group} has changed its leader.`);
     const pinners = [...byLeader.keys()];
-    const recorded = new Set(pinners.flatMap((id) => reports.get(id)!.committed));
-    this.#preparesFirst = pinners.some((id) => reports.get(id)!.hasPrepared);
-    await coordinator.confirm(leaders, byLeader, async (id, positions) => {
-      const committed = reports.get(id)?.prepared.filter((name) => recorded.has(name)) ?? [];
-      const { unconfirmed } = await this.#member(id).release({ cut, positions, committed, handles });
-      return positions.filter(({ group }) => !unconfirmed.includes(group));
+    const reportOf = (id: string) => reports[members.indexOf(id)]!;
+    const recorded = new Set(pinners.flatMap((id) => reportOf(id).committed));
+    this.#preparesFirst = pinners.some((id) => reportOf(id).hasPrepared);
+    // The next freeze travels as long as the release, so a rest counts from here.
+    const releaseMs = clock.monotonic();
+    let restEndMs = releaseMs;
+    await coordinator.confirm(members, byLeader, async (id, positions) => {
+      const committed = reportOf(id).prepared.filter((name) => recorded.has(name));
+      const release = this.#member(id).release({ cut, positions, committed, handles });
+      const report = await leaders.unlessReplaced(plan.get(id)!, id, release);
+      restEndMs = Math.max(restEndMs, this.#restEndOf(report, releaseMs, clock.monotonic() - startMs));
+      return positions.filter(({ group }) => !report.unconfirmed.includes(group));
     });
-    const indexSum = [...byLeader.values()].flat().reduce((sum, { index }) => sum + index, 0);
-    if (indexSum !== this.#lastIndexSum) this.#restUntilMs = clock.monotonic() + PACE_MS * handles.length;
+    this.#restUntil(restEndMs);
+    const indexSum = ends.reduce((sum, { index }) => sum + index, 0);
+    if (indexSum !== this.#lastIndexSum) this.#restUntil(clock.monotonic() + PACE_MS * handles.length);
     this.#lastIndexSum = indexSum;
     const pinnerOfGroup = new Array<number>(groupCount);
     pinners.forEach((id, at) => {

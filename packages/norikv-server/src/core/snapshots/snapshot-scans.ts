@@ -25,6 +25,7 @@ import type { HeldCuts } from './held-cuts.js';
 import type { Mirrors } from './mirrors.js';
 import type { PinnedPage, PinnedState } from './pinned-state.js';
 import { byPinner, type PinnerCalls, pinnerOf } from './pinner-calls.js';
+import { checkRangeIn } from './prefix-checks.js';
 
 /** A page that waits longer for a pinner leaves its admission slot to the scans of other snapshots. */
 const LATE_PART_MS = 100;
@@ -64,7 +65,9 @@ export class SnapshotScans {
     const slicer = new ScanSlicer(query, clock);
     const skipMs = skipMsWithin(deadlineMs - clock.monotonic());
     const page = { view, deadlineMs, shape: shapeOf(query), range: rangeOf(query), slicer, skipMs };
-    const only = router.groupOfPrefix(prefix);
+    checkRangeIn(view.prefix, page.range);
+    const pinnedGroup = view.prefix && router.groupOfPrefix(view.prefix);
+    const only = pinnedGroup ?? router.groupOfPrefix(prefix);
     const groups = only === undefined ? this.#allGroups : [only];
     const read = (asksWhole: boolean): Promise<Merged> =>
       this.#read(groups, page, mirrors.find(view, prefix), asksWhole).catch((error: unknown) => {
@@ -80,7 +83,7 @@ export class SnapshotScans {
       return isShort && view.pinners.length > 1 ? read(true) : first;
     });
     const isLong = merged.resume !== undefined && (query.token.length > 0 || merged.count > SMALL_PAGE_MAX);
-    if (isLong && this.#gainsFromMirror(groups, page)) mirrors.request(view, prefix);
+    if (isLong && pinnedGroup === undefined && this.#gainsFromMirror(groups, page)) mirrors.request(view, prefix);
     return pageOf(merged, page.shape);
   }
 

@@ -1,3 +1,4 @@
+import { type GroupId, groupIdAt } from '../../domain/cluster/groups.js';
 import { NO_VERSION } from '../../domain/kv/read.js';
 import type { TxnSuccess } from '../../domain/kv/txn.js';
 import type { View } from '../../domain/kv/view.js';
@@ -14,7 +15,7 @@ import type {
   SnapshotView,
   SnapshotViewCodec,
 } from '../../ports/snapshot-calls.js';
-import type { SnapshotViews } from '../../ports/views.js';
+import type { SnapshotOptions, SnapshotViews } from '../../ports/views.js';
 import type { CutCoordinator } from '../cut/cut-coordinator.js';
 import type { CutParticipant } from '../cut/cut-participant.js';
 import { type LeaderLocator, LeaderReplaced } from '../leaders/leader-locator.js';
@@ -28,6 +29,8 @@ import { CommitFreezes, STEP_MS_MAX } from './commit-freezes.js';
 import { FIRST_PAGE_SPARED_MS, HeldCuts, type HeldCutsDependencies, invalidView } from './held-cuts.js';
 import { Mirrors } from './mirrors.js';
 import { DEADLINE_SHARE, PinnerCalls } from './pinner-calls.js';
+import { checkKeysIn } from './prefix-checks.js';
+import { pinPrefix } from './prefix-pins.js';
 import { COORDINATING_GROUP, SnapshotCuts } from './snapshot-cuts.js';
 import { SnapshotScans } from './snapshot-scans.js';
 
@@ -35,6 +38,7 @@ import { SnapshotScans } from './snapshot-scans.js';
 const OPEN_MS_MAX = SLOW_FAILOVER_MS;
 const RETRY_MS_MIN = 10;
 const RETRY_MS_MAX = 250;
+const OPENED_MAX = 1024;
 /** A disk is low if its free space is below both. */
 const LOW_DISK_SHARE = 0.1;
 const LOW_DISK_BYTES = 2 * 1024 ** 3;
@@ -59,8 +63,9 @@ export interface SnapshotServiceDependencies extends HeldCutsDependencies {
 /**
  * Clients' snapshots on one member (docs/rules.md, "Snapshots").
  *
- * {@link SnapshotCuts} has each leader pin its groups at one instant. Those members are the snapshot's *pinners* from
- * then on ({@link HeldCuts}). The view names them, so any member can serve a read without state of its own.
+ * {@link SnapshotCuts} has each leader pin its groups at one instant. For a prefix with a whole hash tag, only the leader
+ * of that group pins ({@link pinPrefix}). Those members are the snapshot's *pinners* from then on ({@link HeldCuts}).
+ * The view names them, so any member can serve a read without state of its own.
  */
 export class SnapshotService implements SnapshotViews {
   /** Serves the calls of all members, including this one. */
@@ -72,6 +77,9 @@ export class SnapshotService implements SnapshotViews {
   readonly #pinners: PinnerCalls;
   readonly #mirrors: Mirrors;
   readonly #scans: SnapshotScans;
+  readonly #allGroups: readonly GroupId[];
+  /** By handle: the latest views, so that a retry after a lost response does not open a second snapshot. */
+  readonly #opened = new Map<string, Promise<SnapshotView>>();
 
   constructor(deps: SnapshotServiceDependencies) {
     const members: SnapshotMembers = (id, timeoutMs) => (id === deps.nodeId ? this.member : deps.remote(id, timeoutMs));
@@ -87,15 +95,20 @@ export class SnapshotService implements SnapshotViews {
     this.#pinners = pinners;
     this.#mirrors = new Mirrors(parts);
     this.#scans = new SnapshotScans({ ...parts, mirrors: this.#mirrors });
+    this.#allGroups = Array.from({ length: parts.groupCount }, (_, at) => groupIdAt(at));
+    const prefixParts = { ...parts, cuts };
     this.member = {
-      open: ({ handle, timeoutMs }) => cuts.open(handle, timeoutMs),
+      open: ({ handle, timeoutMs }) => this.#once(handle, () => cuts.open(handle, timeoutMs)),
+      pin: (request) => this.#once(request.handle, () => pinPrefix(prefixParts, request)),
       prepare: async ({ cut }) => freezes.prepare(cut).then(() => ({})),
       freeze: async ({ cut }) => freezes.freeze(cut),
-      release: async (request) => ({ unconfirmed: await freezes.release(request) }),
+      release: (request) => freezes.release(request),
       get: async (request) => ({ values: await held.get(request, request.keys) }),
       scan: (request) => this.#scans.servePart(request, request.part, request.countOnly),
       describe: async (claim) => {
-        const { positions, overlay, lockedSinceMs } = held.stateOf(claim);
+        const { positions, overlay, lockedSinceMs, prefix } = held.stateOf(claim);
+        // The mirror of an older member could serve keys outside the prefix.
+        if (prefix !== undefined) throw new NodeError('INVALID_ARGUMENT', 'The snapshot of a hash tag has no mirrors.');
         const lockedKeys = [...overlay.map(({ key }) => key), ...Array.from(lockedSinceMs.keys(), keyBytes)];
         return { positions: [...positions.values()], lockedKeys };
       },
@@ -107,8 +120,18 @@ export class SnapshotService implements SnapshotViews {
     };
   }
 
-  async open(user: string, deadlineMs: number, implicit = false): Promise<Uint8Array> {
-    const { clock, codec, participant, leaders, newId } = this.#deps;
+  #once({ id }: Handle, open: () => Promise<SnapshotView>): Promise<SnapshotView> {
+    const earlier = this.#opened.get(id);
+    if (earlier !== undefined) return earlier;
+    const opening = open();
+    if (this.#opened.set(id, opening).size > OPENED_MAX) this.#opened.delete(this.#opened.keys().next().value!);
+    opening.catch(() => this.#opened.delete(id));
+    return opening;
+  }
+
+  async open(user: string, deadlineMs: number, { implicit = false, prefix }: SnapshotOptions): Promise<Uint8Array> {
+    const { clock, codec, participant, leaders, router, newId } = this.#deps;
+    let only = prefix && router.groupOfPrefix(prefix);
     const untilMs = clock.monotonic() + Math.min(OPEN_MS_MAX, DEADLINE_SHARE * (deadlineMs - clock.monotonic()));
     let cause = new NodeError('UNAVAILABLE', 'The leaders of the Raft groups did not respond in time. Retry.');
     let handle = { id: newId(), user, implicit };
@@ -116,30 +139,41 @@ export class SnapshotService implements SnapshotViews {
       if (participant.isClosed) throw new NodeError('UNAVAILABLE', 'The node is shutting down. Retry on another node.');
       const { revision } = leaders;
       try {
-        const view = await this.#attempt(handle, untilMs);
-        if (view !== undefined) return codec.encode(view);
+        const view = await this.#attempt(only ?? COORDINATING_GROUP, untilMs, (member, timeoutMs) =>
+          only === undefined ? member.open({ handle, timeoutMs }) : member.pin({ handle, timeoutMs, prefix: prefix! }),
+        );
+        if (view !== undefined) return codec.encode({ ...view, prefix });
         handle = { ...handle, id: newId() };
       } catch (error) {
         cause = asNodeError(error);
         // A short delay means that an abandoned scan's snapshot is about to make room.
         if (cause.code === 'RESOURCE_EXHAUSTED' && !(cause.retryAfterMs! <= FIRST_PAGE_SPARED_MS)) throw cause;
+        // An older leader takes part only in the cuts of all groups.
+        if (cause.code === 'UNIMPLEMENTED' && only !== undefined) {
+          only = undefined;
+          continue;
+        }
       }
       const pauseMs = Math.min(RETRY_MS_MIN * 2 ** round, RETRY_MS_MAX, untilMs - clock.monotonic());
-      await leaders.awaitChange(COORDINATING_GROUP, revision, Math.max(1, pauseMs));
+      await leaders.awaitChange(only ?? this.#allGroups, revision, Math.max(1, pauseMs));
     }
     if (cause.code === 'RESOURCE_EXHAUSTED') throw cause;
     const code = cause.code === 'QUORUM_UNAVAILABLE' ? cause.code : 'UNAVAILABLE';
     throw new NodeError(code, `Cannot open a snapshot. ${cause.message}`, { cause });
   }
 
-  /** Undefined: the time is up, or the coordinator has been replaced without responding. The handle is then spent. */
-  async #attempt(handle: Handle, untilMs: number): Promise<SnapshotView | undefined> {
+  /** Undefined: the time is up, or the group's leader has been replaced without responding. The handle is then spent. */
+  async #attempt(
+    group: GroupId,
+    untilMs: number,
+    open: (member: SnapshotMember, timeoutMs: number) => Promise<SnapshotView>,
+  ): Promise<SnapshotView | undefined> {
     const { leaders, clock } = this.#deps;
     const leftMs = (): number => Math.max(0, Math.ceil(untilMs - clock.monotonic()));
     let opening!: Promise<SnapshotView>;
-    const call = leaders.call(COORDINATING_GROUP, (nodeId) => {
+    const call = leaders.call(group, (nodeId) => {
       // The call outlasts its caller, so that a view that comes too late can be closed.
-      opening = this.#members(nodeId, leftMs() + STEP_MS_MAX).open({ handle, timeoutMs: leftMs() });
+      opening = open(this.#members(nodeId, leftMs() + STEP_MS_MAX), leftMs());
       return opening;
     });
     try {
@@ -163,6 +197,7 @@ export class SnapshotService implements SnapshotViews {
         await this.#pinners.renew(snapshot, snapshot.pinners, deadlineMs);
         return { ok: true, reads: [], writes: [] };
       }
+      checkKeysIn(snapshot.prefix, txn.reads);
       const found = (await this.#pinners.get(snapshot, txn.reads, deadlineMs)).map((stored) =>
         stored?.index ? stored : undefined,
       );
@@ -207,11 +242,11 @@ export class SnapshotService implements SnapshotViews {
     const { groupCount } = this.#deps.router;
     const view = this.#deps.codec.decode(state);
     if (view === undefined) throw invalidView();
-    const { cut, handle, pinners, pinnerOfGroup } = view;
+    const { cut, handle, pinners, pinnerOfGroup, prefix } = view;
     const isWhole = pinnerOfGroup.length === groupCount && pinnerOfGroup.every((at) => at < pinners.length);
     if (!isWhole || pinners.length > groupCount || Math.max(cut.length, handle.id.length) > ID_LENGTH_MAX)
       throw invalidView();
-    return { cut, handle: { id: handle.id, user }, pinners, pinnerOfGroup };
+    return { cut, handle: { id: handle.id, user }, pinners, pinnerOfGroup, prefix };
   }
 
   /** Enforces the limits on idle time and space. To be called with each health sample. */

@@ -6,7 +6,7 @@
  * cut's safety depends only on {@link ValidationGate.isEmpty} and {@link ValidationGate.entries}.
  */
 export class ValidationGate {
-  readonly #shutBy = new Set<object>();
+  readonly #shutBy = new Set<{ readonly onWait: () => void }>();
   readonly #waiting: (() => void)[] = [];
   #inside = 0;
   #entries = 0;
@@ -17,6 +17,7 @@ export class ValidationGate {
    */
   enter(): Promise<() => void> {
     if (this.#shutBy.size === 0) return Promise.resolve(this.#admit());
+    for (const { onWait } of this.#shutBy) onWait();
     return new Promise((resolve) => this.#waiting.push(() => resolve(this.#admit())));
   }
 
@@ -39,9 +40,9 @@ export class ValidationGate {
     return this.#entries;
   }
 
-  /** Makes new validations wait, until the returned function is called. */
-  shut(): () => void {
-    const token = {};
+  /** Makes new validations wait, until the returned function is called. @param onWait called for each of them */
+  shut(onWait: () => void): () => void {
+    const token = { onWait };
     this.#shutBy.add(token);
     return () => {
       // Overlapping cuts must not starve a transaction, so those that wait enter even if another cut has shut the gate.

@@ -61,6 +61,8 @@ export interface ScanPage {
   readonly count?: number;
   /** The range that the page has examined. Present only in a view. */
   readonly covered?: KeyRange;
+  /** With `openSnapshot`: the view for the following pages, if there are any. */
+  readonly view?: Uint8Array;
 }
 
 /** The value and version in the entries of a keys-only scan. */

@@ -10,7 +10,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file peer/v1/snapshots.proto.
  */
 export const file_peer_v1_snapshots: GenFile = /*@__PURE__*/
-  fileDesc("ChdwZWVyL3YxL3NuYXBzaG90cy5wcm90bxIHcGVlci52MSI8Cg5TbmFwc2hvdFRpY2tldBIKCgJpZBgBIAEoCRIMCgR1c2VyGAIgASgJEhAKCGltcGxpY2l0GAMgASgIIm4KDFNuYXBzaG90VmlldxILCgNjdXQYASABKAkSJwoGdGlja2V0GAIgASgLMhcucGVlci52MS5TbmFwc2hvdFRpY2tldBIPCgdob2xkZXJzGAMgAygJEhcKD2hvbGRlcl9vZl9ncm91cBgEIAMoDSIOCgxTbmFwc2hvdERvbmUiUgoTU25hcHNob3RPcGVuUmVxdWVzdBInCgZ0aWNrZXQYASABKAsyFy5wZWVyLnYxLlNuYXBzaG90VGlja2V0EhIKCnRpbWVvdXRfbXMYAiABKA0iIgoTU25hcHNob3RIb2xkUmVxdWVzdBILCgNjdXQYASABKAkiTwoQU25hcHNob3RQb3NpdGlvbhINCgVncm91cBgBIAEoDRIMCgR0ZXJtGAIgASgBEg0KBWluZGV4GAMgASgBEg8KB3RpbWVfbXMYBCABKAEiZAoUU25hcHNob3RIb2xkUmVzcG9uc2USEQoJcG9zaXRpb25zGAEgASgMEhAKCHByZXBhcmVkGAIgAygJEhEKCWNvbW1pdHRlZBgDIAMoCRIUCgxoYXNfcHJlcGFyZWQYBCABKAgidQoWU25hcHNob3RSZWxlYXNlUmVxdWVzdBILCgNjdXQYASABKAkSEQoJcG9zaXRpb25zGAIgASgMEhEKCWNvbW1pdHRlZBgDIAMoCRIoCgd0aWNrZXRzGAQgAygLMhcucGVlci52MS5TbmFwc2hvdFRpY2tldCIuChdTbmFwc2hvdFJlbGVhc2VSZXNwb25zZRITCgt1bmNvbmZpcm1lZBgBIAMoDSJYChJTbmFwc2hvdEdldFJlcXVlc3QSCwoDY3V0GAEgASgJEicKBnRpY2tldBgCIAEoCzIXLnBlZXIudjEuU25hcHNob3RUaWNrZXQSDAoEa2V5cxgDIAMoDCJSCg1TbmFwc2hvdFZhbHVlEg0KBXZhbHVlGAEgASgMEgwKBHRlcm0YAiABKAESDQoFaW5kZXgYAyABKAESFQoNZXhwaXJlc19hdF9tcxgEIAEoASI9ChNTbmFwc2hvdEdldFJlc3BvbnNlEiYKBnZhbHVlcxgBIAMoCzIWLnBlZXIudjEuU25hcHNob3RWYWx1ZSJtChNTbmFwc2hvdFNjYW5SZXF1ZXN0EgsKA2N1dBgBIAEoCRInCgZ0aWNrZXQYAiABKAsyFy5wZWVyLnYxLlNuYXBzaG90VGlja2V0EgwKBHBhcnQYAyABKAwSEgoKY291bnRfb25seRgEIAEoCCIzChRTbmFwc2hvdFNjYW5SZXNwb25zZRIMCgRwYXJ0GAEgASgMEg0KBWNvdW50GAIgASgBIk8KF1NuYXBzaG90RGVzY3JpYmVSZXF1ZXN0EgsKA2N1dBgBIAEoCRInCgZ0aWNrZXQYAiABKAsyFy5wZWVyLnYxLlNuYXBzaG90VGlja2V0Il0KGFNuYXBzaG90RGVzY3JpYmVSZXNwb25zZRIsCglwb3NpdGlvbnMYASADKAsyGS5wZWVyLnYxLlNuYXBzaG90UG9zaXRpb24SEwoLbG9ja2VkX2tleXMYAiADKAwiXQoUU25hcHNob3RDbG9zZVJlcXVlc3QSCwoDY3V0GAEgASgJEicKBnRpY2tldBgCIAEoCzIXLnBlZXIudjEuU25hcHNob3RUaWNrZXQSDwoHbWVzc2FnZRgDIAEoCTKyBAoJU25hcHNob3RzEjsKBE9wZW4SHC5wZWVyLnYxLlNuYXBzaG90T3BlblJlcXVlc3QaFS5wZWVyLnYxLlNuYXBzaG90VmlldxI+CgdQcmVwYXJlEhwucGVlci52MS5TbmFwc2hvdEhvbGRSZXF1ZXN0GhUucGVlci52MS5TbmFwc2hvdERvbmUSQwoESG9sZBIcLnBlZXIudjEuU25hcHNob3RIb2xkUmVxdWVzdBodLnBlZXIudjEuU25hcHNob3RIb2xkUmVzcG9uc2USTAoHUmVsZWFzZRIfLnBlZXIudjEuU25hcHNob3RSZWxlYXNlUmVxdWVzdBogLnBlZXIudjEuU25hcHNob3RSZWxlYXNlUmVzcG9uc2USQAoDR2V0EhsucGVlci52MS5TbmFwc2hvdEdldFJlcXVlc3QaHC5wZWVyLnYxLlNuYXBzaG90R2V0UmVzcG9uc2USQwoEU2NhbhIcLnBlZXIudjEuU25hcHNob3RTY2FuUmVxdWVzdBodLnBlZXIudjEuU25hcHNob3RTY2FuUmVzcG9uc2USTwoIRGVzY3JpYmUSIC5wZWVyLnYxLlNuYXBzaG90RGVzY3JpYmVSZXF1ZXN0GiEucGVlci52MS5TbmFwc2hvdERlc2NyaWJlUmVzcG9uc2USPQoFQ2xvc2USHS5wZWVyLnYxLlNuYXBzaG90Q2xvc2VSZXF1ZXN0GhUucGVlci52MS5TbmFwc2hvdERvbmViBnByb3RvMw");
+  fileDesc("ChdwZWVyL3YxL3NuYXBzaG90cy5wcm90bxIHcGVlci52MSI8Cg5TbmFwc2hvdFRpY2tldBIKCgJpZBgBIAEoCRIMCgR1c2VyGAIgASgJEhAKCGltcGxpY2l0GAMgASgIIn4KDFNuYXBzaG90VmlldxILCgNjdXQYASABKAkSJwoGdGlja2V0GAIgASgLMhcucGVlci52MS5TbmFwc2hvdFRpY2tldBIPCgdob2xkZXJzGAMgAygJEhcKD2hvbGRlcl9vZl9ncm91cBgEIAMoDRIOCgZwcmVmaXgYBSABKAwiDgoMU25hcHNob3REb25lIlIKE1NuYXBzaG90T3BlblJlcXVlc3QSJwoGdGlja2V0GAEgASgLMhcucGVlci52MS5TbmFwc2hvdFRpY2tldBISCgp0aW1lb3V0X21zGAIgASgNImEKElNuYXBzaG90UGluUmVxdWVzdBInCgZ0aWNrZXQYASABKAsyFy5wZWVyLnYxLlNuYXBzaG90VGlja2V0EhIKCnRpbWVvdXRfbXMYAiABKA0SDgoGcHJlZml4GAMgASgMIiIKE1NuYXBzaG90SG9sZFJlcXVlc3QSCwoDY3V0GAEgASgJIk8KEFNuYXBzaG90UG9zaXRpb24SDQoFZ3JvdXAYASABKA0SDAoEdGVybRgCIAEoARINCgVpbmRleBgDIAEoARIPCgd0aW1lX21zGAQgASgBImQKFFNuYXBzaG90SG9sZFJlc3BvbnNlEhEKCXBvc2l0aW9ucxgBIAEoDBIQCghwcmVwYXJlZBgCIAMoCRIRCgljb21taXR0ZWQYAyADKAkSFAoMaGFzX3ByZXBhcmVkGAQgASgIInUKFlNuYXBzaG90UmVsZWFzZVJlcXVlc3QSCwoDY3V0GAEgASgJEhEKCXBvc2l0aW9ucxgCIAEoDBIRCgljb21taXR0ZWQYAyADKAkSKAoHdGlja2V0cxgEIAMoCzIXLnBlZXIudjEuU25hcHNob3RUaWNrZXQiUAoXU25hcHNob3RSZWxlYXNlUmVzcG9uc2USEwoLdW5jb25maXJtZWQYASADKA0SFAoHcmVzdF9tcxgCIAEoAUgAiAEBQgoKCF9yZXN0X21zIlgKElNuYXBzaG90R2V0UmVxdWVzdBILCgNjdXQYASABKAkSJwoGdGlja2V0GAIgASgLMhcucGVlci52MS5TbmFwc2hvdFRpY2tldBIMCgRrZXlzGAMgAygMIlIKDVNuYXBzaG90VmFsdWUSDQoFdmFsdWUYASABKAwSDAoEdGVybRgCIAEoARINCgVpbmRleBgDIAEoARIVCg1leHBpcmVzX2F0X21zGAQgASgBIj0KE1NuYXBzaG90R2V0UmVzcG9uc2USJgoGdmFsdWVzGAEgAygLMhYucGVlci52MS5TbmFwc2hvdFZhbHVlIm0KE1NuYXBzaG90U2NhblJlcXVlc3QSCwoDY3V0GAEgASgJEicKBnRpY2tldBgCIAEoCzIXLnBlZXIudjEuU25hcHNob3RUaWNrZXQSDAoEcGFydBgDIAEoDBISCgpjb3VudF9vbmx5GAQgASgIIjMKFFNuYXBzaG90U2NhblJlc3BvbnNlEgwKBHBhcnQYASABKAwSDQoFY291bnQYAiABKAEiTwoXU25hcHNob3REZXNjcmliZVJlcXVlc3QSCwoDY3V0GAEgASgJEicKBnRpY2tldBgCIAEoCzIXLnBlZXIudjEuU25hcHNob3RUaWNrZXQiXQoYU25hcHNob3REZXNjcmliZVJlc3BvbnNlEiwKCXBvc2l0aW9ucxgBIAMoCzIZLnBlZXIudjEuU25hcHNob3RQb3NpdGlvbhITCgtsb2NrZWRfa2V5cxgCIAMoDCJdChRTbmFwc2hvdENsb3NlUmVxdWVzdBILCgNjdXQYASABKAkSJwoGdGlja2V0GAIgASgLMhcucGVlci52MS5TbmFwc2hvdFRpY2tldBIPCgdtZXNzYWdlGAMgASgJMu0ECglTbmFwc2hvdHMSOwoET3BlbhIcLnBlZXIudjEuU25hcHNob3RPcGVuUmVxdWVzdBoVLnBlZXIudjEuU25hcHNob3RWaWV3EjkKA1BpbhIbLnBlZXIudjEuU25hcHNob3RQaW5SZXF1ZXN0GhUucGVlci52MS5TbmFwc2hvdFZpZXcSPgoHUHJlcGFyZRIcLnBlZXIudjEuU25hcHNob3RIb2xkUmVxdWVzdBoVLnBlZXIudjEuU25hcHNob3REb25lEkMKBEhvbGQSHC5wZWVyLnYxLlNuYXBzaG90SG9sZFJlcXVlc3QaHS5wZWVyLnYxLlNuYXBzaG90SG9sZFJlc3BvbnNlEkwKB1JlbGVhc2USHy5wZWVyLnYxLlNuYXBzaG90UmVsZWFzZVJlcXVlc3QaIC5wZWVyLnYxLlNuYXBzaG90UmVsZWFzZVJlc3BvbnNlEkAKA0dldBIbLnBlZXIudjEuU25hcHNob3RHZXRSZXF1ZXN0GhwucGVlci52MS5TbmFwc2hvdEdldFJlc3BvbnNlEkMKBFNjYW4SHC5wZWVyLnYxLlNuYXBzaG90U2NhblJlcXVlc3QaHS5wZWVyLnYxLlNuYXBzaG90U2NhblJlc3BvbnNlEk8KCERlc2NyaWJlEiAucGVlci52MS5TbmFwc2hvdERlc2NyaWJlUmVxdWVzdBohLnBlZXIudjEuU25hcHNob3REZXNjcmliZVJlc3BvbnNlEj0KBUNsb3NlEh0ucGVlci52MS5TbmFwc2hvdENsb3NlUmVxdWVzdBoVLnBlZXIudjEuU25hcHNob3REb25lYgZwcm90bzM");
 
 /**
  * One caller's claim on a cut.
@@ -31,7 +31,7 @@ export type SnapshotTicket = Message<"peer.v1.SnapshotTicket"> & {
   user: string;
 
   /**
-   * See norikv.v1.TxnRequest.implicit. It counts only in `Open` and `Release`.
+   * See norikv.v1.TxnRequest.implicit. It counts only in `Open`, `Pin` and `Release`.
    *
    * @generated from field: bool implicit = 3;
    */
@@ -72,6 +72,14 @@ export type SnapshotView = Message<"peer.v1.SnapshotView"> & {
    * @generated from field: repeated uint32 holder_of_group = 4;
    */
   holderOfGroup: number[];
+
+  /**
+   * Only keys with this prefix may be read. A view from Pin names its one holder for all groups, so that older members
+   * can pass its reads on.
+   *
+   * @generated from field: bytes prefix = 5;
+   */
+  prefix: Uint8Array;
 };
 
 /**
@@ -117,6 +125,35 @@ export const SnapshotOpenRequestSchema: GenMessage<SnapshotOpenRequest> = /*@__P
   messageDesc(file_peer_v1_snapshots, 3);
 
 /**
+ * @generated from message peer.v1.SnapshotPinRequest
+ */
+export type SnapshotPinRequest = Message<"peer.v1.SnapshotPinRequest"> & {
+  /**
+   * @generated from field: peer.v1.SnapshotTicket ticket = 1;
+   */
+  ticket?: SnapshotTicket | undefined;
+
+  /**
+   * @generated from field: uint32 timeout_ms = 2;
+   */
+  timeoutMs: number;
+
+  /**
+   * It contains a whole hash tag.
+   *
+   * @generated from field: bytes prefix = 3;
+   */
+  prefix: Uint8Array;
+};
+
+/**
+ * Describes the message peer.v1.SnapshotPinRequest.
+ * Use `create(SnapshotPinRequestSchema)` to create a new message.
+ */
+export const SnapshotPinRequestSchema: GenMessage<SnapshotPinRequest> = /*@__PURE__*/
+  messageDesc(file_peer_v1_snapshots, 4);
+
+/**
  * @generated from message peer.v1.SnapshotHoldRequest
  */
 export type SnapshotHoldRequest = Message<"peer.v1.SnapshotHoldRequest"> & {
@@ -131,7 +168,7 @@ export type SnapshotHoldRequest = Message<"peer.v1.SnapshotHoldRequest"> & {
  * Use `create(SnapshotHoldRequestSchema)` to create a new message.
  */
 export const SnapshotHoldRequestSchema: GenMessage<SnapshotHoldRequest> = /*@__PURE__*/
-  messageDesc(file_peer_v1_snapshots, 4);
+  messageDesc(file_peer_v1_snapshots, 5);
 
 /**
  * @generated from message peer.v1.SnapshotPosition
@@ -165,7 +202,7 @@ export type SnapshotPosition = Message<"peer.v1.SnapshotPosition"> & {
  * Use `create(SnapshotPositionSchema)` to create a new message.
  */
 export const SnapshotPositionSchema: GenMessage<SnapshotPosition> = /*@__PURE__*/
-  messageDesc(file_peer_v1_snapshots, 5);
+  messageDesc(file_peer_v1_snapshots, 6);
 
 /**
  * A prepared part is named `home.term.counter/group/index`, by its attempt and its log entry.
@@ -207,7 +244,7 @@ export type SnapshotHoldResponse = Message<"peer.v1.SnapshotHoldResponse"> & {
  * Use `create(SnapshotHoldResponseSchema)` to create a new message.
  */
 export const SnapshotHoldResponseSchema: GenMessage<SnapshotHoldResponse> = /*@__PURE__*/
-  messageDesc(file_peer_v1_snapshots, 6);
+  messageDesc(file_peer_v1_snapshots, 7);
 
 /**
  * @generated from message peer.v1.SnapshotReleaseRequest
@@ -243,7 +280,7 @@ export type SnapshotReleaseRequest = Message<"peer.v1.SnapshotReleaseRequest"> &
  * Use `create(SnapshotReleaseRequestSchema)` to create a new message.
  */
 export const SnapshotReleaseRequestSchema: GenMessage<SnapshotReleaseRequest> = /*@__PURE__*/
-  messageDesc(file_peer_v1_snapshots, 7);
+  messageDesc(file_peer_v1_snapshots, 8);
 
 /**
  * @generated from message peer.v1.SnapshotReleaseResponse
@@ -255,6 +292,14 @@ export type SnapshotReleaseResponse = Message<"peer.v1.SnapshotReleaseResponse">
    * @generated from field: repeated uint32 unconfirmed = 1;
    */
   unconfirmed: number[];
+
+  /**
+   * How long after this request the next Hold should be sent. An older member leaves it out, and refuses a Hold for
+   * nine times the duration of the last one.
+   *
+   * @generated from field: optional double rest_ms = 2;
+   */
+  restMs?: number | undefined;
 };
 
 /**
@@ -262,7 +307,7 @@ export type SnapshotReleaseResponse = Message<"peer.v1.SnapshotReleaseResponse">
  * Use `create(SnapshotReleaseResponseSchema)` to create a new message.
  */
 export const SnapshotReleaseResponseSchema: GenMessage<SnapshotReleaseResponse> = /*@__PURE__*/
-  messageDesc(file_peer_v1_snapshots, 8);
+  messageDesc(file_peer_v1_snapshots, 9);
 
 /**
  * @generated from message peer.v1.SnapshotGetRequest
@@ -289,7 +334,7 @@ export type SnapshotGetRequest = Message<"peer.v1.SnapshotGetRequest"> & {
  * Use `create(SnapshotGetRequestSchema)` to create a new message.
  */
 export const SnapshotGetRequestSchema: GenMessage<SnapshotGetRequest> = /*@__PURE__*/
-  messageDesc(file_peer_v1_snapshots, 9);
+  messageDesc(file_peer_v1_snapshots, 10);
 
 /**
  * @generated from message peer.v1.SnapshotValue
@@ -323,7 +368,7 @@ export type SnapshotValue = Message<"peer.v1.SnapshotValue"> & {
  * Use `create(SnapshotValueSchema)` to create a new message.
  */
 export const SnapshotValueSchema: GenMessage<SnapshotValue> = /*@__PURE__*/
-  messageDesc(file_peer_v1_snapshots, 10);
+  messageDesc(file_peer_v1_snapshots, 11);
 
 /**
  * @generated from message peer.v1.SnapshotGetResponse
@@ -342,7 +387,7 @@ export type SnapshotGetResponse = Message<"peer.v1.SnapshotGetResponse"> & {
  * Use `create(SnapshotGetResponseSchema)` to create a new message.
  */
 export const SnapshotGetResponseSchema: GenMessage<SnapshotGetResponse> = /*@__PURE__*/
-  messageDesc(file_peer_v1_snapshots, 11);
+  messageDesc(file_peer_v1_snapshots, 12);
 
 /**
  * @generated from message peer.v1.SnapshotScanRequest
@@ -376,7 +421,7 @@ export type SnapshotScanRequest = Message<"peer.v1.SnapshotScanRequest"> & {
  * Use `create(SnapshotScanRequestSchema)` to create a new message.
  */
 export const SnapshotScanRequestSchema: GenMessage<SnapshotScanRequest> = /*@__PURE__*/
-  messageDesc(file_peer_v1_snapshots, 12);
+  messageDesc(file_peer_v1_snapshots, 13);
 
 /**
  * @generated from message peer.v1.SnapshotScanResponse
@@ -400,7 +445,7 @@ export type SnapshotScanResponse = Message<"peer.v1.SnapshotScanResponse"> & {
  * Use `create(SnapshotScanResponseSchema)` to create a new message.
  */
 export const SnapshotScanResponseSchema: GenMessage<SnapshotScanResponse> = /*@__PURE__*/
-  messageDesc(file_peer_v1_snapshots, 13);
+  messageDesc(file_peer_v1_snapshots, 14);
 
 /**
  * @generated from message peer.v1.SnapshotDescribeRequest
@@ -422,7 +467,7 @@ export type SnapshotDescribeRequest = Message<"peer.v1.SnapshotDescribeRequest">
  * Use `create(SnapshotDescribeRequestSchema)` to create a new message.
  */
 export const SnapshotDescribeRequestSchema: GenMessage<SnapshotDescribeRequest> = /*@__PURE__*/
-  messageDesc(file_peer_v1_snapshots, 14);
+  messageDesc(file_peer_v1_snapshots, 15);
 
 /**
  * @generated from message peer.v1.SnapshotDescribeResponse
@@ -446,7 +491,7 @@ export type SnapshotDescribeResponse = Message<"peer.v1.SnapshotDescribeResponse
  * Use `create(SnapshotDescribeResponseSchema)` to create a new message.
  */
 export const SnapshotDescribeResponseSchema: GenMessage<SnapshotDescribeResponse> = /*@__PURE__*/
-  messageDesc(file_peer_v1_snapshots, 15);
+  messageDesc(file_peer_v1_snapshots, 16);
 
 /**
  * @generated from message peer.v1.SnapshotCloseRequest
@@ -475,7 +520,7 @@ export type SnapshotCloseRequest = Message<"peer.v1.SnapshotCloseRequest"> & {
  * Use `create(SnapshotCloseRequestSchema)` to create a new message.
  */
 export const SnapshotCloseRequestSchema: GenMessage<SnapshotCloseRequest> = /*@__PURE__*/
-  messageDesc(file_peer_v1_snapshots, 16);
+  messageDesc(file_peer_v1_snapshots, 17);
 
 /**
  * Opens and reads the snapshots of clients (docs/rules.md). Only nodes use it. A repeated call is harmless.
@@ -491,6 +536,16 @@ export const Snapshots: GenService<{
   open: {
     methodKind: "unary";
     input: typeof SnapshotOpenRequestSchema;
+    output: typeof SnapshotViewSchema;
+  },
+  /**
+   * Asks the leader of the one group that has a prefix to pin it. An older member responds with UNIMPLEMENTED.
+   *
+   * @generated from rpc peer.v1.Snapshots.Pin
+   */
+  pin: {
+    methodKind: "unary";
+    input: typeof SnapshotPinRequestSchema;
     output: typeof SnapshotViewSchema;
   },
   /**

@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { hasReleased, RELEASES } from './releases.mjs';
+import { missingHistory, RELEASES } from './releases.mjs';
 
 /**
  * @typedef {import('./check-languages.mjs').Context} Context
@@ -43,10 +43,6 @@ async function compareWith(commit, { root, run }) {
 
 /** @type {(context: Context) => import('./check-languages.mjs').Step} */
 export function protocolStep(context) {
-  const missing = RELEASES.map(({ commit }) => commit).filter((commit) => !hasReleased(commit, context.root));
-  if (missing.length > 0) {
-    return [NAME, `use a git clone with the full history (git fetch --unshallow), which has ${missing.join(', ')}`];
-  }
   /** @type {() => Promise<Result>} */
   const compareWithAll = async () => {
     const reports = await Promise.all(
@@ -58,5 +54,5 @@ export function protocolStep(context) {
     const output = reports.join('');
     return { code: output === '' ? 0 : 1, output };
   };
-  return [NAME, compareWithAll];
+  return [NAME, missingHistory(context.root) ?? compareWithAll];
 }

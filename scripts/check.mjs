@@ -9,6 +9,7 @@ import { availableParallelism, tmpdir } from 'node:os';
 import { delimiter, join, resolve } from 'node:path';
 import { languageSteps } from './check-languages.mjs';
 import { protocolStep } from './check-protocol.mjs';
+import { surfaceStep } from './check-surface.mjs';
 
 const root = resolve(import.meta.dirname, '..');
 /** Bounds memory on machines with many cores. */
@@ -85,6 +86,7 @@ const sourceSteps = [
   ['generated code', generatedCode],
   ['protocol lint', () => run('buf', ['lint'], protocol)],
   protocolStep({ root, run }),
+  surfaceStep({ root }),
 ];
 const steps = [
   ...sourceSteps,

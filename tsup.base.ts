@@ -9,8 +9,11 @@ import { writeCommonJs } from './scripts/commonjs.mjs';
 
 type Entries = Readonly<Record<string, string>>;
 const DIST = 'dist';
-/** Declarations take most of a build's time, and only packing needs them. See scripts/build.sh. */
-const HAS_DECLARATIONS = process.env.NORI_DECLARATIONS !== '0';
+/**
+ * Declarations take most of a build's time, and only packing needs them. `0` leaves them out, and `only` adds them to
+ * an existing build, which tests may be running.
+ */
+const { NORI_DECLARATIONS } = process.env;
 /** The paths of tsconfig.base.json, relative to a package. */
 const PATHS = { 'nori-observe/invariants': ['../nori-observe/src/invariants.ts'] };
 
@@ -34,6 +37,10 @@ export const library = (
     noExternal: Object.keys(PATHS),
   };
   const names = Object.keys(entries);
+  const shareDeclarations = async (): Promise<void> => {
+    if (ownTypes) return;
+    for (const name of names) await writeFile(join(DIST, `${name}.d.ts`), `export * from './${name}.cjs';\n`);
+  };
   const [code, declarations]: [Options, Options] = [
     {
       ...common,
@@ -52,8 +59,7 @@ export const library = (
       },
       onSuccess: async () => {
         await writeCommonJs(DIST, names, { sourcemap: true, threads: Object.keys(threads) });
-        if (ownTypes || !HAS_DECLARATIONS) return;
-        for (const name of names) await writeFile(join(DIST, `${name}.d.ts`), `export * from './${name}.cjs';\n`);
+        if (NORI_DECLARATIONS !== '0') await shareDeclarations();
       },
     },
     {
@@ -64,5 +70,6 @@ export const library = (
       dts: { only: true, compilerOptions: { paths: PATHS, noCheck: true } },
     },
   ];
-  return defineConfig(HAS_DECLARATIONS ? [code, declarations] : [code]);
+  if (NORI_DECLARATIONS === 'only') return defineConfig(() => shareDeclarations().then(() => declarations));
+  return defineConfig(NORI_DECLARATIONS === '0' ? [code] : [code, declarations]);
 };

@@ -2,6 +2,7 @@
 // printed. The results are written to checks.json in the folder NORI_REPORTS, if that is set.
 //
 //   node scripts/check.mjs [name …]     only the steps whose name contains one of the given words
+//   node scripts/check.mjs --except …   all other steps
 //   node scripts/check.mjs package      the archives of the built packages, which are not checked by default
 import { spawn } from 'node:child_process';
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -96,7 +97,8 @@ const steps = [
 
 const wanted = process.argv.slice(2);
 const isWanted = ([name]) => wanted.some((word) => name.toLowerCase().includes(word.toLowerCase()));
-const selected = wanted.length === 0 ? sourceSteps : steps.filter(isWanted);
+const isExclusion = wanted.length === 0 || wanted[0] === '--except';
+const selected = isExclusion ? sourceSteps.filter((step) => !isWanted(step)) : steps.filter(isWanted);
 const results = [];
 
 async function runStep(name, step) {

@@ -92,7 +92,7 @@ if (import.meta.url === pathToFileURL(process.argv[1]).href) {
   const remedies = lines.map((line) => JSON.parse(line));
 
   // The static tests ignore the arguments that select tests, so they must not hide that none was selected.
-  const selectable = folders.filter((folder) => !['check', 'packaging'].includes(basename(folder)));
+  const selectable = folders.filter((folder) => !['check', 'lint', 'static', 'packaging'].includes(basename(folder)));
   const isEmpty = selectable.length > 0 && count(reportOf(selectable), [], 0).passed === 0;
   if (isEmpty) console.log('failed  no test of these tiers passed. `npx vitest run FILE` runs a file of any tier.');
   const { passed, failed, skipped } = count(report, checks, isEmpty ? 1 : Number(exitCode));

@@ -71,7 +71,7 @@ const simulationSteps = (seeds) => {
 
 const randomSteps = (times) => {
   if (!COUNT.test(times)) wrong('--random must be a number of runs, such as 5');
-  const env = { NORI_LONG: 1, NORI_TIERS: 'unit,integration' };
+  const env = { NORI_LONG: 1, NORI_TIERS: 'unit,integration,simulation' };
   return Array.from({ length: Number(times) }, (_, run) => step({ ...env, NORI_FIRST_SEED: first + run * RANGE }));
 };
 

@@ -4,14 +4,18 @@
 #
 #   sh scripts/test.sh TIER[,TIER…] [arguments of vitest]
 #
-# `check` is the static checks, `packaging` checks the archives, and `oldest-node` runs scripts/oldest-node.sh. `all` is
-# every tier, with the long forms of the tests.
+# `check` is the static checks, and `lint` those of them that are not the tier `static`. `packaging` checks the archives,
+# `declarations` emits the type declarations, and `oldest-node` runs scripts/oldest-node.sh. `all` is every tier, with
+# the long forms of the tests.
+#
+# `+TIER[+TIER…]` runs in the background, on the processor time that the following tiers leave idle. It first waits for
+# the previous such group. It suits only tiers without real deadlines.
 set -eu
 cd "$(dirname "$0")/.."
 tiers=$(echo "$1" | tr , ' ')
 shift
 if [ "$tiers" = all ]; then
-  tiers='check packaging unit smoke integration long oldest-node mutants e2e sdks release'
+  tiers='check packaging unit smoke integration simulation long oldest-node +mutants e2e sdks release'
   export NORI_LONG=1
 fi
 
@@ -20,42 +24,42 @@ fi
 case "$tiers" in
   *packaging* | *long* | *release*) sh scripts/build.sh && node scripts/bundle.mjs ;;
   *) sh scripts/build.sh --no-declarations ;;
-esac || exit 1
-
-# run_tier TIER [arguments of vitest]
-run_tier() {
-  name=$1 code=0 started=$(date +%s)
-  shift
-  export NORI_REPORTS="$PWD/.reports/$name"
-  rm -rf "$NORI_REPORTS"
-  mkdir "$NORI_REPORTS"
-  case "$name" in
-    check) node scripts/check.mjs ;;
-    packaging) node scripts/check.mjs package ;;
-    oldest-node) sh scripts/oldest-node.sh ;;
-    mutants) NORI_TIERS=$name nice -n 19 vitest run ${1:+--passWithNoTests} "$@" ;;
-    *) NORI_TIERS=$name vitest run ${1:+--passWithNoTests} "$@" ;;
-  esac || code=1
-  say "$name took $(($(date +%s) - started)) s"
-  return "$code"
+esac || {
+  echo '0 passed, 1 failed'
+  exit 1
 }
 
 status=0
-mutants=
+background=
+
+await_background() {
+  [ -n "$background" ] || return 0
+  wait "$background" || status=1
+  background=
+  cat .reports/background.log
+}
+
+# start_background 'TIER…' [arguments of vitest]
+# Linux may schedule by session first, and each node of a test has its own. So these tiers need one of low priority.
+start_background() {
+  await_background
+  # shellcheck disable=SC2016 # for the inner shell
+  $(command -v setsid) sh -c '[ "$0" = shared ] || echo 19 2>/dev/null >/proc/self/autogroup; exec nice -n 19 "$@"' \
+    "$(command -v setsid || echo shared)" sh scripts/tiers.sh "$@" >.reports/background.log 2>&1 &
+  background=$!
+}
+
+trap '[ -z "$background" ] || kill -s TERM -- "-$background" "$background" 2>/dev/null || :' EXIT
+trap 'exit 130' HUP INT TERM
+
 for tier in $tiers; do
-  if [ "$tier" = mutants ]; then
-    # The simulations have no real deadlines, so they get the processor time that the following tiers leave idle.
-    run_tier mutants "$@" >.reports/mutants.log 2>&1 &
-    mutants=$!
-  else
-    run_tier "$tier" "$@" || status=1
-  fi
+  case "$tier" in
+    +*) start_background "$(echo "$tier" | tr + ' ')" "$@" ;;
+    *) sh scripts/tiers.sh "$tier" "$@" || status=1 ;;
+  esac
 done
-if [ -n "$mutants" ]; then
-  wait "$mutants" || status=1
-  cat .reports/mutants.log
-fi
+await_background
 if [ "$status" -ne 0 ]; then say 'FAILED, see above.'; fi
-# shellcheck disable=SC2086 # several tiers
-node scripts/count-tests.mjs "$status" $tiers || status=1
+# shellcheck disable=SC2046 # several tiers
+node scripts/count-tests.mjs "$status" $(echo "$tiers" | tr + ' ') || status=1
 exit "$status"

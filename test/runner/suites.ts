@@ -3,7 +3,17 @@ import { existsSync } from 'node:fs';
 import { join, posix } from 'node:path';
 import { filesBelow, readText, root } from '../workspace.js';
 
-export type Tier = 'static' | 'unit' | 'smoke' | 'integration' | 'e2e' | 'sdks' | 'long' | 'release' | 'mutants';
+export type Tier =
+  | 'static'
+  | 'unit'
+  | 'smoke'
+  | 'integration'
+  | 'simulation'
+  | 'e2e'
+  | 'sdks'
+  | 'long'
+  | 'release'
+  | 'mutants';
 
 interface TierRules {
   /** The folders below `test/` whose files belong to the tier, unless their suffix names another. */
@@ -20,6 +30,8 @@ export const TIERS: Readonly<Record<Tier, TierRules>> = {
   unit: {},
   smoke: { runsAlone: true },
   integration: { folders: ['cli'] },
+  // Each file uses every core.
+  simulation: { runsAlone: true },
   e2e: { folders: ['cluster', 'end-to-end'], runsAlone: true },
   sdks: { folders: ['clients'], runsAlone: true, downloads: true },
   long: { downloads: true },

@@ -1,5 +1,5 @@
-// Checks the README's claims in the simulator. `NORI_HOURS=24` extends the false positive test to a virtual day, with
-// 10 and 100 members.
+// Checks the README's claims in the simulator. The long form of the false positive test has 10 and 100 members, and
+// `NORI_HOURS=24` extends it to a virtual day.
 import {
   InvariantChecker,
   measureDetection,
@@ -9,10 +9,10 @@ import {
   type SimulationOptions,
   tryLifeguard,
 } from 'nori-swim/sim';
-import { seedFromEnv } from 'nori-testkit';
+import { IS_LONG, seedFromEnv } from 'nori-testkit';
 import { describe, expect, test } from 'vitest';
 
-const LONG = process.env.NORI_HOURS !== undefined;
+const LONG = IS_LONG || process.env.NORI_HOURS !== undefined;
 const HOUR_MS = 3_600_000;
 
 function checked(options: SimulationOptions): { sim: Simulation; checker: InvariantChecker } {

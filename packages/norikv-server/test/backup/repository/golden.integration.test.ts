@@ -4,6 +4,7 @@ import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Keyring, nodeFileSystem, systemClock } from 'nori-io';
+import { IS_LONG } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { Repository } from '../../../src/backup/repository/repository.js';
 import { verifyRepository } from '../../../src/backup/repository/verify.js';
@@ -31,6 +32,9 @@ const decodeRow = (line: string): unknown[] => {
   return [field('key'), field('value'), row.version.term, row.version.index, row.expiresAtMs ?? 0];
 };
 
+/** Starting a node takes most of the time, so the short form does it for the oldest and the newest repository. */
+const STARTED = ['backups-1.br', 'backups-2-level-11.br'];
+
 test.each(readdirSync(FOLDER))('%s: is whole, and restores every key and user', (name) =>
   withDirectory(async (dir) => {
     const store = new DirectoryStore(nodeFileSystem, join(dir, 'backups'));
@@ -57,6 +61,7 @@ test.each(readdirSync(FOLDER))('%s: is whole, and restores every key and user', 
       expect(user?.name).toBe(id === 'b1' ? undefined : 'shop');
     }
 
+    if (!IS_LONG && set === undefined && !STARTED.includes(name)) return;
     const restored = await norikv(['restore', store.location, '--data-dir', join(dir, 'data'), '--node-id', 'n1'], {
       env: keyVariables(keyOfGolden(name)),
     });

@@ -1,7 +1,7 @@
 // The long tests. Unlike the tiers, which repeat fixed seeds, the soak starts from a fresh one unless `--seed` is
 // given.
 //
-//   npm run soak -- --hours N [--nodes 3,5] [--faults identity]
+//   npm run soak -- --hours N [--nodes 3,5] [--groups 1] [--faults identity]
 //     injects faults into clusters of real nodes (packages/norikv-server/test/cluster), until the first failure
 //   npm run soak -- --simulations N
 //     runs N seeds of the cluster, multi-Raft and Raft core simulations
@@ -18,7 +18,7 @@ import { randomInt } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 
-const USAGE = `usage: npm run soak -- --hours N [--nodes 3,5] [--faults identity] [--seed S]
+const USAGE = `usage: npm run soak -- --hours N [--nodes 3,5] [--groups 1] [--faults identity] [--seed S]
        npm run soak -- [--simulations N] [--random N] [--mutants raft|cluster|all] [--crashes N] [--membership] [--seed S]`;
 const COUNT = /^[1-9]\d*$/;
 
@@ -31,7 +31,7 @@ const wrong = (text) => {
 };
 
 const read = () => {
-  const strings = ['hours', 'nodes', 'seed', 'faults', 'simulations', 'random', 'mutants', 'crashes'];
+  const strings = ['hours', 'nodes', 'groups', 'seed', 'faults', 'simulations', 'random', 'mutants', 'crashes'];
   const options = Object.fromEntries(strings.map((name) => [name, { type: 'string' }]));
   try {
     return parseArgs({ options: { ...options, membership: { type: 'boolean' } } }).values;
@@ -50,11 +50,13 @@ const fileOf = (name) => {
 /** One run of vitest. */
 const step = (env, ...tests) => ({ env, files: tests.map(fileOf) });
 
-const faultSteps = ({ hours, nodes = '3,5', faults }) => {
+const faultSteps = ({ hours, nodes = '3,5', groups, faults }) => {
   if (!(Number(hours) > 0)) wrong('--hours must be a number above 0');
   if (!/^[1-9]\d?(,[1-9]\d?)*$/.test(nodes)) wrong('--nodes must be numbers of nodes, such as 5 or 3,5');
   if (faults !== undefined && faults !== 'identity') wrong('--faults must be identity, or be left out for all faults');
   const env = { NORI_SOAK_MINUTES: Number(hours) * 60, NORI_SOAK_NODES: nodes };
+  if (groups !== undefined && !COUNT.test(groups)) wrong('--groups must be a number of Raft groups, such as 1');
+  if (groups !== undefined) env.NORI_SOAK_GROUPS = groups;
   if (faults !== undefined) env.NORI_SOAK_FAULTS = faults;
   return [step(env, 'norikv-server/cluster/nemesis')];
 };

@@ -12,11 +12,14 @@ import { FencedLock } from './workload/fenced-lock.js';
 import { runRound } from './workload/round.js';
 import { Transfers } from './workload/transfers.js';
 import { WatchedKeys } from './workload/watched-keys.js';
+import { WholeTransactions } from './workload/whole-transactions.js';
 
 const SOAK_MINUTES = Number(process.env.NORI_SOAK_MINUTES ?? 0);
 /** The cluster sizes to test. A soak divides its time among them. */
 const NODES = (process.env.NORI_SOAK_NODES ?? (SOAK_MINUTES > 0 ? '3,5' : '3')).split(',').map(Number);
 const KINDS = process.env.NORI_SOAK_FAULTS === 'identity' ? IDENTITY_KINDS : SOAK_MINUTES > 0 ? SOAK_KINDS : undefined;
+/** Undefined: two for each worker. */
+const GROUPS = process.env.NORI_SOAK_GROUPS;
 const FAULTS_MS = 20_000;
 const PHASE_MS = 180_000;
 /** The exit code of `norikv check` while a replica is still being copied. */
@@ -35,7 +38,7 @@ afterEach(async () => {
 /** Starts a cluster, and waits until every worker has its share of the replicas. */
 const startCluster = async (nodes: number, workers: number, isSpread: boolean): Promise<void> => {
   // A short replace-after-s keeps replicas moving all the time.
-  const args = ['--replace-after-s', '1', '--replication-groups', String(2 * nodes * workers)];
+  const args = ['--replace-after-s', '1', '--replication-groups', GROUPS ?? String(2 * nodes * workers)];
   if (isSpread) args.push(...SPREAD);
   cluster = await ServerCluster.start({ nodes, workers, tls: true, clientProxies: true, args });
   const leastShare = async (): Promise<number> => {
@@ -46,7 +49,8 @@ const startCluster = async (nodes: number, workers: number, isSpread: boolean): 
     );
     return Math.min(...counts) / (replicas.length / counts.length);
   };
-  await expect.poll(leastShare, WAIT).toBeGreaterThan(0.75);
+  // Fewer groups than workers cannot be shared evenly.
+  if (GROUPS === undefined) await expect.poll(leastShare, WAIT).toBeGreaterThan(0.75);
 };
 
 /** Stale reads do not reach the replicas of every worker, so the command compares them. */
@@ -65,7 +69,8 @@ const recordedRound = async (one: ServerCluster, seed: number, name: string): Pr
   const rng = new Rng(seed);
   const load = new Load(one, rng.fork(), name);
   const before = await one.replicas(1);
-  const parts = [load, ...[Transfers, WatchedKeys, FencedLock].map((Kind) => new Kind(one, rng.fork(), name))];
+  const kinds = [Transfers, WatchedKeys, FencedLock, ...(GROUPS === '1' ? [WholeTransactions] : [])];
+  const parts = [load, ...kinds.map((Kind) => new Kind(one, rng.fork(), name))];
   const log = (what: string): void => {
     events.push(`${Math.round(performance.now() - startMs)} ms: ${what}`);
     if (process.env.NORI_VERBOSE !== undefined) process.stdout.write(`${name}, ${events.at(-1)}\n`);

@@ -4,6 +4,7 @@ import { IS_LONG } from 'nori-testkit';
 import {
   FIRST_TXN_SEED,
   firstSeedOf,
+  ONE_GROUP_ROTATION,
   PROFILES,
   type ProfileName,
   placementOf,
@@ -24,10 +25,12 @@ const ONLY_LONG: readonly ProfileName[] = [
   ...(['crossLocks', 'crossBackups', 'scanWorkersGathered'] as const),
   ...(['viewSteps', 'viewWorkers', 'viewMoves', 'viewBackups', 'viewUpgrade', 'viewRepairs', 'viewClocks'] as const),
   ...(['viewImpaired', 'viewFullDisks', 'keylessJoins'] as const),
+  ...ONE_GROUP_ROTATION.slice(1),
 ];
 const skipped = [...QUICK_PROFILES, ...ONLY_LONG];
 const others = (Object.keys(PROFILES) as ProfileName[]).filter((name) => !skipped.includes(name));
 const crossGroup = seedsOf(undefined, firstSeedOf('crossMixed'), 16);
+const oneGroup = IS_LONG ? seedsOf(ONE_GROUP_ROTATION, 1, ONE_GROUP_ROTATION.length) : [];
 const more = IS_LONG ? [...seedsOf(undefined, 1, 50), ...seedsOf(undefined, FIRST_TXN_SEED, 16), ...crossGroup] : [];
 /** Three seeds in a row have all placements. */
 const placements = (IS_LONG ? ['leaders', 'txnLeaders', 'impaired'] : ['leaders', 'impaired']).flatMap((name) =>
@@ -42,7 +45,17 @@ const views = IS_LONG ? seedsOf(undefined, firstSeedOf('viewMixed'), 16) : [];
 const seedOf = (name: ProfileName): number =>
   seedsOf([name], 1, 1, (seed) => name !== 'viewSchedules' || placementOf(seed) === 'spread')[0]!;
 const seeds = [
-  ...new Set([...large, ...others.map(seedOf), ...placements, ...copies, ...scans, ...keyless, ...views, ...more]),
+  ...new Set([
+    ...large,
+    ...others.map(seedOf),
+    ...placements,
+    ...copies,
+    ...scans,
+    ...keyless,
+    ...views,
+    ...oneGroup,
+    ...more,
+  ]),
 ];
 
 testSeeds(`${seeds.length} seeds of the other profiles`, seeds, availableParallelism());

@@ -549,7 +549,22 @@ const VIEWS = {
   viewFullDisks: withViews({ ...BASIC.fullDisks, checksLeaders: false, restMs: 400 }),
 } satisfies Record<string, Profile>;
 
-export const PROFILES = { ...BASIC, ...CROSS_GROUP, ...VIEWS, ...LARGE_COPIES, ...SCAN_WORKERS };
+const inOneGroup = (profile: Profile): Profile => ({ ...profile, groups: 1 });
+
+const ONE_GROUP = {
+  oneGroup: inOneGroup(VIEWS.viewMixed),
+  oneGroupSteps: inOneGroup(VIEWS.viewSteps),
+  oneGroupMoves: inOneGroup(VIEWS.viewMoves),
+  oneGroupRepairs: inOneGroup(VIEWS.viewRepairs),
+  oneGroupBackups: inOneGroup(VIEWS.viewBackups),
+  oneGroupWorkers: inOneGroup(VIEWS.viewWorkers),
+  oneGroupLocks: inOneGroup(BASIC.txnLocks),
+  oneGroupExpiries: inOneGroup(BASIC.txnExpiries),
+  oneGroupShortHistory: inOneGroup(BASIC.txnShortHistory),
+  oneGroupRetries: inOneGroup(BASIC.txnRetries),
+} satisfies Record<string, Profile>;
+
+export const PROFILES = { ...BASIC, ...CROSS_GROUP, ...VIEWS, ...ONE_GROUP, ...LARGE_COPIES, ...SCAN_WORKERS };
 
 export type ProfileName = keyof typeof PROFILES;
 
@@ -601,6 +616,9 @@ const RESTORED_OFFSET = 70_000;
 const VIEWS_OFFSET = 50_000;
 /** In a range without transactions, the thousand seeds from this offset on select `thirtyNodes`. */
 const THIRTY_NODES_OFFSET = 65_000;
+/** In a range with transactions, the thousand seeds from this offset on select the profiles with one Raft group. */
+const ONE_GROUP_OFFSET = 68_000;
+export const ONE_GROUP_ROTATION = Object.keys(ONE_GROUP) as readonly ProfileName[];
 const VIEW_ROTATION = [
   ...Object.keys(VIEWS),
   ...['viewMixed', 'viewMixed', 'viewSteps', 'viewWorkers', 'viewSteps'],
@@ -613,6 +631,9 @@ export const profileOf = (seed: number): ProfileName => {
     return hasTransactions ? 'fullDisks' : offset < FULL_DISKS_OFFSET + 500 ? 'encrypted' : 'keylessJoins';
   }
   if (!hasTransactions && offset >= THIRTY_NODES_OFFSET && offset < THIRTY_NODES_OFFSET + 1000) return 'thirtyNodes';
+  if (hasTransactions && offset >= ONE_GROUP_OFFSET && offset < ONE_GROUP_OFFSET + 1000) {
+    return ONE_GROUP_ROTATION[offset % ONE_GROUP_ROTATION.length]!;
+  }
   if (hasTransactions && offset >= VIEWS_OFFSET && offset < FULL_DISKS_OFFSET) {
     return VIEW_ROTATION[(offset - VIEWS_OFFSET) % VIEW_ROTATION.length]!;
   }

@@ -52,7 +52,8 @@ export class Expiries {
   #isStopped = false;
 
   constructor(deps: ExpiriesDependencies) {
-    this.#context = { ...deps, backlog: { nextMs: 0, hasWrites: false }, memory: { freeBytes: DUE_KEYS_BYTES_MAX } };
+    const backlog = { nextMs: 0, hasWrites: false, hasOneGroup: false };
+    this.#context = { ...deps, backlog, memory: { freeBytes: DUE_KEYS_BYTES_MAX } };
     this.#lagGauge = deps.meter.gauge('kv_expiry_lag_seconds', undefined, {
       help: 'How far expiry events are behind, in the Raft groups that this node leads.',
     });
@@ -142,6 +143,7 @@ export class Expiries {
       if (maySweep(group)) lagMs = Math.max(lagMs, this.#lagMs(group));
     }
     backlog.hasWrites = writes >= BUSY_WRITES_MIN;
+    backlog.hasOneGroup = this.#replicas.size === 1;
     this.#lagGauge.set(lagMs / 1000);
     void this.#buildAll();
   }

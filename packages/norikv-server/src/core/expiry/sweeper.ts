@@ -41,6 +41,8 @@ export interface SweeperContext {
     nextMs: number;
     /** Whether the node has applied more than a few writes in the last second. */
     hasWrites: boolean;
+    /** Whether it has one group, whose sweeps are larger because no others run while one is committed. */
+    hasOneGroup: boolean;
   };
 }
 
@@ -164,7 +166,7 @@ export class Sweeper {
     if (startMs > this.#notBeforeMs + TIMER_MAX_MS) this.#added = 0;
     // Keys up to the applied time need no tombstones, and in a busy group that time is recent.
     const toMs = this.nextMs <= appliedMs && this.#added > 0 && nowMs - appliedMs < INTERVAL_MS ? appliedMs : nowMs;
-    const limit = Math.min(SWEEP_KEYS + this.#added, SWEEP_KEYS_MAX);
+    const limit = backlog.hasOneGroup ? SWEEP_KEYS_MAX : Math.min(SWEEP_KEYS + this.#added, SWEEP_KEYS_MAX);
     const isBusy = this.#added > SWEEP_KEYS;
     this.#earliestAddedMs = Number.POSITIVE_INFINITY;
     this.#added = 0;

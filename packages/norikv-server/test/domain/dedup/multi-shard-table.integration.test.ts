@@ -150,3 +150,13 @@ test('decoding refuses more outcomes than the limit allows', () => {
   writer.varint(2 ** 40);
   expect(() => decoded(writer.view())).toThrow(RangeError);
 });
+
+test('a single group keeps the result of every write that a leader admits at once, from all its connections', () => {
+  const [CONNECTIONS, WRITES] = [4096, 100_000];
+  const outcomes = new DedupTable(MULTI_SHARD_LIMITS);
+  const writes = Array.from({ length: WRITES }, (_, i) =>
+    write(clientId(i % CONNECTIONS), 1 + Math.floor(i / CONNECTIONS)),
+  );
+  for (const [index, each] of writes.entries()) outcomes.record(each, done(index));
+  expect(writes.filter((each, index) => outcomes.outcomeOf(each)?.index !== index)).toEqual([]);
+});

@@ -562,6 +562,9 @@ const ONE_GROUP = {
   oneGroupExpiries: inOneGroup(BASIC.txnExpiries),
   oneGroupShortHistory: inOneGroup(BASIC.txnShortHistory),
   oneGroupRetries: inOneGroup(BASIC.txnRetries),
+  oneGroupFullDisks: inOneGroup(VIEWS.viewFullDisks),
+  oneGroupLargeMove: inOneGroup(LARGE_COPIES.largeMoveGathered),
+  oneGroupPacedReturn: inOneGroup(LARGE_COPIES.pacedReturn),
 } satisfies Record<string, Profile>;
 
 export const PROFILES = { ...BASIC, ...CROSS_GROUP, ...VIEWS, ...ONE_GROUP, ...LARGE_COPIES, ...SCAN_WORKERS };
@@ -632,7 +635,7 @@ export const profileOf = (seed: number): ProfileName => {
   }
   if (!hasTransactions && offset >= THIRTY_NODES_OFFSET && offset < THIRTY_NODES_OFFSET + 1000) return 'thirtyNodes';
   if (hasTransactions && offset >= ONE_GROUP_OFFSET && offset < ONE_GROUP_OFFSET + 1000) {
-    return ONE_GROUP_ROTATION[offset % ONE_GROUP_ROTATION.length]!;
+    return ONE_GROUP_ROTATION[(offset - ONE_GROUP_OFFSET) % ONE_GROUP_ROTATION.length]!;
   }
   if (hasTransactions && offset >= VIEWS_OFFSET && offset < FULL_DISKS_OFFSET) {
     return VIEW_ROTATION[(offset - VIEWS_OFFSET) % VIEW_ROTATION.length]!;

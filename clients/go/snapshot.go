@@ -2,8 +2,10 @@ package norikv
 
 import (
 	"context"
+	"errors"
 	"iter"
 	"runtime"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -27,7 +29,8 @@ func InSnapshot() ReadOption {
 	}
 }
 
-// Snapshot holds all keys at one instant. Keys do not expire in it. It is safe for concurrent use.
+// Snapshot holds all keys, or those with a prefix, at one instant. Keys do not expire in it. It is safe for concurrent
+// use.
 //
 // It ends with Close, or a minute after its last read. Reads fail with [ErrCompacted] if the cluster has ended or lost
 // it.
@@ -38,7 +41,9 @@ type Snapshot struct {
 
 // snapshotView is what a core needs to close a snapshot. It does not keep a dropped Client from being collected.
 type snapshotView struct {
-	bytes    []byte
+	bytes []byte
+	// An older node ignores the prefix, so the client checks the reads too. It also routes renewals and the close.
+	prefix   string
 	isClosed atomic.Bool
 	closing  sync.Once
 }
@@ -47,10 +52,19 @@ type snapshotView struct {
 // overwritten values for it. ctx applies only to opening it.
 //
 // It fails with [ErrResourceExhausted] if too many are open, and with [ErrUnimplemented] if a node is too old.
-func (c *Client) Snapshot(ctx context.Context) (*Snapshot, error) { return c.snapshot(ctx, false) }
+func (c *Client) Snapshot(ctx context.Context) (*Snapshot, error) { return c.snapshot(ctx, "", false) }
+
+// SnapshotPrefix is like [Client.Snapshot], for the keys with a prefix. Other reads fail with [ErrInvalidArgument]. With
+// a whole hash tag in the prefix, the snapshot needs only that tag's Raft group.
+func (c *Client) SnapshotPrefix(ctx context.Context, prefix string) (*Snapshot, error) {
+	if len(prefix) > keyBytesMax {
+		return nil, invalid("The prefix has %d bytes; the limit is %d", len(prefix), keyBytesMax)
+	}
+	return c.snapshot(ctx, prefix, false)
+}
 
 // An implicit snapshot serves one scan. At their limit of snapshots, the nodes may end it if it is idle.
-func (c *Client) snapshot(ctx context.Context, isImplicit bool) (*Snapshot, error) {
+func (c *Client) snapshot(ctx context.Context, prefix string, isImplicit bool) (*Snapshot, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, contextError(err, "nothing was sent")
 	}
@@ -58,7 +72,7 @@ func (c *Client) snapshot(ctx context.Context, isImplicit bool) (*Snapshot, erro
 	opened := make(chan error, 1)
 	go func() {
 		var err error
-		snapshot, err = c.openSnapshot(ctx, isImplicit)
+		snapshot, err = c.openSnapshot(ctx, prefix, isImplicit)
 		opened <- err
 	}()
 	select {
@@ -80,18 +94,30 @@ func (c *Client) snapshot(ctx context.Context, isImplicit bool) (*Snapshot, erro
 }
 
 // openSnapshot ignores cancellation, because only the response lets the client close the snapshot.
-func (c *Client) openSnapshot(ctx context.Context, isImplicit bool) (*Snapshot, error) {
+func (c *Client) openSnapshot(ctx context.Context, prefix string, isImplicit bool) (*Snapshot, error) {
 	detached, cancel := context.WithDeadline(context.WithoutCancel(ctx), c.deadlineOf(ctx))
 	defer cancel()
-	request := &norikvpb.TxnRequest{OpenView: norikvpb.ViewKind_VIEW_KIND_SNAPSHOT, Implicit: isImplicit}
+	request := &norikvpb.TxnRequest{
+		OpenView: norikvpb.ViewKind_VIEW_KIND_SNAPSHOT, Implicit: isImplicit, SnapshotPrefix: []byte(prefix),
+	}
 	response, err := c.sendToView(detached, request)
 	if err != nil {
 		return nil, err
 	}
-	s := &Snapshot{c, &snapshotView{bytes: response.View}}
+	return c.newSnapshot(response.View, prefix), nil
+}
+
+func (c *Client) newSnapshot(view []byte, prefix string) *Snapshot {
+	s := &Snapshot{c, &snapshotView{bytes: view, prefix: prefix}}
 	c.snapshots.Store(s.view, nil)
 	runtime.AddCleanup(s, c.snapshots.Delete, any(s.view))
-	return s, nil
+	return s
+}
+
+// signal renews or closes the snapshot, and ignores a failure.
+func (s *Snapshot) signal(ctx context.Context, closes bool) {
+	request := &norikvpb.TxnRequest{View: s.view.bytes, CloseView: closes, SnapshotPrefix: []byte(s.view.prefix)}
+	_, _ = s.client.sendToView(ctx, request)
 }
 
 // Close lets the nodes free the snapshot's space. It is idempotent, takes at most a second, and always returns nil.
@@ -100,7 +126,7 @@ func (s *Snapshot) Close() error {
 		s.view.isClosed.Store(true)
 		ctx, cancel := context.WithTimeout(context.Background(), snapshotCloseMax)
 		defer cancel()
-		_, _ = s.client.sendToView(ctx, &norikvpb.TxnRequest{View: s.view.bytes, CloseView: true})
+		s.signal(ctx, true)
 		s.client.snapshots.Delete(s.view)
 	})
 	return nil
@@ -159,20 +185,34 @@ func (s *Snapshot) read(ctx context.Context, keys []string) ([]ReadResult, error
 	if err := s.checkOpen(ctx); err != nil {
 		return nil, err
 	}
+	for _, key := range keys {
+		if !strings.HasPrefix(key, s.view.prefix) {
+			return nil, invalid("A key is outside the snapshot's prefix; open a snapshot with a shorter prefix, or none")
+		}
+	}
 	return readInParts(keys, func(request *norikvpb.TxnRequest) (*norikvpb.TxnResponse, error) {
 		request.View = s.view.bytes
 		return s.client.sendToView(ctx, request)
 	})
 }
 
-var errStaleView = invalid("Reads in a snapshot or a transaction are never stale; remove Stale")
+var (
+	errStaleView      = invalid("Reads in a snapshot or a transaction are never stale; remove Stale")
+	errNoSnapshotPage = errors.New("the node has read the page without a snapshot")
+)
 
 // scanSnapshot runs a scan in a snapshot of its own.
 func (c *Client) scanSnapshot(ctx context.Context, scan *scan, take pageFunc) error {
 	if scan.isStale() {
 		return errStaleView
 	}
-	s, err := c.snapshot(ctx, true)
+	prefix := scan.keys.Prefix
+	if hashTagOf(prefix) != prefix {
+		if isDone, err := c.openWithPage(ctx, scan, take); isDone {
+			return err
+		}
+	}
+	s, err := c.snapshot(ctx, prefix, true)
 	if err != nil {
 		return err
 	}
@@ -186,20 +226,55 @@ func (c *Client) scanSnapshot(ctx context.Context, scan *scan, take pageFunc) er
 	return s.runScan(ctx, scan, take)
 }
 
+// openWithPage runs a scan within one hash tag, whose first page opens the snapshot. A short scan thus takes a single
+// request. It reports false if the node is too old for that.
+func (c *Client) openWithPage(ctx context.Context, scan *scan, take pageFunc) (bool, error) {
+	running, stop := context.WithCancel(ctx)
+	defer stop()
+	var s *Snapshot
+	scan.request.Consistency = 0
+	err := scan.run(take, func() (*norikvpb.ScanResponse, error) {
+		if s != nil {
+			return s.fetchPage(ctx, scan.request)
+		}
+		scan.request.OpenSnapshot = true
+		page, err := c.fetchPage(ctx, scan.request)
+		scan.request.OpenSnapshot = false
+		if err == nil && page.Covered == nil {
+			return nil, errNoSnapshotPage
+		}
+		if len(page.View) > 0 {
+			s = c.newSnapshot(page.View, scan.keys.Prefix)
+			scan.request.View = page.View
+			// The caller does not wait for the close, which would double the time of a scan with a limit.
+			context.AfterFunc(running, func() { s.Close() })
+			go s.renew(running, scan)
+		}
+		return page, err
+	})
+	return !errors.Is(err, errNoSnapshotPage), err
+}
+
 func (s *Snapshot) runScan(ctx context.Context, scan *scan, take pageFunc) error {
 	if scan.isStale() {
 		return errStaleView
+	}
+	has := func(bound string) bool { return strings.HasPrefix(bound, s.view.prefix) }
+	if keys := scan.keys; !has(keys.Prefix) && (!has(keys.Start) || !has(keys.End)) {
+		return invalid("The range reaches outside the snapshot's prefix; give the scan that prefix")
 	}
 	scan.request.View, scan.request.Consistency = s.view.bytes, 0
 	running, stop := context.WithCancel(ctx)
 	defer stop()
 	go s.renew(running, scan)
-	return scan.run(take, func() (*norikvpb.ScanResponse, error) {
-		if err := s.checkOpen(ctx); err != nil {
-			return nil, err
-		}
-		return s.client.fetchPage(ctx, scan.request)
-	})
+	return scan.run(take, func() (*norikvpb.ScanResponse, error) { return s.fetchPage(ctx, scan.request) })
+}
+
+func (s *Snapshot) fetchPage(ctx context.Context, request *norikvpb.ScanRequest) (*norikvpb.ScanResponse, error) {
+	if err := s.checkOpen(ctx); err != nil {
+		return nil, err
+	}
+	return s.client.fetchPage(ctx, request)
 }
 
 // renew keeps the snapshot alive while a slow loop works through a page. The next page reports a lost snapshot.
@@ -209,7 +284,7 @@ func (s *Snapshot) renew(ctx context.Context, scan *scan) {
 			return
 		}
 		attempt, cancel := context.WithTimeout(ctx, snapshotRenewal)
-		_, _ = s.client.sendToView(attempt, &norikvpb.TxnRequest{View: s.view.bytes})
+		s.signal(attempt, false)
 		cancel()
 	}
 }

@@ -109,3 +109,39 @@ func TestInSnapshotIsRefusedWhereItWouldHaveNoEffect(t *testing.T) {
 		wantCode(w.T, err, ErrInvalidArgument)
 	})
 }
+
+func TestTheFirstPageOfAHashTagOpensItsSnapshot(t *testing.T) {
+	simulate(t, oneNode, func(w *network) {
+		db := w.connect()
+		servePage := func(opens bool, view, response string) {
+			n, frame := w.arrival()
+			request := new(norikvpb.ScanRequest)
+			if proto.Unmarshal(frame.Scans[0], request) != nil || request.OpenSnapshot != opens ||
+				string(request.View) != view {
+				w.Errorf("the scan is %v", request)
+			}
+			n.value(frame, must(proto.Marshal(parsed(new(norikvpb.ScanResponse), response))))
+		}
+		count := func() (int64, error) { return db.Count(w.Context(), Range{Prefix: "{t}"}, InSnapshot()) }
+		const prefix = ` snapshot_prefix: "{t}"`
+
+		result := returning(w, 2, count)
+		servePage(true, "", `count: 2 covered {}`)
+		w.wantSuccess(<-result)
+		w.wantNoFrames(time.Minute)
+
+		result = returning(w, 3, count)
+		servePage(true, "", `count: 2 covered {} next_token: "t" view: "v"`)
+		servePage(false, "v", `count: 1 covered {}`)
+		w.wantSuccess(<-result)
+		w.serveTxn(closeSnapshot+prefix, "")
+
+		// An older node.
+		result = returning(w, 1, count)
+		servePage(true, "", `count: 9`)
+		w.serveTxn(openSnapshot+` implicit: true`+prefix, snapshotV)
+		servePage(false, "v", `count: 1 covered {}`)
+		w.serveTxn(closeSnapshot+prefix, "")
+		w.wantSuccess(<-result)
+	})
+}

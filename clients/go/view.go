@@ -20,7 +20,7 @@ func (c *Client) sendToView(ctx context.Context, request *norikvpb.TxnRequest) (
 	} else if len(request.ScanPrefix) > 0 {
 		key = stringOf(request.ScanPrefix)
 	} else {
-		d.scan = new(norikvpb.ScanRequest)
+		d.scan = &norikvpb.ScanRequest{Prefix: request.SnapshotPrefix}
 	}
 	if opens {
 		// Rivals wait for their turn, and snapshots for the next cut.

@@ -175,7 +175,7 @@ const operations = {
     return { json: all.sort((a, b) => (a.key < b.key ? -1 : 1)).map(({ value }) => value) };
   },
   async snapshot({ steps, ...options }, db) {
-    const snapshot = await db.snapshot(options);
+    const snapshot = await db.snapshot(withBounds(options));
     return { results: await runSteps(steps, snapshot, db, 1).finally(() => snapshot.close()) };
   },
   async transact({ steps, versionsOf, ...options }, db) {

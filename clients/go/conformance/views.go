@@ -45,7 +45,11 @@ func (r request) outside(inner request, isDetached bool) error {
 }
 
 func snapshot(ctx context.Context, db *norikv.Client, r request) (response, error) {
-	s, err := db.Snapshot(ctx)
+	open := db.Snapshot
+	if len(r.Prefix) > 0 {
+		open = func(ctx context.Context) (*norikv.Snapshot, error) { return db.SnapshotPrefix(ctx, string(r.Prefix)) }
+	}
+	s, err := open(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -27,7 +27,8 @@ final class ViewSteps {
   JsonObject execute(NoriClient db) {
     var response = new JsonObject();
     if (request.get("op").getAsString().equals("snapshot")) {
-      try (NoriSnapshot snapshot = db.snapshot()) {
+      var prefix = request.get("prefix");
+      try (NoriSnapshot snapshot = prefix == null ? db.snapshot() : db.snapshotPrefix(ConformanceDriver.bytes(prefix))) {
         response.add("results", run(snapshot));
       }
       return response;

@@ -3,7 +3,7 @@ import { expect } from 'vitest';
 import VECTORS from '../page-cursors.json' with { type: 'json' };
 import { eventually, range } from '../scenarios/scenario.js';
 import type { Session } from '../session.js';
-import { type CoordinationCase, HOUR_MS, inHours } from './case.js';
+import { type CoordinationCase, HOUR_MS, inHours, put as putWrite } from './case.js';
 
 const get = (key: string, more = {}) => ({ op: 'get', key, ...more });
 const put = (key: string, value: string, more = {}) => ({ op: 'put', key, value, ...more });
@@ -52,6 +52,49 @@ const CASES: readonly CoordinationCase[] = [
       expect((await db.call({ op: 'scan', prefix: '', snapshot: true, limit: 1 })).entries).toMatchObject([
         { value: '3' },
       ]);
+    },
+  },
+  {
+    name: 'a snapshot of a prefix shows no later write, and refuses reads outside it',
+    async run({ untagged: db }) {
+      for (const prefix of ['{t}a', 'a']) {
+        await Promise.all([db.put(`${prefix}1`, '1'), db.put(`${prefix}2`, '2')]);
+        const shorter = prefix.slice(0, -1);
+        const refused = [
+          get(`${shorter}b`),
+          { op: 'getMany', keys: [`${prefix}1`, `${shorter}b`] },
+          { op: 'scan', prefix: shorter },
+          { op: 'count', prefix: shorter, start: prefix },
+        ];
+        const steps = [
+          outside(put(`${prefix}1`, 'later')),
+          get(`${prefix}1`),
+          { op: 'count', prefix },
+          { op: 'scan', start: `${prefix}2`, end: `${prefix}3` },
+          ...refused.map((step) => ({ ...step, catch: true })),
+        ];
+        const { results } = await db.call<{ results: object[] }>({ op: 'snapshot', prefix, steps });
+        expect(results.slice(1)).toMatchObject([
+          { value: '1' },
+          { count: 2 },
+          { entries: [{ value: '2' }] },
+          ...refused.map(() => ({ caught: 'INVALID_ARGUMENT' })),
+        ]);
+      }
+    },
+  },
+  {
+    name: 'a snapshot scan of one hash tag returns its keys from one page or several',
+    async run({ untagged: db }) {
+      for (const half of [0, 1]) {
+        const writes = range(600).map((i) => putWrite(`{t}${half}.${i}`));
+        await db.call({ op: 'txn', writes });
+      }
+      const scan = async (options: object) => (await db.call({ op: 'scan', snapshot: true, ...options })).entries;
+      expect(await scan({ prefix: '{t}' })).toHaveLength(1200);
+      expect(await scan({ prefix: '{t}1' })).toHaveLength(600);
+      expect(await scan({ prefix: '{t}', limit: 1, reverse: true })).toMatchObject([{ key: '{t}1.99' }]);
+      expect(await db.call({ op: 'count', prefix: '{t}', snapshot: true })).toEqual({ count: 1200 });
     },
   },
   {

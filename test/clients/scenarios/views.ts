@@ -41,6 +41,9 @@ export const VIEW_FAULTS: readonly Scenario[] = [
         expectCode(await db.send(request), 'UNIMPLEMENTED');
       }
       expect(cluster.attempts.filter(({ kind }) => kind !== 'get')).toEqual([]);
+      // Its page of one hash tag must not pass for that of a snapshot.
+      for (const op of ['scan', 'count'])
+        expectCode(await db.send({ op, prefix: '{a}', snapshot: true }), 'UNIMPLEMENTED');
     },
   },
 ];

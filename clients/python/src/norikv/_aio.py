@@ -9,7 +9,7 @@ from typing import Any, Literal, Optional, Union, cast, overload
 
 from ._admission import BYTES_MAX, OPERATIONS_MAX
 from ._aio_views import AsyncSnapshot, AsyncTransaction, call_function
-from ._arguments import to_flag, to_json
+from ._arguments import to_bound, to_flag, to_json
 from ._changes import watch_request
 from ._core import Core
 from ._endpoints import Endpoints
@@ -480,15 +480,17 @@ class AsyncClient(Core):
                     yield entry
 
     @explained
-    def snapshot(self, *, timeout: Optional[Seconds] = None) -> Acquiring[AsyncSnapshot]:
+    def snapshot(self, *, prefix: Bytes = b"", timeout: Optional[Seconds] = None) -> Acquiring[AsyncSnapshot]:
         """Opens a snapshot, which has every write acknowledged so far: ``async with db.snapshot() as snapshot``.
 
         Close it soon, because the nodes keep overwritten values for it. ``timeout`` applies only to opening it.
+        With ``prefix``, it has only those keys, and other reads raise ``InvalidArgumentError``. If the prefix contains
+        a whole hash tag, the snapshot needs only that tag's Raft group.
         """
-        return Acquiring(self._snapshot(timeout))
+        return Acquiring(self._snapshot(to_bound("prefix", prefix), timeout))
 
-    async def _snapshot(self, timeout: Optional[Seconds]) -> AsyncSnapshot:
-        return AsyncSnapshot(self, await self._drive(open_snapshot(self, self._scope(timeout))))
+    async def _snapshot(self, prefix: bytes, timeout: Optional[Seconds]) -> AsyncSnapshot:
+        return AsyncSnapshot(self, await self._drive(open_snapshot(self, self._scope(timeout), prefix)))
 
     @overload
     async def transact(

@@ -180,6 +180,8 @@ class ScanPage(list[Union[Entry, KeyEntry]]):
     """Includes the entries that an older node sends instead of a count."""
     covered: Optional[dict[str, bytes]] = None
     """In a view: the fields of the ``KeyRange`` that the page has examined."""
+    view = b""
+    """With ``open_snapshot``: the view for the following pages, if there are any."""
 
 
 class Scan:
@@ -213,6 +215,7 @@ class Scan:
         page.next_token = response.next_token
         if response.HasField("covered"):
             page.covered = {"start": response.covered.start, "end": response.covered.end}
+            page.view = response.view
         return page
 
 

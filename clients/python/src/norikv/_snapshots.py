@@ -33,9 +33,11 @@ class _Lifetime(Task):
     Callers only set a flag to close it. So a finalizer or a cancelled task can do that, even before the view arrives.
     """
 
-    def __init__(self, engine: Engine, scope: Scope, is_implicit: bool) -> None:
+    def __init__(self, engine: Engine, scope: Scope, prefix: bytes, is_implicit: bool, view: bytes = b"") -> None:
         super().__init__(engine.scheduler)
-        self.view = b""
+        self.view = view
+        self.prefix = prefix
+        """An older node ignores it, so the client checks the reads too."""
         self.closed: Optional[NoriError] = None
         """What reads raise from now on."""
         self.scans: set[int] = set()
@@ -58,9 +60,11 @@ class _Lifetime(Task):
         self.close(closed_error())
 
     def run(self) -> Steps:
-        opening = self._send(self._scope.timeout, open_view="VIEW_KIND_SNAPSHOT", implicit=self._is_implicit)
-        self.view = opened_view((yield from opening))
-        self.notify()
+        if not self.view:
+            fields = {"implicit": self._is_implicit, "snapshot_prefix": self.prefix}
+            opening = self._send(self._scope.timeout, open_view="VIEW_KIND_SNAPSHOT", **fields)
+            self.view = opened_view((yield from opening))
+            self.notify()
         due = self.scheduler.clock() + _RENEW_INTERVAL
         while self.closed is None:
             if self.scheduler.clock() >= due:
@@ -108,9 +112,16 @@ class SnapshotView:
 
     def get(self, keys: list[bytes], timeout: Optional[Seconds]) -> Plan[list[Optional[Entry]]]:
         view, scope = self.token(), self._client._scope(timeout)
+        if not all(key.startswith(self.lifetime.prefix) for key in keys):
+            advice = "To read it, open a snapshot with a shorter prefix, or none"
+            raise error("INVALID_ARGUMENT", f"A key is outside the snapshot's prefix. {advice}")
         return (yield from read_in_parts(keys, lambda part: send(ViewTxn(reads=part, view=view), scope)))
 
     def pages(self, request: Any, limit: Optional[int], timeout: Optional[Seconds]) -> Pages:
+        own = self.lifetime.prefix
+        if not request.prefix.startswith(own) and not (request.start.startswith(own) and request.end.startswith(own)):
+            advice = "Give the scan that prefix, or open a snapshot with a shorter one"
+            raise error("INVALID_ARGUMENT", f"The range reaches outside the snapshot's prefix. {advice}")
         return _SnapshotPages(self._client, request, limit, timeout, self)
 
     def close_soon(self) -> None:
@@ -122,10 +133,10 @@ class SnapshotView:
             yield Until(self.lifetime, lambda: self.lifetime.is_ended, time.monotonic() + _CLOSE_TIMEOUT)
 
 
-def open_snapshot(client: Core, scope: Scope, is_implicit: bool = False) -> Plan[SnapshotView]:
+def open_snapshot(client: Core, scope: Scope, prefix: bytes, is_implicit: bool = False) -> Plan[SnapshotView]:
     """An implicit snapshot serves one scan. At their limit of snapshots, the nodes may end it if it is idle."""
     engine = client._ready_engine()
-    lifetime = _Lifetime(engine, scope, is_implicit)
+    lifetime = _Lifetime(engine, scope, prefix, is_implicit)
     snapshot = SnapshotView(client, lifetime)
     try:
         client._start(lifetime)
@@ -136,6 +147,11 @@ def open_snapshot(client: Core, scope: Scope, is_implicit: bool = False) -> Plan
     except BaseException:
         snapshot.close_soon()
         raise
+
+
+def _has_hash_tag(prefix: bytes) -> bool:
+    tag, end, _ = prefix.partition(b"{")[2].partition(b"}")
+    return bool(tag and end)
 
 
 class _SnapshotPages(Pages):
@@ -151,15 +167,30 @@ class _SnapshotPages(Pages):
 
     def _fetch(self) -> Plan[ScanPage]:
         if self._view is None:
-            self._view = yield from open_snapshot(self._client, self._scope, is_implicit=True)
+            if _has_hash_tag(self._request.prefix) and (first := (yield from self._open_with_page())) is not None:
+                return first
+            self._view = yield from open_snapshot(self._client, self._scope, self._request.prefix, is_implicit=True)
         self._request.view = self._view.token()
         page = yield from super()._fetch()
         if self._owns_view and not page.next_token:
             self.close()
         return page
 
+    def _open_with_page(self) -> Plan[Optional[ScanPage]]:
+        """Within one hash tag, a short scan takes a single request. ``None``: the node is too old for that."""
+        self._request.open_snapshot = True
+        page = yield from super()._fetch()
+        self._request.open_snapshot = False
+        if page.view:
+            lifetime = _Lifetime(self._client._ready_engine(), self._scope, self._request.prefix, True, page.view)
+            self._view = SnapshotView(self._client, lifetime)
+            self._client._start(lifetime)
+        return None if page.covered is None else page
+
     def entries(self, page: ScanPage) -> Iterator[Union[Entry, KeyEntry]]:
-        assert self._view is not None
+        if self._view is None:
+            yield from page
+            return
         lifetime = self._view.lifetime
         lifetime.scans.add(id(self))
         for entry in page:

@@ -9,7 +9,7 @@ from types import TracebackType
 from typing import Any, Literal, Optional, Union, cast, overload
 
 from ._admission import BYTES_MAX, OPERATIONS_MAX
-from ._arguments import to_flag, to_json
+from ._arguments import to_bound, to_flag, to_json
 from ._changes import watch_request
 from ._core import Core
 from ._endpoints import Endpoints
@@ -487,15 +487,17 @@ class Client(Core):
                 yield from pages.entries(page)
 
     @explained
-    def snapshot(self, *, timeout: Optional[Seconds] = None) -> Snapshot:
+    def snapshot(self, *, prefix: Bytes = b"", timeout: Optional[Seconds] = None) -> Snapshot:
         """Opens a snapshot, which has every write acknowledged so far: ``with db.snapshot() as snapshot``.
 
         Close it soon, because the nodes keep overwritten values for it. ``timeout`` applies only to opening it.
+        With ``prefix``, it has only those keys, and other reads raise ``InvalidArgumentError``. If the prefix contains
+        a whole hash tag, the snapshot needs only that tag's Raft group.
         """
-        return self._snapshot(timeout)
+        return self._snapshot(to_bound("prefix", prefix), timeout)
 
-    def _snapshot(self, timeout: Optional[Seconds]) -> Snapshot:
-        return Snapshot(self, self._drive(open_snapshot(self, self._scope(timeout))))
+    def _snapshot(self, prefix: bytes, timeout: Optional[Seconds]) -> Snapshot:
+        return Snapshot(self, self._drive(open_snapshot(self, self._scope(timeout), prefix)))
 
     @overload
     def transact(

@@ -198,7 +198,7 @@ public final class NoriClient implements AutoCloseable {
    */
   @CheckReturnValue
   public NoriSnapshot snapshot() {
-    return new NoriSnapshot(session, timeoutMs, SnapshotView.open(session, timeoutMs, false, Tracing.traceparent()));
+    return openSnapshot(ByteString.EMPTY);
   }
 
   /**
@@ -208,7 +208,58 @@ public final class NoriClient implements AutoCloseable {
    */
   @CheckReturnValue
   public CompletableFuture<NoriSnapshot> snapshotAsync() {
-    return NoriSnapshot.openAsync(session, timeoutMs);
+    return NoriSnapshot.openAsync(session, timeoutMs, ByteString.EMPTY);
+  }
+
+  /**
+   * Opens a {@link #snapshot} of the keys with a prefix. Other reads fail with
+   * {@link NoriException.Code#INVALID_ARGUMENT}. With a whole hash tag in the prefix, the snapshot needs only that
+   * tag's Raft group.
+   *
+   * @param prefix the prefix
+   * @return the snapshot, which must be closed
+   */
+  @CheckReturnValue
+  public NoriSnapshot snapshotPrefix(String prefix) {
+    return openSnapshot(Bytes.of(prefix));
+  }
+
+  /**
+   * Opens a snapshot of a binary prefix. See {@link #snapshotPrefix(String)}.
+   *
+   * @param prefix the prefix
+   * @return the snapshot, which must be closed
+   */
+  @CheckReturnValue
+  public NoriSnapshot snapshotPrefix(byte[] prefix) {
+    return openSnapshot(Bytes.of(prefix));
+  }
+
+  /**
+   * Opens a snapshot of a prefix asynchronously. See {@link #snapshotPrefix(String)}.
+   *
+   * @param prefix the prefix
+   * @return a future of the snapshot, which must be closed
+   */
+  @CheckReturnValue
+  public CompletableFuture<NoriSnapshot> snapshotPrefixAsync(String prefix) {
+    return NoriSnapshot.openAsync(session, timeoutMs, Bytes.of(prefix));
+  }
+
+  /**
+   * Opens a snapshot of a binary prefix asynchronously. See {@link #snapshotPrefix(String)}.
+   *
+   * @param prefix the prefix
+   * @return a future of the snapshot, which must be closed
+   */
+  @CheckReturnValue
+  public CompletableFuture<NoriSnapshot> snapshotPrefixAsync(byte[] prefix) {
+    return NoriSnapshot.openAsync(session, timeoutMs, Bytes.of(prefix));
+  }
+
+  private NoriSnapshot openSnapshot(ByteString prefix) {
+    var view = SnapshotView.open(session, timeoutMs, prefix, false, Tracing.traceparent());
+    return new NoriSnapshot(session, timeoutMs, view);
   }
 
   // Writing.

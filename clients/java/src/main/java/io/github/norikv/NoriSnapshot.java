@@ -7,7 +7,8 @@ import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 
 /**
- * All keys at one instant, from {@link NoriClient#snapshot}. It is thread-safe, and must be closed.
+ * All keys at one instant, from {@link NoriClient#snapshot}, or those with a prefix, from
+ * {@link NoriClient#snapshotPrefix(String)}. It is thread-safe, and must be closed.
  *
  * <p>It ends after 60 seconds without a read or a running scan. Once it has ended or is lost, reads fail with
  * {@link NoriException.Code#COMPACTED}. Each request has the timeout of the client that opened it.
@@ -23,12 +24,11 @@ public final class NoriSnapshot extends ReadView implements AutoCloseable {
     this.view = view;
   }
 
-  static CompletableFuture<NoriSnapshot> openAsync(Session session, long timeoutMs) {
+  static CompletableFuture<NoriSnapshot> openAsync(Session session, long timeoutMs, ByteString prefix) {
     var future = new OperationFuture<NoriSnapshot>(NoriException::cancelled);
     String traceparent = Tracing.traceparent();
-    var opening =
-        session.startAsync(SnapshotView.opening(session, false, traceparent), Time.after(timeoutMs), traceparent);
-    opening.whenComplete((view, failure) -> {
+    var opening = SnapshotView.opening(session, prefix, false, traceparent);
+    session.startAsync(opening, Time.after(timeoutMs), traceparent).whenComplete((view, failure) -> {
       if (failure != null) future.settle(null, failure);
       else if (!future.settle(new NoriSnapshot(session, timeoutMs, view), null)) view.close();
     });
@@ -37,7 +37,7 @@ public final class NoriSnapshot extends ReadView implements AutoCloseable {
 
   @Override
   List<Optional<Entry>> read(List<ByteString> keys) {
-    ByteString bytes = view.bytes();
+    ByteString bytes = view.bytesFor(keys);
     return ViewRequests.readInParts(keys,
         part -> session.start(TxnCodec.raw(part.setView(bytes)), Time.after(timeoutMs), Tracing.traceparent()).await());
   }
@@ -69,7 +69,7 @@ public final class NoriSnapshot extends ReadView implements AutoCloseable {
 
   private CompletableFuture<Optional<Entry>> readAsync(ByteString key) {
     try {
-      var get = TxnCodec.raw(TxnRequest.newBuilder().setView(view.bytes()).addReads(key))
+      var get = TxnCodec.raw(TxnRequest.newBuilder().setView(view.bytesFor(List.of(key))).addReads(key))
           .map(response -> ViewRequests.entries(List.of(key), response).get(0));
       return session.startAsync(get, Time.after(timeoutMs), Tracing.traceparent());
     } catch (NoriException closed) {

@@ -32,17 +32,28 @@ final class SnapshotPages implements ScanSource {
   public Supplier<ScanResponse> fetch(ScanRequest request, @Nullable String traceparent) {
     if (!request.getToken().isEmpty()) return closingOnFailure(send(request, traceparent));
     return closingOnFailure(() -> {
-      if (ownsView) view = SnapshotView.open(direct.session(), direct.timeoutMs(), true, traceparent);
-      // Another thread may have closed the stream meanwhile.
-      if (isClosed) close();
-      renewLater();
+      var prefix = request.getPrefix();
+      if (ownsView && KeyHash.hasTag(prefix)) {
+        // Within one hash tag, a short scan takes a single request. An older node's page belongs to no snapshot.
+        ScanResponse page = direct.fetch(request.toBuilder().setOpenSnapshot(true).build(), traceparent).get();
+        if (!page.getView().isEmpty()) start(new SnapshotView(direct.session(), page.getView(), prefix, traceparent));
+        if (page.hasCovered()) return page;
+      }
+      start(ownsView ? SnapshotView.open(direct.session(), direct.timeoutMs(), prefix, true, traceparent) : view);
       return send(request, traceparent).get();
     });
   }
 
+  private void start(SnapshotView opened) {
+    view = opened;
+    // Another thread may have closed the stream meanwhile.
+    if (isClosed) close();
+    renewLater();
+  }
+
   private Supplier<ScanResponse> send(ScanRequest request, @Nullable String traceparent) {
     try {
-      return direct.fetch(request.toBuilder().setView(view.bytes()).build(), traceparent);
+      return direct.fetch(request.toBuilder().setView(view.bytesFor(request)).build(), traceparent);
     } catch (NoriException closed) {
       return () -> {
         throw closed;

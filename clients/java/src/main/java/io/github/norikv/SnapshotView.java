@@ -1,9 +1,11 @@
 package io.github.norikv;
 
 import com.google.protobuf.ByteString;
+import io.github.norikv.v1.ScanRequest;
 import io.github.norikv.v1.TxnRequest;
 import io.github.norikv.v1.TxnResponse;
 import io.github.norikv.v1.ViewKind;
+import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.jspecify.annotations.Nullable;
@@ -16,35 +18,56 @@ final class SnapshotView {
 
   private final Session session;
   private final ByteString view;
+  /** An older node ignores it, so the client checks the reads too. It also routes renewals and the close. */
+  private final ByteString prefix;
   private final @Nullable String traceparent;
   private final AtomicBoolean isClosed = new AtomicBoolean();
   private final CompletableFuture<Void> closed = new CompletableFuture<>();
 
-  private SnapshotView(Session session, ByteString view, @Nullable String traceparent) {
+  SnapshotView(Session session, ByteString view, ByteString prefix, @Nullable String traceparent) {
     this.session = session;
     this.view = view;
+    this.prefix = prefix;
     this.traceparent = traceparent;
     session.snapshots.add(this);
   }
 
   /** @param isImplicit whether it serves one scan, so that a node may end it to make room for another */
-  static Request<SnapshotView> opening(Session session, boolean isImplicit, @Nullable String traceparent) {
-    return TxnCodec.raw(TxnRequest.newBuilder().setOpenView(ViewKind.VIEW_KIND_SNAPSHOT).setImplicit(isImplicit))
-        .map(response -> new SnapshotView(session, ViewRequests.opened(response), traceparent));
+  static Request<SnapshotView> opening(Session session, ByteString prefix, boolean isImplicit,
+      @Nullable String traceparent) {
+    var request = TxnRequest.newBuilder().setOpenView(ViewKind.VIEW_KIND_SNAPSHOT).setImplicit(isImplicit);
+    return TxnCodec.raw(request.setSnapshotPrefix(prefix))
+        .map(response -> new SnapshotView(session, ViewRequests.opened(response), prefix, traceparent));
   }
 
-  static SnapshotView open(Session session, long timeoutMs, boolean isImplicit, @Nullable String traceparent) {
-    var operation = session.start(opening(session, isImplicit, traceparent), Time.after(timeoutMs), traceparent);
+  static SnapshotView open(Session session, long timeoutMs, ByteString prefix, boolean isImplicit,
+      @Nullable String traceparent) {
+    var operation = session.start(opening(session, prefix, isImplicit, traceparent), Time.after(timeoutMs), traceparent);
     if (operation.awaitDone()) return operation.await();
     CompletableFuture.supplyAsync(operation::await, Callbacks::execute).thenAccept(SnapshotView::close);
     throw NoriException.interrupted();
   }
 
   /** Throws if the snapshot or its client is closed. */
-  ByteString bytes() {
+  private ByteString bytes() {
     session.checkOpen();
     if (isClosed.get()) throw NoriException.invalid("The snapshot is closed. Finish its reads before you close it");
     return view;
+  }
+
+  /** Throws also if a key is outside the prefix. */
+  ByteString bytesFor(List<ByteString> keys) {
+    if (keys.stream().allMatch(key -> key.startsWith(prefix))) return bytes();
+    throw NoriException.invalid(
+        "A key is outside the snapshot's prefix. To read it, open a snapshot with a shorter prefix, or none");
+  }
+
+  /** Throws also unless the scan's prefix, or both its bounds, have the snapshot's prefix. */
+  ByteString bytesFor(ScanRequest scan) {
+    boolean isBounded = scan.getStart().startsWith(prefix) && scan.getEnd().startsWith(prefix);
+    if (isBounded || scan.getPrefix().startsWith(prefix)) return bytes();
+    throw NoriException.invalid("The range reaches outside the snapshot's prefix. Give the scan that prefix, or open a "
+        + "snapshot with a shorter one");
   }
 
   /** Returns false if it is closed. The next read reports a lost snapshot. */
@@ -65,6 +88,7 @@ final class SnapshotView {
   }
 
   private CompletableFuture<TxnResponse> send(TxnRequest.Builder request, long timeoutMs) {
-    return session.startUrgent(TxnCodec.raw(request.setView(view)), Time.after(timeoutMs), traceparent);
+    request.setView(view).setSnapshotPrefix(prefix);
+    return session.startUrgent(TxnCodec.raw(request), Time.after(timeoutMs), traceparent);
   }
 }

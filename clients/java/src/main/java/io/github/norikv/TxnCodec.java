@@ -39,10 +39,11 @@ final class TxnCodec {
     }
 
     boolean isKeyless() {
-      return size() == 0 && message.getScanPrefix().isEmpty();
+      return size() == 0 && message.getScanPrefix().isEmpty() && !KeyHash.hasTag(message.getSnapshotPrefix());
     }
 
     ByteString firstKey() {
+      if (size() == 0 && KeyHash.hasTag(message.getSnapshotPrefix())) return message.getSnapshotPrefix();
       if (size() == 0) return isKeyless() ? NO_KEY : message.getScanPrefix();
       if (message.getChecksCount() > 0) return message.getChecks(0).getKey();
       return message.getReadsCount() > 0 ? message.getReads(0) : message.getWrites(0).getKey();

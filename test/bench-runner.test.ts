@@ -60,7 +60,7 @@ test.each([
   ['everyday --against etcd', 'use --peers etcd'],
   ['everyday --previous no-such-build', 'neither a directory nor a commit'],
   ['storage --against a=1', 'does not take --against'],
-  ['impaired load --node a=1', 'does not take --node'],
+  ['restore time --node a=1', 'does not take --node'],
 ])('%s is refused', (line, message) => {
   expect(() => parse(line)).toThrow(message);
 });

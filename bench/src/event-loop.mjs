@@ -14,15 +14,3 @@ export const watchEventLoop = () => {
 };
 
 const SETTLE_MS = 20;
-
-/** Returns the duration of `work` in seconds, and the maximum event loop lag in ms during it and shortly after. */
-export const timedAndWatched = async (work) => {
-  await sleep(SETTLE_MS);
-  const endWatch = watchEventLoop();
-  await sleep(SETTLE_MS);
-  const startMs = performance.now();
-  await work();
-  const seconds = (performance.now() - startMs) / 1000;
-  await sleep(SETTLE_MS);
-  return { seconds, loopMax: endWatch().max };
-};

@@ -9,8 +9,8 @@ const first = async (entries) => {
   for await (const entry of entries) return entry;
 };
 
-const connectNori = async ({ endpoints, tls, token }) => {
-  const client = await NoriClient.connect({ endpoints, tls, token });
+const connectNori = async ({ endpoints }) => {
+  const client = await NoriClient.connect({ endpoints });
   const sell = (counter) =>
     client.txn({
       writes: [

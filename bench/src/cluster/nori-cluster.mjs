@@ -1,7 +1,6 @@
 // A NoriKV cluster with one `norikv start` process per node.
 import { once } from 'node:events';
-import { get as getPlain } from 'node:http';
-import { get as getSecure } from 'node:https';
+import { get } from 'node:http';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { text as textOf } from 'node:stream/consumers';
@@ -45,7 +44,7 @@ const startNode = (at, gossip, { dir, root, execArgv, flags, env }) => {
   const args = [
     ...['start', '--node-id', name, '--data-dir', join(dir, name), '--rpc-addr', any, '--http-addr', any],
     ...['--log-level', 'warn', ...(gossip.length > 1 ? peers.map(String) : [])],
-    ...(typeof flags === 'function' ? flags(name) : flags),
+    ...flags(name),
   ];
   const options = execArgv(name);
   if (options.length === 0) return startProcess(name, norikv, args, { env: { ...process.env, ...env } });
@@ -65,11 +64,8 @@ const ledBy = ({ shardLeaders, stores }) => {
 };
 
 class NoriCluster {
-  #access;
-
   /** @param start starts the node at a position */
-  constructor(servers, ready, start, access) {
-    this.#access = access;
+  constructor(servers, ready, start) {
     this.servers = servers;
     this.start = start;
     this.endpoints = ready.map(({ rpc }) => rpc);
@@ -77,10 +73,7 @@ class NoriCluster {
   }
 
   async #get(http, path) {
-    const { ca, token } = this.#access;
-    const headers = token === undefined ? {} : { authorization: `Bearer ${token}` };
-    const options = { ca, headers, agent: false, signal: AbortSignal.timeout(ANSWER_TIMEOUT_MS) };
-    const request = (ca === undefined ? getPlain : getSecure)(`${http}${path}`, options);
+    const request = get(`${http}${path}`, { agent: false, signal: AbortSignal.timeout(ANSWER_TIMEOUT_MS) });
     // A later failure also ends the response, which reports it.
     request.on('error', () => {});
     const [response] = await once(request, 'response');
@@ -115,11 +108,6 @@ class NoriCluster {
     return ledBy(view)
       .map(([, shards]) => Math.round((100 * shards) / view.shardCount))
       .join('/');
-  }
-
-  /** Waits until one node leads all groups. */
-  awaitGathered() {
-    return until('the leaders are gathered', this.servers, async () => (await this.leaderShares()) === '100');
   }
 
   /** Starts a stopped node with its data, on new ports. Resolves when it listens, which is before it has caught up. */
@@ -172,9 +160,8 @@ class NoriCluster {
  * @param servers receives each process as it starts
  * @param root the checkout that the nodes run from
  * @param execArgv returns the Node options for a node name
- * @param flags further flags for `norikv start`, or a function that returns them for a node name
+ * @param flags returns further flags of `norikv start` for a node name
  * @param env further environment variables
- * @param access `{ ca, token }` for the HTTP ports of a secured cluster
  * @param workers of each node, as `flags` set them
  * @param settles whether to wait until all replicas and leaders are in place
  */
@@ -184,16 +171,15 @@ export const openNori = async ({
   servers,
   root = ROOT,
   execArgv = () => [],
-  flags = [],
+  flags = () => [],
   env = {},
-  access = {},
   workers = 1,
   settles = true,
 }) => {
   const gossip = (await freePorts(nodes)).map((port) => `127.0.0.1:${port}`);
   const start = (at) => startNode(at, gossip, { dir, root, execArgv, flags, env });
   for (let at = 0; at < nodes; at++) servers.push(start(at));
-  const cluster = new NoriCluster(servers, await Promise.all(servers.map(readyLineOf)), start, access);
+  const cluster = new NoriCluster(servers, await Promise.all(servers.map(readyLineOf)), start);
   if (settles) await cluster.settle(workers);
   return cluster;
 };

@@ -16,9 +16,9 @@ const timed = async (work) => {
   return (performance.now() - startMs) / 1000;
 };
 
-/** Runs a cluster for the duration of `use`, then deletes its data. @param flags see `openNori` */
-export const withCluster = async (nodes, dir, use, flags = []) => {
-  const cluster = await openNori({ nodes, dir, servers: [], flags });
+/** Runs a cluster for the duration of `use`, then deletes its data. */
+export const withCluster = async (nodes, dir, use) => {
+  const cluster = await openNori({ nodes, dir, servers: [] });
   try {
     return await use(cluster);
   } finally {

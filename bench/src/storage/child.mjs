@@ -1,27 +1,11 @@
 // Child process for one storage measurement. It takes a JSON job as its argument and sends the result to its parent.
 
-import { layerWorkloads } from '../embedded/layer.mjs';
-import { rangeWorkloads } from '../embedded/ranges.mjs';
-import { smallCallWorkloads } from '../embedded/small-calls.mjs';
-import { upkeepWorkloads } from '../embedded/upkeep.mjs';
 import { load } from './load.mjs';
 import { appends } from './log.mjs';
 import { fill, fillLog, open, replay } from './opening.mjs';
 import { workloads } from './workloads.mjs';
 
-const WORKLOADS = {
-  ...workloads,
-  load,
-  fill,
-  open,
-  fillLog,
-  replay,
-  appends,
-  ...upkeepWorkloads,
-  ...smallCallWorkloads,
-  ...layerWorkloads,
-  ...rangeWorkloads,
-};
+const WORKLOADS = { ...workloads, load, fill, open, fillLog, replay, appends };
 
 const job = JSON.parse(process.argv[2]);
 try {

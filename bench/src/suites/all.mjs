@@ -3,19 +3,12 @@
 import { backup } from './backup.mjs';
 import { cluster } from './cluster.mjs';
 import { coordination } from './coordination.mjs';
-import { embedded } from './embedded.mjs';
 import { encryption } from './encryption.mjs';
 import { everyday } from './everyday.mjs';
 import { grpc } from './grpc.mjs';
-import { impaired } from './impaired.mjs';
-import { longLink } from './long-link.mjs';
 import { placement } from './placement.mjs';
-import { raftCore } from './raft-core.mjs';
-import { raftMulti } from './raft-multi.mjs';
-import { repair } from './repair.mjs';
 import { restore } from './restore.mjs';
 import { sdks } from './sdks.mjs';
-import { security } from './security.mjs';
 import { snapshots } from './snapshots.mjs';
 import { storage } from './storage.mjs';
 import { targets } from './targets.mjs';
@@ -40,15 +33,8 @@ export const SUITES = {
   snapshots,
   coordination,
   workers,
-  security,
   encryption,
   backup,
   restore,
-  'long-link': longLink,
-  repair,
-  impaired,
   storage,
-  embedded,
-  'raft-core': raftCore,
-  'raft-multi': raftMulti,
 };

@@ -1,6 +1,5 @@
 // Measures event loop lag in this process.
 import { monitorEventLoopDelay } from 'node:perf_hooks';
-import { setTimeout as sleep } from 'node:timers/promises';
 
 /** Starts monitoring. The returned function stops it and gives the intervals of a 1 ms timer, in ms; idle is 1.1. */
 export const watchEventLoop = () => {
@@ -12,5 +11,3 @@ export const watchEventLoop = () => {
     return { p50: ms(50), p99: ms(99), p999: ms(99.9), max: histogram.max / 1e6 };
   };
 };
-
-const SETTLE_MS = 20;

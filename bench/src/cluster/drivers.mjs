@@ -1,9 +1,7 @@
 // Node.js clients behind a common interface. Gets resolve to undefined or null for a missing key. `keyForm` converts a
 // key to the type that the client handles fastest.
-import { Etcd3 } from 'etcd3';
 import { Redis } from 'ioredis';
 import { NoriClient } from 'norikv-client';
-import { connectGrpc } from './grpc-calls.mjs';
 
 const first = async (entries) => {
   for await (const entry of entries) return entry;
@@ -24,7 +22,6 @@ const connectNori = async ({ endpoints }) => {
     get: (key) => client.get(key),
     'get-linearizable': (key) => client.get(key, { consistency: 'linearizable' }),
     'get-stale': (key) => client.get(key, { consistency: 'stale_ok' }),
-    scan: (key) => first(client.scan({ gte: key, limit: 1 })),
     'scan-50': async (key) => {
       let last;
       for await (const entry of client.scan({ gte: key, limit: 50 })) last = entry;
@@ -34,18 +31,6 @@ const connectNori = async ({ endpoints }) => {
     'scan-prefix': (key) => first(client.scan({ prefix: key.subarray(0, -1) })),
     'sell-one': () => sell('all'),
     'sell-any': (key) => sell(Buffer.from(key)),
-    close: () => client.close(),
-  };
-};
-
-const connectEtcd3 = async ({ endpoints }) => {
-  const client = new Etcd3({ hosts: endpoints.map((endpoint) => `http://${endpoint}`) });
-  return {
-    keyForm: String,
-    put: (key, value) => client.put(key).value(value).exec(),
-    get: (key) => client.get(key).buffer(),
-    'get-linearizable': (key) => client.get(key).buffer(),
-    'get-stale': (key) => client.get(key).serializable(true).buffer(),
     close: () => client.close(),
   };
 };
@@ -62,4 +47,4 @@ const connectRedis = async ({ endpoints }) => {
   };
 };
 
-export const DRIVERS = { nori: connectNori, grpc: connectGrpc, etcd3: connectEtcd3, redis: connectRedis };
+export const DRIVERS = { nori: connectNori, redis: connectRedis };

@@ -1,9 +1,8 @@
-// Runs a load generator in a separate process, and measures the CPU usage of the generator and the servers.
+// Runs the Node.js load generator in a separate process, and measures the CPU usage of the generator and the servers.
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { cpuSecondsOf, loopbackBytes } from '../process-stats.mjs';
-import { goClient } from './go-programs.mjs';
 import { assertAlive, startProcess } from './servers.mjs';
 
 const GENERATOR = fileURLToPath(new URL('./generator.mjs', import.meta.url));
@@ -24,12 +23,8 @@ const watchUsage = (processes) => {
   };
 };
 
-const commandOf = async (store, job, execArgv) =>
-  store === 'etcd' || store === 'go'
-    ? [await goClient(), JSON.stringify({ ...job, driver: store })]
-    : [process.execPath, ...execArgv, GENERATOR, JSON.stringify({ ...job, driver: store })];
-
-const startGenerator = ([command, ...args]) => startProcess('the load generator', command, args);
+const startGenerator = (driver, job, execArgv = []) =>
+  startProcess('the load generator', process.execPath, [...execArgv, GENERATOR, JSON.stringify({ ...job, driver })]);
 
 const collect = async (generator, servers, onMeasuring) => {
   const processes = [...servers, generator];
@@ -40,7 +35,7 @@ const collect = async (generator, servers, onMeasuring) => {
     const message = JSON.parse(line);
     if (message.event === 'measuring') {
       readUsage = watchUsage(processes);
-      onMeasuring?.(generator);
+      onMeasuring?.();
     } else if (message.event === 'measured') usage = readUsage();
     else result = message.result;
   });
@@ -52,13 +47,13 @@ const collect = async (generator, servers, onMeasuring) => {
 
 /**
  * Runs a generator to its end. Rejects as soon as a server exits.
- * @param command the program and its arguments
- * @param onMeasuring called with the generator's process when the measurement window begins
+ * @param store the client: `nori` or `redis`
+ * @param onMeasuring called when the measurement window begins
  * @returns the generator's result, with `serverCpu` (a percentage for each server), `generatorCpu` and
  * `loopbackBytesPerS`
  */
-export const runGenerator = async (command, servers, onMeasuring) => {
-  const generator = startGenerator(command);
+export const generate = async (store, job, servers, { onMeasuring, execArgv } = {}) => {
+  const generator = startGenerator(store, job, execArgv);
   try {
     const result = await Promise.race([collect(generator, servers, onMeasuring), ...servers.map(({ over }) => over)]);
     assertAlive(servers);
@@ -69,23 +64,11 @@ export const runGenerator = async (command, servers, onMeasuring) => {
 };
 
 /**
- * @param store the client: `nori`, `etcd` (Go), `etcd3`, `redis`, or plain gRPC to NoriKV from Go (`go`) or Node
- * (`grpc`)
- * @param onMeasuring called when the measurement window begins. It may kill a server
- * @returns the same as `runGenerator`
- */
-export const generate = async (store, job, servers, { onMeasuring, execArgv = [] } = {}) => {
-  const command = await commandOf(store, job, execArgv);
-  if (onMeasuring === undefined) return runGenerator(command, servers);
-  return collect(startGenerator(command), servers, onMeasuring);
-};
-
-/**
  * Starts a closed loop that runs until `end()`.
  * @returns `totals()`: resolves with the generator's next report, `{ atMs, done, failed }`
  */
 export const startLoad = async (store, job) => {
-  const generator = startGenerator(await commandOf(store, { ...job, task: 'endless' }, []));
+  const generator = startGenerator(store, { ...job, task: 'endless' });
   const lines = createInterface({ input: generator.child.stdout });
   const totals = async () => {
     const next = await Promise.race([once(lines, 'line'), generator.over]);

@@ -1,10 +1,9 @@
 // The load generator process for Node.js clients. It takes a JSON job as its argument and prints JSON events, one per
-// line: `measuring` and `measured` at the start and end of the measurement window, then `result`. The Go program in
-// go/generator/ accepts the same jobs.
+// line: `measuring` and `measured` at the start and end of the measurement window, then `result`.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { DRIVERS } from './drivers.mjs';
 import { keyAt, valuesOf } from './keys.mjs';
-import { closedLoop, endlessLoop, gaps, openLoop, writeAll } from './loops.mjs';
+import { closedLoop, endlessLoop, openLoop, writeAll } from './loops.mjs';
 
 const VALUES = 64;
 const WARMING_CALLERS = 64;
@@ -49,8 +48,6 @@ const run = async (job, driver) => {
       return warmOpenLoop(job, call, announce);
     case 'endless':
       return endlessLoop(job, call, (totals) => tell({ event: 'totals', atMs: performance.now(), ...totals }));
-    case 'gaps':
-      return gaps(job, write, announce);
     default:
       throw new Error(`unknown task "${job.task}"`);
   }

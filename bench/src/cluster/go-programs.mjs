@@ -6,9 +6,9 @@ import { promisify } from 'node:util';
 
 const run = promisify(execFile);
 
-const build = async (name, source, module = '../go') => {
+const build = async (name, source) => {
   const binary = fileURLToPath(new URL(`../../data/bin/${name}`, import.meta.url));
-  const cwd = fileURLToPath(new URL(module, import.meta.url));
+  const cwd = fileURLToPath(new URL('../go', import.meta.url));
   try {
     // Without paths and commit IDs in the binary, all checkouts share the cached packages.
     await run('go', ['build', '-trimpath', '-buildvcs=false', '-o', binary, source], { cwd });
@@ -19,14 +19,10 @@ const build = async (name, source, module = '../go') => {
 };
 
 let generator;
-let sdkGenerator;
 let etcd;
 
 /** Resolves to the path of the load generator, or rejects with the reason why it cannot be built. */
 export const goClient = () => (generator ??= build('generator', './generator'));
-
-/** The same for the generator in ../clients-go, which uses NoriKV's Go SDK. */
-export const goSdkClient = () => (sdkGenerator ??= build('sdk-generator', '.', '../clients-go'));
 
 /** The same for the etcd server. The variable `BENCH_ETCD` names another binary. */
 export const etcdServer = async () => process.env.BENCH_ETCD || (etcd ??= build('etcd', 'go.etcd.io/etcd/server/v3'));

@@ -2,15 +2,12 @@
 // they complete. Throughput counts responses received within the window.
 import { createHistogram } from 'node:perf_hooks';
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
-import { watchHeldCore } from './held-core.mjs';
 
 const NS_PER_MS = 1e6;
 const PAUSE_AFTER_ERROR_MS = 10;
 const ATTEMPTS_MAX = 100;
 const TICK_MS = 1;
 const REPORT_MS = 500;
-/** A key that is not written for this long counts as stalled. */
-const STALLED_S = 0.5;
 const STARTED_AT_ONCE = 1024;
 /** Operations are timed from their tick if it is at most this late, otherwise from their scheduled start. */
 const TICK_LATE_MS = 2;
@@ -59,38 +56,6 @@ class Record {
       p99Ms: at(99),
       maxMs: this.#histogram.max / NS_PER_MS,
     };
-  }
-}
-
-/** A `Record` that also reports the latency of operations that started while DAMON was not occupying a core. */
-class ApartRecord extends Record {
-  #heldCore;
-  /** Two values per operation, in milliseconds: its start relative to `fromMs`, and its latency. */
-  #operations;
-  #length = 0;
-
-  constructor(window, heldCore, count) {
-    super(window);
-    this.#heldCore = heldCore;
-    this.#operations = new Float32Array(2 * count);
-  }
-
-  done(plannedMs, nowMs, found) {
-    super.done(plannedMs, nowMs, found);
-    if (plannedMs < this.fromMs || plannedMs >= this.toMs) return;
-    this.#operations[this.#length++] = plannedMs - this.fromMs;
-    this.#operations[this.#length++] = nowMs - plannedMs;
-  }
-
-  summary() {
-    const held = this.#heldCore.around(this);
-    const others = createHistogram();
-    for (let i = 0; i < this.#length; i += 2) {
-      if (held[Math.floor(this.#operations[i])] === 1) continue;
-      others.record(Math.max(1, Math.round(this.#operations[i + 1] * NS_PER_MS)));
-    }
-    const heldShare = 1 - others.count / (this.#length / 2);
-    return { ...super.summary(), heldShare, othersP95Ms: others.percentile(95) / NS_PER_MS };
   }
 }
 
@@ -184,9 +149,7 @@ export const closedLoop = async (job, call, announce) => {
 /** Starts operations at a fixed rate, whether or not earlier ones have completed. */
 export const openLoop = async (job, call, announce) => {
   const window = windowOf(job);
-  const heldCore = job.pieces === undefined ? watchHeldCore() : undefined;
-  const count = Math.ceil((job.perSecond * job.durationMs) / 1000) + STARTED_AT_ONCE;
-  const record = heldCore === undefined ? recordOf(job, window) : new ApartRecord(window, heldCore, count);
+  const record = recordOf(job, window);
   announce(window);
   const beginMs = performance.now();
   const perMs = job.perSecond / 1000;
@@ -202,7 +165,6 @@ export const openLoop = async (job, call, announce) => {
   for (;;) {
     await sleep(TICK_MS);
     const nowMs = performance.now();
-    heldCore?.look(nowMs);
     if (nowMs >= window.toMs) break;
     const isLate = nowMs - lastMs > TICK_LATE_MS + TICK_MS;
     for (const due = Math.floor((nowMs - beginMs) * perMs); started < due; started++) {
@@ -218,41 +180,6 @@ export const openLoop = async (job, call, announce) => {
     });
   }
   return record.summary();
-};
-
-/** Runs one caller per key in `indexes`, and measures the longest interval without a successful write of each key. */
-export const gaps = async (job, write, announce) => {
-  const window = windowOf(job);
-  announce(window);
-  let failed = 0;
-  let writes = 0;
-  const run = async (index) => {
-    let lastMs = window.fromMs;
-    let longestMs = 0;
-    while (performance.now() < window.toMs) {
-      try {
-        await write(index);
-      } catch {
-        failed++;
-        await sleep(PAUSE_AFTER_ERROR_MS);
-        continue;
-      }
-      const nowMs = performance.now();
-      if (nowMs <= lastMs) continue;
-      longestMs = Math.max(longestMs, nowMs - lastMs);
-      lastMs = nowMs;
-      writes++;
-    }
-    return Math.max(longestMs, window.toMs - lastMs) / 1000;
-  };
-  const longest = (await Promise.all(job.indexes.map(run))).toSorted((a, b) => a - b);
-  return {
-    longestGapS: longest.at(-1),
-    stalledShare: longest.filter((gapS) => gapS >= STALLED_S).length / longest.length,
-    medianGapS: longest[longest.length >> 1],
-    perSecond: (writes * 1000) / job.durationMs,
-    failed,
-  };
 };
 
 /** An endless closed loop. Calls `report` twice a second with the counts of successful and failed operations. */

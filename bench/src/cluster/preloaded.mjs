@@ -1,16 +1,16 @@
-// Servers that hold all keys of the `cluster`, `grpc` and `placement` suites.
+// Servers that hold all keys of the `cluster`, `placement` and `transactions` suites.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { generate } from './generate.mjs';
 import { sharedCluster, storeOf, untilIdle, withVariant } from './variants.mjs';
 
-const PRELOAD = { task: 'write-all', operation: 'put', callers: 512, clients: 16 };
+const PRELOAD = { task: 'write-all', operation: 'put', callers: 512 };
 /** Time for the flushes and compactions of the preload to finish. */
 const SETTLE_MS_PER_MB = 30;
 
 /** The part of a job that describes the data. */
 export const dataOf = ({ keys, valueBytes }) => ({ keys, valueBytes });
 
-export const preload = (variant, { endpoints, servers }, plan) =>
+const preload = (variant, { endpoints, servers }, plan) =>
   generate(storeOf(variant), { ...dataOf(plan), ...PRELOAD, endpoints }, servers);
 
 /** Runs `use(cluster)` on new servers. */

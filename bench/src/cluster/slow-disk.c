@@ -1,6 +1,5 @@
-// An LD_PRELOAD library that makes calls take 1 ms longer, like a network volume. With SLOW_READS defined, those are
-// the positioned reads. Otherwise they are fdatasync and the writes to files opened with O_DSYNC. Concurrent calls wait
-// independently.
+// An LD_PRELOAD library that makes fdatasync and the writes to files opened with O_DSYNC take 1 ms longer, like a
+// network volume. Concurrent calls wait independently.
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <errno.h>
@@ -22,12 +21,6 @@ static void wait_for_disk(void) {
     return next(fd, target, count, offset);                         \
   }
 
-#ifdef SLOW_READS
-DELAY(pread, void *, size_t, off_t, 1)
-DELAY(pread64, void *, size_t, off64_t, 1)
-DELAY(preadv, const struct iovec *, int, off_t, 1)
-DELAY(preadv64, const struct iovec *, int, off64_t, 1)
-#else
 #define IS_SYNCED (fcntl(fd, F_GETFL) & O_DSYNC)
 DELAY(pwrite, const void *, size_t, off_t, IS_SYNCED)
 DELAY(pwrite64, const void *, size_t, off64_t, IS_SYNCED)
@@ -40,4 +33,3 @@ int fdatasync(int fd) {
   wait_for_disk();
   return next(fd);
 }
-#endif

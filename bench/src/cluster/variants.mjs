@@ -15,7 +15,7 @@ import { stopServers } from './servers.mjs';
 /** What the manual plans for each worker. */
 const WORKER_MIB = 1024;
 const PORTS_PER_WORKER = 3;
-const OPEN_PEER = { etcd: openEtcd, etcd3: openEtcd, redis: openRedis };
+const OPEN_PEER = { etcd: openEtcd, redis: openRedis };
 /** Prints an encryption key that is no secret. */
 export const KEY_COMMAND = `'${process.execPath}' -p "Buffer.alloc(32).toString('base64')"`;
 /** The variants that are named after a setting. */

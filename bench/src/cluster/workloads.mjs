@@ -2,18 +2,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { cpuSecondsOf, peakResidentMibOf, residentMibOf } from '../process-stats.mjs';
 import { inRounds } from '../runner/compare.mjs';
+import { runOnce } from '../sdks/rounds.mjs';
 import { assertClean, generate, startLoad } from './generate.mjs';
-import { keysOfAllShards } from './keys.mjs';
-import { connectionSetups } from './peers.mjs';
-import { dataOf, preload, withCluster, withReusableCluster } from './preloaded.mjs';
+import { dataOf, withCluster, withReusableCluster } from './preloaded.mjs';
 import { assertAlive } from './servers.mjs';
 import { openVariant, storeOf } from './variants.mjs';
-
-const TRIAL = { warmupMs: 200, durationMs: 800 };
-const QUICK_TRIAL = { warmupMs: 200, durationMs: 500 };
-/** Duration of the write load before and after the node is killed. */
-const BEFORE_KILL_MS = 5000;
-const AFTER_KILL_MS = 20_000;
 
 /** Longer than the time after which an idle node releases its garbage. */
 const IDLE_MS = 25_000;
@@ -27,65 +20,20 @@ const timesOf = ({ warmupS, durationS }) => ({
   durationMs: Math.ceil(durationS * 1000),
 });
 
-/** For each cluster, the fastest connections for each operation that has been tried on it. */
-const fastestConnections = new WeakMap();
-
-/**
- * Finds the fastest connection setup for a Go client: the number of connections, and whether they go to the leader or
- * to all members. Other clients discover the nodes and use one connection per node.
- */
-const connectionsOf = async (store, cluster, job, plan) => {
-  const { endpoints } = cluster;
-  if (store !== 'etcd' && store !== 'go') return { endpoints };
-  const leader = endpoints.length === 1 ? endpoints : [await cluster.leaderEndpoint()];
-  if (job.callers === 1) return { endpoints: leader, clients: 1 };
-  // etcd's default get is its linearizable one.
-  const kind = job.operation.replace('-linearizable', '');
-  const known = fastestConnections.get(cluster) ?? {};
-  const connect = ({ toLeader, clients }) => ({ endpoints: toLeader ? leader : endpoints, clients });
-  if (known[kind] !== undefined) return connect(known[kind]);
-  // Otherwise the last trial would win, because its code is the first to be optimized.
-  await generate(store, { ...job, endpoints: leader, clients: 1, task: 'closed' }, cluster.servers);
-  const trials = [];
-  for (const setup of connectionSetups(endpoints.length)) {
-    const trial = { ...job, ...(plan.quick ? QUICK_TRIAL : TRIAL), ...connect(setup), task: 'closed' };
-    trials.push({ setup, ...(await generate(store, trial, cluster.servers)) });
-  }
-  const [{ setup }] = trials.toSorted((a, b) => b.perSecond - a.perSecond);
-  fastestConnections.set(cluster, { ...known, [kind]: setup });
-  return connect(setup);
-};
-
-const measured = async (store, job, cluster, plan) => {
-  const execArgv = plan.execArgvOf?.('generator') ?? [];
-  const result = await generate(store, job, cluster.servers, { execArgv });
-  assertClean(result);
-  return { ...result, clients: job.clients, toLeader: job.endpoints.length < cluster.endpoints.length };
-};
-
 /**
  * Closed-loop load: each of `callers` waits for a response before it sends its next request.
- * @param client replaces norikv-client as the driver for NoriKV; see generate.mjs
  * @param perSecond offers this rate in an open loop instead
  */
 export const load =
-  ({ nodes, operation, callers, client, perSecond }) =>
+  ({ nodes, operation, callers, perSecond }) =>
   (store, plan) =>
-    withReusableCluster(store, nodes, plan, async (cluster) => {
-      const driver = storeOf(store) === 'nori' ? (client ?? 'nori') : store;
+    withReusableCluster(store, nodes, plan, async ({ endpoints, servers }) => {
       const task = perSecond === undefined ? 'closed' : 'open';
-      const job = { ...dataOf(plan), ...timesOf(plan), task, operation, callers, perSecond };
-      return measured(driver, { ...job, ...(await connectionsOf(driver, cluster, job, plan)) }, cluster, plan);
+      const job = { ...dataOf(plan), ...timesOf(plan), task, operation, callers, perSecond, endpoints };
+      const result = await generate(storeOf(store), job, servers, { execArgv: plan.execArgvOf?.('generator') });
+      assertClean(result);
+      return result;
     });
-
-/** Open-loop load. All variants receive half the peak throughput of the last one, which is the peer. */
-export const halfLoad =
-  ({ nodes, operation, callers }) =>
-  async (plan) => {
-    const peak = await load({ nodes, operation, callers })(plan.variants.at(-1), plan);
-    const half = load({ nodes, operation, callers, perSecond: peak.perSecond / 2 });
-    return inRounds(plan, (variant) => half(variant, plan));
-  };
 
 const idleUsage = async ({ servers }, { durationS }) => {
   const before = servers.map(({ pid }) => cpuSecondsOf(pid));
@@ -109,30 +57,13 @@ export const idle =
   async (plan) => {
     const clusters = await inRounds(plan, async (variant) => {
       const cluster = await openVariant(variant, { ...plan, nodes, measuresMemory: true });
-      await preload(variant, cluster, plan);
+      await runOnce(cluster, { ...plan, callers: 512 }, 'load');
       return cluster;
     });
     await sleep(plan.quick ? plan.warmupS * 1000 : IDLE_MS);
     const usageOf = async ([variant, all]) => [variant, await Promise.all(all.map((each) => idleUsage(each, plan)))];
     return Object.fromEntries(await Promise.all(Object.entries(clusters).map(usageOf)));
   };
-
-/** Kills the node with the most leaderships while one caller per shard keeps writing its key. */
-export const failover =
-  ({ nodes }) =>
-  (store, plan) =>
-    withCluster(store, nodes, plan, async (cluster) => {
-      const { servers, endpoints } = cluster;
-      const indexes = await keysOfAllShards();
-      const durationMs = BEFORE_KILL_MS + AFTER_KILL_MS;
-      const job = { ...dataOf(plan), task: 'gaps', warmupMs: plan.warmupS * 1000, durationMs, endpoints, indexes };
-      const victim = await cluster.leader();
-      const onMeasuring = () => setTimeout(() => victim.end(), BEFORE_KILL_MS);
-      return {
-        ...(await generate(storeOf(store), { ...job, clients: 32 }, servers, { onMeasuring })),
-        victim: victim.name,
-      };
-    });
 
 const rateBetween = (from, to) => ((to.done - from.done) * 1000) / (to.atMs - from.atMs);
 

@@ -63,7 +63,7 @@ export const collect = (old, records) => {
   const common = commonOf(published);
   for (const [row, record] of taken) {
     for (const [name, value] of Object.entries(commonOf(record))) {
-      if (name in common ? common[name] === value : name === 'etcd3') continue;
+      if (common[name] === value) continue;
       throw new Error(`${row.id} ran with ${name} ${value}, unlike other rows; measure all rows with one setup`);
     }
     const {

@@ -13,10 +13,9 @@ const embedded = (store) => async () => {
   return versionsOf([store]);
 };
 
-/** @type {Record<string, Probe>} `etcd3` is etcd through its Node.js client. */
+/** @type {Record<string, Probe>} */
 export const PROBES = {
   etcd: async () => ({ etcd: await etcdVersion() }),
-  etcd3: async () => ({ etcd: await etcdVersion(), ...versionsOf(['etcd3']) }),
   redis: async () => {
     const { name, version } = findRedis();
     return { [name]: version, ...versionsOf(['ioredis']) };

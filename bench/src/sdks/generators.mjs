@@ -1,20 +1,19 @@
-// The load generators in Go and Java. Their arguments are ENDPOINTS CALLERS KEYS VALUE_BYTES, and for etcd the number
-// of its clients. Each input line `put MS` or `get MS` runs a closed loop for that time, and `load 0` (Go only) writes
-// every key. The generator then prints the operations per second. It exits if an operation fails. The Go generator
-// also runs the other operations and workloads of ../clients-go. Some of those print a latency or a JSON object.
+// The load generators in Go and Java. Their arguments are ENDPOINTS CALLERS KEYS VALUE_BYTES, and for Go the driver
+// (`sdk`, `grpc` or `etcd`) and its number of connections. Each input line `put MS` or `get MS` runs a closed loop for
+// that time, and `load 0` (Go only) writes every key. The generator then prints the operations per second. It exits if
+// an operation fails. The Go generator also runs the other operations and workloads of ../go/generator. Some of those
+// take a JSON object at the end of the line, and print a latency or a JSON object.
 import { readFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
-import { goSdkClient } from '../cluster/go-programs.mjs';
+import { goClient } from '../cluster/go-programs.mjs';
 import { prepare, ROOT, startProgram } from './programs.mjs';
 
 const startGenerator = (name, command) => {
   let onResult;
-  const program = startProgram(name, command, (line) =>
-    onResult(line.startsWith('{') ? JSON.parse(line) : Number(line)),
-  );
-  const run = (operation, ms = 0) => {
+  const program = startProgram(name, command, (line) => onResult(JSON.parse(line)));
+  const run = (operation, ms = 0, details) => {
     const result = new Promise((resolve) => (onResult = resolve));
-    program.send(`${operation} ${Math.ceil(ms)}`);
+    program.send(`${operation} ${Math.ceil(ms)}${details === undefined ? '' : ` ${JSON.stringify(details)}`}`);
     return Promise.race([result, program.failure]);
   };
   return { run, end: program.end };
@@ -23,11 +22,9 @@ const startGenerator = (name, command) => {
 const argumentsOf = (endpoints, { callers, keys, valueBytes }) =>
   [endpoints.join(','), callers, keys, valueBytes].map(String);
 
-export const startGo = async (endpoints, plan) =>
-  startGenerator('the Go generator', [await goSdkClient(), ...argumentsOf(endpoints, plan)]);
-
-export const startEtcdClient = async (endpoints, plan, clients) =>
-  startGenerator("etcd's generator", [await goSdkClient(), ...argumentsOf(endpoints, plan), String(clients)]);
+/** @type {(endpoints: string[], plan: object, driver?: string, clients?: number) => Promise<any>} */
+export const startGo = async (endpoints, plan, driver = 'sdk', clients = 1) =>
+  startGenerator('the Go generator', [await goClient(), ...argumentsOf(endpoints, plan), driver, String(clients)]);
 
 export const startJava = async (endpoints, plan) => {
   await prepare('java');

@@ -4,12 +4,13 @@ import { sharedCluster, untilIdle } from '../cluster/variants.mjs';
 import { cpuSecondsOf, loopSecondsOf, peakResidentMibOf } from '../process-stats.mjs';
 import { inRounds, sum } from '../runner/compare.mjs';
 import { monotonicMicros } from '../runner/profile.mjs';
-import { startEtcdClient, startGo } from './generators.mjs';
+import { startGo } from './generators.mjs';
 
 /**
  * @typedef {import('../runner/rows.mjs').Plan} Plan
- * @typedef {{ run(operation: string, ms?: number): Promise<any>, end(): Promise<void>, setup?: object }} Generator
- * @typedef {string | Record<string, string>} Operation One of ../clients-go, or one for each variant.
+ * @typedef {{ run(operation: string, ms?: number, details?: object): Promise<any>, end(): Promise<void>,
+ *   setup?: object }} Generator
+ * @typedef {string | Record<string, string>} Operation One of ../go/generator, or one for each variant.
  */
 
 /** @type {(result: any) => number | undefined} Some operations return several figures. */
@@ -18,18 +19,19 @@ const rateOf = (result) => (typeof result === 'number' ? result : result.perSeco
 /** @type {(operation: Operation, variant: string) => string} */
 const nameOf = (operation, variant) => (typeof operation === 'string' ? operation : operation[variant]);
 
-/** @type {(etcd: any, plan: Plan, operation: string) => Promise<Generator>} Tries each way to connect to etcd. */
-const fastestEtcdClient = async (etcd, plan, operation) => {
+/**
+ * Tries each way to connect to etcd, or to one NoriKV node without an SDK.
+ * @type {(cluster: any, plan: Plan, driver: string, operation: string, details?: object) => Promise<Generator>}
+ */
+export const fastestClient = async (cluster, plan, driver, operation, details) => {
   const trials = [];
-  for (const setup of connectionSetups(etcd.endpoints.length)) {
-    const generator = await startEtcdClient(
-      setup.toLeader ? [await etcd.leaderEndpoint()] : etcd.endpoints,
-      plan,
-      setup.clients,
-    );
+  for (const setup of connectionSetups(cluster.endpoints.length)) {
+    const endpoints = setup.toLeader && driver === 'etcd' ? [await cluster.leaderEndpoint()] : cluster.endpoints;
+    const generator = await startGo(endpoints, plan, driver, setup.clients);
     // Opens the connections.
-    await generator.run(operation, plan.windowMs / 20);
-    trials.push({ ...generator, setup, perSecond: rateOf(await generator.run(operation, plan.windowMs / 3)) });
+    await generator.run(operation, plan.windowMs / 20, details);
+    const perSecond = rateOf(await generator.run(operation, plan.windowMs / 3, details));
+    trials.push({ ...generator, setup, perSecond });
   }
   const [fastest, ...others] = trials.toSorted((a, b) => b.perSecond - a.perSecond);
   await Promise.all(others.map((generator) => generator.end()));
@@ -37,9 +39,9 @@ const fastestEtcdClient = async (etcd, plan, operation) => {
 };
 
 /** @type {(cluster: any, plan: Plan) => Promise<Generator>} etcd's leader serves one caller fastest. */
-const connect = async (cluster, plan) =>
+export const connect = async (cluster, plan) =>
   'leaderEndpoint' in cluster
-    ? startEtcdClient([await cluster.leaderEndpoint()], plan, 1)
+    ? startGo([await cluster.leaderEndpoint()], plan, 'etcd')
     : startGo(cluster.endpoints, plan);
 
 /** @type {(cluster: any, plan: Plan, operation: string, ms?: number) => Promise<any>} */
@@ -55,11 +57,11 @@ const fill = async (cluster, plan) => {
   cluster.data = data;
 };
 
-/** @type {(cluster: any, generator: Generator, operation: string, ms: number) => Promise<object>} */
-const measureWindow = async (cluster, generator, operation, ms) => {
+/** @type {(cluster: any, generator: Generator, operation: string, ms: number, job?: object) => Promise<any>} */
+export const measureWindow = async (cluster, generator, operation, ms, job) => {
   const { pids } = cluster;
   const [loops, all, from] = [pids.map(loopSecondsOf), sum(pids.map(cpuSecondsOf)), monotonicMicros()];
-  const result = await generator.run(operation, ms);
+  const result = await generator.run(operation, ms, job);
   const figure = rateOf(result);
   const to = monotonicMicros();
   const microsEach = 1e12 / (figure * (to - from));
@@ -84,9 +86,10 @@ const measureWindow = async (cluster, generator, operation, ms) => {
  * @param {(plan: Plan, variant: string) => Plan} [load.sizesOf] overrides parts of the plan
  * @param {number} [load.measuredMs] the length of a round. Default: the plan's window
  * @param {string} [load.servers] the variant whose servers all variants use. Default: each has its own
+ * @param {string} [load.driver] replaces NoriKV's SDK
  * @returns {Partial<import('../runner/rows.mjs').Workload>}
  */
-export const goLoad = ({ operation, callers, warmWith, sizesOf, measuredMs, servers }) => ({
+export const goLoad = ({ operation, callers, warmWith, sizesOf, measuredMs, servers, driver }) => ({
   variants: ['nori', 'etcd', 'other'],
   sharesServers: true,
   run: async (common) => {
@@ -101,8 +104,8 @@ export const goLoad = ({ operation, callers, warmWith, sizesOf, measuredMs, serv
           warmUp,
         );
         await fill(cluster, plan);
-        const isTuned = variant === 'etcd' && !operation.endsWith('-latency');
-        const generator = await (isTuned ? fastestEtcdClient(cluster, plan, operation) : connect(cluster, plan));
+        const tuned = variant === 'etcd' ? !operation.endsWith('-latency') && 'etcd' : driver;
+        const generator = await (tuned ? fastestClient(cluster, plan, tuned, operation) : connect(cluster, plan));
         sides[variant] = [cluster, generator];
       }
       // V8 discards optimized code after some idle seconds, so the variants also warm up in turns.

@@ -3,7 +3,6 @@ import { readFileSync } from 'node:fs';
 
 const MANIFESTS = {
   'norikv-server': '../../../packages/norikv-server/package.json',
-  etcd3: '../../node_modules/etcd3/package.json',
   ioredis: '../../node_modules/ioredis/package.json',
   'classic-level': '../../node_modules/classic-level/package.json',
   lmdb: '../../node_modules/lmdb/package.json',

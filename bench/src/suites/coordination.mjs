@@ -3,7 +3,7 @@ import { openVariant, withVariant } from '../cluster/variants.mjs';
 import { factor, milliseconds, times } from '../figures.mjs';
 import { inRounds } from '../runner/compare.mjs';
 import { costRow, rateRow, versus, zeroRow } from '../runner/rows.mjs';
-import { startEtcdClient, startGo } from '../sdks/generators.mjs';
+import { startGo } from '../sdks/generators.mjs';
 import { runOnce } from '../sdks/rounds.mjs';
 
 /** @typedef {import('../runner/rows.mjs').Plan} Plan */
@@ -11,7 +11,7 @@ import { runOnce } from '../sdks/rounds.mjs';
 
 /** @typedef {import('../sdks/rounds.mjs').Generator} Generator */
 
-/** Longer than the short TTL of ./clients-go/nori.go. */
+/** Longer than the short TTL of ../go/generator/nori.go. */
 const RAMP_MS = 400;
 
 /** @type {(endpoints: string[], plan: Plan) => Promise<Generator>} Activates expiry events, and warms the nodes up. */
@@ -107,7 +107,7 @@ const fastestEtcdLock = async (etcd, plan) => {
   const trials = [];
   for (const [target, endpoints] of Object.entries(targets)) {
     for (const api of ['mutex', 'lock-service']) {
-      const generator = await startEtcdClient(endpoints, plan, plan.callers);
+      const generator = await startGo(endpoints, plan, 'etcd', plan.callers);
       const rate = await generator.run(api, plan.windowMs);
       trials.push({ load: [generator, api], setup: `${api} on ${target}`, rate });
     }

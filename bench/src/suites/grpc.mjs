@@ -1,85 +1,21 @@
-// The `grpc` suite: plain unary gRPC to any node, without a NoriKV SDK.
-import { passingOn } from '../cluster/passing-on.mjs';
-import { load } from '../cluster/workloads.mjs';
-import { fineMilliseconds, microseconds, perSecond } from '../figures.mjs';
-import { loadText, notesOf } from './cluster.mjs';
+import { microseconds } from '../figures.mjs';
+import { costRow, rateRow, versus } from '../runner/rows.mjs';
+import { goLoad } from '../sdks/rounds.mjs';
 
-const CALLERS = 64;
-
-/** Closed-loop load on one node through `client`. */
-const ask = (operation, client) => async (store, plan) => {
-  const measure = load({ nodes: 1, operation, callers: CALLERS, client });
-  const result = await measure(store, plan);
-  return { ...result, cpuMicros: (result.serverCpu[0] * 1e4) / result.perSecond };
-};
-
-const cpu = ({ operation, floor, goal }) => ({
-  id: `cpu-${operation}`,
-  variants: ['nori', 'other'],
-  sharesServers: true,
-  measure: ask(operation, 'grpc'),
+/** @type {(operation: string, targets: number[]) => import('../runner/rows.mjs').Workload} */
+const unary = (operation, targets) => ({
+  id: `go-${operation}-64`,
+  ...goLoad({ operation, callers: 64, driver: 'grpc', sizesOf: () => ({ nodes: 1 }) }),
   rows: [
-    {
-      what: `one node, unary ${operation.toUpperCase()}, server CPU per call`,
-      figure: 'cpuMicros',
-      smallerIsBetter: true,
-      floor,
-      goal,
-      format: microseconds,
-    },
+    rateRow(`one node, unary ${operation}s, 64 callers`, versus('etcd', ...targets)),
+    costRow("… the server's CPU per call", 'cpuMicros', microseconds),
   ],
-  notesOf: notesOf(loadText),
 });
-
-const passed = (operation) => ({
-  id: `passed-${operation}`,
-  measure: passingOn(operation),
-  rows: [
-    {
-      what: `three nodes, forwarded ${operation.toUpperCase()}, added median latency`,
-      figure: 'addedMs',
-      smallerIsBetter: true,
-      floor: 0.5,
-      goal: 0.15,
-      format: fineMilliseconds,
-    },
-  ],
-  notesOf: notesOf(
-    ({ directMs, passedMs }) =>
-      `${fineMilliseconds(directMs)} at the leader, ${fineMilliseconds(passedMs)} at another node`,
-  ),
-});
-
-const fromGo = (operation, floor, goal) => ({
-  id: `go-${operation}-${CALLERS}`,
-  variants: ['nori', 'etcd', 'other'],
-  sharesServers: true,
-  measure: ask(operation, 'go'),
-  rows: [
-    {
-      what: `one node, ${operation.toUpperCase()} from Go, ${CALLERS} callers; etcd: its own client`,
-      figure: 'perSecond',
-      floor: { times: floor, of: 'etcd' },
-      goal: { times: goal, of: 'etcd' },
-      format: perSecond,
-    },
-  ],
-  notesOf: notesOf(loadText),
-});
-
-const workloads = [
-  cpu({ operation: 'get', floor: 60, goal: 25 }),
-  cpu({ operation: 'put', floor: 80, goal: 40 }),
-  passed('get'),
-  passed('put'),
-  fromGo('put', 0.86, 0.95),
-  fromGo('get', 0.75, 0.9),
-];
 
 /** @type {import('../runner/rows.mjs').Suite} */
 export const grpc = {
-  about: 'Plain gRPC without an SDK, and forwarding',
-  full: { rounds: 3, keys: 100_000, valueBytes: 100, durationS: 4, warmupS: 3 },
-  quick: { rounds: 1, keys: 5000, durationS: 1, warmupS: 1 },
-  workloads,
+  about: "Plain gRPC without an SDK, beside etcd's own client",
+  full: { rounds: 3, keys: 100_000, valueBytes: 100, windowMs: 4000, warmupMs: 6000 },
+  quick: { rounds: 1, keys: 5000, windowMs: 500, warmupMs: 500 },
+  workloads: [unary('put', [0.86, 0.95]), unary('get', [0.75, 0.9])],
 };

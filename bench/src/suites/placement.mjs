@@ -1,9 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { generate } from '../cluster/generate.mjs';
-import { keysOfAllShards } from '../cluster/keys.mjs';
 import { withCluster } from '../cluster/preloaded.mjs';
-import { processesOf } from '../cluster/variants.mjs';
-import { milliseconds, seconds } from '../figures.mjs';
+import { milliseconds } from '../figures.mjs';
 import { mean, sum } from '../runner/compare.mjs';
 import { costRow, failedOf, rateRow, versus, zeroRow } from '../runner/rows.mjs';
 
@@ -13,9 +11,6 @@ import { costRow, failedOf, rateRow, versus, zeroRow } from '../runner/rows.mjs'
 const SATURATING = { task: 'closed', callers: 512 };
 /** Just below the load at which `auto` spreads the leaders. */
 const THRESHOLD = 0.68;
-const KILL_AFTER_MS = 500;
-const GAPS_MS = 5000;
-const GAP_KEYS = 48;
 
 /** @type {(cluster: any, plan: any, job: object, options?: object) => Promise<any>} */
 const run = ({ endpoints, servers }, { keys, valueBytes }, job, options) =>
@@ -109,21 +104,9 @@ const holdAtThreshold = async (cluster, plan) => {
   return { ...pieces[1], leaders: await cluster.leaderShares() };
 };
 
-/** @type {(cluster: any, plan: Plan) => Promise<object>} */
-const killLeader = async (cluster, plan) => {
-  const all = await keysOfAllShards();
-  const indexes = Array.from({ length: GAP_KEYS }, (_, at) => all[Math.floor((at * all.length) / GAP_KEYS)]);
-  const pids = processesOf(await cluster.leader()).toReversed();
-  const kill = () => {
-    for (const pid of pids) process.kill(pid, 'SIGKILL');
-  };
-  const job = { task: 'gaps', warmupMs: 500, durationMs: GAPS_MS, indexes };
-  return run(cluster, plan, job, { onMeasuring: () => setTimeout(kill, KILL_AFTER_MS) });
-};
-
 /** @type {import('../runner/rows.mjs').Suite} */
 export const placement = {
-  about: '`leader-placement: auto` against `spread`, under sudden load and in a failover',
+  about: '`leader-placement: auto` against `spread`, under sudden load',
   full: {
     rounds: 3,
     nodes: 3,
@@ -148,9 +131,6 @@ export const placement = {
     ]),
     guard('threshold', holdAtThreshold, [
       costRow('load held at the threshold, p99', 'p99Ms', milliseconds, versus('spread', 1.5, 1)),
-    ]),
-    guard('failover', killLeader, [
-      costRow('the leading node is killed, longest write gap', 'longestGapS', seconds, versus('spread', 1.3, 0.5)),
     ]),
   ],
 };

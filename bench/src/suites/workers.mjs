@@ -1,7 +1,5 @@
-import { generate } from '../cluster/generate.mjs';
-import { processesOf, withVariant } from '../cluster/variants.mjs';
 import { mebibytes, microseconds } from '../figures.mjs';
-import { costRow, rateRow, versus, zeroRow } from '../runner/rows.mjs';
+import { costRow, rateRow, versus } from '../runner/rows.mjs';
 import { goLoad } from '../sdks/rounds.mjs';
 
 /** @typedef {import('../runner/rows.mjs').Workload} Workload */
@@ -26,23 +24,6 @@ const scaling = (operation, callers, { loop, all }) => ({
   ],
 });
 
-/** @type {Workload} */
-const kill = {
-  id: 'kill',
-  takesSettings: true,
-  measure: (variant, plan) =>
-    withVariant(variant, plan, async (cluster) => {
-      const { endpoints, servers } = cluster;
-      const pids = processesOf(await cluster.leader()).toReversed();
-      const onMeasuring = () => {
-        for (const pid of pids) process.kill(pid, 'SIGKILL');
-      };
-      const job = { ...plan, task: 'closed', operation: 'put', callers: 64, durationMs: 8000, endpoints };
-      return generate('nori', job, servers, { onMeasuring });
-    }),
-  rows: [zeroRow('the leading node is killed with all its workers: failed puts')],
-};
-
 /** @type {import('../runner/rows.mjs').Suite} */
 export const workers = {
   about: 'Several workers on each node, against one',
@@ -61,6 +42,5 @@ export const workers = {
     scaling('put', 512, { loop: versus('one', 0.37, 0.27), all: versus('one', 1.5, 1.1) }),
     scaling('scan', 64, { all: versus('one', 3, 1.5) }),
     scaling('get', 512, { loop: versus('one', 0.33, 0.27) }),
-    kill,
   ],
 };

@@ -1,7 +1,7 @@
 // The timed workloads of the `ycsb` table. A to F have the mixes and distributions of YCSB's core workloads.
 
 export const CALLERS = 512;
-export const SCAN_CALLERS = 16;
+const SCAN_CALLERS = 16;
 
 /** Operations before the measurement. A count gives the caches and compilers of a slow and a fast store equal work. */
 export const WARMUP_COUNT = 100_000;
@@ -18,7 +18,7 @@ export const WORKLOADS = {
   get: { shares: {}, distribution: 'uniform', callers: CALLERS, like: 'get' },
   scan,
   // The suite adds `perSecond`.
-  'scan-rate': { ...scan, warmupCount: 2000, inFlightMax: 256 },
+  'scan-rate': { ...scan, warmupCount: 2000 },
   a: { ...zipfian, shares: { update: 0.5 }, like: 'put' },
   b: { ...zipfian, shares: { update: 0.05 }, like: 'get' },
   c: { ...zipfian, shares: {}, like: 'get' },

@@ -1,5 +1,10 @@
-// The records and request distributions of the ycsb table. ycsb/records.mjs and ycsb/distributions.mjs describe them.
 package main
+
+// The records and request distributions of the ycsb suite.
+//
+// Record number n has the ID scramble(n), so loading in numeric order inserts in random key order. Its value is the ID,
+// an offset, and the bytes at that offset in a pool of random bytes, so a reader can verify any value without knowing
+// which write produced it.
 
 import (
 	"encoding/binary"
@@ -31,6 +36,7 @@ var (
 	errScanLength = errors.New("WRONG_SCAN_LENGTH")
 )
 
+// scramble is a pseudorandom permutation of the 32-bit integers, so IDs never collide.
 func scramble(number int) uint32 {
 	bits := uint32(number+1) * 0x9e3779b1
 	bits = (bits ^ bits>>16) * 0x85ebca6b
@@ -50,12 +56,12 @@ func keyOf(id uint32) string {
 	return keyPrefix + hex.EncodeToString(binary.BigEndian.AppendUint32(nil, id))
 }
 
-func newValue(id uint32) string {
-	var header [headerBytes]byte
+func newValue(id uint32) []byte {
+	header := make([]byte, headerBytes, recordBytes)
 	offset := rand.Uint32N(poolBytes)
-	binary.BigEndian.PutUint32(header[:], id)
+	binary.BigEndian.PutUint32(header, id)
 	binary.BigEndian.PutUint32(header[4:], offset)
-	return string(header[:]) + pool()[offset:offset+bodyBytes]
+	return append(header, pool()[offset:offset+bodyBytes]...)
 }
 
 func verifyValue(id uint32, value []byte) error {
@@ -108,6 +114,7 @@ func verifyScan(ids []uint32, rank, limit int, entries []scanned) error {
 	return nil
 }
 
+// zeta is the sum of 1 / i^theta for i from 1 to count. Its tail is approximated by the integral.
 func zeta(count float64) (sum float64) {
 	exact := min(count, exactTerms)
 	for i := 1.0; i <= exact; i++ {
@@ -116,6 +123,7 @@ func zeta(count float64) (sum float64) {
 	return sum + (math.Pow(count+0.5, 1-theta)-math.Pow(exact+0.5, 1-theta))/(1-theta)
 }
 
+// zipfianRanks draws ranks below count, by the method of Gray et al. (SIGMOD 1994), which YCSB uses.
 func zipfianRanks(count float64) func() int {
 	total, firstTwo := zeta(count), zeta(2)
 	eta := (1 - math.Pow(2/count, 1-theta)) / (1 - firstTwo/total)

@@ -25,7 +25,7 @@ func connectEtcd(endpoints []string, value string, count, callers, keys int) sto
 		return func(ctx context.Context, caller int, key string) error {
 			response, err := clients[caller%count].Get(ctx, key, options...)
 			if err == nil && len(response.Kvs) == 0 {
-				return errors.New("a key was not found")
+				return errMissingKey
 			}
 			return err
 		}
@@ -72,7 +72,31 @@ func connectEtcd(endpoints []string, value string, count, callers, keys int) sto
 	}
 	workloads := etcdLockWorkloads(clients)
 	maps.Copy(workloads, etcdTransactWorkloads(clients, callers, keys))
-	return store{operations, watch, workloads}
+	return store{operations, watch, workloads, etcdRecords(clients)}
+}
+
+func etcdRecords(clients []*clientv3.Client) records {
+	return records{
+		put: func(ctx context.Context, caller int, key string, value []byte) error {
+			_, err := clients[caller%len(clients)].Put(ctx, key, string(value))
+			return err
+		},
+		get: func(ctx context.Context, caller int, key string) ([]byte, error) {
+			response, err := clients[caller%len(clients)].Get(ctx, key)
+			if err != nil || len(response.Kvs) == 0 {
+				return nil, err
+			}
+			return response.Kvs[0].Value, nil
+		},
+		scan: func(ctx context.Context, caller int, start, end string, limit int) (entries []scanned, err error) {
+			response, err := clients[caller%len(clients)].
+				Get(ctx, start, clientv3.WithRange(end), clientv3.WithLimit(int64(limit)))
+			for at := 0; err == nil && at < len(response.Kvs); at++ {
+				entries = append(entries, scanned{string(response.Kvs[at].Key), response.Kvs[at].Value})
+			}
+			return entries, err
+		},
+	}
 }
 
 // compareAndSwap increments a key. A failed attempt returns the current value, so a retry needs only one request.

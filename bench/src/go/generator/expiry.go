@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"log"
 	"math/rand/v2"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,49 +18,6 @@ const (
 	// settleTime separates the load of a mass expiry from the first measurement.
 	settleTime = 5 * time.Second
 )
-
-// latencies summarizes a measurement. The percentiles include failed requests.
-type latencies struct {
-	Done   int     `json:"done"`
-	Failed int     `json:"failed"`
-	P50Ms  float64 `json:"p50Ms"`
-	P99Ms  float64 `json:"p99Ms"`
-	MaxMs  float64 `json:"maxMs"`
-}
-
-func summarize(samples []time.Duration, failed int) latencies {
-	slices.Sort(samples)
-	at := func(percent int) float64 { return samples[(len(samples)*percent-1)/100].Seconds() * 1000 }
-	return latencies{len(samples) - failed, failed, at(50), at(99), at(100)}
-}
-
-// openLoop starts a request at every interval until stop yields. Latency counts from the scheduled start.
-func openLoop[T any](interval time.Duration, stop <-chan T, do func() error) latencies {
-	var (
-		state   sync.Mutex
-		samples []time.Duration
-		failed  int
-		running sync.WaitGroup
-	)
-	for due := time.Now(); ; due = due.Add(interval) {
-		time.Sleep(time.Until(due))
-		running.Go(func() {
-			err := do()
-			state.Lock()
-			defer state.Unlock()
-			samples = append(samples, time.Since(due))
-			if err != nil {
-				failed++
-			}
-		})
-		select {
-		case <-stop:
-			running.Wait()
-			return summarize(samples, failed)
-		default:
-		}
-	}
-}
 
 // expiryLoad runs the workloads of expiry events. The nodes share its wall clock.
 type expiryLoad struct {

@@ -85,6 +85,14 @@ test('the README names a workload once a peer wins it', () => {
   expect(lossesWith({ nori: [101], etcd: [100] })).not.toContain(what);
 });
 
+test('a comparison with NoriKV itself fills its own table, and is no loss in the README', () => {
+  const runs = { encrypted: [{ perSecond: 800 }], plaintext: [{ perSecond: 900 }] };
+  const encrypted = { ...record, suite: 'encryption', id: 'put-512', variants: Object.keys(runs), runs };
+  const next = collect(published, [encrypted]).published;
+  expect(benchmarkBlocks(next).encryption).toContain('| puts, 512 callers | 800/s | 900/s | **0.89** |');
+  expect(readmeBlocks(next).losses).not.toContain('800/s');
+});
+
 test('the page has the targets that `norikv bench --targets` checks', () => {
   expect(TARGETS).toMatchObject(CHECKED.map(({ perNodePerS, p95Ms }) => ({ perNodePerS, p95Ms })));
 });

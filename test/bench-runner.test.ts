@@ -40,6 +40,16 @@ test.each([
   expect(judge(row, { nori: [{ p95Ms: own }], etcd: [{ p95Ms: peer }] }, {}).verdict).toBe(verdict);
 });
 
+test('a failover is judged by the median and the worst fault, also beside another build', () => {
+  const runs = {
+    nori: [0.2, 0.3, 9].map((putGapS) => ({ putGapS })),
+    other: [1.2, 1.2, 3].map((putGapS) => ({ putGapS })),
+  };
+  const [median, worst] = parse('failover kill').workloads[0].rows.map((row) => judge(row, runs, {}));
+  expect(median).toMatchObject({ figures: { nori: 0.3 }, ratios: { other: { ratio: 0.25 } }, verdict: 'floor' });
+  expect(worst).toMatchObject({ figures: { nori: 9 }, verdict: '**below the floor**' });
+});
+
 test('a failure in one round misses the floor, also if the other build has more', () => {
   const runs = { nori: [{ failed: 0 }, { failed: 1 }], other: [{ failed: 5 }, { failed: 5 }] };
   expect(judge(zeroRow('failed'), runs, {}).verdict).toBe('**below the floor**');

@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
-import { cpuSecondsOf, loopbackBytes } from '../process-stats.mjs';
+import { cpuSecondsOf } from '../process-stats.mjs';
 import { assertAlive, startProcess } from './servers.mjs';
 
 const GENERATOR = fileURLToPath(new URL('./generator.mjs', import.meta.url));
@@ -11,15 +11,13 @@ const FAILED_SHARE_MAX = 1e-3;
 
 const cpuOf = (processes) => processes.map(({ pid }) => cpuSecondsOf(pid));
 
-/** Starts measuring. The returned function yields each process's CPU usage in percent of a core, and the traffic. */
+/** Starts measuring. The returned function yields each process's CPU usage in percent of a core. */
 const watchUsage = (processes) => {
   const startMs = performance.now();
   const before = cpuOf(processes);
-  const bytesBefore = loopbackBytes();
   return () => {
     const seconds = (performance.now() - startMs) / 1000;
-    const cpu = cpuOf(processes).map((after, i) => ((after - before[i]) / seconds) * 100);
-    return { cpu, loopbackBytesPerS: (loopbackBytes() - bytesBefore) / seconds };
+    return cpuOf(processes).map((after, i) => ((after - before[i]) / seconds) * 100);
   };
 };
 
@@ -29,28 +27,26 @@ const startGenerator = (driver, job, execArgv = []) =>
 const collect = async (generator, servers, onMeasuring) => {
   const processes = [...servers, generator];
   let readUsage;
-  let usage = { cpu: [] };
+  let cpu = [];
   let result;
   createInterface({ input: generator.child.stdout }).on('line', (line) => {
     const message = JSON.parse(line);
     if (message.event === 'measuring') {
       readUsage = watchUsage(processes);
       onMeasuring?.();
-    } else if (message.event === 'measured') usage = readUsage();
+    } else if (message.event === 'measured') cpu = readUsage();
     else result = message.result;
   });
   await generator.over;
   if (result === undefined) throw new Error(`the load generator failed: ${generator.lastWords()}`);
-  const { cpu, loopbackBytesPerS } = usage;
-  return { ...result, loopbackBytesPerS, serverCpu: cpu.slice(0, servers.length), generatorCpu: cpu.at(-1) };
+  return { ...result, serverCpu: cpu.slice(0, servers.length), generatorCpu: cpu.at(-1) };
 };
 
 /**
  * Runs a generator to its end. Rejects as soon as a server exits.
  * @param store the client: `nori` or `redis`
  * @param onMeasuring called when the measurement window begins
- * @returns the generator's result, with `serverCpu` (a percentage for each server), `generatorCpu` and
- * `loopbackBytesPerS`
+ * @returns the generator's result, with `serverCpu` (a percentage for each server) and `generatorCpu`
  */
 export const generate = async (store, job, servers, { onMeasuring, execArgv } = {}) => {
   const generator = startGenerator(store, job, execArgv);

@@ -17,6 +17,7 @@ const STABLE_MS = 1000;
 const ANSWER_TIMEOUT_MS = 5000;
 const READY_TIMEOUT_MS = 300_000;
 const READY_POLL_MS = 200;
+const REQUEST_BUCKET = /^norikv_request_duration_seconds_bucket{.*le="(.+?)".*} (\d+)/gm;
 
 const readyLineOf = ({ child, name, over, lastWords }) =>
   new Promise((resolve, reject) => {
@@ -146,6 +147,17 @@ class NoriCluster {
     const sumOf = (name, only = '.*') =>
       [...text.matchAll(new RegExp(`^${name}(?:{${only}})? (\\S+)`, 'gm'))].reduce((sum, [, n]) => sum + Number(n), 0);
     return Object.fromEntries(Object.entries(names).map(([key, name]) => [key, sumOf(name, labels[key])]));
+  }
+
+  /** @returns {Promise<Map<number, number>>} By upper bound in seconds, the requests that took at most that long. */
+  async requestBuckets() {
+    const pages = await Promise.all(this.https.map((http) => this.#get(http, '/metrics')));
+    const counts = new Map();
+    for (const [, bound, count] of pages.flatMap(({ body }) => [...body.matchAll(REQUEST_BUCKET)])) {
+      const seconds = bound === '+Inf' ? Number.POSITIVE_INFINITY : Number(bound);
+      counts.set(seconds, (counts.get(seconds) ?? 0) + Number(count));
+    }
+    return counts;
   }
 
   /** The process of the node that leads the most shards. */

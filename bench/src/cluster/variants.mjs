@@ -113,6 +113,13 @@ export const sharedCluster = async (variant, plan, fill) => {
   return shared.get(variant);
 };
 
+/** @type {(variant: string) => Promise<void>} The next `sharedCluster` of this variant starts new servers. */
+export const discardShared = async (variant) => {
+  await shared.get(variant)?.session?.end();
+  await shared.get(variant)?.close();
+  shared.delete(variant);
+};
+
 /**
  * Waits for the compactions that one variant has left behind, so that they do not slow down the next.
  * @type {(limitMs?: number, sampleMs?: number) => Promise<boolean>} false if the servers were still busy at the limit

@@ -20,16 +20,12 @@ const timesOf = ({ warmupS, durationS }) => ({
   durationMs: Math.ceil(durationS * 1000),
 });
 
-/**
- * Closed-loop load: each of `callers` waits for a response before it sends its next request.
- * @param perSecond offers this rate in an open loop instead
- */
+/** Closed-loop load: each of `callers` waits for a response before it sends its next request. */
 export const load =
-  ({ nodes, operation, callers, perSecond }) =>
+  ({ nodes, operation, callers }) =>
   (store, plan) =>
     withReusableCluster(store, nodes, plan, async ({ endpoints, servers }) => {
-      const task = perSecond === undefined ? 'closed' : 'open';
-      const job = { ...dataOf(plan), ...timesOf(plan), task, operation, callers, perSecond, endpoints };
+      const job = { ...dataOf(plan), ...timesOf(plan), task: 'closed', operation, callers, endpoints };
       const result = await generate(storeOf(store), job, servers, { execArgv: plan.execArgvOf?.('generator') });
       assertClean(result);
       return result;

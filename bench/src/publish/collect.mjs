@@ -14,10 +14,10 @@ import { ROWS, TABLES } from './rows.mjs';
 
 /** Options that change how long a workload is measured, but not what is measured. */
 const TIMING = ['rounds', 'windowMs', 'warmupMs', 'durationS', 'warmupS', 'settleS'];
-const STORES = ['nori', ...Object.values(TABLES).flatMap(({ peers }) => peers)];
+const PEERS = Object.values(TABLES).flatMap(({ peers }) => peers);
 
-/** @type {(record: any) => string[]} */
-const storesOf = ({ variants }) => variants.filter((variant) => STORES.includes(variant));
+/** @type {(record: any) => string[]} The first is saved as `nori`. */
+const storesOf = ({ variants }) => variants.filter((variant, at) => at === 0 || PEERS.includes(variant));
 
 /** @type {(row: import('./rows.mjs').Row, record: any, published: Published) => string | undefined} */
 const objectionTo = (row, record, published) => {
@@ -73,7 +73,9 @@ export const collect = (old, records) => {
       runs,
     } = record;
     const rounded = (store) => samplesOf(row, runs[store]).map((sample) => +sample.toPrecision(4));
-    published.samples[row.id] = Object.fromEntries(storesOf(record).map((store) => [store, rounded(store)]));
+    published.samples[row.id] = Object.fromEntries(
+      storesOf(record).map((store, at) => [at === 0 ? 'nori' : store, rounded(store)]),
+    );
     const timing = TIMING.flatMap((name) => (name in plan ? `${name} ${plan[name]}` : [])).join(', ');
     published.sources[row.id] = { commit, date, kernel, node, syncMs: +baseline.syncMs.toPrecision(2), timing };
   }

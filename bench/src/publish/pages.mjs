@@ -17,17 +17,21 @@ import { ROWS, TABLES, TARGET_ROWS } from './rows.mjs';
 const HEADLINE = ['put-1', 'put-16', 'put-64', 'put-512', 'get-64', 'get-512', 'load', 'scan', 'one-put', 'one-get'];
 /** The README promises this many rounds for each figure of its headline. */
 const HEADLINE_ROUNDS_MIN = 3;
-const NAMES = { etcd: 'etcd', redis: 'Valkey', 'classic-level': 'LevelDB', lmdb: 'LMDB', one: 'One worker' };
-const OWN_NAMES = { workers: 'Four workers', storage: 'nori-lsm' };
+const STORES = { etcd: 'etcd', redis: 'Valkey', 'classic-level': 'LevelDB', lmdb: 'LMDB' };
+const NAMES = { ...STORES, one: 'One worker', warm: 'Warm', plaintext: 'Not encrypted' };
+const OWN_NAMES = { workers: 'Four workers', storage: 'nori-lsm', 'after-idle': 'First 2 s', encryption: 'Encrypted' };
 const PROGRAMS = ['etcd', 'valkey', 'ioredis', 'classic-level', 'lmdb'];
 const LINE_MAX = 120;
 
 /** @type {(published: Published, row: Row) => Record<string, any>} When and where a row was measured. */
 const sourceOf = ({ machine, syncMs, sources }, { id }) => ({ ...machine, syncMs, ...sources?.[id] });
 
+/** @type {(published: Published) => typeof ROWS} */
+const measuredRows = ({ samples }) => ROWS.filter(({ id }) => id in samples);
+
 /** @type {(published: Published, head: string[], rows: string[][]) => string} Each row ends with its commit. */
 const gridOf = (published, head, rows) => {
-  const commits = new Set(ROWS.map((row) => sourceOf(published, row).commit));
+  const commits = new Set(measuredRows(published).map((row) => sourceOf(published, row).commit));
   if (commits.size > 1) return grid([...head, 'Commit'], rows);
   const withoutCommit = rows.map((cells) => cells.slice(0, -1));
   return grid(head, withoutCommit);
@@ -54,9 +58,11 @@ const cell = ({ figures, format }, store) => (store in figures ? format(figures[
 /** @type {(text: string) => string} */
 const wrapped = (text) => text.replace(new RegExp(`(.{1,${LINE_MAX}})(?: |$)`, 'g'), '$1\n').trimEnd();
 
-/** @type {(published: Published, ...tables: string[]) => Result[]} */
+/** @type {(published: Published, ...tables: string[]) => Result[]} Without the rows that have no samples. */
 const resultsOf = (published, ...tables) =>
-  tables.flatMap((name) => TABLES[name].rows).map((row) => resultOf(row, published));
+  tables
+    .flatMap((name) => TABLES[name].rows)
+    .flatMap((row) => (row.id in published.samples ? resultOf(row, published) : []));
 
 /** @type {(published: Published, name: string) => string} */
 const tableOf = (published, name) => {
@@ -71,6 +77,7 @@ const tableOf = (published, name) => {
       sourceOf(published, result).commit,
     ];
   });
+  if (rows.length === 0) return `No result is published. \`npm run bench -- publish ${name}\` measures this table.`;
   const stores = [OWN_NAMES[name] ?? 'NoriKV', ...peers.map((peer) => NAMES[peer])];
   return gridOf(published, ['Workload', ...stores, 'Advantage'], rows);
 };
@@ -79,7 +86,7 @@ const tableOf = (published, name) => {
 const setupOf = (published) => {
   const { machine, versions } = published;
   const runs = new Map();
-  for (const row of ROWS) {
+  for (const row of measuredRows(published)) {
     const { commit, date, kernel, node, syncMs } = sourceOf(published, row);
     const run = [commit, date, kernel, node.slice(1)].join('\n');
     runs.set(run, [...(runs.get(run) ?? []), syncMs]);
@@ -103,15 +110,19 @@ const projectionOf = (published) => {
 const targetBlocks = (published) => {
   const [measured, projected] = [[], []];
   for (const { id, what, perNodePerS, p95Ms } of TARGETS) {
-    const rows = TARGET_ROWS.filter(({ workload }) => workload === id);
-    const { perSecond, cpuMicros, networkKib, offeredPerS, pacedP95Ms } = Object.fromEntries(
-      rows.map((row) => [row.figure, geometricMean(published.samples[row.id].nori)]),
+    const rows = TARGET_ROWS.filter((row) => row.workload === id && row.id in published.samples);
+    const { perSecond, cpuMicros, networkKib, offeredPerS, pacedP95Ms, othersP95Ms, nodeP95Ms } = Object.fromEntries(
+      rows.map(({ id, figure }) => [
+        figure,
+        (figure.endsWith('Ms') ? median : geometricMean)(published.samples[id].nori),
+      ]),
     );
     const clusterPerS = NODES * perNodePerS;
     measured.push([
       what,
       rate(perSecond),
       `${milliseconds(pacedP95Ms)} at ${rate(offeredPerS)}`,
+      ...[othersP95Ms, nodeP95Ms].map((ms) => (ms === undefined ? 'not measured' : milliseconds(ms))),
       microseconds(cpuMicros),
       kibibytes(networkKib),
       sourceOf(published, rows[0]).commit,
@@ -124,7 +135,11 @@ const targetBlocks = (published) => {
     ]);
   }
   return {
-    targets: gridOf(published, ['Measured', 'Peak rate', 'p95', 'CPU of each', 'Traffic of each'], measured),
+    targets: gridOf(
+      published,
+      ['Measured', 'Peak rate', 'p95', 'Without DAMON', 'In the nodes', 'CPU of each', 'Traffic of each'],
+      measured,
+    ),
     needs: grid(['Target per node', 'Rate of the cluster', 'Projected cores', 'Projected traffic'], projected),
   };
 };
@@ -150,7 +165,7 @@ export const readmeBlocks = (published) => {
       sourceOf(published, result).commit,
     ]);
   const losses = results
-    .filter(({ peer, ratio }) => ratio < 1 && peer !== 'one')
+    .filter(({ peer, ratio }) => ratio < 1 && peer in STORES)
     .map((result) => [
       (TABLES.storage.peers.includes(result.peer) ? 'nori-lsm: ' : '') +
         result.what +

@@ -34,7 +34,8 @@ export const TABLES = {
       row('get-64', 'linearizable gets, 64 callers', from('everyday', 'get-64')),
       row('get-512', 'linearizable gets, 512 callers', from('everyday', 'get-512')),
       row('stale-512', 'stale gets, 512 callers', from('everyday', 'stale-512')),
-      row('failover', 'failover: longest write gap', from('cluster', 'failover', 'longestGapS'), cost(seconds)),
+      row('failover', 'failover: longest write gap', from('failover', 'kill', 'putGapS'), cost(seconds)),
+      row('freeze', 'frozen leader: longest write gap', from('failover', 'freeze', 'putGapS'), cost(seconds)),
       row('idle-cpu', 'CPU of an idle node', from('cluster', 'idle', 'cpuPercent'), cost(percent)),
       row('idle-memory', 'memory of an idle node', from('cluster', 'idle', 'residentMib'), cost(mebibytes)),
     ],
@@ -62,9 +63,33 @@ export const TABLES = {
       row('b', 'YCSB B: 95 % gets', from('ycsb', 'b')),
       row('scan-small', 'scans of 50 keys in 200 MB', from('ycsb', 'scan-small')),
       row('scan', 'scans of 50 keys in 2 GB', from('ycsb', 'scan')),
-      row('scan-fresh', 'scans right after a load', from('ycsb', 'load', scanRateWhen('fresh'))),
+      row('scan-fresh', 'scans right after a load of 2 GB', from('ycsb', 'load', scanRateWhen('fresh'))),
       row('scan-p95', 'scans in 2 GB at a fixed rate: p95', from('ycsb', 'scan-rate', 'p95Ms'), cost(milliseconds)),
       row('e', 'YCSB E: scans beside inserts', from('ycsb', 'e')),
+    ],
+  },
+  'one-group': {
+    peers: ['etcd'],
+    rows: [
+      row('group-put-16', 'one Raft group: puts, 16 callers', from('one-group', 'put-16')),
+      row('group-put-512', 'one Raft group: puts, 512 callers', from('one-group', 'put-512')),
+      row('group-transact', 'one Raft group: callback transfers, 64 callers', from('one-group', 'transfer')),
+    ],
+  },
+  'after-idle': {
+    peers: ['warm'],
+    rows: ['puts', 'gets', 'transfers'].map((name) =>
+      row(`idle-${name}`, `${name}, 64 callers`, from('after-idle', 'first-seconds', name)),
+    ),
+  },
+  encryption: {
+    peers: ['plaintext'],
+    rows: [
+      row('encrypted-put', 'puts, 512 callers', from('encryption', 'put-512')),
+      row('encrypted-get', 'uncached gets, 512 callers', from('encryption', 'cold-get')),
+      row('encrypted-scan', 'uncached scans of 50 keys', from('encryption', 'cold-scan')),
+      row('encrypted-backup', 'backup, records', from('encryption', 'backup', 'backup')),
+      row('encrypted-restore', 'restore, records', from('encryption', 'backup', 'restore')),
     ],
   },
   'one-node': {
@@ -106,7 +131,7 @@ export const TABLES = {
 
 /** @type {(Source & { id: string })[]} The cells of the design targets' tables, which have no peer. */
 export const TARGET_ROWS = TARGETS.flatMap(({ id }) =>
-  ['perSecond', 'cpuMicros', 'networkKib', 'offeredPerS', 'pacedP95Ms'].map((figure) => ({
+  ['perSecond', 'cpuMicros', 'networkKib', 'offeredPerS', 'pacedP95Ms', 'othersP95Ms', 'nodeP95Ms'].map((figure) => ({
     id: `target-${id}-${figure}`,
     ...from('targets', id, figure),
   })),

@@ -14,6 +14,7 @@ import { geometricMean, mean, pairedRatio, sum } from './compare.mjs';
  * @property {(figure: number) => string} format
  * @property {boolean} [smallerIsBetter]
  * @property {boolean} [isCount] the rounds add up
+ * @property {(samples: number[]) => number} [summarize] replaces the mean of the rounds, and has no standard error
  * @property {Target} [floor]
  * @property {Target} [goal]
  *
@@ -51,9 +52,12 @@ export const zeroRow = (what, figure = failedOf) => costRow(what, figure, String
 export const samplesOf = ({ figure }, results) =>
   results.map((result) => (typeof figure === 'string' ? result[figure] : figure(result)));
 
+/** @type {(row: Pick<Row, 'summarize'>, a: number[], b: number[]) => ReturnType<typeof pairedRatio>} `b` over `a`. */
+const ratioOf = ({ summarize }, a, b) => (summarize ? { ratio: summarize(b) / summarize(a) } : pairedRatio(a, b));
+
 /** @type {(row: Row, runs: Runs, plan: Plan) => { floor?: Target, goal?: Target }} */
 const targetsOf = (row, runs, { floor, goal }) => {
-  if (!('other' in runs) || row.isCount) return row;
+  if (!('other' in runs) || row.isCount || row.summarize) return row;
   const usual =
     row.floor?.of === 'other' ? [row.floor.times, row.goal.times] : row.smallerIsBetter ? [1.03, 0.95] : [0.97, 1.05];
   return versus('other', floor ?? usual[0], goal ?? usual[1]);
@@ -71,8 +75,9 @@ export const judge = (row, runs, plan) => {
   for (const [variant, results] of Object.entries(runs)) {
     const samples = samplesOf(row, results);
     const hasRatio = !row.isCount && [...own, ...samples].every((sample) => sample > 0);
-    figures[variant] = (row.isCount ? sum : hasRatio && samples.length > 1 ? geometricMean : mean)(samples);
-    if (hasRatio && variant !== subject) ratios[variant] = pairedRatio(samples, own);
+    const summarize = row.summarize ?? (row.isCount ? sum : hasRatio && samples.length > 1 ? geometricMean : mean);
+    figures[variant] = summarize(samples);
+    if (hasRatio && variant !== subject) ratios[variant] = ratioOf(row, samples, own);
   }
   const { floor, goal } = targetsOf(row, runs, plan);
   const reaches = (target) => {

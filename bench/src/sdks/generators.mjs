@@ -1,8 +1,8 @@
 // The load generators in Go and Java. Their arguments are ENDPOINTS CALLERS KEYS VALUE_BYTES, and for Go the driver
-// (`sdk`, `grpc` or `etcd`) and its number of connections. Each input line `put MS` or `get MS` runs a closed loop for
-// that time, and `load 0` (Go only) writes every key. The generator then prints the operations per second. It exits if
-// an operation fails. The Go generator also runs the other operations and workloads of ../go/generator. Some of those
-// take a JSON object at the end of the line, and print a latency or a JSON object.
+// (`sdk`, `grpc`, `etcd`, or `etcd-any` for clients that fail over) and its number of clients. Each input line `put MS`
+// or `get MS` runs a closed loop for that time, and `load 0` (Go only) writes every key. The generator then prints the
+// operations per second. It exits if an operation fails. The Go generator also runs the other workloads of
+// ../go/generator. Some take a JSON object at the end of the line, and print a latency or a JSON object.
 import { readFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { goClient } from '../cluster/go-programs.mjs';

@@ -1,7 +1,7 @@
 // Workloads that drive every variant through its Go client, with the same warm-up.
 import { connectionSetups } from '../cluster/peers.mjs';
 import { sharedCluster, untilIdle } from '../cluster/variants.mjs';
-import { cpuSecondsOf, loopSecondsOf, peakResidentMibOf } from '../process-stats.mjs';
+import { cpuSecondsOf, loopbackBytes, loopSecondsOf, peakResidentMibOf } from '../process-stats.mjs';
 import { inRounds, sum } from '../runner/compare.mjs';
 import { monotonicMicros } from '../runner/profile.mjs';
 import { startGo } from './generators.mjs';
@@ -61,6 +61,7 @@ const fill = async (cluster, plan) => {
 export const measureWindow = async (cluster, generator, operation, ms, job) => {
   const { pids } = cluster;
   const [loops, all, from] = [pids.map(loopSecondsOf), sum(pids.map(cpuSecondsOf)), monotonicMicros()];
+  const bytes = loopbackBytes();
   const result = await generator.run(operation, ms, job);
   const figure = rateOf(result);
   const to = monotonicMicros();
@@ -71,6 +72,7 @@ export const measureWindow = async (cluster, generator, operation, ms, job) => {
         perSecond: figure,
         loopMicros: microsEach * Math.max(...pids.map((pid, at) => loopSecondsOf(pid) - loops[at])),
         cpuMicros: microsEach * (sum(pids.map(cpuSecondsOf)) - all),
+        networkKib: (microsEach * (loopbackBytes() - bytes)) / 1e6 / 1024,
         peakMibPerNode: sum(pids.map(peakResidentMibOf)) / cluster.servers.length,
       };
   const details = typeof result === 'object' && result;
@@ -87,9 +89,10 @@ export const measureWindow = async (cluster, generator, operation, ms, job) => {
  * @param {number} [load.measuredMs] the length of a round. Default: the plan's window
  * @param {string} [load.servers] the variant whose servers all variants use. Default: each has its own
  * @param {string} [load.driver] replaces NoriKV's SDK
+ * @param {(cluster: any, generator: Generator, plan: Plan) => Promise<object>} [load.extend] measures more in a round
  * @returns {Partial<import('../runner/rows.mjs').Workload>}
  */
-export const goLoad = ({ operation, callers, warmWith, sizesOf, measuredMs, servers, driver }) => ({
+export const goLoad = ({ operation, callers, warmWith, sizesOf, measuredMs, servers, driver, extend }) => ({
   variants: ['nori', 'etcd', 'other'],
   sharesServers: true,
   run: async (common) => {
@@ -117,7 +120,12 @@ export const goLoad = ({ operation, callers, warmWith, sizesOf, measuredMs, serv
       }
       return await inRounds(common, async (variant) => {
         await untilIdle();
-        return measureWindow(...sides[variant], nameOf(operation, variant), measuredMs ?? common.windowMs);
+        const result = await measureWindow(
+          ...sides[variant],
+          nameOf(operation, variant),
+          measuredMs ?? common.windowMs,
+        );
+        return { ...result, ...(await extend?.(...sides[variant], common)) };
       });
     } finally {
       await Promise.all(Object.values(sides).map(([, generator]) => generator.end()));

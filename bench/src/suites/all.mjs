@@ -1,11 +1,14 @@
 // All suites, by the name that the command line gives them.
 
+import { afterIdle } from './after-idle.mjs';
 import { backup } from './backup.mjs';
 import { cluster } from './cluster.mjs';
 import { coordination } from './coordination.mjs';
 import { encryption } from './encryption.mjs';
 import { everyday } from './everyday.mjs';
+import { failover } from './failover.mjs';
 import { grpc } from './grpc.mjs';
+import { oneGroup } from './one-group.mjs';
 import { placement } from './placement.mjs';
 import { restore } from './restore.mjs';
 import { sdks } from './sdks.mjs';
@@ -22,6 +25,9 @@ import { ycsb } from './ycsb.mjs';
 export const SUITES = {
   everyday,
   cluster,
+  failover,
+  'after-idle': afterIdle,
+  'one-group': oneGroup,
   targets,
   ycsb,
   placement,

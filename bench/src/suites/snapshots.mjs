@@ -33,6 +33,11 @@ export const snapshots = {
       rows: [costRow('once a second: open, read 50 keys, close', 'p50Ms', fineMilliseconds, versus('plain', 4, 1.5))],
     },
     {
+      id: 'tag-scan',
+      ...goAlternatives(bothScans('tag'), { callers: 1 }),
+      rows: [costRow('back to back: 50 keys of one hash tag', 'p50Ms', fineMilliseconds, versus('plain', 2, 1.2))],
+    },
+    {
       id: 'long-scan',
       ...goAlternatives(bothScans('long'), { callers: 1 }),
       rows: [rateRow('a scan of all keys, keys', versus('plain', 0.85, 1))],

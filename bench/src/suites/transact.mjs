@@ -42,6 +42,11 @@ export const transact = {
       rows: [rateRow('transfers among 5 keys, 16 callers', versus('etcd', 0.8, 3)), GIVEN_UP],
     },
     {
+      id: 'bystanders',
+      ...goAlternatives({ shared: 'transact-shared', apart: 'transact-apart' }, { callers: 4 }),
+      rows: [rateRow('4 callers share their first read with 8 slow rivals', versus('apart', 0.8, 1)), GIVEN_UP],
+    },
+    {
       id: 'count-insert',
       ...goAlternatives(
         { many: 'transact-count', single: 'transact-count' },

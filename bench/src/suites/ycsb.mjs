@@ -1,4 +1,4 @@
-import { sharedCluster, untilIdle } from '../cluster/variants.mjs';
+import { discardShared, sharedCluster, untilIdle } from '../cluster/variants.mjs';
 import { fineMilliseconds, milliseconds } from '../figures.mjs';
 import { inRounds } from '../runner/compare.mjs';
 import { costRow, rateRow, versus, zeroRow } from '../runner/rows.mjs';
@@ -17,10 +17,10 @@ const smallCount = ({ records }) => Math.ceil(records / 10);
 /** @type {(plan: Plan) => Promise<boolean>} */
 const settle = ({ settleS }) => untilIdle(settleS * 1000, 1000).finally(syncDisks);
 
-/** @type {(plan: Plan, records: number) => Promise<Record<string, any>>} By variant, with at least `records`. */
-const sessionsWith = async (plan, records) => {
+/** @type {(plan: Plan, records: number, variants?: string[]) => Promise<Record<string, any>>} With that many records. */
+const sessionsWith = async (plan, records, variants = plan.variants) => {
   const sessions = {};
-  for (const variant of plan.variants) {
+  for (const variant of variants) {
     const { session } = await sharedCluster(variant, plan, async (cluster) => {
       cluster.session = new Session(cluster, plan);
     });
@@ -61,22 +61,20 @@ const mixed = (id, what, floor, goal) => ({
 /** @type {(state: string) => (result: any) => number} A figure of `load`. */
 export const scanRateWhen = (state) => (result) => result[state].perSecond;
 
-/** @type {Workload} Each round loads an equal part of the records, and scans before and after its compactions. */
+/** @type {Workload} Each round loads a new cluster, and scans before and after its compactions. */
 const load = {
   id: 'load',
   ...SHARED,
-  run: async (plan) => {
-    const first = smallCount(plan);
-    const sessions = await sessionsWith(plan, first);
-    await warmUp(sessions, WORKLOADS.scan);
-    for (const session of Object.values(sessions)) await session.tune('put');
-    return inRounds(plan, async (variant, round) => {
-      const session = sessions[variant];
-      const loaded = await session.load(first + Math.ceil(((plan.records - first) * (round + 1)) / plan.rounds));
-      const fresh = await session.mix(WORKLOADS.scan);
-      const hasSettled = await settle(plan);
-      return { ...loaded, fresh, hasSettled, settled: await session.mix(WORKLOADS.scan) };
-    });
+  measure: async (variant, plan) => {
+    await discardShared(variant);
+    // The first tenth is not timed. It lets the code of puts and scans warm up.
+    const { [variant]: session } = await sessionsWith(plan, smallCount(plan), [variant]);
+    await warmUp({ session }, WORKLOADS.scan);
+    await session.tune('put');
+    const loaded = await session.load(plan.records);
+    const fresh = await session.mix(WORKLOADS.scan);
+    const hasSettled = await settle(plan);
+    return { ...loaded, fresh, hasSettled, settled: await session.mix(WORKLOADS.scan) };
   },
   rows: [
     rateRow('load of all records', versus('etcd', 4, 8)),

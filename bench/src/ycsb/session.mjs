@@ -57,6 +57,11 @@ export class Session {
     this.#generators[like] = await fastestClient(cluster, sizes, 'etcd', 'ycsb-mix', trial);
   }
 
+  /** Stops the generators. */
+  async end() {
+    await Promise.all(Object.values(this.#generators).map((generator) => generator.end()));
+  }
+
   async #run(task, ms, job) {
     const { cluster, loaded, records } = this;
     const generator = this.#generators[job.like] ?? (this.#generators.any ??= await connect(cluster, UNUSED));

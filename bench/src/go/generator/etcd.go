@@ -9,13 +9,18 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
 )
 
-// connectEtcd spreads the callers over several clients, each with one connection.
-func connectEtcd(endpoints []string, value string, count, callers, keys int) store {
+// connectEtcd spreads the callers over several clients, each with one connection, or with failsOver one to
+// each member.
+func connectEtcd(endpoints []string, failsOver bool, value string, count, callers, keys int) store {
 	connect := func(i int) *clientv3.Client {
-		endpoint := endpoints[i%len(endpoints)]
-		return must(clientv3.New(clientv3.Config{Endpoints: []string{endpoint}, DialTimeout: 5 * time.Second}))
+		config := clientv3.Config{Endpoints: []string{endpoints[i%len(endpoints)]}, DialTimeout: 5 * time.Second}
+		if failsOver {
+			config.Endpoints, config.Logger = endpoints, zap.NewNop()
+		}
+		return must(clientv3.New(config))
 	}
 	clients := make([]*clientv3.Client, count)
 	for i := range clients {
@@ -72,7 +77,7 @@ func connectEtcd(endpoints []string, value string, count, callers, keys int) sto
 	}
 	workloads := etcdLockWorkloads(clients)
 	maps.Copy(workloads, etcdTransactWorkloads(clients, callers, keys))
-	return store{operations, watch, workloads, etcdRecords(clients)}
+	return store{operations, watch, workloads, etcdRecords(clients), nil}
 }
 
 func etcdRecords(clients []*clientv3.Client) records {

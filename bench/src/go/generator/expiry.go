@@ -124,7 +124,7 @@ func (l expiryLoad) massExpiry(window time.Duration) any {
 	if time.Until(instant) < window {
 		log.Fatal("the load took over 1.5 times as long as estimated; run again on an idle machine")
 	}
-	put := func() error {
+	put := func(time.Time) error {
 		_, err := l.client.Put(context.Background(), keyAt(rand.IntN(l.keys)), l.value)
 		return err
 	}

@@ -31,13 +31,16 @@ type latencies struct {
 }
 
 func summarize(samples []time.Duration, failed int) latencies {
+	if len(samples) == 0 {
+		return latencies{}
+	}
 	slices.Sort(samples)
 	at := func(percent int) float64 { return samples[(len(samples)*percent-1)/100].Seconds() * 1000 }
 	return latencies{len(samples) - failed, failed, at(50), at(95), at(99), at(100)}
 }
 
 // openLoop starts a request at every interval until stop yields. Latency counts from the scheduled start.
-func openLoop[T any](interval time.Duration, stop <-chan T, do func() error) latencies {
+func openLoop[T any](interval time.Duration, stop <-chan T, do func(due time.Time) error) latencies {
 	var (
 		state   sync.Mutex
 		samples []time.Duration
@@ -47,7 +50,7 @@ func openLoop[T any](interval time.Duration, stop <-chan T, do func() error) lat
 	for due := time.Now(); ; due = due.Add(interval) {
 		time.Sleep(time.Until(due))
 		running.Go(func() {
-			err := do()
+			err := do(due)
 			state.Lock()
 			defer state.Unlock()
 			samples = append(samples, time.Since(due))
@@ -98,7 +101,7 @@ func closedLoop(callers int, duration time.Duration, do func(ctx context.Context
 }
 
 // atRate runs an open loop for a duration.
-func atRate(perSecond float64, duration time.Duration, do func() error) throughput {
+func atRate(perSecond float64, duration time.Duration, do func(due time.Time) error) throughput {
 	all := openLoop(time.Duration(float64(time.Second)/perSecond), time.After(duration), do)
 	return throughput{float64(all.Done) / duration.Seconds(), all}
 }

@@ -16,6 +16,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	norikv "github.com/norikv/norikv/clients/go"
 )
 
 type operation func(ctx context.Context, caller int, key string) error
@@ -30,6 +32,7 @@ type store struct {
 	watch     func(ctx context.Context, watcher int, key string, isPrefix bool, onEvents func(count int))
 	workloads map[string]workload
 	records   records
+	sdk       *norikv.Client
 }
 
 const prefix = "bench:"
@@ -128,8 +131,8 @@ func main() {
 	}
 	var db store
 	switch os.Args[5] {
-	case "etcd":
-		db = connectEtcd(endpoints, string(value), number(6), callers, keys)
+	case "etcd", "etcd-any":
+		db = connectEtcd(endpoints, os.Args[5] == "etcd-any", string(value), number(6), callers, keys)
 	case "grpc":
 		db = connectGrpc(endpoints[0], string(value), number(6))
 	default:
@@ -147,7 +150,11 @@ func main() {
 }
 
 // job is the optional JSON object of a command.
-type job struct{ ycsbJob }
+type job struct {
+	ycsbJob
+	faultJob
+	Operation string
+}
 
 func (db store) run(name string, amount int, details job, callers, keys int) any {
 	duration := time.Duration(amount) * time.Millisecond
@@ -163,6 +170,10 @@ func (db store) run(name string, amount int, details job, callers, keys int) any
 		return db.records.load(details.ycsbJob)
 	case "ycsb-mix":
 		return db.records.mix(details.ycsbJob, duration)
+	case "failover":
+		return db.failover(details.faultJob, duration)
+	case "paced":
+		return paced(db.operations[details.Operation], keys, details.PerSecond, duration)
 	case "put-latency", "get-latency", "transfer-latency":
 		return medianLatency(db.operations[strings.TrimSuffix(name, "-latency")], randomKey)
 	case "key-latency":

@@ -96,7 +96,7 @@ func connectNori(endpoints []string, value []byte, callers, keys int) store {
 	maps.Copy(workloads, noriTransactWorkloads(client, callers, keys))
 	reader := sync.OnceValue(func() *norikv.Client { return connect(0) })
 	maps.Copy(workloads, snapshotWorkloads(reader, operations["put"], callers, keys))
-	return store{operations, watch, workloads, noriRecords(client)}
+	return store{operations, watch, workloads, noriRecords(client), client}
 }
 
 func noriRecords(client *norikv.Client) records {

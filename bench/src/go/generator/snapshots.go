@@ -15,6 +15,7 @@ import (
 const (
 	shortScanKeys = 50
 	busyReaders   = 64
+	tag           = "{tag}:"
 )
 
 // snapshotWorkloads has each workload as snapshot-NAME, and with ordinary scans as plain-NAME. Readers have their own
@@ -44,9 +45,13 @@ func snapshotWorkloads(reader func() *norikv.Client, put operation, callers, key
 		slices.Sort(all)
 		return all[:keys-shortScanKeys+1]
 	})
+	fillTag := sync.OnceFunc(func() {
+		tagged := func(ctx context.Context, _ int, key string) error { return put(ctx, 0, tag+key) }
+		runCallers(1, tagged, eachKey(shortScanKeys))
+	})
 	workloads := map[string]workload{"puts-alone": func(duration time.Duration) any { return puts(duration) }}
 	for kind, options := range map[string][]norikv.ReadOption{"snapshot": {norikv.InSnapshot()}, "plain": nil} {
-		scan := func(start string, limit int) {
+		scan := func(prefix, start string, limit int) {
 			found, scanned := 0, norikv.Range{Prefix: prefix, Start: start, Limit: limit}
 			for entry, err := range reader().Scan(context.Background(), scanned, options...) {
 				must(entry, err)
@@ -56,7 +61,7 @@ func snapshotWorkloads(reader func() *norikv.Client, put operation, callers, key
 				log.Fatalf("a %s scan found %d of %d keys", kind, found, limit)
 			}
 		}
-		short := func() { scan(starts()[rand.IntN(len(starts()))], shortScanKeys) }
+		short := func() { scan(prefix, starts()[rand.IntN(len(starts()))], shortScanKeys) }
 		rare := func(duration time.Duration) any { return everySecond(duration, short) }
 		busy := func(duration time.Duration) any {
 			return closedLoop(busyReaders, duration, func(context.Context, int) error { short(); return nil })
@@ -66,8 +71,12 @@ func snapshotWorkloads(reader func() *norikv.Client, put operation, callers, key
 			kind + "-busy":      busy,
 			kind + "-rare-puts": putsBeside(rare),
 			kind + "-busy-puts": putsBeside(busy),
+			kind + "-tag": func(duration time.Duration) any {
+				fillTag()
+				return closedLoop(1, duration, func(context.Context, int) error { scan(tag, "", shortScanKeys); return nil })
+			},
 			kind + "-long": func(duration time.Duration) any {
-				scans := closedLoop(1, duration, func(context.Context, int) error { scan("", keys); return nil })
+				scans := closedLoop(1, duration, func(context.Context, int) error { scan(prefix, "", keys); return nil })
 				return scans.PerSecond * float64(keys)
 			},
 		})

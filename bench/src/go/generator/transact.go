@@ -16,7 +16,11 @@ import (
 	norikv "github.com/norikv/norikv/clients/go"
 )
 
-const contendedKeys = 5
+const (
+	contendedKeys = 5
+	slowRivals    = 8
+	rivalDelay    = 100 * time.Millisecond
+)
 
 // transaction makes one call, and counts each run of its function in attempts.
 type transaction func(ctx context.Context, caller int, attempts *atomic.Int64) error
@@ -80,7 +84,31 @@ func noriTransactWorkloads(client *norikv.Client, callers, keys int) map[string]
 			})
 		})
 	}
+	// besideRivals measures callers that write their own keys, while rivals compete for one key in slow functions.
+	// The callers first read a key that nobody writes, and the rivals the one at rivalsRead.
+	besideRivals := func(rivalsRead int) workload {
+		update := func(first int, keyOf func(caller int) int, delay time.Duration) transaction {
+			return func(ctx context.Context, caller int, attempts *atomic.Int64) error {
+				return client.Transact(ctx, func(tx *norikv.Tx) error {
+					attempts.Add(1)
+					_, err := tx.Get(keyAt(first))
+					entry, otherErr := tx.Get(keyAt(keyOf(caller)))
+					time.Sleep(delay)
+					return errors.Join(err, otherErr, tx.Put(keyAt(keyOf(caller)), entry.Value))
+				})
+			}
+		}
+		return func(duration time.Duration) any {
+			var running sync.WaitGroup
+			defer running.Wait()
+			rivals := transactions(slowRivals, update(rivalsRead, func(int) int { return 2 }, rivalDelay))
+			running.Go(func() { rivals(duration) })
+			return transactions(callers, update(0, func(own int) int { return 3 + own }, 0))(duration)
+		}
+	}
 	return map[string]workload{
+		"transact-shared":   besideRivals(0),
+		"transact-apart":    besideRivals(1),
 		"transact-transfer": modify(2, func(int) []string { return twoKeys(keys) }),
 		"transact-hot":      modify(2, func(int) []string { return twoKeys(contendedKeys) }),
 		"transact-common":   modify(1, func(own int) []string { return []string{keyAt(own), keyAt(callers)} }),

@@ -146,7 +146,9 @@ func (db records) mix(job ycsbJob, duration time.Duration) any {
 	}
 	var result throughput
 	if job.PerSecond > 0 {
-		result = atRate(job.PerSecond, duration, func() error { return operate(context.Background(), rand.Int()) })
+		result = atRate(job.PerSecond, duration, func(time.Time) error {
+			return operate(context.Background(), rand.Int())
+		})
 	} else {
 		result = closedLoop(job.Callers, duration, operate)
 	}

@@ -33,7 +33,7 @@ test('a restore keeps one group, or turns it into 24 and back, with every key', 
 
       const found = await db.getMany(KEYS);
       expect(found.map((entry) => Buffer.from(entry.value).toString())).toEqual(KEYS);
-      const metrics = () => fetch(`http://${node.http}/metrics`).then((response) => response.text());
+      const metrics = () => fetch(`${node.http}/metrics`).then((response) => response.text());
       await expect
         .poll(metrics, { timeout: 30_000 })
         .toContain(`norikv_raft_groups{role="leader"} ${(groups ?? 1) + 1}\n`);

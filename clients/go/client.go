@@ -96,6 +96,8 @@ type core struct {
 	locks     lockSession
 	// snapshots has the *snapshotView of each open snapshot as a key.
 	snapshots sync.Map
+	// latestConflict is that of any call of Transact.
+	latestConflict atomic.Pointer[contention]
 	// lifetime is the parent of locks and watches. It is cancelled with the cause errClosed.
 	lifetime    context.Context
 	endLifetime context.CancelCauseFunc

@@ -19,6 +19,15 @@ const (
 	rerunDelayMax   = 20 * time.Millisecond
 )
 
+// conflictNamedFor is how long after a conflict the first runs of a client's calls name it.
+const conflictNamedFor = 2 * time.Second
+
+// contention is the key or range on which a run has conflicted. The nodes let rivals take turns by it.
+type contention struct {
+	hint string
+	at   time.Time
+}
+
 // Transact runs work as one strictly serializable transaction, and commits its writes if it returns nil.
 //
 // If something that work has read changes before the commit, work runs again, so it should have no other effects. It
@@ -113,11 +122,16 @@ func (c *Client) TransactWithOptions(ctx context.Context, work func(tx *Tx) erro
 	functionCtx := context.WithValue(ctx, rerunsKey{}, call.reruns)
 	// A commit that the deadline interrupts has an unknown outcome, so none starts with less than reserve left.
 	reserve, reserveMax := time.Duration(0), time.Until(deadline)/4
+	var contended string
+	if latest := c.latestConflict.Load(); latest != nil && time.Since(latest.at) < conflictNamedFor {
+		contended = latest.hint
+	}
 	for ctx.Err() == nil {
 		if c.lifetime.Err() != nil {
 			return errClosed
 		}
 		tx := &Tx{client: c, ctx: ctx, functionCtx: functionCtx, runs: call.reruns, opening: make(chan struct{}, 1)}
+		tx.number, tx.rival = uint32(call.conflicts+1), contended
 		err := tx.run(work)
 		failure := tx.failure
 		var written []WriteResult
@@ -146,7 +160,8 @@ func (c *Client) TransactWithOptions(ctx context.Context, work func(tx *Tx) erro
 		if !errors.Is(failure, ErrConflict) {
 			return err
 		}
-		call.conflict = messageOf(failure)
+		call.conflict, contended = messageOf(failure), tx.contended
+		c.latestConflict.Store(&contention{contended, time.Now()})
 		if err := call.countConflict(call.conflict, tx.hasRead); err != nil {
 			return err
 		}
@@ -184,8 +199,11 @@ type Tx struct {
 	// opening holds a token while a request may open the view. It guards view, which never changes once it is set.
 	opening chan struct{}
 	view    []byte
+	// number counts the runs from 1, and rival names the latest conflict. The request that opens the view has both.
+	number uint32
+	rival  string
 
-	// mu guards the other fields. None of them changes once hasEnded is set.
+	// mu guards the other fields. Once hasEnded is set, only the commit changes any.
 	mu       sync.Mutex
 	hasEnded bool
 	// failure is why the run cannot commit. After ErrConflict, another run may.
@@ -200,6 +218,8 @@ type Tx struct {
 	touched []string
 	// isInFailedRead reports whether the request that has failed the run asked for a key.
 	isInFailedRead func(key string) bool
+	// contended names the key or range of that request, or of the commit's conflict.
+	contended string
 }
 
 // keyed holds one element per key, in the order of insertion.
@@ -307,6 +327,7 @@ func (tx *Tx) explain(txn *Txn, failure TxnFailure) error {
 	code, format := ErrVersionMismatch, "The check of key %q does not hold. %s"
 	switch own := failure.Index - len(tx.reads.list); {
 	case failure.Reason == reasonChanged:
+		tx.contended = tx.pages[failure.Index].hint
 		return &Error{Code: ErrConflict, Message: "Conflict on " + tx.pages[failure.Index].keys.text() +
 			": The range or a leader has changed, or the run exceeded its limit of 10 s"}
 	case failure.Reason == ReasonBounds:
@@ -314,6 +335,7 @@ func (tx *Tx) explain(txn *Txn, failure TxnFailure) error {
 	case failure.Reason == ReasonAbsent || own >= len(tx.checks):
 		format = "The touched key %q does not exist. %s"
 	case own < 0:
+		tx.contended = failure.Key
 		return &Error{Code: ErrConflict, Message: fmt.Sprintf("Conflict on key %q", failure.Key)}
 	case tx.checks[own].kind == norikvpb.TxnCheck_KIND_ABSENT:
 		code = ErrAlreadyExists

@@ -18,6 +18,7 @@ const keysNamedMax = 5
 // coveredPage is the part of a scanned range that one page has examined.
 type coveredPage struct {
 	keys    Range
+	hint    string
 	covered *norikvpb.KeyRange
 }
 
@@ -103,7 +104,7 @@ func (tx *Tx) read(keys []string) ([]ReadResult, error) {
 	})
 	if err == nil && len(missing) > 0 {
 		var fetched []ReadResult
-		err = tx.fetch(func(key string) bool { return slices.Contains(missing, key) }, func() (err error) {
+		err = tx.fetch(missing[0], func(key string) bool { return slices.Contains(missing, key) }, func() (err error) {
 			fetched, err = readInParts(missing, tx.send)
 			return namingConflict(err, func() string { return keysText(missing) })
 		}, func() {
@@ -132,7 +133,7 @@ func (tx *Tx) own(results []ReadResult) {
 }
 
 // fetch calls request without the lock, and then record with it. An error of request fails the run.
-func (tx *Tx) fetch(asksFor func(key string) bool, request func() error, record func()) error {
+func (tx *Tx) fetch(hint string, asksFor func(key string) bool, request func() error, record func()) error {
 	if err := tx.use(func() error { tx.inFlight++; return nil }); err != nil {
 		return err
 	}
@@ -142,19 +143,23 @@ func (tx *Tx) fetch(asksFor func(key string) bool, request func() error, record 
 		if tx.failure = err; err == nil {
 			record()
 		} else {
-			tx.isInFailedRead = asksFor
+			tx.isInFailedRead, tx.contended = asksFor, hint
 		}
 		return err
 	})
 }
 
-// send reads in the view. The first request opens it, and concurrent ones wait for that. A request without reads only
-// ensures that the view is open.
+// send reads in the view. The first request opens it, and concurrent ones wait for that.
 func (tx *Tx) send(request *norikvpb.TxnRequest) (*norikvpb.TxnResponse, error) {
+	return tx.sendUnlessOpen(request, false)
+}
+
+// sendUnlessOpen is send, except that with onlyToOpen it sends nothing in a view that is open.
+func (tx *Tx) sendUnlessOpen(request *norikvpb.TxnRequest, onlyToOpen bool) (*norikvpb.TxnResponse, error) {
 	tx.opening <- struct{}{}
 	if request.View = tx.view; request.View != nil {
 		<-tx.opening
-		if len(request.Reads) == 0 {
+		if onlyToOpen {
 			return nil, nil
 		}
 		return tx.client.sendToView(tx.ctx, request)
@@ -162,6 +167,7 @@ func (tx *Tx) send(request *norikvpb.TxnRequest) (*norikvpb.TxnResponse, error) 
 	defer func() { <-tx.opening }()
 	tx.runs.startReading()
 	request.OpenView = norikvpb.ViewKind_VIEW_KIND_TRANSACTION
+	request.Run, request.Contended = tx.number, bytesOf(tx.rival)
 	response, err := tx.client.sendToView(tx.ctx, request)
 	tx.view = response.GetView()
 	return response, err
@@ -182,13 +188,14 @@ func (tx *Tx) runScan(ctx context.Context, s *scan, take pageFunc) error {
 	if err != nil {
 		return err
 	}
+	hint := cmp.Or(s.keys.Prefix, string(s.request.Start))
 	return s.run(take, func() (page *norikvpb.ScanResponse, err error) {
 		own.widenRequest()
-		err = tx.fetch(func(key string) bool { return isInScan(s.request, key) }, func() (err error) {
-			page, err = tx.fetchPage(ctx, s)
+		err = tx.fetch(hint, func(key string) bool { return isInScan(s.request, key) }, func() (err error) {
+			page, err = tx.fetchPage(ctx, s, hint)
 			return namingConflict(err, s.keys.text)
 		}, func() {
-			tx.pages = append(tx.pages, coveredPage{s.keys, page.Covered})
+			tx.pages = append(tx.pages, coveredPage{s.keys, hint, page.Covered})
 		})
 		if err == nil {
 			own.apply(page)
@@ -197,9 +204,13 @@ func (tx *Tx) runScan(ctx context.Context, s *scan, take pageFunc) error {
 	})
 }
 
-func (tx *Tx) fetchPage(ctx context.Context, s *scan) (*norikvpb.ScanResponse, error) {
-	hint := cmp.Or(s.keys.Prefix, string(s.request.Start))
-	if _, err := tx.send(&norikvpb.TxnRequest{ScanPrefix: bytesOf(hint)}); err != nil {
+func (tx *Tx) fetchPage(ctx context.Context, s *scan, hint string) (*norikvpb.ScanResponse, error) {
+	opening := &norikvpb.TxnRequest{ScanPrefix: bytesOf(hint)}
+	if key := s.request.Start; len(key) > 0 && bytes.Equal(key, s.request.End) {
+		// A get of the key tells the node that the range needs only one leader.
+		opening = &norikvpb.TxnRequest{Reads: [][]byte{key}}
+	}
+	if _, err := tx.sendUnlessOpen(opening, true); err != nil {
 		return nil, err
 	}
 	s.request.View, s.request.Consistency = tx.view, 0

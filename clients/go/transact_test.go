@@ -74,6 +74,33 @@ func TestARerunDecodesAScannedEntryWithoutTheAbortedRunsData(t *testing.T) {
 	}
 }
 
+func TestTransactNamesTheLatestConflictWhenItOpensAView(t *testing.T) {
+	simulate(t, oneNode, func(w *network) {
+		db := w.connect()
+		call := func() <-chan error {
+			return start(func() error {
+				return db.Transact(w.Context(), func(tx *Tx) error {
+					_, _ = tx.Get("a")
+					_, _ = tx.Get("b")
+					return nil
+				})
+			})
+		}
+		finish := func(result <-chan error, hints string) {
+			w.serveTxn(openAndGetA+hints, foundA)
+			w.serveTxn(`view: "v" reads: "b"`, `reads {}`)
+			w.wantSuccess(<-result)
+		}
+		result := call()
+		w.serveTxn(openAndGetA+` run: 1`, foundA)
+		w.failNext(conflict)
+		finish(result, ` run: 2 contended: "b"`)
+		finish(call(), ` run: 1 contended: "b"`)
+		time.Sleep(conflictNamedFor)
+		finish(call(), ` run: 1`)
+	})
+}
+
 func TestTransactRerunsAPanicOnlyAfterAConflict(t *testing.T) {
 	simulate(t, oneNode, func(w *network) {
 		result := w.transact(func(tx *Tx) error {

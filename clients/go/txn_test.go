@@ -5,6 +5,7 @@ import (
 	"math"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -32,6 +33,9 @@ func (w *network) serveTxn(request, response string) *norikvpb.OperationFrame {
 	if got.Lock != nil {
 		// It is random.
 		got.Lock.Waiter = nil
+	}
+	if !strings.Contains(request, "run:") {
+		got.Run, got.Contended = 0, nil
 	}
 	if request != "" && !proto.Equal(got, parsed(new(norikvpb.TxnRequest), request)) {
 		w.Errorf("the transaction is %v, want %s", got, request)

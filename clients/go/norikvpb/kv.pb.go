@@ -1220,7 +1220,8 @@ type TxnRequest struct {
 	// not remember earlier reads, so a commit needs a check for each get, and a range for each page.
 	View []byte `protobuf:"bytes,6,opt,name=view,proto3" json:"view,omitempty"`
 	// Conditions: no key in these ranges was written, was deleted or has expired since `view` was opened. They need a
-	// transaction view, at least one check or write, and a read grant for each range.
+	// transaction view, at least one check or write, and a read grant for each range. If the view was opened with
+	// `reads` or a `scan_prefix`, a range on another leader may count only from the view's first read on that leader.
 	Unchanged []*KeyRange `protobuf:"bytes,7,rep,name=unchanged,proto3" json:"unchanged,omitempty"`
 	// Opens a view, gets `reads` in it, and returns it as `TxnResponse.view`. `reads` may be empty, and checks and writes
 	// must be. Unlike OpenView, this also works in an OperationFrame.
@@ -1233,6 +1234,12 @@ type TxnRequest struct {
 	// With `open_view` of a snapshot: it serves one scan or count, whose caller may leave without closing it. At the
 	// limit of open snapshots, an idle one of these is ended to make room. An older node ignores this field.
 	Implicit bool `protobuf:"varint,11,opt,name=implicit,proto3" json:"implicit,omitempty"`
+	// With `open_view` of a transaction: which run of its function this is, from 1. 0: the caller does not say. This
+	// field and the next are hints, by which the node lets rivals take turns. An older node ignores them.
+	Run uint32 `protobuf:"varint,12,opt,name=run,proto3" json:"run,omitempty"`
+	// The key, or the prefix or else the start of the range, on which the previous run has conflicted. In a first run:
+	// that of the client's latest conflict, if it had one in the last 2 seconds.
+	Contended []byte `protobuf:"bytes,13,opt,name=contended,proto3" json:"contended,omitempty"`
 	// With `open_view` of a snapshot: it has only the keys with this prefix, and a read beyond them fails with
 	// INVALID_ARGUMENT. If the prefix contains a whole hash tag, opening needs only the Raft group of that tag. An older
 	// node ignores this field, and opens a snapshot of all keys.
@@ -1346,6 +1353,20 @@ func (x *TxnRequest) GetImplicit() bool {
 		return x.Implicit
 	}
 	return false
+}
+
+func (x *TxnRequest) GetRun() uint32 {
+	if x != nil {
+		return x.Run
+	}
+	return 0
+}
+
+func (x *TxnRequest) GetContended() []byte {
+	if x != nil {
+		return x.Contended
+	}
+	return nil
 }
 
 func (x *TxnRequest) GetSnapshotPrefix() []byte {
@@ -2489,7 +2510,7 @@ const file_norikv_v1_kv_proto_rawDesc = "" +
 	"next_token\x18\x02 \x01(\fR\tnextToken\x12\x14\n" +
 	"\x05count\x18\x03 \x01(\x04R\x05count\x12-\n" +
 	"\acovered\x18\x04 \x01(\v2\x13.norikv.v1.KeyRangeR\acovered\x12\x12\n" +
-	"\x04view\x18\x05 \x01(\fR\x04view\"\xd9\x03\n" +
+	"\x04view\x18\x05 \x01(\fR\x04view\"\x89\x04\n" +
 	"\n" +
 	"TxnRequest\x12+\n" +
 	"\x06checks\x18\x01 \x03(\v2\x13.norikv.v1.TxnCheckR\x06checks\x12\x14\n" +
@@ -2505,7 +2526,9 @@ const file_norikv_v1_kv_proto_rawDesc = "" +
 	"\vscan_prefix\x18\n" +
 	" \x01(\fR\n" +
 	"scanPrefix\x12\x1a\n" +
-	"\bimplicit\x18\v \x01(\bR\bimplicit\x12'\n" +
+	"\bimplicit\x18\v \x01(\bR\bimplicit\x12\x10\n" +
+	"\x03run\x18\f \x01(\rR\x03run\x12\x1c\n" +
+	"\tcontended\x18\r \x01(\fR\tcontended\x12'\n" +
 	"\x0fsnapshot_prefix\x18\x0f \x01(\fR\x0esnapshotPrefix\"i\n" +
 	"\bLockWait\x12\x16\n" +
 	"\x06waiter\x18\x01 \x01(\fR\x06waiter\x12\x16\n" +

@@ -50,6 +50,8 @@ export interface TxnFields {
   readonly closeView?: boolean | undefined;
   readonly scanPrefix?: Uint8Array | undefined;
   readonly implicit?: boolean | undefined;
+  readonly run?: number | undefined;
+  readonly contended?: Uint8Array | undefined;
   readonly snapshotPrefix?: Uint8Array | undefined;
 }
 
@@ -60,6 +62,8 @@ interface ViewFields {
   closeView?: boolean;
   scanPrefix?: Uint8Array | undefined;
   implicit?: boolean;
+  run?: number;
+  contended?: Uint8Array | undefined;
   snapshotPrefix?: Uint8Array | undefined;
 }
 
@@ -70,22 +74,8 @@ const VIEW_KINDS = ['snapshot', 'transaction'] as const;
 const PUT_KEEP_TTL = 5;
 const NO_BYTES = /* @__PURE__ */ new Uint8Array(0);
 
-const writeTxn = (
-  {
-    checks,
-    reads,
-    writes,
-    lock,
-    view,
-    unchanged,
-    openView,
-    closeView,
-    scanPrefix,
-    implicit,
-    snapshotPrefix,
-  }: TxnFields,
-  to: FieldWriter,
-): void => {
+const writeTxn = (txn: TxnFields, to: FieldWriter): void => {
+  const { checks, reads, writes, lock, view, unchanged, openView, closeView, scanPrefix, implicit } = txn;
   for (const check of checks) {
     const nested = to.enter(1);
     to.integer(1, CHECK_KINDS.indexOf(check.kind) + 1);
@@ -114,7 +104,9 @@ const writeTxn = (
   if (closeView) to.integer(9, 1);
   if (scanPrefix !== undefined) to.bytes(10, scanPrefix);
   if (implicit) to.integer(11, 1);
-  if (snapshotPrefix !== undefined) to.bytes(15, snapshotPrefix);
+  if (txn.run !== undefined) to.integer(12, txn.run);
+  if (txn.contended !== undefined) to.bytes(13, txn.contended);
+  if (txn.snapshotPrefix !== undefined) to.bytes(15, txn.snapshotPrefix);
 };
 
 const writeUnchanged = ({ start, end }: KeyRangeFields, to: FieldWriter): void => {
@@ -186,6 +178,8 @@ class TxnRequestDecoder extends FieldReader {
     else if (tag >>> 3 === 9) fields.closeView = this.uint32(wire) !== 0;
     else if (tag >>> 3 === 10) fields.scanPrefix = nonEmpty(this.bytes(wire));
     else if (tag >>> 3 === 11) fields.implicit = this.uint32(wire) !== 0;
+    else if (tag >>> 3 === 12) fields.run = this.uint32(wire);
+    else if (tag >>> 3 === 13) fields.contended = nonEmpty(this.bytes(wire));
     else if (tag >>> 3 === 15) fields.snapshotPrefix = nonEmpty(this.bytes(wire));
     else this.skip(wire);
     return fields;

@@ -35,6 +35,7 @@ test.each([
   ],
   [{ openView: 'snapshot', snapshotPrefix: view }, { openView: ViewKind.SNAPSHOT }],
   [{ openView: 'transaction', scanPrefix: view }, { openView: ViewKind.TRANSACTION }],
+  [{ openView: 'transaction', run: 300, contended: view }, { openView: ViewKind.TRANSACTION }],
 ])('transaction %#', (fields, inProtobuf) => {
   const txn = { checks: [], reads: [Uint8Array.of(5)], writes: [], ...fields };
   const bytes = reference(TxnRequestSchema, { ...txn, ...inProtobuf });

@@ -17,6 +17,7 @@ from ._foreign_errors import add_note, contextmanager
 from ._lease import Lease
 from ._operations import Call, Scope
 from ._process import this_process
+from ._reruns import LatestConflict
 from ._scheduler import Task
 from ._tls import Tls
 from ._tokens import AsyncToken
@@ -66,6 +67,7 @@ class Core:
     def __setstate__(self, state: tuple[Settings, Optional[str], bool]) -> None:
         self._settings: Settings = state[0]
         self._sessions: Sessions = Sessions.create(self._settings, state[1], this_process())
+        self._latest_conflict = LatestConflict()
         self._is_closed = state[2]
 
     def __del__(self, is_finalizing: Any = sys.is_finalizing) -> None:

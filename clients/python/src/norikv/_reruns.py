@@ -1,6 +1,7 @@
 """Decides whether ``transact`` or an update may run its function again. clients/views.md has the rules."""
 
 import contextlib
+import time
 from collections.abc import Callable, Iterator
 from contextvars import ContextVar
 from typing import Any, NamedTuple, Optional
@@ -16,6 +17,21 @@ from ._types import Deletion, quoted
 
 ENCLOSING: ContextVar[tuple["Reruns", ...]] = ContextVar("norikv_enclosing", default=())
 """The calls whose functions run this code. A task inherits them from the code that has started it."""
+_CONFLICT_NAMED = 2.0
+"""For so long after a conflict, the first runs of a client's calls name it."""
+
+
+class LatestConflict:
+    """The key or range on which any ``transact`` call of a client has last conflicted."""
+
+    def __init__(self) -> None:
+        self._hint, self._at = b"", 0.0
+
+    def get(self) -> bytes:
+        return self._hint if time.monotonic() - self._at < _CONFLICT_NAMED else b""
+
+    def set(self, hint: bytes) -> None:
+        self._hint, self._at = hint, time.monotonic()
 
 
 class _Key(NamedTuple):

@@ -552,7 +552,7 @@ class Client(Core):
         :raises InvalidArgumentError: ``function`` left work unfinished, or changes its own reads through the client
         :raises OutcomeUnknownError: the transaction may or may not have been applied
         """
-        transact = Transact(self, function, max_attempts, with_versions, self._scope(timeout))
+        transact = Transact(self, self._latest_conflict, function, max_attempts, with_versions, self._scope(timeout))
         with transact.reruns:
             while True:
                 self._ready_engine()

@@ -18,7 +18,7 @@ from ._messages import ScanRequest
 from ._operations import Call, Scope
 from ._plans import Plan, Until, send
 from ._requests import KEYS_PAGE, Pages
-from ._reruns import Reruns
+from ._reruns import LatestConflict, Reruns
 from ._rows import Scan, ScanPage, read_expiry, read_version
 from ._scheduler import Notifier
 from ._transactions import TXN_OPERATIONS_MAX, Check, Write, out_of_range
@@ -49,6 +49,7 @@ class Transact:
     def __init__(
         self,
         client: object,
+        latest_conflict: LatestConflict,
         function: Callable[..., object],
         max_attempts: Optional[int],
         with_versions: bool,
@@ -61,11 +62,13 @@ class Transact:
         self.scope = scope
         self._with_versions = to_flag("with_versions", with_versions)
         self._conflict = ""
+        self._latest_conflict = latest_conflict
+        self._contended = latest_conflict.get()
         self._commit_time = 0.0
 
     @contextmanager
     def running(self) -> Iterator["Run"]:
-        run = Run(self.scope, self.reruns)
+        run = Run(self.scope, self.reruns, self._contended)
         try:
             yield run
         except Exception as raised:
@@ -93,7 +96,8 @@ class Transact:
                     self._commit_time = max(self._commit_time, time.monotonic() - sent_at)
             return True
         except ConflictError as conflict:
-            self._conflict = conflict.message
+            self._conflict, self._contended = conflict.message, run.contended
+            self._latest_conflict.set(run.contended)
         except NoriError as failure:
             self._explain_timeout(failure, run)
             raise
@@ -147,7 +151,7 @@ class Run(Notifier):
     - A run with a failed request never commits, even if the function has caught the error.
     """
 
-    def __init__(self, scope: Scope, reruns: Reruns) -> None:
+    def __init__(self, scope: Scope, reruns: Reruns, latest_conflict: bytes) -> None:
         super().__init__()
         self.reruns = reruns
         self.writes = WriteBuffer()
@@ -155,6 +159,8 @@ class Run(Notifier):
         """The function's own conditions."""
         self.failure: Optional[NoriError] = None
         """Why the run cannot commit. After ``CONFLICT``, another run may."""
+        self.contended = b""
+        """The key or range of a ``CONFLICT``."""
         self.has_ended = False
         self.pending: set[object] = set()
         """The reads in flight."""
@@ -163,14 +169,15 @@ class Run(Notifier):
         self.on_use: Optional[Callable[[], None]] = None
         """Called by each thread or task that uses the run."""
         self._scope = scope
+        self._rivalry: dict[str, Any] = {"run": reruns.conflicts + 1, "contended": latest_conflict}
         self._pid = os.getpid()
         self._view = b""
         self._adding = threading.RLock()
         self._fetching = threading.Lock()
         self._wanted: dict[bytes, None] = {}
         self._reads: dict[bytes, Optional[Entry]] = {}
-        self._ranges: list[tuple[Any, str]] = []
-        """What each page has covered, and the description of its scan."""
+        self._ranges: list[tuple[Any, str, bytes]] = []
+        """What each page has covered, and the description and hint of its scan."""
         self._is_in_failed_read: Callable[[bytes], bool] = lambda _: False
 
     def end(self) -> None:
@@ -230,7 +237,7 @@ class Run(Notifier):
         """Whether a write of this key since the first read makes the run conflict. A touch keeps the version."""
         if (key in self._reads and not is_touch) or self._is_in_failed_read(key):
             return True
-        return any(is_covered(covered, key) for covered, _ in self._ranges)
+        return any(is_covered(covered, key) for covered, _, _ in self._ranges)
 
     def get(self, keys: list[bytes], timeout: Optional[Seconds]) -> Plan[list[Optional[Entry]]]:
         self.check_usable(timeout)
@@ -256,14 +263,16 @@ class Run(Notifier):
         return _RunPages(self, request, limit, self._scope)
 
     def page(self, request: Any) -> Plan[ScanPage]:
-        subject = _describe_range(request)
-        with self._reading(), self._requesting(subject, lambda key: is_in_scan(request, key)):
-            yield from self._fetch(lambda: bool(self._view), request.prefix or request.start)
+        subject, hint = _describe_range(request), request.prefix or request.start
+        # A get of the key tells the node that a range of one key needs only one leader.
+        opening = ([request.start], b"") if request.start and request.start == request.end else ([], hint)
+        with self._reading(), self._requesting(hint, subject, lambda key: is_in_scan(request, key)):
+            yield from self._fetch(lambda: bool(self._view), opening)
             request.view = self._view
             page: ScanPage = yield from send(Scan(request), self._scope)
             if page.covered is None:
                 raise error("INTERNAL", "A node did not report the range of a page")
-            self._ranges.append((page.covered, subject))
+            self._ranges.append((page.covered, subject, hint))
             return page
 
     def settle(self) -> Plan[None]:
@@ -280,7 +289,7 @@ class Run(Notifier):
         ]
         # The function's own checks are last: one that stems from an outdated read must cause a rerun, not an error.
         checks = [*read, *self.checks, *(Check(key, present=True) for key in self.writes.touched)]
-        writes, unchanged = self.writes.all(), [covered for covered, _ in self._ranges]
+        writes, unchanged = self.writes.all(), [covered for covered, _, _ in self._ranges]
         if len(checks) + len(writes) + len(unchanged) > TXN_OPERATIONS_MAX:
             message = (
                 f"The transaction has {len(checks)} keys read or checked, {len(unchanged)} pages scanned and "
@@ -300,9 +309,11 @@ class Run(Notifier):
         current, outcome = read_version(failure.current) if failure.HasField("current") else None, self.reruns.outcome()
         if failure.reason == failure.REASON_CHANGED:
             why = "The range or a leader has changed, or the run exceeded its limit of 10 s"
-            return error("CONFLICT", f"Conflict on {self._ranges[failure.index][1]}: {why}")
+            _, subject, self.contended = self._ranges[failure.index]
+            return error("CONFLICT", f"Conflict on {subject}: {why}")
         key = quoted((checks if failure.reason == failure.REASON_CHECK else writes)[failure.index].key)
         if failure.reason == failure.REASON_CHECK and failure.index < read_count:
+            self.contended = checks[failure.index].key
             return error("CONFLICT", f"Conflict on key {key}")
         if failure.reason == failure.REASON_CHECK and failure.index < read_count + len(self.checks):
             code = "ALREADY_EXISTS" if checks[failure.index].absent else "VERSION_MISMATCH"
@@ -312,7 +323,7 @@ class Run(Notifier):
             return out_of_range(message, current, read_expiry(failure.expires_at_ms))
         return error("VERSION_MISMATCH", f"The touched key {key} does not exist. {outcome}")
 
-    def _fetch(self, is_done: Callable[[], bool], scan_prefix: bytes = b"") -> Plan[None]:
+    def _fetch(self, is_done: Callable[[], bool], opening: tuple[list[bytes], bytes] = ([], b"")) -> Plan[None]:
         """Opens the view and gets the wanted keys, unless another caller makes ``is_done`` true first."""
         # The other gets of an asyncio.gather add their keys here.
         yield 0
@@ -323,12 +334,12 @@ class Run(Notifier):
             try:
                 keys = [key for key in self._wanted.copy() if key not in self._reads]
                 if keys:
-                    with self._requesting(_describe_keys(keys), set(keys).__contains__):
+                    with self._requesting(keys[0], _describe_keys(keys), set(keys).__contains__):
                         self._reads.update(zip(keys, (yield from read_in_parts(keys, self._read))))
                     for key in keys:
                         del self._wanted[key]
                 elif not self._view:
-                    yield from self._read([], scan_prefix)
+                    yield from self._read(*opening)
             finally:
                 self._fetching.release()
                 self.notify()
@@ -337,7 +348,7 @@ class Run(Notifier):
         if self._view:
             return (yield from send(ViewTxn(reads=keys, view=self._view), self._scope))
         self.reruns.start_reading()
-        row = ViewTxn(reads=keys, open_view="VIEW_KIND_TRANSACTION", scan_prefix=scan_prefix)
+        row = ViewTxn(reads=keys, open_view="VIEW_KIND_TRANSACTION", scan_prefix=scan_prefix, **self._rivalry)
         call = Call((row,), self._scope)
         # Rivals that open their views on one node take turns there. That wait must not be mistaken for a stall.
         call.affinity, call.operations[0].hold = row.key, min(_OPEN_HOLD_MAX, self._scope.timeout / 2)
@@ -356,7 +367,7 @@ class Run(Notifier):
             self.notify()
 
     @contextmanager
-    def _requesting(self, subject: str, contains: Callable[[bytes], bool]) -> Iterator[None]:
+    def _requesting(self, hint: bytes, subject: str, contains: Callable[[bytes], bool]) -> Iterator[None]:
         """Makes the first error of a request the failure of the run."""
         self.check_failure()
         try:
@@ -365,6 +376,7 @@ class Run(Notifier):
             prefix = f"Conflict on {subject}: " if isinstance(failure, ConflictError) else ""
             if self.failure is None:
                 self.failure, self._is_in_failed_read = copy_error(failure, prefix), contains
+                self.contended = hint
             raise copy_error(self.failure) from None
 
     def check_failure(self) -> None:

@@ -28,6 +28,8 @@ export class ClientScope {
   /** Reports a problem that fails no call. */
   readonly warn: (message: string) => void;
   readonly ownWrites = new OwnWrites();
+  /** The key or range on which a `transact` call has last conflicted. */
+  latestConflict: { readonly contended: Uint8Array | undefined; readonly atMs: number } | undefined;
   readonly #members = new Set<Stop>();
   readonly #aborts = new AbortRegistry<(reason: unknown) => void>((abort, reason) => abort(reason));
   readonly #cleanups = new Set<Promise<void>>();

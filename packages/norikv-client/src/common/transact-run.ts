@@ -27,7 +27,17 @@ interface Batch {
   readonly found: Promise<Read[]>;
 }
 
+/** What a run tells the node that opens its view, which lets rivals take turns by it. */
+export type Rivalry = Pick<TxnFields, 'run' | 'contended'>;
+
 const KEYS_NAMED_MAX = 5;
+const ALL_KEYS = new Uint8Array(0);
+
+/** The bytes by which the nodes know the rivals for a range. */
+const hintOf = ({ prefix, start }: ScanRange): Uint8Array => (prefix.length > 0 ? prefix : (start ?? ALL_KEYS));
+
+const onlyKeyOf = ({ start, end }: ScanRange): Uint8Array | undefined =>
+  start?.length && end && binaryText(start) === binaryText(end) ? start : undefined;
 
 const keysText = (keys: readonly Uint8Array[]): string =>
   `key ${keys.slice(0, KEYS_NAMED_MAX).map(keyText).join(' or ')}${keys.length > KEYS_NAMED_MAX ? ' or another' : ''}`;
@@ -87,12 +97,15 @@ export class TransactRun {
   readonly pending = new Set<Promise<unknown>>();
   /** Why the run cannot commit. After `CONFLICT`, another run may. */
   failure: NoriError | undefined;
+  /** The key or range of a `CONFLICT`. */
+  contended: Uint8Array | undefined;
   hasEnded = false;
   /** After the commit: one result for each of {@link writes}. */
   results: readonly { readonly version: Version }[] = [];
   readonly #host: ViewHost;
   readonly #limits: () => OperationOptions;
   readonly #reruns: Reruns;
+  readonly #rivalry: Rivalry;
   readonly #refused: { readonly error: NoriError; readonly usage: WatchedRead<unknown>['usage'] }[] = [];
   readonly #reads = new Map<string, Promise<Read>>();
   readonly #readChecks: TxnCheckFields[] = [];
@@ -103,10 +116,11 @@ export class TransactRun {
   #view: Uint8Array | undefined;
 
   /** @param limits returns the time left and the signal for a request */
-  constructor(host: ViewHost, limits: () => OperationOptions, reruns: Reruns) {
+  constructor(host: ViewHost, limits: () => OperationOptions, reruns: Reruns, rivalry: Rivalry) {
     this.#host = host;
     this.#limits = limits;
     this.#reruns = reruns;
+    this.#rivalry = rivalry;
   }
 
   /** Use after the end also prevents a commit that has not been sent, which would lack the late writes. */
@@ -170,7 +184,7 @@ export class TransactRun {
     try {
       // Gets of the same tick open the view without a request of its own.
       await this.#batch?.found.catch(ignore);
-      await (this.#opening ??= this.#send([], range.prefix.length > 0 ? range.prefix : range.start));
+      await (this.#opening ??= this.#open(range));
       if (this.failure !== undefined) throw this.failure;
       const source = this.#host.scanSource({ ...range, view: this.#view }, this.#limits().timeoutMs);
       const page = await source.page(token, limit);
@@ -178,8 +192,15 @@ export class TransactRun {
       this.#ranges.push({ covered: page.covered, range });
       return page as CoveredPage;
     } catch (error) {
-      throw this.#fail(error as NoriError, rangeText(range), rangeTest(range));
+      throw this.#fail(error as NoriError, hintOf(range), rangeText(range), rangeTest(range));
     }
+  }
+
+  /** A get of the key tells the node that the range needs only one leader. */
+  #open(range: ScanRange): Promise<unknown> {
+    const key = onlyKeyOf(range);
+    const hint = hintOf(range);
+    return key ? this.#send([key]) : this.#send([], hint.length > 0 ? hint : undefined);
   }
 
   /** Resolves to the error, unless the run has taken effect. */
@@ -212,12 +233,17 @@ export class TransactRun {
   #explain({ reason, index, current, expiresAtMs }: Rejection, { checks, writes }: TxnFields): NoriError {
     if (reason === 'changed') {
       const why = `The range or a leader has changed, or the run exceeded its limit of ${LIMITS.txnViewMsMax / 1000} s`;
-      return new NoriError('CONFLICT', `Conflict on ${rangeText(this.#ranges[index]!.range)}: ${why}`);
+      const { range } = this.#ranges[index]!;
+      this.contended = hintOf(range);
+      return new NoriError('CONFLICT', `Conflict on ${rangeText(range)}: ${why}`);
     }
     const { key, kind } = (reason === 'check' ? checks : writes)[index]!;
     const subject = keysText([key]);
     const isOutdated = reason === 'check' && index < checks.length - this.checks.length;
-    if (isOutdated) return new NoriError('CONFLICT', `Conflict on ${subject}`);
+    if (isOutdated) {
+      this.contended = key;
+      return new NoriError('CONFLICT', `Conflict on ${subject}`);
+    }
     if (reason === 'bounds') {
       const message = `The increment of ${subject} would leave its bounds, so ${this.#reruns.outcome}`;
       return outOfRange(message, current, expiresAtMs, this.#host.scope.clock);
@@ -248,7 +274,8 @@ export class TransactRun {
       this.#opening ??= found;
       return await found;
     } catch (error) {
-      throw this.#fail(error as NoriError, keysText(keys), (id) => keys.some((key) => binaryText(key) === id));
+      const contains = (id: string): boolean => keys.some((key) => binaryText(key) === id);
+      throw this.#fail(error as NoriError, keys[0]!, keysText(keys), contains);
     }
   }
 
@@ -258,14 +285,15 @@ export class TransactRun {
     if (view === undefined) this.#reruns.onFirstRead();
     const fields: TxnFields = view
       ? { ...EMPTY_TXN, reads, view }
-      : { ...EMPTY_TXN, reads, openView: 'transaction', scanPrefix };
+      : { ...EMPTY_TXN, reads, openView: 'transaction', scanPrefix, ...this.#rivalry };
     const response = await this.#host.send(fields, this.#limits());
     this.#view ??= openedView(response);
     return response;
   }
 
-  #fail(error: NoriError, subject: string, contains: (id: string) => boolean): NoriError {
+  #fail(error: NoriError, hint: Uint8Array, subject: string, contains: (id: string) => boolean): NoriError {
     const { code, message, details } = error;
+    this.contended ??= hint;
     this.#isInFailedRead ??= contains;
     this.failure ??= code === 'CONFLICT' ? new NoriError(code, `Conflict on ${subject}: ${message}`, details) : error;
     return this.failure;

@@ -15,6 +15,8 @@ const IMMEDIATE_RERUNS = 3;
 const BACKOFF_MAX_MS = 20;
 /** A read in flight has the same deadline as the call, and needs a moment to report why it failed. */
 const READ_GRACE_MS = 50;
+/** For so long after a conflict, the first runs of a client's calls name it. */
+const CONFLICT_NAMED_MS = 2_000;
 
 const REMEDY = 'Write through tx, and pass tx to helpers instead of nesting transact';
 
@@ -43,6 +45,8 @@ export const runTransact = async <Result>(
   const wait = new Wait(clock);
   let run: TransactRun;
   let conflict: NoriError | undefined;
+  const latest = host.scope.latestConflict;
+  let contended = latest && clock.now() - latest.atMs < CONFLICT_NAMED_MS ? latest.contended : undefined;
   let commitMs = 0;
   /** The last error of {@link timedOut}, which a read may have thrown. */
   let timeout: NoriError | undefined;
@@ -103,7 +107,7 @@ export const runTransact = async <Result>(
   const limits = (): OperationOptions => ({ timeoutMs: timeLeft(), signal });
   try {
     for (;;) {
-      run = new TransactRun(host, limits, reruns);
+      run = new TransactRun(host, limits, reruns, { run: reruns.conflicts + 1, contended });
       try {
         const result = await attempt();
         let versions: Map<string, Version> | undefined;
@@ -120,6 +124,8 @@ export const runTransact = async <Result>(
         if (code !== 'CONFLICT') throw error;
       }
       conflict = run.failure!;
+      contended = run.contended?.length ? run.contended : undefined;
+      host.scope.latestConflict = { contended, atMs: clock.now() };
       reruns.onConflict(conflict.message, run.hasRead, 'transaction', REMEDY);
       const doublings = reruns.conflicts - IMMEDIATE_RERUNS;
       if (doublings > 0) await wait.sleep(Math.min(2 ** doublings, BACKOFF_MAX_MS) * clock.random());

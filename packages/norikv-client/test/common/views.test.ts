@@ -82,6 +82,33 @@ describe('transact', () => {
     expect(txn.mock.calls.map(([, key]) => [...key])).toEqual([[112], [97]]);
   });
 
+  test('an opening counts the runs, and names the latest conflict for 2 s', async () => {
+    const { db, runtime, txn, page, sent, settled } = start();
+    const work = async (tx: Transaction) => tx.put('c', `${await tx.getString('a')}${await tx.count({ prefix: 'p' })}`);
+    const hints = () => sent().flatMap(({ openView, run, contended }) => (openView ? [[run, contended?.[0]]] : []));
+    page.mockRejectedValueOnce(new NoriError('CONFLICT', 'changed'));
+    const rejections = [{ ok: false, reason: 'check', index: 0 }];
+    txn.mockImplementation(async (fields) => (fields.writes.length > 0 && rejections.pop()) || served(fields));
+    await settled(db.transact(work));
+    await settled(db.transact(work), 2_000);
+    await settled(db.transact(work));
+    await runtime.advance();
+    const [a, p] = utf8('ap');
+    expect(hints()).toEqual([
+      [1, undefined],
+      [2, p],
+      [3, a],
+      [1, a],
+      [1, undefined],
+    ]);
+  });
+
+  test('a range of one key opens the view with a get, which needs only one leader', async () => {
+    const { db, sent } = start();
+    await db.transact((tx) => tx.get('a', { withExpiry: true }));
+    expect(sent()).toMatchObject([{ openView: 'transaction', reads: [utf8('a')] }]);
+  });
+
   test('a scan that is left early depends only on its first page, and ends with the function', async () => {
     const { db, commits } = start();
     const { scan, tx } = await db.transact(async (tx) => {

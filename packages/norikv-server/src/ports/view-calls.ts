@@ -1,8 +1,9 @@
 // The calls between members for the views of callback transactions (docs/rules.md, 21).
 import type { GroupId } from '../domain/cluster/groups.js';
+import type { MemberId } from '../domain/cluster/hosts.js';
 import type { KeyRange } from '../domain/kv/scan-range.js';
 import type { AttemptId } from '../domain/txn/step.js';
-import type { Baseline, TxnView } from '../domain/txn/view.js';
+import type { Baseline, TurnEnd, TurnReport, TxnView } from '../domain/txn/view.js';
 
 export interface GroupsRange extends KeyRange {
   /** Those that can have keys in the range. */
@@ -35,6 +36,24 @@ export interface Validation {
   readonly keyCount: number;
 }
 
+export interface ExtendRequest {
+  /** The ID of a partial view. */
+  readonly view: Uint8Array;
+  /** Those whose baselines are needed. */
+  readonly members: readonly MemberId[];
+  /** The caller with the ID of its trail, and its current baseline if that is needed. Undefined for a commit. */
+  readonly reader:
+    | { readonly member: MemberId; readonly trail: Uint8Array; readonly baseline?: Baseline | undefined }
+    | undefined;
+  readonly timeoutMs: number;
+}
+
+export interface RecheckRequest {
+  readonly view: Uint8Array;
+  readonly trail: Uint8Array;
+  readonly timeoutMs: number;
+}
+
 export interface TxnViewCodec {
   encode(view: TxnView): Uint8Array;
   /** @throws NodeError `INVALID_ARGUMENT` */
@@ -46,5 +65,14 @@ export interface ViewCalls {
   baseline(): Promise<{ readonly baseline: Baseline; readonly led: readonly GroupId[] }>;
   /** Fails unless the callee leads all the groups. */
   validate(request: ValidateRequest): Promise<Validation>;
-  finish(queue: number, permit: number, hasConflict: boolean): Promise<void>;
+  finish(turn: TurnReport, end: TurnEnd): Promise<void>;
+  /**
+   * For the opener. Returns all baselines of the view, which lack those of silent members, or none if it has forgotten
+   * the view. Undefined: an earlier read may have changed.
+   */
+  extend(request: ExtendRequest): Promise<readonly Baseline[] | undefined>;
+  /** Whether the callee still has that trail, and none of its reads has changed or has a prepared write. */
+  recheck(request: RecheckRequest): Promise<boolean>;
+  /** For the opener. See `RivalQueues.giveWay`. */
+  giveWay(queues: readonly number[], openedMs: number): Promise<void>;
 }

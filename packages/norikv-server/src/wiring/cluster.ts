@@ -366,6 +366,11 @@ export class ClusterRuntime {
     return settings === undefined ? [] : [...nodes.keys()];
   }
 
+  /** See {@link ClusterDirectory.allHaveRevision}. */
+  allHaveRevision(revision: number): boolean {
+    return this.#directory.allHaveRevision(revision);
+  }
+
   /** The meta group's local replica. */
   get meta(): Pick<MetaGroup, 'state' | 'users'> {
     return this.#meta;

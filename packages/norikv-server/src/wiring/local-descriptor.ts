@@ -9,6 +9,7 @@ import {
   DESCRIPTOR_BYTES_MAX,
   encodeDescriptor,
   type NodeDescriptor,
+  PEER_REVISION,
   PROTOCOL_VERSION,
 } from '../domain/cluster/node-descriptor.js';
 import type { ClusterOptions } from './cluster-options.js';
@@ -30,6 +31,7 @@ export const initialDescriptor = (options: ClusterOptions): NodeDescriptor => ({
   members: formedMembers(options),
   version: options.version,
   zone: options.config.zone ?? '',
+  revision: PEER_REVISION,
   http: options.config.httpAdvertise || options.httpAddress,
   stores: [{ client: options.config.rpcAdvertise || options.rpcAddress, peer: '' }],
 });

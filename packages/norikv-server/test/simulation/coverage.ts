@@ -100,6 +100,7 @@ const REQUIRED = {
     common: ['snapshot read', 'callback committed with a range', 'callback rerun', 'aborted read checked'],
     rare: [
       'callback read after its writes',
+      'callback committed beside a leaderless group',
       ...(['callback committed', 'callback unknown', 'snapshot lost', 'snapshot outlived a leader'] as const),
       'snapshot outlived its idle time',
       ...(['prefix snapshot read', 'prefix snapshot without other groups'] as const),

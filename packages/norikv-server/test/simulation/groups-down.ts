@@ -8,8 +8,12 @@ const STEP_DOWN_MS = 3000;
 const RECOVERY_MS = 30_000;
 
 /** Runs `work` while the replicas of all other data groups lose each other's messages, and waits for their return. */
-export const withOnlyGroup = async (sim: Simulation, own: GroupId, work: () => Promise<void>): Promise<void> => {
-  const others = dataGroups(sim).filter((group) => group !== own);
+export const withOnlyGroups = async (
+  sim: Simulation,
+  own: readonly GroupId[],
+  work: () => Promise<void>,
+): Promise<void> => {
+  const others = dataGroups(sim).filter((group) => !own.includes(group));
   const opened = () => sim.nodes.flatMap(({ parts }) => parts?.opened ?? []);
   const drivers = opened().flatMap(({ log }) => others.flatMap((group) => log.control(group)?.group ?? []));
   sim.log(`all groups but ${own} are down`);

@@ -17,6 +17,11 @@ export const keyIn = (sim: Simulation, group: GroupId, prefix: string): string =
   for (let i = 0; ; i++) if (groupOf(sim, `{${prefix} ${i}}`) === group) return `{${prefix} ${i}}`;
 };
 
+/** A key of a group that begins with the prefix, and has a hash tag of its own. */
+export const historyKeyIn = (sim: Simulation, group: GroupId, prefix: string): string => {
+  for (let i = 0; ; i++) if (groupOf(sim, `{${i}}`) === group) return `${prefix}${group}.{${i}}.`;
+};
+
 /** Undefined: the node is down or starting, or has no replica of the group. */
 export const raftStatus = (node: SimulatedNode, group: GroupId) =>
   node.parts?.opened.log.control(group)?.group.status();

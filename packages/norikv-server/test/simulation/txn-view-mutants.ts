@@ -3,13 +3,160 @@ import { type DirectedMutant, directed, lsm, patch, testsOf } from './mutant.js'
 
 const views = testsOf('wiring/txn-views.integration');
 
+const partial = testsOf('wiring/partial-views.integration');
+const turns = testsOf('wiring/transact-turns.integration');
+const queues = testsOf('core/views/rival-queues');
+
+const PARTIAL = 'core/views/partial-views';
+const QUEUES = 'core/views/rival-queues';
+const TURNS = 'core/views/turns';
 const VIEWS = 'core/views/txn-views';
 const BASELINES = 'core/views/baselines';
 const DETECTOR = 'core/views/change-detector';
 const COORDINATOR = 'core/txn/coordinator';
 const SCAN = 'await this.#deps.forwarder.scan(query)';
 
+const PARTIAL_VIEW_MUTANTS: readonly DirectedMutant[] = [
+  directed(
+    'no-recheck',
+    partial('read to be unchanged'),
+    'A view gets a further baseline without a recheck.',
+    patch(PARTIAL, ' || !(await this.#recheckAll(view, trail, deadlineMs))', ''),
+  ),
+  directed(
+    'recheck-of-the-opener-alone',
+    partial('read to be unchanged'),
+    "The other members' trails are not rechecked.",
+    patch(PARTIAL, ', ...(readers?.values() ?? [])', ''),
+  ),
+  directed(
+    'unregistered-trail',
+    partial('the reads of any node'),
+    'A member that needs no further baseline reads without telling the opener.',
+    patch(PARTIAL, '!trail.isRegistered || ', ''),
+  ),
+  directed(
+    'recheck-ignores-locks',
+    partial('decided, but not resolved'),
+    'A recheck ignores prepared writes.',
+    patch(PARTIAL, 'trail.ranges, NO_ATTEMPT', 'trail.ranges, undefined'),
+  ),
+  directed(
+    'scan-recorded-afterwards',
+    partial('a scan in flight'),
+    'A scan enters the trail only with its page.',
+    patch(PARTIAL, 'this.#record(trail, ranges);\n    const narrow', 'const narrow'),
+  ),
+  directed(
+    'extensions-overlap',
+    partial('concurrent reads'),
+    'Two extensions of a view run at once, and miss each other.',
+    patch(PARTIAL, 'trail.extension?.then(extend, extend) ?? ', ''),
+  ),
+  directed(
+    'any-trail-is-rechecked',
+    partial('has lost its trail'),
+    'A new trail stands in for a lost one.',
+    patch(PARTIAL, ' || keyText(trail.id) !== keyText(id)', ''),
+  ),
+  directed(
+    'trail-cut-short',
+    partial('a trail that is too long'),
+    'A full trail passes the recheck of its first reads.',
+    patch(PARTIAL, 'trail.ranges = undefined;\n      return;', 'return;'),
+  ),
+  directed(
+    'late-spare',
+    partial('a spare serves only'),
+    'A view gets a spare that was taken after it was opened.',
+    patch(PARTIAL, 'trail.spares.get(', 'this.#spares.get('),
+  ),
+  directed(
+    'baseline-at-the-commit',
+    partial('a range that was not read'),
+    'A commit validates a range against a baseline that it has just taken.',
+    patch(PARTIAL, 'reader === undefined || !(', '!('),
+  ),
+  directed(
+    'partial-view-for-older-nodes',
+    partial('keeps no trails'),
+    'An older node can read in a partial view, and does not record that.',
+    patch('adapters/peer/view-calls', '[{ member: baselines[0]!.member }]', '[...baselines]'),
+  ),
+  directed(
+    'partial-view-beside-older-nodes',
+    partial('beside such a release'),
+    'Views are partial although an older node cannot read in them.',
+    patch(VIEWS, 'if (!allowsPartialViews()) return undefined;', ''),
+  ),
+  directed(
+    'all-leaders-asked',
+    partial('a far node'),
+    'Every view waits for all leaders.',
+    patch(VIEWS, 'baselinesFor(groups)', 'baselinesFor()'),
+  ),
+];
+
+const RIVAL_QUEUE_MUTANTS: readonly DirectedMutant[] = [
+  directed(
+    'first-runs-queue',
+    turns('a client without conflicts'),
+    'A client that has had no conflict waits in a queue.',
+    patch(TURNS, ' && contended !== undefined', ''),
+  ),
+  directed(
+    'first-runs-wait-for-slow-turns',
+    queues('a first run waits only'),
+    'A first run waits for slow turns.',
+    patch(QUEUES, 'run === 1 && queue.durationMs > QUICK_TURN_MS', 'false'),
+  ),
+  directed(
+    'rerun-queued-by-its-first-read',
+    turns('whatever they read first'),
+    'A rerun joins the queue of its first read.',
+    patch(TURNS, 'run > 1 ?', 'false ?'),
+  ),
+  directed(
+    'losses-narrow-the-window',
+    queues('only if a rival has committed'),
+    'A loss to a plain write narrows the window.',
+    patch(QUEUES, 'queue.committedMs < openedMs', 'false'),
+  ),
+  directed(
+    'turns-without-commits',
+    queues('once no rival commits'),
+    'A queue holds callers back although its turns yield no commit.',
+    patch(QUEUES, 'nowMs - committedMs >= IDLE_MS', 'false'),
+  ),
+  directed(
+    'slow-turns-add-up',
+    queues('do not add up'),
+    'A caller waits for all slow rivals before it.',
+    patch(QUEUES, ' || queue.durationMs >= SLOW_TURN_MS', ''),
+  ),
+  directed(
+    'bystanders-wait',
+    queues('a queue with bystanders'),
+    "An older client's transaction waits for slow rivals of others.",
+    patch(QUEUES, 'nowMs - bystanderMs < IDLE_MS', 'false'),
+  ),
+  directed(
+    'no-seniority',
+    queues('has lost a turn'),
+    'A transaction that has lost its turn goes to the end of the queue.',
+    patch(QUEUES, 'if (run > 2) queue.seniors.add(waiter);', ''),
+  ),
+  directed(
+    'no-giving-way',
+    turns('does not starve its rivals'),
+    'A commit without a slot overtakes the turn of a rival on another member.',
+    patch(VIEWS, 'if (!turn.givesWay) return undefined;', 'return undefined;'),
+  ),
+];
+
 export const TXN_VIEW_MUTANTS: readonly DirectedMutant[] = [
+  ...PARTIAL_VIEW_MUTANTS,
+  ...RIVAL_QUEUE_MUTANTS,
   directed(
     'no-read-check',
     views('no mixed state'),
@@ -157,11 +304,7 @@ export const TXN_VIEW_MUTANTS: readonly DirectedMutant[] = [
     'returned-keys',
     views('depends on its gaps'),
     'A page is validated by the keys that it returns.',
-    patch(
-      VIEWS,
-      '[coveredRange(query, page.nextToken)]',
-      'page.entries.map(({ key }) => ({ start: key, end: successor(key) }))',
-    ),
+    patch(VIEWS, '[covered]', 'page.entries.map(({ key }) => ({ start: key, end: successor(key) }))'),
   ),
   directed(
     'unlogged',

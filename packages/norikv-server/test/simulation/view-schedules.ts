@@ -4,7 +4,7 @@ import type { Rng } from 'nori-testkit';
 import { NodeError } from '../../src/domain/node-error.js';
 import { PEER_METHOD } from '../../src/ports/peer-calls.js';
 import type { Caller } from './caller.js';
-import { dataGroups, groupOf, keyIn } from './replicas.js';
+import { dataGroups, groupOf, historyKeyIn, keyIn } from './replicas.js';
 import type { SimulatedNode } from './simulated-node.js';
 import type { Simulation } from './simulation.js';
 import type { History } from './txn-histories.js';
@@ -30,13 +30,10 @@ class Stage {
     this.rng = rng;
     this.#caller = caller;
     this.#histories = sim.transactions!.histories;
-    const inGroup = (prefix: string, group: number): string => {
-      for (let i = 0; ; i++) if (groupOf(sim, `{${i}}`) === group) return `${prefix}${group}.{${i}}.`;
-    };
     this.history = this.#histories.fresh((prefix) =>
       dataGroups(sim)
         .slice(0, 3)
-        .map((group) => inGroup(prefix, group)),
+        .map((group) => historyKeyIn(sim, group, prefix)),
     );
   }
 
@@ -285,6 +282,24 @@ const SCHEDULES: Readonly<Record<string, (stage: Stage, keys: readonly string[])
         .finally(() => number === 0 && stage.txn({ writes: [a, b].map((key) => ({ kind: 'delete', key })) }));
       write(stage.value(c));
     }),
+  'a transaction is decided between two reads, and resolved after them': (stage, [a, , c]) =>
+    stage.transact(async ({ number, reader }) => {
+      await reader.get(a);
+      if (number > 0) return reader.get(c);
+      await Promise.all([
+        stage.pauseAfter('decide', a, DELAY_MS, () => stage.after(20, () => reader.get(c))),
+        stage.txn({ writes: [stage.value(a), stage.value(c)] }),
+      ]);
+    }),
+  'the second of three reads is outdated by the third': async (stage, keys) => {
+    const [a, b, c] = stage.rng.shuffle(keys);
+    await stage.transact(async ({ number, reader }) => {
+      await reader.get(a);
+      await reader.get(b);
+      if (number === 0) await stage.put(b).then(() => stage.put(c));
+      await reader.get(c);
+    });
+  },
   'rivals insert into an empty range': (stage, keys) =>
     Promise.all(
       keys.map((key) =>

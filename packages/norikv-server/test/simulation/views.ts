@@ -3,9 +3,9 @@ import { type Rng, UNKNOWN } from 'nori-testkit';
 import { NoriError } from '../../../norikv-client/src/index.js';
 import type { Caller } from './caller.js';
 import type { TextChange } from './group-model.js';
-import { withOnlyGroup } from './groups-down.js';
+import { withOnlyGroups } from './groups-down.js';
 import { pinProblem } from './pins.js';
-import { groupOf } from './replicas.js';
+import { dataGroups, groupOf, historyKeyIn } from './replicas.js';
 import { isExpectedError, TIMEOUT_MS } from './requesters.js';
 import type { SimulatedNode } from './simulated-node.js';
 import type { Simulation } from './simulation.js';
@@ -25,6 +25,10 @@ const ALONE_SHARE = 0.5;
 const LONG_LIVED_MAX = 4;
 const CONTENDERS = 5;
 const ROUNDS_MAX = 5;
+/** The share of runs in which callbacks must commit while some groups have no leader. */
+const LEADERLESS_SHARE = 0.5;
+/** Less than a view waits for a silent member. */
+const UNDELAYED_MS = 400;
 
 /** The exception of a callback that gives up. */
 const GIVEN_UP = new Error('The callback gives up');
@@ -149,7 +153,7 @@ export class Views {
     const fresh = this.#histories.fresh((prefix) => ['a', 'b'].map((name) => `${prefix}{${prefix}}${name}`));
     const history = { ...fresh, prefix: fresh.keys[0]!.slice(0, -1) };
     const own = groupOf(sim, history.prefix);
-    await withOnlyGroup(sim, own, async () => {
+    await withOnlyGroups(sim, [own], async () => {
       for (let round = 1; ; round++) {
         await this.#histories.send(caller, history, this.#histories.put(rng.pick(history.keys)));
         if (await this.snapshot(caller, history, undefined, history.prefix)) break;
@@ -313,6 +317,7 @@ export class Views {
       await sim.pause(2000);
     }
     if (rng.chance(ALONE_SHARE)) await this.#checkAlone(caller, rng);
+    if (sim.groups > 1 && rng.chance(LEADERLESS_SHARE)) await this.#commitBesideLeaderlessGroups(caller, rng);
     if (!rng.chance(LIFETIME_SHARE)) return;
     await caller.client!.snapshot().catch((error) => this.#codeOf(error));
     await sim.pause(1000);
@@ -322,6 +327,28 @@ export class Views {
       for (let left = 3; left > 0; left--) await sim.pause(0.45 * IDLE_MS).then(() => reader.get(history.keys[0]!));
       await reader.scan();
       sim.count('snapshot outlived its idle time');
+    });
+  }
+
+  /** @throws Error unless a callback on some groups commits promptly, while the others have no leader */
+  async #commitBesideLeaderlessGroups(caller: Caller, rng: Rng): Promise<void> {
+    const sim = this.#sim;
+    const healthy = rng.shuffle(dataGroups(sim)).slice(0, Math.min(3, sim.groups - 1));
+    await withOnlyGroups(sim, healthy, async () => {
+      for (let round = 1; ; round++) {
+        const history = this.#histories.fresh((prefix) => healthy.map((group) => historyKeyIn(sim, group, prefix)));
+        const readAndWriteAll = async ({ reader, write }: Run): Promise<void> => {
+          for (const key of rng.shuffle(history.keys))
+            await (rng.chance(0.7) ? reader.get(key) : reader.count({ prefix: key }));
+          for (const key of history.keys) write(this.#histories.put(key));
+        };
+        if (await this.transact(caller, history, readAndWriteAll, UNDELAYED_MS)) break;
+        // Leaders may still be moving.
+        if (round === ROUNDS_MAX)
+          throw new Error(`Callbacks keep failing while only the groups ${healthy} have leaders`);
+        await sim.pause(500);
+      }
+      sim.count('callback committed beside a leaderless group');
     });
   }
 

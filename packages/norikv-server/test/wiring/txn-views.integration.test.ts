@@ -11,6 +11,7 @@ import { NodeError } from '../../src/domain/node-error.js';
 import { PEER_METHOD } from '../../src/ports/peer-calls.js';
 import { scanQuery, text, utf8 } from '../core/fixture.js';
 import { check, deleteOf, incrementOf, putOf, requestOf, touchOf, txnOf, valuesOf } from '../core/txns.js';
+import { hold } from './held-call.js';
 import { VirtualCluster } from './virtual-cluster.js';
 
 const GROUPS = [1, 2, 3];
@@ -53,23 +54,6 @@ const expectConflicts = async (view, key) => {
   expect([await get(view, key), await count(view)]).toEqual(['CONFLICT', 'CONFLICT']);
   expect(await settle(commit(view, 'result'))).toMatchObject(CHANGED);
   expect(await get(undefined, 'result')).toEqual([undefined]);
-};
-
-/** Holds the next call of a method, before or after it runs, until the returned function is called. */
-const hold = (object, method, when) => {
-  const original = object[method];
-  let release: () => void;
-  const released = new Promise<void>((resolve) => {
-    release = resolve;
-  });
-  const spy = vi.spyOn(object, method).mockImplementation(async function (...args) {
-    spy.mockRestore();
-    if (when === 'before') await released;
-    const result = await original.apply(this, args);
-    await released;
-    return result;
-  });
-  return release;
 };
 
 const compact = async () => {

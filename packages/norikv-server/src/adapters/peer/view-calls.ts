@@ -12,16 +12,22 @@ import { attemptOf, messageOf, RESPONSE_SLACK_MS } from './txn-calls.js';
 const TIMEOUT_MS = 2_000;
 
 export const txnViewCodec: TxnViewCodec = {
-  encode: ({ baselines, queue, permit }) =>
-    toBinary(
-      TransactionViewSchema,
-      create(TransactionViewSchema, { baselines: [...baselines], queue, ticket: permit }),
-    ),
+  encode({ baselines, id, turn: { queue, prefixBytes, permit, openedMs, givesWay } }) {
+    const turn = { queue, prefixBytes, ticket: permit, openedMs, givesWay };
+    const fields =
+      id === undefined
+        ? { baselines: [...baselines], ...turn }
+        : { baselines: [{ member: baselines[0]!.member }], id, firstBaselines: [...baselines], ...turn };
+    return toBinary(TransactionViewSchema, create(TransactionViewSchema, fields));
+  },
   decode(state) {
     try {
       const view = fromBinary(TransactionViewSchema, state);
-      if (view.baselines.length === 0) throw new RangeError('the view has no baseline');
-      return { baselines: view.baselines, queue: view.queue, permit: view.ticket };
+      const { id, queue, prefixBytes, ticket: permit, openedMs, givesWay } = view;
+      const baselines = id.length > 0 ? view.firstBaselines : view.baselines;
+      if (baselines.length === 0) throw new RangeError('the view has no baseline');
+      const turn = { queue, prefixBytes, permit, openedMs, givesWay };
+      return id.length > 0 ? { baselines, id, turn } : { baselines, turn };
     } catch (cause) {
       throw malformedView(cause);
     }
@@ -47,8 +53,19 @@ export const viewCaller = (peers: PeerCalls): ((member: string) => ViewCalls) =>
       const { isUnchanged, index, cause, keyCount } = response;
       return { conflict: isUnchanged ? undefined : { index, cause: CONFLICT_CAUSES[cause] ?? 'unknown' }, keyCount };
     },
-    async finish(queue, permit, hasConflict) {
-      await call(member, 'finish', { queue, ticket: permit, hasConflict }, TIMEOUT_MS);
+    async finish({ queue, permit, openedMs }, end) {
+      const ends = { hasConflict: end === 'conflict', hasWritten: end === 'write', isBystander: end === 'bystander' };
+      await call(member, 'finish', { queue, ticket: permit, openedMs, ...ends }, TIMEOUT_MS);
+    },
+    async extend({ view, members, reader, timeoutMs }) {
+      const request = { view, members: [...members], reader, timeoutMs };
+      const { isExtended, baselines } = await call(member, 'extend', request, timeoutMs + RESPONSE_SLACK_MS);
+      return isExtended ? baselines : undefined;
+    },
+    recheck: async (request) =>
+      (await call(member, 'recheck', request, request.timeoutMs + RESPONSE_SLACK_MS)).isUnchanged,
+    async giveWay(queues, openedMs) {
+      await call(member, 'giveWay', { queues: [...queues], openedMs }, TIMEOUT_MS);
     },
   });
 };
@@ -71,10 +88,17 @@ export const viewHandler = (calls: ViewCalls): CallHandler =>
         if (conflict === undefined) return { isUnchanged: true, keyCount };
         return { index: conflict.index, cause: CONFLICT_CAUSES.indexOf(conflict.cause), keyCount };
       },
-      async finish({ queue, ticket: permit, hasConflict }) {
-        await calls.finish(queue, permit, hasConflict);
+      async finish({ queue, ticket: permit, openedMs, hasConflict, hasWritten, isBystander }) {
+        const commit = hasWritten ? 'write' : isBystander ? 'bystander' : 'commit';
+        await calls.finish({ queue, permit, openedMs }, hasConflict ? 'conflict' : commit);
         return {};
       },
+      async extend({ view, members, reader, timeoutMs }) {
+        const baselines = await calls.extend({ view, members, reader, timeoutMs });
+        return { isExtended: baselines !== undefined, baselines: [...(baselines ?? [])] };
+      },
+      recheck: async (request) => ({ isUnchanged: await calls.recheck(request) }),
+      giveWay: ({ queues, openedMs }) => calls.giveWay(queues, openedMs).then(() => ({})),
     },
     'This node does not know that call of a transaction view.',
   );

@@ -201,6 +201,14 @@ export class ClusterDirectory {
     return this.#descriptorOf(nodeId)?.http ?? this.#stored(nodeId)?.http ?? '';
   }
 
+  /** Whether no node that gossip takes for running has a lower `PEER_REVISION`. */
+  allHaveRevision(revision: number): boolean {
+    for (const { nodeId, descriptor } of this.#seen.values()) {
+      if (descriptor !== undefined && (descriptor.revision ?? 0) < revision && !this.isGone(nodeId)) return false;
+    }
+    return true;
+  }
+
   /** The zone that a node gossips, which it may not have recorded yet. Undefined without a descriptor. */
   announcedZoneOf(nodeId: MemberId): string | undefined {
     const descriptor = nodeId === this.nodeId ? this.#descriptor : this.#seen.get(nodeId)?.descriptor;

@@ -1,6 +1,8 @@
 import type { Clock, TimerHandle } from 'nori-io';
 import type { PooledCaller } from '../../domain/kv/txn.js';
 import { NotYetAdmitted } from '../../domain/node-error.js';
+import type { TurnEnd, TurnReport } from '../../domain/txn/view.js';
+import { within } from '../time/waiting.js';
 
 /** The window of a queue before its first conflict. */
 const WINDOW_AT_START = 48;
@@ -8,8 +10,11 @@ const WINDOW_AT_START = 48;
 const WINDOW_ENFORCED_MAX = 32;
 /** A queue whose window grows beyond this is dropped. */
 const WINDOW_MAX = 96;
-/** The steps by which each end of a transaction moves the window. It is stable at one conflict per ten commits. */
-const STEPS = { conflict: -1, commit: 0.1, silence: 1 } as const;
+/**
+ * The steps by which each end of a transaction moves the window. It is stable at one conflict per ten commits. A `loss`
+ * is a conflict during which no rival has committed.
+ */
+const STEPS = { conflict: -1, loss: 0, commit: 0.1, bystander: 0.1, silence: 1 } as const;
 /** A slot is held for a few times the usual duration of the queue's transactions, within these bounds. */
 const PERMIT_FACTOR = 3;
 const PERMIT_MS_MIN = 20;
@@ -18,7 +23,18 @@ const PERMIT_MS_AT_START = 250;
 /** Waiters that are admitted out of turn mostly conflict, so each uses most of its time first. */
 const WAIT_SHARE = 0.8;
 const WAIT_MS_MAX = 10_000;
+/** Only turns up to this duration hold up a transaction that has not conflicted. */
+const QUICK_TURN_MS = 80;
+/** Turns from this duration on hold up a transaction for a limited time, which doubles with each turn that it loses. */
+const SLOW_TURN_MS = 500;
+const SLOW_WAIT_MS = 2_000;
+/** The longest wait of a first run. */
+const FIRST_WAIT_MS = 1_000;
+/** After so long a queue is dropped if nobody has used it, and holds nobody back if no rival has committed. */
 const IDLE_MS = 2_000;
+/** A transaction that needs so many runs is starving. */
+const STARVING_RUN = 4;
+const WRITTEN_MAX = 8_192;
 const QUEUES_MAX = 1_024;
 const EXPIRED_MAX = 64;
 const WAITERS_MAX = 10_000;
@@ -40,9 +56,11 @@ interface Slot {
   readonly pool: PooledCaller | undefined;
 }
 
-interface Caller {
+export interface Caller {
   readonly deadlineMs: number;
-  readonly pool: PooledCaller | undefined;
+  readonly pool?: PooledCaller | undefined;
+  /** Which run of the function it is, from 1. Undefined or 0: the client does not say. */
+  readonly run?: number | undefined;
 }
 
 interface Waiter extends Caller {
@@ -57,12 +75,22 @@ interface Queue {
   /** A moving average of the time from admission to commit. */
   durationMs: number;
   usedMs: number;
+  /** The last commit of a transaction of this queue, or of one that wrote its key. */
+  committedMs: number;
+  /** The last commit of a transaction that wrote its key. */
+  writtenMs: number;
+  /** The last commit of a transaction that only shares its first read with the rivals. */
+  bystanderMs: number;
   /** By permit. */
   readonly slots: Map<number, Slot>;
   /** The latest slots that have expired without a report. */
   readonly expired: Map<number, Slot>;
   /** Oldest first. */
   readonly waiters: Set<Waiter>;
+  /** The waiters that have conflicted more than once. They go first. */
+  readonly seniors: Set<Waiter>;
+  /** Ends the waits of the commits that give way to the present turn. */
+  readonly onTurnEnd: (() => void)[];
   /** The slots of pooled callers that have expired since one reported in time. */
   lostTurns: number;
   congestedUntilMs: number;
@@ -76,9 +104,9 @@ interface Queue {
  * Paces transactions that conflict with each other. Of many rivals that run at once only one commits, and the others
  * slow it down.
  *
- * Transactions that begin with the same key or prefix share a *queue*, which exists only after a conflict. It admits
- * a *window* of them at a time, in order of arrival, before their views are opened. Conflicts narrow the window and
- * commits widen it, so transactions that only share a key which they read are not held back.
+ * A key or prefix has a *queue* only after a conflict. It admits a *window* of transactions at a time, in order of
+ * arrival, before their views are opened. turns.ts decides who joins which queue. Commits widen the window. A conflict
+ * narrows it only if a rival has committed meanwhile, because no order of turns prevents a loss to a plain write.
  *
  * A slot is no lock, and safety does not depend on it. A transaction that only reads, throws or stalls reports no end:
  * its slot soon expires, which widens the window. A waiter is admitted regardless before its deadline.
@@ -90,19 +118,25 @@ interface Queue {
 export class RivalQueues {
   readonly #clock: Clock;
   readonly #queues = new Map<number, Queue>();
+  /** The names that commits have written lately, and when. A new queue starts from this. */
+  readonly #written = new Map<number, number>();
   #lastPermit = 0;
   #waiterCount = 0;
+  #starvingMs = Number.NEGATIVE_INFINITY;
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
   /** Returns the permit for a slot, or 0 if the transaction gets none. Rejects with {@link NotYetAdmitted}. */
-  enter(name: number, deadlineMs: number, pool?: PooledCaller): number | Promise<number> {
-    const queue = this.#find(name);
+  enter(name: number, { deadlineMs, pool, run = 0 }: Caller): number | Promise<number> {
+    const queue = this.#find(name) ?? (run > 1 ? this.#create(name) : undefined);
     if (queue === undefined) return 0;
-    if (hasRoom(queue) || this.#waiterCount >= WAITERS_MAX) return this.#occupy(queue, pool);
     const nowMs = this.#clock.monotonic();
+    if (run >= STARVING_RUN) this.#starvingMs = nowMs;
+    // A slot would let it overtake the waiters again and again.
+    if (run === 1 && queue.durationMs > QUICK_TURN_MS) return 0;
+    if (hasRoom(queue, nowMs) || this.#waiterCount >= WAITERS_MAX) return this.#occupy(queue, pool);
     const isCongested = pool !== undefined && nowMs < queue.congestedUntilMs;
     if (isCongested && (queue.next !== undefined || [...queue.slots.values()].some((slot) => slot.pool))) {
       const outcome = this.#turnAway(queue, { deadlineMs, pool });
@@ -113,23 +147,70 @@ export class RivalQueues {
         timer.cancel();
         if (queue.next === waiter) queue.next = undefined;
         queue.waiters.delete(waiter);
+        queue.seniors.delete(waiter);
         this.#waiterCount--;
         if (typeof outcome === 'number') resolve(outcome);
         else reject(outcome);
       };
       const waiter: Waiter = { deadlineMs, pool, release };
       const waitMs = Math.max(0, Math.min(WAIT_MS_MAX, (deadlineMs - nowMs) * WAIT_SHARE));
-      const timer = this.#clock.setTimer(waitMs, () => release(this.#occupy(queue, pool)));
+      const patienceMs = run === 1 ? FIRST_WAIT_MS : SLOW_WAIT_MS * 2 ** Math.max(0, run - 2);
+      const check = (waitedMs: number): void => {
+        if (waitedMs >= waitMs) release(this.#occupy(queue, pool));
+        else if (run === 1 || queue.durationMs >= SLOW_TURN_MS) release(0);
+        else timer = checkAfter(waitedMs, FIRST_WAIT_MS);
+      };
+      const checkAfter = (waitedMs: number, delayMs: number): TimerHandle =>
+        this.#clock.setTimer(Math.min(delayMs, waitMs - waitedMs), () => check(waitedMs + delayMs));
+      let timer = checkAfter(0, patienceMs);
+      if (run > 2) queue.seniors.add(waiter);
       if (isCongested) queue.next = waiter;
       queue.waiters.add(waiter);
       this.#waiterCount++;
     });
   }
 
-  /** A transaction has met a conflict, or has committed. */
-  finish(name: number, permit: number, hasConflict: boolean): void {
-    const queue = this.#find(name) ?? (hasConflict ? this.#create(name) : undefined);
-    if (queue !== undefined) this.#vacate(queue, permit, hasConflict ? 'conflict' : 'commit');
+  /** Whether a transaction has lately lost one turn after another. */
+  get hasStarving(): boolean {
+    return this.#clock.monotonic() - this.#starvingMs < IDLE_MS;
+  }
+
+  /**
+   * Holds a commit without a slot until the present turn at one of these keys ends, for at most as long as its run has
+   * taken. A caller that is a little faster than its rivals would otherwise always win, and so never join their queue.
+   */
+  giveWay(names: readonly number[], openedMs: number): Promise<void> | undefined {
+    const nowMs = this.#clock.monotonic();
+    const queue = names.map((name) => this.#find(name)).find((each) => each?.slots.size && !hasRoom(each, nowMs));
+    if (queue === undefined) return undefined;
+    const waitMs = Math.max(PERMIT_MS_MIN, Math.min(PERMIT_MS_MAX, nowMs - openedMs || 0));
+    return within(this.#clock, waitMs, new Promise<void>((resolve) => queue.onTurnEnd.push(resolve)));
+  }
+
+  /** Whether the key or prefix has a queue, and transactions write it. */
+  isContended(name: number): boolean {
+    const queue = this.#find(name);
+    return queue !== undefined && this.#clock.monotonic() - queue.writtenMs < IDLE_MS;
+  }
+
+  /** A transaction has committed a write of this key, or within this prefix. Returns whether that has a queue. */
+  onWritten(name: number): boolean {
+    const nowMs = this.#clock.monotonic();
+    const queue = this.#find(name);
+    if (queue !== undefined) queue.usedMs = queue.committedMs = queue.writtenMs = nowMs;
+    if (this.#written.size >= WRITTEN_MAX) this.#written.clear();
+    this.#written.set(name, nowMs);
+    return queue !== undefined;
+  }
+
+  finish({ queue: name, permit, openedMs }: TurnReport, end: TurnEnd): void {
+    if (end === 'write') this.onWritten(name);
+    const queue = this.#find(name) ?? (end === 'conflict' ? this.#create(name) : undefined);
+    if (queue === undefined) return;
+    if (end === 'bystander') queue.bystanderMs = this.#clock.monotonic();
+    else if (end !== 'conflict') queue.committedMs = this.#clock.monotonic();
+    const isLoss = end === 'conflict' && queue.committedMs < openedMs;
+    this.#vacate(queue, permit, isLoss ? 'loss' : end === 'write' ? 'commit' : end);
   }
 
   #find(name: number): Queue | undefined {
@@ -143,14 +224,20 @@ export class RivalQueues {
     // The waiters of a dropped queue are admitted as its slots expire.
     if (this.#queues.size >= QUEUES_MAX) this.#queues.delete(this.#queues.keys().next().value!);
     const durationMs = PERMIT_MS_AT_START / PERMIT_FACTOR;
+    const writtenMs = this.#written.get(name) ?? Number.NEGATIVE_INFINITY;
     const queue: Queue = {
       name,
       window: WINDOW_AT_START,
       durationMs,
-      usedMs: 0,
+      usedMs: this.#clock.monotonic(),
+      committedMs: writtenMs,
+      writtenMs,
+      bystanderMs: Number.NEGATIVE_INFINITY,
       slots: new Map(),
       expired: new Map(),
       waiters: new Set(),
+      seniors: new Set(),
+      onTurnEnd: [],
       lostTurns: 0,
       congestedUntilMs: Number.NEGATIVE_INFINITY,
       next: undefined,
@@ -190,12 +277,13 @@ export class RivalQueues {
     const slot = queue.slots.get(permit);
     queue.slots.delete(permit);
     slot?.timer.cancel();
+    if (slot !== undefined) for (const resume of queue.onTurnEnd.splice(0)) resume();
     queue.usedMs = this.#clock.monotonic();
     const late = queue.expired.get(permit);
     queue.expired.delete(permit);
     if (end === 'silence') queue.expired.set(permit, slot!);
     if (queue.expired.size > EXPIRED_MAX) queue.expired.delete(queue.expired.keys().next().value!);
-    const timed = late ?? (end === 'commit' ? slot : undefined);
+    const timed = end === 'bystander' ? undefined : (late ?? (end === 'commit' ? slot : undefined));
     if (timed) queue.durationMs += (Math.min(queue.usedMs - timed.sinceMs, PERMIT_MS_MAX) - queue.durationMs) / 8;
     // A transaction that was only slow takes back the step of its expiry.
     const step = STEPS[end] - (late ? STEPS.silence : 0);
@@ -204,12 +292,17 @@ export class RivalQueues {
       queue.lostTurns = end === 'silence' ? queue.lostTurns + 1 : 0;
       if (queue.lostTurns >= LOST_TURNS[slot.pool]) this.#releasePooled(queue);
     }
-    while (hasRoom(queue) && queue.waiters.size > 0) {
-      const waiter = queue.next ?? queue.waiters.values().next().value!;
+    while (hasRoom(queue, queue.usedMs) && queue.waiters.size > 0) {
+      const waiter = queue.next ?? (queue.seniors.size > 0 ? queue.seniors : queue.waiters).values().next().value!;
       waiter.release(this.#occupy(queue, waiter.pool));
     }
     if (queue.window > WINDOW_MAX && this.#queues.get(queue.name) === queue) this.#queues.delete(queue.name);
   }
 }
 
-const hasRoom = ({ window, slots }: Queue): boolean => window > WINDOW_ENFORCED_MAX || slots.size + 1 <= window;
+/** The callers that do not count their runs bring bystanders into a queue, which must not wait for slow turns. */
+const hasRoom = ({ window, slots, durationMs, committedMs, bystanderMs }: Queue, nowMs: number): boolean =>
+  window > WINDOW_ENFORCED_MAX ||
+  slots.size + 1 <= window ||
+  nowMs - committedMs >= IDLE_MS ||
+  (durationMs > QUICK_TURN_MS && nowMs - bystanderMs < IDLE_MS);

@@ -8,23 +8,23 @@ import type { Txn, TxnResult, TxnSuccess, TxnVerdict } from '../../domain/kv/txn
 import type { View } from '../../domain/kv/view.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import { mergeResults, type SplitTxn, splitTxn, type TxnPart } from '../../domain/txn/parts.js';
-import type { AttemptId } from '../../domain/txn/step.js';
-import type { Baseline, TxnView } from '../../domain/txn/view.js';
+import type { Baseline, TurnEnd, TxnView } from '../../domain/txn/view.js';
 import type { KvOperations, ScanPage, ScanQuery, TxnRequest } from '../../ports/kv.js';
-import type { Conflict, ConflictCause, TxnViewCodec, ViewCalls } from '../../ports/view-calls.js';
+import type { ConflictCause, TxnViewCodec, ViewCalls } from '../../ports/view-calls.js';
 import type { TransactionViews } from '../../ports/views.js';
 import { isRetryableRefusal } from '../forwarding/forwarding-loop.js';
 import { resultOfVerdict } from '../proposals/txn-result.js';
 import { PlainTxn } from '../requests/plain-txn.js';
-import type { Router } from '../requests/router.js';
 import { coveredRange, successor } from '../scan/covered-range.js';
 import type { CrossGroupTxns } from '../txn/cross-group-txns.js';
 import { Baselines } from './baselines.js';
 import { ChangeDetector } from './change-detector.js';
 import { CommitsInFlight } from './commits-in-flight.js';
 import { CurrentValues } from './current-values.js';
-import { groupsOf, hashOf, isOneKey, withoutOverlaps } from './ranges.js';
+import { type AdmittedRead, PartialViews } from './partial-views.js';
+import { hashOf, isOneKey } from './ranges.js';
 import { RivalQueues } from './rival-queues.js';
+import { endOfCommit, namesOf, placeOf } from './turns.js';
 import { ViewLeaders, type ViewLeadersDependencies } from './view-leaders.js';
 
 /** How often the first read gets a new view before its caller learns of a conflict. */
@@ -32,20 +32,26 @@ const REOPENS_MAX = 4;
 /** How long a request waits for the commits of its rivals. */
 const IN_FLIGHT_WAIT_MS = 250;
 
-const CAUSES: Readonly<Record<ConflictCause, string>> = {
+const CAUSES: Readonly<Record<ConflictCause | 'outdated', string>> = {
   unknown:
     `The transaction has run for more than ${LIMITS.txnViewMsMax / 1000} s, which is the limit, ` +
     'or a leader has changed since it began.',
   written: 'A key that the transaction reads was written or deleted after it began.',
   expired: 'A key that the transaction reads has expired after it began.',
   prepared: 'Another transaction is writing a key that this one reads.',
+  outdated: 'Something that the transaction has read earlier may have changed since.',
 };
 
+const rangeOfKey = (key: Uint8Array): KeyRange => ({ start: key, end: successor(key) });
+
+const isPartial = (view: TxnView): view is Required<TxnView> => view.id !== undefined;
+
 export interface TxnViewsDependencies extends Omit<ViewLeadersDependencies, 'groups' | 'callsOf'> {
-  readonly router: Router;
   readonly meter: Meter;
   readonly randomBytes: (length: number) => Uint8Array;
   readonly codec: TxnViewCodec;
+  /** False while a member may be too old for them. Only progress depends on it. */
+  readonly allowsPartialViews: () => boolean;
   /** Executes requests on this member. */
   readonly node: KvOperations;
   /** Takes requests to their leaders. */
@@ -58,23 +64,24 @@ export interface TxnViewsDependencies extends Omit<ViewLeadersDependencies, 'gro
 /**
  * The server's side of callback transactions (docs/rules.md, 21). They are optimistic, so a client holds no lock.
  *
- *  1. Open: wait for the rivals, if there are any ({@link RivalQueues}). Then take a baseline of each leader
- *     ({@link ViewLeaders}, {@link Baselines}). These are the view, which only the client stores.
- *  2. Read: do an ordinary get or scan, and *then* let the leaders confirm that what it covered has not changed since
- *     their baselines ({@link ChangeDetector}). All results were therefore current at the moment of the last baseline.
+ *  1. Open: wait for the rivals, if there are any ({@link RivalQueues}). Then take a baseline of each leader of
+ *     the first read ({@link ViewLeaders}, {@link Baselines}). These are the view, which the client stores.
+ *  2. Read: add the baselines of further leaders ({@link PartialViews}), and do an ordinary get or scan. *Then* let the
+ *     leaders confirm that what it covered has not changed since their baselines ({@link ChangeDetector}). All results
+ *     were therefore current at the moment of the last baseline.
  *  3. Commit: an ordinary transaction, whose checks stand for the gets. With ranges, the coordinator locks all its keys
  *     and validates the ranges again before it decides.
  *
- * A member that leads all groups makes no call to another.
+ * A member that leads all keys of a transaction makes no call to another.
  */
 export class TxnViews implements TransactionViews {
   /** What this member serves to itself and to its peers. */
   readonly calls: ViewCalls;
   readonly #deps: TxnViewsDependencies;
-  readonly #groups: readonly GroupId[];
   readonly #baselines: Baselines;
   readonly #detector: ChangeDetector;
   readonly #leaders: ViewLeaders;
+  readonly #partial: PartialViews;
   readonly #queues: RivalQueues;
   readonly #inFlight: CommitsInFlight;
   readonly #current: CurrentValues;
@@ -87,17 +94,21 @@ export class TxnViews implements TransactionViews {
     const groups = Array.from({ length: router.groupCount }, (_, at) => groupIdAt(at));
     const baselines = new Baselines({ ...deps, groups, member: peers.nodeId });
     this.#deps = deps;
-    this.#groups = groups;
     this.#baselines = baselines;
     this.#detector = new ChangeDetector({ store, clock, baselines });
-    this.#leaders = new ViewLeaders({ ...deps, groups, callsOf: (member) => this.#callsOf(member) });
+    const callsOf = (member: MemberId): ViewCalls => this.#callsOf(member);
+    this.#leaders = new ViewLeaders({ ...deps, groups, callsOf });
+    this.#partial = new PartialViews({ ...deps, member: peers.nodeId, baselines, leaders: this.#leaders, callsOf });
     this.#queues = new RivalQueues(clock);
     this.#inFlight = new CommitsInFlight(clock);
     this.#current = new CurrentValues(store, router, baselines);
     this.calls = {
       baseline: async () => ({ baseline: baselines.issue(), led: groups.filter((group) => store.log.mayLead(group)) }),
       validate: (request) => this.#detector.validate(request),
-      finish: async (queue, permit, hasConflict) => this.#queues.finish(queue, permit, hasConflict),
+      finish: async (turn, end) => this.#queues.finish(turn, end),
+      extend: (request) => this.#partial.extend(request),
+      recheck: (request) => this.#partial.recheck(request),
+      giveWay: async (queues, openedMs) => this.#queues.giveWay(queues, openedMs),
     };
     txns.onCommitted((group, part) => baselines.onCommitted(group, part));
     this.#opened = meter.counter('norikv_txn_views_total', undefined, {
@@ -113,55 +124,101 @@ export class TxnViews implements TransactionViews {
 
   async openAndRead(request: TxnRequest): Promise<TxnSuccess & { readonly view: Uint8Array }> {
     const { txn, deadlineMs } = request;
-    const queue = hashOf(txn.reads[0] ?? txn.scanPrefix ?? NO_VALUE);
-    let permit = this.#queues.enter(queue, deadlineMs, txn.pool);
+    const { queue, prefixBytes, joins, mayHaveRivals } = placeOf(txn, this.#queues);
+    let permit = joins ? this.#queues.enter(queue, { deadlineMs, pool: txn.pool, run: txn.run }) : 0;
     this.#opened.inc();
     if (typeof permit !== 'number') {
       this.#queued.inc();
       permit = await permit;
     }
+    const groups = this.#firstGroupsOf(txn);
     for (let reopens = 0; ; reopens++) {
       if (permit > 0) await this.#inFlight.after(txn.reads, IN_FLIGHT_WAIT_MS, async () => {});
-      const round = this.#leaders.remoteBaselines();
+      const round = this.#leaders.baselinesFor(groups);
       const remote = round === undefined ? [] : await round;
+      const { spares } = this.#partial;
       // The local baseline is taken last, so that no write falls between it and a local read.
-      const view = { baselines: [this.#baselines.issue(), ...remote], queue, permit };
-      const result = await this.#get(view.baselines, request);
-      if (typeof result !== 'string') return { ...result, view: this.#deps.codec.encode(view) };
-      if (reopens === REOPENS_MAX || request.cancelled) throw this.#readConflict(view, result);
+      const baselines = [this.#baselines.issue(), ...remote];
+      const givesWay = permit === 0 && mayHaveRivals;
+      const turn = { queue, prefixBytes, permit, givesWay, openedMs: this.#deps.clock.monotonic() };
+      const result = await this.#get(baselines, request);
+      if (typeof result !== 'string') {
+        const view: TxnView =
+          groups === undefined || this.#leaders.areComplete(baselines)
+            ? { baselines, turn }
+            : { baselines, id: this.#partial.open(baselines, txn.reads.map(rangeOfKey), spares), turn };
+        return { ...result, view: this.#deps.codec.encode(view) };
+      }
+      if (reopens === REOPENS_MAX || request.cancelled) throw this.#readConflict({ baselines, turn }, result);
     }
   }
 
   async read({ state }: View, request: TxnRequest): Promise<TxnSuccess> {
     const view = this.#deps.codec.decode(state);
-    const get = (): Promise<TxnSuccess | ConflictCause> => this.#get(view.baselines, request);
-    const result = await (view.permit > 0 ? this.#inFlight.after(request.txn.reads, IN_FLIGHT_WAIT_MS, get) : get());
-    if (typeof result === 'string') throw this.#readConflict(view, result);
+    const { reads } = request.txn;
+    const get = async (): Promise<TxnSuccess | ConflictCause> =>
+      this.#get((isPartial(view) ? await this.#admit(view, reads.map(rangeOfKey), request) : view).baselines, request);
+    const result = await (view.turn.permit > 0 ? this.#inFlight.after(reads, IN_FLIGHT_WAIT_MS, get) : get());
+    if (typeof result === 'string') throw this.#readConflict(view, result, reads);
     return result;
   }
 
   async scan({ state }: View, query: ScanQuery): Promise<ScanPage> {
     const view = this.#deps.codec.decode(state);
-    const range = query.withExpiry && !query.keysOnly && !query.countOnly ? coveredRange(query, NO_VALUE) : undefined;
-    if (range !== undefined && isOneKey(range)) return this.#getAsPage(view, range.start, query);
+    const range = coveredRange(query, NO_VALUE);
+    const { baselines, narrow }: AdmittedRead = isPartial(view) ? await this.#admit(view, [range], query) : view;
+    if (query.withExpiry && !query.keysOnly && !query.countOnly && isOneKey(range)) {
+      return this.#getAsPage({ ...view, baselines }, range.start, query);
+    }
     const page = await this.#deps.forwarder.scan(query);
-    const conflict = await this.#validate(view, [coveredRange(query, page.nextToken)], undefined, query.deadlineMs);
+    const covered = coveredRange(query, page.nextToken);
+    narrow?.(covered);
+    const conflict = await this.#leaders.validate(baselines, [covered], undefined, query.deadlineMs);
     if (conflict !== undefined) throw this.#readConflict(view, conflict.cause);
     return page;
   }
 
   async commit({ state }: View, request: TxnRequest): Promise<TxnResult> {
     const view = this.#deps.codec.decode(state);
-    const isContended = view.permit > 0 && request.txn.writes.length > 0;
+    const { txn } = request;
+    const { permit, givesWay } = view.turn;
+    const waiting = permit === 0 && txn.writes.length > 0 ? this.#giveWay(view, txn) : undefined;
+    if (waiting !== undefined) await waiting;
+    const isContended = (permit > 0 && txn.writes.length > 0) || waiting !== undefined;
     const result = await (isContended ? this.#commitInTurn(view, request) : this.#commit(view, request));
-    const hasConflict = !result.ok && (result.reason === 'check' || result.reason === 'changed');
-    if (hasConflict) this.#conflicts[result.reason === 'check' ? 'check' : 'range'].inc();
-    if (hasConflict || view.permit > 0) this.#finish(view, hasConflict);
+    if (!result.ok && (result.reason === 'check' || result.reason === 'changed')) {
+      this.#conflicts[result.reason === 'check' ? 'check' : 'range'].inc();
+      this.#onConflict(view, result.reason === 'check' ? txn.checks[result.index]?.key : undefined);
+    } else {
+      const end = result.ok ? endOfCommit(txn, view.turn, this.#queues) : 'commit';
+      if (permit > 0 || (givesWay && end === 'write')) this.#finish(view, end);
+    }
+    if (isPartial(view)) this.#partial.forget(view.id);
     return result;
   }
 
   close(): void {
     this.#baselines.close();
+    this.#partial.close();
+  }
+
+  /** The groups of a view's first read. Undefined: it may need any, so the view gets the baselines of all leaders. */
+  #firstGroupsOf({ reads, scanPrefix }: Txn): readonly GroupId[] | undefined {
+    const { router, allowsPartialViews } = this.#deps;
+    if (!allowsPartialViews()) return undefined;
+    if (reads.length > 0) return reads.map((key) => router.groupOf(key));
+    const group = scanPrefix && router.groupOfPrefix(scanPrefix);
+    return group === undefined ? undefined : [group];
+  }
+
+  async #admit(
+    view: Required<TxnView>,
+    ranges: readonly KeyRange[],
+    { deadlineMs }: { readonly deadlineMs: number },
+  ): Promise<AdmittedRead> {
+    const admitted = await this.#partial.admit(view, ranges, deadlineMs);
+    if (admitted === undefined) throw this.#readConflict(view, 'outdated');
+    return admitted;
   }
 
   /** The SDKs read an expiry by a scan of one key, which should need only that key's leader. */
@@ -171,6 +228,15 @@ export class TxnViews implements TransactionViews {
     if (typeof verdict === 'string') throw this.#readConflict(view, verdict);
     const [read] = this.#resultOf(part.txn, verdict).reads;
     return { entries: read ? [{ key, ...read }] : [], nextToken: NO_VALUE };
+  }
+
+  /** Undefined: there is no turn to wait for. */
+  #giveWay({ baselines, turn }: TxnView, { writes }: Txn): Promise<void> | undefined {
+    const { member } = baselines[0]!;
+    if (member === this.#deps.peers.nodeId) return this.#queues.giveWay(namesOf(writes, turn), turn.openedMs);
+    if (!turn.givesWay) return undefined;
+    const call = this.#callsOf(member).giveWay(namesOf(writes, turn), turn.openedMs);
+    return this.#leaders.unlessDeposed(member, call).catch(() => {});
   }
 
   /** Rejects a commit that has already lost without preparing it, because its locks would hold up the next winner. */
@@ -190,26 +256,19 @@ export class TxnViews implements TransactionViews {
   #commit(view: TxnView, request: TxnRequest): Promise<TxnResult> {
     const { unchanged } = request.txn;
     if (unchanged === undefined) return this.#deps.node.txn(new PlainTxn(request));
+    return this.#commitRanges(view, unchanged, request);
+  }
+
+  async #commitRanges(view: TxnView, ranges: readonly KeyRange[], request: TxnRequest): Promise<TxnResult> {
+    const { deadlineMs } = request;
+    const baselines = isPartial(view) ? await this.#partial.baselinesOf(view, ranges, deadlineMs) : view.baselines;
     return this.#deps.txns.run(request, this.#split(request), {
-      validate: async (attempt) => (await this.#validate(view, unchanged, attempt, request.deadlineMs))?.index,
+      validate: async (attempt) => (await this.#leaders.validate(baselines, ranges, attempt, deadlineMs))?.index,
     });
   }
 
   #split({ txn }: TxnRequest): SplitTxn {
     return splitTxn(txn, (key) => this.#deps.router.groupOf(key));
-  }
-
-  #validate(
-    { baselines }: TxnView,
-    ranges: readonly KeyRange[],
-    attempt: AttemptId | undefined,
-    deadlineMs: number,
-  ): Promise<Conflict | undefined> {
-    const placed = withoutOverlaps(ranges).map((range) => ({
-      ...range,
-      groups: groupsOf(range, this.#deps.router, this.#groups),
-    }));
-    return this.#leaders.validate(baselines, placed, attempt, deadlineMs);
   }
 
   async #get(baselines: readonly Baseline[], request: TxnRequest): Promise<TxnSuccess | ConflictCause> {
@@ -252,24 +311,37 @@ export class TxnViews implements TransactionViews {
       if (cause !== 'not_cached') return cause ?? verdict;
     }
     verdict ??= await forwarder.txn({ txn, identity: undefined, deadlineMs, cancelled: false, trace });
-    const ranges = txn.reads.map((key) => ({ groups: [group], start: key, end: successor(key) }));
+    const ranges = txn.reads.map(rangeOfKey);
     return (await this.#leaders.validate(baselines, ranges, undefined, deadlineMs))?.cause ?? verdict;
   }
 
-  #readConflict(view: TxnView, cause: ConflictCause): NodeError {
+  #readConflict(view: TxnView, cause: keyof typeof CAUSES, keys: readonly Uint8Array[] = []): NodeError {
     this.#conflicts.read.inc();
     // Only a write can come from a rival.
-    if (cause === 'written') this.#finish(view, true);
+    if (cause === 'written' || cause === 'outdated') this.#onConflict(view, keys.length === 1 ? keys[0] : undefined);
     return new NodeError('CONFLICT', `${CAUSES[cause]} Nothing was written. Run it again.`);
   }
 
+  /** The key gets a queue of its own, for the rerun and for its rivals. */
+  #onConflict(view: TxnView, key: Uint8Array | undefined): void {
+    this.#finish(view, 'conflict');
+    const queue = key && hashOf(key);
+    if (queue === undefined || queue === view.turn.queue) return;
+    const isOwn = view.baselines[0]!.member === this.#deps.peers.nodeId;
+    // Another member's clock cannot tell whether a rival has committed since.
+    this.#queues.finish(
+      { queue, permit: 0, openedMs: isOwn ? view.turn.openedMs : Number.POSITIVE_INFINITY },
+      'conflict',
+    );
+  }
+
   /** If the report is lost, the transaction's slot expires. */
-  #finish({ baselines, queue, permit }: TxnView, hasConflict: boolean): void {
+  #finish({ baselines, turn }: TxnView, end: TurnEnd): void {
     const { peers } = this.#deps;
     const { member } = baselines[0]!;
     if (member !== peers.nodeId && !peers.reachable().includes(member)) return;
     this.#callsOf(member)
-      .finish(queue, permit, hasConflict)
+      .finish(turn, end)
       .catch(() => {});
   }
 

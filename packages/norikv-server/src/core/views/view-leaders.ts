@@ -2,15 +2,18 @@ import type { Clock } from 'nori-io';
 import { LIMITS } from 'norikv-protocol';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import type { MemberId } from '../../domain/cluster/hosts.js';
+import type { KeyRange } from '../../domain/kv/scan-range.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import { SLOW_FAILOVER_MS } from '../../domain/timing.js';
 import type { AttemptId } from '../../domain/txn/step.js';
 import type { Baseline } from '../../domain/txn/view.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
 import type { Conflict, GroupsRange, ValidateRequest, Validation, ViewCalls } from '../../ports/view-calls.js';
-import type { LeaderLocator } from '../leaders/leader-locator.js';
+import { type LeaderLocator, LeaderReplaced } from '../leaders/leader-locator.js';
+import type { Router } from '../requests/router.js';
 import type { Store } from '../store/store.js';
 import { within } from '../time/waiting.js';
+import { groupsOf, withoutOverlaps } from './ranges.js';
 
 /** How long views wait for a member, once. After that it is silent until it responds. */
 const SILENT_AFTER_MS = 500;
@@ -21,6 +24,7 @@ const RETRY_AFTER_MS = 50;
 
 export interface ViewLeadersDependencies {
   readonly leaders: LeaderLocator;
+  readonly router: Router;
   readonly store: Store;
   readonly clock: Clock;
   readonly groups: readonly GroupId[];
@@ -31,9 +35,11 @@ export interface ViewLeadersDependencies {
 
 interface Peer {
   /** The last one that it has sent. */
-  baseline: Baseline | undefined;
+  baseline?: Baseline | undefined;
   isAsked: boolean;
   isSilent: boolean;
+  round: Promise<unknown>;
+  nextRound?: Promise<Baseline | undefined> | undefined;
 }
 
 /** One member's share of a validation, by the position of each range. */
@@ -42,54 +48,88 @@ type Share = Map<number, GroupsRange & { readonly groups: GroupId[] }>;
 const notValidated = (cause: NodeError): NodeError =>
   new NodeError('UNAVAILABLE', `A leader did not validate the transaction's reads. ${cause.message}`, {
     cause,
-    retryAfterMs: RETRY_AFTER_MS,
+    retryAfterMs: cause instanceof LeaderReplaced ? cause.retryAfterMs : RETRY_AFTER_MS,
   });
 
 /** Collects baselines from the other leaders, and takes each validation to the leaders of its groups. */
 export class ViewLeaders {
   readonly #deps: ViewLeadersDependencies;
   readonly #peers = new Map<MemberId, Peer>();
-  #round: Promise<unknown> = Promise.resolve();
-  #nextRound: Promise<readonly Baseline[]> | undefined;
 
   constructor(deps: ViewLeadersDependencies) {
     this.#deps = deps;
   }
 
-  /** Undefined: this member leads all groups. Callers that arrive during a round share the next one. */
-  remoteBaselines(): Promise<readonly Baseline[]> | undefined {
-    const { groups, store } = this.#deps;
-    if (groups.every((group) => store.log.mayLead(group))) return undefined;
-    this.#nextRound ??= this.#round.then(() => {
-      this.#round = this.#nextRound!;
-      this.#nextRound = undefined;
-      return this.#collect();
-    });
-    return this.#nextRound;
+  /** The groups that can have keys in the ranges. */
+  groupsOf(ranges: readonly KeyRange[]): readonly GroupId[] {
+    const { router, groups } = this.#deps;
+    if (ranges.length === 1) return groupsOf(ranges[0]!, router, groups);
+    return [...new Set(ranges.map((range) => groupsOf(range, router, groups)))].flat();
   }
 
-  async #collect(): Promise<readonly Baseline[]> {
-    const { groups, peers, leaders, clock } = this.#deps;
-    const asked = new Map<MemberId, Peer>();
-    // The responses may show that a hint was outdated. The second pass then finds that group's leader.
-    for (let pass = 0; pass < 2; pass++) {
-      const responses: Promise<void>[] = [];
-      for (const member of groups.flatMap((group) => leaders.leaderOf(group)?.nodeId ?? peers.membersOf(group))) {
-        if (member === peers.nodeId || asked.has(member)) continue;
-        const peer = this.#peers.get(member) ?? { baseline: undefined, isAsked: false, isSilent: false };
-        this.#peers.set(member, peer);
-        asked.set(member, peer);
-        const response = peer.isAsked ? undefined : this.#ask(member, peer);
-        if (response !== undefined && !peer.isSilent) responses.push(response);
-      }
-      if (responses.length === 0) break;
-      await within(clock, SILENT_AFTER_MS, Promise.all(responses));
-      for (const [member, peer] of asked) {
-        peer.isSilent ||= peer.isAsked;
-        if (peer.isSilent) leaders.noteLed(member, []);
-      }
+  /** The leaders of the groups. Any member of a group whose leader is not known may become it. */
+  membersFor(groups: readonly GroupId[]): MemberId[] {
+    const { store, peers, leaders } = this.#deps;
+    const members = new Set<MemberId>();
+    for (const group of groups) {
+      const leader = store.log.mayLead(group) ? peers.nodeId : leaders.leaderOf(group)?.nodeId;
+      if (leader !== undefined) members.add(leader);
+      else for (const member of peers.membersOf(group)) members.add(member);
     }
-    return [...asked.values()].flatMap(({ baseline }) => baseline ?? []);
+    return [...members];
+  }
+
+  /** Whether the baselines include those of all leaders. */
+  areComplete(baselines: readonly Baseline[]): boolean {
+    const { groups, store, leaders } = this.#deps;
+    return groups.every(
+      (group) => store.log.mayLead(group) || baselines.some(({ member }) => member === leaders.leaderOf(group)?.nodeId),
+    );
+  }
+
+  /** Those of the groups' leaders, except this member. Undefined: it leads all the groups. */
+  baselinesFor(groups: readonly GroupId[] = this.#deps.groups): Promise<readonly Baseline[]> | undefined {
+    return groups.every((group) => this.#deps.store.log.mayLead(group)) ? undefined : this.#collect(groups);
+  }
+
+  /** Callers that arrive during a call share the next one. A silent member yields its last baseline, if any. */
+  baselineOf(member: MemberId): Promise<Baseline | undefined> {
+    const { clock, leaders } = this.#deps;
+    const peer = this.#peers.get(member) ?? { isAsked: false, isSilent: false, round: Promise.resolve() };
+    this.#peers.set(member, peer);
+    peer.nextRound ??= peer.round.then(async () => {
+      peer.round = peer.nextRound!;
+      peer.nextRound = undefined;
+      const response = peer.isAsked ? undefined : this.#ask(member, peer);
+      if (response !== undefined && !peer.isSilent) {
+        await within(clock, SILENT_AFTER_MS, this.unlessDeposed(member, response)).catch(() => {});
+      }
+      peer.isSilent ||= peer.isAsked;
+      if (peer.isSilent) leaders.noteLed(member, []);
+      return peer.baseline;
+    });
+    return peer.nextRound;
+  }
+
+  /** Fails once a group that the member leads has another leader, because the member may be frozen. */
+  unlessDeposed<T>(member: MemberId, call: Promise<T>): Promise<T> {
+    const { groups, peers, leaders } = this.#deps;
+    if (member === peers.nodeId) return call;
+    const led = groups.find((group) => leaders.leaderOf(group)?.nodeId === member);
+    return led === undefined ? call : leaders.unlessReplaced(led, member, call);
+  }
+
+  async #collect(groups: readonly GroupId[]): Promise<readonly Baseline[]> {
+    const asked = [this.#deps.peers.nodeId];
+    const baselines: (Baseline | undefined)[] = [];
+    // The responses may show that a leader was outdated. The second pass then finds its successor.
+    for (let pass = 0; pass < 2; pass++) {
+      const members = this.membersFor(groups).filter((member) => !asked.includes(member));
+      if (members.length === 0) break;
+      asked.push(...members);
+      baselines.push(...(await Promise.all(members.map((member) => this.baselineOf(member)))));
+    }
+    return baselines.filter((baseline) => baseline !== undefined);
   }
 
   async #ask(member: MemberId, peer: Peer): Promise<void> {
@@ -110,11 +150,12 @@ export class ViewLeaders {
    */
   async validate(
     baselines: readonly Baseline[],
-    ranges: readonly GroupsRange[],
+    given: readonly KeyRange[],
     attempt: AttemptId | undefined,
     deadlineMs: number,
   ): Promise<Conflict | undefined> {
     const { clock } = this.#deps;
+    const ranges = withoutOverlaps(given).map((range) => ({ ...range, groups: this.groupsOf([range]) }));
     for (let reroutes = 0; ; reroutes++) {
       const timeoutMs = Math.max(1, Math.ceil(Math.min(VALIDATE_MS_MAX, deadlineMs - clock.monotonic())));
       const calls = Array.from(this.#sharesOf(ranges), async ([member, share]): Promise<Validation> => {
@@ -130,7 +171,8 @@ export class ViewLeaders {
         // A damaged replica hands over its leadership.
         if (error.code !== 'NOT_LEADER' && error.code !== 'UNAVAILABLE' && error.code !== 'CORRUPTION') throw error;
         if (reroutes === REROUTES_MAX || clock.monotonic() >= deadlineMs) throw notValidated(error);
-        await this.remoteBaselines();
+        // The responses tell who leads now.
+        if (!(cause instanceof LeaderReplaced)) await this.baselinesFor(this.groupsOf(given));
       }
     }
   }

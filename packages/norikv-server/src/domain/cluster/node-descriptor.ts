@@ -11,6 +11,10 @@ import { readStores, type StoreAddresses, writeStores } from './meta-command.js'
 /** The version of the protocols between nodes: gossip metadata, peer connections and meta entries. */
 export const PROTOCOL_VERSION = 1;
 
+/** Counts the changes that a node may use only while its peers have them, and that store nothing. */
+export const PEER_REVISION = 1;
+export const PARTIAL_VIEWS_REVISION = 1;
+
 /** The positions are sent on the wire, so only append. */
 const PHASES = ['blank', 'accepted', 'formed', 'joining', 'applying'] as const;
 
@@ -41,6 +45,8 @@ export interface NodeDescriptor {
   readonly groups: number;
   /** Absent if the node has none. Only nodes of feature level 5 send it. */
   readonly zone?: string;
+  /** See {@link PEER_REVISION}. Releases up to 0.3.0 send none. */
+  readonly revision?: number;
 }
 
 /** The first byte of a descriptor. It and the two varints after it keep their positions in all versions. */
@@ -59,8 +65,10 @@ export const encodeDescriptor = (descriptor: NodeDescriptor): Uint8Array => {
     writeText(text, to);
   writeStores(descriptor.stores, to);
   // Appended last, where older nodes ignore it.
-  if (descriptor.groups !== descriptor.shardCount || descriptor.zone) to.varint(descriptor.groups);
-  if (descriptor.zone) writeText(descriptor.zone, to);
+  const { groups, zone = '', revision } = descriptor;
+  if (groups !== descriptor.shardCount || zone || revision) to.varint(groups);
+  if (zone || revision) writeText(zone, to);
+  if (revision) to.varint(revision);
   return to.view().slice();
 };
 
@@ -81,7 +89,8 @@ export const decodeDescriptor = (bytes: Uint8Array): NodeDescriptor | undefined 
     const stores = readStores(from, STORES_MAX);
     const groups = from.remaining > 0 ? from.varint() : shardCount;
     const zone = from.remaining > 0 ? { zone: readText(from) } : {};
-    return { protocolVersion, shardCount, phase, clusterId, members, version, http, stores, groups, ...zone };
+    const appended = from.remaining > 0 ? { ...zone, revision: from.varint() } : zone;
+    return { protocolVersion, shardCount, phase, clusterId, members, version, http, stores, groups, ...appended };
   } catch {
     return undefined;
   }

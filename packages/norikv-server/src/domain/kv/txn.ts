@@ -37,6 +37,8 @@ export interface Txn {
   readonly closeView?: boolean | undefined;
   readonly scanPrefix?: Uint8Array | undefined;
   readonly implicit?: boolean | undefined;
+  readonly run?: number | undefined;
+  readonly contended?: Uint8Array | undefined;
   readonly snapshotPrefix?: Uint8Array | undefined;
   /** With `openView`. The transport sets it. */
   readonly pool?: PooledCaller | undefined;

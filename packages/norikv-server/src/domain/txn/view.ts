@@ -12,11 +12,32 @@ export interface Baseline {
   readonly serial: number;
 }
 
-export interface TxnView {
-  /** Of the member that has opened the view, and then of the others that led groups. */
-  readonly baselines: readonly Baseline[];
-  /** A hash of the transaction's first key or prefix, by which its rivals are paced. */
+/** A transaction's place among its rivals, on the member that has opened its view. */
+export interface Turn {
+  /** A hash of the key or prefix by which it is paced. */
   readonly queue: number;
+  /** The length of that prefix. 0: it is a key. */
+  readonly prefixBytes: number;
   /** Its slot in that queue. 0: it has none. */
   readonly permit: number;
+  /** On that member's monotonic clock. */
+  readonly openedMs: number;
+  /** It has no slot, but may have rivals that do, so its commit first gives way to them. */
+  readonly givesWay: boolean;
+}
+
+/**
+ * All but `conflict` are commits. A `write` has written the key of its queue, or a key with that prefix. A `bystander`
+ * has written nothing that transactions compete for.
+ */
+export type TurnEnd = 'conflict' | 'commit' | 'write' | 'bystander';
+
+export type TurnReport = Pick<Turn, 'queue' | 'permit' | 'openedMs'>;
+
+export interface TxnView {
+  /** Of the member that has opened the view, and then of other leaders. */
+  readonly baselines: readonly Baseline[];
+  /** Only a *partial* view has one. It has the baselines for its first read, and the members keep any further ones. */
+  readonly id?: Uint8Array;
+  readonly turn: Turn;
 }

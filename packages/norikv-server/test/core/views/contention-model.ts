@@ -6,7 +6,7 @@ const TIMEOUT_MS = 10_000;
 const COMMIT_MS = 3;
 
 /** Returns how many calls timed out, the runs of all calls, and the longest wait of an unrelated request. */
-export const contend = async ({ calls, connections, roundTripMs, pool }) => {
+export const contend = async ({ calls, connections, roundTripMs, pool, countsRuns = false }) => {
   const clock = new VirtualClock();
   const queues = new RivalQueues(clock);
   const startMs = clock.monotonic();
@@ -26,25 +26,27 @@ export const contend = async ({ calls, connections, roundTripMs, pool }) => {
     else free++;
     return response;
   };
-  const open = async () => {
+  const open = async (run) => {
     try {
-      return { permit: await queues.enter(1, deadlineMs, pool), read: totals.committed };
+      const permit = await queues.enter(1, { deadlineMs, pool, run: countsRuns ? run : 0 });
+      return { permit, openedMs: clock.monotonic(), read: totals.committed };
     } catch ({ retryAfterMs }) {
       return { retryAfterMs };
     }
   };
-  const commit = async ({ permit, read }) => {
+  const commit = async ({ permit, openedMs, read }) => {
     await sleep(COMMIT_MS);
     const isApplied = read === totals.committed && clock.monotonic() < deadlineMs;
     if (isApplied) Object.assign(totals, { committed: read + 1, lastCommitMs: clock.monotonic() - startMs });
-    if (!isApplied || permit > 0) queues.finish(1, permit, !isApplied);
+    queues.finish({ queue: 1, permit, openedMs }, isApplied ? 'write' : 'conflict');
     return isApplied;
   };
   const transact = async () => {
-    while (clock.monotonic() < deadlineMs) {
-      const view = await request(open);
+    for (let run = 1; clock.monotonic() < deadlineMs; ) {
+      const view = await request(() => open(run));
       if (view.retryAfterMs === undefined) {
         totals.runs++;
+        run++;
         if (await request(() => commit(view))) return;
       } else await sleep(view.retryAfterMs);
     }

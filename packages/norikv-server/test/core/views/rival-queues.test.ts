@@ -4,15 +4,20 @@ import { RivalQueues } from '../../../src/core/views/rival-queues.js';
 import { contend } from './contention-model.js';
 
 const NAME = 7;
+const PATIENT = { deadlineMs: Number.POSITIVE_INFINITY };
+
+/** By default the transaction has begun before all commits. */
+const finish = (queues, permit, end, openedMs = 0) => queues.finish({ queue: NAME, permit, openedMs }, end);
 
 /** A queue whose window is one, and the permits that `count` transactions have received so far. */
 const contended = async (count, deadlineMs = Number.POSITIVE_INFINITY) => {
   const clock = new VirtualClock();
   const queues = new RivalQueues(clock);
-  for (let i = 0; i < 50; i++) queues.finish(NAME, 0, true);
+  queues.onWritten(NAME);
+  for (let i = 0; i < 50; i++) finish(queues, 0, 'conflict');
   const permits = [];
   for (let i = 0; i < count; i++) {
-    void Promise.resolve(queues.enter(NAME, clock.monotonic() + deadlineMs)).then((permit) => {
+    void Promise.resolve(queues.enter(NAME, { deadlineMs: clock.monotonic() + deadlineMs })).then((permit) => {
       permits[i] = permit;
     });
   }
@@ -22,8 +27,8 @@ const contended = async (count, deadlineMs = Number.POSITIVE_INFINITY) => {
 
 test('admits rivals one by one in order of arrival, and others at once', async () => {
   const { clock, queues, permits } = await contended(3);
-  expect([permits, queues.enter(NAME + 1, 0)]).toEqual([[1], 0]);
-  queues.finish(NAME, 1, false);
+  expect([permits, queues.enter(NAME + 1, PATIENT)]).toEqual([[1], 0]);
+  finish(queues, 1, 'write');
   await clock.advanceAsync(1);
   expect(permits).toEqual([1, 2]);
 });
@@ -46,8 +51,8 @@ test('rare conflicts hold nobody back', () => {
   const queues = new RivalQueues(new VirtualClock());
   const permits = [];
   for (let i = 0; i < 2_000; i++) {
-    permits.push(queues.enter(NAME, Number.POSITIVE_INFINITY));
-    if (i >= 200) queues.finish(NAME, permits[i - 200], i % 20 === 0);
+    permits.push(queues.enter(NAME, PATIENT));
+    if (i >= 200) finish(queues, permits[i - 200], i % 20 === 0 ? 'conflict' : 'write');
   }
   expect(permits.filter((permit) => typeof permit !== 'number')).toEqual([]);
 });
@@ -55,7 +60,7 @@ test('rare conflicts hold nobody back', () => {
 test('forgets an idle queue', async () => {
   const { clock, queues } = await contended(0);
   await clock.advanceAsync(2_000);
-  expect(queues.enter(NAME, 0)).toBe(0);
+  expect(queues.enter(NAME, PATIENT)).toBe(0);
 });
 
 test('rivals that are slower than their slots do not widen the window', async () => {
@@ -63,9 +68,87 @@ test('rivals that are slower than their slots do not widen the window', async ()
   await clock.advanceAsync(800);
   const slow = [...permits];
   expect(slow.length).toBeGreaterThan(4);
-  for (const permit of slow) queues.finish(NAME, permit, false);
+  for (const permit of slow) finish(queues, permit, 'write');
   await clock.advanceAsync(1);
   expect(permits.length - slow.length).toBeLessThanOrEqual(2);
+});
+
+describe('whom a queue holds back', () => {
+  /** A queue whose window is one, whose turns take so long, and whose slot is taken. */
+  const busy = async (turnMs) => {
+    const { clock, queues } = await contended(0);
+    const enter = (run?) => {
+      const caller = { permit: 'held' };
+      void Promise.resolve(queues.enter(NAME, { ...PATIENT, run })).then((permit) => Object.assign(caller, { permit }));
+      return caller;
+    };
+    /** Keeps the window narrow. */
+    const commit = (permit) => {
+      finish(queues, permit, 'write');
+      for (let i = 0; i < 3; i++) finish(queues, 0, 'conflict');
+    };
+    for (let i = 0; i < 12; i++) {
+      const caller = enter(2);
+      await clock.advanceAsync(turnMs);
+      commit(caller.permit);
+    }
+    const first = enter(2);
+    await clock.advanceAsync(1);
+    return { clock, queues, enter, commit, first };
+  };
+
+  test('a first run waits only for quick turns, and takes no slot from slow ones', async () => {
+    const [quick, slow] = [await busy(5), await busy(300)];
+    const callers = [quick.enter(1), slow.enter(1), slow.enter(2)];
+    await slow.clock.advanceAsync(1);
+    expect(callers).toEqual([{ permit: 'held' }, { permit: 0 }, { permit: 'held' }]);
+  });
+
+  test('a transaction that has lost a turn gets the next one', async () => {
+    const { clock, enter, commit, first } = await busy(300);
+    const [junior, senior] = [enter(2), enter(3)];
+    commit(first.permit);
+    await clock.advanceAsync(1);
+    expect([junior.permit, senior.permit]).toEqual(['held', first.permit + 1]);
+  });
+
+  test.each([0, 2])('the waits for slow turns do not add up (run %i)', async (run) => {
+    const { clock, enter, commit, first } = await busy(900);
+    const rivals = [first, ...Array.from({ length: 8 }, () => enter(4))];
+    const caller = enter(run);
+    for (const rival of rivals.slice(0, 3)) {
+      expect(caller.permit).toBe('held');
+      await clock.advanceAsync(900);
+      commit(rival.permit);
+    }
+    expect([caller.permit, rivals.at(-1).permit]).toEqual([0, 'held']);
+  });
+
+  test('a conflict narrows the window only if a rival has committed during the run', async () => {
+    const clock = new VirtualClock();
+    const queues = new RivalQueues(clock);
+    queues.onWritten(NAME);
+    await clock.advanceAsync(1);
+    for (let i = 0; i < 50; i++) finish(queues, 0, 'conflict', clock.monotonic());
+    expect([1, 2, 3].map(() => queues.enter(NAME, PATIENT))).toEqual([1, 2, 3]);
+  });
+
+  test('a narrow window holds nobody back once no rival commits', async () => {
+    const { clock, queues } = await contended(0);
+    for (let i = 0; i < 4; i++) {
+      await clock.advanceAsync(500);
+      finish(queues, 0, 'conflict', clock.monotonic());
+    }
+    expect([1, 2, 3].map(() => queues.enter(NAME, PATIENT))).toEqual([1, 2, 3]);
+  });
+
+  test('slow turns hold nobody back in a queue with bystanders', async () => {
+    const { clock, queues, enter } = await busy(300);
+    const callers = [enter(), enter()];
+    finish(queues, 0, 'bystander');
+    await clock.advanceAsync(1);
+    expect(callers.map(({ permit }) => typeof permit)).toEqual(['number', 'number']);
+  });
 });
 
 describe('callers with few connections', () => {
@@ -75,7 +158,8 @@ describe('callers with few connections', () => {
     const enter = (kind = pool, leftMs = 10_000) => {
       const caller = { outcome: 'held' };
       const settle = (outcome) => Object.assign(caller, { outcome });
-      Promise.resolve(queues.enter(NAME, clock.monotonic() + leftMs, kind ?? undefined)).then(settle, settle);
+      const deadlineMs = clock.monotonic() + leftMs;
+      Promise.resolve(queues.enter(NAME, { deadlineMs, pool: kind ?? undefined })).then(settle, settle);
       return caller;
     };
     enter(holder);
@@ -90,6 +174,8 @@ describe('callers with few connections', () => {
     { connections: 6, roundTripMs: 2 },
     { connections: 6, roundTripMs: 60 },
     { connections: 1, roundTripMs: 2 },
+    { connections: 6, roundTripMs: 2, countsRuns: true },
+    { connections: 6, roundTripMs: 60, countsRuns: true },
   ])('commit 40 rivals in about two runs each, and let other requests pass: %o', async (link) => {
     const { committed, runs, otherWaitMs } = await contend({ ...link, calls: 40, pool: 'retrying' });
     expect([committed, runs < 100, otherWaitMs < 500]).toEqual([40, true, true]);
@@ -126,12 +212,12 @@ describe('callers with few connections', () => {
   test('are held only one at a time and never beside their own slot, but get every other turn', async () => {
     const { clock, queues, enter } = await congested('retrying', 1);
     const [, other, first, second] = [enter(null), enter(null), enter(), enter()];
-    queues.finish(NAME, 2, true);
+    finish(queues, 2, 'conflict');
     const third = enter();
     await clock.advanceAsync(1);
     const refused = { outcome: { code: 'RESOURCE_EXHAUSTED' } };
     expect([other, first, second, third]).toMatchObject([{ outcome: 'held' }, { outcome: 3 }, refused, refused]);
-    queues.finish(NAME, 3, true);
+    finish(queues, 3, 'conflict');
     await clock.advanceAsync(1);
     expect(other.outcome).toBe(4);
   });
@@ -140,7 +226,8 @@ describe('callers with few connections', () => {
     const { clock, queues, enter } = await congested('retrying', 1);
     for (let second = 0; second < 10; second++) {
       await clock.advanceAsync(1_000);
-      queues.finish(NAME, 0, true);
+      queues.onWritten(NAME);
+      finish(queues, 0, 'conflict');
     }
     const callers = [enter(), enter(), enter()];
     await clock.advanceAsync(1);

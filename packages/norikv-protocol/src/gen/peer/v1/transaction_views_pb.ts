@@ -12,7 +12,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file peer/v1/transaction_views.proto.
  */
 export const file_peer_v1_transaction_views: GenFile = /*@__PURE__*/
-  fileDesc("Ch9wZWVyL3YxL3RyYW5zYWN0aW9uX3ZpZXdzLnByb3RvEgdwZWVyLnYxIlYKD1RyYW5zYWN0aW9uVmlldxIkCgliYXNlbGluZXMYASADKAsyES5wZWVyLnYxLkJhc2VsaW5lEg0KBXF1ZXVlGAIgASgHEg4KBnRpY2tldBgDIAEoDSJHCghCYXNlbGluZRIOCgZtZW1iZXIYASABKAkSDgoGYW5jaG9yGAIgASgBEgsKA3NlcRgDIAEoARIOCgZzZXJpYWwYBCABKAEiFAoSR2V0QmFzZWxpbmVSZXF1ZXN0IkcKE0dldEJhc2VsaW5lUmVzcG9uc2USIwoIYmFzZWxpbmUYASABKAsyES5wZWVyLnYxLkJhc2VsaW5lEgsKA2xlZBgCIAMoDSLSAQoPVmFsaWRhdGVSZXF1ZXN0EiMKCGJhc2VsaW5lGAEgASgLMhEucGVlci52MS5CYXNlbGluZRIuCgZyYW5nZXMYAiADKAsyHi5wZWVyLnYxLlZhbGlkYXRlUmVxdWVzdC5SYW5nZRIhCgdhdHRlbXB0GAMgASgLMhAucGVlci52MS5BdHRlbXB0EhIKCnRpbWVvdXRfbXMYBCABKA0aMwoFUmFuZ2USDgoGZ3JvdXBzGAEgAygNEg0KBXN0YXJ0GAIgASgMEgsKA2VuZBgDIAEoDCLUAQoQVmFsaWRhdGVSZXNwb25zZRIUCgxpc191bmNoYW5nZWQYASABKAgSDQoFaW5kZXgYAiABKA0SLgoFY2F1c2UYAyABKA4yHy5wZWVyLnYxLlZhbGlkYXRlUmVzcG9uc2UuQ2F1c2USEQoJa2V5X2NvdW50GAQgASgNIlgKBUNhdXNlEhUKEUNBVVNFX1VOU1BFQ0lGSUVEEAASEQoNQ0FVU0VfV1JJVFRFThABEhEKDUNBVVNFX0VYUElSRUQQAhISCg5DQVVTRV9QUkVQQVJFRBADIkQKDUZpbmlzaFJlcXVlc3QSDQoFcXVldWUYASABKAcSDgoGdGlja2V0GAIgASgNEhQKDGhhc19jb25mbGljdBgDIAEoCCIQCg5GaW5pc2hSZXNwb25zZTLYAQoQVHJhbnNhY3Rpb25WaWV3cxJICgtHZXRCYXNlbGluZRIbLnBlZXIudjEuR2V0QmFzZWxpbmVSZXF1ZXN0GhwucGVlci52MS5HZXRCYXNlbGluZVJlc3BvbnNlEj8KCFZhbGlkYXRlEhgucGVlci52MS5WYWxpZGF0ZVJlcXVlc3QaGS5wZWVyLnYxLlZhbGlkYXRlUmVzcG9uc2USOQoGRmluaXNoEhYucGVlci52MS5GaW5pc2hSZXF1ZXN0GhcucGVlci52MS5GaW5pc2hSZXNwb25zZWIGcHJvdG8z", [file_peer_v1_transactions]);
+  fileDesc("Ch9wZWVyL3YxL3RyYW5zYWN0aW9uX3ZpZXdzLnByb3RvEgdwZWVyLnYxIsoBCg9UcmFuc2FjdGlvblZpZXcSJAoJYmFzZWxpbmVzGAEgAygLMhEucGVlci52MS5CYXNlbGluZRINCgVxdWV1ZRgCIAEoBxIOCgZ0aWNrZXQYAyABKA0SEQoJb3BlbmVkX21zGAQgASgBEhQKDHByZWZpeF9ieXRlcxgFIAEoDRIKCgJpZBgGIAEoDBIqCg9maXJzdF9iYXNlbGluZXMYByADKAsyES5wZWVyLnYxLkJhc2VsaW5lEhEKCWdpdmVzX3dheRgIIAEoCCJHCghCYXNlbGluZRIOCgZtZW1iZXIYASABKAkSDgoGYW5jaG9yGAIgASgBEgsKA3NlcRgDIAEoARIOCgZzZXJpYWwYBCABKAEiFAoSR2V0QmFzZWxpbmVSZXF1ZXN0IkcKE0dldEJhc2VsaW5lUmVzcG9uc2USIwoIYmFzZWxpbmUYASABKAsyES5wZWVyLnYxLkJhc2VsaW5lEgsKA2xlZBgCIAMoDSLSAQoPVmFsaWRhdGVSZXF1ZXN0EiMKCGJhc2VsaW5lGAEgASgLMhEucGVlci52MS5CYXNlbGluZRIuCgZyYW5nZXMYAiADKAsyHi5wZWVyLnYxLlZhbGlkYXRlUmVxdWVzdC5SYW5nZRIhCgdhdHRlbXB0GAMgASgLMhAucGVlci52MS5BdHRlbXB0EhIKCnRpbWVvdXRfbXMYBCABKA0aMwoFUmFuZ2USDgoGZ3JvdXBzGAEgAygNEg0KBXN0YXJ0GAIgASgMEgsKA2VuZBgDIAEoDCLUAQoQVmFsaWRhdGVSZXNwb25zZRIUCgxpc191bmNoYW5nZWQYASABKAgSDQoFaW5kZXgYAiABKA0SLgoFY2F1c2UYAyABKA4yHy5wZWVyLnYxLlZhbGlkYXRlUmVzcG9uc2UuQ2F1c2USEQoJa2V5X2NvdW50GAQgASgNIlgKBUNhdXNlEhUKEUNBVVNFX1VOU1BFQ0lGSUVEEAASEQoNQ0FVU0VfV1JJVFRFThABEhEKDUNBVVNFX0VYUElSRUQQAhISCg5DQVVTRV9QUkVQQVJFRBADIoIBCg1GaW5pc2hSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgHEg4KBnRpY2tldBgCIAEoDRIUCgxoYXNfY29uZmxpY3QYAyABKAgSEQoJb3BlbmVkX21zGAQgASgBEhMKC2hhc193cml0dGVuGAUgASgIEhQKDGlzX2J5c3RhbmRlchgGIAEoCCIQCg5GaW5pc2hSZXNwb25zZSK/AQoNRXh0ZW5kUmVxdWVzdBIMCgR2aWV3GAEgASgMEg8KB21lbWJlcnMYAiADKAkSLQoGcmVhZGVyGAMgASgLMh0ucGVlci52MS5FeHRlbmRSZXF1ZXN0LlJlYWRlchISCgp0aW1lb3V0X21zGAQgASgNGkwKBlJlYWRlchIOCgZtZW1iZXIYASABKAkSDQoFdHJhaWwYAiABKAwSIwoIYmFzZWxpbmUYAyABKAsyES5wZWVyLnYxLkJhc2VsaW5lIksKDkV4dGVuZFJlc3BvbnNlEhMKC2lzX2V4dGVuZGVkGAEgASgIEiQKCWJhc2VsaW5lcxgCIAMoCzIRLnBlZXIudjEuQmFzZWxpbmUiMwoOR2l2ZVdheVJlcXVlc3QSDgoGcXVldWVzGAEgAygHEhEKCW9wZW5lZF9tcxgCIAEoASIRCg9HaXZlV2F5UmVzcG9uc2UiQQoOUmVjaGVja1JlcXVlc3QSDAoEdmlldxgBIAEoDBINCgV0cmFpbBgCIAEoDBISCgp0aW1lb3V0X21zGAMgASgNIicKD1JlY2hlY2tSZXNwb25zZRIUCgxpc191bmNoYW5nZWQYASABKAgyjwMKEFRyYW5zYWN0aW9uVmlld3MSSAoLR2V0QmFzZWxpbmUSGy5wZWVyLnYxLkdldEJhc2VsaW5lUmVxdWVzdBocLnBlZXIudjEuR2V0QmFzZWxpbmVSZXNwb25zZRI/CghWYWxpZGF0ZRIYLnBlZXIudjEuVmFsaWRhdGVSZXF1ZXN0GhkucGVlci52MS5WYWxpZGF0ZVJlc3BvbnNlEjkKBkZpbmlzaBIWLnBlZXIudjEuRmluaXNoUmVxdWVzdBoXLnBlZXIudjEuRmluaXNoUmVzcG9uc2USOQoGRXh0ZW5kEhYucGVlci52MS5FeHRlbmRSZXF1ZXN0GhcucGVlci52MS5FeHRlbmRSZXNwb25zZRI8CgdSZWNoZWNrEhcucGVlci52MS5SZWNoZWNrUmVxdWVzdBoYLnBlZXIudjEuUmVjaGVja1Jlc3BvbnNlEjwKB0dpdmVXYXkSFy5wZWVyLnYxLkdpdmVXYXlSZXF1ZXN0GhgucGVlci52MS5HaXZlV2F5UmVzcG9uc2ViBnByb3RvMw", [file_peer_v1_transactions]);
 
 /**
  * The content of ViewEnvelope.transaction.
@@ -21,14 +21,15 @@ export const file_peer_v1_transaction_views: GenFile = /*@__PURE__*/
  */
 export type TransactionView = Message<"peer.v1.TransactionView"> & {
   /**
-   * The first is that of the member which has opened the view.
+   * The first is that of the member which has opened the view. In a partial view it is the only one, and has only
+   * `member`. An older node therefore reports a conflict, instead of serving a read that it would not remember.
    *
    * @generated from field: repeated peer.v1.Baseline baselines = 1;
    */
   baselines: Baseline[];
 
   /**
-   * A hash of the transaction's first key or prefix.
+   * A hash of the key or prefix by which the transaction is paced.
    *
    * @generated from field: fixed32 queue = 2;
    */
@@ -40,6 +41,39 @@ export type TransactionView = Message<"peer.v1.TransactionView"> & {
    * @generated from field: uint32 ticket = 3;
    */
   ticket: number;
+
+  /**
+   * When it was opened, on the opener's monotonic clock.
+   *
+   * @generated from field: double opened_ms = 4;
+   */
+  openedMs: number;
+
+  /**
+   * If `queue` is the hash of a prefix: its length.
+   *
+   * @generated from field: uint32 prefix_bytes = 5;
+   */
+  prefixBytes: number;
+
+  /**
+   * Only a partial view has these: a random name, and the baselines with which it was opened.
+   *
+   * @generated from field: bytes id = 6;
+   */
+  id: Uint8Array;
+
+  /**
+   * @generated from field: repeated peer.v1.Baseline first_baselines = 7;
+   */
+  firstBaselines: Baseline[];
+
+  /**
+   * It has no slot, but may have rivals that do. Its commit first calls GiveWay on the opener.
+   *
+   * @generated from field: bool gives_way = 8;
+   */
+  givesWay: boolean;
 };
 
 /**
@@ -273,6 +307,27 @@ export type FinishRequest = Message<"peer.v1.FinishRequest"> & {
    * @generated from field: bool has_conflict = 3;
    */
   hasConflict: boolean;
+
+  /**
+   * From the view.
+   *
+   * @generated from field: double opened_ms = 4;
+   */
+  openedMs: number;
+
+  /**
+   * The commit has written the key of `queue`, or a key with its prefix.
+   *
+   * @generated from field: bool has_written = 5;
+   */
+  hasWritten: boolean;
+
+  /**
+   * The commit has written nothing that transactions compete for.
+   *
+   * @generated from field: bool is_bystander = 6;
+   */
+  isBystander: boolean;
 };
 
 /**
@@ -294,6 +349,184 @@ export type FinishResponse = Message<"peer.v1.FinishResponse"> & {
  */
 export const FinishResponseSchema: GenMessage<FinishResponse> = /*@__PURE__*/
   messageDesc(file_peer_v1_transaction_views, 7);
+
+/**
+ * @generated from message peer.v1.ExtendRequest
+ */
+export type ExtendRequest = Message<"peer.v1.ExtendRequest"> & {
+  /**
+   * @generated from field: bytes view = 1;
+   */
+  view: Uint8Array;
+
+  /**
+   * Those whose baselines are needed.
+   *
+   * @generated from field: repeated string members = 2;
+   */
+  members: string[];
+
+  /**
+   * Absent for a commit.
+   *
+   * @generated from field: peer.v1.ExtendRequest.Reader reader = 3;
+   */
+  reader?: ExtendRequest_Reader | undefined;
+
+  /**
+   * @generated from field: uint32 timeout_ms = 4;
+   */
+  timeoutMs: number;
+};
+
+/**
+ * Describes the message peer.v1.ExtendRequest.
+ * Use `create(ExtendRequestSchema)` to create a new message.
+ */
+export const ExtendRequestSchema: GenMessage<ExtendRequest> = /*@__PURE__*/
+  messageDesc(file_peer_v1_transaction_views, 8);
+
+/**
+ * The caller, which is about to read.
+ *
+ * @generated from message peer.v1.ExtendRequest.Reader
+ */
+export type ExtendRequest_Reader = Message<"peer.v1.ExtendRequest.Reader"> & {
+  /**
+   * @generated from field: string member = 1;
+   */
+  member: string;
+
+  /**
+   * Names its record of the view's reads.
+   *
+   * @generated from field: bytes trail = 2;
+   */
+  trail: Uint8Array;
+
+  /**
+   * A current one of its own, if it is among `members`.
+   *
+   * @generated from field: peer.v1.Baseline baseline = 3;
+   */
+  baseline?: Baseline | undefined;
+};
+
+/**
+ * Describes the message peer.v1.ExtendRequest.Reader.
+ * Use `create(ExtendRequest_ReaderSchema)` to create a new message.
+ */
+export const ExtendRequest_ReaderSchema: GenMessage<ExtendRequest_Reader> = /*@__PURE__*/
+  messageDesc(file_peer_v1_transaction_views, 8, 0);
+
+/**
+ * @generated from message peer.v1.ExtendResponse
+ */
+export type ExtendResponse = Message<"peer.v1.ExtendResponse"> & {
+  /**
+   * False: an earlier read may have changed.
+   *
+   * @generated from field: bool is_extended = 1;
+   */
+  isExtended: boolean;
+
+  /**
+   * All of the view's. Empty if the callee has forgotten the view.
+   *
+   * @generated from field: repeated peer.v1.Baseline baselines = 2;
+   */
+  baselines: Baseline[];
+};
+
+/**
+ * Describes the message peer.v1.ExtendResponse.
+ * Use `create(ExtendResponseSchema)` to create a new message.
+ */
+export const ExtendResponseSchema: GenMessage<ExtendResponse> = /*@__PURE__*/
+  messageDesc(file_peer_v1_transaction_views, 9);
+
+/**
+ * @generated from message peer.v1.GiveWayRequest
+ */
+export type GiveWayRequest = Message<"peer.v1.GiveWayRequest"> & {
+  /**
+   * The hashes of the keys that the caller is about to write.
+   *
+   * @generated from field: repeated fixed32 queues = 1;
+   */
+  queues: number[];
+
+  /**
+   * From the view.
+   *
+   * @generated from field: double opened_ms = 2;
+   */
+  openedMs: number;
+};
+
+/**
+ * Describes the message peer.v1.GiveWayRequest.
+ * Use `create(GiveWayRequestSchema)` to create a new message.
+ */
+export const GiveWayRequestSchema: GenMessage<GiveWayRequest> = /*@__PURE__*/
+  messageDesc(file_peer_v1_transaction_views, 10);
+
+/**
+ * @generated from message peer.v1.GiveWayResponse
+ */
+export type GiveWayResponse = Message<"peer.v1.GiveWayResponse"> & {
+};
+
+/**
+ * Describes the message peer.v1.GiveWayResponse.
+ * Use `create(GiveWayResponseSchema)` to create a new message.
+ */
+export const GiveWayResponseSchema: GenMessage<GiveWayResponse> = /*@__PURE__*/
+  messageDesc(file_peer_v1_transaction_views, 11);
+
+/**
+ * @generated from message peer.v1.RecheckRequest
+ */
+export type RecheckRequest = Message<"peer.v1.RecheckRequest"> & {
+  /**
+   * @generated from field: bytes view = 1;
+   */
+  view: Uint8Array;
+
+  /**
+   * @generated from field: bytes trail = 2;
+   */
+  trail: Uint8Array;
+
+  /**
+   * @generated from field: uint32 timeout_ms = 3;
+   */
+  timeoutMs: number;
+};
+
+/**
+ * Describes the message peer.v1.RecheckRequest.
+ * Use `create(RecheckRequestSchema)` to create a new message.
+ */
+export const RecheckRequestSchema: GenMessage<RecheckRequest> = /*@__PURE__*/
+  messageDesc(file_peer_v1_transaction_views, 12);
+
+/**
+ * @generated from message peer.v1.RecheckResponse
+ */
+export type RecheckResponse = Message<"peer.v1.RecheckResponse"> & {
+  /**
+   * @generated from field: bool is_unchanged = 1;
+   */
+  isUnchanged: boolean;
+};
+
+/**
+ * Describes the message peer.v1.RecheckResponse.
+ * Use `create(RecheckResponseSchema)` to create a new message.
+ */
+export const RecheckResponseSchema: GenMessage<RecheckResponse> = /*@__PURE__*/
+  messageDesc(file_peer_v1_transaction_views, 13);
 
 /**
  * The views of callback transactions. Only nodes use it (docs/formats/peer-call.md). Every RPC is safe to repeat.
@@ -330,6 +563,36 @@ export const TransactionViews: GenService<{
     methodKind: "unary";
     input: typeof FinishRequestSchema;
     output: typeof FinishResponseSchema;
+  },
+  /**
+   * Adds baselines to a partial view that the callee has opened. This RPC and the next two need peer revision 1.
+   *
+   * @generated from rpc peer.v1.TransactionViews.Extend
+   */
+  extend: {
+    methodKind: "unary";
+    input: typeof ExtendRequestSchema;
+    output: typeof ExtendResponseSchema;
+  },
+  /**
+   * Validates again what the callee has read for a partial view.
+   *
+   * @generated from rpc peer.v1.TransactionViews.Recheck
+   */
+  recheck: {
+    methodKind: "unary";
+    input: typeof RecheckRequestSchema;
+    output: typeof RecheckResponseSchema;
+  },
+  /**
+   * Responds once the rivals have had their turn, or after about as long as the caller's run has taken.
+   *
+   * @generated from rpc peer.v1.TransactionViews.GiveWay
+   */
+  giveWay: {
+    methodKind: "unary";
+    input: typeof GiveWayRequestSchema;
+    output: typeof GiveWayResponseSchema;
   },
 }> = /*@__PURE__*/
   serviceDesc(file_peer_v1_transaction_views, 0);

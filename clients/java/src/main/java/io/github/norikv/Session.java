@@ -25,6 +25,7 @@ final class Session {
   final Dispatcher dispatcher;
   final LockPolls lockPolls = new LockPolls();
   final ThreadPoolExecutor transactThreads = TransactLoop.newThreads();
+  volatile TransactLoop.@Nullable Contention latestConflict;
   /** Weak, because a snapshot that the application drops ends by itself. */
   final Set<SnapshotView> snapshots = Collections.synchronizedSet(Collections.newSetFromMap(new WeakHashMap<>()));
   private final Set<LockAcquisition<?>> acquisitions = ConcurrentHashMap.newKeySet();

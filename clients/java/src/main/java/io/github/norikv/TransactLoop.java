@@ -1,5 +1,6 @@
 package io.github.norikv;
 
+import com.google.protobuf.ByteString;
 import io.github.norikv.NoriException.Code;
 import io.github.norikv.v1.TxnResponse;
 import io.grpc.netty.shaded.io.netty.util.concurrent.DefaultThreadFactory;
@@ -21,6 +22,11 @@ final class TransactLoop implements TransactRun.Sender {
   /** Decides the race between a commit and the end of an asynchronous call. */
   private enum Phase { RUNNING, COMMITTING, STOPPED }
 
+  /** The key or range on which a run has conflicted, and when. */
+  record Contention(ByteString hint, long at) {}
+
+  /** For so long after a conflict, the first runs of a client's calls name it. */
+  private static final long CONFLICT_NAMED = 2000 * Time.MS;
   /** The nodes let rivals take turns, so a long backoff would only starve the calls that have waited longest. */
   private static final int IMMEDIATE_RERUNS = 3;
   private static final long BACKOFF_MAX_MS = 20;
@@ -57,6 +63,8 @@ final class TransactLoop implements TransactRun.Sender {
   }
 
   <R, E extends Exception> TransactResult<R> run(NoriTransaction.Work<R, E> work) throws E {
+    Contention latest = session.latestConflict;
+    ByteString contended = latest != null && Time.now() - latest.at < CONFLICT_NAMED ? latest.hint : ByteString.EMPTY;
     try {
       for (int rerun = 0;; rerun++) {
         if (rerun > IMMEDIATE_RERUNS) {
@@ -64,9 +72,11 @@ final class TransactLoop implements TransactRun.Sender {
           Time.pause(ThreadLocalRandom.current().nextLong(mostMs * Time.MS));
         }
         checkActive(0);
-        var run = new TransactRun(this, ownWrites);
+        var run = new TransactRun(this, ownWrites, rerun + 1, contended);
         TransactResult<R> committed = attempt(run, work);
         if (committed != null) return committed;
+        contended = run.contended();
+        session.latestConflict = new Contention(contended, Time.now());
         ownWrites.checkConflict(run::hasRead, this::await, "The transaction",
             "Its writes through tx were not. Write through tx instead, and pass tx to helpers");
         if (rerun + 1 == maxAttempts) throw gaveUp(Code.CONFLICT, "with maxAttempts " + maxAttempts, null);

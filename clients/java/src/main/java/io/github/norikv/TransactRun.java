@@ -49,6 +49,8 @@ final class TransactRun {
 
   private final Sender sender;
   private final OwnWrites ownWrites;
+  /** Has the fields by which the nodes let rivals take turns. */
+  private final TxnRequest rivalry;
   private final Thread functionThread = Thread.currentThread();
   private final AtomicInteger callsRunning = new AtomicInteger();
   private final ReentrantLock lock = new ReentrantLock();
@@ -64,11 +66,18 @@ final class TransactRun {
   /** Whether the read that failed asked for a key. */
   private Predicate<ByteString> failedRead = key -> false;
   private ByteString view = ByteString.EMPTY;
+  private volatile ByteString contended = ByteString.EMPTY;
   private volatile boolean hasEnded;
 
-  TransactRun(Sender sender, OwnWrites ownWrites) {
+  TransactRun(Sender sender, OwnWrites ownWrites, int number, ByteString latestConflict) {
     this.sender = sender;
     this.ownWrites = ownWrites;
+    rivalry = TxnRequest.newBuilder().setRun(number).setContended(latestConflict).build();
+  }
+
+  /** The key or range of a {@code CONFLICT}. */
+  ByteString contended() {
+    return contended;
   }
 
   /** Why the run cannot commit. After {@code CONFLICT}, another run may. */
@@ -141,7 +150,7 @@ final class TransactRun {
         var found = ViewRequests.readInParts(missing, this::sendInView);
         for (int i = 0; i < missing.size(); i++) reads.put(missing.get(i), found.get(i));
       } catch (NoriException e) {
-        throw fail(e, describe(missing), missing::contains);
+        throw fail(e, missing.get(0), describe(missing), missing::contains);
       }
       return keys.stream().map(key -> writes.changes(key) ? writes.get(key) : reads.get(key)).toList();
     });
@@ -170,26 +179,38 @@ final class TransactRun {
 
   private ScanResponse page(ScanRequest request) {
     try {
-      ByteString hint = request.getPrefix().isEmpty() ? request.getStart() : request.getPrefix();
-      if (view.isEmpty()) sendInView(TxnRequest.newBuilder().setScanPrefix(hint));
+      if (view.isEmpty()) sendInView(opening(request));
       ScanResponse page = Scan.decode(sender.send(Request.page(request.toBuilder().setView(view).build())));
       if (!page.hasCovered()) throw TxnCodec.malformed("a page lacks its range");
       pages.add(new Scanned(request, page.getCovered()));
       return page;
     } catch (NoriException e) {
-      throw fail(e, describe(request), key -> ScanOverlay.contains(request, key));
+      throw fail(e, hintOf(request), describe(request), key -> ScanOverlay.contains(request, key));
     }
+  }
+
+  private static ByteString hintOf(ScanRequest range) {
+    return range.getPrefix().isEmpty() ? range.getStart() : range.getPrefix();
+  }
+
+  /** A get of the key tells the node that a range of one key needs only one leader. */
+  private static TxnRequest.Builder opening(ScanRequest range) {
+    boolean isOneKey = !range.getStart().isEmpty() && range.getStart().equals(range.getEnd());
+    var request = TxnRequest.newBuilder();
+    return isOneKey ? request.addReads(range.getStart()) : request.setScanPrefix(hintOf(range));
   }
 
   private TxnResponse sendInView(TxnRequest.Builder request) {
     if (!view.isEmpty()) return sender.send(TxnCodec.raw(request.setView(view)));
     ownWrites.beginReads();
+    request.mergeFrom(rivalry);
     TxnResponse response = sender.send(TxnCodec.raw(request.setOpenView(ViewKind.VIEW_KIND_TRANSACTION)));
     view = ViewRequests.opened(response);
     return response;
   }
 
-  private NoriException fail(NoriException error, String subject, Predicate<ByteString> asked) {
+  private NoriException fail(NoriException error, ByteString hint, String subject, Predicate<ByteString> asked) {
+    contended = hint;
     failedRead = asked;
     failure.compareAndSet(null, error.code() == Code.CONFLICT ? conflict(subject + ": " + error.getMessage()) : error);
     return failure();
@@ -246,6 +267,7 @@ final class TransactRun {
     int index = response.getFailure().getIndex();
     if (response.getFailure().getReason() == Reason.REASON_CHANGED && index >= 0 && index < pages.size()) {
       String why = "The range or a leader has changed, or the run exceeded its limit of 10 s";
+      contended = hintOf(pages.get(index).request);
       throw conflict(describe(pages.get(index).request) + ": " + why);
     }
     TxnResult result = TxnCodec.decode(request, response);
@@ -257,6 +279,7 @@ final class TransactRun {
       case BOUNDS -> rejected(Code.OUT_OF_RANGE, "The increment of " + key + " would leave its bounds", result);
       case ABSENT -> rejected(Code.VERSION_MISMATCH, untouchable, result);
       case CHECK -> {
+        contended = request.getChecks(index).getKey();
         if (index < reads.size()) yield conflict(key);
         if (index >= reads.size() + ownChecks.size()) yield rejected(Code.VERSION_MISMATCH, untouchable, result);
         boolean exists = request.getChecks(index).getKind() == TxnCheck.Kind.KIND_ABSENT;

@@ -1,0 +1,255 @@
+// Views that begin with the baselines of only some leaders (docs/rules.md, 21), on real nodes in virtual time.
+import { fromBinary } from '@bufbuild/protobuf';
+import { LIMITS, TransactionViewSchema } from 'norikv-protocol';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest';
+import { ClusterDirectory } from '../../src/core/cluster/cluster-directory.js';
+import { decodeView } from '../../src/core/requests/view-envelope.js';
+import { Participant } from '../../src/core/txn/participant.js';
+import { PartialViews } from '../../src/core/views/partial-views.js';
+import { PEER_METHOD } from '../../src/ports/peer-calls.js';
+import { scanQuery, utf8 } from '../core/fixture.js';
+import { putOf, txnOf, valuesOf } from '../core/txns.js';
+import { hold } from './held-call.js';
+import { TransactCluster } from './transact-cluster.js';
+
+const NODES = ['n1', 'n2', 'n3'];
+const ROUND_TRIP_MS = 100;
+
+let cluster: TransactCluster;
+/** Unused hash tags in the groups 1, 2 and 3, which have different leaders. */
+let [a, b, c] = ['', '', ''];
+let tests = 0;
+
+const nodeOf = (key) => cluster.nodes[cluster.leaderOf(key)];
+const settle = (promise) => cluster.settle(promise.catch((error) => error));
+const send = (parts) => cluster.send({ ...parts, ...txnOf(parts) });
+const write = async (...keys) => {
+  for (const key of keys) await cluster.settle(cluster.write(key, 'new'));
+};
+const open = async (...reads) => (await cluster.settle(send({ openView: 'transaction', reads }))).view;
+const read = (view, ...reads) => send({ view, reads }).then(valuesOf, ({ code }) => code);
+const get = (view, ...reads) => settle(read(view, ...reads));
+const scan = (view, prefix, more = {}) =>
+  nodeOf(prefix).service.scan(scanQuery({ prefix: utf8(prefix), view, ...more }));
+const callsOf = (ids) => ids.map((id) => vi.spyOn(cluster.nodes[id].parts.cluster.calls, 'call').mock.calls);
+const viewCalls = (calls) => calls.flat().filter(([, method]) => method === PEER_METHOD.transactionViews);
+
+afterEach(() => vi.restoreAllMocks());
+
+describe('three leaders', () => {
+  beforeAll(async () => {
+    cluster = await TransactCluster.start(3, 3);
+  });
+  afterAll(() => cluster.close());
+  beforeEach(async () => {
+    tests++;
+    const names = Array.from({ length: 50 }, (_, i) => `{${tests}.${i}}`);
+    [a, b, c] = [1, 2, 3].map((group) => names.find((key) => cluster.groupOf(utf8(key)) === group));
+    expect(new Set([a, b, c].map(nodeOf)).size).toBe(3);
+    cluster.roundTripMs = () => 0.5;
+    // Spares would let a view read at its first instant.
+    vi.spyOn(PartialViews.prototype, 'spares', 'get').mockReturnValue(new Map());
+  });
+
+  test('a read on a further leader shows later writes, if the earlier reads still hold', async () => {
+    const view = await open(a);
+    await write(b, c);
+    expect([await get(view, b), await get(view, c), await get(view, a)]).toEqual([['new'], ['new'], [undefined]]);
+    await write(`${b}2`);
+    expect(await get(view, `${b}2`)).toBe('CONFLICT');
+  });
+
+  test.each(['first', 'second', 'scanned'])('a further leader needs the %s read to be unchanged', async (which) => {
+    const view = await open(a);
+    await settle(which === 'scanned' ? scan(view, b) : read(view, b));
+    await write({ first: a, second: b, scanned: `${b}2` }[which], c);
+    expect([await get(view, c), await get(view, c)]).toEqual(['CONFLICT', 'CONFLICT']);
+  });
+
+  test('a further leader needs the reads of any node to be unchanged', async () => {
+    const view = await open(a);
+    await settle(nodeOf(b).service.scan(scanQuery({ prefix: utf8(`${a}x`), view })));
+    await write(`${a}x`, c);
+    expect(await get(view, c)).toBe('CONFLICT');
+  });
+
+  test('a further leader does not need the keys beyond a page', async () => {
+    await write(`${a}1`, `${a}2`);
+    const view = await open(a);
+    await settle(scan(view, a, { limit: 1 }));
+    await write(`${a}3`);
+    expect(await get(view, c)).toEqual([undefined]);
+  });
+
+  test('an earlier read is outdated by a transaction that is decided, but not resolved', async () => {
+    const view = await open(a);
+    const resolve = hold(Participant.prototype, 'resolve', 'before');
+    await settle(send({ writes: [putOf(a, 'new'), putOf(c, 'new')] }));
+    const result = await get(view, c);
+    resolve();
+    expect(result).toBe('CONFLICT');
+  });
+
+  test('a scan in flight is rechecked too', async () => {
+    const view = await open(`${a}first`);
+    const respond = hold(nodeOf(a).forwarder, 'scan', 'after');
+    const page = scan(view, `${a}x`).catch(({ code }) => code);
+    await cluster.clock.advanceAsync(20);
+    const resolve = hold(Participant.prototype, 'resolve', 'before');
+    await settle(send({ writes: [putOf(`${a}x`, 'new'), putOf(c, 'new')] }));
+    const result = await get(view, c);
+    respond();
+    await settle(page);
+    resolve();
+    expect(result).toBe('CONFLICT');
+  });
+
+  test('concurrent reads on further leaders see one state', async () => {
+    const view = await open(a);
+    const { calls } = nodeOf(a).parts.txnViews;
+    const recheck = hold(calls, 'recheck', 'after');
+    const second = read(view, b);
+    await cluster.clock.advanceAsync(20);
+    await write(c);
+    const third = read(view, c);
+    await cluster.clock.advanceAsync(20);
+    const isRechecked = vi.spyOn(nodeOf(b).parts.txnViews.calls, 'recheck');
+    recheck();
+    expect(await settle(Promise.all([second, third]))).toEqual([[undefined], ['new']]);
+    expect(isRechecked).toHaveBeenCalledOnce();
+  });
+
+  test('a member that has lost its trail fails the recheck, also if it has read again', async () => {
+    const view = await open(a);
+    const { mock } = vi.spyOn(PartialViews.prototype, 'admit');
+    await get(view, b);
+    mock.contexts[0].forget(mock.calls[0][0].id);
+    await write(b, c);
+    expect([await get(view, `${b}2`), await get(view, c)]).toEqual([[undefined], 'CONFLICT']);
+  });
+
+  test('a trail that is too long fails the recheck', async () => {
+    const view = await open(a);
+    for (const part of ['x', 'y']) await get(view, ...Array.from({ length: 1_000 }, (_, i) => a + part + i));
+    await write(`${a}y999`, c);
+    expect(await get(view, c)).toBe('CONFLICT');
+  });
+
+  test('a commit validates a range against the baseline of its read', async () => {
+    const view = await open(a);
+    const { covered } = await settle(scan(view, b));
+    const commit = () => settle(send({ view, unchanged: [covered], writes: [putOf(c, 'new')] }));
+    expect(await commit()).toMatchObject({ ok: true });
+    await write(b);
+    expect(await commit()).toMatchObject({ reason: 'changed' });
+  });
+
+  test('a commit takes no new baseline for a range that was not read', async () => {
+    const view = await open(a);
+    await write(b);
+    const unchanged = [{ start: utf8(b), end: utf8(`${b}z`) }];
+    expect(await settle(send({ view, unchanged, writes: [putOf(c, 'new')] }))).toMatchObject({ reason: 'changed' });
+  });
+
+  test('a spare serves only the views that were opened after it', async () => {
+    vi.restoreAllMocks();
+    const [early, failing] = [await open(a), await open(a)];
+    await write(a, c);
+    expect([await get(failing, c), await get(early, c)]).toEqual(['CONFLICT', 'CONFLICT']);
+    const rerun = await open(a);
+    await write(a, b);
+    expect([await get(rerun, c), await get(rerun, b)]).toEqual([['new'], 'CONFLICT']);
+  });
+
+  test('a release that keeps no trails finds no usable baseline in a partial view', async () => {
+    const { baselines } = fromBinary(
+      TransactionViewSchema,
+      decodeView(await open(a), nodeOf(a).service.cluster().clusterId).state,
+    );
+    const request = { baseline: baselines[0], ranges: [{ start: utf8(a), end: utf8(`${a}z`), groups: [1] }] };
+    const validation = await settle(nodeOf(a).parts.txnViews.calls.validate({ ...request, timeoutMs: 1_000 }));
+    expect([baselines.length, validation.conflict?.cause]).toEqual([1, 'unknown']);
+  });
+
+  test('beside such a release, a view has the baselines of all leaders', async () => {
+    const spy = vi.spyOn(ClusterDirectory.prototype, 'allHaveRevision');
+    await open(a);
+    const directory = spy.mock.contexts[0];
+    vi.spyOn(directory.seen.get(cluster.leaderOf(b)).descriptor, 'revision', 'get').mockReturnValue(undefined);
+    const view = await open(a);
+    await write(b);
+    expect(await get(view, b)).toBe('CONFLICT');
+  });
+
+  test('a far node costs the transactions of the others nothing', async () => {
+    const far = cluster.leaderOf(c);
+    const transact = cluster.client();
+    const works = [
+      async (tx) => tx.put(a, `${await tx.getString(a)}`),
+      async (tx) => tx.put(a, `${await tx.get(a, { withExpiry: true })}`),
+      async (tx) => tx.put(a, `${await tx.count({ prefix: a })}`),
+      async (tx) => tx.put(b, `${await tx.getMany([a, b])}`),
+      async (tx) => tx.put(a, `${await tx.getString(a)}${await tx.count({ prefix: b })}`),
+    ];
+    const timeAll = async () => {
+      const tookMs = [];
+      for (const work of works) {
+        await cluster.clock.advanceAsync(50);
+        tookMs.push(await cluster.timed(() => transact(work)));
+      }
+      return tookMs;
+    };
+    const near = await timeAll();
+    cluster.roundTripMs = (...ends) => (ends.includes(far) ? 150 : 0.5);
+    const calls = callsOf(NODES);
+    const beside = await timeAll();
+    const update = await cluster.timed(() => send({ reads: [a] }).then(() => cluster.write(a)));
+    expect(viewCalls(calls).filter(([member]) => member === far)).toEqual([]);
+    expect(Math.max(...beside.map((ms, at) => ms / near[at]), beside[0] / update)).toBeLessThanOrEqual(1.1);
+  });
+
+  // docs/operations/network.md has these rows.
+  test.each([
+    ['gets and writes within one group', 1, async (tx) => tx.put(a, `${await tx.get(a)}${await tx.get(`${a}2`)}`)],
+    ['gets within one group', 0, async (tx) => [await tx.get(a), await tx.get(`${a}2`)]],
+    ['a get on a second leader', 1, async (tx) => [await tx.get(a), await tx.get(b), await tx.get(`${b}2`)]],
+    ['a get on a third leader', 3, async (tx) => [await tx.get(a), await tx.get(b), await tx.get(c)]],
+    ['one request for keys of several leaders', 3, (tx) => tx.getMany([a, b, c])],
+    ['a count and a put within one hash tag', 2, async (tx) => tx.put(a, `${await tx.count({ prefix: a })}`)],
+    ['a count without a hash tag, and a put', 6, async (tx) => tx.put(a, `${await tx.count({ prefix: 'p' })}`)],
+  ])('round trips of %s: %i', async (_, roundTrips, work) => {
+    cluster.roundTripMs = () => ROUND_TRIP_MS;
+    await cluster.settle(Promise.all([a, b, c].map((key) => cluster.write(`${key}wakes`))));
+    await cluster.clock.advanceAsync(2 * ROUND_TRIP_MS);
+    const tookMs = await cluster.timed(() => cluster.client()(work));
+    await cluster.clock.advanceAsync(3 * ROUND_TRIP_MS);
+    expect(Math.round(tookMs / ROUND_TRIP_MS)).toBe(roundTrips);
+  });
+
+  test('a view whose opener has dropped its trail gets no further leader', async () => {
+    const view = await open(a);
+    await cluster.clock.advanceAsync(LIMITS.txnViewMsMax + 1_100);
+    await write(a, c);
+    expect(await get(view, c)).toBe('CONFLICT');
+  });
+});
+
+test('on nine nodes a transaction on one key makes no peer call, and a dead node costs it nothing', async () => {
+  cluster = await TransactCluster.start(9, 9);
+  try {
+    const ids = Object.keys(cluster.nodes);
+    const transact = cluster.client();
+    const increment = (key) =>
+      cluster.timed(() => transact(async (tx) => tx.putJson(key, (await tx.getJson(key)) ?? 0)));
+    const keys = ids.map((id) => cluster.keyOn(id));
+    const calls = callsOf(ids);
+    const tookMs = [];
+    for (const key of keys) tookMs.push(await increment(key));
+    const txnMethods = [PEER_METHOD.transactionViews, PEER_METHOD.transactions, PEER_METHOD.forward];
+    expect(calls.flat().filter(([, method]) => txnMethods.includes(method))).toEqual([]);
+    cluster.partition('n9', ids);
+    expect(await increment(keys[0])).toBeLessThanOrEqual(1.1 * tookMs[0]);
+  } finally {
+    cluster.close();
+  }
+});

@@ -1,0 +1,117 @@
+// Whom contended callback transactions delay (docs/rules.md, 21), on a real node in virtual time.
+import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { utf8 } from '../core/fixture.js';
+import { TransactCluster } from './transact-cluster.js';
+
+let cluster: TransactCluster;
+
+beforeAll(async () => {
+  cluster = await TransactCluster.start(1, 3);
+});
+afterAll(() => cluster.close());
+// Idle queues are dropped.
+afterEach(() => cluster.clock.advanceAsync(2_100));
+
+/** Reads something first, and then rewrites a key after a pause. */
+const change =
+  (first, key, pauseMs = 0) =>
+  async (tx) => {
+    await first(tx);
+    await tx.get(key);
+    if (pauseMs > 0) await cluster.sleep(pauseMs);
+    tx.put(key, '');
+  };
+const nothing = () => {};
+const getSettings = (tx) => tx.get('settings');
+const countSettings = (tx) => tx.count({ prefix: 'settings:' });
+
+/** The longest call of one caller while eight rivals repeat theirs, in units of its duration without them. */
+const slowdown = async (rival, call, forMs = 3_000) => {
+  const aloneMs = await cluster.timed(call);
+  const rivals = cluster.repeat(8, forMs, rival);
+  await cluster.clock.advanceAsync(forMs / 2);
+  let longestMs = 0;
+  for (let i = 0; i < 5; i++) {
+    longestMs = Math.max(longestMs, await cluster.timed(call));
+    await cluster.clock.advanceAsync(forMs / 20);
+  }
+  return { ratio: longestMs / aloneMs, ...(await cluster.settle(rivals)) };
+};
+
+describe.each(['current', 'released', 'rest'])('a %s client', (kind) => {
+  test.each([getSettings, countSettings].slice(0, kind === 'rest' ? 1 : 2))(
+    'is not delayed by slow rivals with which it only shares its first read (%#)',
+    async (first) => {
+      const transact = cluster.client(kind);
+      const rivals = cluster.repeat(8, 2_500, () => transact(change(first, 'order', 300)));
+      const others = () => cluster.repeat(1, 2_400, () => transact(change(first, 'cart', 50)));
+      const beside = (await cluster.settle(others())).tookMs.length;
+      expect((await cluster.settle(rivals)).failures).toEqual([]);
+      expect(beside / (2_400 / (await cluster.timed(() => transact(change(first, 'cart', 50)))))).toBeGreaterThan(0.95);
+    },
+  );
+
+  test('is not delayed by functions that lose to plain writes', async () => {
+    const transact = cluster.client(kind);
+    const writer = cluster.repeat(1, 1_500, () => cluster.write('busy').then(() => cluster.sleep(20)));
+    const loser = () => transact(change(getSettings, 'busy', 60));
+    const { ratio } = await slowdown(loser, () => transact(getSettings), 1_400);
+    await cluster.settle(writer);
+    expect(ratio).toBeLessThan(1.1);
+  });
+
+  test('commits transfers among five keys in few runs, and none gives up', async () => {
+    const transact = cluster.client(kind);
+    const transfer = () => {
+      const keys = cluster.rng.shuffle([...'abcde']).slice(0, 2);
+      return transact(async (tx) => {
+        await tx.getMany(keys);
+        for (const key of keys) tx.put(key, '');
+      });
+    };
+    cluster.runs = 0;
+    const { tookMs, failures } = await cluster.settle(cluster.repeat(64, 700, transfer));
+    expect(failures).toEqual([]);
+    expect(cluster.runs / tookMs.length).toBeLessThan(3);
+  });
+});
+
+test('a first run does not wait for slow rivals on its own key', async () => {
+  const transact = cluster.client();
+  const rival = () => transact(change(nothing, 'order', 300));
+  const { ratio, failures } = await slowdown(rival, () => transact((tx) => tx.get('order')), 4_000);
+  expect([ratio < 1.1, failures]).toEqual([true, []]);
+});
+
+test('a client without conflicts does not wait for quick rivals on its key', async () => {
+  const [rivals, reader] = [cluster.client(), cluster.client()];
+  const rival = () => rivals(change(nothing, 'order', 20));
+  const { ratio } = await slowdown(rival, () => reader((tx) => tx.get('order')), 1_000);
+  expect(ratio).toBeLessThan(1.1);
+});
+
+test('slow rivals take turns by the key that conflicts, whatever they read first', async () => {
+  const transact = cluster.client();
+  const call = (caller) => transact(change((tx) => tx.get(`user:${caller}`), 'order', 100));
+  cluster.runs = 0;
+  const { tookMs, failures } = await cluster.settle(cluster.repeat(16, 5_000, call));
+  expect(failures).toEqual([]);
+  expect(tookMs.at(-1)).toBeLessThan(3_000);
+  expect(cluster.runs / tookMs.length).toBeLessThan(3.5);
+});
+
+test.each([1, 3])('a slightly faster client does not starve its rivals (nodes: %i)', async (size) => {
+  const nodes = size === 1 ? cluster : await TransactCluster.start(size, 3);
+  const [low, high] = [1, 3].map((group) => [...'abcdefghijklmnop'].find((key) => nodes.groupOf(utf8(key)) === group));
+  const clients = Array.from({ length: 8 }, () => nodes.client());
+  const transfer = (caller) =>
+    clients[caller](async (tx) => {
+      await tx.getMany([low, high]);
+      await nodes.sleep(caller === 0 ? 90 : 120);
+      for (const key of [low, high]) tx.put(key, '');
+    });
+  const { tookMs, failures } = await nodes.settle(nodes.repeat(8, 5_000, transfer));
+  if (nodes !== cluster) nodes.close();
+  expect(failures).toEqual([]);
+  expect(tookMs.at(-1)).toBeLessThan(3_000);
+});

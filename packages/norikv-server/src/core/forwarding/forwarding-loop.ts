@@ -100,7 +100,9 @@ export class ForwardingLoop {
       if (failure === undefined) return;
       reservation.moveTo(undefined);
       const backoffMs = Math.min(RETRY_DELAY_MS * 2 ** callFailures, RETRY_DELAY_MAX_MS);
-      const delayMs = failure.isCallFailure ? backoffMs : RETRY_DELAY_MS;
+      const delayMs = failure.isCallFailure
+        ? backoffMs
+        : Math.min(RETRY_DELAY_MS, failure.error.retryAfterMs || RETRY_DELAY_MS);
       if (failure.isCallFailure) callFailures++;
       if (clock.monotonic() + delayMs >= untilMs) throw failure.error;
       await this.#leaders.awaitChange(request.group, revision, delayMs);

@@ -47,7 +47,8 @@ const listOf = (groups: Groups): readonly GroupId[] => (typeof groups === 'numbe
 /** Ends a call whose callee no longer leads. The callee may have executed it, or may still do so. */
 export class LeaderReplaced extends NodeError {
   constructor(group: GroupId, nodeId: MemberId) {
-    super('UNAVAILABLE', `Node ${nodeId} has replaced the leader of Raft group ${group}.`, { isLost: true });
+    const message = `Node ${nodeId} has replaced the leader of Raft group ${group}.`;
+    super('UNAVAILABLE', message, { isLost: true, retryAfterMs: 1 });
   }
 }
 

@@ -13,11 +13,13 @@ import type { TxnStore } from '../store/store.js';
 import { ContentionMonitor } from './contention-monitor.js';
 import { type CommitInView, Coordinator } from './coordinator.js';
 import { LeaderCalls } from './leader-calls.js';
-import { Participant } from './participant.js';
+import { INQUIRE_AFTER_MS, Participant } from './participant.js';
 import { Resolver } from './resolver.js';
 import { resolveGroups, SharedResolveCalls } from './shared-resolve-calls.js';
 
 const TICK_MS = 100;
+/** After a change of leader, until the locks of that time are old enough for an inquiry anyway. */
+const FAILOVER_TICK_MS = 10;
 
 export interface CrossGroupTxnsDependencies {
   readonly peers: Pick<GroupPeers, 'nodeId' | 'reachable'>;
@@ -34,6 +36,7 @@ export interface CrossGroupTxnsDependencies {
  *
  * While any replica has prepared parts or commit records, a timer lets those that lead finish what a failure has left:
  * the {@link Participant} asks about old locks, and the {@link Resolver} repeats resolves and forgets records.
+ * A change of leader runs it at once, and then faster for a moment, because the new leader is still applying its log.
  */
 export class CrossGroupTxns {
   /** What this node serves to itself and to its peers. */
@@ -49,6 +52,7 @@ export class CrossGroupTxns {
   readonly #groups = new Map<GroupId, number>();
   #preparedBytes = 0;
   #timer: TimerHandle | undefined;
+  #failoverUntilMs = Number.NEGATIVE_INFINITY;
   #isClosed = false;
   #onCommitted: ((group: GroupId, part: PreparedPart) => void) | undefined;
 
@@ -77,6 +81,11 @@ export class CrossGroupTxns {
     };
     this.#ageGauge = meter.gauge('norikv_txn_oldest_lock_age_seconds', undefined, {
       help: 'Age of the oldest key lock of a transaction, in the Raft groups that this node leads.',
+    });
+    leaders.onChange(() => {
+      this.#failoverUntilMs = clock.monotonic() + INQUIRE_AFTER_MS;
+      this.#timer?.cancel();
+      if (!this.#isClosed) this.#tick();
     });
     store.subscribe({ onTxnState: (group) => this.#track(group) });
     for (const group of store.activeGroups()) if (!store.tableOf(group)!.isEmpty) this.#track(group);
@@ -125,7 +134,9 @@ export class CrossGroupTxns {
     const bytes = this.#store.tableOf(group)?.partBytes ?? 0;
     this.#preparedBytes += bytes - (this.#groups.get(group) ?? 0);
     this.#groups.set(group, bytes);
-    if (!this.#isClosed) this.#timer ??= this.#clock.setTimer(TICK_MS, () => this.#tick(), { unref: true });
+    if (this.#isClosed || this.#timer !== undefined) return;
+    const delayMs = this.#clock.monotonic() < this.#failoverUntilMs ? FAILOVER_TICK_MS : TICK_MS;
+    this.#timer = this.#clock.setTimer(delayMs, () => this.#tick(), { unref: true });
   }
 
   #tick(): void {

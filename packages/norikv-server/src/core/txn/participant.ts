@@ -16,7 +16,7 @@ import type { TxnStore } from '../store/store.js';
 import { DeferredResolves } from './deferred-resolves.js';
 
 /** The age of a lock at which its home is asked about it. */
-const INQUIRE_AFTER_MS = 500;
+export const INQUIRE_AFTER_MS = 500;
 const INQUIRE_AGAIN_MS = 100;
 /** Longer than an attempt may wait for keys. One that still runs then cannot log its decision. */
 const RUNNING_MS_MAX = 45_000;
@@ -151,13 +151,17 @@ export class Participant implements Pick<TxnCalls, 'prepare' | 'resolve'> {
     });
   }
 
-  /** Asks the homes about the group's old locks, and resolves those that are decided. To be called periodically. */
+  /**
+   * Asks the homes about the group's locks that are old, or whose resolve may have been lost with a leader. Resolves
+   * those that are decided. To be called periodically.
+   */
   inquire(group: GroupId): void {
     const { store } = this.#deps;
     const nowMs = store.reads.groupNowMs(group);
+    const term = store.log.leaderTerm(group);
     const byHome = new Map<GroupId, PreparedPart[]>();
     for (const part of store.tableOf(group)!.parts.values()) {
-      const isDue = nowMs - part.timeMs >= INQUIRE_AFTER_MS || this.#isOutdated(part.attempt);
+      const isDue = nowMs - part.timeMs >= INQUIRE_AFTER_MS || part.term !== term || this.#isOutdated(part.attempt);
       if (!isDue || this.#inquired.has(part)) continue;
       this.#inquired.add(part);
       const { home } = part.attempt;

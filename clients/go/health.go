@@ -45,7 +45,7 @@ type health struct {
 	hasNewFrame bool
 	// hasNewView means that a view of the cluster has arrived since the last tick.
 	hasNewView bool
-	// wantsProbe means that another node is not ready, so its operations need to know whether this one is.
+	// wantsProbe means that watches, or the operations of a node that is not ready, need to know whether this one is.
 	wantsProbe bool
 	// backlog is the size of the operations whose current attempt is on this stream.
 	backlog int
@@ -156,6 +156,12 @@ func (m *monitor) tick() (shouldProbe, isIdle bool) {
 		m.avoid(silent)
 	}
 	m.redirectOverdue()
+	if m.state == silent && m.alternative(m.client.endpoints, nil) != nil {
+		for _, end := range m.watches {
+			end(errSilent)
+		}
+		clear(m.watches)
+	}
 	isRecheckDue := m.state != healthy && m.clock >= m.recheckAt
 	shouldProbe = !m.isProbing && (m.quiet >= probeAfter || isRecheckDue || m.wantsProbe)
 	m.hasNewFrame, m.hasNewView, m.wantsProbe = false, false, false

@@ -86,6 +86,13 @@ func (w *viewStream) apply(view *norikvpb.ClusterView) {
 	if claims != nil {
 		p.client.shardCount.Store(int32(len(claims)))
 	}
+	// An idle client sends no probes. The view may have changed because a node that serves its watches is frozen.
+	for _, each := range p.client.endpoints {
+		if each != p && len(each.watches) > 0 {
+			each.wantsProbe = true
+			signal(each.busy)
+		}
+	}
 }
 
 // nodeLeadsMost reports whether the store with these claims and the other workers of its node lead most shards.

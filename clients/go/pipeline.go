@@ -68,6 +68,8 @@ type pipeline struct {
 	revision uint32
 	// redirected holds the operations that only this pipeline may send.
 	redirected queue
+	// watches has the function that ends each synced watch stream on this node.
+	watches map[*watcher]context.CancelCauseFunc
 	// claims is nonzero for each shard that the node reports to lead. The highest claim wins.
 	claims []uint64
 	// leadsMost means that the node reports to lead more than half of the shards, counting all its workers.

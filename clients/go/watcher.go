@@ -142,6 +142,8 @@ func (w *watcher) stream(ctx context.Context) *Error {
 		return w.failureOf(ctx, err)
 	}
 	reader := readWatch(ctx, stream, connection.received)
+	isRegistered := false
+	defer w.register(nil)
 	for {
 		timer.Reset(silence << doublings)
 		response, err := reader.next()
@@ -155,11 +157,30 @@ func (w *watcher) stream(ctx context.Context) *Error {
 			return &Error{Code: ErrUnimplemented, Message: message}
 		}
 		batch, failure := batchOf(response, w.request.Expiries)
+		if batch.Synced && !isRegistered {
+			isRegistered = true
+			w.register(end)
+		}
 		if failure != nil || !w.received(batch) {
 			return failure
 		}
 		doublings = min(w.timeouts, doublingsMax)
 	}
+}
+
+// register lets the node's monitor end the stream if the node is frozen, or with nil stops that. A stream that is not
+// synced yet may only be slow, and its initial state would start over.
+func (w *watcher) register(end context.CancelCauseFunc) {
+	w.client.mu.Lock()
+	defer w.client.mu.Unlock()
+	if end == nil {
+		delete(w.node.watches, w)
+		return
+	}
+	if w.node.watches == nil {
+		w.node.watches = map[*watcher]context.CancelCauseFunc{}
+	}
+	w.node.watches[w] = end
 }
 
 // choose sets w.node to the node in the best state of health, other than the last one if possible. A watch of one key

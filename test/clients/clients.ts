@@ -28,8 +28,8 @@ export interface TestedClient {
   /**
    * What the SDK does not offer: an operation, `tls` options, the `NORIKV_*` `variables`, the `pipeline`,
    * `load balancing` over healthy nodes, `waiting for room` in a full queue, `connection events` that reveal a
-   * reconnect, a type that can hold `huge TTLs`, `limited counts`, or the `cancellation` of a running call.
-   * The package norikv-client has its own tests of `certificate faults`.
+   * reconnect, a type that can hold `huge TTLs`, `limited counts`, the `cancellation` of a running call,
+   * or a stream of `cluster views`. The package norikv-client has its own tests of `certificate faults`.
    */
   readonly without?: readonly string[];
 }
@@ -86,6 +86,7 @@ const ALL: readonly TestedClient[] = [
       'pipeline',
       'connection events',
       'load balancing',
+      'cluster views',
       'waiting for room',
       'limited counts',
     ],
@@ -96,14 +97,14 @@ const ALL: readonly TestedClient[] = [
     name: 'Python, asyncio',
     toolchain: PYTHON,
     driver: python(VENV, 'asyncio'),
-    without: ['limited counts'],
+    without: ['limited counts', 'cluster views'],
   },
   {
     id: 'python',
     name: 'Python, threads',
     toolchain: PYTHON,
     driver: python(OLDEST, 'threads'),
-    without: ['limited counts', 'cancellation'],
+    without: ['limited counts', 'cancellation', 'cluster views'],
   },
   {
     id: 'java',

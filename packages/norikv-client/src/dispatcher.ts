@@ -63,6 +63,8 @@ export class Dispatcher implements LinkHost {
   readonly #aborts = new AbortRegistry<Operation>((operation, reason) => this.#abort(operation, reason));
   /** Abort callbacks of scans and watches. */
   readonly #abortListeners = new AbortRegistry<() => void>((listener) => listener());
+  /** The operations whose backoff a new leader ends, each with the term of its shard at that time. */
+  readonly #awaitingLeader = new Map<Operation, number>();
   readonly #hedgedReads: HedgedReads;
   readonly #budget: RetryBudget;
   readonly #statistics: Statistics;
@@ -92,6 +94,7 @@ export class Dispatcher implements LinkHost {
     this.#redirects = new Redirects(this.#routes, this.map);
     this.#hedgedReads = new HedgedReads(this, this.#routes, this.map, this.#budget);
     this.#statistics = new Statistics(options.meter);
+    this.map.onChange(() => this.#retryAtNewLeaders());
   }
 
   get closed(): boolean {
@@ -338,8 +341,21 @@ export class Dispatcher implements LinkHost {
       return;
     }
     this.#statistics.retried();
-    if (delayMs === 0) this.#dispatch(operation, via);
-    else this.#park(operation, wakeMs);
+    if (delayMs === 0) {
+      this.#dispatch(operation, via);
+      return;
+    }
+    this.#park(operation, wakeMs);
+    if (reported.code !== 'RESOURCE_EXHAUSTED') this.#awaitingLeader.set(operation, this.map.termOf(operation.shard));
+  }
+
+  /** An operation is woken once for each election, so this needs no retry budget. */
+  #retryAtNewLeaders(): void {
+    for (const [operation, term] of this.#awaitingLeader) {
+      if (this.map.termOf(operation.shard) <= term) continue;
+      this.#awaitingLeader.delete(operation);
+      this.#park(operation, Math.min(operation.dueMs, Math.ceil(this.now()) + 1));
+    }
   }
 
   #park(operation: Operation, wakeMs: number): void {
@@ -352,6 +368,7 @@ export class Dispatcher implements LinkHost {
   // Completion.
 
   #due(operation: Operation): void {
+    this.#awaitingLeader.delete(operation);
     if (this.now() < operation.deadlineMs) {
       operation.dueMs = operation.deadlineMs;
       this.#deadlines.add(operation);
@@ -413,6 +430,7 @@ export class Dispatcher implements LinkHost {
   }
 
   #finish(operation: Operation): void {
+    if (operation.state === STATE.parked) this.#awaitingLeader.delete(operation);
     operation.state = STATE.done;
     this.#deadlines.remove(operation);
     if (operation.mayBeStale) this.#hedgedReads.end();

@@ -1,4 +1,5 @@
 // "Resuming" in docs/watch.md.
+import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'vitest';
 import type { Change } from '../../../packages/norikv-server/src/domain/watch/change.js';
 import type { Reaction } from '../scripted-cluster.js';
@@ -23,6 +24,35 @@ const keysOf = (changes: readonly { readonly key: string }[]): string[] => chang
 const connected = async (fixture: Fixture, nodes: number) => {
   const { cluster, db } = await fixture.connected(nodes);
   return { cluster, watches: cluster.watches, db: new Session(db) };
+};
+
+/**
+ * Freezes the leader while it serves two watches, and publishes a change that only the other node can deliver. The
+ * watch that is not synced must stay. That also shows that no keepalive has closed the connection.
+ */
+const freezeWatchedNode = async (fixture: Fixture) => {
+  const { cluster, watches, db } = await connected(fixture, 2);
+  const [frozen, other] = cluster.nodes;
+  watches.script = ({ node, feed }) => {
+    if (node !== frozen) return 'UNAVAILABLE';
+    if (!feed.query.initial) return 'serve';
+    feed.push({ changes: [change('first')], reset: true, synced: false });
+    return 'ignore';
+  };
+  const watch = await db.started(PATIENT);
+  const loading = await db.watch({ ...PATIENT, initial: true });
+  await loading.until(({ reset }) => reset);
+  loading.until(({ synced }) => synced).catch(() => {});
+  const before = watches.streams.length;
+  watches.script = () => 'serve';
+  frozen!.link.mode = 'held';
+  watches.publish(change('missed'));
+  const expectMove = async (): Promise<void> => {
+    expect(keysOf(await watch.through('missed'))).toEqual(['missed']);
+    await sleep(200);
+    expect(watches.streams.slice(before).filter(({ feed }) => feed.query.initial)).toEqual([]);
+  };
+  return { cluster, db, other: other!, moved: expectMove() };
 };
 
 export const WATCH_FAULTS: readonly Scenario[] = [
@@ -63,6 +93,25 @@ export const WATCH_FAULTS: readonly Scenario[] = [
       expect(watch.batches).toContainEqual(interruption('0'));
       await watch.close();
       await eventually(() => expect(watches.streams.filter(({ feed }) => !feed.closed)).toEqual([]));
+    },
+  },
+  {
+    name: 'a watch leaves a node that a call has found frozen',
+    async run(fixture) {
+      const { cluster, db, moved } = await freezeWatchedNode(fixture);
+      let isOver = false;
+      // A client that prefers the other node must try the frozen one too.
+      cluster.script = () => (isOver ? 'serve' : 'UNAVAILABLE');
+      await Promise.all([moved.finally(() => (isOver = true)), db.get('a')]);
+    },
+  },
+  {
+    name: 'the watch of an idle client leaves a frozen leader after the election',
+    needs: 'cluster views',
+    async run(fixture) {
+      const { cluster, other, moved } = await freezeWatchedNode(fixture);
+      cluster.elect(other);
+      await moved;
     },
   },
   {

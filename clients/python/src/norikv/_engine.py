@@ -153,7 +153,7 @@ class TaskRunner(threading.Thread):
         super().__init__(name="norikv tasks", daemon=True)
         self.is_running = False
         self._scheduler = scheduler
-        self._streams = streams
+        self.streams = streams
         self._signal = Signal()
         self._is_closed = False
 
@@ -168,7 +168,7 @@ class TaskRunner(threading.Thread):
                 self._scheduler.wake_thread = self._signal.set
                 while not self._is_closed:
                     self._signal.wait(self._scheduler.step())
-                self._streams.close()
+                self.streams.close()
         finally:
             self.is_running = False
 
@@ -180,6 +180,7 @@ class Timer(threading.Thread):
         super().__init__(name="norikv timer", daemon=True)
         self.signal = Signal()
         self._dispatcher = dispatcher
+        self._watch_streams = runner.streams
         self._connections = {node: Connection(node, transport, dispatcher, process) for node in dispatcher.nodes.all}
         self._threads: list[Union[Connection, TaskRunner]] = [*self._connections.values(), runner]
         self._is_stopping = False
@@ -206,6 +207,7 @@ class Timer(threading.Thread):
                 probes, wait = dispatcher.tick()
                 for stream in probes:
                     connections[stream.node].probe(stream)
+                self._watch_streams.wake_frozen()
                 if dispatcher.nodes.is_refused and dispatcher.calls:
                     for connection in connections.values():
                         connection.hurry.set()

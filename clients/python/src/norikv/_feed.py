@@ -165,7 +165,7 @@ class Feed(Task):
         # After reading has stalled, gRPC and the node hold responses of unknown age. Their `synced` does not count
         # until reading has continued for a while.
         trusted_at: Optional[float] = None
-        is_synced = False
+        is_synced = was_synced = False
         while True:
             if (yield from self._wait_for_room()):
                 trusted_at = self.scheduler.clock() + _LAG_MAX
@@ -180,6 +180,10 @@ class Feed(Task):
             while (response := stream.read()) is None:
                 if (failure := stream.failure()) is not None:
                     return failure
+                # Before it is synced, the stream may only be slow, and its initial state would start over.
+                if was_synced and self._streams.should_leave(self._tried[-1]):
+                    stream.close(is_silent=True)
+                    return error("UNAVAILABLE", f"{self._tried[-1]}: no response to a health check")
                 if self.scheduler.clock() >= lost_at:
                     self._silences += 1
                     stream.close(is_silent=True)
@@ -191,6 +195,7 @@ class Feed(Task):
                 yield lost_at if trusted_at is None else min(lost_at, trusted_at)
             batch = read_batch(response, self._request.expiries)
             is_synced = batch.synced
+            was_synced |= is_synced
             self._accept(batch if trusted_at is None else batch._replace(synced=False), len(response))
 
     def _wait_for_room(self) -> Generator[float, None, bool]:

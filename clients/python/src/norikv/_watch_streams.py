@@ -73,6 +73,17 @@ class WatchStreams:
         nodes = [node for node in self._dispatcher.nodes.all if node.stream is not None]
         return [node.address for node in sorted(nodes, key=lambda node: (node.health.rank, random.random()))]
 
+    def should_leave(self, address: str) -> bool:
+        """Whether the node is frozen, and another is not."""
+        frozen = {node.address: node.health.is_frozen for node in self._dispatcher.nodes.all if node.stream}
+        return frozen.get(address, False) and not all(frozen.values())
+
+    def wake_frozen(self) -> None:
+        """Wakes the watches that should leave their nodes. Any thread may call it."""
+        for link in self.links.copy():
+            for stream in link.streams.copy() if self.should_leave(link.address) else ():
+                stream.wake()
+
     def prepare(self, wake: Callable[[], None]) -> Preparation:
         """Starts or joins a preparation. It has a thread of its own, because a token callback may block."""
         preparation = self._preparation
@@ -165,7 +176,7 @@ class WatchStream:
         self._link = link
         self._call = call
         self._transport = transport
-        self._wake = wake
+        self.wake = wake
         self._response: Optional[bytes] = None
         self._is_reading = False
         link.streams.add(self)
@@ -182,7 +193,7 @@ class WatchStream:
 
     def _received(self, response: bytes) -> None:
         self._response = response
-        self._wake()
+        self.wake()
 
     def failure(self) -> Optional[NoriError]:
         """Returns why the stream has ended, if it has."""

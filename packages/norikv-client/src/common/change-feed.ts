@@ -33,6 +33,11 @@ export interface WatchStream {
    * bounded amount. It ends only by rejecting.
    */
   read(): Promise<Uint8Array | undefined>;
+  /**
+   * The feed is synced. From now on the stream fails if its node is found frozen. An earlier stream may only be slow,
+   * and its initial state would start over.
+   */
+  onSynced?(): void;
   /** @param failure why the feed gives up on this node, if it does */
   close(failure?: NoriError): void;
 }
@@ -295,7 +300,10 @@ export class ChangeFeed<Stream extends WatchStream = WatchStream> implements Wat
 
   #accept(batch: Batch): Batch | undefined {
     // A stream that fails again before it has caught up keeps its backoff.
-    if (batch.synced) this.#failures = 0;
+    if (batch.synced) {
+      this.#failures = 0;
+      this.#stream?.onSynced?.();
+    }
     this.#timeouts = 0;
     this.#isInterrupted = this.#wasRefused = false;
     this.#foreignSinceMs = undefined;

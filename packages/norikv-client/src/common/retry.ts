@@ -10,7 +10,8 @@
 //   anything else        returned to the caller
 //
 // Delayed retries caused by a node's response take tokens from a budget that successes refill. While it is empty, each
-// retry waits at least a second, which protects a struggling cluster from a retry storm.
+// retry waits at least a second, which protects a struggling cluster from a retry storm. In the Node.js client,
+// a view with a new leader for the operation's shard ends any delay except that of RESOURCE_EXHAUSTED.
 import type { ErrorCodeName } from 'norikv-protocol';
 
 const HINTS_FOLLOWED_MAX = 3;

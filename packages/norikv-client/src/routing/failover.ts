@@ -11,6 +11,8 @@ import type { Routes } from './routes.js';
 const DEPOSED_DELAY_MS = 100;
 /** How long a responsive node may hold an operation. It doubles with each attempt. */
 const OVERDUE_MS = 2_000;
+/** After so long, the client connects to the other nodes. Only their views tell it that an isolated leader is deposed. */
+const SLOW_MS = 500;
 const OVERDUE_CHECK_TICKS = 5;
 
 /** The dispatcher, as seen by the components that move operations between channels. */
@@ -34,6 +36,8 @@ export interface Resender {
  * a better node is connected, so a slow node causes no failure.
  */
 export class Failover {
+  /** Called at each tick while a node is frozen. */
+  onFrozen: (channel: Channel) => void = () => {};
   readonly #host: Resender;
   readonly #routes: Routes;
   readonly #map: ClusterMap;
@@ -117,6 +121,7 @@ export class Failover {
     }
     const checksOverdue = ++this.#ticks % OVERDUE_CHECK_TICKS === 0;
     for (const channel of channels) {
+      if (channel.health.isFrozen) this.onFrozen(channel);
       if (channel.pending === 0) continue;
       if (channel.health.isFrozen) this.#leaveFrozen(channel);
       else if (checksOverdue) this.#resendOverdue(channel);
@@ -132,6 +137,9 @@ export class Failover {
     // A large response on a slow link would take as long from another node.
     if (channel.isReceiving) return;
     const nowMs = this.#host.now() - uploadMs(channel.inFlightBytes);
+    const isSlow = ({ attemptMs, queuedMs }: Operation): boolean => nowMs - attemptMs > Math.max(queuedMs, SLOW_MS);
+    if (!channel.hasInFlight(isSlow)) return;
+    this.#routes.openAdvertised();
     const isOverdue = ({ state, attemptMs, failures, queuedMs }: Operation): boolean =>
       state === STATE.sent &&
       nowMs - Math.max(attemptMs, channel.uploadProgressMs) > Math.max(queuedMs, OVERDUE_MS * 2 ** failures);

@@ -14,12 +14,16 @@ const isHealthy = ({ isUsable, isDraining, health }: Channel): boolean => isUsab
 /**
  * Chooses the node for each stream of a watch. Any node can serve any watch. One that covers a single shard prefers the
  * shard's leader, which saves a hop; the others take turns among the nodes that the client's channels find healthy.
+ *
+ * A stream leaves a node that is found frozen. An idle client sends no health checks, so each new cluster view causes
+ * one for the nodes that serve its watches.
  */
 export class WatchRoutes {
   readonly #link: ClusterLink;
   readonly #options: ResolvedOptions;
   readonly #hasher: KeyHasher;
   readonly #connections: WatchConnections;
+  readonly #synced = new Set<GrpcWatchStream>();
   /** Starts at random, so that clients with one watch each spread over the nodes too. */
   #turn: number | undefined;
   #isClosed = false;
@@ -29,6 +33,17 @@ export class WatchRoutes {
     this.#options = options;
     this.#hasher = hasher;
     this.#connections = new WatchConnections(options);
+    link.map.onChange(() => {
+      for (const { address } of this.#synced) {
+        const channel = link.routes.get(address);
+        channel?.health.check(channel.inFlightBytes);
+      }
+      if (this.#synced.size > 0) link.failover.watchHealth();
+    });
+    link.failover.onFrozen = ({ address }) => {
+      if (![...link.routes.channels].some((other) => other.isUsable && other.address !== address)) return;
+      for (const stream of this.#synced) if (stream.address === address) stream.leaveFrozen();
+    };
   }
 
   readonly open: StreamOpener<GrpcWatchStream> = (request, previous) =>
@@ -38,6 +53,7 @@ export class WatchRoutes {
       this.#target(request, previous?.address),
       request,
       this.#mismatch,
+      this.#synced,
     );
 
   readonly #mismatch = (): NoriError | undefined => {

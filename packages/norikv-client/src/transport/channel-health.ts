@@ -81,8 +81,14 @@ export class ChannelHealth {
   readiness(): boolean | undefined {
     const last = this.#lastCheck;
     if (last !== undefined && this.#clock.monotonic() - last.atMs < READINESS_MS) return last.isReady;
-    if (this.#connection !== undefined && this.#frozenAfterMs === undefined) void this.#probe(this.#connection, 0);
+    this.check();
     return undefined;
+  }
+
+  /** Sends a health check, unless one is in flight. */
+  check(inFlightBytes = 0): void {
+    if (this.#connection !== undefined && this.#frozenAfterMs === undefined)
+      void this.#probe(this.#connection, inFlightBytes);
   }
 
   /** Returns whether further ticks are needed. */
@@ -96,7 +102,7 @@ export class ChannelHealth {
     if (this.isFrozen) this.avoid();
     else if (this.isAvoided) this.#avoidedMs += TICK_MS;
     const isDue = this.#quietMs > QUIET_MS + expectedSilenceMs || this.#avoidedMs >= AVOID_MS;
-    if (isDue && this.#frozenAfterMs === undefined) void this.#probe(connection, inFlightBytes);
+    if (isDue) this.check(inFlightBytes);
     return isWaiting || this.isAvoided;
   }
 

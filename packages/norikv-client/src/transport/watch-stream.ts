@@ -24,6 +24,7 @@ export class GrpcWatchStream implements WatchStream {
   address = '';
   readonly mismatch: WatchStream['mismatch'];
   readonly #clock: ClientClock;
+  readonly #synced: Set<GrpcWatchStream>;
   readonly #messages: Uint8Array[] = [];
   #connection: WatchConnection | undefined;
   #stream: ClientHttp2Stream | undefined;
@@ -32,13 +33,16 @@ export class GrpcWatchStream implements WatchStream {
   #error: unknown;
   #reader: { resolve(message: Uint8Array | undefined): void; reject(error: unknown): void } | undefined;
 
+  /** @param synced has the stream from when its feed is synced until it is closed */
   constructor(
     clock: ClientClock,
     connections: WatchConnections,
     target: Promise<WatchTarget>,
     request: WatchRequest,
     mismatch: WatchStream['mismatch'],
+    synced: Set<GrpcWatchStream>,
   ) {
+    this.#synced = synced;
     this.mismatch = mismatch;
     this.#clock = clock;
     this.#open(connections, target, request).catch((error) => this.#end(error));
@@ -51,7 +55,17 @@ export class GrpcWatchStream implements WatchStream {
     return new Promise((resolve, reject) => (this.#reader = { resolve, reject }));
   }
 
+  onSynced(): void {
+    if (this.#error === undefined) this.#synced.add(this);
+  }
+
+  leaveFrozen(): void {
+    this.#connection?.retire();
+    this.#lose('the node does not respond to a health check');
+  }
+
   close(failure?: NoriError): void {
+    this.#synced.delete(this);
     this.#lose('the watch was closed');
     const stream = this.#stream;
     // Deferred for the same reason as in `Connection.close`. A paused stream would never finish closing.

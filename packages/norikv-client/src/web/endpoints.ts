@@ -26,6 +26,8 @@ export class Endpoint {
   /** The attempts in flight, and the bytes of their keys and values. */
   attempts = 0;
   attemptBytes = 0;
+  /** The streams of synced watches. */
+  readonly watches = new Set<{ leaveFrozen(): void }>();
 
   constructor(url: string) {
     this.url = url;

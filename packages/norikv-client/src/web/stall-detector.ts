@@ -115,6 +115,7 @@ export class StallDetector {
     this.#timer = undefined;
     if (isFrozen) {
       endpoint.forget();
+      for (const stream of endpoint.watches) stream.leaveFrozen();
       if (endpoint.attempts > FROZEN_REQUESTS_KEPT && sender.bytes <= SMALL_BYTES_MAX) this.#exchange.abort();
     }
     const message = `No response from ${endpoint.url} for ${waitedMs} ms${isFrozen ? ', nor to a health check' : ''}`;

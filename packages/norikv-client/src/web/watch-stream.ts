@@ -55,7 +55,21 @@ export class FetchWatchStream implements WatchStream {
     return failure && toError(failure);
   }
 
+  onSynced(): void {
+    if (!this.#isClosed) this.#endpoint.watches.add(this);
+  }
+
+  leaveFrozen(): void {
+    this.#endpoint.watches.delete(this);
+    try {
+      this.#exchange?.abort();
+    } catch {
+      // An edge runtime lets only the incoming request that opened the stream abort it.
+    }
+  }
+
   close(failure?: NoriError): void {
+    this.#endpoint.watches.delete(this);
     if (failure !== undefined && isTransient(failure.code)) this.#context.endpoints.demote(this.#endpoint);
     this.#isClosed = true;
     this.#exchange?.abort();

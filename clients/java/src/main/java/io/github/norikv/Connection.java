@@ -166,6 +166,7 @@ final class Connection {
       claims = isOwn ? Claims.of(view, node) : Claims.NONE;
       if (isOwn && state != State.RETIRED) workers.follow(view);
       else workers.dropAll();
+      dispatcher.watches.onView();
     }
 
     private void openStreamIfAccepted(ClusterView view) {

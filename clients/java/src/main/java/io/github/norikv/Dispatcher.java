@@ -307,7 +307,7 @@ final class Dispatcher {
     long now = Time.now();
     boolean wasPaused = now - tickAt > PAUSE;
     readInbox();
-    boolean isIdle = pending.isEmpty() && watches.connectingCount() == 0 && startup.isDone();
+    boolean isIdle = pending.isEmpty() && !watches.needsTicks() && startup.isDone();
     if (isIdle) tickAt = 0;
     else scheduleTick(now);
     nodes.tick(now, wasPaused);

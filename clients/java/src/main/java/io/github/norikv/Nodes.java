@@ -66,10 +66,11 @@ final class Nodes {
   /** @param wasPaused whether the client itself has not run for a while, so that silence is not the nodes' fault */
   void tick(long now, boolean wasPaused) {
     boolean isSearching =
-        dispatcher.watches.awaitsResponse() || connections.stream().anyMatch(Connection::holdsWorkWhileUnready);
+        dispatcher.watches.needsHealthChecks() || connections.stream().anyMatch(Connection::holdsWorkWhileUnready);
     for (Connection connection : List.copyOf(connections)) {
       if (wasPaused) connection.health.excuse();
       connection.tick(isSearching);
+      if (connection.health.state() == Health.State.FROZEN) dispatcher.watches.leaveFrozen(connection.node);
     }
     boolean isUrgent = !isConnected();
     for (Endpoint endpoint : endpoints) endpoint.maintain(now, isUrgent);

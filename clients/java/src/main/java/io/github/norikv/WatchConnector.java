@@ -23,6 +23,8 @@ final class WatchConnector {
   private static final int STARTING_MAX = 256;
   /** A call without a response no longer counts as starting after this time, so that it delays no others. */
   private static final long STARTING_TIME = 1_000 * Time.MS;
+  /** How long after a new cluster view silence causes health checks. */
+  private static final long SUSPICION_TIME = 1_000 * Time.MS;
   /** What a stalled watch buffers at most. */
   private static final int WINDOW_BYTES = 256 << 10;
   /** One channel to each node has windows that fill a long link. It takes few calls, which bounds their memory. */
@@ -48,21 +50,47 @@ final class WatchConnector {
   private final Dispatcher dispatcher;
   /** The streams that need a call, or whose call has had no response yet. */
   private final Set<WatchStream> connecting = new LinkedHashSet<>();
+  /** The streams that leave a frozen node. One that is not synced yet may only be slow. */
+  private final Set<WatchStream> synced = new LinkedHashSet<>();
   private final List<Channel> channels = new ArrayList<>();
   private boolean isFetchingToken;
+  private long suspectsUntil;
 
   WatchConnector(Dispatcher dispatcher) {
     this.dispatcher = dispatcher;
   }
 
-  /** While there are any, the dispatcher's timer must run. */
   int connectingCount() {
     return connecting.size();
   }
 
-  /** Whether a call awaits its first response, so that the health of the nodes matters. */
-  boolean awaitsResponse() {
-    return connecting.stream().anyMatch(WatchStream::hasCall);
+  /** Whether the dispatcher's timer must run. */
+  boolean needsTicks() {
+    if (!connecting.isEmpty() || Time.now() < suspectsUntil) return true;
+    return !synced.isEmpty() && dispatcher.nodes.connections.stream()
+        .anyMatch(each -> each.health.isProbing() && each.health.state() != Health.State.FROZEN);
+  }
+
+  /** An idle client sends no health checks. The view may have changed because a node that serves watches is frozen. */
+  void onView() {
+    if (synced.isEmpty()) return;
+    suspectsUntil = Time.now() + SUSPICION_TIME;
+    dispatcher.wake();
+  }
+
+  void setSynced(WatchStream stream, boolean isSynced) {
+    if (isSynced) synced.add(stream);
+    else synced.remove(stream);
+  }
+
+  void leaveFrozen(Node node) {
+    if (synced.isEmpty() || !dispatcher.nodes.shouldLeave(node)) return;
+    synced.stream().filter(stream -> stream.node == node).toList().forEach(this::leaveIfUnhealthy);
+  }
+
+  /** Whether the health of the nodes matters, as it does while a call awaits its first response. */
+  boolean needsHealthChecks() {
+    return Time.now() < suspectsUntil || connecting.stream().anyMatch(WatchStream::hasCall);
   }
 
   void connect(WatchStream stream) {

@@ -18,8 +18,8 @@ import org.jspecify.annotations.Nullable;
  * <li>Connect. {@link WatchConnector} chooses a node and starts a call, which resumes after the last cursor.
  * <li>Read. The stream requests one response whenever the watcher has room for it. Further responses wait in the
  * call's HTTP/2 window, and then in the node's log.
- * <li>Recover. After a retryable error, or three silent progress intervals, the stream reports one batch that is not
- * synced, backs off, and connects again.
+ * <li>Recover. After a retryable error, three silent progress intervals, or a frozen node, the stream reports one batch
+ * that is not synced, backs off, and connects again.
  * </ol>
  *
  * <p>Invariants:
@@ -182,6 +182,7 @@ final class WatchStream {
       checkSilenceIn(silenceMax());
     }
     lastFailure = null;
+    if (batch.isSynced()) dispatcher.watches.setSynced(this, true);
     dispatcher.watches.remove(this);
     advance();
   }
@@ -218,6 +219,7 @@ final class WatchStream {
 
   private void endCall() {
     dispatcher.watches.remove(this);
+    dispatcher.watches.setSynced(this, false);
     silenceCheck.cancel();
     if (call == null) return;
     Call ended = call;

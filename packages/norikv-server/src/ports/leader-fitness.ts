@@ -1,6 +1,7 @@
 // What a node needs in order to judge how well it can lead. `peer/v1/placement.proto` describes the messages.
 
 import type { MemberId } from '../domain/cluster/hosts.js';
+import type { ContactReport } from './contact.js';
 
 /** How well a node can lead, by its own account. */
 export interface Standing {
@@ -24,10 +25,15 @@ export interface ReachedNode {
   readonly hostsMissing: number;
 }
 
-/** Both calls fail as `PeerCalls.call` does, and with `UNIMPLEMENTED` at an older release. */
+/** All calls fail as `PeerCalls.call` does, and with `UNIMPLEMENTED` at an older release. */
 export interface Probes {
   probe(nodeId: MemberId, request: ProbeRequest, timeoutMs: number): Promise<ProbeResponse>;
-  probeIndirectly(via: MemberId, targets: string[], timeoutMs: number): Promise<readonly ReachedNode[]>;
+  probeIndirectly(
+    via: MemberId,
+    request: { nodeId: string; targets: string[] },
+    timeoutMs: number,
+  ): Promise<readonly ReachedNode[]>;
+  exchange(nodeId: MemberId, report: ContactReport, timeoutMs: number): Promise<ContactReport | undefined>;
 }
 
 export interface LinkState {

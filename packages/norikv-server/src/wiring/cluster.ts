@@ -15,6 +15,7 @@ import { GossipRejoin } from '../core/cluster/gossip-rejoin.js';
 import { ClusterGroupPeers } from '../core/cluster/group-peers.js';
 import { IdentityGuard } from '../core/cluster/identity-guard.js';
 import { joinCluster, refusedStart } from '../core/cluster/join-cluster.js';
+import type { LinkMonitor } from '../core/cluster/link-monitor.js';
 import { MetaPlacement } from '../core/cluster/meta-placement.js';
 import { MetaReconciler } from '../core/cluster/meta-reconciler.js';
 import { PeerCallHandlers } from '../core/cluster/peer-call-handlers.js';
@@ -29,10 +30,11 @@ import { LevelRaiser } from '../core/meta/level-raiser.js';
 import { LevelReporter } from '../core/meta/level-reporter.js';
 import { MetaClient } from '../core/meta/meta-client.js';
 import { MetaGroup } from '../core/meta/meta-group.js';
-import type { ContactMonitor } from '../core/monitoring/contact-monitor.js';
+import { ContactMonitor } from '../core/monitoring/contact-monitor.js';
 import type { LeaderFitness } from '../core/placement/leader-fitness.js';
 import { PlacementReconciler } from '../core/placement/placement-reconciler.js';
 import type { UserService } from '../core/users/user-service.js';
+import type { PeerRoutes } from '../core/watch/peer-routes.js';
 import { META_GROUP, SHARD_COUNT } from '../domain/cluster/groups.js';
 import { isMainWorker } from '../domain/cluster/hosts.js';
 import { incarnationOf, nextStart, successorNumber, withSuccessorNumber } from '../domain/cluster/incarnation.js';
@@ -48,8 +50,8 @@ import type { Membership } from '../ports/membership.js';
 import { type CallHandler, PEER_METHOD, type PeerCalls, type PeerMethod } from '../ports/peer-calls.js';
 import type { WorkerAdmission } from '../ports/workers.js';
 import type { ClusterOptions } from './cluster-options.js';
-import { monitorContact } from './contact.js';
 import { leaderPlacement } from './leader-placement.js';
+import { contactHandler, monitorLinks } from './links.js';
 import { advertisedAddresses, checkDescriptorSize, initialDescriptor, resolveWildcard } from './local-descriptor.js';
 import { makeTransport, openGossip, validAddresses } from './peer-links.js';
 import { pause, requestJoin } from './request-join.js';
@@ -72,6 +74,9 @@ export class ClusterRuntime {
   readonly failed: Promise<Error>;
   readonly fence: WriteFence;
   readonly features: LevelRaiser;
+  /** Both are undefined if the node runs alone, and until it has joined. */
+  links: LinkMonitor | undefined;
+  routes: PeerRoutes | undefined;
   readonly leaders: LeaderLocator;
   readonly #options: ClusterOptions;
   readonly #meta: MetaGroup;
@@ -470,7 +475,6 @@ export class ClusterRuntime {
     const isKnown = this.#meta.state.nodes.has(this.#directory.nodeId);
     if (this.#bootstrap.initialMembers === undefined && !isKnown) await this.#join(signal);
     this.#startReconcilers(load);
-    this.#startContactMonitor(log);
     while (this.#meta.state.settings === undefined) await pause(this.#options.clock, signal);
   }
 
@@ -502,9 +506,13 @@ export class ClusterRuntime {
     });
     this.#metaReconciler.wake();
     if (this.#membership === undefined) return;
-    const leaders = leaderPlacement(this.#options, load, this.#transport!, { ...common, log: this.#log! });
+    const { links, routes } = monitorLinks(common, this.#transport!);
+    this.links = links;
+    this.routes = routes;
+    const leaders = leaderPlacement(this.#options, load, this.#transport!, { ...common, links, log: this.#log! });
     this.#fitness = leaders.fitness;
-    this.#fitness.start();
+    this.#monitorContact(links, this.#log!);
+    links.start();
     this.serve(PEER_METHOD.placement, leaders.handler);
     const reconciler = new PlacementReconciler({
       ...common,
@@ -528,24 +536,18 @@ export class ClusterRuntime {
     this.#workerReconciler.wake();
   }
 
-  #startContactMonitor(log: RaftLog): void {
-    if (this.#transport === undefined) return;
-    const { monitor, handler } = monitorContact(
-      {
-        clock: this.#options.clock,
-        logger: this.#options.logger,
-        directory: this.#directory,
-        state: () => this.#meta.state,
-        expectedLeader: (group) => this.#placement.expectedLeader(group),
-        silent: () => this.#fitness!.silent,
-      },
-      log,
-      this.#transport,
-    );
-    this.#contact = monitor;
-    this.serve(PEER_METHOD.contact, handler);
-    this.#directory.addUnresponsiveTest((nodeId) => monitor.isUnresponsive(nodeId));
-    monitor.wake();
+  #monitorContact(links: LinkMonitor, log: RaftLog): void {
+    this.#contact = new ContactMonitor({
+      nodeId: this.#directory.nodeId,
+      links,
+      state: () => this.#meta.state,
+      expectedLeader: (group) => this.#placement.expectedLeader(group),
+      replicas: () => log.observedReplicas(),
+      isDiskStalled: () => log.diskStalledMs > 0,
+    });
+    links.subscribe(this.#contact);
+    this.serve(PEER_METHOD.contact, contactHandler(this.#contact));
+    this.#directory.addUnresponsiveTest((nodeId) => links.isUnresponsive(nodeId));
   }
 
   /** Starts before the join, which needs gossip to find the members. */
@@ -600,7 +602,7 @@ export class ClusterRuntime {
 
   /** Announces that this node is leaving, so that the others stop routing clients to it at once. */
   async leave(): Promise<void> {
-    this.#fitness?.close();
+    this.links?.close();
     this.#metaReconciler?.close();
     this.#placementReconciler?.close();
     this.#workerReconciler?.close();
@@ -610,13 +612,12 @@ export class ClusterRuntime {
 
   async close(): Promise<void> {
     this.leaders.close();
-    this.#fitness?.close();
+    this.links?.close();
     this.#metaReconciler?.close();
     this.#placementReconciler?.close();
     this.#workerReconciler?.close();
     this.#gossip?.close();
     this.#quarantine?.close();
-    this.#contact?.close();
     this.#map.close();
     this.#directory.close();
     await this.#whenIgnoredSaved?.();

@@ -1,4 +1,4 @@
-// Connects a node's load reports and its probes to the other nodes (docs/formats/peer-call.md).
+// Connects a node's load reports and its leader fitness to the other nodes (docs/formats/peer-call.md).
 import type { MetricRegistry } from 'nori-observe';
 import { protobufCaller, protobufHandler } from '../adapters/peer/protobuf-call.js';
 import { readLoadCounters, readSyncCounters } from '../adapters/telemetry/monitoring-input.js';
@@ -8,7 +8,6 @@ import { LoadReporter, REPORT_INTERVAL_MS } from '../core/placement/load-reporte
 import type { LeaderPlacer } from '../core/placement/placement-reconciler.js';
 import { DEFAULT_LEADER_PLACEMENT } from '../domain/cluster/leader-plan.js';
 import { PEER_CALLS } from '../domain/peer-calls/call-table.js';
-import type { PeerLinks, Probes } from '../ports/leader-fitness.js';
 import type { LoadReport, LoadSource } from '../ports/load-reports.js';
 import type { CallHandler, PeerCalls } from '../ports/peer-calls.js';
 import type { ClusterOptions } from './cluster-options.js';
@@ -34,9 +33,9 @@ export const loadSource = (host: NodeHost, registry: MetricRegistry, { store, lo
 export const leaderPlacement = (
   { config, clock, meter, logger }: ClusterOptions,
   source: LoadSource,
-  calls: PeerCalls & PeerLinks,
-  cluster: Pick<LeaderFitnessDependencies, 'directory' | 'state' | 'log'>,
-): LeaderPlacer & { readonly handler: CallHandler } => {
+  calls: PeerCalls,
+  cluster: Pick<LeaderFitnessDependencies, 'links' | 'state' | 'log'>,
+): LeaderPlacer & { readonly fitness: LeaderFitness; readonly handler: CallHandler } => {
   const { nodeId, leaderPlacement: placement = DEFAULT_LEADER_PLACEMENT } = config;
   const policy = new LeaderPolicy({ placement, clock, logger });
   const call = protobufCaller(PEER_CALLS.placement, calls);
@@ -49,13 +48,11 @@ export const leaderPlacement = (
     policy.accept(report);
     return {};
   };
-  const probes: Probes = {
-    probe: (to, request, timeoutMs) => call(to, 'probe', request, timeoutMs),
-    probeIndirectly: async (via, targets, timeoutMs) =>
-      (await call(via, 'probeIndirectly', { nodeId, targets }, timeoutMs)).reached,
-  };
-  const fitness = new LeaderFitness({ ...cluster, clock, meter, logger, probes, links: calls, source });
+  const { links } = cluster;
+  const fitness = new LeaderFitness({ ...cluster, clock, meter, logger, source });
+  links.subscribe(fitness);
   return {
+    links,
     fitness,
     policy,
     reporter: placement === 'spread' ? undefined : new LoadReporter({ nodeId, clock, meter, source, send }),
@@ -64,7 +61,7 @@ export const leaderPlacement = (
       {
         reportLoad,
         probe: async (request) => fitness.handleProbe(request),
-        probeIndirectly: async (request) => ({ reached: await fitness.probeFor(request.nodeId, request.targets) }),
+        probeIndirectly: async (request) => ({ reached: await links.probeFor(request.nodeId, request.targets) }),
       },
       'This node does not know that placement call.',
     ),

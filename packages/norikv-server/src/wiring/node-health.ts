@@ -216,7 +216,7 @@ export class NodeHealth {
       reasons: reason === undefined ? [] : [reason],
       problems: this.join.problem === undefined ? monitor.problems : [this.join.problem],
       votingShards: opened && cluster && shardBounds(cluster.groupOfShard, (group) => opened.log.votesIn(group)),
-      unlinkedMembers: cluster?.contact?.unlinked,
+      unlinkedMembers: cluster?.links?.unlinked,
       clusterId: hexToBytes(cluster?.clusterId ?? ''),
       featureLevel: cluster?.featureLevel,
       shardCount: SHARD_COUNT,

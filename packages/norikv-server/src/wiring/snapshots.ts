@@ -2,11 +2,9 @@
 
 import type { TimerHandle } from 'nori-io';
 import { snapshotCaller, snapshotHandler, snapshotViewCodec } from '../adapters/peer/snapshot-calls.js';
-import { relayCaller } from '../adapters/peer/watch-relay.js';
 import { readDiskSpace } from '../adapters/telemetry/monitoring-input.js';
 import type { SnapshotHealth } from '../core/monitoring/snapshot-checks.js';
 import { SnapshotService } from '../core/snapshots/snapshot-service.js';
-import { routedCalls } from '../core/watch/peer-routes.js';
 import { toHex } from '../domain/codec/hex.js';
 import { PEER_METHOD } from '../ports/peer-calls.js';
 import type { Cuts } from './cuts.js';
@@ -30,7 +28,7 @@ export const serveSnapshots = (node: JoinedNode, cuts: Cuts): Served<SnapshotSer
     store: opened.store,
     history: opened.history,
     peers,
-    remote: snapshotCaller(routedCalls(calls, relayCaller(calls), clock)),
+    remote: snapshotCaller(cluster.routes ?? NO_PEERS),
     isMember: (memberId) => meta.state.nodes.has(memberId) || calls.reachable().includes(memberId),
     leaders: cluster.leaders,
     newId: () => toHex(node.randomBytes(12)),

@@ -3,7 +3,6 @@
 import type { Clock } from 'nori-io';
 import { relayCaller, relayHandler } from '../adapters/peer/watch-relay.js';
 import { ChangeServer } from '../core/watch/change-server.js';
-import { PeerRoutes } from '../core/watch/peer-routes.js';
 import { RelayedMeta } from '../core/watch/relayed-meta.js';
 import { ReplicaClient } from '../core/watch/replica-client.js';
 import { WatchService } from '../core/watch/watch-service.js';
@@ -26,24 +25,22 @@ const allMembersHave = ({ meta }: ClusterRuntime, level: number): (() => boolean
   };
 };
 
-/** Both sides of the relay, with which watches bypass a link that is down. A node without peers has neither. */
-const serveRelay = (cluster: ClusterRuntime, clock: Clock): { routes?: PeerRoutes; meta?: RelayedMeta } => {
+/** Serves the relay, with which watches bypass a link that is down. A node without peers has none. */
+const serveRelay = (cluster: ClusterRuntime, clock: Clock): RelayedMeta | undefined => {
   const { calls, features, peers } = cluster;
-  if (calls === undefined) return {};
+  if (calls === undefined) return undefined;
   const usersRevision = (): number => cluster.meta.users.revision;
   cluster.serve(PEER_METHOD.relay, relayHandler({ calls, features, refusal: () => cluster.refusal, usersRevision }));
   const relay = relayCaller(calls);
   const onLevel = (level: number): void => cluster.learnLevel(level);
-  return {
-    routes: new PeerRoutes(calls, relay, clock),
-    meta: new RelayedMeta({ features, relay, peers, usersRevision, onLevel, clock }),
-  };
+  return new RelayedMeta({ features, relay, peers, usersRevision, onLevel, clock });
 };
 
 export const serveWatches = (node: JoinedNode): Served<{ service: WatchService; server: ChangeServer }> => {
   const { opened, cluster, router, forwarder, clock, meter } = node;
   const { store } = opened;
-  const { routes, meta } = serveRelay(cluster, clock);
+  const { routes } = cluster;
+  const meta = serveRelay(cluster, clock);
   const features = meta ?? cluster.features;
   const server = new ChangeServer({ store, history: store.history, log: opened.history, features, clock });
   cluster.serve(PEER_METHOD.readChanges, (body) => server.handle(body));

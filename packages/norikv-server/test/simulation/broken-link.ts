@@ -26,6 +26,11 @@ export const refuseProbes = ({ cluster }: StartedParts, isOlder = (_nodeId: stri
   };
 };
 
+/** A node probes its links, but keeps its leaderships beside a missing one. */
+export const keepLeading = ({ opened }: StartedParts): void => {
+  opened!.log.setStandings = () => {};
+};
+
 /**
  * Every group keeps a quorum, so watches at both ends of the link must progress, whether they start before or after it
  * breaks. That holds only while no other fault takes a node or link away.
@@ -35,7 +40,8 @@ export const linkBroken = async (sim: Simulation, rng: Rng): Promise<void> => {
   const [from, to] = ends;
   const isBothWays = rng.chance(0.5);
   // Otherwise the leaders would leave the ends of the link, and the watches would need no relay.
-  for (const { parts } of sim.nodes) refuseProbes(parts!);
+  const keepLeaders = rng.chance(0.5) ? refuseProbes : keepLeading;
+  for (const { parts } of sim.nodes) keepLeaders(parts!);
   const watchers = [...ends, ...ends].map((nodeId) => sim.transactions!.newWatcher(nodeId, rng.fork()));
   await Promise.all(watchers.slice(0, 2).map((watcher) => watcher.catchUp(PROGRESS_MS, 'before the link breaks')));
 

@@ -2,7 +2,7 @@
 import { mutant, patch, raft } from './mutant.js';
 
 const FITNESS = 'core/placement/leader-fitness';
-const LINKS = 'core/placement/link-monitor';
+const LINKS = 'core/cluster/link-monitor';
 
 export const IMPAIRMENT_MUTANTS = [
   mutant(

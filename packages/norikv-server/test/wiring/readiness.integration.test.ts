@@ -3,6 +3,7 @@ import { afterEach, describe, expect, test } from 'vitest';
 import { stopObstacles } from '../../src/core/monitoring/stop-safety.js';
 import { NodeError } from '../../src/domain/node-error.js';
 import { PEER_METHOD } from '../../src/ports/peer-calls.js';
+import { keepLeading } from '../simulation/broken-link.js';
 import { isReady, VirtualCluster } from './virtual-cluster.js';
 import { put, write } from './watcher.js';
 
@@ -64,9 +65,8 @@ const throughout = async (ms, check) => {
 
 const restart = (id, options = { config }) => cluster.start(id, { ...options, disk: cluster.nodes[id].kill() });
 
-/** Like released nodes, these keep leading without a link. */
-const keepLeading = () => {
-  for (const id of ids()) logOf(id).setStandings = () => {};
+const keepAllLeading = () => {
+  for (const id of ids()) keepLeading(cluster.nodes[id].parts);
 };
 
 /** Passes the contact calls of a node through `onCall`. */
@@ -110,7 +110,7 @@ describe.each(['spread', 'gather'])('with leader-placement %s', (placement) => {
 
   test('a node is not ready from 5 s after it loses the link to a leader, until the link returns', async () => {
     const [leader, other, third] = await start(3, placement);
-    keepLeading();
+    keepAllLeading();
     drop(between(leader, other));
     await pass(5_000);
     await throughout(15_000, () => {
@@ -218,7 +218,7 @@ test('a node without replicas is not ready while it cannot forward to a leader',
   const membersOf = (group) => cluster.nodes.n1.parts.cluster.peers.membersOf(group);
   const leader = ids().find((id) => !logOf(id).mayLead(0) && ledBy(id).length === 1);
   const other = ids().find((id) => !membersOf(ledBy(leader)[0]).includes(id));
-  keepLeading();
+  keepAllLeading();
   drop(between(leader, other));
   await pass(13_000);
   expect(status(other).reasons).toEqual([expect.stringContaining(`link with node ${leader}`)]);
@@ -229,7 +229,7 @@ test('a node without replicas is not ready while it cannot forward to a leader',
 test('a node that is cut off from a leader is not ready among older nodes, which send no reports', async () => {
   await start(3, 'spread');
   const [one, other] = ids().filter((id) => !logOf(id).mayLead(0));
-  keepLeading();
+  keepAllLeading();
   for (const id of ids()) tapCalls(id, () => Promise.reject(new NodeError('UNIMPLEMENTED', 'Unknown method.')));
   drop(between(one, other));
   await pass(10_000);

@@ -1,11 +1,11 @@
-// Watches while the link between two nodes is down, on real nodes in virtual time. The nodes do not probe their
-// links, like those of an older release, so the leaders stay at the ends of the link.
+// Watches while the link between two nodes is down, on real nodes in virtual time. The leaders stay at the ends
+// of the link: by default because the nodes refuse probes, like those of an older release.
 import { afterEach, expect, test, vi } from 'vitest';
 import { META_GROUP } from '../../src/domain/cluster/groups.js';
 import { NodeError } from '../../src/domain/node-error.js';
 import { PEER_METHOD } from '../../src/ports/peer-calls.js';
 import { add } from '../domain/users/samples.js';
-import { refuseProbes } from '../simulation/broken-link.js';
+import { keepLeading, refuseProbes } from '../simulation/broken-link.js';
 import { VirtualCluster } from './virtual-cluster.js';
 import { keyLedBy, put, syncedWatcher, type Watcher, write } from './watcher.js';
 
@@ -14,10 +14,10 @@ let cluster: VirtualCluster;
 afterEach(() => cluster.close());
 
 /** Returns the nodes, with the meta group's leader first, and an existing key that each of them leads. */
-const start = async (size = 3): Promise<{ ids: string[]; keys: string[] }> => {
+const start = async (size = 3, keepLeaders = refuseProbes): Promise<{ ids: string[]; keys: string[] }> => {
   cluster = new VirtualCluster(size, size, { leaderPlacement: 'spread' });
   await cluster.bootstrap();
-  for (const { parts } of Object.values(cluster.nodes)) refuseProbes(parts!);
+  for (const { parts } of Object.values(cluster.nodes)) keepLeaders(parts!);
   const leadsMeta = (id: string): number => Number(cluster.nodes[id]!.parts!.opened!.log.control(META_GROUP)?.leads);
   const ids = Object.keys(cluster.nodes).toSorted((a, b) => leadsMeta(b) - leadsMeta(a));
   const keys = ids.map((id) => keyLedBy(cluster, id));
@@ -33,35 +33,40 @@ const expectDelivery = async (watchers: Watcher[], through: string, keys: string
     expect([error, isSynced, state]).toEqual([undefined, true, expected]);
 };
 
-test.each([
+const LINKS = [
   ['between two followers of the meta group', 1, 2, true],
   ['from one follower of the meta group to the other', 1, 2, false],
   ["between the meta group's leader and a follower", 0, 1, true],
   ["from the meta group's leader", 0, 1, false],
   ["to the meta group's leader", 1, 0, false],
-])('watches continue, load and enable expiries without the link %s', async (_, from, to, isBothWays) => {
-  const { ids, keys } = await start();
-  const [ends, third] = [[ids[from]!, ids[to]!] as const, ids[3 - from - to]!];
-  const watchers: Watcher[] = [];
-  for (const id of ends) watchers.push(await syncedWatcher(cluster, id, { keys }));
-  cluster.wires.hold(...ends, 3_600_000);
-  if (isBothWays) cluster.partition(ends[0], [ends[1]]);
-  await cluster.clock.advanceAsync(1_000);
-  await expectDelivery(watchers, third, keys, 'cut');
-  await cluster.clock.advanceAsync(10_000);
-  for (const id of ends) {
-    for (const ranges of [{ keys }, { prefixes: keys }, { prefixes: [''] }]) {
-      watchers.push(await syncedWatcher(cluster, id, { ...ranges, initial: true, expiries: true }));
-      expect(watchers.at(-1)!.state).toEqual(watchers[0]!.state);
+];
+
+test.each([refuseProbes, keepLeading].flatMap((how) => LINKS.map((link) => [how.name, ...link, how])))(
+  'with %s, watches continue, load and enable expiries without the link %s',
+  async (_how, _link, from, to, isBothWays, how) => {
+    const { ids, keys } = await start(3, how);
+    const [ends, third] = [[ids[from]!, ids[to]!] as const, ids[3 - from - to]!];
+    const watchers: Watcher[] = [];
+    for (const id of ends) watchers.push(await syncedWatcher(cluster, id, { keys }));
+    cluster.wires.hold(...ends, 3_600_000);
+    if (isBothWays) cluster.partition(ends[0], [ends[1]]);
+    await cluster.clock.advanceAsync(1_000);
+    await expectDelivery(watchers, third, keys, 'cut');
+    await cluster.clock.advanceAsync(10_000);
+    for (const id of ends) {
+      for (const ranges of [{ keys }, { prefixes: keys }, { prefixes: [''] }]) {
+        watchers.push(await syncedWatcher(cluster, id, { ...ranges, initial: true, expiries: true }));
+        expect(watchers.at(-1)!.state).toEqual(watchers[0]!.state);
+      }
     }
-  }
-  await expectDelivery(watchers, third, keys, 'loaded');
-  cluster.wires.release();
-  await cluster.clock.advanceAsync(15_000);
-  const calls = vi.spyOn(cluster.nodes[ends[0]]!.parts!.cluster!.calls!, 'call');
-  await expectDelivery(watchers, third, keys, 'healed');
-  expect(calls.mock.calls.map(([, method]) => method)).not.toContain(PEER_METHOD.relay);
-});
+    await expectDelivery(watchers, third, keys, 'loaded');
+    cluster.wires.release();
+    await cluster.clock.advanceAsync(15_000);
+    const calls = vi.spyOn(cluster.nodes[ends[0]]!.parts!.cluster!.calls!, 'call');
+    await expectDelivery(watchers, third, keys, 'healed');
+    expect(calls.mock.calls.map(([, method]) => method)).not.toContain(PEER_METHOD.relay);
+  },
+);
 
 test('a watch skips a relay of an older release, and replaces one that dies', async () => {
   const { ids, keys } = await start(5);

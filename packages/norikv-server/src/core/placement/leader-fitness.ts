@@ -1,31 +1,14 @@
-import type { Clock, TimerHandle } from 'nori-io';
+import type { Clock } from 'nori-io';
 import type { Counter, Gauge, Meter } from 'nori-observe';
 import { hostOf } from '../../domain/cluster/hosts.js';
 import type { MetaState } from '../../domain/cluster/meta-state.js';
-import { asNodeError } from '../../domain/node-error.js';
-import type {
-  FitnessStatus,
-  Impairment,
-  PeerLinks,
-  ProbeRequest,
-  ProbeResponse,
-  Probes,
-  ReachedNode,
-  Standing,
-} from '../../ports/leader-fitness.js';
+import type { FitnessStatus, Impairment, ProbeRequest, ProbeResponse, Standing } from '../../ports/leader-fitness.js';
 import type { LoadSource } from '../../ports/load-reports.js';
 import type { Logger } from '../../ports/logger.js';
 import type { ReplicatedLog } from '../../ports/replicated-log.js';
-import type { ClusterDirectory } from '../cluster/cluster-directory.js';
+import { type LinkMonitor, OLDER_RELEASE } from '../cluster/link-monitor.js';
 import { DiskComparison } from './disk-comparison.js';
-import { LinkMonitor } from './link-monitor.js';
 
-const ROUND_MS = 500;
-const CALL_TIMEOUT_MS = 3_000;
-/** Shorter, so that a frozen target does not hold back the results for the others. */
-const INDIRECT_TIMEOUT_MS = 1_000;
-/** The third nodes that are asked in one round. */
-const INDIRECT_PROBERS = 3;
 /** A node that is impaired, or whose disk may be slow, probes all members once in this many rounds. */
 const SURVEY_ROUNDS = 3;
 /** A peer's penalty ends unless the peer repeats it within this time. */
@@ -40,10 +23,8 @@ export interface LeaderFitnessDependencies {
   readonly clock: Clock;
   readonly meter: Meter;
   readonly logger: Logger;
-  readonly directory: Pick<ClusterDirectory, 'nodeId' | 'presence'>;
   readonly state: () => MetaState;
-  readonly links: PeerLinks;
-  readonly probes: Probes;
+  readonly links: LinkMonitor;
   readonly source: Pick<LoadSource, 'syncs'>;
   readonly log: Pick<ReplicatedLog, 'isBlank' | 'awaitLeader'> & {
     readonly catchingUp: number;
@@ -52,9 +33,10 @@ export interface LeaderFitnessDependencies {
 }
 
 /**
- * Keeps a node from leading while another replica would lead better. It runs on every node, twice a second.
+ * Keeps a node from leading while another replica would lead better. It runs on every node, in each round of
+ * the {@link LinkMonitor}.
  *
- * 1. {@link LinkMonitor} and {@link DiskComparison} look for a symptom. Without one, the node sends nothing.
+ * 1. That monitor and {@link DiskComparison} look for a symptom. Without one, the node sends nothing.
  * 2. The node probes its peers, to learn whether the fault is its own.
  * 3. If it is, the node is *impaired*. It takes a penalty, which it repeats to all members in further probes.
  * 4. The Raft log moves each leadership to a replica with a lower penalty, and moves none back meanwhile.
@@ -67,53 +49,23 @@ export interface LeaderFitnessDependencies {
  */
 export class LeaderFitness {
   readonly #deps: LeaderFitnessDependencies;
-  readonly #nodeId: string;
   readonly #links: LinkMonitor;
   readonly #disk = new DiskComparison();
   readonly #linkCooldown: ImpairmentCooldown;
   readonly #diskCooldown: ImpairmentCooldown;
   readonly #impairedPeers = new Map<string, { readonly standing: Standing; readonly atMs: number }>();
   readonly #olderPeers = new Set<string>();
-  #standing: Standing;
-  #rounds = 0;
-  #timer: TimerHandle | undefined;
 
   constructor(deps: LeaderFitnessDependencies) {
     this.#deps = deps;
-    this.#nodeId = deps.directory.nodeId;
-    this.#links = new LinkMonitor(this.#nodeId, deps.links, deps.clock);
+    this.#links = deps.links;
     this.#linkCooldown = new ImpairmentCooldown('link', deps);
     this.#diskCooldown = new ImpairmentCooldown('disk', deps);
-    this.#standing = { nodeId: this.#nodeId, penalty: 0, waivesPacing: false };
-  }
-
-  start(): void {
-    const { clock } = this.#deps;
-    const dueMs = clock.monotonic() + ROUND_MS;
-    const run = (): void => {
-      this.start();
-      // One pause of the process must not outweigh all other rounds.
-      this.#runRound(Math.min(ROUND_MS, Math.max(0, clock.monotonic() - dueMs)));
-    };
-    this.#timer = clock.setTimer(ROUND_MS, run, { unref: true });
-  }
-
-  close(): void {
-    this.#timer?.cancel();
   }
 
   get status(): FitnessStatus {
     const impairments = [this.#linkCooldown, this.#diskCooldown].flatMap(({ impairment }) => impairment ?? []);
-    return { impairments, unreachable: this.#links.broken };
-  }
-
-  lacksLinkTo(nodeId: string): boolean {
-    return this.#links.isSuspected(nodeId) && this.#links.broken.includes(nodeId);
-  }
-
-  /** The members that do not respond to this node, whether or not others reach them. */
-  get silent(): readonly string[] {
-    return this.#links.missing;
+    return { impairments, unreachable: this.#links.others.filter((id) => this.#links.isBroken(id)) };
   }
 
   handleProbe({ requestedBy, ...standing }: ProbeRequest): ProbeResponse {
@@ -124,87 +76,50 @@ export class LeaderFitness {
     return { syncMs: this.#disk.syncMs, hostsMissing: this.#links.hostsMissing };
   }
 
-  /** Probes the nodes that do not respond to another one. */
-  async probeFor(requestedBy: string, targets: readonly string[]): Promise<ReachedNode[]> {
-    const reach = async (nodeId: string): Promise<ReachedNode[]> => {
-      const response = await this.#probe(nodeId, INDIRECT_TIMEOUT_MS, requestedBy);
-      const connectedMs = this.#deps.links.linkTo(nodeId)?.connectedMs ?? 0;
-      return response === undefined ? [] : [{ nodeId, connectedMs, hostsMissing: response.hostsMissing }];
-    };
-    return (await Promise.all(targets.map(reach))).flat();
+  onProbed(nodeId: string, response: ProbeResponse): void {
+    if (response === OLDER_RELEASE) this.#olderPeers.add(nodeId);
+    else this.#olderPeers.delete(nodeId);
+    if (response.syncMs === undefined || hostOf(nodeId) === hostOf(this.#links.standing.nodeId)) return;
+    this.#disk.notePeer(nodeId, response.syncMs, this.#deps.clock.monotonic());
   }
 
-  #runRound(lateMs: number): void {
-    const { clock, source, state } = this.#deps;
-    const nowMs = clock.monotonic();
-    const peers = [...state().nodes.keys()].filter((id) => id !== this.#nodeId);
-    this.#links.sample(peers);
-    this.#disk.sample(source.syncs(), lateMs, nowMs);
-    const before = this.#standing.penalty;
-    this.#standing = this.#judge(nowMs);
-    this.#applyStandings(peers, nowMs);
-    const { penalty } = this.#standing;
-    const isDue = ++this.#rounds % SURVEY_ROUNDS === 0 && (penalty > 0 || this.#disk.needsPeers);
-    const surveys = isDue || penalty !== before;
-    for (const id of peers) if (surveys || this.#links.isSuspected(id)) void this.#probe(id, CALL_TIMEOUT_MS);
-    this.#probeIndirectly(peers, nowMs);
-    if (surveys && penalty > 0) this.#startBlankGroups();
+  onRound(lateMs: number, survey: () => void): void {
+    const links = this.#links;
+    const nowMs = this.#deps.clock.monotonic();
+    this.#disk.sample(this.#deps.source.syncs(), lateMs, nowMs);
+    const before = links.standing.penalty;
+    links.standing = this.#judge(nowMs);
+    this.#applyStandings(nowMs);
+    const { penalty } = links.standing;
+    const isDue = links.round % SURVEY_ROUNDS === 0 && (penalty > 0 || this.#disk.needsPeers);
+    if (!isDue && penalty === before) return;
+    survey();
+    if (penalty > 0) this.#startBlankGroups();
   }
 
   #judge(nowMs: number): Standing {
-    const { blamed } = this.#links;
+    const { blamed, standing } = this.#links;
     const { isSlow, syncMs = 0, peersMs = 0 } = this.#disk;
     this.#linkCooldown.update(blamed.length > 0 ? describeLinks(blamed) : undefined, nowMs);
     this.#diskCooldown.update(isSlow ? describeDisk(syncMs, peersMs) : undefined, nowMs);
     return {
-      nodeId: this.#nodeId,
+      nodeId: standing.nodeId,
       penalty: Math.max(0, ...this.status.impairments.map(({ reason }) => PENALTIES[reason])),
       // A disk that is only busy with a backlog needs pacing in order to recover.
-      waivesPacing: isSlow && (this.#standing.waivesPacing || this.#deps.log.catchingUp === 0),
+      waivesPacing: isSlow && (standing.waivesPacing || this.#deps.log.catchingUp === 0),
     };
   }
 
-  #applyStandings(peers: readonly string[], nowMs: number): void {
-    const isImpaired = this.#standing.penalty > 0;
-    const standings = isImpaired ? [this.#standing] : [];
+  #applyStandings(nowMs: number): void {
+    const { standing: own } = this.#links;
+    const isImpaired = own.penalty > 0;
+    const standings = isImpaired ? [own] : [];
     for (const [id, { standing, atMs }] of this.#impairedPeers) {
       if (nowMs - atMs > STANDING_LIFETIME_MS) this.#impairedPeers.delete(id);
       else standings.push(standing);
     }
     // An older release would keep returning leaderships. Any other node offers one only as a last resort.
-    this.#deps.log.setStandings(standings, isImpaired && peers.some((id) => this.#olderPeers.has(id)));
-  }
-
-  /** Resolves with undefined if the node does not respond. */
-  async #probe(nodeId: string, timeoutMs: number, requestedBy = ''): Promise<ProbeResponse | undefined> {
-    const { clock, links, probes } = this.#deps;
-    if (links.linkTo(nodeId) === undefined) return undefined;
-    const response = await probes.probe(nodeId, { ...this.#standing, requestedBy }, timeoutMs).catch(olderResponse);
-    if (response === undefined) return undefined;
-    this.#links.clear(nodeId);
-    if (response === OLDER_RELEASE) this.#olderPeers.add(nodeId);
-    else this.#olderPeers.delete(nodeId);
-    const { syncMs } = response;
-    if (syncMs !== undefined && this.#isOnOtherHost(nodeId)) this.#disk.notePeer(nodeId, syncMs, clock.monotonic());
-    return response;
-  }
-
-  #probeIndirectly(peers: readonly string[], nowMs: number): void {
-    const { directory, probes } = this.#deps;
-    const { missing } = this.#links;
-    const targets = missing.filter((id) => ['alive', 'suspect'].includes(directory.presence(id)));
-    if (targets.length === 0) return;
-    const others = peers.filter((id) => this.#isOnOtherHost(id) && !missing.includes(id));
-    const count = Math.min(INDIRECT_PROBERS, others.length);
-    for (let i = 0; i < count; i++) {
-      // Evenly spaced, because neighbours in the list tend to share a host or a zone, and so the fault.
-      const via = others[(this.#rounds + Math.floor((i * others.length) / count)) % others.length]!;
-      const confirm = (reached: readonly ReachedNode[]): void => {
-        for (const node of reached) this.#links.confirm(via, node, nowMs);
-      };
-      // The next round asks again.
-      probes.probeIndirectly(via, targets, CALL_TIMEOUT_MS).then(confirm, () => {});
-    }
+    this.#deps.log.setStandings(standings, isImpaired && this.#links.others.some((id) => this.#olderPeers.has(id)));
   }
 
   /** All nodes expect a group's preferred leader to start it on first use, and only a started group can move. */
@@ -212,16 +127,7 @@ export class LeaderFitness {
     const { log, state } = this.#deps;
     for (const group of state().groupIds()) if (log.isBlank(group)) log.awaitLeader(group)?.catch(() => {});
   }
-
-  #isOnOtherHost(nodeId: string): boolean {
-    return hostOf(nodeId) !== hostOf(this.#nodeId);
-  }
 }
-
-const OLDER_RELEASE: ProbeResponse = { hostsMissing: 0 };
-
-const olderResponse = (error: unknown): ProbeResponse | undefined =>
-  asNodeError(error).code === 'UNIMPLEMENTED' ? OLDER_RELEASE : undefined;
 
 const describeLinks = (nodeIds: readonly string[]): string =>
   `it has no link to ${nodeIds.length === 1 ? 'node' : 'nodes'} ${nodeIds.toSorted().join(', ')}`;

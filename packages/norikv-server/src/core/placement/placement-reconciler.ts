@@ -15,11 +15,11 @@ import { FAILOVER_MS, SLOW_FAILOVER_MS } from '../../domain/timing.js';
 import type { GroupControl } from '../../ports/group-control.js';
 import type { PeerLag, ReplicatedLog } from '../../ports/replicated-log.js';
 import { type DowntimeDependencies, DowntimeTracker } from '../cluster/downtime-tracker.js';
+import type { LinkMonitor } from '../cluster/link-monitor.js';
 import type { MetaPlacement } from '../cluster/meta-placement.js';
 import { PeriodicTask, type PeriodicTaskDependencies } from '../cluster/periodic-task.js';
 import type { MetaClient } from '../meta/meta-client.js';
 import { sleepUnref } from '../time/waiting.js';
-import type { LeaderFitness } from './leader-fitness.js';
 import type { LeaderPolicy } from './leader-policy.js';
 import type { LoadReporter } from './load-reporter.js';
 import { SlowNodes, type SlowNodesOptions } from './slow-nodes.js';
@@ -44,7 +44,7 @@ export interface ControllableLog extends ReplicatedLog {
 
 export interface LeaderPlacer {
   readonly policy: LeaderPolicy;
-  readonly fitness: LeaderFitness;
+  readonly links: LinkMonitor;
   /** Undefined if the policy needs no reports. */
   readonly reporter: LoadReporter | undefined;
 }
@@ -106,7 +106,7 @@ export class PlacementReconciler extends PeriodicTask {
     this.#slowNodes = new SlowNodes(deps);
     deps.directory.addUnresponsiveTest(
       (id) =>
-        deps.leaders?.fitness.lacksLinkTo(id) === true || (this.#downtime.downtimeMs(id) ?? 0) >= UNRESPONSIVE_AFTER_MS,
+        deps.leaders?.links.isBroken(id) === true || (this.#downtime.downtimeMs(id) ?? 0) >= UNRESPONSIVE_AFTER_MS,
     );
   }
 

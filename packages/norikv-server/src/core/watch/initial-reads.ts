@@ -102,9 +102,7 @@ export class InitialReads {
   ): Promise<ForwardedResult | undefined> {
     const timeoutMs = Math.max(1, Math.ceil(deadlineMs - this.#deps.clock.monotonic()));
     const body = encodeForwarded({ timeoutMs, operation });
-    const [result] = decodeResults(
-      await this.#deps.routes!.call({ target, method: PEER_METHOD.forward, body, timeoutMs }),
-    );
+    const [result] = decodeResults(await this.#deps.routes!.poll(target, PEER_METHOD.forward, body, timeoutMs));
     if (result?.kind === 'failed') throw result.error;
     return result;
   }

@@ -31,7 +31,7 @@ export interface ReplicaClientDependencies {
   readonly clock: Clock;
   readonly peers: Pick<GroupPeers, 'nodeId' | 'membersOf'>;
   /** Undefined: there are no other nodes. */
-  readonly routes: Pick<PeerRoutes, 'call' | 'probe'> | undefined;
+  readonly routes: Pick<PeerRoutes, 'call' | 'poll'> | undefined;
 }
 
 /** Waits for its turn to read from a node. */
@@ -128,7 +128,7 @@ export class ReplicaClient {
   #call(nodeId: string, request: ChangesRequest, timeoutMs: number): Promise<Uint8Array> {
     const { routes } = this.#deps;
     if (routes === undefined) throw new NodeError('UNAVAILABLE', 'This node has no peers.');
-    const call = { target: nodeId, method: PEER_METHOD.readChanges, body: encodeChangesRequest(request), timeoutMs };
-    return request.step === 'read' ? routes.call(call) : routes.probe(call);
+    const send = request.step === 'read' ? 'poll' : 'call';
+    return routes[send](nodeId, PEER_METHOD.readChanges, encodeChangesRequest(request), timeoutMs);
   }
 }

@@ -1,7 +1,7 @@
 import { FAILOVER_MS } from '../../domain/timing.js';
 import type { Problem } from '../../ports/monitoring.js';
 import { detectConditions } from './checks.js';
-import type { Condition } from './condition.js';
+import type { Condition, ProblemCode } from './condition.js';
 import type { HealthInput } from './health-input.js';
 import { hostMembers } from './host-status.js';
 
@@ -13,6 +13,8 @@ const SAMPLE_INTERVAL_MS = 1000;
 const PENDING_MS = FAILOVER_MS;
 /** How long a condition is still reported after it was last detected. */
 const RESOLVE_MS = 15_000;
+/** These describe which nodes are up, so they are listed only while they are true. */
+const CURRENT_ONLY: readonly ProblemCode[] = ['NODE_AWAY', 'WORKER_AWAY', 'NO_LEADER', 'FEW_COPIES'];
 /** A node is flapping if it became unreachable this many times within `FLAPS_MS`. */
 const FLAPS = 3;
 const FLAPS_MS = 10 * 60_000;
@@ -85,11 +87,14 @@ export class ConditionEvaluator {
 
   /** Critical problems first, then oldest first. */
   get problems(): Problem[] {
-    const reported = [...this.#seen.values()].filter(({ sinceMs, lastMs }) => lastMs - sinceMs >= PENDING_MS);
+    const latestMs = this.#input.at(-1)?.monotonicMs;
+    const reported = [...this.#seen.values()].filter(
+      ({ condition, sinceMs, lastMs }) =>
+        lastMs - sinceMs >= PENDING_MS && (lastMs === latestMs || !CURRENT_ONLY.includes(condition.code)),
+    );
     const flapping = new Set(
       reported.flatMap(({ condition }) => (condition.code === 'NODE_FLAPS' ? [condition.subject] : [])),
     );
-    const latestMs = this.#input.at(-1)?.monotonicMs;
     // NODE_FLAPS is only a warning, so it must not hide that the node is dead.
     return reported
       .filter(

@@ -103,10 +103,24 @@ test('reports a dead node from the time it went down, and ignores a brief outage
 
 test('a problem that has ended says so while it stays listed', () => {
   const adviceAfter = (seconds: number) =>
-    diagnose(seconds, (second) => (second < 10 ? clusterOf(['alive', 'alive', 'dead']) : {}))[0]?.advice;
-  expect(adviceAfter(10)).toMatch(/^Check the process/);
-  expect(adviceAfter(11)).toMatch(/^This node no longer detects it\. If it returns: Check the process/);
+    diagnose(seconds, (second) => (second < 10 ? { measures: { diskFreeBytes: 4e9 } } : {}))[0]?.advice;
+  expect(adviceAfter(10)).toMatch(/^Free disk space/);
+  expect(adviceAfter(11)).toMatch(/^This node no longer detects it\. If it returns: Free disk space/);
   expect(adviceAfter(30)).toBeUndefined();
+});
+
+test.each([
+  [
+    ['alive', 'alive', 'left'],
+    ['NODE_AWAY', 'FEW_COPIES'],
+  ],
+  [
+    ['alive', 'dead', 'dead'],
+    ['NODE_AWAY', 'NODE_AWAY', 'NO_LEADER'],
+  ],
+])('the problems of nodes that are %j end when they are back, and return without delay', (states, codes) => {
+  const input = (second: number) => (second === 10 ? {} : clusterOf(states));
+  expect([10, 11, 12].map((seconds) => codesOf(seconds, input))).toEqual([codes, [], codes]);
 });
 
 test('reports a flapping node as NODE_FLAPS', () => {

@@ -13,6 +13,7 @@ import { placement } from './placement.mjs';
 import { restore } from './restore.mjs';
 import { sdks } from './sdks.mjs';
 import { snapshots } from './snapshots.mjs';
+import { start } from './start.mjs';
 import { storage } from './storage.mjs';
 import { targets } from './targets.mjs';
 import { transact } from './transact.mjs';
@@ -28,6 +29,7 @@ export const SUITES = {
   failover,
   'after-idle': afterIdle,
   'one-group': oneGroup,
+  start,
   targets,
   ycsb,
   placement,

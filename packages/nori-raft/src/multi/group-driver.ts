@@ -261,6 +261,11 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     this.#host.scheduler.wake(this);
   }
 
+  campaignIfPreferred(): void {
+    if (this.preferredLeader !== this.replicaId || this.leader !== 0 || this.role === 'candidate') return;
+    if (this.failure === undefined && !this.avoidsLeading && !this.#host.candidacy.avoidsElections) this.campaign();
+  }
+
   prefer(replicaId: number): void {
     if (this.preferredLeader === replicaId) return;
     this.preferredLeader = replicaId;

@@ -151,6 +151,11 @@ export interface RaftGroup<Result = unknown> {
    * @throws RaftError RAFT_NOT_LEADER
    */
   transferLeader(to: number): void;
+  /**
+   * Asks for pre-votes now, if this replica is the preferred leader, knows no leader and does not avoid elections. It
+   * does nothing while a promise keeps the replica from voting.
+   */
+  campaignIfPreferred(): void;
   /** Sets the node of a replica. */
   setPeer(replicaId: number, node: NodeId): void;
   /** Changes `preferredLeader`. 0 means no preference. */

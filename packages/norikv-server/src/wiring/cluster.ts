@@ -33,6 +33,7 @@ import { MetaGroup } from '../core/meta/meta-group.js';
 import { ContactMonitor } from '../core/monitoring/contact-monitor.js';
 import type { LeaderFitness } from '../core/placement/leader-fitness.js';
 import { PlacementReconciler } from '../core/placement/placement-reconciler.js';
+import { abortable } from '../core/time/waiting.js';
 import type { UserService } from '../core/users/user-service.js';
 import type { PeerRoutes } from '../core/watch/peer-routes.js';
 import { META_GROUP, SHARD_COUNT } from '../domain/cluster/groups.js';
@@ -54,7 +55,7 @@ import { leaderPlacement } from './leader-placement.js';
 import { contactHandler, monitorLinks } from './links.js';
 import { advertisedAddresses, checkDescriptorSize, initialDescriptor, resolveWildcard } from './local-descriptor.js';
 import { makeTransport, openGossip, validAddresses } from './peer-links.js';
-import { pause, requestJoin } from './request-join.js';
+import { requestJoin } from './request-join.js';
 import type { StoreCluster } from './store.js';
 
 /**
@@ -475,7 +476,17 @@ export class ClusterRuntime {
     const isKnown = this.#meta.state.nodes.has(this.#directory.nodeId);
     if (this.#bootstrap.initialMembers === undefined && !isKnown) await this.#join(signal);
     this.#startReconcilers(load);
-    while (this.#meta.state.settings === undefined) await pause(this.#options.clock, signal);
+    await abortable(this.#whenFormed(), signal);
+  }
+
+  async #whenFormed(): Promise<void> {
+    while (this.#meta.state.settings === undefined) {
+      let unsubscribe!: () => void;
+      await new Promise<void>((resolve) => {
+        unsubscribe = this.#meta.onChange(resolve);
+      });
+      unsubscribe();
+    }
   }
 
   #startReconcilers(load: LoadSource): void {
@@ -595,7 +606,10 @@ export class ClusterRuntime {
 
   #onPeerEvent(event: PeerEvent): void {
     if (event.type === 'connected' && this.#transport?.isApplicant(event.peer)) return;
-    if (event.type === 'connected' && event.lane === 'control') this.#options.onPeerConnected();
+    if (event.type === 'connected' && event.lane === 'control') {
+      this.#options.onPeerConnected();
+      this.#log?.firstElections.onPeerConnected();
+    }
     this.#quarantine?.onPeerEvent(event);
     if (event.type === 'refused' && event.tlsProblem === undefined) this.#refusals.handle(event);
   }

@@ -105,7 +105,7 @@ const none = (): undefined => undefined;
 const emptyMeta = (clock: Clock): Promise<MetaGroup> =>
   MetaGroup.open({ load: async () => undefined, save: async () => {} }, clock);
 
-export const pause = async (clock: Clock, signal: AbortSignal): Promise<void> => {
+const pause = async (clock: Clock, signal: AbortSignal): Promise<void> => {
   signal.throwIfAborted();
   await new Promise<void>((resolve) => clock.setTimer(POLL_INTERVAL_MS, resolve));
   signal.throwIfAborted();

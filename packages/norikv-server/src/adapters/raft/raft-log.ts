@@ -26,6 +26,7 @@ import type { EntryTimeline } from '../../ports/trace.js';
 import type { BallastedStorage } from './ballasted-storage.js';
 import { CatchUpMonitor } from './catch-up-monitor.js';
 import { CopyPace } from './copy-pace.js';
+import { FirstElections } from './first-elections.js';
 import { InFlightBudget } from './in-flight-budget.js';
 import { LeaderWaiters } from './leader-waiters.js';
 import { MissingVoters } from './missing-voters.js';
@@ -103,6 +104,7 @@ export class RaftLog implements ReplicatedLog {
   });
   /** Called about twice a second while the other leaders should limit their writes to this node's groups. */
   onWriteLimit: (bytesPerSecond: number) => void = () => {};
+  readonly firstElections: FirstElections;
   readonly #deps: RaftLogDependencies;
   readonly #leaderWaiters: LeaderWaiters;
   readonly #creating = new Map<GroupId, Promise<void>>();
@@ -137,6 +139,7 @@ export class RaftLog implements ReplicatedLog {
 
   constructor(deps: RaftLogDependencies) {
     this.#deps = deps;
+    this.firstElections = new FirstElections(deps.clock, (group) => this.#multi.group(group));
     this.#leaderWaiters = new LeaderWaiters(deps.clock);
     const { clock, meter, logger, pacingFloorPercent: floorPercent = PACING_FLOOR_PERCENT } = deps;
     this.#pacer = new WritePacer({ clock, meter, logger, floorPercent, onCredit: () => this.#wakeHeldWrites() });
@@ -205,6 +208,7 @@ export class RaftLog implements ReplicatedLog {
       entriesReplayed += Math.max(0, storage.log(group).lastIndex() - applied);
     }
     await Promise.all([...groups].map((group) => this.#openReplica(group)));
+    if (this.#open) this.firstElections.start(this.#multi.groups);
     this.#scheduleSample();
     // Do not wait for groups with other voters: they may have no leader for a long time.
     await Promise.all([...groups].filter((group) => this.#isOnlyVoter(group)).map((group) => this.#awaitReplay(group)));
@@ -492,7 +496,10 @@ export class RaftLog implements ReplicatedLog {
         this.#budget.releaseGroup(group);
         this.#wakeHeldWrites();
       }
-      if (event.leader !== 0) this.#leaderWaiters.settle(group);
+      if (event.leader !== 0) {
+        this.#leaderWaiters.settle(group);
+        this.firstElections.onLeader(group);
+      }
       this.#deps.onLeadersChanged(group);
     } else if (event.type === 'raft.snapshot_installed') {
       (event.groupId === META_GROUP ? this.#metaSnapshots : this.#dataSnapshots).inc();
@@ -517,6 +524,7 @@ export class RaftLog implements ReplicatedLog {
   #end(): void {
     this.#open = false;
     this.#sampleTimer?.cancel();
+    this.firstElections.close();
     this.#pacer.close();
     this.#leaderWaiters.settleAll();
   }

@@ -13,6 +13,7 @@ import { type ResolvedSeed, silentSeeds } from '../../domain/cluster/seeds.js';
 import { StartupError } from '../../domain/startup-error.js';
 import type { Identity, IdentityStore } from '../../ports/identity.js';
 import type { Logger } from '../../ports/logger.js';
+import { within } from '../time/waiting.js';
 import type { ClusterDirectory, SeenNode } from './cluster-directory.js';
 
 const POLL_INTERVAL_MS = 200;
@@ -62,8 +63,8 @@ export interface BootstrapResult {
  * - Without gossip, a blank node bootstraps a cluster of one.
  * - A node that belongs to a cluster, or is joining one, contacts its seeds briefly. If it finds only another cluster,
  *   it fails with `CLUSTER_MISMATCH`, unless it is a member at its registered address.
- * - Any other node polls its seeds and carries out the steps of `nextStep` (domain/cluster/bootstrap.ts), until it has
- *   bootstrapped a cluster with them or has found one to join.
+ * - Any other node polls its seeds, also after each change in gossip, and carries out the steps of `nextStep`
+ *   (domain/cluster/bootstrap.ts), until it has bootstrapped a cluster with them or has found one to join.
  *
  * An accepted proposal and a completed bootstrap are durable before they are announced. A join is only decided here:
  * `requestJoin` checks the node's id, and `ClusterRuntime.start` proposes the node to the meta group.
@@ -86,17 +87,28 @@ export class ClusterBootstrap {
 
   /** Resolves when the node's cluster is known. @throws StartupError if it can neither bootstrap nor join one */
   async run(): Promise<BootstrapResult> {
-    const { identityStore, directory } = this.#deps;
+    const { clock, identityStore, directory, signal } = this.#deps;
     if (directory.membership === undefined) return this.#bootstrapAlone();
     const { identity } = identityStore;
     if (identity !== undefined && identity.phase !== 'accepted') return this.#rejoin(identity);
     // It gossips only with its own workers.
     if (this.#deps.join.length === 0) return this.#bootstrapAlone();
     if (identity?.phase === 'accepted') this.#announceAccepted(identity);
-    for (;;) {
-      const result = await this.#step();
-      if (result !== undefined) return result;
-      await this.#sleep();
+    let wake = (): void => {};
+    const unsubscribe = directory.onChange(() => wake());
+    try {
+      for (;;) {
+        const changed = new Promise<void>((resolve) => {
+          wake = resolve;
+        });
+        const result = await this.#step();
+        if (result !== undefined) return result;
+        signal.throwIfAborted();
+        await within(clock, POLL_INTERVAL_MS, changed);
+        signal.throwIfAborted();
+      }
+    } finally {
+      unsubscribe();
     }
   }
 
@@ -233,6 +245,8 @@ export class ClusterBootstrap {
       case 'accept':
         await identityStore.saveIdentity({ ...step.proposal, phase: 'accepted', ...this.#groups });
         this.#announceAccepted(step.proposal);
+        // A join delivers the announcement at once, instead of with the next round of gossip.
+        this.#joinSeeds(join);
         return this.#step();
       case 'form':
         await identityStore.saveIdentity({ ...step.proposal, phase: 'formed' });

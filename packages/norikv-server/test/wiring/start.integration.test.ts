@@ -1,0 +1,60 @@
+// The waits of a starting cluster, on real nodes in virtual time.
+import { afterEach, expect, test } from 'vitest';
+import { ELECTION_MS, ELECTION_TIMEOUT_MS } from '../../src/domain/timing.js';
+import { isReady, VirtualCluster } from './virtual-cluster.js';
+
+const IDS = ['n1', 'n2', 'n3'];
+const KEYS = Array.from({ length: 24 }, (_, i) => `key${i}`);
+
+let cluster: VirtualCluster;
+
+afterEach(() => cluster.close());
+
+const replicasOf = (id) => [...(cluster.nodes[id].parts.opened?.log.observedReplicas() ?? [])];
+const hasLeader = ({ leaderNode }) => leaderNode !== undefined;
+
+const timeUntil = async (holds) => {
+  const startMs = cluster.clock.monotonic();
+  await cluster.until(holds, 5);
+  return cluster.clock.monotonic() - startMs;
+};
+
+const withData = async (size = 3) => {
+  cluster = new VirtualCluster(size, 6, { leaderPlacement: 'spread' });
+  await cluster.bootstrap();
+  await cluster.put('n1', KEYS);
+  await cluster.clock.advanceAsync(1_000);
+};
+
+const restart = (id) => cluster.start(id, { disk: cluster.nodes[id].kill() });
+
+test.each([['n1'], ['n3']])('a new cluster waits for no election timeout if %s opens its log first', async (first) => {
+  cluster = new VirtualCluster(3, 6);
+  for (const id of IDS) cluster.start(id).syncMs = id === first ? 2 : 6;
+  await cluster.until(() => IDS.every((id) => replicasOf(id).length > 0), 5);
+  expect(await timeUntil(() => IDS.every((id) => isReady(cluster.nodes[id])))).toBeLessThan(ELECTION_TIMEOUT_MS / 2);
+});
+
+test('a restarted cluster elects its leaders as soon as its promises have ended, and no earlier', async () => {
+  await withData();
+  const terms = replicasOf('n1').map(({ groupId, term }) => [groupId, term + 1]);
+  cluster.close();
+  for (const id of IDS) restart(id);
+  await cluster.until(() => IDS.every((id) => replicasOf(id).length === 7), 5);
+  expect(await timeUntil(() => replicasOf('n1').some(hasLeader))).toBeGreaterThan(ELECTION_MS - 50);
+  expect(await timeUntil(() => replicasOf('n1').every(hasLeader))).toBeLessThan(100);
+  expect(replicasOf('n1').map(({ groupId, term }) => [groupId, term])).toEqual(expect.arrayContaining(terms));
+});
+
+test('a preferred leader that restarts does not disturb its successors', async () => {
+  await withData();
+  const disk = cluster.nodes.n1.kill();
+  await cluster.clock.advanceAsync(5_000);
+  // It asks for votes, but hears from no leader.
+  for (const id of ['n2', 'n3']) cluster.net.block(id, 'n1', 'refused');
+  const terms = () => replicasOf('n2').map(({ term }) => term);
+  const before = terms();
+  cluster.start('n1', { disk });
+  await cluster.clock.advanceAsync(6_000);
+  expect(terms()).toEqual(before);
+});

@@ -5,6 +5,7 @@ import { expect, test } from 'vitest';
 import { loadConfig } from '../../src/config/load.js';
 import { type InspectingHost, type RunningNode, startNodeOn } from '../../src/node.js';
 import { silentLogger } from '../../src/ports/logger.js';
+import { Subsystems } from '../../src/wiring/subsystems.js';
 import { systemHost } from '../../src/wiring/system-host.js';
 
 const FAILURE = new Error('Injected failure');
@@ -55,4 +56,22 @@ test.each([
   await expect(start(fs, steps, failing)).rejects.toBe(FAILURE);
   expect(steps).toEqual(expected);
   await (await start(fs, [])).stop('test');
+});
+
+test.each([
+  [true, ['background', 'first reader', 'second reader', 'background done', 'store']],
+  [false, ['background', 'background done', 'first reader', 'second reader', 'store']],
+])('subsystems close by stage, and the store waits for background work (graceful: %s)', async (isGraceful, order) => {
+  const steps: string[] = [];
+  const step = (name: string) => (): void => void steps.push(name);
+  const background = async (): Promise<void> => {
+    steps.push('background');
+    await new Promise(setImmediate);
+    steps.push('background done');
+  };
+  const subsystems = new Subsystems();
+  subsystems.add({ close: { store: step('store'), readers: step('first reader') } });
+  subsystems.add({ close: { readers: step('second reader'), background } });
+  await subsystems.close({ isGraceful, sinceMs: 0 });
+  expect(steps).toEqual(order);
 });

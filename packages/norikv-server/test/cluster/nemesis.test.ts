@@ -116,8 +116,9 @@ test.each(NODES)(
       if (rounds % ROUNDS_PER_CLUSTER === 0) {
         await cluster?.close();
         const at = rounds / ROUNDS_PER_CLUSTER;
-        // Every third cluster of a soak has no workers. Every second has `spread`, with which the long form begins.
-        await startCluster(nodes, at % 3 === 2 ? 1 : 2, at % 2 === (IS_LONG ? 0 : 1));
+        // Every third cluster of a soak has no workers, or with one group has them. Every second has `spread`, with
+        // which the long form begins.
+        await startCluster(nodes, (GROUPS === '1' ? [1, 1, 2] : [2, 2, 1])[at % 3], at % 2 === (IS_LONG ? 0 : 1));
       }
       await recordedRound(cluster!, seed + rounds, `${nodes}-nodes-seed-${seed + rounds}`);
       rounds++;

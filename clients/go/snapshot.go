@@ -54,8 +54,8 @@ type snapshotView struct {
 // It fails with [ErrResourceExhausted] if too many are open, and with [ErrUnimplemented] if a node is too old.
 func (c *Client) Snapshot(ctx context.Context) (*Snapshot, error) { return c.snapshot(ctx, "", false) }
 
-// SnapshotPrefix is like [Client.Snapshot], for the keys with a prefix. Other reads fail with [ErrInvalidArgument]. With
-// a whole hash tag in the prefix, the snapshot needs only that tag's Raft group.
+// SnapshotPrefix is like [Client.Snapshot], for the keys with a prefix. Other reads fail with [ErrInvalidArgument].
+// With a whole hash tag in the prefix, the snapshot needs only that tag's Raft group.
 func (c *Client) SnapshotPrefix(ctx context.Context, prefix string) (*Snapshot, error) {
 	if len(prefix) > keyBytesMax {
 		return nil, invalid("The prefix has %d bytes; the limit is %d", len(prefix), keyBytesMax)

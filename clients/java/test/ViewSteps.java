@@ -27,8 +27,8 @@ final class ViewSteps {
   JsonObject execute(NoriClient db) {
     var response = new JsonObject();
     if (request.get("op").getAsString().equals("snapshot")) {
-      var prefix = request.get("prefix");
-      try (NoriSnapshot snapshot = prefix == null ? db.snapshot() : db.snapshotPrefix(ConformanceDriver.bytes(prefix))) {
+      byte[] prefix = request.has("prefix") ? ConformanceDriver.bytes(request.get("prefix")) : null;
+      try (NoriSnapshot snapshot = prefix == null ? db.snapshot() : db.snapshotPrefix(prefix)) {
         response.add("results", run(snapshot));
       }
       return response;

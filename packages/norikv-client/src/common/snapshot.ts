@@ -68,7 +68,7 @@ export class SnapshotView {
     const own = this.#prefix;
     if (hasPrefix(prefix, own) || (hasPrefix(start, own) && hasPrefix(end, own))) return;
     throw invalidArgument(
-      "The range reaches outside the snapshot's prefix. Give the scan that prefix, or open a snapshot with a shorter one",
+      "The range reaches outside the snapshot's prefix. Give the scan that prefix, or open a wider snapshot",
     );
   }
 

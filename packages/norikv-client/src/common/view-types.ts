@@ -54,15 +54,15 @@ interface Reads<Meta, Options, More, Get = Options> {
 /** Options of `snapshot`. The deadline and the signal apply only to opening it. */
 export interface SnapshotOptions extends OperationOptions {
   /**
-   * Limits the snapshot to the keys with this prefix. Other reads fail with `INVALID_ARGUMENT`. With a whole hash tag in
-   * it, the snapshot needs only that tag's Raft group.
+   * Limits the snapshot to the keys with this prefix. Other reads fail with `INVALID_ARGUMENT`. With a whole hash tag
+   * in it, the snapshot needs only that tag's Raft group.
    */
   readonly prefix?: Bytes | undefined;
 }
 
 /**
- * All keys, or those with a prefix, at one instant. It ends with `close`, which `await using` calls, or a minute after its last read. Reads fail
- * with `COMPACTED` if the cluster has ended or lost it.
+ * All keys, or those with a prefix, at one instant. It ends with `close`, which `await using` calls, or a minute after
+ * its last read. Reads fail with `COMPACTED` if the cluster has ended or lost it.
  */
 export interface Snapshot
   extends Reads<Omit<GetResult, 'value'>, OperationOptions, Pick<KeyScanOptions, 'withExpiry'>>,

@@ -157,9 +157,9 @@ export const DIRECTED_SNAPSHOT_MUTANTS: readonly DirectedMutant[] = [
     patch('core/snapshots/snapshot-cuts', 'freezes.onExpired(cut, reject)', 'false'),
   ),
   directed(
-    'snapshot-freezes-for-a-silent-leader',
-    waits('falls silent'),
-    'Each attempt freezes the others again for a silent leader.',
+    'snapshot-retries-with-a-silent-leader',
+    waits('a freeze expires under writes'),
+    'Each attempt delays the others again for a silent leader.',
     patch('core/snapshots/snapshot-cuts', 'this.#hasFailed = true;', ''),
   ),
   directed(

@@ -25,15 +25,19 @@ class Stage {
   readonly #caller: Caller;
   readonly #histories;
 
-  constructor(sim: Simulation, rng: Rng, caller: Caller) {
+  /** @param isTagged whether each key has a hash tag, so that a scan of it reads one group */
+  constructor(sim: Simulation, rng: Rng, caller: Caller, isTagged: boolean) {
     this.sim = sim;
     this.rng = rng;
     this.#caller = caller;
     this.#histories = sim.transactions!.histories;
+    const untaggedKeyIn = (group: number, prefix: string): string => {
+      for (let i = 0; ; i++) if (groupOf(sim, `${prefix}${group}.${i}.`) === group) return `${prefix}${group}.${i}.`;
+    };
     this.history = this.#histories.fresh((prefix) =>
       dataGroups(sim)
         .slice(0, 3)
-        .map((group) => historyKeyIn(sim, group, prefix)),
+        .map((group) => (isTagged ? historyKeyIn(sim, group, prefix) : untaggedKeyIn(group, prefix))),
     );
   }
 
@@ -202,11 +206,11 @@ const SCHEDULES: Readonly<Record<string, (stage: Stage, keys: readonly string[])
   'a follower shows a write that its leader has not applied': (stage, keys) =>
     Promise.all([
       stage.delayApplies(keys[0], DELAY_MS),
-      stage.putDuringScan(keys).then((writes) => Promise.all([stage.snapshot(), stage.snapshotOf(keys[0]), ...writes])),
+      stage.putDuringScan(keys).then((writes) => Promise.all([stage.snapshot(), ...writes])),
     ]),
   'a cut meets an undecided part': (stage, [a, , c]) =>
     Promise.all([
-      stage.pauseAfter('prepare', c, DELAY_MS, () => Promise.all([stage.snapshot(), stage.snapshotOf(a)])),
+      stage.pauseAfter('prepare', c, DELAY_MS, () => stage.snapshot()),
       stage.txn({ writes: [stage.value(a), stage.value(c)] }),
     ]),
   'a cut meets a decided delete': async (stage, [a, , c]) => {
@@ -221,6 +225,14 @@ const SCHEDULES: Readonly<Record<string, (stage: Stage, keys: readonly string[])
       stage.pauseAfter('decide', a, DELAY_MS, async () => {}),
       stage.txn({ writes: [stage.value(a), stage.value(c)] }).then(() => stage.snapshotOf(a)),
     ]),
+  'a prefix is pinned while its checked key is due': async (stage, [a, , c]) => {
+    await stage.put(a, 40);
+    await Promise.all([
+      stage.loseAppends(c, 2 * DELAY_MS),
+      stage.txn({ checks: [{ key: a, is: 'present' }], writes: [stage.value(c)] }),
+      stage.after(50, () => Promise.all([stage.snapshotOf(a).then(() => stage.snapshot()), stage.snapshot()])),
+    ]);
+  },
   'a mirror is built before a decided put is resolved': (stage, keys) =>
     Promise.all([
       stage.pauseAfter('decide', keys[0], 3 * DELAY_MS, () =>
@@ -232,11 +244,7 @@ const SCHEDULES: Readonly<Record<string, (stage: Stage, keys: readonly string[])
     await stage.put(a, 40);
     const read = async () => {
       await stage.after(50, () => stage.advanceTime(a));
-      await Promise.all([
-        stage.snapshot(),
-        stage.snapshotOf(a),
-        stage.transact(({ reader }) => reader.get(c).then(() => reader.get(a))),
-      ]);
+      await Promise.all([stage.snapshot(), stage.transact(({ reader }) => reader.get(c).then(() => reader.get(a)))]);
     };
     await Promise.all([
       stage.loseAppends(c, 2 * DELAY_MS),
@@ -335,7 +343,7 @@ const viewsScheduled = async (sim: Simulation, rng: Rng): Promise<void> => {
   const caller = sim.callers.find(({ kind }) => kind === 'sdk');
   if (caller === undefined || sim.coverage['schedule completed']) return;
   for (const [name, schedule] of Object.entries(SCHEDULES)) {
-    const stage = new Stage(sim, rng, caller);
+    const stage = new Stage(sim, rng, caller, name.startsWith('a prefix'));
     // This waits out the coordinator's rest after a slow cut, and wakes the groups.
     await stage.snapshot();
     await stage.after(200, () => Promise.all(stage.history.keys.map((key) => stage.delete(key))));

@@ -169,15 +169,21 @@ test('on an idle cluster, an attempt ends when its silent leader is replaced', a
 
 test('an attempt ends when a freeze expires under writes, and the gate opens', async () => {
   c = await SnapshotCluster.launch('spread');
-  const [coordinator, slow, other] = GROUPS.map(c.leaderOf);
+  const [coordinator, silent, other] = GROUPS.map(c.leaderOf);
   await c.settle(c.openAndClose());
   const released = vi.spyOn(c.memberOf(coordinator), 'release');
-  c.wires.hold(slow, coordinator, 600);
+  c.partition(silent, c.othersOf(silent));
   const opening = c.opening(coordinator);
   await c.pass(20);
   void c.writing([putOf(c.keyIn(1), 'x')], coordinator);
   await c.pass(260);
   expect(released).toHaveBeenCalledWith(expect.objectContaining(ABORT));
+  // The next attempt delays nothing before all leaders have responded.
+  await c.pass(100);
+  const entered = vi.fn((leave) => leave());
+  void c.storeOf(other).validations.enter().then(entered);
+  await c.pass(1);
+  expect(entered).toHaveBeenCalled();
   await c.settle(opening);
 
   await c.settle(c.memberOf(other).freeze({ cut: 'abandoned' }));

@@ -20,6 +20,6 @@ export const checkRangeIn = (prefix: Uint8Array | undefined, { lower, upper, upp
   const endsInside = end === undefined || (upper !== undefined && compareKeys(upper, end) < (upperExclusive ? 1 : 0));
   if (startsInside && endsInside) return;
   const message =
-    "The range reaches outside the snapshot's prefix. Give the scan that prefix, or open a snapshot with a shorter one.";
+    "The range reaches outside the snapshot's prefix. Give the scan that prefix, or open a wider snapshot.";
   throw new NodeError('INVALID_ARGUMENT', message);
 };

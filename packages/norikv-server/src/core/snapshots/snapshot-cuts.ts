@@ -63,8 +63,8 @@ type Plan = ReadonlyMap<string, readonly GroupId[]>;
  * At the last pin, every pin had exactly what its groups had committed. A backup's pause would not do: it ends before
  * its positions commit, so a snapshot could have a write that a later get still misses.
  *
- * The next cut waits for the longest rest that a leader asks for. An attempt ends as soon as a call fails, a leader that
- * has not responded is replaced, or the coordinator's own freeze expires under writes. The next one then begins by
+ * The next cut waits for the longest rest that a leader asks for. An attempt ends as soon as a call fails, a leader
+ * that has not responded is replaced, or the coordinator's own freeze expires under writes. The next one then begins by
  * locating the leaders, so that nobody freezes again for a silent member.
  */
 export class SnapshotCuts {

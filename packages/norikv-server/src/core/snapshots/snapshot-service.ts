@@ -63,9 +63,9 @@ export interface SnapshotServiceDependencies extends HeldCutsDependencies {
 /**
  * Clients' snapshots on one member (docs/rules.md, "Snapshots").
  *
- * {@link SnapshotCuts} has each leader pin its groups at one instant. For a prefix with a whole hash tag, only the leader
- * of that group pins ({@link pinPrefix}). Those members are the snapshot's *pinners* from then on ({@link HeldCuts}).
- * The view names them, so any member can serve a read without state of its own.
+ * {@link SnapshotCuts} has each leader pin its groups at one instant. For a prefix with a whole hash tag, only the
+ * leader of that group pins ({@link pinPrefix}). Those members are the snapshot's *pinners* from then on ({@link
+ * HeldCuts}). The view names them, so any member can serve a read without state of its own.
  */
 export class SnapshotService implements SnapshotViews {
   /** Serves the calls of all members, including this one. */
@@ -162,7 +162,7 @@ export class SnapshotService implements SnapshotViews {
     throw new NodeError(code, `Cannot open a snapshot. ${cause.message}`, { cause });
   }
 
-  /** Undefined: the time is up, or the group's leader has been replaced without responding. The handle is then spent. */
+  /** Undefined: the time is up, or the leader has been replaced without responding. The handle is then spent. */
   async #attempt(
     group: GroupId,
     untilMs: number,

@@ -42,7 +42,8 @@ final class SnapshotView {
 
   static SnapshotView open(Session session, long timeoutMs, ByteString prefix, boolean isImplicit,
       @Nullable String traceparent) {
-    var operation = session.start(opening(session, prefix, isImplicit, traceparent), Time.after(timeoutMs), traceparent);
+    var request = opening(session, prefix, isImplicit, traceparent);
+    var operation = session.start(request, Time.after(timeoutMs), traceparent);
     if (operation.awaitDone()) return operation.await();
     CompletableFuture.supplyAsync(operation::await, Callbacks::execute).thenAccept(SnapshotView::close);
     throw NoriException.interrupted();

@@ -34,7 +34,7 @@ export const CUT_MUTANTS: readonly WorldMutant[] = [
     freezes(
       'const confirmed = new Set(await leading);',
       `const confirmed = new Set(await leading);
-      const { store, clock } = this.#deps;
+      const { store } = this.#deps;
       const isAtEnds = () => [...pin.state.ends].every(([group, index]) => store.position(group).index === index);
       if (positions.some(({ group, index }) => pin.state.ends.get(group) > index)) {
         await this.#until({}, clock.monotonic() + 1000, isAtEnds);

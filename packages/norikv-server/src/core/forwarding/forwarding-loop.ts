@@ -82,9 +82,10 @@ export class ForwardingLoop {
       request.fail(new NodeError('RESOURCE_EXHAUSTED', message, { retryAfterMs: RETRY_DELAY_MS }));
       return;
     }
-    this.#run(request, refusal, reservation)
-      .catch((error: unknown) => request.fail(asNodeError(error)))
-      .finally(reservation.release);
+    this.#run(request, refusal, reservation).then(reservation.release, (error: unknown) => {
+      reservation.release();
+      request.fail(asNodeError(error));
+    });
   }
 
   async #run(request: ForwardedRequest, first: NodeError, reservation: Reservation): Promise<void> {
@@ -119,23 +120,22 @@ export class ForwardingLoop {
     let target = refusal.leader!.id;
     /** The latest refusal. Any other error is that of a call. */
     let refused = refusal;
-    const send = async (nodeId: string): Promise<readonly ForwardedResult[]> => {
-      if (request.isCancelled()) throw cancelled();
-      if (!this.#peers.reachable().includes(nodeId)) throw refused;
+    const accept = (response: Uint8Array): readonly ForwardedResult[] => {
+      const results = decodeResults(response);
+      const error = results[0]?.kind === 'failed' ? results[0].error : undefined;
+      // UNAVAILABLE includes a leader that is shutting down: another replica is about to take over.
+      if (error?.code !== 'NOT_LEADER' && error?.code !== 'UNAVAILABLE') return results;
+      refused = error;
+      throw error;
+    };
+    const send = (nodeId: string): Promise<readonly ForwardedResult[]> => {
+      if (request.isCancelled()) return Promise.reject(cancelled());
+      if (!this.#peers.reachable().includes(nodeId)) return Promise.reject(refused);
       target = nodeId;
       reservation.moveTo(nodeId);
       this.#forwarded.inc();
       const leftMs = Math.max(1, Math.ceil(untilMs - this.#clock.monotonic()));
-      const results = decodeResults(
-        await this.#peers.forward(nodeId, request.encode(leftMs), leftMs + RESPONSE_SLACK_MS),
-      );
-      const [result] = results;
-      // UNAVAILABLE includes a leader that is shutting down: another replica is about to take over.
-      if (result?.kind !== 'failed' || (result.error.code !== 'NOT_LEADER' && result.error.code !== 'UNAVAILABLE')) {
-        return results;
-      }
-      refused = result.error;
-      throw refused;
+      return this.#peers.forward(nodeId, request.encode(leftMs), leftMs + RESPONSE_SLACK_MS).then(accept);
     };
     let results: readonly ForwardedResult[];
     try {

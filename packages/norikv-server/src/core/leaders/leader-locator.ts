@@ -131,21 +131,8 @@ export class LeaderLocator {
   }
 
   /** Makes one attempt to reach the group's leader. @throws NodeError that of `send`, or {@link LeaderReplaced} */
-  async call<T>(group: GroupId, send: (nodeId: MemberId) => Promise<T>): Promise<T> {
-    for (let target = this.targetOf(group), redirects = 0; ; redirects++) {
-      try {
-        const response = await this.unlessReplaced(group, target, send(target));
-        this.note(group, target);
-        return response;
-      } catch (cause) {
-        const { code, leader } = asNodeError(cause);
-        if (code === 'NOT_LEADER' || code === 'UNAVAILABLE') this.forget(group, target);
-        if (code !== 'NOT_LEADER' || leader === undefined || redirects === REDIRECTS_MAX) throw cause;
-        if (leader.id !== this.#deps.nodeId && !this.#reachable().includes(leader.id)) throw cause;
-        if (leader.term !== undefined) this.note(group, leader.id, leader.term);
-        target = leader.id;
-      }
-    }
+  call<T>(group: GroupId, send: (nodeId: MemberId) => Promise<T>): Promise<T> {
+    return this.#call(group, send, this.targetOf(group), REDIRECTS_MAX);
   }
 
   /** Fails with {@link LeaderReplaced} once another member takes over one of the groups. The call itself continues. */
@@ -153,9 +140,7 @@ export class LeaderLocator {
     // A local replica fails its own requests.
     if (nodeId === this.#deps.nodeId) return call;
     return new Promise((resolve, reject) => {
-      const wait: Wait = { groups, nodeId, sinceMs: this.#deps.clock.monotonic(), end: reject };
-      this.#waits.add(wait);
-      this.#scheduleSearch();
+      const wait = this.#addCall(groups, nodeId, reject);
       void call.then(resolve, reject).then(() => this.#waits.delete(wait));
     });
   }
@@ -228,6 +213,43 @@ export class LeaderLocator {
     return this.#deps.calls()?.reachable() ?? [];
   }
 
+  /** Every remote request passes here, and an async function around `unlessReplaced` would allocate twice as much. */
+  #call<T>(group: GroupId, send: (nodeId: MemberId) => Promise<T>, target: MemberId, redirects: number): Promise<T> {
+    return new Promise((resolve, reject) => {
+      const call = send(target);
+      const wait = target === this.#deps.nodeId ? undefined : this.#addCall(group, target, reject);
+      call.then(
+        (response) => {
+          if (wait === undefined || this.#waits.delete(wait)) this.note(group, target);
+          resolve(response);
+        },
+        (cause: unknown) => {
+          // An abandoned call must not be sent again.
+          if (wait !== undefined && !this.#waits.delete(wait)) return;
+          const next = this.#redirectOf(group, target, asNodeError(cause));
+          if (next === undefined || redirects === 0) reject(cause);
+          else resolve(this.#call(group, send, next, redirects - 1));
+        },
+      );
+    });
+  }
+
+  /** Learns from the error of a call, and returns the member that it names, if that is reachable. */
+  #redirectOf(group: GroupId, target: MemberId, { code, leader }: NodeError): MemberId | undefined {
+    if (code === 'NOT_LEADER' || code === 'UNAVAILABLE') this.forget(group, target);
+    if (code !== 'NOT_LEADER' || leader === undefined) return undefined;
+    if (leader.id !== this.#deps.nodeId && !this.#reachable().includes(leader.id)) return undefined;
+    if (leader.term !== undefined) this.note(group, leader.id, leader.term);
+    return leader.id;
+  }
+
+  #addCall(groups: Groups, nodeId: MemberId, end: Wait['end']): Wait {
+    const wait = { groups, nodeId, sinceMs: this.#deps.clock.monotonic(), end };
+    this.#waits.add(wait);
+    if (!this.#isClosed) this.#searchTimer ??= this.#setSearchTimer();
+    return wait;
+  }
+
   #change(group: GroupId, { nodeId, term }: KnownLeader, source: Entry['source']): void {
     this.#table.set(group, { nodeId, term, source, revision: ++this.#revision });
     if (this.#changed.size === 0) this.#deps.clock.nextTurn(() => this.#publish());
@@ -242,8 +264,9 @@ export class LeaderLocator {
     for (const wait of this.#waits) {
       const group = listOf(wait.groups).find((id) => changed.has(id) && this.#table.get(id)!.nodeId !== wait.nodeId);
       if (group === undefined) continue;
-      this.#waits.delete(wait);
-      const end = (): void => wait.end(new LeaderReplaced(group, this.#table.get(group)!.nodeId));
+      const end = (): void => {
+        if (this.#waits.delete(wait)) wait.end(new LeaderReplaced(group, this.#table.get(group)!.nodeId));
+      };
       const leftMs = wait.sinceMs + ABANDON_AFTER_MS - clock.monotonic();
       if (leftMs > 0) clock.setTimer(leftMs, end, { unref: true });
       else end();
@@ -264,16 +287,15 @@ export class LeaderLocator {
     }
   }
 
-  #scheduleSearch(): void {
-    if (this.#isClosed) return;
-    this.#searchTimer ??= this.#deps.clock.setTimer(SEARCH_INTERVAL_MS, () => this.#search(), { unref: true });
+  #setSearchTimer(): TimerHandle {
+    return this.#deps.clock.setTimer(SEARCH_INTERVAL_MS, () => this.#search(), { unref: true });
   }
 
   #search(): void {
     const { nodeId, clock, log, calls, membersOf } = this.#deps;
     this.#searchTimer = undefined;
     if (this.#waits.size === 0 || this.#isClosed) return;
-    this.#scheduleSearch();
+    this.#searchTimer = this.#setSearchTimer();
     const dueMs = clock.monotonic() - SEARCH_INTERVAL_MS;
     const awaited = new Set([...this.#waits].flatMap(({ groups, sinceMs }) => (sinceMs <= dueMs ? groups : [])));
     const start = [...awaited].filter((group) => group !== META_GROUP && log()?.leaderOf(group) === undefined);

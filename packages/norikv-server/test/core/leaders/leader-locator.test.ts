@@ -131,6 +131,21 @@ test('a leader that has handed over may still respond to a recent call', async (
   expect([prompt, silent.atMs]).toEqual([{ atMs: 10 }, 50]);
 });
 
+test('an abandoned call follows no late redirect', async () => {
+  const { leaders, clock, elect, track } = setUp(['n1', 'n2', 'n3']);
+  elect({ nodeId: 'n2', term: 1 });
+  const asked: string[] = [];
+  const call = track(
+    leaders.call(GROUP, (nodeId) => {
+      asked.push(nodeId);
+      return new Promise((_, refuse) => clock.setTimer(500, () => refuse(notLeader('n3'))));
+    }),
+  );
+  elect({ nodeId: 'n3', term: 2 });
+  await clock.advanceAsync(2_000);
+  expect([asked, call.error]).toEqual([['n2'], expect.any(LeaderReplaced)]);
+});
+
 test('a change during an attempt ends the pause after it, but a repeated hint does not', async () => {
   const { leaders, clock, track } = setUp();
   const attempt = async (): Promise<void> => {

@@ -70,6 +70,7 @@ const measure = async (cluster: VirtualCluster, { fault, group, hasWorker }: Sce
   await cluster.settle(Promise.all(locks.map((key) => put(key))));
   const watcher = await syncedWatcher(cluster, via, { prefixes: ['watched'] });
   let round = 0;
+  let faultMs = Number.POSITIVE_INFINITY;
   const requests: Record<string, () => Promise<unknown>> = {
     put: () => Promise.all(puts.map((key) => put(key))),
     get: () => Promise.all(puts.map(get('lease'))),
@@ -86,8 +87,11 @@ const measure = async (cluster: VirtualCluster, { fault, group, hasWorker }: Sce
       await txn({ view, unchanged: [{ start: utf8('seat:'), end: utf8('seat;') }], writes: [putOf(rows[0], '')] });
     },
     snapshot: async () => {
+      // One that is open at the fault is lost with the member that has pinned it.
+      const mayBeLost = clock.monotonic() <= faultMs;
       const { view } = await txn({ openView: 'snapshot' });
-      await txn({ view, reads: puts.map(utf8) }).finally(() => void txn({ view, closeView: true }).catch(() => {}));
+      if (!mayBeLost) await txn({ view, reads: puts.map(utf8) });
+      txn({ view, closeView: true }).catch(() => {});
     },
     watch: async () => {
       const value = `${++round}`;
@@ -116,7 +120,7 @@ const measure = async (cluster: VirtualCluster, { fault, group, hasWorker }: Sce
   const hasLocks = (member: string) =>
     GROUPS.some((id) => nodes[member].parts.opened.store.tableOf(id)?.parts.size > 0);
   await cluster.until(() => survivors.some(hasLocks), 1);
-  const faultMs = clock.monotonic();
+  faultMs = clock.monotonic();
   nodes[victim][fault]();
   const hasResumed = (all) => all.filter(({ startMs }) => startMs > faultMs).length >= 2;
   await cluster.until(() => [...successes.values()].every(hasResumed));

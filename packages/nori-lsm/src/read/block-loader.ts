@@ -13,7 +13,8 @@ export const CACHE_ONLY: BlockSource = {
  * The `BlockSource` of one operation that can wait: a point read or a cursor move. It lets blocking and asynchronous
  * reads share one lookup path.
  *
- * 1. On a cache miss while the disk is slow, it starts an asynchronous read and throws `READ_DEFERRED`.
+ * 1. On a cache miss while the disk is slow, or with {@link BlockLoader.mustDefer}, it starts an asynchronous read and
+ *    throws `READ_DEFERRED`.
  * 2. The operation awaits {@link BlockLoader.pending} and runs again.
  * 3. The loader now returns the bytes, or throws the read's error. The table verifies and decodes them as usual.
  *
@@ -23,6 +24,8 @@ export const CACHE_ONLY: BlockSource = {
 export class BlockLoader implements BlockSource {
   /** Set while the operation cannot wait. */
   mustBlock = false;
+  /** Defers reads although the disk is fast, until {@link BlockLoader.clear}. */
+  mustDefer = false;
   readonly #disk: DiskReads;
   #reads: Map<string, AsyncRead> | undefined;
   /** The reads that the operation is deferred for. */
@@ -34,7 +37,7 @@ export class BlockLoader implements BlockSource {
 
   read(file: BlockFile, offset: number, length: number, allocate: (length: number) => Uint8Array): Uint8Array {
     const disk = this.#disk;
-    if (!disk.isAsync && this.#reads === undefined) {
+    if (!disk.isAsync && !this.mustDefer && this.#reads === undefined) {
       return disk.read(file, offset, length, allocate);
     }
     const id = readId(file, offset, length);
@@ -45,7 +48,8 @@ export class BlockLoader implements BlockSource {
       // A caller has detached the buffer through one of its values.
       read = undefined;
     }
-    if (this.mustBlock || (read === undefined && !disk.shouldDefer())) return disk.read(file, offset, length, allocate);
+    const blocks = this.mustBlock || (read === undefined && !this.mustDefer && !disk.shouldDefer());
+    if (blocks) return disk.read(file, offset, length, allocate);
     read ??= disk.start(id, file, offset, length);
     (this.#reads ??= new Map()).set(id, read);
     this.#awaited.push(read);
@@ -60,6 +64,7 @@ export class BlockLoader implements BlockSource {
 
   /** Drops the reads of a completed or abandoned operation. */
   clear(): void {
+    this.mustDefer = false;
     this.#reads = undefined;
     this.#awaited = [];
   }

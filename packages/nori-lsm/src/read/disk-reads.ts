@@ -1,10 +1,15 @@
+import { basename } from 'node:path';
 import type { Clock, FileSystem } from 'nori-io';
 import type { Counter, Gauge, Histogram, Meter } from 'nori-observe';
 import type { BlockFile, BlockSource } from 'nori-sstable';
+import { scanIndexNumber } from '../base/table-meta.js';
 import type { DiskReadMode } from '../base/types.js';
 import { type ReadQueue, readQueueFor } from '../fs/read-queue.js';
 import { DiskSpeed, servedBy } from './disk-speed.js';
 import { PageCacheWarmer } from './page-cache-warmer.js';
+
+/** Without this allowance, decrypting a block from the page cache would pass for the read of a fast device. */
+const DECRYPT_MS = 0.025;
 
 export interface DiskReadOptions {
   readonly fs: FileSystem;
@@ -33,18 +38,28 @@ export class AsyncRead {
 /** Identifies the bytes of a read. */
 export const readId = (file: BlockFile, offset: number, length: number): string => `${offset} ${length} ${file.path}`;
 
+/** Scan indexes keep the higher rate: they are small, and a scan seeks in hundreds of their blocks, one at a time. */
+const overlappedRateOf = ({ path }: BlockFile): 'fast' | 'slow' =>
+  scanIndexNumber(basename(path)) === undefined ? 'slow' : 'fast';
+
 /**
  * Performs the foreground table reads of one database, and decides whether they should block. As a `BlockSource` it
  * blocks, and times the read for {@link DiskSpeed}. A `BlockLoader` uses it to start asynchronous reads.
  *
  * Reads that reached the device go to the {@link PageCacheWarmer}. Its own reads are not timed, but can delay one that
  * is. So only a read that {@link DiskSpeed} credits as fast allows warming at the higher rate.
+ *
+ * Scans also overlap their reads on a fast device (merged/kept-values.ts). A blocking read may queue behind those, so
+ * a long one does not make the disk count as slow. They keep the device busy, so warming then has the lower rate.
  */
 export class DiskReads implements BlockSource {
   /** True while operations that can wait should defer their reads. */
   isAsync: boolean;
+  /** Counts the timed blocking reads by what has probably served them. */
+  readonly served: Record<ReturnType<typeof servedBy>, number> = { cache: 0, fast: 0, slow: 0 };
   readonly #clock: Clock;
   readonly #queue: ReadQueue;
+  readonly #decryptMs: number;
   /** Undefined if the mode is fixed. */
   readonly #speed: DiskSpeed | undefined;
   readonly #warmer: PageCacheWarmer;
@@ -60,6 +75,7 @@ export class DiskReads implements BlockSource {
     const { fs, clock, meter, diskReads, concurrentReadsMax, pageCacheBytes } = options;
     this.isAsync = diskReads === 'async';
     this.#clock = clock;
+    this.#decryptMs = fs.encryption === undefined ? 0 : DECRYPT_MS;
     this.#queue = readQueueFor(fs, concurrentReadsMax);
     this.#speed = diskReads === 'auto' ? new DiskSpeed() : undefined;
     const mayWarm = diskReads === 'auto' && pageCacheBytes > 0;
@@ -87,6 +103,7 @@ export class DiskReads implements BlockSource {
     const buffer = allocate(length);
     const speed = this.#speed;
     if (speed === undefined) return file.readSync(offset, buffer);
+    const isOverlapped = !this.isAsync && this.#pending.size > 0;
     const startMs = this.#clock.monotonic();
     let bytes: Uint8Array;
     let endMs: number;
@@ -95,15 +112,16 @@ export class DiskReads implements BlockSource {
     } finally {
       endMs = this.#clock.monotonic();
       // A failed read counts too. Otherwise every read of a failing disk would be a probe.
-      speed.record(startMs, endMs, length);
+      if (!isOverlapped || servedBy(endMs - startMs, length) !== 'slow') speed.record(startMs, endMs, length);
       if (speed.isSlow !== this.isAsync) {
         this.isAsync = speed.isSlow;
         this.#isAsyncGauge.set(Number(this.isAsync));
       }
     }
-    const source = servedBy(endMs - startMs, length);
+    const source = servedBy(endMs - startMs - this.#decryptMs, length);
+    this.served[source]++;
     if (source === 'cache') this.#warmer.hit(file, offset);
-    else this.#warmer.missed(file, offset, length, source, endMs);
+    else this.#warmer.missed(file, offset, length, isOverlapped ? overlappedRateOf(file) : source, endMs);
     return bytes;
   }
 

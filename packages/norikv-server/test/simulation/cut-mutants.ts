@@ -20,6 +20,7 @@ export const CUT_MUTANTS: readonly WorldMutant[] = [
     'no-confirm',
     'A leader confirms a cut although it has committed after its freeze ended.',
     freezes(CONFIRMATION, 'true'),
+    patch('core/snapshots/snapshot-cuts', 'freezes.onExpired(cut, reject)', 'false'),
   ),
   cutMutant(
     'log-end',
@@ -70,11 +71,14 @@ export const CUT_MUTANTS: readonly WorldMutant[] = [
     ),
     freezes(CONFIRMATION, 'history.commitIndex(group) === state.commits.get(group)'),
   ),
-  cutMutant(
-    'cut-no-lease',
-    'A deposed leader confirms the cut of a snapshot.',
-    freezes('participant.withoutNewerLeader(unchanged)', 'unchanged'),
-  ),
+  {
+    placement: 'gather',
+    ...cutMutant(
+      'cut-no-lease',
+      'A deposed leader confirms the cut of a snapshot.',
+      freezes('participant.withoutNewerLeader(unchanged)', 'unchanged'),
+    ),
+  },
   cutMutant(
     'no-overlay',
     'A snapshot lacks the prepared parts whose home has committed.',

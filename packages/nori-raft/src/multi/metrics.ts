@@ -14,6 +14,8 @@ export interface Levels {
   readonly unappliedBytes: number;
   /** Of the stalest replica. */
   readonly stalenessMs: number;
+  /** Of the next heartbeat rounds. */
+  readonly leaseMs: number;
 }
 
 interface Known {
@@ -41,6 +43,7 @@ export class RaftMetrics {
   readonly #proposalBytes: Gauge;
   readonly #unappliedBytes: Gauge;
   readonly #staleness: Gauge;
+  readonly #lease: Gauge;
   #last: Levels | undefined;
 
   /** @param nowMs wall-clock time, for events */
@@ -88,6 +91,10 @@ export class RaftMetrics {
     this.#unappliedBytes = meter.gauge('raft_unapplied_bytes', {}, unapplied);
     const staleness = { help: 'Staleness of the stalest replica on this node.' };
     this.#staleness = meter.gauge('raft_staleness_max_seconds', {}, staleness);
+    const lease = {
+      help: 'Length of the leases of leaders on this node. A failover after its crash takes about as long.',
+    };
+    this.#lease = meter.gauge('raft_lease_seconds', {}, lease);
     const duration = { help: 'Time from proposing an entry until it is applied on the proposing node.' };
     this.commitDuration = meter.histogram('raft_commit_duration_seconds', {}, duration);
   }
@@ -159,5 +166,6 @@ export class RaftMetrics {
     this.#proposalBytes.set(levels.proposalBytes);
     this.#unappliedBytes.set(levels.unappliedBytes);
     this.#staleness.set(levels.stalenessMs / 1000);
+    this.#lease.set(levels.leaseMs / 1000);
   }
 }

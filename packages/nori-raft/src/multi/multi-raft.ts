@@ -506,12 +506,11 @@ export class MultiRaft {
     if (this.#hasEnded) return;
     const { clock, disk, deferredAcks, horizon, outbox, pace, quiescenceTable, scheduler } = this.#host;
     const nowMs = clock.nowMs();
-    pace.noteDelay(nowMs - this.#nextTickMs);
+    pace.tick(this.#groups.size, nowMs - this.#nextTickMs);
     this.#scheduleTick();
     const tick = ++this.#ticks;
     const leaseNowMs = clock.leaseNowMs();
     disk.poll();
-    pace.tick(this.#groups.size);
     horizon.setLease(pace.leaseMs);
     if (pace.isRoundDue || quiescenceTable.roundTickFrom(tick) === tick) {
       quiescenceTable.startRounds(tick, leaseNowMs, horizon.extend(leaseNowMs), disk.isAlive);
@@ -543,7 +542,7 @@ export class MultiRaft {
     scheduler.compact(this.#groups.values());
     let stalenessMs = 0;
     for (const group of this.#groups.values()) stalenessMs = Math.max(stalenessMs, group.behindMs(leaseNowMs));
-    this.#metrics.update({ ...this.stats(), stalenessMs });
+    this.#metrics.update({ ...this.stats(), stalenessMs, leaseMs: this.#host.horizon.leaseMs });
   }
 
   #checkOpen(): void {

@@ -21,6 +21,8 @@ test('a meter receives roles, elections, durations and staleness', async () => {
   expect(meter.value('raft_commit_duration_seconds')).toBeGreaterThan(0);
   await c.run(2000);
   expect(meter.value('raft_staleness_max_seconds')).toBeLessThan(0.5);
+  expect(meter.value('raft_lease_seconds')).toBeGreaterThanOrEqual(0.15);
+  expect(meter.value('raft_lease_seconds')).toBeLessThan(0.26);
   expect(meter.value('raft_frames_total', { result: 'sent' })).toBeGreaterThan(100);
   expect(meter.events.filter(({ type }) => type === 'raft.group_created')).toHaveLength(3 * GROUPS);
   expect(meter.events).toContainEqual(

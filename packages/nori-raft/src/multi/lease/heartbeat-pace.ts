@@ -4,8 +4,11 @@ import type { ResolvedMultiOptions } from '../multi-options.js';
 const FAST_GROUPS_MAX = 128;
 /** A node stays busy for this many election timeouts after a request. */
 const BUSY_TIMEOUTS = 2;
-/** The margin of a lease is at least this many times the longest recent delay. */
-const DELAY_FACTOR = 3;
+/** The usual delay is the third longest of the last eight, so that a single stall does not slow a failover. */
+const DELAYS = 8;
+const DELAYS_IGNORED = 2;
+/** The margin of a lease grows by this many times the usual delay. */
+const DELAY_FACTOR = 2;
 
 /**
  * Chooses how often a node sends heartbeats, and how long their leases last. After a crash, the groups have no leader
@@ -25,32 +28,48 @@ export class HeartbeatPace {
   /** The length of the leases of this tick's rounds, before the limit of the election timeout. */
   leaseMs = Number.POSITIVE_INFINITY;
   readonly #options: ResolvedMultiOptions;
-  /** Halves a delay's weight in one election timeout. */
-  readonly #decay: number;
+  /** A ring with the longest delay of each recent tick that saw a response. */
+  readonly #delaysMs = new Float64Array(DELAYS);
+  readonly #sortedMs = new Float64Array(DELAYS);
+  #delayCount = 0;
+  /** The longest delay that is not in the ring yet. */
   #delayMs = 0;
+  #hasResponse = false;
   #busyTicks = 0;
   #isFast = false;
 
   constructor(options: ResolvedMultiOptions) {
     this.#options = options;
-    this.#decay = 0.5 ** (1 / options.electionTicks);
   }
 
-  /** Records the round trip of a heartbeat, or how late a tick was. */
-  noteDelay(ms: number): void {
-    if (ms > this.#delayMs) this.#delayMs = Math.min(ms, this.#options.electionTimeoutMs / DELAY_FACTOR);
+  /** Records the round trip of a heartbeat. */
+  noteResponse(ms: number): void {
+    this.#delayMs = Math.max(this.#delayMs, ms);
+    this.#hasResponse = true;
   }
 
-  tick(groupCount: number): void {
+  /** @param lateMs how long after its time the tick runs */
+  tick(groupCount: number, lateMs: number): void {
     const { tickMs, heartbeatMs, electionTicks, leaseMarginMs, leaseMsMax } = this.#options;
     this.#busyTicks = this.hasRequest ? BUSY_TIMEOUTS * electionTicks : Math.max(0, this.#busyTicks - 1);
     this.hasRequest = false;
-    const marginMs = Math.max(leaseMarginMs, DELAY_FACTOR * this.#delayMs);
-    this.#delayMs *= this.#decay;
+    const marginMs = leaseMarginMs + DELAY_FACTOR * this.#usualDelayMs(lateMs);
     const isFast = this.#busyTicks > 0 && groupCount <= FAST_GROUPS_MAX && tickMs + marginMs < leaseMsMax;
     // The last of the frequent rounds has a lease that lasts until the first ordinary one.
     this.isRoundDue = isFast || this.#isFast;
     this.#isFast = isFast;
     this.leaseMs = (isFast ? tickMs : heartbeatMs) + marginMs;
+  }
+
+  #usualDelayMs(lateMs: number): number {
+    this.#delayMs = Math.max(this.#delayMs, lateMs);
+    if (this.#hasResponse) {
+      this.#delaysMs[this.#delayCount++ % DELAYS] = this.#delayMs;
+      this.#delayMs = 0;
+      this.#hasResponse = false;
+      this.#sortedMs.set(this.#delaysMs);
+      this.#sortedMs.sort();
+    }
+    return this.#sortedMs[DELAYS - 1 - DELAYS_IGNORED]!;
   }
 }

@@ -19,6 +19,10 @@ export class LeaseHorizon {
     this.#leaseMs = maxMs;
   }
 
+  get leaseMs(): number {
+    return this.#leaseMs;
+  }
+
   /** Sets the length of the next rounds' leases. */
   setLease(leaseMs: number): void {
     this.#leaseMs = Math.min(leaseMs, this.#maxMs);

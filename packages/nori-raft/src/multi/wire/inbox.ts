@@ -75,7 +75,7 @@ export class Inbox {
         snapshotChunk: (chunk) => receiver.receiveChunk(from, chunk),
         snapshotAck: (ack) => sender.receiveAck(from, ack),
       });
-      if (hasResponse && sentAfterMs !== undefined) pace.noteDelay(leaseNowMs - sentAfterMs);
+      if (hasResponse && sentAfterMs !== undefined) pace.noteResponse(leaseNowMs - sentAfterMs);
       for (const { groupId, message, isCurrent } of messages) {
         const asOfMs = isCurrent ? sentAfterMs : undefined;
         this.#receiveMessage(from, groupId, message, nowMs, leaseNowMs, asOfMs, promiseMs);

@@ -76,6 +76,16 @@ describe('a crashed leader is replaced', () => {
     expect(await crashGapMs()).toBeLessThanOrEqual(250);
   });
 
+  test('within 250 ms soon after one slow round', async () => {
+    await start();
+    await serve(800);
+    cluster.latencyMs = 200;
+    await serve(100);
+    cluster.latencyMs = 0.1;
+    await serve(500);
+    expect(await crashGapMs()).toBeLessThanOrEqual(250);
+  });
+
   test('within 470 ms after a quiet minute', async () => {
     await start();
     await cluster.run(60_000);

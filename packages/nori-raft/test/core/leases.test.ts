@@ -111,6 +111,25 @@ test('the heartbeats that a quiesced follower has acknowledged renew its lease p
   expect([winsAfter(800), winsAfter(100)]).toEqual([false, true]);
 });
 
+test.each(['heartbeat', 'append'] as const)(
+  'the promise that a %s asks for outlasts a hint and a shorter one',
+  (type) => {
+    const c = cluster();
+    const { term } = c.elect(1).core;
+    c.isolate(1);
+    c.nowMs += 5000;
+    for (const promiseMs of [300, 50]) c.core(3).step(blankMessage(type, 1, 3, term), c.nowMs, c.nowMs, promiseMs);
+    c.core(3).suspectLeader(c.nowMs);
+    const winsAfter = (ms: number): boolean => {
+      c.nowMs += ms;
+      c.core(2).campaign(c.nowMs);
+      c.settle();
+      return c.core(2).role === 'leader';
+    };
+    expect([winsAfter(299), winsAfter(1)]).toEqual([false, true]);
+  },
+);
+
 test('a restarted replica does not vote for the maximum election timeout, unless it has never voted', () => {
   const c = cluster();
   c.elect(1);

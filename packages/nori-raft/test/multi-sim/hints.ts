@@ -1,9 +1,25 @@
-// Hints of a crash, true and false, and leases whose length changes on every tick.
+// Hints of a crash, true and false, leases whose length changes on every tick, and the promises of older releases.
 import type { Rng } from 'nori-testkit';
 import type { MultiRaft, NodeId } from '../../src/index.js';
 import type { GroupDriver } from '../../src/multi/group-driver.js';
+import { FRAME_KIND } from '../../src/multi/wire/frame-format.js';
+import { writeVarint } from '../../src/varint.js';
 import type { SimMachine } from './machine.js';
 import type { MultiSimulation } from './simulation.js';
+
+/** Where the timestamp of a frame of messages begins. It is a varint of eight bytes. */
+const STAMP_AT = 22;
+
+const isOlder = ({ number, sim }: SimMachine): boolean => number === 1 && sim.config.hasOlderNode;
+
+/** An older release states no promise in its frames, and gives the longest for every frame that it receives. */
+export function betweenReleases(frame: Uint8Array, from: SimMachine, to: SimMachine): Uint8Array {
+  if (frame[1] !== FRAME_KIND.messages || !(isOlder(from) || isOlder(to))) return frame;
+  const copy = frame.slice();
+  if (isOlder(from)) writeVarint(copy, STAMP_AT, 2 ** 50);
+  else copy[STAMP_AT]! |= 63;
+  return copy;
+}
 
 export class Hints {
   readonly #sim: MultiSimulation;
@@ -36,7 +52,11 @@ export class Hints {
   }
 
   /** Makes a node draw its margin on each tick, so that long and short promises alternate. */
-  varyLeases({ options }: MultiRaft): void {
+  varyLeases(machine: SimMachine, { options }: MultiRaft): void {
+    if (isOlder(machine)) {
+      Object.assign(options, { leaseMarginMs: options.electionTimeoutMs });
+      return;
+    }
     if (!this.#sim.config.variesLeases) return;
     const get = () => options.electionTimeoutMs * this.#rng.pick([0.001, 0.01, 0.05, 0.1, 0.1, this.#rng.next()]);
     Object.defineProperty(options, 'leaseMarginMs', { get });

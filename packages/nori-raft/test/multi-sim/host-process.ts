@@ -111,7 +111,7 @@ export class HostProcess {
       onEvent: (event) => this.#onEvent(event),
     });
     this.multi = multi;
-    sim.hints.varyLeases(multi);
+    sim.hints.varyLeases(machine, multi);
     void multi.failed.then(() => this.#failed());
     this.settle();
   }
@@ -227,6 +227,7 @@ export class HostProcess {
     replica.driver = hosted;
     replica.check((invariants) => invariants.onStart(replica, hosted));
     replica.onState(map.mark);
+    hosted.checkEarlierPromises();
   }
 
   async #remove(replica: SimReplica): Promise<void> {

@@ -87,6 +87,24 @@ export class HostedReplica implements ObservedReplica {
     sim.fail('lease-uncovered', `Group ${group.id}: replica ${own} ${problem}.`, machine.number);
   }
 
+  /** Checks that a message of this leader asks for a promise that covers its lease. New voters may have no other. */
+  checkPromiseAsked(promiseMs: number): void {
+    const { group, machine, id } = this.#replica;
+    const leftMs = this.#leaseLeftMs - WALL_STEP_MS;
+    if (this.core.isSoleVoter || promiseMs * (1 - machine.sim.config.maxClockDrift) >= leftMs) return;
+    const problem = `asks for a promise of ${Math.round(promiseMs)} ms, with ${Math.round(leftMs)} ms of lease left`;
+    machine.sim.fail('lease-uncovered', `Group ${group.id}: replica ${id} ${problem}.`, machine.number);
+  }
+
+  /** Checks that a restarted replica refuses to campaign while a promise of its previous process lasts. */
+  checkEarlierPromises(): void {
+    const { group, machine, id, ownMs, isLost } = this.#replica;
+    if (isLost || group.promises.promisedUntilMs(this.#replica) <= ownMs) return;
+    (this.group as GroupDriver).campaign();
+    if (this.core.role === 'follower') return;
+    machine.sim.fail('broken-promise', `Group ${group.id}: replica ${id} campaigns after a restart.`, machine.number);
+  }
+
   /** Checks the invariants after the replica may have changed. */
   observe(): void {
     const { core } = this;

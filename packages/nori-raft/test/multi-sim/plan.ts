@@ -49,6 +49,8 @@ export interface MultiConfig {
   readonly falseHintRate: number;
   /** Whether the length of leases changes on every tick. */
   readonly variesLeases: boolean;
+  /** Whether the first node has the leases and promises of an older release. */
+  readonly hasOlderNode: boolean;
   /** Fraction of client requests that are delayed until after the client has dropped its connection. */
   readonly heldRate: number;
   /** The number of client sessions in a group's deduplication table. */
@@ -175,10 +177,15 @@ function makeKeeping(rng: Rng): Pick<MultiConfig, Keeping> {
   };
 }
 
-type Leasing = 'hasExtremeClocks' | 'falseHintRate' | 'variesLeases';
+type Leasing = 'hasExtremeClocks' | 'falseHintRate' | 'variesLeases' | 'hasOlderNode';
 
 function makeLeasing(rng: Rng): Pick<MultiConfig, Leasing> {
-  return { hasExtremeClocks: rng.chance(0.5), falseHintRate: rng.pick([0, 0.1, 1]), variesLeases: rng.chance(0.5) };
+  return {
+    hasExtremeClocks: rng.chance(0.5),
+    falseHintRate: rng.pick([0, 0.1, 1]),
+    variesLeases: rng.chance(0.5),
+    hasOlderNode: rng.chance(0.25),
+  };
 }
 
 function makeConfig(rng: Rng): Omit<MultiConfig, Keeping | Leasing | 'historyBytes' | 'hasRepairs'> {

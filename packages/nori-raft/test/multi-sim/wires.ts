@@ -5,10 +5,10 @@
 // by incarnation, as in the real transport.
 import { CALM_LINK, type Link, type LinkQuality, SimulatedNetwork } from 'nori-testkit';
 import type { Lane, NodeId, PeerReceiver, PeerTransport } from '../../src/index.js';
-import { promiseOf } from '../../src/multi/lease/echo-clock.js';
 import { decodeFrame } from '../../src/multi/wire/frame-decoder.js';
 import { resolveTcpOptions } from '../../src/tcp/options.js';
 import { TransportContext } from '../../src/tcp/transport-context.js';
+import { betweenReleases } from './hints.js';
 import type { HostProcess } from './host-process.js';
 import type { MultiSimulation } from './simulation.js';
 
@@ -93,7 +93,7 @@ export class Wires {
     const parcel: Parcel = {
       arrive: () => {
         if (connection.toEpoch !== receiver.epoch || (connection.broken && sim.rng.chance(0.8))) return;
-        receiver.run(() => receiver.process?.transport?.deliver(from, lane, frame));
+        receiver.run(() => receiver.process?.transport?.deliver(from, lane, betweenReleases(frame, sender, receiver)));
       },
     };
     const copies = this.network.send(sim.nowMs, address(sender.number, lane), address(receiver.number, lane), parcel);
@@ -201,7 +201,7 @@ export class SimTransport implements PeerTransport {
     let promiseMs = 0;
     decodeFrame(frame, {
       times: (stamp) => {
-        promiseMs = promiseOf(stamp) * machine.sim.config.electionTimeoutMs;
+        promiseMs = promiseAsked(stamp, machine.sim);
       },
       message: (groupId, message) => {
         const replica = machine.sim.groups.get(groupId)?.replicas.get(message.to);
@@ -221,11 +221,16 @@ export class SimTransport implements PeerTransport {
    */
   #look(frame: Uint8Array, isSent: boolean): void {
     const { sim } = this.process.machine;
+    let promiseMs = 0;
     decodeFrame(frame, {
+      times: (stamp) => {
+        promiseMs = promiseAsked(stamp, sim);
+      },
       message: (groupId, message) => {
         const replica = sim.groups.get(groupId)?.replicas.get(message.from);
         if (replica === undefined) return;
         if (isSent) {
+          if (message.type === 'heartbeat' || message.type === 'append') replica.driver?.checkPromiseAsked(promiseMs);
           replica.check((invariants) => {
             invariants.onSend(replica, message);
             replica.group.promises.onSend(replica, message);
@@ -238,6 +243,11 @@ export class SimTransport implements PeerTransport {
       snapshotAck: () => undefined,
     });
   }
+}
+
+/** As docs/formats/raft-frame.md defines it. */
+function promiseAsked(stamp: number, { config }: MultiSimulation): number {
+  return (stamp < 2 ** 52 ? 1 : ((stamp % 64) + 1) / 64) * config.electionTimeoutMs;
 }
 
 function address(machine: number, lane: Lane): number {

@@ -667,6 +667,12 @@ const PROMISE_MUTANTS: readonly Mutant[] = [
     multi('quiescence/quiescence-table', 'PROMISED_UNTIL]!, nowMs + promiseMs)', 'PROMISED_UNTIL]!, nowMs)'),
   ),
   mutant(
+    'older-frame-asks-for-little',
+    [8, 28],
+    'The timestamp of an older release is read as if it stated a promise.',
+    multi('lease/echo-clock', 'stamp < STAMP_MIN ? 1 : ', ''),
+  ),
+  mutant(
     'restart-forgets-promises',
     [8, 28],
     'A restarted replica votes at once, as if short promises had all ended.',

@@ -74,6 +74,11 @@ export class Promises {
     this.#unanswered.set(key, ownMs + promiseMs);
   }
 
+  /** The end of the promises that a node has acknowledged, on its own clock. */
+  promisedUntilMs(node: SimNode): number {
+    return this.#promised.get(node.id)?.untilMs ?? 0;
+  }
+
   /** On the node's own clock. */
   heardUntilMs(node: SimNode): number {
     return this.#heardUntil.get(node.id) ?? 0;

@@ -52,6 +52,11 @@ const REQUIRED = {
       'second copy refused',
     ],
   },
+  leases: { common: ['false hint'], rare: ['deposed leader checked'] },
+  failoverTimes: {
+    common: ['leaders kept', 'failover after a crash', 'failover after a crash when idle', 'failover after a freeze'],
+    rare: [],
+  },
   keylessJoins: { common: ['keyless node refused'], rare: ['node replaced', 'other node away'] },
   corruptionAndWipes: { common: ['check passed'], rare: ['replica repaired', 'node replaced', 'wiped while corrupt'] },
   zones: { common: ['zone lost'], rare: ['zones at bootstrap', 'zones added', 'zone re-replicated'] },

@@ -5,9 +5,11 @@ import { linkBroken } from './broken-link.js';
 import type { Caller } from './caller.js';
 import { CORRUPTION_FAULTS } from './corruption.js';
 import { CROSS_GROUP_FAULTS } from './cross-group.js';
+import { failoversTimed } from './failover-times.js';
 import { disksFilled } from './full-disks.js';
 import { IMPAIRMENT_FAULTS } from './impaired-nodes.js';
 import { consumerStalled, sweepsLate } from './lagging-watches.js';
+import { crashFeigned } from './leases.js';
 import { writesOvertaken } from './overtaken-writes.js';
 import { shardOf } from './requesters.js';
 import { keyFilesDamaged, keyFilesTorn } from './scan-indexes.js';
@@ -388,6 +390,8 @@ export const FAULTS = {
   peersReset,
   partitioned,
   quorumLost,
+  crashFeigned,
+  failoversTimed,
   slowLink,
   jitter,
   nodeReplaced,

@@ -40,7 +40,7 @@ const recovered = (sim: Simulation): Promise<void> =>
   );
 
 /** One write to each group, in a transaction or each by itself. */
-const writeAll = (sim: Simulation, node: SimulatedNode, isAtomic: boolean): Promise<unknown> => {
+export const writeAll = (sim: Simulation, node: SimulatedNode, isAtomic: boolean): Promise<unknown> => {
   const puts = dataGroups(sim).map(
     (group) => ({ kind: 'put', key: Buffer.from(keyIn(sim, group, 'progress')), value: NOTHING, ttlMs: 0 }) as const,
   );

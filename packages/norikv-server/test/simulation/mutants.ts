@@ -3,6 +3,7 @@ import { CROSS_GROUP_MUTANTS } from './cross-group-mutants.js';
 import { CUT_MUTANTS } from './cut-mutants.js';
 import { EXPIRY_MUTANTS } from './expiry-mutants.js';
 import { IMPAIRMENT_MUTANTS } from './impairment-mutants.js';
+import { LEASE_MUTANTS } from './lease-mutants.js';
 import { mutant, patch, raft, type WorldMutant } from './mutant.js';
 import { SCAN_MUTANTS } from './scan-mutants.js';
 import { SELF_REPAIR_MUTANTS } from './self-repair-mutants.js';
@@ -385,6 +386,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   ...TRANSACTION_MUTANTS,
   ...EXPIRY_MUTANTS,
   ...IMPAIRMENT_MUTANTS,
+  ...LEASE_MUTANTS,
   ...WORKER_MUTANTS,
   ...CROSS_GROUP_MUTANTS,
   ...CUT_MUTANTS,

@@ -20,7 +20,8 @@ export type Job =
   | 'expire'
   | 'lock'
   | 'follow'
-  | 'view';
+  | 'view'
+  | 'none';
 
 export interface Profile {
   /** Cluster sizes to choose from. Default: 3. */
@@ -85,6 +86,10 @@ export interface Profile {
   readonly historyBytes?: readonly number[];
   /** The workload and the oracle of leader-placement.ts apply. */
   readonly checksLeaders?: boolean;
+  /** Nodes support the newest feature level, even if no other option of the profile needs that. */
+  readonly isCurrent?: boolean;
+  /** The conditions and the oracle of leases.ts apply. */
+  readonly stressesLeases?: boolean;
   /** Runs with scaled-down size limits. */
   readonly scenario?: Scenario;
 }
@@ -203,6 +208,21 @@ const BASIC = {
   failover: {
     faults: [['partitioned', 'peerLinkHeld', 'quorumLost'], ['readsAtDeposedLeader']],
     callers: { write: PLAIN },
+  },
+  leases: {
+    nodes: [3, 3, 5],
+    groups: 6,
+    faults: [['crashFeigned'], ['crashFeigned', 'killed', 'stopped', 'paused', 'peersReset', 'jitter', 'clockJumps']],
+    callers: { write: ['plain', 'forwarded', 'plain'] },
+    stressesLeases: true,
+  },
+  // Its only caller makes no calls before the final checks, so that the cluster can be idle.
+  failoverTimes: {
+    nodes: [3, 3, 5],
+    groups: 6,
+    faults: [['failoversTimed']],
+    callers: { none: ['plain'] },
+    isCurrent: true,
   },
   forwarding: {
     nodes: [3, 3, 5],
@@ -622,6 +642,8 @@ const THIRTY_NODES_OFFSET = 65_000;
 /** In a range with transactions, the thousand seeds from this offset on select the profiles with one Raft group. */
 const ONE_GROUP_OFFSET = 68_000;
 export const ONE_GROUP_ROTATION = Object.keys(ONE_GROUP) as readonly ProfileName[];
+/** In a range without transactions, the thousand seeds from this offset on select `leases` or `failoverTimes`. */
+const LEASES_OFFSET = 66_000;
 const VIEW_ROTATION = [
   ...Object.keys(VIEWS),
   ...['viewMixed', 'viewMixed', 'viewSteps', 'viewWorkers', 'viewSteps'],
@@ -636,6 +658,9 @@ export const profileOf = (seed: number): ProfileName => {
   if (!hasTransactions && offset >= THIRTY_NODES_OFFSET && offset < THIRTY_NODES_OFFSET + 1000) return 'thirtyNodes';
   if (hasTransactions && offset >= ONE_GROUP_OFFSET && offset < ONE_GROUP_OFFSET + 1000) {
     return ONE_GROUP_ROTATION[(offset - ONE_GROUP_OFFSET) % ONE_GROUP_ROTATION.length]!;
+  }
+  if (!hasTransactions && offset >= LEASES_OFFSET && offset < LEASES_OFFSET + 1000) {
+    return seed % 4 === 0 ? 'failoverTimes' : 'leases';
   }
   if (hasTransactions && offset >= VIEWS_OFFSET && offset < FULL_DISKS_OFFSET) {
     return VIEW_ROTATION[(offset - VIEWS_OFFSET) % VIEW_ROTATION.length]!;

@@ -206,7 +206,7 @@ export class SimulatedNode {
     this.isFounder = shared.founders.includes(nodeId);
     const { changesUsers, repairsItself, hasTransactions, hasWorkers, hasZones } = shared.profile;
     const isCurrent = changesUsers || repairsItself || hasTransactions || hasWorkers || hasZones;
-    this.featureLevel = isCurrent ? FEATURE_LEVEL : AUTOMATIC_LEVEL_MAX;
+    this.featureLevel = isCurrent || shared.profile.isCurrent ? FEATURE_LEVEL : AUTOMATIC_LEVEL_MAX;
     this.#fs = fs ?? new MemoryFileSystem(shared.profile.scenario === undefined ? {} : { capacityBytes: DISK_BYTES });
   }
 

@@ -12,6 +12,7 @@ import type { Coverage, CoveredEvent } from './coverage.js';
 import { brief, type EventLog, keyViolation, lineAt, logKeyHistory } from './event-log.js';
 import { FAULTS } from './faults.js';
 import { checkLeaders, prepareLeaders } from './leader-placement.js';
+import { stressLeases } from './leases.js';
 import { ClockSpread } from './node-clock.js';
 import type { Plan, PlannedFault } from './plan.js';
 import { fillAndDeletePrefix } from './prefixes.js';
@@ -140,6 +141,7 @@ export class Simulation {
     this.wires = new Wires(this.clock, this.rng.fork());
     this.#net = new VirtualNet(this.wires, sizeDivisor);
     this.#log = log;
+    stressLeases(this);
     const sim = this;
     this.shared = {
       clock: this.clock,
@@ -363,7 +365,8 @@ export class Simulation {
 
   async #work(job: Job, caller: Caller, rng: Rng): Promise<void> {
     for (let round = 1; !this.#isOver; round++) {
-      if (job === 'write') await this.#call(caller, rng);
+      if (job === 'none') await this.pause(1000);
+      else if (job === 'write') await this.#call(caller, rng);
       else if (job === 'watch') await this.#watch(caller, rng);
       else if (job === 'chain') await writeChainLink(this, caller, rng, round);
       else if (job === 'prefix') await fillAndDeletePrefix(this, caller, rng, round);

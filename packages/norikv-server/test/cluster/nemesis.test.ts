@@ -1,13 +1,17 @@
 // Real clusters with TLS and workers under faults: kills, pauses, partitions, disk faults and clock jumps. They
 // serve plain operations, transfers, a watch and a lock at once. README.md describes the checks, soak runs, how to
 // repeat a failure, and the history files.
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { IS_LONG, Rng, seedFromEnv } from 'nori-testkit';
-import { afterEach, expect, test } from 'vitest';
+import { afterEach, expect, onTestFinished, test } from 'vitest';
 import { norikv } from '../cli/norikv.js';
 import { saveFailure, saveHistory } from './checker.js';
 import { Load } from './load.js';
 import { IDENTITY_KINDS, OPENING, runNemesis, SOAK_KINDS } from './nemesis.js';
-import { ServerCluster, SPREAD } from './server-cluster.js';
+import { buildReleased } from './released-build.js';
+import { ServerCluster, type ServerClusterOptions } from './server-cluster.js';
 import { FencedLock } from './workload/fenced-lock.js';
 import { runRound } from './workload/round.js';
 import { Transfers } from './workload/transfers.js';
@@ -20,6 +24,10 @@ const NODES = (process.env.NORI_SOAK_NODES ?? (SOAK_MINUTES > 0 ? '3,5' : '3')).
 const KINDS = process.env.NORI_SOAK_FAULTS === 'identity' ? IDENTITY_KINDS : SOAK_MINUTES > 0 ? SOAK_KINDS : undefined;
 /** Undefined: two for each worker. */
 const GROUPS = process.env.NORI_SOAK_GROUPS;
+/** The `leader-placement` of all clusters. */
+const PLACEMENT = process.env.NORI_SOAK_PLACEMENT;
+/** A released commit that one node runs. */
+const RELEASE = process.env.NORI_SOAK_RELEASE;
 const FAULTS_MS = 20_000;
 const PHASE_MS = 180_000;
 /** The exit code of `norikv check` while a replica is still being copied. */
@@ -35,12 +43,23 @@ afterEach(async () => {
   cluster = undefined;
 });
 
+const buildRelease = async (commit: string): Promise<string> => {
+  const dir = await mkdtemp(join(tmpdir(), 'norikv-released-'));
+  onTestFinished(() => rm(dir, { recursive: true, force: true }));
+  return buildReleased(commit, dir);
+};
+
 /** Starts a cluster, and waits until every worker has its share of the replicas. */
-const startCluster = async (nodes: number, workers: number, isSpread: boolean): Promise<void> => {
+const startCluster = async (
+  nodes: number,
+  workers: number,
+  placement: string,
+  released: Pick<ServerClusterOptions, 'binary' | 'binaryNodes'>,
+): Promise<void> => {
   // A short replace-after-s keeps replicas moving all the time.
   const args = ['--replace-after-s', '1', '--replication-groups', GROUPS ?? String(2 * nodes * workers)];
-  if (isSpread) args.push(...SPREAD);
-  cluster = await ServerCluster.start({ nodes, workers, tls: true, clientProxies: true, args });
+  args.push('--leader-placement', placement);
+  cluster = await ServerCluster.start({ nodes, workers, tls: true, clientProxies: true, args, ...released });
   const leastShare = async (): Promise<number> => {
     const { replicas } = await cluster!.view(1);
     const counts = Array.from(
@@ -110,6 +129,7 @@ test.each(NODES)(
   },
   async (nodes) => {
     const seed = seedFromEnv();
+    const binary = RELEASE === undefined ? undefined : await buildRelease(RELEASE);
     const untilMs = performance.now() + (SOAK_MINUTES * 60_000) / NODES.length;
     let rounds = 0;
     do {
@@ -118,7 +138,9 @@ test.each(NODES)(
         const at = rounds / ROUNDS_PER_CLUSTER;
         // Every third cluster of a soak has no workers, or with one group has them. Every second has `spread`, with
         // which the long form begins.
-        await startCluster(nodes, (GROUPS === '1' ? [1, 1, 2] : [2, 2, 1])[at % 3], at % 2 === (IS_LONG ? 0 : 1));
+        const workers = binary === undefined ? (GROUPS === '1' ? [1, 1, 2] : [2, 2, 1])[at % 3] : 1;
+        const placement = PLACEMENT ?? (at % 2 === (IS_LONG ? 0 : 1) ? 'spread' : 'auto');
+        await startCluster(nodes, workers, placement, { binary, binaryNodes: [1 + ((seed + at) % nodes)] });
       }
       await recordedRound(cluster!, seed + rounds, `${nodes}-nodes-seed-${seed + rounds}`);
       rounds++;

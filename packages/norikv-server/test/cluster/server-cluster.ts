@@ -32,6 +32,8 @@ export interface ServerClusterOptions {
   readonly clientProxies?: boolean;
   /** The command that nodes run; default: this build's. See {@link ServerCluster.upgrade}. */
   readonly binary?: string | undefined;
+  /** The nodes that run `binary`. Default: all. */
+  readonly binaryNodes?: readonly number[];
   /** Sees the bytes that pass the proxies. */
   readonly onBytes?: (link: 'peer' | 'client', bytes: Buffer) => void;
 }
@@ -233,12 +235,12 @@ export class ServerCluster {
   /** Starts a node's process without waiting until it serves. */
   launch(number: number): ServerProcess {
     if (this.#closed) throw new Error('The cluster is closed');
-    const { clockRates = [], bug } = this.#options;
+    const { clockRates = [], bug, binary, binaryNodes = this.numbers } = this.#options;
     const rate = clockRates[number - 1];
     const node = new ServerProcess({
       args: this.#arguments(number),
       env: { ...this.envOf(number), ...this.env },
-      binary: this.#upgraded.has(number) ? undefined : this.#options.binary,
+      binary: this.#upgraded.has(number) || !binaryNodes.includes(number) ? undefined : binary,
       ...(rate === undefined ? {} : { clock: { rate } }),
       ...(bug === undefined ? {} : { bug }),
     });

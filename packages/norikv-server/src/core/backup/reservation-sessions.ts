@@ -43,7 +43,7 @@ export class ReservationSessions {
   constructor(deps: ReservationSessionsDependencies) {
     this.#deps = deps;
     this.#gauge = deps.meter.gauge('kv_backup_sessions', undefined, {
-      help: 'Backup sessions that reservation snapshots or log entries on this node.',
+      help: 'Backup sessions that hold snapshots or log entries on this node.',
     });
   }
 

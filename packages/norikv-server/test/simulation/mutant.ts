@@ -6,7 +6,7 @@ export interface WorldMutant {
   readonly id: string;
   /** The profile whose seeds are searched. mutant-seeds.json records a seed that finds the mutant. */
   readonly profile: ProfileName;
-  /** Limits the search to the seeds with this `leader-placement`, unless the profile has only one. Default: `spread`. */
+  /** The `leader-placement` of the seeds that are searched, unless the profile fixes it. Default: `spread`. */
   readonly placement?: Placement;
   /** The bug, as a sentence. */
   readonly what: string;

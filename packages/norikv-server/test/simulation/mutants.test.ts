@@ -1,20 +1,22 @@
 // Checks that the known bugs can still be put into the source. The .mutants.test.ts files run them.
 import { readFileSync } from 'node:fs';
+import { transform } from 'esbuild';
 import { expect, test } from 'vitest';
-import { patched } from '../../../nori-raft/test/mutants/build.js';
+import { patched, pathOf } from '../../../nori-raft/test/mutants/build.js';
 import { DIRECTED_MUTANTS } from './directed-mutants.js';
 import recorded from './mutant-seeds.json';
 import { WORLD_MUTANTS } from './mutants.js';
 
-const RAFT_PACKAGE = new URL('../../../nori-raft/', import.meta.url);
-
-test('the patches of every mutant apply', () => {
-  for (const { patches } of [...WORLD_MUTANTS, ...DIRECTED_MUTANTS]) {
-    for (const patch of patches) {
-      const text = readFileSync(new URL(patch.file, RAFT_PACKAGE), 'utf8');
-      expect.soft(() => patched(text, [patch])).not.toThrow();
-    }
-  }
+// The mutants share a bundle, so a syntax error in one would fail them all.
+test('the patches of every mutant apply, and give valid source', async () => {
+  const checks = [...WORLD_MUTANTS, ...DIRECTED_MUTANTS].flatMap(({ id, patches }) =>
+    [...new Set(patches.map(({ file }) => file))].map(async (file) => {
+      const own = patches.filter((patch) => patch.file === file);
+      await transform(patched(readFileSync(pathOf(file), 'utf8'), own), { loader: 'ts', sourcefile: id });
+    }),
+  );
+  const failures = (await Promise.allSettled(checks)).flatMap(({ reason }) => reason?.message ?? []);
+  expect(failures).toEqual([]);
 });
 
 test('every directed mutant names a test that exists', () => {

@@ -1,5 +1,5 @@
-// Runs directed tests on patched source. All runs share one vitest process, and most runs of a file share a bundle and a
-// thread: bundling the server and warming it up take much longer than a test.
+// Runs directed tests on patched source. All runs share one vitest process, and most runs of a file share a bundle and
+// a thread: bundling the server and warming it up take much longer than a test.
 import { execFile } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';

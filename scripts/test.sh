@@ -4,9 +4,9 @@
 #
 #   sh scripts/test.sh TIER[,TIER…] [arguments of vitest]
 #
-# `check` is the static checks, and `lint` those of them that are not the tier `static`. `packaging` checks the archives,
-# `declarations` emits the type declarations, and `oldest-node` runs scripts/oldest-node.sh. `all` is every tier, with
-# the long forms of the tests.
+# `check` is the static checks, and `lint` those of them that are not the tier `static`. `packaging` checks the
+# archives, `declarations` emits the type declarations, and `oldest-node` runs scripts/oldest-node.sh. `all` is every
+# tier, with the long forms of the tests.
 #
 # `+TIER[+TIER…]` runs in the background, on the processor time that the following tiers leave idle. It first waits for
 # the previous such group. It suits only tiers without real deadlines.

@@ -253,7 +253,7 @@ func (TxnFailure_Reason) EnumDescriptor() ([]byte, []int) {
 type OpenViewRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Kind  ViewKind               `protobuf:"varint,1,opt,name=kind,proto3,enum=norikv.v1.ViewKind" json:"kind,omitempty"`
-	// See TxnRequest.snapshot_prefix.
+	// See TxnRequest.snapshot_prefix, or for a transaction view `scan_prefix`.
 	Prefix        []byte `protobuf:"bytes,2,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1229,7 +1229,7 @@ type TxnRequest struct {
 	// Closes `view`, like CloseView. Nothing else is allowed beside it.
 	CloseView bool `protobuf:"varint,9,opt,name=close_view,json=closeView,proto3" json:"close_view,omitempty"`
 	// With `open_view`: the prefix or start of the scan that follows, if any. It is only a hint, by which the node lets
-	// competing transactions take turns.
+	// competing transactions take turns. With a whole hash tag in it, opening needs only the leader of that tag.
 	ScanPrefix []byte `protobuf:"bytes,10,opt,name=scan_prefix,json=scanPrefix,proto3" json:"scan_prefix,omitempty"`
 	// With `open_view` of a snapshot: it serves one scan or count, whose caller may leave without closing it. At the
 	// limit of open snapshots, an idle one of these is ended to make room. An older node ignores this field.

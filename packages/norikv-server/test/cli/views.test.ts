@@ -94,7 +94,7 @@ describe('snapshots over REST', () => {
     expect((await get(`/kv/${tag}1?view=${own}`)).body).toBe('old');
     for (const path of [`/kv/untagged?view=${own}`, `/kv/?view=${own}`])
       expect(await get(path)).toMatchObject({ status: 400, message: expect.stringContaining("the snapshot's prefix") });
-    expect(await send('POST', `/view?kind=transaction&prefix=${tag}`)).toMatchObject({ status: 400 });
+    expect(await send('POST', `/view?kind=transaction&prefix=${tag}`)).toMatchObject({ status: 200 });
     for (const each of [view, own]) await send('DELETE', `/view?view=${each}`);
   });
 

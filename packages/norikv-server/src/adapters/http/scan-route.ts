@@ -134,7 +134,7 @@ const readSnapshot = async (
     if (page.view === undefined) return page;
     void operations.abandonView(page.view);
   }
-  const options = { implicit: true, snapshotPrefix: hasTag && query.countOnly ? query.prefix : undefined };
+  const options = { implicit: true, prefix: hasTag && query.countOnly ? query.prefix : undefined };
   const view =
     query.view ?? (await operations.openView('snapshot', query.deadlineMs, disconnectSignal(response), options));
   // A later page may be requested again after a failure or a HEAD. Nobody continues from such a first page.

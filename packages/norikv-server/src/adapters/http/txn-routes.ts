@@ -101,7 +101,7 @@ const sendView = async (
   const deadlineMs = operations.deadline(TIMEOUT_MS);
   if (response.req.method === 'POST') {
     const kind = choiceParameter('kind', query.get('kind'), ['snapshot', 'transaction'], 'snapshot');
-    const options = { pool: 'plain', snapshotPrefix: bytesParameter(search, 'prefix') } as const;
+    const options = { pool: 'plain', prefix: bytesParameter(search, 'prefix') } as const;
     const view = await operations.openView(kind, deadlineMs, disconnectSignal(response), options);
     return sendJson(response, 200, { view: formatView(view) });
   }

@@ -230,9 +230,10 @@ export class SingleOperations {
     kind: ViewKind,
     deadlineMs: number,
     disconnect: DisconnectSignal,
-    hints?: Pick<Txn, 'implicit' | 'pool' | 'snapshotPrefix'>,
+    { prefix, ...hints }: Pick<Txn, 'implicit' | 'pool'> & { readonly prefix?: Uint8Array | undefined } = {},
   ): Promise<Uint8Array> {
-    const result = await this.txn({ ...EMPTY_TXN, openView: kind, ...hints }, undefined, deadlineMs, disconnect);
+    const scope = kind === 'snapshot' ? { snapshotPrefix: prefix } : { scanPrefix: prefix };
+    const result = await this.txn({ ...EMPTY_TXN, openView: kind, ...hints, ...scope }, undefined, deadlineMs, disconnect);
     if (result.ok && result.view !== undefined) return result.view;
     throw new NodeError('INTERNAL', 'The node has not opened the view.');
   }

@@ -83,8 +83,8 @@ export class UnaryCalls {
     { deadlineMs, disconnect }: CallContext,
     pool?: PooledCaller,
   ): Promise<Uint8Array> {
-    const snapshotPrefix = prefix.length > 0 ? prefix : undefined;
-    return this.#operations.openView(toViewKind(kind), deadlineMs, disconnect, { pool, snapshotPrefix });
+    const options = { pool, prefix: prefix.length > 0 ? prefix : undefined };
+    return this.#operations.openView(toViewKind(kind), deadlineMs, disconnect, options);
   }
 
   closeView({ view }: CloseViewRequest, { deadlineMs }: CallContext): Promise<void> {

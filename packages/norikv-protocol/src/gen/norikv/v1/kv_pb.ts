@@ -26,7 +26,7 @@ export type OpenViewRequest = Message<"norikv.v1.OpenViewRequest"> & {
   kind: ViewKind;
 
   /**
-   * See TxnRequest.snapshot_prefix.
+   * See TxnRequest.snapshot_prefix, or for a transaction view `scan_prefix`.
    *
    * @generated from field: bytes prefix = 2;
    */
@@ -592,7 +592,7 @@ export type TxnRequest = Message<"norikv.v1.TxnRequest"> & {
 
   /**
    * With `open_view`: the prefix or start of the scan that follows, if any. It is only a hint, by which the node lets
-   * competing transactions take turns.
+   * competing transactions take turns. With a whole hash tag in it, opening needs only the leader of that tag.
    *
    * @generated from field: bytes scan_prefix = 10;
    */

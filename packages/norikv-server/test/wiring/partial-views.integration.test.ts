@@ -173,7 +173,7 @@ describe('three leaders', () => {
 
   test('beside such a release, a view has the baselines of all leaders', async () => {
     const spy = vi.spyOn(ClusterDirectory.prototype, 'allHaveRevision');
-    await open(a);
+    expect(nodeOf(a).parts.cluster.allHaveRevision(1)).toBe(true);
     const directory = spy.mock.contexts[0];
     vi.spyOn(directory.seen.get(cluster.leaderOf(b)).descriptor, 'revision', 'get').mockReturnValue(undefined);
     const view = await open(a);

@@ -233,7 +233,12 @@ export class SingleOperations {
     { prefix, ...hints }: Pick<Txn, 'implicit' | 'pool'> & { readonly prefix?: Uint8Array | undefined } = {},
   ): Promise<Uint8Array> {
     const scope = kind === 'snapshot' ? { snapshotPrefix: prefix } : { scanPrefix: prefix };
-    const result = await this.txn({ ...EMPTY_TXN, openView: kind, ...hints, ...scope }, undefined, deadlineMs, disconnect);
+    const result = await this.txn(
+      { ...EMPTY_TXN, openView: kind, ...hints, ...scope },
+      undefined,
+      deadlineMs,
+      disconnect,
+    );
     if (result.ok && result.view !== undefined) return result.view;
     throw new NodeError('INTERNAL', 'The node has not opened the view.');
   }

@@ -232,7 +232,7 @@ describe('contended transactions over a single connection', () => {
   const CALLS = 16;
   const entries = vi.spyOn(RivalQueues.prototype, 'enter');
   afterAll(() => entries.mockRestore());
-  const poolsOf = () => new Set(entries.mock.calls.splice(0).map(([, , pool]) => pool));
+  const poolsOf = () => new Set(entries.mock.calls.splice(0).map(([, { pool }]) => pool));
   const oneAtATime = (request) => {
     let last = Promise.resolve();
     return (...args) => {

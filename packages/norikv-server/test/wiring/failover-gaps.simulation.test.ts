@@ -9,6 +9,8 @@ import { syncedWatcher } from './watcher.js';
 
 /** How long after the puts a request may resume. It includes the request's own round trips and syncs. */
 const LAG_MS_MAX = 80;
+/** A cut that the fault interrupts may be followed by a rest. */
+const SNAPSHOT_LAG_MS_MAX = 300;
 const PAUSE_MS = 10;
 const GROUPS = [1, 2, 3, 4, 5];
 const WORKER = {
@@ -153,7 +155,9 @@ test.each(SCENARIOS)('every kind of request resumes with the puts: %j', async (s
   try {
     const { gapMs, lags } = await measure(cluster, scenario);
     if (process.env.NORI_VERBOSE) console.log(JSON.stringify(scenario), `puts ${gapMs} ms, then`, lags.join(' '));
-    expect(lags.filter(([, lagMs]) => lagMs > LAG_MS_MAX)).toEqual([]);
+    expect(lags.filter(([kind, lagMs]) => lagMs > (kind === 'snapshot' ? SNAPSHOT_LAG_MS_MAX : LAG_MS_MAX))).toEqual(
+      [],
+    );
     expect(gapMs).toBeLessThanOrEqual(scenario.fault === 'kill' ? 500 : 1_350);
   } finally {
     cluster.close();

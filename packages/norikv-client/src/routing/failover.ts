@@ -11,7 +11,7 @@ import type { Routes } from './routes.js';
 const DEPOSED_DELAY_MS = 100;
 /** How long a responsive node may hold an operation. It doubles with each attempt. */
 const OVERDUE_MS = 2_000;
-/** After so long, the client connects to the other nodes. Only their views tell it that an isolated leader is deposed. */
+/** After so long, the client connects to the other nodes. Only their views show that an isolated leader is deposed. */
 const SLOW_MS = 500;
 const OVERDUE_CHECK_TICKS = 5;
 

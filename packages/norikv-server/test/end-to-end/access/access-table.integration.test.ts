@@ -297,6 +297,20 @@ describe('views', () => {
     expect(await send(tokens.viewer, 'DELETE', `/view?view=${view}`)).toBe('204 ');
   });
 
+  test("the snapshot that a first page opens needs the scan's grant, and belongs to its user", async () => {
+    await batchAsRoot(['shop:{t}1', 'shop:{t}2'].map((key) => ({ op: 'put', key, value: '' })));
+    const kv = createClient(Kv, places['forwarding node'].tls.rpc.transport(GRPC));
+    const scan = (user: Credential, fields: object) =>
+      kv.scan(
+        { prefix: utf8('shop:{t}'), limit: 1, ...fields },
+        { headers: { authorization: `Bearer ${tokens[user]}` } },
+      );
+    await expect(scan('stranger', { openSnapshot: true })).rejects.toThrow('permission_denied');
+    const { view, nextToken: token } = await scan('writer', { openSnapshot: true });
+    await expect(scan('admin', { view, token })).rejects.toThrow('another user');
+    expect((await scan('writer', { view, token })).entries).toHaveLength(1);
+  });
+
   test('each unchanged range needs a grant, and reaches the leader', async () => {
     const view = await open(tokens.writer, 'transaction');
     const writes = [{ type: 'put', key: 'shop:seat:1', value: '' }];

@@ -61,7 +61,19 @@ const open = async (keys: number, valueBytes = 4096, options: Partial<LsmOptions
   const scan = (i: number, prefixes = PREFIXES, asyncReads = true) =>
     drain(db.mergedCursor(prefixes, { gte: Uint8Array.of(i), lte: Uint8Array.of(i), asyncReads, fillCache: false }));
   const reset = (durationsMs: number[]) => Object.assign(disk, { durationsMs, blocking: 0, overlapped: 0 });
-  return { db, disk, memory, scan, reset };
+  /** Leaves the overlapped reads of one scan in flight, until the returned function or the end of the test. */
+  const startScan = async () => {
+    await scan(0);
+    const held = new HeldReads(memory);
+    reset([FAST]);
+    const started = scan(0);
+    await idle();
+    held.stopHolding();
+    const finish = async () => void (await held.run(started));
+    onTestFinished(finish);
+    return finish;
+  };
+  return { db, disk, scan, reset, startScan };
 };
 
 test.each([
@@ -99,36 +111,26 @@ test('a few values, and a cursor that cannot wait, are read one by one', async (
 });
 
 test('reads that queue behind overlapped ones do not make the disk slow, but a slow device does', async () => {
-  const { db, disk, memory, scan, reset } = await open(2);
-  await scan(0);
-  const held = new HeldReads(memory);
-  reset([FAST]);
-  const first = scan(0);
-  await idle();
+  const { db, disk, scan, reset, startScan } = await open(2);
+  const finish = await startScan();
   reset([SLOW]);
   for (let i = 0; i < 5; i++) await scan(1);
   expect([disk.blocking, db.readsAreAsync]).toEqual([120, false]);
-  await held.run(first);
-  await held.run(scan(1));
+  await finish();
+  await scan(1);
   expect(db.readsAreAsync).toBe(true);
 });
 
 test('beside overlapped reads, tables are warmed at the lower rate, and scan indexes at the higher', async () => {
-  const { db, disk, memory, scan, reset } = await open(16, 16_000);
-  await scan(0);
-  const held = new HeldReads(memory);
-  reset([FAST]);
-  const first = scan(0);
-  await idle();
+  const { db, disk, scan, startScan } = await open(16, 16_000);
+  await startScan();
   await db.put(joined(PREFIXES[0], [1]), 'in a second table');
-  held.stopHolding();
   await db.flush();
   await db.buildKeyFiles();
-  // One read in each of 24 regions takes less than the 8 ms in which the lower rate allows one more than its burst.
+  // These reads take less than the 8 ms in which the lower rate allows one more than its burst.
   const before = { ...disk.regions };
   for (let i = 0; i < 2; i++) for (const prefix of PREFIXES.slice(3)) await scan(8, [prefix]).then(idle);
   expect(disk.regions.sst - before.sst).toBe(16);
   await scan(1, PREFIXES.slice(0, 1));
   expect(disk.regions.keys - before.keys).toBe(1);
-  await held.run(first);
 });

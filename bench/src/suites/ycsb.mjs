@@ -17,7 +17,7 @@ const smallCount = ({ records }) => Math.ceil(records / 10);
 /** @type {(plan: Plan) => Promise<boolean>} */
 const settle = ({ settleS }) => untilIdle(settleS * 1000, 1000).finally(syncDisks);
 
-/** @type {(plan: Plan, records: number, variants?: string[]) => Promise<Record<string, any>>} With that many records. */
+/** @type {(plan: Plan, records: number, variants?: string[]) => Promise<Record<string, any>>} By variant. */
 const sessionsWith = async (plan, records, variants = plan.variants) => {
   const sessions = {};
   for (const variant of variants) {

@@ -52,7 +52,9 @@ const put = (value: string, ...keys: string[]) =>
 const open = async (kind: string): Promise<string> => (await send('POST', `/view?kind=${kind}`)).view;
 const lastScannedView = (): string => Buffer.from(scans.mock.lastCall[0]).toString('base64url');
 const expectClosed = (view = lastScannedView()) =>
-  expect.poll(() => get(`/kv/a?view=${view}`), { timeout: 10_000 }).toMatchObject({ status: 410, code: 'COMPACTED' });
+  expect
+    .poll(() => get(`/kv/big:?view=${view}`), { timeout: 10_000 })
+    .toMatchObject({ status: 410, code: 'COMPACTED' });
 
 describe('snapshots over REST', () => {
   test.each(['json', 'text'])('pages in %s stay in the snapshot, and the last one closes it', async (format) => {

@@ -1,13 +1,15 @@
 import type { Clock } from 'nori-io';
 import type { GroupId } from '../../domain/cluster/groups.js';
+import { ELECTION_MS, HEARTBEAT_MS, TWO_HEARTBEATS_MS } from '../../domain/timing.js';
 import type { LeaderLocator } from '../leaders/leader-locator.js';
 import { NEVER } from './leader-progress.js';
 import type { ReplicaClient } from './replica-client.js';
 
+export const TICK_MS = 100;
 /** By the ticks since a group's last confirmation: ask its leader, ask all its replicas, report it as unreachable. */
-const CONFIRM_TICKS = 3;
-const SEARCH_TICKS = 6;
-const UNREACHABLE_TICKS = 20;
+const CONFIRM_TICKS = HEARTBEAT_MS / TICK_MS;
+const SEARCH_TICKS = TWO_HEARTBEATS_MS / TICK_MS;
+const UNREACHABLE_TICKS = ELECTION_MS / TICK_MS;
 
 interface Tracked {
   users: number;
@@ -87,7 +89,7 @@ export class LeaderConfirmations {
     for (const group of groups) this.#groups.get(group)!.users--;
   }
 
-  /** Call every 100 ms. Returns whether any group is still tracked. */
+  /** Call every `TICK_MS`. Returns whether any group is still tracked. */
   tick(): boolean {
     let isChanged = false;
     for (const [group, tracked] of this.#groups) {

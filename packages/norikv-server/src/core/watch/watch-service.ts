@@ -9,6 +9,7 @@ import type { KvOperations } from '../../ports/kv.js';
 import type { LeaderLocator } from '../leaders/leader-locator.js';
 import type { Router } from '../requests/router.js';
 import { InitialReads } from './initial-reads.js';
+import { TICK_MS } from './leader-confirmations.js';
 import { LiveTail } from './live-tail.js';
 import type { PeerRoutes } from './peer-routes.js';
 import { ProgressTimers } from './progress-timers.js';
@@ -23,7 +24,6 @@ const WATCHES_MAX = 100_000;
 const RANGE_BYTES_MAX = 256 * 1024 * 1024;
 /** What a key or prefix counts besides its length. */
 const RANGE_OVERHEAD_BYTES = 128;
-const TICK_MS = 100;
 const TICKS_PER_SWEEP = 10;
 /** A node that is not ready for so many sweeps ends its watches. An election in the meta group takes less. */
 const UNREADY_SWEEPS_MAX = FAILOVER_MS / (TICK_MS * TICKS_PER_SWEEP);

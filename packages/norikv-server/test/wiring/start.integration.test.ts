@@ -1,5 +1,6 @@
 // The waits of a starting cluster, on real nodes in virtual time.
-import { afterEach, expect, test } from 'vitest';
+import { afterEach, expect, test, vi } from 'vitest';
+import { FirstElections } from '../../src/adapters/raft/first-elections.js';
 import { ELECTION_MS, ELECTION_TIMEOUT_MS } from '../../src/domain/timing.js';
 import { isReady, VirtualCluster } from './virtual-cluster.js';
 
@@ -57,4 +58,35 @@ test('a preferred leader that restarts does not disturb its successors', async (
   cluster.start('n1', { disk });
   await cluster.clock.advanceAsync(6_000);
   expect(terms()).toEqual(before);
+});
+
+test('a preferred leader that must not lead is not elected after a restart', async () => {
+  await withData();
+  cluster.close();
+  for (const id of IDS) restart(id);
+  await cluster.until(() => IDS.every((id) => replicasOf(id).length === 7), 5);
+  cluster.nodes.n1.parts.opened.log.setLeaderEligible(false, 'storage');
+  await cluster.until(
+    () => replicasOf('n1').some(({ role }) => role === 'leader') || replicasOf('n1').every(hasLeader),
+    1,
+  );
+  expect(replicasOf('n1').map(({ role }) => role)).not.toContain('leader');
+});
+
+test('early campaigns end with a later term, with a leader, and after some seconds', async () => {
+  cluster = new VirtualCluster(0, 1);
+  const replicas = [0, 1, 2].map((groupId) => ({ groupId, leader: 0, term: 5, campaignIfPreferred: vi.fn() }));
+  const elections = new FirstElections(cluster.clock, (group) => replicas[group]);
+  const campaignsIn = async (ms) => {
+    for (const { campaignIfPreferred } of replicas) campaignIfPreferred.mockClear();
+    await cluster.clock.advanceAsync(ms);
+    return replicas.map(({ campaignIfPreferred }) => campaignIfPreferred.mock.calls.length > 0);
+  };
+  elections.start(replicas);
+  replicas[0].term++;
+  elections.onLeader(1);
+  expect(await campaignsIn(5_000)).toEqual([false, false, true]);
+  expect(await campaignsIn(1_000)).toEqual([false, false, false]);
+  elections.onPeerConnected();
+  expect(await campaignsIn(1_000)).toEqual([false, false, true]);
 });

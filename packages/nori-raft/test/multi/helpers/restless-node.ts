@@ -1,9 +1,10 @@
 // The machine under a MultiCluster node: its clocks drift, its wall clock jumps, and it can be paused or suspended.
-import type { DriverClock, PeerTransport } from 'nori-raft';
+import type { DriverClock, PeerReceiver, PeerTransport } from 'nori-raft';
 import type { VirtualClock } from 'nori-testkit';
 import { NodeClock } from '../../sim/node-clock.js';
 
 export class RestlessNode {
+  #receiver: PeerReceiver | undefined;
   readonly clock: DriverClock;
   readonly #base: VirtualClock;
   readonly #node: NodeClock;
@@ -23,15 +24,22 @@ export class RestlessNode {
     };
   }
 
+  /** Gives the node a hint that a peer has crashed. */
+  suspect(peer: string): void {
+    this.#run(this.#waitingFrames, () => this.#receiver?.onSuspect?.(peer, true));
+  }
+
   /** Wraps a transport, so that incoming frames wait while the process is paused. */
   transport(transport: PeerTransport): PeerTransport {
     return {
       nodeId: transport.nodeId,
-      start: (receiver) =>
-        transport.start({
+      start: (receiver) => {
+        this.#receiver = receiver;
+        return transport.start({
           onFrame: (from, lane, frame) => this.#run(this.#waitingFrames, () => receiver.onFrame(from, lane, frame)),
           onUnreachable: (peer) => this.#run(this.#waitingFrames, () => receiver.onUnreachable(peer)),
-        }),
+        });
+      },
       send: (to, lane, frame) => transport.send(to, lane, frame),
       queuedBytes: (to, lane) => transport.queuedBytes(to, lane),
       close: () => transport.close(),

@@ -287,6 +287,10 @@ async function runRestless(seed: number, drift: number, maxClockDrift: number): 
     const number = rng.chance(0.7) ? leader : rng.range(1, 3);
     const machine = machines[number - 1]!;
     const action = rng.int(5);
+    // With false hints, only the promises keep the others from electing a successor at once.
+    const suspect = (): void => {
+      for (const other of machines) if (other !== machine) other.suspect(`n${number}`);
+    };
     if (action === 0) machine.setWall(rng.range(-5000, 5000));
     else if (action === 1) {
       // Step the clock forward by an hour for a moment, then back.
@@ -296,10 +300,12 @@ async function runRestless(seed: number, drift: number, maxClockDrift: number): 
       machine.setWall(-3_600_000);
     } else if (action === 2) {
       for (const other of c.nodes) if (other.number !== number) c.network.disconnect(`n${number}`, other.id);
+      suspect();
       await wait(rng.int(4000));
       for (const other of c.nodes) if (other.number !== number) c.network.reconnect(`n${number}`, other.id);
     } else {
       machine.stop({ sleep: action === 3 });
+      if (rng.chance(0.5)) c.clock.setTimer(1, suspect);
       await wait(rng.int(4000));
       machine.resume({ framesFirst: rng.chance(0.5) });
       look();

@@ -401,8 +401,8 @@ export class MultiRaft {
    * map, as far as possible.
    *
    * A node with a penalty transfers each leadership to a replica with a lower one, and keeps it if there is none. It
-   * gets none back as the preferred leader. In an election, penalties only order replicas with equal logs, so they never
-   * leave a group without a leader.
+   * gets none back as the preferred leader. In an election, penalties only order replicas with equal logs, so they
+   * never leave a group without a leader.
    * @param options `declinesTransfers`: also decline transfers to this node, because some peers do not know its penalty
    */
   setLeaderPenalties(

@@ -90,7 +90,7 @@ export interface QuiescedLease {
  *
  * 1. A leader quiesces when all followers have its whole log, all of it is applied, and no request is pending. A
  *    follower quiesces after a heartbeat that left it nothing to do. `QuiescibleCore` copies their state here.
- * 2. `startRounds` starts a round for each quiesced leader. All rounds start on the same tick, so they share few frames.
+ * 2. `startRounds` starts a round for each quiesced leader. All start on the same tick, so they share few frames.
  * 3. `take` handles a heartbeat that equals the previous one except for its round, and responds to it. For a leader, it
  *    records the response.
  * 4. Any other message, a request, an election timeout or a failed quorum check wakes the replica. The core first

@@ -40,7 +40,7 @@ afterEach(() => {
   vi.useRealTimers();
 });
 
-/** Starts the steps on a node whose `work` the test may raise. `done` lists the releases and the kinds of collection. */
+/** Starts the steps on a node whose `work` the test may raise. `done` lists its releases and collections. */
 const watchNode = ({ heapMib = 40, pauseMs = 0, release = async () => {} } = {}) => {
   const node = { done: [], work: 0 };
   const releaseMemory = () => {

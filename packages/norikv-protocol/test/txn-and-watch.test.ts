@@ -147,7 +147,7 @@ const describeCodec = <T>(
         fc.property(values, (value) => {
           const message = encode(value);
           expect(message).toEqual(encoded(schema, toMessage(value)));
-          expect(decode(Uint8Array.of(0, 0x78, 1, ...message).subarray(1))).toEqual(value);
+          expect(decode(Uint8Array.of(0, 0xf8, 0x07, 1, ...message).subarray(1))).toEqual(value);
         }),
         { seed: 1 },
       );

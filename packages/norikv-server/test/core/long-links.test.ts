@@ -29,14 +29,14 @@ const READERS = {
     return () => chunks.next();
   },
   watch: (clock, carry) => {
-    const call = async ({ body }) => {
+    const poll = async (_node, _method, body) => {
       const value = await carry(decodeChangesRequest(body).bytesMax);
       const changes = [{ kind: 'put', key: Uint8Array.of(1), value, version: position, expiresAtMs: 0 }];
       return encodeGroupChanges([
         { group: 1, status: 'ok', position, appliedIndex: 9, entries: [{ ...position, changes }] },
       ]);
     };
-    const client = new ReplicaClient({ clock, peers: { nodeId: 'n1' }, routes: { call } });
+    const client = new ReplicaClient({ clock, peers: { nodeId: 'n1' }, routes: { poll } });
     return () => client.read('n2', { waitMs: 0, bytesMax: MIB / 2, ranges: NO_RANGES, groups: [] }, true);
   },
 };

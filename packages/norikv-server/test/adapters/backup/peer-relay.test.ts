@@ -23,7 +23,7 @@ const over = (handler: (body: Uint8Array) => Promise<Uint8Array>): BackupMember 
 /** The methods that are not given are those of a node that is starting. */
 const serving = (methods: Partial<BackupMember>) => serveRelay({ ...new BackupService('n2').local, ...methods });
 
-test('preserves every kind of hold and its result', async () => {
+test('preserves every kind of reservation and its result', async () => {
   const results: ReservationResult[] = [
     { kind: 'log', checksum: undefined },
     { kind: 'log', checksum: 0 },
@@ -32,10 +32,10 @@ test('preserves every kind of hold and its result', async () => {
     { kind: 'snapshot', position: LAST, checksum: 0, approximateBytes: 0 },
     ...REFUSALS,
   ];
-  const hold = vi.fn(async () => results);
+  const reserve = vi.fn(async () => results);
   const requests = [undefined, { term: 0, index: 0 }, LAST].map((after) => ({ group: GROUP, after }));
-  expect(await over(serving({ hold })).reserve('s', requests)).toEqual(results);
-  expect(hold.mock.calls).toEqual([['s', requests]]);
+  expect(await over(serving({ reserve })).reserve('s', requests)).toEqual(results);
+  expect(reserve.mock.calls).toEqual([['s', requests]]);
 });
 
 test('tells empty results from refusals, and an empty fence from none', async () => {

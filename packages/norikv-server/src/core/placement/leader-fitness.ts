@@ -37,13 +37,13 @@ export interface LeaderFitnessDependencies {
  * the {@link LinkMonitor}.
  *
  * 1. That monitor and {@link DiskComparison} look for a symptom. Without one, the node sends nothing.
- * 2. The node probes its peers, to learn whether the fault is its own.
+ * 2. The monitor probes the peers, to learn whether the fault is this node's own.
  * 3. If it is, the node is *impaired*. It takes a penalty, which it repeats to all members in further probes.
  * 4. The Raft log moves each leadership to a replica with a lower penalty, and moves none back meanwhile.
  *
  * Invariants:
- * - Penalties steer only leadership transfers, never elections. A lost, late or repeated probe can misplace a leader
- *   for some seconds, but cannot leave a group without one.
+ * - Penalties steer leadership transfers, and in an election only order replicas with equal logs. A lost, late or
+ *   repeated probe can misplace a leader for some seconds, but cannot leave a group without one.
  * - A peer that no third node reaches impairs nobody, whether it is down, starting or behind a firewall.
  * - Nothing is stored. An older release takes no penalty and probes for nobody, but its refusal proves a link.
  */

@@ -152,6 +152,30 @@ const RIVAL_QUEUE_MUTANTS: readonly DirectedMutant[] = [
     'A commit without a slot overtakes the turn of a rival on another member.',
     patch(VIEWS, 'if (!turn.givesWay) return undefined;', 'return undefined;'),
   ),
+  directed(
+    'opener-unaware-of-commits',
+    turns('take turns at the key'),
+    "The opener does not learn of a first run's commit on another member.",
+    patch(VIEWS, 'contended !== undefined &&', 'false &&'),
+  ),
+  directed(
+    'ranges-have-no-name',
+    turns('take turns at the range'),
+    'A commit in a range counts for its queue only if it has joined that.',
+    patch(TURNS, 'names.push(hashOf(start))', '{}'),
+  ),
+  directed(
+    'any-slot-overtakes',
+    turns('keep their own queues'),
+    'A commit with the slot of one key overtakes the turn at another.',
+    patch(VIEWS, 'turn.permit > 0 && names.includes(turn.queue)', 'turn.permit > 0'),
+  ),
+  directed(
+    'seldom-written-key-preferred',
+    turns('keep their own queues'),
+    'A rerun joins the queue of a first key that its rival has not written.',
+    patch(TURNS, 'queues.isBusier(named, busy)', 'false'),
+  ),
 ];
 
 export const TXN_VIEW_MUTANTS: readonly DirectedMutant[] = [

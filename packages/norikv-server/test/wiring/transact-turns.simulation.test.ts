@@ -115,3 +115,47 @@ test.each([1, 3])('a slightly faster client does not starve its rivals (nodes: %
   expect(failures).toEqual([]);
   expect(tookMs.at(-1)).toBeLessThan(3_000);
 });
+
+describe('rivals that first read a key of another leader', () => {
+  let nodes: TransactCluster;
+  let [settings, order, cart] = ['', '', ''];
+  beforeAll(async () => {
+    nodes = await TransactCluster.start(3, 3);
+    [settings, order, cart] = [
+      nodes.keyOn('n1'),
+      ...['order', 'cart'].map((it) => nodes.keyOn('n2', (i) => `{${it}${i}}`)),
+    ];
+  });
+  afterAll(() => nodes.close());
+  afterEach(() => nodes.clock.advanceAsync(2_100));
+
+  /** The first caller is a little faster. Without turns, it would win for as long as it runs. */
+  const compete = (callers, key, pauseMs, read = (tx) => tx.get(key)) => {
+    const transact = nodes.client();
+    return nodes.repeat(callers, 5_000, (caller) =>
+      transact(async (tx) => {
+        await tx.get(settings);
+        await read(tx);
+        await nodes.sleep(caller === 0 ? 0.8 * pauseMs : pauseMs);
+        tx.put(key, '');
+      }),
+    );
+  };
+
+  test.each([
+    ['key', (tx) => tx.get(order)],
+    ['range', (tx) => tx.count({ prefix: order })],
+  ])('take turns at the %s that conflicts', async (_, read) => {
+    const { tookMs } = await nodes.settle(compete(8, `${order}${_ === 'range' ? ':1' : ''}`, 120, read));
+    expect(tookMs.at(-1)).toBeLessThan(3_000);
+  });
+
+  test('keep their own queues if a transaction sometimes changes that key', async () => {
+    const transact = nodes.client();
+    const edit = () => nodes.sleep(1_200).then(() => transact(change(nothing, settings)));
+    const all = Promise.all([compete(8, order, 120), compete(3, cart, 40), nodes.repeat(1, 5_000, edit)]);
+    const [slow, quick] = await nodes.settle(all);
+    expect(slow.tookMs.at(-1)).toBeLessThan(3_000);
+    expect(quick.tookMs.at(-1)).toBeLessThan(1_500);
+  });
+});

@@ -193,6 +193,12 @@ export class RivalQueues {
     return queue !== undefined && this.#clock.monotonic() - queue.writtenMs < IDLE_MS;
   }
 
+  /** Whether transactions have gone on writing the first key or prefix for some time after their last write of the other. */
+  isBusier(name: number, other: number): boolean {
+    const writtenMsOf = (each: number): number => this.#written.get(each) ?? Number.NEGATIVE_INFINITY;
+    return writtenMsOf(name) - writtenMsOf(other) > QUICK_TURN_MS;
+  }
+
   /** A transaction has committed a write of this key, or within this prefix. Returns whether that has a queue. */
   onWritten(name: number): boolean {
     const nowMs = this.#clock.monotonic();

@@ -139,7 +139,7 @@ export class TxnViews implements TransactionViews {
       const { spares } = this.#partial;
       // The local baseline is taken last, so that no write falls between it and a local read.
       const baselines = [this.#baselines.issue(), ...remote];
-      const givesWay = permit === 0 && mayHaveRivals;
+      const givesWay = permit === 0 ? mayHaveRivals : this.#queues.hasStarving;
       const turn = { queue, prefixBytes, permit, givesWay, openedMs: this.#deps.clock.monotonic() };
       const result = await this.#get(baselines, request);
       if (typeof result !== 'string') {
@@ -181,18 +181,17 @@ export class TxnViews implements TransactionViews {
   async commit({ state }: View, request: TxnRequest): Promise<TxnResult> {
     const view = this.#deps.codec.decode(state);
     const { txn } = request;
-    const { permit, givesWay } = view.turn;
-    const waiting = permit === 0 && txn.writes.length > 0 ? this.#giveWay(view, txn) : undefined;
+    const { permit } = view.turn;
+    const waiting = txn.writes.length > 0 ? this.#giveWay(view, txn) : undefined;
     if (waiting !== undefined) await waiting;
     const isContended = (permit > 0 && txn.writes.length > 0) || waiting !== undefined;
     const result = await (isContended ? this.#commitInTurn(view, request) : this.#commit(view, request));
     if (!result.ok && (result.reason === 'check' || result.reason === 'changed')) {
       this.#conflicts[result.reason === 'check' ? 'check' : 'range'].inc();
-      this.#onConflict(view, result.reason === 'check' ? txn.checks[result.index]?.key : undefined);
-    } else {
-      const end = result.ok ? endOfCommit(txn, view.turn, this.#queues) : 'commit';
-      if (permit > 0 || (givesWay && end === 'write')) this.#finish(view, end);
-    }
+      const { index } = result;
+      this.#onConflict(view, result.reason === 'check' ? txn.checks[index]?.key : txn.unchanged?.[index]?.start);
+    } else if (result.ok) this.#onCommit(view, txn);
+    else if (permit > 0) this.#finish(view, 'commit');
     if (isPartial(view)) this.#partial.forget(view.id);
     return result;
   }
@@ -231,11 +230,13 @@ export class TxnViews implements TransactionViews {
   }
 
   /** Undefined: there is no turn to wait for. */
-  #giveWay({ baselines, turn }: TxnView, { writes }: Txn): Promise<void> | undefined {
+  #giveWay({ baselines, turn }: TxnView, txn: Txn): Promise<void> | undefined {
     const { member } = baselines[0]!;
-    if (member === this.#deps.peers.nodeId) return this.#queues.giveWay(namesOf(writes, turn), turn.openedMs);
+    const names = namesOf(txn, turn);
+    if (turn.permit > 0 && names.includes(turn.queue)) return undefined;
+    if (member === this.#deps.peers.nodeId) return this.#queues.giveWay(names, turn.openedMs);
     if (!turn.givesWay) return undefined;
-    const call = this.#callsOf(member).giveWay(namesOf(writes, turn), turn.openedMs);
+    const call = this.#callsOf(member).giveWay(names, turn.openedMs);
     return this.#leaders.unlessDeposed(member, call).catch(() => {});
   }
 
@@ -322,7 +323,15 @@ export class TxnViews implements TransactionViews {
     return new NodeError('CONFLICT', `${CAUSES[cause]} Nothing was written. Run it again.`);
   }
 
-  /** The key gets a queue of its own, for the rerun and for its rivals. */
+  #onCommit({ baselines, turn }: TxnView, txn: Txn): void {
+    const { end, contended } = endOfCommit(txn, turn, this.#queues);
+    if (turn.permit > 0 || (turn.givesWay && end === 'write')) this.#finish({ baselines, turn }, end);
+    // The reruns of its rivals wait on the opener, which would otherwise take their conflicts for losses to plain writes.
+    if (contended !== undefined && baselines[0]!.member !== this.#deps.peers.nodeId)
+      this.#finish({ baselines, turn: { ...turn, queue: contended, permit: 0 } }, 'write');
+  }
+
+  /** The key or range gets a queue of its own, for the rerun and for its rivals. */
   #onConflict(view: TxnView, key: Uint8Array | undefined): void {
     this.#finish(view, 'conflict');
     const queue = key && hashOf(key);

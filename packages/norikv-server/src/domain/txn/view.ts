@@ -22,7 +22,7 @@ export interface Turn {
   readonly permit: number;
   /** On that member's monotonic clock. */
   readonly openedMs: number;
-  /** It has no slot, but may have rivals that do, so its commit first gives way to them. */
+  /** It may have rivals with slots in other queues, so its commit first gives way to them. */
   readonly givesWay: boolean;
 }
 

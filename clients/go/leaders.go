@@ -147,13 +147,25 @@ func (c *core) leaderFor(o *operation) *pipeline {
 	if scan := o.demands.scan; scan == nil {
 		leader = c.leaderOf(o.rows[0].key)
 	} else if scan.Consistency != norikvpb.Consistency_CONSISTENCY_STALE_OK {
-		leader = c.leaderOfPrefix(stringOf(scan.Prefix))
+		leader = c.leaderOfScan(scan)
 	}
 	// A stream that is full without a current attempt has nothing that could become overdue and end the wait.
 	if leader == nil || leader.state != healthy || (leader.isFull.Load() && leader.backlog == 0) {
 		return nil
 	}
 	return leader
+}
+
+// leaderOfScan is like leaderOfPrefix. In a view, bounds that are one key or share a hash tag select a leader too.
+func (c *core) leaderOfScan(scan *norikvpb.ScanRequest) *pipeline {
+	prefix, start, end := stringOf(scan.Prefix), stringOf(scan.Start), stringOf(scan.End)
+	if len(scan.View) > 0 && start != "" && hashTagOf(prefix) == prefix {
+		tagged := start[:strings.Index(start, "{")+1] + hashTagOf(start) + "}"
+		if start == end || (hashTagOf(start) != start && strings.HasPrefix(end, tagged)) {
+			return c.leaderOf(start)
+		}
+	}
+	return c.leaderOfPrefix(prefix)
 }
 
 // leaderOfPrefix returns the leader of the prefix's hash tag. Without a tag, it returns a random healthy worker of the

@@ -140,6 +140,21 @@ func TestScansGoToTheNodeThatLeadsMostOfThem(t *testing.T) {
 	})
 }
 
+func TestBoundsInAViewSelectALeader(t *testing.T) {
+	simulate(t, threeNodes, func(w *network) {
+		db := w.connect()
+		publish(w.view(1, 1, 2, 2), w.nodes...)
+		scan := func(start, end string) func(context.Context) {
+			return func(ctx context.Context) {
+				_, _ = (&Snapshot{db, &snapshotView{bytes: []byte("view")}}).Count(ctx, Range{Start: start, End: end})
+			}
+		}
+		w.wantReceivers(scan("user:42", "user:42"), w.nodes[0])
+		w.wantReceivers(scan("x{user:42}1", "x{user:42}9"), w.nodes[0])
+		w.wantReceivers(scan("{user:42}1", "{user:43}"), w.nodes[1])
+	})
+}
+
 func TestTransactionsGoToTheLeaderOfTheirHighestShard(t *testing.T) {
 	simulate(t, threeNodes, func(w *network) {
 		db := w.connect()

@@ -7,6 +7,7 @@ import static io.github.norikv.Checks.eventually;
 import com.google.protobuf.ByteString;
 import io.github.norikv.NoriException.Code;
 import io.github.norikv.v1.ClusterView;
+import io.github.norikv.v1.ScanRequest;
 import io.github.norikv.v1.StoreView;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -113,6 +114,16 @@ final class RoutingTest {
       awaitReceivers(db, seen, () -> db.scan().count(), two);
       awaitReceivers(db, seen, () -> db.scan().prefix("{" + KEY_0 + "}").count(), one);
       awaitReceivers(db, seen, () -> db.withConsistency(Consistency.STALE).scan().count(), one, two);
+    }
+  }
+
+  static void boundsInAViewSelectAShard() {
+    for (String bounds : List.of("a a", "x{a}1 x{a}9", "{a}1 {b}", "a ab", "{}1 {}2")) {
+      var scan = ScanRequest.newBuilder().setStart(ByteString.copyFromUtf8(bounds.split(" ")[0]))
+          .setEnd(ByteString.copyFromUtf8(bounds.split(" ")[1]));
+      check(Request.routingKeyOf(scan.build()) == null, bounds);
+      boolean isRouted = Request.routingKeyOf(scan.setView(ByteString.copyFromUtf8("view")).build()) != null;
+      check(isRouted == (bounds.equals("a a") || bounds.startsWith("x")), bounds);
     }
   }
 

@@ -5,6 +5,15 @@ import { ALL_SHARDS, ANY_SHARD, Operation } from './operation.js';
 
 const NO_BYTES = new Uint8Array(0);
 
+/** A key of the only shard that a scan needs. In a view, its bounds can select that too. */
+const routingKeyOf = ({ prefix, start, end, view }: ScanRange): Uint8Array | undefined => {
+  if (hashTagOf(prefix) !== prefix) return prefix;
+  if (view === undefined || !start?.length || end === undefined) return undefined;
+  const differsAt = start.findIndex((byte, at) => byte !== end[at]);
+  const common = differsAt < 0 ? start : start.subarray(0, differsAt);
+  return hashTagOf(common) !== common || (differsAt < 0 && start.length === end.length) ? common : undefined;
+};
+
 /** Fetches the pages of one scan. Each page is an operation, batched and retried like a get. */
 export class Scanner implements ScanSource {
   readonly #dispatcher: Dispatcher;
@@ -28,8 +37,8 @@ export class Scanner implements ScanSource {
     this.#range = range;
     this.#timeoutMs = timeoutMs ?? dispatcher.options.timeoutMs;
     const untagged = range.consistency === Consistency.STALE_OK ? ANY_SHARD : ALL_SHARDS;
-    // A prefix that contains a complete hash tag selects one shard.
-    this.#shard = hashTagOf(range.prefix) === range.prefix ? untagged : shardOf(range.prefix);
+    const key = routingKeyOf(range);
+    this.#shard = key === undefined ? untagged : shardOf(key);
     this.#traceparent = traceparent;
   }
 

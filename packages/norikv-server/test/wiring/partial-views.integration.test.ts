@@ -188,6 +188,7 @@ describe('three leaders', () => {
       async (tx) => tx.put(a, `${await tx.getString(a)}`),
       async (tx) => tx.put(a, `${await tx.get(a, { withExpiry: true })}`),
       async (tx) => tx.put(a, `${await tx.count({ prefix: a })}`),
+      async (tx) => tx.put(a, `${await tx.count({ gte: `${a}1`, lt: `${a}9` })}`),
       async (tx) => tx.put(b, `${await tx.getMany([a, b])}`),
       async (tx) => tx.put(a, `${await tx.getString(a)}${await tx.count({ prefix: b })}`),
     ];

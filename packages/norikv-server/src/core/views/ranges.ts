@@ -1,4 +1,5 @@
 // The ranges that a transaction has read.
+import { hashTagOf } from 'norikv-protocol';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import type { KeyRange, ScanRange } from '../../domain/kv/scan-range.js';
 import type { Router } from '../requests/router.js';
@@ -19,15 +20,22 @@ export const scanRangeOf = ({ start, end }: KeyRange): ScanRange => ({
   reverse: false,
 });
 
+/** The shortest prefix with a whole hash tag that all keys of the range have. Undefined also if it is empty. */
+export const taggedPrefixOf = (range: KeyRange): Uint8Array | undefined => {
+  const { start, end } = range;
+  const tagged = start.subarray(0, start.indexOf(TAG_END, start.indexOf(TAG_START) + 1) + 1);
+  if (hashTagOf(tagged) === tagged || end.length === 0 || isEmptyRange(range)) return undefined;
+  return compareKeys(end, prefixEnd(tagged)!) <= 0 ? tagged : undefined;
+};
+
 /** The groups that can have keys in the range. If all its keys begin with the same whole hash tag, that is one. */
 export const groupsOf = (range: KeyRange, router: Router, all: readonly GroupId[]): readonly GroupId[] => {
   const { start, end } = range;
   if (end.length === 0) return all;
   if (isEmptyRange(range)) return [];
   if (isOneKey(range)) return [router.groupOf(start)];
-  const tagged = start.subarray(0, start.indexOf(TAG_END, start.indexOf(TAG_START) + 1) + 1);
-  const only = router.groupOfPrefix(tagged);
-  return only !== undefined && compareKeys(end, prefixEnd(tagged)!) <= 0 ? [only] : all;
+  const tagged = taggedPrefixOf(range);
+  return tagged === undefined ? all : [router.groupOf(tagged)];
 };
 
 /**

@@ -22,7 +22,7 @@ import { ChangeDetector } from './change-detector.js';
 import { CommitsInFlight } from './commits-in-flight.js';
 import { CurrentValues } from './current-values.js';
 import { type AdmittedRead, PartialViews } from './partial-views.js';
-import { hashOf, isOneKey } from './ranges.js';
+import { hashOf, isOneKey, taggedPrefixOf } from './ranges.js';
 import { RivalQueues } from './rival-queues.js';
 import { endOfCommit, namesOf, placeOf } from './turns.js';
 import { ViewLeaders, type ViewLeadersDependencies } from './view-leaders.js';
@@ -163,9 +163,12 @@ export class TxnViews implements TransactionViews {
     return result;
   }
 
-  async scan({ state }: View, query: ScanQuery): Promise<ScanPage> {
+  async scan({ state }: View, given: ScanQuery): Promise<ScanPage> {
     const view = this.#deps.codec.decode(state);
-    const range = coveredRange(query, NO_VALUE);
+    const range = coveredRange(given, NO_VALUE);
+    // A scan reads all groups unless its prefix has the hash tag.
+    const prefix = taggedPrefixOf(range);
+    const query = prefix !== undefined && prefix.length > given.prefix.length ? { ...given, prefix } : given;
     const { baselines, narrow }: AdmittedRead = isPartial(view) ? await this.#admit(view, [range], query) : view;
     if (query.withExpiry && !query.keysOnly && !query.countOnly && isOneKey(range)) {
       return this.#getAsPage({ ...view, baselines }, range.start, query);

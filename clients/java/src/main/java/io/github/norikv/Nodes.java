@@ -146,7 +146,7 @@ final class Nodes {
   @Nullable Connection healthyLeader(Operation<?> operation) {
     ScanRequest scan = operation.request.scan();
     if (connections.size() < 2 || scan != null && scan.getConsistency() == Consistency.STALE.message) return null;
-    if (scan != null && !KeyHash.hasTag(scan.getPrefix())) return leadingNode();
+    if (scan != null && Request.routingKeyOf(scan) == null) return leadingNode();
     if (operation.isTxn && operation.request.txn().isKeyless()) return leadingNode();
     int shardCount = 0;
     for (Connection connection : connections) shardCount = Math.max(shardCount, connection.claims.shardCount());

@@ -79,10 +79,21 @@ record Request<R>(@Nullable ByteString key, Consistency consistency, @Nullable S
     return txn != null ? txn.message().getWritesCount() > 0 : key == null && scan == null;
   }
 
-  /** The shard whose leader serves the request. The prefix of a scan must have a hash tag. */
+  /** The shard whose leader serves the request. A scan must have a routing key. */
   int shard(int shardCount) {
     if (txn != null && !txn.isViewRead()) return txn.homeShard(shardCount);
-    return KeyHash.shard(KeyHash.of(scan == null ? firstKey() : scan.getPrefix()), shardCount);
+    return KeyHash.shard(KeyHash.of(scan == null ? firstKey() : routingKeyOf(scan)), shardCount);
+  }
+
+  /** A key of the only shard that a scan needs, or null. In a view, its bounds can select that too. */
+  static @Nullable ByteString routingKeyOf(ScanRequest scan) {
+    if (KeyHash.hasTag(scan.getPrefix())) return scan.getPrefix();
+    ByteString start = scan.getStart();
+    ByteString end = scan.getEnd();
+    if (scan.getView().isEmpty() || start.isEmpty()) return null;
+    int common = 0;
+    while (common < Math.min(start.size(), end.size()) && start.byteAt(common) == end.byteAt(common)) common++;
+    return start.equals(end) || KeyHash.hasTag(start.substring(0, common)) ? start : null;
   }
 
   /** Null for a scan. */

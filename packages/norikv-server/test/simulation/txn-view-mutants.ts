@@ -154,13 +154,13 @@ const RIVAL_QUEUE_MUTANTS: readonly DirectedMutant[] = [
   ),
   directed(
     'opener-unaware-of-commits',
-    turns('take turns at the key'),
+    turns('take turns at the'),
     "The opener does not learn of a first run's commit on another member.",
     patch(VIEWS, 'contended !== undefined &&', 'false &&'),
   ),
   directed(
     'ranges-have-no-name',
-    turns('take turns at the range'),
+    turns('take turns at the'),
     'A commit in a range counts for its queue only if it has joined that.',
     patch(TURNS, 'names.push(hashOf(start))', '{}'),
   ),

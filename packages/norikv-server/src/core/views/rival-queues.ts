@@ -193,7 +193,7 @@ export class RivalQueues {
     return queue !== undefined && this.#clock.monotonic() - queue.writtenMs < IDLE_MS;
   }
 
-  /** Whether transactions have gone on writing the first key or prefix for some time after their last write of the other. */
+  /** Whether transactions wrote the first key or prefix clearly later than the other. */
   isBusier(name: number, other: number): boolean {
     const writtenMsOf = (each: number): number => this.#written.get(each) ?? Number.NEGATIVE_INFINITY;
     return writtenMsOf(name) - writtenMsOf(other) > QUICK_TURN_MS;

@@ -329,7 +329,7 @@ export class TxnViews implements TransactionViews {
   #onCommit({ baselines, turn }: TxnView, txn: Txn): void {
     const { end, contended } = endOfCommit(txn, turn, this.#queues);
     if (turn.permit > 0 || (turn.givesWay && end === 'write')) this.#finish({ baselines, turn }, end);
-    // The reruns of its rivals wait on the opener, which would otherwise take their conflicts for losses to plain writes.
+    // Its rivals wait on the opener, which would otherwise take their conflicts for losses to plain writes.
     if (contended !== undefined && baselines[0]!.member !== this.#deps.peers.nodeId)
       this.#finish({ baselines, turn: { ...turn, queue: contended, permit: 0 } }, 'write');
   }

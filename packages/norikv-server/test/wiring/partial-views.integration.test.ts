@@ -220,6 +220,8 @@ describe('three leaders', () => {
     ['a count without a hash tag, and a put', 6, async (tx) => tx.put(a, `${await tx.count({ prefix: 'p' })}`)],
   ])('round trips of %s: %i', async (_, roundTrips, work) => {
     cluster.roundTripMs = () => ROUND_TRIP_MS;
+    // Leases adapt to the slower links within a few heartbeats. A read under a lapsed one takes another round trip.
+    await cluster.clock.advanceAsync(2_000);
     await cluster.settle(Promise.all([a, b, c].map((key) => cluster.write(`${key}wakes`))));
     await cluster.clock.advanceAsync(2 * ROUND_TRIP_MS);
     const tookMs = await cluster.timed(() => cluster.client()(work));

@@ -481,12 +481,6 @@ export class RaftCore {
     else this.forgetLeader();
   }
 
-  /** Makes a leader a follower in the same term, as a failed quorum check does. */
-  stepDown(): void {
-    const r = this.#r;
-    if (r.role === 'leader') r.becomeFollower(r.term, 0);
-  }
-
   /** The transport could not deliver to `id`. */
   reportUnreachable(id: number): void {
     reportUnreachable(this.#r, id);

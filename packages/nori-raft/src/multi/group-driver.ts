@@ -457,12 +457,6 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     }
   }
 
-  stepDown(): void {
-    if (this.failure !== undefined || this.#core.role !== 'leader') return;
-    this.core.stepDown();
-    this.#host.scheduler.wake(this);
-  }
-
   unreachable(node: NodeId): void {
     if (this.#core.role !== 'leader') return;
     if (this.#peers.get(this.preferredLeader) === node) this.preferredSinceMs = undefined;

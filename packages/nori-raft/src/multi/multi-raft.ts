@@ -432,18 +432,6 @@ export class MultiRaft {
     return handOver(() => this.#groups.values(), this.#transfers, this.options.clock, timeoutMs);
   }
 
-  /**
-   * Gives up groups whose quorum is out of reach. Their leaders on this node step down, and their pending requests end
-   * as at their deadlines: an appended proposal with `RAFT_OUTCOME_UNKNOWN`. The replicas keep running.
-   */
-  abandon(groupIds: readonly number[]): void {
-    const groups = groupIds.flatMap((groupId) => this.#groups.get(groupId) ?? []);
-    for (const group of groups) group.stepDown();
-    // Report the new roles first, so that no caller sees a leader with a proposal of unknown outcome.
-    this.#host.scheduler.runNow();
-    for (const group of groups) group.expire(Number.POSITIVE_INFINITY);
-  }
-
   /** Stops all groups, rejects pending requests, and closes the transport and the log. Idempotent. */
   close(): Promise<void> {
     this.#closing ??= this.#close();

@@ -40,8 +40,6 @@ export interface LinkState {
   readonly connectedMs: number;
   /** This node has sent a Raft frame or a request since it last received a frame. */
   readonly isAwaited: boolean;
-  /** For how long that has been so on these connections. */
-  readonly awaitedMs: number;
   readonly framesReceived: number;
 }
 

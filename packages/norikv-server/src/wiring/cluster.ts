@@ -23,7 +23,6 @@ import { PeerRefusals } from '../core/cluster/peer-refusals.js';
 import { logPresence } from '../core/cluster/presence-log.js';
 import { releaseIgnoredAddresses, relocate } from '../core/cluster/relocation.js';
 import { ReplacementGate } from '../core/cluster/replacement-gate.js';
-import { SilentPeers } from '../core/cluster/silent-peers.js';
 import { votesWhereNeeded } from '../core/cluster/successor-progress.js';
 import { WorkerReconciler } from '../core/cluster/worker-reconciler.js';
 import { LeaderLocator } from '../core/leaders/leader-locator.js';
@@ -524,7 +523,6 @@ export class ClusterRuntime {
     const leaders = leaderPlacement(this.#options, load, this.#transport!, { ...common, links, log: this.#log! });
     this.#fitness = leaders.fitness;
     this.#monitorContact(links, this.#log!);
-    this.#monitorSilence(links, this.#log!);
     links.start();
     this.serve(PEER_METHOD.placement, leaders.handler);
     const reconciler = new PlacementReconciler({
@@ -561,13 +559,6 @@ export class ClusterRuntime {
     links.subscribe(this.#contact);
     this.serve(PEER_METHOD.contact, contactHandler(this.#contact));
     this.#directory.addUnresponsiveTest((nodeId) => links.isUnresponsive(nodeId));
-  }
-
-  #monitorSilence(links: LinkMonitor, log: RaftLog): void {
-    const onSilent = (): void => this.leaders.abandon(log.abandonCutOff());
-    const silent = new SilentPeers({ clock: this.#options.clock, transport: this.#transport!, links, onSilent });
-    log.silentPeers = silent;
-    links.subscribe(silent);
   }
 
   /** Starts before the join, which needs gossip to find the members. */

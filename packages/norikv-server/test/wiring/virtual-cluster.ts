@@ -62,7 +62,6 @@ export interface VirtualNode {
   kill(): MemoryFileSystem;
   /** Stops the process, whose connections stay open. */
   freeze(): void;
-  resume(): void;
 }
 
 export const isReady = (node: VirtualNode): boolean => node.failure === undefined && !!node.service?.status().ready;
@@ -121,7 +120,6 @@ export class VirtualCluster {
         return !clock.hasEnded;
       },
       freeze: () => clock.stop(),
-      resume: () => clock.resume(this.#rng),
       kill: () => {
         if (remains !== undefined) return remains;
         clock.end();

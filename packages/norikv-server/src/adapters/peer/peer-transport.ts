@@ -93,8 +93,6 @@ interface Peer {
   linkedMs: number;
   /** A Raft frame or a request was sent after the last frame from the peer. */
   isAwaited: boolean;
-  /** When the first of them was sent. */
-  awaitedSinceMs: number;
   framesReceived: number;
 }
 
@@ -180,7 +178,6 @@ export class NodeTransport implements PeerTransport, PeerCalls, PeerLinks {
         successorNumber: 0,
         linkedMs: 0,
         isAwaited: false,
-        awaitedSinceMs: 0,
         framesReceived: 0,
       };
       this.#peers.set(id, peer);
@@ -283,13 +280,8 @@ export class NodeTransport implements PeerTransport, PeerCalls, PeerLinks {
     const peer = this.#peers.get(to);
     const isAccepted = !peer?.out[lane]?.isApplicant && !this.#excludes(to) && this.#tcp.send(to, lane, frame);
     if (isAccepted) peer?.outboxes[lane].countRaftFrame(frame.length);
-    if (peer !== undefined) this.#await(peer);
+    if (peer !== undefined) peer.isAwaited = true;
     return isAccepted;
-  }
-
-  #await(peer: Peer): void {
-    if (!peer.isAwaited) peer.awaitedSinceMs = this.#clock.monotonic();
-    peer.isAwaited = true;
   }
 
   queuedBytes(to: string, lane: Lane): number {
@@ -314,10 +306,8 @@ export class NodeTransport implements PeerTransport, PeerCalls, PeerLinks {
   linkTo(nodeId: string): LinkState | undefined {
     const peer = this.#peers.get(nodeId);
     if (peer?.in.control === undefined || !this.#connected.has(nodeId)) return undefined;
-    const { linkedMs, isAwaited, awaitedSinceMs, framesReceived } = peer;
-    const nowMs = this.#clock.monotonic();
-    const awaitedMs = isAwaited ? nowMs - Math.max(linkedMs, awaitedSinceMs) : 0;
-    return { connectedMs: nowMs - linkedMs, isAwaited, awaitedMs, framesReceived };
+    const { linkedMs, isAwaited, framesReceived } = peer;
+    return { connectedMs: this.#clock.monotonic() - linkedMs, isAwaited, framesReceived };
   }
 
   setBroken(nodeId: string, isBroken: boolean): void {
@@ -345,7 +335,7 @@ export class NodeTransport implements PeerTransport, PeerCalls, PeerLinks {
       );
       const call: PendingCall = { method, lane, resolve, reject, timer, isSent: false };
       peer.pending.set(id, call);
-      this.#await(peer);
+      peer.isAwaited = true;
       peer.outboxes[lane].push({
         frame,
         isWanted: () => peer.pending.has(id),

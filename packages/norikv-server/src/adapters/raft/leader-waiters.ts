@@ -18,14 +18,14 @@ export class LeaderWaiters {
   }
 
   /** Resolves when the group has a leader, or on timeout. All callers share one promise. */
-  wait(group: GroupId, timeoutMs: number = LEADER_WAIT_MS): Promise<void> {
+  wait(group: GroupId): Promise<void> {
     const waiting = this.#waiting.get(group);
     if (waiting !== undefined) return waiting.promise;
     let resolve!: () => void;
     const promise = new Promise<void>((settle) => {
       resolve = settle;
     });
-    const timer = this.#clock.setTimer(timeoutMs, () => this.settle(group), { unref: true });
+    const timer = this.#clock.setTimer(LEADER_WAIT_MS, () => this.settle(group), { unref: true });
     this.#waiting.set(group, { promise, resolve, timer });
     return promise;
   }

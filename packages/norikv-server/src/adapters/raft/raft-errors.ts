@@ -11,12 +11,6 @@ export const leaderChanging = (group: GroupId): NodeError =>
     retryAfterMs: RETRY_AFTER_MS,
   });
 
-export const cutOff = (group: GroupId): NodeError =>
-  new NodeError(
-    'QUORUM_UNAVAILABLE',
-    `This node reaches no quorum of Raft group ${group}. The request was not applied. Retry it on another node.`,
-  );
-
 /** The local replica is paused or halted, and hands over its leadership. */
 const underRepair = (group: GroupId, cause: RaftError): NodeError =>
   new NodeError(

@@ -30,7 +30,7 @@ import { FirstElections } from './first-elections.js';
 import { InFlightBudget } from './in-flight-budget.js';
 import { LeaderWaiters } from './leader-waiters.js';
 import { MissingVoters } from './missing-voters.js';
-import { cutOff, leaderChanging, noSpace, readError, replicaError, writeError } from './raft-errors.js';
+import { leaderChanging, noSpace, readError, replicaError, writeError } from './raft-errors.js';
 import { RaftGroupControl } from './raft-group-control.js';
 import { RaftHistory } from './raft-history.js';
 import { RaftMachineAdapter } from './raft-machine-adapter.js';
@@ -46,8 +46,6 @@ const SAMPLE_INTERVAL_MS = 500;
 /** Leaders step down earlier. The longer wait keeps one slow write from making the node unready. */
 const DISK_STALLED_MS = FAILOVER_MS;
 const PACING_FLOOR_PERCENT = 25;
-/** The wait for a leader in a group from which the node is cut off. It only keeps retries from spinning. */
-const CUT_OFF_WAIT_MS = 20;
 
 /** Why a node must not lead: its clock is skewed, its storage cannot write, or its disk is full. */
 type IneligibilityReason = 'clock' | 'storage' | 'space';
@@ -106,8 +104,6 @@ export class RaftLog implements ReplicatedLog {
   });
   /** Called about twice a second while the other leaders should limit their writes to this node's groups. */
   onWriteLimit: (bytesPerSecond: number) => void = () => {};
-  /** Undefined: there are no other nodes. */
-  silentPeers: { readonly size: number; has(nodeId: string): boolean } | undefined;
   readonly firstElections: FirstElections;
   readonly #deps: RaftLogDependencies;
   readonly #leaderWaiters: LeaderWaiters;
@@ -341,30 +337,10 @@ export class RaftLog implements ReplicatedLog {
   awaitLeader(group: GroupId): Promise<void> | undefined {
     const replica = this.#multi.group(group);
     if (replica !== undefined && isOutsider(replica) && this.#isLedElsewhere(group)) return undefined;
-    if (this.#isCutOff(replica)) return this.#leaderWaiters.wait(group, CUT_OFF_WAIT_MS);
     if (replica !== undefined) return replica.leader !== 0 ? undefined : this.#leaderWaiters.wait(group);
     // A new group is created on its expected leader, where it has a leader at once.
     if (this.#isLedElsewhere(group)) return undefined;
     return this.#openReplica(group)?.then(() => this.awaitLeader(group));
-  }
-
-  /** Whether enough voters of a data group are silent to elect a leader without this node, and no other one leads. */
-  #isCutOff(replica: RaftGroup | undefined): boolean {
-    const silent = this.silentPeers;
-    if (!silent?.size || replica === undefined || replica.groupId === META_GROUP) return false;
-    const { leaderNode, role, config } = replica;
-    if (role !== 'leader' && leaderNode !== undefined && !silent.has(leaderNode)) return false;
-    const voters = this.otherVoters(asGroupId(replica.groupId));
-    return 2 * voters.filter((nodeId) => silent.has(nodeId)).length > config.voters.length;
-  }
-
-  /** Ends the requests of the groups from which this node is cut off, so that clients turn to other nodes. */
-  abandonCutOff(): ReadonlySet<GroupId> {
-    if (!this.#open) return new Set();
-    const groups = [...this.#multi.groups].flatMap((each) => (this.#isCutOff(each) ? asGroupId(each.groupId) : []));
-    this.#multi.abandon(groups);
-    for (const group of groups) this.#leaderWaiters.settle(group);
-    return new Set(groups);
   }
 
   /** Whether no replica is being created here and another node is the expected leader. */
@@ -411,7 +387,6 @@ export class RaftLog implements ReplicatedLog {
 
   notLeader(group: GroupId): NodeError {
     const local = this.#multi.group(group);
-    if (this.#isCutOff(local)) return cutOff(group);
     const replica = local === undefined || isOutsider(local) ? undefined : local;
     const nodeId = replica === undefined ? this.#deps.placement.expectedLeader(group) : replica.leaderNode;
     if (nodeId !== undefined && nodeId !== this.#deps.nodeId) {
@@ -427,8 +402,7 @@ export class RaftLog implements ReplicatedLog {
 
   /** The error for a request that began while this node led the group. */
   deposed(group: GroupId): NodeError {
-    const replica = this.#multi.group(group);
-    return replica?.leader === 0 && !this.#isCutOff(replica) ? leaderChanging(group) : this.notLeader(group);
+    return this.#multi.group(group)?.leader === 0 ? leaderChanging(group) : this.notLeader(group);
   }
 
   leaseRead<T>(group: GroupId, read: () => T): { readonly value: T } | undefined {

@@ -237,11 +237,6 @@ export class LinkMonitor {
     }
   }
 
-  /** Makes a peer send a frame, if it can. */
-  prompt(nodeId: string): void {
-    void this.#probe(nodeId);
-  }
-
   /** Probes the nodes that do not respond to another one. */
   async probeFor(requestedBy: string, targets: readonly string[]): Promise<ReachedNode[]> {
     const reach = async (nodeId: string): Promise<ReachedNode[]> => {

@@ -39,7 +39,7 @@ interface Wait {
   readonly groups: Groups;
   readonly nodeId: MemberId | undefined;
   readonly sinceMs: number;
-  readonly end: (error: NodeError) => void;
+  readonly end: (error: LeaderReplaced) => void;
 }
 
 const listOf = (groups: Groups): readonly GroupId[] => (typeof groups === 'number' ? [groups] : groups);
@@ -202,15 +202,6 @@ export class LeaderLocator {
   /** Takes an announcement, or the response to a search. */
   noteEnds(nodeId: MemberId, ends: readonly LogEnd[]): void {
     for (const { group, term } of ends) this.note(group, nodeId, term);
-  }
-
-  /** Fails the calls in flight for groups from which this member is cut off. Their callees may have executed them. */
-  abandon(groups: ReadonlySet<GroupId>): void {
-    for (const wait of this.#waits) {
-      if (wait.nodeId === undefined || !listOf(wait.groups).some((group) => groups.has(group))) continue;
-      this.#waits.delete(wait);
-      wait.end(new NodeError('UNAVAILABLE', `This node is cut off from node ${wait.nodeId}.`, { isLost: true }));
-    }
   }
 
   close(): void {

@@ -160,7 +160,9 @@ test.each([
     resolveDir: fileURLToPath(new URL('../../../src/adapters/process', import.meta.url)),
   };
   const { outputFiles } = await build({ stdin, bundle: true, write: false, platform: 'node', format: 'esm' });
-  const args = [...memoryOptions([]), '--allow-natives-syntax', '--input-type=module', '-e', AFTER_COLLECTION];
+  // V8 decides what to retain without waiting for its marking threads, which may not have reached the class yet.
+  const options = memoryOptions(['--no-concurrent-marking', '--allow-natives-syntax']);
+  const args = [...options, '--input-type=module', '-e', AFTER_COLLECTION];
   const module = `data:text/javascript,${encodeURIComponent(outputFiles[0].text)}`;
   expect(await promisify(execFile)(process.execPath, [...args, module, kind])).toEqual({
     stdout: `${expected}\n`,

@@ -1,4 +1,5 @@
 import { execFile } from 'node:child_process';
+import { existsSync, readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
@@ -30,6 +31,7 @@ const restartCluster = async (variant, plan) => {
   const dir = temporaryPath(variant);
   try {
     await startCluster(variant, plan, dir);
+    if (!existsSync(dir) || readdirSync(dir).length === 0) throw new Error(`${variant} has no dataDir to restart from`);
     return await startCluster(variant, plan, dir);
   } finally {
     removeDirectory(dirname(dir));

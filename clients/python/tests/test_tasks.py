@@ -68,6 +68,7 @@ class TaskTest(unittest.TestCase):
             prepare=lambda _: SimpleNamespace(is_done=True, failure=None),
             addresses=lambda: ["n0", "n1"],
             open=self.open,
+            should_leave=lambda _: False,
             timed_out=lambda _, where: error("DEADLINE_EXCEEDED", where),
         )
 

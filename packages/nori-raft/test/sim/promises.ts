@@ -55,7 +55,8 @@ export class Promises {
     if (this.#before !== undefined && this.#before !== stateText(core)) {
       fail('stale-message', `has changed by a ${type} of term ${term}, being in ${core.term}`, node);
     }
-    const isBehind = this.#before !== undefined && TOLD_IF_BEHIND.has(type);
+    // A message for a replica that its machine had earlier is dropped.
+    const isBehind = this.#before !== undefined && message.to === core.id && TOLD_IF_BEHIND.has(type);
     if (isBehind && !core.hasReady()) fail('not-told', `does not notify ${from} that term ${term} is stale`, node);
     if (type === 'append-response' || type === 'heartbeat-response') this.#checkProgress(node, driver, from);
     if (core.term !== term || core.leader !== from) return;

@@ -60,7 +60,7 @@ describe.skipIf(skipping(!IS_CI, 'set CI=true (needs the npm registry)'))('npm s
     expect(await node('bin/norikv.js', 'get', 'user:42', '--endpoints', rpc)).toBe('ann\n');
     const example = /```ts\n(.*?)```/s.exec(readText('README.md'))![1]!;
     writeFileSync(join(clone, 'example.mjs'), example.replace('127.0.0.1:7447', rpc));
-    expect(await node('example.mjs')).toBe('{"row":4}\n');
+    expect(await node('example.mjs')).toBe('alice\n');
     expect(await (await fetch(http, { headers: { accept: 'text/html' } })).text()).toContain('<title>NoriKV');
     expect(existsSync(join(clone, 'node_modules/vitest'))).toBe(false);
   });

@@ -12,9 +12,9 @@ import { NoriClient } from 'norikv-client';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { launchNode } from '../packages/norikv-server/test/end-to-end/launch.js';
 import type { NodeProcess } from '../packages/norikv-server/test/node-process.js';
-import { shellBlocks } from './manual-shell.js';
+import { namedPrograms, shellBlocks } from './manual-shell.js';
 import { IS_CI, skipping } from './prerequisites.js';
-import { readText, root } from './workspace.js';
+import { root } from './workspace.js';
 
 const PAGE = 'docs/sdks/keyv.md';
 const NEST_PROJECT = [
@@ -87,14 +87,14 @@ describe.skipIf(isSkipped)(PAGE, { timeout: 120_000 }, () => {
     const archive = (await run('npm', 'pack', '--ignore-scripts', '--silent', root)).stdout.trim();
     await run('npm', 'install', `./${archive}`, '@types/node@24', ...NEST_PROJECT);
     await run('sh', '-euc', shellBlocks(PAGE).join(''));
-    const programs = [...readText(PAGE).matchAll(/^```[jt]s\n\/\/ (\S+)\n(.*?)^```/gms)];
-    for (const [, name, text] of programs) writeFileSync(join(dir, name), text.replace('127.0.0.1:7447', rpc));
+    const programs = namedPrograms(PAGE);
+    for (const [name, text] of programs) writeFileSync(join(dir, name), text.replace('127.0.0.1:7447', rpc));
     for (const [name, text] of Object.entries(MAINS)) writeFileSync(join(dir, name), text);
     // This also checks that the types of the adapter, Keyv and the three libraries fit together.
     const flags =
       '--checkJs --noImplicitAny false --experimentalDecorators --module nodenext --skipLibCheck --types node';
     const tsc = join(root, 'node_modules/.bin/tsc');
-    await run(tsc, ...flags.split(' '), '--outDir', 'built', ...programs.map(([, name]) => name));
+    await run(tsc, ...flags.split(' '), '--outDir', 'built', ...programs.map(([name]) => name));
     await once(origin.listen(0, '127.0.0.1'), 'listening');
     node = await startNode();
     nest = await startApp('nest.mjs');

@@ -13,6 +13,16 @@ const UNTIL_READY = 'until [ "$(grep -c "^norikv ready" out)" = 3 ]; do sleep 0.
 export const shellBlocks = (page: string): string[] =>
   [...readText(page).matchAll(/^ *```sh\n(.*?)^ *```/gms)].map(([, block]) => block!);
 
+/** The page's programs whose first line is a comment with their file name, as pairs of that name and the rest. */
+export const namedPrograms = (page: string): string[][] =>
+  [...readText(page).matchAll(/^```[jt]s\n\/\/ (\S+)\n(.*?)^```/gms)].map((match) => match.slice(1));
+
+/** The page's programs in a language that are followed by their output, as pairs of both. */
+export const examplesWithOutput = (page: string, language: string): string[][] =>
+  [...readText(page).matchAll(/^```(\w+)\n((?:(?!```).*\n)*)```\n\n```text\n([\s\S]*?)^```/gm)]
+    .filter((match) => match[1] === language)
+    .map((match) => match.slice(2));
+
 /** Makes a block that starts three nodes in the background wait until they are ready. */
 export const untilReady = (block: string): string => `: > out\n${block.trimEnd()} >> out\n${UNTIL_READY}`;
 

@@ -1,4 +1,4 @@
-// Runs the README's examples, and the recipe with a watch, against a real node and a real directory.
+// Runs the README's examples, and a transaction and a watch of the manual, against a real node and a real directory.
 import { execFile } from 'node:child_process';
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { NodeProcess } from '../packages/norikv-server/test/node-process.js';
+import { namedPrograms } from './manual-shell.js';
 import { lacking, runs } from './prerequisites.js';
 import { readText, root } from './workspace.js';
 
@@ -55,7 +56,12 @@ for (const [runtime, [command, ...flags], isMissing] of RUNTIMES) {
       try {
         expect(blocks[0]).toContain('127.0.0.1:7447');
         const output = await runBlock('sdk', blocks[0]!.replace('127.0.0.1:7447', node.rpc));
-        expect(output).toBe('{"row":4}\n');
+        expect(output).toBe('alice\n');
+        const programs = new Map(namedPrograms('docs/getting-started.md'));
+        const transfer = ['db', 'bank', 'transfer']
+          .map((name) => programs.get(`${name}.mjs`).replace(/^import .* from '\.\/.*/gm, ''))
+          .join('');
+        expect(await runBlock('transfer', transfer.replace('127.0.0.1:7447', node.rpc))).toBe('70 30\n');
         const [, frame, watch, printed] =
           /```js\n(.*?)```.*## Configuration with a watch.*?```js\n(.*?)```\n\n```text\n(.*?)```/s.exec(
             readText('docs/recipes.md'),

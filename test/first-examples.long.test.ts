@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { NodeProcess } from '../packages/norikv-server/test/node-process.js';
+import { examplesWithOutput } from './manual-shell.js';
 import { readText, root, workspacePackages } from './workspace.js';
 
 const run = promisify(execFile);
@@ -44,14 +45,18 @@ test.each(ALONE)('%s: the first example prints its documented output', async (na
 });
 
 test.each([
-  ['norikv-client', 'packages/norikv-client/README.md'],
-  ['guide', 'docs/sdks/typescript.md'],
-])('%s: the first example prints its documented output', { timeout: 60_000 }, async (name, page) => {
-  const [program, output] = firstExample(readText(page));
-  expect(program).toContain(NODE_ADDRESS);
+  ['norikv-client', 'packages/norikv-client/README.md', 1],
+  ['guide', 'docs/sdks/typescript.md', 2],
+  ['web', 'docs/sdks/web.md', 1],
+])('%s: the first examples print their documented output, twice', { timeout: 60_000 }, async (name, page, count) => {
+  const examples = examplesWithOutput(page, 'js').slice(0, count);
+  expect(examples).toHaveLength(count);
   const node = await NodeProcess.start(join(scratch, `${name}-data`));
   try {
-    expect(await runProgram(name, program.replace(NODE_ADDRESS, node.rpc))).toBe(output);
+    for (const [at, [program, output]] of [...examples, ...examples].entries()) {
+      expect(program).toContain(NODE_ADDRESS);
+      expect(await runProgram(`${name}-${at}`, program.replace(NODE_ADDRESS, node.rpc))).toBe(output);
+    }
   } finally {
     await node.stop();
   }

@@ -4,6 +4,7 @@
 #   sh tasks.sh build            builds the conformance driver
 #   sh tasks.sh test             runs the unit tests
 #   sh tasks.sh lint             runs gofmt and go vet, and checks that norikvpb is up to date
+#   sh tasks.sh run FILE         runs a program, given by its absolute path, with this SDK
 #   sh tasks.sh vet DIR ARGS…    runs go vet in a folder outside the SDK, with the same build cache
 set -eu
 cd "$(dirname "$0")"
@@ -41,6 +42,7 @@ case "${1:-}" in
   # go test would analyze all dependencies again for its own subset of the vet checks.
   test) go test -vet=off . ;;
   lint) lint ;;
+  run) go run "$2" ;;
   vet) cd "$2" && shift 2 && go vet "$@" ;;
-  *) echo 'Usage: sh tasks.sh build|test|lint' >&2 && exit 2 ;;
+  *) echo 'Usage: sh tasks.sh build|test|lint|run' >&2 && exit 2 ;;
 esac

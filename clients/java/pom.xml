@@ -92,6 +92,15 @@
         <artifactId>maven-dependency-plugin</artifactId>
         <version>3.11.0</version>
       </plugin>
+      <plugin>
+        <groupId>org.apache.maven.plugins</groupId>
+        <artifactId>maven-javadoc-plugin</artifactId>
+        <version>3.12.0</version>
+        <configuration>
+          <!-- Leaves out the generated protocol classes. -->
+          <sourceFileIncludes><include>io/github/norikv/*.java</include></sourceFileIncludes>
+        </configuration>
+      </plugin>
     </plugins>
   </build>
 </project>

@@ -6,6 +6,7 @@
 #   sh tasks.sh test     runs the unit tests
 #   sh tasks.sh nodes    runs test/RealNodeTests.java, with the addresses of nodes as further arguments
 #   sh tasks.sh lint     compiles the client, its tests and the README's example with warnings as errors
+#   sh tasks.sh run FILE runs a program, given by its absolute path, with this SDK
 set -eu
 cd "$(dirname "$0")"
 unset NORIKV_CERTS_DIR NORIKV_TOKEN NORIKV_TOKEN_FILE
@@ -54,6 +55,12 @@ run_tests() {
     -cp "target/test:target/classes:$(cat target/classpath)" "$@"
 }
 
+run_program() {
+  is_current compiled || compile_client >&2
+  # shellcheck disable=SC2086 # several options
+  java $quick -cp "target/classes:$(cat target/classpath)" "$1"
+}
+
 lint() {
   if ! is_current linted; then
     compile_client -Dmaven.compiler.failOnWarning=true
@@ -69,5 +76,6 @@ case "${1:-}" in
   test) run_tests io.github.norikv.AllTests ;;
   nodes) shift && run_tests io.github.norikv.RealNodeTests "$@" ;;
   lint) lint ;;
-  *) echo 'Usage: sh tasks.sh build|test|nodes|lint' >&2 && exit 2 ;;
+  run) run_program "$2" ;;
+  *) echo 'Usage: sh tasks.sh build|test|nodes|lint|run' >&2 && exit 2 ;;
 esac

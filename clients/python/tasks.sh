@@ -5,6 +5,7 @@
 #   sh tasks.sh test      runs the unit tests
 #   sh tasks.sh lint      runs Ruff, and mypy on the package's source, and fails if the blocking client is stale
 #   sh tasks.sh generate  generates the blocking client from the asyncio one
+#   sh tasks.sh run FILE  runs a program, given by its absolute path, with this SDK
 set -eu
 cd "$(dirname "$0")"
 unset NORIKV_CERTS_DIR NORIKV_TOKEN NORIKV_TOKEN_FILE
@@ -37,5 +38,6 @@ case "${1:-}" in
   test) unit_tests ;;
   lint) lint ;;
   generate) build && .venv/bin/python blocking/generate.py ;;
-  *) echo 'Usage: sh tasks.sh build|test|lint|generate' >&2 && exit 2 ;;
+  run) build && PYTHONPATH=src .venv/bin/python "$2" ;;
+  *) echo 'Usage: sh tasks.sh build|test|lint|generate|run' >&2 && exit 2 ;;
 esac

@@ -12,9 +12,11 @@ export interface Toolchain {
   isUsable(): boolean;
   readonly remedy: string;
   /** Builds the conformance driver. Runs once; later calls get the same result. */
-  build(): Promise<void>;
+  build(): Promise<unknown>;
   /** Runs the unit tests. */
-  test(): Promise<void>;
+  test(): Promise<unknown>;
+  /** Runs a program that uses the SDK, and returns its output. */
+  run(file: string): Promise<string>;
 }
 
 export interface TestedClient {
@@ -40,17 +42,25 @@ export const TASK_TIMEOUT_MS = 600_000;
 const toolchain = (id: string): Toolchain => {
   const { isUsable, remedy } = TOOLCHAINS[id] as Pick<Toolchain, 'isUsable' | 'remedy'>;
   const folder = `clients/${id}`;
-  const run = async (task: string): Promise<void> => {
-    const args = [`${folder}/tasks.sh`, task];
+  const run = async (...task: string[]): Promise<string> => {
+    const args = [`${folder}/tasks.sh`, ...task];
     try {
-      await promisify(execFile)('sh', args, { cwd: root, timeout: 0.9 * TASK_TIMEOUT_MS, maxBuffer: 2 ** 26 });
+      const options = { cwd: root, timeout: 0.9 * TASK_TIMEOUT_MS, maxBuffer: 2 ** 26 };
+      return (await promisify(execFile)('sh', args, options)).stdout;
     } catch (error) {
       const { stdout, stderr } = error as { stdout?: string; stderr?: string };
       throw new Error(`${args.join(' ')} failed${isUsable() ? '' : `; ${remedy}`}\n${stdout}${stderr}`);
     }
   };
-  let built = process.env.NORI_PREPARED === '1' ? Promise.resolve() : undefined;
-  return { folder, isUsable, remedy, build: () => (built ??= run('build')), test: () => run('test') };
+  let built = process.env.NORI_PREPARED === '1' ? Promise.resolve('') : undefined;
+  return {
+    folder,
+    isUsable,
+    remedy,
+    build: () => (built ??= run('build')),
+    test: () => run('test'),
+    run: (file) => run('run', file),
+  };
 };
 
 const GO = toolchain('go');

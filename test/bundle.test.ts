@@ -60,7 +60,9 @@ test('all packages have one version, and say in their changelogs what it brings'
     expect((each as RootManifest).version, folder).toBe(manifest.version);
     expect(readText(`packages/${folder}/CHANGELOG.md`), folder).toContain(`\n## ${manifest.version}\n`);
   }
-  expect(readText('CHANGELOG.md')).toContain(`\n## ${manifest.version}\n`);
+  for (const folder of ['.', 'clients/python', 'clients/go', 'clients/java']) {
+    expect(readText(`${folder}/CHANGELOG.md`), folder).toContain(`\n## ${manifest.version}\n`);
+  }
 });
 
 test('the SDKs, the deployment files, the examples and the manual name that version', () => {

@@ -57,7 +57,7 @@ spec:
       containers:
         - name: restore
           # Name the same image as in kustomization.yaml.
-          image: norikv:0.3.0
+          image: norikv:0.4.0
           command: [sh, -ec]
           args:
             - |

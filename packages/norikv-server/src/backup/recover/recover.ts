@@ -177,15 +177,15 @@ const reserveAndCopyLogs = async (
   const snapshots: HeldSnapshot[] = [];
   for (const [at, first] of (await session.reserve(nodeId, requests)).entries()) {
     const { group } = requests[at]!;
-    let [holder, result] = [nodeId, first];
+    let [sourceId, result] = [nodeId, first];
     // A damaged replica serves only its log. That log also continues the applied state of any other survivor.
     for (const other of survivors) {
       if (result.kind === 'snapshot' || other === nodeId) continue;
-      [holder, result] = [other, (await session.reserve(other, [requests[at]!]))[0]!];
+      [sourceId, result] = [other, (await session.reserve(other, [requests[at]!]))[0]!];
     }
     if (result.kind !== 'snapshot') return refusal(group, result.kind === 'refused' ? result.reason : result.kind);
     draft.restart(group, result.position, result.checksum);
-    snapshots.push({ nodeId: holder, group, position: result.position, approximateBytes: result.approximateBytes });
+    snapshots.push({ nodeId: sourceId, group, position: result.position, approximateBytes: result.approximateBytes });
   }
   const [refused] = await copyLogs(session, nodeId, draft, assignment);
   return refused === undefined ? snapshots : refusal(...refused);

@@ -42,10 +42,10 @@ export const placeReplicas = (nodes: readonly PlannedNode[], groupCount: number)
     const [neighbour] = onHostOf(to, layout[at]!);
     return neighbour === undefined ? mayGiveWay(layout[at]!, from, to, zoneOf) : neighbour === from;
   };
-  balanceFully({ counts: countHeld(members, layout), holders: layout, allows: mayMove });
+  balanceFully({ counts: countHeld(members, layout), owners: layout, allows: mayMove });
   const leaders = layout.map((ids) => ids.slice(0, 1));
   const mayLead = (at: number, _from: MemberId, to: MemberId): boolean => layout[at]!.includes(to);
-  balanceFully({ counts: countHeld(members, leaders), holders: leaders, allows: mayLead });
+  balanceFully({ counts: countHeld(members, leaders), owners: leaders, allows: mayLead });
   return layout.map((ids, at) => [...new Set([...leaders[at]!, ...ids])]);
 };
 

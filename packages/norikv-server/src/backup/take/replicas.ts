@@ -76,19 +76,19 @@ export class ReplicaChooser {
       .map((group) => ({ group, weight: this.#weights.get(group)!, best: this.#bestByHost(group) }))
       .sort((a, b) => b.weight - a.weight);
     // The largest groups choose first, and stay. Those of ordinary size then even out the rest.
-    const holders = choices.map(({ weight, best }) => {
+    const owners = choices.map(({ weight, best }) => {
       const host = lowest([...best.keys()], (each) => counts.get(each)!)[0]!;
       addCount(counts, host, weight);
       return [host];
     });
     balanceFully({
       counts,
-      holders,
+      owners,
       allows: (at, _from, to) => choices[at]!.weight === 1 && choices[at]!.best.has(to),
     });
     const assigned = new Map<string, GroupId[]>();
     for (const [at, { group, best }] of choices.entries()) {
-      const replica = best.get(holders[at]![0]!)!;
+      const replica = best.get(owners[at]![0]!)!;
       const untried = this.#untried.get(group)!;
       untried.splice(untried.indexOf(replica), 1);
       if (!assigned.has(replica.nodeId)) assigned.set(replica.nodeId, []);

@@ -75,11 +75,11 @@ export class JoinRequest {
     const state = this.#state;
     if (state?.settings === undefined) return this.#waitForMembers();
     const { groupCount } = state.settings;
-    const holder = state.nodes.get(directory.nodeId);
-    const formerNumber = holder?.number ?? state.removedNodes.get(directory.nodeId);
+    const registered = state.nodes.get(directory.nodeId);
+    const formerNumber = registered?.number ?? state.removedNodes.get(directory.nodeId);
     if (formerNumber === undefined) return { groupCount, memberNumber: stored?.memberNumber };
-    if (holder !== undefined && this.#isOwn(holder.incarnation)) {
-      return { groupCount, memberNumber: successorNumber(holder.incarnation) || undefined };
+    if (registered !== undefined && this.#isOwn(registered.incarnation)) {
+      return { groupCount, memberNumber: successorNumber(registered.incarnation) || undefined };
     }
     this.#checkLevels(state);
     if (directory.descriptor.phase !== 'applying') directory.announce({ phase: 'applying' });

@@ -55,13 +55,13 @@ export class LevelReporter {
     const { level, nodes } = state();
     const members = [...nodes.values()];
     const known = this.#isRegistered ? members.filter(({ id }) => hasMetaLeader() || id === self().id) : [];
-    const holders = known.filter(({ version }) => holdOf(version) !== undefined);
-    const heldAt = lowest(holders.map(({ version }) => levelOf(version)));
+    const withHold = known.filter(({ version }) => holdOf(version) !== undefined);
+    const heldAt = lowest(withHold.map(({ version }) => levelOf(version)));
     return {
       current: level,
       supported: Math.max(level, lowest(members.map(({ version }) => buildLevelOf(version)))),
       heldAt,
-      heldBy: holders.flatMap(({ id, version }) => (levelOf(version) === heldAt ? [id] : [])).sort(),
+      heldBy: withHold.flatMap(({ id, version }) => (levelOf(version) === heldAt ? [id] : [])).sort(),
       configuredHold: config.holdFeatureLevel ?? 0,
     };
   }

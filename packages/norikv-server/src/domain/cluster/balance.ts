@@ -10,10 +10,10 @@ export interface Transfer {
 }
 
 export interface BalanceProblem {
-  /** By node. It must include all holders. Updated with each transfer. */
+  /** By node. It must include all owners. Updated with each transfer. */
   readonly counts: Map<string, number>;
   /** By group index: the nodes that hold a unit of the group. Updated with each transfer. */
-  readonly holders: readonly string[][];
+  readonly owners: readonly string[][];
   /** Whether a transfer is allowed. `from` holds a unit of the group, and `to` does not. */
   readonly allows: (groupIndex: number, from: string, to: string) => boolean;
 }
@@ -24,15 +24,15 @@ export interface BalanceProblem {
  * the sum of the squared counts, so the sequence ends. A path has at most one transfer per group.
  */
 export function* balancingPaths(problem: BalanceProblem): Generator<readonly Transfer[]> {
-  const { counts, holders } = problem;
+  const { counts, owners } = problem;
   const held = new Map(Array.from(counts.keys(), (id) => [id, new Set<number>()]));
-  for (const [groupIndex, nodeIds] of holders.entries()) for (const id of nodeIds) held.get(id)!.add(groupIndex);
+  for (const [groupIndex, nodeIds] of owners.entries()) for (const id of nodeIds) held.get(id)!.add(groupIndex);
   const search: Search = { ...problem, held, moved: new Set(), exhausted: new Set() };
   for (let hasMoved = true; hasMoved; search.exhausted.clear()) {
     hasMoved = false;
     for (let path = findPath(search); path !== undefined; path = findPath(search)) {
       for (const { groupIndex, from, to } of path) {
-        const nodeIds = holders[groupIndex]!;
+        const nodeIds = owners[groupIndex]!;
         nodeIds[nodeIds.indexOf(from)] = to;
         held.get(from)!.delete(groupIndex);
         held.get(to)!.add(groupIndex);
@@ -46,7 +46,7 @@ export function* balancingPaths(problem: BalanceProblem): Generator<readonly Tra
   }
 }
 
-/** Applies all of {@link balancingPaths} to the problem's counts and holders. */
+/** Applies all of {@link balancingPaths} to the problem's counts and owners. */
 export const balanceFully = (problem: BalanceProblem): void => {
   for (const _ of balancingPaths(problem));
 };
@@ -66,13 +66,10 @@ export const addCount = (counts: Map<string, number>, id: string, by: number): v
   counts.set(id, (counts.get(id) ?? 0) + by);
 };
 
-/** How often each of `nodeIds` occurs in `holders`. */
-export const countHeld = (
-  nodeIds: Iterable<MemberId>,
-  holders: readonly (readonly string[])[],
-): Map<string, number> => {
+/** How often each of `nodeIds` occurs in `owners`. */
+export const countHeld = (nodeIds: Iterable<MemberId>, owners: readonly (readonly string[])[]): Map<string, number> => {
   const counts = new Map(Array.from(nodeIds, (id) => [id, 0]));
-  for (const each of holders) for (const id of each) addCount(counts, id, 1);
+  for (const each of owners) for (const id of each) addCount(counts, id, 1);
   return counts;
 };
 

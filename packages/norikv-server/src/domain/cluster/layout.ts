@@ -84,9 +84,9 @@ export const zonedLayout = (
     }
     return members;
   });
-  balanceFully({ counts, holders: layout, allows: (at, from, to) => mayGiveWay(layout[at]!, from, to, zoneOf) });
+  balanceFully({ counts, owners: layout, allows: (at, from, to) => mayGiveWay(layout[at]!, from, to, zoneOf) });
   const leaders = layout.map((members) => members.slice(0, 1));
   const allows = (at: number, _from: string, to: string) => layout[at]!.includes(to);
-  balanceFully({ counts: countHeld(nodeIds, leaders), holders: leaders, allows });
+  balanceFully({ counts: countHeld(nodeIds, leaders), owners: leaders, allows });
   return layout.map((members, at) => [...new Set([...leaders[at]!, ...members])]);
 };

@@ -63,10 +63,10 @@ export const gatheredHosts = (state: MetaState): string[] => {
 
 /** About `limit` commands that even out the counts of preferred leaders. Only nodes of `up` gain any. */
 export const spreadLeaders = (state: MetaState, up: readonly string[], limit: number): MetaCommand[] => {
-  const holders = state.groups.map((_, at) => [leaderOf(state, at)]);
+  const owners = state.groups.map((_, at) => [leaderOf(state, at)]);
   const allows = (at: number, _from: string, to: string): boolean =>
     up.includes(to) && state.groups[at]!.replicas.some(({ nodeId }) => nodeId === to);
-  const batch = balancingBatch({ counts: countHeld(up, holders), holders, allows }, limit);
+  const batch = balancingBatch({ counts: countHeld(up, owners), owners, allows }, limit);
   return batch.map(({ groupIndex, to }) => prefer(state, groupIndex, to));
 };
 

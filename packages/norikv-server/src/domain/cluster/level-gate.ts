@@ -25,10 +25,10 @@ export const membersWith = ({ nodes }: MetaState, self: NodeVersion | undefined)
 
 /** Describes the holds that keep the cluster below a level, and their release. Undefined if there is none. */
 export const describeHolds = (needed: number, members: readonly NodeVersion[]): string | undefined => {
-  const holders = members.filter(({ version }) => holdsBelow(version, needed));
-  if (holders.length === 0) return undefined;
-  const level = Math.min(...holders.map(({ version }) => levelOf(version)));
-  const ids = distinctHosts(holders.map(({ id }) => id)).sort();
+  const withHold = members.filter(({ version }) => holdsBelow(version, needed));
+  if (withHold.length === 0) return undefined;
+  const level = Math.min(...withHold.map(({ version }) => levelOf(version)));
+  const ids = distinctHosts(withHold.map(({ id }) => id)).sort();
   return (
     `This needs feature level ${needed}, but the feature level is held at ${level} so that an upgrade can be rolled ` +
     `back. To release the hold, restart ${ids.join(', ')}${ids.length > 1 ? ' one at a time' : ''} without the ` +

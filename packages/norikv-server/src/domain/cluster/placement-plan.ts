@@ -66,14 +66,14 @@ export const surplusReplicas = (state: MetaState, availabilityOf: AvailabilityOf
     .map(([groupIndex, { replicas }]) => ({ groupIndex, candidates: removable(replicas, availabilityOf, zoneOf) }));
   // A removal lowers a load, so removals are balanced against the negated loads.
   const counts = new Map(Array.from(replicaLoads(state), ([id, load]) => [id, -load]));
-  const holders = moving.map(({ candidates }) => {
+  const owners = moving.map(({ candidates }) => {
     const nodeId = least(candidates, counts)!;
     addCount(counts, nodeId, 1);
     return [nodeId];
   });
-  balanceFully({ counts, holders, allows: (at, _from, to) => moving[at]!.candidates.includes(to) });
+  balanceFully({ counts, owners, allows: (at, _from, to) => moving[at]!.candidates.includes(to) });
   return new Map(
-    moving.map(({ groupIndex }, at) => [groupIndex, replicaOn(state, groupIndex, holders[at]![0]!)] as const),
+    moving.map(({ groupIndex }, at) => [groupIndex, replicaOn(state, groupIndex, owners[at]![0]!)] as const),
   );
 };
 
@@ -290,12 +290,12 @@ const balancingMoves = (
   mayMove: (members: readonly MemberId[], from: MemberId, to: MemberId) => boolean,
 ): MetaCommand[] => {
   const { layout, up, room } = plan;
-  const holders = layout.map((members) => [...members]);
+  const owners = layout.map((members) => [...members]);
   const isMovable = layout.map((members) => areUp(plan, members));
   const targets = new Set(up);
   const allows = (groupIndex: number, from: MemberId, to: MemberId) =>
-    isMovable[groupIndex]! && targets.has(to) && mayMove(holders[groupIndex]!, from, to);
-  const batch = balancingBatch({ counts: countHeld(up, holders), holders, allows }, room);
+    isMovable[groupIndex]! && targets.has(to) && mayMove(owners[groupIndex]!, from, to);
+  const batch = balancingBatch({ counts: countHeld(up, owners), owners, allows }, room);
   return batch.map(({ groupIndex, to }) => ({ type: 'add-replica', groupIndex, nodeId: to }));
 };
 

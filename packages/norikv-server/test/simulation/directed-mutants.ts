@@ -50,6 +50,16 @@ const LEASE_MUTANTS: readonly DirectedMutant[] = [
 
 const EXPIRY_MUTANTS: readonly DirectedMutant[] = [
   directed(
+    'compaction-by-the-applied-time',
+    testsOf('core/store/durability-tracker')('by the durable time'),
+    'Compaction drops keys that the replay of the log still needs.',
+    patch(
+      'core/store/durability-tracker',
+      'this.#durableTimesMs.slice()',
+      'this.#durableTimesMs.map((_, group) => this.#groups[group]?.horizonMs ?? 0)',
+    ),
+  ),
+  directed(
     'horizon-not-restored',
     expiries('a late or repeated sweep'),
     'A restart forgets the horizon, so events are repeated.',
@@ -257,6 +267,31 @@ const CUT_MUTANTS: readonly DirectedMutant[] = [
     'The report of a deposed leader replaces that of its successor.',
     patch('core/cut/cut-reports', ' && end.term > knownTerm', ''),
   ),
+  directed(
+    'cut-with-an-earlier-level',
+    cuts('the meta group reached'),
+    'A backup has the feature level from before its cut, which may be too low for its entries.',
+    patch('core/cut/cut-coordinator', '!(await users.refresh())', 'false'),
+  ),
+];
+
+const PLACEMENT_MUTANTS: readonly DirectedMutant[] = [
+  directed(
+    'learner-promoted-while-behind',
+    testsOf('core/placement/placement-reconciler')('only once it has caught up'),
+    'A learner replaces a voter before it has the data.',
+    patch(
+      'core/placement/placement-reconciler',
+      '!newLearners.every(({ replicaId }) => control.isCaughtUp(replicaId))',
+      'false',
+    ),
+  ),
+  directed(
+    'later-replica-starts-the-group',
+    testsOf('core/cluster/meta-placement')('only an initial one may start'),
+    'A replica that was added later starts its group again.',
+    patch('core/cluster/meta-placement', 'descriptor.initialReplicas.includes(own.replicaId)', 'true'),
+  ),
 ];
 
 const WATCH_MUTANTS: readonly DirectedMutant[] = [
@@ -274,6 +309,7 @@ export const DIRECTED_MUTANTS: readonly DirectedMutant[] = [
   ...EXPIRY_MUTANTS,
   ...LOCK_MUTANTS,
   ...CUT_MUTANTS,
+  ...PLACEMENT_MUTANTS,
   ...ENCRYPTION_MUTANTS,
   ...DIRECTED_SCAN_MUTANTS,
   ...DIRECTED_SNAPSHOT_MUTANTS,

@@ -268,6 +268,19 @@ test.each<[string, () => Partial<CutCoordinatorDependencies>]>([
   await expect(complete(coordinatorOn('a', overrides()).cut())).rejects.toThrow(message);
 });
 
+test('a cut has the feature level that the meta group reached during its pauses', async () => {
+  let [committed, applied] = [3, 3];
+  onStep = async (_, step) => {
+    if (step.kind === 'resume') committed = 6;
+  };
+  const refresh = async () => {
+    applied = committed;
+    return true;
+  };
+  const coordinator = coordinatorOn('a', { users: { table: UserTable.EMPTY, refresh }, level: () => applied });
+  expect((await complete(coordinator.cut())).featureLevel).toBe(6);
+});
+
 test('closing ends the pauses and the retries', async () => {
   const participant = participants.get('a')!;
   await complete(participant.run({ kind: 'pause', attempt: 'x' }));

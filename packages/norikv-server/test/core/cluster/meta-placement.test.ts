@@ -1,4 +1,4 @@
-// The expected leader of a group whose leader is unknown.
+// A node's own replicas, and the expected leader of a group whose leader is unknown.
 import { expect, test } from 'vitest';
 import { ClusterDirectory } from '../../../src/core/cluster/cluster-directory.js';
 import { MetaPlacement } from '../../../src/core/cluster/meta-placement.js';
@@ -29,7 +29,7 @@ const movedShard = (): MetaState => {
   return state;
 };
 
-const expectedBy = (nodeId: string, state: MetaState): string | undefined => {
+const placementOn = (nodeId: string, state: MetaState): MetaPlacement => {
   const card: NodeDescriptor = {
     protocolVersion: 1,
     shardCount: 1,
@@ -42,8 +42,15 @@ const expectedBy = (nodeId: string, state: MetaState): string | undefined => {
     groups: 1,
   };
   const directory = new ClusterDirectory({ nodeId, descriptor: card, membership: undefined });
-  return new MetaPlacement(() => state, directory, undefined).expectedLeader(groupIdAt(0));
+  return new MetaPlacement(() => state, directory, undefined);
 };
+
+const expectedBy = (nodeId: string, state: MetaState) => placementOn(nodeId, state).expectedLeader(groupIdAt(0));
+
+test('a node has only the replica that it is assigned, and only an initial one may start the group', () => {
+  const replicas = ['n1', 'n2', 'n4'].map((nodeId) => placementOn(nodeId, movedShard()).replicaOf(groupIdAt(0)));
+  expect(replicas.map((replica) => replica?.bootstrap)).toEqual([undefined, true, false]);
+});
 
 test('a node without a replica expects the preferred leader', () => {
   expect(expectedBy('n1', movedShard())).toBe('n4');

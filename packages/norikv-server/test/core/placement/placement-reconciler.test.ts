@@ -124,6 +124,36 @@ test.each([
   },
 );
 
+test('a new replica joins as a learner, and replaces a voter only once it has caught up', async () => {
+  const state = leavingLeader();
+  const [leaving, own] = state.groups[0].replicas;
+  const others = [...state.nodes.keys()].filter((id) => id !== own.nodeId);
+  const peers = others.map((nodeId) => ({ nodeId, address: '', state: 'alive', descriptor: new Uint8Array(0) }));
+  const membership = { peers: () => peers, onChange: () => () => {} };
+  const directory = new ClusterDirectory({ nodeId: own.nodeId, descriptor: {}, membership });
+  const nextChanges = async (learners, hasCaughtUp) => {
+    const changes = [];
+    const control = {
+      leads: true,
+      config: { ...votersOnly([1, 2, 3]), learners },
+      isCaughtUp: (replicaId) => replicaId !== 4 || hasCaughtUp,
+      add: async (ids, role) => void changes.push(`add ${ids} as ${role}`),
+      remove: async (id) => void changes.push(`remove ${id}`),
+      replace: async (id, next) => void changes.push(`replace ${id} with ${next}`),
+      setPeer: () => {},
+      prefer: () => {},
+    };
+    const { reconciler } = keeperOf(state, directory, others, logOf(control));
+    reconciler.wake();
+    await new Promise((resolve) => setImmediate(resolve));
+    reconciler.close();
+    return changes;
+  };
+  expect(await nextChanges([], false)).toEqual(['add 4 as learner']);
+  expect(await nextChanges([4], false)).toEqual([]);
+  expect(await nextChanges([4], true)).toEqual([`replace ${leaving.replicaId} with 4`]);
+});
+
 test('soon stops expecting a node to lead that gossips but is not connected', async () => {
   const state = new MetaState();
   const settings = { shardCount: 1, groupCount: 1, replicationFactor: 3, protocolVersion: 1 };

@@ -17,6 +17,18 @@ test('the durable index advances to the position at the seal once the seal is du
   expect(durability.durableIndex(asGroupId(3))).toBe(5);
 });
 
+test('compaction judges expiry by the durable time, not by the applied one', () => {
+  const machine = new GroupStateMachine(asGroupId(1));
+  const durability = new DurabilityTracker([undefined, machine]);
+  machine.moveTo(1, 5, CONFIG);
+  machine.timeMs = 1000;
+  durability.collectAppliedStates(1);
+  machine.timeMs = 2000;
+  expect(durability.durableGroupTimesMs()[1]).toBe(0);
+  durability.onDurable(1);
+  expect(durability.durableGroupTimesMs()[1]).toBe(1000);
+});
+
 test('an applied index below the durable index fails the invariant check', () => {
   const shard = new GroupStateMachine(asGroupId(3));
   const durability = new DurabilityTracker([undefined, undefined, undefined, shard]);

@@ -1,6 +1,7 @@
 // One seed of the main profiles that seeds.test.ts leaves out. The long form runs all rotations of profiles in full.
 import { availableParallelism } from 'node:os';
 import { IS_LONG } from 'nori-testkit';
+import { expect, test } from 'vitest';
 import {
   FIRST_TXN_SEED,
   firstSeedOf,
@@ -8,6 +9,7 @@ import {
   PROFILES,
   type ProfileName,
   placementOf,
+  profileOf,
   QUICK_PROFILES,
   seedsOf,
 } from './profiles.js';
@@ -57,5 +59,10 @@ const seeds = [
     ...more,
   ]),
 ];
+
+test('the seeds select every profile of this form', () => {
+  const selected = new Set(seeds.map(profileOf));
+  expect([...others, ...(IS_LONG ? ONLY_LONG : [])].filter((name) => !selected.has(name))).toEqual([]);
+});
 
 testSeeds(`${seeds.length} seeds of the other profiles`, seeds, availableParallelism());

@@ -43,6 +43,9 @@ test.each([
     expect(stderr.includes(`Raft groups from ${from} to ${to}`)).toBe(from !== to);
     expect(text).toContain(`in ${to} Raft groups`);
     expect(text).toContain(`new cluster ${identity.clusterId}`);
+    // Without --replace this may be a rehearsal, beside a cluster that keeps its clients and backups.
+    expect(text).toContain("It is separate from the backup's cluster");
+    expect(text).not.toMatch(/former cluster|Stop all nodes/);
     expect(text).toContain(`\n  norikv start --data-dir '${data}' --node-id db1\n`);
   }),
 );

@@ -113,6 +113,47 @@ describe('files', () => {
   });
 });
 
+describe('the design rules', () => {
+  const SERVER_TESTS = 'packages/norikv-server/test';
+  const text = readText('docs/rules.md');
+  /** The cells of the column "Tests", split at their semicolons. */
+  const citationsIn = (part: string): string[] =>
+    [...part.matchAll(/^\| Invariant \| Tests \|\n.*\n((?:\|.*\n)+)/gm)]
+      .flatMap(([, rows]) => rows.trim().split('\n'))
+      .flatMap((row) => row.split('|')[2].trim().split('; '));
+  const [ofMutants, ofFiles] = [true, false].map((isMutant) =>
+    citationsIn(text).filter((citation) => /^mutants? `/.test(citation) === isMutant),
+  );
+
+  test('each name their tests', () => {
+    const untested = text.split(/^## /m).filter((rule) => /^\d/.test(rule) && citationsIn(rule).length === 0);
+    expect(untested.map((rule) => rule.split('\n')[0])).toEqual([]);
+  });
+
+  test('name tests that exist', () => {
+    const absent = ofFiles.flatMap((citation) => {
+      const [, named, quoted] = /^`(.+\.test\.ts)` "(.+)"$/.exec(citation) ?? [];
+      const file = [`${SERVER_TESTS}/${named}`, `packages/${named}`].find((path) => files.includes(path));
+      if (file === undefined) return [citation];
+      // A title follows `test(`, or the table of `test.each`.
+      const titles = [...readText(file).matchAll(/(?:^ *test|\))\(\s*(['"`])(.+?)\1,/gm)].map((match) => match[2]);
+      return quoted
+        .split('", "')
+        .filter((name) => !titles.some((title) => title.includes(name)))
+        .map((name) => `${named}: ${name}`);
+    });
+    expect(absent).toEqual([]);
+  });
+
+  test('name mutants that a recorded seed finds', () => {
+    const seeds = [`${SERVER_TESTS}/simulation/mutant-seeds.json`, 'packages/nori-raft/test/mutants/seeds.json'].map(
+      (path) => JSON.parse(readText(path)),
+    );
+    const ids = ofMutants.flatMap((citation) => [...citation.matchAll(/`(.+?)`/g)].map(([, id]) => id));
+    expect(ids.filter((id) => !seeds.some((found) => Number.isInteger(found[id])))).toEqual([]);
+  });
+});
+
 describe('names in code spans', () => {
   const code = sources
     .filter((path) => path !== 'test/references.static.test.ts')

@@ -113,7 +113,8 @@ interface Queue {
  *
  * A *pooled* caller may have few connections, as a browser has six. If its waiters occupy them all, the commit that
  * they wait for cannot be sent. So when pooled slots expire beside pooled waiters, the queue becomes *congested* and
- * turns them away. It then holds only one of them, and only while none has a slot.
+ * turns them away. It then holds only one of them, and only while none has a slot. Only the web client, which names
+ * its cluster in a header, is known to ask again: it gets `RESOURCE_EXHAUSTED` with a delay. Others run without a slot.
  */
 export class RivalQueues {
   readonly #clock: Clock;

@@ -47,7 +47,10 @@ export const SINGLE_SHARD_LIMITS: DedupLimits = {
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
-/** For a group with several shards. Sizes are approximate bytes of memory. */
+/**
+ * For a group with several shards. Sizes are approximate bytes of memory. The 65,536 writes that an SDK client may have
+ * in flight fit in any order, as long as other clients leave 8.5 MiB free.
+ */
 export const MULTI_SHARD_LIMITS: DedupLimits = {
   rules: 2,
   clientsMax: Number.POSITIVE_INFINITY,

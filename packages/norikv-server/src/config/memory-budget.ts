@@ -30,10 +30,7 @@ const MEMTABLE_SHARE = 1 / 10;
  * longer.
  */
 const MEMTABLE_BYTES = { min: 4 * MIB, max: 128 * MIB };
-/**
- * Every cached block is a JavaScript object, so a larger cache lengthens full garbage collections. A collection takes
- * 70 ms of CPU time with 128 MiB cached, 220 ms with 1 GiB and 690 ms with 3 GiB.
- */
+/** Every cached block is a JavaScript object, so a larger cache lengthens full garbage collections. */
 const CACHE_BYTES = { min: 4 * MIB, max: 1024 * MIB };
 /** Resident bytes per cached byte. Evicted blocks and their objects stay until a full garbage collection. */
 const CACHE_COST = 1.25;

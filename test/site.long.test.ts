@@ -1,0 +1,203 @@
+// Builds the website in a fresh copy of the repository, serves it under a sub-path, and reads it in Chromium.
+import { type ChildProcess, execFile, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { appendFileSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { createInterface } from 'node:readline';
+import { promisify } from 'node:util';
+import { type Browser, chromium, type Page } from 'playwright-core';
+import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { chromiumPath, lacksChromium } from './chromium.js';
+import { IS_CI, skipping } from './prerequisites.js';
+import { copyWorkingTree } from './working-tree.js';
+import { filesBelow, readText } from './workspace.js';
+
+const BASE = '/some/manual/';
+const SLOW_MS = 600_000;
+const POLL = { timeout: 30_000 };
+const PLACEHOLDERS = 'Use <id>, {{ 1 + 1 }}, user:100:name, <b>this</b>, import.meta.env.MODE and {tag}';
+const CODE = `${PLACEHOLDERS} [a](b) <!-- c --> &amp;`;
+const DIAGRAMS = filesBelow('docs')
+  .map((path) => [path.replace(/\.md$/, '.html'), readText(path).split('```mermaid').length - 1])
+  .filter(([, count]) => count > 0);
+
+describe.skipIf(skipping(!IS_CI, 'set CI=true (needs the npm registry)') || lacksChromium())('the website', () => {
+  let clone: string;
+  let server: ChildProcess;
+  let browser: Browser;
+  let url: string;
+  let pages: string[];
+  const run = (command, ...args) => promisify(execFile)(command, args, { cwd: clone });
+  const built = (path) => join(clone, 'site/dist', path);
+
+  beforeAll(async () => {
+    clone = mkdtempSync(join(tmpdir(), 'norikv-site-'));
+    copyWorkingTree(clone);
+    await run('git', 'init', '--quiet');
+    const blocks = [`# ${PLACEHOLDERS}`, '<!-- hidden -->', PLACEHOLDERS, `\`${CODE}\``, `\`\`\`sh\n${CODE}\n\`\`\``];
+    writeFileSync(join(clone, 'docs/added.md'), blocks.join('\n\n'));
+    appendFileSync(join(clone, 'docs/README.md'), '\n## More\n\n| Page |\n|---|\n| [Added page](added.md) |\n');
+    writeFileSync(join(clone, 'examples/job-queue/private.log'), 'ignored by git');
+    await run('npm', 'run', 'site', '--', '--base', BASE);
+    pages = readdirSync(built(''), { recursive: true }).filter((path) => /^(?!files\/|404).*\.html$/.test(path));
+
+    server = spawn('sh', ['scripts/site.sh', 'serve', '--port', '0'], { cwd: clone, stdio: ['pipe', 'pipe', 2] });
+    for await (const line of createInterface(server.stdout)) if ((url = /http:\S+/.exec(line)?.[0])) break;
+    expect(url).toMatch(/^http:\/\/127\.0\.0\.1:\d+\/some\/manual\/$/);
+    browser = await chromium.launch({ executablePath: chromiumPath ?? 'chromium' });
+  }, SLOW_MS);
+
+  afterAll(async () => {
+    await browser?.close();
+    if (server?.kill()) await once(server, 'exit');
+    if (clone) rmSync(clone, { recursive: true, force: true });
+  });
+
+  test('has the target of every link, and loads nothing from another host', () => {
+    const html = new Map(pages.map((path) => [path, readFileSync(built(path), 'utf8')]));
+    const faults = [...html].flatMap(([from, text]) =>
+      [...text.matchAll(/<(\w+) [^<>]*?\b(?:href|src)="([^"]*)"/g)]
+        .filter(([, tag, address]) => {
+          const { href, pathname, hash } = new URL(address, url + from);
+          if (!href.startsWith(url)) return !(tag === 'a' ? /^(https?|mailto):/ : /^data:/).test(address);
+          const path = decodeURI(pathname.replace(/\/$/, '/index.html').slice(BASE.length));
+          return hash ? !html.get(path)?.includes(`id="${decodeURI(hash.slice(1))}"`) : !existsSync(built(path));
+        })
+        .map(([, , address]) => `${from}: ${address}`),
+    );
+    expect(faults).toEqual([]);
+  });
+
+  test('has a reference for every entry point, and no file that git ignores', () => {
+    const subpaths = Object.keys(JSON.parse(readText('package.json')).exports);
+    const absent = subpaths.filter((subpath) => !pages.includes(join('api/norikv', subpath, 'index.html')));
+    expect(absent).toEqual(['./lsm/lsm-worker', './protocol/vectors.json', './package.json']);
+    expect(readdirSync(built('files/examples/job-queue'))).not.toContain('private.log');
+  });
+
+  describe.each([
+    ['desktop', { width: 1440, height: 900 }],
+    ['phone', { width: 375, height: 740 }],
+  ])('on a %s', (device, viewport) => {
+    let page: Page;
+    const problems = [];
+    const open = async (path) => {
+      await page.goto(url + path);
+      await page.waitForFunction('document.querySelector("#app").__vue_app__ !== undefined');
+    };
+    const click = (name) => page.locator('main').getByRole('link', { name, exact: true }).first().click();
+    const expectTitle = (title) => expect.poll(() => page.title(), POLL).toBe(`${title} | NoriKV`);
+    const screenshot = async (name) => {
+      const folder = process.env.NORI_SITE_SCREENSHOTS;
+      if (!folder) return;
+      await page.screenshot({
+        path: join(folder, `${device}-${name.replace(/\W/g, '-')}.png`),
+        animations: 'disabled',
+      });
+    };
+
+    beforeAll(async () => {
+      page = await browser.newPage({ viewport });
+      page.on('pageerror', (error) => problems.push(`${page.url()}: ${error}`));
+      page.on('console', (message) => message.type() === 'error' && problems.push(`${page.url()}: ${message.text()}`));
+      page.on('request', (request) => request.url().startsWith(url) || problems.push(`requested ${request.url()}`));
+    });
+    afterEach(() => expect(problems.splice(0)).toEqual([]));
+
+    test('shows every diagram', async () => {
+      expect(DIAGRAMS).not.toEqual([]);
+      for (const [path, count] of DIAGRAMS) {
+        await open(path);
+        const images = await page.getByAltText(/^Diagram \d/).all();
+        expect(images, path).toHaveLength(count);
+        for (const [index, image] of images.entries()) {
+          await image.evaluate((element) => element.decode().then(() => element.scrollIntoView({ block: 'center' })));
+          expect((await image.boundingBox()).height, path).toBeGreaterThan(100);
+          await screenshot(`diagram-${path}-${index}`);
+        }
+      }
+    });
+
+    test('fits the pages into the window', { timeout: SLOW_MS }, async () => {
+      // Every document, the client's classes, and a sample of the other generated pages.
+      const isGenerated = (path) => /^api\/(?!norikv\/classes)|\.source\.html$/.test(path);
+      const tooWide = [];
+      for (const path of pages.filter((each, index) => !isGenerated(each) || index % 40 === 0)) {
+        await open(path);
+        if ((await page.evaluate('document.documentElement.scrollWidth')) > viewport.width) tooWide.push(path);
+      }
+      expect(tooWide).toEqual([]);
+    });
+
+    test.each([
+      ['fencing token', /^docs\/locks\.html#fencing/],
+      ['restore', /^docs\/operations\/backup\.html/],
+      ['KEY_MISSING', /^docs\/errors\.html/],
+      ['watch', /^docs\/watch\.html/],
+      ['NoriClient getMany', /^api\/norikv\/(web\/)?classes\/NoriClient\.html#getmany/],
+    ])('ranks the right page first for "%s"', async (query, expected) => {
+      await open('');
+      await page.getByRole('button', { name: 'Search' }).click();
+      await page.getByRole('searchbox').fill(query);
+      await page.locator('.result mark').first().waitFor();
+      await screenshot(`search-${query}`);
+      await page.keyboard.press('Enter');
+      // The search box would start with this query.
+      await page.evaluate('sessionStorage.clear()');
+      await page.waitForURL((address) => address.href !== url);
+      expect(page.url().slice(url.length)).toMatch(expected);
+    });
+
+    test('lists a new row of the contents in the sidebar, and shows placeholders as text', async () => {
+      await open('');
+      await screenshot('home');
+      if (device === 'phone') await page.getByRole('button', { name: 'Menu' }).click();
+      await page.locator('.VPSidebar').getByText('More', { exact: true }).click();
+      await screenshot('sidebar');
+      await page.getByRole('link', { name: 'Added page' }).click();
+      await expectTitle(PLACEHOLDERS);
+      expect(await page.locator('main p, main pre').allTextContents()).toEqual([PLACEHOLDERS, CODE, CODE]);
+    });
+
+    test('leads from a README to the reference', async () => {
+      await open('packages/norikv-client/');
+      await click('NoriClient');
+      await expectTitle('NoriClient');
+      await click('put');
+      await screenshot('reference');
+      expect(await page.textContent('main')).toContain('Writes a value and resolves to its version.');
+    });
+
+    test("shows and downloads an example's source", async () => {
+      await open('examples/job-queue/');
+      await click('queue.js');
+      await expectTitle('examples/job-queue/queue.js');
+      await screenshot('source');
+      const source = readText('examples/job-queue/queue.js');
+      expect(await page.textContent('main pre')).toBe(source.trimEnd());
+      const [download] = await Promise.all([page.waitForEvent('download'), click('Download')]);
+      expect(readFileSync(await download.path(), 'utf8')).toBe(source);
+    });
+  });
+
+  test.each([
+    [
+      'a broken link or anchor',
+      '[a](absent.md) [b](locks.md#absent) [c](#absent) [d](../deploy/absent.yaml) ![e](https://example.com/e.png)',
+      [
+        'absent.md does not exist',
+        '/docs/locks.md#absent names no heading',
+        '#absent names no heading',
+        '../deploy/absent.yaml does not exist',
+        'https://example.com/e.png is an image on another host',
+      ],
+    ],
+    ['an invalid diagram', '```mermaid\nflowchart LR\n  a --> [\n```', ['diagram 1 is invalid']],
+  ])('is not built with %s', async (_, markdown, messages) => {
+    writeFileSync(join(clone, 'docs/added.md'), markdown);
+    const { code, stderr } = await run('npm', 'run', 'site', '--', '--base', BASE).catch((error) => error);
+    expect(code).toBe(1);
+    for (const message of messages) expect(stderr).toContain(`docs/added.md: ${message}`);
+  });
+});

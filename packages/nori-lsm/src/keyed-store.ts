@@ -189,7 +189,7 @@ export abstract class KeyedStore {
     return scanCursorSync((how) => this.openKeyCursor(how), keyOf, withOwnBounds(options));
   }
 
-  /** Opens a snapshot of all keyspaces, which the caller must close. */
+  /** Opens a snapshot of all keyspaces, which the caller must close. Pass it to any read as `{ snapshot }`. */
   snapshot(): Snapshot {
     this.#database.assertOpen();
     return this.#reader.snapshot();

@@ -22,11 +22,10 @@ test('the README names every error code', async () => {
 test.each([
   ['MultiRaftOptions', '../src/multi/multi-options.ts', 15],
   ['RaftOptions', '../src/core/options.ts', 15],
-])('the README has a table of %s', async (name, file, least) => {
-  const [readme, source] = await Promise.all(['../README.md', file].map(read));
-  const [, body] = new RegExp(`export interface ${name} \\{\\n(.*?)\\n\\}`, 's').exec(source!)!;
+])('every member of %s has a doc comment for the API reference', async (name, file, least) => {
+  const source = await read(file);
+  const [, body] = new RegExp(`export interface ${name} \\{\\n(.*?)\\n\\}`, 's').exec(source)!;
   const options = [...body!.matchAll(/^ {2}readonly (\w+)\??:/gm)].map(([, option]) => option!);
   expect(options.length).toBeGreaterThan(least);
-  const rows = readme!.split('\n').filter((line) => line.startsWith('| `'));
-  expect(options.filter((option) => !rows.some((row) => row.split('|')[1]!.includes(`\`${option}\``)))).toEqual([]);
+  expect(options.filter((option) => !new RegExp(`\\*/\\s+readonly ${option}\\b`).test(body!))).toEqual([]);
 });

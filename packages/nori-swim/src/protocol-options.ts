@@ -19,11 +19,14 @@ export interface ProtocolOptions {
   readonly probeTimeoutMs: number;
   /** Number of indirect probers after a direct ping times out. Default 3. */
   readonly indirectProbes: number;
-  /** Multiplier of the minimum suspicion timeout. Default 4. */
+  /** The minimum suspicion timeout is this times `max(1, log10 n)` probe intervals. Default 4. */
   readonly suspicionMult: number;
   /** Ratio of the maximum to the minimum suspicion timeout. Default 6. */
   readonly suspicionMaxMult: number;
-  /** Multiplier of a rumour's retransmit limit. Default 4. */
+  /**
+   * A rumour's retransmit limit is this times `ceil(log10(n + 1))`, and at least twice this from 6 members on. Default
+   * 4.
+   */
   readonly retransmitMult: number;
   /** Interval between gossip rounds while rumours are queued. Default 200. */
   readonly gossipIntervalMs: number;
@@ -31,15 +34,18 @@ export interface ProtocolOptions {
   readonly gossipNodes: number;
   /** How long dead members still receive gossip, so that a live one can refute its death. Default 30,000. */
   readonly gossipToDeadMs: number;
-  /** Interval between full state syncs with a random member. Scaled up above 32 members. Default 30,000. */
+  /**
+   * Interval between full state syncs with a random member. Longer above 32 members, and shorter after a join. Default
+   * 30,000.
+   */
   readonly pushPullIntervalMs: number;
   /** Interval between attempts to reconnect to a dead member. Default 5,000. */
   readonly healIntervalMs: number;
-  /** How long dead members are retained and retried. Default 24 hours. */
+  /** How long dead members are retained and retried. Default 86,400,000 (24 hours). */
   readonly forgetDeadMs: number;
-  /** How long left members are retained. Default 1 hour. */
+  /** How long left members are retained. Default 3,600,000 (1 hour). */
   readonly forgetLeftMs: number;
-  /** Maximum datagram size, including the envelope. Default 1,400. */
+  /** Maximum datagram size, including the envelope and encryption. Default 1,400. */
   readonly packetBytesMax: number;
   /** Largest user message. Default 512. */
   readonly messageBytesMax: number;
@@ -51,6 +57,7 @@ export interface ProtocolOptions {
   readonly tcpFallback: boolean;
   /** Timeout of a state sync over TCP. Default 5,000. */
   readonly streamTimeoutMs: number;
+  /** Default: all three are on. */
   readonly lifeguard: LifeguardOptions;
   /** Probe suspects again, outside the round, before declaring them dead. Default true. */
   readonly recheckSuspects: boolean;

@@ -18,7 +18,7 @@ test('the simulator example returns the documented result', () => {
   expect(example(1)).toEqual(['3 rightly']);
 });
 
-test('the README names every error code, drop reason, event and parameter default', async () => {
+test('the README names every error code, drop reason and event', async () => {
   const [readme, errors, metrics, events] = await Promise.all(
     ['../README.md', '../src/errors.ts', '../src/node/metrics.ts', '../src/membership-events.ts'].map(read),
   );
@@ -29,7 +29,13 @@ test('the README names every error code, drop reason, event and parameter defaul
   const types = [...events!.matchAll(/readonly type: '([a-z]+)'/g)].map(([, type]) => type!);
   expect(types.length).toBeGreaterThan(8);
   for (const name of [...codes, ...reasons, ...types]) expect(readme, name).toContain(`\`${name}\``);
+});
+
+test('the doc comments give the default of each numeric protocol parameter', async () => {
+  const source = await read('../src/protocol-options.ts');
   for (const [name, value] of Object.entries(DEFAULT_PROTOCOL)) {
-    if (typeof value === 'number') expect(readme, name).toContain(`| \`${name}\` | ${value.toLocaleString('en')} |`);
+    if (typeof value !== 'number') continue;
+    const documented = new RegExp(`Default[\\s*]+([\\d,]+)[^/]*/\\s+readonly ${name}:`).exec(source)?.[1];
+    expect(documented, name).toBe(value.toLocaleString('en'));
   }
 });

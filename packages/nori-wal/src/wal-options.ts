@@ -49,13 +49,16 @@ export interface WalOptions {
   readonly segmentBytesMax?: number;
   /** Default durability of appends. Default: `batch`. */
   readonly fsync?: FsyncPolicy;
-  /** Maximum size of a record, or of all records in a batch. Default: 64 MiB. */
+  /**
+   * Maximum size of a record, or of all records in a batch. It must cover the uncompressed size of the compressed
+   * records that are already in the log. Default: 64 MiB.
+   */
   readonly recordBytesMax?: number;
   /** Backpressure limit: appends wait while this many bytes are pending. Default: 16 MiB. */
   readonly stagingBytesMax?: number;
   /**
-   * Per-record compression, done on the calling thread: `none` (default), `lz4`, `deflate`, or `zstd` if the runtime
-   * supports it. A log can mix codecs. A record that shrinks by less than an eighth is stored uncompressed.
+   * Per-record compression, done on the calling thread: `none` (default), `lz4`, `deflate`, or `zstd` (Node.js 22.15
+   * and later). A log can mix codecs. A record that shrinks by less than an eighth is stored uncompressed.
    */
   readonly compression?: Compression;
   /**
@@ -63,7 +66,9 @@ export interface WalOptions {
    * disables it. Preallocation never exceeds `segmentBytesMax`, and is released when the disk is full.
    */
   readonly preallocateBytes?: number;
-  /** Maximum number of dropped segment files kept for recycling while the log is open. Default: 1. */
+  /**
+   * Maximum number of dropped segment files kept for recycling while the log is open. 0 disables recycling. Default: 1.
+   */
   readonly spareSegmentsMax?: number;
   /** Maximum delay before a background sync of `os` appends starts. Default: 200. */
   readonly syncIntervalMs?: number;

@@ -46,6 +46,7 @@ const DELETE_BATCH_MAX = 256;
  * Every operation settles by its deadline (`timeoutMs`), even while queued or disconnected. Every failure is a
  * {@link NoriError}. Retries are idempotent: a write is applied at most once.
  *
+ * @privateRemarks
  * The `extra` parameters exist only to reject a surplus argument, which JavaScript would drop silently.
  */
 export class NoriClient extends BaseClient implements AsyncDisposable {
@@ -169,15 +170,15 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
     return this.#dispatcher.link.connectionError;
   }
 
-  /** Returns counters since `connect`, and the current state of queues and connections. */
+  /** Returns counters and latencies since `connect`, and the current state of queues and connections. */
   stats(): ClientStats {
     return this.#dispatcher.stats();
   }
 
   /**
-   * Rejects pending operations with `CLIENT_CLOSED` (`OUTCOME_UNKNOWN` for writes that were sent), ends all watches,
-   * loses all locks without releasing them, and closes all connections and timers. Idempotent. Await your operations
-   * first if you need their results.
+   * Rejects pending operations with `CLIENT_CLOSED` (`OUTCOME_UNKNOWN` for writes that were sent), ends all watches and
+   * snapshots, loses all locks without releasing them, and closes all connections and timers. Idempotent. Await your
+   * operations first if you need their results.
    */
   async close(): Promise<void> {
     this.#scope.close();

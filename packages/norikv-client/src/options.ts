@@ -26,7 +26,10 @@ export interface NoriClientOptions extends CredentialOptions {
    * Default: the cluster that the endpoints belong to.
    */
   readonly clusterId?: string | undefined;
-  /** The limit on unsettled operations. Further ones fail with `RESOURCE_EXHAUSTED`. Default: 65,536. */
+  /**
+   * The limit on unsettled operations. Further ones fail with `RESOURCE_EXHAUSTED`. Each key of `getMany` and each
+   * operation of a non-atomic batch counts. Default: 65,536.
+   */
   readonly pendingOperationsMax?: number | undefined;
   /** The limit on key and value bytes of unsettled operations, enforced in the same way. Default: 64 MiB. */
   readonly pendingBytesMax?: number | undefined;
@@ -41,11 +44,11 @@ export interface NoriClientOptions extends CredentialOptions {
   /** The maximum reconnect backoff. Default: 1,000. */
   readonly reconnectDelayMaxMs?: number | undefined;
   /**
-   * The size of the retry token bucket. Ten successes refill one token. While it is empty, each retry waits at least 1
-   * s. Default: 1,000.
+   * The size of the retry token bucket. Ten successes refill one token. While it is empty, each retry waits at least a
+   * second, or for a new leader. Default: 1,000.
    */
   readonly retryBudget?: number | undefined;
-  /** Receives the client's metrics. Default: none. */
+  /** Receives operation counts, retries and latencies. Default: none. */
   readonly meter?: Meter | undefined;
   /**
    * Returns the caller's W3C `traceparent`, or undefined outside a trace. It is called for each operation, scan and

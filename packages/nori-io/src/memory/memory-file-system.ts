@@ -70,8 +70,9 @@ export class MemoryFileSystem implements FileSystem {
 
   /**
    * Returns the state after a power failure now: all synced state, plus a random subset of the unsynced pages and
-   * directory operations. `rng` also picks the survival rate for each call: none, all, or something between. The result
-   * is fully durable and has no locks, hook, fault rules or open files.
+   * directory operations. Pages are 4 KiB, and some are torn at a sector boundary. `rng` also picks the survival rate
+   * for each call: none, all, or something between. The result is fully durable and has no locks, hook, fault rules or
+   * open files.
    */
   crash(rng: RandomSource): MemoryFileSystem {
     const severity = rng.next();
@@ -101,11 +102,15 @@ export class MemoryFileSystem implements FileSystem {
     return this.#names.crashFingerprint;
   }
 
-  /** Makes matching operations fail. A failed `datasync` loses the bytes it was to sync, as on Linux. */
+  /**
+   * Makes matching operations fail. As on Linux, data whose `datasync` failed stays readable, but is not durable until
+   * it is rewritten.
+   */
   inject(rule: FaultRule): Fault {
     return this.#rules.add(rule);
   }
 
+  /** Operation and byte counters. */
   stats(): MemoryStats {
     return { operations: { ...this.#counts }, mutations: this.#mutations, bytesWritten: this.#bytesWritten };
   }

@@ -126,12 +126,13 @@ export interface LsmOptions {
   readonly tableBytes?: number;
   /**
    * Flushes and compactions never write a table with keys from both sides of this key of the default keyspace, which
-   * itself belongs to the lower side. Default: none.
+   * itself belongs to the lower side. Use it between two unrelated key ranges, so that writes to one do not rewrite the
+   * other. Default: none.
    */
   readonly splitKey?: Uint8Array;
   /** Which tables get a scan index. Default `auto`. */
   readonly keyFiles?: KeyFileMode;
-  /** Rate limit for compaction output. Not for flushes, or while writes are slowed. Default: unlimited. */
+  /** Rate limit for compaction output. Not for flushes, or while writes are slowed or stalled. Default: unlimited. */
   readonly compactionBytesPerSecond?: number;
   /**
    * Pace flushes and compactions for steadier foreground latency. Without pressure they work 20% and 25% of the time,
@@ -152,7 +153,7 @@ export interface LsmOptions {
   readonly autoCompact?: boolean;
   /** Keep a write-ahead log (WAL). A database must be opened in the mode it was created with. Default true. */
   readonly wal?: boolean;
-  /** Size of a WAL segment, in bytes. Default 64 MiB. */
+  /** Size of a WAL segment, in bytes. Under heavy writes the WAL takes up to three times this. Default 64 MiB. */
   readonly walSegmentBytesMax?: number;
   /**
    * Maximum number of open table files. Others are reopened when they are read. Each background task may open as many
@@ -162,7 +163,10 @@ export interface LsmOptions {
   readonly maxOpenFiles?: number;
   /** Default durability of writes. Default `batch`, or `none` without a WAL. */
   readonly durability?: Durability;
-  /** Where flushes and compactions run. Default: worker threads on the real file system, else inline. */
+  /**
+   * Where flushes and compactions run. `inlineExecutor(fs)` runs them on the calling thread. Default: worker threads on
+   * the real file system, else inline.
+   */
   readonly executor?: TaskExecutor;
   /**
    * Only with `wal: false`. Called synchronously when a memtable is sealed. Returns marks: opaque records of the
@@ -450,6 +454,7 @@ export interface LsmStats {
   readonly spaceAmplification: number;
   /** Memory beside the block cache: indexes and filters of open tables and scan indexes, and key directories. */
   readonly pinnedBytes: number;
+  /** Hits, misses and size of the block cache. */
   readonly cache: { readonly hits: number; readonly misses: number; readonly bytes: number };
   /** Bytes of keys and values that callers wrote. */
   readonly writtenBytes: number;

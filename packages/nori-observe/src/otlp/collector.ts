@@ -10,7 +10,9 @@ export interface CollectorOptions {
    * authentication.
    */
   readonly url: string;
+  /** Request headers. Default: none. */
   readonly headers?: Readonly<Record<string, string>>;
+  /** `ca`, `cert` and `key`, as PEM text. Default: Node's CAs. */
   readonly tls?: CollectorTls;
   /** Compress requests with gzip. Default: false. */
   readonly compress?: boolean;

@@ -57,6 +57,7 @@ export interface FlowControl {
 export interface RaftOptions {
   /** This replica's ID. It must never be reused in the group. */
   readonly id: number;
+  /** This replica's log. */
   readonly storage: LogReader;
   /** Source of randomness in [0, 1), for election timeouts and read tokens. */
   readonly random: () => number;
@@ -104,9 +105,12 @@ export interface RaftOptions {
    * at once, so an idle replica needs no Ready. Default: they are emitted with the next Ready.
    */
   readonly sendHeartbeat?: (message: Message) => void;
-  /** Default: the replica campaigns whenever Raft allows it. */
+  /**
+   * Makes the replica decline leadership transfers or avoid elections. With `rank`, `suspectLeader(nowMs)` starts the
+   * ranked election early. Default: the replica campaigns whenever Raft allows it.
+   */
   readonly candidacy?: Candidacy;
-  /** Default: only the limits of each follower apply. */
+  /** Lets a driver limit appends across groups. Default: only the limits of each follower apply. */
   readonly flow?: FlowControl;
   /** Default: none. For tests only; see {@link EtcdOptions}. */
   readonly etcd?: EtcdOptions;

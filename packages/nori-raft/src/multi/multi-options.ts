@@ -9,11 +9,15 @@ const MIB = 1024 * 1024;
 
 /** Options of {@link MultiRaft}. */
 export interface MultiRaftOptions {
+  /** This machine's name in the cluster. */
   readonly nodeId: NodeId;
+  /** Normally `systemClock` from `nori-raft/wal-storage`. */
   readonly clock: DriverClock;
+  /** The log of all groups. */
   readonly storage: RaftStorage;
+  /** The connections to peers. */
   readonly transport: PeerTransport;
-  /** Source of randomness in [0, 1). */
+  /** Source of randomness in [0, 1), normally `Math.random`. */
   readonly random: () => number;
   /**
    * Interval between a leader's heartbeats. While a node with up to 128 groups serves requests, it is a third of this.
@@ -22,7 +26,7 @@ export interface MultiRaftOptions {
   readonly heartbeatMs?: number;
   /**
    * A follower gives up a leader that has been silent for this long. If that election fails, the next ones follow after
-   * one to two times this long. Default 1,000.
+   * one to two times this long. It must be the same on all nodes. Default 1,000.
    */
   readonly electionTimeoutMs?: number;
   /**
@@ -34,10 +38,13 @@ export interface MultiRaftOptions {
   /**
    * A lease outlasts the interval between heartbeats by at least this, and by more on slow links and under load. A
    * crashed leader is replaced when its leases have ended. The election timeout or more gives every lease the maximum
-   * length, which is the election timeout less the clock drift. Default: a tenth of the election timeout.
+   * length, which is the election timeout less the clock drift, and keeps the heartbeat interval constant. Default: a
+   * tenth of the election timeout.
    */
   readonly leaseMarginMs?: number;
-  /** Maximum difference in rate between any two nodes' clocks, as a fraction. Default 0.1. */
+  /**
+   * Maximum difference in rate between any two nodes' clocks, as a fraction. Leases are shortened by it. Default 0.1.
+   */
   readonly maxClockDrift?: number;
   /** Default timeout of proposals and reads. Default 10,000. */
   readonly timeoutMs?: number;
@@ -49,8 +56,9 @@ export interface MultiRaftOptions {
    */
   readonly proposalBytesMax?: number;
   /**
-   * Limit for entries that are waiting to be stored or applied, over all groups. Above it, appends from leaders are
-   * dropped. Proposals are rejected while committed, unapplied entries alone exceed it. Default 64 MiB.
+   * Limit for entries that are waiting to be stored or applied, over all groups. Above half of it, acknowledgements to
+   * leaders are delayed. Above it, appends from leaders are dropped. Proposals are rejected while committed, unapplied
+   * entries alone exceed it. Default 64 MiB.
    */
   readonly unappliedBytesMax?: number;
   /** A group rejects proposals above this many appended but unapplied bytes. Default 16 MiB. */
@@ -78,8 +86,8 @@ export interface MultiRaftOptions {
   readonly snapshotRateShare?: () => number;
   /**
    * How long logs are retained for a node that is silent or makes no progress, so that it needs no snapshots when it
-   * recovers. The log's size limits (`keptBytesMax` of `WalStorage`) come first. Default 0: logs are retained only for
-   * followers that respond.
+   * recovers. The log's size limits (`keptBytesMax` of `WalStorage`, 4 GiB by default) come first. Default 0: logs are
+   * retained only for followers that respond.
    */
   readonly keepLogMs?: number;
   /** Rate limit for leadership transfers to preferred replicas. Default 20. */

@@ -82,15 +82,16 @@ export interface GroupHistory {
   termAt(index: number): number | undefined;
   /**
    * Consecutive entries from `from` to `to`, both included, that fit in `bytesMax` by `entryBytes`, but at least one.
-   * They are read a few per event loop iteration. The result ends early if the log ends or changes meanwhile. Do not
-   * modify their data.
+   * At most 32 entries or 256 KiB are read per event loop iteration. The result ends early if the log ends or changes
+   * meanwhile. Do not modify their data.
    * @returns undefined if the log does not have the entry at `from`
    * @throws RaftError RAFT_CORRUPT_STATE, RAFT_STORAGE_FAILED, RAFT_NO_SPACE if no file can be opened
    */
   read(from: number, to: number, bytesMax: number): Promise<readonly Entry[] | undefined>;
   /**
    * Retains the entries from `index` on, including future ones. Pins do not survive a restart.
-   * @param options `isReserved` exempts them from the log's ordinary size limits, as far as the disk allows
+   * @param options `isReserved` exempts them from the log's ordinary size limits (`keptBytesMax`), up to a quarter of
+   *   the disk space and 4 million entries
    */
   pin(index: number, options?: { readonly isReserved?: boolean }): LogPin;
 }
@@ -136,8 +137,9 @@ export interface RaftGroup<Result = unknown> {
   leaseRead<T>(read: () => T): { readonly value: T } | undefined;
   /**
    * Upper bound of the local state's age, in milliseconds of this node's clock: it has all writes that any node
-   * acknowledged before then. It is 0 on a leader with a lease, and grows while no such leader is heard. It is Infinity
-   * if none was ever heard, or if this replica is paused or halted, has failed or was removed.
+   * acknowledged before then. It is 0 on a leader with a lease and about two heartbeats on a follower, and grows while
+   * no such leader is heard. It is Infinity if none was ever heard, or if this replica is paused or halted, has failed
+   * or was removed.
    */
   readonly stalenessMs: number;
   /**
@@ -153,7 +155,7 @@ export interface RaftGroup<Result = unknown> {
   transferLeader(to: number): void;
   /**
    * Asks for pre-votes now, if this replica is the preferred leader, knows no leader and does not avoid elections. It
-   * does nothing while a promise keeps the replica from voting.
+   * does nothing while a promise keeps the replica from voting. Call it when its peers have just connected.
    */
   campaignIfPreferred(): void;
   /** Sets the node of a replica. */

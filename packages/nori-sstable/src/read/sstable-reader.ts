@@ -262,6 +262,7 @@ export class SSTableReader {
     return { key, seq: entry.seq, kind: entry.kind, expiresAtMs: entry.expiresAtMs, value };
   }
 
+  /** Reports reads and pinned memory. */
   stats(): SSTableReaderStats {
     return {
       filterNegatives: this.#filterNegatives,

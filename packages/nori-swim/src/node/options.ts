@@ -15,7 +15,10 @@ export interface SwimOptions {
   readonly id: NodeId;
   /** UDP and TCP listen address: `host:port`, IPv6 in brackets. Port 0 picks a free port. Default `127.0.0.1:7449`. */
   readonly bind?: string;
-  /** The address that other members use, if it differs from `bind`. Port 0 means the bound port. */
+  /**
+   * The address that other members use, if it differs from `bind`. Port 0 means the bound port. With a wildcard `bind`,
+   * the default is the first external address.
+   */
   readonly advertise?: Address;
   /**
    * For members that bind and advertise the same hosts as this one: the bound port for each advertised port. This node
@@ -38,9 +41,15 @@ export interface SwimOptions {
   readonly encryptOutgoing?: boolean;
   /** With keys, whether to drop plaintext. Enable it in the last step of a rollout. Default: `encryptOutgoing`. */
   readonly requireEncrypted?: boolean;
-  /** Called when a packet or an exchange fails because keys differ. Any host can cause calls. Must not throw. */
+  /**
+   * Called when a packet or an exchange fails because keys differ. Any host can cause calls, so limit what you log.
+   * Must not throw.
+   */
   readonly onKeyMismatch?: (mismatch: KeyMismatch) => void;
-  /** File in which the node persists its incarnation. Without one, it relearns it from the other members. */
+  /**
+   * File in which the node persists its incarnation and boot number. Without one, it relearns the incarnation from the
+   * other members.
+   */
   readonly stateFile?: string;
   /** Limit of accepted TCP connections. Further ones are closed at once. Default 256. */
   readonly connectionsMax?: number | undefined;

@@ -106,7 +106,7 @@ export class Swim implements AsyncDisposable {
 
   /**
    * Joins a cluster through `seeds`, and resolves when the first one responds. A seed is `host:port`. A name can
-   * resolve to several addresses, which may include this node's own.
+   * resolve to several addresses, which may include this node's own. A failure has each seed's error in `attempts`.
    * @throws SwimJoinError SWIM_JOIN_FAILED if no seed responds, SWIM_ID_CONFLICT if a live node has this node's ID;
    * SwimError SWIM_CLOSED
    */

@@ -78,6 +78,7 @@ import type {
 } from './view-types.js';
 import type { Change, ChangeOrExpiry, ExpiryWatchOptions, Watch, WatchOptions } from './watch-types.js';
 
+/** @inline */
 type Work<Result> = (tx: Transaction) => Result | PromiseLike<Result>;
 
 /** What the shared methods need from the transport of a client. */

@@ -18,11 +18,17 @@ import type {
   Version,
 } from './types.js';
 
+/** @inline */
 type Bounds = Pick<CountOptions, 'prefix' | 'gte' | 'gt' | 'lte' | 'lt'>;
+/** @inline */
 type AsBytes = Pick<KeyScanOptions, 'as'>;
+/** @inline */
 type Keys<More> = Bounds & Pick<KeyScanOptions, 'limit' | 'reverse' | 'keysOnly' | 'as'> & More;
+/** @inline */
 type Entries<More> = Keys<More> & { readonly keysOnly?: false | undefined };
+/** @inline */
 type Scan<Entry> = AsyncGenerator<Entry, void, undefined>;
+/** @inline */
 type Found<Meta, Value> = (Meta & { readonly value: Value }) | undefined;
 
 /** The client's reads, at one instant. A get returns `Meta`. All take `Options`, scans also `More`, and gets `Get`. */
@@ -92,8 +98,12 @@ export interface Committed<Result> {
   versionOf(key: Bytes): Version | undefined;
 }
 
+/** @inline */
 type WithExpiry = Pick<KeyScanOptions, 'withExpiry'>;
-/** `expiresAtMs` is present only with `withExpiry`, for a key that expires. */
+/**
+ * `expiresAtMs` is present only with `withExpiry`, for a key that expires.
+ * @inline
+ */
 type TxMeta = Pick<GetResult, 'expiresAtMs'> & { readonly version: Version | undefined };
 
 /**

@@ -11,7 +11,8 @@ import { checkTlsOptions, type TlsOptions, Trust } from './trust.js';
 export interface CredentialOptions {
   /**
    * Seed nodes as `host:port`, `host` (port 7447) or URL, in an array or a comma-separated string. The client discovers
-   * the other nodes from them. `https://` selects TLS for all nodes, and `http://` plaintext.
+   * the other nodes from them, and tries each address of a name in turn. `https://` selects TLS for all nodes, and
+   * `http://` plaintext.
    */
   readonly endpoints: Endpoint | readonly Endpoint[];
   /**

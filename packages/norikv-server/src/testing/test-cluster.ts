@@ -27,7 +27,10 @@ export interface TestClusterOptions {
   readonly secure?: boolean;
   /** Encrypts the nodes' files with a key that is never stored. Default: false. */
   readonly encrypted?: boolean;
-  /** The zone of each node, starting with `n1`; empty for none. It also sets the default of `nodes`. */
+  /**
+   * The zone of each node, starting with `n1`; empty for none. It also sets the default of `nodes`:
+   * `['a', 'a', 'b', 'b', 'c', 'c']` starts six nodes in three zones.
+   */
   readonly zones?: readonly string[];
   /**
    * The number of Raft groups, 1 to 1,024. Default: 1,024, one per shard. Clusters of `norikv start` have 24 by
@@ -148,7 +151,10 @@ interface NodeSettings {
 export class TestCluster {
   /** The client address (`host:port`) of each node. It does not change when the node restarts. */
   readonly endpoints: readonly string[];
-  /** `http://host:port` of all nodes, or `https://` in a secure cluster: REST, metrics and the dashboard. */
+  /**
+   * `http://host:port` of all nodes, or `https://` in a secure cluster: REST, metrics and the dashboard. They do not
+   * change when a node restarts.
+   */
   readonly httpEndpoints: readonly string[];
   /** In a secure cluster, the directory with `ca.crt` and `root.token`, for `NORIKV_CERTS_DIR`. */
   readonly certsDir: string | undefined;
@@ -281,7 +287,10 @@ export class TestCluster {
     Atomics.add(this.#shared.aheadMs, 0, BigInt(ms));
   }
 
-  /** Closes the client, stops all nodes and removes their data, unless it is in `dataDir`. Idempotent. */
+  /**
+   * Closes the client, stops all nodes and removes their data, unless it is in `dataDir`. Idempotent. Until then, the
+   * client keeps your process alive.
+   */
   close(): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;

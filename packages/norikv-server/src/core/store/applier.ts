@@ -30,8 +30,14 @@ const RETRY_AFTER_MS = 100;
 const touches = ({ txn }: Command): boolean => txn !== undefined && hasTouch(txn);
 
 /** The prepared parts that the resolves among these commands name. */
-const partsNamedBy = (commands: readonly Command[], { parts }: TxnTable): PreparedPart[] =>
-  commands.flatMap(({ step }) => (step?.kind === 'resolve' && parts.get(nameOf(step.attempt))) || []);
+const partsNamedBy = (commands: readonly Command[], { parts }: TxnTable): PreparedPart[] => {
+  const named: PreparedPart[] = [];
+  for (const { step } of commands) {
+    const part = step?.kind === 'resolve' ? parts.get(nameOf(step.attempt)) : undefined;
+    if (part !== undefined) named.push(part);
+  }
+  return named;
+};
 
 export interface ApplierDependencies {
   readonly storage: Storage;

@@ -17,9 +17,17 @@ export const readText = (from: ByteReader): string => {
   }
 };
 
+/** Up to this length, V8 keeps a copied key in its heap, and would allocate memory outside it for `key.buffer`. */
+const SHORT_KEY_BYTES_MAX = 64;
+const codesByLength = Array.from({ length: SHORT_KEY_BYTES_MAX + 1 }, (_, length) => new Array<number>(length).fill(0));
+
 /** One character per byte, so that a key can index a map or a set. */
-export const keyText = (key: Uint8Array): string =>
-  Buffer.from(key.buffer, key.byteOffset, key.byteLength).toString('latin1');
+export const keyText = (key: Uint8Array): string => {
+  if (key.length > SHORT_KEY_BYTES_MAX) return Buffer.from(key.buffer, key.byteOffset, key.length).toString('latin1');
+  const codes = codesByLength[key.length]!;
+  for (let i = 0; i < codes.length; i++) codes[i] = key[i]!;
+  return String.fromCharCode.apply(undefined, codes);
+};
 
 /** FNV-1a, cut to the integers that V8 stores without allocating. Different keys can have the same. */
 export const keyFingerprint = (key: Uint8Array): number => {

@@ -21,20 +21,37 @@ type Rejection = TxnFailure | TxnError;
 /** The order of evaluation. */
 const PHASES = ['checks', 'writes', 'reads'] as const;
 
+interface GrowingPart extends TxnPart {
+  readonly txn: { readonly checks: TxnCheck[]; readonly reads: Uint8Array[]; readonly writes: TxnWrite[] };
+}
+
+/** Where the group's part is, or belongs. */
+const positionOf = (parts: readonly TxnPart[], group: number): number => {
+  let at = 0;
+  while (at < parts.length && parts[at]!.group < group) at++;
+  return at;
+};
+
+/** Appends the group to `groups`, and returns the transaction of its part, which it adds if necessary. */
+const txnFor = (parts: GrowingPart[], group: GroupId, groups: number[]): GrowingPart['txn'] => {
+  groups.push(group);
+  const at = positionOf(parts, group);
+  if (at === parts.length || parts[at]!.group !== group) {
+    parts.splice(at, 0, { group, txn: { checks: [], reads: [], writes: [] } });
+  }
+  return parts[at]!.txn;
+};
+
 export const splitTxn = ({ checks, reads, writes }: Txn, groupOf: (key: Uint8Array) => GroupId): SplitTxn => {
-  const ofChecks = checks.map(({ key }) => groupOf(key));
-  const ofReads = reads.map((key) => groupOf(key));
-  const ofWrites = writes.map(({ key }) => groupOf(key));
-  const groups = [...new Set([...ofChecks, ...ofReads, ...ofWrites])].sort((a, b) => a - b);
-  const partOf = (group: GroupId): number => groups.indexOf(group);
-  const layout = { checks: ofChecks.map(partOf), reads: ofReads.map(partOf), writes: ofWrites.map(partOf) };
-  const parts = groups.map((group) => ({
-    group,
-    txn: { checks: [] as TxnCheck[], reads: [] as Uint8Array[], writes: [] as TxnWrite[] },
-  }));
-  for (let i = 0; i < checks.length; i++) parts[layout.checks[i]!]!.txn.checks.push(checks[i]!);
-  for (let i = 0; i < reads.length; i++) parts[layout.reads[i]!]!.txn.reads.push(reads[i]!);
-  for (let i = 0; i < writes.length; i++) parts[layout.writes[i]!]!.txn.writes.push(writes[i]!);
+  const parts: GrowingPart[] = [];
+  // It holds the groups until the positions of their parts are final.
+  const layout: Record<keyof TxnLayout, number[]> = { checks: [], reads: [], writes: [] };
+  for (const check of checks) txnFor(parts, groupOf(check.key), layout.checks).checks.push(check);
+  for (const key of reads) txnFor(parts, groupOf(key), layout.reads).reads.push(key);
+  for (const write of writes) txnFor(parts, groupOf(write.key), layout.writes).writes.push(write);
+  for (const list of [layout.checks, layout.reads, layout.writes]) {
+    for (let i = 0; i < list.length; i++) list[i] = positionOf(parts, list[i]!);
+  }
   return { parts, layout };
 };
 

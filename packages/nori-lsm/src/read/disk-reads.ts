@@ -1,8 +1,6 @@
-import { basename } from 'node:path';
 import type { Clock, FileSystem } from 'nori-io';
 import type { Counter, Gauge, Histogram, Meter } from 'nori-observe';
 import type { BlockFile, BlockSource } from 'nori-sstable';
-import { scanIndexNumber } from '../base/table-meta.js';
 import type { DiskReadMode } from '../base/types.js';
 import { type ReadQueue, readQueueFor } from '../fs/read-queue.js';
 import { DiskSpeed, servedBy } from './disk-speed.js';
@@ -38,19 +36,16 @@ export class AsyncRead {
 /** Identifies the bytes of a read. */
 export const readId = (file: BlockFile, offset: number, length: number): string => `${offset} ${length} ${file.path}`;
 
-/** Scan indexes keep the higher rate: they are small, and a scan seeks in hundreds of their blocks, one at a time. */
-const overlappedRateOf = ({ path }: BlockFile): 'fast' | 'slow' =>
-  scanIndexNumber(basename(path)) === undefined ? 'slow' : 'fast';
-
 /**
  * Performs the foreground table reads of one database, and decides whether they should block. As a `BlockSource` it
  * blocks, and times the read for {@link DiskSpeed}. A `BlockLoader` uses it to start asynchronous reads.
  *
  * Reads that reached the device go to the {@link PageCacheWarmer}. Its own reads are not timed, but can delay one that
- * is. So only a read that {@link DiskSpeed} credits as fast allows warming at the higher rate.
+ * is. So a blocking read allows warming at the higher rate only if {@link DiskSpeed} credits it as fast.
  *
  * Scans also overlap their reads on a fast device (merged/kept-values.ts). A blocking read may queue behind those, so
- * a long one does not make the disk count as slow. They keep the device busy, so warming then has the lower rate.
+ * a long one does not make the disk count as slow. They allow the higher rate too, because such scans are several
+ * times slower until the page cache is warm.
  */
 export class DiskReads implements BlockSource {
   /** True while operations that can wait should defer their reads. */
@@ -121,7 +116,7 @@ export class DiskReads implements BlockSource {
     const source = servedBy(endMs - startMs - this.#decryptMs, length);
     this.served[source]++;
     if (source === 'cache') this.#warmer.hit(file, offset);
-    else this.#warmer.missed(file, offset, length, isOverlapped ? overlappedRateOf(file) : source, endMs);
+    else this.#warmer.missed(file, offset, length, source, endMs);
     return bytes;
   }
 
@@ -142,7 +137,7 @@ export class DiskReads implements BlockSource {
       try {
         read.outcome = { bytes: await file.load(offset, length) };
         // Its duration includes event loop lag, so it cannot tell a page cache hit from a miss.
-        this.#warmer.missed(file, offset, length, 'slow', this.#clock.monotonic());
+        this.#warmer.missed(file, offset, length, this.isAsync ? 'slow' : 'fast', this.#clock.monotonic());
       } catch (error) {
         read.outcome = { error };
       }

@@ -121,16 +121,14 @@ test('reads that queue behind overlapped ones do not make the disk slow, but a s
   expect(db.readsAreAsync).toBe(true);
 });
 
-test('beside overlapped reads, tables are warmed at the lower rate, and scan indexes at the higher', async () => {
-  const { db, disk, scan, startScan } = await open(16, 16_000);
-  await startScan();
-  await db.put(joined(PREFIXES[0], [1]), 'in a second table');
-  await db.flush();
-  await db.buildKeyFiles();
-  // These reads take less than the 8 ms in which the lower rate allows one more than its burst.
-  const before = { ...disk.regions };
-  for (let i = 0; i < 2; i++) for (const prefix of PREFIXES.slice(3)) await scan(8, [prefix]).then(idle);
-  expect(disk.regions.sst - before.sst).toBe(16);
-  await scan(1, PREFIXES.slice(0, 1));
-  expect(disk.regions.keys - before.keys).toBe(1);
+test('overlapped reads warm tables at the higher rate', async () => {
+  const { disk, scan, reset } = await open(80, 16_000);
+  await scan(0);
+  reset([FAST]);
+  // Each scan misses 12 further regions. After its burst of 16, the lower rate would allow only two for each scan.
+  for (const i of [20, 40, 60]) {
+    await scan(i, PREFIXES.slice(0, 12)).then(idle);
+    disk.nowMs += 16;
+  }
+  expect([disk.overlapped, disk.regions.sst]).toEqual([27, 36]);
 });

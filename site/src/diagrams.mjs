@@ -5,7 +5,7 @@ import { SiteError } from './site-error.mjs';
 // The layout is fixed at build time. Verdana is wide, so the labels also fit in a reader's fallback font.
 const fontFamily = 'Verdana, sans-serif';
 const fontTables = [createRequire(import.meta.url)('mermaid/fonts/verdana.json')];
-initialize({ fontFamily, themeVariables: { fontFamily }, fontTables });
+initialize({ fontFamily, themeVariables: { fontFamily }, fontTables, flowchart: { wrappingWidth: 300 } });
 
 /**
  * Replaces a document's Mermaid blocks with images, each of which links to itself for viewing at full size.

@@ -26,7 +26,6 @@ type AsBytes = Pick<KeyScanOptions, 'as'>;
 type Keys<More> = Bounds & Pick<KeyScanOptions, 'limit' | 'reverse' | 'keysOnly' | 'as'> & More;
 /** @inline */
 type Entries<More> = Keys<More> & { readonly keysOnly?: false | undefined };
-/** @inline */
 type Scan<Entry> = AsyncGenerator<Entry, void, undefined>;
 /** @inline */
 type Found<Meta, Value> = (Meta & { readonly value: Value }) | undefined;
@@ -77,6 +76,7 @@ export interface Snapshot
   close(): Promise<void>;
 }
 
+/** @inline */
 type Expiry = Pick<PutOptions, 'ttlMs' | 'keepTtl'>;
 
 /** Options of `transact`. The deadline covers all runs of the function. */

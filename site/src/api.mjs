@@ -9,13 +9,14 @@ import { SiteError } from './site-error.mjs';
 /** @typedef {{ text: string, link: string }} EntryPoint */
 
 /**
- * The client's methods end with `extra?: never`, which only rejects a surplus argument.
+ * The client's methods end with `extra?: never`, which only rejects a surplus argument. A transaction's
+ * `getString` and `getJson` need no options, and inherit `options?: unknown`.
  * @type {(context: import('typedoc').Context) => void}
  */
-const hideGuardParameters = ({ project }) => {
+const hideUnusedParameters = ({ project }) => {
   for (const parameter of project.getReflectionsByKind(ReflectionKind.Parameter)) {
-    const isGuard = parameter.isParameter() && /^(never|undefined)$/.test(String(parameter.type));
-    if (isGuard && parameter.name === 'extra') project.removeReflection(parameter);
+    const text = parameter.isParameter() && parameter.flags.isOptional ? `${parameter.name}: ${parameter.type}` : '';
+    if (/^(extra: (never|undefined)|options: unknown)$/.test(text)) project.removeReflection(parameter);
   }
 };
 
@@ -36,7 +37,7 @@ export async function writeApiReference() {
     blockTags: [...OptionDefaults.blockTags, '@generated'],
     out: join(STAGE, 'api'),
   });
-  app.converter.on(Converter.EVENT_RESOLVE_BEGIN, hideGuardParameters);
+  app.converter.on(Converter.EVENT_RESOLVE_BEGIN, hideUnusedParameters);
   const modules = app.getDefinedEntryPoints() ?? [];
   for (const module of modules) {
     module.displayName =

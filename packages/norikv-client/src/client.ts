@@ -188,6 +188,7 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
     await this.#locks.close(this.#scope.clock);
   }
 
+  /** Closes the client at the end of an `await using` block. */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close();
   }

@@ -179,6 +179,7 @@ export abstract class BaseClient {
    * instant, use {@link transact} or {@link snapshot}.
    */
   getMany(keys: readonly Bytes[], options?: GetOptions, extra?: never): Promise<(GetResult | undefined)[]>;
+  /** With `as`, the values are parsed JSON or strings. An invalid one is `INVALID_ARGUMENT`. */
   getMany<T = unknown, F extends Format = 'json'>(
     keys: readonly Bytes[],
     options: As<GetOptions, F>,
@@ -255,6 +256,7 @@ export abstract class BaseClient {
     options?: UpdateOptions,
     extra?: never,
   ): Promise<JsonResult<T>>;
+  /** `updater` may also return `DELETE` or `KEEP`. The result is undefined if the key is then absent. */
   updateJson<T = unknown>(
     key: Bytes,
     updater: ActionUpdater<T, T>,
@@ -387,11 +389,15 @@ export abstract class BaseClient {
   scan(options?: ScanOptions, extra?: never): AsyncGenerator<ScanEntry, void, undefined>;
   /** With `keysOnly: true`, the entries are `{ key }`, and the nodes read no values. */
   scan(options: KeyScanOptions, extra?: never): AsyncGenerator<ScanKey, void, undefined>;
-  /** With `as`, keys are strings, and values are parsed JSON or strings. */
+  /**
+   * With `as`, keys are strings, and values are parsed JSON or strings. A binary key or an invalid value is
+   * `INVALID_ARGUMENT`.
+   */
   scan<T = unknown, F extends Format = 'json'>(
     options: As<ScanOptions, F>,
     extra?: never,
   ): AsyncGenerator<ScanEntry<Decoded<F, T>, string>, void, undefined>;
+  /** With `keysOnly: true` and `as`, the keys are strings. A binary key is `INVALID_ARGUMENT`. */
   scan(options: As<KeyScanOptions>, extra?: never): AsyncGenerator<ScanKey<string>, void, undefined>;
   scan(options?: ScanOptions, extra?: never): AsyncGenerator<ScanEntry, void, undefined>;
   scan(options: AnyScanOptions = NO_OPTIONS, extra?: never): AnyScan {
@@ -405,11 +411,17 @@ export abstract class BaseClient {
    * @throws NoriError `INVALID_ARGUMENT` if the cursor is damaged, or from another prefix or direction
    */
   page(options?: Paged, extra?: never): Promise<Page>;
+  /** With `keysOnly: true`, the entries have no value or version. */
   page(options: Paged<KeyScanOptions>, extra?: never): Promise<Page<ScanKey>>;
+  /**
+   * With `as`, keys are strings, and values are parsed JSON or strings. A binary key or an invalid value is
+   * `INVALID_ARGUMENT`.
+   */
   page<T = unknown, F extends Format = 'json'>(
     options: Paged<As<ScanOptions, F>>,
     extra?: never,
   ): Promise<Page<ScanEntry<Decoded<F, T>, string>>>;
+  /** With `keysOnly: true` and `as`, the keys are strings. A binary key is `INVALID_ARGUMENT`. */
   page(options: Paged<As<KeyScanOptions>>, extra?: never): Promise<Page<ScanKey<string>>>;
   page(options?: Paged, extra?: never): Promise<Page>;
   page(options: Paged<AnyScanOptions> = NO_OPTIONS, extra?: never): Promise<unknown> {
@@ -454,11 +466,15 @@ export abstract class BaseClient {
    * The iterator throws `UNIMPLEMENTED` if a node is too old for that, or holds the feature level.
    */
   watch(options: ExpiryWatchOptions, extra?: never): Watch<ChangeOrExpiry>;
-  /** With `as`, keys are strings, and values are parsed JSON or strings. An invalid one ends the watch. */
+  /** With `expiries` and `as`, keys and values are decoded. A binary key or an invalid value ends the watch. */
   watch<T = unknown, F extends Format = 'json'>(
     options: As<ExpiryWatchOptions, F>,
     extra?: never,
   ): Watch<ChangeOrExpiry<Decoded<F, T>, string>>;
+  /**
+   * With `as`, keys are strings, and values are parsed JSON or strings. A binary key or an invalid value ends the
+   * watch.
+   */
   watch<T = unknown, F extends Format = 'json'>(
     options: As<WatchOptions, F>,
     extra?: never,
@@ -482,6 +498,7 @@ export abstract class BaseClient {
    * @throws NoriError `DEADLINE_EXCEEDED` if the load makes no progress for the client's timeout
    */
   liveMap(options: LiveMapOptions, extra?: never): Promise<LiveMap>;
+  /** With `as`, the values are parsed JSON or strings. */
   liveMap<T = unknown, F extends Format = 'json'>(
     options: As<LiveMapOptions, F>,
     extra?: never,

@@ -45,7 +45,9 @@ export interface NoriErrorDetails {
 /** The error type of this package. Match on `code`, which is stable, rather than on `message`. */
 export class NoriError extends Error {
   override readonly name = 'NoriError';
+  /** The kind of failure. It is stable across releases. */
   readonly code: NoriErrorCode;
+  /** The failed attempts, and data that depends on `code`. */
   readonly details: NoriErrorDetails;
 
   constructor(

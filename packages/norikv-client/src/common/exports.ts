@@ -34,6 +34,7 @@ export type {
   GetResult,
   JsonResult,
   JsonUpdater,
+  KeyRange,
   KeyScanOptions,
   OperationOptions,
   Page,
@@ -57,6 +58,9 @@ export type {
   Transaction,
   TransactOptions,
   VersionedTransactOptions,
+  ViewGetResult,
+  ViewKeyScanOptions,
+  ViewScanOptions,
 } from './view-types.js';
 export type {
   Change,

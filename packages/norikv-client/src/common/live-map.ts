@@ -11,7 +11,10 @@ import type { ChangeOrExpiry, Watch, WatchBatch, WatchOptions, WatchRanges } fro
 
 /** Options of `liveMap`. */
 export interface LiveMapOptions extends WatchRanges {
-  /** `json` or `text` decodes the values. A key with an invalid value is left out, and reported to `onError`. */
+  /**
+   * `bytes` (the default), `text` or `json`. The last two select the overload with `As`, which decodes the values. A
+   * key with an invalid value is then left out, and reported to `onError`.
+   */
   readonly as?: 'bytes' | undefined;
   /** Called after the contents or `stale` have changed, but not for the initial state. */
   readonly onChange?: (() => unknown) | undefined;

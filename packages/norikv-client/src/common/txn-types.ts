@@ -11,8 +11,9 @@ export type TxnCheck =
 export interface Increment<By extends number | bigint = number | bigint> {
   /** The amount to add. The result has the same type. Default: 1. */
   readonly by?: By | undefined;
-  /** Inclusive bounds of the result. Unless `by` is a bigint, they are within ±(2^53 − 1), which is their default. */
+  /** The lowest allowed result. Unless `by` is a bigint, it is at least −(2^53 − 1), which is the default. */
   readonly min?: number | bigint | undefined;
+  /** The highest allowed result. Unless `by` is a bigint, it is at most 2^53 − 1, which is the default. */
   readonly max?: number | bigint | undefined;
   /** The time to live in milliseconds, if the increment creates the key. An existing key keeps its expiry. */
   readonly ttlMs?: number | undefined;
@@ -24,6 +25,7 @@ export type TxnWrite =
       readonly type: 'put';
       readonly key: Bytes;
       readonly value: Bytes;
+      /** The time to live in milliseconds. Default: no expiry. */
       readonly ttlMs?: number | undefined;
       /** Keep the key's expiry, instead of a `ttlMs`. An absent key gets none. */
       readonly keepTtl?: boolean | undefined;
@@ -34,8 +36,11 @@ export type TxnWrite =
 
 /** The argument of `txn`. It takes any keys; those with a common hash tag are faster. */
 export interface Txn<Writes extends readonly TxnWrite[] = readonly TxnWrite[]> {
+  /** Conditions that must all hold, or nothing is written. */
   readonly checks?: readonly TxnCheck[] | undefined;
+  /** Keys to read. The results show the state before the writes. */
   readonly reads?: readonly Bytes[] | undefined;
+  /** Applied together, with at most one write per key. */
   readonly writes?: Writes | undefined;
 }
 
@@ -69,7 +74,9 @@ export interface TxnFailure {
 export type TxnResult<Writes extends readonly TxnWrite[] = readonly TxnWrite[]> =
   | {
       readonly ok: true;
+      /** In the order of `reads`. Undefined for a key that does not exist. */
       readonly reads: (GetResult | undefined)[];
+      /** In the order of `writes`. */
       readonly writes: { -readonly [At in keyof Writes]: TxnWriteResult<Writes[At]> };
     }
   | {

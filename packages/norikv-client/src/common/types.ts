@@ -8,7 +8,9 @@ export type Bytes = string | Uint8Array;
  * term, then by index.
  */
 export interface Version {
+  /** The Raft term of the entry. */
   readonly term: number;
+  /** The position of the entry in the log. */
   readonly index: number;
 }
 
@@ -24,7 +26,7 @@ export type Consistency = 'lease' | 'linearizable' | 'stale' | 'stale_ok';
 /** How the option `as` decodes values. Keys become strings. */
 export type Format = 'json' | 'text';
 
-/** `Options` with a format. */
+/** The same options, with `as: 'json'` or `as: 'text'`. */
 export type As<Options, F = Format> = Omit<Options, 'as'> & { readonly as: F };
 
 export type AnyFormat<Options> = Omit<Options, 'as'> & { readonly as?: Format | 'bytes' | undefined };
@@ -65,7 +67,10 @@ export interface PutOptions extends OperationOptions {
 
 /** Options of `get` and `getMany`. */
 export interface GetOptions extends OperationOptions, FreshnessOptions {
-  /** `json` or `text` decodes the value. Default: `bytes`. */
+  /**
+   * `bytes` (the default), `text` or `json`. The last two select the method's overload with {@link As}, which decodes
+   * the value. Invalid UTF-8 or JSON is then `INVALID_ARGUMENT`.
+   */
   readonly as?: 'bytes' | undefined;
 }
 
@@ -121,21 +126,33 @@ export type BatchOperation =
       readonly type: 'put';
       readonly key: Bytes;
       readonly value: Bytes;
+      /** The time to live in milliseconds. Default: no expiry. */
       readonly ttlMs?: number | undefined;
       /** Only with `atomic: false`. For an atomic write, use `txn`. */
       readonly keepTtl?: boolean | undefined;
+      /** Write only if the key does not exist; otherwise `ALREADY_EXISTS`. */
       readonly ifAbsent?: boolean | undefined;
+      /** Write only if the key has this version; otherwise `VERSION_MISMATCH`. */
       readonly ifVersion?: Version | undefined;
     }
   | { readonly type: 'delete'; readonly key: Bytes; readonly ifVersion?: Version | undefined };
 
-/** Options of `count`. Bounds compare bytewise. A key must match both `prefix` and the bounds. */
-export interface CountOptions extends FreshnessOptions {
+/** A range of keys, by default all. Bounds are whole keys and compare bytewise. A key must match `prefix` too. */
+export interface KeyRange {
+  /** Only keys that start with these bytes. */
   readonly prefix?: Bytes | undefined;
+  /** Only keys greater than or equal to this one. */
   readonly gte?: Bytes | undefined;
+  /** Only keys greater than this one. Cannot be combined with `gte`. */
   readonly gt?: Bytes | undefined;
+  /** Only keys less than or equal to this one. */
   readonly lte?: Bytes | undefined;
+  /** Only keys less than this one. Cannot be combined with `lte`. */
   readonly lt?: Bytes | undefined;
+}
+
+/** Options of `count`. */
+export interface CountOptions extends KeyRange, FreshnessOptions {
   /** Reads all keys at one instant, in a snapshot that ends with the call. */
   readonly snapshot?: boolean | undefined;
   /** The deadline for each page in milliseconds. Default: the client's `timeoutMs`. */
@@ -154,12 +171,17 @@ export interface KeyScanOptions extends CountOptions {
   readonly withExpiry?: boolean | undefined;
   /** Yields entries without `value` and `version`, which the nodes then do not read. */
   readonly keysOnly?: boolean | undefined;
-  /** `json` or `text` decodes keys and values. Default: `bytes`. */
+  /**
+   * `bytes` (the default), `text` or `json`. The last two select the method's overload with {@link As}, which decodes
+   * keys to strings, and values to strings or parsed JSON. The scan then throws `INVALID_ARGUMENT` at a binary key (one
+   * that is not valid UTF-8) or an invalid value. As JSON, an empty value is null.
+   */
   readonly as?: 'bytes' | undefined;
 }
 
-/** Options of a `scan` with values. */
+/** Options of a `scan` with values. Bounds are whole keys and compare bytewise. A key must match `prefix` too. */
 export interface ScanOptions extends KeyScanOptions {
+  /** For `true`, see {@link KeyScanOptions}. */
   readonly keysOnly?: false | undefined;
 }
 
@@ -195,6 +217,7 @@ export interface PutResult {
 /** The result of `get` for an existing key. */
 export interface GetResult<Value = Uint8Array> {
   readonly value: Value;
+  /** Pass it as `ifVersion` to write only if the value has not been written since. */
   readonly version: Version;
   /** When the key expires, in Unix milliseconds. Absent if it does not expire, and in the result of `update`. */
   readonly expiresAtMs?: number;
@@ -211,6 +234,7 @@ export interface DeleteResult {
 /** The result of one operation of a `batch`. Only deletes have `deleted`. */
 export interface BatchResult {
   readonly version: Version;
+  /** False if the key did not exist. */
   readonly deleted?: boolean;
 }
 
@@ -230,7 +254,9 @@ export interface ScanEntry<Value = Uint8Array, Key = Uint8Array> extends ScanKey
 /** A node of the cluster. */
 export interface NodeView {
   readonly nodeId: string;
+  /** The membership state, from failure detection. */
   readonly state: 'alive' | 'suspect' | 'dead' | 'left' | 'unknown';
+  /** The version of NoriKV that the node runs. */
   readonly version: string;
   /** The `host:port` of the dashboard, REST API and metrics. */
   readonly httpAddress: string;
@@ -241,6 +267,7 @@ export interface NodeView {
 /** The client endpoint of a node. */
 export interface StoreView {
   readonly nodeId: string;
+  /** The number of the store within its node. The server has one store per node. */
   readonly store: number;
   /** `host:port` of the client port. */
   readonly address: string;
@@ -253,8 +280,10 @@ export interface ClusterView {
   /** Increases when membership or replica placement changes. Leaders also change within an epoch. */
   readonly epoch: number;
   readonly shardCount: number;
+  /** The target number of replicas of each Raft group. */
   readonly replicationFactor: number;
   readonly nodes: readonly NodeView[];
+  /** The client endpoints of the nodes. */
   readonly stores: readonly StoreView[];
   /** For each shard, the index in `stores` of its Raft group's leader, or -1 if unknown. */
   readonly shardLeaders: readonly number[];
@@ -274,6 +303,7 @@ export interface ChannelStats {
   readonly address: string;
   /** True for a proxy connection: the node forwards its operations to leaders that this client cannot reach. */
   readonly passesOn: boolean;
+  /** `waiting` is the delay before a reconnect. */
   readonly state: 'connecting' | 'ready' | 'waiting' | 'closed';
   /** Operations waiting to be sent. */
   readonly queued: number;
@@ -291,12 +321,17 @@ export interface ClientStats {
   readonly failed: number;
   /** Failed operations by error code. */
   readonly failures: Readonly<Record<string, number>>;
+  /** Retries of operations, including hedged reads. */
   readonly retries: number;
+  /** Request frames sent. Each carries one or more operations. */
   readonly framesSent: number;
+  /** The reads and writes in those frames. */
   readonly rowsSent: number;
-  /** Unsettled operations, and the bytes of their keys and values. */
+  /** Unsettled operations. */
   readonly pending: number;
+  /** The bytes of the keys and values of unsettled operations. */
   readonly pendingBytes: number;
   readonly latency: LatencySummary;
+  /** One entry per connection. */
   readonly channels: readonly ChannelStats[];
 }

@@ -4,10 +4,10 @@ import type { Increment, TouchOptions, TxnCheck } from './txn-types.js';
 import type {
   As,
   Bytes,
-  CountOptions,
   Decoded,
   Format,
-  GetResult,
+  GetOptions,
+  KeyRange,
   KeyScanOptions,
   OperationOptions,
   Page,
@@ -19,41 +19,76 @@ import type {
 } from './types.js';
 
 /** @inline */
-type Bounds = Pick<CountOptions, 'prefix' | 'gte' | 'gt' | 'lte' | 'lt'>;
-/** @inline */
-type AsBytes = Pick<KeyScanOptions, 'as'>;
-/** @inline */
-type Keys<More> = Bounds & Pick<KeyScanOptions, 'limit' | 'reverse' | 'keysOnly' | 'as'> & More;
-/** @inline */
-type Entries<More> = Keys<More> & { readonly keysOnly?: false | undefined };
-type Scan<Entry> = AsyncGenerator<Entry, void, undefined>;
-/** @inline */
-type Found<Meta, Value> = (Meta & { readonly value: Value }) | undefined;
+type AsBytes = Pick<GetOptions, 'as'>;
 
-/** The client's reads, at one instant. A get returns `Meta`. All take `Options`, scans also `More`, and gets `Get`. */
-interface Reads<Meta, Options, More, Get = Options> {
-  get(key: Bytes, options?: Get & AsBytes): Promise<Found<Meta, Uint8Array>>;
-  get<T = unknown, F extends Format = 'json'>(key: Bytes, options: As<Get, F>): Promise<Found<Meta, Decoded<F, T>>>;
+/** Options of a scan in a snapshot or transaction that may omit the values. */
+export interface ViewKeyScanOptions
+  extends KeyRange,
+    Pick<KeyScanOptions, 'limit' | 'reverse' | 'withExpiry' | 'keysOnly' | 'as'> {}
+
+/** Options of a scan with values in a snapshot or transaction. */
+export interface ViewScanOptions extends ViewKeyScanOptions {
+  /** For `true`, see {@link ViewKeyScanOptions}. */
+  readonly keysOnly?: false | undefined;
+}
+
+/** The result of a get in a snapshot or transaction, for an existing key. */
+export type ViewGetResult<Value = Uint8Array, V = Version> = {
+  readonly value: Value;
+  /** Undefined for a value that the transaction itself has put. */
+  readonly version: V;
+  /** When the key expires, in Unix milliseconds. Absent if it does not, and in a transaction without `withExpiry`. */
+  readonly expiresAtMs?: number;
+};
+
+/** The client's reads, at one instant. Gets take `Get` and return versions of type `V`. The others take `Options`. */
+interface Reads<V, Options, Get = Options> {
+  /** Reads a value with its version, or undefined if the key does not exist. */
+  get(key: Bytes, options?: Get & AsBytes): Promise<ViewGetResult<Uint8Array, V> | undefined>;
+  /** With `as`, the value is parsed JSON or a string. An invalid one is `INVALID_ARGUMENT`. */
+  get<T = unknown, F extends Format = 'json'>(
+    key: Bytes,
+    options: As<Get, F>,
+  ): Promise<ViewGetResult<Decoded<F, T>, V> | undefined>;
+  /** Reads a value as a string, or undefined if the key does not exist. Invalid UTF-8 is `INVALID_ARGUMENT`. */
   getString(key: Bytes, options?: Options): Promise<string | undefined>;
+  /** Reads a value as parsed JSON, or undefined if the key does not exist. Invalid JSON is `INVALID_ARGUMENT`. */
   getJson<T = unknown>(key: Bytes, options?: Options): Promise<T | undefined>;
-  getMany(keys: readonly Bytes[], options?: Get & AsBytes): Promise<Found<Meta, Uint8Array>[]>;
+  /** Reads many values, in the order of `keys`, with undefined for each key that does not exist. */
+  getMany(keys: readonly Bytes[], options?: Get & AsBytes): Promise<(ViewGetResult<Uint8Array, V> | undefined)[]>;
+  /** With `as`, the values are parsed JSON or strings. An invalid one is `INVALID_ARGUMENT`. */
   getMany<T = unknown, F extends Format = 'json'>(
     keys: readonly Bytes[],
     options: As<Get, F>,
-  ): Promise<Found<Meta, Decoded<F, T>>[]>;
-  scan(options?: Entries<Options & More>): Scan<ScanEntry>;
-  scan(options: Keys<Options & More>): Scan<ScanKey>;
+  ): Promise<(ViewGetResult<Decoded<F, T>, V> | undefined)[]>;
+  /** Iterates over a range of keys in byte order. Leaving the loop ends the scan. */
+  scan(options?: ViewScanOptions & Options): AsyncGenerator<ScanEntry, void, undefined>;
+  /** With `keysOnly: true`, the entries have no value or version. */
+  scan(options: ViewKeyScanOptions & Options): AsyncGenerator<ScanKey, void, undefined>;
+  /**
+   * With `as`, keys are strings, and values are parsed JSON or strings. A binary key or an invalid value is
+   * `INVALID_ARGUMENT`.
+   */
   scan<T = unknown, F extends Format = 'json'>(
-    options: As<Entries<Options & More>, F>,
-  ): Scan<ScanEntry<Decoded<F, T>, string>>;
-  scan(options: As<Keys<Options & More>>): Scan<ScanKey<string>>;
-  page(options?: Paged<Entries<Options & More>>): Promise<Page>;
-  page(options: Paged<Keys<Options & More>>): Promise<Page<ScanKey>>;
+    options: As<ViewScanOptions & Options, F>,
+  ): AsyncGenerator<ScanEntry<Decoded<F, T>, string>, void, undefined>;
+  /** With `keysOnly: true` and `as`, the keys are strings. A binary key is `INVALID_ARGUMENT`. */
+  scan(options: As<ViewKeyScanOptions & Options>): AsyncGenerator<ScanKey<string>, void, undefined>;
+  /** Reads up to `limit` entries of a scan, and returns a cursor for the next ones. */
+  page(options?: Paged<ViewScanOptions & Options>): Promise<Page>;
+  /** With `keysOnly: true`, the entries have no value or version. */
+  page(options: Paged<ViewKeyScanOptions & Options>): Promise<Page<ScanKey>>;
+  /**
+   * With `as`, keys are strings, and values are parsed JSON or strings. A binary key or an invalid value is
+   * `INVALID_ARGUMENT`.
+   */
   page<T = unknown, F extends Format = 'json'>(
-    options: Paged<As<Entries<Options & More>, F>>,
+    options: Paged<As<ViewScanOptions & Options, F>>,
   ): Promise<Page<ScanEntry<Decoded<F, T>, string>>>;
-  page(options: Paged<As<Keys<Options & More>>>): Promise<Page<ScanKey<string>>>;
-  count(options?: Bounds & Options): Promise<number>;
+  /** With `keysOnly: true` and `as`, the keys are strings. A binary key is `INVALID_ARGUMENT`. */
+  page(options: Paged<As<ViewKeyScanOptions & Options>>): Promise<Page<ScanKey<string>>>;
+  /** Counts the keys that a scan of this range would yield. */
+  count(options?: KeyRange & Options): Promise<number>;
 }
 
 /** Options of `snapshot`. The deadline and the signal apply only to opening it. */
@@ -69,30 +104,33 @@ export interface SnapshotOptions extends OperationOptions {
  * All keys, or those with a prefix, at one instant. It ends with `close`, which `await using` calls, or a minute after
  * its last read. Reads fail with `COMPACTED` if the cluster has ended or lost it.
  */
-export interface Snapshot
-  extends Reads<Omit<GetResult, 'value'>, OperationOptions, Pick<KeyScanOptions, 'withExpiry'>>,
-    AsyncDisposal {
+export interface Snapshot extends Reads<Version, OperationOptions>, AsyncDisposal {
   /** Lets the nodes free the snapshot's space. It is idempotent and never fails. */
   close(): Promise<void>;
 }
 
 /** @inline */
 type Expiry = Pick<PutOptions, 'ttlMs' | 'keepTtl'>;
+/** @inline */
+type NewExpiry = Pick<TouchOptions, 'ttlMs'>;
 
 /** Options of `transact`. The deadline covers all runs of the function. */
 export interface TransactOptions extends OperationOptions {
   /** How often the function may run before the call fails with `CONFLICT`. Default: unlimited. */
   readonly maxAttempts?: number | undefined;
+  /** For `true`, see {@link VersionedTransactOptions}. */
   readonly withVersions?: false | undefined;
 }
 
 /** Makes `transact` resolve to a {@link Committed}. */
 export interface VersionedTransactOptions extends Omit<TransactOptions, 'withVersions'> {
+  /** Also return the versions that the commit wrote. */
   readonly withVersions: true;
 }
 
 /** The result of a `transact` function, with the versions that its commit wrote. */
 export interface Committed<Result> {
+  /** What the function returned in the run that committed. */
   readonly result: Result;
   /** The version of the key's write, as `txn` reports it. Undefined if the function did not write the key. */
   versionOf(key: Bytes): Version | undefined;
@@ -100,25 +138,23 @@ export interface Committed<Result> {
 
 /** @inline */
 type WithExpiry = Pick<KeyScanOptions, 'withExpiry'>;
-/**
- * `expiresAtMs` is present only with `withExpiry`, for a key that expires.
- * @inline
- */
-type TxMeta = Pick<GetResult, 'expiresAtMs'> & { readonly version: Version | undefined };
 
 /**
  * The argument of a `transact` function. Writes are buffered until the function returns. A read sees the puts and
  * deletes that were made before it began. Such a put has no version yet: a get returns undefined for it, and a scan
  * 0.0. Parallel branches of one function share these writes, and are not isolated from each other.
  */
-export interface Transaction extends Reads<TxMeta, unknown, WithExpiry, WithExpiry> {
+export interface Transaction extends Reads<Version | undefined, unknown, WithExpiry> {
+  /** Writes a value at the commit. */
   put(key: Bytes, value: Bytes, options?: Expiry): void;
+  /** Like {@link put}, but stores the value as JSON. */
   putJson<T = unknown>(key: Bytes, value: T, options?: Expiry): void;
+  /** Deletes a key at the commit. A missing key is not an error. */
   delete(key: Bytes): void;
   /** Adds to a counter without reading it, so it causes no conflict. Its bounds fail the call with `OUT_OF_RANGE`. */
   increment(key: Bytes, options?: Increment): void;
   /** Replaces a key's expiry. If the key does not exist, the call fails with `VERSION_MISMATCH`. */
-  touch(key: Bytes, options: Pick<TouchOptions, 'ttlMs'>): void;
+  touch(key: Bytes, options: NewExpiry): void;
   /** Adds a condition, such as `lock.check`. If it does not hold at the commit, the call fails without a rerun. */
   check(check: TxnCheck): void;
 }

@@ -3,9 +3,13 @@ import type { Bytes, Version } from './types.js';
 
 /** What to watch: 1 to 1,024 keys and prefixes in all. They may overlap. The empty prefix matches all keys. */
 export interface WatchRanges {
+  /** One exact key, which need not exist. */
   readonly key?: Bytes | undefined;
+  /** Several exact keys. */
   readonly keys?: readonly Bytes[] | undefined;
+  /** All keys that start with these bytes. */
   readonly prefix?: Bytes | undefined;
+  /** Several prefixes. */
   readonly prefixes?: readonly Bytes[] | undefined;
 }
 
@@ -17,7 +21,11 @@ export interface WatchOptions extends WatchRanges {
   readonly cursor?: string | undefined;
   /** How often an idle stream proves that it is alive, from 200 to 60,000. Default: 5,000. */
   readonly progressIntervalMs?: number | undefined;
-  /** `json` or `text` decodes keys and values. Default: `bytes`. */
+  /**
+   * `bytes` (the default), `text` or `json`. The last two select the method's overload with {@link As}, which decodes
+   * keys to strings, and values to strings or parsed JSON. The watch then throws `INVALID_ARGUMENT` at a binary key
+   * (one that is not valid UTF-8) or an invalid value. As JSON, an empty value is null.
+   */
   readonly as?: 'bytes' | undefined;
   /** Aborts the watch, which then fails with `CANCELLED`. */
   readonly signal?: AbortSignal | undefined;
@@ -42,6 +50,7 @@ export interface ExpireChange<Key = Uint8Array> {
   readonly kind: 'expire';
   readonly key: Key;
   readonly version: Version;
+  /** When the key expired, in Unix milliseconds. */
   readonly expiresAtMs: number;
   readonly value?: never;
 }
@@ -65,8 +74,10 @@ export interface WatchBatch<C extends ChangeOrExpiry<unknown, Bytes> = Change> {
 
 /** The batches of a watch. It can be consumed once. */
 export interface Watch<C extends ChangeOrExpiry<unknown, Bytes> = Change> {
+  /** Waits for the next batch. The first call starts the watch. */
   next(): Promise<IteratorResult<WatchBatch<C>, void>>;
   /** Ends the watch, and any pending `next()`. Leaving a `for await` loop calls it. */
   return(): Promise<IteratorResult<WatchBatch<C>, void>>;
+  /** Returns this watch, for `for await`. */
   [Symbol.asyncIterator](): Watch<C>;
 }

@@ -325,6 +325,7 @@ const resultObject = (result: NodeResult): Record<string, unknown> => {
       },
     }),
     problems: problems.map(plainNumbers),
+    votingShards: status.votingShards.map(plainNumbers),
     ...(workers.length > 0 && { workers: workers.map(plainNumbers) }),
   };
 };

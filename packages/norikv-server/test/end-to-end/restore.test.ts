@@ -116,7 +116,8 @@ test('a restored node serves alone, is joined by blank nodes, and can then be lo
   expect(done, done.stderr).toMatchObject({ code: 0 });
   const report = JSON.parse(done.text);
   expect(report).toMatchObject({ backup: 'b2', nodeId: 'n3', groups: GROUPS, users: 1 });
-  expect(report).toMatchObject({ replacesClusterId: backup.clusterId, startCommand: `norikv start --config ${file}` });
+  const startCommand = `norikv start --config ${file} --certs-dir CERTS_DIR`;
+  expect(report).toMatchObject({ replacesClusterId: backup.clusterId, startCommand });
   expect(report.clusterId).not.toBe(backup.clusterId);
   for (const name of ['', ...readdirSync(restored, { recursive: true, encoding: 'utf8' })]) {
     const { mode, uid } = statSync(join(restored, name));
@@ -153,6 +154,7 @@ test('a restored node serves alone, is joined by blank nodes, and can then be lo
   await expect
     .poll(async () => JSON.parse((await norikv(['status', '-o', 'json'], { env })).text), { timeout: 60_000 })
     .toMatchObject(new Array(3).fill({ ready: true, lastBackupMs: backup.timeMs, problems }));
+  expect((await norikv(['status', '-o', 'json'], { env })).text).not.toContain('$typeName');
   await original.stop('lost');
 
   await using after = await connect(others, token);

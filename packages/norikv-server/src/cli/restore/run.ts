@@ -187,7 +187,7 @@ const restore = async (
     backupGroups: backup.groupCount,
     bytes,
     users,
-    startCommand: startCommandOf(request, plan),
+    startCommand: startCommandOf(request, plan, users > 0),
     ...(doubtfulTxns && { doubtfulTransactions: doubtfulTxns.map(doubtOf) }),
   };
   const isDefaultId = flags.plan === undefined && sourceOf(loaded, 'node-id').kind === 'default';
@@ -208,7 +208,7 @@ const loadDataKeys = async (flags: RestoreFlags, { config }: LoadedConfig): Prom
 };
 
 /** Repeats the flags that the node needs to find the directory, and adds those that the plan expects. */
-const startCommandOf = ({ flags, loaded }: Request, { members }: RestorePlan): string => {
+const startCommandOf = ({ flags, loaded }: Request, { members }: RestorePlan, hasUsers: boolean): string => {
   const { dataDir, nodeId, join } = loaded.config;
   const { zone, workers } = members.find(({ id }) => id === nodeId)!;
   const kindOf = (key: string): string => sourceOf(loaded, key).kind;
@@ -222,6 +222,8 @@ const startCommandOf = ({ flags, loaded }: Request, { members }: RestorePlan): s
     ...(members.length === 1 || join.length > 0 ? [] : ['--join', 'GOSSIP_ADDRESSES', '--bootstrap', 'never']),
     ...(flags.dataEncryptionKeyFile === undefined ? [] : ['--encryption-key-file', flags.dataEncryptionKeyFile]),
     ...(flags.dataEncryptionKeyCommand === undefined ? [] : ['--encryption-key-command', 'COMMAND']),
+    // Without certificates, the node would serve the users' keys to anyone.
+    ...(hasUsers && kindOf('certs-dir') !== 'file' && kindOf('auth') !== 'file' ? ['--certs-dir', 'CERTS_DIR'] : []),
   ];
   return ['norikv', 'start', ...words.map(quoted)].join(' ');
 };

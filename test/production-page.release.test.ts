@@ -3,7 +3,8 @@
 // systemd units would.
 import { platform } from 'node:os';
 import { expect, test } from 'vitest';
-import { runInShell, shellBlocks } from './manual-shell.js';
+import { runInShell, shellBlocks, untilReady } from './manual-shell.js';
+import { readText } from './workspace.js';
 
 const TYPED_LINES_MAX = 25;
 
@@ -51,8 +52,8 @@ const RESTORE = 'norikv restore kept/norikv --encryption-key-file stored/backup.
 const onEachMachine = (command: string): string => `for id in db1 db2 db3; do ssh $id.internal ${command}; done\n`;
 
 test(`three secured, encrypted and backed-up nodes take at most ${TYPED_LINES_MAX} typed lines`, () => {
-  expect(BLOCKS).toHaveLength(5);
-  const lines = BLOCKS.slice(0, -1).join('').trimEnd().split('\n');
+  expect(BLOCKS).toHaveLength(6);
+  const lines = BLOCKS.slice(0, 4).join('').trimEnd().split('\n');
   expect(lines.length).toBeLessThanOrEqual(TYPED_LINES_MAX);
   expect(lines.filter((line) => line.length > 120)).toEqual([]);
 });
@@ -93,8 +94,30 @@ test.skipIf(isSkipped)(
     expect(output.match(/^(paid|shipped)$/gm)).toEqual(['paid', 'paid', 'shipped', 'shipped']);
     expect(output.match(/norikv\.yaml:\d+$/gm)).toEqual(new Array(3).fill('norikv.yaml:1'));
     expect(output).toContain('no file has the key');
+    // The backup has users, and only the machines' own settings name certificates.
+    expect(output).toMatch(/^ {2}norikv start .*--node-id copy .*--certs-dir CERTS_DIR$/m);
+    expect(output).toMatch(/^ {2}norikv start --config \S+$/m);
   },
 );
+
+test.skipIf(isSkipped)('on one machine, the settings apply and the drill repeats', { timeout: 300_000 }, async () => {
+  const section = readText('docs/operations/production.md').split('## On one machine')[1];
+  const [prepare, backup, copy] = [...section.matchAll(/`((?:norikv|rm) .*?)`/g)].map(([, line]) => `${line}\n`);
+  const drill = REHEARSAL.replace(/(^.*ssh .*\n){2}/m, copy);
+  const output = await runInShell(
+    [
+      `${prepare}mkdir stored; cp -r certs *.key stored\n`,
+      'for file in nodes/*/norikv.yaml; do echo "replication-groups: 2" >> $file; done\n',
+      untilReady(BLOCKS[5]),
+      START.split('\n').slice(-3).join('\n'),
+      ...[USERS, backup, drill, drill],
+      // An interactive shell continues after a failure.
+      `rm -r backups/*; set +e\n${drill}[ ! -e drill/data.key ]\n`,
+    ].join(''),
+  );
+  expect(output).toContain('with 2 Raft groups');
+  expect(output.match(/^paid$/gm)).toHaveLength(2);
+});
 
 test.skipIf(isSkipped)('install.sh loses no key or edit, and refuses other folders', { timeout: 180_000 }, async () => {
   const etc = 'db1.internal/etc';

@@ -17,7 +17,7 @@ const WORKER_MIB = 1024;
 const PORTS_PER_WORKER = 3;
 const OPEN_PEER = { etcd: openEtcd, redis: openRedis };
 /** Prints an encryption key that is no secret. A restore runs it three times, so it must start quickly. */
-export const KEY_COMMAND = 'head -c 32 /dev/zero | base64';
+export const KEY_COMMAND = "sh -c 'head -c 32 /dev/zero | base64'";
 /** The variants that are named after a setting. */
 const PRESETS = {
   auto: { 'leader-placement': 'auto' },

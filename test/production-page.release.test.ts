@@ -84,6 +84,8 @@ test.skipIf(isSkipped)(
         // All three machines lose their disks.
         onEachMachine('sudo systemctl stop norikv'),
         `rm -r db?.internal/var; ${RESTORE} --members db1,db2,db3 > plan.json\n`,
+        // The machines lack this variable of the workstation, which would override their settings.
+        'unset NORIKV_CERTS_DIR\n',
         `for id in db1 db2 db3; do ${RESTORE} --plan plan.json --config $id.internal/etc/norikv.yaml; done\n`,
         START,
         'norikv --token-file shop.token get shop:1\n',

@@ -64,7 +64,7 @@ class ViewsTest(NodesTest):
 class SnapshotTest(ViewsTest):
     def assert_closed_on_the_nodes(self) -> None:
         eventually(lambda: any(request.close_view for request in self.requests()))
-        row = ViewTxn(reads=[b"a"], view=next(each.view for each in self.requests() if each.close_view))
+        row = ViewTxn(reads=[self.a.encode()], view=next(each.view for each in self.requests() if each.close_view))
         with self.assertRaises(norikv.CompactedError):
             eventually(lambda: self.db._drive(send(row, self.db._scope(None))) is None)
         self.sent.reset_mock()

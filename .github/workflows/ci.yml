@@ -24,7 +24,7 @@ concurrency:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 120
+    timeout-minutes: 180
     container:
       # This image has git, without which the checkout would have no history.
       image: buildpack-deps:bookworm

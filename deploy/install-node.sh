@@ -1,6 +1,7 @@
 #!/bin/sh
 # Installs a folder of `norikv prepare` on its machine, and starts the node with systemd. Run it as root. It can be
 # repeated: it removes no encryption key, discards no edit, and does not restart a running node.
+# With --no-start it starts nothing, so that a restore can fill the data directory first.
 set -eu
 cd "$(dirname "$0")"
 conf=/etc/norikv
@@ -39,6 +40,7 @@ put_setting() {
   put "$1" "$last/$1" root 600
 }
 
+case "$*" in '' | --no-start) ;; *) refuse "Unknown arguments: $*. The only option is --no-start." ;; esac
 [ "$(id -u)" = 0 ] || refuse "Run this script as root."
 [ -e norikv.yaml ] || refuse "This is not a folder of norikv prepare."
 command -v norikv > /dev/null || refuse "norikv is not on the PATH. Install its archive first."
@@ -72,6 +74,10 @@ each_setting put_setting
 sync $conf $conf/certs
 
 systemctl daemon-reload
+if [ "$*" = --no-start ]; then
+  echo "OK node $id is installed. To start it, also after each boot, run install.sh again without --no-start."
+  exit
+fi
 # The nodes of a new cluster wait for each other.
 systemctl enable --now --no-block norikv
 if [ -e norikv-backup.env ]; then

@@ -3,11 +3,11 @@
 # golden test there.
 #
 #   sh scripts/golden.sh COMMIT packages/nori-lsm/test v1-in-use
-#   sh scripts/golden.sh COMMIT packages/norikv-server/test/end-to-end level-1
-#   sh scripts/golden.sh d8ed619 packages/norikv-server/test/end-to-end level-3-d8ed619
-#   sh scripts/golden.sh 5b7106a6 packages/norikv-server/test/end-to-end level-9 level-10
+#   sh scripts/golden.sh COMMIT packages/norikv-server/test/cluster level-1
+#   sh scripts/golden.sh d8ed619 packages/norikv-server/test/cluster level-3-d8ed619
+#   sh scripts/golden.sh 5b7106a6 packages/norikv-server/test/cluster level-9 level-10
 #   sh scripts/golden.sh 5b7106a6 packages/norikv-server/test/backup/repository backups-1-level-10
-#   sh scripts/golden.sh bb1a62d2 packages/norikv-server/test/end-to-end level-11-bb1a62d2 level-11-bb1a62d2-plain
+#   sh scripts/golden.sh bb1a62d2 packages/norikv-server/test/cluster level-11-bb1a62d2 level-11-bb1a62d2-plain
 #   sh scripts/golden.sh bb1a62d2 packages/norikv-server/test/backup/repository backups-1-level-11 backups-2-level-11
 #
 # Existing golden data is never overwritten: remove it first.
@@ -21,12 +21,13 @@ trap 'cd "$here" && git worktree remove --force "$folder/norikv"; rm -rf "$folde
 git worktree add --quiet --detach "$folder/norikv" "$commit"
 cd "$folder/norikv"
 rm -rf "$tests/golden"
+mkdir -p "$tests"
 cp -R "$here/$tests"/*golden* "$tests/"
 if grep -q -e --no-declarations scripts/build.sh; then sh scripts/build.sh --no-declarations; else sh scripts/build.sh; fi
 # The support code that today's tests import.
 cp -R "$here/packages/nori-testkit/src" packages/nori-testkit/
 cp "$here/scripts/releases.mjs" scripts/
-case "$tests" in */end-to-end) cp "$here/$tests"/launch*.ts "$tests/" && cp "$here/$tests/../node-process.ts" "$tests/.." ;; esac
+case "$tests" in */cluster) cp "$here/$tests"/launch*.ts "$tests/" && cp "$here/$tests/../node-process.ts" "$tests/.." ;; esac
 . scripts/setup.sh
 for name in "$@"; do
   NORI_UPDATE_GOLDEN=$name vitest run "$tests"/golden.*test.ts -t "^${name}[ /.]"

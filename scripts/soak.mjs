@@ -43,7 +43,7 @@ const read = () => {
 /** A test is named by its package and its path below `test`, without the extension. Its tier may be left out. */
 const fileOf = (name) => {
   const path = `packages/${name.replace('/', '/test/')}`;
-  const files = ['', '.integration', '.long', '.release'].map((tier) => `${path}${tier}.test.ts`);
+  const files = ['', '.integration', '.e2e', '.release'].map((tier) => `${path}${tier}.test.ts`);
   return files.find((file) => existsSync(file)) ?? wrong(`there is no test ${name}`);
 };
 
@@ -92,12 +92,12 @@ const crashSteps = (times) => {
     step({ NORI_ROUNDS: 60 * times }, 'nori-wal/crash'),
     step({ NORI_CRASHES: 25 * times }, 'nori-raft/wal-storage/crash'),
     step({ NORI_CRASHES: 4000 * times, NORI_ROUNDS: 500 * times }, 'nori-lsm/recovery/crash', 'nori-lsm/metamorphic'),
-    step({ NORI_KILL_ROUNDS: 4 * times }, 'nori-lsm/recovery/sigkill', 'norikv-server/end-to-end/sigkill'),
+    step({ NORI_KILL_ROUNDS: 4 * times }, 'nori-lsm/recovery/sigkill', 'norikv-server/cluster/sigkill'),
   ];
 };
 
 const membershipSteps = () => [
-  step({ NORI_LONG: 1 }, 'norikv-server/end-to-end/cluster-grows', 'norikv-server/end-to-end/cluster-placement'),
+  step({ NORI_LONG: 1 }, 'norikv-server/cluster/cluster-grows', 'norikv-server/cluster/cluster-placement'),
 ];
 
 const { seed, simulations, random, mutants, crashes, membership, ...faultOptions } = read();

@@ -7,5 +7,5 @@ cd ../..
 # Under turbo, the packages are already built.
 if [ -z "${TURBO_HASH:-}" ]; then sh scripts/build.sh --no-declarations; fi
 . scripts/setup.sh
-export NORI_TEST_FOLDER="packages/$package/" NORI_TIERS=static,unit,smoke,integration,simulation,e2e
+export NORI_TEST_FOLDER="packages/$package/" NORI_TIERS=static,unit,integration,e2e
 exec vitest run "$@"

@@ -8,8 +8,8 @@ import { type Browser, chromium, type Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { startTestCluster, type TestCluster } from '../packages/norikv-server/dist/testing.js';
 import { directoryWith } from '../packages/norikv-server/test/adapters/support/certs-dir.js';
+import { launchNode } from '../packages/norikv-server/test/cluster/launch.js';
 import { idOf, KEY_A, KEY_B } from '../packages/norikv-server/test/encryption-keys.js';
-import { launchNode } from '../packages/norikv-server/test/end-to-end/launch.js';
 import { chromiumPath, lacksChromium } from './chromium.js';
 import { newToken, TestUsers } from './secured-cluster.js';
 

@@ -10,7 +10,7 @@ import { promisify } from 'node:util';
 import { freePort } from 'nori-testkit';
 import { NoriClient } from 'norikv-client';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { launchNode } from '../packages/norikv-server/test/end-to-end/launch.js';
+import { launchNode } from '../packages/norikv-server/test/cluster/launch.js';
 import type { NodeProcess } from '../packages/norikv-server/test/node-process.js';
 import { namedPrograms, shellBlocks } from './manual-shell.js';
 import { IS_CI, skipping } from './prerequisites.js';

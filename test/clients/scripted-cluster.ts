@@ -145,7 +145,7 @@ export class ScriptedNode extends MemoryNode {
   readonly address: string;
   /** The node is frozen while this is `held`, and down while it is `cut`. */
   readonly link: FaultLink;
-  /** Like older releases. Takes effect through a mock in conformance.test.ts. */
+  /** Like older releases. Takes effect through a mock in conformance.sdks.test.ts. */
   ignoresClusterHeader = false;
   /** Reports protocol revision 0, also through a mock. */
   lacksTxns = false;

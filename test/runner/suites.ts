@@ -1,23 +1,11 @@
-// Assigns each test file to a tier by its suffix or folder, and decides whether it can share a worker process.
+// Assigns each test file to a tier by its suffix, and decides whether it can share a worker process.
 import { existsSync } from 'node:fs';
 import { join, posix } from 'node:path';
 import { filesBelow, readText, root } from '../workspace.js';
 
-export type Tier =
-  | 'static'
-  | 'unit'
-  | 'smoke'
-  | 'integration'
-  | 'simulation'
-  | 'e2e'
-  | 'sdks'
-  | 'long'
-  | 'release'
-  | 'mutants';
+export type Tier = 'static' | 'unit' | 'integration' | 'e2e' | 'sdks' | 'release';
 
 interface TierRules {
-  /** The folders below `test/` whose files belong to the tier, unless their suffix names another. */
-  readonly folders?: readonly string[];
   /** One file runs at a time, because real clusters have real deadlines. Other tiers run one file per core. */
   readonly runsAlone?: boolean;
   /** Its tests may use package registries. */
@@ -26,18 +14,12 @@ interface TierRules {
 
 /** In the order in which they run. A suffix such as `.e2e` puts a file in that tier; the default is `unit`. */
 export const TIERS: Readonly<Record<Tier, TierRules>> = {
-  static: { folders: ['static'] },
+  static: {},
   unit: {},
-  smoke: { runsAlone: true },
-  integration: { folders: ['cli'] },
-  // Each file uses every core.
-  simulation: { runsAlone: true },
-  e2e: { folders: ['cluster', 'end-to-end'], runsAlone: true },
-  sdks: { folders: ['clients'], runsAlone: true, downloads: true },
-  long: { downloads: true },
+  integration: {},
+  e2e: { runsAlone: true },
+  sdks: { runsAlone: true, downloads: true },
   release: { runsAlone: true, downloads: true },
-  // Each file uses every core.
-  mutants: { runsAlone: true },
 };
 
 const TEST_FILE = /^(?:packages\/[^/]+\/)?test\/(.*)\.test\.ts$/;
@@ -64,12 +46,8 @@ export interface TestFile {
   readonly sharesWorker: boolean;
 }
 
-const tierOf = (path: string): Tier => {
-  const name = TEST_FILE.exec(path)![1]!;
-  const tiers = Object.keys(TIERS) as Tier[];
-  const bySuffix = tiers.find((tier) => name.endsWith(`.${tier}`));
-  return bySuffix ?? tiers.find((tier) => TIERS[tier].folders?.includes(name.split('/')[0]!)) ?? 'unit';
-};
+const tierOf = (path: string): Tier =>
+  (Object.keys(TIERS) as Tier[]).find((tier) => path.endsWith(`.${tier}.test.ts`)) ?? 'unit';
 
 const texts = new Map<string, string>();
 

@@ -6,7 +6,7 @@ import Keyv6 from 'keyv-6';
 import { NoriClient } from 'norikv-client';
 import { KeyvNori } from 'norikv-client/keyv';
 import * as vitest from 'vitest';
-import { launchNode, temporaryDir } from './end-to-end/launch.js';
+import { launchNode, temporaryDir } from './cluster/launch.js';
 
 const { afterAll, describe, expect, onTestFinished, test } = vitest;
 

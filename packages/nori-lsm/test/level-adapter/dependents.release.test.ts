@@ -1,4 +1,4 @@
-// Runs third-party abstract-level packages on NoriLevel. level-read-stream is in abstract-level.long.test.ts.
+// Runs third-party abstract-level packages on NoriLevel. level-read-stream is in abstract-level.release.test.ts.
 import { mkdtemp, rm } from 'node:fs/promises';
 import { register } from 'node:module';
 import { tmpdir } from 'node:os';

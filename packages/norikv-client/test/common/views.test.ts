@@ -1,4 +1,4 @@
-// What snapshots and `transact` send, and when, in virtual time. sdk-views.test.ts of the server uses real nodes.
+// What snapshots and `transact` send, and when, in virtual time. sdk-views.e2e.test.ts of the server uses real nodes.
 
 import { decodeTxnRequest, type TxnFields } from 'norikv-protocol';
 import { describe, expect, test, vi } from 'vitest';

@@ -6,8 +6,8 @@ import { nodeFileSystem } from 'nori-io';
 import { eventually } from 'nori-testkit';
 import { NoriClient } from 'norikv-client';
 import { expect, test } from 'vitest';
+import { launchNode } from '../cluster/launch.js';
 import { filesBelow, filesWith, idOf, KEY_A, KEY_B, KEY_C } from '../encryption-keys.js';
-import { launchNode } from '../end-to-end/launch.js';
 import { launch, norikv, withDirectory } from './norikv.js';
 
 const MARKER = 'Qx7-marker-Zp2';

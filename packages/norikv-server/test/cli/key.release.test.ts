@@ -3,8 +3,8 @@ import { cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { eventually } from 'nori-testkit';
 import { expect, test } from 'vitest';
+import { launchNode } from '../cluster/launch.js';
 import { KEY_A } from '../encryption-keys.js';
-import { launchNode } from '../end-to-end/launch.js';
 import { norikv, withDirectory } from './norikv.js';
 
 const succeeds = async (...args: string[]) => {

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { expect, onTestFinished, test } from 'vitest';
 import { lacking, runs } from '../../../../test/prerequisites.js';
-import { launchNode } from '../end-to-end/launch.js';
+import { launchNode } from '../cluster/launch.js';
 import { withDirectory } from './norikv.js';
 
 /** Stands in for systemd's end of the socket. */

@@ -1,4 +1,4 @@
-// The choices and the report of `norikv restore`. end-to-end/restore.test.ts runs the restored nodes.
+// The choices and the report of `norikv restore`. cluster/restore.e2e.test.ts runs the restored nodes.
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { nodeFileSystem } from 'nori-io';

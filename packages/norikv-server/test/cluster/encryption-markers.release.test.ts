@@ -8,7 +8,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { directoryWith } from '../adapters/support/certs-dir.js';
 import { norikv } from '../cli/norikv.js';
 import { filesBelow, filesWith, idOf, KEY_A, KEY_B, KEY_C } from '../encryption-keys.js';
-import { launchNode } from '../end-to-end/launch.js';
+import { launchNode } from './launch.js';
 import { NO_BALLAST, ServerCluster } from './server-cluster.js';
 import { untilReady } from './upgrade-under-load.js';
 

@@ -1,4 +1,4 @@
-// One node at its limit of open files. cluster/file-limit.release.test.ts adds peers, TLS and workers.
+// One node at its limit of open files. file-limit.release.test.ts adds peers, TLS and workers.
 import { execFileSync } from 'node:child_process';
 import { readdirSync, readlinkSync } from 'node:fs';
 import { NoriClient } from 'norikv-client';

@@ -5,6 +5,7 @@ import { freePorts } from 'nori-testkit';
 import { NoriClient } from 'norikv-client';
 import { expect, onTestFinished, test } from 'vitest';
 import { norikv } from '../cli/norikv.js';
+import { NodeProcess } from '../node-process.js';
 import {
   clientPortsOf,
   FILES_MAX,
@@ -16,10 +17,9 @@ import {
   WAIT,
   WITH_FEW_FILES,
   writeAndRead,
-} from '../end-to-end/file-limit.js';
-import { temporaryDir } from '../end-to-end/launch.js';
-import { fetchText } from '../end-to-end/worker-nodes.js';
-import { NodeProcess } from '../node-process.js';
+} from './file-limit.js';
+import { temporaryDir } from './launch.js';
+import { fetchText } from './worker-nodes.js';
 
 const IDS = ['n1', 'n2', 'n3'];
 

@@ -6,9 +6,9 @@ import { freePorts } from 'nori-testkit';
 import { NoriClient } from 'norikv-client';
 import { expect, onTestFinished, test } from 'vitest';
 import { norikv } from '../cli/norikv.js';
-import { temporaryDir } from '../end-to-end/launch.js';
-import { fetchText } from '../end-to-end/worker-nodes.js';
 import { NodeProcess } from '../node-process.js';
+import { temporaryDir } from './launch.js';
+import { fetchText } from './worker-nodes.js';
 
 const WAIT = { timeout: 120_000, interval: 500 };
 const env = { NODE_OPTIONS: `--import ${new URL('./child/small-log.mjs', import.meta.url)}` };

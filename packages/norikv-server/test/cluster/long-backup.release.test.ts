@@ -5,8 +5,8 @@ import { freePorts } from 'nori-testkit';
 import { NoriClient } from 'norikv-client';
 import { expect, onTestFinished, test } from 'vitest';
 import { launch, norikv } from '../cli/norikv.js';
-import { temporaryDir } from '../end-to-end/launch.js';
 import { NodeProcess } from '../node-process.js';
+import { temporaryDir } from './launch.js';
 
 const WAIT = { timeout: 120_000, interval: 100 };
 /** Sets the limit of each worker's log to 2 MiB. */

@@ -5,8 +5,8 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, onTestFailed, onTestFinished, test } from 'vitest';
 import { lacking, runs } from '../../../../test/prerequisites.js';
-import { temporaryDir } from '../end-to-end/launch.js';
 import { ENTRY, environment, NodeProcess } from '../node-process.js';
+import { temporaryDir } from './launch.js';
 import { NAT_NETWORK_CHECK, NatNetwork } from './nat-network.js';
 
 const CLIENT = fileURLToPath(new URL('child/outside-client.mjs', import.meta.url));

@@ -8,8 +8,8 @@ import { NoriClient } from 'norikv-client';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { lacking } from '../../../../test/prerequisites.js';
 import { norikv } from '../cli/norikv.js';
-import { temporaryDir } from '../end-to-end/launch.js';
 import { NodeProcess } from '../node-process.js';
+import { temporaryDir } from './launch.js';
 import { buildReleased, hasReleased } from './released-build.js';
 
 const RELEASE = 'b23aef0';

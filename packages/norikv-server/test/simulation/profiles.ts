@@ -710,5 +710,5 @@ export const seedsOf = (
 
 export const firstSeedOf = (profile: ProfileName): number => seedsOf([profile], 1, 1)[0]!;
 
-/** The profiles of `npm test`. profiles.simulation.test.ts runs the others. */
+/** The profiles of `npm test`. profiles.integration.test.ts runs the others. */
 export const QUICK_PROFILES: readonly ProfileName[] = ['mixed', 'failover', 'txnRetries', 'crossSteps'];

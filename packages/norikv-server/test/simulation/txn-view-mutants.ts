@@ -4,7 +4,7 @@ import { type DirectedMutant, directed, lsm, patch, testsOf } from './mutant.js'
 const views = testsOf('wiring/txn-views.integration');
 
 const partial = testsOf('wiring/partial-views.integration');
-const turns = testsOf('wiring/transact-turns.simulation');
+const turns = testsOf('wiring/transact-turns.integration');
 const queues = testsOf('core/views/rival-queues');
 
 const PARTIAL = 'core/views/partial-views';

@@ -1,4 +1,5 @@
-// The relay and the message conversions, with a scripted member. cli/remote-source.test.ts covers real nodes.
+// The relay and the message conversions, with a scripted member.
+// cli/remote-source.integration.test.ts covers real nodes.
 import { Rng } from 'nori-testkit';
 import { LIMITS } from 'norikv-protocol';
 import { expect, test, vi } from 'vitest';

@@ -14,9 +14,9 @@ import { loadConfig } from '../../../src/config/load.js';
 import { configRows } from '../../../src/config/print.js';
 import { unpackGolden } from '../../backup/repository/golden-repository.js';
 import { norikv } from '../../cli/norikv.js';
+import { launchNode } from '../../cluster/launch.js';
+import { isRunning } from '../../cluster/worker-nodes.js';
 import { idOf, KEY_A, KEY_B } from '../../encryption-keys.js';
-import { launchNode } from '../../end-to-end/launch.js';
-import { isRunning } from '../../end-to-end/worker-nodes.js';
 import { directoryWith } from '../support/certs-dir.js';
 
 const fileWith = (content) => {

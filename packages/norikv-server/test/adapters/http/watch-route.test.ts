@@ -1,4 +1,4 @@
-// `/watch` on scripted feeds. test/cli/transactions.test.ts has it on a real node.
+// `/watch` on scripted feeds. test/cli/transactions.integration.test.ts has it on a real node.
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { until } from 'nori-testkit';

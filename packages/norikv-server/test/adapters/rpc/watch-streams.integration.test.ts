@@ -9,7 +9,7 @@ import { afterEach, describe, expect, test } from 'vitest';
 import type { ClientPortLimits } from '../../../src/adapters/rpc/client-port.js';
 import { NodeError } from '../../../src/domain/node-error.js';
 import type { Change } from '../../../src/domain/watch/change.js';
-import { PortClient, RPC_TRANSPORTS } from '../../end-to-end/access/transports.js';
+import { PortClient, RPC_TRANSPORTS } from '../../cluster/access/transports.js';
 import { permissions, type TestAccessOptions } from '../support/access.js';
 import { frame, header, PREFACE } from '../support/http2-frames.js';
 import { PipelineClient, utf8 } from '../support/pipeline-client.js';

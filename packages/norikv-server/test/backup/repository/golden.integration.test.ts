@@ -12,7 +12,7 @@ import { readKeys } from '../../../src/backup/restore/read-keys.js';
 import { DirectoryStore } from '../../../src/backup/stores/directory-store.js';
 import { UserTable } from '../../../src/domain/users/user-table.js';
 import { norikv, withDirectory } from '../../cli/norikv.js';
-import { launchNode } from '../../end-to-end/launch.js';
+import { launchNode } from '../../cluster/launch.js';
 import { collect } from './archive.js';
 import { exported, keyOfGolden, keyVariables, makeGolden, unpackGolden } from './golden-repository.js';
 

@@ -10,7 +10,7 @@ const FOLDERS = [
   'nori-raft/test/wal-storage',
   'nori-raft/test/multi',
 ];
-const SIMULATION = 'packages/nori-raft/test/multi-simulation.test.ts';
+const SIMULATION = 'packages/nori-raft/test/multi-simulation.integration.test.ts';
 const CRASHES = /\.crash\(|\.kill\(|\bcrash(es)?\b.*(async|\{$)|power failure|loss of power/m;
 /** Helpers that crash the disk. Those that use `kill` only to set up a disk or a cluster are left out. */
 const HELPERS = /(?<![.\w])(crash[A-Z]\w*|settled|restart|randomRun|runOutOfSpace|expectRecovery)\(/;

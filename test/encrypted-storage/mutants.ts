@@ -1,7 +1,7 @@
 // Bugs that the encryption tests must find. Paths start in packages/.
 type Patch = readonly [file: string, from: string, to: string];
 
-const WAL = 'nori-wal/test/encryption.test.ts';
+const WAL = 'nori-wal/test/encryption.integration.test.ts';
 const LSM = 'nori-lsm/test/encryption.integration.test.ts';
 
 /** Removes the layer's own refusal, so that only the recorder can notice a reused key stream. */

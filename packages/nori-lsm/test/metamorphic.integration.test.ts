@@ -2,7 +2,7 @@
 // power failures, after which the model is truncated to what was recovered.
 //
 // `npm test` does many short runs. For a soak test:
-//   NORI_ROUNDS=300 NORI_STEPS=3000 npx vitest run packages/nori-lsm/test/metamorphic.test.ts
+//   NORI_ROUNDS=300 NORI_STEPS=3000 npx vitest run packages/nori-lsm/test/metamorphic.integration.test.ts
 // A failing run is shrunk and printed with the NORI_SEED that reproduces it.
 import { Rng, roundsFromEnv, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';

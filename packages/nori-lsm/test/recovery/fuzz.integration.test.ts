@@ -2,7 +2,7 @@
 // Opening must yield a working database or a typed error. It must not hang, throw anything else, or allocate memory
 // based on an unchecked length.
 //
-//   NORI_ROUNDS=200000 npx vitest run packages/nori-lsm/test/recovery/fuzz.test.ts
+//   NORI_ROUNDS=200000 npx vitest run packages/nori-lsm/test/recovery/fuzz.integration.test.ts
 import { crc32c, writeVarint } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
 import { Rng, roundsFromEnv, seedFromEnv } from 'nori-testkit';

@@ -11,8 +11,8 @@ import { TXN_VIEW_MUTANTS } from './txn-view-mutants.js';
 
 const leaseReads = testsOf('wiring/lease-reads.integration');
 const raftLeases = testsOf('../../nori-raft/test/core/leases');
-const expiries = testsOf('core/expiry/expiry-events');
-const locks = testsOf('core/locks/lock-service');
+const expiries = testsOf('core/expiry/expiry-events.integration');
+const locks = testsOf('core/locks/lock-service.integration');
 const cuts = testsOf('core/backup/cut');
 
 const LEASE_MUTANTS: readonly DirectedMutant[] = [

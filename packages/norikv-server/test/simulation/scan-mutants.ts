@@ -87,7 +87,7 @@ export const SCAN_MUTANTS: readonly WorldMutant[] = [
   ),
 ];
 
-const scans = testsOf('core/scan/scan-cluster');
+const scans = testsOf('core/scan/scan-cluster.integration');
 
 export const DIRECTED_SCAN_MUTANTS: readonly DirectedMutant[] = [
   directed(

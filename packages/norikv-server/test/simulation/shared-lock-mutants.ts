@@ -1,7 +1,7 @@
 // Removals of the parts of rule 18 that concern shared locks. See directed-mutants.ts.
 import { type DirectedMutant, directed, patch, testsOf } from './mutant.js';
 
-const oneStore = testsOf('core/txn/cross-group');
+const oneStore = testsOf('core/txn/cross-group.integration');
 const queue = testsOf('core/contention/locked-key-queue');
 const formats = testsOf('domain/txn/formats');
 

@@ -2,7 +2,7 @@
 import { type DirectedMutant, directed, patch, testsOf } from './mutant.js';
 
 const failover = testsOf('wiring/txn-failover.integration');
-const oneStore = testsOf('core/txn/cross-group');
+const oneStore = testsOf('core/txn/cross-group.integration');
 const shared = testsOf('core/txn/shared-resolve-calls');
 const formats = testsOf('domain/txn/formats');
 const restore = testsOf('backup/restore/prepared-txns');

@@ -22,8 +22,8 @@ const USAGE = `usage: npm run soak -- --hours N [--nodes 3,5] [--groups 1] [--fa
        npm run soak -- [--simulations N] [--random N] [--mutants raft|cluster|all] [--crashes N] [--membership] [--seed S]`;
 const COUNT = /^[1-9]\d*$/;
 
-/** The cluster simulation alternates between its two rotations of profiles after this many seeds. */
-const RANGE = 100_000;
+/** Between the first seeds of two runs of `--random`. No test uses so many. */
+const SEED_STEP = 100_000;
 
 const wrong = (text) => {
   console.error(`${text}\n${USAGE}`);
@@ -67,14 +67,13 @@ const simulationSteps = (seeds) => {
   return [
     step({ NORI_SEEDS: seeds, NORI_SEED_FROM: first }, ...raft),
     step({ NORI_WORLD_SEEDS: seeds, NORI_SEED: first }, 'norikv-server/simulation/seeds'),
-    step({ NORI_WORLD_SEEDS: seeds, NORI_SEED: first + RANGE }, 'norikv-server/simulation/seeds'),
   ];
 };
 
 const randomSteps = (times) => {
   if (!COUNT.test(times)) wrong('--random must be a number of runs, such as 5');
   const env = { NORI_LONG: 1, NORI_TIERS: 'unit,integration,simulation' };
-  return Array.from({ length: Number(times) }, (_, run) => step({ ...env, NORI_FIRST_SEED: first + run * RANGE }));
+  return Array.from({ length: Number(times) }, (_, run) => step({ ...env, NORI_FIRST_SEED: first + run * SEED_STEP }));
 };
 
 const mutantSteps = (which) => {
@@ -102,7 +101,7 @@ const membershipSteps = () => [
 
 const { seed, simulations, random, mutants, crashes, membership, ...faultOptions } = read();
 if (seed !== undefined && !/^\d{1,15}$/.test(seed)) wrong('--seed must be a whole number');
-const first = seed === undefined ? randomInt(1, 20_000) * 2 * RANGE + 1 : Number(seed);
+const first = seed === undefined ? randomInt(1, 2 ** 32) : Number(seed);
 const steps = [
   ...(simulations === undefined ? [] : simulationSteps(simulations)),
   ...(random === undefined ? [] : randomSteps(random)),

@@ -4,8 +4,9 @@ import { availableParallelism } from 'node:os';
 import { afterAll, beforeAll, test, vi } from 'vitest';
 import { switchMutants } from '../../../nori-raft/test/mutants/switch-mutants.js';
 import { WORLD_MUTANTS } from './mutants.js';
-import { PROFILES, placementOf, seedsOf } from './profiles.js';
+import { PROFILES } from './profiles.js';
 import { runSeeds, runSeedsOn, SEED_TIMEOUT_MS, SeedRunner, simulationPatches } from './run-seeds.js';
+import { placementOf, runsInTurn } from './runs.js';
 
 const { env } = process;
 /** `all`, or ids. */
@@ -33,9 +34,11 @@ vi.setConfig({ maxConcurrency: availableParallelism(), testTimeout: (SEEDS_MAX +
 for (const [mutant, { id, profile, placement = 'spread', what, patches }] of mutants.entries()) {
   test.concurrent(`${id}: ${what}`, async ({ expect }) => {
     const known = recorded[id];
-    const isSuitable = (seed: number): boolean => 'settings' in PROFILES[profile] || placementOf(seed) === placement;
-    const seeds = new Set([...(known === undefined ? [] : [known]), ...seedsOf([profile], 1, SEEDS_MAX, isSuitable)]);
-    const run = { seeds: [...seeds], workers: Number(env.NORI_WORLD_WORKERS ?? 1) };
+    const others = runsInTurn([profile], 1, 3 * SEEDS_MAX)
+      .filter((run) => run.seed !== known && ('settings' in PROFILES[profile] || placementOf(run) === placement))
+      .slice(0, SEEDS_MAX);
+    const runs = known === undefined ? others : [{ profile, seed: known }, ...others];
+    const run = { runs, workers: Number(env.NORI_WORLD_WORKERS ?? 1) };
     const results = await (switched.isSwitched[mutant]
       ? runSeedsOn(runner, { ...run, mutant })
       : runSeeds(run, patches));

@@ -1,6 +1,7 @@
 // The form of a mutant: patches of the server's or nori-raft's source text.
 import type { Patch } from '../../../nori-raft/test/mutants/build.js';
-import type { Placement, ProfileName } from './profiles.js';
+import type { ProfileName } from './profiles.js';
+import type { Placement } from './runs.js';
 
 export interface WorldMutant {
   readonly id: string;

@@ -2,7 +2,8 @@
 import { Rng } from 'nori-testkit';
 import type { CallerKind } from './caller.js';
 import type { FaultName } from './faults.js';
-import { type Job, PROFILES, type Profile, type ProfileName, profileOf } from './profiles.js';
+import { type Job, PROFILES, type Profile } from './profiles.js';
+import type { Run } from './runs.js';
 
 /** One injected fault. It has its own seed, so it draws the same numbers whatever else happens. */
 export interface PlannedFault {
@@ -12,9 +13,7 @@ export interface PlannedFault {
   readonly seed: number;
 }
 
-export interface Plan {
-  readonly seed: number;
-  readonly profile: ProfileName;
+export interface Plan extends Run {
   /** Virtual time with faults. */
   readonly forMs: number;
   /** Initial members. */
@@ -29,9 +28,8 @@ export const SHORT_MS = 3_000;
 /** Between two faults of a sequence. */
 const PAUSE_MS_MAX = 1500;
 
-export const planOf = (seed: number, forMs: number): Plan => {
+export const planOf = ({ profile, seed }: Run, forMs: number): Plan => {
   const rng = new Rng(seed);
-  const profile = profileOf(seed);
   const { nodes = [3], faults, changesMembers, callers }: Profile = PROFILES[profile];
   const sequence = (ms: number, names: readonly FaultName[]): PlannedFault[] => {
     const planned: PlannedFault[] = [];

@@ -1,28 +1,33 @@
 import { expect, test } from 'vitest';
-import {
-  firstSeedOf,
-  hasColdReads,
-  PROFILES,
-  type ProfileName,
-  placementOf,
-  profileOf,
-  QUICK_PROFILES,
-} from './profiles.js';
+import { CI_RUNS, QUICK_RUNS, RELEASE_RUNS } from './fixed-runs.js';
+import { PROFILES } from './profiles.js';
+import { hasColdReads, placementOf, profilesMatching, runsInTurn } from './runs.js';
 
-const variantOf = (seed: number): string => `${placementOf(seed)} ${hasColdReads(seed)}`;
-
-test('the seeds of every profile have each placement, with and without cold reads', () => {
-  const variants = new Map<ProfileName, Set<string>>();
-  for (let seed = 1; seed <= 200_000; seed++) {
-    const name = profileOf(seed);
-    variants.set(name, (variants.get(name) ?? new Set()).add(variantOf(seed)));
-  }
+test('runs in turn give every profile each placement, with and without cold reads', () => {
+  const profiles = profilesMatching('*');
+  const runs = runsInTurn(profiles, 1, 33 * profiles.length);
   for (const [name, { settings }] of Object.entries(PROFILES)) {
-    expect.soft(variants.get(name)?.size, name).toBe(settings?.leaderPlacement ? 2 : 6);
+    const variants = runs
+      .filter((run) => run.profile === name)
+      .map((run) => `${placementOf(run)} ${hasColdReads(run)}`);
+    expect.soft(new Set(variants).size, name).toBe(settings?.leaderPlacement ? 2 : 6);
   }
 });
 
-test('the quick seeds have each placement, and cold reads', () => {
-  const seeds = QUICK_PROFILES.map(firstSeedOf);
-  expect([new Set(seeds.map(placementOf)).size, seeds.some(hasColdReads)]).toEqual([3, true]);
+test('one profile and one seed select exactly that run', () => {
+  expect(runsInTurn(profilesMatching('scans'), 513, 1)).toEqual([{ profile: 'scans', seed: 513 }]);
+});
+
+test('profiles are selected by name or prefix, and an unknown one is refused', () => {
+  expect(profilesMatching('mixed, txnLocks*')).toEqual(['mixed', 'txnLocks', 'txnLocksUpgrade']);
+  expect(() => profilesMatching('mixed,txn')).toThrow('No profile matches "txn"');
+});
+
+test('the quick runs have each placement, and cold reads', () => {
+  expect([new Set(QUICK_RUNS.map(placementOf)).size, QUICK_RUNS.some(hasColdReads)]).toEqual([3, true]);
+});
+
+test('the tiers together run every profile', () => {
+  const tested = new Set([...QUICK_RUNS, ...CI_RUNS, ...RELEASE_RUNS].map(({ profile }) => profile));
+  expect([...tested].sort()).toEqual(Object.keys(PROFILES).sort());
 });

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import { buildSimulator, type Patch } from '../../../nori-raft/test/mutants/build.js';
 import { patch } from './mutant.js';
+import type { Run } from './runs.js';
 import { sizePatches } from './scaled-sizes.js';
 import type { SeedJob, SeedResult } from './seeds-worker.js';
 import { SMALL_SWEEP_PATCHES } from './small-sweeps.js';
@@ -66,8 +67,8 @@ export class SeedRunner {
   }
 }
 
-export interface SeedRun extends Omit<SeedJob, 'seed'> {
-  readonly seeds: readonly number[];
+export interface SeedRun extends Omit<SeedJob, keyof Run> {
+  readonly runs: readonly Run[];
   /** Default: 1. */
   readonly workers?: number;
   /** Default: all workers stop after the first failing seed. */
@@ -78,14 +79,14 @@ export interface SeedRun extends Omit<SeedJob, 'seed'> {
 /** Resolves with the results in the order of their seeds. */
 export const runSeedsOn = async (
   runner: SeedRunner,
-  { seeds, workers = 1, keepsGoing = false, onResult, ...job }: SeedRun,
+  { runs, workers = 1, keepsGoing = false, onResult, ...job }: SeedRun,
 ): Promise<SeedResult[]> => {
   const results: SeedResult[] = [];
   // Seeds differ widely in cost, so each worker takes the next one when it is free.
-  const left = [...seeds];
+  const left = [...runs];
   const work = async (): Promise<void> => {
     while (left.length > 0) {
-      const result = await runner.run({ ...job, seed: left.shift()! });
+      const result = await runner.run({ ...job, ...left.shift()! });
       if (result.violation !== undefined && !keepsGoing) left.length = 0;
       results.push(result);
       onResult?.(result);

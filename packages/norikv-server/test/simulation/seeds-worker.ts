@@ -2,11 +2,11 @@
 import { parentPort } from 'node:worker_threads';
 import { loadKeyHasher } from 'norikv-protocol';
 import { type Plan, planOf, SHORT_MS } from './plan.js';
+import type { Run } from './runs.js';
 import { shrink } from './shrink.js';
 import { type RunReport, runSimulation } from './simulation.js';
 
-export interface SeedJob {
-  readonly seed: number;
+export interface SeedJob extends Run {
   /** Virtual time with faults. Default: {@link SHORT_MS}. */
   readonly forMs?: number;
   /** Reduces the plan of a failing seed before it is reported. */
@@ -37,9 +37,9 @@ const runPlan = async (plan: Plan): Promise<SeedResult> => {
   return { ...report, violation, lines: events.sort((a, b) => a.atMs - b.atMs).map(({ line }) => line) };
 };
 
-const runJob = async ({ seed, forMs = SHORT_MS, shrinks = false, mutant }: SeedJob): Promise<SeedResult> => {
+const runJob = async ({ forMs = SHORT_MS, shrinks = false, mutant, ...run }: SeedJob): Promise<SeedResult> => {
   Object.assign(globalThis, { NORI_MUTANT: mutant });
-  const plan = planOf(seed, forMs);
+  const plan = planOf(run, forMs);
   const result = await runPlan(plan);
   // The rejection could be a late one of the previous mutant.
   if (mutant !== undefined && rejection !== undefined) return runPlan(plan);

@@ -1,13 +1,15 @@
 // The cluster simulation: real nodes and the real client in virtual time. README.md lists the environment variables.
 import { availableParallelism } from 'node:os';
-import { firstSeedOf, QUICK_PROFILES, seedsOf } from './profiles.js';
-import { testSeeds } from './test-seeds.js';
+import { QUICK_RUNS } from './fixed-runs.js';
+import { profilesMatching, runsInTurn } from './runs.js';
+import { testRuns } from './test-seeds.js';
 
 const { NORI_SEED, NORI_WORLD_SEEDS, NORI_WORLD_PROFILE } = process.env;
 
 if ((NORI_SEED ?? NORI_WORLD_SEEDS ?? NORI_WORLD_PROFILE) === undefined) {
-  testSeeds(QUICK_PROFILES.join(', '), QUICK_PROFILES.map(firstSeedOf), 1);
+  testRuns(QUICK_RUNS.map(({ profile }) => profile).join(', '), QUICK_RUNS, 1);
 } else {
-  const seeds = seedsOf(NORI_WORLD_PROFILE?.split(','), Number(NORI_SEED ?? 1), Number(NORI_WORLD_SEEDS ?? 50));
-  testSeeds(`${seeds.length} seeds from ${seeds[0]}`, seeds, availableParallelism());
+  const profiles = profilesMatching(NORI_WORLD_PROFILE ?? '*');
+  const runs = runsInTurn(profiles, Number(NORI_SEED ?? 1), Number(NORI_WORLD_SEEDS ?? profiles.length));
+  testRuns(`${runs.length} runs from seed ${runs[0].seed}`, runs, availableParallelism());
 }

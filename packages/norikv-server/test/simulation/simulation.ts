@@ -16,10 +16,11 @@ import { stressLeases } from './leases.js';
 import { ClockSpread } from './node-clock.js';
 import type { Plan, PlannedFault } from './plan.js';
 import { fillAndDeletePrefix } from './prefixes.js';
-import { hasColdReads, type Job, PROFILES, type Profile, type ProfileName, placementOf } from './profiles.js';
+import { type Job, PROFILES, type Profile } from './profiles.js';
 import { checkContact } from './readiness.js';
 import { loseQuorumAndRecover } from './recovery.js';
 import { startFromRestore } from './restored-cluster.js';
+import { hasColdReads, placementOf, type Run } from './runs.js';
 import { ScanIndexOracle } from './scan-indexes.js';
 import { varyScanPeers } from './scan-peers.js';
 import { scanDuringBatch, scanFixedKeys, scanLiveKeys, writeFixedKeys } from './scans.js';
@@ -56,9 +57,7 @@ const HEALING_MS = 60_000;
 const DECOMMISSION_TIMEOUT_MS = 10 * 60_000;
 const WRITING_JOBS: readonly Job[] = ['write', 'transact', 'history', 'lock', 'prefix', 'view'];
 
-export interface RunReport {
-  readonly seed: number;
-  readonly profile: ProfileName;
+export interface RunReport extends Run {
   /** Undefined if the run passed. */
   readonly violation: string | undefined;
   readonly operations: number;
@@ -154,8 +153,8 @@ export class Simulation {
       versions: new Map(),
       writes: [],
       founders,
-      leaderPlacement: placementOf(plan.seed),
-      hasColdReads: hasColdReads(plan.seed),
+      leaderPlacement: placementOf(plan),
+      hasColdReads: hasColdReads(plan),
       groups: this.groups,
       clocks: new ClockSpread(),
       observer: this.selfRepair ?? this.#scanIndexes,

@@ -9,10 +9,7 @@ import { writeCommonJs } from './scripts/commonjs.mjs';
 
 type Entries = Readonly<Record<string, string>>;
 const DIST = 'dist';
-/**
- * Declarations take most of a build's time, and only packing needs them. `0` leaves them out, and `only` adds them to
- * an existing build, which tests may be running.
- */
+/** Declarations take most of a build's time, and only packing needs them. `0` leaves them out. */
 const { NORI_DECLARATIONS } = process.env;
 /** The paths of tsconfig.base.json, relative to a package. */
 const PATHS = { 'nori-observe/invariants': ['../nori-observe/src/invariants.ts'] };
@@ -70,6 +67,5 @@ export const library = (
       dts: { only: true, compilerOptions: { paths: PATHS, noCheck: true } },
     },
   ];
-  if (NORI_DECLARATIONS === 'only') return defineConfig(() => shareDeclarations().then(() => declarations));
   return defineConfig(NORI_DECLARATIONS === '0' ? [code] : [code, declarations]);
 };

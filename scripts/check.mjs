@@ -3,6 +3,7 @@
 //
 //   node scripts/check.mjs [name …]     only the steps whose name contains one of the given words
 //   node scripts/check.mjs --except …   all other steps
+//   node scripts/check.mjs --no-languages   all but the linters of Go, Java, Python and shell, which `SDK files` selects
 //   node scripts/check.mjs package      the archives of the built packages, which are not checked by default
 import { spawn } from 'node:child_process';
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -82,7 +83,8 @@ const sourceSteps = [
   ['format and lint', () => run('biome', ['check', '--error-on-warnings', '--max-diagnostics=100', '.'])],
   ['unused code and dependencies', () => run('knip', ['--no-progress', '--no-config-hints'])],
   ['documents and repository rules', () => run('env', ['NORI_TIERS=static', 'vitest', 'run'])],
-  ...languageSteps({ root, run }),
+  // Even finding their tools takes seconds.
+  ...(process.argv[2] === '--no-languages' ? [] : languageSteps({ root, run })),
   ['types of the dashboard', () => run('tsc', ['-p', 'packages/norikv-server/dashboard', '--pretty', 'false'])],
   ['generated code', generatedCode],
   ['protocol lint', () => run('buf', ['lint'], protocol)],
@@ -97,7 +99,7 @@ const steps = [
 
 const wanted = process.argv.slice(2);
 const isWanted = ([name]) => wanted.some((word) => name.toLowerCase().includes(word.toLowerCase()));
-const isExclusion = wanted.length === 0 || wanted[0] === '--except';
+const isExclusion = wanted.length === 0 || ['--except', '--no-languages'].includes(wanted[0]);
 const selected = isExclusion ? sourceSteps.filter((step) => !isWanted(step)) : steps.filter(isWanted);
 const results = [];
 

@@ -1,7 +1,6 @@
 #!/bin/sh
 # Repeats tests on the oldest supported Node.js, whose `node` is in the folder NORI_OLDEST_NODE: those that are
-# sensitive to the version, and with NORI_LONG=1 also those of `npm test`. scripts/test.sh runs this as the tier
-# `oldest-node`.
+# sensitive to the version, or in a soak the unit tier. Arguments select other files. scripts/test.mjs runs this.
 set -eu
 
 if [ -z "${NORI_OLDEST_NODE:-}" ]; then
@@ -15,13 +14,11 @@ case "$version" in
   *) echo "NORI_OLDEST_NODE must be the folder that holds the node of Node.js 20.19; found $version" >&2 && exit 1 ;;
 esac
 
+if [ "$#" -gt 0 ]; then exec vitest run "$@"; fi
+if [ "${NORI_SOAK:-}" = 1 ]; then NORI_LONG='' NORI_SOAK='' NORI_TIERS=unit exec vitest run; fi
+
 # Timers, memory, compression, HTTP and module loading.
 sensitive='nori-io/test fake-timers other-realm detached-buffers lent-memory idle-collector upgrade-offer testing-kill'
+if [ "${NORI_LONG:-}" = 1 ]; then sensitive="$sensitive test/surroundings test/traced /examples. /readme."; fi
 # shellcheck disable=SC2086 # several filters
-if [ "${NORI_LONG:-}" != 1 ]; then exec vitest run $sensitive smoke; fi
-
-status=0
-NORI_LONG='' NORI_TIERS=unit,smoke vitest run || status=1
-# shellcheck disable=SC2086 # several filters
-NORI_TIERS=integration,e2e,long vitest run $sensitive test/surroundings test/traced /examples. /readme. || status=1
-exit "$status"
+exec vitest run $sensitive smoke

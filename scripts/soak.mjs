@@ -1,6 +1,8 @@
 // The long tests. Unlike the tiers, which repeat fixed seeds, the soak starts from a fresh one unless `--seed` is
 // given.
 //
+//   npm run soak
+//     runs the tier `soak`, and the long rounds of all other tests
 //   npm run soak -- --hours N [--nodes 3,5] [--groups 1] [--faults identity]
 //     injects faults into clusters of real nodes (packages/norikv-server/test/cluster), until the first failure
 //   npm run soak -- --simulations N
@@ -18,7 +20,8 @@ import { randomInt } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 
-const USAGE = `usage: npm run soak -- --hours N [--nodes 3,5] [--groups 1] [--faults identity] [--seed S]
+const USAGE = `usage: npm run soak [-- --seed S]
+       npm run soak -- --hours N [--nodes 3,5] [--groups 1] [--faults identity] [--seed S]
        npm run soak -- [--simulations N] [--random N] [--mutants raft|cluster|all] [--crashes N] [--membership] [--seed S]`;
 const COUNT = /^[1-9]\d*$/;
 
@@ -72,7 +75,7 @@ const simulationSteps = (seeds) => {
 
 const randomSteps = (times) => {
   if (!COUNT.test(times)) wrong('--random must be a number of runs, such as 5');
-  const env = { NORI_LONG: 1, NORI_TIERS: 'unit,integration,simulation' };
+  const env = { NORI_SOAK: 1, NORI_TIERS: 'unit,integration' };
   return Array.from({ length: Number(times) }, (_, run) => step({ ...env, NORI_FIRST_SEED: first + run * SEED_STEP }));
 };
 
@@ -109,7 +112,12 @@ const steps = [
   ...(crashes === undefined ? [] : crashSteps(crashes)),
   ...(membership === undefined ? [] : membershipSteps()),
 ];
-if (steps.length === 0 || Object.keys(faultOptions).length > 0) steps.push(...faultSteps(faultOptions));
+if (Object.keys(faultOptions).length > 0) steps.push(...faultSteps(faultOptions));
+if (steps.length === 0) {
+  console.log(`soak  NORI_FIRST_SEED=${first} sh scripts/test.sh soak`);
+  const env = { ...process.env, NORI_FIRST_SEED: first };
+  process.exit(spawnSync('sh', ['scripts/test.sh', 'soak'], { stdio: 'inherit', env }).status ?? 1);
+}
 
 // Every step runs even if one fails, so that a long run reports everything.
 const failed = [];

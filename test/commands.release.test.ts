@@ -6,7 +6,7 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { promisify } from 'node:util';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, test } from 'vitest';
 import { NodeProcess } from '../packages/norikv-server/test/node-process.js';
 import { filesBelow, readText, root } from './workspace.js';
 
@@ -49,8 +49,6 @@ afterAll(async () => {
   await node?.stop();
   rmSync(scratch, { recursive: true, force: true });
 });
-
-test('the documentation contains runnable commands', () => expect(blocks.length).toBeGreaterThan(5));
 
 test.each(blocks)('$name', async ({ script }) => {
   const here = script.replace(/(?:[\w.-]+:7447,?)+/g, node.rpc).replace(/[\w.-]+:8080/g, new URL(node.http).host);

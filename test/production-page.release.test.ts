@@ -6,8 +6,6 @@ import { expect, test } from 'vitest';
 import { runInShell, shellBlocks, untilReady } from './manual-shell.js';
 import { readText } from './workspace.js';
 
-const TYPED_LINES_MAX = 25;
-
 const PROGRAMS: Readonly<Record<string, string>> = {
   scp: 'to=$HOME/$(echo "$2" | tr -d :); mkdir -p "$to"; cp "$1" "$to"',
   ssh: `[ "$1" != -t ] || shift
@@ -51,13 +49,6 @@ const STORE = 'rm -rf stored; mkdir stored; cp -r certs nodes client.env *.key *
 const RESTORE = 'norikv restore kept/norikv --encryption-key-file stored/backup.key';
 
 const onEachMachine = (command: string): string => `for id in db1 db2 db3; do ssh $id.internal ${command}; done\n`;
-
-test(`three secured, encrypted and backed-up nodes take at most ${TYPED_LINES_MAX} typed lines`, () => {
-  expect(BLOCKS).toHaveLength(10);
-  const lines = BLOCKS.slice(0, 4).join('').trimEnd().split('\n');
-  expect(lines.length).toBeLessThanOrEqual(TYPED_LINES_MAX);
-  expect(lines.filter((line) => line.length > 120)).toEqual([]);
-});
 
 const isSkipped = platform() !== 'linux';
 

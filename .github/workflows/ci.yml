@@ -10,7 +10,7 @@ on:
   workflow_dispatch:
     inputs:
       release:
-        description: Run the release tiers
+        description: Run the release tests and the soak
         type: boolean
         default: false
 
@@ -23,6 +23,12 @@ concurrency:
 
 jobs:
   test:
+    strategy:
+      fail-fast: false
+      matrix:
+        suite: ${{ fromJSON((github.event_name == 'schedule' || inputs.release) && '["release", "soak"]' || '[""]') }}
+    # Pull requests keep the name that branch protection knows.
+    name: ${{ matrix.suite || 'test' }}
     runs-on: ubuntu-24.04
     timeout-minutes: 180
     container:
@@ -43,7 +49,4 @@ jobs:
           init-shell: none
           generate-run-shell: false
           post-cleanup: none
-      - if: github.event_name != 'schedule' && !inputs.release
-        run: .ci/run
-      - if: github.event_name == 'schedule' || inputs.release
-        run: .ci/run release
+      - run: .ci/run ${{ matrix.suite }}

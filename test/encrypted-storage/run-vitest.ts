@@ -15,7 +15,7 @@ export const runVitest = async (args: readonly string[], env: Record<string, str
       execFile(
         process.execPath,
         [vitest, 'run', ...options, ...args],
-        { cwd: root, env: { ...process.env, ...env } },
+        { cwd: root, env: { ...process.env, NORI_REPORTS: '', ...env } },
         resolve,
       );
     });

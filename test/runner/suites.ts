@@ -1,26 +1,14 @@
-// Assigns each test file to a tier by its suffix, and decides whether it can share a worker process.
+// Assigns each test file to a tier by its suffix, and decides how it runs.
 import { existsSync } from 'node:fs';
 import { join, posix } from 'node:path';
 import { filesBelow, readText, root } from '../workspace.js';
+import { type Lane, listedLane } from './lanes.js';
 
-export type Tier = 'static' | 'unit' | 'integration' | 'e2e' | 'sdks' | 'release';
+/** A suffix such as `.e2e` puts a file in that tier; the default is `unit`. */
+export const TIERS = ['static', 'unit', 'integration', 'e2e', 'sdks', 'release', 'soak'] as const;
+export type Tier = (typeof TIERS)[number];
 
-interface TierRules {
-  /** One file runs at a time, because real clusters have real deadlines. Other tiers run one file per core. */
-  readonly runsAlone?: boolean;
-  /** Its tests may use package registries. */
-  readonly downloads?: boolean;
-}
-
-/** In the order in which they run. A suffix such as `.e2e` puts a file in that tier; the default is `unit`. */
-export const TIERS: Readonly<Record<Tier, TierRules>> = {
-  static: {},
-  unit: {},
-  integration: {},
-  e2e: { runsAlone: true },
-  sdks: { runsAlone: true, downloads: true },
-  release: { runsAlone: true, downloads: true },
-};
+const QUICK_TIERS: readonly Tier[] = ['static', 'unit', 'integration'];
 
 const TEST_FILE = /^(?:packages\/[^/]+\/)?test\/(.*)\.test\.ts$/;
 const RELATIVE_IMPORT = /from '(\.[^']*)\.js'/g;
@@ -42,12 +30,16 @@ export interface TestFile {
   /** Relative to the repository root. */
   readonly path: string;
   readonly tier: Tier;
+  readonly lane: Lane;
   /** Whether it runs in a worker process that other files use too. */
   readonly sharesWorker: boolean;
+  /** Whether it may use package registries. */
+  readonly downloads: boolean;
+  /** Whether the soak runs it: it is in that tier, or has more rounds there. */
+  readonly soaks: boolean;
 }
 
-const tierOf = (path: string): Tier =>
-  (Object.keys(TIERS) as Tier[]).find((tier) => path.endsWith(`.${tier}.test.ts`)) ?? 'unit';
+const tierOf = (path: string): Tier => TIERS.find((tier) => path.endsWith(`.${tier}.test.ts`)) ?? 'unit';
 
 const texts = new Map<string, string>();
 
@@ -71,7 +63,17 @@ export const classify = (path: string, read: (path: string) => string = textOf):
     NEEDS_PROCESS.some((pattern) => sources.some((text) => pattern.test(text))) ||
     sources.slice(1).some((text) => TOP_LEVEL_HOOK.test(text));
   const tier = tierOf(path);
-  return { path, tier, sharesWorker: !needsProcess && !TIERS[tier].runsAlone };
+  const isQuick = QUICK_TIERS.includes(tier);
+  const lane = listedLane(path) ?? (isQuick ? 'per-core' : 'side-by-side');
+  return {
+    path,
+    tier,
+    lane,
+    sharesWorker: !needsProcess && lane === 'per-core',
+    // The tests of a package install only from archives.
+    downloads: path.startsWith('test/') && (!isQuick || modules.has('test/working-tree.ts')),
+    soaks: tier === 'soak' || sources.some((text) => /\broundsFromEnv\(|\bIS_SOAK\b/.test(text)),
+  };
 };
 
 /** Every test file of the repository. */

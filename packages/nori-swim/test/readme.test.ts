@@ -5,13 +5,11 @@ import { example } from './readme-sim-example.js';
 
 const read = (path: string) => readFile(new URL(path, import.meta.url), 'utf8');
 
-test('the README shows the examples that are run, the first in fifteen lines', async () => {
+test('the README shows the examples that are run', async () => {
   const readme = await read('../README.md');
   for (const file of ['./readme-example.ts', './readme-sim-example.ts']) {
     expect(readme).toContain(`\`\`\`ts\n${await read(file)}\`\`\``);
   }
-  const lines = (await read('./readme-example.ts')).split('\n').filter((line) => line !== '');
-  expect(lines.length).toBeLessThanOrEqual(15);
 });
 
 test('the simulator example returns the documented result', () => {

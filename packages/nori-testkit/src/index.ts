@@ -18,7 +18,7 @@ export {
 } from './linearizability/register-map.js';
 export { freePort, freePorts, type PortOptions, type PortReservation, reservePorts } from './ports.js';
 export { Rng } from './rng.js';
-export { IS_LONG, roundsFromEnv, seedFromEnv } from './seed-from-env.js';
+export { IS_LONG, IS_SOAK, roundsFromEnv, seedFromEnv } from './seed-from-env.js';
 export {
   type DiskCompletion,
   type DiskLatency,

@@ -20,13 +20,17 @@ export function seedFromEnv(name = 'NORI_SEED'): number {
   return integerFromEnv(name) ?? integerFromEnv('NORI_FIRST_SEED') ?? 1;
 }
 
-/** Whether tests run their long forms, as in `npm run test:release`. */
-export const IS_LONG: boolean = process.env.NORI_LONG === '1';
+/** Whether tests run for as long as in `npm run soak`: more rounds of the same cases. */
+export const IS_SOAK: boolean = process.env.NORI_SOAK === '1';
+
+/** Whether tests also run their costly cases, as in `npm run test:release` and the soak. */
+export const IS_LONG: boolean = IS_SOAK || process.env.NORI_LONG === '1';
 
 /**
- * How many rounds a costly randomized test runs: the variable `name` if it is set, otherwise `short` or `long`.
+ * How many rounds a costly randomized test runs: the variable `name` if it is set, otherwise `short`, or `long` in a
+ * soak.
  * @throws RangeError when the variable is not an integer from 0 to 2^53 - 1
  */
 export function roundsFromEnv(short: number, long: number, name = 'NORI_ROUNDS'): number {
-  return integerFromEnv(name) ?? (IS_LONG ? long : short);
+  return integerFromEnv(name) ?? (IS_SOAK ? long : short);
 }

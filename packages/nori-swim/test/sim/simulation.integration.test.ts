@@ -9,10 +9,10 @@ import {
   type SimulationOptions,
   tryLifeguard,
 } from 'nori-swim/sim';
-import { IS_LONG, seedFromEnv } from 'nori-testkit';
+import { IS_SOAK, seedFromEnv } from 'nori-testkit';
 import { describe, expect, test } from 'vitest';
 
-const LONG = IS_LONG || process.env.NORI_HOURS !== undefined;
+const LONG = IS_SOAK || process.env.NORI_HOURS !== undefined;
 const HOUR_MS = 3_600_000;
 
 function checked(options: SimulationOptions): { sim: Simulation; checker: InvariantChecker } {

@@ -2,6 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import { cp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { IS_SOAK } from 'nori-testkit';
 import { NoriClient } from 'norikv-client';
 import { expect, test } from 'vitest';
 import { lacking } from '../../../../test/prerequisites.js';
@@ -25,7 +26,7 @@ const withNode = async <T>(dataDir: string, use: (db: NoriClient) => Promise<T>,
 
 const prepare = (dataDir: string, ...flags: string[]) => norikv(['prepare-copy', '--data-dir', dataDir, ...flags]);
 
-for (const { commit, level } of RELEASES) {
+for (const { commit, level } of IS_SOAK ? RELEASES : [RELEASES[0], RELEASES.at(-1)]) {
   test.skipIf(lacking(hasReleased(commit), 'fetch the full git history (git fetch --unshallow)'))(
     `${commit} starts on its prepared copy, with versions above those of the abandoned upgrade`,
     OPTIONS,

@@ -1,6 +1,7 @@
-// The rolling upgrades from the releases before the latest, and the rollbacks to all releases.
+// The rolling upgrade from the oldest release, and the rollbacks to the oldest and the latest.
 import { RELEASES } from './released-build.js';
 import { testRollback, testUpgrade } from './upgrade-under-load.js';
 
-for (const release of RELEASES.slice(0, -1)) testUpgrade(release);
-for (const release of RELEASES) testRollback(release);
+testUpgrade(RELEASES[0]!);
+testRollback(RELEASES[0]!);
+testRollback(RELEASES.at(-1)!);

@@ -1,7 +1,7 @@
 // Three real processes over TCP with real logs, under kills, pauses, partitions, and disks that stall, fail and fill
 // up. Client histories must be linearizable, and all acknowledged writes must survive.
 //
-//   NORI_RAFT_PROCESS_ROUNDS=100 npx vitest run packages/nori-raft/test/processes/processes.release.test.ts
+//   NORI_RAFT_PROCESS_ROUNDS=100 npx vitest run packages/nori-raft/test/processes/processes.soak.test.ts
 //
 // This runs 100 rounds of 12 s of faults.
 import { Rng, seedFromEnv, sleep } from 'nori-testkit';

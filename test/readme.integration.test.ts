@@ -1,9 +1,11 @@
 // Runs the README's examples, and a transaction and a watch of the manual, against a real node and a real directory.
+// The release run repeats them on other runtimes.
 import { execFile } from 'node:child_process';
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { IS_LONG } from 'nori-testkit';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { NodeProcess } from '../packages/norikv-server/test/node-process.js';
 import { namedPrograms } from './manual-shell.js';
@@ -35,8 +37,7 @@ const saveBlock = async (name: string, code: string): Promise<string> => {
 
 const { NORI_NEWEST_NODE = '' } = process.env;
 const newestNode = join(NORI_NEWEST_NODE, 'node');
-const RUNTIMES = [
-  ['this Node.js', [process.execPath], false],
+const otherRuntimes = () => [
   [
     'Node.js 26',
     [newestNode],
@@ -44,7 +45,8 @@ const RUNTIMES = [
   ],
   ['Bun', ['bun'], lacking(runs('bun', '--version'), 'install Bun 1.5 or later')],
   ['Deno', ['deno', 'run', '--allow-all', '--no-lock'], lacking(runs('deno', '--version'), 'install Deno')],
-] as const;
+];
+const RUNTIMES = [['this Node.js', [process.execPath], false], ...(IS_LONG ? otherRuntimes() : [])];
 
 for (const [runtime, [command, ...flags], isMissing] of RUNTIMES) {
   describe.skipIf(isMissing)(`on ${runtime}`, () => {

@@ -1,4 +1,4 @@
-// Tests the check of processes.release.test.ts: under the same faults, client histories expose nodes with an injected
+// Tests the check of processes.soak.test.ts: under the same faults, client histories expose nodes with an injected
 // bug, and pass for correct ones.
 import { checkLinearizability, Rng, registerMap } from 'nori-testkit';
 import { afterEach, expect, test } from 'vitest';

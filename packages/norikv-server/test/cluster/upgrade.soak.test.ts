@@ -1,0 +1,8 @@
+// The rolling upgrades from the releases between the oldest and the latest, and the rollbacks to them.
+import { RELEASES } from './released-build.js';
+import { testRollback, testUpgrade } from './upgrade-under-load.js';
+
+for (const release of RELEASES.slice(1, -1)) {
+  testUpgrade(release);
+  testRollback(release);
+}

@@ -1,0 +1,103 @@
+// What each test command runs, as a list of steps. test/runner/suites.ts assigns files to tiers, and
+// test/runner/lanes.ts decides how many of them run at once.
+
+/**
+ * @typedef {object} Step
+ * @property {string} name also that of its folder in .reports
+ * @property {'build' | 'checks' | 'tests'} kind A failed build ends the run. Of checks and tests, only those
+ * that failed need to be repeated.
+ * @property {readonly string[]} command
+ * @property {Readonly<Record<string, string>>} [env]
+ * @property {boolean} [isBackground] It runs after the earlier background steps, at the lowest priority, while the
+ * following steps go on. This suits only work without real deadlines.
+ * @property {boolean} [isRepeat] It repeats the tests of other steps, so a selection of files leaves it out.
+ */
+
+/** Waits for the background steps. */
+export const WAIT = 'wait';
+
+/** @type {(name: string, kind: Step['kind'], line: string, env?: Step['env']) => Step} */
+const step = (name, kind, line, env) => ({ name, kind, command: line.split(' '), env });
+
+/** @type {(name: string, tiers: string, lane?: string) => Step} */
+const tests = (name, tiers, lane = name) =>
+  step(name, 'tests', 'vitest run --passWithNoTests', { NORI_TIERS: tiers, NORI_LANE: lane });
+
+/** @type {(step: Step) => Step} */
+const background = (each) => ({ ...each, isBackground: true });
+
+const BUILD = step('build', 'build', 'sh scripts/build.sh --no-declarations');
+const FULL_BUILD = step('build', 'build', 'sh scripts/build.sh');
+/** The README's examples import the package `norikv`. */
+const BUNDLE = step('bundle', 'build', 'node scripts/bundle.mjs --runtime-only');
+const FULL_BUNDLE = step('bundle', 'build', 'node scripts/bundle.mjs');
+
+const CHECKS = step('checks', 'checks', 'node scripts/check.mjs --no-languages');
+/** These linters share build folders with the SDKs' tests, so the two must not overlap. */
+const LANGUAGES = step('languages', 'checks', 'node scripts/check.mjs SDK files');
+const ARCHIVES = step('archives', 'checks', 'node scripts/check.mjs package');
+
+const UNIT = tests('unit', 'unit', 'per-core');
+const INTEGRATION = tests('integration', 'integration', 'per-core');
+const SIMULATIONS = tests('simulations', 'integration', 'background');
+const SDKS = tests('sdks', 'sdks', 'alone');
+const OLDEST_NODE = { ...step('oldest-node', 'tests', 'sh scripts/oldest-node.sh'), isRepeat: true };
+
+/** @type {(tiers: string) => Step[]} */
+const clusters = (tiers) => [tests('alone', tiers), tests('side-by-side', tiers)];
+
+/** @type {(build: Step) => (Step | typeof WAIT)[]} Most packages build one after the other, which leaves a core idle. */
+const checkedBuild = (build) => [background(CHECKS), build, WAIT];
+
+/**
+ * `env` applies to every step. `subsystemTiers` are those from which the name of a subsystem selects files.
+ * @type {Record<string, { steps: readonly (Step | typeof WAIT)[], env?: Step['env'], subsystemTiers?: string[] }>}
+ */
+export const SUITES = {
+  quick: { steps: [...checkedBuild(BUILD), UNIT] },
+  unit: { steps: [BUILD, UNIT] },
+  integration: { steps: [BUILD, BUNDLE, INTEGRATION, SIMULATIONS] },
+  e2e: { steps: [BUILD, ...clusters('e2e')] },
+  sdks: { steps: [BUILD, LANGUAGES, SDKS] },
+  ci: {
+    steps: [
+      ...checkedBuild(BUILD),
+      BUNDLE,
+      background(LANGUAGES),
+      UNIT,
+      INTEGRATION,
+      ...clusters('e2e'),
+      WAIT,
+      background(SIMULATIONS),
+      SDKS,
+      OLDEST_NODE,
+    ],
+  },
+  release: {
+    env: { NORI_LONG: '1' },
+    subsystemTiers: ['e2e', 'sdks', 'release'],
+    steps: [
+      ...checkedBuild(FULL_BUILD),
+      FULL_BUNDLE,
+      ARCHIVES,
+      background(LANGUAGES),
+      UNIT,
+      INTEGRATION,
+      OLDEST_NODE,
+      WAIT,
+      tests('per-core', 'release'),
+      background(tests('background', 'integration,release')),
+      ...clusters('e2e,sdks,release'),
+    ],
+  },
+  soak: {
+    env: { NORI_LONG: '1', NORI_SOAK: '1' },
+    steps: [
+      BUILD,
+      tests('per-core', 'soak'),
+      OLDEST_NODE,
+      background(tests('background', 'soak')),
+      ...clusters('soak'),
+    ],
+  },
+};

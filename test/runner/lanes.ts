@@ -1,0 +1,65 @@
+// Decides how many test files run at once. Most real clusters wait for timers, so running one at a time leaves the cores
+// idle. But a neighbour can delay a node, which breaks a test that asserts a deadline. So each file runs in a lane, and
+// only the background lane overlaps with others.
+//
+// The default is `per-core` up to the integration tier, and `side-by-side` in later ones. The lists name the exceptions
+// by a part of their path.
+import { availableParallelism } from 'node:os';
+
+const CORES = availableParallelism();
+
+/** The number of files that each lane runs at once. */
+export const LANES = {
+  'per-core': CORES,
+  alone: 1,
+  // Bounds memory and ports on machines with many cores.
+  'side-by-side': Math.min(CORES + 1, 8),
+  background: 1,
+} as const;
+export type Lane = keyof typeof LANES;
+
+const ALONE: readonly string[] = [
+  // These assert a deadline, or keep a short lease or TTL.
+  ...['/cluster/stop.', '/cluster/locks.', '/cli/lock.', '/full-volumes.', '/cluster/nat.', '/sdk-coordination.'],
+  ...['nori-swim/test/processes.', 'nori-raft/test/processes/', 'test/dashboard.'],
+  // These assert that no leader changes, or that no operation fails, unless the test causes it.
+  ...['/cluster/cluster.', '/cluster/reads.', '/cluster/snapshots.', '/handover.', '/large-move.', '/testing.release.'],
+  ...['/cluster/security.', '/cluster/workers.', '/upgrade-encryption.'],
+  // Their load takes every core, and must reach a quota.
+  ...['/nemesis.', '/cluster/bugs.', '/cluster/counters.', '/cluster/upgrade.', '/nine-nodes.'],
+  // The SDKs' timers must fire in time.
+  ...['.sdks.test.', 'test/clients/workers.', '-coordination.release.', '/lock-order.'],
+];
+
+/** Simulations that use every core. Their timeouts allow for long stretches without any processor time. */
+const BACKGROUND: readonly string[] = ['/raft.mutants.', '/simulation/profiles.integration.', '/cluster.mutants.'];
+
+/** Files of later tiers that keep a core busy, such as those that build or install packages. */
+const PER_CORE: readonly string[] = [
+  ...['nori-lsm/', 'test/encrypted-storage/', '/directed.mutants.', '/ca-directory.', '/scan-short-pages.'],
+  ...['norikv-server/test/wiring/', '/cli/usage.', '/cli/prepare.', '/cli/transfer.', '/kubernetes-schemas.'],
+  ...['test/site.', 'test/publish.', 'test/install.', 'test/first-', 'test/examples.', 'test/keyv-page.'],
+  ...['test/surroundings.', 'test/traced.', 'test/commands.', 'test/browser.', 'test/decrypt-example.'],
+  ...['test/check-languages.', 'test/bench-ycsb.'],
+];
+
+/** The files that start first in their lane, the longest first. `.reports/SUITE/times.txt` has the times of a run. */
+const LONGEST: readonly string[] = [
+  ...['encrypted-storage/crashes.', '/directed.mutants.', 'test/site.', 'test/publish.', 'test/install.'],
+  ...['/encryption.mutants.', '/kubernetes-schemas.', 'test/examples.', 'test/surroundings.', 'test/keyv-page.'],
+  ...['test/first-start.', 'test/getting-started.', '/failover-gaps.', '/transact-turns.'],
+  ...['/deploy/kubernetes.', 'test/production-page.', '/restore-many.', '/cluster-grows.', '/cluster-placement.'],
+  ...['/impaired-nodes.', '/cluster/repair.', '/cluster/recover.', '/cluster/identity.', '/cluster/partitions.'],
+];
+
+export const LISTS = { alone: ALONE, background: BACKGROUND, 'per-core': PER_CORE, longest: LONGEST } as const;
+
+/** The lane of a file, unless it has the default. */
+export const listedLane = (path: string): Lane | undefined =>
+  (['alone', 'background', 'per-core'] as const).find((lane) => LISTS[lane].some((part) => path.includes(part)));
+
+/** Files start in ascending order of this. */
+export const startRank = (path: string): number => {
+  const at = LONGEST.findIndex((part) => path.includes(part));
+  return at === -1 ? LONGEST.length : at;
+};

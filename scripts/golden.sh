@@ -27,7 +27,12 @@ if grep -q -e --no-declarations scripts/build.sh; then sh scripts/build.sh --no-
 # The support code that today's tests import.
 cp -R "$here/packages/nori-testkit/src" packages/nori-testkit/
 cp "$here/scripts/releases.mjs" scripts/
-case "$tests" in */cluster) cp "$here/$tests"/launch*.ts "$tests/" && cp "$here/$tests/../node-process.ts" "$tests/.." ;; esac
+server=packages/norikv-server/test
+case "$tests" in "$server"/*)
+  tar -c -C "$here/$server" node-process.ts cluster/launch.ts cluster/requests.ts cluster/server-cluster.ts \
+    cluster/handshake.ts cluster/https-fetch.ts cluster/child/routes.cjs | tar -x -C "$server"
+  ;;
+esac
 . scripts/setup.sh
 for name in "$@"; do
   NORI_UPDATE_GOLDEN=$name vitest run "$tests"/golden.*test.ts -t "^${name}[ /.]"

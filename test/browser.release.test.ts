@@ -9,8 +9,9 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { build } from 'esbuild';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { FaultProxy, freePorts } from '../packages/nori-testkit/src/index.js';
-import { LaunchError, NodeProcess } from '../packages/norikv-server/test/node-process.js';
+import { FaultProxy } from '../packages/nori-testkit/src/index.js';
+import { ServerCluster } from '../packages/norikv-server/test/cluster/server-cluster.js';
+import { NodeProcess } from '../packages/norikv-server/test/node-process.js';
 import { chromiumPath, lacksChromium } from './chromium.js';
 import { root } from './workspace.js';
 
@@ -196,41 +197,26 @@ describe.skipIf(lacksChromium())('in a browser', () => {
   }, 120_000);
 
   test('an EventSource that reconnects to a starting node resumes once it is ready', async () => {
-    const [http, ...ports] = (await freePorts(6)).map((port) => `127.0.0.1:${port}`);
-    const start = (at: number, dir = `n${at}`): NodeProcess =>
-      new NodeProcess([
-        ...['--node-id', `n${at}`, '--data-dir', join(scratch, dir), '--replication-groups', '2'],
-        ...['--rpc-addr', '127.0.0.1:0', '--http-addr', at === 0 ? http! : ports[4]!, '--peer-addr', ports[2 + at]!],
-        ...['--gossip-addr', ports[at]!, '--join', ports.slice(0, 2).join(), '--expect', '2'],
-        ...['--allowed-origins', urls[0]!],
-      ]);
-    const ready = async (nodes: readonly NodeProcess[]): Promise<void> => {
-      const exit = await Promise.race([
-        Promise.all(nodes.map((each) => each.ready)),
-        ...nodes.map((each) => each.exited),
-      ]);
-      if (!Array.isArray(exit)) throw new LaunchError(exit.code, exit.log);
-    };
+    const args = ['--replication-groups', '2', '--allowed-origins', urls[0]!];
+    const cluster = await ServerCluster.start({ nodes: 2, plain: true, args });
     const put = async (key: string): Promise<void> => {
-      const url = `http://${http}/kv/${key}`;
+      const url = `${cluster.http(1)}/kv/${key}`;
       await expect.poll(async () => (await fetch(url)).status, WAIT).toBe(404);
       expect((await fetch(url, { method: 'PUT', body: 'v' })).status).toBe(200);
     };
     const reported = (): Promise<unknown> => new Promise((resolve) => resolvers.push(resolve));
     resolvers.length = 0;
     const [first, refusal, second] = [reported(), reported(), reported()];
-    script = eventSourceProgram(`http://${http}/watch?key=a&key=b&initial=true`);
-    const nodes = [start(0), start(1)];
-    await ready(nodes);
+    script = eventSourceProgram(`${cluster.http(1)}/watch?key=a&key=b&initial=true`);
     await put('a');
     await withPage(urls[0]!, join(scratch, 'events'), async () => {
       expect(await first).toEqual(['a']);
-      await Promise.all(nodes.map((each) => each.kill()));
+      await Promise.all(cluster.numbers.map((number) => cluster.kill(number)));
       // A restart may be over before the browser reconnects. A blank node refuses watches until it has a peer.
-      const blank = start(0, 'blank');
+      const blank = cluster.launch(1, { dataDir: 'blank' });
       expect(await Promise.race([refusal, blank.exited])).toBe('UNAVAILABLE');
       await blank.kill();
-      await ready([start(0), start(1)]);
+      await Promise.all(cluster.numbers.map((number) => cluster.startNode(number)));
       await put('b');
       expect(await second).toEqual(['b']);
     });

@@ -90,7 +90,7 @@ test.skipIf(lacking(hasReleased(RELEASE), 'fetch the full git history'))(
   `every SDK gets the same results from a node of ${RELEASE}`,
   { timeout: TASK_TIMEOUT_MS },
   async () => {
-    const binary = await buildReleased(RELEASE, join(scratch, 'released'));
+    const binary = await buildReleased(RELEASE);
     const node = await NodeProcess.start(join(scratch, 'data'), [], { binary });
     onTestFinished(async () => void (await node.stop()));
     await checkEverySdk(node.rpc);

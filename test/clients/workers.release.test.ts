@@ -1,13 +1,10 @@
 // Every SDK against three real nodes with two workers each. Clients reach each advertised port through a relay.
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
 import { connect, createServer, type Socket } from 'node:net';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
-import { freePorts } from '../../packages/nori-testkit/src/index.js';
-import { NodeProcess } from '../../packages/norikv-server/test/node-process.js';
+import { NO_BALLAST, ServerCluster, SPREAD } from '../../packages/norikv-server/test/cluster/server-cluster.js';
+import type { NodeProcess } from '../../packages/norikv-server/test/node-process.js';
 import { lacking } from '../prerequisites.js';
 import { root } from '../workspace.js';
 import { CLIENTS, TASK_TIMEOUT_MS, type TestedClient } from './clients.js';
@@ -64,9 +61,9 @@ interface Worker {
 }
 
 const tested = CLIENTS.filter(({ toolchain }) => !(toolchain && lacking(toolchain.isUsable(), toolchain.remedy)));
-const scratch = mkdtempSync(join(tmpdir(), 'nori-workers-'));
 const drivers = new Map<TestedClient, Driver>();
-const nodes: NodeProcess[] = [];
+let cluster: ServerCluster;
+let nodes: NodeProcess[];
 const endpoints: string[] = [];
 const mainRelays: Relay[] = [];
 const workerRelays: Relay[] = [];
@@ -146,33 +143,18 @@ const expectNoFailure = async (fault: () => Promise<unknown>): Promise<Map<Teste
 
 beforeAll(async () => {
   await Promise.all(tested.map(({ toolchain }) => toolchain?.build()));
-  const gossip = (await freePorts(3)).map((port) => `${OWN_HOST}:${port}`);
-  for (const [at, gossipAddress] of gossip.entries()) {
-    const [rpc, ...range] = await freePorts(1 + 3 * WORKERS, { consecutive: true });
+  const args = [...NO_BALLAST, ...SPREAD, '--memory-budget', '768MiB'];
+  cluster = await ServerCluster.create({ nodes: 3, workers: WORKERS, plain: true, args });
+  for (const number of cluster.numbers) {
+    const rpc = Number(cluster.rpc(number).split(':')[1]);
     endpoints.push(`${RELAY_HOST}:${rpc}`);
-    mainRelays.push(new Relay(rpc!));
-    workerRelays.push(...range.filter((_, i) => i % 3 === 0).map((port) => new Relay(port)));
-    const flags = {
-      'node-id': `n${at + 1}`,
-      'data-dir': join(scratch, `n${at + 1}`),
-      'rpc-addr': `${OWN_HOST}:${rpc}`,
-      'rpc-advertise': endpoints[at],
-      'http-addr': `${OWN_HOST}:0`,
-      'peer-addr': `${OWN_HOST}:0`,
-      'gossip-addr': gossipAddress,
-      join: gossip.join(','),
-      expect: gossip.length,
-      workers: WORKERS,
-      'worker-ports': `${range[0]}-${range.at(-1)}`,
-      'memory-budget': '768MiB',
-      'leader-placement': 'spread',
-      'ballast-mb': 0,
-    };
-    nodes.push(new NodeProcess(Object.entries(flags).flatMap(([name, value]) => [`--${name}`, `${value}`])));
+    mainRelays.push(new Relay(rpc));
+    workerRelays.push(...cluster.workerPorts(number, 'rpc').map((port) => new Relay(port)));
   }
   await setAll([...mainRelays, ...workerRelays], 'open');
-  const exit = await Promise.race([Promise.all(nodes.map(({ ready }) => ready)), ...nodes.map(({ exited }) => exited)]);
-  if (!Array.isArray(exit)) throw new Error(`A node has exited: ${exit.log}`);
+  nodes = await Promise.all(
+    endpoints.map((address, at) => cluster.startNode(at + 1, { args: ['--rpc-advertise', address] })),
+  );
   for (const client of tested) drivers.set(client, new Driver(client.driver, root, []));
   // A group has a leader only after its first use.
   const db = await drivers.get(tested[0]!)!.connect({ endpoints, timeoutMs: 60_000 });
@@ -183,8 +165,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   await Promise.all([...drivers.values()].map((driver) => driver.end()));
-  await Promise.all([...nodes.map((node) => node.kill()), setAll([...mainRelays, ...workerRelays], 'closed')]);
-  rmSync(scratch, { recursive: true, force: true });
+  await Promise.all([cluster?.close(), setAll([...mainRelays, ...workerRelays], 'closed')]);
 }, 60_000);
 
 for (const client of tested.filter(({ id }) => ROUTING_SDKS.includes(id))) {

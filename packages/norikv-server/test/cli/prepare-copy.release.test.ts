@@ -32,7 +32,7 @@ for (const { commit, level } of IS_SOAK ? RELEASES : [RELEASES[0], RELEASES.at(-
     OPTIONS,
     () =>
       withDirectory(async (dir) => {
-        const binary = await buildReleased(commit, dir);
+        const binary = await buildReleased(commit);
         const [data, copy] = [join(dir, 'data'), join(dir, 'copy')];
         await withNode(data, (db) => db.put('kept', 'v'), binary);
         await cp(data, copy, { recursive: true });

@@ -19,13 +19,12 @@ import { Kv } from 'norikv-protocol';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { lacking } from '../../../../test/prerequisites.js';
 import type { NodeProcess } from '../node-process.js';
-import { temporaryDir } from './launch.js';
-import { launchMember, planCluster } from './launch-cluster.js';
+import { NO_BALLAST, ServerCluster, SPREAD } from './server-cluster.js';
 
 const KEYS = 60;
 const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text);
 
-let dir: Awaited<ReturnType<typeof temporaryDir>>;
+let cluster: ServerCluster;
 let nodes: NodeProcess[] = [];
 /** The advertised RPC addresses: a load balancer for all nodes, a link that is cut, and one that never responds. */
 let advertised: FaultProxy[] = [];
@@ -34,7 +33,6 @@ let targets: string[] = [];
 let launch: (number: number) => Promise<NodeProcess>;
 
 beforeAll(async () => {
-  dir = await temporaryDir();
   const balance = (): string => {
     targets.push(targets.shift()!);
     [advertised[0]!.target] = targets;
@@ -43,15 +41,13 @@ beforeAll(async () => {
   advertised = [await FaultProxy.open({ senderOf: balance }), await FaultProxy.open(), await FaultProxy.open()];
   advertised[1]!.link().mode = 'cut';
   advertised[2]!.link().mode = 'held';
-  const plan = await planCluster(dir.path, 3);
-  launch = (number) =>
-    launchMember(plan, number, ['--rpc-advertise', advertised[number - 1]!.address, '--leader-placement', 'spread']);
+  cluster = await ServerCluster.create({ nodes: 3, plain: true, newPorts: true, args: [...NO_BALLAST, ...SPREAD] });
+  launch = (number) => cluster.startNode(number, { args: ['--rpc-advertise', advertised[number - 1]!.address] });
   nodes = await Promise.all([1, 2, 3].map(launch));
 }, 120_000);
 afterAll(async () => {
-  await Promise.all(nodes.map((node) => node.kill()));
+  await cluster?.close();
   await Promise.all(advertised.map((proxy) => proxy.close()));
-  await dir?.remove();
 });
 
 /** Round robin, as behind a load balancer. */

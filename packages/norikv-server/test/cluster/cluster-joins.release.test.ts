@@ -4,44 +4,26 @@ import { join } from 'node:path';
 import { Swim } from 'nori-swim';
 import { sleep } from 'nori-testkit';
 import { NoriClient } from 'norikv-client';
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { beforeEach, describe, expect, test } from 'vitest';
 import { STARTUP_EXIT } from '../../src/cli/failure.js';
 import { encodeDescriptor, type NodeDescriptor, PROTOCOL_VERSION } from '../../src/domain/cluster/node-descriptor.js';
 import type { StartupErrorCode } from '../../src/domain/startup-error.js';
 import { LaunchError, type NodeProcess } from '../node-process.js';
-import { launchNode, temporaryDir } from './launch.js';
-import { freeGossipAddress, waiterFor } from './launch-cluster.js';
+import { NO_BALLAST, ServerCluster, type StartOptions } from './server-cluster.js';
 
-let dir: Awaited<ReturnType<typeof temporaryDir>>;
-const nodes: NodeProcess[] = [];
+let cluster: ServerCluster;
 
 beforeEach(async () => {
-  dir = await temporaryDir();
-});
-afterEach(async () => {
-  await Promise.all(nodes.splice(0).map((node) => node.kill()));
-  await dir.remove();
+  cluster = await ServerCluster.create({ nodes: 2, plain: true, newPorts: true, args: NO_BALLAST });
 });
 
-interface Start {
-  readonly id: string;
-  readonly gossip: string;
-  readonly join: readonly string[];
-  /** Default: the id. */
-  readonly dataDir?: string;
-  readonly expect?: number;
-  readonly groups?: number;
+interface Start extends StartOptions {
+  /** The node's number, which selects its gossip address and its default ID. */
+  readonly at: number;
 }
 
-const start = async ({ id, gossip, join: seeds, dataDir = id, expect: count, groups }: Start): Promise<NodeProcess> => {
-  const node = await launchNode(join(dir.path, dataDir), [
-    ...['--node-id', id, '--gossip-addr', gossip, '--peer-addr', '127.0.0.1:0', '--join', seeds.join(',')],
-    ...(count === undefined ? [] : ['--expect', String(count)]),
-    ...(groups === undefined ? [] : ['--replication-groups', String(groups)]),
-  ]);
-  nodes.push(node);
-  return node;
-};
+/** By default the node joins through n1. */
+const start = ({ at, ...options }: Start): Promise<NodeProcess> => cluster.startNode(at, { join: [1], ...options });
 
 /** Checks that the exit code is the documented one for the line's error code, and returns the line. */
 const withExit = (exit: number | null, line: string): string => {
@@ -78,25 +60,23 @@ const nodeStates = async (node: NodeProcess): Promise<string[]> => {
 
 /** Whether the meta state of `node` has registered the latest start of `other`. */
 const knowsStart = async (node: string, other: string): Promise<boolean> => {
-  const { start: last } = JSON.parse(await readFile(join(dir.path, other, 'NORIKV'), 'utf8')) as {
+  const { start: last } = JSON.parse(await readFile(join(cluster.dir, other, 'NORIKV'), 'utf8')) as {
     start: { id: string };
   };
-  return (await readFile(join(dir.path, node, 'store-0', 'meta'))).includes(last.id);
+  return (await readFile(join(cluster.dir, node, 'store-0', 'meta'))).includes(last.id);
 };
 
-const until = waiterFor(() => nodes, 20_000);
+const until = (what: string, holds: () => Promise<boolean>) => cluster.until(what, holds, 20_000);
 
 describe('a running cluster', { timeout: 90_000 }, () => {
   let first: NodeProcess;
-  let gossip: string;
 
   beforeEach(async () => {
-    gossip = await freeGossipAddress();
-    first = await start({ id: 'n1', gossip, join: [gossip], expect: 1 });
+    first = await start({ at: 1, expect: 1 });
   });
 
   test('admits a new node, which can restart without --join', async () => {
-    const second = await start({ id: 'n2', gossip: await freeGossipAddress(), join: [gossip] });
+    const second = await start({ at: 2 });
     await until('both know of each other', async () => {
       const seen = await Promise.all([first, second].map(nodeStates));
       return seen.every((states) => states.join() === 'n1 alive,n2 alive');
@@ -107,45 +87,42 @@ describe('a running cluster', { timeout: 90_000 }, () => {
     await client.close();
     expect(await second.stop()).toBe(0);
     await until('it is known to have left', async () => (await nodeStates(first)).includes('n2 left'));
-    const again = await launchNode(join(dir.path, 'n2'), [
-      ...['--node-id', 'n2', '--gossip-addr', await freeGossipAddress(), '--peer-addr', '127.0.0.1:0'],
-    ]);
-    nodes.push(again);
+    await start({ at: 3, id: 'n2', join: [] });
     await until('it is back', async () => (await nodeStates(first)).includes('n2 alive'));
   });
 
   test('refuses a node whose id is in use', async () => {
-    const line = await refusal({ id: 'n1', dataDir: 'other', gossip: await freeGossipAddress(), join: [gossip] });
+    const line = await refusal({ at: 2, id: 'n1', dataDir: 'other' });
     expect(line).toMatch(/^norikv: NODE_ID_IN_USE: .*n1.*--node-id/);
     expect(await nodeStates(first)).toEqual(['n1 alive']);
   });
 
   test('refuses a blank directory under the id of a running member', async () => {
-    await start({ id: 'n2', gossip: await freeGossipAddress(), join: [gossip] });
-    const line = await refusal({ id: 'n2', dataDir: 'blank', gossip: await freeGossipAddress(), join: [gossip] });
+    await start({ at: 2 });
+    const line = await refusal({ at: 3, id: 'n2', dataDir: 'blank' });
     expect(line).toMatch(/^norikv: NODE_ID_IN_USE: .*n2.*--node-id/);
     expect(await nodeStates(first)).toEqual(['n1 alive', 'n2 alive']);
     // The refused directory is still blank, so it can join under a new id.
-    await start({ id: 'n3', dataDir: 'blank', gossip: await freeGossipAddress(), join: [gossip] });
+    await start({ at: 4, id: 'n3', dataDir: 'blank' });
   });
 
   test('keeps refusing an outdated copy of one directory, and accepts a restore of all nodes', async () => {
-    const other = await freeGossipAddress();
-    const backup = (from: string, to: string) => cp(join(dir.path, from), join(dir.path, to), { recursive: true });
-    await (await start({ id: 'n2', gossip: other, join: [gossip] })).stop();
+    const backup = (from: string, to: string) =>
+      cp(join(cluster.dir, from), join(cluster.dir, to), { recursive: true });
+    await (await start({ at: 2 })).stop();
     await first.stop();
     await Promise.all([backup('n1', 'all1'), backup('n2', 'all2'), backup('n2', 'old2')]);
-    first = await start({ id: 'n1', gossip, join: [gossip] });
-    const second = await start({ id: 'n2', gossip: other, join: [gossip] });
+    first = await start({ at: 1 });
+    const second = await start({ at: 2 });
     await until('the cluster knows of its start', () => knowsStart('n1', 'n2'));
     await second.stop();
     for (let i = 0; i < 2; i++) {
-      const line = await lateRefusal({ id: 'n2', dataDir: 'old2', gossip: other, join: [gossip] });
+      const line = await lateRefusal({ at: 2, dataDir: 'old2' });
       expect(line).toMatch(/^norikv: DATA_OUTDATED: .*older copy.*an empty one/);
     }
     await first.stop();
-    first = await start({ id: 'n1', dataDir: 'all1', gossip, join: [gossip] });
-    await start({ id: 'n2', dataDir: 'all2', gossip: other, join: [gossip] });
+    first = await start({ at: 1, dataDir: 'all1' });
+    await start({ at: 2, dataDir: 'all2' });
     await until('both are there', async () => (await nodeStates(first)).includes('n2 alive'));
     const client = await NoriClient.connect({ endpoints: [first.rpc] });
     await client.put('key', 'value');
@@ -153,16 +130,15 @@ describe('a running cluster', { timeout: 90_000 }, () => {
   });
 
   test('accepts a node whose NORIKV file was restored from a backup', async () => {
-    const gossipOfSecond = await freeGossipAddress();
-    const startSecond = () => start({ id: 'n2', gossip: gossipOfSecond, join: [gossip] });
+    const startSecond = () => start({ at: 2 });
     const isBack = async () => (await nodeStates(first)).includes('n2 alive');
-    const identity = join(dir.path, 'n2', 'NORIKV');
+    const identity = join(cluster.dir, 'n2', 'NORIKV');
     await (await startSecond()).stop();
-    await cp(identity, join(dir.path, 'backup'));
+    await cp(identity, join(cluster.dir, 'backup'));
     const second = await startSecond();
     await until('it knows that the cluster knows of its start', () => knowsStart('n2', 'n2'));
     await second.stop();
-    await cp(join(dir.path, 'backup'), identity);
+    await cp(join(cluster.dir, 'backup'), identity);
     const restored = await startSecond();
     await until('it is back with the older file', isBack);
     const client = await NoriClient.connect({ endpoints: [restored.rpc] });
@@ -173,17 +149,16 @@ describe('a running cluster', { timeout: 90_000 }, () => {
   });
 
   test('refuses a node that has lost its store, also while it waits for the cluster', async () => {
-    const second = { id: 'n2', gossip: await freeGossipAddress(), join: [gossip] };
+    const second = { at: 2 };
     await (await start(second)).stop();
-    await rm(join(dir.path, 'n2', 'store-0'), { recursive: true });
+    await rm(join(cluster.dir, 'n2', 'store-0'), { recursive: true });
     expect(await refusal(second)).toMatch(/^norikv: DATA_OUTDATED: /);
   });
 
   test('refuses a node of another cluster', async () => {
-    const elsewhere = await freeGossipAddress();
-    const other = await start({ id: 'n2', gossip: elsewhere, join: [elsewhere], expect: 1 });
+    const other = await start({ at: 2, join: [2], expect: 1 });
     await other.stop();
-    const line = await refusal({ id: 'n2', gossip: elsewhere, join: [gossip] });
+    const line = await refusal({ at: 2 });
     expect(line).toMatch(/^norikv: CLUSTER_MISMATCH: .*n2 belongs to cluster [0-9a-f]{32}, but node n1 .*--join/);
     expect(line).toMatch(/ started alone .* empty its directory/);
     expect(line).toMatch(/restored, .* stop node n1 /);
@@ -192,7 +167,7 @@ describe('a running cluster', { timeout: 90_000 }, () => {
 
 describe('a bootstrapping node refuses a peer with', { timeout: 30_000 }, () => {
   const meet = async (fields: Partial<NodeDescriptor>, groups?: number): Promise<string> => {
-    const [theirs, ours] = await Promise.all([freeGossipAddress(), freeGossipAddress()]);
+    const args = groups === undefined ? [] : ['--replication-groups', String(groups)];
     const full: NodeDescriptor = {
       ...{
         protocolVersion: PROTOCOL_VERSION,
@@ -205,9 +180,14 @@ describe('a bootstrapping node refuses a peer with', { timeout: 30_000 }, () => 
       ...{ version: '', http: '', stores: [] },
       ...fields,
     };
-    const swim = await Swim.start({ id: 'z9', bind: theirs, cluster: 'norikv', metadata: encodeDescriptor(full) });
+    const swim = await Swim.start({
+      id: 'z9',
+      bind: cluster.gossip(2),
+      cluster: 'norikv',
+      metadata: encodeDescriptor(full),
+    });
     try {
-      return await refusal({ id: 'n1', gossip: ours, join: [theirs, ours], expect: 2, groups });
+      return await refusal({ at: 1, join: [2, 1], expect: 2, args });
     } finally {
       await swim.close();
     }

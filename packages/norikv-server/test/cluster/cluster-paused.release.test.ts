@@ -3,27 +3,13 @@
 
 import { sleep } from 'nori-testkit';
 import { NoriClient } from 'norikv-client';
-import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { NodeProcess } from '../node-process.js';
-import { temporaryDir } from './launch.js';
-import { launchMember, planCluster } from './launch-cluster.js';
-
-let dir: Awaited<ReturnType<typeof temporaryDir>>;
-let nodes: NodeProcess[] = [];
-
-beforeAll(async () => {
-  dir = await temporaryDir();
-  const plan = await planCluster(dir.path, 3);
-  nodes = await Promise.all([1, 2, 3].map((number) => launchMember(plan, number, ['--leader-placement', 'spread'])));
-}, 60_000);
-afterAll(async () => {
-  await Promise.all(nodes.map((node) => node.kill()));
-  await dir.remove();
-});
+import { expect, test } from 'vitest';
+import { NO_BALLAST, ServerCluster, SPREAD } from './server-cluster.js';
 
 test('operations that wait at a paused leader are applied once by its successor', { timeout: 180_000 }, async () => {
+  const cluster = await ServerCluster.start({ nodes: 3, plain: true, args: [...NO_BALLAST, ...SPREAD] });
   const client = await NoriClient.connect({
-    endpoints: nodes.map(({ rpc }) => rpc),
+    endpoints: cluster.endpoints,
     pingIntervalMs: 600_000,
     timeoutMs: 60_000,
   });
@@ -41,11 +27,11 @@ test('operations that wait at a paused leader are applied once by its successor'
     await Promise.all(keys.map((key) => count(key, 3)));
     const under = Promise.all(keys.map((key) => count(key, 20)));
     await sleep(20);
-    nodes[1]!.signal('SIGSTOP');
+    cluster.node(2)!.signal('SIGSTOP');
     await under;
     const found = await Promise.all(keys.map((key) => client.get(key)));
     expect(found.map((each) => new TextDecoder().decode(each!.value))).toEqual(keys.map(() => '23'));
-    nodes[1]!.signal('SIGCONT');
+    cluster.node(2)!.signal('SIGCONT');
     await Promise.all(keys.map((key) => count(key, 3)));
     expect(client.stats().failed).toBe(0);
   } finally {

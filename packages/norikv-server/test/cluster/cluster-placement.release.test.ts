@@ -1,20 +1,11 @@
 // Replicas move, with their data, from a dead node to the others and to a node that joins. With NORI_LONG=1 the dead
 // node also returns, and another one joins.
-import { join } from 'node:path';
 import { IS_LONG } from 'nori-testkit';
 import { NoriClient } from 'norikv-client';
 import { loadKeyHasher } from 'norikv-protocol';
-import { afterEach, beforeEach, expect, test } from 'vitest';
-import type { NodeProcess } from '../node-process.js';
-import { launchNode, temporaryDir } from './launch.js';
-import {
-  type ClusterPlan,
-  clusterArguments,
-  freeGossipAddress,
-  planCluster,
-  waiterFor,
-  withRetries,
-} from './launch-cluster.js';
+import { beforeEach, expect, test } from 'vitest';
+import { withRetries } from './requests.js';
+import { NO_BALLAST, ServerCluster } from './server-cluster.js';
 
 const KEYS = 200;
 /** All keys are in the first 100 shards, and the short form waits only for these. */
@@ -30,44 +21,18 @@ for (let i = 0; keys.length < KEYS; i++) {
   if (hasher.shardOf(new TextEncoder().encode(`key ${i}`), 1024) < SHARDS_USED) keys.push(`key ${i}`);
 }
 
-let dir: Awaited<ReturnType<typeof temporaryDir>>;
-let plan: ClusterPlan;
-const nodes = new Map<number, NodeProcess>();
+let cluster: ServerCluster;
 
 beforeEach(async () => {
-  dir = await temporaryDir();
-  plan = await planCluster(dir.path, 4);
+  const args = [...NO_BALLAST, '--replace-after-s', '3'];
+  cluster = await ServerCluster.start({ nodes: 4, plain: true, newPorts: true, args });
 });
-afterEach(async () => {
-  await Promise.all([...nodes.values()].map((node) => node.kill()));
-  nodes.clear();
-  await dir.remove();
-});
-
-const launch = async (number: number, args = clusterArguments(plan, number)): Promise<void> => {
-  nodes.set(number, await launchNode(join(dir.path, `n${number}`), [...args, '--replace-after-s', '3']));
-};
-
-const kill = async (number: number): Promise<void> => {
-  await nodes.get(number)!.kill();
-  nodes.delete(number);
-};
-
-interface View {
-  readonly stores: readonly { readonly nodeId: string }[];
-  readonly shardLeaders: readonly number[];
-  readonly replicaCounts: readonly number[];
-  readonly replicas: readonly number[];
-}
-
-const viewAt = async (number: number): Promise<View> =>
-  (await (await fetch(`${nodes.get(number)!.http}/meta/cluster`)).json()) as View;
 
 /** The shards that each node hosts and leads, in one node's view. */
 const countsAt = async (
   number: number,
 ): Promise<{ replicas: Record<string, number>; leads: Record<string, number> }> => {
-  const view = await viewAt(number);
+  const view = await cluster.view(number);
   const count = (positions: readonly number[]) => {
     const counts: Record<string, number> = {};
     for (const position of positions) {
@@ -79,9 +44,9 @@ const countsAt = async (
   return { replicas: count(view.replicas), leads: count(view.shardLeaders) };
 };
 
-const until = waiterFor(() => nodes.values(), TIMEOUT_MS);
+const until = (what: string, holds: () => Promise<boolean>) => cluster.until(what, holds, TIMEOUT_MS);
 
-const client = () => NoriClient.connect({ endpoints: [...nodes.values()].map(({ rpc }) => rpc), timeoutMs: 60_000 });
+const client = () => NoriClient.connect({ endpoints: cluster.endpoints, timeoutMs: 60_000 });
 
 const write = async (value: string): Promise<void> => {
   await using db = await client();
@@ -96,7 +61,7 @@ const expectAll = async (value: string): Promise<void> => {
 
 /** Whether each of the used shards has three replicas, none of them on the node. */
 const isRidOf = async (nodeId: string): Promise<boolean> => {
-  const { stores, replicaCounts, replicas } = await viewAt(1);
+  const { stores, replicaCounts, replicas } = await cluster.view(1);
   const counts = replicaCounts.slice(0, SHARDS_USED);
   const used = replicas.slice(0, 3 * SHARDS_USED).map((position) => stores[position - 1]?.nodeId);
   return counts.every((count) => count === 3) && !used.includes(nodeId);
@@ -115,26 +80,23 @@ const evenAmong = async (ids: readonly string[], each: number): Promise<void> =>
 test("re-replicates a dead node's groups after replace-after-s", {
   timeout: 2 * TIMEOUT_MS,
 }, async () => {
-  await Promise.all([1, 2, 3, 4].map((number) => launch(number)));
   await write('first');
-  await kill(4);
+  await cluster.kill(4);
   if (IS_LONG) await evenAmong(['n1', 'n2', 'n3'], 1024);
   else await until('the others have what n4 had', () => isRidOf('n4'));
   await expectAll('first');
   // The remaining two nodes can serve only if their new replicas are complete.
-  await kill(3);
+  await cluster.kill(3);
   await write('second');
   await expectAll('second');
   if (!IS_LONG) return;
   // n4 returns with replicas that are all obsolete, and takes over those of n3.
-  await launch(4);
+  await cluster.startNode(4);
   await evenAmong(['n1', 'n2', 'n4'], 1024);
-  await kill(2);
+  await cluster.kill(2);
   await expectAll('second');
-  await launch(2);
-  const gossip = await freeGossipAddress();
-  const joining = ['--node-id', 'n5', '--gossip-addr', gossip, '--peer-addr', '127.0.0.1:0', '--join', plan.gossip[0]!];
-  await launch(5, joining);
+  await cluster.startNode(2);
+  await cluster.startNode(5, { join: [1] });
   await evenAmong(['n1', 'n2', 'n4', 'n5'], 768);
   await until('n5 leads its share', async () => ((await countsAt(1)).leads.n5 ?? 0) > 200);
   await write('third');

@@ -1,40 +1,21 @@
 // Scans on clusters of real processes: every node returns the keys of all groups, merged in order.
 
 import { sleep } from 'nori-testkit';
-import { NoriClient, type ScanOptions } from 'norikv-client';
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import type { NoriClient, ScanOptions } from 'norikv-client';
+import { beforeEach, describe, expect, test } from 'vitest';
 import type { NodeProcess } from '../node-process.js';
-import { temporaryDir } from './launch.js';
-import { type ClusterPlan, launchMember, planCluster } from './launch-cluster.js';
+import { NO_BALLAST, ServerCluster, SPREAD } from './server-cluster.js';
 
-let dir: Awaited<ReturnType<typeof temporaryDir>>;
-let plan: ClusterPlan;
-const nodes: NodeProcess[] = [];
-const clients: NoriClient[] = [];
-
-beforeEach(async () => {
-  dir = await temporaryDir();
-});
-afterEach(async () => {
-  await Promise.all(clients.splice(0).map((client) => client.close()));
-  await Promise.all(nodes.splice(0).map((node) => node.kill()));
-  await dir.remove();
-});
+let cluster: ServerCluster;
+let nodes: NodeProcess[];
 
 const launch = async (count: number): Promise<void> => {
-  plan = await planCluster(dir.path, count);
-  await Promise.all(
-    Array.from({ length: count }, async (_, i) => {
-      nodes[i] = await launchMember(plan, i + 1, ['--leader-placement', 'spread']);
-    }),
-  );
+  cluster = await ServerCluster.start({ nodes: count, plain: true, args: [...NO_BALLAST, ...SPREAD] });
+  nodes = cluster.running;
 };
 
-const connect = async (...through: readonly number[]): Promise<NoriClient> => {
-  const client = await NoriClient.connect({ endpoints: through.map((number) => nodes[number - 1]!.rpc) });
-  clients.push(client);
-  return client;
-};
+const connect = (...through: readonly number[]): Promise<NoriClient> =>
+  cluster.client({ endpoints: through.map((number) => cluster.rpc(number)) });
 
 const text = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);
 

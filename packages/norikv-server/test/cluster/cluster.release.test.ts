@@ -5,38 +5,23 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { NoriClient } from 'norikv-client';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { beforeAll, expect, test } from 'vitest';
 import { lacking, runs } from '../../../../test/prerequisites.js';
 import { createCa } from '../../src/adapters/pki/certificates.js';
 import { directoryWith, nodeFiles } from '../adapters/support/certs-dir.js';
 import { startSecureNode } from '../adapters/support/secure-node.js';
 import { norikv } from '../cli/norikv.js';
 import { KEY_A } from '../encryption-keys.js';
-import type { NodeProcess } from '../node-process.js';
-import { temporaryDir } from './launch.js';
-import { type ClusterPlan, launchMember, planCluster, reportBackup, waiterFor, withRetries } from './launch-cluster.js';
+import { reportBackup, withRetries } from './requests.js';
+import { NO_BALLAST, ServerCluster, SPREAD } from './server-cluster.js';
 
 const NODES = [1, 2, 3];
 const KEYS = 200;
 
-let dir: Awaited<ReturnType<typeof temporaryDir>>;
-let plan: ClusterPlan;
-const nodes = new Map<number, NodeProcess>();
-
-const launch = async (number: number): Promise<NodeProcess> => {
-  const node = await launchMember(plan, number, ['--leader-placement', 'spread']);
-  nodes.set(number, node);
-  return node;
-};
+let cluster: ServerCluster;
 
 beforeAll(async () => {
-  dir = await temporaryDir();
-  plan = await planCluster(dir.path, NODES.length);
-  await Promise.all(NODES.map(launch));
-});
-afterAll(async () => {
-  await Promise.all([...nodes.values()].map((node) => node.kill()));
-  await dir.remove();
+  cluster = await ServerCluster.start({ nodes: 3, plain: true, newPorts: true, args: [...NO_BALLAST, ...SPREAD] });
 });
 
 interface View {
@@ -50,12 +35,12 @@ interface View {
 }
 
 const viewOf = async (number: number): Promise<View> =>
-  (await (await fetch(`${nodes.get(number)!.http}/meta/cluster`)).json()) as View;
+  (await (await cluster.fetch(number, '/meta/cluster')).json()) as View;
 
-const until = waiterFor(() => nodes.values(), 30_000);
+const until = (what: string, holds: () => Promise<boolean>) => cluster.until(what, holds, 30_000);
 
 const put = async (through: number, from: number, value: string): Promise<void> => {
-  const client = await NoriClient.connect({ endpoints: [nodes.get(through)!.rpc] });
+  const client = await NoriClient.connect({ endpoints: [cluster.rpc(through)] });
   try {
     for (let i = 0; i < KEYS; i += 50) {
       await Promise.all(
@@ -70,7 +55,7 @@ const put = async (through: number, from: number, value: string): Promise<void> 
 };
 
 const missing = async (through: number, from: number, value: string): Promise<string[]> => {
-  const client = await NoriClient.connect({ endpoints: [nodes.get(through)!.rpc] });
+  const client = await NoriClient.connect({ endpoints: [cluster.rpc(through)] });
   try {
     const wrong: string[] = [];
     await Promise.all(
@@ -98,7 +83,7 @@ test('three nodes form one cluster with the same view and evenly spread leaders'
     expect(view.clusterId).toBe(views[0]!.clusterId);
     expect(view.replicationFactor).toBe(3);
     expect(view.nodes.map(({ nodeId }) => nodeId)).toEqual(['n1', 'n2', 'n3']);
-    expect(view.stores.map(({ address }) => address)).toEqual(NODES.map((number) => nodes.get(number)!.rpc));
+    expect(view.stores.map(({ address }) => address)).toEqual(NODES.map((number) => cluster.rpc(number)));
     expect(view.replicaCounts).toEqual(new Array(1024).fill(3));
     const led = [1, 2, 3].map((position) => view.shardLeaders.filter((leader) => leader === position).length);
     expect(Math.min(...led)).toBeGreaterThanOrEqual(SHARE_MIN);
@@ -113,13 +98,13 @@ test('a write through one node can be read through every node', { timeout: 120_0
 test('the cluster keeps serving when a node is killed, and the node rejoins after a restart', {
   timeout: 120_000,
 }, async () => {
-  await nodes.get(2)!.kill();
+  await cluster.kill(2);
   await put(3, 1000, 'second');
   expect(await missing(1, 0, 'first')).toEqual([]);
   expect(await missing(1, 1000, 'second')).toEqual([]);
   await until('n2 is known to be dead', async () => (await viewOf(1)).nodes[1]!.state === 'dead');
   await until('n1 reports the problem', async () => {
-    const { problems } = (await (await fetch(`${nodes.get(1)!.http}/health`)).json()) as {
+    const { problems } = (await (await cluster.fetch(1, '/health')).json()) as {
       problems: { message: string }[];
     };
     return problems.some(({ message }) => message === 'Node n2 is unreachable.');
@@ -127,13 +112,13 @@ test('the cluster keeps serving when a node is killed, and the node rejoins afte
   const led = (await viewOf(1)).shardLeaders;
   expect(led).not.toContain(2);
 
-  await launch(2);
+  await cluster.startNode(2);
   expect(await missing(2, 1000, 'second')).toEqual([]);
   // Now n2 is needed for a majority.
-  await nodes.get(3)!.kill();
+  await cluster.kill(3);
   await put(2, 2000, 'third');
   expect(await missing(1, 2000, 'third')).toEqual([]);
-  await launch(3);
+  await cluster.startNode(3);
   await until('leaders are back where they belong', async () => {
     const { shardLeaders } = await viewOf(1);
     return Math.min(...[1, 2, 3].map((at) => shardLeaders.filter((leader) => leader === at).length)) >= SHARE_MIN;
@@ -141,20 +126,20 @@ test('the cluster keeps serving when a node is killed, and the node rejoins afte
 });
 
 test('a node transfers its leaderships before it stops', { timeout: 120_000 }, async () => {
-  const stopped = nodes.get(1)!;
+  const stopped = cluster.node(1)!;
   expect(await stopped.stop()).toBe(0);
   const reported = stopped.log.match(/\{[^\n]*Transferred leadership to other nodes[^\n]*\}/)?.[0];
   expect(reported, stopped.log).toBeDefined();
   expect((JSON.parse(reported!) as { handedOver: number }).handedOver).toBeGreaterThan(0);
   await put(3, 3000, 'fourth');
-  await launch(1);
+  await cluster.startNode(1);
   expect(await missing(1, 3000, 'fourth')).toEqual([]);
 });
 
 test('all data survives a restart of the whole cluster', { timeout: 120_000 }, async () => {
-  const codes = await Promise.all([...nodes.values()].map((node) => node.stop()));
+  const codes = await Promise.all(cluster.running.map((node) => node.stop()));
   expect(codes).toEqual([0, 0, 0]);
-  await Promise.all(NODES.map(launch));
+  await Promise.all(NODES.map((number) => cluster.startNode(number)));
   for (const [from, value] of [
     [0, 'first'],
     [1000, 'second'],
@@ -168,10 +153,10 @@ test('all data survives a restart of the whole cluster', { timeout: 120_000 }, a
 const ROOT = new URL('../../../../', import.meta.url);
 const fileAt = (path: string): Promise<string> => readFile(new URL(path, ROOT), 'utf8');
 const metricsOf = async (accept = '*/*'): Promise<string> =>
-  (await fetch(`${nodes.get(2)!.http}/metrics`, { headers: { accept } })).text();
+  (await cluster.fetch(2, '/metrics', { headers: { accept } })).text();
 
 test('the manual lists every metric of a cluster that has seen failures', async () => {
-  await reportBackup(nodes.get(2)!);
+  await reportBackup(cluster.node(2)!);
   const text = await metricsOf();
   const served = [...text.matchAll(/^# HELP ((?:norikv|process|nodejs)_\S+)/gm)].map(([, name]) => name);
   expect(served.length).toBeGreaterThan(50);
@@ -181,7 +166,7 @@ test('the manual lists every metric of a cluster that has seen failures', async 
 
 test('the alerts and the Grafana dashboard use only metrics that nodes export', async () => {
   // Duration histograms appear after their first observation.
-  await fetch(`${nodes.get(2)!.http}/kv/measured`, { method: 'PUT', body: 'x' });
+  await cluster.fetch(2, '/kv/measured', { method: 'PUT', body: 'x' });
   const encryptionKeyFile = `${directoryWith({ key: KEY_A })}/key`;
   const secure = await startSecureNode(await nodeFiles(await createCa()), { encryptionKeyFile });
   const pages = `${await metricsOf()}${await secure.read('/metrics')}`;
@@ -212,16 +197,16 @@ test.skipIf(lacksPromtool)('promtool accepts the metrics and the alert rules', a
 
 test('a debug bundle has the reports of live nodes, names the missing ones, and contains no user data', async () => {
   await put(1, 0, 'the value of a user');
-  await nodes.get(2)!.kill();
-  const file = join(dir.path, 'bundle.tar.gz');
-  const endpoints = `${nodes.get(1)!.rpc},${nodes.get(2)!.rpc}`;
+  await cluster.kill(2);
+  const file = join(cluster.dir, 'bundle.tar.gz');
+  const endpoints = `${cluster.rpc(1)},${cluster.rpc(2)}`;
   const env = { OTEL_EXPORTER_OTLP_HEADERS: 'authorization=Bearer of-a-user' };
   const { code, text, stderr } = await norikv(['debug', 'bundle', file, '--endpoints', endpoints], { env });
   expect({ code, stderr }).toEqual({ code: 0, stderr: '' });
   expect(text).toMatch(/^OK .*bundle\.tar\.gz\nmissing from n2: everything: connect ECONNREFUSED .*\n$/);
 
-  expect(spawnSync('tar', ['-xzf', file, '--strip-components', '1', '-C', dir.path]).status).toBe(0);
-  const read = (path: string): Promise<string> => readFile(join(dir.path, path), 'utf8');
+  expect(spawnSync('tar', ['-xzf', file, '--strip-components', '1', '-C', cluster.dir]).status).toBe(0);
+  const read = (path: string): Promise<string> => readFile(join(cluster.dir, path), 'utf8');
   expect(await read('README.txt')).toContain('missing from n2: everything');
   expect(JSON.parse(await read('machine.json'))).toMatchObject({ node: process.versions.node });
   expect(JSON.parse(await read('config.json'))).toMatchObject({ 'log-segment-mb': { value: 128, source: 'default' } });

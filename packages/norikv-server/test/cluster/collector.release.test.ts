@@ -6,13 +6,13 @@ import { NoriClient } from 'norikv-client';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { attributesOf, type MockCollector, startCollector } from '../../../nori-observe/test/mock-collector.js';
 import type { NodeProcess } from '../node-process.js';
-import { temporaryDir } from './launch.js';
-import { launchMember, planCluster, reportBackup, withRetries } from './launch-cluster.js';
 import { isPrometheusWanted, type Prometheus, startPrometheus } from './prometheus.js';
+import { reportBackup, withRetries } from './requests.js';
+import { NO_BALLAST, ServerCluster } from './server-cluster.js';
 
-const nodes: NodeProcess[] = [];
+let cluster: ServerCluster;
+let nodes: NodeProcess[];
 let collector: MockCollector;
-let dir: Awaited<ReturnType<typeof temporaryDir>>;
 let prometheus: Promise<Prometheus> | undefined;
 
 const requests = (signal: string) => collector.received.filter(({ url }) => url === `/v1/${signal}`);
@@ -27,8 +27,6 @@ const lines = () =>
 
 beforeAll(async () => {
   collector = await startCollector();
-  dir = await temporaryDir();
-  const plan = await planCluster(dir.path, 3);
   const env = {
     OTEL_EXPORTER_OTLP_ENDPOINT: collector.base,
     OTEL_EXPORTER_OTLP_PROTOCOL: 'http/json',
@@ -36,13 +34,17 @@ beforeAll(async () => {
     OTEL_BSP_SCHEDULE_DELAY: '100',
     OTEL_BLRP_SCHEDULE_DELAY: '100',
   };
-  nodes.push(
-    ...(await Promise.all([1, 2, 3].map((number) => launchMember(plan, number, ['--slow-operation-ms', '1'], env)))),
-  );
+  cluster = await ServerCluster.start({
+    nodes: 3,
+    plain: true,
+    args: [...NO_BALLAST, '--slow-operation-ms', '1'],
+    env,
+  });
+  nodes = cluster.running;
   if (isPrometheusWanted) {
     // Prometheus starts slowly, so it starts during the first tests.
     prometheus = startPrometheus(
-      dir.path,
+      cluster.dir,
       nodes.map(({ http }) => new URL(http).host),
     );
     prometheus.catch(() => undefined);
@@ -53,9 +55,8 @@ afterAll(async () => {
     ({ stop }) => stop(),
     () => undefined,
   );
-  await Promise.all(nodes.map((node) => node.kill()));
+  await cluster?.close();
   await collector.close();
-  await dir.remove();
 });
 
 test('exports metrics, and warns about an unsupported variable', async () => {

@@ -1,11 +1,9 @@
 // Three nodes with TLS. The first has two workers and few open files, and idle connections fill all its ports.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { freePorts } from 'nori-testkit';
 import { NoriClient } from 'norikv-client';
 import { expect, onTestFinished, test } from 'vitest';
 import { norikv } from '../cli/norikv.js';
-import { NodeProcess } from '../node-process.js';
 import {
   clientPortsOf,
   FILES_MAX,
@@ -18,7 +16,7 @@ import {
   WITH_FEW_FILES,
   writeAndRead,
 } from './file-limit.js';
-import { temporaryDir } from './launch.js';
+import { ServerCluster } from './server-cluster.js';
 import { fetchText } from './worker-nodes.js';
 
 const IDS = ['n1', 'n2', 'n3'];
@@ -26,37 +24,19 @@ const IDS = ['n1', 'n2', 'n3'];
 test.skipIf(process.platform !== 'linux').each(['spread', 'auto'])(
   'a node whose ports are all full keeps replicating, with leader-placement %s',
   async (placement) => {
-    const dir = await temporaryDir();
-    const nodes = [];
-    onTestFinished(async () => {
-      await Promise.all(nodes.map((node) => node.stop()));
-      await dir.remove();
-    }, 60_000);
-    const certsOf = (id = '') => join(dir.path, 'certs', id);
+    const common = [
+      ...[...SMALL_FILES, '--memory-budget', '768MiB', '--replication-groups', '4', '--leader-placement', placement],
+      ...['--tls', 'prefer', '--auth', 'off'],
+    ];
+    const cluster = await ServerCluster.create({ nodes: 3, plain: true, args: common });
+    const certsOf = (id = '') => join(cluster.dir, 'certs', id);
     for (const args of [['init'], ...IDS.map((id) => ['node', id, '127.0.0.1'])]) {
       await norikv(['cert', ...args, '--certs-dir', certsOf()]);
     }
-    const ports = await freePorts(12, { consecutive: true });
-    const at = (index) => `127.0.0.1:${ports[index]}`;
-    const common = [
-      ...[...SMALL_FILES, '--memory-budget', '768MiB', '--replication-groups', '4', '--leader-placement', placement],
-      ...['--tls', 'prefer', '--auth', 'off', '--join', [3, 4, 5].map(at).join(), '--expect', '3'],
-    ];
-    await Promise.all(
-      IDS.map(async (id, index) => {
-        const flags = [
-          ...common,
-          '--node-id',
-          id,
-          '--certs-dir',
-          certsOf(id),
-          '--peer-addr',
-          at(index),
-          '--gossip-addr',
-          at(3 + index),
-        ];
-        if (index === 0) flags.push('--workers', '2', '--worker-ports', `${ports[6]}-${ports[11]}`);
-        nodes[index] = await NodeProcess.start(join(dir.path, id), flags, index === 0 ? WITH_FEW_FILES : {});
+    const nodes = await Promise.all(
+      IDS.map((id, index) => {
+        const limited = index === 0 ? { workers: 2, ...WITH_FEW_FILES } : {};
+        return cluster.startNode(index + 1, { args: ['--certs-dir', certsOf(id)], ...limited });
       }),
     );
     const [node] = nodes;
@@ -70,7 +50,10 @@ test.skipIf(process.platform !== 'linux').each(['spread', 'auto'])(
     const supervisorFiles = openFilesOf(node.pid);
 
     // The peer and gossip ports of worker 0, and the own client port of worker 1.
-    const own = [{ port: ports[0] }, { port: ports[3] }, { port: ports[9], isHttp: true }];
+    const own = [
+      ...[cluster.peer(1), cluster.gossip(1)].map((address) => ({ port: Number(address.split(':')[1]) })),
+      { port: cluster.workerPorts(1, 'rpc')[1], isHttp: true },
+    ];
     const release = fill([...clientPortsOf(node, { ca }), ...own], FILES_MAX);
     for (const port of ['rpc', 'http', 'peer', 'gossip']) await expect.poll(refusals, WAIT).toContain(`${port}-addr`);
     // Every quorum now needs the full node.

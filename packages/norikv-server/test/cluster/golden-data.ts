@@ -17,7 +17,7 @@ import {
   writeTransfers,
 } from './golden-workers.js';
 import { launchNode } from './launch.js';
-import { clusterArguments, planCluster } from './launch-cluster.js';
+import { NO_BALLAST, ServerCluster } from './server-cluster.js';
 
 /** One operation of a write. */
 export interface Row {
@@ -135,12 +135,10 @@ export const launchAll = async (dir: string, count: number, workers = 1, key?: s
     ];
     return [await launchNode(join(dir, 'n1'), flags, { GOLDEN_KEY: key ?? '' })];
   }
-  const plan = await planCluster(dir, count);
-  return Promise.all(
-    Array.from({ length: count }, (_, i) =>
-      launchNode(join(dir, `n${i + 1}`), ['--ballast-mb', '0', ...(count > 1 ? clusterArguments(plan, i + 1) : [])]),
-    ),
-  );
+  if (count === 1) return [await launchNode(join(dir, 'n1'))];
+  const dataDirs = Array.from({ length: count }, (_, i) => join(dir, `n${i + 1}`));
+  const cluster = await ServerCluster.start({ nodes: count, plain: true, dataDirs, args: NO_BALLAST });
+  return cluster.running;
 };
 
 const writeAll = async (

@@ -3,7 +3,7 @@
 import { until } from 'nori-testkit';
 import { expect } from 'vitest';
 import { norikv } from '../cli/norikv.js';
-import { reportBackup } from './launch-cluster.js';
+import { reportBackup } from './requests.js';
 
 /** One value for each worker. */
 const metric = async ({ http }, name) => {

@@ -3,9 +3,8 @@
 import { cp, mkdtemp, rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { sleep } from 'nori-testkit';
-import type { Exit } from '../node-process.js';
+import { type Exit, NodeProcess } from '../node-process.js';
 import { type ServerCluster, textOf } from './server-cluster.js';
-import { ServerProcess } from './server-process.js';
 
 const ANY_PORT = '127.0.0.1:0';
 
@@ -14,7 +13,7 @@ export class Outsider {
   readonly #number: number;
   readonly #dir: string;
   readonly #env: Record<string, string>;
-  #process: ServerProcess | undefined;
+  #process: NodeProcess | undefined;
 
   private constructor(number: number, dir: string, env: Record<string, string>) {
     this.#env = env;
@@ -43,21 +42,19 @@ export class Outsider {
   }
 
   /** @param addresses default: free ports */
-  start(seeds: readonly string[], addresses: { readonly gossip?: string; readonly peer?: string } = {}): ServerProcess {
+  start(seeds: readonly string[], addresses: { readonly gossip?: string; readonly peer?: string } = {}): NodeProcess {
     const { gossip = ANY_PORT, peer = ANY_PORT } = addresses;
-    this.#process = new ServerProcess({
-      env: this.#env,
-      args: [
-        ...['--node-id', `n${this.#number}`, '--data-dir', this.#dir, '--log-format', 'json', '--ballast-mb', '0'],
-        ...['--rpc-addr', ANY_PORT, '--http-addr', ANY_PORT, '--gossip-addr', gossip, '--peer-addr', peer],
-        ...(seeds.length === 0 ? [] : ['--join', seeds.join(',')]),
-      ],
-    });
+    const flags = [
+      ...['--node-id', `n${this.#number}`, '--data-dir', this.#dir, '--log-format', 'json', '--ballast-mb', '0'],
+      ...['--rpc-addr', ANY_PORT, '--http-addr', ANY_PORT, '--gossip-addr', gossip, '--peer-addr', peer],
+      ...(seeds.length === 0 ? [] : ['--join', seeds.join(',')]),
+    ];
+    this.#process = new NodeProcess(flags, { env: this.#env, faults: {} });
     return this.#process;
   }
 
   /** Starts it as a cluster of one on the gossip and peer addresses of the member, which must be down. */
-  async takeAddresses(cluster: ServerCluster): Promise<ServerProcess> {
+  async takeAddresses(cluster: ServerCluster): Promise<NodeProcess> {
     const gossip = cluster.gossip(this.#number);
     const process = this.start([gossip], { gossip, peer: cluster.peer(this.#number) });
     const exit = await Promise.race([process.ready, process.exited]);

@@ -1,7 +1,3 @@
-// Real nodes beside a slow disk and a missing link. wiring/leader-fitness.integration.test.ts has the variants.
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { lacking } from '../../../../test/prerequisites.js';
 import { hostOf } from '../../src/domain/cluster/hosts.js';
@@ -61,9 +57,7 @@ test.skipIf(lacking(hasReleased(RELEASE), 'fetch the full git history'))(
   'an upgraded node steps aside without a link to an older one',
   OPTIONS,
   async () => {
-    const dir = await mkdtemp(join(tmpdir(), 'norikv-released-'));
-    onTestFinished(() => rm(dir, { recursive: true, force: true }));
-    const { cluster, leaders, health } = await start('spread', { binary: await buildReleased(RELEASE, dir) });
+    const { cluster, leaders, health } = await start('spread', { binary: await buildReleased(RELEASE) });
     for (const number of [1, 3]) await cluster.upgrade(number);
     await expect.poll(leaders, POLL).toEqual(['n1', 'n2', 'n3']);
     cluster.link(1, 2).mode = 'cut';

@@ -4,22 +4,18 @@ import { nodeFileSystem } from 'nori-io';
 import { NoriClient } from 'norikv-client';
 import { expect, onTestFinished, test } from 'vitest';
 import { openDataDir } from '../../src/adapters/storage/data-dir.js';
-import { temporaryDir } from './launch.js';
-import { launchMember, planCluster, withRetries } from './launch-cluster.js';
+import { withRetries } from './requests.js';
+import { NO_BALLAST, ServerCluster } from './server-cluster.js';
 
 test('an initial member that lost its volume during the bootstrap joins the others', async () => {
-  const dir = await temporaryDir();
-  onTestFinished(dir.remove);
+  const cluster = await ServerCluster.create({ nodes: 3, plain: true, args: NO_BALLAST });
   const proposal = { clusterId: 'a'.repeat(32), members: ['n1', 'n2', 'n3'] };
   for (const [nodeId, phase] of Object.entries({ n2: 'formed', n3: 'accepted' } as const)) {
-    const dataDir = await openDataDir({ fs: nodeFileSystem, dir: join(dir.path, nodeId), nodeId, nowMs: 0 });
+    const dataDir = await openDataDir({ fs: nodeFileSystem, dir: join(cluster.dir, nodeId), nodeId, nowMs: 0 });
     await dataDir.saveIdentity({ ...proposal, phase, groups: 24 });
     await dataDir.lock.release();
   }
-  const plan = await planCluster(dir.path, 3);
-  const nodes = await Promise.all([1, 2, 3].map((number) => launchMember(plan, number)));
-  onTestFinished(async () => void (await Promise.all(nodes.map((node) => node.kill()))));
-  const [first, second] = nodes;
+  const [first, second] = await Promise.all(cluster.numbers.map((number) => cluster.startNode(number)));
   const isReady = async () => (await fetch(`${first!.http}/readyz`)).ok;
   await expect.poll(isReady, { timeout: 60_000 }).toBe(true);
 

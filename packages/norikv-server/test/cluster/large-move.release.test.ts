@@ -1,13 +1,10 @@
 // One node grows to three while its log outgrows its limit several times during each snapshot.
 import { randomBytes } from 'node:crypto';
-import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { freePorts } from 'nori-testkit';
 import { NoriClient } from 'norikv-client';
 import { expect, onTestFinished, test } from 'vitest';
 import { norikv } from '../cli/norikv.js';
-import { NodeProcess } from '../node-process.js';
-import { temporaryDir } from './launch.js';
+import { NO_BALLAST, ServerCluster } from './server-cluster.js';
 import { fetchText } from './worker-nodes.js';
 
 const WAIT = { timeout: 120_000, interval: 500 };
@@ -19,31 +16,12 @@ test.each([
 ])(
   'with %s and %i workers, each replica needs one snapshot, and the only voter is not safe to stop',
   async (placement, workers) => {
-    const dir = await temporaryDir();
-    const nodes = [];
-    onTestFinished(async () => {
-      await Promise.all(nodes.map((node) => node.kill()));
-      await dir.remove();
-    });
-    const [port] = await freePorts(1 + 3 * workers, { consecutive: true });
-    const start = async (id, flags) => {
-      const common = [
-        ...['--node-id', id, '--join', `127.0.0.1:${port}`, '--peer-addr', '127.0.0.1:0', '--ballast-mb', '0'],
-        ...['--leader-placement', placement, '--workers', `${workers}`, '--snapshot-mb-per-s', '2'],
-        ...['--log-segment-mb', '4', '--history-mb', '0', '--memtable-mb', '4'],
-      ];
-      const node = await NodeProcess.start(join(dir.path, id), [...common, ...flags], { env });
-      nodes.push(node);
-      return node;
-    };
-    const first = await start('n1', [
-      '--gossip-addr',
-      `127.0.0.1:${port}`,
-      '--expect',
-      '1',
-      '--replication-groups',
-      '1',
-    ]);
+    const args = [
+      ...[...NO_BALLAST, '--leader-placement', placement, '--workers', `${workers}`, '--snapshot-mb-per-s', '2'],
+      ...['--log-segment-mb', '4', '--history-mb', '0', '--memtable-mb', '4'],
+    ];
+    const cluster = await ServerCluster.create({ nodes: 1, plain: true, args, env });
+    const first = await cluster.startNode(1, { workers, args: ['--replication-groups', '1'] });
     const db = await NoriClient.connect({ endpoints: [first.rpc], timeoutMs: 60_000 });
     let written = 0;
     const write = () => db.put(`k${written++ % 56}`, randomBytes(250_000));
@@ -57,7 +35,9 @@ test.each([
       return writing;
     });
 
-    const others = await Promise.all(['n2', 'n3'].map((id) => start(id, ['--gossip-addr', '127.0.0.1:0'])));
+    // With this gossip address, the workers choose their own ports too.
+    const anyPorts = { args: ['--gossip-addr', '127.0.0.1:0'] };
+    const others = await Promise.all([2, 3].map((number) => cluster.startNode(number, anyPorts)));
     const safeToStop = () =>
       norikv(['status', '--safe-to-stop', 'n1', '--endpoints', others[0].rpc, '--timeout-ms', '2000']);
     await expect

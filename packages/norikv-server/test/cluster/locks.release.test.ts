@@ -1,7 +1,3 @@
-// Lock queues on real processes: through restarts, and beside the last release that has none.
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { FaultProxy } from 'nori-testkit';
 import type { NoriClient } from 'norikv-client';
@@ -71,9 +67,7 @@ test(
 test.skipIf(lacking(hasReleased(RELEASE), 'fetch the full git history'))(
   'old and new SDKs take turns before, during and after an upgrade',
   async () => {
-    const dir = await mkdtemp(join(tmpdir(), 'norikv-locks-'));
-    onTestFinished(() => rm(dir, { recursive: true, force: true }));
-    const binary = await buildReleased(RELEASE, dir);
+    const binary = await buildReleased(RELEASE);
     const cluster = await start(binary);
     const old = await connectReleased<NoriClient>(binary, [cluster.rpc(1)]);
     onTestFinished(() => old.close());

@@ -1,11 +1,5 @@
-// Real clusters with TLS and workers under faults: kills, pauses, partitions, disk faults and clock jumps. They
-// serve plain operations, transfers, a watch and a lock at once. README.md describes the checks, soak runs, how to
-// repeat a failure, and the history files.
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { IS_LONG, Rng, seedFromEnv } from 'nori-testkit';
-import { afterEach, expect, onTestFinished, test } from 'vitest';
+import { afterEach, expect, test } from 'vitest';
 import { norikv } from '../cli/norikv.js';
 import { saveFailure, saveHistory } from './checker.js';
 import { Load } from './load.js';
@@ -42,12 +36,6 @@ afterEach(async () => {
   await cluster?.close();
   cluster = undefined;
 });
-
-const buildRelease = async (commit: string): Promise<string> => {
-  const dir = await mkdtemp(join(tmpdir(), 'norikv-released-'));
-  onTestFinished(() => rm(dir, { recursive: true, force: true }));
-  return buildReleased(commit, dir);
-};
 
 /** Starts a cluster, and waits until every worker has its share of the replicas. */
 const startCluster = async (
@@ -129,7 +117,7 @@ test.each(NODES)(
   },
   async (nodes) => {
     const seed = seedFromEnv();
-    const binary = RELEASE === undefined ? undefined : await buildRelease(RELEASE);
+    const binary = RELEASE === undefined ? undefined : await buildReleased(RELEASE);
     const untilMs = performance.now() + (SOAK_MINUTES * 60_000) / NODES.length;
     let rounds = 0;
     do {

@@ -1,9 +1,9 @@
 // The nemesis: injects seeded faults into a cluster of real processes. One sequence targets processes, disks and
 // clocks, and a concurrent one targets the links.
 import { type Rng, sleep } from 'nori-testkit';
+import type { FaultCommand } from '../node-process.js';
 import { Outsider } from './identity-faults.js';
 import type { ServerCluster } from './server-cluster.js';
-import type { FaultCommand } from './server-process.js';
 
 /** Logs a fault, injects it, and usually reverts it before it resolves. */
 export type Fault = (cluster: ServerCluster, rng: Rng, log: (what: string) => void) => Promise<void>;

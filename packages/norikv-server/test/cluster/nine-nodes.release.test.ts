@@ -1,14 +1,13 @@
 // Three nodes grow to nine, lose a zone, get it back and shrink again, under writes. The test prints the longest write
 // gap and the Raft snapshots of each phase. Both depend on the machine, so it asserts neither.
-import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { sleep } from 'nori-testkit';
 import { NoriClient, type Version } from 'norikv-client';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { norikv } from '../cli/norikv.js';
 import type { NodeProcess } from '../node-process.js';
-import { launchNode, temporaryDir } from './launch.js';
-import { clusterArguments, freeGossipAddress, planCluster, waiterFor, withRetries } from './launch-cluster.js';
+import { withRetries } from './requests.js';
+import { NO_BALLAST, ServerCluster } from './server-cluster.js';
 
 /** Allows for a slow machine. */
 const TIMEOUT_MS = 150_000;
@@ -76,37 +75,27 @@ const startWriters = (db: NoriClient) => {
 };
 
 test('three nodes grow to nine, lose a zone and shrink again', { timeout: 4 * TIMEOUT_MS }, async () => {
-  const dir = await temporaryDir();
-  const nodes = new Map<number, NodeProcess>();
-  onTestFinished(async () => {
-    await Promise.all([...nodes.values()].map((node) => node.kill()));
-    await dir.remove();
-  });
-  const plan = await planCluster(dir.path, 3);
-  const gossip = [...plan.gossip, ...(await Promise.all(ALL.slice(3).map(() => freeGossipAddress())))];
-  const launch = async (number: number): Promise<void> => {
-    const own = ['--node-id', `n${number}`, '--gossip-addr', gossip[number - 1]!, '--peer-addr', '127.0.0.1:0'];
-    const args = number <= 3 ? clusterArguments(plan, number) : [...own, '--join', plan.gossip.join(',')];
-    const settings = ['--zone', 'abc'[(number - 1) % 3]!, '--replace-after-s', String(REPLACE_AFTER_S)];
-    nodes.set(number, await launchNode(join(dir.path, `n${number}`), [...args, ...settings]));
-  };
-  const until = waiterFor(() => nodes.values(), TIMEOUT_MS);
-  const endpoints = (): string[] => [...nodes.values()].map(({ rpc }) => rpc);
+  const args = [...NO_BALLAST, '--replace-after-s', String(REPLACE_AFTER_S)];
+  const cluster = await ServerCluster.create({ nodes: 3, plain: true, newPorts: true, args });
+  const launch = (number: number) => cluster.startNode(number, { args: ['--zone', 'abc'[(number - 1) % 3]!] });
   /** Waits until no group is moving, and the running nodes have equally many. */
-  const untilEven = (): Promise<void> =>
-    until(`${nodes.size} nodes have equal shares`, async () => {
-      const view = await (await fetch(`${[...nodes.values()][0]!.http}/meta/cluster`)).json();
-      const share = (3 * SHARDS) / nodes.size;
+  const untilEven = (): Promise<void> => {
+    const numbers = cluster.runningNumbers;
+    const share = (3 * SHARDS) / numbers.length;
+    const areEven = async (): Promise<boolean> => {
+      const view = await cluster.view(numbers[0]!);
       const shardsOn = (number: number): number =>
-        view.replicas.filter((position: number) => view.stores[position - 1].nodeId === `n${number}`).length;
-      const isEven = [...nodes.keys()].every((number) => Math.abs(shardsOn(number) - share) < SHARDS / GROUPS / 2);
+        view.replicas.filter((position) => view.stores[position - 1]!.nodeId === `n${number}`).length;
+      const isEven = numbers.every((number) => Math.abs(shardsOn(number) - share) < SHARDS / GROUPS / 2);
       return isEven && view.replicas.length === 3 * SHARDS;
-    });
+    };
+    return cluster.until(`${numbers.length} nodes have equal shares`, areEven, TIMEOUT_MS);
+  };
   /** By process, so that a restart counts from 0. */
   const installed = new Map<NodeProcess, number>();
   const newSnapshots = async (): Promise<number> => {
     let count = 0;
-    for (const node of nodes.values()) {
+    for (const node of cluster.running) {
       const total = await metricOf(node, /^norikv_raft_snapshots_installed_total\{.*of="shard".*\} (\d+)$/gm);
       count += total - (installed.get(node) ?? 0);
       installed.set(node, total);
@@ -115,7 +104,7 @@ test('three nodes grow to nine, lose a zone and shrink again', { timeout: 4 * TI
   };
 
   await Promise.all([1, 2, 3].map(launch));
-  await using db = await NoriClient.connect({ endpoints: endpoints(), timeoutMs: 60_000 });
+  await using db = await NoriClient.connect({ endpoints: cluster.endpoints, timeoutMs: 60_000 });
   const writers = startWriters(db);
   await writers.longestGapMs();
   const phase = async (name: string, change: () => Promise<unknown>): Promise<void> => {
@@ -127,19 +116,16 @@ test('three nodes grow to nine, lose a zone and shrink again', { timeout: 4 * TI
   };
 
   await phase('six nodes join', () => Promise.all(ALL.slice(3).map(launch)));
-  await phase('a zone is lost', async () => {
-    await Promise.all(ZONE_C.map((number) => nodes.get(number)!.kill()));
-    for (const number of ZONE_C) nodes.delete(number);
-  });
+  await phase('a zone is lost', () => Promise.all(ZONE_C.map((number) => cluster.kill(number))));
   await phase('its nodes return one by one', async () => {
     for (const number of ZONE_C) await launch(number);
   });
   await phase('six nodes leave', async () => {
-    const through = ['--endpoints', NEWEST.map((number) => nodes.get(number)!.rpc).join(',')];
+    const through = ['--endpoints', NEWEST.map((number) => cluster.rpc(number)).join(',')];
     const leave = async (number: number): Promise<void> => {
+      const { exited } = cluster.node(number)!;
       expect(await norikv([...through, 'decommission', `n${number}`])).toMatchObject({ code: 0 });
-      expect(await nodes.get(number)!.exited).toMatchObject({ code: 4 });
-      nodes.delete(number);
+      expect(await exited).toMatchObject({ code: 4 });
     };
     await Promise.all(ALL.slice(0, 6).map(leave));
   });
@@ -147,6 +133,6 @@ test('three nodes grow to nine, lose a zone and shrink again', { timeout: 4 * TI
   const counts = await writers.stop();
   const found = await db.getMany(counts.map((_, writer) => `writer ${writer}`));
   expect(found.map((each) => Number(new TextDecoder().decode(each?.value)))).toEqual(counts);
-  const checked = await norikv(['check', '--endpoints', endpoints().join(',')]);
+  const checked = await norikv(['check', '--endpoints', cluster.endpoints.join(',')]);
   expect(checked).toMatchObject({ code: 0, text: expect.stringContaining('EQUAL') });
 });

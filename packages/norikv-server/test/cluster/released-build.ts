@@ -1,14 +1,18 @@
 // Builds the `norikv` command and the Node client of a released commit from the git history, for rolling-upgrade tests.
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, symlinkSync } from 'node:fs';
+import { createHash } from 'node:crypto';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { build, type Plugin } from 'esbuild';
+import { build, version as ESBUILD_VERSION, type Plugin } from 'esbuild';
 import type { NoriClient } from 'norikv-client';
 
 export { hasReleased, RELEASES } from '../../../../scripts/releases.mjs';
 
 const ROOT = fileURLToPath(new URL('../../../../', import.meta.url));
+/** Here the builds find their third-party packages, because the root package depends on all that any package needs. */
+const CACHE = join(ROOT, 'node_modules/.cache/norikv-released');
 
 export interface Release {
   readonly commit: string;
@@ -16,16 +20,37 @@ export interface Release {
   readonly level: number;
 }
 
-/** Builds the command into `dir`, with the currently installed third-party packages. @returns the file to run */
-export const buildReleased = async (commit: string, dir: string): Promise<string> => {
-  const sources = join(dir, 'sources');
-  mkdirSync(sources, { recursive: true });
+/**
+ * Builds the command, which runs with the currently installed third-party packages. All test files and runs share one
+ * build of a commit, until this file or esbuild changes.
+ * @returns the file to run
+ */
+export const buildReleased = async (commit: string): Promise<string> => {
+  const id = execFileSync('git', ['-C', ROOT, 'rev-parse', '--verify', `${commit}^{commit}`], { encoding: 'utf8' });
+  const recipe = readFileSync(fileURLToPath(import.meta.url));
+  const dir = join(CACHE, createHash('sha256').update(id).update(ESBUILD_VERSION).update(recipe).digest('hex'));
+  const binary = join(dir, 'cli.js');
+  if (existsSync(binary)) return binary;
+  mkdirSync(CACHE, { recursive: true });
+  // The sources stay outside node_modules, where esbuild would ignore their tsconfig.json.
+  const [sources, outdir] = [mkdtempSync(join(tmpdir(), 'norikv-released-')), mkdtempSync(`${dir}-`)];
+  try {
+    await bundle(commit, sources, outdir);
+    // The rename publishes the whole build at once. It fails if another process was first.
+    renameSync(outdir, dir);
+  } catch (error) {
+    if (!existsSync(binary)) throw error;
+  } finally {
+    for (const path of [sources, outdir]) rmSync(path, { recursive: true, force: true });
+  }
+  return binary;
+};
+
+const bundle = async (commit: string, sources: string, outdir: string): Promise<void> => {
   const archive = execFileSync('git', ['-C', ROOT, 'archive', commit, 'packages'], { maxBuffer: 1 << 28 });
   execFileSync('tar', ['-x', '-C', sources], { input: archive });
-  // The root package depends on everything that any package needs.
-  symlinkSync(join(ROOT, 'node_modules'), join(dir, 'node_modules'));
   const packages = join(sources, 'packages');
-  const outdir = join(dir, 'build');
+  writeFileSync(join(outdir, 'package.json'), '{ "type": "module" }\n');
   await build({
     entryPoints: {
       cli: join(packages, 'norikv-server/src/cli/main.ts'),
@@ -41,7 +66,6 @@ export const buildReleased = async (commit: string, dir: string): Promise<string
     logLevel: 'error',
     plugins: [ownPackages(packages)],
   });
-  return join(outdir, 'cli.js');
 };
 
 /** The methods that the released clients have too. */

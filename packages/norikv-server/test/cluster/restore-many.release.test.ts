@@ -5,7 +5,7 @@ import { cpSync, mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from 
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { nodeFileSystem, systemClock } from 'nori-io';
-import { eventually, freePorts } from 'nori-testkit';
+import { eventually } from 'nori-testkit';
 import { NoriClient } from 'norikv-client';
 import { expect, onTestFinished, test } from 'vitest';
 import { runs, skipping } from '../../../../test/prerequisites.js';
@@ -17,7 +17,7 @@ import { norikv } from '../cli/norikv.js';
 import { KEY_A, KEY_B } from '../encryption-keys.js';
 import type { NodeProcess, Variables } from '../node-process.js';
 import { launchNode, temporaryDir } from './launch.js';
-import { freeGossipAddress } from './launch-cluster.js';
+import { NO_BALLAST, ServerCluster } from './server-cluster.js';
 import { fetchText } from './worker-nodes.js';
 
 const LONG = { timeout: 400_000 };
@@ -34,9 +34,10 @@ const succeeding = async (args: readonly string[], env: Variables = {}): Promise
 
 /** The nodes of a new cluster, with a data directory each below `dir`. */
 const newCluster = async (members: string, env: Variables = {}) => {
-  const { path: dir, remove } = await temporaryDir();
   const ids = members.split(',').map((member) => member.split(/[=:]/)[0]!);
-  const gossip = await Promise.all(ids.map(() => freeGossipAddress()));
+  const common = [...NO_BALLAST, ...SMALL];
+  const servers = await ServerCluster.create({ nodes: ids.length, plain: true, newPorts: true, args: common });
+  const { dir } = servers;
   const running = new Map<string, NodeProcess>();
   const mounts: string[] = [];
   const kill = async (...killed: string[]): Promise<void> => {
@@ -46,7 +47,6 @@ const newCluster = async (members: string, env: Variables = {}) => {
   onTestFinished(async () => {
     await kill(...running.keys());
     for (const path of mounts) execFileSync('umount', ['-l', path]);
-    await remove();
   }, LONG.timeout);
   const endpoints = (): string[] => [...running.values()].map(({ rpc }) => rpc);
   /** The zone and the workers that each restore has asked for. */
@@ -78,13 +78,9 @@ const newCluster = async (members: string, env: Variables = {}) => {
     },
     async start(...started: string[]): Promise<void> {
       const launch = async (id: string): Promise<void> => {
-        const addresses = ['--gossip-addr', gossip[ids.indexOf(id)]!, '--peer-addr', '127.0.0.1:0'];
-        const joining = ['--join', gossip.join(), '--expect', String(ids.length)];
-        const own = flags.get(id) ?? [];
-        const range = own.includes('--workers') ? await freePorts(6, { consecutive: true }) : undefined;
-        const ports = range === undefined ? [] : ['--worker-ports', `${range[0]}-${range.at(-1)}`];
-        const args = ['--node-id', id, ...addresses, ...joining, ...own, ...ports, ...SMALL];
-        running.set(id, await launchNode(join(dir, id), args));
+        const args = flags.get(id) ?? [];
+        const workers = args.includes('--workers') ? Number(args[args.indexOf('--workers') + 1]) : undefined;
+        running.set(id, await servers.startNode(ids.indexOf(id) + 1, { id, args, workers }));
       };
       await Promise.all(started.map(launch));
     },

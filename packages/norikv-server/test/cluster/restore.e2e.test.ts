@@ -4,6 +4,7 @@ import { chownSync, cpSync, mkdirSync, readdirSync, statSync, writeFileSync } fr
 import { join } from 'node:path';
 import { nodeFileSystem, systemClock } from 'nori-io';
 import { inlineExecutor } from 'nori-lsm';
+import { freePorts } from 'nori-testkit';
 import { Credentials, compareVersions, NoriClient } from 'norikv-client';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { createCa } from '../../src/adapters/pki/certificates.js';
@@ -17,7 +18,7 @@ import type { BackupSource } from '../../src/ports/backup.js';
 import { silentLogger } from '../../src/ports/logger.js';
 import { directoryWith, leafFiles, nodeFiles, ROOT_TOKEN } from '../adapters/support/certs-dir.js';
 import { norikv } from '../cli/norikv.js';
-import { freeGossipAddress, withRetries } from './launch-cluster.js';
+import { withRetries } from './requests.js';
 
 const HOUR_MS = 3_600_000;
 const GROUPS = 3;
@@ -133,7 +134,7 @@ test('a restored node serves alone, is joined by blank nodes, and can then be lo
   await alone.stop('done');
 
   // The blank nodes start first, and one of them has the lowest ID, with which it would propose a new cluster.
-  const gossip = await Promise.all([1, 2, 3].map(() => freeGossipAddress()));
+  const gossip = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
   const member = (number: number, dataDir = join(dir, `n${number}`)) => {
     const flags = { 'data-dir': dataDir, 'gossip-addr': gossip[number - 1]!, join: gossip.join(), expect: '3' };
     return start(`n${number}`, { ...flags, 'max-backup-age-s': '3600' }, 2 * HOUR_MS);

@@ -17,11 +17,10 @@ import type { NoriClient } from 'norikv-client';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { initCaDirectory, writeNodeDirectory } from '../../src/adapters/pki/ca-directory.js';
 import { rotate } from '../../src/adapters/pki/rotation.js';
-import { ENTRY } from '../node-process.js';
+import { ENTRY, NodeProcess } from '../node-process.js';
 import { expectLinearizable, historyOf } from './checker.js';
 import { buildReleased, hasReleased } from './released-build.js';
 import { NO_BALLAST, ServerCluster, textOf, type View } from './server-cluster.js';
-import { ServerProcess } from './server-process.js';
 import { freshValue, type KvClient, Observations, StoreClient } from './store-client.js';
 
 /** The last release without TLS. */
@@ -87,7 +86,7 @@ let dir: string;
 let certs: string;
 let cluster: ServerCluster;
 let load: SwitchableLoad;
-let joiner: ServerProcess | undefined;
+let joiner: NodeProcess | undefined;
 /** The token that the clients of the user `shop` present. */
 let shopToken = '';
 /** Which of keys and values the proxies have seen, and on which links. */
@@ -157,7 +156,7 @@ beforeAll(async () => {
     args: [...NO_BALLAST, '--replication-groups', '4'],
     clientProxies: true,
     // Without the git history, this build runs the plaintext phase too.
-    binary: hasReleased(RELEASE) ? await buildReleased(RELEASE, dir) : undefined,
+    binary: hasReleased(RELEASE) ? await buildReleased(RELEASE) : undefined,
     onBytes: (link, bytes) => {
       proxiedBytes[link] += bytes.length;
       if (bytes.includes(KEY)) seen.add(`${link} key`);
@@ -259,7 +258,7 @@ step('a node that has lost its disk returns under its ID, and knows the users', 
 
 step('a node with the new secrets joins and receives replicas', async () => {
   const certsDir = await writeNodeDirectory(certs, 'n4');
-  joiner = new ServerProcess({ args: [...cluster.argumentsOfNew('n4'), ...NO_BALLAST, '--certs-dir', certsDir] });
+  joiner = new NodeProcess([...cluster.argumentsOfNew('n4'), ...NO_BALLAST, '--certs-dir', certsDir]);
   await Promise.race([joiner.ready, joiner.exited.then((exit) => Promise.reject(new Error(textOf(exit))))]);
   await until(async () => {
     const { stores, replicas } = JSON.parse((await https(1, '/meta/cluster')).body) as View;

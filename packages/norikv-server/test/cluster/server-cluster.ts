@@ -1,21 +1,28 @@
-// A cluster of real processes with a fault proxy on each peer link.
+// Starts clusters of real processes, by default with a fault proxy on each peer link. scripts/golden.sh also runs this
+// file in released commits, so it may load only what all of them have.
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { type FaultLink, FaultProxy, freePort, freePorts } from 'nori-testkit';
+import { join, resolve } from 'node:path';
+import { type FaultLink, FaultProxy, type PortReservation, reservePorts, until } from 'nori-testkit';
 import { NoriClient, type NoriClientOptions } from 'norikv-client';
-import { initCaDirectory, writeNodeDirectory } from '../../src/adapters/pki/ca-directory.js';
-import { PORTS_PER_WORKER } from '../../src/config/workers.js';
-import type { Exit } from '../node-process.js';
+import { afterAll, onTestFinished } from 'vitest';
+import { type Exit, type FaultCommand, LaunchError, NodeProcess, type Variables } from '../node-process.js';
 import { dialledBy } from './handshake.js';
 import { type Credentials, type FetchOptions, httpsFetch } from './https-fetch.js';
-import { type FaultCommand, ServerProcess } from './server-process.js';
 
 const { redirect } = createRequire(import.meta.url)('./child/routes.cjs');
 
 export interface ServerClusterOptions {
+  /** The number of initial members. */
   readonly nodes: number;
+  /**
+   * Runs the nodes as users do, without proxies or injected code, so signals are the only faults. The nodes keep their
+   * whole logs, and may exit without rejecting {@link ServerCluster.broken}.
+   */
+  readonly plain?: boolean;
+  /** Gives a node other client, peer and HTTP ports at each restart. Requires `plain`. */
+  readonly newPorts?: boolean;
   /** Per node. Default: 1. */
   readonly workers?: number;
   /** Secures all ports with TLS, and requires a token. */
@@ -24,6 +31,8 @@ export interface ServerClusterOptions {
   readonly dataDirs?: readonly string[];
   /** Extra arguments for all nodes. */
   readonly args?: readonly string[];
+  /** The first value of {@link ServerCluster.env}. */
+  readonly env?: Variables;
   /** The rate of each node's clocks, by position. Default: 1. */
   readonly clockRates?: readonly number[];
   /** The name of a bug in `child/bugs.mjs` to inject into all nodes. */
@@ -36,6 +45,25 @@ export interface ServerClusterOptions {
   readonly binaryNodes?: readonly number[];
   /** Sees the bytes that pass the proxies. */
   readonly onBytes?: (link: 'peer' | 'client', bytes: Buffer) => void;
+}
+
+/** Applies to one start of a node. */
+export interface StartOptions {
+  /** Default: `n` and the node's number. */
+  readonly id?: string;
+  /** Relative to {@link ServerCluster.dir}. Default: the ID. */
+  readonly dataDir?: string;
+  /** The numbers of the nodes in `--join`. Default: the initial members. */
+  readonly join?: readonly number[];
+  /** Default: `nodes` for an initial member with the default `join`, and otherwise no `--expect`. */
+  readonly expect?: number;
+  /** In place of the cluster's. Requires `plain`. */
+  readonly workers?: number;
+  readonly args?: readonly string[];
+  /** In place of the cluster's. */
+  readonly binary?: string;
+  /** A command that executes the node in its own process. */
+  readonly wrapper?: readonly string[];
 }
 
 /** The response of `/meta/cluster`. */
@@ -56,7 +84,7 @@ interface Ports {
   readonly gossip: number;
   readonly http: number;
   /** A client, a peer and a gossip port for each worker. Empty without workers. */
-  readonly workers: readonly number[];
+  workers: readonly number[];
 }
 
 /** For tests that never fill a disk: saves writing 64 MiB per node. */
@@ -68,9 +96,32 @@ export const SPREAD: readonly string[] = ['--leader-placement', 'spread'];
 const HOST = '127.0.0.1';
 /** Long enough for a bootstrap on a busy or briefly paused machine. */
 const START_MS = 100_000;
+const WORKER_PORTS = ['rpc', 'peer', 'gossip'] as const;
 
+const open = new Set<ServerCluster>();
+afterAll(async () => {
+  await Promise.all([...open].map((cluster) => cluster.close()));
+});
+
+/** Does nothing outside a test, as in `beforeAll`. */
+const afterCurrentTest = (action: () => Promise<void>): void => {
+  try {
+    onTestFinished(action);
+  } catch (error) {
+    if (!/only be called inside a test/.test(String(error))) throw error;
+  }
+};
+
+/**
+ * Test files run side by side, so a cluster shares nothing with others. It has its own directory, and holds a
+ * reservation for each port of its nodes until it is closed, also while the node is down.
+ *
+ * A cluster that is created in a test or in `beforeEach` is closed after that test, even if the test times out during
+ * the start. Any other is closed at the end of the file. Concurrent tests must not create clusters, because vitest
+ * cannot tell which of them is calling.
+ */
 export class ServerCluster {
-  /** From 1. */
+  /** The initial members, from 1. */
   readonly numbers: readonly number[];
   readonly dir: string;
   /** Rejects when a process exits unexpectedly. */
@@ -78,13 +129,16 @@ export class ServerCluster {
   /** How often each node was started, by number. */
   readonly starts: number[] = [];
   /** Extra variables for the processes that start from now on. */
-  env: Readonly<Record<string, string>> = {};
+  env: Variables;
   readonly #options: ServerClusterOptions;
   readonly #ports: Ports[] = [];
+  readonly #reservations: PortReservation[] = [];
   readonly #proxies: FaultProxy[] = [];
   readonly #clientProxies: FaultProxy[] = [];
-  readonly #nodes = new Map<number, ServerProcess>();
-  readonly #expectedExits = new Set<ServerProcess>();
+  readonly #nodes = new Map<number, NodeProcess>();
+  /** Also those whose number a later process has taken. */
+  readonly #processes = new Set<NodeProcess>();
+  readonly #expectedExits = new Set<NodeProcess>();
   readonly #clients: NoriClient[] = [];
   /** The nodes that run this build instead of `options.binary`, and their extra arguments. */
   readonly #upgraded = new Map<number, readonly string[]>();
@@ -96,45 +150,81 @@ export class ServerCluster {
   #endRedirect: (() => void) | undefined;
   #credentials: Credentials | undefined;
   #closed = false;
+  #closing: Promise<void> | undefined;
   #rejectBroken!: (error: Error) => void;
 
   private constructor(options: ServerClusterOptions, dir: string) {
     this.#options = options;
     this.numbers = Array.from({ length: options.nodes }, (_, i) => i + 1);
     this.dir = dir;
+    this.env = options.env ?? {};
     this.broken = new Promise((_, reject) => {
       this.#rejectBroken = reject;
     });
     this.broken.catch(() => {});
   }
 
+  /** Resolves when all initial members serve. */
   static async start(options: ServerClusterOptions): Promise<ServerCluster> {
+    const cluster = await ServerCluster.create(options);
+    await cluster.#closeOnFailure(cluster.#startAll());
+    return cluster;
+  }
+
+  /** Starts no node, for tests that prepare directories or call {@link ServerCluster.startNode} with options. */
+  static async create(options: ServerClusterOptions): Promise<ServerCluster> {
+    const { plain, newPorts, clientProxies, clockRates, bug, onBytes } = options;
+    if (plain && (clientProxies || clockRates || bug || onBytes)) throw new Error('A plain cluster has no faults');
+    if (newPorts && !plain) throw new Error('newPorts requires plain');
     const cluster = new ServerCluster(options, await mkdtemp(join(tmpdir(), 'norikv-cluster-')));
-    const tap = (link: 'peer' | 'client') => options.onBytes?.bind(undefined, link);
+    open.add(cluster);
+    afterCurrentTest(() => cluster.close());
+    await cluster.#closeOnFailure(cluster.#prepare());
+    return cluster;
+  }
+
+  async #closeOnFailure(work: Promise<void>): Promise<void> {
     try {
-      for (const number of cluster.numbers) {
-        cluster.#ports[number] = {
-          rpc: await freePort(),
-          peer: await freePort(),
-          gossip: await freePort(),
-          http: await freePort(),
-          workers:
-            cluster.workers > 1 ? await freePorts(cluster.workers * PORTS_PER_WORKER, { consecutive: true }) : [],
-        };
-        cluster.#proxies[number] = await FaultProxy.open({ senderOf: dialledBy, onBytes: tap('peer') });
-        cluster.#proxies[number].target = `${HOST}:${cluster.#ports[number].peer}`;
-        if (options.clientProxies !== true) continue;
-        cluster.#clientProxies[number] = await FaultProxy.open({ onBytes: tap('client') });
-        cluster.#clientProxies[number].target = `${HOST}:${cluster.#ports[number].rpc}`;
-      }
-      if (options.tls) await cluster.#createCredentials();
-      if (options.tls || cluster.workers > 1) await cluster.#openRoutes();
-      await cluster.#startAll();
+      await work;
     } catch (error) {
-      await cluster.close();
+      await this.close();
       throw error;
     }
-    return cluster;
+  }
+
+  async #prepare(): Promise<void> {
+    const { plain, tls, clientProxies, onBytes } = this.#options;
+    for (const number of this.numbers) await this.#assignPorts(number, this.workers);
+    if (tls) await this.#createCredentials();
+    if (plain) return;
+    const tap = (link: 'peer' | 'client') => onBytes?.bind(undefined, link);
+    for (const number of this.numbers) {
+      this.#proxies[number] = await FaultProxy.open({ senderOf: dialledBy, onBytes: tap('peer') });
+      this.#proxies[number].target = this.peer(number);
+      if (clientProxies !== true) continue;
+      this.#clientProxies[number] = await FaultProxy.open({ onBytes: tap('client') });
+      this.#clientProxies[number].target = `${HOST}:${this.#ports[number]!.rpc}`;
+    }
+    if (tls || this.workers > 1) await this.#openRoutes();
+  }
+
+  async #reserve(count: number, consecutive = false): Promise<readonly number[]> {
+    const reservation = await reservePorts(count, { consecutive });
+    if (this.#closed) reservation.release();
+    else this.#reservations.push(reservation);
+    return reservation.ports;
+  }
+
+  /** Reserves the ports that the node lacks for its next start. */
+  async #assignPorts(number: number, workers: number): Promise<void> {
+    const old = this.#ports[number];
+    if (old === undefined || (this.#options.newPorts && this.starts[number] !== undefined)) {
+      const [rpc, peer, http] = (await this.#reserve(3)) as [number, number, number];
+      const gossip = old?.gossip ?? (await this.#reserve(1))[0]!;
+      this.#ports[number] = { rpc, peer, http, gossip, workers: old?.workers ?? [] };
+    }
+    const [ports, count] = [this.#ports[number]!, workers * WORKER_PORTS.length];
+    if (workers > 1 && ports.workers.length < count) ports.workers = await this.#reserve(count, true);
   }
 
   get workers(): number {
@@ -142,6 +232,8 @@ export class ServerCluster {
   }
 
   async #createCredentials(): Promise<void> {
+    // The oldest releases lack this module.
+    const { initCaDirectory, writeNodeDirectory } = await import('../../src/adapters/pki/ca-directory.js');
     const certs = join(this.dir, 'certs');
     await initCaDirectory(certs);
     for (const number of this.numbers) await writeNodeDirectory(certs, `n${number}`);
@@ -149,8 +241,9 @@ export class ServerCluster {
     this.#credentials = { tls: { ca }, token: token.trim() };
   }
 
-  #workerPorts(number: number, kind: 'rpc' | 'peer' | 'gossip'): number[] {
-    return this.#ports[number]!.workers.filter((_, at) => ['rpc', 'peer', 'gossip'][at % PORTS_PER_WORKER] === kind);
+  /** One port of each of a node's workers. */
+  workerPorts(number: number, kind: (typeof WORKER_PORTS)[number]): number[] {
+    return this.#ports[number]!.workers.filter((_, at) => WORKER_PORTS[at % WORKER_PORTS.length] === kind);
   }
 
   /** Makes all connections between two nodes, and those of this process to a node's workers, share one link. */
@@ -167,11 +260,10 @@ export class ServerCluster {
       const routes = (this.#routes[from] = { [portOf(this.#proxies[from]!)]: this.#ports[from]!.peer });
       for (const to of this.others(from)) {
         routes[portOf(this.#proxies[to]!)] = await proxyOf(this.#ports[to]!.peer, this.link(from, to));
-        for (const port of this.#workerPorts(to, 'peer')) routes[port] = await proxyOf(port, this.link(from, to));
+        for (const port of this.workerPorts(to, 'peer')) routes[port] = await proxyOf(port, this.link(from, to));
       }
       if (this.#options.clientProxies !== true) continue;
-      for (const port of this.#workerPorts(from, 'rpc'))
-        clientRoutes[port] = await proxyOf(port, this.clientLink(from));
+      for (const port of this.workerPorts(from, 'rpc')) clientRoutes[port] = await proxyOf(port, this.clientLink(from));
     }
     this.#endRedirect = redirect(clientRoutes);
   }
@@ -204,25 +296,31 @@ export class ServerCluster {
     }
   }
 
-  #arguments(number: number): string[] {
-    const { rpc, peer, gossip, http, workers } = this.#ports[number]!;
-    const dataDir = this.#options.dataDirs?.[number - 1] ?? join(this.dir, `n${number}`);
-    const all = this.numbers.map((each) => `${HOST}:${this.#ports[each]!.gossip}`);
+  #arguments(number: number, options: StartOptions): string[] {
+    const { rpc, peer, gossip, http, workers: range } = this.#ports[number]!;
+    const { id = `n${number}`, join: seeds = this.numbers, args = [] } = options;
+    const { dataDir = this.#options.dataDirs?.[number - 1] ?? id } = options;
+    const { expect = options.join === undefined && this.numbers.includes(number) ? seeds.length : undefined } = options;
+    // The oldest releases have no --workers.
+    const { workers = this.workers > 1 ? this.workers : undefined } = options;
+    const proxy = this.#proxies[number];
     return [
-      ...['--node-id', `n${number}`, '--data-dir', dataDir, '--log-format', 'json'],
-      ...['--rpc-addr', `${HOST}:${rpc}`, '--http-addr', `${HOST}:${http}`, '--gossip-addr', `${HOST}:${gossip}`],
-      ...['--peer-addr', `${HOST}:${peer}`, '--peer-advertise', this.#proxies[number]!.address],
-      ...['--rpc-advertise', this.rpc(number)],
-      ...['--join', all.join(','), '--expect', String(all.length)],
-      ...(this.workers > 1
-        ? ['--workers', `${this.workers}`, '--worker-ports', `${workers[0]}-${workers.at(-1)}`]
-        : []),
+      ...['--node-id', id, '--data-dir', resolve(this.dir, dataDir)],
+      ...['--rpc-addr', `${HOST}:${rpc}`, '--http-addr', `${HOST}:${http}`],
+      ...['--peer-addr', `${HOST}:${peer}`, '--gossip-addr', `${HOST}:${gossip}`],
+      ...(this.#options.plain ? [] : ['--log-format', 'json']),
+      ...(proxy === undefined ? [] : ['--peer-advertise', proxy.address, '--rpc-advertise', this.rpc(number)]),
+      ...(seeds.length === 0 ? [] : ['--join', seeds.map((seed) => this.gossip(seed)).join()]),
+      ...(expect === undefined ? [] : ['--expect', String(expect)]),
+      ...(workers === undefined ? [] : ['--workers', String(workers)]),
+      ...(range.length === 0 ? [] : ['--worker-ports', `${range[0]}-${range.at(-1)}`]),
       ...(this.#options.args ?? []),
       ...(this.#upgraded.get(number) ?? []),
+      ...args,
     ];
   }
 
-  /** The arguments of an additional node that joins the cluster. */
+  /** The arguments of an additional node whose process the caller manages. It cannot restart on the same ports. */
   argumentsOfNew(nodeId: string): string[] {
     const any = `${HOST}:0`;
     return [
@@ -233,24 +331,23 @@ export class ServerCluster {
   }
 
   /** Starts a node's process without waiting until it serves. */
-  launch(number: number): ServerProcess {
+  launch(number: number, options: StartOptions = {}): NodeProcess {
     if (this.#closed) throw new Error('The cluster is closed');
-    const { clockRates = [], bug, binary, binaryNodes = this.numbers } = this.#options;
+    const { plain, clockRates = [], bug, binary, binaryNodes = this.numbers } = this.#options;
     const rate = clockRates[number - 1];
-    const node = new ServerProcess({
-      args: this.#arguments(number),
+    const node = new NodeProcess(this.#arguments(number, options), {
       env: { ...this.envOf(number), ...this.env },
-      binary: this.#upgraded.has(number) || !binaryNodes.includes(number) ? undefined : binary,
-      ...(rate === undefined ? {} : { clock: { rate } }),
-      ...(bug === undefined ? {} : { bug }),
+      binary: options.binary ?? (this.#upgraded.has(number) || !binaryNodes.includes(number) ? undefined : binary),
+      wrapper: options.wrapper,
+      faults: plain ? undefined : { clock: rate === undefined ? undefined : { rate }, bug },
     });
     this.#nodes.set(number, node);
+    this.#processes.add(node);
     this.starts[number] = (this.starts[number] ?? 0) + 1;
     const blocked = this.#blocked.get(number);
     if (blocked !== undefined) void node.inject({ block: [...blocked] });
     const exited = (who: string, details: string): void => {
-      // A node with an injected bug may detect it and exit.
-      if (this.#closed || this.#expectedExits.has(node) || bug !== undefined) return;
+      if (plain || this.#mayExit(node)) return;
       this.#rejectBroken(new Error(`${who} exited unexpectedly: ${details}`));
     };
     node.onWorkerExit = () => {
@@ -259,15 +356,28 @@ export class ServerCluster {
     };
     void node.exited.then((exit) => {
       if (this.#nodes.get(number) === node) this.#nodes.delete(number);
+      this.#processes.delete(node);
       exited(`Node ${number}`, textOf(exit));
     });
     return node;
   }
 
-  /** Resolves when the node serves. */
-  async startNode(number: number): Promise<void> {
-    const node = this.launch(number);
-    await Promise.race([node.ready, this.broken, node.exited]);
+  /** A node with an injected bug may detect it and exit. */
+  #mayExit(node: NodeProcess): boolean {
+    return this.#closed || this.#expectedExits.has(node) || this.#options.bug !== undefined;
+  }
+
+  /**
+   * Resolves when the node serves. A number above `nodes` adds a node, which has no proxies and no certificate.
+   * @throws LaunchError if it exits first, unless that is expected
+   */
+  async startNode(number: number, options: StartOptions = {}): Promise<NodeProcess> {
+    // Behind proxies the ports never change, and a concurrent fault must find the process at once.
+    if (this.#proxies[number] === undefined) await this.#assignPorts(number, options.workers ?? this.workers);
+    const node = this.launch(number, options);
+    const exit = await Promise.race([node.ready, this.broken, node.exited]);
+    if (exit !== undefined && !this.#mayExit(node)) throw new LaunchError(exit.code, exit.log);
+    return node;
   }
 
   /** Stops a node with SIGTERM and restarts it with this build, and with extra arguments. */
@@ -284,15 +394,29 @@ export class ServerCluster {
 
   async #stopAndStart(number: number): Promise<void> {
     const node = this.expectExit(number);
-    if (node === undefined) return this.startNode(number);
-    node.signal('SIGTERM');
-    const exit = await node.exited;
-    if (exit.code !== 0) throw new Error(`Node ${number} did not stop cleanly: ${textOf(exit)}`);
+    node?.signal('SIGTERM');
+    const exit = await node?.exited;
+    if (exit !== undefined && exit.code !== 0) throw new Error(`Node ${number} did not stop cleanly: ${textOf(exit)}`);
     await this.startNode(number);
   }
 
-  node(number: number): ServerProcess | undefined {
+  node(number: number): NodeProcess | undefined {
     return this.#nodes.get(number);
+  }
+
+  /** The numbers of the nodes that have a process, in ascending order. */
+  get runningNumbers(): number[] {
+    return [...this.#nodes.keys()].sort((a, b) => a - b);
+  }
+
+  /** Their processes. */
+  get running(): NodeProcess[] {
+    return this.runningNumbers.map((number) => this.#nodes.get(number)!);
+  }
+
+  /** Their client addresses. */
+  get endpoints(): string[] {
+    return this.runningNumbers.map((number) => this.rpc(number));
   }
 
   /** SIGKILL. */
@@ -304,7 +428,7 @@ export class ServerCluster {
   }
 
   /** Allows the node's process to exit without rejecting `broken`. */
-  expectExit(number: number): ServerProcess | undefined {
+  expectExit(number: number): NodeProcess | undefined {
     const node = this.#nodes.get(number);
     if (node !== undefined) this.#expectedExits.add(node);
     return node;
@@ -347,7 +471,7 @@ export class ServerCluster {
       ] as const) {
         const ports = this.#blocked.get(from) ?? new Set<number>();
         this.#blocked.set(from, ports);
-        for (const port of [this.#ports[to]!.gossip, ...this.#workerPorts(to, 'gossip')]) {
+        for (const port of [this.#ports[to]!.gossip, ...this.workerPorts(to, 'gossip')]) {
           if (isCut) ports.add(port);
           else ports.delete(port);
         }
@@ -441,19 +565,36 @@ export class ServerCluster {
     return Number(line.slice(series.length));
   }
 
+  /** Polls a condition, for which an error counts as false. After a timeout it reports the logs of all nodes. */
+  until(what: string, holds: () => Promise<boolean>, timeoutMs: number): Promise<void> {
+    const describe = (): string => `${what}\n${this.logs()}`;
+    return until(() => holds().catch(() => false), { timeoutMs, intervalMs: 100, describe });
+  }
+
   /** The recent logs of all nodes, for failure messages. */
   logs(): string {
-    return this.numbers
+    return [...new Set([...this.numbers, ...this.runningNumbers])]
       .map((number) => `--- n${number}\n${this.#nodes.get(number)?.log ?? 'is not running'}`)
       .join('\n');
   }
 
-  async close(): Promise<void> {
+  /** Idempotent. */
+  close(): Promise<void> {
+    this.#closing ??= this.#close();
+    return this.#closing;
+  }
+
+  async #close(): Promise<void> {
     this.#closed = true;
-    await Promise.all(this.#clients.map((client) => client.close()));
-    await Promise.all([...this.#nodes.values()].map((node) => node.kill()));
+    open.delete(this);
+    try {
+      await Promise.all(this.#clients.map((client) => client.close()));
+    } finally {
+      await Promise.all([...this.#processes].map((node) => node.destroy()));
+    }
     this.#endRedirect?.();
     await Promise.all([...this.#proxies, ...this.#clientProxies, ...this.#routeProxies].map((proxy) => proxy?.close()));
+    for (const reservation of this.#reservations) reservation.release();
     await rm(this.dir, { recursive: true, force: true });
   }
 }

@@ -1,13 +1,10 @@
 // The shortest check of the whole product: three processes with default settings, used through the command line.
-import { join } from 'node:path';
 import { eventually } from 'nori-testkit';
 import { loadKeyHasher } from 'norikv-protocol';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { norikv } from '../cli/norikv.js';
-import type { View } from '../cluster/server-cluster.js';
-import { NodeProcess } from '../node-process.js';
-import { temporaryDir } from './launch.js';
-import { clusterArguments, planCluster } from './launch-cluster.js';
+import type { NodeProcess } from '../node-process.js';
+import { ServerCluster, type View } from './server-cluster.js';
 
 /** Runs a command that must succeed, and returns its output. */
 const run = async (nodes: readonly NodeProcess[], ...args: string[]): Promise<string> => {
@@ -24,21 +21,10 @@ const leaderOf = async ({ http }: NodeProcess, key: string): Promise<number> => 
 };
 
 test('a cluster serves while a node is killed, and the node catches up after its restart', async () => {
-  const dir = await temporaryDir();
-  const plan = await planCluster(dir.path, 3);
-  const started: NodeProcess[] = [];
-  onTestFinished(async () => {
-    await Promise.all(started.map((node) => node.kill()));
-    await dir.remove();
-  });
-  const start = async (number: number): Promise<NodeProcess> => {
-    const node = await NodeProcess.start(join(dir.path, `n${number}`), clusterArguments(plan, number));
-    started.push(node);
-    return node;
-  };
+  const cluster = await ServerCluster.start({ nodes: 3, plain: true, newPorts: true });
+  const nodes = cluster.running;
 
   // Both keys have one hash tag, so the node that is killed leads them.
-  const nodes = await Promise.all([1, 2, 3].map(start));
   expect(await run([nodes[0]!], 'put', '{smoke}before', 'one')).toMatch(/^OK /);
   expect(await run([nodes[1]!], 'get', '{smoke}before')).toBe('one\n');
 
@@ -49,7 +35,7 @@ test('a cluster serves while a node is killed, and the node catches up after its
   expect(await run(nodes, 'put', '{smoke}during', 'two')).toMatch(/^OK /);
   expect(await run(nodes, 'scan', '--prefix', '{smoke}')).toBe('{smoke}before\tone\n{smoke}during\ttwo\n');
 
-  const restarted = await start(leader);
+  const restarted = await cluster.startNode(leader);
   expect(await run([restarted], 'get', '{smoke}during')).toBe('two\n');
   // A node serves a stale_ok read from its own replica.
   const readLocally = async (key: string): Promise<string> =>

@@ -7,7 +7,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { WebSocket } from 'ws';
 import type { NodeProcess } from '../node-process.js';
 import { launchNode, temporaryDir } from './launch.js';
-import { launchMember, planCluster } from './launch-cluster.js';
+import { NO_BALLAST, ServerCluster } from './server-cluster.js';
 
 const KILLED_AFTER_MS = 10_000;
 const VALUE = new Uint8Array(16 * 1024).map((_, i) => (i * 31) ^ (i >> 3));
@@ -75,9 +75,8 @@ test('a node under load stops in time', { timeout: 60_000 }, async () => {
 test('a node stops in time with writes in flight after its peers have died', {
   timeout: 90_000,
 }, async () => {
-  const plan = await planCluster(dir.path, 3);
-  nodes = await Promise.all([1, 2, 3].map((number) => launchMember(plan, number)));
-  const [first, ...others] = nodes as [NodeProcess, ...NodeProcess[]];
+  const cluster = await ServerCluster.start({ nodes: 3, plain: true, args: NO_BALLAST });
+  const [first, ...others] = cluster.running as [NodeProcess, ...NodeProcess[]];
   await occupy(first);
   await load(first, 64);
   await sleep(3_000);

@@ -8,7 +8,6 @@ import { expect } from 'vitest';
 import { norikv } from '../cli/norikv.js';
 import { filesWith, idOf, KEY_A, KEY_B } from '../encryption-keys.js';
 import { NodeProcess } from '../node-process.js';
-import { ServerProcess } from './server-process.js';
 import { type ReleasedCluster, startReleased, testWith, untilReady } from './upgrade-under-load.js';
 
 const COMMIT = '5b7106a6';
@@ -49,7 +48,7 @@ const encryptAndRotate = async ({ one, released, binary }: ReleasedCluster): Pro
     await roll([]);
     await roll([KEY_A]);
     await expect.poll(status, WAIT).toContain('All data of the cluster is encrypted at rest.');
-    const newcomer = await new ServerProcess({ args: one.argumentsOfNew('old'), binary }).exited;
+    const newcomer = await new NodeProcess(one.argumentsOfNew('old'), { binary }).exited;
     expect(newcomer).toMatchObject({ code: 4, log: expect.stringContaining('node old has no encryption key') });
     expect(await filesWith(nodeFileSystem, one.dir, MARKER)).toEqual([]);
 

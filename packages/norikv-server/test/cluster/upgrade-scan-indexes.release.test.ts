@@ -1,6 +1,5 @@
 // Scan indexes across an upgrade from the last release without them, a rollback and a second upgrade.
-import { copyFile, mkdtemp, readdir, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { copyFile, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
 import { buildReleased } from './released-build.js';
@@ -100,9 +99,7 @@ const upgradeAndRollBack = async (one: ServerCluster): Promise<void> => {
 };
 
 testWith(COMMIT)(`data of ${COMMIT} gets scan indexes, and survives a rollback`, { timeout: 300_000 }, async () => {
-  const dir = await mkdtemp(join(tmpdir(), 'norikv-released-'));
-  onTestFinished(() => rm(dir, { recursive: true, force: true }));
-  const binary = await buildReleased(COMMIT, dir);
+  const binary = await buildReleased(COMMIT);
   const one = await ServerCluster.start({ nodes: 1, binary, args: [...NO_BALLAST, '--block-cache-mb', '2'] });
   onTestFinished(() => one.close());
   await Promise.race([upgradeAndRollBack(one), one.broken]);

@@ -1,9 +1,3 @@
-// A cluster of a released build is upgraded node by node under load. Clients notice nothing, no data is lost, and
-// new formats are written only once all nodes can read them. A release of level 3 can be rolled back to until the
-// cluster has a user. Transactions and watches are refused while a node without them remains, and work otherwise.
-// While the feature level is held, the whole cluster can return to any release.
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Rng, seedFromEnv, sleep } from 'nori-testkit';
 import { expect, onTestFinished, test } from 'vitest';
@@ -21,10 +15,10 @@ import { testConfig } from '../../src/testing/test-config.js';
 import type { NodeHost } from '../../src/wiring/node-host.js';
 import { systemHost } from '../../src/wiring/system-host.js';
 import { add } from '../domain/users/samples.js';
+import { NodeProcess } from '../node-process.js';
 import { Load } from './load.js';
 import { buildReleased, connectReleased, hasReleased, type Release, type ReleasedClient } from './released-build.js';
 import { ServerCluster, textOf } from './server-cluster.js';
-import { ServerProcess } from './server-process.js';
 import { UpgradeFeatures } from './upgrade-features.js';
 
 const LEVEL = 'cluster_feature_level';
@@ -68,9 +62,7 @@ export interface ReleasedCluster {
 }
 
 export const startReleased = async (commit: string): Promise<ReleasedCluster> => {
-  const dir = await mkdtemp(join(tmpdir(), 'norikv-released-'));
-  onTestFinished(() => rm(dir, { recursive: true, force: true }));
-  const binary = await buildReleased(commit, dir);
+  const binary = await buildReleased(commit);
   const one = await ServerCluster.start({ nodes: 3, clientProxies: true, binary });
   onTestFinished(() => one.close());
   const released = await connectReleased(
@@ -224,7 +216,7 @@ export const untilReady = async (one: ServerCluster, number: number): Promise<vo
 
 /** A node of the released build cannot read the new formats, so it must not join. */
 const expectRefused = async (one: ServerCluster, binary: string): Promise<void> => {
-  const node = new ServerProcess({ args: one.argumentsOfNew('old'), binary });
+  const node = new NodeProcess(one.argumentsOfNew('old'), { binary });
   const exit = await node.exited;
   expect(exit.code, textOf(exit)).not.toBe(0);
   expect(exit.log).toContain('Start it with the version that the other nodes run');

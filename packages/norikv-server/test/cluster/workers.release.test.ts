@@ -3,31 +3,28 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { freePorts } from 'nori-testkit';
 import { NoriClient } from 'norikv-client';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { lacking } from '../../../../test/prerequisites.js';
 import { norikv } from '../cli/norikv.js';
-import { NodeProcess } from '../node-process.js';
-import { temporaryDir } from './launch.js';
 import { buildReleased, hasReleased } from './released-build.js';
+import { NO_BALLAST, ServerCluster } from './server-cluster.js';
 
 const RELEASE = 'b23aef0';
 const GROUPS = 12;
 const CALLERS = 8;
-const WORKER_PORTS = 9;
 const WAIT = { timeout: 120_000, interval: 1000 };
 const [FOUNDERS, ALL] = [3, 4].map((length) => Array.from({ length }, (_, at) => `n${at + 1}`));
 
-let dir: Awaited<ReturnType<typeof temporaryDir>>;
+let cluster: ServerCluster;
 let client: NoriClient;
-const firstPorts = {};
 const nodes = {};
 
-const addressOf = (id, offset) => `127.0.0.1:${firstPorts[id] + offset}`;
-const inDir = (...names) => join(dir.path, ...names);
+const numberOf = (id) => Number(id.slice(1));
+const addressOf = (id) => cluster.rpc(numberOf(id));
+const inDir = (...names) => join(cluster.dir, ...names);
 const run = (args, ids = FOUNDERS) =>
-  norikv([...args, '--endpoints', ids.map((id) => addressOf(id, 0)).join()], {
+  norikv([...args, '--endpoints', ids.map(addressOf).join()], {
     env: { NORIKV_CERTS_DIR: inDir('certs'), NORIKV_TOKEN_FILE: inDir('certs', 'root.token') },
   });
 const succeed = async (...given) => {
@@ -37,16 +34,10 @@ const succeed = async (...given) => {
 };
 
 /** @param workers undefined for the release, which has no such flag */
-const start = async (id, workers, { binary, dataDir = inDir(id), seeds = FOUNDERS } = {}) => {
-  const range = `${firstPorts[id] + 4}-${firstPorts[id] + 3 + WORKER_PORTS}`;
-  const flags = [
-    ...['rpc', 'peer', 'gossip', 'http'].flatMap((name, at) => [`--${name}-addr`, addressOf(id, at)]),
-    ...['--node-id', id, '--certs-dir', inDir('certs', id), '--ballast-mb', '0', '--memory-budget', '1200MiB'],
-    ...['--join', seeds.map((seed) => addressOf(seed, 2)).join(), '--expect', String(seeds.length)],
-    ...['--replication-groups', String(GROUPS)],
-    ...(workers === undefined ? [] : ['--workers', String(workers), '--worker-ports', range]),
-  ];
-  nodes[id] = await NodeProcess.start(dataDir, flags, { binary });
+const start = async (id, workers, { seeds = FOUNDERS, ...options } = {}) => {
+  const joining = { join: seeds.map(numberOf), expect: seeds.length };
+  const args = ['--certs-dir', inDir('certs', id)];
+  nodes[id] = await cluster.startNode(numberOf(id), { ...joining, workers, args, ...options });
 };
 
 const restart = async (id, workers) => {
@@ -71,7 +62,7 @@ const balanced = (ids, workers) => {
 
 const connect = (ids) =>
   NoriClient.connect({
-    endpoints: ids.map((id) => addressOf(id, 0)),
+    endpoints: ids.map(addressOf),
     tls: { ca: readFileSync(inDir('certs', 'ca.crt'), 'utf8') },
     token: readFileSync(inDir('certs', 'root.token'), 'utf8').trim(),
     timeoutMs: 60_000,
@@ -107,13 +98,11 @@ const lacksHistory = lacking(hasReleased(RELEASE), 'fetch the full git history')
 
 describe.skipIf(lacksHistory)('a cluster with workers', { timeout: 400_000, sequential: true }, () => {
   beforeAll(async () => {
-    dir = await temporaryDir();
+    const args = [...NO_BALLAST, '--memory-budget', '1200MiB', '--replication-groups', String(GROUPS)];
+    cluster = await ServerCluster.create({ nodes: FOUNDERS.length, plain: true, args });
     await norikv(['cert', 'init', '--certs-dir', inDir('certs')]);
-    for (const id of ALL) {
-      [firstPorts[id]] = await freePorts(4 + WORKER_PORTS, { consecutive: true });
-      await norikv(['cert', 'node', id, '127.0.0.1', '--certs-dir', inDir('certs')]);
-    }
-    const binary = await buildReleased(RELEASE, inDir('release'));
+    for (const id of ALL) await norikv(['cert', 'node', id, '127.0.0.1', '--certs-dir', inDir('certs')]);
+    const binary = await buildReleased(RELEASE);
     await Promise.all(FOUNDERS.map((id) => start(id, undefined, { binary })));
     client = await connect(FOUNDERS);
     load.callers = load.written.map((_, caller) => call(caller).catch((error) => load.failures.push(error)));
@@ -122,8 +111,7 @@ describe.skipIf(lacksHistory)('a cluster with workers', { timeout: 400_000, sequ
   afterAll(async () => {
     load.isOver = true;
     await client?.close();
-    await Promise.all(Object.values(nodes).map((node) => node.kill()));
-    await dir.remove();
+    await cluster?.close();
   });
 
   test('gets its workers when the last node is upgraded', async () => {

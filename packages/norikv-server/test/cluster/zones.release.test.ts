@@ -7,7 +7,8 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { ClusterSnapshot } from '../../src/ports/kv.js';
 import { ENTRY, type NodeProcess } from '../node-process.js';
 import { launchNode, temporaryDir } from './launch.js';
-import { launchMember, planCluster, withRetries } from './launch-cluster.js';
+import { withRetries } from './requests.js';
+import { NO_BALLAST, ServerCluster } from './server-cluster.js';
 
 const KEYS = Array.from({ length: 240 }, (_, i) => `key ${i}`);
 /** Allows for a slow machine. */
@@ -31,8 +32,8 @@ test('six nodes in three zones serve every key after one zone is killed', { time
   onTestFinished,
 }) => {
   const zones = [...'abcabc'];
-  const plan = await planCluster(dir.path, zones.length);
-  nodes = await Promise.all(zones.map((zone, at) => launchMember(plan, at + 1, ['--zone', zone])));
+  const cluster = await ServerCluster.create({ nodes: zones.length, plain: true, args: NO_BALLAST });
+  nodes = await Promise.all(zones.map((zone, at) => cluster.startNode(at + 1, { args: ['--zone', zone] })));
   await expect.poll(async () => (await view()).stores.length, WAIT).toBe(6);
   const { replicas } = await view();
   const zonesOfShard = (shard: number) => replicas.slice(3 * shard, 3 * shard + 3).map((store) => zones[store - 1]);

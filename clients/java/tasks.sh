@@ -40,6 +40,8 @@ compile_into() {
 
 build() {
   is_current compiled || compile_client
+  # A test may be running the driver.
+  if [ -f target/driver.args ] && [ -z "$(find target/compiled test -newer target/driver.args)" ]; then return; fi
   compile_into driver test/ConformanceDriver.java test/CoordinationRequests.java test/ViewSteps.java
   classes="clients/java/target/driver:clients/java/target/classes:$(cat target/classpath)"
   echo "$quick -cp \"$classes\" ConformanceDriver" >target/driver.args
@@ -48,11 +50,11 @@ build() {
 # Runs the class $1 with the other arguments.
 run_tests() {
   is_current compiled || compile_client
-  compile_into test test/*.java
-  printf '127.0.0.1 localhost headless_service.test\n127.0.0.2 headless_service.test\n' >target/hosts
+  compile_into "test-$1" test/*.java
+  printf '127.0.0.1 localhost headless_service.test\n127.0.0.2 headless_service.test\n' >"target/test-$1/hosts"
   # shellcheck disable=SC2086 # several options
-  java $quick -Djdk.net.hosts.file=target/hosts -Dprotobuf4=target/protobuf-java.jar \
-    -cp "target/test:target/classes:$(cat target/classpath)" "$@"
+  java $quick -Djdk.net.hosts.file="target/test-$1/hosts" -Dprotobuf4=target/protobuf-java.jar \
+    -cp "target/test-$1:target/classes:$(cat target/classpath)" "$@"
 }
 
 run_program() {

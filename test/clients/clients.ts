@@ -1,6 +1,10 @@
 // The SDKs under test: the toolchain that each needs, and how its conformance driver is built and started.
 import { execFile } from 'node:child_process';
+import { mkdirSync } from 'node:fs';
+import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { type DirectoryLock, nodeFileSystem } from '../../packages/nori-io/src/index.js';
+import { until } from '../../packages/nori-testkit/src/index.js';
 // @ts-expect-error a script without declarations
 import { TOOLCHAINS } from '../../scripts/toolchains.mjs';
 import { runs } from '../prerequisites.js';
@@ -39,6 +43,22 @@ export interface TestedClient {
 /** For a build or a run of unit tests, which may first download and compile all dependencies. */
 export const TASK_TIMEOUT_MS = 600_000;
 
+/** Test files run side by side, and two builds of one SDK would write the same files. */
+const exclusively = async <T>(id: string, build: () => Promise<T>): Promise<T> => {
+  const dir = join(root, 'node_modules/.cache/sdk-builds');
+  mkdirSync(dir, { recursive: true });
+  let lock: DirectoryLock | undefined;
+  const acquire = async (): Promise<boolean> => {
+    lock = await nodeFileSystem.lock(join(dir, id)).catch((error) => {
+      if (error.code !== 'IO_LOCKED') throw error;
+      return undefined;
+    });
+    return lock !== undefined;
+  };
+  await until(acquire, { timeoutMs: TASK_TIMEOUT_MS, intervalMs: 200, describe: () => `the build of ${id} ends` });
+  return build().finally(() => lock!.release());
+};
+
 const toolchain = (id: string): Toolchain => {
   const { isUsable, remedy } = TOOLCHAINS[id] as Pick<Toolchain, 'isUsable' | 'remedy'>;
   const folder = `clients/${id}`;
@@ -53,13 +73,15 @@ const toolchain = (id: string): Toolchain => {
     }
   };
   let built = process.env.NORI_PREPARED === '1' ? Promise.resolve('') : undefined;
+  const build = () => (built ??= exclusively(id, () => run('build')));
+  // Each task would build what it lacks, but without the lock.
   return {
     folder,
     isUsable,
     remedy,
-    build: () => (built ??= run('build')),
-    test: () => run('test'),
-    run: (file) => run('run', file),
+    build,
+    test: () => build().then(() => run('test')),
+    run: (file) => build().then(() => run('run', file)),
   };
 };
 

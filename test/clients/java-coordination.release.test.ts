@@ -17,6 +17,7 @@ test.skipIf(java === undefined || lacking(java.isUsable(), java.remedy))(
   'Java: expiry events, keepTtl, locks and views work on real nodes',
   { timeout: TASK_TIMEOUT_MS },
   async () => {
+    await java!.build();
     const dir = mkdtempSync(join(tmpdir(), 'nori-java-'));
     onTestFinished(() => rmSync(dir, { recursive: true, force: true }));
     const held = await NodeProcess.start(dir, ['--hold-feature-level', '7']);

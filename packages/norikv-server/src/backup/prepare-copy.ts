@@ -4,7 +4,7 @@ import { AtomicFile } from '../adapters/storage/atomic-file.js';
 import { type DataIdentity, openDataDir, readIdentity, type StoreDirs } from '../adapters/storage/data-dir.js';
 import { storedWorkers, workerDir } from '../adapters/storage/worker-dirs.js';
 import { MetaGroup } from '../core/meta/meta-group.js';
-import { LOG_BYTES_MAX } from '../core/store/maintenance.js';
+import { LOG_BYTES_MAX } from '../core/store/flush-trigger.js';
 import { sleep } from '../core/time/waiting.js';
 import { groupIdAt, META_GROUP, SHARD_COUNT } from '../domain/cluster/groups.js';
 import { distinctHosts, isMainWorker, onHostOf, workerNumberOf } from '../domain/cluster/hosts.js';

@@ -10,7 +10,7 @@ import { RaftLog } from '../adapters/raft/raft-log.js';
 import { AtomicFile } from '../adapters/storage/atomic-file.js';
 import { Ballast } from '../adapters/storage/ballast.js';
 import { LsmStorage } from '../adapters/storage/lsm-storage.js';
-import { LOG_BYTES_MAX } from '../core/store/maintenance.js';
+import { LOG_BYTES_MAX } from '../core/store/flush-trigger.js';
 import { Store } from '../core/store/store.js';
 import type { GroupId } from '../domain/cluster/groups.js';
 import { MULTI_SHARD_LIMITS, SINGLE_SHARD_LIMITS } from '../domain/dedup/dedup-limits.js';

@@ -27,6 +27,8 @@ export class DurabilityTracker implements StorageHooks {
   readonly #seals = new Map<number, readonly SealedPosition[]>();
   /** Group times that compaction must not pass, because a snapshot still needs the keys that were live then. */
   readonly #pins = new Set<{ readonly group: GroupId; readonly timeMs: number }>();
+  /** The number of the newest seal that is durable. */
+  durableSeal = 0;
 
   /** @param groups the replica table's own array, indexed by group ID */
   constructor(groups: readonly (GroupStateMachine | undefined)[]) {
@@ -50,6 +52,13 @@ export class DurabilityTracker implements StorageHooks {
     const index = this.#durableIndexes[group]!;
     globalThis.NORI_CHECKS && mustAscend('durable <= applied', index, this.#groups[group]?.index ?? 0);
     return index;
+  }
+
+  /** The applied entries of all groups that a restart would replay. */
+  get unflushedEntries(): number {
+    let count = 0;
+    for (const machine of this.#groups) if (machine) count += machine.index - this.#durableIndexes[machine.group]!;
+    return count;
   }
 
   /** The expiry horizon in the group's durable applied state. */
@@ -91,6 +100,7 @@ export class DurabilityTracker implements StorageHooks {
   }
 
   onDurable(seal: number): void {
+    this.durableSeal = seal;
     for (const [number, sealed] of this.#seals) {
       if (number > seal) continue;
       this.#seals.delete(number);

@@ -12,11 +12,6 @@ import type { ProposalQueue } from '../proposals/proposal-queue.js';
 import type { GroupClocks } from '../state-machine/group-clocks.js';
 import type { ReplicaTable } from './replica-table.js';
 
-/**
- * When this much of the log is not in tables yet, the store flushes however small the memtable is. A single group may
- * also keep this much from being truncated. Log that is retained for other nodes or backups does not count.
- */
-export const LOG_BYTES_MAX = 1024 * 1024 * 1024;
 const MAINTENANCE_INTERVAL_MS = 1_000;
 /** Every so many maintenance rounds, the store checks for expired data. */
 const RECLAIM_EVERY_ROUNDS = 5;
@@ -24,7 +19,7 @@ const RECLAIM_EVERY_ROUNDS = 5;
 const AHEAD_WARNING_MS = 5_000;
 
 export interface MaintenanceDependencies {
-  readonly log: Pick<ReplicatedLog, 'leaderTerm' | 'releaseBallast' | 'stats'>;
+  readonly log: Pick<ReplicatedLog, 'leaderTerm' | 'releaseBallast'>;
   readonly logHistory: () => LogHistory;
   readonly storage: Storage;
   readonly clock: Clock;
@@ -94,11 +89,7 @@ export class Maintenance {
     expiries.run();
     timelines.run();
     replicas.ageEvictedOutcomes(MAINTENANCE_INTERVAL_MS);
-    const done = () => this.start();
-    // A running flush will shorten the log, and a second one behind it would stall writes.
-    const isLogTooLong = log.stats().neededBytes > LOG_BYTES_MAX && storage.stats().memtables === 1;
-    if (isLogTooLong) storage.flush().then(done, done);
-    else done();
+    this.start();
   }
 
   /** A group is ahead if this node's clock was set back, or if another node's clock is or was ahead. */

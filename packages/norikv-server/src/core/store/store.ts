@@ -24,6 +24,7 @@ import { GroupClocks } from '../state-machine/group-clocks.js';
 import type { ApplyResult, GroupStateMachine } from '../state-machine/group-state-machine.js';
 import { within } from '../time/waiting.js';
 import { Applier } from './applier.js';
+import { FlushTrigger } from './flush-trigger.js';
 import { Maintenance } from './maintenance.js';
 import { ReadPath } from './read-path.js';
 import { ReplicaDamage } from './replica-damage.js';
@@ -69,7 +70,7 @@ export interface StoreDependencies {
  *     deduplicates, evaluates conditions and writes to the memtable.
  *  5. On the node that proposed the entry, the {@link Responder} responds to the callers.
  *  6. A later flush writes the memtable together with the groups' applied states. `DurabilityTracker` then lets the log
- *     be truncated.
+ *     be truncated. The {@link FlushTrigger} keeps the unflushed part short.
  *
  * The {@link ReplicaTable} holds the state machines, and {@link ReplicaSnapshots} loads, replaces and deletes them.
  * {@link ReadPath} serves reads. {@link ReplicaDamage} sends the requests for a damaged replica to other nodes.
@@ -101,6 +102,7 @@ export class Store {
   readonly #writes: ProposalQueue;
   readonly #expiries: Expiries;
   readonly #maintenance: Maintenance;
+  readonly #flushTrigger: FlushTrigger;
   readonly #listeners: StoreListener[] = [];
   /** The reason for refusing writes that was last logged. */
   #loggedRefusal: string | undefined;
@@ -151,6 +153,7 @@ export class Store {
     this.#writes = writes;
     this.#expiries = expiries;
     this.#maintenance = new Maintenance(parts);
+    this.#flushTrigger = new FlushTrigger({ ...base, durability: replicas.durability });
   }
 
   /**
@@ -163,10 +166,12 @@ export class Store {
     try {
       store.snapshots.loadAll();
       await store.timelines.load();
+      store.#flushTrigger.start();
       const report = await deps.log.start(store.#asStateMachine());
       store.#maintenance.start();
       return { store, report };
     } catch (error) {
+      store.#flushTrigger.stop();
       store.#expiries.stop();
       await store.storage.close().catch(() => {});
       throw error;
@@ -195,6 +200,7 @@ export class Store {
       onLogFailed: (error) => {
         this.#writes.stop(error);
         this.waits.close();
+        this.#flushTrigger.stop();
         this.#expiries.stop();
       },
     };
@@ -322,6 +328,7 @@ export class Store {
   /** Refuses new writes, and resolves when all accepted writes have completed. */
   drain(): Promise<void> {
     this.#maintenance.stop();
+    this.#flushTrigger.stop();
     this.#expiries.stop();
     this.waits.close();
     return this.#writes.drain();

@@ -1,0 +1,75 @@
+import type { Clock, TimerHandle } from 'nori-io';
+import type { ReplicatedLog } from '../../ports/replicated-log.js';
+import type { Storage } from '../../ports/storage.js';
+import type { DurabilityTracker } from './durability-tracker.js';
+
+/**
+ * When this much of the log is not in tables yet, the store flushes however small the memtable is. A single group may
+ * also keep this much from being truncated. Log that is retained for other nodes or backups does not count.
+ */
+export const LOG_BYTES_MAX = 1024 * 1024 * 1024;
+/** Replaying so many single writes takes about half a second. Batched writes usually fill a memtable sooner. */
+export const UNFLUSHED_ENTRIES_MAX = 100_000;
+/** Limits the replay of a quiet node, whose deletes and conditional writes may each have to read from a cold disk. */
+export const UNFLUSHED_AGE_MS_MAX = 3_600_000;
+const INTERVAL_MS = 1_000;
+
+export interface FlushTriggerDependencies {
+  readonly log: Pick<ReplicatedLog, 'stats'>;
+  readonly storage: Pick<Storage, 'flush' | 'stats'>;
+  readonly durability: Pick<DurabilityTracker, 'durableSeal' | 'unflushedEntries'>;
+  readonly clock: Clock;
+}
+
+/**
+ * Limits what a restart has to replay. The storage flushes by the bytes in its memtable, but a replay's cost follows
+ * the number of entries, including those that overwrite a key or write nothing. So once a second this class flushes if
+ * the applied entries that are not in tables are too many, too old or too large.
+ *
+ * It also runs during a replay, which therefore keeps its progress if it is interrupted. A flush proposes no entry, so
+ * an idle node flushes at most once.
+ */
+export class FlushTrigger {
+  readonly #deps: FlushTriggerDependencies;
+  #seal = 0;
+  /** When the store was last found to have no unflushed entries, or to have completed a flush. */
+  #flushedMs = 0;
+  #timer: TimerHandle | undefined;
+  #isStopped = false;
+
+  constructor(deps: FlushTriggerDependencies) {
+    this.#deps = deps;
+  }
+
+  start(): void {
+    this.#flushedMs = this.#deps.clock.monotonic();
+    this.#schedule();
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#timer?.cancel();
+  }
+
+  readonly #schedule = (): void => {
+    if (!this.#isStopped) this.#timer = this.#deps.clock.setTimer(INTERVAL_MS, this.#run, { unref: true });
+  };
+
+  readonly #run = (): void => {
+    const { storage } = this.#deps;
+    // A running flush will shorten the log, and a second one behind it would stall writes. The storage reports failures.
+    if (this.#isDue() && storage.stats().memtables === 1) storage.flush().then(this.#schedule, this.#schedule);
+    else this.#schedule();
+  };
+
+  #isDue(): boolean {
+    const { log, durability, clock } = this.#deps;
+    const { unflushedEntries, durableSeal } = durability;
+    const nowMs = clock.monotonic();
+    if (unflushedEntries === 0 || durableSeal !== this.#seal) this.#flushedMs = nowMs;
+    this.#seal = durableSeal;
+    if (unflushedEntries >= UNFLUSHED_ENTRIES_MAX) return true;
+    if (nowMs - this.#flushedMs >= UNFLUSHED_AGE_MS_MAX) return true;
+    return log.stats().neededBytes > LOG_BYTES_MAX;
+  }
+}

@@ -204,6 +204,11 @@ export interface LogReader {
    * @throws RaftError `RAFT_NO_SPACE` if applied entries cannot be read for lack of file descriptors; the core retries
    */
   entries(from: number, to: number, bytesMax: number): readonly Entry[] | undefined;
+  /**
+   * The index of the last configuration change among the retained entries in [from, to); 0 if there is none. Without
+   * this method or its result, the core reads those entries before an election.
+   */
+  lastConfChange?(from: number, to: number): number | undefined;
   /** The latest snapshot, for the lagging follower `to`; undefined if none is available now. */
   snapshot(to?: number): Snapshot | undefined;
 }

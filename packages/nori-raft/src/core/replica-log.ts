@@ -317,8 +317,12 @@ export class ReplicaLog {
 
   /** The index of the last configuration change among the entries in [first, to]; 0: none. */
   lastConfChangeIn(first: number, to: number): number {
-    let found = 0;
-    for (let from = Math.max(first, this.firstIndex); from <= to; ) {
+    let from = Math.max(first, this.firstIndex);
+    const storedEnd = Math.min(to + 1, this.#offset);
+    const stored = from < storedEnd ? this.storage.lastConfChange?.(from, storedEnd) : undefined;
+    if (stored !== undefined) from = storedEnd;
+    let found = stored ?? 0;
+    while (from <= to) {
       const entries = this.slice(from, to + 1, this.#applyingBytesMax)!;
       for (let i = 0; i < entries.length; i++) if (entries[i]!.type === 'conf-change') found = from + i;
       from += entries.length;

@@ -317,7 +317,7 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
 
   /** Whether this replica, regardless of its node, should lead only as a last resort. */
   get avoidsLeading(): boolean {
-    return !this.#isLeaderEligible || this.applyControl.isSuspended;
+    return !this.#isLeaderEligible || this.applyControl.isSuspended || this.applyControl.isReplaying;
   }
 
   /** See `MonitoredGroup.addLagging`. */
@@ -600,6 +600,7 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     this.requests.appliedTo(term, index, config);
     this.#reader.appliedIndex = index;
     this.#log.release?.(index);
+    this.applyControl.appliedTo(index);
     this.#snapshots.retryDeferred();
     // Otherwise `appliedAll` schedules the group if necessary.
     if (config !== undefined) this.#host.scheduler.wake(this);
@@ -692,6 +693,7 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     this.quiescence.end();
     this.requests.fail(error);
     this.applier.end();
+    this.applyControl.endReplay();
     this.#snapshots.end();
     this.#history?.releasePins();
     // Make the tick wheel drop the group at the next tick. Its next timer could be months away.

@@ -14,6 +14,7 @@ import type { LogQueue } from './log/log-queue.js';
 import type { ResolvedMultiOptions } from './multi-options.js';
 import type { QuiescenceTable } from './quiescence/quiescence-table.js';
 import type { ReadyScheduler } from './ready/ready-cycle.js';
+import type { ReplayQueue } from './ready/replay-queue.js';
 import type { OpenedSnapshot, SnapshotSlots } from './snapshot/snapshot-slots.js';
 import type { Outbox } from './wire/outbox.js';
 
@@ -29,6 +30,7 @@ export interface GroupHost<Group> {
   /** Number of the last tick. */
   readonly tick: number;
   readonly scheduler: ReadyScheduler;
+  readonly replays: ReplayQueue;
   readonly disk: DiskState;
   readonly log: LogQueue;
   readonly backlog: Backlog;

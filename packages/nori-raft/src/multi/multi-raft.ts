@@ -23,6 +23,7 @@ import type { NodeId, RaftEvent, StoredGroup } from './ports.js';
 import { QuiescenceTable } from './quiescence/quiescence-table.js';
 import type { GroupOptions, RaftGroup } from './raft-group.js';
 import { ReadyScheduler } from './ready/ready-cycle.js';
+import { ReplayQueue } from './ready/replay-queue.js';
 import type { ReplicaCopy } from './snapshot/replica-copies.js';
 import { SnapshotReceiver } from './snapshot/snapshot-receiver.js';
 import { SnapshotSender } from './snapshot/snapshot-sender.js';
@@ -168,6 +169,7 @@ export class MultiRaft {
         return multi.#ticks;
       },
       scheduler,
+      replays: new ReplayQueue(),
       disk,
       log,
       backlog,
@@ -208,7 +210,7 @@ export class MultiRaft {
 
   /**
    * Creates a replica, or reopens one that is in the log. To reopen, pass the state machine as recovered from its own
-   * storage.
+   * storage. The replica then replays its committed entries in the background, in small batches.
    * @throws RaftError RAFT_GROUP_EXISTS, RAFT_CORRUPT_STATE, RAFT_CLOSED
    */
   async createGroup<Result>(options: GroupOptions<Result>): Promise<RaftGroup<Result>> {
@@ -255,6 +257,7 @@ export class MultiRaft {
     const group = new GroupDriver(this.#host, log, options);
     this.#groups.set(groupId, group);
     this.#host.scheduler.dueEarlier(group, 0);
+    group.applyControl.startReplay();
     this.options.onEvent({ type: 'raft.group_created', groupId, replicaId });
     const fresh = stored === undefined || stored.removed;
     if (group.isSoleVoter || (fresh && bootstrap && options.preferredLeader === replicaId)) group.campaign();

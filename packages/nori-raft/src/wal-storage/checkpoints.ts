@@ -11,6 +11,11 @@ import type { FoundSpan } from './recovery.js';
 
 /** Checkpoints are spaced so that each takes at most this fraction of the bytes written between two. */
 const CHECKPOINT_SHARE = 1 / 4;
+/**
+ * A span with so many records also ends its segment. Opening the log takes time for each record, and it is truncated
+ * only in whole spans and segments, which could otherwise hold millions of single writes.
+ */
+const SPAN_RECORDS_MAX = 64 * 1024;
 /** Limit of carried bytes, because a checkpoint is a single record. */
 const CARRIED_BYTES_MAX = 256 * 1024 * 1024;
 
@@ -60,6 +65,7 @@ export class Checkpoints {
   #span: number;
   #spansMade: number;
   #bytesSince = 0;
+  #recordsSince = 0;
   /** Size of the last checkpoint, without carried data. */
   #checkpointBytes = 0;
   /** The position before which the log has been truncated. */
@@ -116,12 +122,14 @@ export class Checkpoints {
     return oldest === undefined ? 0 : wal.end - (this.#positionOf(oldest) ?? wal.start);
   }
 
-  /** Counts queued bytes, and writes a checkpoint if one is due. */
+  /** Counts a queued record, and writes a checkpoint if one is due. */
   wrote(bytes: number): void {
     this.#bytesSince += bytes;
-    const { segmentBytesMax } = this.#source.options;
-    if (this.#bytesSince < Math.max(segmentBytesMax / 4, this.#checkpointBytes / CHECKPOINT_SHARE)) return;
-    this.#history.advance(this.#spans, this.#source.wal.end);
+    const { options, wal } = this.#source;
+    // If no segment can be started, the current one continues. The next write reports a failed disk.
+    if (++this.#recordsSince >= SPAN_RECORDS_MAX) wal.beginSegment().catch(() => undefined);
+    else if (this.#bytesSince < Math.max(options.segmentBytesMax / 4, this.#checkpointBytes / CHECKPOINT_SHARE)) return;
+    this.#history.advance(this.#spans, wal.end);
     this.#makeRoom();
     void this.write(this.#carried()).catch(() => undefined);
   }
@@ -225,6 +233,7 @@ export class Checkpoints {
     const head = writer.take();
     this.#span = span;
     this.#bytesSince = 0;
+    this.#recordsSince = 0;
     this.#isCompacted = false;
     this.#checkpointBytes = head.length;
     const needed = this.#oldestNeeded() ?? span;

@@ -1,6 +1,6 @@
-// The index of applied entries whose data is only on disk. They are read again only for a lagging follower, or to be
-// carried by a checkpoint. Those reads block the event loop. Keeping the data in memory would cause a full garbage
-// collection every few seconds.
+// The index of committed entries whose data is only on disk. They are read again only for a replay, for a lagging
+// follower, or to be carried by a checkpoint. Those reads block the event loop. Keeping the data in memory would cause
+// a full garbage collection every few seconds.
 //
 //   written ─► durable, position known ─► applied, evicted ─► compacted
 //              (DataPositions)            (StoredEntries)
@@ -73,14 +73,19 @@ export class StoredEntries {
 
   /** Adds the next entry, whose data starts at `position`. */
   push({ term, type, data }: Entry, position: number): void {
+    this.pushRow(term, type, data.length, position, crc32c(data));
+  }
+
+  /** Like {@link StoredEntries.push}, given the size and the CRC-32C of the data. */
+  pushRow(term: number, type: Entry['type'], dataBytes: number, position: number, crc: number): void {
     const row = this.#place(this.#next) % CHUNK;
     if (row === 0) this.#grow();
     const rows = this.#last;
     rows[row + TERM] = term;
-    this.#totalBytes += data.length;
+    this.#totalBytes += dataBytes;
     rows[row + TOTAL] = 2 * this.#totalBytes + (type === 'conf-change' ? 1 : 0);
     rows[row + POSITION] = position;
-    rows[row + CRC] = crc32c(data);
+    rows[row + CRC] = crc;
     this.#next += 1;
   }
 
@@ -92,6 +97,14 @@ export class StoredEntries {
 
   term(index: number): number {
     return this.#number(index, TERM);
+  }
+
+  type(index: number): Entry['type'] {
+    return this.#number(index, TOTAL) % 2 === 1 ? 'conf-change' : 'normal';
+  }
+
+  position(index: number): number {
+    return this.#number(index, POSITION);
   }
 
   dataBytes(index: number): number {
@@ -131,22 +144,41 @@ export class StoredEntries {
         if (position < end || position - end > GAP_BYTES_MAX) break;
         end = position + this.dataBytes(next);
       }
-      const run = next - first > 1 ? readRun(start, end, readLog) : undefined;
-      for (let index = first; index < next; index++) {
-        const at = this.#number(index, POSITION) - start;
-        const data = run?.subarray(at, at + this.dataBytes(index));
-        entries.push(data === undefined ? this.read(index, readLog) : this.#checked(index, data));
+      const run = next - first > 1 ? this.#readAdjacent(first, next, end, readLog) : undefined;
+      for (let index = first, at = 0; index < next; index++) {
+        const dataEnd = at + this.dataBytes(index);
+        entries.push(run === undefined ? this.read(index, readLog) : this.#checked(index, run.subarray(at, dataEnd)));
+        at = dataEnd;
       }
     }
     return entries;
+  }
+
+  /**
+   * The data of the entries in [from, to) without the gaps, which can be a hundred times larger and must not stay in
+   * memory with them. Undefined if they are not in one segment.
+   * @param end the position after their data
+   */
+  #readAdjacent(from: number, to: number, end: number, readLog: ReadLog): Uint8Array | undefined {
+    const start = this.#number(from, POSITION);
+    const bytes = this.bytesBetween(from, to);
+    const isSparse = end - start > 2 * bytes;
+    const buffer = isSparse ? scratchOf(end - start) : new Uint8Array(end - start);
+    if (!readRun(start, buffer, readLog)) return undefined;
+    for (let index = from, at = 0; index < to; index++) {
+      const source = this.#number(index, POSITION) - start;
+      const length = this.dataBytes(index);
+      if (source !== at) buffer.copyWithin(at, source, source + length);
+      at += length;
+    }
+    return isSparse ? buffer.slice(0, bytes) : buffer;
   }
 
   #checked(index: number, data: Uint8Array): Entry {
     if (crc32c(data) !== this.#number(index, CRC)) {
       throw corrupt(`entry ${index} fails its checksum`, this.#number(index, POSITION));
     }
-    const type = this.#number(index, TOTAL) % 2 === 1 ? 'conf-change' : 'normal';
-    return { term: this.term(index), index, type, data };
+    return { term: this.term(index), index, type: this.type(index), data };
   }
 
   /** Updates the position of an entry that was carried. Ignores entries dropped meanwhile. */
@@ -154,6 +186,15 @@ export class StoredEntries {
     if (index < this.#first) return;
     const place = this.#place(index);
     this.#chunkOf(place)[(place % CHUNK) + POSITION] = position;
+  }
+
+  /** Drops the entries from `index` on, which must not be below the first. */
+  cutAt(index: number): void {
+    if (index >= this.#next) return;
+    this.#totalBytes = this.#totalBefore(index);
+    this.#next = index;
+    this.#chunks.length = Math.ceil(this.#place(index) / CHUNK);
+    this.#last = this.#chunks.at(-1) ?? NO_ROWS;
   }
 
   /** Drops the entries up to `index`. If that is beyond the last one, the range continues at `index + 1`. */
@@ -188,17 +229,24 @@ export class StoredEntries {
   }
 }
 
-/** The log's bytes in [start, end); undefined if they are not in one segment. */
-function readRun(start: number, end: number, readLog: ReadLog): Uint8Array | undefined {
-  const buffer = new Uint8Array(end - start);
+let scratch = new Uint8Array(0);
+
+/** A buffer that is valid until the next call. */
+function scratchOf(bytes: number): Uint8Array {
+  if (scratch.length < bytes) scratch = new Uint8Array(2 * bytes);
+  return scratch.subarray(0, bytes);
+}
+
+/** Fills `buffer` with the log's bytes from `start` on. Returns false if they are not in one segment. */
+function readRun(start: number, buffer: Uint8Array, readLog: ReadLog): boolean {
   try {
     if (buffer.length > 0) readLog(start, buffer);
   } catch (error) {
     const { cause } = error as Error;
-    if (cause instanceof WalError && cause.code === 'WAL_TRUNCATED') return undefined;
+    if (cause instanceof WalError && cause.code === 'WAL_TRUNCATED') return false;
     throw error;
   }
-  return buffer;
+  return true;
 }
 
 const NO_RUNS: readonly number[] = [];

@@ -2,7 +2,7 @@ import { NO_ENTRIES } from '../core/message.js';
 import { entriesBytes, entryBytes, entryBytesWith, fittingCount } from '../entry-size.js';
 import type { GroupLog, GroupWrite } from '../multi/ports.js';
 import type { Entry, EntryId, HardState } from '../types.js';
-import { type DataPositions, type ReadLog, StoredEntries } from './entries-on-disk.js';
+import { DataPositions, type ReadLog, StoredEntries } from './entries-on-disk.js';
 import { misuse } from './storage-error.js';
 
 /** The fields of {@link GroupMemory} at which its reservations start: for replicas, and for pins. */
@@ -22,12 +22,9 @@ export interface Step {
 export interface GroupContent {
   readonly hardState: HardState;
   readonly start: EntryId;
-  /** The older entries, whose data is only on disk. */
+  /** All entries. Their data is only on disk. */
   readonly stored: StoredEntries;
-  /** The entries after those. */
-  readonly entries: Entry[];
   readonly spanStarts: number[];
-  readonly positions: DataPositions;
 }
 
 /** Shared by all groups without entries in memory. Never modified. */
@@ -69,7 +66,7 @@ export class GroupMemory implements GroupLog {
   /** Cached term of the last entry, which each write needs. */
   #lastTerm: number | undefined;
   #spanStarts: number[];
-  readonly #positions: DataPositions;
+  readonly #positions = new DataPositions();
   readonly #readLog: ReadLog;
   /** Entries up to here are applied and durable. */
   #released = 0;
@@ -84,9 +81,13 @@ export class GroupMemory implements GroupLog {
   /** Incremented when the log is truncated or reset, so that earlier writes do not advance `#durableLast`. */
   #version = 0;
 
+  /** Reads the uncommitted entries, which a leader may replace. @throws RaftError as {@link GroupMemory.entries} */
   constructor(groupId: number, replicaId: number, content: GroupContent, readLog: ReadLog) {
-    const { hardState, start, stored, entries, spanStarts, positions } = content;
-    this.#positions = positions;
+    const { hardState, start, stored, spanStarts } = content;
+    const uncommitted = Math.max(hardState.commit + 1, stored.first);
+    const entries = stored.readRange(uncommitted, stored.next, readLog);
+    for (const { index } of entries) this.#positions.add(index, stored.position(index));
+    stored.cutAt(uncommitted);
     this.#readLog = readLog;
     this.groupId = groupId;
     this.replicaId = replicaId;
@@ -132,6 +133,15 @@ export class GroupMemory implements GroupLog {
     if (from < next) return this.#read(from, end, bytesMax);
     const first = from - next;
     return this.#entries.slice(first, first + fittingCount(this.#entries, first, end - next, bytesMax));
+  }
+
+  lastConfChange(from: number, to: number): number {
+    const { next } = this.#stored;
+    for (let index = Math.min(to, this.lastIndex() + 1) - 1; index >= Math.max(from, this.firstIndex()); index--) {
+      const type = index < next ? this.#stored.type(index) : this.#entries[index - next]!.type;
+      if (type === 'conf-change') return index;
+    }
+    return 0;
   }
 
   dataBytes(from: number, to: number): number {

@@ -56,10 +56,12 @@ export interface WalStorageOptions {
   readonly historyBytes?: number;
   /** Whether to lock the directory with a `LOCK` file. Default true; pass false if the caller holds its own lock. */
   readonly lock?: boolean;
+  /** Called about once per MiB while the log is opened. If it throws, the open fails and has changed nothing. */
+  readonly onProgress?: ((readBytes: number) => void) | undefined;
 }
 
 /** Options with every default filled in. */
-export type ResolvedWalOptions = Readonly<Required<Omit<WalStorageOptions, 'encryptionKeys'>>>;
+export type ResolvedWalOptions = Readonly<Required<Omit<WalStorageOptions, 'encryptionKeys' | 'onProgress'>>>;
 
 /** @throws RaftError `RAFT_INVALID_OPTION` */
 export function resolveWalOptions(options: WalStorageOptions): ResolvedWalOptions {

@@ -36,6 +36,11 @@ export interface LogIdentity {
   readonly incarnation: string;
 }
 
+/** An entry without its data. */
+export interface EntryHead extends Omit<Entry, 'data'> {
+  readonly dataBytes: number;
+}
+
 /** One group's part of a write record. */
 export interface GroupChange {
   readonly groupId: number;
@@ -45,7 +50,7 @@ export interface GroupChange {
   readonly removed: boolean;
   readonly start: EntryId | undefined;
   readonly hardState: HardState | undefined;
-  readonly entries: readonly Entry[];
+  readonly entries: readonly EntryHead[];
 }
 
 /** One group's part of a checkpoint. */
@@ -57,7 +62,7 @@ export interface GroupCheckpoint {
   readonly start: EntryId;
   readonly lastIndex: number;
   /** All entries of the group, if the checkpoint carries them. */
-  readonly carried: readonly Entry[] | undefined;
+  readonly carried: readonly EntryHead[] | undefined;
 }
 
 const encoder = new TextEncoder();

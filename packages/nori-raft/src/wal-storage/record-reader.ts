@@ -1,15 +1,14 @@
 // Decodes log records, validating each against its own length. recovery.ts checks consistency between records.
 //
-// Each group's entry data is copied to its own buffer. A record is a view of a large chunk of the file, which a
-// long-lived entry must not keep in memory.
+// Entry data is not copied: a log can hold millions of small entries, of which few are read again.
 import { readVarint, VarintCursor } from 'nori-io';
-import { NO_ENTRIES } from '../core/message.js';
 import { RaftError } from '../errors.js';
-import type { Entry, EntryId, HardState } from '../types.js';
+import type { EntryId, HardState } from '../types.js';
 import {
   CHECKPOINT_CARRIED,
   CHECKPOINT_FORMAT,
   CHECKPOINT_REMOVED,
+  type EntryHead,
   type GroupChange,
   type GroupCheckpoint,
   HAS_HARD_STATE,
@@ -23,9 +22,11 @@ import {
 } from './record-format.js';
 import { corrupt } from './storage-error.js';
 
-export type LogRecord =
+/** The data of all entries, in the order of the groups, starts at `dataOffset` in the record. */
+export type LogRecord = { readonly dataOffset: number } & (
   | { readonly kind: 'write'; readonly groups: readonly GroupChange[] }
-  | { readonly kind: 'checkpoint'; readonly identity: LogIdentity; readonly groups: readonly GroupCheckpoint[] };
+  | { readonly kind: 'checkpoint'; readonly identity: LogIdentity; readonly groups: readonly GroupCheckpoint[] }
+);
 
 /**
  * @param position the record's position, for error messages
@@ -49,14 +50,7 @@ export function decodeRecord(bytes: Uint8Array, position: number): LogRecord {
   return kind === KIND_WRITE ? reader.write() : reader.checkpoint();
 }
 
-/** Entries whose data has not been read yet. */
-interface EntryList {
-  readonly entries: Entry[];
-  readonly lengths: number[];
-  bytes: number;
-}
-
-const NO_DATA = new Uint8Array(0);
+const NO_ENTRIES: readonly EntryHead[] = [];
 const NO_HARD_STATE: HardState = { term: 0, vote: 0, commit: 0 };
 const NO_ENTRY: EntryId = { term: 0, index: 0 };
 const decoder = new TextDecoder('utf-8', { fatal: true });
@@ -65,7 +59,8 @@ class RecordReader {
   readonly #bytes: Uint8Array;
   readonly #position: number;
   readonly #cursor = new VarintCursor();
-  readonly #lists: EntryList[] = [];
+  /** Of the entries whose heads have been read. */
+  #dataBytes = 0;
   #at = 1;
 
   constructor(bytes: Uint8Array, position: number) {
@@ -77,8 +72,7 @@ class RecordReader {
     const count = this.#varint();
     const groups: GroupChange[] = [];
     for (let i = 0; i < count; i++) groups.push(this.#change());
-    this.#bodies();
-    return { kind: 'write', groups };
+    return { kind: 'write', groups, dataOffset: this.#dataOffset() };
   }
 
   checkpoint(): LogRecord {
@@ -87,8 +81,7 @@ class RecordReader {
     const count = this.#varint();
     const groups: GroupCheckpoint[] = [];
     for (let i = 0; i < count; i++) groups.push(this.#checkpointGroup());
-    this.#bodies();
-    return { kind: 'checkpoint', identity, groups };
+    return { kind: 'checkpoint', identity, groups, dataOffset: this.#dataOffset() };
   }
 
   #change(): GroupChange {
@@ -132,39 +125,27 @@ class RecordReader {
   }
 
   /** Reads the terms and lengths of entries. Their data follows all heads. */
-  #entries(count: number, firstIndex: number): Entry[] {
+  #entries(count: number, firstIndex: number): EntryHead[] {
     // Bound the count by the remaining bytes before allocating.
     if (count > this.#bytes.length - this.#at) throw this.#damaged(`${count} entries do not fit`);
-    const list: EntryList = { entries: [], lengths: [], bytes: 0 };
+    const entries = new Array<EntryHead>(count);
     let term = 0;
     for (let i = 0; i < count; i++) {
       term += this.#varint();
       const typeAndLength = this.#varint();
-      const length = Math.floor(typeAndLength / 2);
-      const type = typeAndLength % 2 === 1 ? 'conf-change' : 'normal';
-      list.entries.push({ term, index: firstIndex + i, type, data: NO_DATA });
-      list.lengths.push(length);
-      list.bytes += length;
+      const dataBytes = Math.floor(typeAndLength / 2);
+      entries[i] = { term, index: firstIndex + i, type: typeAndLength % 2 === 1 ? 'conf-change' : 'normal', dataBytes };
+      this.#dataBytes += dataBytes;
     }
-    this.#lists.push(list);
-    return list.entries;
+    return entries;
   }
 
-  #bodies(): void {
-    for (const { entries, lengths, bytes } of this.#lists) {
-      if (bytes > this.#bytes.length - this.#at) throw this.#damaged('its entries are larger than the record');
-      if (bytes === 0) continue;
-      const own = this.#bytes.slice(this.#at, this.#at + bytes);
-      this.#at += bytes;
-      let at = 0;
-      for (let i = 0; i < entries.length; i++) {
-        const length = lengths[i]!;
-        if (length === 0) continue;
-        (entries[i] as { data: Uint8Array }).data = own.subarray(at, at + length);
-        at += length;
-      }
-    }
-    if (this.#at !== this.#bytes.length) throw this.#damaged('it has trailing bytes');
+  /** Checks that the entries' data fills the rest of the record, and returns its offset. */
+  #dataOffset(): number {
+    const restBytes = this.#bytes.length - this.#at;
+    if (this.#dataBytes > restBytes) throw this.#damaged('its entries are larger than the record');
+    if (this.#dataBytes < restBytes) throw this.#damaged('it has trailing bytes');
+    return this.#at;
   }
 
   #hardState(): HardState {

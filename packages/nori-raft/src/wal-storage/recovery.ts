@@ -1,11 +1,10 @@
+import { crc32c } from 'nori-io';
 import { payloadPosition } from 'nori-wal';
-import { NO_ENTRIES } from '../core/message.js';
-import { payloadBytes } from '../entry-size.js';
 import { RaftError } from '../errors.js';
-import type { Entry, EntryId, HardState } from '../types.js';
-import { DataPositions, StoredEntries } from './entries-on-disk.js';
+import type { EntryId, HardState } from '../types.js';
+import { StoredEntries } from './entries-on-disk.js';
 import type { GroupContent } from './group-memory.js';
-import type { GroupChange, GroupCheckpoint, LogIdentity } from './record-format.js';
+import type { EntryHead, GroupChange, GroupCheckpoint, LogIdentity } from './record-format.js';
 import { decodeRecord } from './record-reader.js';
 import { corrupt } from './storage-error.js';
 
@@ -36,28 +35,29 @@ export interface FoundLog {
   readonly isCheckpointed: boolean;
 }
 
+/** A cursor over the entry data in a record. */
+interface EntryData {
+  readonly record: Uint8Array;
+  /** Of the record's first byte in the log. */
+  readonly position: number;
+  /** Of the next entry's data in the record. */
+  offset: number;
+}
+
 /**
- * Rebuilds all groups from the log's records in one pass. docs/formats/raft-log.md, "Reading a truncated log", has the
- * rules.
+ * Rebuilds all groups from the log's records in one pass. It keeps only where each entry is, so it needs 32 bytes of
+ * memory for each. docs/formats/raft-log.md, "Reading a truncated log", has the rules.
  */
 export class Recovery {
   readonly #owner: ExpectedOwner;
-  readonly #releaseIntervalBytes: number;
   readonly #groups = new Map<number, RecoveredGroup>();
   readonly #spans: FoundSpan[] = [];
   #identity: LogIdentity | undefined;
   #isCheckpointed = false;
   #position = 0;
-  #bytesSinceRelease = 0;
 
-  /**
-   * @param releaseIntervalBytes after each this many bytes, the data of committed entries read before the previous
-   * interval is evicted. Memory then holds the newest entries, which are the likely ones to be replayed, rather than a
-   * long log retained for other replicas
-   */
-  constructor(owner: ExpectedOwner, releaseIntervalBytes: number) {
+  constructor(owner: ExpectedOwner) {
     this.#owner = owner;
-    this.#releaseIntervalBytes = releaseIntervalBytes;
   }
 
   /**
@@ -71,13 +71,9 @@ export class Recovery {
       const span = this.#spans.length;
       if (span === 0 || record.kind === 'checkpoint') this.#spans.push({ span, position });
       this.#isCheckpointed = record.kind === 'checkpoint';
-      const end = payloadPosition(position, data.length) + data.length;
-      if (record.kind === 'write') this.#write(record.groups, position, end);
-      else this.#checkpoint(record.identity, record.groups, position, end);
-      this.#bytesSinceRelease += data.length;
-      if (this.#bytesSinceRelease < this.#releaseIntervalBytes) continue;
-      this.#bytesSinceRelease = 0;
-      for (const group of this.#groups.values()) group.release();
+      const entryData = { record: data, position: payloadPosition(position, data.length), offset: record.dataOffset };
+      if (record.kind === 'write') this.#write(record.groups, position, entryData);
+      else this.#checkpoint(record.identity, record.groups, position, entryData);
     }
   }
 
@@ -95,9 +91,8 @@ export class Recovery {
     return { identity: this.#identity, groups, spans: this.#spans, isCheckpointed: this.#isCheckpointed };
   }
 
-  #write(changes: readonly GroupChange[], position: number, end: number): void {
+  #write(changes: readonly GroupChange[], position: number, data: EntryData): void {
     const span = this.#spans.length - 1;
-    let dataAt = end - changes.reduce((bytes, { entries }) => bytes + payloadBytes(entries), 0);
     for (const change of changes) {
       let group = this.#groups.get(change.groupId);
       if (!group) {
@@ -108,16 +103,14 @@ export class Recovery {
         group = new RecoveredGroup();
         this.#groups.set(change.groupId, group);
       }
-      const problem = group.write(change, span, dataAt);
+      const problem = group.write(change, span, data);
       if (problem !== undefined) throw corrupt(`group ${change.groupId}: ${problem}`, position);
-      dataAt += payloadBytes(change.entries);
     }
   }
 
-  #checkpoint(identity: LogIdentity, groups: readonly GroupCheckpoint[], position: number, end: number): void {
+  #checkpoint(identity: LogIdentity, groups: readonly GroupCheckpoint[], position: number, data: EntryData): void {
     this.#identify(identity, position);
     const span = this.#spans.length - 1;
-    let dataAt = end - groups.reduce((bytes, { carried }) => bytes + payloadBytes(carried ?? NO_ENTRIES), 0);
     const listed = new Set<number>();
     for (const checkpoint of groups) {
       const { groupId } = checkpoint;
@@ -128,9 +121,8 @@ export class Recovery {
         group = new RecoveredGroup();
         this.#groups.set(groupId, group);
       }
-      const problem = group.checkpoint(checkpoint, span, dataAt);
+      const problem = group.checkpoint(checkpoint, span, data);
       if (problem !== undefined) throw corrupt(`group ${groupId} and its checkpoint: ${problem}`, position);
-      dataAt += payloadBytes(checkpoint.carried ?? NO_ENTRIES);
     }
     for (const groupId of this.#groups.keys()) {
       if (!listed.has(groupId)) throw corrupt(`a checkpoint omits group ${groupId}`, position);
@@ -171,15 +163,10 @@ class RecoveredGroup {
   #start: EntryId | undefined;
   /** Undefined: the next entry may have any index. */
   #stored: StoredEntries | undefined;
-  /** The entries after `#stored`. */
-  #entries: Entry[] = [];
-  /** The last index at the previous {@link RecoveredGroup.release}. */
-  #seenTo = 0;
   #spanStarts: number[] = [];
-  #positions = new DataPositions();
 
-  /** Applies a write whose entry data is at position `dataAt`. Returns a description of any inconsistency. */
-  write(change: GroupChange, span: number, dataAt: number): string | undefined {
+  /** Applies a write, and consumes its entries' data. Returns a description of any inconsistency. */
+  write(change: GroupChange, span: number, data: EntryData): string | undefined {
     const { created, removed, replicaId, start, hardState, entries } = change;
     if (created) {
       if (this.#replicaId !== 0 && !this.#isRemoved) return `it is created, and has replica ${this.#replicaId}`;
@@ -203,12 +190,12 @@ class RecoveredGroup {
       const problem = this.#advance(hardState);
       if (problem !== undefined) return problem;
     }
-    const problem = entries.length === 0 ? undefined : this.#append(entries, span, dataAt);
+    const problem = entries.length === 0 ? undefined : this.#append(entries, span, data);
     return problem ?? this.#checkCommit();
   }
 
   /** Validates a checkpoint against the known state, and fills in the rest. Returns any inconsistency. */
-  checkpoint(checkpoint: GroupCheckpoint, span: number, dataAt: number): string | undefined {
+  checkpoint(checkpoint: GroupCheckpoint, span: number, data: EntryData): string | undefined {
     const { replicaId, removed, hardState, start, lastIndex, carried } = checkpoint;
     const isKnown = this.#replicaId !== 0;
     if (isKnown && (replicaId !== this.#replicaId || removed !== this.#isRemoved)) {
@@ -230,9 +217,8 @@ class RecoveredGroup {
     if (carried) {
       const first = start.index + 1;
       this.#stored = new StoredEntries(first);
-      this.#entries = carried.slice();
       this.#spanStarts = carried.length === 0 ? [] : [first, span];
-      this.#positions.add(first, dataAt);
+      for (const entry of carried) this.#push(entry, data);
     } else {
       this.#dropTo(start.index, lastIndex);
     }
@@ -243,51 +229,35 @@ class RecoveredGroup {
   finish(groupId: number, position: number): FoundGroup {
     const replicaId = this.#replicaId;
     if (this.#isRemoved) return { groupId, replicaId, content: undefined };
-    const [start, hardState, stored, entries] = [this.#start, this.#hardState, this.#stored, this.#entries];
-    const [spanStarts, positions] = [this.#spanStarts, this.#positions];
+    const [start, hardState, stored, spanStarts] = [this.#start, this.#hardState, this.#stored, this.#spanStarts];
     // Each group is in a checkpoint or was created after one, and both provide its full state.
     if (!start || !hardState || stored === undefined) throw corrupt(`group ${groupId} is in no checkpoint`, position);
     if (stored.first > start.index + 1) {
       throw corrupt(`entries ${start.index + 1} to ${stored.first - 1} of group ${groupId} are missing`, position);
     }
-    return { groupId, replicaId, content: { hardState, start, stored, entries, spanStarts, positions } };
-  }
-
-  /** See the constructor of {@link Recovery}. */
-  release(): void {
-    const [stored, entries] = [this.#stored, this.#entries];
-    if (stored === undefined) return;
-    const to = Math.min(this.#hardState?.commit ?? 0, this.#seenTo);
-    let count = 0;
-    while (stored.next <= to && count < entries.length) {
-      const entry = entries[count]!;
-      const position = this.#positions.pass(entry.index, entry.data.length);
-      if (position === undefined) break;
-      stored.push(entry, position);
-      count += 1;
-    }
-    if (count > 0) this.#entries = entries.slice(count);
-    this.#seenTo = this.#last!;
+    return { groupId, replicaId, content: { hardState, start, stored, spanStarts } };
   }
 
   get #last(): number | undefined {
-    return this.#stored === undefined ? undefined : this.#stored.next + this.#entries.length - 1;
+    return this.#stored === undefined ? undefined : this.#stored.next - 1;
   }
 
   #clear(): void {
     this.#hardState = undefined;
     this.#start = undefined;
     this.#stored = undefined;
-    this.#entries = [];
-    this.#seenTo = 0;
     this.#spanStarts = [];
-    this.#positions = new DataPositions();
+  }
+
+  #push({ term, type, dataBytes }: EntryHead, data: EntryData): void {
+    const { record, position, offset } = data;
+    this.#stored!.pushRow(term, type, dataBytes, position + offset, crc32c(record, offset, offset + dataBytes));
+    data.offset += dataBytes;
   }
 
   #restart(start: EntryId): void {
     this.#start = start;
     this.#stored = new StoredEntries(start.index + 1);
-    this.#entries = [];
     this.#spanStarts = [];
     const hardState = this.#hardState;
     if (hardState && hardState.commit < start.index) this.#hardState = { ...hardState, commit: start.index };
@@ -305,28 +275,22 @@ class RecoveredGroup {
     return commit < old.commit ? `its commit goes back from ${old.commit} to ${commit}` : undefined;
   }
 
-  #append(entries: readonly Entry[], span: number, dataAt: number): string | undefined {
+  #append(entries: readonly EntryHead[], span: number, data: EntryData): string | undefined {
     const first = entries[0]!.index;
     const last = this.#last;
     if (last !== undefined && first > last + 1) return `entries ${last + 1} to ${first - 1} are missing`;
     const start = this.#start;
     if (start && first <= start.index) return `entry ${first} is written, and the log starts after ${start.index}`;
-    if (this.#stored === undefined || first < this.#stored.first) {
-      this.#stored = new StoredEntries(first);
-      this.#entries = [];
-    } else {
-      if (first < this.#stored.next) return `entry ${first} is overwritten although it was committed`;
-      this.#entries.length = first - this.#stored.next;
-    }
+    if (this.#stored === undefined || first < this.#stored.first) this.#stored = new StoredEntries(first);
+    else this.#stored.cutAt(first);
     const spanStarts = this.#spanStarts;
     while (spanStarts.length > 0 && spanStarts[spanStarts.length - 2]! >= first) spanStarts.length -= 2;
     if (spanStarts.at(-1) !== span) spanStarts.push(first, span);
-    this.#positions.add(first, dataAt);
     let term = this.#termAt(first - 1) ?? (start && first === start.index + 1 ? start.term : 0);
     for (const entry of entries) {
       if (entry.term < term) return `entry ${entry.index} is of term ${entry.term}, and the one before it of ${term}`;
       term = entry.term;
-      this.#entries.push(entry);
+      this.#push(entry, data);
     }
     const termMax = this.#hardState?.term ?? term;
     return term > termMax ? `entry ${this.#last} is of term ${term}, and the group in term ${termMax}` : undefined;
@@ -354,22 +318,14 @@ class RecoveredGroup {
 
   #termAt(index: number): number | undefined {
     const stored = this.#stored;
-    if (stored === undefined || index < stored.first) return undefined;
-    return index < stored.next ? stored.term(index) : this.#entries[index - stored.next]?.term;
+    return stored === undefined || index < stored.first || index >= stored.next ? undefined : stored.term(index);
   }
 
   /** Drops compacted entries. Remaining entries may be missing, as long as a later record makes them unnecessary. */
   #dropTo(index: number, lastIndex: number): void {
     const stored = this.#stored;
-    if (stored === undefined || lastIndex === index) {
-      this.#entries = [];
-      this.#stored = new StoredEntries(lastIndex + 1);
-    } else if (stored.first <= index) {
-      const count = Math.max(0, index + 1 - stored.next);
-      for (let i = 0; i < count; i++) this.#positions.pass(stored.next + i, this.#entries[i]!.data.length);
-      if (count > 0) this.#entries = this.#entries.slice(count);
-      stored.drop(index);
-    }
+    if (stored === undefined || lastIndex === index) this.#stored = new StoredEntries(lastIndex + 1);
+    else if (stored.first <= index) stored.drop(index);
     const spanStarts = this.#spanStarts;
     const { first } = this.#stored!;
     let count = 0;

@@ -6,7 +6,7 @@ import type { GroupLog, GroupWrite, LogReservation, NewGroup, RaftStorage, Store
 import type { Entry } from '../types.js';
 import { AppendQueue, finalError } from './append-queue.js';
 import { Checkpoints } from './checkpoints.js';
-import { DataPositions, type ReadLog, StoredEntries } from './entries-on-disk.js';
+import { type ReadLog, StoredEntries } from './entries-on-disk.js';
 import { GroupMemory, type Step } from './group-memory.js';
 import { type ResolvedWalOptions, resolveWalOptions, type WalStorageOptions } from './options.js';
 import { HeadWriter, INCARNATION_BYTES, IS_CREATED, IS_REMOVED, recordParts } from './record-format.js';
@@ -17,8 +17,6 @@ import { asRaftError, misuse, noSpace, unknownGroup } from './storage-error.js';
 const RECORD_BYTES_MAX = 2 ** 30;
 /** Attempts of `verify`, which restarts when the log is truncated concurrently. */
 const VERIFY_ATTEMPTS_MAX = 5;
-/** A log with history is mostly applied, so opening it keeps at most twice this much committed data in memory. */
-const HISTORY_RELEASE_BYTES = 4 * 1024 * 1024;
 
 /** Sizes and counters of a {@link WalStorage}. */
 export interface WalStorageStats {
@@ -128,7 +126,8 @@ export class WalStorage implements RaftStorage {
   static async open(options: WalStorageOptions): Promise<WalStorage> {
     const resolved = resolveWalOptions(options);
     const { dir, fs, clock, meter, segmentBytesMax, lock, nodeId, clusterId } = resolved;
-    const recovery = new Recovery({ nodeId, clusterId }, releaseIntervalBytes(resolved));
+    const recovery = new Recovery({ nodeId, clusterId });
+    let readBytes = 0;
     try {
       const wal = await Wal.open({
         dir,
@@ -138,7 +137,11 @@ export class WalStorage implements RaftStorage {
         segmentBytesMax,
         recordBytesMax: RECORD_BYTES_MAX,
         lock,
-        onRecords: (records) => recovery.read(records),
+        onRecords: (records) => {
+          recovery.read(records);
+          for (const { position, next } of records) readBytes += next - position;
+          options.onProgress?.(readBytes);
+        },
       });
       try {
         const found = recovery.finish() ?? newLog(resolved);
@@ -233,7 +236,7 @@ export class WalStorage implements RaftStorage {
     this.#writer.beginWrite(1);
     this.#writer.change(groupId, start, hardState, NO_ENTRIES, IS_CREATED, replicaId);
     const stored = new StoredEntries(first + 1);
-    const content = { hardState, start, stored, entries: [], spanStarts: [], positions: new DataPositions() };
+    const content = { hardState, start, stored, spanStarts: [] };
     this.#groups.set(groupId, new GroupMemory(groupId, replicaId, content, this.#readLog));
     this.#tombstones.delete(groupId);
     await this.#push([], 0, [
@@ -339,7 +342,7 @@ export class WalStorage implements RaftStorage {
   async verify(): Promise<WalStorageVerification> {
     const { dir, fs, nodeId } = this.#options;
     for (let attempt = 1; ; attempt++) {
-      const recovery = new Recovery({ nodeId, clusterId: '' }, releaseIntervalBytes(this.#options));
+      const recovery = new Recovery({ nodeId, clusterId: '' });
       try {
         const { segments, records, bytes } = await readLog({
           dir,
@@ -348,10 +351,7 @@ export class WalStorage implements RaftStorage {
           onRecords: (batch) => recovery.read(batch),
         });
         const contents = (recovery.finish()?.groups ?? []).flatMap(({ content }) => (content ? [content] : []));
-        const entries = contents.reduce(
-          (sum, { stored, entries }) => sum + stored.next - stored.first + entries.length,
-          0,
-        );
+        const entries = contents.reduce((sum, { stored }) => sum + stored.next - stored.first, 0);
         return { segments, records, bytes, groups: contents.length, entries };
       } catch (error) {
         const isMoved = error instanceof WalError && error.code === 'WAL_CHANGED';
@@ -439,10 +439,6 @@ export class WalStorage implements RaftStorage {
 /** A write may list a group without any change for it. */
 function isEmpty({ hardState, snapshot, entries }: GroupWrite): boolean {
   return hardState === undefined && snapshot === undefined && entries.length === 0;
-}
-
-function releaseIntervalBytes({ segmentBytesMax, historyBytes }: ResolvedWalOptions): number {
-  return historyBytes === 0 ? segmentBytesMax : Math.min(segmentBytesMax, HISTORY_RELEASE_BYTES);
 }
 
 function isNumber(value: number, min: number): boolean {

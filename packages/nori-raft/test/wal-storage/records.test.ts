@@ -38,23 +38,26 @@ const checkpoint: Build = (writer) => {
   return joined(recordParts(writer.take(), [entries], 6));
 };
 
+const headsOf = (entries) => entries.map(({ data, ...head }) => ({ ...head, dataBytes: data.length }));
+
 describe('a record', () => {
   test('is read as it was written', () => {
     const writer = new HeadWriter();
-    const entries = [...entriesOf(5, 6, 2), { ...entry(7, 3), type: 'conf-change' }];
+    const entries = headsOf([...entriesOf(5, 6, 2), { ...entry(7, 3), type: 'conf-change' }]);
     const none = { replicaId: 0, created: false, removed: false };
     expect(decodeRecord(write(writer), 0)).toEqual({
       kind: 'write',
+      dataOffset: write(writer).length - (3 * 3 + 5),
       groups: [
         { groupId: 0, ...none, start: START, hardState: HARD, entries },
-        { groupId: 1000, ...none, start: undefined, hardState: undefined, entries: entriesOf(1, 1, 9, 5) },
+        { groupId: 1000, ...none, start: undefined, hardState: undefined, entries: headsOf(entriesOf(1, 1, 9, 5)) },
         { groupId: 2, ...none, start: undefined, hardState: HARD, entries: [] },
       ],
     });
     const record = decodeRecord(checkpoint(writer), 0);
     expect(record).toMatchObject({ kind: 'checkpoint', identity: IDENTITY });
     expect(record.groups).toMatchObject([
-      { groupId: 0, replicaId: 7, hardState: HARD, start: START, lastIndex: 6, carried: entriesOf(5, 6, 2) },
+      { groupId: 0, replicaId: 7, hardState: HARD, start: START, lastIndex: 6, carried: headsOf(entriesOf(5, 6, 2)) },
       { groupId: 1, replicaId: 8, hardState: HARD, start: START, lastIndex: 9, carried: undefined },
       { groupId: 3, replicaId: 9, removed: true },
     ]);

@@ -41,6 +41,10 @@ test('each entry reads back as pushed, wherever it was moved, until it is droppe
         row.position = place(row.entry.data);
         stored.move(row.entry.index, row.position);
         stored.move(rows[0]!.entry.index - 1, 1);
+      } else if (rng.chance(0.3)) {
+        next = rng.range(next - rows.length, next);
+        stored.cutAt(next);
+        rows = rows.filter(({ entry }) => entry.index < next);
       } else {
         // Mostly some of them, at times all, or more than there are.
         const index = rng.chance(0.8) ? rng.range(next - rows.length - 1, next) : next + rng.range(0, 3);

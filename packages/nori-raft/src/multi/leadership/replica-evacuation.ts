@@ -9,7 +9,7 @@ interface Offer {
 }
 
 /**
- * Transfers the leaderships of single replicas that avoid leading: those that are ineligible, paused or halted.
+ * Transfers the leaderships of single replicas that avoid leading: those that are ineligible, replaying or suspended.
  *
  * Each target is offered the leadership in turn, and again with exponential backoff. The backoff is per group and
  * target, not per node as in {@link LeaderTransfers}: a node that declines one group usually accepts the others.

@@ -50,6 +50,10 @@ export class GroupLogReader implements LogReader {
     return entries;
   }
 
+  lastConfChange(from: number, to: number): number | undefined {
+    return this.#log.lastConfChange?.(from, to);
+  }
+
   snapshot(to: number): Snapshot | undefined {
     return this.#snapshots.open(to);
   }

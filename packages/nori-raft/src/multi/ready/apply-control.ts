@@ -7,12 +7,22 @@ import type { PendingRequests } from '../requests/pending-requests.js';
 import { applySuspended } from '../requests/request-errors.js';
 import type { Applier } from './applier.js';
 import type { ScheduledGroup } from './ready-cycle.js';
+import type { ReplayingGroup } from './replay-queue.js';
 
 /** After a suspension, at most this much is read back from the log and queued for applying at a time. */
 const REPLAY_BYTES_MAX = 1024 * 1024;
+/** The same for one turn of a replay after a restart. By `entryBytes`, that is at most 4,096 entries. */
+const TURN_BYTES_MAX = 64 * 1024;
 
 interface Installer {
   replace(mark: Mark, staged: StagedSnapshot): Promise<boolean>;
+}
+
+interface Replay {
+  /** The commit index at its start. Once the core has emitted all committed entries: the last of those. */
+  to: number;
+  /** Entries after `to` that wait on disk. They count as backlog, or a busy leader could outrun the replay forever. */
+  laterBytes: number;
 }
 
 export interface ControlledGroup extends ScheduledGroup {
@@ -20,7 +30,7 @@ export interface ControlledGroup extends ScheduledGroup {
   readonly quiescence: QuiescibleCore;
   readonly applier: Applier;
   readonly requests: PendingRequests;
-  /** Called when {@link ApplyControl.state} changes. */
+  /** Called when {@link ApplyControl.state} changes, and when a replay starts. */
   candidacyChanged(): void;
 }
 
@@ -34,20 +44,24 @@ export interface ControlledGroup extends ScheduledGroup {
  *  4. When the last pause ends and the replica is not halted, the core emits the entries after the applied index again.
  *     They come from disk in small batches until the replica has caught up.
  *
+ * A reopened replica *replays* its committed entries in the same way, taking turns with the node's other groups
+ * (`ReplayQueue`). Meanwhile it accepts requests, which wait, but leads only as a last resort.
+ *
  * Invariants:
  * - A suspended replica adds nothing to the node's backlog, so it never slows other groups.
  * - It serves no request, and leads only as a last resort.
  * - Only an installed snapshot ends a halt, because a failed apply may have left the state ahead of its mark.
  */
-export class ApplyControl {
+export class ApplyControl implements ReplayingGroup {
   readonly #host: GroupHost<never>;
   readonly #group: ControlledGroup;
   readonly #installer: Installer;
   readonly #log: GroupLog;
   #pauses = 0;
   #isHalted = false;
-  /** From the start of a suspension until the replica has caught up. */
+  /** From the start of a suspension or a replay until the replica has caught up. */
   #isLimited = false;
+  #replay: Replay | undefined;
 
   constructor(host: GroupHost<never>, group: ControlledGroup, installer: Installer, log: GroupLog) {
     this.#host = host;
@@ -63,6 +77,42 @@ export class ApplyControl {
 
   get isSuspended(): boolean {
     return this.#isHalted || this.#pauses > 0;
+  }
+
+  get isReplaying(): boolean {
+    return this.#replay !== undefined;
+  }
+
+  /** Call it before the group's first Ready cycle. */
+  startReplay(): void {
+    const core = this.#group.quiescence.peek;
+    if (core.appliedIndex >= core.commitIndex) return;
+    this.#replay = { to: core.commitIndex, laterBytes: 0 };
+    this.#isLimited = true;
+    core.limitApplying(0);
+    this.#host.replays.add(this);
+    this.#group.candidacyChanged();
+  }
+
+  setTurn(hasTurn: boolean): void {
+    if (!this.#isLimited) return;
+    this.#group.quiescence.woken.limitApplying(hasTurn ? TURN_BYTES_MAX : 0);
+    if (hasTurn) this.#host.scheduler.wake(this.#group);
+  }
+
+  /** The entries up to `index` are applied. */
+  appliedTo(index: number): void {
+    if (this.#replay === undefined) return;
+    if (!this.#isLimited && index >= this.#replay.to) this.endReplay();
+    else if (index >= this.#group.quiescence.peek.applyingIndex) this.#host.replays.pass(this);
+  }
+
+  /** The replay is complete, or applying is suspended, or the group has ended. */
+  endReplay(): void {
+    if (this.#replay === undefined) return;
+    this.#host.backlog.unappliedBytes -= this.#replay.laterBytes;
+    this.#replay = undefined;
+    this.#host.replays.remove(this);
   }
 
   /** See {@link RaftGroup.pauseApply}. */
@@ -122,6 +172,7 @@ export class ApplyControl {
 
   #suspend(): void {
     const group = this.#group;
+    this.endReplay();
     this.#isLimited = true;
     group.quiescence.woken.limitApplying(0);
     group.applier.drop();
@@ -146,12 +197,20 @@ export class ApplyControl {
     // A snapshot is about to replace the log, which may still have conflicting entries before it.
     if (core.termAt(core.appliedIndex) === undefined) return;
     const appliable = Math.min(core.commitIndex, core.stableIndex);
+    const replay = this.#replay;
+    if (replay !== undefined) {
+      const laterBytes = this.#log.dataBytes?.(Math.max(replay.to, core.applyingIndex) + 1, appliable + 1) ?? 0;
+      this.#host.backlog.unappliedBytes += laterBytes - replay.laterBytes;
+      replay.laterBytes = laterBytes;
+    }
     if (!this.isSuspended && core.applyingIndex >= appliable) {
       this.#isLimited = false;
       core.limitApplying(Number.POSITIVE_INFINITY);
+      if (replay !== undefined) replay.to = core.applyingIndex;
+      this.appliedTo(core.appliedIndex);
       return;
     }
-    // The core remembers the result, so that a later election need not read the evicted entries from disk.
+    // The core remembers the result, so that a later election need not search the evicted entries.
     core.hasUnappliedConfChange();
     this.#log.release?.(appliable);
   }

@@ -26,8 +26,9 @@ EXPOSE 7447 7448 7449 7449/udp 8080
 VOLUME /data
 USER node
 
-# /readyz responds in plaintext and without a token, even on a secure node.
-HEALTHCHECK --interval=10s --timeout=5s --start-period=60s \
+# /readyz responds in plaintext and without a token, even on a secure node. A start may replay a long log or wait for
+# other nodes, and an orchestrator would kill an unhealthy container. The start period ends with the first success.
+HEALTHCHECK --interval=10s --timeout=5s --start-period=168h \
   CMD ["node", "-e", "fetch(`http://127.0.0.1:${process.env.NORIKV_HTTP_ADDR.split(':').pop()}/readyz`).then(({ ok }) => process.exit(ok ? 0 : 1), () => process.exit(1))"]
 # A core dump would hold data and encryption keys, and Kubernetes cannot set that limit. The shell replaces itself, so
 # that SIGTERM reaches the node.

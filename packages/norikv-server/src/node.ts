@@ -101,7 +101,7 @@ export const startNodeOn = async (
  * 1. Load the credentials, if the node uses TLS, and its encryption keys. Check and lock the data directory.
  * 2. Open the listeners. They serve liveness probes from now on, but no data until step 7.
  * 3. Start gossip, and bootstrap, find or rejoin the cluster (`ClusterRuntime.open`).
- * 4. Open the store and replay its log.
+ * 4. Open the store and replay its log, however long that takes. Groups with other voters replay in the background.
  * 5. Join the meta group if the node is new, and wait for the meta state (`ClusterRuntime.start`).
  * 6. Compare the clock with those of the other members.
  * 7. Start the other subsystems, and open the service (`startServices`).
@@ -129,7 +129,7 @@ const start = async (context: NodeContext, dependencies: NodeDependencies): Prom
     fail(error);
     void listeners.drain(0);
   });
-  // A fatal error must also end any wait for other nodes.
+  // A fatal error must also end the replay, and any wait for other nodes.
   const abortOnFailure = new AbortController();
   void failed.then((error) => abortOnFailure.abort(error));
   const signal = AbortSignal.any([dependencies.signal ?? [], abortOnFailure.signal].flat());
@@ -156,7 +156,7 @@ const start = async (context: NodeContext, dependencies: NodeDependencies): Prom
   cluster.serve(PEER_METHOD.readClock, async () => encodeClockReading(time.reading()));
   cluster.serveUsers(node.users);
 
-  const opened = subsystems.add(await openNodeStore(node, cluster, dependencies));
+  const opened = subsystems.add(await openNodeStore(node, cluster, { ...dependencies, signal }));
   void opened.log.failed.then(fail);
   void cluster.failed.then(fail);
   const onViewChange = (): void => {

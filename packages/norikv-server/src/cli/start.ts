@@ -12,7 +12,7 @@ import { Command, Option } from 'commander';
 import { version } from '../../package.json';
 import { refuseStrayKeyVariable } from '../adapters/credentials/stray-key-variable.js';
 import { prepareHeap } from '../adapters/process/heap-settings.js';
-import { notifyReady } from '../adapters/process/notify-ready.js';
+import { notifyReady, notifyStatus } from '../adapters/process/notify-systemd.js';
 import { threadPoolProblem } from '../adapters/process/thread-pool.js';
 import type { RestartWatcher } from '../adapters/restart/restart-watcher.js';
 import { storedWorkers } from '../adapters/storage/worker-dirs.js';
@@ -120,7 +120,8 @@ const withLog = async (
   const { logger, logExport, close } = openLog(settings, version, logs);
   try {
     const poolProblem = threadPoolProblem(process.env);
-    await work({ logger, telemetry: { ...telemetry, logExport } }, poolProblem ? [...problems, poolProblem] : problems);
+    const dependencies = { logger, telemetry: { ...telemetry, logExport }, onProgress: notifyStatus };
+    await work(dependencies, poolProblem ? [...problems, poolProblem] : problems);
   } finally {
     await close();
   }
@@ -139,7 +140,7 @@ const runNode = async (
   try {
     node = await start(startup.signal);
   } catch (error) {
-    // A signal arrived while the node was waiting for its peers.
+    // A signal arrived while the node was replaying its log or waiting for its peers.
     if (startup.signal.aborted && error === startup.signal.reason) return;
     throw error;
   }

@@ -67,7 +67,8 @@ export const dataCorrupt = (what: string, cause?: unknown): StartupError =>
 
 /**
  * Converts an error from opening the log or the tables into a {@link StartupError}. It omits a library's `remedy`:
- * putting back a copy of a file would make a replica forget what it has acknowledged.
+ * putting back a copy of a file would make a replica forget what it has acknowledged. An error that says nothing
+ * about the directory is returned as it is.
  */
 export const asStartupError = (dataDir: string, error: unknown): unknown => {
   const code = (error as { readonly code?: unknown }).code;
@@ -80,5 +81,14 @@ export const asStartupError = (dataDir: string, error: unknown): unknown => {
     return new StartupError('DATA_DIR_NEWER_FORMAT', diagnosis, { cause: error });
   }
   if (isForeign || /CORRUPT|MISSING|NOT_A_/.test(code)) return dataCorrupt(asClause(diagnosis), error);
+  if (code === 'RAFT_WRONG_NODE') return new StartupError('DATA_DIR_OTHER_NODE', diagnosis, { cause: error });
+  if (!isIoFailure(error)) return error;
   return new StartupError('DATA_DIR_NOT_WRITABLE', `${dataDir} cannot be used: ${diagnosis}`, { cause: error });
+};
+
+/** Whether the error or one of its causes comes from the file system. */
+const isIoFailure = (error: unknown): boolean => {
+  if (!(error instanceof Error)) return false;
+  const { code } = error as { readonly code?: unknown };
+  return /^IO_|_IO_FAILED$|_NO_SPACE$/.test(String(code)) || isIoFailure(error.cause);
 };

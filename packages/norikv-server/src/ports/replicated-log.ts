@@ -149,11 +149,13 @@ export interface ReplayReport {
 
 /** The Raft logs of all groups of a node. */
 export interface ReplicatedLog {
-  /**
-   * Opens the stored groups. Must be called once, before any other method. Resolves when each group whose only voter is
-   * on this node has a leader and has applied all committed entries, or has halted on corruption.
-   */
+  /** Opens the stored groups, which begin to replay their entries. Must be called once, before any other method. */
   start(machine: StoreStateMachine): Promise<ReplayReport>;
+  /**
+   * Resolves when each group whose only voter is on this node has a leader and has applied all committed entries, or
+   * has halted on corruption. It has no deadline.
+   */
+  awaitReplay(): Promise<void>;
   /** False while the limit of bytes in flight is reached, and once the log has failed or is closed. */
   readonly accepting: boolean;
   /**

@@ -37,6 +37,8 @@ export interface WorkerReport {
   readonly gossipAddress: string;
   /** The number of data groups that it leads. */
   readonly leads: number;
+  /** Its progress, while it reads or replays its log. */
+  readonly replay?: string | undefined;
   /** The rate limits that it is using. */
   readonly sending?: readonly Transfer[];
   /** Only from the main worker, once the meta group has registered its start. */

@@ -44,8 +44,10 @@ export interface NodeDependencies {
   readonly tableReads?: Pick<LsmOptions, 'diskReads' | 'concurrentReadsMax'>;
   /** Where the node exports telemetry, in addition to serving `/metrics`. Default: nowhere. */
   readonly telemetry?: TelemetryOptions;
-  /** Aborts the start, including any wait for other nodes. */
+  /** Aborts the start, including a replay of the log and any wait for other nodes. */
   readonly signal?: AbortSignal;
+  /** Receives a line about the progress of a long replay every few seconds, and one after its end. */
+  readonly onProgress?: (message: string) => void;
 }
 
 export interface NodeContext extends NodeHealthDependencies {

@@ -15,6 +15,7 @@ import { healthGauges } from '../core/monitoring/health-gauges.js';
 import { JoinMonitor } from '../core/monitoring/join-monitor.js';
 import { cutOffReason } from '../core/monitoring/network-checks.js';
 import type { NodeMonitor } from '../core/monitoring/node-monitor.js';
+import { ReplayMonitor } from '../core/monitoring/replay-monitor.js';
 import { replicationHealth } from '../core/monitoring/replication.js';
 import { sampleRestart } from '../core/monitoring/restart-checks.js';
 import { shardBounds } from '../core/monitoring/stop-safety.js';
@@ -75,6 +76,7 @@ export interface NodeHealthDependencies {
 export class NodeHealth {
   readonly watcher: ClusterWatcher;
   readonly join: JoinMonitor;
+  readonly replay: ReplayMonitor;
   readonly #deps: NodeHealthDependencies;
   readonly #startedMs: number;
   readonly #exportHealth: ReturnType<typeof healthGauges>;
@@ -97,6 +99,7 @@ export class NodeHealth {
       peerPort: peerAddr.port,
       gossipPort: gossipAddr.port,
     });
+    this.replay = new ReplayMonitor(deps);
     this.watcher = new ClusterWatcher({
       clock: { now: nowMs, monotonic: () => clock.monotonic() },
       nodeId: config.nodeId,
@@ -200,6 +203,7 @@ export class NodeHealth {
       gossipAddress: cluster?.gossipAddress ?? '',
       leads: [...(opened?.log.localReplicas() ?? [])].filter(isLed).length,
       admission: cluster?.workerAdmission,
+      replay: this.replay.progress,
     };
   }
 
@@ -257,6 +261,8 @@ export class NodeHealth {
 
   #whyNotReady(): string | undefined {
     const { cluster, opened } = this.#deps.parts;
+    const { progress } = this.replay;
+    if (progress !== undefined) return progress;
     if (opened === undefined || cluster === undefined) {
       return 'The node is starting and does not belong to a cluster yet';
     }

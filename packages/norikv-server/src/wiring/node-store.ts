@@ -26,6 +26,8 @@ export const openNodeStore = async (
   const { nodeId, memtableBytes, blockCacheBytes, logSegmentBytes, ballastBytes, fsync, pinnedAllowanceBytes } = config;
   health.watchMemoryBudget();
   const dirs = await dataDir.store();
+  node.subsystems.add({ close: { monitors: () => health.replay.close() } });
+  health.replay.start(given.onProgress);
   const settings = {
     nodeId,
     clusterId: cluster.clusterId,
@@ -50,9 +52,12 @@ export const openNodeStore = async (
   const environment = {
     ...node,
     executor: given.executor,
+    signal: given.signal,
+    replayMonitor: health.replay,
     tableReads: { ...node.host.tableLimits, ...given.tableReads },
   };
   const opened = await openStore(settings, environment, cluster.storeDependencies()).catch((error: unknown) => {
+    given.signal?.throwIfAborted();
     throw asStartupError(config.dataDir, error);
   });
   node.parts.opened = opened;

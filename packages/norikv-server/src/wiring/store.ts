@@ -10,6 +10,7 @@ import { RaftLog } from '../adapters/raft/raft-log.js';
 import { AtomicFile } from '../adapters/storage/atomic-file.js';
 import { Ballast } from '../adapters/storage/ballast.js';
 import { LsmStorage } from '../adapters/storage/lsm-storage.js';
+import type { ReplayMonitor } from '../core/monitoring/replay-monitor.js';
 import { LOG_BYTES_MAX } from '../core/store/flush-trigger.js';
 import { Store } from '../core/store/store.js';
 import type { GroupId } from '../domain/cluster/groups.js';
@@ -66,6 +67,9 @@ export interface StoreEnvironment {
   readonly executor?: TaskExecutor | undefined;
   /** How block cache misses are read. Default: nori-lsm decides by the disk's latency. */
   readonly tableReads?: Pick<LsmOptions, 'diskReads' | 'concurrentReadsMax' | 'maxOpenFiles'> | undefined;
+  /** Ends the opening of the log and its replay. */
+  readonly signal?: AbortSignal | undefined;
+  readonly replayMonitor?: Pick<ReplayMonitor, 'onLogRead' | 'onReplay'>;
 }
 
 /** The cluster's side of a store. */
@@ -100,7 +104,7 @@ export const openStore = async (
   environment: StoreEnvironment,
   cluster: StoreCluster,
 ): Promise<OpenedStore> => {
-  const { fs, clock, meter, logger, random, executor } = environment;
+  const { fs, clock, meter, logger, random, executor, signal, replayMonitor } = environment;
   const { nodeId, clusterId } = settings;
   const wal = await WalStorage.open({
     dir: settings.raftDir,
@@ -116,6 +120,10 @@ export const openStore = async (
     // A Ready cycle has already merged the groups' writes, so nori-wal's `batch` would only delay them.
     durability: settings.fsync === 'os' ? 'os' : 'sync',
     lock: false,
+    onProgress: (readBytes) => {
+      signal?.throwIfAborted();
+      replayMonitor?.onLogRead(readBytes);
+    },
   });
   const ballast = await Ballast.open({
     path: settings.ballastPath,
@@ -150,6 +158,9 @@ export const openStore = async (
       meter,
       logger,
       level: cluster.level,
+      signal,
+      onReplay: (opening) =>
+        replayMonitor?.onReplay({ remainingEntries: () => log.entriesToReplay, obstacle: () => opening.refusal }),
       dedupLimits: settings.hasGroupPerShard ? SINGLE_SHARD_LIMITS : MULTI_SHARD_LIMITS,
       openStorage: (hooks) =>
         LsmStorage.open(

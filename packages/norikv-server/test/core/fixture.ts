@@ -72,6 +72,8 @@ export interface FixtureOptions extends Partial<StoreSettings> {
   readonly time?: StoreEnvironment['time'];
   readonly meter?: StoreEnvironment['meter'];
   readonly tableReads?: StoreEnvironment['tableReads'];
+  readonly signal?: StoreEnvironment['signal'];
+  readonly replayMonitor?: StoreEnvironment['replayMonitor'];
   /** The ID of this node's replica of a group. Default: 1 */
   readonly replicaIdOf?: (group: GroupId) => number;
   /** The transport to other nodes. */
@@ -113,6 +115,8 @@ export const openFixture = async (options: FixtureOptions = {}): Promise<Fixture
     keyStreams,
     time,
     tableReads,
+    signal,
+    replayMonitor,
     groupCount = SHARD_COUNT,
     level = FEATURE_LEVEL,
     ...others
@@ -133,6 +137,8 @@ export const openFixture = async (options: FixtureOptions = {}): Promise<Fixture
       random: Math.random,
       executor: inlineExecutor(files),
       tableReads,
+      signal,
+      replayMonitor,
     },
     { ...clusterOf(replicaIdOf, transport, absent), level: () => level },
   );

@@ -29,11 +29,22 @@ describe.each([
     expect(asStartupError('/data', error)).toMatchObject({ code: 'DATA_CORRUPT', message, cause: error });
   });
 
-  test('of an error that damage has caused', () => {
-    expect(asStartupError('/data', new LsmError('LSM_BACKGROUND_ERROR', text))).toMatchObject({
+  test('of an I/O error', () => {
+    expect(asStartupError('/data', new LsmError('LSM_IO_FAILED', text))).toMatchObject({
       message: '/data cannot be used: The file is damaged.',
     });
   });
+});
+
+test('only an I/O error blames the directory', () => {
+  const coded = (code: string, cause?: Error) => Object.assign(new Error('It failed.', { cause }), { code });
+  for (const error of [coded('QUORUM_UNAVAILABLE'), coded('RAFT_STORAGE_FAILED', new RangeError('Out of memory'))]) {
+    expect(asStartupError('/data', error)).toBe(error);
+  }
+  for (const error of [coded('RAFT_NO_SPACE'), coded('UNAVAILABLE', coded('LSM_INTERNAL', coded('IO_PERMISSION')))]) {
+    expect(asStartupError('/data', error)).toMatchObject({ code: 'DATA_DIR_NOT_WRITABLE' });
+  }
+  expect(asStartupError('/data', coded('RAFT_WRONG_NODE'))).toMatchObject({ code: 'DATA_DIR_OTHER_NODE' });
 });
 
 test('the startup error keeps the whole message of an error without a diagnosis', () => {

@@ -115,6 +115,8 @@ export class RaftLog implements ReplicatedLog {
   /** Groups of which this node has or had a replica. */
   readonly #touched = new Set<GroupId>();
   readonly #controls = new Map<GroupId, RaftGroupControl>();
+  /** The commit index at the start, of the replicas that may not have applied it yet. */
+  readonly #replayTargets = new Map<RaftGroup, number>();
   readonly #leaseReads: Counter;
   readonly #quorumReads: Counter;
   readonly #dataSnapshots: Counter;
@@ -210,9 +212,25 @@ export class RaftLog implements ReplicatedLog {
     await Promise.all([...groups].map((group) => this.#openReplica(group)));
     if (this.#open) this.firstElections.start(this.#multi.groups);
     this.#scheduleSample();
-    // Do not wait for groups with other voters: they may have no leader for a long time.
-    await Promise.all([...groups].filter((group) => this.#isOnlyVoter(group)).map((group) => this.#awaitReplay(group)));
+    for (const replica of this.#multi.groups) this.#replayTargets.set(replica, replica.commitIndex);
     return { groups: groups.size, entriesReplayed, cut: storage.cut };
+  }
+
+  /** Entries that were committed before the start and are not applied yet, except those of suspended replicas. */
+  get entriesToReplay(): number {
+    let count = 0;
+    for (const [replica, index] of this.#replayTargets) {
+      const isRunning = this.#multi.group(replica.groupId) === replica && replica.applyState === 'running';
+      if (isRunning && replica.appliedIndex < index) count += index - replica.appliedIndex;
+      else this.#replayTargets.delete(replica);
+    }
+    return count;
+  }
+
+  async awaitReplay(): Promise<void> {
+    // Do not wait for groups with other voters: they may have no leader for a long time.
+    const groups = Array.from(this.#multi.groups, ({ groupId }) => asGroupId(groupId));
+    await Promise.all(groups.filter((group) => this.#isOnlyVoter(group)).map((group) => this.#awaitReplay(group)));
   }
 
   /** Waits until a group whose only voter is on this node has applied its committed entries, or has halted. */
@@ -224,9 +242,10 @@ export class RaftLog implements ReplicatedLog {
       } catch (error) {
         // The replayed entries may have added voters.
         if (!this.#isOnlyVoter(group) || this.rebuild.isHalted(group)) return;
-        // The replica will become leader. After a configuration change it withholds its vote at first, which can
-        // outlast the wait for a leader.
-        if (!this.#open || !(error instanceof NodeError && error.retryAfterMs !== undefined)) throw error;
+        if (!this.#open || !(error instanceof NodeError)) throw error;
+        // The only voter has a quorum and will become leader. But a replay can outlast the barrier's timeout, and
+        // after a configuration change the replica withholds its vote at first.
+        if (error.code !== 'QUORUM_UNAVAILABLE' && error.retryAfterMs === undefined) throw error;
       }
     }
   }

@@ -72,6 +72,7 @@ export const workerReasons = (workers: readonly WorkerInfo[]): string[] =>
     .filter((worker) => worker.isNeeded && !isWorkerReady(worker))
     .map(({ number, state, detail, report }) => {
       if (state === 'running') return `Worker ${number}: ${report?.status.reasons[0] ?? 'It is not ready'}`;
+      if (report?.replay !== undefined) return `Worker ${number}: ${report.replay}`;
       const stuck = report?.status.problems.find(({ code }) => code === 'JOIN_STUCK');
       if (stuck !== undefined) return `Worker ${number} cannot join the cluster. ${asClause(stuck.advice)}`;
       if (state === 'pending' || state === 'starting') return `Worker ${number} is starting`;

@@ -4,6 +4,7 @@ import { EXPIRY_LEVEL } from '../../domain/cluster/features.js';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import type { DedupLimits } from '../../domain/dedup/dedup-limits.js';
 import type { NodeError } from '../../domain/node-error.js';
+import { StartupError } from '../../domain/startup-error.js';
 import type { TxnTable } from '../../domain/txn/txn-table.js';
 import type { ChangeHistory } from '../../ports/change-history.js';
 import type { ClusterTime } from '../../ports/cluster-time.js';
@@ -22,7 +23,7 @@ import type { Proposal } from '../proposals/proposal.js';
 import { ProposalQueue, type Proposer } from '../proposals/proposal-queue.js';
 import { GroupClocks } from '../state-machine/group-clocks.js';
 import type { ApplyResult, GroupStateMachine } from '../state-machine/group-state-machine.js';
-import { within } from '../time/waiting.js';
+import { abortable, within } from '../time/waiting.js';
 import { Applier } from './applier.js';
 import { FlushTrigger } from './flush-trigger.js';
 import { Maintenance } from './maintenance.js';
@@ -37,6 +38,8 @@ import { WriteScreen } from './write-screen.js';
 
 /** How long a shutdown waits for accepted writes, whose callers are gone by then. Without a quorum they take 10 s. */
 const DRAIN_TIMEOUT_MS = 500;
+/** How long an aborted replay waits for the flush that saves its latest progress. */
+const ABORT_FLUSH_MS = 5_000;
 
 export interface StoreDependencies {
   readonly log: ReplicatedLog;
@@ -54,6 +57,10 @@ export interface StoreDependencies {
   readonly level: () => number;
   /** The deduplication limits of new groups. */
   readonly dedupLimits: DedupLimits;
+  /** Ends the wait for the replay. */
+  readonly signal?: AbortSignal | undefined;
+  /** Called when the log has begun its replay. */
+  readonly onReplay?: (store: Pick<Store, 'refusal'>) => void;
 }
 
 /**
@@ -157,8 +164,8 @@ export class Store {
   }
 
   /**
-   * Opens the storage, restores each group from its applied state and replays the log. Closes the storage on failure.
-   * @throws NodeError `CORRUPTION`, and the errors of the log and the storage
+   * Opens the storage, restores each group from its applied state and replays the log. Closes both on failure.
+   * @throws NodeError `CORRUPTION`, the errors of the log and the storage, and the reason of `signal`
    */
   static async open(deps: StoreDependencies): Promise<{ store: Store; report: ReplayReport }> {
     const replicas = new ReplicaTable(deps.dedupLimits);
@@ -168,12 +175,14 @@ export class Store {
       await store.timelines.load();
       store.#flushTrigger.start();
       const report = await deps.log.start(store.#asStateMachine());
+      deps.onReplay?.(store);
+      await abortable(deps.log.awaitReplay(), deps.signal);
       store.#maintenance.start();
       return { store, report };
     } catch (error) {
-      store.#flushTrigger.stop();
-      store.#expiries.stop();
-      await store.storage.close().catch(() => {});
+      // An abort for a failure, such as a lost directory, must write nothing more.
+      const flush = deps.signal?.aborted === true && !(deps.signal.reason instanceof StartupError);
+      await store.close({ flush, timeoutMs: ABORT_FLUSH_MS }).catch(() => {});
       throw error;
     }
   }

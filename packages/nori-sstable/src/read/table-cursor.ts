@@ -176,6 +176,17 @@ export class TableCursor {
     return this.#entry.end - this.#entry.valueStart;
   }
 
+  /** True if the next entry is in another data block. */
+  get isLastInBlock(): boolean {
+    return this.#entry.end >= this.#block!.entriesEnd;
+  }
+
+  /** The offsets in the file at which the entry's data block starts and ends. */
+  get blockRange(): { readonly start: number; readonly end: number } {
+    const part = this.#loadPart(this.#blockPart);
+    return { start: part.offset(this.#blockIndex), end: part.offset(this.#blockIndex + 1) };
+  }
+
   /** Moves to the first entry. */
   first(): void {
     this.#unposition();

@@ -100,6 +100,12 @@ test.each([small, { blockBytes: 128 }])('seekOffset reaches every block in order
     cursor.seekOffset(offset);
     expect(cursor.key).toEqual(entries[cursor.seq]!.key);
     firstSeqs.add(cursor.seq);
+    const { start, end } = cursor.blockRange;
+    expect(start <= offset && (offset < end || end === table.properties.dataBytes)).toBe(true);
+    while (!cursor.isLastInBlock) cursor.next();
+    expect(cursor.blockRange).toEqual({ start, end });
+    cursor.next();
+    expect(cursor.valid ? cursor.blockRange.start : table.properties.dataBytes).toBe(end);
   }
   expect(firstSeqs.size).toBe(table.properties.dataBlocks);
   expect([...firstSeqs]).toEqual([...firstSeqs].sort((a, b) => a - b));

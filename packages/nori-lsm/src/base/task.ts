@@ -121,6 +121,8 @@ export interface CompactTask extends TaskSettings {
   readonly hurry?: Int32Array;
   /** Inclusive key ranges of the overlapping tables that may hold older versions, in any order. */
   readonly deeper: readonly (readonly [Uint8Array, Uint8Array])[];
+  /** The tables of `deeper`. If given, a tombstone is also dropped if their Bloom filters rule out its key. */
+  readonly deeperTables?: readonly TableMeta[];
 }
 
 /** Writes the visible entries of a key range as tables in `outputDir`. */

@@ -46,6 +46,12 @@ export interface ExpirySource {
    * are never dropped.
    */
   durableNowMs(): number | { readonly prefixBytes: 2; readonly nowMs: Float64Array };
+  /**
+   * Reports that cursors skip entries of tables which have expired by the clock, but not by the horizon. It is called
+   * during a cursor's move, for one entry that stands for `entries` of them. Advancing the horizon lets compaction
+   * remove them.
+   */
+  onSkipped?(key: Uint8Array, expiresAtMs: number, entries: number): void;
 }
 
 /** Options of {@link Lsm.open}. Only `dir` is required. */

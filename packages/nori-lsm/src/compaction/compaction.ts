@@ -14,6 +14,9 @@ export type CompactionReason =
   | 'reads'
   | 'drain'
   | 'tombstones'
+  | 'hidden'
+  | 'skips'
+  | 'small'
   | 'ranges'
   | 'expired'
   | 'damage'
@@ -83,11 +86,11 @@ export const nextLevelWith = (version: Version, level: number, tables: readonly 
   return next;
 };
 
-/** Key ranges of the tables that may hold older versions of the compaction's keys. */
-export const rangesBelow = (version: Version, pick: Compaction): KeySpan[] => {
+/** The tables that may hold older versions of the compaction's keys. */
+export const tablesBelow = (version: Version, pick: Compaction): Table[] => {
   const [smallest, largest] = keyRange([...pick.upper, ...pick.lower]);
-  const ranges: KeySpan[] = [];
-  const add = ({ smallestKey, largestKey }: Table): unknown => ranges.push([smallestKey, largestKey]);
+  const tables: Table[] = [];
+  const add = (table: Table): unknown => tables.push(table);
   if (pick.outputLevel === 0) {
     // This includes newer L0 tables, which merely delay dropping tombstones.
     version
@@ -98,7 +101,7 @@ export const rangesBelow = (version: Version, pick: Compaction): KeySpan[] => {
   for (let below = pick.outputLevel + 1; below < LEVELS; below++) {
     version.overlapping(below, smallest, largest).forEach(add);
   }
-  return ranges;
+  return tables;
 };
 
 /** The key range that a non-empty list of tables spans. */

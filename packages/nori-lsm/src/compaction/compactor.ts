@@ -19,13 +19,23 @@ import {
   pickDrop,
   pickInto,
   pickRewrite,
-  rangesBelow,
+  tablesBelow,
 } from './compaction.js';
-import { backoffAfter, nextExpiryCheckMs, PAYOFF_MIN, pickGarbage, type ReclaimBackoff } from './garbage-picker.js';
+import {
+  backoffAfter,
+  type GarbageFound,
+  nextExpiryCheckMs,
+  PAYOFF_MIN,
+  pickGarbage,
+  type ReclaimBackoff,
+} from './garbage-picker.js';
+import { hiddenBytesMin, pickHidden } from './hidden-picker.js';
 import { l0Piece } from './l0-picker.js';
 import { levelTargets } from './level-targets.js';
 import { mayHide } from './range-garbage.js';
 import { LOOKUPS_MIN, lookupsWorth, outputBoundaries, pickBySize, pickForReads } from './size-picker.js';
+import { pickForSkips } from './skip-picker.js';
+import { pickSmall } from './small-picker.js';
 import { TableBackoff } from './table-backoff.js';
 
 /** Bounds of the delay until an idle compactor checks for expired entries. */
@@ -38,15 +48,17 @@ const LAG_MS = 60_000;
  * Schedules compactions and runs them one at a time.
  *
  * 1. Pick. Exclusive callers (manual compaction, ingestion) go first. Then come damaged tables whose unreadable
- *    keys were deleted (`DamageTracker`), level sizes (size-picker.ts), reclaimable space (garbage-picker.ts),
- *    L0 seeks (`pickForReads`) and tables with an old encryption key.
+ *    keys were deleted (`DamageTracker`), level sizes (size-picker.ts), reclaimable space (garbage-picker.ts,
+ *    hidden-picker.ts), entries that cursors skip (skip-picker.ts), L0 seeks (`pickForReads`), small tables
+ *    (small-picker.ts) and tables with an old encryption key.
  * 2. Retain the current version, which keeps the inputs on disk.
  * 3. Write the outputs. A merge runs as a task on the executor (task/run-task.ts). Moves and drops write no tables.
  * 4. Install one version edit that removes the inputs and adds the outputs.
  * 5. Remove obsolete range tombstones, release the version and pick again.
  *
- * With nothing to pick, the compactor is idle until a flush finishes, a snapshot closes, entries expire or a backoff
- * ends. Steps 3 and 4 are retried after I/O errors. Any other error blocks the inputs for a while (`TableBackoff`).
+ * With nothing to pick, the compactor is idle until a flush finishes, a snapshot closes, entries expire, a backoff
+ * ends, or `GarbageSampler` or `SkipTracker` finds work. Steps 3 and 4 are retried after I/O errors. Any other error
+ * blocks the inputs for a while (`TableBackoff`).
  *
  * Invariants:
  * - Only compactions remove tables, and ingestion runs exclusively. Between steps 1 and 4 the inputs therefore stay in
@@ -54,7 +66,7 @@ const LAG_MS = 60_000;
  * - For any key, newer entries stay above older ones.
  * - A compaction is atomic. A crash before step 4 leaves orphan files, which recovery deletes.
  * - Automatic and manual compactions work in pieces. One takes up to `compactionBytesMax` from L0 (l0-picker.ts) or one
- *   table of a deeper level, and the tables of the output level that overlap them.
+ *   table of a deeper level, and the tables of the output level that overlap them. `pickMergeDown` may take more of L0.
  */
 export class Compactor {
   readonly #background: BackgroundContext;
@@ -63,6 +75,8 @@ export class Compactor {
   readonly #reclaimBackoffs = new Map<number, ReclaimBackoff>();
   /** Damaged tables whose compaction failed although it could skip the damage. Only these wait for their backoff. */
   readonly #failedRemovals = new WeakSet<Table>();
+  /** The outputs of compactions for skipped entries. */
+  readonly #rewrittenForSkips = new WeakSet<Table>();
   #running: Promise<void> | undefined;
   /** The running compaction, if it is a move or a drop. */
   #metadataOnly: Promise<unknown> | undefined;
@@ -194,20 +208,28 @@ export class Compactor {
     const view = { version, shape: options, boundaries: this.#background.boundaries, isBlocked };
     const urgent = this.#pickDamaged(isBlocked) ?? pickBySize(view);
     if (urgent !== undefined) return urgent;
-    const found = pickGarbage(
-      {
-        ...view,
-        oldestSnapshot: snapshots.oldest,
-        horizon: this.#background.horizon(),
-        hasMappedKeys: versions.manifest.state.mappedKeys,
-        ranges: versions.rangeSet(snapshots.sequences()),
-        snapshots: snapshots.sequences(),
-        backoffOf: ({ meta }) => this.#reclaimBackoffs.get(meta.number),
-      },
-      levelTargets(version, options).base,
+    const garbage = {
+      ...view,
+      oldestSnapshot: snapshots.oldest,
+      horizon: this.#background.horizon(),
+      hasMappedKeys: versions.manifest.state.mappedKeys,
+      ranges: versions.rangeSet(snapshots.sequences()),
+      snapshots: snapshots.sequences(),
+      backoffOf: ({ meta }: Table) => this.#reclaimBackoffs.get(meta.number),
+    };
+    const { base } = levelTargets(version, options);
+    const take = ({ pick, isHeldBySnapshot }: GarbageFound): Compaction | undefined => {
+      this.#isHeldBySnapshot ||= isHeldBySnapshot;
+      return pick;
+    };
+    return (
+      take(pickGarbage(garbage, base)) ??
+      take(pickHidden(garbage, base, hiddenBytesMin(options))) ??
+      take(pickForSkips(garbage, base, (table) => this.#rewrittenForSkips.has(table))) ??
+      pickForReads(view, this.#l0Seeks) ??
+      pickSmall({ ...garbage, splitKey: this.#background.splitKey }) ??
+      this.#pickOldKey(isBlocked)
     );
-    this.#isHeldBySnapshot = found.isHeldBySnapshot;
-    return found.pick ?? pickForReads(view, this.#l0Seeks) ?? this.#pickOldKey(isBlocked);
   }
 
   /** Picks a table to rewrite with the current encryption key. The deepest go first, as they are compacted least. */
@@ -398,6 +420,12 @@ export class Compactor {
   /** Updates the seek count and the backoffs after a compaction. */
   #updateHeuristics(inputs: readonly Table[], pick: Compaction, { tables }: TaskResult): void {
     this.#blocked.delete(inputs.map(({ meta }) => meta.number));
+    if (pick.reason === 'skips') {
+      const numbers = new Set(tables.map(({ number }) => number));
+      for (const table of this.#background.versions.current.tablesIn(pick.outputLevel)) {
+        if (numbers.has(table.meta.number)) this.#rewrittenForSkips.add(table);
+      }
+    }
     if (pick.level === 0 && pick.reason !== 'split') {
       // Seeks that are left over pay for the next piece.
       const isContinued = pick.reason === 'reads' && this.#background.versions.current.l0Runs.length > 1;
@@ -437,6 +465,7 @@ const compactTask = (background: BackgroundContext, pick: Compaction, isDispensa
     ...taskInputs(pick.lower, 1, isDispensable),
   ];
   const tables = [...pick.upper, ...pick.lower];
+  const deeper = tablesBelow(version, pick).map(({ meta }) => meta);
   const settings = background.taskSettings(
     pick.outputLevel,
     overlapping(versions, keyRange(tables)),
@@ -468,7 +497,8 @@ const compactTask = (background: BackgroundContext, pick: Compaction, isDispensa
       ? {}
       : { shares: background.pace.shares }),
     hurry: background.hurry,
-    deeper: rangesBelow(version, pick),
+    deeper: deeper.map(({ smallestKey, largestKey }) => [smallestKey, largestKey]),
+    ...(pick.reason === 'skips' ? { deeperTables: deeper } : {}),
   };
 };
 

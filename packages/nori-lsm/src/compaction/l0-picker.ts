@@ -15,7 +15,16 @@ import { compareKeys } from '../base/bytes.js';
 import { LAST_LEVEL } from '../base/limits.js';
 import { overlappingIn, type Version } from '../manifest/version.js';
 import type { Table } from '../table/table.js';
-import { bytesOf, type Compaction, type KeySpan, keyRange, pickInto, pickRewrite } from './compaction.js';
+import {
+  bytesOf,
+  type Compaction,
+  type CompactionReason,
+  type KeySpan,
+  keyRange,
+  nextLevelWith,
+  pickInto,
+  pickRewrite,
+} from './compaction.js';
 import type { TreeShape } from './level-targets.js';
 
 /** Prefer an intra-L0 compaction if the base level overlap exceeds this multiple of the piece's size. */
@@ -73,6 +82,23 @@ export const l0Piece = (
     smallest = tables;
   }
   return smallest;
+};
+
+/**
+ * Merges a table of any level but the last into the next level that it overlaps. From L0 that is the base level, and
+ * the older tables that it overlaps go with it even if they exceed `compactionBytesMax`: smaller pieces would first
+ * rewrite the entries that the table hides.
+ */
+export const pickMergeDown = (
+  version: Version,
+  reason: CompactionReason,
+  level: number,
+  table: Table,
+  base: number,
+): Compaction => {
+  if (level > 0) return pickInto(version, reason, level, [table], nextLevelWith(version, level, [table]));
+  const run = version.l0Runs.findIndex(({ tables }) => tables.includes(table));
+  return pickInto(version, reason, 0, withOlder(version, keyRange([table]), run), base);
 };
 
 /** The tables that overlap a key range in the runs from `newest` down, and all older tables that overlap those. */

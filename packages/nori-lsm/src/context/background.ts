@@ -99,6 +99,12 @@ export class BackgroundContext {
     );
   }
 
+  /** The option as a stored key. */
+  get splitKey(): Uint8Array | undefined {
+    const { splitKey } = this.options;
+    return splitKey && keyCodecOf(this.versions.manifest.state.mappedKeys ? 0 : PLAIN_KEYS.id).toStored(splitKey);
+  }
+
   /** Cancels running tasks and pending retries. */
   stop(): void {
     this.retrier.stop();
@@ -143,7 +149,7 @@ export class BackgroundContext {
         compression: options.compression[level]!,
       },
       hasMappedKeys: mappedKeys,
-      splitKey: options.splitKey && keyCodecOf(mappedKeys ? 0 : PLAIN_KEYS.id).toStored(options.splitKey),
+      splitKey: this.splitKey,
       snapshots: snapshots.sequences(),
       horizon: this.horizon(),
       ranges,

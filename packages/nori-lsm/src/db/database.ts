@@ -225,6 +225,8 @@ export class Database {
     };
     if (this.#trimmer?.isDue) flush();
     this.engine.deletions.begin(flush);
+    this.engine.garbage.begin(flush);
+    this.engine.skips.begin(flush);
   }
 
   async checkpoint(path: string): Promise<void> {

@@ -6,9 +6,11 @@ import { checkBatchSize, KIND_RANGE_TOMBSTONE, KIND_TOMBSTONE } from '../base/li
 import type { RangeTombstone } from '../base/range-tombstones.js';
 import type { LsmStats } from '../base/types.js';
 import { Compactor } from '../compaction/compactor.js';
+import { GarbageSampler } from '../compaction/garbage-sampler.js';
 import { KeyDirectoryScheduler } from '../compaction/key-directory-scheduler.js';
 import { levelScores, levelTargets, pendingCompactionBytes, type TreeShape } from '../compaction/level-targets.js';
 import { ScanIndexScheduler } from '../compaction/scan-index-scheduler.js';
+import { SkipTracker } from '../compaction/skip-tracker.js';
 import { BackgroundContext } from '../context/background.js';
 import type { LsmMetrics } from '../context/metrics.js';
 import type { ResolvedOptions } from '../context/options.js';
@@ -64,6 +66,8 @@ export class Engine {
   readonly keyDirectories: KeyDirectoryScheduler;
   readonly writeController: WriteController;
   readonly deletions: DeleteFlushTrigger;
+  readonly garbage: GarbageSampler;
+  readonly skips: SkipTracker;
   readonly #options: ResolvedOptions;
   readonly #versions: VersionSet;
   readonly #cache: BlockCache;
@@ -97,6 +101,10 @@ export class Engine {
     this.compactor = new Compactor(this.background);
     this.keyFiles = new ScanIndexScheduler(this.background);
     this.keyDirectories = new KeyDirectoryScheduler(this.background, cache);
+    const disk = new DiskReads(options, () => versions.current.bytes);
+    const requestCompaction = (): void => this.compactor.maybeSchedule();
+    this.garbage = new GarbageSampler({ background: this.background, state: this.#state, disk, requestCompaction });
+    this.skips = new SkipTracker(this.background, this.#state, requestCompaction);
     this.reader = new Reader({
       state: this.#state,
       versions,
@@ -104,7 +112,9 @@ export class Engine {
       pins: this.#pins,
       snapshots: this.#snapshots,
       expiry: options.expiry,
-      disk: new DiskReads(options, () => versions.current.bytes),
+      clock: options.clock,
+      disk,
+      skips: this.skips,
       directories: this.keyDirectories,
       onL0Seeks: (count) => this.compactor.recordL0Seeks(count),
       onFailure: (error, version) => this.background.damage.readFailed(error, version),
@@ -114,6 +124,7 @@ export class Engine {
     this.background.changed = () => this.#backgroundChanged();
     this.#snapshots.closed = () => {
       this.compactor.snapshotClosed();
+      this.garbage.snapshotClosed();
       this.deletions.changed();
     };
     metrics.recordVersion(versions.current);
@@ -302,6 +313,8 @@ export class Engine {
   /** Stops background work, completes point reads and closes cursors. The caller closes the version set. */
   async stop(): Promise<void> {
     this.deletions.stop();
+    this.garbage.stop();
+    this.skips.stop();
     this.background.stop();
     this.writeController.stop();
     await Promise.all([
@@ -373,6 +386,7 @@ export class Engine {
     this.#metrics.writtenBytes.inc(bytes);
     this.#metrics.memtableBytes.set(this.#state.active.entries.usedBytes);
     this.writeController.applied(bytes, this.#state.active.filled);
+    this.garbage.changed();
     const { deleted } = this.#state.active;
     if (!deleted.hasChanged) return;
     deleted.hasChanged = false;
@@ -393,6 +407,7 @@ export class Engine {
     this.#metrics.recordVersion(this.#versions.current);
     this.#metrics.sealedMemtables.set(this.flusher.sealed.length);
     this.writeController.update();
+    this.garbage.changed();
     this.compactor.maybeSchedule();
   }
 }

@@ -46,6 +46,8 @@ export class Memtable {
   /** Its range tombstones, oldest first. */
   ranges: readonly RangeTombstone[] = [];
   readonly deleted = new DeletedKeySample();
+  /** The entries that cursors have skipped on its account: see `SkipTracker`. */
+  skips = 0;
   #rangeBytes = 0;
   readonly #pool: ArenaPool;
   readonly #fullBytes: number;

@@ -9,6 +9,7 @@ import type { Bytes, Cursor } from '../base/types.js';
 import type { BlockLoader } from './block-loader.js';
 import type { MergingIterator } from './merging-iterator.js';
 import { Pin, type PinList } from './pins.js';
+import type { SkipCounter } from './skip-counter.js';
 
 const NO_BYTES = new Uint8Array(0);
 const NEWEST = Number.MAX_SAFE_INTEGER;
@@ -25,6 +26,7 @@ export interface CursorContext {
   readonly ranges: FragmentedRangeTombstones | undefined;
   /** Returns the time against which a key's expiry is checked. Undefined: expired entries are returned. */
   readonly readNowMs: ((key: Uint8Array) => number) | undefined;
+  readonly skips: SkipCounter;
   /** Converts a read failure to an `LsmError`. */
   readonly failed: (error: unknown) => Error;
   /** Keeps the merge's sources alive. Closing it closes the cursor. */
@@ -320,7 +322,10 @@ export class DbCursor implements Cursor {
         return;
       }
       const top = merge.top;
-      if (skipping && this.#isSavedKey(top)) continue;
+      if (skipping && this.#isSavedKey(top)) {
+        this.#count(top);
+        continue;
+      }
       if (
         upper !== undefined &&
         compareRange(top.keyBytes, top.keyStart, top.keyLength, upper, 0, upper.length, 0) >= 0
@@ -328,6 +333,7 @@ export class DbCursor implements Cursor {
         return;
       }
       if (top.seq > this.#seq) continue;
+      this.#count(top);
       this.#saveKey(top);
       skipping = true;
       if (this.#isLive(top)) {
@@ -335,6 +341,7 @@ export class DbCursor implements Cursor {
         this.#expiresAtMs = top.expiresAtMs;
         this.#version = top.seq;
         this.#valid = true;
+        this.#context.skips.arrive(this.#expiresAtMs);
         return;
       }
     }
@@ -366,6 +373,7 @@ export class DbCursor implements Cursor {
       }
       if (compareRange(top.keyBytes, top.keyStart, top.keyLength, lower, 0, lower.length, 0) < 0) break;
       if (top.seq > this.#seq) continue;
+      this.#count(top);
       if (!haveKey) this.#saveKey(top);
       haveKey = true;
       live = this.#isLive(top);
@@ -377,6 +385,13 @@ export class DbCursor implements Cursor {
     }
     if (merge.isDeferred) this.#suspend(haveKey, live);
     else this.#valid = live;
+    if (this.#valid) this.#context.skips.arrive(this.#expiresAtMs);
+  }
+
+  #count(top: InternalIterator): void {
+    const { skips } = this.#context;
+    if (!skips.examine()) return;
+    skips.listener.skipped(top.keyBytes.slice(top.keyStart, top.keyStart + top.keyLength), top.seq, top.expiresAtMs);
   }
 
   /** Advances one entry, or skips a deleted range in which the current source has nothing newer than the tombstone. */

@@ -1,3 +1,4 @@
+import type { Clock } from 'nori-io';
 import {
   type BlockSource,
   hashKey,
@@ -39,6 +40,7 @@ import { DbMergedCursor } from './merged/merged-cursor.js';
 import type { PrefixRange } from './merged/prefix-range.js';
 import { MergingIterator } from './merging-iterator.js';
 import type { PinList } from './pins.js';
+import { SkipCounter, type SkipListener } from './skip-counter.js';
 import type { SnapshotList } from './snapshots.js';
 
 /** Limit of a cursor's read-ahead. A value keeps the buffer that it was read into in memory. */
@@ -72,7 +74,9 @@ export interface ReaderDependencies {
   readonly pins: PinList;
   readonly snapshots: SnapshotList;
   readonly expiry: ExpirySource;
+  readonly clock: Clock;
   readonly disk: DiskReads;
+  readonly skips: SkipListener;
   readonly directories: KeyDirectories;
   /** Called when a cursor closes, with the L0 table seeks that it would have saved if L0 were one run. */
   readonly onL0Seeks: (count: number) => void;
@@ -111,7 +115,9 @@ export class Reader {
   readonly #readNowMs: (key: Uint8Array) => number;
   readonly #onL0Seeks: (count: number) => void;
   readonly #onFailure: ReaderDependencies['onFailure'];
+  readonly #clock: Clock;
   readonly #disk: DiskReads;
+  readonly #skips: SkipListener;
   readonly #directories: KeyDirectories;
   /** Point reads that wait for the disk. */
   readonly #waiting = new Set<Promise<unknown>>();
@@ -123,7 +129,9 @@ export class Reader {
     pins,
     snapshots,
     expiry,
+    clock,
     disk,
+    skips,
     directories,
     onL0Seeks,
     onFailure,
@@ -136,7 +144,9 @@ export class Reader {
     this.#readNowMs = readNowOf(expiry, versions.manifest.state.mappedKeys);
     this.#onL0Seeks = onL0Seeks;
     this.#onFailure = onFailure;
+    this.#clock = clock;
     this.#disk = disk;
+    this.#skips = skips;
     this.#directories = directories;
   }
 
@@ -253,6 +263,7 @@ export class Reader {
       bounds,
       ranges: ranges.isEmpty ? undefined : ranges,
       readNowMs: options.showExpired ? undefined : this.#readNowMs,
+      skips: new SkipCounter(this.#skips, options.showExpired ? this.#clock : undefined),
       failed,
       pin,
       stepsMax: options.stepsMax,
@@ -289,6 +300,7 @@ export class Reader {
       showDeletedAfter: options.showDeletedAfter,
       values: new KeptValues(this.#disk, loader !== undefined, how.fillCache),
       readNowMs: options.showExpired ? undefined : this.#readNowMs,
+      skips: new SkipCounter(this.#skips, options.showExpired ? this.#clock : undefined),
       failed: (error) => this.#failure(error, version),
       pin,
       stepsMax: options.stepsMax,

@@ -1,6 +1,6 @@
 import type { ExpiryHorizon } from '../base/task.js';
 
-export interface SampledEntry {
+interface SampledExpiry {
   readonly prefix: number;
   readonly expiresAtMs: number;
 }
@@ -18,7 +18,7 @@ export class ExpirySample {
   readonly expiriesMs: readonly number[];
   readonly #prefixes: readonly number[];
 
-  constructor(entries: readonly SampledEntry[]) {
+  constructor(entries: readonly SampledExpiry[]) {
     const expiring = entries.filter(({ expiresAtMs }) => expiresAtMs !== 0);
     expiring.sort((a, b) => a.expiresAtMs - b.expiresAtMs);
     this.size = Math.max(1, entries.length);

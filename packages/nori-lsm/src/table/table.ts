@@ -35,6 +35,17 @@ interface FileProblem {
   readonly isPermanent?: boolean;
 }
 
+/** A sampled entry of a table that is deleted or overwritten. */
+export interface HiddenBytes {
+  /** The share of the file that the entry stands for. */
+  readonly bytes: number;
+  readonly seq: number;
+  /** The sequence number of the write that hides it. */
+  readonly fromSeq: number;
+  /** The table that holds that write. For a range tombstone, the entry's own. */
+  readonly tableNumber: number;
+}
+
 /** Keys of a table that cannot be read. */
 interface UnreadablePart extends BoundedRange {
   readonly problem: Error;
@@ -54,6 +65,10 @@ export class Table implements IterableTable {
   #references = 0;
   /** Undefined until `Lsm.sampleExpiries` samples the table. */
   expirySample: ExpirySample | undefined;
+  /** Set by `GarbageSampler`. Empty unless much of the table is hidden. */
+  hidden: readonly HiddenBytes[] = [];
+  /** The entries that cursors have skipped on its account: see `SkipTracker`. */
+  skips = 0;
   /** Set by `ScanIndexSet`. It can appear or be closed while a cursor reads the table. */
   keyFile: KeyFile | undefined;
 

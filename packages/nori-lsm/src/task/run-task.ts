@@ -5,6 +5,7 @@ import { SSTableReader } from 'nori-sstable';
 import { compareRange, prefixHigh } from '../base/bytes.js';
 import { type CompactionFilterDecision, loadFilter } from '../base/compaction-filter.js';
 import { LsmError, missingTableError } from '../base/errors.js';
+import { isPastHorizon } from '../base/expiry-horizon.js';
 import type { InternalIterator } from '../base/internal-iterator.js';
 import { keyCodecOf, keyspaceOf } from '../base/key-codec.js';
 import { checkEntrySize, KIND_TOMBSTONE } from '../base/limits.js';
@@ -29,6 +30,7 @@ import { type OutputSettings, OutputWriter } from '../table/output-writer.js';
 import { type IterableTable, TableIterator } from '../table/table-iterator.js';
 import { DECISION, KeyRanges, RangeTombstoneFilter, SnapshotStripeFilter } from './entry-filters.js';
 import { flushBoundaries, flushTablesMax } from './flush-boundaries.js';
+import { OlderFilters } from './older-filters.js';
 import { DutyCycle, PACED, RateLimiter, type TaskClock } from './pacing.js';
 
 /**
@@ -130,8 +132,15 @@ const runCompaction = async (
   const deeper = new KeyRanges(task.deeper);
   const keyFiles = await affordableScanIndexes(fs, task);
   const output = new OutputWriter(fs, { ...outputSettings(task), ...task, level: task.outputLevel, keyFiles });
-  const tables = await writeMerged(output, merge, task, (source) => !deeper.mayHold(keyOf(source)), host);
-  return { tables, bytesRead, bytesWritten: sumBytes(tables), keyFiles: output.keyFiles };
+  const filters = task.deeperTables && new OlderFilters(fs, task.dir, task.deeperTables);
+  const isBottommost = (source: InternalIterator): boolean =>
+    !deeper.mayHold(keyOf(source)) || filters?.mayHold(keyOf(source)) === false;
+  try {
+    const tables = await writeMerged(output, merge, task, isBottommost, host);
+    return { tables, bytesRead, bytesWritten: sumBytes(tables), keyFiles: output.keyFiles };
+  } finally {
+    filters?.close();
+  }
 };
 
 const runExport = async (
@@ -322,27 +331,12 @@ class YieldPoint {
   }
 }
 
-/** True if the entry expired at or before the horizon of its key. */
 const hasExpired = (
-  source: InternalIterator,
+  { keyBytes, keyStart, keyLength }: InternalIterator,
   expiresAtMs: number,
   horizon: ExpiryHorizon,
   hasMappedKeys: boolean,
-): boolean => {
-  if (typeof horizon === 'number') return expiresAtMs <= horizon;
-  let key = source.keyBytes;
-  let start = source.keyStart;
-  let length = source.keyLength;
-  if (hasMappedKeys && key[start] === 0xff && length > 1) {
-    // Horizons are indexed by the prefix of the caller's key, not of the stored key.
-    key = keyCodecOf(keyspaceOf(key, start, length)).toKey(keyOf(source), length);
-    start = 0;
-    length = key.length;
-  }
-  if (length < 2) return false;
-  const prefix = (key[start]! << 8) | key[start + 1]!;
-  return prefix < horizon.length && expiresAtMs <= horizon[prefix]!;
-};
+): boolean => isPastHorizon(keyBytes, keyStart, keyLength, expiresAtMs, horizon, hasMappedKeys);
 
 const keyOf = ({ keyBytes, keyStart, keyLength }: InternalIterator): Uint8Array =>
   keyStart === 0 && keyLength === keyBytes.length ? keyBytes : keyBytes.subarray(keyStart, keyStart + keyLength);

@@ -181,11 +181,15 @@ test('per-prefix horizons drop only what each prefix allows, and compaction stop
   await db.close();
 });
 
-test('closing the database cancels the expiry timer', async () => {
+test('closing the database cancels its timers', async () => {
   const { clock, db: opening } = open();
   const db = await opening;
   await fill(db, () => clock.nowMs + DAY_MS, 10);
+  // The garbage sampler's one round.
+  clock.jump(60_000);
+  await turns();
   expect(clock.timers).toBe(1);
+  db.apply(new WriteBatch().delete(key(COUNT)));
   await db.close();
   expect(clock.timers).toBe(0);
 });

@@ -16,7 +16,7 @@ import { type MergeInputs, SourceOpener, tryMove } from './source-opener.js';
 /** What a merged cursor needs from the reader. */
 interface MergedCursorContext
   extends MergeInputs,
-    Pick<CursorContext, 'readNowMs' | 'failed' | 'pin' | 'stepsMax' | 'loader'> {
+    Pick<CursorContext, 'readNowMs' | 'skips' | 'failed' | 'pin' | 'stepsMax' | 'loader'> {
   readonly keys: KeyCodec;
   readonly values: KeptValues;
   readonly showDeletedAfter: number | undefined;
@@ -223,6 +223,7 @@ export class DbMergedCursor implements MergedCursor {
       this.#examine(top);
     } while (!(isForward && this.#isLive));
     this.#valid = this.#isLive;
+    if (this.#isLive) this.#context.skips.arrive(this.#expiresAtMs);
     return true;
   }
 
@@ -252,6 +253,7 @@ export class DbMergedCursor implements MergedCursor {
     const { seq } = top;
     this.#examined = top;
     if (seq > context.seq) return;
+    if (context.skips.examine()) context.skips.listener.skipped(top.key.slice(0), seq, top.expiresAtMs);
     if (this.#range === undefined) {
       this.#key.assign(top.key, top.block !== undefined);
       this.#range = top.range;

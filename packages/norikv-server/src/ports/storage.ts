@@ -170,6 +170,11 @@ export interface Storage {
   expiringTables(hasReached: HasReached): Promise<readonly ExpiringTable[]>;
   /** About how many of the bytes that were committed since the last seal have expired. */
   expiredMemtableBytes(hasReached: HasReached): number;
+  /**
+   * By group, the latest expiry among the keys that scans have skipped since the last result, and that compaction keeps
+   * because the group's durable time is earlier. Empty until that has cost more than advancing those times.
+   */
+  takeSkippedExpiries(): Iterable<readonly [group: GroupId, timeMs: number]>;
   /** Releases memory that an idle storage does not need. */
   releaseMemory(): Promise<void>;
   stats(): StorageStats;

@@ -25,5 +25,5 @@ export const SMALL_SWEEP_PATCHES: readonly Patch[] = [
     ),
   ),
   // No simulated index outgrows its group's keys.
-  patch(INDEX, '2 * this.#lsm.approximateSize(rangeOf(group))', '0'),
+  patch(INDEX, '2 * keyBytes', '0'),
 ];

@@ -13,7 +13,7 @@ const MARK_FORMAT = 1;
 const BUILD_BATCH_ENTRIES = 256;
 /** A trim leaves a range tombstone, which costs more than fewer entries do. */
 const TRIM_ENTRIES_MIN = 256;
-const SHRINK_BYTES_MIN = 4 * 1024 * 1024;
+const SHRINK_BYTES_MIN = 256 * 1024;
 const CURSOR = { stepsMax: 64, asyncReads: true, showExpired: true } as const;
 const NO_BYTES = new Uint8Array(0);
 
@@ -49,8 +49,10 @@ export const indexRangeOf = (group: GroupId): { readonly gte: Uint8Array; readon
 class GroupIndex {
   completeToMs = 0;
   trimmedToMs = 0;
-  /** Of the entries that were staged since the start of the process or the last shrink. */
-  stagedBytes = 0;
+  /** Since the last shrink: the bytes of the staged entries, and those that the group's keys have lost. */
+  changedBytes = 0;
+  /** The size of the group's keys at the last check. Before the first one, all of the index may be outdated. */
+  keyBytes = Number.POSITIVE_INFINITY;
   /** Counts the changes of `completeToMs`, so that a build notices a loss of what it has written. */
   revision = 0;
   onIndexed: ((key: Uint8Array, expiresAtMs: number) => void) | undefined;
@@ -100,7 +102,7 @@ export class LsmExpiryIndex implements ExpiryIndex {
     if (index === undefined) return;
     const stored = keyOf(group, expiresAtMs, key, staging);
     this.#batch.put(stored, NO_BYTES);
-    index.stagedBytes += stored.length;
+    index.changedBytes += stored.length;
     index.onIndexed?.(key, expiresAtMs);
   }
 
@@ -184,16 +186,19 @@ export class LsmExpiryIndex implements ExpiryIndex {
     index.trimmedToMs = horizonMs;
   }
 
-  /** A build reads no more bytes than were staged since the last one, so its cost per write is constant. */
+  /** A build reads no more bytes than have changed since the last one, so its cost per write is constant. */
   shrink(group: GroupId, afterMs: number): void {
     const index = this.#groups.get(group)!;
-    if (index.stagedBytes < SHRINK_BYTES_MIN || index.completeToMs <= afterMs) return;
+    const keyBytes = this.#lsm.approximateSize(rangeOf(group));
+    index.changedBytes += Math.max(0, index.keyBytes - keyBytes);
+    index.keyBytes = keyBytes;
+    if (index.changedBytes < SHRINK_BYTES_MIN || index.completeToMs <= afterMs) return;
     const range = { gte: keyOf(group, afterMs + 1), lt: indexRangeOf(group).lt };
-    const bytes = Math.min(index.stagedBytes, this.#lsm.approximateSize(range));
-    if (bytes < Math.max(SHRINK_BYTES_MIN, 2 * this.#lsm.approximateSize(rangeOf(group)))) return;
+    const bytes = Math.min(index.changedBytes, this.#lsm.approximateSize(range));
+    if (bytes < Math.max(SHRINK_BYTES_MIN, 2 * keyBytes)) return;
     this.#setComplete(group, afterMs);
     this.#delete(range.gte, range.lt);
-    index.stagedBytes = 0;
+    index.changedBytes = 0;
   }
 
   /** Call it right before these unreadable ranges are deleted. */

@@ -27,6 +27,7 @@ import { LsmIntegrity } from './lsm-integrity.js';
 import { pinLsm } from './lsm-pin.js';
 import { LsmScanCursor } from './lsm-scan-cursor.js';
 import { MemtableExpiries } from './memtable-expiries.js';
+import { SkippedExpiries } from './skipped-expiries.js';
 import {
   decodeStored,
   describeDamage,
@@ -77,6 +78,7 @@ interface Opened {
   readonly expiryIndex: LsmExpiryIndex;
   readonly hooks: StorageHooks;
   readonly memtableExpiries: MemtableExpiries;
+  readonly skippedExpiries: SkippedExpiries;
 }
 
 /**
@@ -98,6 +100,7 @@ export class LsmStorage implements Storage {
   readonly changes: StorageChanges;
   readonly #hooks: StorageHooks;
   readonly #memtableExpiries: MemtableExpiries;
+  readonly #skippedExpiries: SkippedExpiries;
   readonly #batch: WriteBatch;
   /** Keys and values of the staged batch. */
   readonly #staging = new ByteWriter(64 * 1024);
@@ -110,11 +113,12 @@ export class LsmStorage implements Storage {
   #nextSizeCheckMs = Number.NEGATIVE_INFINITY;
 
   private constructor(
-    { lsm, batch, snapshots, integrity, effects, expiryIndex, hooks, memtableExpiries }: Opened,
+    { lsm, batch, snapshots, integrity, effects, expiryIndex, hooks, memtableExpiries, skippedExpiries }: Opened,
     options: LsmStorageOptions,
   ) {
     this.#options = options;
     this.#memtableExpiries = memtableExpiries;
+    this.#skippedExpiries = skippedExpiries;
     this.#lsm = lsm;
     this.snapshots = snapshots;
     this.integrity = integrity;
@@ -132,6 +136,7 @@ export class LsmStorage implements Storage {
     let effects: LsmEffects | undefined;
     let expiryIndex: LsmExpiryIndex | undefined;
     const memtableExpiries = new MemtableExpiries();
+    const skippedExpiries = new SkippedExpiries();
     const lsm = await Lsm.open({
       dir: options.dir,
       fs: options.fs,
@@ -165,6 +170,7 @@ export class LsmStorage implements Storage {
       expiry: {
         readNowMs: () => 0,
         durableNowMs: () => ({ prefixBytes: 2, nowMs: hooks.durableGroupTimesMs() }),
+        onSkipped: (key, expiresAtMs, entries) => skippedExpiries.add(groupOfStored(key), expiresAtMs, entries),
       },
     });
     opened = lsm;
@@ -174,7 +180,10 @@ export class LsmStorage implements Storage {
     integrity = new LsmIntegrity(lsm, options.clock, appliedStatesOf(lsm).keys(), effects, expiryIndex);
     const { fs, clock, snapshotsDir } = options;
     const snapshots = await GroupSnapshots.open({ lsm, integrity, effects, expiryIndex, fs, clock, dir: snapshotsDir });
-    return new LsmStorage({ lsm, batch, snapshots, integrity, effects, expiryIndex, hooks, memtableExpiries }, options);
+    return new LsmStorage(
+      { lsm, batch, snapshots, integrity, effects, expiryIndex, hooks, memtableExpiries, skippedExpiries },
+      options,
+    );
   }
 
   appliedStates(): ReadonlyMap<GroupId, Uint8Array> {
@@ -385,6 +394,10 @@ export class LsmStorage implements Storage {
 
   expiredMemtableBytes(hasReached: HasReached): number {
     return this.#memtableExpiries.expiredBytes(hasReached);
+  }
+
+  takeSkippedExpiries(): Iterable<readonly [GroupId, number]> {
+    return this.#skippedExpiries.take();
   }
 
   releaseMemory(): Promise<void> {

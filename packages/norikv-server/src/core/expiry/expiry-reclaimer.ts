@@ -55,7 +55,8 @@ const expiredBytesAt = (milestones: readonly Milestone[], timeMs: number): numbe
  * In a group with expiry events, the horizon takes the place of the time, and a sweep follows the time entry.
  *
  * Expired keys in the memtable are flushed first. That also releases their part of the log. Each node decides from its
- * own tables, and one without enough expired data writes nothing.
+ * own tables, and one without enough expired data writes nothing. Expired keys that scans keep skipping take the same
+ * two steps, however little space they hold.
  */
 export class ExpiryReclaimer {
   readonly #storage: Storage;
@@ -64,6 +65,10 @@ export class ExpiryReclaimer {
   readonly #committing = new Set<GroupId>();
   /** Rounds in a row in which a flush was worthwhile. */
   #flushRounds = 0;
+  /** By group: the time that has to become durable for the sake of scans. */
+  readonly #skippedToMs = new Map<GroupId, number>();
+  /** Rounds since a group has applied that time. */
+  #skippedRounds = 0;
   #lastMemtableBytes = 0;
   #isRunning = false;
   #isStopped = false;
@@ -100,7 +105,28 @@ export class ExpiryReclaimer {
       undurableBytes += undurable;
     }
     if (expiredBytes >= RECLAIM_BYTES_MIN) for (const [group, timeMs] of targetsMs) this.#advanceTime(group, timeMs);
-    if (this.#isFlushDue(undurableBytes)) await this.#storage.flush();
+    const isDueForScans = this.#serveScans();
+    if (this.#isFlushDue(undurableBytes) || isDueForScans) await this.#storage.flush();
+  }
+
+  /** Advances the times of the groups whose expired keys slow scans. True if a flush should make them durable now. */
+  #serveScans(): boolean {
+    const groups = this.#groups;
+    const wanted = this.#skippedToMs;
+    // A time that is still wanted stays, or keys that keep expiring would postpone the flush forever.
+    for (const [group, timeMs] of this.#storage.takeSkippedExpiries())
+      if (!wanted.has(group)) wanted.set(group, timeMs);
+    const applied: GroupId[] = [];
+    for (const [group, timeMs] of wanted) {
+      if (!groups.isActive(group) || groups.durableTimeMs(group) >= timeMs) wanted.delete(group);
+      else if (groups.appliedTimeMs(group) >= timeMs) applied.push(group);
+      else if (groups.leads(group) && groups.hasReached(group, timeMs)) this.#advanceTime(group, timeMs);
+    }
+    this.#skippedRounds = applied.length > 0 ? this.#skippedRounds + 1 : 0;
+    const hasWaited = applied.length === wanted.size || this.#skippedRounds >= IDLE_FLUSH_ROUNDS;
+    if (applied.length === 0 || !hasWaited || this.#storage.stats().memtables > 1) return false;
+    for (const group of applied) wanted.delete(group);
+    return true;
   }
 
   /**

@@ -2,7 +2,7 @@
 import { MemoryFileSystem } from 'nori-io/memory';
 import { afterEach, expect, test } from 'vitest';
 import { EXPIRY_LEVEL, TRANSACTIONS_LEVEL } from '../../../src/domain/cluster/features.js';
-import { type Fixture, get, HeldClock, openFixture, put, scanAll } from '../fixture.js';
+import { type Fixture, get, HeldClock, openFixture, put, remove, scanAll, utf8 } from '../fixture.js';
 
 const TTL_MS = 10_000;
 const YEAR_MS = 365 * 86_400_000;
@@ -147,4 +147,36 @@ test.each([
   const writes = countWrites();
   await idle(90);
   expect(writes.count).toBe(0);
+});
+
+test('expired keys that scans keep skipping are removed', async () => {
+  await start();
+  await fill('user', 12_000, 100, 0);
+  await fill('outbox', 3000, 1, TTL_MS);
+  await fixture.store.storage.flush();
+  const storedKeys = (): number => {
+    const groups = [...fixture.store.activeGroups()];
+    const cursor = fixture.store.storage.scanCursor(groups, { lower: utf8('outbox'), upper: utf8('outboy') });
+    let keys = 0;
+    for (cursor.advance(); cursor.valid || cursor.isSuspended; cursor.advance()) keys += Number(cursor.valid);
+    cursor.close();
+    return keys;
+  };
+  await idle(60);
+  expect(storedKeys()).toBe(3000);
+  for (let second = 0; second < 50; second++) {
+    for (let poll = 0; poll < 5; poll++) expect(await scanAll(fixture.node, { prefix: utf8('outbox') })).toEqual([]);
+    await idle(1);
+  }
+  expect(storedKeys()).toBeLessThan(500);
+});
+
+test('the expiry index of deleted keys is removed, also after a restart', async () => {
+  await start(true);
+  const keys = Array.from({ length: 3000 }, (_, i) => `{one}${noise(200, i).replace(/[{}]/g, '')}`);
+  await Promise.all(keys.map((key) => put(fixture.node, key, 'v', { ttlMs: YEAR_MS })));
+  await fixture.store.close({ flush: true });
+  await open(fixture.fs);
+  await Promise.all(keys.map((key) => remove(fixture.node, key)));
+  await idleUntilBelow(100_000);
 });

@@ -9,6 +9,9 @@
 #   sh scripts/golden.sh 5b7106a6 packages/norikv-server/test/backup/repository backups-1-level-10
 #   sh scripts/golden.sh bb1a62d2 packages/norikv-server/test/cluster level-11-bb1a62d2 level-11-bb1a62d2-plain
 #   sh scripts/golden.sh bb1a62d2 packages/norikv-server/test/backup/repository backups-1-level-11 backups-2-level-11
+#   sh scripts/golden.sh 8e544579 packages/norikv-server/test/cluster level-11-8e544579
+#   sh scripts/golden.sh 8e544579 packages/norikv-server/test/backup/repository backups-2-level-11-8e544579
+#   sh scripts/golden.sh 8e544579 packages/norikv-server/test/cli prepared-8e544579
 #
 # Existing golden data is never overwritten: remove it first.
 set -eu

@@ -33,7 +33,7 @@ const decodeRow = (line: string): unknown[] => {
 };
 
 /** Starting a node takes most of the time, so the short form does it for the oldest and the newest repository. */
-const STARTED = ['backups-1.br', 'backups-2-level-11.br'];
+const STARTED = ['backups-1.br', 'backups-2-level-11-8e544579.br'];
 
 test.each(readdirSync(FOLDER))('%s: is whole, and restores every key and user', (name) =>
   withDirectory(async (dir) => {

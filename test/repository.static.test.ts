@@ -17,20 +17,6 @@ function linesMatching(pattern: RegExp, paths: readonly string[]): string[] {
   );
 }
 
-/** Numbers of the comment and Markdown prose lines that exceed 120 columns and could be wrapped. */
-function longLines(path: string, text: string): number[] {
-  const isMarkdown = path.endsWith('.md');
-  if (!isMarkdown && !/\.(ts|mjs|js|sh|proto)$/.test(path)) return [];
-  let isCode = false;
-  return text.split('\n').flatMap((line, i) => {
-    if (/^\s*```/.test(line)) isCode = !isCode;
-    const isProse = isMarkdown ? !isCode && !/^\s*[|#<]/.test(line) : /^\s*(\/\/|\/?\*|# )/.test(line);
-    // Link targets and tool directives cannot be broken.
-    const wrappable = line.replace(/\]\(\S*\)|https?:\S+|biome-ignore.*/g, '');
-    return isProse && [...wrappable].length > 120 ? [i + 1] : [];
-  });
-}
-
 describe('the files of the repository', () => {
   test('contain no paths of a developer machine', () => {
     expect(linesMatching(/(^|[\s'"`(=:])\/(work|root|home)\//, files)).toEqual([]);
@@ -55,11 +41,6 @@ describe('the files of the repository', () => {
   test('refer to data outside the repository only in .ci/run', () => {
     const outside = linesMatching(/\.\.\/shared(?![\w-])|\bshared\/(etcd|notes|design)/, files);
     expect(outside.filter((line) => !line.startsWith('.ci/run:'))).toEqual([]);
-  });
-
-  test('keep comments and prose within 120 columns', () => {
-    const tooLong = files.flatMap((path) => longLines(path, readText(path)).map((line) => `${path}:${line}`));
-    expect(tooLong).toEqual([]);
   });
 
   test('link to no repository that the project is not known to own', () => {

@@ -7,6 +7,7 @@ import { readWorkDone } from './adapters/telemetry/monitoring-input.js';
 import { ConfigError } from './config/config-error.js';
 import type { NodeConfig } from './config/node-config.js';
 import { Router } from './core/requests/router.js';
+import { linkedController } from './core/time/waiting.js';
 import { toHex } from './domain/codec/hex.js';
 import { encodeClockReading } from './domain/peer-calls/clock-reading.js';
 import { PEER_METHOD } from './ports/peer-calls.js';
@@ -130,11 +131,11 @@ const start = async (context: NodeContext, dependencies: NodeDependencies): Prom
     void listeners.drain(0);
   });
   // A fatal error must also end the replay, and any wait for other nodes.
-  const abortOnFailure = new AbortController();
-  void failed.then((error) => abortOnFailure.abort(error));
-  const signal = AbortSignal.any([dependencies.signal ?? [], abortOnFailure.signal].flat());
+  const waits = linkedController(dependencies.signal);
+  void failed.then((error) => waits.abort(error));
+  const { signal } = waits;
 
-  subsystems.add({ close: { tasks: () => time.close() } });
+  subsystems.add({ close: { tasks: () => time.close(), directory: () => waits.abort() } });
   const cluster = await health.join.during(
     ClusterRuntime.open({
       ...node,

@@ -132,6 +132,7 @@ export class Call<Result> implements PendingCall {
     this.#isSettled = true;
     this.release();
     this.#limiter.release(this);
+    this.#context.turns?.leave(this.promise);
     if (this.#sequence > 0 && this.#rpc.method === 'Txn') this.#context.turns?.onCommit();
     clearTimeout(this.#timer);
     clearTimeout(this.#backoff);
@@ -206,7 +207,7 @@ export class Call<Result> implements PendingCall {
     const { turns } = this.#context;
     const ahead = this.#isInLine ? undefined : turns?.join(this.#rpc.key, this.promise);
     this.#isInLine = true;
-    await (ahead ?? Promise.race([this.#sleep(delayMs), ...(turns ? [turns.afterCommit(commits)] : [])]));
+    await (ahead ?? Promise.race([this.#sleep(delayMs), ...(turns ? [turns.afterCommit(commits, this.promise)] : [])]));
     clearTimeout(this.#backoff);
   }
 

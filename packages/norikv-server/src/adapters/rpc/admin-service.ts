@@ -12,6 +12,7 @@ import {
 } from 'norikv-protocol';
 import { hostStatus, isWorkerReady, workerSummaries } from '../../core/monitoring/host-status.js';
 import { isReleased } from '../../core/monitoring/old-keys.js';
+import { linkedController } from '../../core/time/waiting.js';
 import { asGroupId } from '../../domain/cluster/groups.js';
 import { isMainWorker } from '../../domain/cluster/hosts.js';
 import { NodeError } from '../../domain/node-error.js';
@@ -109,7 +110,7 @@ export const adminService = (
   },
 
   async *check(request, context) {
-    const signal = AbortSignal.any([context.signal, drainSignal]);
+    const { signal } = linkedController(context.signal, drainSignal);
     for await (const event of await node.check(checkRequestOf(request), signal)) yield checkResponseOf(event);
   },
 });

@@ -2,6 +2,7 @@
 // readiness are always SERVING.
 import { Code, ConnectError, type ServiceImpl } from '@connectrpc/connect';
 import { type Health, HealthCheckResponse_ServingStatus as ServingStatus } from 'norikv-protocol';
+import { linkedController } from '../../core/time/waiting.js';
 import { excerpt } from '../../domain/excerpt.js';
 import type { Readiness } from '../requests/readiness.js';
 import { LatestValue } from './latest-value.js';
@@ -43,8 +44,9 @@ export const healthService = (
       let stop = () => {};
       if (followsNode.has(service)) stop = readiness.watch((ready) => latest.set(toStatus(ready)));
       else latest.set(alwaysServes.has(service) ? ServingStatus.SERVING : ServingStatus.SERVICE_UNKNOWN);
+      const { signal } = linkedController(context.signal, drainSignal);
       try {
-        for await (const status of latest.values(AbortSignal.any([context.signal, drainSignal]))) yield { status };
+        for await (const status of latest.values(signal)) yield { status };
       } finally {
         stop();
       }

@@ -12,6 +12,7 @@ import {
   type WatchClusterResponse,
   WatchClusterResponseSchema,
 } from 'norikv-protocol';
+import { linkedController } from '../../core/time/waiting.js';
 import type { ClusterSnapshot, KvNode } from '../../ports/kv.js';
 import { LatestValue } from './latest-value.js';
 import { toInteger } from './request-fields.js';
@@ -74,8 +75,9 @@ export const metaService = (node: KvNode, drainSignal: AbortSignal): ServiceImpl
     const latest = new LatestValue<ClusterSnapshot>();
     const stop = node.onClusterChange(() => latest.set(node.cluster()));
     latest.set(node.cluster());
+    const { signal } = linkedController(context.signal, drainSignal);
     try {
-      for await (const cluster of latest.values(AbortSignal.any([context.signal, drainSignal]))) {
+      for await (const cluster of latest.values(signal)) {
         const isKnown = cluster.epoch < knownEpoch || (isFirst && cluster.epoch === knownEpoch);
         isFirst = false;
         if (isKnown || cluster.revision <= revision) continue;

@@ -4,6 +4,7 @@ import type { LsmStorage } from '../../adapters/storage/lsm-storage.js';
 import type { PendingFilter } from '../../core/state-machine/entry-expiries.js';
 import { GroupStateMachine } from '../../core/state-machine/group-state-machine.js';
 import { splitSnapshot } from '../../core/store/snapshot-format.js';
+import { linkedController } from '../../core/time/waiting.js';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { ByteReader } from '../../domain/codec/byte-reader.js';
 import { dedupLimitsFor } from '../../domain/dedup/dedup-limits.js';
@@ -113,19 +114,17 @@ export class GroupReplay {
   async #installSnapshots(groups: readonly GroupId[], dir: string): Promise<void> {
     const { reader, fs, signal } = this.#options;
     const batches = inBatches(reader.backup, groups, INGESTION_BYTES).values();
-    const failure = new AbortController();
-    const stop = signal === undefined ? failure.signal : AbortSignal.any([signal, failure.signal]);
+    const stop = linkedController(signal);
     const work = async (): Promise<void> => {
       for (const batch of batches) {
         const paths: string[] = [];
-        for (const group of batch) paths.push(...(await this.#receive(group, dir, stop)));
+        for (const group of batch) paths.push(...(await this.#receive(group, dir, stop.signal)));
         await moveTablesInto(this.storage, fs, paths);
       }
     };
-    await Promise.all(
-      Array.from({ length: CONCURRENT_SNAPSHOTS }, () => work().catch((error) => failure.abort(error))),
-    );
-    stop.throwIfAborted();
+    await Promise.all(Array.from({ length: CONCURRENT_SNAPSHOTS }, () => work().catch((error) => stop.abort(error))));
+    stop.signal.throwIfAborted();
+    stop.abort();
   }
 
   /** Loads a snapshot's applied state, and returns the paths of its tables. */

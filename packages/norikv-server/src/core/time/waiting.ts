@@ -12,6 +12,24 @@ export const abortable = <T>(work: Promise<T>, signal: AbortSignal | undefined):
   });
 };
 
+/**
+ * A controller that is also aborted when one of `signals` is, with its reason. It listens to them until it is aborted,
+ * so the caller must abort it in the end, unless one of the signals is sure to.
+ *
+ * This replaces `AbortSignal.any`, which on Node.js 20 leaves an entry in each source signal for every call.
+ */
+export const linkedController = (...signals: readonly (AbortSignal | undefined)[]): AbortController => {
+  const controller = new AbortController();
+  for (const signal of signals) {
+    if (signal?.aborted) controller.abort(signal.reason);
+    if (signal === undefined || controller.signal.aborted) continue;
+    const forward = (): void => controller.abort(signal.reason);
+    signal.addEventListener('abort', forward);
+    controller.signal.addEventListener('abort', () => signal.removeEventListener('abort', forward));
+  }
+  return controller;
+};
+
 /** The result of `work`, or undefined if it takes longer than `timeoutMs`. */
 export const within = <T>(clock: Clock, timeoutMs: number, work: Promise<T>): Promise<T | undefined> =>
   new Promise((resolve, reject) => {

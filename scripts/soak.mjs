@@ -5,6 +5,8 @@
 //     runs the tier `soak`, and the long rounds of all other tests
 //   npm run soak -- --hours N [--nodes 3,5] [--groups 1] [--faults identity]
 //     injects faults into clusters of real nodes (packages/norikv-server/test/cluster), until the first failure
+//   npm run soak -- --quiet --hours N [--nodes 1,3]
+//     keeps real nodes under a light load, and fails if their memory, descriptors or disk space leak
 //   npm run soak -- --simulations N
 //     runs N seeds of the cluster, multi-Raft and Raft core simulations
 //   npm run soak -- --random N
@@ -22,6 +24,7 @@ import { parseArgs } from 'node:util';
 
 const USAGE = `usage: npm run soak [-- --seed S]
        npm run soak -- --hours N [--nodes 3,5] [--groups 1] [--faults identity] [--seed S]
+       npm run soak -- --quiet --hours N [--nodes 1,3] [--seed S]
        npm run soak -- [--simulations N] [--random N] [--mutants raft|cluster|all] [--crashes N] [--membership] [--seed S]`;
 const COUNT = /^[1-9]\d*$/;
 
@@ -37,7 +40,7 @@ const read = () => {
   const strings = ['hours', 'nodes', 'groups', 'seed', 'faults', 'simulations', 'random', 'mutants', 'crashes'];
   const options = Object.fromEntries(strings.map((name) => [name, { type: 'string' }]));
   try {
-    return parseArgs({ options: { ...options, membership: { type: 'boolean' } } }).values;
+    return parseArgs({ options: { ...options, membership: { type: 'boolean' }, quiet: { type: 'boolean' } } }).values;
   } catch (error) {
     return wrong(error.message);
   }
@@ -46,18 +49,20 @@ const read = () => {
 /** A test is named by its package and its path below `test`, without the extension. Its tier may be left out. */
 const fileOf = (name) => {
   const path = `packages/${name.replace('/', '/test/')}`;
-  const files = ['', '.integration', '.e2e', '.release'].map((tier) => `${path}${tier}.test.ts`);
+  const files = ['', '.integration', '.e2e', '.release', '.soak'].map((tier) => `${path}${tier}.test.ts`);
   return files.find((file) => existsSync(file)) ?? wrong(`there is no test ${name}`);
 };
 
 /** One run of vitest. */
 const step = (env, ...tests) => ({ env, files: tests.map(fileOf) });
 
-const faultSteps = ({ hours, nodes = '3,5', groups, faults }) => {
+const faultSteps = ({ hours, quiet, nodes = quiet ? '1,3' : '3,5', groups, faults }) => {
   if (!(Number(hours) > 0)) wrong('--hours must be a number above 0');
   if (!/^[1-9]\d?(,[1-9]\d?)*$/.test(nodes)) wrong('--nodes must be numbers of nodes, such as 5 or 3,5');
   if (faults !== undefined && faults !== 'identity') wrong('--faults must be identity, or be left out for all faults');
   const env = { NORI_SOAK_MINUTES: Number(hours) * 60, NORI_SOAK_NODES: nodes };
+  if (quiet && (groups ?? faults) !== undefined) wrong('--quiet uses default settings, without --groups or --faults');
+  if (quiet) return [step(env, 'norikv-server/cluster/leaks/quiet')];
   if (groups !== undefined && !COUNT.test(groups)) wrong('--groups must be a number of Raft groups, such as 1');
   if (groups !== undefined) env.NORI_SOAK_GROUPS = groups;
   if (faults !== undefined) env.NORI_SOAK_FAULTS = faults;

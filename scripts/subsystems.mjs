@@ -10,7 +10,7 @@ export const SUBSYSTEMS = {
   encryption: ['encrypt', 'decrypt', '/cli/key.', 'restart-check'],
   faults: [
     ...['nemesis', '/bugs.', '/counters.', '/partitions.', '/reads.', '/expiry.', '/handover.', 'impaired-nodes'],
-    ...['/cluster/cluster.', 'cluster-paused', 'file-limit', 'full-disk', 'full-volumes'],
+    ...['/cluster/cluster.', 'cluster-paused', 'file-limit', 'full-disk', 'full-volumes', '/leaks/'],
   ],
   membership: [
     ...['nori-swim/', 'cluster-grows', 'cluster-joins', 'cluster-placement', 'nine-nodes', '/zones.', '/identity.'],

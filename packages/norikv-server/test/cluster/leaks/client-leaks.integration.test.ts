@@ -1,0 +1,18 @@
+// Neither a node nor the SDK keeps anything for a connection or a call that has ended.
+import { onTestFinished, test } from 'vitest';
+import { ServerCluster } from '../server-cluster.js';
+import { expectNoLeak, FEW_GROUPS, keptForWrites } from './expect-no-leak.js';
+import { ownCensus, probeProcesses } from './memory-probe.js';
+import { Visitor } from './visitor.js';
+
+const TIMES = 20;
+
+test('connections and calls of every kind leave no objects in a node or its clients', async () => {
+  const probe = probeProcesses();
+  const cluster = await ServerCluster.start({ nodes: 1, tls: true, args: FEW_GROUPS });
+  const visitor = await Visitor.connect(cluster, 1);
+  onTestFinished(() => visitor.close());
+  const processes = { node: () => probe.census(cluster.node(1).pid), clients: ownCensus };
+  await expectNoLeak(processes, visitor.reads, TIMES);
+  await expectNoLeak(processes, visitor.writes, TIMES, keptForWrites(TIMES));
+});

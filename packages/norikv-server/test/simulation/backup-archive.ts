@@ -44,6 +44,8 @@ export class BackupArchive {
       clock: this.#sim.clock,
       randomBytes: (length) => this.#rng.bytes(length),
       holder: { host: 'operator', pid: 1, isAlive: () => true },
+      // A run has only a few backups.
+      mergeLimits: { objects: 1, fanout: 1, bytesMax: 2 ** 24 },
     });
     try {
       return await command(writer);

@@ -64,8 +64,10 @@ export class Backups {
   async #backUp(rng: Rng, signal?: AbortSignal): Promise<void> {
     const { clock } = this.#sim;
     const beganAt = clock.monotonic();
-    const { backup, cut, snapshots } = await this.archive.write((writer) =>
-      takeBackup({
+    const { backup, cut, snapshots } = await this.archive.write(async (writer) => {
+      // It deletes what interrupted backups have left, which this one may store again.
+      const pruned = writer.prune(() => 0);
+      const taken = takeBackup({
         source: backupSource(this.#sim, rng, { name: 'backup', lossRate: rng.pick([0, 0.02]) }),
         writer,
         clusterId: this.archive.clusterId,
@@ -76,8 +78,9 @@ export class Backups {
         bytesPerSecond: rng.pick([undefined, 128 * 1024]),
         onRetry: ({ message }) => this.#sim.log(`the backup retries: ${message}`),
         signal,
-      }),
-    );
+      });
+      return (await Promise.all([taken, pruned]))[0];
+    });
     this.#sim.log(`backup ${backup.id} is ${backup.kind}, with ${snapshots.size} snapshots`);
     if ([...snapshots.values()].includes('diverged')) throw new Error(`Backup ${backup.id} reports a rolled-back log`);
     this.#cuts.push({ cut, beganAt, backupId: backup.id });

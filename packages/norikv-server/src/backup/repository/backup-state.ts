@@ -68,7 +68,20 @@ export const applyManifest = (
  * Reads the manifests from a backup back to its base: at most one block.
  * @param listing the repository's backups, which lets it read ahead
  */
-export const loadState = async (
+export const loadState = (
+  store: ObjectStore,
+  listed: ListedBackup,
+  listing: readonly ListedBackup[],
+): Promise<BackupState> =>
+  readChain(store, listed, listing).catch((error: unknown) => {
+    if (!mayBeRebased(error)) throw error;
+    return readChain(store, listed, listing);
+  });
+
+/** A prune may have turned an increment into a base, and removed its parents, after the increment was read. */
+export const mayBeRebased = (error: unknown): boolean => error instanceof DamageError && error.problem === 'is missing';
+
+const readChain = async (
   store: ObjectStore,
   listed: ListedBackup,
   listing: readonly ListedBackup[],

@@ -104,7 +104,10 @@ export interface BackupDraft {
   addSnapshot(group: GroupId, chunks: AsyncIterable<Uint8Array>): Promise<void>;
   /** Appends entries, which must continue at `position(group)`. Calls for different groups may overlap. */
   addEntries(group: GroupId, entries: readonly LogEntry[]): Promise<void>;
-  /** Stores what is buffered and then the manifest. Checks that every group is complete. */
+  /**
+   * Stores what is buffered and then the manifest. Checks that every group is complete.
+   * @throws BackupError `BACKUP_FAILED` if the backup that it builds on is damaged. The writer then has no `latest`.
+   */
   commit(header: BackupHeader, options?: { readonly isRecovery: boolean }): Promise<Backup>;
 }
 
@@ -125,12 +128,11 @@ export interface BackupWriter {
   verify(): Promise<void>;
   /** Sets `latest` to the newest backup that it finds whole. For a recovery, which cannot copy everything again. */
   fallBack(): Promise<void>;
-  /** Whether a prune would remove a backup. */
-  hasExpired(retention: Retention): Promise<boolean>;
   /** One draft at a time. The objects of a draft that is never committed are deleted by the next prune. */
   begin(): BackupDraft;
   /**
-   * Deletes the expired backups, except the latest, and all objects that no other backup needs.
+   * Deletes the expired backups, except the latest, and all objects that no other backup needs. It abandons the open
+   * draft. Later drafts and their commits may run beside it.
    * @throws BackupError `BACKUP_CORRUPT` if it would delete a backup, and cannot verify one that it keeps
    */
   prune(retention: Retention): Promise<PruneReport>;

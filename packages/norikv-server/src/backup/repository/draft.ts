@@ -3,25 +3,33 @@ import { type GroupId, groupIdAt } from '../../domain/cluster/groups.js';
 import { timestampOf } from '../../domain/kv/timed-position.js';
 import type { LogEntry, LogPosition } from '../../ports/backup.js';
 import { BackupError } from '../backup-error.js';
+import type { ObjectStore } from '../stores/object-store.js';
 import type { Backup, BackupDraft, BackupHeader, LogEnd } from './backup.js';
 import { type BackupState, extendGroup } from './backup-state.js';
-import { blockOf, type ListedBackup } from './layout.js';
+import { asDamage, blockOf, DamageError, type ListedBackup } from './layout.js';
 import { encodeEntries, follows } from './log-stream.js';
 import { type GroupState, type LogExtension, type Manifest, refuseNewerLevel } from './manifest.js';
+import { mergeLogs } from './merge.js';
+import { type MergeLimits, planMerge } from './merge-plan.js';
 import { type BufferPool, Packer } from './packer.js';
 import { writeIndexes } from './piece-index.js';
 import { bytesOfPieces, type Piece, type StoredObject } from './pieces.js';
 
 /** What a draft needs of its writer. */
 export interface DraftTarget {
+  /** For reading. */
+  readonly store: ObjectStore;
   readonly clusterId: string;
   readonly sequence: number;
   /** The backup that the draft continues. */
   readonly parent: BackupState | undefined;
   readonly pool: BufferPool;
+  readonly mergeLimits: MergeLimits;
   /** Undefined for a plaintext backup. It is also the parent's key. */
   readonly key: EncryptionKey | undefined;
   putObject(serial: number, bytes: Uint8Array): Promise<StoredObject>;
+  /** Keeps later drafts from building on the parent. */
+  rejectParent(damage: DamageError): Promise<void>;
   /** Writes the manifest. `addedBytes` counts the objects. @param isFull whether it inherits no group */
   publish(
     facts: Pick<ListedBackup, 'timeMs' | 'kind' | 'addedBytes'>,
@@ -44,7 +52,8 @@ interface ChangedGroup {
  * Collects the next backup. Snapshots and entries go to objects as they arrive. A commit then:
  *
  * 1. checks that every group is complete, and stores the last object;
- * 2. describes the backup as an increment of its parent if it can, and otherwise writes a base with an index object;
+ * 2. describes the backup as an increment of its parent if it can, and otherwise writes a base with an index object,
+ *    after merging the logs' small pieces if there are many;
  * 3. has the writer publish the manifest.
  *
  * Nothing refers to the draft's objects before step 3, so a failure at any point leaves only garbage.
@@ -131,7 +140,7 @@ export class Draft implements BackupDraft {
     this.#assertComplete(header.groupCount, isRecovery);
     this.#isEnded = true;
     await this.#packer.flush();
-    const content = this.#increment(header) ?? (await this.#base(header));
+    const content = this.#increment(header) ?? (await this.#base(header, isRecovery));
     const manifest = { ...content, isSourceEncrypted: header.isSourceEncrypted };
     const isFull = this.#inherited.size === 0;
     const kind = isRecovery ? 'recovery' : isFull ? 'full' : 'incremental';
@@ -185,23 +194,41 @@ export class Draft implements BackupDraft {
       groupCount === parent.groupCount &&
       groupOfShard.every((group, shard) => group === parent.groupOfShard[shard]) &&
       [...parent.groups.keys()].every((group) => this.position(group) !== undefined);
-    if (!isComparable) return undefined;
+    // The pieces since the last base are known without a read. If those alone are worth a merge, it cannot wait.
+    if (!isComparable || planMerge([...this.#inherited.values()], this.#target.mergeLimits)) return undefined;
     const groups = new Map([...this.#changed].map(([id, group]) => [id, restartedGroup(group) ?? extensionOf(group)]));
     const newUsers = Buffer.compare(users, parent.users) === 0 ? undefined : users;
     return { clusterId, featureLevel, parent, layout: undefined, users: newUsers, groups };
   }
 
-  async #base(header: BackupHeader): Promise<Manifest> {
-    const indexes = await writeIndexes(this.#inherited, (bytes) => this.#put(bytes));
+  async #base(header: BackupHeader, isRecovery: boolean): Promise<Manifest> {
+    // A recovery cannot start over with a full copy, so it reads nothing that it need not.
+    const merged = isRecovery ? new Map<GroupId, GroupState>() : await this.#merge();
+    const indexed = new Map([...this.#inherited, ...merged]);
+    const indexes = await writeIndexes(indexed, (bytes) => this.#put(bytes));
     const groups = new Map<GroupId, GroupState>();
-    for (const [id, group] of this.#inherited) {
-      groups.set(id, { ...group, index: indexes.get(id), snapshot: [], log: [] });
-    }
+    for (const [id, group] of indexed) groups.set(id, { ...group, index: indexes.get(id), snapshot: [], log: [] });
     for (const [id, group] of this.#changed) {
-      groups.set(id, restartedGroup(group) ?? extendGroup(groups.get(id)!, group));
+      if (!merged.has(id)) groups.set(id, restartedGroup(group) ?? extendGroup(groups.get(id)!, group));
     }
     const { featureLevel, users } = header;
     return { clusterId: this.#target.clusterId, featureLevel, parent: undefined, layout: header, users, groups };
+  }
+
+  /** Includes the draft's own entries, because a log's pieces must be in the order in which they were written. */
+  async #merge(): Promise<Map<GroupId, GroupState>> {
+    const { parent } = this.#target;
+    const groups = new Map<GroupId, GroupState>();
+    if (parent === undefined) return groups;
+    for (const [id, group] of this.#inherited) {
+      const changed = this.#changed.get(id);
+      groups.set(id, changed === undefined ? group : extendGroup(group, changed));
+    }
+    const context = { ...this.#target, state: { ...parent, groups }, put: (bytes: Uint8Array) => this.#put(bytes) };
+    const merged = await mergeLogs(context).catch(asDamage);
+    if (!(merged instanceof DamageError)) return merged;
+    await this.#target.rejectParent(merged);
+    throw buildsOnDamage();
   }
 }
 
@@ -229,5 +256,8 @@ const restartedGroup = ({ position, checksum, timeMs, log, snapshot }: ChangedGr
 
 const incomplete = (reason: string): BackupError =>
   new BackupError('BACKUP_FAILED', `The backup was not stored, because ${reason}. Earlier backups are unchanged.`);
+
+export const buildsOnDamage = (): BackupError =>
+  new BackupError('BACKUP_FAILED', 'The backup was not stored, because it builds on a damaged one.');
 
 const ended = (): BackupError => incomplete('its draft was already committed or abandoned');

@@ -4,11 +4,12 @@ import type { ObjectStore } from '../stores/object-store.js';
 import { CLOCK_TOLERANCE_MS, type Verification } from './backup.js';
 import { type BackupState, loadState } from './backup-state.js';
 import { checkDigest, decryptState, keyOf } from './encrypted-backup.js';
-import { asDamage, DamageError, type ListedBackup, listBackups, objectName } from './layout.js';
+import { asDamage, blockOf, DamageError, type ListedBackup, listBackups, listedBackup, objectName } from './layout.js';
 import type { Lease } from './lease.js';
 import { deleteNotes, listNotes, noteDamage } from './notes.js';
-import { checkSize, listObjects } from './objects.js';
+import { checkSize, haveSizes, listObjects } from './objects.js';
 import { resolveChains } from './piece-index.js';
+import type { StoredObject } from './pieces.js';
 import { newestWholeId, verifyRepository } from './verify.js';
 
 /**
@@ -16,8 +17,10 @@ import { newestWholeId, verifyRepository } from './verify.js';
  * would break all later ones. The check reads one copy of the data from the destination.
  */
 const VERIFY_AGE_MS = 20 * 3_600_000;
-/** An inspection lists the whole repository, so the pause between two grows with the number of backups. */
+/** The cost of an inspection grows with the number of backups, and so does the pause between two. */
 const INSPECT_PAUSE = { perBackupMs: 100, minMs: 2000, maxMs: 600_000 };
+/** Reading the end of one object costs about as much as listing this many. */
+const LISTED_PER_READ = 20;
 /** A prune relies on a verification that has ended at most this long ago. */
 const PROOF_MS = 60_000;
 
@@ -55,6 +58,10 @@ export class LatestBackup {
   /** The damage notes that no verification or full backup has settled. */
   readonly #notes = new Set<string>();
   #inspectAtMs = 0;
+  /** The backups in the block of the latest, which an inspection reads. It saves listing all. */
+  #block: ListedBackup[] = [];
+  /** Does not count down when a prune removes some. */
+  #backupCount = 0;
   #verifying: Promise<void> | undefined;
   #proof: { readonly sequence: number; readonly untilMs: number } | undefined;
 
@@ -75,7 +82,9 @@ export class LatestBackup {
 
   async load(listing: readonly ListedBackup[]): Promise<void> {
     if (listing.length === 0) return;
-    this.#state = await this.#inspect(listing.at(-1)!, listing);
+    this.#backupCount = listing.length;
+    this.#block = inBlockOf(listing.at(-1)!, listing);
+    this.#state = await this.#inspect(listing.at(-1)!);
     this.#verified = this.#state?.verified;
     this.#clusterMs = listing.at(-1)!.timeMs;
   }
@@ -93,9 +102,7 @@ export class LatestBackup {
     if (clusterMs < this.#clusterMs - CLOCK_TOLERANCE_MS) this.#verified = undefined;
     this.#clusterMs = clusterMs;
     const state = this.#state;
-    if (state !== undefined && this.#options.clock.monotonic() >= this.#inspectAtMs) {
-      await this.#inspect(state, await listBackups(this.#store));
-    }
+    if (state !== undefined && this.#options.clock.monotonic() >= this.#inspectAtMs) await this.#inspect(state);
     // A running verification may have begun too early to count.
     if (this.isStale()) await this.#verifying;
     if (this.isStale()) await this.verify();
@@ -113,11 +120,19 @@ export class LatestBackup {
   /** Whether a backup with at least this sequence number has just been verified. If none has, verifies `state`. */
   async proveFrom(sequence: number): Promise<boolean> {
     await this.#verifying;
-    const proof = this.#proof;
-    const isProven = proof && proof.sequence >= sequence && this.#options.clock.monotonic() < proof.untilMs;
-    if (!isProven) await this.verify();
-    this.#proof = undefined;
-    return this.#state !== undefined;
+    // After damage, a full backup may take the place of `state` before this continues.
+    while (this.#state !== undefined) {
+      const proof = this.#proof;
+      this.#proof = undefined;
+      if (proof && proof.sequence >= sequence && this.#options.clock.monotonic() < proof.untilMs) return true;
+      await this.verify();
+    }
+    return false;
+  }
+
+  /** Gives up `state`, in which the caller has found damage. */
+  async reject(damage: DamageError): Promise<void> {
+    if (this.#state !== undefined) await this.#reject(this.#state, damage, this.#generation);
   }
 
   /** Makes the newest whole backup the one to build on. */
@@ -134,6 +149,8 @@ export class LatestBackup {
   /** Continues with a backup that was just committed. @param isFull whether it shares no object with `state` */
   async advance(state: BackupState, isFull: boolean): Promise<void> {
     this.#clusterMs = state.timeMs;
+    this.#backupCount++;
+    this.#block = [...inBlockOf(state, this.#block), listedBackup(state)];
     if (isFull || this.#state !== undefined) this.#state = state;
     if (!isFull) return;
     this.#generation++;
@@ -141,13 +158,13 @@ export class LatestBackup {
     await this.#settle([...this.#notes]);
   }
 
-  async #inspect(listed: ListedBackup, listing: readonly ListedBackup[]): Promise<BackupState | undefined> {
+  async #inspect(listed: ListedBackup): Promise<BackupState | undefined> {
     const { clock, keys } = this.#options;
     for (const name of (await listNotes(this.#store, clock.now())).damage) this.#notes.add(name);
-    const found = await loadWithSizes(this.#store, listed, listing, keys).catch(asDamage);
+    const found = await loadWithSizes(this.#store, listed, this.#block, this.#backupCount, keys).catch(asDamage);
     if (found instanceof DamageError) await this.#reject(listed, found, this.#generation);
     const { perBackupMs, minMs, maxMs } = INSPECT_PAUSE;
-    this.#inspectAtMs = clock.monotonic() + Math.min(maxMs, minMs + perBackupMs * listing.length);
+    this.#inspectAtMs = clock.monotonic() + Math.min(maxMs, minMs + perBackupMs * this.#backupCount);
     return found instanceof DamageError ? undefined : found;
   }
 
@@ -165,9 +182,10 @@ export class LatestBackup {
       (error: unknown) => (isNotFound(error) ? { file: state.name, problem: 'is missing' } : Promise.reject(error)),
     );
     if (damage !== undefined) return this.#reject(state, damage, generation);
-    if (generation !== this.#generation || this.#state === undefined) return;
-    this.#verified = began;
+    if (this.#state === undefined) return;
     this.#proof = { sequence: state.sequence, untilMs: clock.monotonic() + PROOF_MS };
+    if (generation !== this.#generation) return;
+    this.#verified = began;
     // A note may be about damage that only the key reveals.
     if (state.keyId === undefined || keyOf(state, keys) !== undefined) await this.#settle(notes);
   }
@@ -201,6 +219,9 @@ export class LatestBackup {
   }
 }
 
+const inBlockOf = ({ sequence }: ListedBackup, listing: readonly ListedBackup[]): ListedBackup[] =>
+  listing.filter((each) => blockOf(each.sequence) === blockOf(sequence));
+
 const isNotFound = (error: unknown): boolean =>
   error instanceof BackupError && (error.code === 'BACKUP_NOT_FOUND' || error.code === 'REPOSITORY_NOT_FOUND');
 
@@ -209,16 +230,22 @@ const loadWithSizes = async (
   store: ObjectStore,
   listed: ListedBackup,
   listing: readonly ListedBackup[],
+  backupCount: number,
   keys: readonly EncryptionKey[] | undefined,
 ): Promise<BackupState> => {
   const state = await loadState(store, listing.findLast(({ name }) => name === listed.name) ?? listed, listing);
-  const sizes = await listObjects(store);
+  const objects = new Map<string, StoredObject>();
   for (const [group, chain] of await resolveChains(store, state.groups)) {
-    let damage = chain.damage ?? checkDigest(store, state, group, chain);
-    for (const { object } of chain.snapshot.concat(chain.log)) {
-      damage ??= checkSize(store, object, sizes.get(objectName(object.sha256)));
-    }
+    const damage = chain.damage ?? checkDigest(store, state, group, chain);
     if (damage !== undefined) throw damage;
+    for (const { object } of chain.snapshot.concat(chain.log)) objects.set(object.sha256, object);
+  }
+  if (objects.size * LISTED_PER_READ >= backupCount || !(await haveSizes(store, objects.values()))) {
+    const sizes = await listObjects(store);
+    for (const object of objects.values()) {
+      const damage = checkSize(store, object, sizes.get(objectName(object.sha256)));
+      if (damage !== undefined) throw damage;
+    }
   }
   return decryptState(store, state, keys);
 };

@@ -1,10 +1,15 @@
 import { sha256 } from '../../adapters/process/sha256.js';
 import type { ObjectStore } from '../stores/object-store.js';
-import { DamageError, isObjectName, OBJECTS, objectName, readFile } from './layout.js';
+import { asDamage, DamageError, isObjectName, OBJECTS, objectName, readFile } from './layout.js';
 import type { StoredObject } from './pieces.js';
+import { readAhead } from './read-ahead.js';
 
 /** Always writes, even if the name exists: that object may be damaged. */
-export const putObject = async (store: ObjectStore, serial: number, bytes: Uint8Array): Promise<StoredObject> => {
+export const putObject = async (
+  store: Pick<ObjectStore, 'put'>,
+  serial: number,
+  bytes: Uint8Array,
+): Promise<StoredObject> => {
   const object = { serial, sha256: sha256(bytes), bytes: bytes.length };
   await store.put(objectName(object.sha256), bytes);
   return object;
@@ -19,6 +24,15 @@ export const listObjects = async (store: ObjectStore): Promise<Map<string, numbe
   const sizes = new Map<string, number>();
   for await (const { name, bytes } of store.list(OBJECTS)) if (isObjectName(name)) sizes.set(name, bytes);
   return sizes;
+};
+
+/** Whether all these objects exist and have their sizes. It reads the last byte of each. */
+export const haveSizes = async (store: ObjectStore, objects: Iterable<StoredObject>): Promise<boolean> => {
+  const readEnd = ({ sha256, bytes }: StoredObject) =>
+    readFile(store, objectName(sha256), { offset: bytes - 1, bytes: 2 }).catch(asDamage);
+  for await (const end of readAhead(objects, readEnd))
+    if (end instanceof DamageError || end?.length !== 1) return false;
+  return true;
 };
 
 /** @param foundBytes undefined if the object does not exist */

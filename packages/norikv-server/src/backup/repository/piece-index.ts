@@ -1,19 +1,12 @@
 // Index objects keep base manifests small. A base manifest does not repeat the pieces of earlier backups: those since
-// the previous base move to an index object, which points to each group's previous one. Every piece is thus listed at
-// most twice, and an idle group keeps one index object alive, but no old manifest.
+// the previous base move to an index object, which points to each group's previous one. Every piece is thus listed
+// twice, unless a merge lists it again, and an idle group keeps one index object alive, but no old manifest.
 import type { GroupId } from '../../domain/cluster/groups.js';
 import type { ObjectStore } from '../stores/object-store.js';
 import { asDamage, DamageError, objectName } from './layout.js';
 import { decodeGroupId } from './manifest.js';
 import { checkObject, getObject } from './objects.js';
-import {
-  type GroupPieces,
-  isSameObject,
-  type PieceChain,
-  PieceDecoder,
-  PieceEncoder,
-  type StoredObject,
-} from './pieces.js';
+import { isSameObject, type PieceChain, PieceDecoder, PieceEncoder, type StoredObject } from './pieces.js';
 import { asCount, asFields, asList, seal, unseal } from './sealed-json.js';
 
 /** A piece takes at most 220 bytes, with the name of its object. */
@@ -53,6 +46,8 @@ export const writeIndexes = async (
 
 /** The pieces of a chain, with those of the index objects that were followed. `index` is where that stopped. */
 export interface ResolvedChain extends PieceChain {
+  /** What each of those objects lists, oldest first, and then the chain's own pieces. */
+  readonly links: readonly PieceChain[];
   readonly followed: readonly StoredObject[];
   /** Why `index` could not be followed. */
   readonly damage: DamageError | undefined;
@@ -70,7 +65,7 @@ export const resolveChains = async (
   const walks = [...chains].map(([group, chain]) => ({
     group,
     index: chain.index,
-    parts: [chain] as GroupPieces[],
+    parts: [chain],
     followed: [] as StoredObject[],
     damage: undefined as DamageError | undefined,
   }));
@@ -93,7 +88,7 @@ export const resolveChains = async (
     walks.map(({ group, parts, ...rest }) => {
       parts.reverse();
       const pieces = { snapshot: parts.flatMap(({ snapshot }) => snapshot), log: parts.flatMap(({ log }) => log) };
-      return [group, { ...rest, ...pieces }];
+      return [group, { ...rest, ...pieces, links: parts }];
     }),
   );
 };

@@ -9,6 +9,8 @@ export interface StoredObject {
   readonly serial: number;
   readonly sha256: string;
   readonly bytes: number;
+  /** Set if a merge has written it: one more than the highest level of its input. It only guides later merges. */
+  readonly level?: number;
 }
 
 export interface Piece {
@@ -63,7 +65,9 @@ export class PieceEncoder {
 
   /** The objects that the encoded chains refer to. */
   objects(): unknown[] {
-    return [...this.#objects.values()].map(({ serial, sha256, bytes }) => [serial, sha256, bytes]);
+    return [...this.#objects.values()].map(({ serial, sha256, bytes, level }) =>
+      level === undefined ? [serial, sha256, bytes] : [serial, sha256, bytes, level],
+    );
   }
 
   #pieces(pieces: readonly Piece[]): unknown[][] | undefined {
@@ -88,11 +92,12 @@ export class PieceDecoder {
   readonly #objects = new Map<unknown, StoredObject>();
 
   constructor(objects: unknown) {
-    for (const [serial, sha256, bytes] of asList(objects).map(asList)) {
+    for (const [serial, sha256, bytes, level] of asList(objects).map(asList)) {
       this.#objects.set(serial, {
         serial: asCount(serial),
         sha256: asText(sha256, /^[0-9a-f]{64}$/),
         bytes: asCount(bytes, 1, OBJECT_BYTES_MAX),
+        ...(level !== undefined && { level: asCount(level, 1) }),
       });
     }
   }

@@ -5,6 +5,8 @@
 // 3. Rewrite the oldest kept manifest as a base, if it is an increment, and read it back.
 // 4. Delete the old manifests, each before its parent.
 // 5. Delete the objects that no kept backup needs. This includes those of drafts and of interrupted prunes.
+//
+// The writer may take backups meanwhile. They build on the latest one, which is kept, and `Sweep` spares their objects.
 import type { Clock } from 'nori-io';
 import { BackupError } from '../backup-error.js';
 import type { ObjectStore } from '../stores/object-store.js';
@@ -17,6 +19,7 @@ import { encodeManifest } from './manifest.js';
 import { deleteNotes, listNotes } from './notes.js';
 import { listObjects } from './objects.js';
 import { forEachConcurrently } from './read-ahead.js';
+import type { Sweep } from './sweep.js';
 import { walkBackups } from './walk.js';
 
 interface PrunePlan extends PruneReport {
@@ -33,10 +36,11 @@ export interface PruneDependencies {
   readonly lease: Lease;
   readonly clock: Clock;
   readonly latest: LatestBackup;
+  readonly sweep: Sweep;
 }
 
 /** The latest backup is always kept. */
-export const countRemovable = (listing: readonly ListedBackup[], retention: Retention): number =>
+const countRemovable = (listing: readonly ListedBackup[], retention: Retention): number =>
   Math.max(0, Math.min(retention(listing), listing.length - 1));
 
 /** What a prune would do if the latest backup is whole. It changes nothing and needs no lock. */
@@ -139,25 +143,31 @@ const findNeeds = async (store: ObjectStore, backups: Listing, listing: Listing,
   return needs;
 };
 
-/** All steps. No draft may be open. */
+/** All steps. An open draft must have announced all its objects to the sweep. */
 export const prune = async (dependencies: PruneDependencies, retention: Retention): Promise<PruneReport> => {
   const { store, lease, clock, latest } = dependencies;
+  // The listing may lack a backup that is committed from here on.
+  const latestName = latest.state?.name;
   const objects = await listObjects(store);
   const listing = await listBackups(store);
   let expired = countRemovable(listing, retention);
-  if (latest.state !== undefined || expired > 0) {
+  if (latestName !== undefined || expired > 0) {
     // It is not the last in the listing if a later commit took effect without a response.
     expired = Math.min(
       expired,
-      listing.findLastIndex(({ name }) => name === latest.state?.name),
+      listing.findLastIndex(({ name }) => name === latestName),
     );
     if (expired < 0 || (expired > 0 && !(await latest.proveFrom(listing[expired]!.sequence)))) {
       throw latestIsDamaged(store);
     }
   }
-  const { pinnedIds, expiredPins } = await listNotes(store, clock.now());
-  const contents = { objects, listing, pinnedIds };
-  const plan = await planPrune(store, contents, expired, lease);
+  let { pinnedIds, expiredPins } = await listNotes(store, clock.now());
+  let plan: PrunePlan;
+  // A plan reads every manifest, and a reader may pin one meanwhile.
+  do {
+    plan = await planPrune(store, { objects, listing, pinnedIds }, expired, lease);
+    ({ pinnedIds, expiredPins } = await listNotes(store, clock.now()));
+  } while (plan.manifests.some(({ id }) => pinnedIds.has(id)));
   await lease.confirm();
   await store.removeLeftovers();
   await deleteNotes(store, expiredPins);
@@ -167,12 +177,12 @@ export const prune = async (dependencies: PruneDependencies, retention: Retentio
     if (!(error instanceof BackupError && error.code === 'DESTINATION_FULL')) throw error;
     // Pruning up to the base manifest needs no space, and may free enough for the rest.
     const base = listing.findIndex(({ sequence }) => sequence >= plan.rebased[0]!.baseSequence);
-    const first = await planPrune(store, contents, base);
+    const first = await planPrune(store, { objects, listing, pinnedIds }, base);
     await rebase(store, lease, first);
-    await remove(store, lease, first);
+    await remove(dependencies, first);
     await rebase(store, lease, plan);
   }
-  await remove(store, lease, plan);
+  await remove(dependencies, plan);
   return reportOf(store.isVersioned ? { ...plan, warnings: [...plan.warnings, VERSIONED] } : plan);
 };
 
@@ -199,10 +209,10 @@ const rebase = async (store: ObjectStore, lease: Lease, { rebased }: PrunePlan):
   }
 };
 
-const remove = async (store: ObjectStore, lease: Lease, { manifests, objects }: PrunePlan): Promise<void> => {
+const remove = async ({ lease, sweep }: PruneDependencies, { manifests, objects }: PrunePlan): Promise<void> => {
   const erase = async (name: string): Promise<void> => {
     await lease.ensure();
-    await store.delete(name);
+    await sweep.delete(name);
   };
   const blocks = new Map<number, string[]>();
   for (const { sequence, name } of manifests) {

@@ -64,9 +64,7 @@ export class Repository {
     const store = this.#store;
     if (!this.#listing.some((each) => each.id === id)) this.#listing = await listBackups(store);
     const listed = backupWithId(store, this.#listing, id);
-    let state = await loadState(store, listed, this.#listing).catch(asDamage);
-    // A prune may have turned an increment into a base, and removed its parents, after the increment was read.
-    if (state instanceof DamageError) state = await loadState(store, listed, this.#listing).catch(asDamage);
+    const state = await loadState(store, listed, this.#listing).catch(asDamage);
     if (state instanceof DamageError) throw await explainDamage(store, listed, state);
     const key = keyOf(state, keys);
     if (state.keyId !== undefined && key === undefined) throw keyMissing(state, keys);

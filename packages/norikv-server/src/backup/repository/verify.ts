@@ -4,7 +4,7 @@ import type { ObjectStore } from '../stores/object-store.js';
 import type { BackupSummary } from './backup.js';
 import { checkDigest, decryptGroup, keyOf } from './encrypted-backup.js';
 import { asDamage, DamageError, type ListedBackup, listBackups, summaryOf } from './layout.js';
-import { LogDecoder } from './log-stream.js';
+import { LogCheck } from './log-check.js';
 import { noRepository, readMarker } from './marker.js';
 import { checkObject, getObject } from './objects.js';
 import { openPiece } from './piece-reader.js';
@@ -118,8 +118,14 @@ interface Shared {
 
 /** A group from one snapshot to the next. */
 interface GroupCheck extends Shared {
-  /** Undefined once the group is damaged. Its later objects are then checked only by their checksums. */
-  streams: { readonly snapshot: SnapshotCheck; readonly log: LogDecoder } | undefined;
+  readonly streams: { readonly snapshot: SnapshotCheck; readonly log: LogCheck };
+  /** The pieces of the log that were intact, up to any damage. */
+  logPieces: number;
+  /**
+   * The objects after damage are checked only by their checksums. A merge that has replaced damaged pieces of the log
+   * makes the group whole again.
+   */
+  damage: 'replaceable' | 'lasting' | undefined;
   readonly key: EncryptionKey | undefined;
   /** It is encrypted, and the key is missing. */
   readonly isOpaque: boolean;
@@ -159,28 +165,41 @@ class Verifier {
     for (const [group, change] of changes) {
       if (change.isFromStart) {
         const { snapshotBytes, snapshotPosition } = state.groups.get(group)!;
-        const streams = { snapshot: new SnapshotCheck(snapshotBytes), log: new LogDecoder(snapshotPosition) };
-        this.#groups.set(group, { last: listed, streams, key, isOpaque: state.keyId !== key?.id });
+        const streams = { snapshot: new SnapshotCheck(snapshotBytes), log: new LogCheck(snapshotPosition) };
+        const isOpaque = state.keyId !== key?.id;
+        this.#groups.set(group, { last: listed, streams, logPieces: 0, damage: undefined, key, isOpaque });
       }
+      const { merge } = change;
+      if (merge !== undefined) this.#rewind(group, listed, merge.keptPieces);
       const check = this.#groups.get(group)!;
-      const damage = change.damage ?? checkDigest(this.#store, state, group, change, check.digest);
+      const damage =
+        change.damage ?? checkDigest(this.#store, state, group, merge?.whole ?? change, merge ? '' : check.digest);
       check.digest = state.groups.get(group)!.digest;
-      if (damage !== undefined) this.#breakGroup(group, listed, damage);
+      if (damage !== undefined) this.#breakGroup(group, listed, damage, !change.isFromStart);
     }
+  }
+
+  #rewind(group: GroupId, listed: ListedBackup, keptPieces: number): void {
+    const check = this.#groups.get(group)!;
+    if (check.damage === 'lasting' || check.logPieces < keptPieces) return;
+    if (!check.isOpaque) check.streams.log.rewind(keptPieces);
+    this.#groups.set(group, { ...check, last: listed, logPieces: keptPieces, damage: undefined });
   }
 
   async check({ listed, object, pieces }: ObjectStep, found: Uint8Array | DamageError | undefined): Promise<void> {
     if (found instanceof DamageError) {
-      for (const { group } of pieces) this.#breakGroup(group, listed, found);
+      for (const { group, stream } of pieces) this.#breakGroup(group, listed, found, stream === 'log');
       return;
     }
     const objectDamage = checkObject(this.#store, object, found);
     if (objectDamage !== undefined) this.record(objectDamage);
     for (const { group, stream, piece } of pieces) {
       const stored = found?.subarray(piece.offset, piece.offset + piece.bytes);
-      const bytes = openPiece(this.#store, piece, stored, this.#groups.get(group)!.key);
-      if (bytes instanceof DamageError) this.#breakGroup(group, listed, bytes);
+      const check = this.#groups.get(group)!;
+      const bytes = openPiece(this.#store, piece, stored, check.key);
+      if (bytes instanceof DamageError) this.#breakGroup(group, listed, bytes, stream === 'log');
       else await this.#decode(group, listed, stream, (streams) => streams[stream].push(bytes));
+      if (stream === 'log' && check.damage === undefined) check.logPieces++;
     }
   }
 
@@ -200,7 +219,7 @@ class Verifier {
     for (const group of state.groups.keys()) {
       const check = this.#groups.get(group)!;
       check.last = listed;
-      isWhole &&= check.streams !== undefined;
+      isWhole &&= check.damage === undefined;
     }
     this.#backups.push({ listed: { ...listed, keyId: state.keyId }, isWhole });
   }
@@ -220,21 +239,21 @@ class Verifier {
     group: GroupId,
     listed: ListedBackup,
     stream: 'snapshot' | 'log',
-    run: (streams: NonNullable<GroupCheck['streams']>) => unknown,
+    run: (streams: GroupCheck['streams']) => unknown,
   ): Promise<void> {
-    const { streams, isOpaque } = this.#groups.get(group)!;
+    const { streams, damage, isOpaque } = this.#groups.get(group)!;
     try {
-      if (streams !== undefined && !isOpaque) await run(streams);
+      if (damage === undefined && !isOpaque) await run(streams);
     } catch (error) {
       if (!(error instanceof RangeError)) throw error;
       const problem = `has a broken ${stream} for group ${group} (${error.message})`;
-      this.#breakGroup(group, listed, new DamageError(this.#store, listed.name, problem));
+      this.#breakGroup(group, listed, new DamageError(this.#store, listed.name, problem), false);
     }
   }
 
-  #breakGroup(group: GroupId, listed: ListedBackup, error: DamageError): void {
+  #breakGroup(group: GroupId, listed: ListedBackup, error: DamageError, isReplaceable: boolean): void {
     const check = this.#groups.get(group)!;
-    check.streams = undefined;
+    check.damage = isReplaceable && check.damage !== 'lasting' ? 'replaceable' : 'lasting';
     this.#break(check, listed, error);
   }
 

@@ -10,16 +10,18 @@ import {
   type Retention,
 } from './backup.js';
 import { applyManifest, type BackupState } from './backup-state.js';
-import { Draft, type DraftTarget } from './draft.js';
+import { buildsOnDamage, Draft, type DraftTarget } from './draft.js';
 import { encryptManifest, macOf } from './encrypted-backup.js';
 import { LatestBackup, type LatestBackupOptions } from './latest-backup.js';
 import { type ListedBackup, listBackups, listedBackup, MARKER } from './layout.js';
 import { Lease, type LeaseOptions } from './lease.js';
 import { encodeManifest, type Manifest } from './manifest.js';
 import { createMarker, encodeMarker, noRepository, readMarker } from './marker.js';
+import { MERGE_LIMITS, type MergeLimits } from './merge-plan.js';
 import { putObject } from './objects.js';
 import { BufferPool } from './packer.js';
-import { countRemovable, prune } from './prune.js';
+import { prune } from './prune.js';
+import { Sweep } from './sweep.js';
 
 const OBJECT_BYTES = 8 * 2 ** 20;
 /** Leaves a quarter of the maximum age for a verification that runs beside further backups. */
@@ -32,6 +34,7 @@ export interface WriterOptions extends LeaseOptions, LatestBackupOptions {
   readonly key?: EncryptionKey | undefined;
   /** The size of a full object. Default: 8 MiB. */
   readonly objectBytes?: number;
+  readonly mergeLimits?: MergeLimits;
 }
 
 /**
@@ -68,7 +71,7 @@ export const openWriter = async (store: ObjectStore, options: WriterOptions): Pr
   }
 };
 
-interface WriterDependencies extends Pick<WriterOptions, 'clock' | 'onNotice' | 'key'> {
+interface WriterDependencies extends Pick<WriterOptions, 'clock' | 'onNotice' | 'key' | 'mergeLimits'> {
   readonly store: ObjectStore;
   readonly lease: Lease;
   readonly pool: BufferPool;
@@ -82,7 +85,7 @@ interface WriterDependencies extends Pick<WriterOptions, 'clock' | 'onNotice' | 
  * - A sequence number is used once, even if writing its manifest fails, because that write may have taken effect.
  * - No backup builds on one that is known to be damaged, and no backup is deleted before a kept one is verified.
  * - A backup builds only on one with the same encryption key and cluster ID. The marker is not authenticated.
- * - A prune never overlaps a draft or a commit, whose objects it would take for garbage. It abandons an open draft.
+ * - A prune abandons the open draft, and deletes nothing that later drafts store. Prunes run one at a time.
  */
 class Writer implements BackupWriter {
   readonly #dependencies: WriterDependencies;
@@ -90,10 +93,11 @@ class Writer implements BackupWriter {
   /** The last manifest that may exist, readable or not. */
   #last: Pick<ListedBackup, 'sequence' | 'timeMs'>;
   #draft: Draft | undefined;
-  /** Resolves when the uploads of abandoned drafts, the write of a manifest and any verification have ended. */
+  /** Resolves when the uploads of abandoned drafts, the write of a manifest, verifications and prunes have ended. */
   #settled: Promise<unknown> = Promise.resolve();
-  /** What excludes a new draft. */
-  #activity: 'commit' | 'prune' | undefined;
+  #isCommitting = false;
+  /** One for each prune that runs or waits. */
+  readonly #sweeps = new Set<Sweep>();
 
   constructor(dependencies: WriterDependencies, latest: LatestBackup, last: ListedBackup | undefined) {
     this.#dependencies = dependencies;
@@ -127,29 +131,40 @@ class Writer implements BackupWriter {
     return this.#await(this.#latest.fallBack());
   }
 
-  async hasExpired(retention: Retention): Promise<boolean> {
-    return countRemovable(await listBackups(this.#dependencies.store), retention) > 0;
-  }
-
   begin(): BackupDraft {
-    const { store, lease, pool, clusterId, clock, key } = this.#dependencies;
+    const { store, lease, pool, clusterId, clock, key, mergeLimits = MERGE_LIMITS } = this.#dependencies;
     const beganMs = Math.floor(clock.now());
     this.#assertIdle();
     this.#abandonDraft();
+    const put = async (name: string, bytes: Uint8Array): Promise<void> => {
+      for (const sweep of this.#sweeps) await sweep.spare(name);
+      lease.assertHeld();
+      await store.put(name, bytes);
+    };
+    const assertCurrent = (): void => {
+      if (this.#draft !== draft) throw new BackupError('BACKUP_FAILED', 'The backup was abandoned before its commit.');
+    };
     const draft: Draft = new Draft({
+      store,
       clusterId,
       pool,
+      mergeLimits,
       key,
       sequence: this.#last.sequence + 1,
       parent: this.latest,
-      putObject: async (serial, bytes) => {
-        lease.assertHeld();
-        return putObject(store, serial, bytes);
+      putObject: (serial, bytes) => putObject({ put }, serial, bytes),
+      rejectParent: (damage) => {
+        // A prune may have deleted what an abandoned draft has stored.
+        assertCurrent();
+        return this.#latest.reject(damage);
       },
       publish: (...commit) => {
-        if (this.#draft !== draft)
-          throw new BackupError('BACKUP_FAILED', 'The backup was abandoned before its commit.');
-        return this.#exclusively('commit', () => this.#publish(beganMs, ...commit));
+        assertCurrent();
+        this.#isCommitting = true;
+        const published = this.#publish(beganMs, ...commit).finally(() => {
+          this.#isCommitting = false;
+        });
+        return this.#await(published);
       },
     });
     this.#draft = draft;
@@ -160,17 +175,20 @@ class Writer implements BackupWriter {
     const { store, lease, clock } = this.#dependencies;
     this.#assertIdle();
     this.#abandonDraft();
-    const uploads = this.#settled;
-    return this.#exclusively('prune', async () => {
-      await uploads;
+    const sweep = new Sweep(store);
+    this.#sweeps.add(sweep);
+    const run = async (): Promise<PruneReport> => {
       try {
-        return await prune({ store, lease, clock, latest: this.#latest }, retention);
+        return await prune({ store, lease, clock, latest: this.#latest, sweep }, retention);
       } catch (error) {
         // Whichever step has found the damage, no backup may build on it.
         if (error instanceof BackupError && error.code === 'BACKUP_CORRUPT') await this.#latest.verify();
         throw error;
+      } finally {
+        this.#sweeps.delete(sweep);
       }
-    });
+    };
+    return this.#await(this.#settled.then(run));
   }
 
   /** A running prune or verification stops at its next step. */
@@ -183,7 +201,7 @@ class Writer implements BackupWriter {
   }
 
   #assertIdle(): void {
-    if (this.#activity !== undefined) throw new Error(`The backup writer is busy with a ${this.#activity}.`);
+    if (this.#isCommitting) throw new Error('The backup writer is busy with a commit.');
   }
 
   #abandonDraft(): void {
@@ -196,20 +214,10 @@ class Writer implements BackupWriter {
     return work;
   }
 
-  #exclusively<T>(activity: 'commit' | 'prune', run: () => Promise<T>): Promise<T> {
-    this.#activity = activity;
-    const result = run().finally(() => {
-      this.#activity = undefined;
-    });
-    return this.#await(result);
-  }
-
   async #publish(beganMs: number, ...[facts, content, isFull]: Parameters<DraftTarget['publish']>): Promise<Backup> {
     const { store, lease, key, onNotice } = this.#dependencies;
     const [parent, last] = [this.latest, this.#last];
-    if (!isFull && parent === undefined) {
-      throw new BackupError('BACKUP_FAILED', 'The backup was not stored, because it builds on a damaged one.');
-    }
+    if (!isFull && parent === undefined) throw buildsOnDamage();
     const timeMs = Math.floor(facts.timeMs);
     let manifest: Manifest = {
       ...(key === undefined ? content : encryptManifest(key, content)),

@@ -92,7 +92,11 @@ export class DirectoryStore implements ObjectStore {
     const directories = new Set<string>();
     for await (const { name } of this.#files('')) {
       directories.add(parentOf(this.#pathOf(name)));
-      if (TEMPORARY.test(name) && !this.#writing.has(this.#pathOf(name))) await this.delete(name);
+      const path = this.#pathOf(name);
+      if (!TEMPORARY.test(name) || this.#writing.has(path)) continue;
+      // A write that begins now must take another name.
+      this.#writing.add(path);
+      await this.delete(name).finally(() => this.#writing.delete(path));
     }
     try {
       // A killed process may have renamed a file without syncing. The caller is about to rely on that file.

@@ -1,4 +1,4 @@
-import { abortable, sleep } from '../../core/time/waiting.js';
+import { sleep } from '../../core/time/waiting.js';
 import { SLOW_FAILOVER_MS } from '../../domain/timing.js';
 import type { Cut } from '../../ports/backup.js';
 import { BackupError, type BackupErrorCode } from '../backup-error.js';
@@ -52,14 +52,18 @@ export const followCluster = (options: FollowOptions): Promise<void> => new Foll
  *
  * A cut that equals the latest backup is reported to the cluster but not stored: the repository already has that state.
  *
- * A verification can take much longer than an interval, so it runs beside the cuts. A prune follows when it has ended.
+ * Verifications and prunes can take much longer than an interval, so they run beside the cuts. Closing the writer ends
+ * them.
  */
 class Follower {
   readonly #options: FollowOptions;
   #latestRun: BackupRun | undefined;
   #failingSinceMs: number | undefined;
   #pruneAtMs = Number.NEGATIVE_INFINITY;
-  #verification: Promise<unknown> | undefined;
+  #isPruning = false;
+  /** Aborted by an unexpected error of a prune. */
+  readonly #crash = new AbortController();
+  #hasEnded = false;
 
   constructor(options: FollowOptions) {
     this.#options = options;
@@ -69,6 +73,7 @@ class Follower {
     const { clock, intervalMs, signal } = this.#options;
     try {
       for (let failures = 0; ; ) {
+        this.#crash.signal.throwIfAborted();
         const startedMs = clock.monotonic();
         failures = (await this.#attempt(startedMs)) ? 0 : failures + 1;
         const periodMs = failures === 0 ? intervalMs : Math.min(RETRY_MAX_MS, intervalMs * 2 ** (failures - 1));
@@ -77,6 +82,7 @@ class Follower {
     } catch (error) {
       if (!signal.aborted) throw error;
     } finally {
+      this.#hasEnded = true;
       await this.#latestRun?.close();
     }
   }
@@ -86,7 +92,7 @@ class Follower {
     const { clock, keepMs, onEvent } = this.#options;
     try {
       await this.#takeCut(startedMs);
-      await this.#maintain(startedMs);
+      this.#maintain();
     } catch (error) {
       if (!(error instanceof BackupError && OUTAGE_CODES.has(error.code))) throw error;
       this.#reportFailure(error, startedMs);
@@ -125,37 +131,30 @@ class Follower {
     }
   }
 
-  /** Verifies and prunes, if either is due. It waits for a verification only until the next cut. */
-  async #maintain(startedMs: number): Promise<void> {
-    const { clock, writer, intervalMs, keepMs, signal } = this.#options;
-    const isPruneDue = keepMs !== undefined && clock.monotonic() >= this.#pruneAtMs;
-    if (
-      this.#verification === undefined &&
-      (writer.isVerificationDue || (isPruneDue && (await writer.hasExpired(retentionOf(this.#options, keepMs)))))
-    ) {
-      // After a failure, the backup or prune that needs the verification repeats it, and reports the error.
-      this.#verification = Promise.allSettled([writer.verify()]);
-    }
-    if (this.#verification !== undefined) {
-      const remainingMs = startedMs + intervalMs - clock.monotonic();
-      const pause = new AbortController();
-      const elapsed = sleep(clock, Math.max(0, remainingMs), pause.signal);
-      const ended = await abortable(Promise.race([this.#verification, elapsed]), signal).finally(() => pause.abort());
-      if (ended === undefined) return;
-      this.#verification = undefined;
-    }
-    if (isPruneDue && writer.latest !== undefined) await this.#prune(keepMs);
+  /** Starts a verification and a prune, if they are due. No draft may be in use, because a prune abandons it. */
+  #maintain(): void {
+    const { clock, writer, keepMs } = this.#options;
+    // After a failure, the backup or prune that needs the verification repeats it, and reports the error.
+    if (writer.isVerificationDue) writer.verify().catch(() => undefined);
+    if (keepMs === undefined || this.#isPruning || clock.monotonic() < this.#pruneAtMs) return;
+    if (writer.latest !== undefined) this.#prune(keepMs).catch((error: unknown) => this.#crash.abort(error));
   }
 
   async #prune(keepMs: number): Promise<void> {
-    const { clock, writer, onEvent, signal } = this.#options;
+    const { clock, writer, onEvent } = this.#options;
     this.#pruneAtMs = clock.monotonic() + Math.max(PRUNE_INTERVAL_MIN_MS, keepMs / PRUNES_PER_HISTORY);
+    this.#isPruning = true;
     try {
-      onEvent({ kind: 'pruned', report: await abortable(writer.prune(retentionOf(this.#options, keepMs)), signal) });
+      const report = await writer.prune(retentionOf(this.#options, keepMs));
+      if (!this.#hasEnded) onEvent({ kind: 'pruned', report });
     } catch (error) {
       // New backups matter more. If they are affected too, the next one fails.
       if (!(error instanceof BackupError)) throw error;
-      onEvent({ kind: 'prune-failed', error });
+      // The writer has reported the damage. The prune is repeated after the full backup that follows.
+      if (writer.latest === undefined) this.#pruneAtMs = Number.NEGATIVE_INFINITY;
+      else if (!this.#hasEnded) onEvent({ kind: 'prune-failed', error });
+    } finally {
+      this.#isPruning = false;
     }
   }
 

@@ -26,11 +26,15 @@ export interface SingleBackup extends TakenBackup {
 export const backUpOnce = async (options: OnceOptions, keepMs: number | undefined): Promise<SingleBackup> => {
   const { writer, signal } = options;
   for (let attempt = 1; attempt <= 2; attempt++) {
+    const previous = writer.latest;
     const taken = await takeAndCatchUp(options).catch(async (error: unknown) => {
+      const isFailure = error instanceof BackupError && error.code === 'BACKUP_FAILED';
+      // A merge has found the previous backup damaged.
+      if (isFailure && attempt === 1 && previous !== undefined && writer.latest === undefined) return undefined;
       await freeSpaceAfter(error, options, keepMs);
       throw error;
     });
-    if (writer.latest === undefined) continue;
+    if (taken === undefined || writer.latest === undefined) continue;
     if (keepMs === undefined) return { ...taken, pruned: undefined };
     const retention = sparing(taken.backup, retentionOf(options, keepMs));
     const [pruned] = await Promise.allSettled([abortable(writer.prune(retention), signal)]);

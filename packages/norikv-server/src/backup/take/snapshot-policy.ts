@@ -1,6 +1,7 @@
 // Decides which groups get a new snapshot although their logs could continue, and explains snapshots to the operator.
 import type { GroupId } from '../../domain/cluster/groups.js';
 import type { ArchivedGroup, Backup } from '../repository/backup.js';
+import { PIECE_COST_BYTES } from '../repository/merge-plan.js';
 
 /**
  * - `first`, `requested`, `recovery`: there is no previous backup; `--full`; the previous backup is not a cut.
@@ -21,11 +22,10 @@ export type SnapshotReason =
 
 /** This much log, over all groups, replays within seconds and never justifies a snapshot. */
 const LOG_BYTES_MIN = 256 * 1024 * 1024;
-/** A restore takes about as long to fetch a piece of log as to read this much of a snapshot. */
-const PIECE_COST_BYTES = 128 * 1024;
-const PIECES_MIN = 1000;
-/** Bounds the list of pieces, which the writer keeps in memory. It is a day of cuts at the default interval. */
-const PIECES_MAX = 8640;
+/** Merges keep a log of small writes far below this. They miss the pieces that precede a very large backup. */
+const PIECES_MIN = 4096;
+/** Bounds the list of pieces, which commands keep in memory. It exceeds a week of cuts at the default interval. */
+const PIECES_MAX = 65_536;
 
 /**
  * The groups that get a snapshot whatever the replicas retain. `bytesMax` defers the least urgent of the snapshots that

@@ -13,6 +13,8 @@ import type { LogEntry, LogPosition } from '../../../src/ports/backup.js';
 
 export const CLUSTER_ID = '0123456789abcdef0123456789abcdef';
 export const DIR = '/mnt/backups';
+/** About every fourth backup merges, and two outputs of one level are merged again. */
+export const EAGER_MERGES = { objects: 3, fanout: 2, bytesMax: 2 ** 20 };
 
 /** Records what it is asked for. */
 export class RecordingStore extends DirectoryStore {

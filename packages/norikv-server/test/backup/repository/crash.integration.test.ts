@@ -1,11 +1,11 @@
-// Kills, power failures, full disks and I/O errors at every step of a backup and of a prune.
+// Kills, power failures, full disks and I/O errors at every step of a backup, a merge and a prune.
 import type { MemoryFileSystem } from 'nori-io/memory';
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { describe, expect, test } from 'vitest';
 import { BackupError } from '../../../src/backup/backup-error.js';
 import { asGroupId } from '../../../src/domain/cluster/groups.js';
 import { KEY_A } from '../../encryption-keys.js';
-import { Archive, DIR, olderThan, snapshotOf } from './archive.js';
+import { Archive, DIR, EAGER_MERGES, olderThan, snapshotOf } from './archive.js';
 
 const [G1, G2] = [asGroupId(1), asGroupId(2)];
 const seed = seedFromEnv();
@@ -51,6 +51,18 @@ const SCENARIOS: Readonly<Record<string, Scenario>> = {
       promised.push('b126');
       const writer = await archive.open();
       await writer.prune(olderThan(3000)).finally(() => writer.close());
+    },
+  },
+  'a merge beside a prune': {
+    start: prepare,
+    run: async (archive, promised) => {
+      promised.push('b126');
+      const writer = await archive.open({ mergeLimits: { ...EAGER_MERGES, objects: 1 } });
+      const backUp = async () => promised.push((await archive.backUp(writer, (model) => model.append(G2))).id);
+      const results = await Promise.allSettled([writer.prune(olderThan(3000)), backUp()]);
+      await writer.close();
+      for (const result of results) if (result.status === 'rejected') throw result.reason;
+      expect(writer.latest.groups.get(G2).logPieces).toBe(1);
     },
   },
 };

@@ -17,7 +17,11 @@ test.each([
   async (_, key) => {
     const rng = new Rng(seed);
     const archive = new Archive(5, rng).withKeys(key);
-    const open = () => archive.open({ objectBytes: rng.pick([200, 1000, 100_000]) });
+    const open = () =>
+      archive.open({
+        objectBytes: rng.pick([200, 1000, 100_000]),
+        mergeLimits: { objects: rng.pick([3, 20, 1000]), fanout: 2, bytesMax: rng.pick([2000, 100_000]) },
+      });
     // Higher groups are busier, and the first is nearly idle.
     const change = (model: ModelDraft): Promise<unknown> =>
       Promise.all(

@@ -51,6 +51,25 @@ test('hides and removes the temporary files of a killed process, but not its own
   expect([await store.get('x'), await fs.readdir('/d')]).toEqual([TWO, ['x']]);
 });
 
+test('a write does not use the name of a temporary file that is being removed', async () => {
+  const fs = new MemoryFileSystem();
+  const store = new DirectoryStore(fs, '/d');
+  await store.put('x.0.norikv-tmp', ONE);
+  let written = Promise.resolve();
+  const remove = store.delete.bind(store);
+  // As if the listed file had belonged to a write that has ended since.
+  store.delete = async (name) => {
+    await remove(name);
+    await new Promise((resolve) => {
+      fs.onOperation = ({ kind }) => (kind === 'rename' ? remove(name).then(resolve) : undefined);
+      written = store.put('x', TWO);
+    });
+  };
+  await store.removeLeftovers();
+  await written;
+  expect(await store.get('x')).toEqual(TWO);
+});
+
 test('reports a destination that it may not write to', async () => {
   const fs = new MemoryFileSystem();
   fs.inject({ on: 'mkdir', code: 'IO_PERMISSION' });

@@ -11,7 +11,7 @@ import { keepFor } from '../../../src/backup/repository/retention.js';
 import { verifyRepository } from '../../../src/backup/repository/verify.js';
 import { followCluster } from '../../../src/backup/take/follow.js';
 import { backUpOnce } from '../../../src/backup/take/once.js';
-import { collect } from '../repository/archive.js';
+import { collect, EAGER_MERGES } from '../repository/archive.js';
 import { setUp } from './set-up.js';
 
 const HOUR_MS = 3_600_000;
@@ -27,7 +27,7 @@ const seeds = Array.from({ length: roundsFromEnv(2, 20, 'NORI_SEEDS') }, (_, at)
 test.each(seeds)(
   'backups and prunes keep their promises under damage and wrong clocks (NORI_SEED=%i)',
   async (seed) => {
-    const world = await setUp(2, seed);
+    const world = await setUp(2, seed, undefined, { mergeLimits: EAGER_MERGES });
     const { rng, cluster, store, finish, list, skew } = world;
     await world.writer.close();
     cluster.snapshotBytes = 300;

@@ -129,6 +129,35 @@ test('prunes hourly, counting from the latest backup', async () => {
   await end();
 });
 
+test('takes every backup beside a slow prune, and ends without waiting for it', async () => {
+  const { store, runBusy, reports, taken, list, wait, end } = await start({
+    intervalMs: MINUTE_MS,
+    keepMs: 30 * MINUTE_MS,
+  });
+  const remove = store.delete.bind(store);
+  store.delete = (name) => wait(20_000).then(() => remove(name));
+  await runBusy(65 * MINUTE_MS - 5000);
+  expect([taken().length, reports()]).toEqual([65, ['pruned']]);
+  await runBusy(10 * MINUTE_MS);
+  expect([taken().length, reports(), (await list())[0].id]).toEqual([75, ['pruned', 'pruned'], 'b32']);
+  await runBusy(50 * MINUTE_MS);
+  await end();
+  expect([taken().length, reports()]).toEqual([125, ['pruned', 'pruned']]);
+});
+
+test('a prune that finds damage is repeated after the full backup', async () => {
+  const { store, runBusy, reports, notices, list, end } = await start({
+    intervalMs: 10 * MINUTE_MS,
+    keepMs: 25 * MINUTE_MS,
+  });
+  await runBusy(65 * MINUTE_MS);
+  await store.flip((await store.all('objects/'))[0].name, 9);
+  await runBusy(20 * MINUTE_MS);
+  expect([notices, reports()]).toEqual([[expect.stringContaining('b8 is damaged')], ['pruned', 'pruned']]);
+  expect((await list()).map(({ kind }) => kind)).toEqual(['incremental', 'incremental', 'full']);
+  await end();
+});
+
 test('reports a damaged manifest, continues with a full backup, and still prunes', async () => {
   const { store, runBusy, reports, notices, taken, list, end } = await start({
     intervalMs: 10 * MINUTE_MS,

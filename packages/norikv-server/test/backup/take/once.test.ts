@@ -2,15 +2,15 @@ import { describe, expect, test } from 'vitest';
 import { deleteNotes, pinBackup } from '../../../src/backup/repository/notes.js';
 import { UnreadableError } from '../../../src/backup/stores/object-store.js';
 import { backUpOnce } from '../../../src/backup/take/once.js';
-import { collect } from '../repository/archive.js';
+import { collect, EAGER_MERGES } from '../repository/archive.js';
 import { setUp } from './set-up.js';
 
 const HOUR_MS = 3_600_000;
 const DATA_BYTES = 200_000;
 
 /** A repository with one backup. Each `run` is a command of its own. */
-const start = async () => {
-  const world = await setUp(2);
+const start = async (writerOptions) => {
+  const world = await setUp(2, 1, undefined, writerOptions);
   const { store, skew } = world;
   await world.writer.close();
   const run = async (afterHours, keepMs) => {
@@ -56,6 +56,31 @@ test('a backup that its prune finds damaged is replaced by a full one', async ()
   expect(await run(1, 0)).toMatchObject({ id: 'b3', kind: 'full' });
   expect(await ids()).toEqual(['b3']);
   await expectWhole('b3');
+});
+
+test('a backup whose merge finds damage is replaced by a full one', async () => {
+  const { run, store, cluster, notices, expectWhole } = await start({ mergeLimits: EAGER_MERGES });
+  for (let n = 0; n < 3; n++) {
+    cluster.write();
+    await run(1);
+  }
+  await store.flip((await store.all('objects/')).find(({ bytes }) => bytes < 100).name, 9);
+  expect(await run(1)).toMatchObject({ id: 'b5', kind: 'full' });
+  expect(notices).toEqual([expect.stringContaining('b4 is damaged')]);
+  await expectWhole('b5');
+});
+
+test.each([
+  ['missing', (store, name) => store.delete(name)],
+  ['truncated', (store, name) => store.put(name, Uint8Array.of(1))],
+  ['too long', (store, name) => store.put(name, new Uint8Array(100_000))],
+])('an object that is %s is found without a listing, in a long series', async (_, damage) => {
+  const { run, store, object, open } = await start();
+  const writer = await open();
+  for (let n = 0; n < 100; n++) await writer.begin().commit(writer.latest);
+  await writer.close();
+  await damage(store, object);
+  expect(await run(0)).toMatchObject({ kind: 'full' });
 });
 
 test('an object on a bad sector is replaced, instead of failing every backup', async () => {

@@ -32,7 +32,12 @@ class FaultyStore extends RecordingStore {
   }
 }
 
-export const setUp = async (groupCount = 6, seed = 1) => {
+export const setUp = async (
+  groupCount = 6,
+  seed = 1,
+  store = new FaultyStore(new MemoryFileSystem(), '/backups'),
+  writerOptions = {},
+) => {
   const clock = new VirtualClock();
   const rng = new Rng(seed);
   /** What each wall clock adds to the virtual time. */
@@ -40,14 +45,13 @@ export const setUp = async (groupCount = 6, seed = 1) => {
   const skewed = (name) =>
     new Proxy(clock, { get: (_, key) => (key === 'now' ? () => clock.now() + skew[name] : clock[key].bind(clock)) });
   const cluster = new ModelCluster(skewed('clusterMs'), groupCount);
-  const store = new FaultyStore(new MemoryFileSystem(), '/backups');
   const randomBytes = (length: number): Uint8Array => rng.bytes(length);
   const { clusterId } = cluster;
   const holder = { host: 'here', pid: 1, isAlive: () => true };
   const notices: string[] = [];
   const shared = { clusterId, clock: skewed('commandMs'), randomBytes };
-  const open = () =>
-    openWriter(store, { ...shared, holder, objectBytes: 64 * 1024, onNotice: (text) => notices.push(text) });
+  const onNotice = (text) => notices.push(text);
+  const open = () => openWriter(store, { ...shared, holder, objectBytes: 64 * 1024, onNotice, ...writerOptions });
   const writer = await open();
 
   /** Advances time until `work` has settled. */
@@ -61,7 +65,7 @@ export const setUp = async (groupCount = 6, seed = 1) => {
 
   /** Checks that a backup is one of the cluster's cuts, byte for byte. */
   const expectWhole = async (id: string): Promise<void> => {
-    const reader = await (await Repository.open(store)).read(id);
+    const reader = await (await Repository.open(store)).read(id, writerOptions.keys);
     const { groups, timeMs } = reader.backup;
     const cut = cluster.cuts.findLast((each) => each.timeMs === timeMs)!;
     expect(new Map(Array.from(groups, ([group, { position }]) => [group, position]))).toEqual(cut.positions);

@@ -26,10 +26,10 @@ test('a log is replaced once it outgrows its snapshot, unless it is small', () =
 
 test('a larger group may have more pieces, up to a limit', () => {
   const planned = plan([
-    { snapshotBytes: MIB, logPieces: 1000 },
-    { snapshotBytes: MIB, logPieces: 1001 },
-    { snapshotBytes: 1024 * MIB, logPieces: 5000 },
-    { snapshotBytes: 100_000 * MIB, logPieces: 9000 },
+    { snapshotBytes: MIB, logPieces: 4096 },
+    { snapshotBytes: MIB, logPieces: 4097 },
+    { snapshotBytes: 1024 * MIB, logPieces: 8000 },
+    { snapshotBytes: 100_000 * MIB, logPieces: 70_000 },
   ]);
   expect(Object.fromEntries(planned)).toEqual({ 2: 'log-pieces', 4: 'log-pieces' });
 });
@@ -41,7 +41,7 @@ test('a budget defers the least urgent snapshots, but never all', () => {
 });
 
 test('the explanation has one line for both kinds of long log', () => {
-  const snapshots = plan([{ logBytes: 50 * MIB }, { logPieces: 2000 }]).set(GROUPS[5]!, 'compacted');
+  const snapshots = plan([{ logBytes: 50 * MIB }, { logPieces: 5000 }]).set(GROUPS[5]!, 'compacted');
   expect(explainSnapshots(snapshots, 24)).toEqual([
     expect.stringMatching(/^Took snapshots of 2 of 24 Raft groups: their archived logs/),
     expect.stringMatching(/^Took snapshots of 1 of 24 Raft groups: .*history-mb/),

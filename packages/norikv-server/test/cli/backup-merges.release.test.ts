@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { Keyring, nodeFileSystem, systemClock } from 'nori-io';
-import { NoriClient } from 'norikv-client';
+import { Credentials, NoriClient } from 'norikv-client';
 import { expect, test } from 'vitest';
 import { lacking } from '../../../../test/prerequisites.js';
 import { openWriter } from '../../src/backup/repository/writer.js';
@@ -37,7 +37,11 @@ test.skipIf(lacking(hasReleased(commit), 'fetch the full git history (git fetch 
     let round = 0;
     const backUp = (count) =>
       withBackupSource(
-        { endpoints: [node.rpc], timeoutMs: 10_000, credentials: async () => ({ tls: false }) },
+        {
+          endpoints: [node.rpc],
+          timeoutMs: 10_000,
+          credentials: async () => new Credentials({ endpoints: [node.rpc] }, {}),
+        },
         async (source) => {
           const shared = { clusterId: (await source.layout()).clusterId, clock: systemClock, randomBytes };
           const holder = { host: 'test', pid: process.pid, isAlive: () => true };

@@ -42,6 +42,7 @@ test('backups and a merge at any step of a prune stay whole', async () => {
       for (let n = 0; n < 3; n++) await backUp();
       model = archive.begin(writer);
       await model.append(2, [2500]);
+      await archive.clock.advanceAsync(0);
     };
     for (const method of ['list', 'get', 'put', 'delete']) {
       before(store, method, (name) => !name.startsWith('locks/') && calls++ === step, backUpMeanwhile);

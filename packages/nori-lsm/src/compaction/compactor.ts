@@ -420,7 +420,7 @@ export class Compactor {
   /** Updates the seek count and the backoffs after a compaction. */
   #updateHeuristics(inputs: readonly Table[], pick: Compaction, { tables }: TaskResult): void {
     this.#blocked.delete(inputs.map(({ meta }) => meta.number));
-    if (pick.reason === 'skips') {
+    if (pick.reason === 'skips' && pick.kind === 'merge') {
       const numbers = new Set(tables.map(({ number }) => number));
       for (const table of this.#background.versions.current.tablesIn(pick.outputLevel)) {
         if (numbers.has(table.meta.number)) this.#rewrittenForSkips.add(table);

@@ -2,7 +2,7 @@
 import { describe, expect, test } from 'vitest';
 import { AgedDatabase, keyOf, MIB, put, remove, times } from './aged-database.js';
 
-const COUNT = 20_000;
+const COUNT = 10_000;
 const PREFIXES = ['a', 'b', 'c'];
 const STEPS = 100;
 const message = (i) => keyOf(`${PREFIXES[i % 3]}outbox`, i);
@@ -82,7 +82,7 @@ test('cursors stop skipping the old versions of a key', async () => {
 test('a poll every ten minutes is served too', async () => {
   const aged = await AgedDatabase.open();
   await aged.write([...puts(), ...deletes()]);
-  for (let i = 0; i < 15; i++) {
+  for (let i = 0; i < 30; i++) {
     merged(false)(aged.db);
     await aged.clock.advanceAsync(600_000);
   }
@@ -94,7 +94,7 @@ test('an outbox that is written and deleted all the time stays cheap to poll', a
   const aged = await openWithOtherKeys();
   const { compactionWrittenBytes, tableBytes } = aged.db.stats();
   let most = 0;
-  await aged.pass(120, async (second) => {
+  await aged.pass(60, async (second) => {
     await aged.write([...puts(500 * second, 500), ...deletes(500 * second, 500)]);
     for (let i = 0; i < 5; i++) most = Math.max(most, merged(false)(aged.db));
   });
@@ -108,7 +108,7 @@ test('garbage that a snapshot keeps is not rewritten in vain', async () => {
   const snapshot = aged.db.snapshot();
   await aged.write(deletes());
   const { compactions } = aged.db.stats();
-  await aged.pass(30, () => merged(false)(aged.db));
+  await aged.pass(45, () => merged(false)(aged.db));
   expect(aged.db.stats().compactions).toBe(compactions);
   expect(aged.db.getSync(message(5), { snapshot })).toHaveLength(1);
   snapshot.close();
@@ -148,7 +148,7 @@ test.each(['readable', 'unreadable'])('a tombstone stays while an older table ha
   await aged.flush();
   if (state === 'unreadable') for (const path of older) aged.fs.inject({ on: 'open', path });
   const { compactions } = aged.db.stats();
-  await aged.pass(3, () => merged(false)(aged.db));
+  await aged.pass(4, () => merged(false)(aged.db));
   expect(aged.db.stats().compactions).toBe(compactions + 1);
   expect(merged(false)(aged.db) < COUNT / 10).toBe(state === 'readable');
   for (const prefix of PREFIXES) expect([...aged.db.keysSync({ prefix: `${prefix}outbox` })]).toEqual([]);

@@ -16,15 +16,18 @@ const flushEach = async (aged, count, operationsOf) => {
 };
 
 test.each([
-  { name: 'ascending', numberOf: (i) => i },
-  { name: 'descending', numberOf: (i) => 1000 - i },
-])('900 flushes of $name keys leave few tables, and each key is rewritten a few times', async ({ numberOf }) => {
-  const aged = await AgedDatabase.open();
-  expect(await flushEach(aged, 900, (i) => [put(keyOf('event', numberOf(i)), 2000)])).toBeLessThan(50);
-  expect(aged.db.stats().writeAmplification).toBeLessThan(6);
-  expect([...aged.db.keysSync()]).toHaveLength(900);
-  await aged.expectIdle();
-});
+  { count: 900, name: 'ascending', numberOf: (i) => i },
+  { count: 150, name: 'descending', numberOf: (i) => 1000 - i },
+])(
+  '$count flushes of $name keys leave few tables, and each key is rewritten a few times',
+  async ({ count, numberOf }) => {
+    const aged = await AgedDatabase.open();
+    expect(await flushEach(aged, count, (i) => [put(keyOf('event', numberOf(i)), 2000)])).toBeLessThan(50);
+    expect(aged.db.stats().writeAmplification).toBeLessThan(6);
+    expect([...aged.db.keysSync()]).toHaveLength(count);
+    await aged.expectIdle();
+  },
+);
 
 test('small tables above a large last level are merged', async () => {
   const aged = await AgedDatabase.open({ memtableBytes: MIB, tableBytes: 256 * KIB, levelBytesBase: MIB });

@@ -153,7 +153,7 @@ test('all data survives a restart of the whole cluster', { timeout: 120_000 }, a
 const ROOT = new URL('../../../../', import.meta.url);
 const fileAt = (path: string): Promise<string> => readFile(new URL(path, ROOT), 'utf8');
 const metricsOf = async (accept = '*/*'): Promise<string> =>
-  (await cluster.fetch(2, '/metrics', { headers: { accept } })).text();
+  (await fetch(`${cluster.http(2)}/metrics`, { headers: { accept } })).text();
 
 test('the manual lists every metric of a cluster that has seen failures', async () => {
   await reportBackup(cluster.node(2)!);

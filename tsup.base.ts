@@ -45,7 +45,8 @@ export const library = (
       format: 'esm',
       sourcemap: true,
       clean: true,
-      treeshake: true,
+      // Rollup only removes dead code here, and takes two thirds of a build without declarations.
+      treeshake: NORI_DECLARATIONS !== '0',
       splitting: true,
       noExternal: Object.keys({ ...PATHS, ...inlined }),
       esbuildOptions: (options) => {

@@ -4,6 +4,7 @@
 import { fileURLToPath } from 'node:url';
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
+import { bindImportsPlugin } from './test/runner/bind-imports.js';
 import { LANES, type Lane, startRank } from './test/runner/lanes.js';
 import { type TestFile, TIERS, type Tier, testFiles } from './test/runner/suites.js';
 
@@ -31,6 +32,7 @@ const nameOf = ({ lane, sharesWorker, downloads }: Kind): string =>
 const project = (kind: Kind, files: readonly TestFile[]): TestProjectInlineConfiguration => ({
   // Invariants are checked: see nori-observe/src/invariants.ts.
   define: { 'globalThis.NORI_CHECKS': 'true' },
+  plugins: [bindImportsPlugin],
   resolve: {
     alias: [
       { find: /^(nori(?:kv)?-[a-z]+)$/, replacement: source('$1/src/index.ts') },

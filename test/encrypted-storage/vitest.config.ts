@@ -8,7 +8,7 @@ import { root } from '../workspace.js';
 import { crashTestFiles } from './crash-tests.js';
 import { MUTANTS } from './mutants.js';
 
-const [{ define, resolve, test }] = main.test.projects;
+const [{ define, plugins, resolve, test }] = main.test.projects;
 const mutant = MUTANTS[process.env.NORI_ENCRYPTION_MUTANT];
 const transform = (code: string, id: string): string =>
   mutant.patches.reduce((text, [file, from, to]) => (id.endsWith(file) ? text.replace(from, to) : text), code);
@@ -19,7 +19,7 @@ export default {
   root,
   define,
   resolve,
-  plugins: mutant ? [{ name: 'mutant', enforce: 'pre', transform }] : [],
+  plugins: mutant ? [{ name: 'mutant', enforce: 'pre', transform }, ...plugins] : plugins,
   test: {
     include: mutant ? [`packages/${mutant.file}`] : crashTestFiles(),
     includeTaskLocation: true,

@@ -10,11 +10,8 @@
  * @property {Readonly<Record<string, string>>} [env]
  * @property {boolean} [isBackground] It runs after the earlier background steps, at the lowest priority, while the
  * following steps go on. This suits only work without real deadlines.
- * @property {boolean} [isRepeat] It repeats the tests of other steps, so a selection of files leaves it out.
+ * @property {string} [after] the background step that must have ended first
  */
-
-/** Waits for the background steps. */
-export const WAIT = 'wait';
 
 /** @type {(name: string, kind: Step['kind'], line: string, env?: Step['env']) => Step} */
 const step = (name, kind, line, env) => ({ name, kind, command: line.split(' '), env });
@@ -41,35 +38,32 @@ const UNIT = tests('unit', 'unit', 'per-core');
 const INTEGRATION = tests('integration', 'integration', 'per-core');
 const SIMULATIONS = tests('simulations', 'integration', 'background');
 const SDKS = tests('sdks', 'sdks', 'alone');
-const OLDEST_NODE = { ...step('oldest-node', 'tests', 'sh scripts/oldest-node.sh'), isRepeat: true };
+const OLDEST_NODE = step('oldest-node', 'tests', 'sh scripts/oldest-node.sh');
 
 /** @type {(tiers: string) => Step[]} */
 const clusters = (tiers) => [tests('alone', tiers), tests('side-by-side', tiers)];
 
-/** @type {(build: Step) => (Step | typeof WAIT)[]} Most packages build one after the other, which leaves a core idle. */
-const checkedBuild = (build) => [background(CHECKS), build, WAIT];
-
 /**
  * `env` applies to every step. `subsystemTiers` are those from which the name of a subsystem selects files.
- * @type {Record<string, { steps: readonly (Step | typeof WAIT)[], env?: Step['env'], subsystemTiers?: string[] }>}
+ * @type {Record<string, { steps: readonly Step[], env?: Step['env'], subsystemTiers?: string[] }>}
  */
 export const SUITES = {
-  quick: { steps: [...checkedBuild(BUILD), UNIT] },
+  quick: { steps: [BUILD, CHECKS, UNIT] },
   unit: { steps: [BUILD, UNIT] },
   integration: { steps: [BUILD, BUNDLE, INTEGRATION, SIMULATIONS] },
   e2e: { steps: [BUILD, ...clusters('e2e')] },
   sdks: { steps: [BUILD, LANGUAGES, SDKS] },
   ci: {
     steps: [
-      ...checkedBuild(BUILD),
+      BUILD,
+      CHECKS,
       BUNDLE,
-      background(LANGUAGES),
       UNIT,
+      background(LANGUAGES),
+      background(SIMULATIONS),
       INTEGRATION,
       ...clusters('e2e'),
-      WAIT,
-      background(SIMULATIONS),
-      SDKS,
+      { ...SDKS, after: LANGUAGES.name },
       OLDEST_NODE,
     ],
   },
@@ -77,15 +71,15 @@ export const SUITES = {
     env: { NORI_LONG: '1' },
     subsystemTiers: ['e2e', 'sdks', 'release'],
     steps: [
-      ...checkedBuild(FULL_BUILD),
+      FULL_BUILD,
+      CHECKS,
       FULL_BUNDLE,
       ARCHIVES,
       background(LANGUAGES),
       UNIT,
       INTEGRATION,
       OLDEST_NODE,
-      WAIT,
-      tests('per-core', 'release'),
+      { ...tests('per-core', 'release'), after: LANGUAGES.name },
       background(tests('background', 'integration,release')),
       ...clusters('e2e,sdks,release'),
     ],
@@ -100,4 +94,11 @@ export const SUITES = {
       ...clusters('soak'),
     ],
   },
+};
+
+/** @type {(steps: readonly Step[], args: readonly string[]) => Step[]} Only the build, and the tests that `args` select. */
+export const selectionOf = (steps, args) => {
+  const tiers = new Set(steps.flatMap(({ env }) => env?.NORI_TIERS?.split(',') ?? []));
+  const selected = tests('selection', [...tiers].join(), '');
+  return [...steps.filter(({ kind }) => kind === 'build'), { ...selected, command: [...selected.command, ...args] }];
 };

@@ -8,7 +8,7 @@ import { spawn } from 'node:child_process';
 import { closeSync, existsSync, mkdirSync, openSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { selectFiles } from './subsystems.mjs';
-import { SUITES, WAIT } from './test-suites.mjs';
+import { SUITES, selectionOf } from './test-suites.mjs';
 import { failedIn, summarize } from './test-summary.mjs';
 
 /** @typedef {import('./test-suites.mjs').Step} Step */
@@ -55,11 +55,9 @@ const folderOf = ({ name }) => join(selection === undefined ? reports : `${repor
 
 /** @type {(step: Step) => readonly string[] | undefined} Undefined if this run leaves the step out. */
 const commandOf = (step) => {
-  const { kind, command, isRepeat } = step;
-  if (kind === 'build') return command;
-  if (selection !== undefined) return kind === 'tests' && !isRepeat ? [...command, ...selection] : undefined;
+  const { kind, command } = step;
   const exitCodeFile = join(folderOf(step), 'exit-code');
-  if (!isRerun || !existsSync(exitCodeFile)) return command;
+  if (!isRerun || kind === 'build' || !existsSync(exitCodeFile)) return command;
   if (readFileSync(exitCodeFile, 'utf8') === '0') return undefined;
   const { checks, files } = failedIn(folderOf(step), root);
   if (kind === 'checks' && checks.length > 0) return [...command.slice(0, 2), ...checks];
@@ -82,9 +80,9 @@ for (const signal of ['SIGHUP', 'SIGINT', 'SIGTERM']) process.on(signal, () => p
 
 const outcomes = [];
 
-/** @type {(step: Step, command: readonly string[]) => Promise<void>} */
-async function run(step, command) {
-  const { name, kind, isBackground = false } = step;
+/** @type {(step: Step) => Promise<void>} */
+async function run(step) {
+  const { name, kind, command, isBackground = false } = step;
   const folder = folderOf(step);
   rmSync(folder, { recursive: true, force: true });
   mkdirSync(folder, { recursive: true });
@@ -115,18 +113,20 @@ async function run(step, command) {
 }
 
 if (!isRerun) rmSync(folderOf({ name: '' }), { recursive: true, force: true });
-const plan = suite.steps.map((step) => ({ step, command: step === WAIT ? undefined : commandOf(step) }));
-if (plan.every(({ step, command }) => command === undefined || step.kind === 'build')) {
+const plan = (selection === undefined ? suite.steps : selectionOf(suite.steps, selection))
+  .map((step) => ({ ...step, command: commandOf(step) }))
+  .filter(({ command }) => command !== undefined);
+if (plan.every(({ kind }) => kind === 'build')) {
   console.log('The last run left nothing to repeat.\n0 passed, 0 failed');
   process.exit(0);
 }
 
+const ends = new Map();
 let background = Promise.resolve();
-for (const { step, command } of plan) {
-  if (step === WAIT) await background;
-  else if (command === undefined) continue;
-  else if (step.isBackground) background = background.then(() => run(step, command));
-  else await run(step, command);
+for (const step of plan) {
+  await ends.get(step.after);
+  if (step.isBackground) ends.set(step.name, (background = background.then(() => run(step))));
+  else await run(step);
 }
 await background;
 

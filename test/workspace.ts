@@ -31,9 +31,6 @@ const FOLDERS_SKIPPED: ReadonlySet<string> = new Set([
   'target',
 ]);
 
-/** Such a file exists for a moment in each build, and the checks run beside the build. */
-const BUILD_SCRATCH = /^tsup\.config\.bundled_/;
-
 /** Left by benchmark runs. A clean clone lacks them, so no check may depend on them. */
 const OUTPUT_FOLDERS: ReadonlySet<string> = new Set([join(root, 'bench/data'), join(root, 'bench/results')]);
 
@@ -42,7 +39,7 @@ export function filesBelow(folder: string): string[] {
   const found: string[] = [];
   const visit = (directory: string) => {
     for (const entry of readdirSync(directory, { withFileTypes: true })) {
-      if (FOLDERS_SKIPPED.has(entry.name) || BUILD_SCRATCH.test(entry.name)) continue;
+      if (FOLDERS_SKIPPED.has(entry.name)) continue;
       const path = join(directory, entry.name);
       if (OUTPUT_FOLDERS.has(path)) continue;
       if (entry.isDirectory()) visit(path);

@@ -47,7 +47,8 @@ const PER_CORE: readonly string[] = [
 const LONGEST: readonly string[] = [
   ...['encrypted-storage/crashes.', '/directed.mutants.', 'test/site.', 'test/publish.', 'test/install.'],
   ...['/encryption.mutants.', '/kubernetes-schemas.', 'test/examples.', 'test/surroundings.', 'test/keyv-page.'],
-  ...['test/first-start.', 'test/getting-started.', '/failover-gaps.', '/transact-turns.'],
+  ...['test/first-start.', 'test/getting-started.', '/cluster/golden.', '/cluster/sigkill.', '/readiness.'],
+  ...['/access-table.', '/simulation/seeds.', '/failover-gaps.', '/transact-turns.'],
   ...['/deploy/kubernetes.', 'test/production-page.', '/restore-many.', '/cluster-grows.', '/cluster-placement.'],
   ...['/impaired-nodes.', '/cluster/repair.', '/cluster/recover.', '/cluster/identity.', '/cluster/partitions.'],
 ];

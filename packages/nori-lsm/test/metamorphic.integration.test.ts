@@ -1,7 +1,7 @@
 // Compares random operations under random options with a sorted map. Runs include restarts with new options, kills and
 // power failures, after which the model is truncated to what was recovered.
 //
-// `npm test` does many short runs. For a soak test:
+// CI does many short runs. For a soak test:
 //   NORI_ROUNDS=300 NORI_STEPS=3000 npx vitest run packages/nori-lsm/test/metamorphic.integration.test.ts
 // A failing run is shrunk and printed with the NORI_SEED that reproduces it.
 import { Rng, roundsFromEnv, seedFromEnv } from 'nori-testkit';

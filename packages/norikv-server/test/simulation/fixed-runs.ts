@@ -6,7 +6,7 @@ import type { Run } from './runs.js';
 const runsOf = (seeds: Partial<Record<ProfileName, readonly number[]>>): Run[] =>
   Object.entries(seeds).flatMap(([profile, own]) => own.map((seed) => ({ profile: profile as ProfileName, seed })));
 
-/** For `npm test`. */
+/** What seeds.integration.test.ts runs without variables. */
 export const QUICK_RUNS = runsOf({
   mixed: [1],
   failover: [8],

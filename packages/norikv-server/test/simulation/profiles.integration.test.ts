@@ -1,4 +1,4 @@
-// The main profiles that seeds.test.ts leaves out. The long form runs all of them.
+// The main profiles that seeds.integration.test.ts leaves out. The long form runs all of them.
 import { availableParallelism } from 'node:os';
 import { IS_LONG } from 'nori-testkit';
 import { CI_RUNS, RELEASE_RUNS } from './fixed-runs.js';

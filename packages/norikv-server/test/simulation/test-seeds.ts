@@ -31,7 +31,7 @@ export const testRuns = (title: string, runs: readonly Run[], workers: number): 
     const variables = `NORI_WORLD_PROFILE=${failed[0]?.profile} NORI_SEED=${failed[0]?.seed} NORI_WORLD_MS=${FOR_MS}`;
     expect(
       failed.map(({ seed, profile, violation }) => `seed ${seed} (${profile}): ${violation}`),
-      `${variables} reproduces the first failure in seeds.test.ts:\n${failed[0]?.lines.join('\n')}`,
+      `${variables} reproduces the first failure in seeds.integration.test.ts:\n${failed[0]?.lines.join('\n')}`,
     ).toEqual([]);
     expect(results).toHaveLength(runs.length);
     for (const { seed, profile, operations } of results) {

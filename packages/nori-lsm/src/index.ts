@@ -25,6 +25,9 @@ export type {
 export type {
   BatchOperation,
   Bytes,
+  CompactOptions,
+  CompactProgress,
+  CompactReport,
   ConditionalWriteOptions,
   Cursor,
   CursorOptions,

@@ -2,6 +2,8 @@ import { copyOf } from './base/bytes.js';
 import { assertObject, LsmError, toLsmError } from './base/errors.js';
 import { LEVELS } from './base/limits.js';
 import type {
+  CompactOptions,
+  CompactReport,
   ExpiringTable,
   KeyspaceOptions,
   LsmOptions,
@@ -207,11 +209,16 @@ export class Lsm extends KeyedStore {
   }
 
   /**
-   * Flushes, then compacts all tables into the last level, which frees the space of deleted and expired entries. Fails
-   * as {@link flush} does.
+   * Flushes, then compacts all tables into the last level, which removes deleted, overwritten and expired entries. It
+   * works in steps that write at most half of the free disk space, and frees space first where a step might not fit.
+   * @throws LsmError `LSM_NO_SPACE` with the space that it needs, the errors of {@link flush}, or the signal's reason
    */
-  compact(): Promise<void> {
-    return this.#database.compact();
+  compact(): Promise<void>;
+  compact(options: CompactOptions): Promise<CompactReport>;
+  async compact(options?: CompactOptions): Promise<unknown> {
+    if (options !== undefined) assertObject(options, 'options');
+    const report = await this.#database.compact(options ?? {});
+    return options && report;
   }
 
   /**

@@ -98,6 +98,10 @@ export interface TaskInput {
 export interface CompactTask extends TaskSettings {
   readonly kind: 'compact';
   readonly inputs: readonly TaskInput[];
+  /** With a single input: tables that are only read. The input's entries that they hide are dropped. */
+  readonly newer?: readonly TaskInput[] | undefined;
+  /** The task fails with `LSM_NO_SPACE` before its tables exceed about this size. Absent: unlimited. */
+  readonly bytesMax?: number | undefined;
   readonly outputLevel: number;
   /** The first file number for the outputs. `numbers` is how many are reserved. */
   readonly firstNumber: number;

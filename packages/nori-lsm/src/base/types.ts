@@ -606,6 +606,30 @@ export interface ScrubOptions {
   readonly start?: number | undefined;
 }
 
+/** Options of {@link Lsm.compact}. */
+export interface CompactOptions {
+  /**
+   * Awaited before each step. With it, the steps are smaller, and `paceBackground` applies to them. Default: full speed.
+   */
+  readonly pace?: ((progress: CompactProgress) => Promise<void> | void) | undefined;
+  /** Ends the compaction after its current step. The finished steps are kept. */
+  readonly signal?: AbortSignal | undefined;
+  /** How long to wait for older snapshots before the first step, and for open cursors after the last. Default 0. */
+  readonly waitMs?: number | undefined;
+}
+
+export interface CompactProgress {
+  /** The size of the tables that have been rewritten. */
+  readonly doneBytes: number;
+  /** An estimate, which can change with each step. */
+  readonly totalBytes: number;
+}
+
+export interface CompactReport {
+  /** An open snapshot or cursor may have kept deleted or overwritten values on disk. */
+  readonly isHeld: boolean;
+}
+
 /** When the bytes of a table expire, estimated from a sample. */
 export interface ExpiringTable {
   /** As stored: keys of keyspaces include the keyspace's prefix. */

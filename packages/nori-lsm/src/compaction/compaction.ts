@@ -41,6 +41,14 @@ export interface Compaction {
   readonly upper: readonly Table[];
   /** Tables of `outputLevel` that overlap them. */
   readonly lower: readonly Table[];
+  /** For a rewrite of one table: newer tables that stay as they are. The entries that they hide are dropped. */
+  readonly newer?: readonly Table[];
+  /** Ascending keys after which an output table always ends. */
+  readonly boundaries?: readonly Uint8Array[];
+  /** See `CompactTask.bytesMax`. */
+  readonly bytesMax?: number;
+  /** A manual compaction that follows the duty cycle of the automatic ones. */
+  readonly isPaced?: boolean;
 }
 
 /** Compacts `upper` into `outputLevel`. No level in between may hold tables that overlap them. */

@@ -1,9 +1,10 @@
 import type { TimerHandle } from 'nori-io';
 import type { IsDispensable } from '../base/coverage.js';
-import { closedError, type LsmError, toLsmError } from '../base/errors.js';
+import { closedError, LsmError, toLsmError } from '../base/errors.js';
 import { LAST_LEVEL } from '../base/limits.js';
 import { overlaps, type RangeTombstone } from '../base/range-tombstones.js';
 import type { CompactTask, TaskInput, TaskResult } from '../base/task.js';
+import type { CompactOptions, CompactReport } from '../base/types.js';
 import type { BackgroundContext } from '../context/background.js';
 import { taskInputs } from '../context/damage-tracker.js';
 import { keyspaceTables } from '../manifest/keyspace-meta.js';
@@ -11,16 +12,7 @@ import type { VersionEdit } from '../manifest/version-edit.js';
 import type { VersionSet } from '../manifest/version-set.js';
 import type { Table } from '../table/table.js';
 import { SPLIT_SHARE_MIN } from '../task/flush-boundaries.js';
-import {
-  type Compaction,
-  keyRange,
-  mustKeepOrder,
-  nextLevelWith,
-  pickDrop,
-  pickInto,
-  pickRewrite,
-  tablesBelow,
-} from './compaction.js';
+import { type Compaction, keyRange, mustKeepOrder, pickDrop, pickRewrite, tablesBelow } from './compaction.js';
 import {
   backoffAfter,
   type GarbageFound,
@@ -30,9 +22,8 @@ import {
   type ReclaimBackoff,
 } from './garbage-picker.js';
 import { hiddenBytesMin, pickHidden } from './hidden-picker.js';
-import { l0Piece } from './l0-picker.js';
 import { levelTargets } from './level-targets.js';
-import { mayHide } from './range-garbage.js';
+import { ManualCompaction, type StepRunner, type Unflushed } from './manual-compaction.js';
 import { LOOKUPS_MIN, lookupsWorth, outputBoundaries, pickBySize, pickForReads } from './size-picker.js';
 import { pickForSkips } from './skip-picker.js';
 import { pickSmall } from './small-picker.js';
@@ -88,6 +79,7 @@ export class Compactor {
   #l0SeeksDue = LOOKUPS_MIN;
   /** Callers that wait for, or hold, exclusive access. */
   #exclusiveCallers = 0;
+  readonly #manuals = new Set<ManualCompaction>();
   /** Waiting callers, to be rejected when the next attempt fails. */
   readonly #failureListeners = new Set<(error: LsmError) => void>();
 
@@ -99,7 +91,7 @@ export class Compactor {
   maybeSchedule(): void {
     const { options, isStopping } = this.#background;
     if (!options.autoCompact || isStopping || this.#running !== undefined || this.#exclusiveCallers > 0) return;
-    const pick = this.#pick();
+    const pick = this.#pickAdmitted();
     if (pick === undefined) this.#scheduleWakeUp();
     else this.#run(() => this.#compactWhileNeeded(pick)).catch(() => {});
   }
@@ -117,37 +109,20 @@ export class Compactor {
     this.maybeSchedule();
   }
 
-  /** Manual compaction: moves all current tables to the last level and drops their garbage. */
-  async compactAll(): Promise<void> {
-    const { versions } = this.#background;
-    const written = new Set<number>();
-    const compact = async (pick: Compaction): Promise<void> => {
-      const made = await this.#compact(pick);
-      if (pick.kind === 'merge' && pick.outputLevel === LAST_LEVEL) for (const number of made) written.add(number);
+  /** Flushes, moves all tables to the last level and drops their garbage. See {@link ManualCompaction}. */
+  async compactAll(unflushed: Unflushed, options: CompactOptions): Promise<CompactReport> {
+    const runner: StepRunner = {
+      exclusive: (work) => this.#runExclusive(work),
+      compact: (pick) => this.#compact(pick),
     };
-    // Automatic compactions may replace L0 tables between two pieces, so those are identified by sequence number.
-    const newestSeq = versions.current.tablesIn(0)[0]?.largestSeq ?? -1;
-    const oldestInL0 = (): Table | undefined =>
-      versions.current.tablesIn(0).findLast(({ meta }) => meta.smallestSeq <= newestSeq);
-    while (oldestInL0() !== undefined) {
-      await this.#runExclusive(async () => {
-        const seed = oldestInL0();
-        if (seed !== undefined) await compact(this.#pickManualL0(seed));
-      });
+    const manual = new ManualCompaction(this.#background, runner, options);
+    this.#manuals.add(manual);
+    try {
+      return await manual.run(unflushed);
+    } finally {
+      this.#manuals.delete(manual);
+      this.maybeSchedule();
     }
-    for (let level = 1; level < LAST_LEVEL; level++) {
-      const todo = new Set(versions.current.tablesIn(level).map((table) => table.meta.number));
-      while (todo.size > 0) {
-        await this.#runExclusive(async () => {
-          const version = versions.current;
-          const table = version.tablesIn(level).find(({ meta }) => todo.has(meta.number));
-          if (table === undefined) return todo.clear();
-          todo.delete(table.meta.number);
-          await compact(pickInto(version, 'manual', level, [table], nextLevelWith(version, level, [table])));
-        });
-      }
-    }
-    await this.#rewriteLastLevel(written);
   }
 
   /** Runs `work` after the running compaction, and starts none until it is done. */
@@ -166,35 +141,11 @@ export class Compactor {
     while (this.#running !== undefined) await this.#running.catch(() => {});
   }
 
-  /** Blocked tables are included, because the caller wants to learn of their errors. */
-  #pickManualL0(seed: Table): Compaction {
-    const { versions, options } = this.#background;
-    const version = versions.current;
-    const { base } = levelTargets(version, options);
-    const upper = l0Piece({ version, shape: options, isBlocked: () => false }, seed, base);
-    return pickInto(version, 'manual', 0, upper, base);
-  }
-
-  /** Rewrites the tables of the last level that may hold garbage. */
-  async #rewriteLastLevel(written: ReadonlySet<number>): Promise<void> {
-    const { versions } = this.#background;
-    const horizon = this.#background.horizon();
-    const latest = typeof horizon === 'number' ? horizon : horizon.reduce((a, b) => Math.max(a, b), 0);
-    const hasFilter = this.#background.options.compactionFilter !== undefined;
-    const ranges = versions.rangeSet(this.#background.snapshots.sequences());
-    const isDue = (table: Table): boolean =>
-      hasFilter || isGarbage(table) || mayHide(ranges, table) || versions.hasOldKey(table);
-    const isGarbage = ({ meta }: Table): boolean =>
-      meta.tombstones > 0 || meta.shadowed > 0 || (meta.expiring > 0 && meta.earliestExpiryMs <= latest);
-    const due = versions.current
-      .tablesIn(LAST_LEVEL)
-      .filter((table) => !written.has(table.meta.number) && isDue(table));
-    for (const { meta } of due) {
-      await this.#runExclusive(async () => {
-        const table = versions.current.tablesIn(LAST_LEVEL).find((other) => other.meta.number === meta.number);
-        if (table !== undefined) await this.#compact(pickRewrite('manual', LAST_LEVEL, table));
-      });
-    }
+  /** The next automatic compaction, unless a manual one is in progress and does not admit it. */
+  #pickAdmitted(): Compaction | undefined {
+    const pick = this.#pick();
+    for (const manual of this.#manuals) if (pick !== undefined && !manual.admits(pick)) return undefined;
+    return pick;
   }
 
   /** Picks the next automatic compaction, if any. */
@@ -295,7 +246,7 @@ export class Compactor {
         this.#metadataOnly = pick.kind === 'merge' ? undefined : compacting;
         await compacting;
         if (this.#background.isStopping || this.#exclusiveCallers > 0) return;
-        pick = this.#pick();
+        pick = this.#pickAdmitted();
       }
     } finally {
       this.#metadataOnly = undefined;
@@ -355,12 +306,20 @@ export class Compactor {
       for (const listener of this.#failureListeners) listener(error);
       this.#failureListeners.clear();
     };
+    const writeFailed = (error: LsmError): void => {
+      if (error.code === 'LSM_NO_SPACE' && pick.reason === 'manual') throw error;
+      // Its retries would keep out the manual compaction that can free the space.
+      if (error.code === 'LSM_NO_SPACE' && this.#manuals.size > 0 && this.#exclusiveCallers > 0) {
+        throw new LsmError('LSM_CANCELLED', 'The compaction gave way to a manual one.');
+      }
+      failed(error);
+    };
     // The inputs stay on disk while this version is retained.
     const version = versions.current;
     version.retain();
     try {
       globalThis.NORI_CHECKS && mustKeepOrder(version, pick);
-      const result = await retrier.run('Cannot compact', () => this.#writeOutputs(pick), failed);
+      const result = await retrier.run('Cannot compact', () => this.#writeOutputs(pick), writeFailed);
       const edit: VersionEdit = {
         removed: [
           ...pick.upper.map((table) => ({ level: pick.level, number: table.meta.number })),
@@ -368,7 +327,10 @@ export class Compactor {
         ],
         added: result.tables.map((meta) => ({ level: pick.outputLevel, meta })),
       };
-      await retrier.run('Cannot write the manifest', () => versions.install(edit), failed);
+      const installed = (): void => {
+        for (const manual of this.#manuals) manual.installed(edit);
+      };
+      await retrier.run('Cannot write the manifest', () => versions.install(edit, installed), failed);
       this.#updateHeuristics(inputs, pick, result);
       metrics.compacted(pick, result, clock.monotonic() - startedMs, clock.now());
       await background.dropObsoleteRanges();
@@ -376,7 +338,7 @@ export class Compactor {
       return result.tables.map((meta) => meta.number);
     } catch (thrown) {
       const error = toLsmError(thrown, 'Cannot compact');
-      if (error.code !== 'LSM_CANCELLED') {
+      if (error.code !== 'LSM_CANCELLED' && error.code !== 'LSM_NO_SPACE') {
         metrics.compactionSeconds(pick.level, 'failed').observe((clock.monotonic() - startedMs) / 1000);
         const [first] = inputs;
         if (pick.reason === 'damage' && background.damage.isRemovable(first!)) this.#failedRemovals.add(first!);
@@ -398,7 +360,7 @@ export class Compactor {
     const { damage } = this.#background;
     // Tombstones and snapshots may change between two attempts.
     const isDispensable: IsDispensable = (table, range) => damage.dispensableInCompaction()(table, range);
-    const result = await damage.runTask([...pick.upper, ...pick.lower], isDispensable, () =>
+    const result = await damage.runTask([...pick.upper, ...pick.lower, ...(pick.newer ?? [])], isDispensable, () =>
       this.#merge(compactTask(this.#background, pick, isDispensable)),
     );
     if (pick.outputLevel > 0) return result;
@@ -475,6 +437,14 @@ const compactTask = (background: BackgroundContext, pick: Compaction, isDispensa
     kind: 'compact',
     ...settings,
     inputs,
+    newer:
+      pick.newer &&
+      taskInputs(
+        pick.newer.filter(({ isDamaged }) => !isDamaged),
+        -1,
+        isDispensable,
+      ),
+    bytesMax: pick.bytesMax,
     keyFiles: background.scanIndexSettings(tables.reduce((sum, { meta }) => sum + meta.fileBytes, 0)),
     outputLevel: pick.outputLevel,
     firstNumber: versions.allocate(NUMBERS),
@@ -488,12 +458,13 @@ const compactTask = (background: BackgroundContext, pick: Compaction, isDispensa
     // L0 output is split only at partition boundaries.
     tableBytes: pick.outputLevel === 0 ? Number.POSITIVE_INFINITY : options.tableBytes,
     cuts: outputBoundaries(version, pick),
-    boundaries: pick.level === 0 ? background.boundaries : [],
-    splitBytesMin: pick.reason === 'split' ? 0 : SPLIT_SHARE_MIN * options.partitionBytes,
+    boundaries: pick.boundaries ?? (pick.level === 0 ? background.boundaries : []),
+    splitBytesMin:
+      pick.reason === 'split' || pick.boundaries !== undefined ? 0 : SPLIT_SHARE_MIN * options.partitionBytes,
     isUrgent: background.isBehind,
     ...(options.compactionBytesPerSecond === undefined ? {} : { bytesPerSecond: options.compactionBytesPerSecond }),
     // A caller waits for a manual compaction, and writes may wait for the removal of a damaged table.
-    ...(background.pace === undefined || pick.reason === 'manual' || pick.reason === 'damage'
+    ...(background.pace === undefined || (pick.reason === 'manual' && !pick.isPaced) || pick.reason === 'damage'
       ? {}
       : { shares: background.pace.shares }),
     hurry: background.hurry,

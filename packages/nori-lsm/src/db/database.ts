@@ -7,6 +7,8 @@ import type { KeyRange } from '../base/key-range.js';
 import { checkEntrySize, KIND_PUT, LEVELS } from '../base/limits.js';
 import type {
   BatchOperation,
+  CompactOptions,
+  CompactReport,
   ConditionalWriteOptions,
   Durability,
   ExportOptions,
@@ -204,11 +206,13 @@ export class Database {
     await this.#flush();
   }
 
-  async compact(): Promise<void> {
+  async compact(options: CompactOptions): Promise<CompactReport> {
     this.assertWritable();
     await this.settled();
-    await this.#flush(true);
-    await this.engine.compactor.compactAll();
+    return this.engine.compact(options, () => {
+      this.assertWritable();
+      return this.#flush(true);
+    });
   }
 
   async releaseMemory(): Promise<void> {

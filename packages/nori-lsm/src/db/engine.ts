@@ -4,7 +4,7 @@ import { compareRange, copyOf } from '../base/bytes.js';
 import { callbackError } from '../base/errors.js';
 import { checkBatchSize, KIND_RANGE_TOMBSTONE, KIND_TOMBSTONE } from '../base/limits.js';
 import type { RangeTombstone } from '../base/range-tombstones.js';
-import type { LsmStats } from '../base/types.js';
+import type { CompactOptions, CompactReport, LsmStats } from '../base/types.js';
 import { Compactor } from '../compaction/compactor.js';
 import { GarbageSampler } from '../compaction/garbage-sampler.js';
 import { KeyDirectoryScheduler } from '../compaction/key-directory-scheduler.js';
@@ -274,6 +274,21 @@ export class Engine {
   }
 
   /**
+   * See `Lsm.compact`.
+   * @param flush flushes all applied writes
+   */
+  compact(options: CompactOptions, flush: () => Promise<void>): Promise<CompactReport> {
+    const sum = (bytesOf: (memtable: Memtable) => number): number =>
+      [this.#state.active, ...this.#state.sealed].reduce(
+        (bytes, each) => bytes + (each.isEmpty ? 0 : bytesOf(each)),
+        0,
+      );
+    const memoryBytes = (): number => sum(({ entries }) => entries.usedBytes);
+    const tableBytes = (): number => sum((memtable) => flushedBytesOf(memtable, this.#snapshots.size > 0));
+    return this.compactor.compactAll({ memoryBytes, tableBytes, flush }, options);
+  }
+
+  /**
    * See `Lsm.releaseMemory`.
    * @param flush flushes all applied writes
    */
@@ -411,6 +426,25 @@ export class Engine {
     this.compactor.maybeSchedule();
   }
 }
+
+/** What a table takes for an entry besides its key and value, at most. */
+const TABLE_ENTRY_BYTES = 16;
+
+/** Estimates the uncompressed size of a memtable's flush. */
+const flushedBytesOf = ({ entries }: Memtable, keepsOlderVersions: boolean): number => {
+  const source = new MemtableIterator(entries, true);
+  let bytes = 0;
+  let [start, length] = [0, -1];
+  for (source.first(); source.valid; source.next()) {
+    const { keyBytes, keyStart, keyLength } = source;
+    const isOlder =
+      keyLength === length && compareRange(keyBytes, keyStart, keyLength, keyBytes, start, length, 0) === 0;
+    if (keepsOlderVersions || !isOlder) bytes += keyLength + source.valueLength + TABLE_ENTRY_BYTES;
+    start = keyStart;
+    length = keyLength;
+  }
+  return bytes;
+};
 
 type TreeStats = Pick<
   LsmStats,

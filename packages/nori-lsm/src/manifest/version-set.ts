@@ -121,6 +121,16 @@ export class VersionSet {
     return this.#installed.levels.some((tables) => tables.has(number));
   }
 
+  /** The tables that have left the current version, but stay on disk for a reader. */
+  replacedTables(): Table[] {
+    return [...this.#open.values()].filter((table) => table.isHeld && !this.isListed(table.meta.number));
+  }
+
+  /** Resolves once the files of the tables that have been released so far are deleted. */
+  deleted(): Promise<void> {
+    return this.#lastClosing;
+  }
+
   /** True if the table has another encryption key than new tables get. Plaintext counts as a key. */
   hasOldKey(table: Table): boolean {
     const keys = this.#options.fs.encryption?.keys;

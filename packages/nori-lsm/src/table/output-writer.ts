@@ -9,6 +9,7 @@ import { metaOf, scanIndexName, type TableMeta, tableName } from '../base/table-
 import type { ScanIndexSettings, TableSettings } from '../base/task.js';
 
 const NO_VALUE = new Uint8Array(0);
+const DISK_BLOCK_BYTES = 4096;
 const CUT_FROM = 0.8;
 const CUT_STEP = 0.05;
 const CUT_FROM_MAX = 0.95;
@@ -75,6 +76,11 @@ export class OutputWriter {
   /** Approximate bytes written so far. */
   get bytes(): number {
     return this.#doneBytes + (this.#writer?.estimatedFileBytes ?? 0);
+  }
+
+  /** As {@link OutputWriter.bytes}, with the last block of each file counted in full. */
+  get diskBytes(): number {
+    return this.bytes + DISK_BLOCK_BYTES * this.#used;
   }
 
   /** Size of the tables that are finished. */

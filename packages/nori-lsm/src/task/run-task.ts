@@ -2,7 +2,7 @@
 // writes tables. `writeMerged` is the loop that flushes and compactions share.
 import type { FileSystem } from 'nori-io';
 import { SSTableReader } from 'nori-sstable';
-import { compareRange, prefixHigh } from '../base/bytes.js';
+import { compareRange, copyOf, prefixHigh } from '../base/bytes.js';
 import { type CompactionFilterDecision, loadFilter } from '../base/compaction-filter.js';
 import { LsmError, missingTableError } from '../base/errors.js';
 import { isPastHorizon } from '../base/expiry-horizon.js';
@@ -55,10 +55,10 @@ export const runTask = async (fs: FileSystem, task: Task, host: TaskHost = {}): 
   const files = new FileCache(task.openFilesMax ?? Number.POSITIVE_INFINITY).bounded(fs, missingTableError);
   const target = withSyncPolicy(files, task);
   if (task.kind === 'flush') return runFlush(target, task, host);
-  return withInputs(target, task, (merge, bytesRead) =>
+  return withInputs(target, task, (sources, bytesRead) =>
     task.kind === 'compact'
-      ? runCompaction(target, task, host, merge, bytesRead)
-      : runExport(target, task, host, merge, bytesRead),
+      ? runCompaction(target, task, host, sources, bytesRead)
+      : runExport(target, task, host, new MergingIterator(sources), bytesRead),
   );
 };
 
@@ -94,17 +94,18 @@ const runFlush = async (fs: FileSystem, task: FlushTask, host: TaskHost): Promis
   return { tables, bytesRead: 0, bytesWritten: sumBytes(tables), boundaries, keyFiles: output.keyFiles };
 };
 
-/** Opens the input tables of a task for the duration of `work`. */
+/** Opens the input tables of a task for the duration of `work`, which gets an iterator for each run, in their order. */
 const withInputs = async (
   fs: FileSystem,
   task: CompactTask | ExportTask,
-  work: (merge: MergingIterator, bytesRead: number) => Promise<TaskResult>,
+  work: (sources: InternalIterator[], bytesRead: number) => Promise<TaskResult>,
 ): Promise<TaskResult> => {
   const readers: SSTableReader[] = [];
   try {
     const runs = new Map<number, IterableTable[]>();
     let bytesRead = 0;
-    for (const { number, run, sequence, meta, skipped, layout } of task.inputs) {
+    const newer = (task.kind === 'compact' && task.newer) || [];
+    for (const { number, run, sequence, meta, skipped, layout } of [...task.inputs, ...newer]) {
       const path = `${task.dir}/${tableName(number)}`;
       const reader = SSTableReader.openSync({ fs, path, layout, tolerateDamage: skipped !== undefined });
       readers.push(reader);
@@ -116,7 +117,10 @@ const withInputs = async (
       if (together === undefined) runs.set(key, [table]);
       else together.push(table);
     }
-    return await work(new MergingIterator([...runs.values()].map((tables) => new TableIterator(tables))), bytesRead);
+    return await work(
+      [...runs.values()].map((tables) => new TableIterator(tables)),
+      bytesRead,
+    );
   } finally {
     for (const reader of readers) reader.closeSync();
   }
@@ -126,7 +130,7 @@ const runCompaction = async (
   fs: FileSystem,
   task: CompactTask,
   host: TaskHost,
-  merge: MergingIterator,
+  sources: InternalIterator[],
   bytesRead: number,
 ): Promise<TaskResult> => {
   const deeper = new KeyRanges(task.deeper);
@@ -136,7 +140,8 @@ const runCompaction = async (
   const isBottommost = (source: InternalIterator): boolean =>
     !deeper.mayHold(keyOf(source)) || filters?.mayHold(keyOf(source)) === false;
   try {
-    const tables = await writeMerged(output, merge, task, isBottommost, host);
+    const only = task.newer === undefined ? undefined : sources[0];
+    const tables = await writeMerged(output, new MergingIterator(sources), task, isBottommost, host, only);
     return { tables, bytesRead, bytesWritten: sumBytes(tables), keyFiles: output.keyFiles };
   } finally {
     filters?.close();
@@ -216,12 +221,14 @@ const runExport = async (
   }
 };
 
+/** @param only the source whose entries are written, if the others merely hide some of them */
 const writeMerged = async (
   output: OutputWriter,
   merge: MergingIterator,
   task: Task,
   isBottommost: (source: InternalIterator) => boolean,
   host: TaskHost,
+  only?: InternalIterator,
 ): Promise<readonly TableMeta[]> => {
   try {
     const decide = await deciderOf(task);
@@ -230,8 +237,12 @@ const writeMerged = async (
     const previous = new PreviousKey();
     const yieldPoint = new YieldPoint(output, task, host);
     const { horizon } = task;
+    const bytesMax = task.kind === 'compact' ? task.bytesMax : undefined;
     let untilCheck = STRIDE;
-    for (merge.first(); merge.valid; merge.advance()) {
+    only?.first();
+    if (only === undefined) merge.first();
+    else merge.seek(copyOf(keyOf(only)), Number.MAX_SAFE_INTEGER);
+    for (; merge.valid && (only === undefined || only.valid); merge.advance()) {
       if (--untilCheck === 0) {
         untilCheck = STRIDE;
         const wait = yieldPoint.check();
@@ -252,7 +263,10 @@ const writeMerged = async (
       const decision = isFiltered ? decide(source) : 'keep';
       const isGone = isExpired || decision === 'drop';
       const action = filter.decide(seq, isTombstone, isGone, (isTombstone || isGone) && isBottommost(source));
-      if (action === DECISION.drop) continue;
+      if (action === DECISION.drop || (only !== undefined && source !== only)) continue;
+      if (bytesMax !== undefined && output.diskBytes + (action === DECISION.keep ? source.valueLength : 0) > bytesMax) {
+        throw new LsmError('LSM_NO_SPACE', 'The compaction would take too much of the free disk space.');
+      }
       if (action !== DECISION.keep || isTombstone) output.addTombstone(previous.key, seq);
       else if (typeof decision === 'string') output.addPut(previous.key, source, expiresAtMs);
       else output.addValue(previous.key, seq, expiresAtMs, checkedValue(decision));

@@ -222,11 +222,12 @@ test('closing leaves no file open after failed manifest edits', async () => {
   expect(await fs.freeBytes(DIR)).toBe(1_000_000);
 });
 
-test('a compaction that failed on a full disk continues after its caller was rejected', async () => {
+test('a compaction whose manifest edit failed on a full disk continues after its caller was rejected', async () => {
   const fs = new MemoryFileSystem();
   const db = await Lsm.open({ dir: DIR, fs, autoCompact: false });
   for (const value of ['1', '2']) {
     await db.put('a', value);
+    await db.put(value, 'keeps the table from being dropped without a write');
     await db.flush();
   }
   for (const path of ['.sst', 'MANIFEST']) {
@@ -237,7 +238,7 @@ test('a compaction that failed on a full disk continues after its caller was rej
   }
   await until(() => db.stats().compactions === 1);
   await db.compact();
-  expect((await db.verify()).entries).toBe(1);
+  expect((await db.verify()).entries).toBe(3);
   expect(db.backgroundError).toBeUndefined();
   await db.close();
   const again = await Lsm.open({ dir: DIR, fs });

@@ -333,7 +333,7 @@ describe('no space', () => {
     const fs = new MemoryFileSystem();
     const db = await open(fs, { autoCompact: false });
     for (let round = 0; round < 4; round++) {
-      await putAll(db, numbered(50));
+      await putAll(db, numbered(50 - round));
       await db.flush();
     }
     const fault = fs.inject(full({ path: '.sst' }));

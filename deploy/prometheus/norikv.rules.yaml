@@ -142,7 +142,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "Disk space on {{ $labels.instance }} is low or running out"
-          description: Writes are rejected when the disk is full. Free disk space or add a node.
+          description: Writes are rejected when the disk is full. Free disk space, run `norikv compact` after deletes, or add a node.
       - alert: NoriKVWritesStall
         expr: increase(norikv_lsm_stalls_total[10m]) > 0
         for: 10m

@@ -134,6 +134,59 @@ func (ReplicaVerdict) EnumDescriptor() ([]byte, []int) {
 	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{1}
 }
 
+type CompactVerdict int32
+
+const (
+	CompactVerdict_COMPACT_VERDICT_UNSPECIFIED CompactVerdict = 0
+	CompactVerdict_COMPACT_VERDICT_DONE        CompactVerdict = 1
+	// The tables were compacted, but may still hold old values, as for an open snapshot.
+	CompactVerdict_COMPACT_VERDICT_INCOMPLETE CompactVerdict = 2
+	CompactVerdict_COMPACT_VERDICT_FAILED     CompactVerdict = 3
+)
+
+// Enum value maps for CompactVerdict.
+var (
+	CompactVerdict_name = map[int32]string{
+		0: "COMPACT_VERDICT_UNSPECIFIED",
+		1: "COMPACT_VERDICT_DONE",
+		2: "COMPACT_VERDICT_INCOMPLETE",
+		3: "COMPACT_VERDICT_FAILED",
+	}
+	CompactVerdict_value = map[string]int32{
+		"COMPACT_VERDICT_UNSPECIFIED": 0,
+		"COMPACT_VERDICT_DONE":        1,
+		"COMPACT_VERDICT_INCOMPLETE":  2,
+		"COMPACT_VERDICT_FAILED":      3,
+	}
+)
+
+func (x CompactVerdict) Enum() *CompactVerdict {
+	p := new(CompactVerdict)
+	*p = x
+	return p
+}
+
+func (x CompactVerdict) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (CompactVerdict) Descriptor() protoreflect.EnumDescriptor {
+	return file_norikv_v1_admin_proto_enumTypes[2].Descriptor()
+}
+
+func (CompactVerdict) Type() protoreflect.EnumType {
+	return &file_norikv_v1_admin_proto_enumTypes[2]
+}
+
+func (x CompactVerdict) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use CompactVerdict.Descriptor instead.
+func (CompactVerdict) EnumDescriptor() ([]byte, []int) {
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{2}
+}
+
 type StatusRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Checks now whether the node could start again. That runs its encryption key command, and can take a minute.
@@ -1770,6 +1823,371 @@ func (x *ReplicaCheck) GetRebuilt() bool {
 	return false
 }
 
+type CompactRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A node stands for all its workers. Empty: all nodes.
+	NodeIds []string `protobuf:"bytes,1,rep,name=node_ids,json=nodeIds,proto3" json:"node_ids,omitempty"`
+	// How fast each worker reads its tables: at least 65536, or 0 for no limit.
+	BytesPerSecond uint64 `protobuf:"varint,2,opt,name=bytes_per_second,json=bytesPerSecond,proto3" json:"bytes_per_second,omitempty"`
+	// Up to 64 characters, chosen at random. If the call is interrupted, the current worker goes on for 15 s, and a call
+	// with the same ID to any node continues the run. Empty: cancelling the call ends the run.
+	RunId string `protobuf:"bytes,3,opt,name=run_id,json=runId,proto3" json:"run_id,omitempty"`
+	// Ends the run with this ID instead. The response is empty.
+	Cancel        bool `protobuf:"varint,4,opt,name=cancel,proto3" json:"cancel,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CompactRequest) Reset() {
+	*x = CompactRequest{}
+	mi := &file_norikv_v1_admin_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CompactRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CompactRequest) ProtoMessage() {}
+
+func (x *CompactRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_norikv_v1_admin_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CompactRequest.ProtoReflect.Descriptor instead.
+func (*CompactRequest) Descriptor() ([]byte, []int) {
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *CompactRequest) GetNodeIds() []string {
+	if x != nil {
+		return x.NodeIds
+	}
+	return nil
+}
+
+func (x *CompactRequest) GetBytesPerSecond() uint64 {
+	if x != nil {
+		return x.BytesPerSecond
+	}
+	return 0
+}
+
+func (x *CompactRequest) GetRunId() string {
+	if x != nil {
+		return x.RunId
+	}
+	return ""
+}
+
+func (x *CompactRequest) GetCancel() bool {
+	if x != nil {
+		return x.Cancel
+	}
+	return false
+}
+
+type CompactResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Types that are valid to be assigned to Event:
+	//
+	//	*CompactResponse_Plan
+	//	*CompactResponse_Progress
+	//	*CompactResponse_Result
+	Event         isCompactResponse_Event `protobuf_oneof:"event"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CompactResponse) Reset() {
+	*x = CompactResponse{}
+	mi := &file_norikv_v1_admin_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CompactResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CompactResponse) ProtoMessage() {}
+
+func (x *CompactResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_norikv_v1_admin_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CompactResponse.ProtoReflect.Descriptor instead.
+func (*CompactResponse) Descriptor() ([]byte, []int) {
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *CompactResponse) GetEvent() isCompactResponse_Event {
+	if x != nil {
+		return x.Event
+	}
+	return nil
+}
+
+func (x *CompactResponse) GetPlan() *CompactPlan {
+	if x != nil {
+		if x, ok := x.Event.(*CompactResponse_Plan); ok {
+			return x.Plan
+		}
+	}
+	return nil
+}
+
+func (x *CompactResponse) GetProgress() *CompactProgress {
+	if x != nil {
+		if x, ok := x.Event.(*CompactResponse_Progress); ok {
+			return x.Progress
+		}
+	}
+	return nil
+}
+
+func (x *CompactResponse) GetResult() *CompactResult {
+	if x != nil {
+		if x, ok := x.Event.(*CompactResponse_Result); ok {
+			return x.Result
+		}
+	}
+	return nil
+}
+
+type isCompactResponse_Event interface {
+	isCompactResponse_Event()
+}
+
+type CompactResponse_Plan struct {
+	Plan *CompactPlan `protobuf:"bytes,1,opt,name=plan,proto3,oneof"`
+}
+
+type CompactResponse_Progress struct {
+	Progress *CompactProgress `protobuf:"bytes,2,opt,name=progress,proto3,oneof"`
+}
+
+type CompactResponse_Result struct {
+	Result *CompactResult `protobuf:"bytes,3,opt,name=result,proto3,oneof"`
+}
+
+func (*CompactResponse_Plan) isCompactResponse_Event() {}
+
+func (*CompactResponse_Progress) isCompactResponse_Event() {}
+
+func (*CompactResponse_Result) isCompactResponse_Event() {}
+
+type CompactPlan struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The workers that will be compacted, in order, with their IDs in the cluster view.
+	NodeIds       []string `protobuf:"bytes,1,rep,name=node_ids,json=nodeIds,proto3" json:"node_ids,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CompactPlan) Reset() {
+	*x = CompactPlan{}
+	mi := &file_norikv_v1_admin_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CompactPlan) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CompactPlan) ProtoMessage() {}
+
+func (x *CompactPlan) ProtoReflect() protoreflect.Message {
+	mi := &file_norikv_v1_admin_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CompactPlan.ProtoReflect.Descriptor instead.
+func (*CompactPlan) Descriptor() ([]byte, []int) {
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *CompactPlan) GetNodeIds() []string {
+	if x != nil {
+		return x.NodeIds
+	}
+	return nil
+}
+
+type CompactProgress struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	NodeId string                 `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	// The size of the tables that have been rewritten.
+	DoneBytes uint64 `protobuf:"varint,2,opt,name=done_bytes,json=doneBytes,proto3" json:"done_bytes,omitempty"`
+	// An estimate, which can change. 0 while the worker prepares.
+	TotalBytes    uint64 `protobuf:"varint,3,opt,name=total_bytes,json=totalBytes,proto3" json:"total_bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CompactProgress) Reset() {
+	*x = CompactProgress{}
+	mi := &file_norikv_v1_admin_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CompactProgress) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CompactProgress) ProtoMessage() {}
+
+func (x *CompactProgress) ProtoReflect() protoreflect.Message {
+	mi := &file_norikv_v1_admin_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CompactProgress.ProtoReflect.Descriptor instead.
+func (*CompactProgress) Descriptor() ([]byte, []int) {
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *CompactProgress) GetNodeId() string {
+	if x != nil {
+		return x.NodeId
+	}
+	return ""
+}
+
+func (x *CompactProgress) GetDoneBytes() uint64 {
+	if x != nil {
+		return x.DoneBytes
+	}
+	return 0
+}
+
+func (x *CompactProgress) GetTotalBytes() uint64 {
+	if x != nil {
+		return x.TotalBytes
+	}
+	return 0
+}
+
+type CompactResult struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	NodeId  string                 `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	Verdict CompactVerdict         `protobuf:"varint,2,opt,name=verdict,proto3,enum=norikv.v1.CompactVerdict" json:"verdict,omitempty"`
+	// The size of the tables and their scan indexes. Both are 0 if the worker did not report them.
+	BytesBefore uint64 `protobuf:"varint,3,opt,name=bytes_before,json=bytesBefore,proto3" json:"bytes_before,omitempty"`
+	BytesAfter  uint64 `protobuf:"varint,4,opt,name=bytes_after,json=bytesAfter,proto3" json:"bytes_after,omitempty"`
+	// The error code of a failure, such as RESOURCE_EXHAUSTED. Otherwise empty.
+	Code string `protobuf:"bytes,5,opt,name=code,proto3" json:"code,omitempty"`
+	// Why the worker is not done, and what to do. Otherwise empty.
+	Reason        string `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CompactResult) Reset() {
+	*x = CompactResult{}
+	mi := &file_norikv_v1_admin_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CompactResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CompactResult) ProtoMessage() {}
+
+func (x *CompactResult) ProtoReflect() protoreflect.Message {
+	mi := &file_norikv_v1_admin_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CompactResult.ProtoReflect.Descriptor instead.
+func (*CompactResult) Descriptor() ([]byte, []int) {
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *CompactResult) GetNodeId() string {
+	if x != nil {
+		return x.NodeId
+	}
+	return ""
+}
+
+func (x *CompactResult) GetVerdict() CompactVerdict {
+	if x != nil {
+		return x.Verdict
+	}
+	return CompactVerdict_COMPACT_VERDICT_UNSPECIFIED
+}
+
+func (x *CompactResult) GetBytesBefore() uint64 {
+	if x != nil {
+		return x.BytesBefore
+	}
+	return 0
+}
+
+func (x *CompactResult) GetBytesAfter() uint64 {
+	if x != nil {
+		return x.BytesAfter
+	}
+	return 0
+}
+
+func (x *CompactResult) GetCode() string {
+	if x != nil {
+		return x.Code
+	}
+	return ""
+}
+
+func (x *CompactResult) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
 var File_norikv_v1_admin_proto protoreflect.FileDescriptor
 
 const file_norikv_v1_admin_proto_rawDesc = "" +
@@ -1907,7 +2325,33 @@ const file_norikv_v1_admin_proto_rawDesc = "" +
 	"\x04keys\x18\x04 \x01(\x04R\x04keys\x12\x14\n" +
 	"\x05bytes\x18\x05 \x01(\x04R\x05bytes\x12\x16\n" +
 	"\x06reason\x18\x06 \x01(\tR\x06reason\x12\x18\n" +
-	"\arebuilt\x18\a \x01(\bR\arebuilt*\x80\x01\n" +
+	"\arebuilt\x18\a \x01(\bR\arebuilt\"\x84\x01\n" +
+	"\x0eCompactRequest\x12\x19\n" +
+	"\bnode_ids\x18\x01 \x03(\tR\anodeIds\x12(\n" +
+	"\x10bytes_per_second\x18\x02 \x01(\x04R\x0ebytesPerSecond\x12\x15\n" +
+	"\x06run_id\x18\x03 \x01(\tR\x05runId\x12\x16\n" +
+	"\x06cancel\x18\x04 \x01(\bR\x06cancel\"\xb6\x01\n" +
+	"\x0fCompactResponse\x12,\n" +
+	"\x04plan\x18\x01 \x01(\v2\x16.norikv.v1.CompactPlanH\x00R\x04plan\x128\n" +
+	"\bprogress\x18\x02 \x01(\v2\x1a.norikv.v1.CompactProgressH\x00R\bprogress\x122\n" +
+	"\x06result\x18\x03 \x01(\v2\x18.norikv.v1.CompactResultH\x00R\x06resultB\a\n" +
+	"\x05event\"(\n" +
+	"\vCompactPlan\x12\x19\n" +
+	"\bnode_ids\x18\x01 \x03(\tR\anodeIds\"j\n" +
+	"\x0fCompactProgress\x12\x17\n" +
+	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x1d\n" +
+	"\n" +
+	"done_bytes\x18\x02 \x01(\x04R\tdoneBytes\x12\x1f\n" +
+	"\vtotal_bytes\x18\x03 \x01(\x04R\n" +
+	"totalBytes\"\xcd\x01\n" +
+	"\rCompactResult\x12\x17\n" +
+	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x123\n" +
+	"\averdict\x18\x02 \x01(\x0e2\x19.norikv.v1.CompactVerdictR\averdict\x12!\n" +
+	"\fbytes_before\x18\x03 \x01(\x04R\vbytesBefore\x12\x1f\n" +
+	"\vbytes_after\x18\x04 \x01(\x04R\n" +
+	"bytesAfter\x12\x12\n" +
+	"\x04code\x18\x05 \x01(\tR\x04code\x12\x16\n" +
+	"\x06reason\x18\x06 \x01(\tR\x06reason*\x80\x01\n" +
 	"\fGroupVerdict\x12\x1d\n" +
 	"\x19GROUP_VERDICT_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13GROUP_VERDICT_EQUAL\x10\x01\x12\x1a\n" +
@@ -1918,12 +2362,18 @@ const file_norikv_v1_admin_proto_rawDesc = "" +
 	"\x16REPLICA_VERDICT_AGREES\x10\x01\x12\x1c\n" +
 	"\x18REPLICA_VERDICT_MINORITY\x10\x02\x12\x1c\n" +
 	"\x18REPLICA_VERDICT_DISPUTED\x10\x03\x12\x1d\n" +
-	"\x19REPLICA_VERDICT_UNCHECKED\x10\x042\x91\x02\n" +
+	"\x19REPLICA_VERDICT_UNCHECKED\x10\x04*\x87\x01\n" +
+	"\x0eCompactVerdict\x12\x1f\n" +
+	"\x1bCOMPACT_VERDICT_UNSPECIFIED\x10\x00\x12\x18\n" +
+	"\x14COMPACT_VERDICT_DONE\x10\x01\x12\x1e\n" +
+	"\x1aCOMPACT_VERDICT_INCOMPLETE\x10\x02\x12\x1a\n" +
+	"\x16COMPACT_VERDICT_FAILED\x10\x032\xd5\x02\n" +
 	"\x05Admin\x12=\n" +
 	"\x06Status\x12\x18.norikv.v1.StatusRequest\x1a\x19.norikv.v1.StatusResponse\x12:\n" +
 	"\x05Flush\x12\x17.norikv.v1.FlushRequest\x1a\x18.norikv.v1.FlushResponse\x12O\n" +
 	"\fDecommission\x12\x1e.norikv.v1.DecommissionRequest\x1a\x1f.norikv.v1.DecommissionResponse\x12<\n" +
-	"\x05Check\x12\x17.norikv.v1.CheckRequest\x1a\x18.norikv.v1.CheckResponse0\x01BZ\n" +
+	"\x05Check\x12\x17.norikv.v1.CheckRequest\x1a\x18.norikv.v1.CheckResponse0\x01\x12B\n" +
+	"\aCompact\x12\x19.norikv.v1.CompactRequest\x1a\x1a.norikv.v1.CompactResponse0\x01BZ\n" +
 	"\x13io.github.norikv.v1P\x01Z5github.com/norikv/norikv/clients/go/norikvpb;norikvpb\xaa\x02\tNoriKV.V1b\x06proto3"
 
 var (
@@ -1938,64 +2388,76 @@ func file_norikv_v1_admin_proto_rawDescGZIP() []byte {
 	return file_norikv_v1_admin_proto_rawDescData
 }
 
-var file_norikv_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_norikv_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
+var file_norikv_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
+var file_norikv_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
 var file_norikv_v1_admin_proto_goTypes = []any{
 	(GroupVerdict)(0),            // 0: norikv.v1.GroupVerdict
 	(ReplicaVerdict)(0),          // 1: norikv.v1.ReplicaVerdict
-	(*StatusRequest)(nil),        // 2: norikv.v1.StatusRequest
-	(*StatusResponse)(nil),       // 3: norikv.v1.StatusResponse
-	(*RestartStatus)(nil),        // 4: norikv.v1.RestartStatus
-	(*EncryptionStatus)(nil),     // 5: norikv.v1.EncryptionStatus
-	(*EncryptionKeyUsage)(nil),   // 6: norikv.v1.EncryptionKeyUsage
-	(*OldEncryptionKey)(nil),     // 7: norikv.v1.OldEncryptionKey
-	(*VotingShards)(nil),         // 8: norikv.v1.VotingShards
-	(*WorkerStatus)(nil),         // 9: norikv.v1.WorkerStatus
-	(*FeatureLevelStatus)(nil),   // 10: norikv.v1.FeatureLevelStatus
-	(*Problem)(nil),              // 11: norikv.v1.Problem
-	(*StorageStatus)(nil),        // 12: norikv.v1.StorageStatus
-	(*LogStatus)(nil),            // 13: norikv.v1.LogStatus
-	(*FlushRequest)(nil),         // 14: norikv.v1.FlushRequest
-	(*FlushResponse)(nil),        // 15: norikv.v1.FlushResponse
-	(*DecommissionRequest)(nil),  // 16: norikv.v1.DecommissionRequest
-	(*DecommissionResponse)(nil), // 17: norikv.v1.DecommissionResponse
-	(*CheckRequest)(nil),         // 18: norikv.v1.CheckRequest
-	(*CheckResponse)(nil),        // 19: norikv.v1.CheckResponse
-	(*CheckPlan)(nil),            // 20: norikv.v1.CheckPlan
-	(*CheckProgress)(nil),        // 21: norikv.v1.CheckProgress
-	(*GroupCheck)(nil),           // 22: norikv.v1.GroupCheck
-	(*ReplicaCheck)(nil),         // 23: norikv.v1.ReplicaCheck
+	(CompactVerdict)(0),          // 2: norikv.v1.CompactVerdict
+	(*StatusRequest)(nil),        // 3: norikv.v1.StatusRequest
+	(*StatusResponse)(nil),       // 4: norikv.v1.StatusResponse
+	(*RestartStatus)(nil),        // 5: norikv.v1.RestartStatus
+	(*EncryptionStatus)(nil),     // 6: norikv.v1.EncryptionStatus
+	(*EncryptionKeyUsage)(nil),   // 7: norikv.v1.EncryptionKeyUsage
+	(*OldEncryptionKey)(nil),     // 8: norikv.v1.OldEncryptionKey
+	(*VotingShards)(nil),         // 9: norikv.v1.VotingShards
+	(*WorkerStatus)(nil),         // 10: norikv.v1.WorkerStatus
+	(*FeatureLevelStatus)(nil),   // 11: norikv.v1.FeatureLevelStatus
+	(*Problem)(nil),              // 12: norikv.v1.Problem
+	(*StorageStatus)(nil),        // 13: norikv.v1.StorageStatus
+	(*LogStatus)(nil),            // 14: norikv.v1.LogStatus
+	(*FlushRequest)(nil),         // 15: norikv.v1.FlushRequest
+	(*FlushResponse)(nil),        // 16: norikv.v1.FlushResponse
+	(*DecommissionRequest)(nil),  // 17: norikv.v1.DecommissionRequest
+	(*DecommissionResponse)(nil), // 18: norikv.v1.DecommissionResponse
+	(*CheckRequest)(nil),         // 19: norikv.v1.CheckRequest
+	(*CheckResponse)(nil),        // 20: norikv.v1.CheckResponse
+	(*CheckPlan)(nil),            // 21: norikv.v1.CheckPlan
+	(*CheckProgress)(nil),        // 22: norikv.v1.CheckProgress
+	(*GroupCheck)(nil),           // 23: norikv.v1.GroupCheck
+	(*ReplicaCheck)(nil),         // 24: norikv.v1.ReplicaCheck
+	(*CompactRequest)(nil),       // 25: norikv.v1.CompactRequest
+	(*CompactResponse)(nil),      // 26: norikv.v1.CompactResponse
+	(*CompactPlan)(nil),          // 27: norikv.v1.CompactPlan
+	(*CompactProgress)(nil),      // 28: norikv.v1.CompactProgress
+	(*CompactResult)(nil),        // 29: norikv.v1.CompactResult
 }
 var file_norikv_v1_admin_proto_depIdxs = []int32{
-	12, // 0: norikv.v1.StatusResponse.storage:type_name -> norikv.v1.StorageStatus
-	13, // 1: norikv.v1.StatusResponse.log:type_name -> norikv.v1.LogStatus
-	11, // 2: norikv.v1.StatusResponse.problems:type_name -> norikv.v1.Problem
-	10, // 3: norikv.v1.StatusResponse.feature_level:type_name -> norikv.v1.FeatureLevelStatus
-	9,  // 4: norikv.v1.StatusResponse.workers:type_name -> norikv.v1.WorkerStatus
-	8,  // 5: norikv.v1.StatusResponse.voting_shards:type_name -> norikv.v1.VotingShards
-	5,  // 6: norikv.v1.StatusResponse.encryption:type_name -> norikv.v1.EncryptionStatus
-	4,  // 7: norikv.v1.StatusResponse.restart:type_name -> norikv.v1.RestartStatus
-	6,  // 8: norikv.v1.EncryptionStatus.keys:type_name -> norikv.v1.EncryptionKeyUsage
-	7,  // 9: norikv.v1.EncryptionStatus.old_keys:type_name -> norikv.v1.OldEncryptionKey
-	20, // 10: norikv.v1.CheckResponse.plan:type_name -> norikv.v1.CheckPlan
-	21, // 11: norikv.v1.CheckResponse.progress:type_name -> norikv.v1.CheckProgress
-	22, // 12: norikv.v1.CheckResponse.result:type_name -> norikv.v1.GroupCheck
+	13, // 0: norikv.v1.StatusResponse.storage:type_name -> norikv.v1.StorageStatus
+	14, // 1: norikv.v1.StatusResponse.log:type_name -> norikv.v1.LogStatus
+	12, // 2: norikv.v1.StatusResponse.problems:type_name -> norikv.v1.Problem
+	11, // 3: norikv.v1.StatusResponse.feature_level:type_name -> norikv.v1.FeatureLevelStatus
+	10, // 4: norikv.v1.StatusResponse.workers:type_name -> norikv.v1.WorkerStatus
+	9,  // 5: norikv.v1.StatusResponse.voting_shards:type_name -> norikv.v1.VotingShards
+	6,  // 6: norikv.v1.StatusResponse.encryption:type_name -> norikv.v1.EncryptionStatus
+	5,  // 7: norikv.v1.StatusResponse.restart:type_name -> norikv.v1.RestartStatus
+	7,  // 8: norikv.v1.EncryptionStatus.keys:type_name -> norikv.v1.EncryptionKeyUsage
+	8,  // 9: norikv.v1.EncryptionStatus.old_keys:type_name -> norikv.v1.OldEncryptionKey
+	21, // 10: norikv.v1.CheckResponse.plan:type_name -> norikv.v1.CheckPlan
+	22, // 11: norikv.v1.CheckResponse.progress:type_name -> norikv.v1.CheckProgress
+	23, // 12: norikv.v1.CheckResponse.result:type_name -> norikv.v1.GroupCheck
 	0,  // 13: norikv.v1.GroupCheck.verdict:type_name -> norikv.v1.GroupVerdict
-	23, // 14: norikv.v1.GroupCheck.replicas:type_name -> norikv.v1.ReplicaCheck
+	24, // 14: norikv.v1.GroupCheck.replicas:type_name -> norikv.v1.ReplicaCheck
 	1,  // 15: norikv.v1.ReplicaCheck.verdict:type_name -> norikv.v1.ReplicaVerdict
-	2,  // 16: norikv.v1.Admin.Status:input_type -> norikv.v1.StatusRequest
-	14, // 17: norikv.v1.Admin.Flush:input_type -> norikv.v1.FlushRequest
-	16, // 18: norikv.v1.Admin.Decommission:input_type -> norikv.v1.DecommissionRequest
-	18, // 19: norikv.v1.Admin.Check:input_type -> norikv.v1.CheckRequest
-	3,  // 20: norikv.v1.Admin.Status:output_type -> norikv.v1.StatusResponse
-	15, // 21: norikv.v1.Admin.Flush:output_type -> norikv.v1.FlushResponse
-	17, // 22: norikv.v1.Admin.Decommission:output_type -> norikv.v1.DecommissionResponse
-	19, // 23: norikv.v1.Admin.Check:output_type -> norikv.v1.CheckResponse
-	20, // [20:24] is the sub-list for method output_type
-	16, // [16:20] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	27, // 16: norikv.v1.CompactResponse.plan:type_name -> norikv.v1.CompactPlan
+	28, // 17: norikv.v1.CompactResponse.progress:type_name -> norikv.v1.CompactProgress
+	29, // 18: norikv.v1.CompactResponse.result:type_name -> norikv.v1.CompactResult
+	2,  // 19: norikv.v1.CompactResult.verdict:type_name -> norikv.v1.CompactVerdict
+	3,  // 20: norikv.v1.Admin.Status:input_type -> norikv.v1.StatusRequest
+	15, // 21: norikv.v1.Admin.Flush:input_type -> norikv.v1.FlushRequest
+	17, // 22: norikv.v1.Admin.Decommission:input_type -> norikv.v1.DecommissionRequest
+	19, // 23: norikv.v1.Admin.Check:input_type -> norikv.v1.CheckRequest
+	25, // 24: norikv.v1.Admin.Compact:input_type -> norikv.v1.CompactRequest
+	4,  // 25: norikv.v1.Admin.Status:output_type -> norikv.v1.StatusResponse
+	16, // 26: norikv.v1.Admin.Flush:output_type -> norikv.v1.FlushResponse
+	18, // 27: norikv.v1.Admin.Decommission:output_type -> norikv.v1.DecommissionResponse
+	20, // 28: norikv.v1.Admin.Check:output_type -> norikv.v1.CheckResponse
+	26, // 29: norikv.v1.Admin.Compact:output_type -> norikv.v1.CompactResponse
+	25, // [25:30] is the sub-list for method output_type
+	20, // [20:25] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_norikv_v1_admin_proto_init() }
@@ -2010,13 +2472,18 @@ func file_norikv_v1_admin_proto_init() {
 		(*CheckResponse_Progress)(nil),
 		(*CheckResponse_Result)(nil),
 	}
+	file_norikv_v1_admin_proto_msgTypes[23].OneofWrappers = []any{
+		(*CompactResponse_Plan)(nil),
+		(*CompactResponse_Progress)(nil),
+		(*CompactResponse_Result)(nil),
+	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_norikv_v1_admin_proto_rawDesc), len(file_norikv_v1_admin_proto_rawDesc)),
-			NumEnums:      2,
-			NumMessages:   22,
+			NumEnums:      3,
+			NumMessages:   27,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -55,6 +55,61 @@ export const callAdmin = async <T>(
   call: (admin: Client<typeof Admin>) => Promise<T>,
 ): Promise<T> => callService(session, endpoint, (await import('norikv-protocol')).Admin, call);
 
+/** A node reports several times a second, unless it is waiting for calls to other nodes to time out. */
+const SILENCE_MS_MAX = 60_000;
+
+/** A long call whose node streams its progress. */
+interface AdminStream<T> {
+  /** For messages: the command, and what it does. */
+  readonly command: string;
+  readonly work: string;
+  readonly open: (admin: Client<typeof Admin>, signal: AbortSignal) => AsyncIterable<T>;
+  /** Returns true after the last message. */
+  readonly onMessage: (message: T) => boolean;
+  readonly signal?: AbortSignal;
+}
+
+/** A stream has failed after its first message. */
+export class StreamInterrupted extends CommandFailure {}
+
+/** Follows a stream for as long as it takes. Only the silence between two messages is limited. @throws CommandFailure */
+export const followAdminStream = async <T>(
+  session: SessionOptions,
+  endpoint: string,
+  { command, work, open, onMessage, signal }: AdminStream<T>,
+): Promise<void> => {
+  const call = new AbortController();
+  const abort = (): void => call.abort();
+  let timer = setTimeout(abort, session.timeoutMs);
+  let hasBegun = false;
+  signal?.addEventListener('abort', abort);
+  try {
+    await callAdmin(session, endpoint, async (admin) => {
+      for await (const message of open(admin, call.signal)) {
+        clearTimeout(timer);
+        timer = setTimeout(abort, Math.max(SILENCE_MS_MAX, session.timeoutMs));
+        hasBegun = true;
+        if (onMessage(message)) return;
+      }
+      throw new CommandFailure('UNAVAILABLE', 'The response ended early.');
+    });
+  } catch (error) {
+    if (!(error instanceof CommandFailure)) throw error;
+    let failure = error;
+    if (call.signal.aborted) failure = new CommandFailure('DEADLINE_EXCEEDED', `${endpoint} does not respond.`);
+    else if (error.code === 'UNIMPLEMENTED') {
+      const message = `${endpoint} runs a version without norikv ${command}. Upgrade the cluster first.`;
+      failure = new CommandFailure(error.code, message);
+    }
+    if (!hasBegun) throw failure;
+    // A truncated stream counts as `INVALID_ARGUMENT`, after which no other endpoint would be tried.
+    throw new StreamInterrupted('UNAVAILABLE', `${endpoint} did not complete the ${work}: ${failure.message}`);
+  } finally {
+    clearTimeout(timer);
+    signal?.removeEventListener('abort', abort);
+  }
+};
+
 /** Tries the endpoints in order, until one responds. If none does, it prefers a token or certificate error. */
 export const callAnyEndpoint = async <T>(
   { endpoints }: Pick<SessionOptions, 'endpoints'>,

@@ -8,6 +8,7 @@ import { benchCommand } from './bench.js';
 import { certCommand } from './cert.js';
 import { checkCommand } from './check.js';
 import { clusterCommand } from './cluster.js';
+import { compactCommand } from './compact.js';
 import { configCommand } from './config-print.js';
 import { debugCommand } from './debug.js';
 import { decommissionCommand } from './decommission.js';
@@ -41,7 +42,7 @@ const EXIT_CODES = `Exit codes:
   4  operator action needed before the node is restarted
   5  not authenticated, or not permitted
   6  check: replicas differ
-  7  check: not all replicas were checked
+  7  check: not all replicas were checked; compact: old values may remain
   8  txn, increment: a condition does not hold, or a counter would leave its range
   9  watch: the changes since the cursor are no longer available
  10  lock: the lock is held, and the command was not run
@@ -74,6 +75,7 @@ export const buildProgram = (): Command => {
     statusCommand(),
     topCommand(),
     checkCommand(),
+    compactCommand(),
     decommissionCommand(),
     userCommand(),
     benchCommand(),

@@ -8,6 +8,7 @@ import type { Txn, TxnResult } from '../domain/kv/txn.js';
 import type { NodeError } from '../domain/node-error.js';
 import type { ChangeFeed, WatchQuery } from './change-feed.js';
 import type { CheckEvent, CheckRequest } from './check.js';
+import type { CompactEvent, CompactRequest } from './compaction.js';
 import type { EncryptionStatus } from './encryption.js';
 import type { FeatureLevelStatus } from './feature-gate.js';
 import type { ClusterMember, Problem } from './monitoring.js';
@@ -193,4 +194,9 @@ export interface KvNode extends KvOperations {
    * @throws NodeError, also while iterating
    */
   check(request: CheckRequest, signal: AbortSignal): Promise<AsyncIterable<CheckEvent>>;
+  /**
+   * Compacts the tables of nodes across the cluster. The run proceeds as its events are consumed.
+   * @throws NodeError, also while iterating
+   */
+  compact(request: CompactRequest): Promise<AsyncIterable<CompactEvent>>;
 }

@@ -5,6 +5,7 @@
 
 import type { GroupId } from '../domain/cluster/groups.js';
 import type { ScanRange } from '../domain/kv/scan-range.js';
+import type { StorageCompacted, StorageCompaction } from './compaction.js';
 import type { EffectStorage } from './effect-storage.js';
 import type { ExpiryIndex } from './expiry-index.js';
 import type { PinnedStorage } from './pinned-storage.js';
@@ -166,6 +167,11 @@ export interface Storage {
   readonly expiryIndex: ExpiryIndex;
   /** Makes everything committed durable, including the applied states. Resolves after `onDurable`. */
   flush(): Promise<void>;
+  /**
+   * Flushes, and removes the deleted, overwritten and expired values from the tables, in steps that fit the free space.
+   * @throws NodeError, `RESOURCE_EXHAUSTED` with the space that it needs; the reason of the signal
+   */
+  compact(options: StorageCompaction): Promise<StorageCompacted>;
   /** The tables in which at least one key has expired. Reads a few blocks of each, the first time only. */
   expiringTables(hasReached: HasReached): Promise<readonly ExpiringTable[]>;
   /** About how many of the bytes that were committed since the last seal have expired. */

@@ -6,6 +6,7 @@ import { serveReadIndexes } from '../core/scan/read-index-server.js';
 import { ScanPartServer } from '../core/scan/scan-part.js';
 import { PEER_METHOD } from '../ports/peer-calls.js';
 import { serveBackups } from './backup.js';
+import { serveCompaction } from './compaction.js';
 import { serveCuts } from './cuts.js';
 import { serveIntegrity } from './integrity.js';
 import type { JoinedNode } from './node-context.js';
@@ -50,6 +51,7 @@ const serveLocks = ({ cluster, opened: { store }, clock, meter }: JoinedNode): S
 export const startServices = async (node: JoinedNode) => {
   const { subsystems, cluster, router, forwarder, randomBytes } = node;
   const integrity = subsystems.add(await serveIntegrity(node));
+  const compaction = subsystems.add(serveCompaction(node));
   const cuts = subsystems.add(serveCuts(node));
   const backups = subsystems.add(await serveBackups(node, cuts.coordinator));
   servePeers(node);
@@ -73,8 +75,9 @@ export const startServices = async (node: JoinedNode) => {
     watch: (query) => watches.service.open(query),
     decommission: (nodeId, isLeaving) => cluster.decommission(nodeId, isLeaving),
     check: integrity.check,
+    compact: (request) => compaction.compact(request),
   });
   forwarder.connect(peers, { leaders, groupOf: (key) => router.groupOf(key), randomBytes });
   subsystems.add({ close: { waiters: () => forwarder.polls.close() } });
-  return { integrity, backups, watches, txns, txnViews, snapshots };
+  return { integrity, compaction, backups, watches, txns, txnViews, snapshots };
 };

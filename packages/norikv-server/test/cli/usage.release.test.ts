@@ -94,6 +94,7 @@ describe('help and version', () => {
       'scan',
       'status',
       'top',
+      'compact',
       'decommission',
       'bench',
       'cert',

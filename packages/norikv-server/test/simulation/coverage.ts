@@ -39,7 +39,7 @@ const REQUIRED = {
     common: ['check passed'],
     rare: [
       ...(['node replaced', 'wiped twice', 'killed while joining', 'other node away', 'group never started'] as const),
-      ...(['old disk refused', 'removed ID reused', 'empty twin ignored'] as const),
+      ...(['old disk refused', 'removed ID reused', 'empty twin ignored', 'value erased'] as const),
     ],
   },
   restored: {

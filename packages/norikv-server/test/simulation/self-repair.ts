@@ -6,6 +6,7 @@ import { writeGenerations } from './corruption.js';
 import type { CoveredEvent } from './coverage.js';
 import { keyViolation } from './event-log.js';
 import { IntactCopies } from './intact-copies.js';
+import { compactRepeatedly } from './manual-compactions.js';
 import { RaftOracles } from './raft-oracles.js';
 import { checkReplicasEqual, dataGroups, groupOf, keyIn, placementProblem } from './replicas.js';
 import type { NodeObserver, SimulatedNode } from './simulated-node.js';
@@ -46,6 +47,9 @@ export class SelfRepair implements NodeObserver {
     if (sim.profile.hasSmallTables) await writeGenerations(sim, this.#rng);
     sim.background(checkRepeatedly(sim, this.#rng.fork()).catch((error: unknown) => sim.fail(error)));
     sim.background(this.#poll(this.#rng.fork()));
+    // A compaction would merge the levels that the corruption faults aim at.
+    if (sim.profile.hasSmallTables) return;
+    sim.background(compactRepeatedly(sim, this.#rng.fork()).catch((error: unknown) => sim.fail(error)));
   }
 
   async #poll(rng: Rng): Promise<void> {

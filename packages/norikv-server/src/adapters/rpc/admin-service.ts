@@ -1,4 +1,4 @@
-// The `Admin` service: status, flush, decommission and the consistency check.
+// The `Admin` service: status, flush, decommission, the consistency check and manual compaction.
 
 import type { MessageInitShape } from '@bufbuild/protobuf';
 import type { ServiceImpl } from '@connectrpc/connect';
@@ -6,6 +6,9 @@ import {
   type Admin,
   type CheckRequest as CheckRequestMessage,
   type CheckResponseSchema,
+  type CompactRequest as CompactRequestMessage,
+  type CompactResponseSchema,
+  CompactVerdict,
   type EncryptionStatusSchema,
   GroupVerdict,
   ReplicaVerdict,
@@ -17,6 +20,7 @@ import { asGroupId } from '../../domain/cluster/groups.js';
 import { isMainWorker } from '../../domain/cluster/hosts.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { CheckEvent, CheckRequest } from '../../ports/check.js';
+import type { CompactEvent, CompactRequest } from '../../ports/compaction.js';
 import { type EncryptionStatus, NO_KEY } from '../../ports/encryption.js';
 import type { KvNode, NodeStatus } from '../../ports/kv.js';
 import type { RestartCheck } from '../../ports/restart-check.js';
@@ -25,6 +29,7 @@ import { toInteger } from './request-fields.js';
 
 /** At a lower rate, a check would pin tables for days. */
 const BYTES_PER_SECOND_MIN = 64 * 1024;
+const RUN_ID_LENGTH_MAX = 64;
 
 const GROUP_VERDICTS = {
   equal: GroupVerdict.EQUAL,
@@ -39,10 +44,16 @@ const REPLICA_VERDICTS = {
   unchecked: ReplicaVerdict.UNCHECKED,
 } as const;
 
+const COMPACT_VERDICTS = {
+  done: CompactVerdict.DONE,
+  incomplete: CompactVerdict.INCOMPLETE,
+  failed: CompactVerdict.FAILED,
+} as const;
+
 /**
  * Builds the implementation of `norikv.v1.Admin`.
  *
- * @param drainSignal ends checks with its reason
+ * @param drainSignal ends checks and compactions with its reason
  */
 export const adminService = (
   node: KvNode,
@@ -113,22 +124,48 @@ export const adminService = (
     const { signal } = linkedController(context.signal, drainSignal);
     for await (const event of await node.check(checkRequestOf(request), signal)) yield checkResponseOf(event);
   },
+
+  async *compact(request, context) {
+    for await (const event of await node.compact(compactRequestOf(request))) {
+      context.signal.throwIfAborted();
+      drainSignal.throwIfAborted();
+      yield compactResponseOf(event);
+    }
+  },
 });
 
 /** @throws NodeError `INVALID_ARGUMENT` */
-const checkRequestOf = (message: CheckRequestMessage): CheckRequest => {
-  const bytesPerSecond = toInteger('bytes_per_second', message.bytesPerSecond);
-  if (bytesPerSecond > 0 && bytesPerSecond < BYTES_PER_SECOND_MIN) {
-    throw new NodeError(
-      'INVALID_ARGUMENT',
-      `bytes_per_second must be 0 (no limit) or at least ${BYTES_PER_SECOND_MIN}.`,
-    );
+const rateOf = (given: bigint): number => {
+  const bytesPerSecond = toInteger('bytes_per_second', given);
+  if (bytesPerSecond === 0 || bytesPerSecond >= BYTES_PER_SECOND_MIN) return bytesPerSecond;
+  throw new NodeError('INVALID_ARGUMENT', `bytes_per_second must be 0 (no limit) or at least ${BYTES_PER_SECOND_MIN}.`);
+};
+
+/** @throws NodeError `INVALID_ARGUMENT` */
+const checkRequestOf = (message: CheckRequestMessage): CheckRequest => ({
+  bytesPerSecond: rateOf(message.bytesPerSecond),
+  groups: Array.from(new Set(message.groups), (group) => asGroupId(group)),
+  repair: message.repair,
+});
+
+/** @throws NodeError `INVALID_ARGUMENT` */
+const compactRequestOf = ({ nodeIds, bytesPerSecond, runId, cancel }: CompactRequestMessage): CompactRequest => {
+  if (runId.length > RUN_ID_LENGTH_MAX || (cancel && runId === '')) {
+    const message = `run_id must have at most ${RUN_ID_LENGTH_MAX} characters, and is required with cancel.`;
+    throw new NodeError('INVALID_ARGUMENT', message);
   }
-  return {
-    groups: Array.from(new Set(message.groups), (group) => asGroupId(group)),
-    bytesPerSecond,
-    repair: message.repair,
-  };
+  return { nodeIds: [...new Set(nodeIds)], bytesPerSecond: rateOf(bytesPerSecond), runId, cancel };
+};
+
+const compactResponseOf = (event: CompactEvent): MessageInitShape<typeof CompactResponseSchema> => {
+  if (event.type === 'plan') return { event: { case: 'plan', value: { nodeIds: [...event.nodeIds] } } };
+  const { nodeId, verdict, code, reason } = event;
+  if (verdict === 'running') {
+    const value = { nodeId, doneBytes: BigInt(event.doneBytes), totalBytes: BigInt(event.totalBytes) };
+    return { event: { case: 'progress', value } };
+  }
+  const sizes = { bytesBefore: BigInt(event.bytesBefore), bytesAfter: BigInt(event.bytesAfter) };
+  return { event: { case: 'result', value: { nodeId, verdict: COMPACT_VERDICTS[verdict], ...sizes, code, reason } } };
 };
 
 const checkResponseOf = (event: CheckEvent): MessageInitShape<typeof CheckResponseSchema> => {

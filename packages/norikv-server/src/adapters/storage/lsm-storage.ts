@@ -1,9 +1,11 @@
 import type { Clock, FileSystem } from 'nori-io';
-import { type FoundEntry, Lsm, type LsmOptions, type TaskExecutor, WriteBatch } from 'nori-lsm';
+import { type FoundEntry, Lsm, LsmError, type LsmOptions, type TaskExecutor, WriteBatch } from 'nori-lsm';
 import type { Meter } from 'nori-observe';
 import { asGroupId, GROUP_COUNT_MAX, type GroupId } from '../../domain/cluster/groups.js';
 import { ByteWriter } from '../../domain/codec/byte-writer.js';
 import type { ScanRange } from '../../domain/kv/read.js';
+import { NodeError } from '../../domain/node-error.js';
+import type { StorageCompacted, StorageCompaction } from '../../ports/compaction.js';
 import type { PinnedStorage } from '../../ports/pinned-storage.js';
 import type { ScanCursor } from '../../ports/scan-cursor.js';
 import {
@@ -367,6 +369,16 @@ export class LsmStorage implements Storage {
 
   flush(): Promise<void> {
     return this.#lsm.flush();
+  }
+
+  async compact(options: StorageCompaction): Promise<StorageCompacted> {
+    try {
+      const { isHeld } = await this.#lsm.compact(options);
+      return { isHeld, hasExpired: this.#lsm.expiringRanges(0, options.expiredByMs).length > 0 };
+    } catch (error) {
+      const isFull = error instanceof LsmError && error.code === 'LSM_NO_SPACE';
+      throw isFull ? new NodeError('RESOURCE_EXHAUSTED', error.message, { cause: error }) : readFailure(error);
+    }
   }
 
   /**

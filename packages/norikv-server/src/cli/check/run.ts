@@ -1,15 +1,12 @@
 // Runs a consistency check through one node, and continues through another if that one fails.
 import type { CheckProgress, CheckResponse, GroupCheck } from 'norikv-protocol';
-import { callAdmin, callAnyEndpoint } from '../admin.js';
+import { callAnyEndpoint, followAdminStream, StreamInterrupted } from '../admin.js';
 import { ProgressLine } from '../backup/progress.js';
 import { CommandFailure } from '../failure.js';
 import type { SessionOptions } from '../session.js';
 import { StopSignal } from '../stop-signal.js';
 import { formatBytes } from '../units.js';
 import { type CheckOutcome, failureOf, writeOutcome } from './report.js';
-
-/** A node reports several times a second, unless it is waiting for calls to other nodes to time out. */
-const SILENCE_MS_MAX = 60_000;
 
 export interface CheckOptions {
   /** Empty: all. */
@@ -59,30 +56,19 @@ class RemoteCheck {
 
   async #runOn(endpoint: string): Promise<void> {
     const request = { ...this.#options, groups: [...(this.#remaining ?? this.#options.groups)] };
-    const silence = new AbortController();
-    const watch = (timeoutMs: number) => setTimeout(() => silence.abort(), timeoutMs);
-    let timer = watch(this.#session.timeoutMs);
-    let hasBegun = false;
     try {
-      await callAdmin(this.#session, endpoint, async (admin) => {
-        for await (const { event } of admin.check(request, { signal: silence.signal })) {
-          clearTimeout(timer);
-          timer = watch(Math.max(SILENCE_MS_MAX, this.#session.timeoutMs));
-          hasBegun = true;
+      await followAdminStream(this.#session, endpoint, {
+        command: 'check',
+        work: 'check',
+        open: (admin, signal) => admin.check(request, { signal }),
+        onMessage: ({ event }) => {
           this.#onEvent(event);
-          if (this.#remaining?.size === 0) return;
-        }
-        throw new CommandFailure('UNAVAILABLE', 'The response ended early.');
+          return this.#remaining?.size === 0;
+        },
       });
     } catch (error) {
-      if (!(error instanceof CommandFailure)) throw error;
-      const failure = explain(error, endpoint, silence.signal.aborted);
-      if (!hasBegun) throw failure;
-      this.#interruption = `${endpoint} did not complete the check: ${failure.message}`;
-      // A truncated stream counts as `INVALID_ARGUMENT`, after which no other endpoint would be tried.
-      throw new CommandFailure('UNAVAILABLE', this.#interruption);
-    } finally {
-      clearTimeout(timer);
+      if (error instanceof StreamInterrupted) this.#interruption = error.message;
+      throw error;
     }
   }
 
@@ -99,12 +85,3 @@ const describeProgress = ({ group, bytes, rebuilding }: CheckProgress): string =
   rebuilding === ''
     ? `; group ${group}: ${formatBytes(Number(bytes))}`
     : `; group ${group}: rebuilding the replica on ${rebuilding}`;
-
-const explain = (failure: CommandFailure, endpoint: string, isSilent: boolean): CommandFailure => {
-  if (isSilent) return new CommandFailure('DEADLINE_EXCEEDED', `${endpoint} does not respond.`);
-  if (failure.code !== 'UNIMPLEMENTED') return failure;
-  return new CommandFailure(
-    failure.code,
-    `${endpoint} runs a version without norikv check. Upgrade the cluster first.`,
-  );
-};

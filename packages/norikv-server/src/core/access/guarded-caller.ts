@@ -7,6 +7,7 @@ import { commandProblem } from '../../domain/users/user-validation.js';
 import type { BackupNode, BackupSource } from '../../ports/backup.js';
 import type { ChangeFeed, WatchQuery } from '../../ports/change-feed.js';
 import type { CheckEvent, CheckRequest } from '../../ports/check.js';
+import type { CompactEvent, CompactRequest } from '../../ports/compaction.js';
 import type { ContentionSurvey } from '../../ports/contention.js';
 import type {
   ClusterSnapshot,
@@ -149,6 +150,13 @@ class GuardedNode implements KvNode {
   check(request: CheckRequest, signal: AbortSignal): Promise<AsyncIterable<CheckEvent>> {
     const operation = request.repair ? 'check and repair' : 'check';
     return this.#guard.asAdmin({ operation }, () => this.#node.check(request, signal));
+  }
+
+  compact(request: CompactRequest): Promise<AsyncIterable<CompactEvent>> {
+    // As for a decommission, only the names of members are logged.
+    const target = request.nodeIds.filter((name) => this.cluster().nodes.some(({ nodeId }) => nodeId === name)).join();
+    const fields = { operation: request.cancel ? 'cancel compact' : 'compact', ...(target && { target }) };
+    return this.#guard.asAdmin(fields, () => this.#node.compact(request));
   }
 }
 

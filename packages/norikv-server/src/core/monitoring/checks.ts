@@ -199,7 +199,8 @@ const lowDiskSpace: Check = ({ isDiskFull, measures: { diskBytes, diskFreeBytes 
       message:
         `Disk space is low on this node: ${Math.ceil(100 * (1 - diskFreeBytes / diskBytes))} % used, ` +
         `${size(diskFreeBytes)} free.`,
-      advice: 'Free disk space or add a node. Writes are rejected when the disk is full.',
+      advice:
+        'Free disk space, run norikv compact after deletes, or add a node. Writes are rejected when the disk is full.',
     },
   ];
 };

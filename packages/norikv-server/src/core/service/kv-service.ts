@@ -6,6 +6,7 @@ import { asNodeError, NodeError } from '../../domain/node-error.js';
 import { splitTxn } from '../../domain/txn/parts.js';
 import type { ChangeFeed, WatchQuery } from '../../ports/change-feed.js';
 import type { CheckEvent, CheckRequest } from '../../ports/check.js';
+import type { CompactEvent, CompactRequest } from '../../ports/compaction.js';
 import type { FeatureGate } from '../../ports/feature-gate.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
 import type {
@@ -56,6 +57,7 @@ export interface KvBackend extends ViewBackend {
   readonly watch: (query: WatchQuery) => ChangeFeed;
   readonly decommission: (nodeId: string, isLeaving: boolean) => Promise<Departure>;
   readonly check: (request: CheckRequest, signal: AbortSignal) => AsyncIterable<CheckEvent>;
+  readonly compact: (request: CompactRequest) => AsyncIterable<CompactEvent>;
 }
 
 /**
@@ -253,6 +255,11 @@ export class KvService implements KvNode {
   async check(request: CheckRequest, signal: AbortSignal): Promise<AsyncIterable<CheckEvent>> {
     if (this.#backend === undefined) throw starting();
     return this.#backend.check(request, signal);
+  }
+
+  async compact(request: CompactRequest): Promise<AsyncIterable<CompactEvent>> {
+    if (this.#backend === undefined) throw starting();
+    return this.#backend.compact(request);
   }
 
   async flush(): Promise<void> {

@@ -327,6 +327,22 @@ export class Store {
     return this.#clocks.hasReached(group, timeMs);
   }
 
+  /**
+   * On the leader: commits the group's present time, and starts the sweep that raises its expiry horizon to that.
+   * @returns that time
+   * @throws NodeError
+   */
+  advanceToNow(group: GroupId, deadlineMs: number): Promise<number> {
+    const timeMs = Math.floor(this.#clocks.nowMs(group));
+    return new Promise((resolve, reject) =>
+      this.#writes.advanceTime(group, timeMs, deadlineMs, (error) => {
+        if (error !== undefined) return reject(error);
+        this.#expiries.raiseHorizon(group);
+        resolve(timeMs);
+      }),
+    );
+  }
+
   /** The group's applied time. */
   groupTimeMs(group: GroupId): number {
     return this.#replicas.get(group)?.timeMs ?? 0;

@@ -1,6 +1,7 @@
 // Every call between nodes, one row each. docs/formats/peer-call.md has their bytes, and explains how to add one.
 import {
   Backup,
+  CompactionService,
   ContactService,
   PacingService,
   PlacementService,
@@ -72,6 +73,8 @@ export const PEER_CALLS = {
   transactionViews: { method: 25, isRead: true, service: TransactionViewsService },
   /** Request: the groups that the caller has begun to lead, as the log ends of cut-step.ts. Response: empty. */
   announceLeader: { method: 26 },
+  /** The reservations and the progress of a manual compaction. */
+  compaction: { method: 27, isRead: true, service: CompactionService },
 } as const satisfies Readonly<Record<string, PeerCall>>;
 
 const BY_METHOD: ReadonlyMap<number, PeerCall> = new Map(Object.values(PEER_CALLS).map((call) => [call.method, call]));

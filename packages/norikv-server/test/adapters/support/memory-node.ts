@@ -287,6 +287,10 @@ export class MemoryNode implements KvNode {
     throw new NodeError('UNIMPLEMENTED', 'This node has no replicas to compare.');
   }
 
+  async compact(): Promise<never> {
+    throw new NodeError('UNIMPLEMENTED', 'This node has no tables to compact.');
+  }
+
   async flush(): Promise<void> {
     this.flushes++;
   }

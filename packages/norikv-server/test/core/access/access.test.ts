@@ -192,6 +192,7 @@ describe('auth=require', () => {
     const { callerOf, shop, node } = setUp('require');
     await expect(callerOf(shop).node.flush()).rejects.toMatchObject({ code: 'PERMISSION_DENIED' });
     await expect(callerOf(shop).node.decommission('node-1', true)).rejects.toMatchObject({ code: 'PERMISSION_DENIED' });
+    await expect(callerOf(shop).node.compact({ nodeIds: [] })).rejects.toMatchObject({ code: 'PERMISSION_DENIED' });
     expect([node.flushes, node.leaving.size]).toEqual([0, 0]);
   });
 
@@ -354,6 +355,7 @@ describe('the audit log', () => {
     await caller.node.flush();
     await caller.node.decommission('node-1', true);
     await caller.node.decommission(shop, true);
+    await caller.node.compact({ nodeIds: ['node-1', shop] }).catch(() => {});
     await change(caller, { kind: 'add', name: 'new', ...permissions(['secret-key']), tokens: [token] });
     await change(caller, { kind: 'remove', name: shop }).catch(() => {});
     const by = { audit: true, user: 'ops', tokenId: admin.slice(4, 16), client: TLS.address, message: 'Admin call' };
@@ -363,6 +365,7 @@ describe('the audit log', () => {
       { ...by, operation: 'flush', status: 'OK' },
       { ...by, operation: 'decommission', target: 'node-1', status: 'OK' },
       { ...by, operation: 'decommission', status: 'OK' },
+      { ...by, operation: 'compact', target: 'node-1', status: 'UNIMPLEMENTED' },
       { ...by, operation: 'user add', ...added, status: 'OK' },
       { ...by, operation: 'user remove', expectedRevision: 1, status: 'INTERNAL' },
     ]);

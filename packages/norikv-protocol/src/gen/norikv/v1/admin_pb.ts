@@ -12,7 +12,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file norikv/v1/admin.proto.
  */
 export const file_norikv_v1_admin: GenFile = /*@__PURE__*/
-  fileDesc("ChVub3Jpa3YvdjEvYWRtaW4ucHJvdG8SCW5vcmlrdi52MSImCg1TdGF0dXNSZXF1ZXN0EhUKDWNoZWNrX3Jlc3RhcnQYASABKAgiqQUKDlN0YXR1c1Jlc3BvbnNlEg8KB25vZGVfaWQYASABKAkSDwoHdmVyc2lvbhgCIAEoCRIRCgl1cHRpbWVfbXMYAyABKAQSDQoFcmVhZHkYBCABKAgSEgoKY2x1c3Rlcl9pZBgFIAEoDBITCgtzaGFyZF9jb3VudBgGIAEoDRIVCg1hY3RpdmVfc2hhcmRzGAcgASgNEikKB3N0b3JhZ2UYCCABKAsyGC5ub3Jpa3YudjEuU3RvcmFnZVN0YXR1cxIhCgNsb2cYCSABKAsyFC5ub3Jpa3YudjEuTG9nU3RhdHVzEg8KB2xlYXZpbmcYCiABKAgSJAoIcHJvYmxlbXMYCyADKAsyEi5ub3Jpa3YudjEuUHJvYmxlbRITCgtncm91cF9jb3VudBgMIAEoDRIVCg1hY3RpdmVfZ3JvdXBzGA0gASgNEhsKDmxhc3RfYmFja3VwX21zGA4gASgESACIAQESDAoEem9uZRgPIAEoCRI0Cg1mZWF0dXJlX2xldmVsGBAgASgLMh0ubm9yaWt2LnYxLkZlYXR1cmVMZXZlbFN0YXR1cxITCgZ3b3JrZXIYESABKA1IAYgBARIoCgd3b3JrZXJzGBIgAygLMhcubm9yaWt2LnYxLldvcmtlclN0YXR1cxIuCg12b3Rpbmdfc2hhcmRzGBMgAygLMhcubm9yaWt2LnYxLlZvdGluZ1NoYXJkcxIYChB1bmxpbmtlZF9tZW1iZXJzGBQgAygJEi8KCmVuY3J5cHRpb24YFSABKAsyGy5ub3Jpa3YudjEuRW5jcnlwdGlvblN0YXR1cxIpCgdyZXN0YXJ0GBYgASgLMhgubm9yaWt2LnYxLlJlc3RhcnRTdGF0dXNCEQoPX2xhc3RfYmFja3VwX21zQgkKB193b3JrZXIiNQoNUmVzdGFydFN0YXR1cxIRCglvYnN0YWNsZXMYASADKAkSEQoJdW5jaGVja2VkGAIgAygJIpcBChBFbmNyeXB0aW9uU3RhdHVzEg8KB2VuYWJsZWQYASABKAgSFgoOY3VycmVudF9rZXlfaWQYAiABKAkSKwoEa2V5cxgDIAMoCzIdLm5vcmlrdi52MS5FbmNyeXB0aW9uS2V5VXNhZ2USLQoIb2xkX2tleXMYBCADKAsyGy5ub3Jpa3YudjEuT2xkRW5jcnlwdGlvbktleSIzChJFbmNyeXB0aW9uS2V5VXNhZ2USDgoGa2V5X2lkGAEgASgJEg0KBWJ5dGVzGAIgASgEIlgKEE9sZEVuY3J5cHRpb25LZXkSDgoGa2V5X2lkGAEgASgJEhAKCHJlbGVhc2VkGAIgASgIEhEKCW5lZWRlZF9ieRgDIAMoCRIPCgd1bmtub3duGAQgAygJIi4KDFZvdGluZ1NoYXJkcxIOCgZ3b3JrZXIYASABKA0SDgoGYm91bmRzGAIgAygNIrgBCgxXb3JrZXJTdGF0dXMSDgoGbnVtYmVyGAEgASgNEg0KBXN0YXRlGAIgASgJEg0KBXJlYWR5GAMgASgIEg8KB3N1cnBsdXMYBCABKAgSDgoGZGV0YWlsGAUgASgJEgsKA3BpZBgGIAEoDRIQCghyZXN0YXJ0cxgHIAEoDRIPCgdhZGRyZXNzGAggASgJEhUKDWFjdGl2ZV9ncm91cHMYCSABKA0SEgoKbGVkX2dyb3VwcxgKIAEoDSJzChJGZWF0dXJlTGV2ZWxTdGF0dXMSDwoHY3VycmVudBgBIAEoDRIRCglzdXBwb3J0ZWQYAiABKA0SDwoHaGVsZF9hdBgDIAEoDRIPCgdoZWxkX2J5GAQgAygJEhcKD2NvbmZpZ3VyZWRfaG9sZBgFIAEoDSJcCgdQcm9ibGVtEgwKBGNvZGUYASABKAkSEAoIY3JpdGljYWwYAiABKAgSEAoIc2luY2VfbXMYAyABKAQSDwoHbWVzc2FnZRgEIAEoCRIOCgZhZHZpY2UYBSABKAki8gEKDVN0b3JhZ2VTdGF0dXMSFgoObWVtdGFibGVfYnl0ZXMYASABKAQSEQoJbWVtdGFibGVzGAIgASgNEhMKC3RhYmxlX2J5dGVzGAMgASgEEhQKDGxldmVsX3RhYmxlcxgEIAMoDRITCgtsZXZlbF9ieXRlcxgFIAMoARIZChFibG9ja19jYWNoZV9ieXRlcxgGIAEoBBIWCglrZXlfZmlsZXMYByABKA1IAIgBARIWCg5rZXlfZmlsZV9ieXRlcxgIIAEoBBIdChVrZXlfZmlsZV9tZW1vcnlfYnl0ZXMYCSABKARCDAoKX2tleV9maWxlcyIsCglMb2dTdGF0dXMSEAoIc2VnbWVudHMYASABKA0SDQoFYnl0ZXMYAiABKAQiDgoMRmx1c2hSZXF1ZXN0Ig8KDUZsdXNoUmVzcG9uc2UiNgoTRGVjb21taXNzaW9uUmVxdWVzdBIPCgdub2RlX2lkGAEgASgJEg4KBmNhbmNlbBgCIAEoCCI5ChREZWNvbW1pc3Npb25SZXNwb25zZRIQCghyZXBsaWNhcxgBIAEoDRIPCgdyZW1vdmVkGAIgASgIIkgKDENoZWNrUmVxdWVzdBIOCgZncm91cHMYASADKA0SGAoQYnl0ZXNfcGVyX3NlY29uZBgCIAEoBBIOCgZyZXBhaXIYAyABKAgilQEKDUNoZWNrUmVzcG9uc2USJAoEcGxhbhgBIAEoCzIULm5vcmlrdi52MS5DaGVja1BsYW5IABIsCghwcm9ncmVzcxgCIAEoCzIYLm5vcmlrdi52MS5DaGVja1Byb2dyZXNzSAASJwoGcmVzdWx0GAMgASgLMhUubm9yaWt2LnYxLkdyb3VwQ2hlY2tIAEIHCgVldmVudCIbCglDaGVja1BsYW4SDgoGZ3JvdXBzGAEgAygNIkEKDUNoZWNrUHJvZ3Jlc3MSDQoFZ3JvdXAYASABKA0SDQoFYnl0ZXMYAiABKAQSEgoKcmVidWlsZGluZxgDIAEoCSJ/CgpHcm91cENoZWNrEg0KBWdyb3VwGAEgASgNEigKB3ZlcmRpY3QYAiABKA4yFy5ub3Jpa3YudjEuR3JvdXBWZXJkaWN0Eg0KBWluZGV4GAMgASgEEikKCHJlcGxpY2FzGAQgAygLMhcubm9yaWt2LnYxLlJlcGxpY2FDaGVjayKXAQoMUmVwbGljYUNoZWNrEg8KB25vZGVfaWQYASABKAkSKgoHdmVyZGljdBgCIAEoDjIZLm5vcmlrdi52MS5SZXBsaWNhVmVyZGljdBIMCgRoYXNoGAMgASgJEgwKBGtleXMYBCABKAQSDQoFYnl0ZXMYBSABKAQSDgoGcmVhc29uGAYgASgJEg8KB3JlYnVpbHQYByABKAgqgAEKDEdyb3VwVmVyZGljdBIdChlHUk9VUF9WRVJESUNUX1VOU1BFQ0lGSUVEEAASFwoTR1JPVVBfVkVSRElDVF9FUVVBTBABEhoKFkdST1VQX1ZFUkRJQ1RfRElWRVJHRUQQAhIcChhHUk9VUF9WRVJESUNUX0lOQ09NUExFVEUQAyqoAQoOUmVwbGljYVZlcmRpY3QSHwobUkVQTElDQV9WRVJESUNUX1VOU1BFQ0lGSUVEEAASGgoWUkVQTElDQV9WRVJESUNUX0FHUkVFUxABEhwKGFJFUExJQ0FfVkVSRElDVF9NSU5PUklUWRACEhwKGFJFUExJQ0FfVkVSRElDVF9ESVNQVVRFRBADEh0KGVJFUExJQ0FfVkVSRElDVF9VTkNIRUNLRUQQBDKRAgoFQWRtaW4SPQoGU3RhdHVzEhgubm9yaWt2LnYxLlN0YXR1c1JlcXVlc3QaGS5ub3Jpa3YudjEuU3RhdHVzUmVzcG9uc2USOgoFRmx1c2gSFy5ub3Jpa3YudjEuRmx1c2hSZXF1ZXN0Ghgubm9yaWt2LnYxLkZsdXNoUmVzcG9uc2USTwoMRGVjb21taXNzaW9uEh4ubm9yaWt2LnYxLkRlY29tbWlzc2lvblJlcXVlc3QaHy5ub3Jpa3YudjEuRGVjb21taXNzaW9uUmVzcG9uc2USPAoFQ2hlY2sSFy5ub3Jpa3YudjEuQ2hlY2tSZXF1ZXN0Ghgubm9yaWt2LnYxLkNoZWNrUmVzcG9uc2UwAUJaChNpby5naXRodWIubm9yaWt2LnYxUAFaNWdpdGh1Yi5jb20vbm9yaWt2L25vcmlrdi9jbGllbnRzL2dvL25vcmlrdnBiO25vcmlrdnBiqgIJTm9yaUtWLlYxYgZwcm90bzM");
+  fileDesc("ChVub3Jpa3YvdjEvYWRtaW4ucHJvdG8SCW5vcmlrdi52MSImCg1TdGF0dXNSZXF1ZXN0EhUKDWNoZWNrX3Jlc3RhcnQYASABKAgiqQUKDlN0YXR1c1Jlc3BvbnNlEg8KB25vZGVfaWQYASABKAkSDwoHdmVyc2lvbhgCIAEoCRIRCgl1cHRpbWVfbXMYAyABKAQSDQoFcmVhZHkYBCABKAgSEgoKY2x1c3Rlcl9pZBgFIAEoDBITCgtzaGFyZF9jb3VudBgGIAEoDRIVCg1hY3RpdmVfc2hhcmRzGAcgASgNEikKB3N0b3JhZ2UYCCABKAsyGC5ub3Jpa3YudjEuU3RvcmFnZVN0YXR1cxIhCgNsb2cYCSABKAsyFC5ub3Jpa3YudjEuTG9nU3RhdHVzEg8KB2xlYXZpbmcYCiABKAgSJAoIcHJvYmxlbXMYCyADKAsyEi5ub3Jpa3YudjEuUHJvYmxlbRITCgtncm91cF9jb3VudBgMIAEoDRIVCg1hY3RpdmVfZ3JvdXBzGA0gASgNEhsKDmxhc3RfYmFja3VwX21zGA4gASgESACIAQESDAoEem9uZRgPIAEoCRI0Cg1mZWF0dXJlX2xldmVsGBAgASgLMh0ubm9yaWt2LnYxLkZlYXR1cmVMZXZlbFN0YXR1cxITCgZ3b3JrZXIYESABKA1IAYgBARIoCgd3b3JrZXJzGBIgAygLMhcubm9yaWt2LnYxLldvcmtlclN0YXR1cxIuCg12b3Rpbmdfc2hhcmRzGBMgAygLMhcubm9yaWt2LnYxLlZvdGluZ1NoYXJkcxIYChB1bmxpbmtlZF9tZW1iZXJzGBQgAygJEi8KCmVuY3J5cHRpb24YFSABKAsyGy5ub3Jpa3YudjEuRW5jcnlwdGlvblN0YXR1cxIpCgdyZXN0YXJ0GBYgASgLMhgubm9yaWt2LnYxLlJlc3RhcnRTdGF0dXNCEQoPX2xhc3RfYmFja3VwX21zQgkKB193b3JrZXIiNQoNUmVzdGFydFN0YXR1cxIRCglvYnN0YWNsZXMYASADKAkSEQoJdW5jaGVja2VkGAIgAygJIpcBChBFbmNyeXB0aW9uU3RhdHVzEg8KB2VuYWJsZWQYASABKAgSFgoOY3VycmVudF9rZXlfaWQYAiABKAkSKwoEa2V5cxgDIAMoCzIdLm5vcmlrdi52MS5FbmNyeXB0aW9uS2V5VXNhZ2USLQoIb2xkX2tleXMYBCADKAsyGy5ub3Jpa3YudjEuT2xkRW5jcnlwdGlvbktleSIzChJFbmNyeXB0aW9uS2V5VXNhZ2USDgoGa2V5X2lkGAEgASgJEg0KBWJ5dGVzGAIgASgEIlgKEE9sZEVuY3J5cHRpb25LZXkSDgoGa2V5X2lkGAEgASgJEhAKCHJlbGVhc2VkGAIgASgIEhEKCW5lZWRlZF9ieRgDIAMoCRIPCgd1bmtub3duGAQgAygJIi4KDFZvdGluZ1NoYXJkcxIOCgZ3b3JrZXIYASABKA0SDgoGYm91bmRzGAIgAygNIrgBCgxXb3JrZXJTdGF0dXMSDgoGbnVtYmVyGAEgASgNEg0KBXN0YXRlGAIgASgJEg0KBXJlYWR5GAMgASgIEg8KB3N1cnBsdXMYBCABKAgSDgoGZGV0YWlsGAUgASgJEgsKA3BpZBgGIAEoDRIQCghyZXN0YXJ0cxgHIAEoDRIPCgdhZGRyZXNzGAggASgJEhUKDWFjdGl2ZV9ncm91cHMYCSABKA0SEgoKbGVkX2dyb3VwcxgKIAEoDSJzChJGZWF0dXJlTGV2ZWxTdGF0dXMSDwoHY3VycmVudBgBIAEoDRIRCglzdXBwb3J0ZWQYAiABKA0SDwoHaGVsZF9hdBgDIAEoDRIPCgdoZWxkX2J5GAQgAygJEhcKD2NvbmZpZ3VyZWRfaG9sZBgFIAEoDSJcCgdQcm9ibGVtEgwKBGNvZGUYASABKAkSEAoIY3JpdGljYWwYAiABKAgSEAoIc2luY2VfbXMYAyABKAQSDwoHbWVzc2FnZRgEIAEoCRIOCgZhZHZpY2UYBSABKAki8gEKDVN0b3JhZ2VTdGF0dXMSFgoObWVtdGFibGVfYnl0ZXMYASABKAQSEQoJbWVtdGFibGVzGAIgASgNEhMKC3RhYmxlX2J5dGVzGAMgASgEEhQKDGxldmVsX3RhYmxlcxgEIAMoDRITCgtsZXZlbF9ieXRlcxgFIAMoARIZChFibG9ja19jYWNoZV9ieXRlcxgGIAEoBBIWCglrZXlfZmlsZXMYByABKA1IAIgBARIWCg5rZXlfZmlsZV9ieXRlcxgIIAEoBBIdChVrZXlfZmlsZV9tZW1vcnlfYnl0ZXMYCSABKARCDAoKX2tleV9maWxlcyIsCglMb2dTdGF0dXMSEAoIc2VnbWVudHMYASABKA0SDQoFYnl0ZXMYAiABKAQiDgoMRmx1c2hSZXF1ZXN0Ig8KDUZsdXNoUmVzcG9uc2UiNgoTRGVjb21taXNzaW9uUmVxdWVzdBIPCgdub2RlX2lkGAEgASgJEg4KBmNhbmNlbBgCIAEoCCI5ChREZWNvbW1pc3Npb25SZXNwb25zZRIQCghyZXBsaWNhcxgBIAEoDRIPCgdyZW1vdmVkGAIgASgIIkgKDENoZWNrUmVxdWVzdBIOCgZncm91cHMYASADKA0SGAoQYnl0ZXNfcGVyX3NlY29uZBgCIAEoBBIOCgZyZXBhaXIYAyABKAgilQEKDUNoZWNrUmVzcG9uc2USJAoEcGxhbhgBIAEoCzIULm5vcmlrdi52MS5DaGVja1BsYW5IABIsCghwcm9ncmVzcxgCIAEoCzIYLm5vcmlrdi52MS5DaGVja1Byb2dyZXNzSAASJwoGcmVzdWx0GAMgASgLMhUubm9yaWt2LnYxLkdyb3VwQ2hlY2tIAEIHCgVldmVudCIbCglDaGVja1BsYW4SDgoGZ3JvdXBzGAEgAygNIkEKDUNoZWNrUHJvZ3Jlc3MSDQoFZ3JvdXAYASABKA0SDQoFYnl0ZXMYAiABKAQSEgoKcmVidWlsZGluZxgDIAEoCSJ/CgpHcm91cENoZWNrEg0KBWdyb3VwGAEgASgNEigKB3ZlcmRpY3QYAiABKA4yFy5ub3Jpa3YudjEuR3JvdXBWZXJkaWN0Eg0KBWluZGV4GAMgASgEEikKCHJlcGxpY2FzGAQgAygLMhcubm9yaWt2LnYxLlJlcGxpY2FDaGVjayKXAQoMUmVwbGljYUNoZWNrEg8KB25vZGVfaWQYASABKAkSKgoHdmVyZGljdBgCIAEoDjIZLm5vcmlrdi52MS5SZXBsaWNhVmVyZGljdBIMCgRoYXNoGAMgASgJEgwKBGtleXMYBCABKAQSDQoFYnl0ZXMYBSABKAQSDgoGcmVhc29uGAYgASgJEg8KB3JlYnVpbHQYByABKAgiXAoOQ29tcGFjdFJlcXVlc3QSEAoIbm9kZV9pZHMYASADKAkSGAoQYnl0ZXNfcGVyX3NlY29uZBgCIAEoBBIOCgZydW5faWQYAyABKAkSDgoGY2FuY2VsGAQgASgIIp4BCg9Db21wYWN0UmVzcG9uc2USJgoEcGxhbhgBIAEoCzIWLm5vcmlrdi52MS5Db21wYWN0UGxhbkgAEi4KCHByb2dyZXNzGAIgASgLMhoubm9yaWt2LnYxLkNvbXBhY3RQcm9ncmVzc0gAEioKBnJlc3VsdBgDIAEoCzIYLm5vcmlrdi52MS5Db21wYWN0UmVzdWx0SABCBwoFZXZlbnQiHwoLQ29tcGFjdFBsYW4SEAoIbm9kZV9pZHMYASADKAkiSwoPQ29tcGFjdFByb2dyZXNzEg8KB25vZGVfaWQYASABKAkSEgoKZG9uZV9ieXRlcxgCIAEoBBITCgt0b3RhbF9ieXRlcxgDIAEoBCKVAQoNQ29tcGFjdFJlc3VsdBIPCgdub2RlX2lkGAEgASgJEioKB3ZlcmRpY3QYAiABKA4yGS5ub3Jpa3YudjEuQ29tcGFjdFZlcmRpY3QSFAoMYnl0ZXNfYmVmb3JlGAMgASgEEhMKC2J5dGVzX2FmdGVyGAQgASgEEgwKBGNvZGUYBSABKAkSDgoGcmVhc29uGAYgASgJKoABCgxHcm91cFZlcmRpY3QSHQoZR1JPVVBfVkVSRElDVF9VTlNQRUNJRklFRBAAEhcKE0dST1VQX1ZFUkRJQ1RfRVFVQUwQARIaChZHUk9VUF9WRVJESUNUX0RJVkVSR0VEEAISHAoYR1JPVVBfVkVSRElDVF9JTkNPTVBMRVRFEAMqqAEKDlJlcGxpY2FWZXJkaWN0Eh8KG1JFUExJQ0FfVkVSRElDVF9VTlNQRUNJRklFRBAAEhoKFlJFUExJQ0FfVkVSRElDVF9BR1JFRVMQARIcChhSRVBMSUNBX1ZFUkRJQ1RfTUlOT1JJVFkQAhIcChhSRVBMSUNBX1ZFUkRJQ1RfRElTUFVURUQQAxIdChlSRVBMSUNBX1ZFUkRJQ1RfVU5DSEVDS0VEEAQqhwEKDkNvbXBhY3RWZXJkaWN0Eh8KG0NPTVBBQ1RfVkVSRElDVF9VTlNQRUNJRklFRBAAEhgKFENPTVBBQ1RfVkVSRElDVF9ET05FEAESHgoaQ09NUEFDVF9WRVJESUNUX0lOQ09NUExFVEUQAhIaChZDT01QQUNUX1ZFUkRJQ1RfRkFJTEVEEAMy1QIKBUFkbWluEj0KBlN0YXR1cxIYLm5vcmlrdi52MS5TdGF0dXNSZXF1ZXN0Ghkubm9yaWt2LnYxLlN0YXR1c1Jlc3BvbnNlEjoKBUZsdXNoEhcubm9yaWt2LnYxLkZsdXNoUmVxdWVzdBoYLm5vcmlrdi52MS5GbHVzaFJlc3BvbnNlEk8KDERlY29tbWlzc2lvbhIeLm5vcmlrdi52MS5EZWNvbW1pc3Npb25SZXF1ZXN0Gh8ubm9yaWt2LnYxLkRlY29tbWlzc2lvblJlc3BvbnNlEjwKBUNoZWNrEhcubm9yaWt2LnYxLkNoZWNrUmVxdWVzdBoYLm5vcmlrdi52MS5DaGVja1Jlc3BvbnNlMAESQgoHQ29tcGFjdBIZLm5vcmlrdi52MS5Db21wYWN0UmVxdWVzdBoaLm5vcmlrdi52MS5Db21wYWN0UmVzcG9uc2UwAUJaChNpby5naXRodWIubm9yaWt2LnYxUAFaNWdpdGh1Yi5jb20vbm9yaWt2L25vcmlrdi9jbGllbnRzL2dvL25vcmlrdnBiO25vcmlrdnBiqgIJTm9yaUtWLlYxYgZwcm90bzM");
 
 /**
  * @generated from message norikv.v1.StatusRequest
@@ -876,6 +876,180 @@ export const ReplicaCheckSchema: GenMessage<ReplicaCheck> = /*@__PURE__*/
   messageDesc(file_norikv_v1_admin, 21);
 
 /**
+ * @generated from message norikv.v1.CompactRequest
+ */
+export type CompactRequest = Message<"norikv.v1.CompactRequest"> & {
+  /**
+   * A node stands for all its workers. Empty: all nodes.
+   *
+   * @generated from field: repeated string node_ids = 1;
+   */
+  nodeIds: string[];
+
+  /**
+   * How fast each worker reads its tables: at least 65536, or 0 for no limit.
+   *
+   * @generated from field: uint64 bytes_per_second = 2;
+   */
+  bytesPerSecond: bigint;
+
+  /**
+   * Up to 64 characters, chosen at random. If the call is interrupted, the current worker goes on for 15 s, and a call
+   * with the same ID to any node continues the run. Empty: cancelling the call ends the run.
+   *
+   * @generated from field: string run_id = 3;
+   */
+  runId: string;
+
+  /**
+   * Ends the run with this ID instead. The response is empty.
+   *
+   * @generated from field: bool cancel = 4;
+   */
+  cancel: boolean;
+};
+
+/**
+ * Describes the message norikv.v1.CompactRequest.
+ * Use `create(CompactRequestSchema)` to create a new message.
+ */
+export const CompactRequestSchema: GenMessage<CompactRequest> = /*@__PURE__*/
+  messageDesc(file_norikv_v1_admin, 22);
+
+/**
+ * @generated from message norikv.v1.CompactResponse
+ */
+export type CompactResponse = Message<"norikv.v1.CompactResponse"> & {
+  /**
+   * @generated from oneof norikv.v1.CompactResponse.event
+   */
+  event: {
+    /**
+     * @generated from field: norikv.v1.CompactPlan plan = 1;
+     */
+    value: CompactPlan;
+    case: "plan";
+  } | {
+    /**
+     * @generated from field: norikv.v1.CompactProgress progress = 2;
+     */
+    value: CompactProgress;
+    case: "progress";
+  } | {
+    /**
+     * @generated from field: norikv.v1.CompactResult result = 3;
+     */
+    value: CompactResult;
+    case: "result";
+  } | { case: undefined; value?: undefined };
+};
+
+/**
+ * Describes the message norikv.v1.CompactResponse.
+ * Use `create(CompactResponseSchema)` to create a new message.
+ */
+export const CompactResponseSchema: GenMessage<CompactResponse> = /*@__PURE__*/
+  messageDesc(file_norikv_v1_admin, 23);
+
+/**
+ * @generated from message norikv.v1.CompactPlan
+ */
+export type CompactPlan = Message<"norikv.v1.CompactPlan"> & {
+  /**
+   * The workers that will be compacted, in order, with their IDs in the cluster view.
+   *
+   * @generated from field: repeated string node_ids = 1;
+   */
+  nodeIds: string[];
+};
+
+/**
+ * Describes the message norikv.v1.CompactPlan.
+ * Use `create(CompactPlanSchema)` to create a new message.
+ */
+export const CompactPlanSchema: GenMessage<CompactPlan> = /*@__PURE__*/
+  messageDesc(file_norikv_v1_admin, 24);
+
+/**
+ * @generated from message norikv.v1.CompactProgress
+ */
+export type CompactProgress = Message<"norikv.v1.CompactProgress"> & {
+  /**
+   * @generated from field: string node_id = 1;
+   */
+  nodeId: string;
+
+  /**
+   * The size of the tables that have been rewritten.
+   *
+   * @generated from field: uint64 done_bytes = 2;
+   */
+  doneBytes: bigint;
+
+  /**
+   * An estimate, which can change. 0 while the worker prepares.
+   *
+   * @generated from field: uint64 total_bytes = 3;
+   */
+  totalBytes: bigint;
+};
+
+/**
+ * Describes the message norikv.v1.CompactProgress.
+ * Use `create(CompactProgressSchema)` to create a new message.
+ */
+export const CompactProgressSchema: GenMessage<CompactProgress> = /*@__PURE__*/
+  messageDesc(file_norikv_v1_admin, 25);
+
+/**
+ * @generated from message norikv.v1.CompactResult
+ */
+export type CompactResult = Message<"norikv.v1.CompactResult"> & {
+  /**
+   * @generated from field: string node_id = 1;
+   */
+  nodeId: string;
+
+  /**
+   * @generated from field: norikv.v1.CompactVerdict verdict = 2;
+   */
+  verdict: CompactVerdict;
+
+  /**
+   * The size of the tables and their scan indexes. Both are 0 if the worker did not report them.
+   *
+   * @generated from field: uint64 bytes_before = 3;
+   */
+  bytesBefore: bigint;
+
+  /**
+   * @generated from field: uint64 bytes_after = 4;
+   */
+  bytesAfter: bigint;
+
+  /**
+   * The error code of a failure, such as RESOURCE_EXHAUSTED. Otherwise empty.
+   *
+   * @generated from field: string code = 5;
+   */
+  code: string;
+
+  /**
+   * Why the worker is not done, and what to do. Otherwise empty.
+   *
+   * @generated from field: string reason = 6;
+   */
+  reason: string;
+};
+
+/**
+ * Describes the message norikv.v1.CompactResult.
+ * Use `create(CompactResultSchema)` to create a new message.
+ */
+export const CompactResultSchema: GenMessage<CompactResult> = /*@__PURE__*/
+  messageDesc(file_norikv_v1_admin, 26);
+
+/**
  * @generated from enum norikv.v1.GroupVerdict
  */
 export enum GroupVerdict {
@@ -951,6 +1125,39 @@ export const ReplicaVerdictSchema: GenEnum<ReplicaVerdict> = /*@__PURE__*/
   enumDesc(file_norikv_v1_admin, 1);
 
 /**
+ * @generated from enum norikv.v1.CompactVerdict
+ */
+export enum CompactVerdict {
+  /**
+   * @generated from enum value: COMPACT_VERDICT_UNSPECIFIED = 0;
+   */
+  UNSPECIFIED = 0,
+
+  /**
+   * @generated from enum value: COMPACT_VERDICT_DONE = 1;
+   */
+  DONE = 1,
+
+  /**
+   * The tables were compacted, but may still hold old values, as for an open snapshot.
+   *
+   * @generated from enum value: COMPACT_VERDICT_INCOMPLETE = 2;
+   */
+  INCOMPLETE = 2,
+
+  /**
+   * @generated from enum value: COMPACT_VERDICT_FAILED = 3;
+   */
+  FAILED = 3,
+}
+
+/**
+ * Describes the enum norikv.v1.CompactVerdict.
+ */
+export const CompactVerdictSchema: GenEnum<CompactVerdict> = /*@__PURE__*/
+  enumDesc(file_norikv_v1_admin, 2);
+
+/**
  * @generated from service norikv.v1.Admin
  */
 export const Admin: GenService<{
@@ -993,6 +1200,17 @@ export const Admin: GenService<{
     methodKind: "server_streaming";
     input: typeof CheckRequestSchema;
     output: typeof CheckResponseSchema;
+  },
+  /**
+   * Removes deleted, overwritten and expired values from the tables of nodes, one worker at a time. Streams the plan,
+   * and then for each worker its progress and one result. Fails with ALREADY_EXISTS while another run is in progress.
+   *
+   * @generated from rpc norikv.v1.Admin.Compact
+   */
+  compact: {
+    methodKind: "server_streaming";
+    input: typeof CompactRequestSchema;
+    output: typeof CompactResponseSchema;
   },
 }> = /*@__PURE__*/
   serviceDesc(file_norikv_v1_admin, 0);

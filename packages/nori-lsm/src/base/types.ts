@@ -609,7 +609,7 @@ export interface ScrubOptions {
 /** Options of {@link Lsm.compact}. */
 export interface CompactOptions {
   /**
-   * Awaited before each step. With it, the steps are smaller, and `paceBackground` applies to them. Default: full speed.
+   * Awaited before each step. The steps are then smaller, and follow `paceBackground`. Default: full speed.
    */
   readonly pace?: ((progress: CompactProgress) => Promise<void> | void) | undefined;
   /** Ends the compaction after its current step. The finished steps are kept. */

@@ -52,8 +52,8 @@ export interface StepRunner {
  * without the entries that newer tables hide.
  *
  * Invariants:
- * - Each step runs exclusively. Automatic compactions may replace any table between two steps, and their outputs inherit
- *   its work. Sequence numbers would not tell: a later write can replace the entry that hides an old value.
+ * - Each step runs exclusively. Automatic compactions may replace any table between two steps, and their outputs are
+ *   then pending. Sequence numbers would not tell: a later write can replace the entry that hides an old value.
  * - A step that runs out of room removes its output. It is neither retried nor a background error.
  * - Unless the report says `isHeld`, no table file then has a value that was deleted or overwritten before the call.
  */

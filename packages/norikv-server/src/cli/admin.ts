@@ -72,7 +72,7 @@ interface AdminStream<T> {
 /** A stream has failed after its first message. */
 export class StreamInterrupted extends CommandFailure {}
 
-/** Follows a stream for as long as it takes. Only the silence between two messages is limited. @throws CommandFailure */
+/** Follows a stream for as long as it takes. Only the time between messages is limited. @throws CommandFailure */
 export const followAdminStream = async <T>(
   session: SessionOptions,
   endpoint: string,

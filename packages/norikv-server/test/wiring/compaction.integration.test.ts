@@ -106,7 +106,7 @@ test('erases values from encrypted tables', async () => {
   expect(await decrypted()).toEqual([]);
 });
 
-test('erases expired values from an idle cluster, and is incomplete while their expiry cannot be committed', async () => {
+test('erases expired values from an idle cluster, and is incomplete unless their expiry is committed', async () => {
   await start({}, 5000);
   await pass(15_000);
   expect(await holders()).toEqual(NODES);

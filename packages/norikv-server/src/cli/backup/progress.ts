@@ -19,9 +19,9 @@ export const printable = (text: string): string => text.replace(/\p{Cc}+/gu, ' '
 
 /** A timer prints the latest text, so a command that finishes quickly prints no progress at all. */
 export class ProgressLine {
-  readonly isTerminal: boolean;
   readonly #output: Output;
   readonly #clock: Clock;
+  readonly #isTerminal: boolean;
   #text: string | (() => string) = '';
   #printed = '';
   #timer: TimerHandle | undefined;
@@ -29,7 +29,7 @@ export class ProgressLine {
   constructor(output: Output = process.stderr, clock: Clock = systemClock, env: NodeJS.ProcessEnv = process.env) {
     this.#output = output;
     this.#clock = clock;
-    this.isTerminal = output.isTTY === true && env.TERM !== 'dumb';
+    this.#isTerminal = output.isTTY === true && env.TERM !== 'dumb';
   }
 
   /** A function is called only when the line is printed. */
@@ -40,7 +40,9 @@ export class ProgressLine {
 
   /** A bar and a space for the text of a terminal, and otherwise nothing. @param share from 0 to 1 */
   bar(share: number): string {
-    return this.isTerminal ? `[${'#'.repeat(Math.floor(BAR_WIDTH * Math.min(1, share))).padEnd(BAR_WIDTH, '-')}] ` : '';
+    return this.#isTerminal
+      ? `[${'#'.repeat(Math.floor(BAR_WIDTH * Math.min(1, share))).padEnd(BAR_WIDTH, '-')}] `
+      : '';
   }
 
   /** Prints a line that stays. */
@@ -61,7 +63,7 @@ export class ProgressLine {
   }
 
   #schedule(): void {
-    const intervalMs = this.isTerminal ? TERMINAL_INTERVAL_MS : PLAIN_INTERVAL_MS;
+    const intervalMs = this.#isTerminal ? TERMINAL_INTERVAL_MS : PLAIN_INTERVAL_MS;
     this.#timer = this.#clock.setTimer(intervalMs, () => this.#print(), { unref: true });
   }
 
@@ -71,11 +73,11 @@ export class ProgressLine {
     if (text === this.#printed) return;
     this.#printed = text;
     // A line that wraps could not be erased.
-    this.#output.write(this.isTerminal ? ERASE_LINE + text.slice(0, (this.#output.columns || 80) - 1) : `${text}\n`);
+    this.#output.write(this.#isTerminal ? ERASE_LINE + text.slice(0, (this.#output.columns || 80) - 1) : `${text}\n`);
   }
 
   #erase(): void {
-    if (this.isTerminal && this.#printed !== '') this.#output.write(ERASE_LINE);
+    if (this.#isTerminal && this.#printed !== '') this.#output.write(ERASE_LINE);
     this.#printed = '';
   }
 }

@@ -2,7 +2,7 @@
 import { create } from '@bufbuild/protobuf';
 import { type CompactResult, CompactResultSchema, CompactVerdict } from 'norikv-protocol';
 import { CommandFailure, EXIT } from '../failure.js';
-import { formatTable, type OutputFormat, writeJson, writeOut } from '../output.js';
+import { formatTable, writeJson, writeOut } from '../output.js';
 import { formatBytes } from '../units.js';
 
 /** The result of a member of which the command has learned none. */
@@ -25,7 +25,7 @@ export const describeResult = (result: CompactResult): string => {
   return `${word} ${result.nodeId}: ${details.filter(Boolean).join('. ')}`;
 };
 
-export const writeResults = async (format: OutputFormat, results: readonly CompactResult[]): Promise<void> => {
+export const writeResults = async (format: 'json' | 'table', results: readonly CompactResult[]): Promise<void> => {
   if (format === 'json') {
     const nodes = results.map((result) => ({
       nodeId: result.nodeId,
@@ -36,10 +36,10 @@ export const writeResults = async (format: OutputFormat, results: readonly Compa
       ...(result.reason !== '' && { reason: result.reason }),
     }));
     await writeJson({ ok: results.length > 0 && failureOf(results) === undefined, nodes });
-  } else if (format === 'table') {
+  } else {
     const rows = results.map((result) => [result.nodeId, verdictOf(result), ...sizesOf(result), result.reason]);
     await writeOut(formatTable([['NODE', 'RESULT', 'BEFORE', 'AFTER', 'REASON'], ...rows]));
-  } else await writeOut(results.map((result) => `${describeResult(result)}\n`).join(''));
+  }
 };
 
 /** Undefined if all are done. */

@@ -6,6 +6,7 @@ import { callAdmin, callAnyEndpoint, followAdminStream } from '../admin.js';
 import { describeTransfer, ProgressLine } from '../backup/progress.js';
 import { isCredentialFailure } from '../connection.js';
 import { CommandFailure } from '../failure.js';
+import { writeOut } from '../output.js';
 import type { SessionOptions } from '../session.js';
 import { StopSignal } from '../stop-signal.js';
 import { describeResult, failureOf, notCompacted, writeResults } from './report.js';
@@ -28,7 +29,7 @@ export const runCompact = async (session: SessionOptions, options: CompactOption
   const signal = await Promise.race([compaction.run(), new StopSignal().received]).finally(() => compaction.line.end());
   const stopped = signal && new CommandFailure('CANCELLED', `Stopped by ${signal}. The work so far is kept.`);
   if (stopped !== undefined) await compaction.cancel(stopped);
-  await writeResults(session.output, compaction.results);
+  if (session.output !== 'plain') await writeResults(session.output, compaction.results);
   const failure = stopped ?? failureOf(compaction.results);
   if (failure !== undefined) throw failure;
 };
@@ -44,7 +45,8 @@ class RemoteCompaction {
   /** Undefined until a node has sent its plan. */
   #remaining: string[] | undefined;
   #endpoint: string | undefined;
-  #heardMs = 0;
+  /** When the first of the failures since the last progress occurred. */
+  #lostMs: number | undefined;
   /** When the current member began. */
   #sinceMs = performance.now();
 
@@ -60,7 +62,8 @@ class RemoteCompaction {
         await callAnyEndpoint(this.#session, (endpoint) => this.#runOn(endpoint));
       } catch (error) {
         if (this.#remaining === undefined || !(error instanceof CommandFailure)) throw error;
-        const isLasting = isCredentialFailure(error) || performance.now() - this.#heardMs > RECONNECT_MS;
+        this.#lostMs ??= performance.now();
+        const isLasting = isCredentialFailure(error) || performance.now() - this.#lostMs > RECONNECT_MS;
         if (isLasting) this.#giveUp(error);
         else await sleep(RETRY_MS);
       }
@@ -78,7 +81,7 @@ class RemoteCompaction {
   }
 
   #giveUp(cause: CommandFailure): void {
-    this.results.push(...(this.#remaining?.splice(0) ?? []).map((nodeId) => notCompacted(nodeId, cause)));
+    for (const nodeId of this.#remaining?.splice(0) ?? []) this.#add(notCompacted(nodeId, cause));
   }
 
   async #runOn(endpoint: string): Promise<void> {
@@ -98,16 +101,20 @@ class RemoteCompaction {
   }
 
   #onEvent(event: CompactResponse['event']): void {
-    this.#heardMs = performance.now();
     if (event.case === 'plan') this.#remaining ??= event.value.nodeIds;
+    else this.#lostMs = undefined;
     if (event.case === 'progress') this.line.update(this.#describe(event.value));
     if (event.case !== 'result' || !this.#remaining?.includes(event.value.nodeId)) return;
     this.#remaining.splice(this.#remaining.indexOf(event.value.nodeId), 1);
-    this.results.push(event.value);
+    this.#add(event.value);
+  }
+
+  /** Plain output shows each result at once, because the next may take hours. */
+  #add(result: CompactResult): void {
+    this.results.push(result);
     this.#sinceMs = performance.now();
     this.line.end();
-    // The last result follows at once, with the others.
-    if (this.#remaining.length > 0 && this.line.isTerminal) this.line.note(describeResult(event.value));
+    if (this.#session.output === 'plain') void writeOut(`${describeResult(result)}\n`);
   }
 
   #describe({ nodeId, doneBytes, totalBytes }: CompactProgress): string {

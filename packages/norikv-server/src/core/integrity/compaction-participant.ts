@@ -55,7 +55,8 @@ interface Run {
  *  3. Flush and compact the storage.
  *
  * The verdict `done` means that no table holds a value that was deleted or overwritten before step 1, or that had
- * expired {@link CLOCK_SKEW_MS} earlier. If that is in doubt, the space is still freed, and the verdict is `incomplete`.
+ * expired {@link CLOCK_SKEW_MS} earlier, except in effect records, which follow the log. If that is in doubt, the space
+ * is still freed, and the verdict is `incomplete`.
  */
 export class CompactionParticipant implements CompactionMember, StoreListener {
   readonly #deps: CompactionParticipantDependencies;
@@ -179,7 +180,7 @@ export class CompactionParticipant implements CompactionMember, StoreListener {
     const behind = [...groups.filter((_, at) => !areCurrent[at]), ...arrived].filter((group) => store.isActive(group));
     if (behind.length > 0) {
       return (
-        `Its replicas of ${countGroups(behind.length)} are behind or have no quorum, and may lack the latest deletes. ` +
+        `Its replicas of ${countGroups(behind.length)} are behind or have no quorum, and may lack recent deletes. ` +
         'Compact it again when norikv status shows no problem.'
       );
     }

@@ -30,5 +30,5 @@ test('the exit code is 0 only if all are done, and a failure outranks an incompl
 
 test('only a terminal gets a progress bar', () => {
   const bar = (isTTY) => new ProgressLine({ isTTY, write: () => {} }, undefined, {}).bar(0.25);
-  expect([bar(true), bar(false)]).toEqual(['[####------------] ', '']);
+  expect([bar(true), bar(false)]).toEqual(['[##--------] ', '']);
 });

@@ -5,7 +5,7 @@ import { formatBytes } from '../units.js';
 
 const TERMINAL_INTERVAL_MS = 200;
 const PLAIN_INTERVAL_MS = 5000;
-const BAR_WIDTH = 16;
+const BAR_WIDTH = 10;
 const ERASE_LINE = '\r\x1b[K';
 
 interface Output {

@@ -42,6 +42,12 @@ function countByClass() {
     add(names.get(prototype), 1);
     if (isMap(object)) add('Map entry', sizeOf(Map, object));
     else if (isSet(object)) add('Set entry', sizeOf(Set, object));
+    else if (prototype === AbortSignal.prototype) {
+      // The sets of Node.js itself do not inherit from Object, so the inspector does not list them.
+      for (const key of Object.getOwnPropertySymbols(object)) {
+        if (isSet(object[key])) add('AbortSignal entry', sizeOf(Set, object[key]));
+      }
+    }
   }
   return Object.fromEntries(counts);
 }

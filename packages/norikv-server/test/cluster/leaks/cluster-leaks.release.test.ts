@@ -40,8 +40,10 @@ test('peers that reconnect leave no objects', { timeout: 300_000 }, async () => 
 
 test('a continuous backup leaves no objects in its command or the nodes', { timeout: 300_000 }, async () => {
   const { probe, cluster, nodes } = await start();
-  const db = await cluster.client();
-  const command = launch(['backup', join(cluster.dir, 'backups'), '--follow', '--interval-s', '1'], cluster.commandEnv);
+  const db = await cluster.client({ timeoutMs: TIMEOUT_MS });
+  // With the default rate, the command lowers its priority, and other tests would starve it.
+  const flags = ['--follow', '--interval-s', '1', '--max-mb-per-s', '0'];
+  const command = launch(['backup', join(cluster.dir, 'backups'), ...flags], cluster.commandEnv);
   onTestFinished(() => void command.kill('SIGKILL'));
   const lines = createInterface(command.stdout);
   const backup = () => Promise.all([db.put('k', 'v'), once(lines, 'line')]);

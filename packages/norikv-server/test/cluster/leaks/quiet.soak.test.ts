@@ -36,9 +36,9 @@ class QuietRun {
   readonly #cluster: ServerCluster;
   readonly #probe: ReturnType<typeof probeProcesses>;
   readonly #writer = new QuietWriter(new Rng(seedFromEnv()));
-  readonly #startMs = performance.now();
   readonly #actions = new Set<Promise<unknown>>();
   readonly #failuresInARow = new Map<string, number>();
+  #startMs = performance.now();
   #censuses = 0;
   #visits = 0;
   #isOver = false;
@@ -54,6 +54,13 @@ class QuietRun {
     const db = await cluster.client({ timeoutMs: TIMEOUT_MS });
     const visitors = await Promise.all(cluster.numbers.map((number) => Visitor.connect(cluster, number)));
     const visits = visitors.flatMap((visitor) => Object.entries({ ...visitor.reads, ...visitor.writes }));
+    // The first visit of each kind loads modules, which a short run would mistake for a leak.
+    await Promise.all(
+      visitors.map(async ({ reads, writes }) => {
+        for (const visit of Object.entries({ ...reads, ...writes })) await this.#attempt(...visit);
+      }),
+    );
+    this.#startMs = performance.now();
     const scrape = () => Promise.all(visitors.flatMap(({ reads }) => [reads.probes(), reads.metrics()]));
     const load = Promise.all([
       this.#every(WRITE_INTERVAL_MS, () => this.#writer.write(db)),

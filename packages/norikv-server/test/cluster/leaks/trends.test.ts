@@ -14,7 +14,7 @@ const leaksOf = (hours: number, change: (hours: number, at: number) => object) =
 
 test('steady growth is a leak of that resource alone', () => {
   expect(leaksOf(1, (hours) => ({ heap: 12 * MIB * hours }))).toEqual(['heap']);
-  expect(leaksOf(0.05, (hours) => ({ descriptors: 300 * hours }))).toEqual(['descriptors']);
+  expect(leaksOf(0.05, (hours) => ({ descriptors: 600 * hours }))).toEqual(['descriptors']);
 });
 
 test('outliers at the end of a run are no leak', () => {

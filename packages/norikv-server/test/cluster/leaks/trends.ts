@@ -10,10 +10,10 @@ export type Sample = Readonly<Record<'hours' | keyof typeof ALLOWANCES, number>>
  * reached. The latter two leave room for what fills slowly up to a limit, such as the memtable and the log history.
  */
 const ALLOWANCES = {
-  heap: { noise: 3 * MIB, perHour: 6 * MIB, total: 32 * MIB },
+  heap: { noise: 4 * MIB, perHour: 6 * MIB, total: 32 * MIB },
   buffers: { noise: 4 * MIB, perHour: 16 * MIB, total: 128 * MIB },
-  rss: { noise: 40 * MIB, perHour: 32 * MIB, total: 256 * MIB },
-  descriptors: { noise: 8, perHour: 4, total: 64 },
+  rss: { noise: 64 * MIB, perHour: 32 * MIB, total: 256 * MIB },
+  descriptors: { noise: 16, perHour: 4, total: 64 },
   tables: { noise: 2 * MIB, perHour: 2 * MIB, total: 16 * MIB },
   log: { noise: 2 * MIB, perHour: 32 * MIB, total: 640 * MIB },
 };

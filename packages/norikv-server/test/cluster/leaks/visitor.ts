@@ -121,8 +121,9 @@ export class Visitor {
       'REST scan': () => this.#read(`${rest}/kv/?prefix=${newKey()}`),
       'REST watch': () => this.#peek(`${rest}/watch?prefix=${newKey()}`),
       'unknown route': () => this.#read(`${rest}/${randomUUID()}`, {}, 404),
+      // A node on a busy machine may report that it is not ready.
       probes: () =>
-        Promise.all(['livez', 'readyz', 'health'].map((path) => this.#read(`${rest}/${path}`, {}, 200, false))),
+        Promise.all(['livez', 'readyz', 'health'].map((path) => this.#read(`${rest}/${path}`, {}, [200, 503], false))),
       metrics: () => this.#read(`${rest}/metrics`),
       dashboard: async () => {
         await this.#read(`${rest}/`);
@@ -223,10 +224,10 @@ export class Visitor {
     return response.on('error', () => {}) as http.IncomingMessage;
   }
 
-  async #read(url: string, init = {}, status = 200, keepsAlive = true): Promise<void> {
+  async #read(url: string, init = {}, status: number | number[] = 200, keepsAlive = true): Promise<void> {
     const response = await this.#request(url, init, keepsAlive && this.#agent);
     await once(response.resume(), 'end');
-    expect(response.statusCode, url).toBe(status);
+    expect([status].flat(), url).toContain(response.statusCode);
   }
 
   /** Disconnects after the first bytes of a stream. */

@@ -17,7 +17,7 @@ import { PAYOFF_MIN } from './garbage-picker.js';
 import { hiddenBytesMin } from './hidden-picker.js';
 import { mayHide } from './range-garbage.js';
 
-/** Bounds of the delay between two rounds. Within them, rounds take at most `TIME_SHARE` of the time. */
+/** Bounds of the delay between two rounds. Within them, uneventful rounds take at most `TIME_SHARE` of the time. */
 const DELAY_MS_MIN = 5_000;
 const DELAY_MS_MAX = 60_000;
 const TIME_SHARE = 1 / 200;
@@ -86,6 +86,8 @@ export class GarbageSampler {
   #sliceStartMs = 0;
   /** The time that the last round took, without its pauses. */
   #workMs = 0;
+  /** The last round drew a sample or requested a flush. The next one is then cheaper, or has to follow up. */
+  #wasEventful = false;
 
   constructor(deps: GarbageSamplerDependencies) {
     this.#deps = deps;
@@ -123,7 +125,8 @@ export class GarbageSampler {
   #schedule(): void {
     if (this.#requestFlush === undefined) return;
     const { clock, metrics, options } = this.#deps.background;
-    const delayMs = Math.min(DELAY_MS_MAX, Math.max(DELAY_MS_MIN, this.#workMs / TIME_SHARE));
+    const restMs = this.#wasEventful ? 0 : this.#workMs / TIME_SHARE;
+    const delayMs = Math.min(DELAY_MS_MAX, Math.max(DELAY_MS_MIN, restMs));
     const { writtenBytes } = metrics.counts;
     const start = (): void => {
       const isBusy = metrics.counts.writtenBytes - writtenBytes > (options.memtableBytes * delayMs) / BUSY_MS;
@@ -139,12 +142,11 @@ export class GarbageSampler {
   async #run(): Promise<void> {
     const { clock } = this.#deps.background;
     this.#isRunning = true;
-    this.#isDue = this.#isHeldBySnapshot = false;
+    this.#isDue = this.#isHeldBySnapshot = this.#wasEventful = false;
     this.#workMs = 0;
     this.#sliceStartMs = clock.monotonic();
     await this.#round();
     this.#lastRoundMs = clock.monotonic();
-    this.#workMs += this.#lastRoundMs - this.#sliceStartMs;
     this.#isRunning = false;
     // A busy round passes over some garbage.
     if (this.#mode === BUSY) this.#isDue = true;
@@ -172,7 +174,9 @@ export class GarbageSampler {
     const hidesMuch = freedByFlush >= Math.max(bytesMin, FREED_PER_WRITTEN * memtable.entries.usedBytes);
     const isFlushDue = hidesMuch || (this.#mode === QUIET && (await this.#isMostlyGarbage(memtable)));
     // A second sealed memtable would stall writes. The running flush causes another round.
-    if (isFlushDue && memtable === state.active && state.sealed.length === 0) this.#requestFlush?.();
+    if (!isFlushDue || memtable !== state.active || state.sealed.length > 0) return;
+    this.#wasEventful = true;
+    this.#requestFlush?.();
   }
 
   /** Updates `table.hidden`. Returns the bytes of the table that a flush would let compaction free. */
@@ -199,6 +203,7 @@ export class GarbageSampler {
   async #draw(table: Table, count: number): Promise<Sample> {
     const sample = { entries: await sampleEntries(table, count, (read) => this.#read(read)), newer: new Map() };
     this.#samples.set(table, sample);
+    this.#wasEventful = true;
     return sample;
   }
 
@@ -306,7 +311,8 @@ export class GarbageSampler {
     if (this.#requestFlush === undefined) return new Promise(() => {});
     const spentMs = clock.monotonic() - this.#sliceStartMs;
     if (spentMs < SLICE_MS) return undefined;
-    this.#workMs += spentMs;
+    // A longer slice has waited for the disk or the CPU.
+    this.#workMs += SLICE_MS;
     return new Promise((resolve) => {
       const resume = (): void => {
         this.#sliceStartMs = clock.monotonic();

@@ -1,5 +1,6 @@
 // Picks compactions by the bytes that `GarbageSampler` has found hidden. The table with the newer versions is merged
-// down, one level per compaction, until they meet the bytes that they hide.
+// down, one level per compaction, until they meet the bytes that they hide. If that would rewrite too many live tables,
+// a table that is mostly hidden is rewritten alone.
 //
 // Picking terminates: each compaction drops entries that are known to be hidden, or moves those that hide them down.
 import { LAST_LEVEL } from '../base/limits.js';
@@ -8,6 +9,9 @@ import type { Table } from '../table/table.js';
 import { bytesOf, type Compaction, pickRewrite } from './compaction.js';
 import { type GarbageFound, type GarbageView, PAYOFF_MIN } from './garbage-picker.js';
 import { pickMergeDown } from './l0-picker.js';
+
+/** A rewrite alone leaves the newer table to be merged later, so it has to free more. */
+const PURGE_PAYOFF_MIN = 2 * PAYOFF_MIN;
 
 /** Fewer hidden bytes in the whole database are not worth a flush or a compaction. */
 export const hiddenBytesMin = ({ memtableBytes }: { readonly memtableBytes: number }): number => memtableBytes / 128;
@@ -50,5 +54,29 @@ export const pickHidden = (view: GarbageView, base: number, bytesMin: number): G
       consider(down, sumOf(below, down.upper));
     }
   }
-  return best === undefined ? { isHeldBySnapshot } : { pick: best, isHeldBySnapshot };
+  const pick = best ?? pickMostlyHidden(view);
+  return pick === undefined ? { isHeldBySnapshot } : { pick, isHeldBySnapshot };
+};
+
+const pickMostlyHidden = ({ version, snapshots, isBlocked }: GarbageView): Compaction | undefined => {
+  const byNumber = new Map(version.levels.flat().map((table) => [table.meta.number, table]));
+  for (let level = LAST_LEVEL; level >= 0; level--) {
+    for (const table of version.tablesIn(level)) {
+      if (table.hidden.length === 0 || isBlocked(table)) continue;
+      const newer = new Set<Table>();
+      let freed = 0;
+      for (const { tableNumber, seq, fromSeq, bytes } of table.hidden) {
+        const hiding = byNumber.get(tableNumber);
+        if (hiding === undefined || hiding.isDamaged || isBlocked(hiding)) continue;
+        if (stripeOf(snapshots, seq) !== stripeOf(snapshots, fromSeq)) continue;
+        freed += bytes;
+        if (hiding !== table) newer.add(hiding);
+      }
+      let read = table.meta.fileBytes;
+      for (const each of newer)
+        read += each.approximateOffset(table.largestKey) - each.approximateOffset(table.smallestKey);
+      if (freed >= PURGE_PAYOFF_MIN * read) return { ...pickRewrite('hidden', level, table), newer: [...newer] };
+    }
+  }
+  return undefined;
 };

@@ -94,6 +94,21 @@ test('two deletes among many small writes are found', async () => {
   await expectReclaimed(aged, 70 * USERS);
 });
 
+test('deletes at both ends of a large database rewrite only the tables that they empty', async () => {
+  const aged = await AgedDatabase.open({ tableBytes: 512 * KIB });
+  const photos = ['a', 'z'].flatMap((prefix) => times(16, (i) => keyOf(prefix, i)));
+  await aged.write([...photos.map((key) => put(key, 64 * KIB)), ...times(4000, (i) => put(keyOf('m', i), 4 * KIB))]);
+  await aged.flush();
+  await aged.write([put(photos[0], 64 * KIB)]);
+  await aged.compact();
+  const before = aged.db.stats();
+  await aged.write(photos.map(remove));
+  await aged.expectIdle();
+  expect(before.tableBytes - aged.tableBytes).toBeGreaterThan(1.5 * MIB);
+  expect(aged.db.stats().compactionWrittenBytes - before.compactionWrittenBytes).toBeLessThan(MIB);
+  expect([...aged.db.keysSync()]).toHaveLength(4000);
+});
+
 test('one range delete for each large value frees their space', async () => {
   const aged = await openWithUsers();
   await aged.write(times(USERS, (i) => ({ type: 'deleteRange', prefix: photo(i) })));

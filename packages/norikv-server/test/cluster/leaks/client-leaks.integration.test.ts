@@ -5,7 +5,9 @@ import { expectNoLeak, FEW_GROUPS, keptForWrites } from './expect-no-leak.js';
 import { ownCensus, probeProcesses } from './memory-probe.js';
 import { Visitor } from './visitor.js';
 
-const TIMES = 20;
+const READS = 20;
+/** More, because the background work after writes adds noise. */
+const WRITES = 60;
 
 test('connections and calls of every kind leave no objects in a node or its clients', async () => {
   const probe = probeProcesses();
@@ -13,6 +15,6 @@ test('connections and calls of every kind leave no objects in a node or its clie
   const visitor = await Visitor.connect(cluster, 1);
   onTestFinished(() => visitor.close());
   const processes = { node: () => probe.census(cluster.node(1).pid), clients: ownCensus };
-  await expectNoLeak(processes, visitor.reads, TIMES);
-  await expectNoLeak(processes, visitor.writes, TIMES, keptForWrites(TIMES));
+  await expectNoLeak(processes, visitor.reads, READS);
+  await expectNoLeak(processes, visitor.writes, WRITES, keptForWrites(WRITES));
 });

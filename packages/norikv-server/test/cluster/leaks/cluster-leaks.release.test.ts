@@ -10,7 +10,7 @@ import { expectNoLeak, FEW_GROUPS, keptForWrites } from './expect-no-leak.js';
 import { probeProcesses } from './memory-probe.js';
 import { TIMEOUT_MS, Visitor } from './visitor.js';
 
-const TIMES = 32;
+const TIMES = 60;
 
 const start = async () => {
   const probe = probeProcesses();

@@ -9,13 +9,13 @@ export const IMPAIRMENT_MUTANTS = [
     'leads-without-a-link',
     'impaired',
     'A node keeps its leaderships beside a missing link.',
-    patch(FITNESS, 'disk: 1, link: 2', 'disk: 1, link: 0'),
+    patch(FITNESS, 'PENALTIES[reason]', "(reason === 'link' ? 0 : PENALTIES[reason])"),
   ),
   mutant(
     'leads-on-a-slow-disk',
     'impaired',
     'A node keeps its leaderships on a slow disk.',
-    patch(FITNESS, 'disk: 1, link: 2', 'disk: 0, link: 2'),
+    patch(FITNESS, 'PENALTIES[reason]', "(reason === 'disk' ? 0 : PENALTIES[reason])"),
   ),
   mutant(
     'silent-link-unnoticed',
@@ -27,7 +27,7 @@ export const IMPAIRMENT_MUTANTS = [
     'late-reconnect-impairs',
     'impaired',
     'A peer that has reconnected to a third node first counts as a missing link.',
-    patch(LINKS, 'RECONNECT_MS = 8_000', 'RECONNECT_MS = 0'),
+    patch(LINKS, 'Math.min(RECONNECT_MS,', 'Math.min(0,'),
   ),
   mutant(
     'balancer-ignores-penalties',

@@ -66,8 +66,8 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
     'After a restart a replica replays its whole log onto newer tables.',
     patch(
       'core/store/store',
-      'position(group: GroupId): GroupPosition | undefined {\n    return this.#replicas.get(group);',
-      'position(group: GroupId): GroupPosition | undefined {\n    return this.#replicas.get(-1 - group);',
+      'return this.#replicas.get(group);',
+      'return this.#replicas.get(-1 - group);',
     ),
   ),
   mutant(

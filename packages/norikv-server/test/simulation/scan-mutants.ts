@@ -17,7 +17,7 @@ export const SCAN_MUTANTS: readonly WorldMutant[] = [
     'scan-before-read-index',
     'scans',
     'A follower serves a scan before it has applied the read index.',
-    patch('core/scan/replica-catch-up', 'store.position(group)!.index >= index;', 'index >= 0;'),
+    patch('core/scan/replica-catch-up', 'store.position(group)!.index >= index', 'index >= 0'),
   ),
   mutant(
     'sibling-before-read-index',

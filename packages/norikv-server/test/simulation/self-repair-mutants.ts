@@ -73,8 +73,8 @@ export const SELF_REPAIR_MUTANTS: readonly WorldMutant[] = [
     'An empty node replaces a member that is running.',
     patch(
       'core/cluster/replacement-gate',
-      'async obstacle(nodeId: MemberId): Promise<string | undefined> {',
-      'async obstacle(nodeId: MemberId): Promise<string | undefined> { if (nodeId) return undefined;',
+      'if (nodeId === peers.nodeId ||',
+      'if (nodeId) return undefined; if (nodeId === peers.nodeId ||',
     ),
   ),
   mutant(

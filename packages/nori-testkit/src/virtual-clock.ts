@@ -69,11 +69,19 @@ export class VirtualClock {
     this.#wallOffsetMs += deltaMs;
   }
 
+  /**
+   * Moves both clocks ahead at once, as if the machine had been paused. The timers that this makes due run late, in
+   * their order, when the clock is next advanced.
+   */
+  skip(ms: number): void {
+    this.#elapsedMs += ms;
+  }
+
   /** Advances time by `ms`, running each due callback at its own time. */
   advance(ms: number): void {
     const until = this.#elapsedMs + ms;
     while (this.#runNext(until)) {}
-    this.#elapsedMs = until;
+    this.#elapsedMs = Math.max(this.#elapsedMs, until);
   }
 
   /** As {@link VirtualClock.advance}; promises settle before and after each callback. */
@@ -81,7 +89,7 @@ export class VirtualClock {
     const until = this.#elapsedMs + ms;
     do await this.#settle();
     while (this.#runNext(until));
-    this.#elapsedMs = until;
+    this.#elapsedMs = Math.max(this.#elapsedMs, until);
     await this.#settle();
   }
 

@@ -82,6 +82,21 @@ describe('VirtualClock', () => {
     expect([clock.now(), clock.monotonic()]).toEqual([501, 1]);
   });
 
+  test('skip moves both clocks, also from a callback, and the timers that it passes run late', () => {
+    const clock = new VirtualClock({ startMs: 1000 });
+    const fired = [];
+    clock.setTimer(5, () => clock.skip(500));
+    for (const delayMs of [30, 20, 600]) clock.setTimer(delayMs, () => fired.push([delayMs, clock.monotonic()]));
+    clock.advance(10);
+    expect([clock.now(), clock.monotonic()]).toEqual([1505, 505]);
+    clock.advance(100);
+    expect(fired).toEqual([
+      [20, 505],
+      [30, 505],
+      [600, 600],
+    ]);
+  });
+
   test('the async methods let promises settle between callbacks', async () => {
     const { clock, log, note } = setUp();
     const sleep = (ms: number) => new Promise<void>((resolve) => clock.setTimer(ms, resolve));

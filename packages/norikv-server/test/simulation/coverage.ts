@@ -5,6 +5,14 @@ import type { ProfileName } from './profiles.js';
 /** From this many seeds of a profile on, its rare events must have occurred too. */
 const MANY_SEEDS = 100;
 
+const AGEING = {
+  common: [
+    ...(['months lived', 'replay checked', 'space returned', 'poll skipped tombstones'] as const),
+    ...(['client came and went', 'idle without writes'] as const),
+  ],
+  rare: [],
+} as const;
+
 /** `common` events occur in nearly every seed. */
 const REQUIRED = {
   keyFiles: {
@@ -117,6 +125,8 @@ const REQUIRED = {
     rare: ['snapshot outlived a replica', 'prefix snapshot read', 'prefix snapshot without other groups'],
   },
   viewUpgrade: { common: ['snapshot read'], rare: ['view refused by an older cluster'] },
+  ageing: AGEING,
+  ageingOneNode: AGEING,
 } as const satisfies Partial<Record<ProfileName, Record<'common' | 'rare', readonly string[]>>>;
 
 export type CoveredEvent = (typeof REQUIRED)[keyof typeof REQUIRED]['common' | 'rare'][number];

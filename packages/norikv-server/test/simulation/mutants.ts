@@ -1,4 +1,5 @@
 // Known bugs, put back into the source text of the simulation's bundle. The simulation must find each one.
+import { AGEING_MUTANTS } from './ageing-mutants.js';
 import { CROSS_GROUP_MUTANTS } from './cross-group-mutants.js';
 import { CUT_MUTANTS } from './cut-mutants.js';
 import { EXPIRY_MUTANTS } from './expiry-mutants.js';
@@ -64,11 +65,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
     'log-applied-again',
     'crashes',
     'After a restart a replica replays its whole log onto newer tables.',
-    patch(
-      'core/store/store',
-      'return this.#replicas.get(group);',
-      'return this.#replicas.get(-1 - group);',
-    ),
+    patch('core/store/store', 'return this.#replicas.get(group);', 'return this.#replicas.get(-1 - group);'),
   ),
   mutant(
     'marks-without-outcomes',
@@ -390,4 +387,5 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   ...WORKER_MUTANTS,
   ...CROSS_GROUP_MUTANTS,
   ...CUT_MUTANTS,
+  ...AGEING_MUTANTS,
 ];

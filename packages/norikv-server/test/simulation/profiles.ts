@@ -90,6 +90,8 @@ export interface Profile {
   readonly isCurrent?: boolean;
   /** The conditions and the oracle of leases.ts apply. */
   readonly stressesLeases?: boolean;
+  /** Months pass, with the workloads and faults of ageing.ts. Needs `hasTransactions`. */
+  readonly ages?: boolean;
   /** Runs with scaled-down size limits. */
   readonly scenario?: Scenario;
 }
@@ -190,6 +192,15 @@ const IMPAIRED = {
   callers: { write: ['sdk'], transact: ['forwarded'], history: ['sdk'], follow: ['plain'] },
   spansGroups: true,
   checksLeaders: true,
+} satisfies Profile;
+
+const AGEING = {
+  ...TXNS,
+  groups: 3,
+  faults: [],
+  callers: { write: ['sdk', 'forwarded'], transact: ['forwarded'], expire: ['forwarded'], follow: ['plain'] },
+  historyBytes: [64 * KIB],
+  ages: true,
 } satisfies Profile;
 
 const BASIC = {
@@ -473,6 +484,8 @@ const BASIC = {
     checksLeaders: true,
     ballastBytes: 1024 * 1024,
   },
+  ageing: AGEING,
+  ageingOneNode: { ...AGEING, nodes: [1] },
 } satisfies Record<string, Profile>;
 
 /** A profile of transactions, with keys in several groups and with further sequences of faults. */

@@ -87,7 +87,7 @@ const lagProblem = (sim: Simulation, group: GroupId): string | undefined => {
 };
 
 /** One line for each key that is live at the moment of the call. */
-const contents = async (node: SimulatedNode, group: GroupId): Promise<Set<string>> => {
+export const storedLines = async (node: SimulatedNode, group: GroupId): Promise<Set<string>> => {
   const { store } = node.parts!.opened;
   const timeMs = store.groupTimeMs(group);
   const cursor = store.storage.cursor();
@@ -107,7 +107,7 @@ const contents = async (node: SimulatedNode, group: GroupId): Promise<Set<string
 export const checkReplicasEqual = async (sim: Simulation, group: GroupId): Promise<void> => {
   await sim.eventually(CATCH_UP_MS, () => lagProblem(sim, group));
   const nodes = plannedNodes(sim, group);
-  const held = await Promise.all(nodes.map((node) => contents(node, group)));
+  const held = await Promise.all(nodes.map((node) => storedLines(node, group)));
   for (const line of held.flatMap((lines) => [...lines])) {
     const lacking = nodes.find((_, i) => !held[i]!.has(line));
     if (lacking !== undefined) throw new Error(`Replicas of group ${group} differ: ${lacking.nodeId} lacks ${line}`);

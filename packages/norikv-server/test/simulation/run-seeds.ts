@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import { buildSimulator, type Patch } from '../../../nori-raft/test/mutants/build.js';
+import { AGEING_PATCHES } from './ageing-patches.js';
 import { patch } from './mutant.js';
 import type { Run } from './runs.js';
 import { sizePatches } from './scaled-sizes.js';
@@ -29,6 +30,7 @@ export const SEED_TIMEOUT_MS = 60_000;
 export const simulationPatches = (): Patch[] => [
   ...sizePatches(),
   ...SMALL_SWEEP_PATCHES,
+  ...AGEING_PATCHES,
   TABLE_OPTIONS_PATCH,
   FREQUENT_TRIMS,
   SHORT_VIEW_PAGES,

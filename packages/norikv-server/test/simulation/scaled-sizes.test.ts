@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { patched } from '../../../nori-raft/test/mutants/build.js';
+import { simulationPatches } from './run-seeds.js';
 import { sizePatches } from './scaled-sizes.js';
 
 const RAFT_PACKAGE = new URL('../../../nori-raft/', import.meta.url);
@@ -11,8 +12,8 @@ test('the search finds every size limit of the replication path', () => {
   expect(found, found.join('\n')).toHaveLength(35);
 });
 
-test('every size patch applies', () => {
-  for (const patch of sizePatches()) {
+test("every patch of the simulation's bundle applies", () => {
+  for (const patch of simulationPatches()) {
     const text = readFileSync(new URL(patch.file, RAFT_PACKAGE), 'utf8');
     expect.soft(() => patched(text, [patch])).not.toThrow();
   }

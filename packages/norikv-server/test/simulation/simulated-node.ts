@@ -18,6 +18,7 @@ import { type InspectingHost, type RunningNode, startNodeOn } from '../../src/no
 import type { BackupSource } from '../../src/ports/backup.js';
 import type { Departure, KvNode, KvOperations, ResultSink } from '../../src/ports/kv.js';
 import { type Logger, silentLogger } from '../../src/ports/logger.js';
+import type { ClusterReport, ClusterWatch } from '../../src/ports/monitoring.js';
 import type { NodeUsers } from '../../src/ports/users.js';
 import { createAccess } from '../../src/wiring/listeners.js';
 import type { StartedParts } from '../../src/wiring/services.js';
@@ -124,7 +125,7 @@ const configOf = (
     replicationGroups: groups,
     leaderPlacement,
     ...profile.settings,
-    memtableBytes: profile.hasSmallTables ? 16 * KIB : 64 * KIB,
+    memtableBytes: profile.ages ? 1024 * KIB : profile.hasSmallTables ? 16 * KIB : 64 * KIB,
     blockCacheBytes: profile.hasSmallTables ? 2 * KIB : profile.hasSlowReads || hasColdReads ? 8 * KIB : 256 * KIB,
     // Smaller than a memtable, so that premature log truncation loses data.
     logSegmentBytes: 16 * KIB,
@@ -148,6 +149,7 @@ interface NodeProcess {
   parts?: Readonly<StartedParts>;
   users?: NodeUsers;
   backup?: BackupSource;
+  watch?: ClusterWatch;
   registry?: MetricRegistry;
   transport?: TcpTransport;
 }
@@ -248,6 +250,15 @@ export class SimulatedNode {
 
   get backup(): BackupSource | undefined {
     return this.#current?.backup;
+  }
+
+  /** What a dashboard gets from a node that is up, with all of its history. */
+  get clusterReport(): ClusterReport {
+    return this.#current!.watch!.since(0).report;
+  }
+
+  get metricSeries(): number {
+    return this.#current?.registry?.snapshot().flatMap(({ series }) => series).length ?? 0;
   }
 
   /** Resolves when the current process ends, or at once if there is none. */
@@ -384,6 +395,7 @@ export class SimulatedNode {
         current.forwarder = forwarder;
         current.users = users;
         current.backup = deps.backup;
+        current.watch = deps.watch;
         this.onUsers?.(users);
         return {
           rpcAddress: formatAddress(address),
@@ -437,8 +449,8 @@ export class SimulatedNode {
           clock.setTimer(HEALTH_INTERVAL_MS, check);
         };
         // Health checks cost CPU time, and only these profiles need them.
-        if (profile.hasWrongClocks || profile.takesBackups || profile.hasViews || profile.scenario !== undefined)
-          check();
+        const { hasWrongClocks, takesBackups, hasViews, ages, scenario } = profile;
+        if (hasWrongClocks || takesBackups || hasViews || ages || scenario !== undefined) check();
         return () => {};
       },
     };

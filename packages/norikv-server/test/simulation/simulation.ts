@@ -5,6 +5,8 @@ import type { KeyHasher } from 'norikv-protocol';
 import { Router } from '../../src/core/requests/router.js';
 import { evenRanges, SHARD_COUNT } from '../../src/domain/cluster/groups.js';
 import type { Logger } from '../../src/ports/logger.js';
+import { Ageing } from './ageing.js';
+import { scaleAgeingLimits } from './ageing-patches.js';
 import { recordAppliesIn } from './applied-log.js';
 import { Backups, writeChainLink } from './backups.js';
 import { Caller, type CallerKind, type HistoryOperation } from './caller.js';
@@ -14,7 +16,7 @@ import { FAULTS } from './faults.js';
 import { checkLeaders, prepareLeaders } from './leader-placement.js';
 import { stressLeases } from './leases.js';
 import { ClockSpread } from './node-clock.js';
-import type { Plan, PlannedFault } from './plan.js';
+import { type Plan, type PlannedFault, SHORT_MS } from './plan.js';
 import { fillAndDeletePrefix } from './prefixes.js';
 import { type Job, PROFILES, type Profile } from './profiles.js';
 import { checkContact } from './readiness.js';
@@ -123,6 +125,8 @@ export class Simulation {
   /** Membership changes run one at a time, because losing two disks at once could legitimately lose data. */
   #isChanging = false;
   #isOver = false;
+  /** Set while the callers must wait. Each one that does has added the function that lets it continue. */
+  #parked: (() => void)[] | undefined;
 
   constructor(plan: Plan, hasher: KeyHasher, log: EventLog, logger?: Logger) {
     this.#plan = plan;
@@ -134,6 +138,7 @@ export class Simulation {
     divideSizes(sizeDivisor);
     Object.assign(globalThis, { NORI_KEPT_BYTES: this.profile.keptBytesMax });
     useSmallTables(this.profile);
+    scaleAgeingLimits(this.profile.ages === true);
     this.rng = new Rng(plan.seed);
     this.selfRepair = this.profile.repairsItself ? new SelfRepair(this, this.rng.fork()) : undefined;
     this.#scanIndexes = this.profile.checksScanIndexes ? new ScanIndexOracle(this) : undefined;
@@ -203,12 +208,27 @@ export class Simulation {
   }
 
   /** Polls until `problem` returns none. @throws Error with the problem that remains after `ms` */
-  async eventually(ms: number, problem: () => string | undefined): Promise<void> {
+  async eventually(ms: number, problem: () => string | undefined | Promise<string | undefined>): Promise<void> {
     const untilMs = this.clock.monotonic() + ms;
-    for (let text = problem(); text !== undefined; text = problem()) {
+    for (;;) {
+      const found = problem();
+      const text = found instanceof Promise ? await found : found;
+      if (text === undefined) return;
       if (this.clock.monotonic() > untilMs) throw new Error(text);
       await this.pause(500);
     }
+  }
+
+  /** Resolves when the plan's callers have finished their operations, and wait for `resumeCallers`. */
+  parkCallers(): Promise<void> {
+    const parked: (() => void)[] = [];
+    this.#parked = parked;
+    return this.eventually(HEALING_MS, () => (parked.length < this.callers.length ? 'A caller is stuck' : undefined));
+  }
+
+  resumeCallers(): void {
+    for (const resume of this.#parked ?? []) resume();
+    this.#parked = undefined;
   }
 
   /** Ends the run at once, from outside of its promises. */
@@ -318,6 +338,7 @@ export class Simulation {
     const backups = this.backups?.run();
     if (backups !== undefined) this.background(backups);
     if (scenario !== undefined) faults.push(runScenario(scenario, this, rng));
+    if (this.profile.ages) faults.push(new Ageing(this, rng).live(Math.ceil(forMs / SHORT_MS)));
     await Promise.race([Promise.all([this.pause(forMs), ...faults]), workloads]);
     await this.#heal();
     await Promise.race([this.pause(2000), workloads]);
@@ -364,7 +385,8 @@ export class Simulation {
 
   async #work(job: Job, caller: Caller, rng: Rng): Promise<void> {
     for (let round = 1; !this.#isOver; round++) {
-      if (job === 'none') await this.pause(1000);
+      if (this.#parked !== undefined) await new Promise<void>((resolve) => this.#parked!.push(resolve));
+      else if (job === 'none') await this.pause(1000);
       else if (job === 'write') await this.#call(caller, rng);
       else if (job === 'watch') await this.#watch(caller, rng);
       else if (job === 'chain') await writeChainLink(this, caller, rng, round);
@@ -468,8 +490,8 @@ export class Simulation {
 
 /** Virtual time advances in steps of this length, and promises settle between the steps. */
 const STEP_MS = 1000;
-/** A run that lasts longer is livelocked. */
-const END_MS = 30 * 60_000;
+/** A run that takes more steps is livelocked. An ageing profile may take as many in each round. */
+const STEPS_MAX = 30 * 60;
 
 /** Runs a plan to its end, or to the first violation. */
 export const runSimulation = async (
@@ -496,8 +518,9 @@ export const runSimulation = async (
   sim.run().then(() => {
     isDone = true;
   }, fail);
+  const stepsMax = STEPS_MAX * (sim.profile.ages ? Math.ceil(plan.forMs / SHORT_MS) : 1);
   // An exception in a timer callback would end a node's process.
-  while (!isDone && sim.clock.monotonic() < END_MS) await sim.clock.advanceAsync(STEP_MS).catch(fail);
+  for (let step = 0; !isDone && step < stepsMax; step++) await sim.clock.advanceAsync(STEP_MS).catch(fail);
   if (!isDone) fail(new Error('The run does not end'));
   Math.random = random;
   recordAppliesIn(undefined);

@@ -13,6 +13,9 @@ const SMALL_TABLES: Partial<LsmOptions> = {
   levelRatio: 3,
 };
 
+/** A quarter of a memtable, as with the real sizes. */
+const AGEING_TABLES: Partial<LsmOptions> = { tableBytes: 256 * 1024 };
+
 const FIRST_STATEMENT = 'const fs = fileSystemOf(options);';
 
 export const TABLE_OPTIONS_PATCH: Patch = {
@@ -22,7 +25,7 @@ export const TABLE_OPTIONS_PATCH: Patch = {
 };
 
 /** Applies to the trees that are opened from now on. */
-export const useSmallTables = ({ hasSmallTables, checksScanIndexes }: Profile): void => {
+export const useSmallTables = ({ hasSmallTables, checksScanIndexes, ages }: Profile): void => {
   const options: Partial<LsmOptions> = { ...SMALL_TABLES, keyFiles: checksScanIndexes ? 'always' : 'auto' };
-  Object.assign(globalThis, { NORI_TABLE_OPTIONS: hasSmallTables ? options : undefined });
+  Object.assign(globalThis, { NORI_TABLE_OPTIONS: ages ? AGEING_TABLES : hasSmallTables ? options : undefined });
 };

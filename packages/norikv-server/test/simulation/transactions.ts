@@ -134,6 +134,11 @@ export class Transactions implements AppliedLogObserver {
     return new Watcher(this.#sim, this.#log, { name, watch }, rng, { keys: [], prefixes: [''] }, wantsExpiries);
   }
 
+  /** The group's keys after its newest applied entry, including the expired ones that have had no event. */
+  stateOf(group: GroupId): ReadonlyMap<string, Cell> {
+    return this.#log.model(group).state;
+  }
+
   /** Resolves when a group has applied such a step, with that group and the transaction's home. */
   nextStep(kind: TxnStep['kind']): Promise<readonly GroupId[]> {
     return new Promise((resolve) => this.#stepWaiters.set(resolve, kind));

@@ -40,11 +40,12 @@ const PER_CORE: readonly string[] = [
   ...['norikv-server/test/wiring/', '/cli/usage.', '/cli/prepare.', '/cli/transfer.', '/kubernetes-schemas.'],
   ...['test/site.', 'test/publish.', 'test/install.', 'test/first-', 'test/examples.', 'test/keyv-page.'],
   ...['test/surroundings.', 'test/traced.', 'test/commands.', 'test/browser.', 'test/decrypt-example.'],
-  ...['/long-series.', 'test/check-languages.', 'test/bench-ycsb.', 'nori-raft/test/model/'],
+  ...['/long-series.', '/long-replay.', 'test/check-languages.', 'test/bench-ycsb.', 'nori-raft/test/model/'],
 ];
 
 /** The files that start first in their lane, the longest first. `.reports/SUITE/times.txt` has the times of a run. */
 const LONGEST: readonly string[] = [
+  '/long-series.release.',
   ...['encrypted-storage/crashes.', '/directed.mutants.', 'test/site.', 'test/publish.', 'test/install.'],
   ...['/encryption.mutants.', '/kubernetes-schemas.', 'test/examples.', 'test/surroundings.', 'test/keyv-page.'],
   ...['test/first-start.', 'test/getting-started.', '/cluster/golden.', '/cluster/sigkill.', '/readiness.'],

@@ -1,0 +1,58 @@
+// scripts/test.mjs, in a repository of its own whose steps are shell scripts that leave reports.
+import { spawnSync } from 'node:child_process';
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { root } from '../workspace.js';
+
+/** Logs its arguments. A step fails while a file has its name with `.broken`, and reports its file `bad` for that. */
+const STEP = `echo "$*" >> ran
+status=passed; [ ! -e "$1.broken" ] || status=failed
+file() { echo "{\\"name\\":\\"$PWD/$1\\",\\"status\\":\\"$2\\",\\"assertionResults\\":[{\\"status\\":\\"$2\\"}]}"; }
+[ "$1" = build ] || echo "{\\"testResults\\":[$(file good passed),$(file bad $status)]}" > "$NORI_REPORTS/vitest.json"
+[ $status = passed ]`;
+
+const step = (name, more) => ({ name, kind: 'tests', command: ['sh', 'step.sh', name], ...more });
+const STEPS = [
+  step('build', { kind: 'build' }),
+  step('a'),
+  step('b', { isBackground: true }),
+  step('c', { after: 'b' }),
+];
+
+const createRepository = () => {
+  const dir = mkdtempSync(join(tmpdir(), 'norikv-test-script-'));
+  onTestFinished(() => rmSync(dir, { recursive: true }));
+  for (const name of ['test', 'test-summary', 'subsystems']) {
+    cpSync(join(root, `scripts/${name}.mjs`), join(dir, `scripts/${name}.mjs`));
+  }
+  mkdirSync(join(dir, 'packages'));
+  writeFileSync(join(dir, 'step.sh'), STEP);
+  const suites = JSON.stringify({ all: { steps: STEPS } });
+  writeFileSync(join(dir, 'scripts/test-suites.mjs'), `export const SUITES = ${suites}, selectionOf = undefined;`);
+  return (broken, ...args) => {
+    writeFileSync(join(dir, 'ran'), '');
+    for (const { name } of STEPS) rmSync(join(dir, `${name}.broken`), { force: true });
+    for (const name of broken) writeFileSync(join(dir, `${name}.broken`), '');
+    const { status, stdout } = spawnSync(process.execPath, ['scripts/test.mjs', 'all', ...args], { cwd: dir });
+    const ran = readFileSync(join(dir, 'ran'), 'utf8').match(/.+/g) ?? [];
+    return { status, ran, last: stdout.toString().trimEnd().split('\n').at(-1) };
+  };
+};
+
+test('every step runs despite failures, and --failed repeats the failed files until they pass', () => {
+  const run = createRepository();
+  expect(run(['a', 'b'])).toEqual({ status: 1, ran: ['build', 'a', 'b', 'c'], last: '4 passed, 2 failed' });
+  expect(run(['b'], '--failed')).toMatchObject({ status: 1, ran: ['build', 'a bad', 'b bad'] });
+  expect(run([], '--failed')).toMatchObject({ status: 0, ran: ['build', 'b bad'] });
+  expect(run([], '--failed')).toEqual({ status: 0, ran: [], last: '0 passed, 0 failed' });
+});
+
+test('a failed build ends the run, and --failed runs the steps that it did not reach', () => {
+  const run = createRepository();
+  expect(run([], '--failed')).toEqual({ status: 1, ran: [], last: '0 passed, 1 failed' });
+  expect(run([]).status).toBe(0);
+  expect(run(['build'])).toEqual({ status: 1, ran: ['build'], last: '0 passed, 1 failed' });
+  expect(run([], '--failed')).toEqual({ status: 0, ran: ['build', 'a', 'b', 'c'], last: '6 passed, 0 failed' });
+});

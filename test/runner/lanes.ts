@@ -29,6 +29,8 @@ const ALONE: readonly string[] = [
   ...['/nemesis.', '/cluster/bugs.', '/cluster/counters.', '/cluster/upgrade.', '/nine-nodes.'],
   // The SDKs' timers must fire in time.
   ...['.sdks.test.', 'test/clients/workers.', '-coordination.release.', '/lock-order.'],
+  // Each build of the Java driver deletes the classes that a running one still loads.
+  ...['test/clients/pages.', 'test/clients/ranges.'],
 ];
 
 /** Simulations that use every core. Their timeouts allow for long stretches without any processor time. */

@@ -15,6 +15,8 @@ import { HEADER_BYTES, type SegmentHeader } from './segment-format.js';
 import { corruptRecord, WalError } from './wal-error.js';
 
 const CHUNK_BYTES = 1024 * 1024;
+/** A chunk can hold tens of thousands of small records, which would all survive minor garbage collections. */
+const DELIVERED_RECORDS_MAX = 1024;
 const PAGE_BYTES = 4096;
 const zeroPage = new Uint8Array(PAGE_BYTES);
 /** Maximum number of attempts to read a segment that a concurrent writer keeps trimming. */
@@ -171,6 +173,7 @@ export class SegmentVerifier {
         this.#count(batchRecords, batchBytes, scanner.nextOffset);
         batchRecords = 0;
         batchBytes = 0;
+        if (this.#complete >= DELIVERED_RECORDS_MAX) await this.#deliver();
       } else if (step === 'more') {
         await this.#deliver();
         await scanner.fill();

@@ -56,7 +56,7 @@ export interface WalStorageOptions {
   readonly historyBytes?: number;
   /** Whether to lock the directory with a `LOCK` file. Default true; pass false if the caller holds its own lock. */
   readonly lock?: boolean;
-  /** Called about once per MiB while the log is opened. If it throws, the open fails and has changed nothing. */
+  /** Called at least once per MiB while the log is opened. If it throws, the open fails and has changed nothing. */
   readonly onProgress?: ((readBytes: number) => void) | undefined;
 }
 

@@ -53,12 +53,12 @@ export function decodeRecord(bytes: Uint8Array, position: number): LogRecord {
 const NO_ENTRIES: readonly EntryHead[] = [];
 const NO_HARD_STATE: HardState = { term: 0, vote: 0, commit: 0 };
 const NO_ENTRY: EntryId = { term: 0, index: 0 };
+const cursor = new VarintCursor();
 const decoder = new TextDecoder('utf-8', { fatal: true });
 
 class RecordReader {
   readonly #bytes: Uint8Array;
   readonly #position: number;
-  readonly #cursor = new VarintCursor();
   /** Of the entries whose heads have been read. */
   #dataBytes = 0;
   #at = 1;
@@ -70,8 +70,9 @@ class RecordReader {
 
   write(): LogRecord {
     const count = this.#varint();
-    const groups: GroupChange[] = [];
-    for (let i = 0; i < count; i++) groups.push(this.#change());
+    // Most records of a quiet node have one group, and a growing array allocates 16 extra slots.
+    const groups = count === 0 ? [] : [this.#change()];
+    for (let i = 1; i < count; i++) groups.push(this.#change());
     return { kind: 'write', groups, dataOffset: this.#dataOffset() };
   }
 
@@ -180,10 +181,10 @@ class RecordReader {
   }
 
   #varint(): number {
-    const next = readVarint(this.#bytes, this.#at, this.#cursor);
-    if (next < 0) throw this.#damaged(`a number is ${this.#cursor.problem}`);
+    const next = readVarint(this.#bytes, this.#at, cursor);
+    if (next < 0) throw this.#damaged(`a number is ${cursor.problem}`);
     this.#at = next;
-    return this.#cursor.value;
+    return cursor.value;
   }
 
   #damaged(what: string): RaftError {

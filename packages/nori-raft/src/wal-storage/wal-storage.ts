@@ -139,7 +139,7 @@ export class WalStorage implements RaftStorage {
         lock,
         onRecords: (records) => {
           recovery.read(records);
-          for (const { position, next } of records) readBytes += next - position;
+          readBytes += records.at(-1)!.next - records[0]!.position;
           options.onProgress?.(readBytes);
         },
       });

@@ -6,7 +6,7 @@ import type { WorkerExit, WorkerProcess } from './worker-process.js';
 const RESTART_DELAY_MS = { first: 250, max: 30_000 };
 /** After a run of this length, the delay starts over. */
 const STABLE_MS = 60_000;
-/** A worker that is silent for this long is hung. It keeps reporting during a replay, but a start may block for longer. */
+/** A worker that is silent for this long is hung. It reports during a replay, but a start may block for longer. */
 const HUNG_MS = { started: 60_000, starting: 300_000 };
 
 /** One worker of a node, across the runs of its process. */

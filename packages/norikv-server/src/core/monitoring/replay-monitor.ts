@@ -66,7 +66,8 @@ export class ReplayMonitor {
     if (remaining === 0) return undefined;
     const [total, obstacle] = [this.#totalEntries, this.#replay!.obstacle()];
     const done = total - remaining;
-    const text = `The node is replaying its Raft log: ${done} of ${total} entries (${Math.floor((100 * done) / total)}%)`;
+    const percent = Math.floor((100 * done) / total);
+    const text = `The node is replaying its Raft log: ${done} of ${total} entries (${percent}%)`;
     return obstacle === undefined ? text : `${text}. ${asClause(obstacle)}`;
   }
 

@@ -8,8 +8,10 @@ import type { DurabilityTracker } from './durability-tracker.js';
  * also keep this much from being truncated. Log that is retained for other nodes or backups does not count.
  */
 export const LOG_BYTES_MAX = 1024 * 1024 * 1024;
-/** Replaying so many single writes takes about half a second. Batched writes usually fill a memtable sooner. */
+/** Replaying so many single writes takes almost a second. Batched writes usually fill a memtable sooner. */
 export const UNFLUSHED_ENTRIES_MAX = 100_000;
+/** Flushes this far apart cost little throughput, so a share of those entries is enough for one. */
+const RARE_FLUSHES = { afterMs: 20_000, share: 0.4 };
 /** Limits the replay of a quiet node, whose deletes and conditional writes may each have to read from a cold disk. */
 export const UNFLUSHED_AGE_MS_MAX = 3_600_000;
 const INTERVAL_MS = 1_000;
@@ -57,7 +59,7 @@ export class FlushTrigger {
 
   readonly #run = (): void => {
     const { storage } = this.#deps;
-    // A running flush will shorten the log, and a second one behind it would stall writes. The storage reports failures.
+    // A running flush will shorten the log, and a second one behind it would stall writes.
     if (this.#isDue() && storage.stats().memtables === 1) storage.flush().then(this.#schedule, this.#schedule);
     else this.#schedule();
   };
@@ -68,8 +70,10 @@ export class FlushTrigger {
     const nowMs = clock.monotonic();
     if (unflushedEntries === 0 || durableSeal !== this.#seal) this.#flushedMs = nowMs;
     this.#seal = durableSeal;
-    if (unflushedEntries >= UNFLUSHED_ENTRIES_MAX) return true;
-    if (nowMs - this.#flushedMs >= UNFLUSHED_AGE_MS_MAX) return true;
+    const ageMs = nowMs - this.#flushedMs;
+    const share = ageMs < RARE_FLUSHES.afterMs ? 1 : RARE_FLUSHES.share;
+    if (unflushedEntries >= UNFLUSHED_ENTRIES_MAX * share) return true;
+    if (ageMs >= UNFLUSHED_AGE_MS_MAX) return true;
     return log.stats().neededBytes > LOG_BYTES_MAX;
   }
 }

@@ -1,6 +1,7 @@
 // How much a store leaves to replay, and a replay that takes long.
 import { noopMeter } from 'nori-observe';
 import { afterEach, expect, test, vi } from 'vitest';
+import { LsmStorage } from '../../../src/adapters/storage/lsm-storage.js';
 import { ReplayMonitor } from '../../../src/core/monitoring/replay-monitor.js';
 import { Applier } from '../../../src/core/store/applier.js';
 import { UNFLUSHED_AGE_MS_MAX, UNFLUSHED_ENTRIES_MAX } from '../../../src/core/store/flush-trigger.js';
@@ -69,6 +70,17 @@ test.each([
   expect(await entriesToReplay(fs)).toBe(0);
 });
 
+test('fewer entries are flushed only if the last flush is not recent', async () => {
+  const [fs, clock] = [await crashedAfter(UNFLUSHED_ENTRIES_MAX / 2), new HeldClock()];
+  const { store } = await openFixture({ ...SIZES, fs, clock });
+  const flush = vi.spyOn(store.storage, 'flush');
+  await clock.advanceAsync(15_000);
+  expect(flush).not.toHaveBeenCalled();
+  await clock.advanceAsync(6_000);
+  expect(flush).toHaveBeenCalledTimes(1);
+  await store.close({ flush: false });
+});
+
 test('a quiet store flushes after an hour, and an idle one does not flush again', async () => {
   const clock = new HeldClock();
   const { node, store, fs } = await openFixture({ ...SIZES, clock });
@@ -122,8 +134,9 @@ test('a replay that a crash interrupts keeps its progress', async () => {
   const { held } = holdAfter(UNFLUSHED_ENTRIES_MAX);
   const opening = openFixture({ ...SIZES, fs, clock, signal: abort.signal }).catch(() => {});
   await held;
+  const flush = vi.spyOn(LsmStorage.prototype, 'flush');
   await clock.advanceAsync(1_000);
-  for (let turn = 0; turn < 200; turn++) await new Promise(setImmediate);
+  await flush.mock.results[0]!.value;
   const crashed = fs.kill();
   abort.abort();
   await opening;

@@ -86,6 +86,8 @@ export class DbCursor implements Cursor {
   #expiresAtMs = 0;
   /** Consecutive entries covered by a range tombstone. */
   #hidden = 0;
+  /** Entries have been counted since the last one that was returned. */
+  #hasSkipped = false;
   #version = 0;
   #keyCopy: Uint8Array | undefined;
   /** Entries that this move may still examine. Negative: unlimited. */
@@ -333,7 +335,6 @@ export class DbCursor implements Cursor {
         return;
       }
       if (top.seq > this.#seq) continue;
-      this.#count(top);
       this.#saveKey(top);
       skipping = true;
       if (this.#isLive(top)) {
@@ -341,9 +342,11 @@ export class DbCursor implements Cursor {
         this.#expiresAtMs = top.expiresAtMs;
         this.#version = top.seq;
         this.#valid = true;
-        this.#context.skips.arrive(this.#expiresAtMs);
+        // A step to an adjacent key without an expiry is the hot path.
+        if (this.#hasSkipped || this.#expiresAtMs !== 0) this.#arrive(top);
         return;
       }
+      this.#count(top);
     }
     if (merge.isDeferred) this.#suspend(skipping, false);
   }
@@ -388,8 +391,15 @@ export class DbCursor implements Cursor {
     if (this.#valid) this.#context.skips.arrive(this.#expiresAtMs);
   }
 
+  #arrive(top: InternalIterator): void {
+    this.#count(top);
+    this.#context.skips.arrive(this.#expiresAtMs);
+    this.#hasSkipped = false;
+  }
+
   #count(top: InternalIterator): void {
     const { skips } = this.#context;
+    this.#hasSkipped = true;
     if (!skips.examine()) return;
     skips.listener.skipped(top.keyBytes.slice(top.keyStart, top.keyStart + top.keyLength), top.seq, top.expiresAtMs);
   }

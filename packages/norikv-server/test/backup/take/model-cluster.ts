@@ -54,10 +54,12 @@ export class ModelCluster implements BackupSource {
   /** Runs before each call, and may throw. */
   beforeCall: (method: string, node: ModelNode | undefined) => void = () => {};
   readonly #clock: Clock;
+  readonly #groupOfShard: Uint16Array;
   #writes = 0;
 
   constructor(clock: Clock, groupCount: number) {
     this.#clock = clock;
+    this.#groupOfShard = evenRanges(SHARD_COUNT, groupCount);
     for (let at = 0; at < groupCount; at++) this.logs.set(groupIdAt(at), []);
     this.write();
   }
@@ -98,7 +100,7 @@ export class ModelCluster implements BackupSource {
       nodeId: 'n1',
       clusterId: this.clusterId,
       featureLevel: 1,
-      groupOfShard: evenRanges(SHARD_COUNT, this.logs.size),
+      groupOfShard: this.#groupOfShard,
       groupCount: this.logs.size,
       members: this.nodes.map(({ id }) => id),
     }));

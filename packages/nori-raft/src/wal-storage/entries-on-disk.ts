@@ -26,7 +26,7 @@ const CHUNK = 32 * ROW;
 const GAP_BYTES_MAX = 4096;
 const RUN_BYTES_MAX = 256 * 1024;
 const NO_CHUNKS: Float64Array[] = [];
-const NO_ROWS = new Float64Array(0);
+const NO_ROWS: Float64Array = new Float64Array(0);
 
 /**
  * A contiguous range of one group's entries whose data is only on disk. They are rows in typed arrays outside V8's

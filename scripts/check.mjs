@@ -77,15 +77,19 @@ async function generatedCode() {
   return compared.code === 0 ? compared : { ...compared, output: compared.output + hint };
 }
 
+/** TypeScript 7 checks several times faster. Version 6 emits the declarations, because tsup needs its API. */
+const checkTypes = (project) =>
+  run(process.execPath, ['tools/node_modules/typescript-7/bin/tsc', '-p', project, '--pretty', 'false']);
+
 /** A step is a function, or the reason why it cannot run here. The longest come first. */
 const sourceSteps = [
-  ['types', () => run('tsc', ['-p', '.', '--pretty', 'false'])],
+  ['types', () => checkTypes('.')],
   ['format and lint', () => run('biome', ['check', '--error-on-warnings', '--max-diagnostics=100', '.'])],
   ['unused code and dependencies', () => run('knip', ['--no-progress', '--no-config-hints'])],
   ['documents and repository rules', () => run('env', ['NORI_TIERS=static', 'vitest', 'run'])],
   // Even finding their tools takes seconds.
   ...(process.argv[2] === '--no-languages' ? [] : languageSteps({ root, run })),
-  ['types of the dashboard', () => run('tsc', ['-p', 'packages/norikv-server/dashboard', '--pretty', 'false'])],
+  ['types of the dashboard', () => checkTypes('packages/norikv-server/dashboard')],
   ['generated code', generatedCode],
   ['protocol lint', () => run('buf', ['lint'], protocol)],
   protocolStep({ root, run }),

@@ -15,8 +15,7 @@ import { KEY_ROUTE } from './routes.js';
 
 /** One operation of a batch. */
 export type BatchOperation =
-  | { readonly kind: 'get'; readonly key: Uint8Array; readonly freshness: ReadFreshness }
-  | SingleWrite;
+  { readonly kind: 'get'; readonly key: Uint8Array; readonly freshness: ReadFreshness } | SingleWrite;
 
 const KINDS = ['get', 'put', 'delete'] as const;
 const PARAMETERS = { get: KEY_ROUTE.GET, put: KEY_ROUTE.PUT, delete: KEY_ROUTE.DELETE } as const;

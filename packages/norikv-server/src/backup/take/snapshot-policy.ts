@@ -11,14 +11,7 @@ import { PIECE_COST_BYTES } from '../repository/merge-plan.js';
  * - `log-size`, `log-pieces`: the archived log would make a restore slow.
  */
 export type SnapshotReason =
-  | 'first'
-  | 'requested'
-  | 'recovery'
-  | 'key'
-  | 'diverged'
-  | 'compacted'
-  | 'log-size'
-  | 'log-pieces';
+  'first' | 'requested' | 'recovery' | 'key' | 'diverged' | 'compacted' | 'log-size' | 'log-pieces';
 
 /** This much log, over all groups, replays within seconds and never justifies a snapshot. */
 const LOG_BYTES_MIN = 256 * 1024 * 1024;

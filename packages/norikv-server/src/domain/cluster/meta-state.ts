@@ -60,8 +60,7 @@ export interface RestoredCluster {
 
 /** The result of a command. */
 export type MetaResult =
-  | { readonly ok: true }
-  | { readonly ok: false; readonly code: MetaRefusal; readonly why: string };
+  { readonly ok: true } | { readonly ok: false; readonly code: MetaRefusal; readonly why: string };
 
 /** Why a command was refused. */
 export type MetaRefusal =

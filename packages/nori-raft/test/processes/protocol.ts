@@ -92,8 +92,7 @@ export interface Failure {
 
 export type Request = Command & { readonly id: number };
 export type Response =
-  | { readonly id: number; readonly value: unknown }
-  | { readonly id: number; readonly failure: Failure };
+  { readonly id: number; readonly value: unknown } | { readonly id: number; readonly failure: Failure };
 export interface ReadyMessage {
   readonly ready: string;
 }

@@ -26,12 +26,7 @@ export interface Append {
 
 /** Crash points: places where the simulation can kill the process. */
 export type PersistPoint =
-  | 'before-write'
-  | 'after-write'
-  | 'after-sync'
-  | 'amid-send'
-  | 'before-rename'
-  | 'after-rename';
+  'before-write' | 'after-write' | 'after-sync' | 'amid-send' | 'before-rename' | 'after-rename';
 
 /** The callbacks of the log. */
 export interface LogOwner {

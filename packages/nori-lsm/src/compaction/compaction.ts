@@ -76,6 +76,25 @@ export const pickRewrite = (reason: CompactionReason, level: number, table: Tabl
   lower: [],
 });
 
+/**
+ * Returns `pick`, or first a split of an upper table that overlaps more than `stepBytes` of the output level. A few
+ * deletes can span all tables, and their merge would need room for a copy of all.
+ */
+export const splitIfWide = (pick: Compaction, reason: CompactionReason, stepBytes: number): Compaction => {
+  const boundaries: Uint8Array[] = [];
+  let bytes = 0;
+  for (const [at, { meta }] of pick.lower.entries()) {
+    bytes += meta.fileBytes;
+    if (at === 0 || bytes <= stepBytes) continue;
+    boundaries.push(pick.lower[at - 1]!.largestKey);
+    bytes = meta.fileBytes;
+  }
+  const wide = pick.upper.findLast(({ smallestKey, largestKey }) =>
+    boundaries.some((key) => compareKeys(smallestKey, key) <= 0 && compareKeys(key, largestKey) < 0),
+  );
+  return wide === undefined ? pick : { ...pickRewrite(reason, pick.level, wide), boundaries };
+};
+
 /** Deletes tables without reading them. */
 export const pickDrop = (reason: CompactionReason, level: number, upper: readonly Table[]): Compaction => ({
   reason,

@@ -12,7 +12,16 @@ import type { VersionEdit } from '../manifest/version-edit.js';
 import type { VersionSet } from '../manifest/version-set.js';
 import type { Table } from '../table/table.js';
 import { SPLIT_SHARE_MIN } from '../task/flush-boundaries.js';
-import { type Compaction, keyRange, mustKeepOrder, pickDrop, pickRewrite, tablesBelow } from './compaction.js';
+import {
+  bytesOf,
+  type Compaction,
+  keyRange,
+  mustKeepOrder,
+  pickDrop,
+  pickRewrite,
+  splitIfWide,
+  tablesBelow,
+} from './compaction.js';
 import {
   backoffAfter,
   type GarbageFound,
@@ -34,6 +43,8 @@ const WAKE_UP_MS_MIN = 1_000;
 const WAKE_UP_MS_MAX = 3_600_000;
 /** Delay before the next check while the expiry horizon lags behind the clock. */
 const LAG_MS = 60_000;
+/** A compaction of garbage above `compactionBytesMax` is split into pieces of this share of it. */
+const SPLIT_PIECE_SHARE = 1 / 4;
 
 /**
  * Schedules compactions and runs them one at a time.
@@ -171,7 +182,8 @@ export class Compactor {
     const { base } = levelTargets(version, options);
     const take = ({ pick, isHeldBySnapshot }: GarbageFound): Compaction | undefined => {
       this.#isHeldBySnapshot ||= isHeldBySnapshot;
-      return pick;
+      if (pick === undefined || bytesOf(pick.lower) <= options.compactionBytesMax) return pick;
+      return splitIfWide(pick, 'split', SPLIT_PIECE_SHARE * options.compactionBytesMax);
     };
     return (
       take(pickGarbage(garbage, base)) ??

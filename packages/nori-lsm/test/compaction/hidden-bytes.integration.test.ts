@@ -109,6 +109,23 @@ test('deletes at both ends of a large database rewrite only the tables that they
   expect([...aged.db.keysSync()]).toHaveLength(4000);
 });
 
+test.each([
+  { values: 'large values', smallKeys: 8 },
+  { values: 'values of one size', smallKeys: 0 },
+])('deletes of $values all over a database need little free space', async ({ smallKeys }) => {
+  const aged = await AgedDatabase.open({ memtableBytes: 128 * KIB, tableBytes: 64 * KIB, levelBytesBase: 512 * KIB });
+  for (let i = 0; i < 400; i++) await aged.write([...fields(i).slice(0, smallKeys), put(photo(i), 8 * KIB)]);
+  await aged.compact();
+  const before = aged.tableBytes;
+  aged.fs.capacityBytes = 2 ** 30;
+  aged.fs.capacityBytes -= (await aged.fs.freeBytes('/db')) - MIB;
+  await aged.write(times(200, (i) => remove(photo(2 * i))));
+  await aged.pass(60, () => expect(aged.db.stats().backgroundError).toBeUndefined());
+  expect(aged.tableBytes).toBeLessThan(0.65 * before);
+  expect([...aged.db.keysSync()]).toHaveLength(200 + 400 * smallKeys);
+  await aged.expectIdle();
+});
+
 test('one range delete for each large value frees their space', async () => {
   const aged = await openWithUsers();
   await aged.write(times(USERS, (i) => ({ type: 'deleteRange', prefix: photo(i) })));

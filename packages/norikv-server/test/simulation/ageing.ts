@@ -33,6 +33,7 @@ const LEASES = 100;
 const SDK_CLIENTS = 5;
 const SESSIONS = 40;
 const WRITES_PER_TXN = 500;
+const LARGE_VALUES_PER_TXN = 4;
 /** A poll of an empty queue may examine so many entries. */
 const POLL_ENTRIES_MAX = 50;
 
@@ -151,9 +152,9 @@ export class Ageing {
   }
 
   /** In few log entries, so that their number causes no flush. */
-  async #write(writes: readonly TextWrite[]): Promise<void> {
-    for (let at = 0; at < writes.length; at += WRITES_PER_TXN) {
-      const txn = { writes: writes.slice(at, at + WRITES_PER_TXN) };
+  async #write(writes: readonly TextWrite[], perTxn = WRITES_PER_TXN): Promise<void> {
+    for (let at = 0; at < writes.length; at += perTxn) {
+      const txn = { writes: writes.slice(at, at + perTxn) };
       await this.#caller.sendUntilDone({ kind: 'txn', key: writes[at]!.key, txn });
     }
   }
@@ -196,7 +197,7 @@ export class Ageing {
 
   async #replaceLargeValues(replace: (keys: readonly string[]) => TextWrite[], areFlushed: boolean): Promise<void> {
     const keys = this.#homeKeys(LARGE_VALUES, ' photo');
-    for (const write of puts(keys, LARGE_VALUE)) await this.#write([write]);
+    await this.#write(puts(keys, LARGE_VALUE), LARGE_VALUES_PER_TXN);
     if (areFlushed) {
       // New versions of the small keys share the values' tables, so those do not consist mostly of deleted entries.
       await this.#write(puts(this.#homeKeys(SETTLED_KEYS / 3, ''), `${++this.#serial}`));
@@ -238,7 +239,7 @@ export class Ageing {
   /** They expire during the next jump, and leave entries of the expiry index and effect records behind. */
   async #expire(): Promise<void> {
     const ttlMs = this.#rng.range(2 * HOUR_MS, 20 * HOUR_MS);
-    for (const write of puts(this.#homeKeys(LARGE_VALUES, ' cached'), LARGE_VALUE, ttlMs)) await this.#write([write]);
+    await this.#write(puts(this.#homeKeys(LARGE_VALUES, ' cached'), LARGE_VALUE, ttlMs), LARGE_VALUES_PER_TXN);
     await this.#write(puts(this.#homeKeys(LEASES, ` lease ${++this.#serial}`), 'held', ttlMs));
   }
 

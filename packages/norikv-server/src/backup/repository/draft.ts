@@ -10,7 +10,7 @@ import { asDamage, blockOf, DamageError, type ListedBackup } from './layout.js';
 import { encodeEntries, follows } from './log-stream.js';
 import { type GroupState, type LogExtension, type Manifest, refuseNewerLevel } from './manifest.js';
 import { mergeLogs } from './merge.js';
-import { type MergeLimits, planMerge } from './merge-plan.js';
+import { isBurst, type MergeLimits, planMerge } from './merge-plan.js';
 import { type BufferPool, Packer } from './packer.js';
 import { writeIndexes } from './piece-index.js';
 import { bytesOfPieces, type Piece, type StoredObject } from './pieces.js';
@@ -64,6 +64,8 @@ export class Draft implements BackupDraft {
   /** The parent's groups that have not been restarted or omitted. */
   readonly #inherited: Map<GroupId, GroupState>;
   readonly #changed = new Map<GroupId, ChangedGroup>();
+  /** The objects that the packer has stored. Its pieces refer to these instances. */
+  readonly #packed: { serial: number }[] = [];
   #nextSerial = 0;
   #addedBytes = 0;
   #appending = 0;
@@ -71,7 +73,12 @@ export class Draft implements BackupDraft {
 
   constructor(target: DraftTarget) {
     this.#target = target;
-    this.#packer = new Packer(target.pool, (bytes) => this.#put(bytes), target.key);
+    const put = async (bytes: Uint8Array): Promise<StoredObject> => {
+      const object = await this.#put(bytes);
+      this.#packed.push(object);
+      return object;
+    };
+    this.#packer = new Packer(target.pool, put, target.key);
     this.#inherited = new Map(target.parent?.groups);
     for (const { index, snapshot, log } of this.#inherited.values()) {
       for (const object of [index, snapshot.at(-1)?.object, log.at(-1)?.object]) {
@@ -196,35 +203,49 @@ export class Draft implements BackupDraft {
       [...parent.groups.keys()].every((group) => this.position(group) !== undefined);
     // The pieces since the last base are known without a read. If those alone are worth a merge, it cannot wait.
     if (!isComparable || planMerge([...this.#inherited.values()], this.#target.mergeLimits)) return undefined;
+    if (this.#isBurst()) return undefined;
     const groups = new Map([...this.#changed].map(([id, group]) => [id, restartedGroup(group) ?? extensionOf(group)]));
     const newUsers = Buffer.compare(users, parent.users) === 0 ? undefined : users;
     return { clusterId, featureLevel, parent, layout: undefined, users: newUsers, groups };
   }
 
+  #isBurst(): boolean {
+    const { parent, mergeLimits } = this.#target;
+    const logBytes = bytesOfPieces([...this.#changed.values()].flatMap(({ log }) => log));
+    return parent !== undefined && isBurst([...this.#inherited.values()], logBytes, parent.addedBytes, mergeLimits);
+  }
+
   async #base(header: BackupHeader, isRecovery: boolean): Promise<Manifest> {
+    const isBeforeBurst = this.#isBurst();
     // A recovery cannot start over with a full copy, so it reads nothing that it need not.
-    const merged = isRecovery ? new Map<GroupId, GroupState>() : await this.#merge();
+    const merged = isRecovery ? new Map<GroupId, GroupState>() : await this.#merge(isBeforeBurst);
+    if (isBeforeBurst && merged.size > 0) {
+      // Readers order pieces by serial, so the draft's entries must follow the merge's. No manifest lists them yet.
+      for (const object of this.#packed.sort((a, b) => a.serial - b.serial)) object.serial = this.#nextSerial++;
+    }
     const indexed = new Map([...this.#inherited, ...merged]);
     const indexes = await writeIndexes(indexed, (bytes) => this.#put(bytes));
     const groups = new Map<GroupId, GroupState>();
     for (const [id, group] of indexed) groups.set(id, { ...group, index: indexes.get(id), snapshot: [], log: [] });
     for (const [id, group] of this.#changed) {
-      if (!merged.has(id)) groups.set(id, restartedGroup(group) ?? extendGroup(groups.get(id)!, group));
+      if (merged.has(id) && !isBeforeBurst) continue;
+      groups.set(id, restartedGroup(group) ?? extendGroup(groups.get(id)!, group));
     }
     const { featureLevel, users } = header;
     return { clusterId: this.#target.clusterId, featureLevel, parent: undefined, layout: header, users, groups };
   }
 
-  /** Includes the draft's own entries, because a log's pieces must be in the order in which they were written. */
-  async #merge(): Promise<Map<GroupId, GroupState>> {
+  /** Includes the draft's own entries, unless they are a burst. */
+  async #merge(isBeforeBurst: boolean): Promise<Map<GroupId, GroupState>> {
     const { parent } = this.#target;
     const groups = new Map<GroupId, GroupState>();
     if (parent === undefined) return groups;
     for (const [id, group] of this.#inherited) {
       const changed = this.#changed.get(id);
-      groups.set(id, changed === undefined ? group : extendGroup(group, changed));
+      groups.set(id, changed === undefined || isBeforeBurst ? group : extendGroup(group, changed));
     }
-    const context = { ...this.#target, state: { ...parent, groups }, put: (bytes: Uint8Array) => this.#put(bytes) };
+    const put = (bytes: Uint8Array): Promise<StoredObject> => this.#put(bytes);
+    const context = { ...this.#target, isBeforeBurst, state: { ...parent, groups }, put };
     const merged = await mergeLogs(context).catch(asDamage);
     if (!(merged instanceof DamageError)) return merged;
     await this.#target.rejectParent(merged);

@@ -23,6 +23,8 @@ export const PIECE_COST_BYTES = 128 * 1024;
 /** Pieces beyond `bytesMax` are never merged. Two inputs of this share, and one more backup, still fit. */
 const EARLY_SHARE = 3 / 8;
 const REDUCTION_MIN = 4;
+/** Within a series of large backups, there are no small pieces to look for. */
+const BURST_GROWTH = 2;
 
 /** The newest pieces of a group's log, and how many it has in all. */
 export interface LogTail {
@@ -43,8 +45,25 @@ interface Run {
   bytes: number;
 }
 
-/** Undefined if no merge is due. */
-export const planMerge = (tails: readonly LogTail[], limits: MergeLimits): MergePlan | undefined => {
+/**
+ * Whether a backup adds so much log that later merges may not reach the pieces before it.
+ * @param previousBytes what the backup before it has added
+ */
+export const isBurst = (
+  tails: readonly LogTail[],
+  logBytes: number,
+  previousBytes: number,
+  limits: MergeLimits,
+): boolean =>
+  logBytes > Math.max((1 - 2 * EARLY_SHARE) * limits.bytesMax, BURST_GROWTH * previousBytes) &&
+  isFragmented(tails, limits);
+
+/** Undefined if no merge is due. @param isBeforeBurst whether to merge small pieces without waiting for more */
+export const planMerge = (
+  tails: readonly LogTail[],
+  limits: MergeLimits,
+  isBeforeBurst = false,
+): MergePlan | undefined => {
   const objects = usedObjects(tails);
   let plan: MergePlan | undefined;
   for (let level = 0, at = 0, roomBytes = limits.bytesMax; ; level++) {
@@ -55,19 +74,26 @@ export const planMerge = (tails: readonly LogTail[], limits: MergeLimits): Merge
       run.pieces += next.pieces;
       run.bytes += next.bytes;
     }
-    if (level === 0 ? !isDue(run, tails, limits) : run.objects < limits.fanout) return plan;
+    if (level === 0 ? !isDue(run, tails, limits, isBeforeBurst) : run.objects < limits.fanout) return plan;
     roomBytes -= run.bytes;
     plan = { fromSerial: objects[at - 1]!.serial, level: level + 1 };
   }
 };
 
-const isDue = ({ objects, pieces, bytes }: Run, tails: readonly LogTail[], limits: MergeLimits): boolean => {
+const isDue = (
+  { objects, pieces, bytes }: Run,
+  tails: readonly LogTail[],
+  limits: MergeLimits,
+  isBeforeBurst: boolean,
+): boolean => {
   if (objects >= limits.objects || pieces >= PIECES_PER_OBJECT_MAX * limits.objects) return true;
-  if (bytes < EARLY_SHARE * limits.bytesMax || bytes >= PIECE_COST_BYTES * pieces) return false;
-  // Where snapshots replace the logs before they have many pieces, a merge would only store them twice.
-  const isFragmented = tails.some(({ logPieces }) => logPieces >= limits.objects);
-  return isFragmented && pieces >= REDUCTION_MIN * tails.filter(({ log }) => log.length > 0).length;
+  if ((!isBeforeBurst && bytes < EARLY_SHARE * limits.bytesMax) || bytes >= PIECE_COST_BYTES * pieces) return false;
+  return isFragmented(tails, limits) && pieces >= REDUCTION_MIN * tails.filter(({ log }) => log.length > 0).length;
 };
+
+/** Where snapshots replace the logs before they have many pieces, a merge would only store them twice. */
+const isFragmented = (tails: readonly LogTail[], limits: MergeLimits): boolean =>
+  tails.some(({ logPieces }) => logPieces >= limits.objects);
 
 /** What the logs have in each object, newest first. */
 const usedObjects = (tails: readonly LogTail[]) => {

@@ -17,7 +17,8 @@ export interface MergeContext {
   readonly pool: BufferPool;
   readonly key: EncryptionKey | undefined;
   readonly mergeLimits: MergeLimits;
-  /** Its authenticated digests must also cover the pieces that the draft has added. */
+  readonly isBeforeBurst: boolean;
+  /** Its authenticated digests must cover all its pieces, also those that the draft has added. */
   readonly state: BackupState;
   put(bytes: Uint8Array): Promise<StoredObject>;
 }
@@ -34,6 +35,7 @@ export const mergeLogs = async (context: MergeContext): Promise<Map<GroupId, Gro
   const plan = planMerge(
     Array.from(chains.values(), ({ log }) => ({ log, logPieces: log.length })),
     context.mergeLimits,
+    context.isBeforeBurst,
   );
   const groups = new Map<GroupId, GroupState>();
   if (plan === undefined) return groups;

@@ -15,7 +15,7 @@ export type SnapshotReason =
 
 /** This much log, over all groups, replays within seconds and never justifies a snapshot. */
 const LOG_BYTES_MIN = 256 * 1024 * 1024;
-/** Merges keep a log of small writes far below this. They miss the pieces that precede a very large backup. */
+/** Merges keep a log of small writes far below this. */
 const PIECES_MIN = 4096;
 /** Bounds the list of pieces, which commands keep in memory. It exceeds a week of cuts at the default interval. */
 const PIECES_MAX = 65_536;

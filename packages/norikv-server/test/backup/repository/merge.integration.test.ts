@@ -57,6 +57,24 @@ describe.each([
     expect((await verifyRepository(store)).damage).toEqual([]);
   });
 
+  test('are merged ahead of a backup that is too large for a merge', async () => {
+    const mergeLimits = { objects: 20, fanout: 32, bytesMax: 4000 };
+    const { archive, writer, backUp, verify } = await start(key, 1, { mergeLimits });
+    for (let round = 0; round < 8; round++) {
+      await backUp(12);
+      await archive.backUp(writer, async (model) => {
+        await model.append(1, [5000]);
+        await model.snapshot(3);
+        await model.append(2, [5000]);
+      });
+    }
+    // The pieces before a log has 20 stay, and each later round leaves two.
+    expect(writer.latest.groups.get(1).logPieces).toBeLessThan(30);
+    expect((await verify()).damage).toEqual([]);
+    await writer.prune(olderThan(archive.timeMs - 14_000));
+    expect(await archive.checkAll()).toHaveLength(15);
+  });
+
   test('are not merged if a piece is damaged, and the next backup is a full one', async () => {
     const { archive, store, writer, backUp, chainOf } = await start(key, 4);
     const name = objectName((await chainOf('b4')).log[1].object.sha256);

@@ -26,12 +26,21 @@ const usage = async () => {
   return { heap: heapUsed, buffers: external, rss, descriptors };
 };
 
-/** Runs in the inspector, on an array of all objects. Entries are counted too, because they may be primitives. */
+/**
+ * Runs in the inspector, on an array of all objects. Entries are counted too, because they may be primitives: those
+ * that a map or set has gained since its first census. Short-lived ones, such as samples of metrics, thus add no noise.
+ */
 function countByClass() {
   const { isMap, isSet, isProxy } = process.getBuiltinModule('node:util').types;
   const counts = new Map();
   const add = (name, count) => counts.set(name, (counts.get(name) ?? 0) + count);
-  const sizeOf = (kind, object) => Reflect.get(kind.prototype, 'size', object);
+  globalThis.noriFirstSizes ??= new WeakMap();
+  const firstSizes = globalThis.noriFirstSizes;
+  const growthOf = (kind, object) => {
+    const size = Reflect.get(kind.prototype, 'size', object);
+    if (!firstSizes.has(object)) firstSizes.set(object, size);
+    return size - firstSizes.get(object);
+  };
   const names = new Map();
   for (const object of this) {
     if (isProxy(object)) continue;
@@ -40,12 +49,12 @@ function countByClass() {
       names.set(prototype, Object.getOwnPropertyDescriptor(prototype, 'constructor')?.value?.name || 'Object');
     }
     add(names.get(prototype), 1);
-    if (isMap(object)) add('Map entry', sizeOf(Map, object));
-    else if (isSet(object)) add('Set entry', sizeOf(Set, object));
+    if (isMap(object)) add('Map entry', growthOf(Map, object));
+    else if (isSet(object)) add('Set entry', growthOf(Set, object));
     else if (prototype === AbortSignal.prototype) {
       // The sets of Node.js itself do not inherit from Object, so the inspector does not list them.
       for (const key of Object.getOwnPropertySymbols(object)) {
-        if (isSet(object[key])) add('AbortSignal entry', sizeOf(Set, object[key]));
+        if (isSet(object[key])) add('AbortSignal entry', growthOf(Set, object[key]));
       }
     }
   }

@@ -10,7 +10,7 @@ import { onTestFinished, vi } from 'vitest';
 const require = createRequire(import.meta.url);
 const PRELOAD = require.resolve('../child/memory-probe.cjs');
 
-/** The number of live objects by class, and of the entries of all maps and sets. */
+/** The number of live objects by class, and of the entries that maps and sets have gained. */
 export type Census = Record<string, number>;
 
 export const ownCensus: () => Promise<Census> = require(PRELOAD).census;

@@ -1,11 +1,12 @@
 import { compareKeys } from '../base/bytes.js';
 import { closedError, LsmError } from '../base/errors.js';
 import { LAST_LEVEL } from '../base/limits.js';
+import type { TableMeta } from '../base/table-meta.js';
 import type { CompactOptions, CompactReport } from '../base/types.js';
 import type { BackgroundContext } from '../context/background.js';
 import type { VersionEdit } from '../manifest/version-edit.js';
 import type { Table } from '../table/table.js';
-import { bytesOf, type Compaction, type CompactionReason, pickRewrite } from './compaction.js';
+import { bytesOf, type Compaction, type CompactionReason, type KeySpan, keyRange, pickRewrite } from './compaction.js';
 import { mergedBytes, pickPurge, pickPushDown } from './manual-picker.js';
 import { mayHide } from './range-garbage.js';
 
@@ -54,6 +55,7 @@ export interface StepRunner {
  * Invariants:
  * - Each step runs exclusively. Automatic compactions may replace any table between two steps, and their outputs are
  *   then pending. Sequence numbers would not tell: a later write can replace the entry that hides an old value.
+ * - Only the outputs in the pending key ranges are pending. Otherwise steady writes could undo the progress forever.
  * - A step that runs out of room removes its output. It is neither retried nor a background error.
  * - Unless the report says `isHeld`, no table file then has a value that was deleted or overwritten before the call.
  */
@@ -66,8 +68,8 @@ export class ManualCompaction {
   /** What the next step may write. */
   #roomBytes = Number.POSITIVE_INFINITY;
   #doneBytes = 0;
-  /** The numbers of the tables above the last level that step 2 has to push down. */
-  #pending = new Set<number>();
+  /** By number, the tables above the last level that step 2 has to push down, with the keys for which it has to. */
+  #pending = new Map<number, KeySpan>();
   /** The outputs in the last level, and whether a snapshot from before the target was open when each was written. */
   readonly #written = new Map<number, boolean>();
   /** By table number: the room that the table needs for a purge, as far as is known. */
@@ -91,8 +93,12 @@ export class ManualCompaction {
 
   /** Called when a compaction, manual or automatic, becomes visible. */
   installed({ removed = [], added = [] }: VersionEdit): void {
-    if (removed.filter(({ number }) => this.#pending.delete(number)).length === 0) return;
-    for (const { level, meta } of added) if (level < LAST_LEVEL) this.#pending.add(meta.number);
+    const spans = removed.flatMap(({ number }) => (this.#pending.has(number) ? [this.#pending.get(number)!] : []));
+    for (const { number } of removed) this.#pending.delete(number);
+    for (const { level, meta } of added) {
+      const span = level < LAST_LEVEL ? spanWithin(meta, spans) : undefined;
+      if (span !== undefined) this.#pending.set(meta.number, span);
+    }
   }
 
   async run(unflushed: Unflushed): Promise<CompactReport> {
@@ -118,9 +124,8 @@ export class ManualCompaction {
   #setTarget(): void {
     const { flushedSeq, current } = this.#background.versions;
     this.#targetSeq = flushedSeq;
-    this.#pending = new Set(
-      current.levels.slice(0, LAST_LEVEL).flatMap((tables) => tables.map(({ meta }) => meta.number)),
-    );
+    const tables = current.levels.slice(0, LAST_LEVEL).flat();
+    this.#pending = new Map(tables.map((table) => [table.meta.number, keyRange([table])]));
     this.#unpurged = undefined;
   }
 
@@ -220,6 +225,8 @@ export class ManualCompaction {
         this.#unpurged.delete(number);
         const pick = pickPurge(version, level, table, this.#isPending);
         if (pick.newer!.length === 0 && !this.#hides(table) && table.meta.expiring === 0) continue;
+        // Any of their entries may take the place of one that hides an old value further down.
+        for (const each of pick.newer!) this.#pending.set(each.meta.number, keyRange([each]));
         const hasFitted = (await this.#attempt(pick)) === undefined;
         if (!hasFitted && this.#roomBytes < fileBytes) this.#unpurged.set(number, RETRY_GROWTH * this.#roomBytes + 1);
         return true;
@@ -296,6 +303,15 @@ export class ManualCompaction {
     );
   }
 }
+
+/** The smallest key range that has all of `spans` that lies in a table's range. Undefined if nothing does. */
+const spanWithin = ({ smallestKey, largestKey }: TableMeta, spans: readonly KeySpan[]): KeySpan | undefined => {
+  const parts = spans.filter(([from, to]) => compareKeys(from, largestKey) <= 0 && compareKeys(smallestKey, to) <= 0);
+  if (parts.length === 0) return undefined;
+  const keys = parts.flat().sort(compareKeys);
+  const [from, to] = [keys[0]!, keys.at(-1)!];
+  return [compareKeys(from, smallestKey) > 0 ? from : smallestKey, compareKeys(to, largestKey) < 0 ? to : largestKey];
+};
 
 const inMib = (bytes: number, round: (tenths: number) => number): string =>
   `${(round((10 * bytes) / 2 ** 20) / 10).toFixed(1)} MiB`;

@@ -249,3 +249,19 @@ test.each([1, 2, 7])('erases old values beside writes and automatic compactions,
   expect(await filesWith(OLD)).toEqual([]);
   await expectModel();
 });
+
+test('ends although automatic compactions keep mixing new writes into its tables', async () => {
+  const rng = new Rng(1);
+  await open({ memtableBytes: 32 * KIB, tableBytes: 8 * KIB, levelBytesBase: 128 * KIB, l0Trigger: 4 });
+  model = new Map();
+  const writeSome = async (count, value) => {
+    for (let i = 0; i < count; i++) await write(key(rng.int(600)), value.padEnd(KIB));
+  };
+  await writeSome(1000, OLD);
+  for (const name of [...model.keys()]) await write(name, 'new'.padEnd(KIB));
+  let steps = 0;
+  await db.compact({ pace: () => writeSome(++steps <= 100 ? 128 : 0, 'later') });
+  expect(steps).toBeLessThan(25);
+  expect(await filesWith(OLD)).toEqual([]);
+  await expectModel();
+});

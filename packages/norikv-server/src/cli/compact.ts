@@ -14,8 +14,10 @@ export const compactCommand = (): Command =>
     .option('--max-mb-per-s <N>', 'limit on reading tables, in MiB/s; 0 is unlimited', '32')
     .action(async (names: readonly string[], flags: { readonly maxMbPerS: string }, command: Command) => {
       const session = sessionOptions(command);
+      const parts = names.flatMap((text) => refuseToken('node-id', text).split(',')).map(trimmed);
       const options = {
-        nodeIds: names.flatMap((text) => refuseToken('node-id', text).split(',')).map(trimmed),
+        // `n1, n2` has an empty part. An empty shell variable alone must not stand for all nodes.
+        nodeIds: parts.some(Boolean) ? parts.filter(Boolean) : parts,
         bytesPerSecond: BigInt(MIB * parseInteger('--max-mb-per-s', flags.maxMbPerS, 0, MB_PER_S_MAX)),
       };
       await (await import('./compact/run.js')).runCompact(session, options);

@@ -72,11 +72,15 @@ test('flushes, and erases a deleted value on a second run', async () => {
   });
   expect(await tablesWith(nodeFileSystem, dir, OLD)).toHaveLength(1);
   await client.delete('photo');
-  expect(JSON.parse((await compact(' n1', '-o', 'json')).text)).toEqual({
+  expect(JSON.parse((await compact(' n1,', '-o', 'json')).text)).toEqual({
     ok: true,
     nodes: [{ nodeId: 'n1', verdict: 'done', bytesBefore: expect.any(Number), bytesAfter: 0 }],
   });
   expect(await tablesWith(nodeFileSystem, dir, OLD)).toEqual([]);
+});
+
+test('does not take an empty name for all nodes', async () => {
+  expect((await compact('')).stderr).toContain('There is no node ""');
 });
 
 test('names an unknown node, a wrong rate and a server that is too old', async () => {
@@ -100,6 +104,19 @@ test('Ctrl-C stops the compaction on the node', async () => {
   await untilLogged('Manual compaction ended failed');
   await snapshot.close();
   expect((await compact()).code).toBe(0);
+});
+
+test('a closed stdout does not make an unfinished run exit with 0', async () => {
+  const snapshot = await holdOldValue();
+  const child = launch(['compact', '--endpoints', endpoint]);
+  child.stdout.destroy();
+  const stderr = child.stderr.toArray();
+  await untilLogged('Manual compaction started');
+  child.kill('SIGINT');
+  const exit = await once(child, 'exit');
+  await snapshot.close();
+  expect(exit).toEqual([1, null]);
+  expect((await stderr).join('')).toMatch(/norikv: CANCELLED: .*\n$/);
 });
 
 test('continues after a proxy has cut the connection', async () => {

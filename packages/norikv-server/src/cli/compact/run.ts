@@ -6,7 +6,7 @@ import { callAdmin, callAnyEndpoint, followAdminStream } from '../admin.js';
 import { describeTransfer, ProgressLine } from '../backup/progress.js';
 import { isCredentialFailure } from '../connection.js';
 import { CommandFailure } from '../failure.js';
-import { writeOut } from '../output.js';
+import { surviveBrokenPipe, writeOut } from '../output.js';
 import type { SessionOptions } from '../session.js';
 import { StopSignal } from '../stop-signal.js';
 import { describeResult, failureOf, notCompacted, writeResults } from './report.js';
@@ -25,6 +25,8 @@ export interface CompactOptions {
 
 /** @throws CommandFailure unless every node is done */
 export const runCompact = async (session: SessionOptions, options: CompactOptions): Promise<void> => {
+  // As in `norikv compact | head -1`, exit code 0 must still mean that every node is done.
+  surviveBrokenPipe();
   const compaction = new RemoteCompaction(session, options);
   const signal = await Promise.race([compaction.run(), new StopSignal().received]).finally(() => compaction.line.end());
   const stopped = signal && new CommandFailure('CANCELLED', `Stopped by ${signal}. The work so far is kept.`);
@@ -114,7 +116,8 @@ class RemoteCompaction {
     this.results.push(result);
     this.#sinceMs = performance.now();
     this.line.end();
-    if (this.#session.output === 'plain') void writeOut(`${describeResult(result)}\n`);
+    // Stdout may be a file on the full disk. The run goes on, and the exit code has its result.
+    if (this.#session.output === 'plain') writeOut(`${describeResult(result)}\n`).catch(() => {});
   }
 
   #describe({ nodeId, doneBytes, totalBytes }: CompactProgress): string {

@@ -47,7 +47,6 @@ const PER_CORE: readonly string[] = [
 
 /** The files that start first in their lane, the longest first. `.reports/SUITE/times.txt` has the times of a run. */
 const LONGEST: readonly string[] = [
-  '/long-series.release.',
   ...['encrypted-storage/crashes.', '/directed.mutants.', 'test/site.', 'test/publish.', 'test/install.'],
   ...['/encryption.mutants.', '/kubernetes-schemas.', 'test/examples.', 'test/surroundings.', 'test/keyv-page.'],
   ...['test/first-start.', 'test/getting-started.', '/cluster/golden.', '/cluster/sigkill.', '/readiness.'],

@@ -42,7 +42,7 @@ test('a continuous backup leaves no objects in its command or the nodes', { time
   const { probe, cluster, nodes } = await start();
   const db = await cluster.client({ timeoutMs: TIMEOUT_MS });
   // With the default rate, the command lowers its priority, and other tests would starve it.
-  const flags = ['--follow', '--interval-s', '1', '--max-mb-per-s', '0'];
+  const flags = ['--follow', '--interval-s', '1', '--max-mb-per-s', '0', '-o', 'json'];
   const command = launch(['backup', join(cluster.dir, 'backups'), ...flags], cluster.commandEnv);
   onTestFinished(() => void command.kill('SIGKILL'));
   const lines = createInterface(command.stdout);

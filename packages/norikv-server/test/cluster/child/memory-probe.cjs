@@ -48,7 +48,9 @@ function countByClass() {
     if (!names.has(prototype)) {
       names.set(prototype, Object.getOwnPropertyDescriptor(prototype, 'constructor')?.value?.name || 'Object');
     }
-    add(names.get(prototype), 1);
+    // Closures count by their code, so that those which libraries create on first use do not add up to a leak.
+    const code = typeof object === 'function' ? ` ${Function.prototype.toString.call(object).slice(0, 80)}` : '';
+    add(names.get(prototype) + code, 1);
     if (isMap(object)) add('Map entry', growthOf(Map, object));
     else if (isSet(object)) add('Set entry', growthOf(Set, object));
     else if (prototype === AbortSignal.prototype) {

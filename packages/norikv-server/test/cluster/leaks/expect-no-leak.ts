@@ -18,8 +18,6 @@ export const keptForWrites = (snapshots: number): Census => ({
     ),
   ),
   Promise: snapshots,
-  // The tasks that follow writes, such as expiry, whatever their number.
-  Function: 60,
 });
 
 /**

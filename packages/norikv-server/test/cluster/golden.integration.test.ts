@@ -33,8 +33,8 @@ if (level?.startsWith('level-') === true) {
 }
 /** The clusters take four times as long as the single nodes. */
 const ENDING = IS_LONG || level !== undefined ? '.br' : 'one-node.br';
-/** Another directory has the features of these: that of level 10, or the encrypted one that 0.4.0 wrote. */
-const COVERED = /^level-(7|8-5b7106a6|9|11|11-bb1a62d2|11-bb1a62d2-plain)\//;
+/** Another directory has the features of these: that of level 10, or the encrypted one that 0.3.0 wrote. */
+const COVERED = /^level-(7|8-5b7106a6|9|11|11-bb1a62d2-plain)\//;
 const golden = readdirSync(FOLDER, { recursive: true, encoding: 'utf8' }).filter(
   (name) => name.endsWith(ENDING) && (ENDING === '.br' || !COVERED.test(name)),
 );

@@ -10,6 +10,8 @@ export class ExpiringSessions<Id, Session> {
   readonly #release: (session: Session) => void;
   readonly #sessions = new Map<Id, Session>();
   readonly #expiries = new Map<Id, TimerHandle>();
+  /** The number of running calls, of the sessions that have any. */
+  readonly #busy = new Map<Id, number>();
 
   /** @param release called once for each session, after it has been removed */
   constructor(clock: Clock, idleMs: number, release: (session: Session) => void) {
@@ -41,9 +43,24 @@ export class ExpiringSessions<Id, Session> {
     const session = this.#sessions.get(id);
     if (session === undefined) return undefined;
     this.#expiries.get(id)?.cancel();
-    const expiry = this.#clock.setTimer(this.#idleMs, () => this.end(id), { unref: true });
-    this.#expiries.set(id, expiry);
+    const expire = (): void => {
+      if (!this.#busy.has(id)) this.end(id);
+    };
+    this.#expiries.set(id, this.#clock.setTimer(this.#idleMs, expire, { unref: true }));
     return session;
+  }
+
+  /** Keeps a session from expiring until `work` for its caller has ended, however long that takes. */
+  async during<T>(id: Id, work: Promise<T>): Promise<T> {
+    this.#busy.set(id, (this.#busy.get(id) ?? 0) + 1);
+    try {
+      return await work;
+    } finally {
+      const left = this.#busy.get(id)! - 1;
+      if (left === 0) this.#busy.delete(id);
+      else this.#busy.set(id, left);
+      this.renew(id);
+    }
   }
 
   /** Does nothing if there is no such session. */

@@ -17,8 +17,12 @@ import { abortable } from '../time/waiting.js';
 
 const PROBE_TIMEOUT_MS = 1_000;
 const OPEN_TIMEOUT_MS = 5_000;
-/** The first read waits for a flush on the source, and every read for its rate limit. */
+/**
+ * A read waits for the source's rate limit, and for work that grows with its data: a flush, or skipping deleted keys.
+ * So the timeout doubles for a source whose read has failed after half of it or more.
+ */
 const READ_TIMEOUT_MS = 30_000;
+const READ_TIMEOUT_MS_MAX = 3_600_000;
 /** At the maximum, the repairs of one node stay below what the source's transport holds for it. */
 const READS_IN_FLIGHT = { min: 4, max: 12 };
 /** Nodes respond at different moments, so healthy replicas of a busy group differ by some entries. */
@@ -57,6 +61,7 @@ export class RepairClient {
   readonly #clock: Clock;
   /** Failed copies, by source. */
   readonly #failures = new Map<string, number>();
+  readonly #readTimeoutsMs = new Map<string, number>();
 
   constructor(calls: PeerCalls | undefined, group: GroupId, signal: AbortSignal, clock: Clock) {
     this.#clock = clock;
@@ -116,13 +121,20 @@ export class RepairClient {
   async *#read(nodeId: string, session: number): AsyncGenerator<Uint8Array> {
     const reads: Promise<Uint8Array>[] = [];
     const window = new ReadWindow(READS_IN_FLIGHT.min * REPAIR_READ_BYTES, READS_IN_FLIGHT.max * REPAIR_READ_BYTES);
+    const timeoutMs = this.#readTimeoutsMs.get(nodeId) ?? READ_TIMEOUT_MS;
     for (let offset = 0; ; ) {
       for (; reads.length * REPAIR_READ_BYTES < window.bytes; offset += REPAIR_READ_BYTES) {
         const sentMs = this.#clock.monotonic();
         // The source's rate limit never delays the first read, whose time therefore says nothing.
         const mayGrow = offset > 0;
-        const read = this.#call(nodeId, { kind: 'read', session, offset }, READ_TIMEOUT_MS);
-        read.then(() => window.record(this.#clock.monotonic() - sentMs, mayGrow)).catch(() => {});
+        const read = this.#call(nodeId, { kind: 'read', session, offset }, timeoutMs);
+        read.then(
+          () => window.record(this.#clock.monotonic() - sentMs, mayGrow),
+          () => {
+            if (this.#clock.monotonic() - sentMs < timeoutMs / 2) return;
+            this.#readTimeoutsMs.set(nodeId, Math.min(2 * timeoutMs, READ_TIMEOUT_MS_MAX));
+          },
+        );
         reads.push(read);
       }
       const chunk = await reads.shift()!;

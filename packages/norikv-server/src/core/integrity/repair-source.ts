@@ -138,13 +138,12 @@ export class RepairSource {
 
   async #read(id: number, offset: number): Promise<Uint8Array> {
     const session = this.#sessions.renew(id);
-    const bytes = await session?.snapshot.read(offset, REPAIR_READ_BYTES);
+    const bytes = session && (await this.#sessions.during(id, session.snapshot.read(offset, REPAIR_READ_BYTES)));
     if (session === undefined || bytes === undefined || !session.pin.isActive || this.#deps.isSuspect(session.group)) {
       this.#sessions.end(id);
       throw new NodeError('UNAVAILABLE', 'The snapshot is no longer open on this node.');
     }
-    await this.#pace(bytes.length);
-    this.#sessions.renew(id);
+    await this.#sessions.during(id, this.#pace(bytes.length));
     this.#sentBytes.inc(bytes.length);
     return bytes;
   }

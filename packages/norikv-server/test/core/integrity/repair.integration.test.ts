@@ -2,10 +2,12 @@
 
 import { noopMeter } from 'nori-observe';
 import { Rng } from 'nori-testkit';
-import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { HeldSnapshot } from '../../../src/core/backup/held-snapshot.js';
 import { ReplicaRepair } from '../../../src/core/integrity/repair.js';
 import { RepairSlots } from '../../../src/core/integrity/repair-slots.js';
 import { RepairSource } from '../../../src/core/integrity/repair-source.js';
+import { sleep, within } from '../../../src/core/time/waiting.js';
 import { asGroupId } from '../../../src/domain/cluster/groups.js';
 import { NodeError } from '../../../src/domain/node-error.js';
 import {
@@ -43,11 +45,13 @@ const startSource = (nodeId: string): void => {
 
 const calls: PeerCalls = {
   reachable: () => HOSTS,
-  call: async (to, _method, body) => {
+  call: async (to, _method, body, timeoutMs) => {
     const step = decodeRepairStep(body);
     steps.push({ ...step, to });
     await beforeCall(step, to);
-    return sources.get(to)!.handle(body);
+    const response = await within(cluster.clock, timeoutMs, sources.get(to)!.handle(body));
+    if (response === undefined) throw new NodeError('DEADLINE_EXCEEDED', 'The call timed out.');
+    return response;
   },
 };
 
@@ -152,6 +156,19 @@ test('a copy whose source restarts is repeated from another node', async () => {
   rebuildDiverged();
   await repaired();
   expect(opened()).toEqual(['n2', 'n1']);
+});
+
+test('a repair completes although its source takes longer for a read than the first timeout', async () => {
+  const { read } = HeldSnapshot.prototype;
+  const slowRead = vi.spyOn(HeldSnapshot.prototype, 'read').mockImplementation(async function (...args) {
+    await sleep(cluster.clock, 45_000);
+    return read.apply(this, args);
+  });
+  onTestFinished(() => slowRead.mockRestore());
+  rebuildDiverged(['n2']);
+  await cluster.pass(60_000);
+  await repaired();
+  expect(opened()).toEqual(['n2', 'n2']);
 });
 
 test('a repair survives a late duplicate of every call', async () => {

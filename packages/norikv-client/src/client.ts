@@ -31,7 +31,7 @@ import type {
 import type { UpdateHost } from './common/update.js';
 import { Dispatcher } from './dispatcher.js';
 import { LockDispatcher } from './lock-dispatcher.js';
-import { ALL_SHARDS, Operation } from './operation.js';
+import { ALL_SHARDS, Operation, UNKNOWN_SHARD } from './operation.js';
 import { type NoriClientOptions, type ResolvedOptions, resolveOptions } from './options.js';
 import { batchRows, checkAtomic, deleteRow, getRow, pooledRows, putRow, txnRow } from './requests.js';
 import { WatchRoutes } from './routing/watch-routes.js';
@@ -60,7 +60,9 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
     // `private` is not enforced for JavaScript callers.
     if (!(dispatcher instanceof Dispatcher)) throw invalidArgument('Use await NoriClient.connect(…) instead of new');
     const scope = new ClientScope(scopeClock(dispatcher.options), dispatcher.options.timeoutMs, warn);
-    const watchRoutes = new WatchRoutes(dispatcher.link, dispatcher.options, hasher);
+    const watchRoutes = new WatchRoutes(dispatcher.link, dispatcher.options, hasher, () =>
+      dispatcher.lazyStart?.started(),
+    );
     const locks = new LockSession(new LockDispatcher(dispatcher, hasher));
     super({
       scope,
@@ -91,6 +93,7 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
 
   /**
    * Connects to a cluster. Resolves soon after the first endpoint responds; the others are retried in the background.
+   * With `lazy: true` it only checks the options, and the first operation connects.
    *
    * @throws NoriError `UNAVAILABLE` if no endpoint is reachable with a valid certificate, `UNAUTHENTICATED` if the
    *   token is refused, `CLUSTER_MISMATCH` if a node belongs to another cluster or uses an unsupported key hash,
@@ -101,7 +104,8 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
     const hasher = await loadKeyHasher();
     const dispatcher = new Dispatcher(resolved);
     try {
-      await dispatcher.start();
+      if (resolved.lazy) dispatcher.startLazily(hasher);
+      else await dispatcher.start();
     } catch (error) {
       dispatcher.close();
       throw error;
@@ -260,7 +264,8 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
   }
 
   #shardOf(key: Uint8Array): number {
-    return this.#hasher.shardOf(key, this.#dispatcher.map.shardCount);
+    const { shardCount } = this.#dispatcher.map;
+    return shardCount === 0 ? UNKNOWN_SHARD : this.#hasher.shardOf(key, shardCount);
   }
 }
 

@@ -81,21 +81,25 @@ export class ClusterLink implements ChannelListener {
     return this.blockingError ?? new NoriError('UNAVAILABLE', `No node is reachable (${describeChannels(channels)})`);
   }
 
-  /** Connects to the endpoints. Resolves when one of them has sent a view, and no other has contradicted it. */
-  async start(): Promise<void> {
+  /**
+   * Connects to the endpoints. Resolves when one of them has sent a view, and no other has contradicted it.
+   *
+   * @param skipsForeign a node of another cluster is no reason to fail
+   */
+  async start(skipsForeign = false): Promise<void> {
     const { routes } = this;
     const { timeoutMs, connectRetryMs, clusterId } = this.#options;
     routes.openEndpoints();
     const hasGivenUp = (): boolean =>
       this.#host.now() >= connectRetryMs && routes.all().every(({ failures }) => failures >= CONNECT_FAILURES_MAX);
-    await this.#until(() => routes.isConnected || this.blockingError !== undefined || hasGivenUp(), timeoutMs);
+    await this.until(() => routes.isConnected || this.blockingError !== undefined || hasGivenUp(), timeoutMs);
     if (this.map.view === undefined) {
       throw this.blockingError ?? unreachable(routes.all(), Math.round(this.#host.now()), this.#options.clock.now());
     }
     // An endpoint that the view does not list may belong to another cluster.
     const isVerified = ({ address, isOpening }: Channel): boolean => !isOpening || this.map.has(address);
-    if (clusterId === undefined) await this.#until(() => routes.all().every(isVerified), OTHER_ENDPOINTS_MS);
-    if (this.#conflict !== undefined) throw this.#conflict;
+    if (clusterId === undefined) await this.until(() => routes.all().every(isVerified), OTHER_ENDPOINTS_MS);
+    if (this.#conflict !== undefined && !skipsForeign) throw this.#conflict;
     this.#isStarted = true;
   }
 
@@ -103,12 +107,12 @@ export class ClusterLink implements ChannelListener {
   async openAll(): Promise<void> {
     this.routes.openAdvertised();
     const isSettled = (): boolean => !this.routes.all().some(({ isInGracePeriod }) => isInGracePeriod);
-    this.#opening ??= this.#until(isSettled, OTHER_ENDPOINTS_MS).finally(() => (this.#opening = undefined));
+    this.#opening ??= this.until(isSettled, OTHER_ENDPOINTS_MS).finally(() => (this.#opening = undefined));
     await this.#opening;
   }
 
   /** Waits until `isDone` holds after a change of the channels, or until the timeout. */
-  async #until(isDone: () => boolean, timeoutMs: number): Promise<void> {
+  async until(isDone: () => boolean, timeoutMs: number): Promise<void> {
     if (isDone()) return;
     await new Promise<void>((resolve) => {
       const finish = (): void => {

@@ -26,6 +26,7 @@ export class ClusterWatch implements AsyncIterableIterator<ClusterView, void, un
   }
 
   async next(): Promise<IteratorResult<ClusterView, void>> {
+    this.#dispatcher.lazyStart?.begin();
     while (!this.#ended && !this.#dispatcher.closed) {
       if (this.#signal?.aborted) {
         this.#end();

@@ -1,3 +1,4 @@
+import type { KeyHasher } from 'norikv-protocol';
 import type { ClientClock } from './clock.js';
 import { ClusterLink, type LinkHost } from './cluster-link.js';
 import { AbortRegistry } from './common/abort-registry.js';
@@ -7,6 +8,7 @@ import type { ClientStats } from './common/types.js';
 import { WriteIdentity } from './common/write-identity.js';
 import { Deadlines } from './deadlines.js';
 import { describeState } from './diagnostics.js';
+import { LazyStart } from './lazy-start.js';
 import { ALL_SHARDS, ANY_SHARD, type AttemptFailure, type Operation, STATE } from './operation.js';
 import type { ResolvedOptions } from './options.js';
 import type { ClusterMap } from './routing/cluster-map.js';
@@ -56,6 +58,8 @@ export class Dispatcher implements LinkHost {
   readonly identity = new WriteIdentity();
   readonly link: ClusterLink;
   readonly map: ClusterMap;
+  /** Set until a lazy client has made its first connection. */
+  lazyStart: LazyStart | undefined;
   readonly #routes: Routes;
   readonly #redirects: Redirects;
   readonly #clock: ClientClock;
@@ -124,6 +128,14 @@ export class Dispatcher implements LinkHost {
     return this.link.start();
   }
 
+  /** Replaces {@link start}: the first operation connects. */
+  startLazily(hasher: KeyHasher): void {
+    this.lazyStart = new LazyStart(this, hasher, (held) => {
+      this.lazyStart = undefined;
+      for (const operation of held) this.#dispatch(operation);
+    });
+  }
+
   /** The limit of pending operations is reached. */
   get isFull(): boolean {
     return this.#pending >= this.options.pendingOperationsMax;
@@ -144,8 +156,17 @@ export class Dispatcher implements LinkHost {
     throw withoutStack('RESOURCE_EXHAUSTED', message);
   }
 
-  /** Admits an operation. Its promise settles by the deadline. */
-  submit(operation: Operation, timeoutMs: number, signal: AbortSignal | undefined): Promise<unknown> {
+  /**
+   * Admits an operation. Its promise settles by the deadline.
+   *
+   * @param routingKey selects the shard if that is still unknown. Default: the operation's key
+   */
+  submit(
+    operation: Operation,
+    timeoutMs: number,
+    signal: AbortSignal | undefined,
+    routingKey?: Uint8Array,
+  ): Promise<unknown> {
     if (this.#closed) {
       operation.reject(new NoriError('CLIENT_CLOSED', 'The client is closed'));
       return operation.promise;
@@ -168,7 +189,8 @@ export class Dispatcher implements LinkHost {
       this.#aborts.add(signal, operation);
     }
     this.#deadlines.add(operation);
-    this.#dispatch(operation);
+    if (this.lazyStart === undefined) this.#dispatch(operation);
+    else this.lazyStart.hold(operation, routingKey ?? operation.key);
     return operation.promise;
   }
 
@@ -382,7 +404,7 @@ export class Dispatcher implements LinkHost {
       this.#fail(operation, last.code, `${last.message} ${NO_TIME_LEFT}`, {}, undefined);
       return;
     }
-    const error = operation.state === STATE.queued ? this.link.blockingError : undefined;
+    const error = operation.state === STATE.queued ? this.link.blockingError : this.lazyStart?.error;
     if (error !== undefined) {
       this.#fail(operation, error.code, error.message, {}, error.cause);
       return;
@@ -431,6 +453,7 @@ export class Dispatcher implements LinkHost {
 
   #finish(operation: Operation): void {
     if (operation.state === STATE.parked) this.#awaitingLeader.delete(operation);
+    this.lazyStart?.release(operation);
     operation.state = STATE.done;
     this.#deadlines.remove(operation);
     if (operation.mayBeStale) this.#hedgedReads.end();

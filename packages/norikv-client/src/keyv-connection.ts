@@ -90,7 +90,7 @@ export class KeyvConnection {
     const isRetryDue = failure !== undefined && this.#clock.monotonic() - failure.atMs >= RETRY_AFTER_MS;
     if (this.#attempt !== undefined && !isRetryDue) return this.#attempt.awaited;
 
-    const client = NoriClient.connect({ ...options, connectRetryMs: options.connectRetryMs ?? 0 });
+    const client = NoriClient.connect({ ...options, lazy: false, connectRetryMs: options.connectRetryMs ?? 0 });
     const firstWaitMs = Math.max(options.connectTimeoutMs ?? DEFAULT_CONNECT_TIMEOUT_MS, options.connectRetryMs ?? 0);
     const awaited = new Promise<NoriClient>((resolve, reject) => {
       const giveUp = (): void =>

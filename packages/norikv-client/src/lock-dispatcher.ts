@@ -3,7 +3,7 @@ import type { KeyHasher, TxnFields, TxnResultFields } from 'norikv-protocol';
 import type { LockTransport } from './common/lock-session.js';
 import type { OperationOptions } from './common/types.js';
 import { Dispatcher } from './dispatcher.js';
-import { Operation, STATE } from './operation.js';
+import { Operation, STATE, UNKNOWN_SHARD } from './operation.js';
 import { DEFAULT_LIMITS } from './options.js';
 import { txnRow } from './requests.js';
 
@@ -32,8 +32,8 @@ export class LockDispatcher implements LockTransport {
   }
 
   prepare(): void {
-    const { options, link } = this.#shared;
-    if (this.#own !== undefined || this.#isClosed) return;
+    const { options, link, lazyStart } = this.#shared;
+    if (this.#own !== undefined || this.#isClosed || lazyStart !== undefined) return;
     // The configured endpoints may have left the cluster by now.
     const connected = [...link.routes.channels].filter(({ isUsable }) => isUsable).map(({ address }) => address);
     this.#own = new Dispatcher({
@@ -57,7 +57,7 @@ export class LockDispatcher implements LockTransport {
     const isWrite = writes.length > 0;
     const isFirstClaim = lock?.ticket === 0 && !lock.leave;
     const operation = new Operation(txnRow(key, request, isWrite), isWrite, 0);
-    operation.shard = this.#hasher.shardOf(key, map.shardCount);
+    operation.shard = map.shardCount === 0 ? UNKNOWN_SHARD : this.#hasher.shardOf(key, map.shardCount);
     operation.traceparent = options.traceparent();
     const dispatcher = isFirstClaim && !isFull ? this.#shared : this.#isolated();
     const urgent = isFirstClaim || lock?.waitMs ? 0 : 1;

@@ -13,6 +13,8 @@ export type OperationState = (typeof STATE)[keyof typeof STATE];
 export const ANY_SHARD = -1;
 /** Likewise, but it involves the leaders of all shards, so it is cheapest on a node that leads most of them. */
 export const ALL_SHARDS = -2;
+/** The `shard` of every key until a lazy client has learnt the number of shards. */
+export const UNKNOWN_SHARD = -3;
 
 /** The channel that holds a queued or in-flight operation. */
 export interface OperationHolder {

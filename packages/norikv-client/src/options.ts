@@ -3,7 +3,7 @@ import { type Meter, noopMeter } from 'nori-observe';
 import { type ClientClock, systemClock, systemRandom } from './clock.js';
 import { activeTraceparent } from './common/active-span.js';
 import { checkConnectNames } from './common/call-options.js';
-import { checkInteger, TIMEOUT_MAX_MS, toClusterId } from './common/checks.js';
+import { checkFlag, checkInteger, TIMEOUT_MAX_MS, toClusterId } from './common/checks.js';
 import { invalidArgument } from './common/errors.js';
 import { type CredentialOptions, Credentials } from './credentials/credentials.js';
 
@@ -21,6 +21,11 @@ export interface NoriClientOptions extends CredentialOptions {
    * Default: `timeoutMs` if that is set, and otherwise `connectTimeoutMs`.
    */
   readonly connectRetryMs?: number | undefined;
+  /**
+   * `connect` only checks the options, so it needs no running node. The first operation connects. Until a node has
+   * responded, each operation waits for one, and fails with `UNAVAILABLE` at its deadline. Default: false.
+   */
+  readonly lazy?: boolean | undefined;
   /**
    * The required cluster ID, as 32 hex digits. A cluster that `norikv restore --replace` made from it is accepted too.
    * Default: the cluster that the endpoints belong to.
@@ -118,7 +123,7 @@ export const resolveOptions = (options: NoriClientOptions): ResolvedOptions => {
     throw invalidArgument("Options are missing; pass { endpoints: 'host:port' }");
   }
   const { clusterId, meter, traceparent, clock = systemClock, random = systemRandom } = options;
-  checkConnectNames(options, [...OTHERS, 'connectRetryMs', ...Object.keys(NUMBERS)]);
+  checkConnectNames(options, [...OTHERS, 'lazy', 'connectRetryMs', ...Object.keys(NUMBERS)]);
   const credentials = new Credentials(options);
   if (meter !== undefined && typeof meter?.counter !== 'function') throw invalidArgument('meter must be a Meter');
   if (traceparent !== undefined && typeof traceparent !== 'function')
@@ -142,6 +147,7 @@ export const resolveOptions = (options: NoriClientOptions): ResolvedOptions => {
     endpoints: credentials.endpoints,
     credentials,
     connectRetryMs: checkInteger('connectRetryMs', connectRetryMs, 0, TIMEOUT_MAX_MS),
+    lazy: checkFlag('lazy', options.lazy),
     clusterId: toClusterId(clusterId),
     traceparent: traceparent === undefined ? activeTraceparent : () => textOrEmpty(traceparent()),
     meter: meter ?? noopMeter,

@@ -1,7 +1,7 @@
 import { Consistency, encodeScanRequest, hashTagOf, OPERATION_KIND } from 'norikv-protocol';
 import type { ScanPage, ScanRange, ScanSource } from './common/scan-pages.js';
 import type { Dispatcher } from './dispatcher.js';
-import { ALL_SHARDS, ANY_SHARD, Operation } from './operation.js';
+import { ALL_SHARDS, ANY_SHARD, Operation, UNKNOWN_SHARD } from './operation.js';
 
 const NO_BYTES = new Uint8Array(0);
 
@@ -19,7 +19,9 @@ export class Scanner implements ScanSource {
   readonly #dispatcher: Dispatcher;
   readonly #range: ScanRange;
   readonly #timeoutMs: number;
-  readonly #shard: number;
+  readonly #shardOf: (key: Uint8Array) => number;
+  readonly #routingKey: Uint8Array | undefined;
+  #shard: number;
   /** Taken when the scan is created, because later pages are requested in other contexts. */
   readonly #traceparent: string;
   /** The page that was admitted last. An AbortController per scan would cost as much as decoding a page. */
@@ -37,8 +39,9 @@ export class Scanner implements ScanSource {
     this.#range = range;
     this.#timeoutMs = timeoutMs ?? dispatcher.options.timeoutMs;
     const untagged = range.consistency === Consistency.STALE_OK ? ANY_SHARD : ALL_SHARDS;
-    const key = routingKeyOf(range);
-    this.#shard = key === undefined ? untagged : shardOf(key);
+    this.#shardOf = shardOf;
+    this.#routingKey = routingKeyOf(range);
+    this.#shard = this.#routingKey === undefined ? untagged : UNKNOWN_SHARD;
     this.#traceparent = traceparent;
   }
 
@@ -56,10 +59,11 @@ export class Scanner implements ScanSource {
     const value = encodeScanRequest(this.#range, token, limit);
     const row = { kind: OPERATION_KIND.scan, key: NO_BYTES, value, ttlMs: 0, ifAbsent: false, ifVersion: undefined };
     const operation = new Operation(row, false, 0);
+    if (this.#shard === UNKNOWN_SHARD) this.#shard = this.#shardOf(this.#routingKey!);
     operation.shard = this.#shard;
     operation.traceparent = this.#traceparent;
     const signal = this.#stopped === undefined ? undefined : AbortSignal.abort(this.#stopped.reason);
-    const page = this.#dispatcher.submit(operation, this.#timeoutMs, signal) as Promise<ScanPage>;
+    const page = this.#dispatcher.submit(operation, this.#timeoutMs, signal, this.#routingKey) as Promise<ScanPage>;
     // An operation that was refused has no deadline, and must not be cancelled.
     this.#operation = operation.deadlineMs > 0 ? operation : undefined;
     return page;

@@ -22,13 +22,21 @@ export class WatchRoutes {
   readonly #link: ClusterLink;
   readonly #options: ResolvedOptions;
   readonly #hasher: KeyHasher;
+  readonly #started: () => Promise<void> | undefined;
   readonly #connections: WatchConnections;
   readonly #synced = new Set<GrpcWatchStream>();
   /** Starts at random, so that clients with one watch each spread over the nodes too. */
   #turn: number | undefined;
   #isClosed = false;
 
-  constructor(link: ClusterLink, options: ResolvedOptions, hasher: KeyHasher) {
+  /** @param started waits for the first connection of a lazy client */
+  constructor(
+    link: ClusterLink,
+    options: ResolvedOptions,
+    hasher: KeyHasher,
+    started: () => Promise<void> | undefined,
+  ) {
+    this.#started = started;
     this.#link = link;
     this.#options = options;
     this.#hasher = hasher;
@@ -67,6 +75,8 @@ export class WatchRoutes {
   }
 
   async #target(request: WatchRequest, avoided: string | undefined): Promise<WatchTarget> {
+    const starting = this.#started();
+    if (starting !== undefined) await starting;
     const shard = this.#shardOf(request);
     const leader = (): Channel | undefined => {
       const channel = shard === ANY_SHARD ? undefined : this.#link.routes.channelToLeader(shard);

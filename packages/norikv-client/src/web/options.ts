@@ -1,6 +1,6 @@
 import { addressOf, type Endpoint, endpointText, isLoopback, parseEndpointList } from '../common/address.js';
 import { checkConnectNames } from '../common/call-options.js';
-import { checkInteger, checkTimeout, toClusterId } from '../common/checks.js';
+import { checkFlag, checkInteger, checkTimeout, toClusterId } from '../common/checks.js';
 import { invalidArgument } from '../common/errors.js';
 import { type Token, tokenSource } from '../common/token.js';
 
@@ -21,6 +21,8 @@ export interface NoriClientOptions {
   readonly token?: Token | undefined;
   /** The cluster's ID, as `norikv status` shows it. Default: that of the first cluster that the client reaches. */
   readonly clusterId?: string | undefined;
+  /** Has no effect, because this client always connects on first use. The Node.js client needs it for that. */
+  readonly lazy?: boolean | undefined;
   /** The most unsettled operations. Further ones fail with `RESOURCE_EXHAUSTED`. Default: 65,536. */
   readonly pendingOperationsMax?: number | undefined;
   /** The same limit for the bytes of their keys and values. Default: 64 MiB. */
@@ -98,7 +100,8 @@ export const resolveOptions = (options: NoriClientOptions): ResolvedOptions => {
   if (typeof options !== 'object' || options === null) {
     throw invalidArgument(`Options are missing; pass { endpoints: '${EXAMPLE}' }`);
   }
-  checkConnectNames(options, NAMES);
+  checkConnectNames(options, [...NAMES, 'lazy']);
+  checkFlag('lazy', options.lazy);
   const { timeoutMs, fetch: send } = options;
   if (send !== undefined && typeof send !== 'function') throw invalidArgument('fetch must be a function');
   const endpoints = parseEndpointList(options.endpoints, parseEndpoint, EXAMPLE);

@@ -19,7 +19,7 @@ test.skipIf(platform() !== 'linux')('the backup page survives three disasters', 
     if (block.includes('--safe-to-stop')) return `${START}${block}${read('restored', 'shop:1')}`;
     if (block.endsWith('db2,db3\n')) return `norikv put shop:2 after-the-backup\n${kill('db2', 'db3')}${block}`;
     if (!block.endsWith('db2,db3 --yes\n')) return block;
-    const restore = `${page('--members')}${page('--plan')}`.replaceAll('backups', 'backups-2');
+    const restore = `${page('--members')}${page('--plan')}`;
     const wait = page('--safe-to-stop');
     return `${block}${kill('db1')}rm -r old\n${page('mkdir old')}${restore}${START}${wait}${read('recovered', 'shop:2')}`;
   });

@@ -51,6 +51,13 @@ export const takePrefix = (text: string, earlier: string | undefined): string =>
   throw usageFailure('--prefix is given twice; run the command once for each prefix');
 };
 
+/** A whole cluster ID. A part is refused, because the clusters of one lineage share half of their digits. */
+export const parseClusterId = (option: string, text: string): string => {
+  const id = trimmed(refuseToken(option, text)).toLowerCase();
+  if (/^[0-9a-f]{32}$/.test(id)) return id;
+  throw usageFailure(`${option}: ${shown(text)} is not allowed; allowed: a cluster ID of 32 hexadecimal digits`);
+};
+
 export const parseInteger = (option: string, text: string, min: number, max: number): number => {
   const value = /^\d{1,16}$/.test(trimmed(text)) ? Number(trimmed(text)) : Number.NaN;
   if (value >= min && value <= max) return value;

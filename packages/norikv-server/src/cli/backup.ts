@@ -18,6 +18,7 @@ const OTHER_VERBS =
 interface BackupFlags extends BackupKeyFlags {
   readonly full?: true;
   readonly follow?: true;
+  readonly takeOver?: true;
   readonly intervalS: string;
   readonly keepDays?: string;
   readonly verifyHours: string;
@@ -38,6 +39,7 @@ export const backupCommand = (): Command =>
       '--max-mb-per-s <N>',
       'limit on reading from the cluster, in MiB/s; 0 is unlimited (default: 32 from each node)',
     )
+    .option('--take-over', "make this cluster the destination's current one again, although another has replaced it")
     .addCommand(listCommand())
     .addCommand(pruneCommand())
     .hook('preSubcommand', forwardOptions)
@@ -97,6 +99,7 @@ const parseRequest = (flags: BackupFlags, command: Command): BackupRequest => {
   return {
     keyFlags: flags,
     isFull: flags.full === true,
+    takesOver: flags.takeOver === true,
     intervalMs: flags.follow && 1000 * parseInteger('--interval-s', flags.intervalS, 1, DAY_S),
     keepMs: keepDays === undefined ? undefined : 1000 * DAY_S * parseNumber('--keep-days', keepDays, 0, 36_500),
     verifyAgeMs: 3_600_000 * parseNumber('--verify-hours', flags.verifyHours, 0, 8760),

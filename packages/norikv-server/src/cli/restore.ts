@@ -15,7 +15,7 @@ const NODE_OPTIONS = [
   'dataUnencrypted',
 ];
 /** What a plan fixes. */
-const PLAN_OPTIONS = ['members', 'at', 'replicationGroups', 'replace'];
+const PLAN_OPTIONS = ['members', 'at', 'replicationGroups', 'replace', 'replaceCluster'];
 
 export const restoreCommand = (): Command =>
   addSettingOptions(addKeyOptions(new Command('restore'), 'read'), ['data-dir', 'node-id'])
@@ -32,7 +32,10 @@ export const restoreCommand = (): Command =>
     .addOption(new Option('--plan <FILE>', "restore this node's share of that plan").conflicts(PLAN_OPTIONS))
     .option('--at <ID|TIME>', 'the backup with this ID, or the last one at or before this time (default: the latest)')
     .option('--replication-groups <N>', "number of Raft groups, 1 to 1024 (default: the backup's, but 24 for 1024)")
-    .option('--replace', 'let running clients of the former cluster accept the new one')
+    .option('--replace', "take the former cluster's place: for its clients and its backups, and stop its nodes")
+    .option('--replace-cluster <ID>', 'like --replace, and names that cluster; confirms going back behind its restore')
+    .option('--dry-run', 'verify the backup and check that the command would succeed, but change nothing')
+    .option('--check-data-key', "with --members, also check this machine's data key, as the nodes will")
     .option('--data-encryption-key-file <FILE>', "encrypts the new directory (default: the node's encryption-key-file)")
     .option('--data-encryption-key-command <COMMAND>', "prints those keys (default: the node's encryption-key-command)")
     .option('--data-encryption-key-once', 'use that key without fetching it twice; it must be stored elsewhere')

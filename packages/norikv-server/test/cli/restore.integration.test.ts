@@ -1,5 +1,5 @@
 // The choices and the report of `norikv restore`. cluster/restore.e2e.test.ts runs the restored nodes.
-import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { nodeFileSystem } from 'nori-io';
 import { expect, test } from 'vitest';
@@ -13,9 +13,14 @@ import { KEY_A } from '../encryption-keys.js';
 import { norikv, withDirectory } from './norikv.js';
 
 /** Writes a repository whose only backup has one key. It is a recovery, which may omit the other groups. */
-const writeRepository = async (dir: string, groupCount: number, isSourceEncrypted = false): Promise<void> => {
+const writeRepository = async (
+  dir: string,
+  groupCount: number,
+  isSourceEncrypted = false,
+  value = 'value',
+): Promise<void> => {
   await using source = await SourceGroups.open(groupCount);
-  await source.put('key', 'value');
+  await source.put('key', value);
   const [group] = source.machines.keys();
   await source.snapshot(group!);
   const reader = source.reader();
@@ -79,6 +84,45 @@ test('a plan is restored once for each node, and only with its ID and a data key
     expect(text).toMatch(/one of 3 members.*--node-id n1 --zone a --workers 2 --join GOSSIP_ADDRESSES/s);
     rmSync(data, { recursive: true });
     expect((await restore('--node-id', 'n1', '--data-unencrypted')).stderr).toContain('already been restored');
+  }));
+
+test('a dry run proves a restore over a node that still has its data, and changes nothing', () =>
+  withDirectory(async (dir) => {
+    const [backups, data, plan, key] = ['backups', 'data', 'plan.json', 'data.key'].map((name) => join(dir, name));
+    await writeRepository(backups, 1, true);
+    const [old] = readdirSync(join(backups, 'objects'));
+    await writeRepository(backups, 2, true, 'other');
+    truncateSync(join(backups, 'objects', old), 10);
+    writeFileSync(key, KEY_A);
+    mkdirSync(data);
+    writeFileSync(join(data, 'NORIKV'), 'damaged');
+    const run = (...flags: string[]) => norikv(['restore', backups, '-o', 'json', ...flags]);
+    const choose = (...flags: string[]) => run('--dry-run', '--replace', '--members', 'n1', ...flags);
+    const [damaged, keyless, chosen] = await Promise.all([choose('--at', 'b1'), choose('--check-data-key'), choose()]);
+    expect(damaged.stderr).toContain('BACKUP_CORRUPT');
+    expect(keyless.stderr).toContain('encrypted at rest');
+    const { plan: planned, ...facts } = JSON.parse(chosen.text);
+    const own = 'a'.repeat(32);
+    expect(facts).toMatchObject({ at: `${own}/b2`, isLatest: true, replacesClusterId: own, behind: [] });
+
+    writeFileSync(plan, JSON.stringify(planned));
+    const node = ['--plan', plan, '--node-id', 'n1', '--data-dir', data];
+    const withKey = [...node, '--data-encryption-key-file', key];
+    const check = async () => JSON.parse((await run(...withKey, '--dry-run')).text);
+    expect((await run(...node, '--dry-run')).stderr).toContain('encrypted at rest');
+    expect(await check()).toMatchObject({
+      state: 'occupied',
+      existing: { clusterId: null, bytes: 7 },
+      fitsBeside: true,
+    });
+    expect(readdirSync(data)).toEqual(['NORIKV']);
+    rmSync(data, { recursive: true });
+    expect(JSON.parse((await run(...withKey)).text).clusterId).toBe(facts.clusterId);
+    expect(await check()).toMatchObject({ state: 'restored' });
+    rmSync(data, { recursive: true });
+    const [again, next] = await Promise.all([run(...withKey, '--dry-run'), choose()]);
+    expect(again.stderr).toContain('already been restored');
+    expect(JSON.parse(next.text)).toMatchObject({ behind: [{ clusterId: facts.clusterId }], plan: { restorePlan: 2 } });
   }));
 
 test('a member starts with the printed command, and a lost backup is explained by the plan', () =>

@@ -24,6 +24,15 @@ export interface ListedBackup extends BackupSummary {
   readonly bytes?: number;
 }
 
+/** The folder of a successor's repository, in the destination of its first predecessor. */
+export const folderOf = (clusterId: string): string => `cluster-${clusterId}/`;
+
+/** Undefined unless the name is in the folder of a successor. */
+export const splitFolder = (name: string): { readonly clusterId: string; readonly rest: string } | undefined => {
+  const [, clusterId, rest = ''] = /^cluster-([0-9a-f]{32})\/(.*)$/.exec(name) ?? [];
+  return clusterId === undefined ? undefined : { clusterId, rest };
+};
+
 export const blockOf = (sequence: number): number => Math.floor(sequence / BLOCK_LENGTH);
 
 export const objectName = (sha256: string): string => OBJECTS + sha256;

@@ -8,6 +8,7 @@ import { NOTES } from './layout.js';
 export const PIN_MS = 30 * 60_000;
 const DAMAGE_NAME = /^notes\/b\d+\.damaged$/;
 const PIN_NAME = /^notes\/(b\d+)-(\d+)-[0-9a-f]+\.pinned$/;
+const RESTORE_NAME = /^notes\/([0-9a-f]{32})-(?:(b\d+)-(b\d+)\.replacing|.*\.restored)$/;
 
 const succeeds = (request: Promise<void>): Promise<boolean> =>
   request.then(
@@ -34,6 +35,24 @@ export const noteRestored = (store: ObjectStore, clusterId: string, nodeId: stri
 
 export const wasRestored = async (store: ObjectStore, clusterId: string, nodeId: string): Promise<boolean> =>
   (await namesOfNotes(store)).includes(restoredName(clusterId, nodeId));
+
+/** A cluster of which a node has been restored. It may never have run. */
+export interface NotedRestore {
+  readonly clusterId: string;
+  /** The backup that it was restored from, and the destination's latest at that time. Only if it replaces another. */
+  readonly restoredId: string | undefined;
+  readonly latestId: string | undefined;
+}
+
+/** Lets later restores know of a successor that has no backup yet. Returns the note's name if it was stored. */
+export const noteReplacing = (store: ObjectStore, restore: NotedRestore): Promise<string | undefined> =>
+  leave(store, `${NOTES}${restore.clusterId}-${restore.restoredId}-${restore.latestId}.replacing`);
+
+export const listRestores = async (store: ObjectStore): Promise<NotedRestore[]> =>
+  (await namesOfNotes(store)).flatMap((name) => {
+    const [, clusterId, restoredId, latestId] = RESTORE_NAME.exec(name) ?? [];
+    return clusterId === undefined ? [] : { clusterId, restoredId, latestId };
+  });
 
 export const deleteNotes = async (store: ObjectStore, names: Iterable<string>): Promise<void> => {
   for (const name of names) await succeeds(store.delete(name));

@@ -38,27 +38,6 @@ export class Repository {
     return this.#listing.map(summaryOf);
   }
 
-  /**
-   * Like {@link list}, with the IDs of the encryption keys. An incremental backup has the key of the one before it, so
-   * this reads only the other manifests. If any backup is encrypted, an unreadable one has the ID `unknown`.
-   */
-  async listWithKeys(): Promise<BackupSummary[]> {
-    const listing = await listBackups(this.#store);
-    const starts = listing.filter(({ kind }, at) => at === 0 || kind !== 'incremental');
-    const read = async (listed: ListedBackup): Promise<[ListedBackup, string | undefined]> => [
-      listed,
-      (await readManifest(this.#store, listed).catch(() => ({ keyId: 'unknown' }))).keyId,
-    ];
-    const keyIds = new Map<ListedBackup, string | undefined>();
-    for await (const [listed, keyId] of readAhead(starts, read)) keyIds.set(listed, keyId);
-    if ([...keyIds.values()].every((id) => id === undefined || id === 'unknown')) return listing.map(summaryOf);
-    let keyId: string | undefined;
-    return listing.map((listed) => {
-      if (keyIds.has(listed)) keyId = keyIds.get(listed);
-      return { ...summaryOf(listed), keyId };
-    });
-  }
-
   /** @throws BackupError `BACKUP_NOT_FOUND`, `BACKUP_CORRUPT`, `KEY_MISSING`, `REPOSITORY_NEWER_FORMAT` */
   async read(id: string, keys: readonly EncryptionKey[] = []): Promise<BackupReader> {
     const store = this.#store;
@@ -71,6 +50,27 @@ export class Repository {
     return new StoredBackup(store, decryptState(store, state, keys), key);
   }
 }
+
+/**
+ * The backups with the IDs of the encryption keys. An incremental backup has the key of the one before it, so
+ * this reads only the other manifests. If any backup is encrypted, an unreadable one has the ID `unknown`.
+ */
+export const listWithKeys = async (store: ObjectStore): Promise<BackupSummary[]> => {
+  const listing = await listBackups(store);
+  const starts = listing.filter(({ kind }, at) => at === 0 || kind !== 'incremental');
+  const read = async (listed: ListedBackup): Promise<[ListedBackup, string | undefined]> => [
+    listed,
+    (await readManifest(store, listed).catch(() => ({ keyId: 'unknown' }))).keyId,
+  ];
+  const keyIds = new Map<ListedBackup, string | undefined>();
+  for await (const [listed, keyId] of readAhead(starts, read)) keyIds.set(listed, keyId);
+  if ([...keyIds.values()].every((id) => id === undefined || id === 'unknown')) return listing.map(summaryOf);
+  let keyId: string | undefined;
+  return listing.map((listed) => {
+    if (keyIds.has(listed)) keyId = keyIds.get(listed);
+    return { ...summaryOf(listed), keyId };
+  });
+};
 
 export const backupWithId = (store: ObjectStore, listing: readonly ListedBackup[], id: string): ListedBackup => {
   const listed = listing.findLast((each) => each.id === id);

@@ -4,7 +4,7 @@ import { BackupError } from '../backup-error.js';
 import type { ObjectStore } from '../stores/object-store.js';
 import { DamageError } from './layout.js';
 
-/** The newest format. Only the manifests of encrypted backups have it, so older releases still read the others. */
+/** The newest format of manifests. Only those of encrypted backups have it, so older releases still read the others. */
 export const REPOSITORY_FORMAT = 2;
 
 export type Fields = Readonly<Record<string, unknown>>;
@@ -27,6 +27,7 @@ export const unseal = <T>(
   name: string,
   bytes: Uint8Array | undefined,
   decode: (fields: Fields) => T,
+  formatMax = REPOSITORY_FORMAT,
 ): T => {
   if (bytes === undefined) throw new DamageError(store, name, 'is missing');
   if (textOf(bytes.subarray(0, HEAD_BYTES)) !== headOf(sha256(bytes.subarray(HEAD_BYTES)))) {
@@ -34,18 +35,18 @@ export const unseal = <T>(
   }
   try {
     const fields = asFields(parseJson(bytes));
-    refuseNewerFormat(store, name, asCount(fields.format, 1));
+    refuseNewerFormat(store, name, asCount(fields.format, 1), formatMax);
     return decode(fields);
   } catch (error) {
     throw error instanceof RangeError ? new DamageError(store, name, `is malformed (${error.message})`) : error;
   }
 };
 
-export const refuseNewerFormat = (store: ObjectStore, name: string, format: number): void => {
-  if (format <= REPOSITORY_FORMAT) return;
+export const refuseNewerFormat = (store: ObjectStore, name: string, format: number, formatMax: number): void => {
+  if (format <= formatMax) return;
   throw new BackupError(
     'REPOSITORY_NEWER_FORMAT',
-    `${name} in ${store.location} has format ${format}, and this version reads up to format ${REPOSITORY_FORMAT}. ` +
+    `${name} in ${store.location} has format ${format}, and this version reads up to format ${formatMax}. ` +
       'Nothing was changed. Use a newer version of norikv.',
   );
 };

@@ -35,6 +35,10 @@ export interface WriterOptions extends LeaseOptions, LatestBackupOptions {
   /** The size of a full object. Default: 8 MiB. */
   readonly objectBytes?: number;
   readonly mergeLimits?: MergeLimits;
+  /** New backups get higher sequence numbers than this, also in an empty repository. */
+  readonly sequenceAbove?: number;
+  /** Runs before each manifest is stored. If it rejects, the commit fails. */
+  readonly beforeCommit?: () => Promise<void>;
 }
 
 /**
@@ -51,13 +55,13 @@ export const openWriter = async (store: ObjectStore, options: WriterOptions): Pr
     throw new BackupError(
       'REPOSITORY_FOREIGN',
       `${store.location} holds the backups of cluster ${marker.clusterId}, and this is cluster ${clusterId}. ` +
-        'Nothing was written. Use another destination; a restored cluster also needs its own.',
+        'Nothing was written. Use another destination.',
     );
   }
   const lease = await Lease.acquire(store, options);
   try {
     if (marker.damage !== undefined) {
-      await store.put(MARKER, encodeMarker(marker.clusterId));
+      await store.put(MARKER, encodeMarker(marker.clusterId, marker.succession));
       onNotice?.(`${MARKER} ${marker.damage.problem}. It was written again.`);
     }
     const listing = await listBackups(store);
@@ -71,7 +75,8 @@ export const openWriter = async (store: ObjectStore, options: WriterOptions): Pr
   }
 };
 
-interface WriterDependencies extends Pick<WriterOptions, 'clock' | 'onNotice' | 'key' | 'mergeLimits'> {
+interface WriterDependencies
+  extends Pick<WriterOptions, 'clock' | 'onNotice' | 'key' | 'mergeLimits' | 'sequenceAbove' | 'beforeCommit'> {
   readonly store: ObjectStore;
   readonly lease: Lease;
   readonly pool: BufferPool;
@@ -102,7 +107,9 @@ class Writer implements BackupWriter {
   constructor(dependencies: WriterDependencies, latest: LatestBackup, last: ListedBackup | undefined) {
     this.#dependencies = dependencies;
     this.#latest = latest;
-    this.#last = last ?? { sequence: 0, timeMs: 0 };
+    const { sequence = 0, timeMs = 0 } = last ?? {};
+    const { sequenceAbove = 0 } = dependencies;
+    this.#last = sequence >= sequenceAbove ? { sequence, timeMs } : { sequence: sequenceAbove, timeMs: 0 };
   }
 
   get latest(): BackupState | undefined {
@@ -215,7 +222,7 @@ class Writer implements BackupWriter {
   }
 
   async #publish(beganMs: number, ...[facts, content, isFull]: Parameters<DraftTarget['publish']>): Promise<Backup> {
-    const { store, lease, key, onNotice } = this.#dependencies;
+    const { store, lease, key, onNotice, beforeCommit } = this.#dependencies;
     const [parent, last] = [this.latest, this.#last];
     if (!isFull && parent === undefined) throw buildsOnDamage();
     const timeMs = Math.floor(facts.timeMs);
@@ -231,6 +238,7 @@ class Writer implements BackupWriter {
     const bytes = encodeManifest(identity, manifest);
     const listed = listedBackup({ ...identity, addedBytes: facts.addedBytes + bytes.length });
     const state = applyManifest(store, listed, manifest, manifest.parent && parent);
+    await beforeCommit?.();
     await lease.confirm();
     this.#last = listed;
     await store.put(listed.name, bytes);

@@ -5,15 +5,16 @@ import { NODE_ID, ZONE_PATTERN } from '../../config/settings.js';
 import { decodeText, trimmed } from '../../config/text.js';
 import { SHARD_COUNT } from '../../domain/cluster/groups.js';
 import { countHosts, MEMBERS_MAX } from '../../domain/cluster/hosts.js';
-import { asClusterId, asCount, asFields, asList, asText, type Fields } from '../repository/sealed-json.js';
+import { asClusterId, asCount, asFields, asList, asText, type Fields, optional } from '../repository/sealed-json.js';
 import { replicationFactorOf, workersOf } from './initial-cluster.js';
 import { planRefusal, type RestorePlan } from './plan.js';
 
-const FORMAT = 1;
+/** Only a plan with `predecessors` has this format. A reader of format 1 would derive another cluster ID from it. */
+const FORMAT = 2;
 const COPY_ADVICE = 'Copy the output of norikv restore --members to this node unchanged';
 
 const fieldsOf = ({ groups, ...rest }: RestorePlan): Fields => ({
-  restorePlan: FORMAT,
+  restorePlan: rest.predecessors === undefined ? 1 : FORMAT,
   ...rest,
   groups: groups.map((workers) => workers.join(' ')),
 });
@@ -29,7 +30,7 @@ const checksumOf = (fields: Fields): string => sha256(new TextEncoder().encode(J
 /** The ID of the new cluster, as hex. Nodes that have restored different plans therefore never form one cluster. */
 export const clusterIdOf = (plan: RestorePlan): string => {
   const id = checksumOf(fieldsOf(plan)).slice(0, 2 * LIMITS.clusterIdBytes);
-  return plan.replaces ? successorClusterId(plan.backup.clusterId, id) : id;
+  return plan.replaces ? successorClusterId(plan.predecessors?.newestClusterId ?? plan.backup.clusterId, id) : id;
 };
 
 /** The document of a plan file. */
@@ -71,6 +72,7 @@ const parse = (text: string, name: string): Fields => {
 
 const decodeFields = (fields: Fields): RestorePlan => {
   const backup = asFields(fields.backup);
+  const predecessors = optional(fields.predecessors, asFields);
   const members = asList(fields.members)
     .map(asFields)
     .map(({ id, zone, workers }) => ({
@@ -96,6 +98,12 @@ const decodeFields = (fields: Fields): RestorePlan => {
       digest: asText(backup.digest, /^[0-9a-f]{64}$/),
     },
     replaces: fields.replaces === true,
+    ...(predecessors && {
+      predecessors: {
+        replacedClusterId: asClusterId(predecessors.replacedClusterId),
+        newestClusterId: asClusterId(predecessors.newestClusterId),
+      },
+    }),
     term: asCount(fields.term, 1),
     featureLevel: asCount(fields.featureLevel),
     members,

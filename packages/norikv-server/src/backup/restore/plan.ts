@@ -33,6 +33,8 @@ export interface RestorePlan {
   readonly backup: { readonly id: string; readonly clusterId: string; readonly digest: string };
   /** Whether the clients of the backup's cluster accept the new one. */
   readonly replaces: boolean;
+  /** Absent unless it replaces another cluster than the backup's, or has to succeed an earlier restore too. */
+  readonly predecessors?: Predecessors;
   /** The term of all restored applied states. */
   readonly term: number;
   readonly featureLevel: number;
@@ -42,6 +44,12 @@ export interface RestorePlan {
   readonly groups: readonly (readonly MemberId[])[];
 }
 
+/** See `Replacement`. */
+export interface Predecessors {
+  readonly replacedClusterId: string;
+  readonly newestClusterId: string;
+}
+
 export interface PlanRequest {
   readonly reader: BackupReader;
   /** At least one, with distinct IDs. */
@@ -49,6 +57,8 @@ export interface PlanRequest {
   /** 1 to 1,024. */
   readonly groupCount: number;
   readonly replaces: boolean;
+  /** Default: the backup's cluster. */
+  readonly predecessors?: Predecessors | undefined;
   readonly nowMs: number;
   readonly randomBytes: (length: number) => Uint8Array;
 }
@@ -59,6 +69,8 @@ export const makePlan = async (request: PlanRequest): Promise<RestorePlan> => {
   const { backup } = reader;
   checkFeatureLevel(backup);
   const members = request.members.toSorted((a, b) => (a.id < b.id ? -1 : 1));
+  const { replacedClusterId = backup.clusterId, newestClusterId = backup.clusterId } = request.predecessors ?? {};
+  const isDirect = replacedClusterId === backup.clusterId && newestClusterId === backup.clusterId;
   const dataLevel = await levelOfData(reader).catch((error: unknown) => {
     throw asRestoreError(error, `Cannot read backup ${backup.id}`, undefined, 'Nothing was written.');
   });
@@ -68,6 +80,7 @@ export const makePlan = async (request: PlanRequest): Promise<RestorePlan> => {
     nonce: toHex(randomBytes(16)),
     backup: { id: backup.id, clusterId: backup.clusterId, digest: digestOf(backup) },
     replaces,
+    ...(!isDirect && { predecessors: { replacedClusterId, newestClusterId } }),
     term: termAfter(backup, nowMs),
     featureLevel: Math.max(dataLevel, members.some(({ workers }) => workers > 1) ? WORKERS_LEVEL : 0),
     members,
@@ -129,6 +142,10 @@ const levelOfData = async (reader: BackupReader): Promise<number> => {
   }
   return level;
 };
+
+/** The cluster whose place the plan's cluster takes. Null without `--replace`. */
+export const replacedBy = ({ replaces, predecessors, backup }: RestorePlan): string | null =>
+  replaces ? (predecessors?.replacedClusterId ?? backup.clusterId) : null;
 
 export const planRefusal = (why: string, advice: string): BackupError =>
   new BackupError('RESTORE_REFUSED', `${why}. Nothing was restored. ${advice}.`);

@@ -144,7 +144,11 @@ const metaStateOf = ({ members, groups, release, featureLevel }: RestorePlan, us
   return MetaState.restored(settings, cluster, { users, level: featureLevel }, META_POSITION.index);
 };
 
-const refuseSecondRun = async ({ wasRestored, nodeId }: RestoreOptions): Promise<void> => {
+/** @throws BackupError `RESTORE_REFUSED` */
+export const refuseSecondRun = async ({
+  wasRestored,
+  nodeId,
+}: Pick<RestoreOptions, 'wasRestored' | 'nodeId'>): Promise<void> => {
   if (!(await wasRestored?.())) return;
   throw planRefusal(
     `Node ${nodeId} has already been restored from this plan, and a second copy would lack its votes and writes`,

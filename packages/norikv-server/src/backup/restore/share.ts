@@ -41,6 +41,11 @@ export class Share {
     return allGroups(groups.length).filter((group) => groups[groupIndexOf(group)]!.includes(worker));
   }
 
+  /** The groups of the backup that the share is made of. */
+  get sourceGroups(): GroupId[] {
+    return [...this.#sources.keys()];
+  }
+
   /** Without the homes of prepared transactions, which only the replay finds. */
   get readBytes(): number {
     return (

@@ -88,9 +88,9 @@ export class DirectoryStore implements ObjectStore {
     }
   }
 
-  async removeLeftovers(): Promise<void> {
+  async removeLeftovers(folder = ''): Promise<void> {
     const directories = new Set<string>();
-    for await (const { name } of this.#files('')) {
+    for await (const { name } of this.#files(folder, 1)) {
       directories.add(parentOf(this.#pathOf(name)));
       const path = this.#pathOf(name);
       if (!TEMPORARY.test(name) || this.#writing.has(path)) continue;
@@ -110,14 +110,16 @@ export class DirectoryStore implements ObjectStore {
     return this.location.endsWith('/') ? this.location + name : `${this.location}/${name}`;
   }
 
-  async *#files(prefix: string): AsyncGenerator<ObjectInfo> {
+  /** @param depth the levels of folders to enter */
+  async *#files(prefix: string, depth = Number.POSITIVE_INFINITY): AsyncGenerator<ObjectInfo> {
+    if (depth < 0) return;
     try {
       const entries = (await this.#fs.readdir(this.#pathOf(prefix))).filter((entry) => !isLitter(entry));
       for (let at = 0; at < entries.length; at += STAT_BATCH) {
         const names = entries.slice(at, at + STAT_BATCH).map((entry) => prefix + entry);
         const stats = await Promise.all(names.map((name) => this.#fs.stat(this.#pathOf(name))));
         for (const [i, stat] of stats.entries()) {
-          if (stat?.kind === 'directory') yield* this.#files(`${names[i]}/`);
+          if (stat?.kind === 'directory') yield* this.#files(`${names[i]}/`, depth - 1);
           else if (stat !== undefined) yield { name: names[i]!, bytes: stat.sizeBytes };
         }
       }

@@ -41,6 +41,9 @@ export interface ObjectStore {
   list(prefix: string): AsyncIterable<ObjectInfo>;
   /** Does nothing if the object does not exist. */
   delete(name: string): Promise<void>;
-  /** Deletes what interrupted writes have left behind. Only the holder of the repository's lock may call it. */
-  removeLeftovers(): Promise<void>;
+  /**
+   * Deletes what interrupted writes have left in a repository: in `folder`, and in the folders directly below it. Only
+   * the holder of that repository's lock may call it.
+   */
+  removeLeftovers(folder?: string): Promise<void>;
 }

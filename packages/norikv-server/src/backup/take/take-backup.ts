@@ -198,7 +198,7 @@ export class BackupRun {
     throw new BackupError(
       'REPOSITORY_FOREIGN',
       `Node ${layout.nodeId} belongs to cluster ${layout.clusterId}, but the repository holds cluster ${clusterId}. ` +
-        'No backup was added. Check --endpoints; a restored cluster needs a new destination.',
+        'No backup was added. Check --endpoints, and run the command again.',
     );
   }
 

@@ -1,6 +1,7 @@
 // `norikv backup list`.
 import { Command } from 'commander';
 import { type BackupSummary, CLOCK_TOLERANCE_MS } from '../../backup/repository/backup.js';
+import type { Selectable } from '../../backup/select-backup.js';
 import { formatTable, writeError, writeJson, writeOut } from '../output.js';
 import { outputFormatOf } from '../session.js';
 import { formatBytes, formatDuration } from '../units.js';
@@ -23,12 +24,12 @@ export const listCommand = (): Command =>
     .option('--all', 'print every backup, instead of one line for a run of incremental backups')
     .action(async (destination: string, flags: { readonly all?: boolean }, command: Command) => {
       const format = outputFormatOf(command);
-      const { Repository } = await import('../../backup/repository/repository.js');
-      const repository = await Repository.open(await openDestination(destination));
-      const backups = await repository.listWithKeys();
-      if (format === 'json') await writeJson({ clusterId: repository.clusterId, backups: backups.map(backupJson) });
+      const { Destination } = await import('../../backup/repository/destination.js');
+      const opened = await Destination.open(await openDestination(destination));
+      const backups = await opened.listWithKeys();
+      if (format === 'json') await writeJson({ clusterId: opened.succession.at(-1), backups: backups.map(backupJson) });
       else if (backups.length === 0) writeError('The repository has no completed backup.');
-      else await writeOut(formatListing(backups, flags.all === true));
+      else await writeOut(formatClusters(opened.succession, backups, flags.all === true));
       const future = backups.filter(({ timeMs }) => timeMs > Date.now() + CLOCK_TOLERANCE_MS);
       if (future.length === 0) return;
       writeError(
@@ -37,19 +38,38 @@ export const listCommand = (): Command =>
       );
     });
 
-export const backupJson = ({ id, timeMs, kind, addedBytes, keyId }: BackupSummary): Record<string, unknown> => ({
+export const backupJson = ({
+  id,
+  timeMs,
+  kind,
+  addedBytes,
+  keyId,
+  clusterId,
+}: Selectable): Record<string, unknown> => ({
   id,
   time: formatTime(timeMs),
   timeMs,
   kind,
   addedBytes,
   ...(keyId !== undefined && { keyId }),
+  clusterId,
 });
 
 /** `b1`, or `b1..b9`. */
 export const formatRange = (first: string, last: string): string => (first === last ? first : `${first}..${last}`);
 
 export const countOf = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? '' : 's'}`;
+
+const formatClusters = (succession: readonly string[], backups: readonly Selectable[], showsAll: boolean): string => {
+  if (succession.length === 1) return formatListing(backups, showsAll);
+  const sections = succession.flatMap((id, at) => {
+    const own = backups.filter(({ clusterId }) => clusterId === id);
+    const next = succession[at + 1];
+    const heading = `Cluster ${id}, ${next === undefined ? 'the current one' : `replaced by ${next}`}:`;
+    return own.length === 0 ? [] : `${heading}\n${formatListing(own, showsAll)}`;
+  });
+  return sections.join('\n');
+};
 
 export const formatListing = (backups: readonly BackupSummary[], showsAll: boolean): string => {
   const isCondensed = !showsAll && backups.length > ROWS_MAX;

@@ -5,6 +5,7 @@ import { constants, getPriority, setPriority } from 'node:os';
 import { systemClock as clock } from 'nori-io';
 import { BackupError } from '../../backup/backup-error.js';
 import { type Backup, CLOCK_TOLERANCE_MS, type PruneReport } from '../../backup/repository/backup.js';
+import { Destination } from '../../backup/repository/destination.js';
 import { listBackups } from '../../backup/repository/layout.js';
 import type { ObjectStore } from '../../backup/stores/object-store.js';
 import { type FollowEvent, followCluster } from '../../backup/take/follow.js';
@@ -21,6 +22,7 @@ import { openDestinationToWrite } from './destination.js';
 import { type BackupKeyFlags, checkKeysToWrite, loadBackupKeys } from './keys.js';
 import { backupJson } from './list.js';
 import { describeTransfer, ProgressLine } from './progress.js';
+import { describeReplaced } from './prune.js';
 import { withBackupSource } from './remote-source.js';
 import { formatTime } from './time.js';
 import { openSystemWriter } from './writer.js';
@@ -33,6 +35,7 @@ const REPEAT_MS = 3_600_000;
 export interface BackupRequest {
   readonly keyFlags: BackupKeyFlags;
   readonly isFull: boolean;
+  readonly takesOver: boolean;
   /** Set with `--follow`. */
   readonly intervalMs: number | undefined;
   readonly keepMs: number | undefined;
@@ -60,8 +63,14 @@ export const runBackup = async (session: SessionOptions, dest: string, request: 
     // Nothing is created at the destination before the cluster has responded.
     const layout = await abortable(source.layout(), signal);
     const { clusterId, lastBackupMs } = layout;
-    await abortable(checkKeysToWrite(keys, store, source, layout, isFull), signal);
-    const writer = await openSystemWriter(store, clusterId, signal, {
+    const destination = await abortable(Destination.read(store), signal);
+    const target = await abortable(
+      destination.targetFor(clusterId, request.takesOver ? 'take-over' : 'continue'),
+      signal,
+    );
+    await abortable(checkKeysToWrite(keys, target.previous, source, layout, isFull), signal);
+    const writer = await openSystemWriter(target.store, clusterId, signal, {
+      ...target.writerOptions,
       key: keys.current,
       keys: keys.keys,
       verifyAgeMs,
@@ -85,12 +94,17 @@ export const runBackup = async (session: SessionOptions, dest: string, request: 
       signal,
     };
     try {
-      if (lastBackupMs !== undefined && writer.latest === undefined && (await listBackups(store)).length === 0) {
+      if (
+        lastBackupMs !== undefined &&
+        writer.latest === undefined &&
+        (await listBackups(target.previous)).length === 0
+      ) {
         line.note(
           `WARNING: ${store.location} has no backups, although the cluster has one of ${formatTime(lastBackupMs)}. ` +
             'Unless this destination is meant to be new, check its name, and that its disk is mounted.',
         );
       }
+      for (const note of keepMs === undefined ? [] : await describeReplaced(destination)) line.note(note);
       if (intervalMs === undefined) await runOnce(options, store, keepMs, session.output, line);
       else await followCluster({ ...options, intervalMs, keepMs, ...followOutput(store, session.output, line) });
     } finally {

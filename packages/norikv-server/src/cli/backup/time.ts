@@ -1,7 +1,7 @@
 // `--at ID|TIME`. A time must name its zone, because a wrong guess would silently restore other data.
 import { BackupError } from '../../backup/backup-error.js';
 import type { BackupSummary } from '../../backup/repository/backup.js';
-import { type BackupSelector, findBackup } from '../../backup/select-backup.js';
+import { type BackupSelector, findBackup, hasId, type Selectable } from '../../backup/select-backup.js';
 import { shown, trimmed } from '../../config/text.js';
 import { type CommandFailure, usageFailure } from '../failure.js';
 import { writeError } from '../output.js';
@@ -12,7 +12,7 @@ const GAP_WARNING_MS = 5 * 60_000;
 const TEXT_CHARS_MAX = 100;
 const MINUTE_MS = 60_000;
 
-const ID = /^B0*(\d{1,15})$/;
+const ID = /^(?:([0-9A-F]{8,32})\/)?B0*(\d{1,15})$/;
 const DATE_AND_TIME =
   /^(\d{4})[-/](\d\d?)[-/](\d\d?)(?:(?: ?T ?|[ _])(\d\d?):(\d\d)(?::(\d\d)(?:[.,](\d+))?)?)? ?(.*)$/;
 /** Go prints the zone's name after the offset. */
@@ -21,12 +21,13 @@ const ZONE = /^(?:Z|UTC|GMT|(?:UTC|GMT)? ?([+-])(\d\d|\d(?!\d))(?::?(\d\d))?(?: 
 /** RFC 3339 in UTC. It has milliseconds, so that `--at` with the time of a backup selects that backup. */
 export const formatTime = (timeMs: number): string => new Date(timeMs).toISOString();
 
-/** @throws CommandFailure */
-export const parseAt = (text: string): BackupSelector => {
+/** Undefined for the latest backup. @throws CommandFailure */
+export const parseAt = (text = 'latest'): BackupSelector | undefined => {
   const refusal = (reason: string): CommandFailure => usageFailure(`--at: ${shown(text)} ${reason}`);
   const clean = text.length > TEXT_CHARS_MAX ? '' : normalized(text);
-  const id = ID.exec(clean);
-  if (id !== null) return { id: `b${id[1]}` };
+  if (clean === 'LATEST') return undefined;
+  const [, cluster, sequence] = ID.exec(clean) ?? [];
+  if (sequence !== undefined) return { id: `b${sequence}`, ...(cluster && { cluster: cluster.toLowerCase() }) };
 
   const match = DATE_AND_TIME.exec(clean);
   // Without a time of day, nothing may follow the date.
@@ -92,21 +93,30 @@ const spellings = (wallClock: string): string => {
   return `${wallClock}Z for UTC, or ${other}`;
 };
 
+/** Selects this backup with `--at`, whatever else is added to the destination. */
+export const qualifiedId = ({ clusterId, id }: Selectable): string => `${clusterId}/${id}`;
+
 const nameOf = ({ id, timeMs }: BackupSummary): string => `${id} of ${formatTime(timeMs)}`;
 
 /**
  * The backup that `--at` names, or the latest. Prints the choice, and warns if it may not be what the operator expects.
  * @throws CommandFailure, or BackupError `BACKUP_NOT_FOUND`
  */
-export const selectBackup = async (
-  repository: { list(): Promise<readonly BackupSummary[]> },
+export const selectBackup = async <T extends Selectable>(
+  repository: { list(): Promise<readonly T[]> },
   at: string | undefined,
   print: (line: string) => void = writeError,
-): Promise<BackupSummary> => {
-  const selector = at === undefined ? undefined : parseAt(at);
+): Promise<T> => {
+  const selector = parseAt(at);
   const backups = await repository.list();
   const backup = findBackup(backups, selector);
   if (backup === undefined) throw new BackupError('BACKUP_NOT_FOUND', describeMissing(backups, selector));
+  // A replaced cluster can have taken backups while its successor did.
+  const namesakes = selector !== undefined && 'id' in selector ? backups.filter((each) => hasId(each, selector)) : [];
+  if (namesakes.length > 1 && namesakes.at(-1)!.clusterId !== backup.clusterId) {
+    const choices = namesakes.map((each) => `${qualifiedId(each)} of ${formatTime(each.timeMs)}`);
+    throw usageFailure(`--at: several clusters have a backup ${backup.id}; write ${choices.join(', or ')}`);
+  }
 
   if (selector === undefined) print(`Using the latest backup, ${nameOf(backup)}.`);
   else if ('id' in selector) print(`Using backup ${nameOf(backup)}.`);
@@ -115,7 +125,10 @@ export const selectBackup = async (
     const gapMs = selector.timeMs - backup.timeMs;
     const place = backups.indexOf(backup);
     const next = backups[place + 1];
-    const misdated = backups.find(({ timeMs }, at) => (at < place ? timeMs > backup.timeMs : timeMs < backup.timeMs));
+    const misdated = backups.find(
+      ({ timeMs, clusterId }, at) =>
+        clusterId === backup.clusterId && (at < place ? timeMs > backup.timeMs : timeMs < backup.timeMs),
+    );
     if (misdated !== undefined) {
       print(
         `WARNING: ${backup.id} and ${nameOf(misdated)} are dated out of order, so the cluster's clock was wrong for ` +
@@ -129,6 +142,8 @@ export const selectBackup = async (
       );
     }
   }
+  const current = backups.at(-1)!.clusterId;
+  if (backup.clusterId !== current) print(`It is of cluster ${backup.clusterId}, which ${current} has replaced.`);
   if (backup.kind === 'recovery') {
     print(
       `WARNING: ${backup.id} was read from the survivors of a quorum loss, and is not a consistent cut. ` +
@@ -144,7 +159,7 @@ const describeMissing = (backups: readonly BackupSummary[], selector: BackupSele
     return 'The repository has no completed backup. Take one with `norikv backup`.';
   }
   return 'id' in selector
-    ? `There is no backup ${selector.id}. The first is ${first.id} and the latest is ${last.id}; ` +
+    ? `There is no backup ${selector.id}${selector.cluster ? ` of cluster ${selector.cluster}` : ''}. The first is ${first.id} and the latest is ${last.id}; ` +
         '`norikv backup list` shows all.'
     : `There is no backup at or before ${formatTime(selector.timeMs)}. The first is ${nameOf(first)}.`;
 };

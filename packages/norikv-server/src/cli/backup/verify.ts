@@ -1,8 +1,8 @@
 // `norikv verify`.
 import { Command } from 'commander';
+import type { Destination } from '../../backup/repository/destination.js';
 import { noteDamage } from '../../backup/repository/notes.js';
 import type { VerifyReport } from '../../backup/repository/verify.js';
-import type { ObjectStore } from '../../backup/stores/object-store.js';
 import { CommandFailure } from '../failure.js';
 import { writeJson, writeOut } from '../output.js';
 import { outputFormatOf } from '../session.js';
@@ -12,7 +12,8 @@ import { addKeyOptions, type BackupKeyFlags, type BackupKeys, loadBackupKeys, re
 import { backupJson, countOf, formatRange } from './list.js';
 import { parseAt, selectBackup } from './time.js';
 
-type Checked = VerifyReport['backups'][number];
+type Checked = VerifyReport['backups'][number] & { readonly clusterId: string };
+type Report = Omit<VerifyReport, 'backups'> & { readonly backups: readonly Checked[] };
 type Filter = (backup: Checked) => boolean;
 
 export const verifyCommand = (): Command =>
@@ -22,14 +23,16 @@ export const verifyCommand = (): Command =>
     .option('--at <ID|TIME>', 'check only this backup, or the last one at or before this time (default: all)')
     .action(async (destination: string, flags: BackupKeyFlags & { readonly at?: string }, command: Command) => {
       const format = outputFormatOf(command);
-      if (flags.at !== undefined) parseAt(flags.at);
+      parseAt(flags.at);
       const store = await openDestination(destination);
       const given = await loadBackupKeys(flags, store);
       const { keyMissing, keyOf } = await import('../../backup/repository/encrypted-backup.js');
-      const report = await verify(store, flags.at, given);
+      const { Destination } = await import('../../backup/repository/destination.js');
+      const opened = await Destination.open(store);
+      const report = await verify(opened, flags.at, given);
       const { backups, damage, readBytes } = report;
       const last = backups.at(-1)!;
-      const isNoted = !last.isWhole && (await noteDamage(store, last.id)) !== undefined;
+      const isNoted = !last.isWhole && (await noteDamage(opened.storeOf(last.clusterId), last.id)) !== undefined;
       const isUnproven = (backup: Checked): boolean => backup.isWhole && keyOf(backup, given.keys) === undefined;
       if (format === 'json') {
         await writeJson({
@@ -48,17 +51,30 @@ export const verifyCommand = (): Command =>
       refusePlaintext(given, last);
     });
 
-const verify = async (store: ObjectStore, at: string | undefined, { keys }: BackupKeys): Promise<VerifyReport> => {
-  const { Repository } = await import('../../backup/repository/repository.js');
+const verify = async (destination: Destination, at: string | undefined, { keys }: BackupKeys): Promise<Report> => {
   const { verifyRepository } = await import('../../backup/repository/verify.js');
   const { describeTransfer, ProgressLine } = await import('./progress.js');
-  const id = at === undefined ? undefined : (await selectBackup(await Repository.open(store), at)).id;
+  const selected = at === undefined ? undefined : await selectBackup(destination, at);
+  const clusterIds = new Set((selected ? [selected] : await destination.list()).map(({ clusterId }) => clusterId));
   (await import('../../adapters/process/garbage-limit.js')).limitGarbage();
   const line = new ProgressLine();
   const startMs = performance.now();
+  let report: Report = { backups: [], damage: [], readBytes: 0 };
   const onProgress = (bytes: number): void =>
-    line.update(() => `Verified ${describeTransfer(bytes, undefined, performance.now() - startMs)}`);
-  const report = await verifyRepository(store, { id, keys, onProgress }).finally(() => line.end());
+    line.update(() => `Verified ${describeTransfer(report.readBytes + bytes, undefined, performance.now() - startMs)}`);
+  try {
+    for (const clusterId of clusterIds) {
+      const part = await verifyRepository(destination.storeOf(clusterId), { id: selected?.id, keys, onProgress });
+      const folder = destination.folderOf(clusterId);
+      report = {
+        backups: report.backups.concat(part.backups.map((backup) => ({ ...backup, clusterId }))),
+        damage: report.damage.concat(part.damage.map((each) => ({ ...each, file: folder + each.file }))),
+        readBytes: report.readBytes + part.readBytes,
+      };
+    }
+  } finally {
+    line.end();
+  }
   if (report.backups.length > 0) return report;
   throw new CommandFailure(
     'BACKUP_NOT_FOUND',
@@ -66,7 +82,7 @@ const verify = async (store: ObjectStore, at: string | undefined, { keys }: Back
   );
 };
 
-const formatReport = ({ backups, damage, readBytes }: VerifyReport): string => {
+const formatReport = ({ backups, damage, readBytes }: Report): string => {
   const lines = damage.map(({ file, problem, affects }) => {
     const broken = affects === undefined ? 'no backup' : formatRange(affects.first, affects.last);
     return `${file} ${problem}. This breaks ${broken}.`;
@@ -99,7 +115,7 @@ const rangesOf = (backups: readonly Checked[], isIncluded: Filter): string => {
   return ranges.join(', ');
 };
 
-const describeDamage = ({ backups, damage }: VerifyReport, isNoted: boolean): string => {
+const describeDamage = ({ backups, damage }: Report, isNoted: boolean): string => {
   const broken = backups.filter(({ isWhole }) => !isWhole).length;
   const remedy = isNoted
     ? 'Take a new backup now; it will not build on the damage.'

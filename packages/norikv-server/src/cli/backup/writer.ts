@@ -4,6 +4,7 @@ import { readFile, readlink } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { systemClock } from 'nori-io';
 import type { BackupWriter } from '../../backup/repository/backup.js';
+import type { LeaseOptions } from '../../backup/repository/lease.js';
 import { openWriter, type WriterOptions } from '../../backup/repository/writer.js';
 import type { ObjectStore } from '../../backup/stores/object-store.js';
 import { writeError } from '../output.js';
@@ -16,17 +17,24 @@ export const openSystemWriter = async (
   store: ObjectStore,
   clusterId?: string,
   signal?: AbortSignal,
-  options?: Pick<WriterOptions, 'key' | 'keys' | 'verifyAgeMs' | 'onNotice' | 'onVerifying'>,
+  options?: Pick<
+    WriterOptions,
+    'key' | 'keys' | 'verifyAgeMs' | 'onNotice' | 'onVerifying' | 'sequenceAbove' | 'beforeCommit'
+  >,
 ): Promise<BackupWriter> =>
   openWriter(store, {
     clusterId,
-    clock: systemClock,
-    randomBytes,
-    holder: { host: hostname(), pid: process.pid, pidScope: await pidScope(), isAlive },
-    onNotice: writeError,
+    ...(await systemLeaseOptions()),
     ...(signal && { signal }),
     ...options,
   });
+
+export const systemLeaseOptions = async (): Promise<LeaseOptions> => ({
+  clock: systemClock,
+  randomBytes,
+  holder: { host: hostname(), pid: process.pid, pidScope: await pidScope(), isAlive },
+  onNotice: writeError,
+});
 
 /** Containers can share a host name without seeing each other's processes. Blank outside Linux. */
 const pidScope = async (): Promise<string> => {

@@ -3,7 +3,7 @@ import { type Keyring, nodeFileSystem, PLAINTEXT } from 'nori-io';
 import type { EncryptionStatus } from 'norikv-protocol';
 import { readIdentity } from '../../adapters/storage/data-dir.js';
 import { storedWorkers, workerDir } from '../../adapters/storage/worker-dirs.js';
-import { Repository } from '../../backup/repository/repository.js';
+import { Destination } from '../../backup/repository/destination.js';
 import { asSentence } from '../../domain/punctuation.js';
 import { openDestination } from '../backup/destination.js';
 import { CommandFailure } from '../failure.js';
@@ -70,7 +70,7 @@ const needsOfBackups = async (destination: string): Promise<Needs> => {
   const store = await openDestination(destination);
   const name = `the backups in ${store.location}`;
   const needed = new Map<string, string>();
-  for (const { id, keyId } of await (await Repository.open(store)).listWithKeys()) {
+  for (const { id, keyId } of await (await Destination.open(store)).listWithKeys()) {
     if (keyId === 'unknown') throw unknown(`backup ${id} in ${store.location} is unreadable`);
     // The last backup of a key tells how long the key must stay.
     if (keyId !== undefined) needed.set(keyId, `backup ${id} in ${store.location}`);

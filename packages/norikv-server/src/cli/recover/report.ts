@@ -145,7 +145,7 @@ export const describeRecovery = (plan: RecoveryPlan, backup: BackupSummary, sour
       ? ["   DATA_KEY_FILE is the node's encryption-key-file. For a command, use --data-encryption-key-command."]
       : []),
     '4. Start all nodes as usual, but with --data-dir NEW_DIR.',
-    '5. Back up the new cluster to a new destination.',
+    '5. Back up the new cluster to the same destination.',
     'In place of steps 2 and 3, you can restore everything to one node, which the others then join empty:',
     `  ${restoreCommandOf(plan, backup, source)}`,
     'To resume writes in the old cluster instead, before step 4: norikv recover --cancel',

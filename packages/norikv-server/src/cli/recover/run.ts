@@ -5,6 +5,7 @@ import { BackupError } from '../../backup/backup-error.js';
 import { groupsFrom, type RecoveryPlan } from '../../backup/recover/plan.js';
 import { cancelRecovery, previewRecovery, type Recovery, recover } from '../../backup/recover/recover.js';
 import type { Backup } from '../../backup/repository/backup.js';
+import { Destination, type WriteTarget } from '../../backup/repository/destination.js';
 import { Repository } from '../../backup/repository/repository.js';
 import { newestWholeId } from '../../backup/repository/verify.js';
 import type { ObjectStore } from '../../backup/stores/object-store.js';
@@ -53,9 +54,10 @@ export const runRecover = async (session: SessionOptions, request: RecoverReques
   await withBackupSource(session, async (source) => {
     const layout = await source.layout();
     const { clusterId } = layout;
+    const target = await (await Destination.read(store)).targetFor(clusterId, 'recover');
     // Any other key than the latest backup's is refused below.
-    await checkKeysToWrite(keys, store, source, layout, true);
-    const latest = await readLatest(store, clusterId, keys);
+    await checkKeysToWrite(keys, target.previous, source, layout, true);
+    const latest = await readLatest(target.store, clusterId, keys);
     if (latest !== undefined && latest.keyId !== keys.current?.id) throw otherKey(latest);
     // Opening a writer creates the repository, so every refusal comes first. A plan shows missing groups instead.
     const allowEmpty = request.allowEmpty || !request.isConfirmed;
@@ -65,7 +67,7 @@ export const runRecover = async (session: SessionOptions, request: RecoverReques
       if (isJson) return writeJson({ ...planJson(preview), backup: null, nextCommand });
       return writeOut(describePlan(preview, nextCommand));
     }
-    const { plan, backup } = await carryOut(source, store, clusterId, request, keys);
+    const { plan, backup } = await carryOut(source, target, clusterId, request, keys);
     if (!isJson) return writeOut(describeRecovery(plan, backup, restoreSource));
     const { id, timeMs, addedBytes } = backup;
     return writeJson({
@@ -92,13 +94,6 @@ const readLatest = async (store: ObjectStore, clusterId: string, { keys }: Backu
   const line = new ProgressLine();
   try {
     const repository = await Repository.open(store);
-    if (repository.clusterId !== clusterId) {
-      throw new BackupError(
-        'REPOSITORY_FOREIGN',
-        `${store.location} holds backups of cluster ${repository.clusterId}, but the survivors belong to ` +
-          `${clusterId}. Nothing was changed. Check --endpoints, or use another destination.`,
-      );
-    }
     const last = (await repository.list()).at(-1);
     const onProgress = (bytes: number): void => line.update(() => `Verified ${formatBytes(bytes)}`);
     const id = await newestWholeId(store, { keys, onProgress }).finally(() => line.end());
@@ -132,7 +127,7 @@ const confirmingCommandOf = (
 
 const carryOut = async (
   source: BackupSource,
-  store: ObjectStore,
+  { store, writerOptions }: WriteTarget,
   clusterId: string,
   { lost, allowEmpty }: RecoverRequest,
   { current: key, keys }: BackupKeys,
@@ -151,7 +146,7 @@ const carryOut = async (
     line.update(() => `Copied ${describeTransfer(doneBytes, totalBytes, clock.monotonic() - startedMs)}`);
   const work = async (): Promise<Recovery> => {
     // Taking the lock proves that the destination is writable, before any node is fenced.
-    const writer = await openSystemWriter(store, clusterId, signal, { key, keys });
+    const writer = await openSystemWriter(store, clusterId, signal, { key, keys, ...writerOptions });
     try {
       line.update('Fencing the survivors');
       return await recover({ source, writer, lost, allowEmpty, clock, randomBytes, onProgress, signal });

@@ -1,14 +1,17 @@
 // What `norikv restore` prints.
 import type { Backup } from '../../backup/repository/backup.js';
 import { workersOf } from '../../backup/restore/initial-cluster.js';
-import { PLAN_LIFETIME_MS, type RestorePlan } from '../../backup/restore/plan.js';
-import { clusterIdOf } from '../../backup/restore/plan-file.js';
+import { PLAN_LIFETIME_MS, type RestorePlan, replacedBy } from '../../backup/restore/plan.js';
+import { clusterIdOf, encodePlan } from '../../backup/restore/plan-file.js';
 import type { DoubtfulTxn } from '../../backup/restore/prepared-txns.js';
+import type { Replacement, UndoneRestore } from '../../backup/restore/replacement.js';
 import { Share } from '../../backup/restore/share.js';
 import { displayKey } from '../../domain/display-text.js';
-import { formatTime } from '../backup/time.js';
+import type { BackupOrigin } from '../backup/reader.js';
+import { formatTime, qualifiedId } from '../backup/time.js';
 import { formatTable, type OutputFormat, writeResult } from '../output.js';
 import { formatBytes } from '../units.js';
+import type { DirectoryState } from './dry-run.js';
 
 /** The result, as `-o json` prints it. */
 interface Restored {
@@ -68,6 +71,52 @@ export const describePlan = (plan: RestorePlan, backup: Backup, source: string):
   ].join('\n');
 };
 
+export const warningOf = ({ clusterId, latest }: UndoneRestore): string =>
+  `WARNING: This goes back behind the restore that created cluster ${clusterId}. ` +
+  (latest === null ? 'If that one has accepted writes, no backup here has them.' : `Its latest backup is ${latest}.`);
+
+/** The result of `--dry-run` with `--members`. */
+export const writePlanCheck = (
+  output: OutputFormat,
+  plan: RestorePlan,
+  backup: Backup,
+  { backups, selected }: BackupOrigin,
+  replacement: Replacement | undefined,
+): Promise<void> => {
+  const [time, at, replacesClusterId] = [formatTime(backup.timeMs), qualifiedId(selected), replacedBy(plan)];
+  return writeResult(output, {
+    json: {
+      ...{ dryRun: true, backup: backup.id, time, backupClusterId: backup.clusterId, at },
+      ...{ isLatest: selected === backups.at(-1), replacesClusterId, behind: replacement?.behind ?? [] },
+      ...{ clusterId: clusterIdOf(plan), plan: encodePlan(plan) },
+    },
+    table: { BACKUP: backup.id, TIME: time, CLUSTER: backup.clusterId, REPLACES: replacesClusterId ?? '-' },
+    plain:
+      `Backup ${backup.id} of ${time} is whole. The new cluster would ` +
+      `${replacesClusterId === null ? 'be separate from' : 'replace'} cluster ${replacesClusterId ?? backup.clusterId}. ` +
+      `Nothing was changed. To plan the restore of this backup, give --at ${at} in place of --dry-run.`,
+  });
+};
+
+type NodeCheck = DirectoryState & Pick<Restored, 'backup' | 'time' | 'nodeId' | 'dataDir' | 'clusterId'>;
+
+/** The result of `--dry-run` for one node. */
+export const writeNodeCheck = (output: OutputFormat, check: NodeCheck): Promise<void> => {
+  const { backup, time, nodeId, dataDir, state, existing, fitsBeside } = check;
+  const [needed, free] = [formatBytes(check.neededBytes), formatBytes(check.freeBytes)];
+  const owner = existing?.clusterId ? `node ${existing.nodeId} of cluster ${existing.clusterId}` : 'other files';
+  const remedy = fitsBeside ? 'must be moved away first' : 'must be deleted or moved to another disk first';
+  const lines = [
+    `Node ${nodeId} can be restored from backup ${backup} of ${time}. It needs ${needed}, and ${free} is free.`,
+    ...(existing === null ? [] : [`${dataDir} holds ${formatBytes(existing.bytes)} of ${owner}, which ${remedy}.`]),
+  ];
+  return writeResult(output, {
+    json: { dryRun: true, ...check },
+    table: { BACKUP: backup, TIME: time, NODE: nodeId, DIRECTORY: state, NEEDED: needed, FREE: free },
+    plain: `${state === 'restored' ? `${dataDir} already holds node ${nodeId} of this plan.` : lines.join('\n')} Nothing was changed.`,
+  });
+};
+
 export const doubtOf = (txn: DoubtfulTxn): Doubt =>
   txn.kind === 'undecided' ? { ...txn, keys: txn.keys.map(displayKey) } : txn;
 
@@ -99,7 +148,9 @@ const describe = ({ restored, ownerNote, isDefaultId }: Outcome): string => {
       : `It replaces cluster ${replacesClusterId}. Stop all nodes of that cluster first.`,
     users === 0 ? undefined : 'Tokens, grants and users that were removed after the backup are valid again.',
     restored.doubtfulTransactions && describeDoubts(restored.doubtfulTransactions),
-    "Backups of the new cluster need a new destination: this one stays with the backup's cluster.",
+    replacesClusterId === null
+      ? "Backups of the new cluster need a new destination: this one stays with the backup's cluster."
+      : 'Its backups continue in this destination. Take one as soon as it serves.',
     ownerNote,
     isAlone
       ? 'Start the node, and then any other nodes with empty data directories:'

@@ -7,26 +7,47 @@ import { readBoundedFile } from '../../adapters/process/bounded-input.js';
 import { limitGarbage } from '../../adapters/process/garbage-limit.js';
 import { BackupError } from '../../backup/backup-error.js';
 import type { Backup, BackupReader } from '../../backup/repository/backup.js';
-import { noteRestored, wasRestored } from '../../backup/repository/notes.js';
-import type { PlannedNode } from '../../backup/restore/initial-cluster.js';
-import { checkPlan, makePlan, NEW_PLAN_ADVICE, planRefusal, type RestorePlan } from '../../backup/restore/plan.js';
+import { noteReplacing, noteRestored, wasRestored } from '../../backup/repository/notes.js';
+import { checkFeatureLevel } from '../../backup/restore/archived-groups.js';
+import { type PlannedNode, workersOf } from '../../backup/restore/initial-cluster.js';
+import {
+  checkPlan,
+  checkPlannedBackup,
+  makePlan,
+  NEW_PLAN_ADVICE,
+  planRefusal,
+  type RestorePlan,
+  replacedBy,
+} from '../../backup/restore/plan.js';
 import { clusterIdOf, decodePlan, encodePlan } from '../../backup/restore/plan-file.js';
-import { type RestoreOptions, restoreBackup } from '../../backup/restore/restore.js';
+import { assessReplacement, checkConfirmed, type Replacement } from '../../backup/restore/replacement.js';
+import { type RestoreOptions, refuseSecondRun, restoreBackup } from '../../backup/restore/restore.js';
+import { Share } from '../../backup/restore/share.js';
 import { checkRestoreKeys } from '../../backup/source-encryption.js';
 import type { LoadedConfig } from '../../config/load.js';
 import { shown } from '../../config/text.js';
 import { SHARD_COUNT } from '../../domain/cluster/groups.js';
+import { parseClusterId } from '../arguments.js';
 import { type BackupKeyFlags, keyFlagsOf } from '../backup/keys.js';
 import { planOwnerChange } from '../backup/ownership.js';
 import { describeTransfer, ProgressLine } from '../backup/progress.js';
-import { withBackup } from '../backup/reader.js';
-import { formatTime } from '../backup/time.js';
+import { type BackupOrigin, withBackup } from '../backup/reader.js';
+import { formatTime, parseAt } from '../backup/time.js';
 import { CommandFailure, usageFailure } from '../failure.js';
 import { loadNodeConfig } from '../node-options.js';
 import { type OutputFormat, quoted, writeError, writeJson, writeOut } from '../output.js';
 import { StopSignal } from '../stop-signal.js';
+import { inspectDirectory, readShare, verifyBackup } from './dry-run.js';
 import { compareSettings, parseMembers, sourceOf } from './members.js';
-import { describePlan, doubtOf, type Outcome, writeOutcome } from './report.js';
+import {
+  describePlan,
+  doubtOf,
+  type Outcome,
+  warningOf,
+  writeNodeCheck,
+  writeOutcome,
+  writePlanCheck,
+} from './report.js';
 
 /** Several times the largest plan. */
 const PLAN_BYTES_MAX = 4 * 1024 * 1024;
@@ -40,6 +61,9 @@ export interface RestoreFlags extends BackupKeyFlags, Readonly<Record<string, un
   readonly dataEncryptionKeyOnce?: true;
   readonly dataUnencrypted?: true;
   readonly replace?: boolean;
+  readonly replaceCluster?: string;
+  readonly dryRun?: true;
+  readonly checkDataKey?: true;
 }
 
 /** One run of the command. */
@@ -47,24 +71,29 @@ interface Request {
   readonly destination: string;
   readonly flags: RestoreFlags;
   readonly loaded: LoadedConfig;
+  readonly output: OutputFormat;
+  /** The value of `--replace-cluster`. */
+  readonly replacedClusterId: string | undefined;
 }
 
 export const runRestore = async (destination: string, flags: RestoreFlags, output: OutputFormat): Promise<void> => {
   // A restore listens nowhere, so it accepts addresses that the node's own flags will secure.
   const settings = { ...flags, encryptionKeyFile: undefined, encryptionKeyCommand: undefined, insecure: true };
-  const request = { destination, flags, loaded: await loadNodeConfig(settings) };
-  if (flags.members !== undefined) return printPlan(request, flags.members, output);
-  await writeOutcome(
-    output,
-    await (flags.plan === undefined ? restoreAll(request) : restoreShare(request, flags.plan)),
-  );
+  const replacedClusterId =
+    flags.replaceCluster === undefined ? undefined : parseClusterId('--replace-cluster', flags.replaceCluster);
+  const request = { destination, flags, output, replacedClusterId, loaded: await loadNodeConfig(settings) };
+  if (flags.members !== undefined) return printPlan(request, flags.members);
+  const outcome = await (flags.plan === undefined ? restoreAll(request) : restoreShare(request, flags.plan));
+  if (outcome !== undefined) await writeOutcome(output, outcome);
 };
 
-const printPlan = async (request: Request, list: string, output: OutputFormat): Promise<void> => {
-  const { destination, flags, loaded } = request;
+const printPlan = async (request: Request, list: string): Promise<void> => {
+  const { destination, flags, loaded, output } = request;
   const members = parseMembers(list, loaded.config.hasAutoWorkers ? undefined : loaded.config.workers);
-  await withBackup(destination, flags, async (reader) => {
-    const plan = await planFor(request, reader, members);
+  await withBackup(destination, flags, async (reader, origin) => {
+    if (flags.checkDataKey) await loadDataKeys(request, reader.backup);
+    const { plan, replacement } = await planFor(request, reader, origin, members);
+    if (flags.dryRun) return writePlanCheck(output, plan, reader.backup, origin, replacement);
     if (output === 'json') return writeJson(encodePlan(plan));
     await writeOut(`${JSON.stringify(encodePlan(plan), undefined, 2)}\n`);
     const source = [quoted(destination), ...keyFlagsOf(flags), ...(flags.unencrypted ? ['--unencrypted'] : [])];
@@ -72,13 +101,15 @@ const printPlan = async (request: Request, list: string, output: OutputFormat): 
   });
 };
 
-const restoreAll = (request: Request): Promise<Outcome> =>
-  withBackup(request.destination, request.flags, async (reader) => {
+/** Like {@link restoreShare}, it returns undefined after a dry run. */
+const restoreAll = (request: Request): Promise<Outcome | undefined> =>
+  withBackup(request.destination, request.flags, async (reader, origin) => {
     const member = { id: request.loaded.config.nodeId, zone: '', workers: 1 };
-    return restore(request, { reader, plan: await planFor(request, reader, [member]) });
+    const { plan } = await planFor(request, reader, origin, [member]);
+    return request.flags.dryRun ? checkNode(request, { reader, plan }) : restore(request, origin, { reader, plan });
   });
 
-const restoreShare = async (request: Request, path: string): Promise<Outcome> => {
+const restoreShare = async (request: Request, path: string): Promise<Outcome | undefined> => {
   const { destination, flags, loaded } = request;
   const { nodeId } = loaded.config;
   const plan = await readPlan(path);
@@ -89,8 +120,12 @@ const restoreShare = async (request: Request, path: string): Promise<Outcome> =>
   for (const warning of compareSettings(loaded, checkPlan(plan, nodeId, clock.now())))
     writeError(`WARNING: ${warning}`);
   const clusterId = clusterIdOf(plan);
-  return withBackup(destination, { ...flags, at: plan.backup.id }, async (reader, store) => {
-    const outcome = await restore(request, { reader, plan, wasRestored: () => wasRestored(store, clusterId, nodeId) });
+  const choice = { ...flags, at: plan.backup.id, clusterId: plan.backup.clusterId };
+  return withBackup(destination, choice, async (reader, origin) => {
+    const { store } = origin;
+    const options = { reader, plan, wasRestored: () => wasRestored(store, clusterId, nodeId) };
+    if (flags.dryRun) return checkNode(request, options);
+    const outcome = await restore(request, origin, options);
     if ((await noteRestored(store, clusterId, nodeId)) === undefined) {
       writeError(
         `WARNING: ${store.location} is not writable, so it cannot record that ${nodeId} is restored. ` +
@@ -120,8 +155,19 @@ const readPlan = async (path: string): Promise<RestorePlan> => {
   return decodePlan(bytes, shown(path));
 };
 
-const planFor = ({ flags, loaded }: Request, reader: BackupReader, members: PlannedNode[]): Promise<RestorePlan> => {
+/** A dry run reports an undone restore instead of refusing it, so that its caller can ask for the confirmation. */
+const planFor = async (
+  { flags, loaded, replacedClusterId: named }: Request,
+  reader: BackupReader,
+  { destination, backups, selected, store, keys }: BackupOrigin,
+  members: PlannedNode[],
+): Promise<{ readonly plan: RestorePlan; readonly replacement: Replacement | undefined }> => {
   const { backup } = reader;
+  const replaces = flags.replace === true || named !== undefined;
+  const replacement = replaces ? await assessReplacement(destination, backups, selected, named) : undefined;
+  if (replacement && !flags.dryRun) checkConfirmed(replacement, selected, parseAt(flags.at) !== undefined, named);
+  for (const undone of replacement?.behind ?? []) writeError(warningOf(undone));
+  if (flags.dryRun) await verifyBackup(store, backup.id, keys);
   const groupCount = groupCountOf(backup, loaded);
   if (groupCount !== backup.groupCount) {
     writeError(
@@ -129,7 +175,8 @@ const planFor = ({ flags, loaded }: Request, reader: BackupReader, members: Plan
         `--replication-groups ${backup.groupCount} would keep it.`,
     );
   }
-  return makePlan({ reader, members, groupCount, replaces: flags.replace === true, nowMs: clock.now(), randomBytes });
+  const request = { reader, members, groupCount, replaces, predecessors: replacement, nowMs: clock.now(), randomBytes };
+  return { plan: await makePlan(request), replacement };
 };
 
 /**
@@ -141,17 +188,44 @@ const groupCountOf = (backup: Backup, loaded: LoadedConfig): number =>
     ? backup.groupCount
     : loaded.config.replicationGroups!;
 
+type NodeRestore = Pick<RestoreOptions, 'reader' | 'plan' | 'wasRestored'>;
+
+/** The dry run of {@link restore}. */
+const checkNode = async (request: Request, { reader, plan, wasRestored }: NodeRestore): Promise<undefined> => {
+  const { backup } = reader;
+  const { dataDir, nodeId } = request.loaded.config;
+  checkFeatureLevel(backup);
+  checkPlannedBackup(plan, backup);
+  await loadDataKeys(request, backup);
+  const share = new Share(backup, plan, workersOf(checkPlan(plan, nodeId, clock.now())));
+  const clusterId = clusterIdOf(plan);
+  const directory = await inspectDirectory(dataDir, { clusterId, nodeId }, share.neededBytes);
+  if (directory.state !== 'restored') {
+    await refuseSecondRun({ wasRestored, nodeId });
+    // Without --plan, the whole backup has just been verified.
+    if (request.flags.plan !== undefined) await readShare(reader, share);
+  }
+  const { id, timeMs } = backup;
+  await writeNodeCheck(request.output, {
+    backup: id,
+    time: formatTime(timeMs),
+    nodeId,
+    dataDir,
+    clusterId,
+    ...directory,
+  });
+};
+
 const restore = async (
   request: Request,
-  options: Pick<RestoreOptions, 'reader' | 'plan' | 'wasRestored'>,
+  { destination, backups }: BackupOrigin,
+  options: NodeRestore,
 ): Promise<Outcome> => {
   const { flags, loaded } = request;
   const { reader, plan } = options;
   const { backup } = reader;
   const { dataDir, nodeId } = loaded.config;
-  const dataKeys = await loadDataKeys(flags, loaded);
-  if (dataKeys === undefined && !flags.dataUnencrypted) refuseStrayKeyVariable(process.env, 'NORIKV_');
-  checkRestoreKeys(backup, dataKeys, flags.dataUnencrypted === true);
+  const dataKeys = await loadDataKeys(request, backup);
   const fs = encryptedFileSystem(nodeFileSystem, dataKeys);
   const owner = await planOwnerChange(dataDir);
   process.umask(0o077);
@@ -174,13 +248,20 @@ const restore = async (
     beforeCommit: owner?.apply,
   }).finally(() => line.end());
 
+  if (plan.replaces) {
+    await noteReplacing(destination.store, {
+      clusterId: clusterIdOf(plan),
+      restoredId: backup.id,
+      latestId: backups.at(-1)!.id,
+    });
+  }
   const restored = {
     backup: backup.id,
     time: formatTime(backup.timeMs),
     dataDir,
     nodeId,
     clusterId: clusterIdOf(plan),
-    replacesClusterId: plan.replaces ? backup.clusterId : null,
+    replacesClusterId: replacedBy(plan),
     members: plan.members.map(({ id }) => id),
     groups: plan.groups.length,
     replicas,
@@ -194,7 +275,7 @@ const restore = async (
   return { restored, ownerNote: ownerNoteOf(dataDir, owner?.uid), isDefaultId };
 };
 
-const loadDataKeys = async (flags: RestoreFlags, { config }: LoadedConfig): Promise<Keyring | undefined> => {
+const loadDataKeys = async ({ flags, loaded: { config } }: Request, backup: Backup): Promise<Keyring | undefined> => {
   const given = { file: flags.dataEncryptionKeyFile, command: flags.dataEncryptionKeyCommand };
   const isGiven = (given.file ?? given.command) !== undefined;
   const source = { ...(isGiven ? given : keySourceOf(config)), ...(flags.dataEncryptionKeyOnce && { once: true }) };
@@ -204,6 +285,8 @@ const loadDataKeys = async (flags: RestoreFlags, { config }: LoadedConfig): Prom
   if (flags.dataUnencrypted && keys?.current !== undefined) {
     throw usageFailure("--data-unencrypted contradicts the data key in the options or the node's configuration");
   }
+  if (keys === undefined && !flags.dataUnencrypted) refuseStrayKeyVariable(process.env, 'NORIKV_');
+  checkRestoreKeys(backup, keys, flags.dataUnencrypted === true);
   return keys;
 };
 

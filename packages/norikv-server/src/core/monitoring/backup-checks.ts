@@ -40,7 +40,6 @@ export const backupConditions = (backup: BackupStatus): Condition[] => {
   return warning(
     'BACKUP_OVERDUE',
     `The last backup is more than ${limitText(maxAgeMs)} old.`,
-    'Check the log of the job that runs norikv backup. After a restore, it needs a new destination. ' +
-      'If you back up less often, raise max-backup-age-s.',
+    'Check the log of the job that runs norikv backup. ' + 'If you back up less often, raise max-backup-age-s.',
   );
 };

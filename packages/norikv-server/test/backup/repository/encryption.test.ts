@@ -9,7 +9,7 @@ import { encodeMarker } from '../../../src/backup/repository/marker.js';
 import { noteDamage } from '../../../src/backup/repository/notes.js';
 import { putObject } from '../../../src/backup/repository/objects.js';
 import { writeIndexes } from '../../../src/backup/repository/piece-index.js';
-import { Repository } from '../../../src/backup/repository/repository.js';
+import { listWithKeys, Repository } from '../../../src/backup/repository/repository.js';
 import { seal } from '../../../src/backup/repository/sealed-json.js';
 import { verifyRepository } from '../../../src/backup/repository/verify.js';
 import { filesBelow, filesWith, idOf, KEY_A, KEY_B } from '../../encryption-keys.js';
@@ -144,7 +144,7 @@ test('each change of the first key starts a full backup, and the listing has the
     }
   }
   expect(await archive.checkAll()).toEqual(await wholeIds(archive));
-  const listing = await (await Repository.open(archive.store)).listWithKeys();
+  const listing = await listWithKeys(archive.store);
   const ids = [undefined, idOf(KEY_A), idOf(KEY_B), undefined];
   expect(listing.map(({ keyId }) => keyId)).toEqual(ids.flatMap((id) => [id, id]));
   expect(archive.notices).toEqual([]);

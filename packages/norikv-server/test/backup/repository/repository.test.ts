@@ -209,8 +209,8 @@ describe('destinations', () => {
 
   test('a newer repository format is refused', async () => {
     const archive = new Archive();
-    await archive.store.put(MARKER, Buffer.from('{"format":3}'));
-    await expect(Repository.open(archive.store)).rejects.toMatchObject(failure('REPOSITORY_NEWER_FORMAT', 'format 3'));
+    await archive.store.put(MARKER, Buffer.from('{"format":4}'));
+    await expect(Repository.open(archive.store)).rejects.toMatchObject(failure('REPOSITORY_NEWER_FORMAT', 'format 4'));
     await expect(archive.open()).rejects.toMatchObject({ code: 'REPOSITORY_NEWER_FORMAT' });
   });
 

@@ -198,6 +198,13 @@ describe('a plan file', async () => {
     expect(clusterIdOf(found)).toBe(`${JSON.parse(golden).sha256.slice(0, 12)}aaab${'a'.repeat(16)}`);
   });
 
+  test('of format 2 keeps its bytes, and succeeds the newest cluster', () => {
+    const golden = readFileSync(new URL('restore-plan-2', GOLDEN), 'utf8');
+    const found = decode(golden);
+    expect(`${JSON.stringify(encodePlan(found), undefined, 2)}\n`).toBe(golden);
+    expect(clusterIdOf(found)).toBe(`${JSON.parse(golden).sha256.slice(0, 12)}aaad${'a'.repeat(16)}`);
+  });
+
   test('gives a cluster ID that no other plan has', () => {
     const others = [{ nonce: '0'.repeat(32) }, { term: 5 }, { groups: plan.groups.toReversed() }, { replaces: false }];
     const ids = [plan, ...others.map((other) => ({ ...plan, ...other }))].map(clusterIdOf);
@@ -219,7 +226,7 @@ describe('a plan file', async () => {
     [`Using the latest backup\n${text}`, 'other text around the plan'],
     ['node-id: db1', 'is not a restore plan'],
     ['{"sha256":"00"}', 'is not a restore plan'],
-    [text.replace('"restorePlan": 1', '"restorePlan": 2'), 'has plan format 2'],
+    [text.replace('"restorePlan": 1', '"restorePlan": 3'), 'has plan format 3'],
     [text.replaceAll('db3', 'db4'), 'was edited'],
     [text.replace('{', '{"note": 1,'), 'was edited'],
     [JSON.stringify(encodePlan({ ...plan, groups: [['db1', 'db1~1', 'db2']] })), 'on different members'],

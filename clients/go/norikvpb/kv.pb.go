@@ -1947,7 +1947,9 @@ type WatchResponse struct {
 	// The number of watched Raft groups whose changes are delayed because they have no reachable leader.
 	UnreachableGroups uint32 `protobuf:"varint,10,opt,name=unreachable_groups,json=unreachableGroups,proto3" json:"unreachable_groups,omitempty"`
 	// Set in every response of a stream that sends expiries. If they were requested and it is not, the node is too old.
-	Expiries      bool `protobuf:"varint,11,opt,name=expiries,proto3" json:"expiries,omitempty"`
+	Expiries bool `protobuf:"varint,11,opt,name=expiries,proto3" json:"expiries,omitempty"`
+	// The node cannot reach a majority of the nodes, so another may serve the watch better. Each change causes a response.
+	NoQuorum      bool `protobuf:"varint,12,opt,name=no_quorum,json=noQuorum,proto3" json:"no_quorum,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2055,6 +2057,13 @@ func (x *WatchResponse) GetUnreachableGroups() uint32 {
 func (x *WatchResponse) GetExpiries() bool {
 	if x != nil {
 		return x.Expiries
+	}
+	return false
+}
+
+func (x *WatchResponse) GetNoQuorum() bool {
+	if x != nil {
+		return x.NoQuorum
 	}
 	return false
 }
@@ -2331,8 +2340,11 @@ type ResultFrame struct {
 	// One per failed row.
 	Errors []*ErrorDetail `protobuf:"bytes,7,rep,name=errors,proto3" json:"errors,omitempty"`
 	// Sparse: the rows of gets whose key expires, and when. See GetResponse.
-	ExpiryRows    []uint32  `protobuf:"varint,8,rep,packed,name=expiry_rows,json=expiryRows,proto3" json:"expiry_rows,omitempty"`
-	ExpiriesMs    []float64 `protobuf:"fixed64,9,rep,packed,name=expiries_ms,json=expiriesMs,proto3" json:"expiries_ms,omitempty"`
+	ExpiryRows []uint32  `protobuf:"varint,8,rep,packed,name=expiry_rows,json=expiryRows,proto3" json:"expiry_rows,omitempty"`
+	ExpiriesMs []float64 `protobuf:"fixed64,9,rep,packed,name=expiries_ms,json=expiriesMs,proto3" json:"expiries_ms,omitempty"`
+	// Only in a frame without rows, on a stream with the request header `norikv-quorum-notices`. True: the node cannot
+	// reach a majority of the nodes, so another may serve the operations sooner. They stay in flight. False: it can again.
+	NoQuorum      *bool `protobuf:"varint,10,opt,name=no_quorum,json=noQuorum,proto3,oneof" json:"no_quorum,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2428,6 +2440,13 @@ func (x *ResultFrame) GetExpiriesMs() []float64 {
 		return x.ExpiriesMs
 	}
 	return nil
+}
+
+func (x *ResultFrame) GetNoQuorum() bool {
+	if x != nil && x.NoQuorum != nil {
+		return *x.NoQuorum
+	}
+	return false
 }
 
 var File_norikv_v1_kv_proto protoreflect.FileDescriptor
@@ -2591,7 +2610,7 @@ const file_norikv_v1_kv_proto_rawDesc = "" +
 	"\ainitial\x18\x03 \x01(\bR\ainitial\x12\x16\n" +
 	"\x06cursor\x18\x04 \x01(\tR\x06cursor\x120\n" +
 	"\x14progress_interval_ms\x18\x05 \x01(\rR\x12progressIntervalMs\x12\x1a\n" +
-	"\bexpiries\x18\x06 \x01(\bR\bexpiries\"\xb3\x02\n" +
+	"\bexpiries\x18\x06 \x01(\bR\bexpiries\"\xd0\x02\n" +
 	"\rWatchResponse\x12\x14\n" +
 	"\x05kinds\x18\x01 \x01(\fR\x05kinds\x12\x12\n" +
 	"\x04keys\x18\x02 \x03(\fR\x04keys\x12\x16\n" +
@@ -2605,7 +2624,8 @@ const file_norikv_v1_kv_proto_rawDesc = "" +
 	"\x05reset\x18\t \x01(\bR\x05reset\x12-\n" +
 	"\x12unreachable_groups\x18\n" +
 	" \x01(\rR\x11unreachableGroups\x12\x1a\n" +
-	"\bexpiries\x18\v \x01(\bR\bexpiries\"\x83\x06\n" +
+	"\bexpiries\x18\v \x01(\bR\bexpiries\x12\x1b\n" +
+	"\tno_quorum\x18\f \x01(\bR\bnoQuorum\"\x83\x06\n" +
 	"\x0eOperationFrame\x12\x19\n" +
 	"\bfirst_id\x18\x01 \x01(\rR\afirstId\x12\x14\n" +
 	"\x05kinds\x18\x02 \x01(\fR\x05kinds\x12\x12\n" +
@@ -2633,7 +2653,7 @@ const file_norikv_v1_kv_proto_rawDesc = "" +
 	"\n" +
 	"trace_rows\x18\x18 \x03(\rR\ttraceRows\x12\"\n" +
 	"\ftraceparents\x18\x19 \x03(\tR\ftraceparents\x12\x12\n" +
-	"\x04txns\x18\x1a \x03(\fR\x04txnsJ\x04\b\x14\x10\x15J\x04\b\x15\x10\x16\"\x89\x02\n" +
+	"\x04txns\x18\x1a \x03(\fR\x04txnsJ\x04\b\x14\x10\x15J\x04\b\x15\x10\x16\"\xb9\x02\n" +
 	"\vResultFrame\x12\x10\n" +
 	"\x03ids\x18\x01 \x03(\rR\x03ids\x12\x1a\n" +
 	"\bstatuses\x18\x02 \x01(\fR\bstatuses\x12\x16\n" +
@@ -2645,7 +2665,11 @@ const file_norikv_v1_kv_proto_rawDesc = "" +
 	"\vexpiry_rows\x18\b \x03(\rR\n" +
 	"expiryRows\x12\x1f\n" +
 	"\vexpiries_ms\x18\t \x03(\x01R\n" +
-	"expiriesMs*X\n" +
+	"expiriesMs\x12 \n" +
+	"\tno_quorum\x18\n" +
+	" \x01(\bH\x00R\bnoQuorum\x88\x01\x01B\f\n" +
+	"\n" +
+	"_no_quorum*X\n" +
 	"\bViewKind\x12\x19\n" +
 	"\x15VIEW_KIND_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12VIEW_KIND_SNAPSHOT\x10\x01\x12\x19\n" +
@@ -2778,6 +2802,7 @@ func file_norikv_v1_kv_proto_init() {
 	file_norikv_v1_kv_proto_msgTypes[11].OneofWrappers = []any{}
 	file_norikv_v1_kv_proto_msgTypes[12].OneofWrappers = []any{}
 	file_norikv_v1_kv_proto_msgTypes[17].OneofWrappers = []any{}
+	file_norikv_v1_kv_proto_msgTypes[24].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -19,6 +19,8 @@ export interface ResultColumns {
   /** Absent if no row has an expiry. */
   expiryRows?: number[] | undefined;
   expiriesMs?: number[] | undefined;
+  /** Present only in a notice, which has no rows. {@link encodeResultFrame} ignores it. */
+  noQuorum?: boolean | undefined;
 }
 
 const DELIMITED = 2;

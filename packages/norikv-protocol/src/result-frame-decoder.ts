@@ -14,6 +14,7 @@ const FIELD_NAMES = [
   'errors',
   'expiry_rows',
   'expiries_ms',
+  'no_quorum',
 ];
 const NO_BYTES = new Uint8Array(0);
 
@@ -32,6 +33,7 @@ export class ResultFrameDecoder extends FieldReader {
     errors: [],
     expiryRows: undefined,
     expiriesMs: undefined,
+    noQuorum: undefined,
   };
 
   constructor() {
@@ -78,6 +80,9 @@ export class ResultFrameDecoder extends FieldReader {
         case 9:
           this.addDoubles((columns.expiriesMs ??= []), wire);
           break;
+        case 10:
+          columns.noQuorum = this.uint32(wire) !== 0;
+          break;
         default:
           this.skip(wire);
       }
@@ -92,7 +97,7 @@ export class ResultFrameDecoder extends FieldReader {
     columns.indexes.length = columns.errors.length = 0;
     columns.statuses = NO_BYTES;
     columns.term = 0;
-    columns.expiryRows = columns.expiriesMs = undefined;
+    columns.expiryRows = columns.expiriesMs = columns.noQuorum = undefined;
   }
 
   #error(wire: number) {

@@ -22,6 +22,8 @@ export interface WatchBatchFields {
   readonly unreachableGroups: number;
   /** Whether the stream sends expiries. */
   readonly expiries?: boolean;
+  /** The node cannot reach a majority of the nodes. */
+  readonly noQuorum?: boolean;
 }
 
 /** In the order of their numbers, which start at 1. */
@@ -51,6 +53,7 @@ export const encodeWatchResponse = (batch: WatchBatchFields, allocate?: Allocate
     to.integer(9, batch.reset ? 1 : 0);
     to.integer(10, batch.unreachableGroups);
     to.integer(11, batch.expiries ? 1 : 0);
+    to.integer(12, batch.noQuorum ? 1 : 0);
   };
   return encodeFields(utf8Encoder.encode(batch.cursor), write, allocate);
 };
@@ -73,6 +76,7 @@ class WatchResponseDecoder extends FieldReader {
     let reset = false;
     let unreachableGroups = 0;
     let expiries = false;
+    let noQuorum = false;
     this.begin(message);
     while (this.hasMore) {
       const tag = this.tag();
@@ -81,9 +85,11 @@ class WatchResponseDecoder extends FieldReader {
       else if (tag >>> 3 === 9) reset = this.uint32(tag & 7) !== 0;
       else if (tag >>> 3 === 10) unreachableGroups = this.uint32(tag & 7);
       else if (tag >>> 3 === 11) expiries = this.uint32(tag & 7) !== 0;
+      else if (tag >>> 3 === 12) noQuorum = this.uint32(tag & 7) !== 0;
       else this.#readColumn(tag >>> 3, tag & 7);
     }
-    return { changes: this.#changes(), cursor, synced, reset, unreachableGroups, ...(expiries && { expiries }) };
+    const batch = { changes: this.#changes(), cursor, synced, reset, unreachableGroups, ...(expiries && { expiries }) };
+    return noQuorum ? { ...batch, noQuorum } : batch;
   }
 
   #readColumn(field: number, wire: number): void {

@@ -24,6 +24,8 @@ export interface ChangeBatch {
   readonly unreachableGroups: number;
   /** Confirms the query's `expiries`, which an older node would ignore. */
   readonly expiries?: boolean;
+  /** This node cannot reach a majority of the nodes. */
+  readonly noQuorum?: boolean;
 }
 
 /** The feed reads only as fast as its consumer calls `next`, so a transport calls it when its output has drained. */

@@ -2,6 +2,7 @@ import type { Clock, FileSystem } from 'nori-io';
 import type { Meter } from 'nori-observe';
 import type { DataDir } from '../adapters/storage/data-dir.js';
 import type { NodeConfig } from '../config/node-config.js';
+import type { QuorumSignal } from '../core/cluster/quorum-signal.js';
 import type { Credentials } from '../ports/credentials.js';
 import type { Logger } from '../ports/logger.js';
 import type { NodeHost } from './node-host.js';
@@ -24,6 +25,7 @@ export interface ClusterOptions {
   readonly newClusterId: () => string;
   readonly newStartId: () => string;
   readonly signal: AbortSignal;
+  readonly quorum: QuorumSignal;
   /** Called for each new control connection to a peer. */
   readonly onPeerConnected: () => void;
 }

@@ -21,6 +21,7 @@ import { MetaReconciler } from '../core/cluster/meta-reconciler.js';
 import { PeerCallHandlers } from '../core/cluster/peer-call-handlers.js';
 import { PeerRefusals } from '../core/cluster/peer-refusals.js';
 import { logPresence } from '../core/cluster/presence-log.js';
+import { QuorumMonitor } from '../core/cluster/quorum-monitor.js';
 import { releaseIgnoredAddresses, relocate } from '../core/cluster/relocation.js';
 import { ReplacementGate } from '../core/cluster/replacement-gate.js';
 import { votesWhereNeeded } from '../core/cluster/successor-progress.js';
@@ -103,6 +104,7 @@ export class ClusterRuntime {
   #levels: LevelReporter | undefined;
   #gossip: GossipRejoin | undefined;
   #contact: ContactMonitor | undefined;
+  #quorumMonitor: QuorumMonitor | undefined;
   #placementReconciler: PlacementReconciler | undefined;
   #fitness: LeaderFitness | undefined;
   #workerReconciler: WorkerReconciler | undefined;
@@ -557,6 +559,8 @@ export class ClusterRuntime {
       isDiskStalled: () => log.diskStalledMs > 0,
     });
     links.subscribe(this.#contact);
+    this.#quorumMonitor = new QuorumMonitor({ clock: this.#options.clock, links, log, signal: this.#options.quorum });
+    this.#quorumMonitor.start();
     this.serve(PEER_METHOD.contact, contactHandler(this.#contact));
     this.#directory.addUnresponsiveTest((nodeId) => links.isUnresponsive(nodeId));
   }
@@ -617,6 +621,7 @@ export class ClusterRuntime {
   /** Announces that this node is leaving, so that the others stop routing clients to it at once. */
   async leave(): Promise<void> {
     this.links?.close();
+    this.#quorumMonitor?.close();
     this.#metaReconciler?.close();
     this.#placementReconciler?.close();
     this.#workerReconciler?.close();
@@ -627,6 +632,7 @@ export class ClusterRuntime {
   async close(): Promise<void> {
     this.leaders.close();
     this.links?.close();
+    this.#quorumMonitor?.close();
     this.#metaReconciler?.close();
     this.#placementReconciler?.close();
     this.#workerReconciler?.close();

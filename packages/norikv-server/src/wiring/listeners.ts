@@ -17,6 +17,7 @@ import type { NodeConfig } from '../config/node-config.js';
 import { securityModesOf } from '../config/security-modes.js';
 import { Access } from '../core/access/access.js';
 import type { EventFeed } from '../core/access/caller.js';
+import type { QuorumSignal } from '../core/cluster/quorum-signal.js';
 import type { SlowOperations } from '../core/monitoring/slow-operations.js';
 import type { BackupSource } from '../ports/backup.js';
 import type { ContentionSurvey } from '../ports/contention.js';
@@ -46,6 +47,7 @@ export interface ListenerDependencies {
   readonly logger: Logger;
   readonly tracing?: Tracing | undefined;
   readonly slow: SlowOperations;
+  readonly quorum: QuorumSignal;
   /** Undefined with `tls=off`. */
   readonly tls?: TlsFrontEnd | undefined;
   readonly credentials?: Credentials | undefined;
@@ -125,6 +127,7 @@ export class Listeners {
       ...common,
       address: config.rpcAddr,
       limits: { heldBytesMax },
+      quorum: deps.quorum,
       flushOthers,
       restartCheck,
     });

@@ -9,6 +9,7 @@ import type { DataDir } from '../adapters/storage/data-dir.js';
 import { Telemetry, type TelemetryOptions } from '../adapters/telemetry/telemetry.js';
 import type { NodeConfig } from '../config/node-config.js';
 import { BackupService } from '../core/backup/backup-service.js';
+import { QuorumSignal } from '../core/cluster/quorum-signal.js';
 import { RateShares } from '../core/cluster/rate-shares.js';
 import { RequestForwarder } from '../core/forwarding/request-forwarder.js';
 import { NodeMonitor } from '../core/monitoring/node-monitor.js';
@@ -63,6 +64,7 @@ export interface NodeContext extends NodeHealthDependencies {
   readonly users: UserService;
   readonly backup: BackupService;
   readonly rateShares: RateShares;
+  readonly quorum: QuorumSignal;
   readonly health: NodeHealth;
 }
 
@@ -121,6 +123,7 @@ export const createContext = (host: NodeHost, config: NodeConfig, dependencies: 
     users: new UserService(clock, nowMs),
     backup: new BackupService(nodeId),
     rateShares: new RateShares(clock, workerNumberOf(nodeId), workers),
+    quorum: new QuorumSignal(),
     restartCheck: host.link?.restartCheck ?? host.restartWatcher,
   };
   const health: NodeHealth = new NodeHealth(node);

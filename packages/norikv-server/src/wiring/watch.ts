@@ -54,6 +54,7 @@ export const serveWatches = (node: JoinedNode): Served<{ service: WatchService; 
     features,
     allowsTimedCursors: allMembersHave(cluster, TIMED_CURSORS_LEVEL),
     refusal: () => cluster.refusal,
+    quorum: node.quorum,
     confirmUsers: () => meta?.confirmUsers() ?? false,
     hasOutdatedUsers: () => meta?.hasOutdatedUsers ?? false,
     clock,

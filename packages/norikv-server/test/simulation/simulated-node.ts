@@ -387,6 +387,7 @@ export class SimulatedNode {
           logger,
           metrics,
           readiness,
+          quorum: deps.quorum,
           address,
           createServer,
         });

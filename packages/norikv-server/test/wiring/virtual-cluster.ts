@@ -7,6 +7,7 @@ import { TcpTransport } from 'nori-raft/tcp-transport';
 import { Rng, VirtualClock } from 'nori-testkit';
 import { formatAddress } from '../../src/config/address.js';
 import type { NodeConfig } from '../../src/config/node-config.js';
+import type { QuorumSignal } from '../../src/core/cluster/quorum-signal.js';
 import type { GroupId } from '../../src/domain/cluster/groups.js';
 import { type InspectingHost, startNodeOn } from '../../src/node.js';
 import type { BackupSource } from '../../src/ports/backup.js';
@@ -54,6 +55,7 @@ export interface VirtualNode {
   users?: NodeUsers;
   watch?: ClusterWatch;
   contention?: ContentionSurvey;
+  quorum?: QuorumSignal;
   parts?: Readonly<StartedParts>;
   readonly isRunning: boolean;
   /** Why the process has exited by itself. */
@@ -139,8 +141,8 @@ export class VirtualCluster {
       inspect: (parts) => {
         node.parts = parts;
       },
-      ports: ({ node: service, forwarder, backup, users, registry, watch, contention }) => {
-        Object.assign(node, { service, forwarder, backup, users, registry, watch, contention });
+      ports: ({ node: service, forwarder, backup, users, registry, watch, contention, quorum }) => {
+        Object.assign(node, { service, forwarder, backup, users, registry, watch, contention, quorum });
         const done = async (): Promise<void> => {};
         const readiness = { verdict: () => undefined };
         return {

@@ -4,9 +4,11 @@ import http2 from 'node:http2';
 import net from 'node:net';
 import type { Clock, TimerHandle } from 'nori-io';
 import type { Gauge, Meter } from 'nori-observe';
+import { QUORUM_NOTICES_HEADER } from 'norikv-protocol';
 import { CONNECTIONS_MAX } from '../../config/open-files.js';
 import { Refusal } from '../../core/access/access.js';
 import type { Caller } from '../../core/access/caller.js';
+import { QuorumSignal } from '../../core/cluster/quorum-signal.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { KvOperations } from '../../ports/kv.js';
 import type { Logger } from '../../ports/logger.js';
@@ -41,6 +43,8 @@ export interface ClientPortOptions extends ListenerOptions, GateOptions {
   readonly metrics: RequestMetrics;
   readonly tracing?: Tracing | undefined;
   readonly readiness: Readiness;
+  /** Default: the node always has a quorum. */
+  readonly quorum?: QuorumSignal | undefined;
   readonly limits?: Partial<ClientPortLimits>;
   /** Flushes the node's other workers, if it has a supervisor. */
   readonly flushOthers?: (() => Promise<void>) | undefined;
@@ -86,6 +90,11 @@ const WINDOW_BYTES = 4 * 1024 * 1024;
 const ANONYMOUS_WINDOW_BYTES = 65_535;
 const SESSION_MEMORY_MIB = 64;
 const HEADER_PAIRS_MAX = 64;
+/**
+ * nghttp2 ends a connection that resets more streams. Its default, 1,000 and then 33 a second, is reached by an ordinary
+ * client whose calls time out. Older versions of Node.js ignore these options.
+ */
+const RESET_LIMITS = { streamResetBurst: 100_000, streamResetRate: 10_000 };
 const TCP_KEEP_ALIVE_DELAY_MS = 60_000;
 
 /** One HTTP/2 connection and its streams. */
@@ -129,6 +138,7 @@ export class ClientPort implements Transport {
   readonly #logger: Logger;
   readonly #handler: RpcHandler;
   readonly #gate: Gate;
+  readonly #quorum: QuorumSignal;
   readonly #tcp: net.Server;
   readonly #http1: http.Server;
   readonly #http2: http2.Http2Server;
@@ -163,12 +173,14 @@ export class ClientPort implements Transport {
     // Every call in flight adds a listener.
     setMaxListeners(0, drainSignal, shutdownSignal);
     this.#gate = new Gate(options, this.#listener);
+    this.#quorum = options.quorum ?? new QuorumSignal();
     this.#handler = createRpcHandler({
       gate: this.#gate,
       clock,
       metrics,
       tracing,
       readiness,
+      quorum: this.#quorum,
       flushOthers: options.flushOthers,
       restartCheck: options.restartCheck,
       logger,
@@ -264,6 +276,7 @@ export class ClientPort implements Transport {
     const server = http2.createServer({
       maxSessionMemory: SESSION_MEMORY_MIB,
       maxHeaderListPairs: HEADER_PAIRS_MAX,
+      ...RESET_LIMITS,
       settings: {
         initialWindowSize: this.#options.access.isRequired ? ANONYMOUS_WINDOW_BYTES : WINDOW_BYTES,
         maxConcurrentStreams: this.#limits.streamsMax,
@@ -400,9 +413,12 @@ export class ClientPort implements Transport {
     const unwatch = caller.onRevoked((error) => pipeline.revoke(error));
     const pipeline = new PipelineStream(stream, context, this.#held, timeoutMs, (ended) => {
       unwatch();
+      stopNotices?.();
       session.pipelines.delete(ended);
       this.#pipelines.add(-1);
     });
+    const wantsNotices = headers[QUORUM_NOTICES_HEADER] !== undefined;
+    const stopNotices = wantsNotices ? this.#quorum.watch((isLost) => pipeline.sendQuorumNotice(isLost)) : undefined;
     session.pipelines.add(pipeline);
     this.#pipelines.add(1);
   }

@@ -1,7 +1,13 @@
 // `grpc.health.v1.Health`: the node's readiness, under "" and under each service name. Services that do not depend on
 // readiness are always SERVING.
 import { Code, ConnectError, type ServiceImpl } from '@connectrpc/connect';
-import { type Health, HealthCheckResponse_ServingStatus as ServingStatus } from 'norikv-protocol';
+import {
+  type Health,
+  QUORUM_HEADER,
+  QUORUM_LOST,
+  HealthCheckResponse_ServingStatus as ServingStatus,
+} from 'norikv-protocol';
+import type { QuorumSignal } from '../../core/cluster/quorum-signal.js';
 import { linkedController } from '../../core/time/waiting.js';
 import { excerpt } from '../../domain/excerpt.js';
 import type { Readiness } from '../requests/readiness.js';
@@ -18,6 +24,7 @@ const toStatus = (ready: boolean): ServingStatus => (ready ? ServingStatus.SERVI
  */
 export const healthService = (
   readiness: Readiness,
+  quorum: QuorumSignal,
   dependent: readonly string[],
   independent: readonly string[],
   drainSignal: AbortSignal,
@@ -25,7 +32,8 @@ export const healthService = (
   const followsNode = new Set(['', ...dependent]);
   const alwaysServes = new Set(independent);
   return {
-    check({ service }) {
+    check({ service }, { responseHeader }) {
+      if (quorum.isLost) responseHeader.set(QUORUM_HEADER, QUORUM_LOST);
       if (followsNode.has(service)) return { status: toStatus(readiness.verdict().ready) };
       if (alwaysServes.has(service)) return { status: ServingStatus.SERVING };
       const message = `Unknown service '${excerpt(service)}'; use reflection to list the services`;

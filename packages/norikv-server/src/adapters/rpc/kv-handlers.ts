@@ -9,17 +9,20 @@ import {
   encodeWatchResponse,
   type Kv,
   type OperationFrame,
+  QUORUM_NOTICES_HEADER,
   type ResultFrame,
   TxnRequestSchema,
   TxnResponseSchema,
   WatchResponseSchema,
 } from 'norikv-protocol';
+import type { QuorumSignal } from '../../core/cluster/quorum-signal.js';
 import type { PooledCaller } from '../../domain/kv/txn.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { CallOrigin } from '../../ports/trace.js';
 import type { WatchCall } from '../requests/watch-call.js';
 import { rpcOrigin } from '../telemetry/call-origin.js';
 import { OperationRunner, type RunnerContext, type RunnerOutput } from './operation-runner.js';
+import { quorumNotice } from './quorum-notices.js';
 import { fromVersion } from './request-fields.js';
 import type { ResultColumns } from './result-columns.js';
 import { fromScanPage } from './scan-messages.js';
@@ -44,6 +47,11 @@ class FrameQueue implements RunnerOutput {
   write(results: ResultColumns): void {
     this.#frames.push({ frame: results.toMessage(), bytes: results.bytes });
     this.#bytes += results.bytes;
+    this.wake();
+  }
+
+  sendQuorumNotice(isLost: boolean): void {
+    this.#frames.push({ frame: quorumNotice(isLost), bytes: 0 });
     this.wake();
   }
 
@@ -81,7 +89,7 @@ const poolOf = ({ requestHeader }: HandlerContext): PooledCaller =>
   requestHeader.has(CLUSTER_ID_HEADER) ? 'retrying' : 'plain';
 
 /** Builds the implementation of `norikv.v1.Kv`. */
-export const kvService = (parts: RunnerContext): ServiceImpl<typeof Kv> => {
+export const kvService = (parts: RunnerContext, quorum: QuorumSignal): ServiceImpl<typeof Kv> => {
   const partsOf = (context: HandlerContext): RunnerContext =>
     parts.tracing === undefined ? parts : { ...parts, tracing: parts.tracing.within(originOf(context)) };
   const untraced = new UnaryCalls(parts);
@@ -189,6 +197,8 @@ export const kvService = (parts: RunnerContext): ServiceImpl<typeof Kv> => {
           queue.wake();
         });
       signal.addEventListener('abort', () => queue.wake());
+      const wantsNotices = context.requestHeader.has(QUORUM_NOTICES_HEADER);
+      const stopNotices = wantsNotices ? quorum.watch((isLost) => queue.sendQuorumNotice(isLost)) : undefined;
       try {
         while (!signal.aborted) {
           const frame = queue.take();
@@ -201,6 +211,7 @@ export const kvService = (parts: RunnerContext): ServiceImpl<typeof Kv> => {
         }
         throw signal.reason;
       } finally {
+        stopNotices?.();
         runner.close();
         queue.wake();
       }

@@ -9,6 +9,7 @@ import { grpcTrailers } from './grpc-status.js';
 import { MessageBuffers } from './message-buffers.js';
 import { OperationFrameDecoder } from './operation-frame-decoder.js';
 import { OperationRunner, type RunnerContext, type RunnerOutput } from './operation-runner.js';
+import { framedQuorumNotice } from './quorum-notices.js';
 import type { ResultColumns } from './result-columns.js';
 
 /** Bytes that may wait to be sent before the stream stops to read. */
@@ -114,6 +115,10 @@ export class PipelineStream implements RunnerOutput {
 
   settled(): void {
     this.#balance();
+  }
+
+  sendQuorumNotice(isLost: boolean): void {
+    if (this.#stream.writable && this.#trailers === undefined) this.#stream.write(framedQuorumNotice(isLost));
   }
 
   /** Stops reading, completes the operations already read, and ends with `UNAVAILABLE`. */

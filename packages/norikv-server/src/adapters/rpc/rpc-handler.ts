@@ -27,12 +27,14 @@ import {
   Kv,
   LIMITS,
   Meta,
+  QUORUM_REQUIRED_QUERY,
   ServerReflection,
   ServerReflectionV1Alpha,
   Users,
 } from 'norikv-protocol';
 import { Refusal } from '../../core/access/access.js';
 import type { Caller } from '../../core/access/caller.js';
+import type { QuorumSignal } from '../../core/cluster/quorum-signal.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { Logger } from '../../ports/logger.js';
 import type { RestartCheck } from '../../ports/restart-check.js';
@@ -57,6 +59,7 @@ import { JSON_OPTIONS } from './json-options.js';
 import { kvService, WATCH_CALL } from './kv-handlers.js';
 import { metaService } from './meta-service.js';
 import { methodEndpoint } from './method-needs.js';
+import { quorumInterceptor, REQUIRES_QUORUM } from './quorum-notices.js';
 import { reflectionService } from './reflection-service.js';
 import { gzip, limitRequestBody } from './request-limit.js';
 import { closeAfterResponse, ResponseWriter, sendTrailersOnly } from './send-response.js';
@@ -69,6 +72,7 @@ export interface RpcContext {
   readonly metrics: RequestMetrics;
   readonly tracing?: Tracing | undefined;
   readonly readiness: Readiness;
+  readonly quorum: QuorumSignal;
   readonly flushOthers?: (() => Promise<void>) | undefined;
   readonly restartCheck?: RestartCheck | undefined;
   readonly logger: Logger;
@@ -182,18 +186,18 @@ const untilRevoked = (signal: AbortSignal, caller: Caller): AbortSignal => {
 };
 
 const addServices = (router: ConnectRouter, context: RpcContext): void => {
-  const { clock, metrics, readiness, logger, drainSignal, tracing } = context;
+  const { clock, metrics, readiness, quorum, logger, drainSignal, tracing } = context;
   const names = (services: readonly DescService[]) => services.map((service) => service.typeName);
   const addGuarded = <S extends DescService>(service: S, build: (caller: Caller) => ServiceImpl<S>) =>
     router.service(service, perCaller(service, build));
-  addGuarded(Kv, ({ forwarder }) => kvService({ node: forwarder, clock, metrics, logger, tracing }));
+  addGuarded(Kv, ({ forwarder }) => kvService({ node: forwarder, clock, metrics, logger, tracing }, quorum));
   addGuarded(Meta, ({ node }) => metaService(node, drainSignal));
   addGuarded(Admin, ({ node }) =>
     adminService(node, readiness, drainSignal, context.flushOthers, context.restartCheck),
   );
   addGuarded(Users, ({ users }) => usersService(users));
   addGuarded(Backup, ({ backup }) => backupHandlers(backup));
-  router.service(Health, healthService(readiness, names(DEPENDENT), names(INDEPENDENT), drainSignal));
+  router.service(Health, healthService(readiness, quorum, names(DEPENDENT), names(INDEPENDENT), drainSignal));
   const reflection = reflectionService(SERVICES, ALIASES);
   router.service(ServerReflection, reflection);
   router.service(ServerReflectionV1Alpha, reflection as unknown as ServiceImpl<typeof ServerReflectionV1Alpha>);
@@ -209,7 +213,7 @@ export const createRpcHandler = (context: RpcContext): RpcHandler => {
     writeMaxBytes: 2 * LIMITS.responseBytesMax,
     jsonOptions: JSON_OPTIONS,
     shutdownSignal: context.shutdownSignal,
-    interceptors: [errorInterceptor(logger), refusalInterceptor],
+    interceptors: [errorInterceptor(logger), refusalInterceptor, quorumInterceptor(context.quorum, context.clock)],
   });
   addServices(router, context);
   const handlers = new Map<string, UniversalHandler>(router.handlers.map((handler) => [handler.requestPath, handler]));
@@ -227,6 +231,7 @@ export const createRpcHandler = (context: RpcContext): RpcHandler => {
     // Connect builds a URL from the authority, but gRPC clients may send a list of nodes there. Only the path matters.
     request.headers['stream' in request ? ':authority' : 'host'] = 'node';
     const values = createContextValues().set(VERDICT, verdict);
+    if (isKvCall && request.url?.includes(QUORUM_REQUIRED_QUERY)) values.set(REQUIRES_QUORUM, true);
     if (isWatch && isKvCall && check?.error === undefined) {
       const call = new WatchCall(context.watches, 'stream' in request ? request.stream : request.socket, admission);
       (response as ServerResponse).once('close', () => call.close());

@@ -237,6 +237,29 @@ export class LinkMonitor {
     }
   }
 
+  /** Whether these members and this one are on a majority of the hosts. */
+  isMajority(nodeIds: readonly string[]): boolean {
+    return 2 * countHosts([this.#nodeId, ...nodeIds]) > countHosts([this.#nodeId, ...this.others]);
+  }
+
+  /** Probes the members of the other hosts. Calls `onMajority` at most once, as soon as a majority has responded. */
+  probeMajority(onMajority: () => void): void {
+    const reached: string[] = [];
+    let isDone = false;
+    const count = (): void => {
+      if (isDone || !this.isMajority(reached)) return;
+      isDone = true;
+      onMajority();
+    };
+    count();
+    for (const id of this.others.filter((other) => hostOf(other) !== hostOf(this.#nodeId))) {
+      void this.#probe(id).then((response) => {
+        if (response !== undefined) reached.push(id);
+        count();
+      });
+    }
+  }
+
   /** Probes the nodes that do not respond to another one. */
   async probeFor(requestedBy: string, targets: readonly string[]): Promise<ReachedNode[]> {
     const reach = async (nodeId: string): Promise<ReachedNode[]> => {

@@ -6,6 +6,7 @@ import { asNodeError, NodeError } from '../../domain/node-error.js';
 import { FAILOVER_MS } from '../../domain/timing.js';
 import type { ChangeFeed, WatchQuery } from '../../ports/change-feed.js';
 import type { KvOperations } from '../../ports/kv.js';
+import type { QuorumSignal } from '../cluster/quorum-signal.js';
 import type { LeaderLocator } from '../leaders/leader-locator.js';
 import type { Router } from '../requests/router.js';
 import { InitialReads } from './initial-reads.js';
@@ -42,6 +43,7 @@ export interface WatchServiceDependencies {
   readonly allowsTimedCursors: WatchContext['allowsTimedCursors'];
   /** Why this node is cut off from its cluster. Undefined if it is not. */
   readonly refusal: () => string | undefined;
+  readonly quorum: QuorumSignal;
   /** Asked once per sweep while it is cut off: whether it still has the current users. */
   readonly confirmUsers: () => boolean;
   /** Whether it knows that it lacks a change of the users, which may have revoked a grant. */
@@ -97,6 +99,7 @@ export class WatchService {
       router,
       clusterId,
       allowsTimedCursors: deps.allowsTimedCursors,
+      quorum: deps.quorum,
       client,
       reads: new InitialReads({ operations, routes, peers: client, leaders: tail.leaders, router, clock }),
       clock,
@@ -117,6 +120,9 @@ export class WatchService {
         this.#openGauge.set(this.#watches.size);
       },
     };
+    deps.quorum.watch(() => {
+      for (const watch of this.#watches) watch.onWake();
+    });
   }
 
   /** @throws NodeError `INVALID_ARGUMENT`. Other errors come from the feed */

@@ -31,6 +31,7 @@ export interface WatchContext extends StreamContext, InitialStateContext {
   readonly clusterId: Uint8Array;
   /** Whether every member can resume a cursor with times. */
   readonly allowsTimedCursors: () => boolean;
+  readonly quorum: { readonly isLost: boolean };
   readonly changesSent: Counter;
   readonly progress: ProgressTimers;
   /** {@link Watch.reportPins} has more to report. */
@@ -74,6 +75,7 @@ export class Watch implements ChangeFeed, ProgressListener {
   #wasSynced = false;
   #hasCaughtUp = false;
   #wasUnreachable = 0;
+  #hadNoQuorum = false;
   #sentBytes = 0;
   #sentMs: number;
   /** While starting: the number of groups without a position, and since when. */
@@ -204,14 +206,17 @@ export class Watch implements ChangeFeed, ProgressListener {
     const isFirst = isStreaming && isCaughtUp && !this.#hasCaughtUp;
     this.#hasCaughtUp ||= isFirst;
     this.#isCongested = false;
-    if (!isNews && !isFirst && !this.#isProgressDue) return;
+    const noQuorum = this.#context.quorum.isLost;
+    if (!isNews && !isFirst && !this.#isProgressDue && noQuorum === this.#hadNoQuorum) return;
     const cursor = isStreaming ? this.#cursor() : '';
-    const batch = { changes, cursor, synced, reset: this.#mustReset, unreachableGroups };
+    let batch: ChangeBatch = { changes, cursor, synced, reset: this.#mustReset, unreachableGroups };
+    if (noQuorum) batch = { ...batch, noQuorum };
     this.#resolve!(this.#plan.expiries ? { ...batch, expiries: true } : batch);
     this.#endCall();
     this.#mustReset = false;
     this.#wasSynced = synced;
     this.#wasUnreachable = unreachableGroups;
+    this.#hadNoQuorum = noQuorum;
     this.#sentMs = clock.monotonic();
     this.#sentBytes = sizeOfChanges(changes);
     budget.hold(this.#sentBytes);

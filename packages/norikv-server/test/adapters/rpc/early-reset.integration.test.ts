@@ -1,4 +1,5 @@
 // A client that resets its call in the first bytes of a connection must not crash the node.
+import { once } from 'node:events';
 import net from 'node:net';
 import { until } from 'nori-testkit';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
@@ -74,4 +75,24 @@ test('a connection that breaks right after its first request affects nothing els
   await new Promise((resolve) => setTimeout(resolve, 200));
   socket.destroy();
   expect(uncaught).toEqual([]);
+});
+
+test('a connection keeps its other calls while thousands are cancelled', async () => {
+  const client = new PipelineClient(server.url);
+  const get = async (firstId: number) => {
+    client.send({ firstId, kinds: new Uint8Array([1]), keys: [utf8('a')] });
+    await client.answered(firstId + 1);
+  };
+  const cancel = async () => {
+    const call = { ':method': 'POST', ':path': '/norikv.v1.Kv/Get', 'content-type': 'application/grpc' };
+    const stream = client.session.request(call).on('error', () => {});
+    await new Promise((resolve) => stream.write('\0', resolve));
+    stream.destroy();
+    await once(stream, 'close');
+  };
+  for (let round = 0; round < 15; round++) {
+    await Promise.all(Array.from({ length: 100 }, cancel));
+    await get(round);
+  }
+  client.destroy();
 });

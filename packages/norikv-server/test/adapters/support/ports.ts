@@ -6,6 +6,7 @@ import type { TlsFrontEnd } from '../../../src/adapters/net/tls-front-end.js';
 import { Readiness } from '../../../src/adapters/requests/readiness.js';
 import { ClientPort, type ClientPortLimits } from '../../../src/adapters/rpc/client-port.js';
 import { RequestMetrics } from '../../../src/adapters/telemetry/request-metrics.js';
+import { QuorumSignal } from '../../../src/core/cluster/quorum-signal.js';
 import { type Logger, silentLogger } from '../../../src/ports/logger.js';
 import { type TestAccessOptions, testAccess } from './access.js';
 import { MemoryNode } from './memory-node.js';
@@ -38,7 +39,7 @@ export const startClientPort = async (
   tls?: TlsFrontEnd,
   security: Security = {},
 ) => {
-  const parts = { ...environment(security), logger };
+  const parts = { ...environment(security), logger, quorum: new QuorumSignal() };
   const transport = new ClientPort({ ...security, ...parts, address: LOOPBACK, limits, allowedOrigins, tls });
   const { port } = await transport.listen();
   return { ...parts, transport, port, target: `127.0.0.1:${port}`, url: `http://127.0.0.1:${port}` };

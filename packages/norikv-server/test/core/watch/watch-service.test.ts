@@ -2,6 +2,7 @@ import { RecordingMeter } from 'nori-observe';
 import { VirtualClock } from 'nori-testkit';
 import { loadKeyHasher } from 'norikv-protocol';
 import { expect, test } from 'vitest';
+import { QuorumSignal } from '../../../src/core/cluster/quorum-signal.js';
 import { Router } from '../../../src/core/requests/router.js';
 import { ReplicaClient } from '../../../src/core/watch/replica-client.js';
 import { WatchService } from '../../../src/core/watch/watch-service.js';
@@ -33,6 +34,7 @@ test('counts the open watches, and refuses those beyond the limit until one is c
     operations: { get: unused, scan: unused },
     features: { requireTransactions: () => undefined, requireExpiries: unused },
     refusal: unused,
+    quorum: new QuorumSignal(),
     clock: new VirtualClock(),
     meter,
     watchesMax: 2,

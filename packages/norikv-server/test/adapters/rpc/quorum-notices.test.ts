@@ -1,0 +1,100 @@
+// What the client port tells its callers while the node has no quorum.
+import { fromBinary } from '@bufbuild/protobuf';
+import { until } from 'nori-testkit';
+import {
+  decodeWatchResponse,
+  encodeWatchResponse,
+  OPERATION_KIND,
+  QUORUM_HEADER,
+  QUORUM_NOTICES_HEADER,
+  QUORUM_REQUIRED_QUERY,
+  ResultFrameDecoder,
+  WatchResponseSchema,
+} from 'norikv-protocol';
+import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
+import { framedQuorumNotice } from '../../../src/adapters/rpc/quorum-notices.js';
+import { PipelineClient, utf8 } from '../support/pipeline-client.js';
+import { startClientPort } from '../support/ports.js';
+
+const ORIGIN = 'https://app.example';
+const PUT = { kinds: new Uint8Array([OPERATION_KIND.put]), keys: [utf8('k')], values: [utf8('v')] };
+
+let server: Awaited<ReturnType<typeof startClientPort>>;
+
+beforeEach(async () => {
+  server = await startClientPort({}, undefined, [ORIGIN]);
+});
+
+afterEach(() => server.transport.close());
+
+const open = (headers) => {
+  const client = new PipelineClient(server.url, undefined, headers);
+  onTestFinished(() => client.destroy());
+  return client;
+};
+const notices = ({ frames }) => frames.map(({ noQuorum }) => noQuorum);
+const post = (path, body = { key: 'aw==' }) =>
+  fetch(`${server.url}/${path}`, {
+    method: 'POST',
+    headers: { 'content-type': 'application/json', origin: ORIGIN },
+    body: JSON.stringify(body),
+  });
+
+test.each([
+  ['plain gRPC', {}],
+  ['connect-node', { 'grpc-encoding': 'gzip' }],
+])('a pipeline that asks gets one frame per change, and keeps its operations: %s', async (_name, headers) => {
+  server.node.holding = true;
+  const [asking, other] = [open({ ...headers, [QUORUM_NOTICES_HEADER]: '1' }), open(headers)];
+  for (const client of [asking, other]) client.send(PUT);
+  await until(() => server.node.heldWrites === 2);
+  server.quorum.set(true);
+  const late = open({ ...headers, [QUORUM_NOTICES_HEADER]: '1' });
+  await until(() => late.frames.length > 0);
+  server.quorum.set(false);
+  server.node.release();
+  await Promise.all([asking.answered(1), other.answered(1), until(() => late.frames.length > 1)]);
+  expect([asking, other, late].map(notices)).toEqual([[true, false, undefined], [undefined], [true, false]]);
+  expect(asking.rows.get(0).status).toBe(0);
+});
+
+test('a health check keeps its status, and has a header that a page can read', async () => {
+  const check = () => post('grpc.health.v1.Health/Check', {});
+  expect((await check()).headers.get(QUORUM_HEADER)).toBeNull();
+  server.quorum.set(true);
+  const response = await check();
+  expect([await response.json(), response.headers.get(QUORUM_HEADER)]).toEqual([{ status: 'SERVING' }, 'lost']);
+  expect(response.headers.get('access-control-expose-headers')).toContain(QUORUM_HEADER);
+});
+
+test('a waiting call ends only if it requires a quorum, and a write keeps its outcome open', async () => {
+  server.node.holding = true;
+  server.node.scan = () => new Promise(() => {});
+  const plain = post('norikv.v1.Kv/Put');
+  const required = [
+    post(`norikv.v1.Kv/Put?${QUORUM_REQUIRED_QUERY}`),
+    post(`norikv.v1.Kv/Scan?${QUORUM_REQUIRED_QUERY}`, {}),
+  ];
+  await until(() => server.node.heldWrites === 2);
+  server.quorum.set(true);
+  const outcome = async (response) => [
+    (await response.json()).details[0].debug.code,
+    response.headers.get(QUORUM_HEADER),
+  ];
+  expect(await Promise.all((await Promise.all(required)).map(outcome))).toEqual([
+    ['ERROR_CODE_COMMIT_TIMEOUT', 'lost'],
+    ['ERROR_CODE_QUORUM_UNAVAILABLE', 'lost'],
+  ]);
+  expect((await post(`norikv.v1.Kv/Get?${QUORUM_REQUIRED_QUERY}`)).status).toBe(200);
+  server.node.release();
+  expect((await plain).status).toBe(200);
+});
+
+test('the fast codecs carry the notice', () => {
+  const decoder = new ResultFrameDecoder();
+  const messages = [framedQuorumNotice(true).subarray(5), framedQuorumNotice(false).subarray(5), new Uint8Array(0)];
+  expect(messages.map((message) => decoder.decode(message).noQuorum)).toEqual([true, false, undefined]);
+  const batch = { changes: [], cursor: 'c', synced: false, reset: false, unreachableGroups: 0, noQuorum: true };
+  expect(decodeWatchResponse(encodeWatchResponse(batch))).toEqual(batch);
+  expect(fromBinary(WatchResponseSchema, encodeWatchResponse(batch)).noQuorum).toBe(true);
+});

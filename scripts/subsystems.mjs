@@ -11,6 +11,7 @@ export const SUBSYSTEMS = {
   faults: [
     ...['nemesis', '/bugs.', '/counters.', '/partitions.', '/reads.', '/expiry.', '/handover.', 'impaired-nodes'],
     ...['/cluster/cluster.', 'cluster-paused', 'file-limit', 'full-disk', 'full-volumes', '/leaks/'],
+    '/cluster/leader-progress.',
   ],
   membership: [
     ...['nori-swim/', 'cluster-grows', 'cluster-joins', 'cluster-placement', 'nine-nodes', '/zones.', '/identity.'],

@@ -24,7 +24,7 @@ const ALONE: readonly string[] = [
   ...['nori-swim/test/processes.', 'nori-raft/test/processes/', 'test/dashboard.'],
   // These assert that no leader changes, or that no operation fails, unless the test causes it.
   ...['/cluster/cluster.', '/cluster/reads.', '/cluster/snapshots.', '/handover.', '/large-move.', '/testing.release.'],
-  ...['/cluster/security.', '/cluster/workers.', '/upgrade-encryption.'],
+  ...['/cluster/security.', '/cluster/workers.', '/upgrade-encryption.', '/cluster/leader-progress.'],
   // Their load takes every core, and must reach a quota.
   ...['/nemesis.', '/cluster/bugs.', '/cluster/counters.', '/cluster/upgrade.', '/nine-nodes.'],
   // The SDKs' timers must fire in time.

@@ -169,6 +169,12 @@ export class TcpTransport implements PeerTransport {
     return this.#peers.get(to)?.links[lane].queuedBytes ?? 0;
   }
 
+  /** The bytes that have arrived on the current connection from a peer, also of incomplete frames. 0 without one. */
+  receivedBytes(from: NodeId, lane: Lane): number {
+    for (const each of this.#incoming) if (each.peer === from && each.lane === lane) return each.bytesRead;
+    return 0;
+  }
+
   *reachable(): IterableIterator<NodeId> {
     for (const [peer, { links }] of this.#peers) if (links.control.isOpen) yield peer;
   }

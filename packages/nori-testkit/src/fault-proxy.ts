@@ -31,8 +31,16 @@ export class FaultLink {
   delayMs = 0;
   /** Bytes that each direction of a connection holds. With a delay, it limits the throughput like a TCP window. */
   windowBytes: number = QUEUE_BYTES_MAX;
+  /** The bandwidth of each direction of a connection. */
+  bytesPerSecond: number = Number.POSITIVE_INFINITY;
   /** Probability that a chunk is lost. A loss resets the connection, as persistent loss does in TCP. */
   lossRate = 0;
+  /**
+   * Selects the sender's chunks that are lost without a reset, as behind a wrong MTU. As in TCP, nothing after such a chunk
+   * arrives, until {@link FaultLink.heal}.
+   * @param head the first chunk of its connection
+   */
+  loses: ((bytes: Buffer, head: Buffer) => boolean) | undefined;
   readonly random: () => number;
   readonly #pipes = new Set<Pipe>();
   #mode: FaultLinkMode = 'open';
@@ -60,13 +68,16 @@ export class FaultLink {
   heal(): void {
     this.delayMs = 0;
     this.lossRate = 0;
+    this.bytesPerSecond = Number.POSITIVE_INFINITY;
+    this.loses = undefined;
+    for (const pipe of this.#pipes) pipe.isStuck = false;
     this.mode = 'open';
   }
 
   /** Pipes a connection to the target. Called by the proxy. */
   carry(from: Socket, to: Socket, head: Buffer): void {
-    const there = new Pipe(this, from, to);
-    for (const pipe of [there, new Pipe(this, to, from)]) {
+    const there = new Pipe(this, from, to, true);
+    for (const pipe of [there, new Pipe(this, to, from, false)]) {
       this.#pipes.add(pipe);
       pipe.from.once('close', () => {
         this.#pipes.delete(pipe);
@@ -166,13 +177,19 @@ export class FaultProxy {
 /** One direction of a connection. */
 class Pipe {
   readonly from: Socket;
+  isStuck = false;
+  readonly #isFromSender: boolean;
+  #head: Buffer | undefined;
   readonly #link: FaultLink;
   readonly #to: Socket;
   #queue: { readonly bytes: Buffer; readonly dueMs: number }[] = [];
   #queuedBytes = 0;
+  /** When the bandwidth has carried the queue. */
+  #freeMs = 0;
   #timer: NodeJS.Timeout | undefined;
 
-  constructor(link: FaultLink, from: Socket, to: Socket) {
+  constructor(link: FaultLink, from: Socket, to: Socket, isFromSender: boolean) {
+    this.#isFromSender = isFromSender;
     this.#link = link;
     this.from = from;
     this.#to = to;
@@ -188,14 +205,22 @@ class Pipe {
       this.end();
       return;
     }
-    this.#queue.push({ bytes, dueMs: performance.now() + link.delayMs });
+    if (bytes.length > 0) this.#head ??= bytes;
+    if (this.#isFromSender && this.#head !== undefined && link.loses?.(bytes, this.#head)) this.isStuck = true;
+    this.#freeMs = Math.max(this.#freeMs, performance.now()) + (1000 * bytes.length) / link.bytesPerSecond;
+    this.#queue.push({ bytes, dueMs: this.#freeMs + link.delayMs });
     this.#queuedBytes += bytes.length;
     this.pump();
   }
 
   pump(): void {
     clearTimeout(this.#timer);
-    while (this.#queue.length > 0 && this.#link.mode === 'open' && this.#to.writableLength < QUEUE_BYTES_MAX) {
+    while (
+      this.#queue.length > 0 &&
+      this.#link.mode === 'open' &&
+      !this.isStuck &&
+      this.#to.writableLength < QUEUE_BYTES_MAX
+    ) {
       const waitMs = this.#queue[0]!.dueMs - performance.now();
       if (waitMs > 0) {
         this.#timer = setTimeout(() => this.pump(), waitMs);

@@ -2,9 +2,7 @@
 
 /** With this request header, of any value, `Kv.Pipeline` sends a frame with `no_quorum` at each change. */
 export const QUORUM_NOTICES_HEADER = 'norikv-quorum-notices';
-/** The response header of a health check, or of a call that {@link QUORUM_REQUIRED_QUERY} has ended. */
+/** The response header of a health check. */
 export const QUORUM_HEADER = 'norikv-quorum';
 /** Its only value. A node that has a quorum omits the header. */
 export const QUORUM_LOST = 'lost';
-/** With this URL query, a unary `Kv` call over Connect fails instead of waiting at a node without a quorum. */
-export const QUORUM_REQUIRED_QUERY = 'quorum=required';

@@ -203,8 +203,22 @@ export function transferLeader(r: Replica, to: number): void {
   else sendAppend(r, pr, true);
 }
 
+/**
+ * Steps down, and tells a follower to campaign at once. Unlike a transfer, this does not wait for the follower to have
+ * all entries, and cannot be aborted. The message releases the followers' promises, so the lease must end first.
+ */
+export function abdicate(r: Replica, to: number): void {
+  const m = timeoutNow(r, to);
+  r.becomeFollower(r.term, 0);
+  r.send(m);
+}
+
 function sendTimeoutNow(r: Replica, to: number): void {
+  r.send(timeoutNow(r, to));
+}
+
+function timeoutNow(r: Replica, to: number): Message {
   const m = blankMessage('timeout-now', r.id, to, r.term);
   m.transfer = r.transfersGivenUp + 1;
-  r.send(m);
+  return m;
 }

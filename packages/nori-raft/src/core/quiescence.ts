@@ -15,6 +15,8 @@ export function canQuiesceAsLeader(r: Replica): boolean {
     return false;
   }
   if (r.newReads.length > 0 || r.newRemoteReads.length > 0 || !r.hasCommittedInTerm) return false;
+  // The driver would take the rounds that it starts for leases.
+  if (r.areLeasesSuspended) return false;
   const last = log.lastIndex;
   if (log.applied !== last || log.durable !== last) return false;
   for (const pr of r.progress) {

@@ -22,6 +22,7 @@ import { checkMessage } from './check-message.js';
 import { decodeConfChange } from './conf-change-codec.js';
 import { campaign } from './election.js';
 import {
+  abdicate,
   broadcastHeartbeat,
   canStartReads,
   releaseCommits,
@@ -432,8 +433,16 @@ export class RaftCore {
     const { leaseMs } = r.guard;
     if (leaseMs === 0 || r.role !== 'leader' || r.transferee !== 0 || !r.hasCommittedInTerm) return 0;
     if (this.isSoleVoter) return Number.POSITIVE_INFINITY;
+    if (r.areLeasesSuspended) return 0;
     if (r.rounds.confirmed <= r.roundsWithoutLease || r.rounds.confirmedEndMs === undefined) return 0;
     return r.rounds.confirmedEndMs;
+  }
+
+  /** While this is set, a leader with other voters has no lease and does not rest, because their promises are too short. */
+  suspendLeases(isSuspended: boolean): void {
+    const r = this.#r;
+    if (r.areLeasesSuspended) r.roundsWithoutLease = r.rounds.last;
+    r.areLeasesSuspended = isSuspended;
   }
 
   /** The lease expiry of a leader that may rest, once a quorum has acknowledged its last round; 0: no lease. */
@@ -453,6 +462,17 @@ export class RaftCore {
     else if (r.options.forwardProposals && r.leader !== 0)
       r.send(blankMessage('transfer-leader', to, r.leader, r.term));
     else throwNotLeader(r);
+  }
+
+  /**
+   * Makes a leader that cannot commit step down, and tells a voter to campaign at once. Unlike a transfer, it does not
+   * wait for that voter to have all entries, so the uncommitted ones may be lost.
+   * @throws RaftError RAFT_NOT_LEADER
+   */
+  abdicate(to: number): void {
+    const r = this.#r;
+    if (r.role !== 'leader') throwNotLeader(r);
+    if (to !== r.id && r.progressOf(to)?.learner === false) abdicate(r, to);
   }
 
   /** Starts an election if this replica may. With leases, it may not shortly after hearing from a leader. */

@@ -87,6 +87,8 @@ export class Replica implements Membership {
   transfersGivenUp = 0;
   /** Rounds up to this one grant no lease, because they started before the last transfer ended. */
   roundsWithoutLease = 0;
+  /** See `RaftCore.suspendLeases`. It outlasts the term. */
+  areLeasesSuspended = false;
   /** Configuration changes are rejected until this index is applied. */
   pendingConfIndex = 0;
   uncommittedBytes = 0;

@@ -78,6 +78,9 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
   readonly isCorruption: (error: unknown) => boolean;
   readonly #onHalt: ((error: unknown) => void) | undefined;
   #isLeaderEligible = true;
+  /** It has abdicated because its appends were lost, and no leader has been known since. */
+  hasGivenWay = false;
+  #areLeasesSuspended = false;
   failure: RaftError | undefined;
 
   constructor(host: GroupHost<GroupDriver>, log: GroupLog, options: GroupOptions<unknown>) {
@@ -303,6 +306,7 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     // A quiesced group would keep sending to the old node.
     this.quiescence.wake(this.#host.tick);
     this.#peers.set(replicaId, node);
+    this.checkPeerTimeouts();
   }
 
   status(): RaftStatus {
@@ -426,7 +430,7 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
       this.#requestReadIndex(leaseNowMs);
     }
     // Learn a replica's node only from messages that the core accepted.
-    if (reason === undefined && this.#peers.get(message.from) !== from) this.#peers.set(message.from, from);
+    if (reason === undefined && this.#peers.get(message.from) !== from) this.setPeer(message.from, from);
     if (core.hasReady()) this.#host.scheduler.wake(this);
     else if (message.type === 'heartbeat' && reason === undefined && this.#canQuiesce) {
       this.quiescence.quiesceAsFollower(from, message, tick);
@@ -455,6 +459,23 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     } catch (error) {
       this.fail(error);
     }
+  }
+
+  /** See `RaftCore.abdicate`. @param avoidsElections until another leader is known */
+  abdicate(to: number, avoidsElections: boolean): void {
+    this.hasGivenWay = avoidsElections;
+    this.quiescence.wakeAndAdvance(this.#host.tick).abdicate(to);
+    this.#host.scheduler.wake(this);
+  }
+
+  /** Suspends the leases while a replica's promises are shorter than this node asks for (docs/rules.md, 1). */
+  checkPeerTimeouts(): void {
+    const { shortTimeoutPeers } = this.#host;
+    if (shortTimeoutPeers.size === 0 && !this.#areLeasesSuspended) return;
+    const isShort = this.#core.progress.some(({ id }) => shortTimeoutPeers.has(this.#peers.get(id)!));
+    if (isShort === this.#areLeasesSuspended || this.failure !== undefined) return;
+    this.#areLeasesSuspended = isShort;
+    this.core.suspendLeases(isShort);
   }
 
   unreachable(node: NodeId): void {
@@ -603,7 +624,9 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     this.applyControl.appliedTo(index);
     this.#snapshots.retryDeferred();
     // Otherwise `appliedAll` schedules the group if necessary.
-    if (config !== undefined) this.#host.scheduler.wake(this);
+    if (config === undefined) return;
+    this.checkPeerTimeouts();
+    this.#host.scheduler.wake(this);
   }
 
   onResult({ term, index }: Entry, result: unknown): void {
@@ -710,6 +733,8 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
   #reportRole(): void {
     const { role, term, leader } = this.#core;
     this.preferredSinceMs = undefined;
+    if (leader !== 0) this.hasGivenWay = false;
+    this.checkPeerTimeouts();
     this.#host.roleChanged(this);
     this.#host.options.onEvent({ type: 'raft.role_changed', groupId: this.groupId, role, term, leader });
   }

@@ -12,6 +12,7 @@ import type { AbsentNodes } from './log/absent-nodes.js';
 import type { DiskState } from './log/disk-state.js';
 import type { LogQueue } from './log/log-queue.js';
 import type { ResolvedMultiOptions } from './multi-options.js';
+import type { NodeId } from './ports.js';
 import type { QuiescenceTable } from './quiescence/quiescence-table.js';
 import type { ReadyScheduler } from './ready/ready-cycle.js';
 import type { ReplayQueue } from './ready/replay-queue.js';
@@ -27,6 +28,8 @@ export interface GroupHost<Group> {
   readonly clock: LeaseClock;
   readonly horizon: LeaseHorizon;
   readonly pace: HeartbeatPace;
+  /** The peers whose election timeout is shorter than this node's, and with it their promises. */
+  readonly shortTimeoutPeers: ReadonlySet<NodeId>;
   /** Number of the last tick. */
   readonly tick: number;
   readonly scheduler: ReadyScheduler;

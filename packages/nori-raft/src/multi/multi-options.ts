@@ -26,7 +26,8 @@ export interface MultiRaftOptions {
   readonly heartbeatMs?: number;
   /**
    * A follower gives up a leader that has been silent for this long. If that election fails, the next ones follow after
-   * one to two times this long. It must be the same on all nodes. Default 1,000.
+   * one to two times this long. Use the same value on all nodes: a leader has no lease while one of its replicas has a
+   * shorter one. Default 1,000.
    */
   readonly electionTimeoutMs?: number;
   /**

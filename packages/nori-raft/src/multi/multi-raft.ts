@@ -6,6 +6,7 @@ import { type PeerLag, PeerLags } from './flow-control/peer-lag.js';
 import { SendWindows } from './flow-control/send-windows.js';
 import { GroupDriver } from './group-driver.js';
 import type { GroupHost } from './group-host.js';
+import { Abdications } from './leadership/abdications.js';
 import { LeaderBalance } from './leadership/leader-balance.js';
 import { handOver, LeaderTransfers, transferLeaderships } from './leadership/leader-transfers.js';
 import { ReplicaEvacuation } from './leadership/replica-evacuation.js';
@@ -91,7 +92,9 @@ export class MultiRaft {
   readonly #lags = new PeerLags(this.#groups);
   readonly #transfers: LeaderTransfers;
   readonly #evacuation: ReplicaEvacuation;
+  readonly #abdications: Abdications;
   readonly #suspected: SuspectedLeaders;
+  readonly #shortTimeoutPeers = new Set<NodeId>();
   readonly #candidacy = { declinesTransfers: false, avoidsElections: false, penalty: 0 };
   #isHandingOver = false;
   #declinesForPenalty = false;
@@ -124,6 +127,7 @@ export class MultiRaft {
     const horizon = new LeaseHorizon(options.leaseMsMax);
     const echoClock = new EchoClock(clock, horizon, options.random);
     this.#host = this.#makeHost(clock, horizon, new Outbox(options.transport, echoClock));
+    this.#abdications = new Abdications(options, this.#groups, this.#host.outbox, this.#transfers);
     this.#sender = new SnapshotSender(options);
     this.#receiver = new SnapshotReceiver(options, (groupId) => this.#groups.get(groupId));
     this.#suspected = new SuspectedLeaders(options.clock, clock, (node) => {
@@ -165,6 +169,7 @@ export class MultiRaft {
       clock,
       horizon,
       pace: new HeartbeatPace(options),
+      shortTimeoutPeers: this.#shortTimeoutPeers,
       get tick() {
         return multi.#ticks;
       },
@@ -202,10 +207,26 @@ export class MultiRaft {
       onSuspect: (peer, isSuspected) => {
         if (!multi.#hasEnded) multi.#suspected.set(peer, isSuspected);
       },
+      electionTimeoutMs: multi.options.electionTimeoutMs,
+      onPeerTimeout: (peer, timeoutMs) => multi.#notePeerTimeout(peer, timeoutMs),
     });
     multi.#nextTickMs = multi.#host.clock.nowMs();
     multi.#scheduleTick();
     return multi;
+  }
+
+  #notePeerTimeout(peer: NodeId, timeoutMs: number | undefined): void {
+    const { electionTimeoutMs, onEvent } = this.options;
+    const isShort = timeoutMs !== undefined && timeoutMs < electionTimeoutMs;
+    if (isShort === this.#shortTimeoutPeers.has(peer)) return;
+    if (isShort) this.#shortTimeoutPeers.add(peer);
+    else this.#shortTimeoutPeers.delete(peer);
+    for (const group of this.#groups.values()) group.checkPeerTimeouts();
+    if (!isShort) return;
+    const message =
+      `Node ${peer} has an electionTimeoutMs of ${timeoutMs}, and this node of ${electionTimeoutMs}. Groups with a ` +
+      'replica there have no lease while this node leads them, so their reads need a quorum. Use one value on all nodes.';
+    onEvent({ type: 'raft.timeout_mismatch', peer, message });
   }
 
   /**
@@ -418,6 +439,26 @@ export class MultiRaft {
     this.#updateCandidacy();
   }
 
+  /**
+   * The nodes that hold up a group which this node leads: they respond, but since the previous call no quorum has
+   * acknowledged a further entry. Their disks or links may only be slow, so test whether bytes still arrive there.
+   * Takes one pass over the groups without waking them.
+   */
+  stalledPeers(): ReadonlySet<NodeId> {
+    return this.#abdications.stalledPeers();
+  }
+
+  /**
+   * Abdicates in each group that has no quorum without the `blocked` nodes, which this node's appends do not reach. The
+   * successor is a voter with a lower penalty, so give this node one first. A leader stays if no such voter can win
+   * without it, or if it was elected again after an earlier call and nothing has changed. Repeat the call while the
+   * fault lasts.
+   * @param isUp whether a node is running, even if this one cannot reach it. Default: all are
+   */
+  giveWay(blocked: ReadonlySet<NodeId>, isUp: (node: NodeId) => boolean = () => true): void {
+    this.#abdications.giveWay(blocked, isUp, this.#ticks);
+  }
+
   #updateCandidacy(): void {
     this.#candidacy.declinesTransfers =
       this.#candidacy.avoidsElections || this.#isHandingOver || this.#declinesForPenalty;
@@ -520,6 +561,7 @@ export class MultiRaft {
     }
     if (pace.isRoundDue) for (const group of this.#groups.values()) group.heartbeat(tick, nowMs, leaseNowMs);
     scheduler.tick(tick, nowMs, leaseNowMs);
+    this.#abdications.tick(tick);
     deferredAcks.tick();
     this.#host.windows.tick();
     if (tick % HOUSEKEEPING_TICKS === 0) this.#runHousekeeping(leaseNowMs);

@@ -141,6 +141,13 @@ export interface PeerReceiver {
    * timeout to the rest of the peer's leases. A false one is safe, and a frame on the control lane withdraws it.
    */
   onSuspect?(peer: NodeId, isSuspected: boolean): void;
+  /** This node's election timeout, which the transport should pass to the `onPeerTimeout` of each peer. */
+  readonly electionTimeoutMs?: number | undefined;
+  /**
+   * Reports a peer's election timeout, before the first frame of its process. Undefined: it has not stated one. With a
+   * transport that never calls this, leases are safe only if all nodes have the same timeout.
+   */
+  onPeerTimeout?(peer: NodeId, electionTimeoutMs: number | undefined): void;
 }
 
 /** Carries frames between nodes, in order per peer and lane. Delivery is not guaranteed. */

@@ -76,6 +76,16 @@ export function decodeReply(body: Uint8Array): Reply | undefined {
   return { verdict, clusterId, nodeId, incarnation, detail };
 }
 
+/** The `detail` of an accepting confirmation, which older releases ignore. */
+export function encodeTimeout(electionTimeoutMs: number | undefined): string {
+  return electionTimeoutMs === undefined ? '' : `election-timeout-ms=${electionTimeoutMs}`;
+}
+
+export function decodeTimeout(detail: string): number | undefined {
+  const timeoutMs = Number(/(?:^| )election-timeout-ms=(\S+)/.exec(detail)?.[1]);
+  return timeoutMs > 0 ? timeoutMs : undefined;
+}
+
 /** @throws RaftError RAFT_INVALID_OPTION if it does not fit in a handshake */
 export function checkHandshakeString(name: string, value: string): void {
   if (typeof value !== 'string' || byteLength(value) > STRING_BYTES_MAX) {

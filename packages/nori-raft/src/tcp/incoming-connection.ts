@@ -5,6 +5,7 @@ import { FrameStreamReader, KEEPALIVE_FRAME, LENGTH_BYTES } from './frame-stream
 import {
   decodeHello,
   decodeReply,
+  decodeTimeout,
   type HandshakeMessage,
   HandshakeReader,
   type Hello,
@@ -80,6 +81,10 @@ export class IncomingConnection implements Renewable {
 
   get verifiedBy(): string | undefined {
     return this.#state === 'open' ? this.#tls?.trust : undefined;
+  }
+
+  get bytesRead(): number {
+    return this.#socket.bytesRead;
   }
 
   renew(): void {
@@ -196,6 +201,7 @@ export class IncomingConnection implements Renewable {
       this.#socket.destroy();
       return;
     }
+    if (!this.#context.closing) this.#context.receiver?.onPeerTimeout?.(this.peer, decodeTimeout(reply.detail));
     this.#open();
   }
 

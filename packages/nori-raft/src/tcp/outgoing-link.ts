@@ -5,6 +5,7 @@ import { FrameStreamReader, framesToWrite, KEEPALIVE_FRAME, LENGTH_BYTES } from 
 import {
   decodeReply,
   encodeHello,
+  encodeTimeout,
   HandshakeReader,
   PROTOCOL_VERSION,
   type Reply,
@@ -235,7 +236,7 @@ export class OutgoingLink implements Renewable {
     this.#timer?.cancel();
     this.#state = 'open';
     this.#openedMs = options.clock.monotonic();
-    this.#socket!.write(this.#context.reply('accepted', ''));
+    this.#socket!.write(this.#context.reply('accepted', encodeTimeout(this.#context.receiver?.electionTimeoutMs)));
     this.#keepalive = new Keepalive(
       options.clock,
       options.lifeIntervalMs,

@@ -14,8 +14,8 @@
  *    allows it.
  *  - The followers' clocks run twice as fast as the leader's, which is a maximum clock drift of 0.5.
  *
- * It leaves out quiescence, and runs in which replica 0 steps down, because it then has no lease. A replica of an older
- * release only promises for longer. Each timer holds the ticks that remain.
+ * It leaves out quiescence. Replica 0 steps down only by abdicating, the one way that releases promises. A replica of an
+ * older release only promises for longer. Each timer holds the ticks that remain.
  */
 
 /* ---- Parameters, which -D sets ---- */
@@ -54,6 +54,8 @@
 #define HINT_ENDS_PROMISE 11
 #define LEADER_CLOCKS_STOP 12
 #define APPEND_ASKS_FOR_NO_PROMISE 13
+#define ABDICATION_KEEPS_LEASE 14
+#define LEASE_RENEWED_AFTER_ABDICATION 15
 #ifndef FAULT
 #define FAULT 0
 #endif
@@ -62,6 +64,7 @@
 #define REPLACED_LEADER 1
 #define LEASE_AFTER_ABORT 2
 #define LEASE_AFTER_CHANGE 3
+#define REPLACED_AFTER_ABDICATION 4
 #ifndef REACH
 #define REACH 0
 #endif
@@ -103,6 +106,7 @@ byte acknowledgedRound[REPLICAS];
 byte confirmedRound;
 byte roundEnd[ROUNDS_MAX + 1]; /* when the lease of each round ends */
 bit isTransferring;
+bit hasAbdicated;
 byte aborts; /* aborted transfers; the next transfer has the number aborts + 1 */
 byte roundsAtAbort;
 byte appliedIndex;
@@ -169,10 +173,30 @@ inline sendRound(length) {
 /* The acknowledgements of `round` arrive, and grant the lease that ends with that of `endRound`. */
 inline confirm(round, endRound) {
   d_step {
+    (!hasAbdicated || FAULT == LEASE_RENEWED_AFTER_ABDICATION) &&
     round <= rounds && round > confirmedRound && IS_QUORUM(ACKNOWLEDGERS(round), appliedIndex) ->
     confirmedRound = round;
     lease = (FAULT == LEASE_FROM_ACKNOWLEDGEMENT -> LEASE_MAX : OF_ROUND(roundEnd, endRound))
   }
+}
+
+/* src/core/leader.ts: it steps down, also during a transfer, and then sends timeout-now. Its last rounds are still on
+   the network. Clearing what it no longer reads saves states. */
+inline abdicate(successor) {
+  hasAbdicated = true;
+  isTransferring = false;
+  horizon = 0;
+  if
+  :: FAULT == ABDICATION_KEEPS_LEASE
+  :: FAULT == LEASE_RENEWED_AFTER_ABDICATION -> lease = 0
+  :: else ->
+     lease = 0;
+     confirmedRound = 0;
+     roundsAtAbort = 0;
+     for (i : 1 .. ROUNDS_MAX) { roundEnd[i] = 0 };
+     i = 0
+  fi;
+  timeoutNows[successor] = timeoutNows[successor] | ONLY(aborts + 1)
 }
 
 #define HAS_LOG(replica) ((lastIndex[replica] == lastIndex[LEADER]) << replica)
@@ -340,10 +364,12 @@ end:
   :: d_step { FAULT == HINT_ENDS_PROMISE && promise[self] > 0 -> promise[self] = 0 }
   /* The leader starts a transfer to this replica. The followers are alike at first, so replica 1 gets the first. */
   :: d_step {
-       (self == 1 || (self != LEADER && aborts > 0)) && !isTransferring && aborts < TRANSFERS_MAX ->
+       (self == 1 || (self != LEADER && aborts > 0)) && !isTransferring && !hasAbdicated && aborts < TRANSFERS_MAX ->
        isTransferring = true;
        timeoutNows[self] = timeoutNows[self] | ONLY(aborts + 1)
      }
+  /* The leader abdicates to this replica, whatever its log. */
+  :: d_step { self == 1 && TRANSFERS_MAX > 0 && !hasAbdicated && !isReplaced && aborts < 2 -> abdicate(self) }
 #ifdef JOINT
   :: d_step {
        self != LEADER && commitIndex[self] < lastIndex[self] && commitIndex[self] < commitIndex[LEADER] ->
@@ -356,8 +382,8 @@ end:
 active proctype leader() {
 end:
   do
-  :: d_step { rounds < ROUNDS_MAX -> sendRound(1) }
-  :: d_step { rounds < ROUNDS_MAX -> sendRound(LEASE_MAX) }
+  :: d_step { !hasAbdicated && rounds < ROUNDS_MAX -> sendRound(1) }
+  :: d_step { !hasAbdicated && rounds < ROUNDS_MAX -> sendRound(LEASE_MAX) }
   :: confirm(1, 1)
   :: confirm(2, 2)
   :: confirm(3, 3)
@@ -395,6 +421,7 @@ end:
   :: d_step { isReplaced && HAS_LEASE -> assert(false) }
 
   :: d_step { REACH == REPLACED_LEADER && isReplaced -> assert(false) }
+  :: d_step { REACH == REPLACED_AFTER_ABDICATION && isReplaced && hasAbdicated -> assert(false) }
   :: d_step { REACH == LEASE_AFTER_ABORT && HAS_LEASE && aborts > 0 -> assert(false) }
   :: d_step { REACH == LEASE_AFTER_CHANGE && HAS_LEASE && appliedIndex == NEW_CONFIG -> assert(false) }
   od

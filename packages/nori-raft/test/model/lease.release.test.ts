@@ -31,6 +31,8 @@ const FAULTS = [
   ['NO_CHECK_IN_CURRENT_TERM', 'three replicas'],
   ['HINT_ENDS_PROMISE', 'three replicas'],
   ['LEADER_CLOCKS_STOP', 'three replicas'],
+  ['ABDICATION_KEEPS_LEASE', 'three replicas'],
+  ['LEASE_RENEWED_AFTER_ABDICATION', 'three replicas'],
   ['APPEND_ASKS_FOR_NO_PROMISE', 'a joint configuration'],
 ];
 
@@ -38,6 +40,7 @@ const REACHABLE = [
   ['REPLACED_LEADER', 'three replicas'],
   ['REPLACED_LEADER', 'five replicas'],
   ['REPLACED_LEADER', 'a joint configuration'],
+  ['REPLACED_AFTER_ABDICATION', 'three replicas'],
   ['LEASE_AFTER_ABORT', 'three replicas'],
   ['LEASE_AFTER_CHANGE', 'a joint configuration'],
 ];

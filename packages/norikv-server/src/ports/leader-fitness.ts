@@ -12,11 +12,15 @@ export interface Standing {
 
 export interface ProbeRequest extends Standing {
   readonly requestedBy: string;
+  readonly padding?: Uint8Array;
+  readonly echoesPadding?: boolean;
 }
 
 export interface ProbeResponse {
   readonly syncMs?: number | undefined;
   readonly hostsMissing: number;
+  readonly bulkBytes?: number | undefined;
+  readonly padding?: Uint8Array;
 }
 
 export interface ReachedNode {
@@ -48,11 +52,13 @@ export interface PeerLinks {
   linkTo(nodeId: MemberId): LinkState | undefined;
   /** While its link is broken, a peer does not count as reachable, and all calls to it but probes fail at once. */
   setBroken(nodeId: MemberId, isBroken: boolean): void;
+  /** The bytes that have arrived on a peer's current bulk connection, also of incomplete frames. */
+  bulkBytesFrom(nodeId: MemberId): number;
 }
 
 /** A reason for which a node leaves leadership to others. */
 export interface Impairment {
-  readonly reason: 'link' | 'disk';
+  readonly reason: 'link' | 'disk' | 'replication' | 'quorum';
   /** A clause about the node, such as "it has no link to node n2". */
   readonly detail: string;
 }

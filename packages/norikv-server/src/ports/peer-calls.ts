@@ -27,3 +27,6 @@ export type CallHandler = (body: Uint8Array, from: MemberId) => Promise<Uint8Arr
 
 /** Serves calls from other nodes. @throws NodeError, which is sent to the caller */
 export type PeerHandler = (from: string, method: number, body: Uint8Array) => Promise<Uint8Array>;
+
+/** A request or response with a larger body uses the bulk lane, so that heartbeats do not wait behind it. */
+export const CONTROL_BYTES_MAX = 64 * 1024;

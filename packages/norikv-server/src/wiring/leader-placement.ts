@@ -31,10 +31,10 @@ export const loadSource = (host: NodeHost, registry: MetricRegistry, { store, lo
 
 /** @returns what the reconciler needs, and the handler of `PEER_METHOD.placement` */
 export const leaderPlacement = (
-  { config, clock, meter, logger }: ClusterOptions,
+  { config, clock, meter, logger, quorum }: ClusterOptions,
   source: LoadSource,
   calls: PeerCalls,
-  cluster: Pick<LeaderFitnessDependencies, 'links' | 'state' | 'log'>,
+  cluster: Pick<LeaderFitnessDependencies, 'links' | 'state' | 'log' | 'connected'>,
 ): LeaderPlacer & { readonly fitness: LeaderFitness; readonly handler: CallHandler } => {
   const { nodeId, leaderPlacement: placement = DEFAULT_LEADER_PLACEMENT } = config;
   const policy = new LeaderPolicy({ placement, clock, logger });
@@ -49,7 +49,7 @@ export const leaderPlacement = (
     return {};
   };
   const { links } = cluster;
-  const fitness = new LeaderFitness({ ...cluster, clock, meter, logger, source });
+  const fitness = new LeaderFitness({ ...cluster, clock, meter, logger, quorum, source });
   links.subscribe(fitness);
   return {
     links,

@@ -15,3 +15,7 @@ export const dialledBy = (bytes: Buffer): string | undefined => {
   const from = cluster + 1 + bytes[cluster]!;
   return bytes.toString('utf8', from + 1, from + 1 + bytes[from]!);
 };
+
+/** Whether a connection with these first bytes is a bulk lane. TLS hides that, so a random byte of it selects half. */
+export const isBulkLane = (head: Buffer): boolean =>
+  head.toString('latin1', 0, MAGIC.length) === MAGIC ? head[HEAD_BYTES] === 2 : head[20]! % 2 === 0;

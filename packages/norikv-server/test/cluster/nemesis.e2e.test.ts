@@ -3,7 +3,7 @@ import { afterEach, expect, test } from 'vitest';
 import { norikv } from '../cli/norikv.js';
 import { saveFailure, saveHistory } from './checker.js';
 import { Load } from './load.js';
-import { IDENTITY_KINDS, OPENING, runNemesis, SOAK_KINDS } from './nemesis.js';
+import { expectMajorityCommits, IDENTITY_KINDS, OPENING, runNemesis, SOAK_KINDS } from './nemesis.js';
 import { buildReleased } from './released-build.js';
 import { ServerCluster, type ServerClusterOptions } from './server-cluster.js';
 import { FencedLock } from './workload/fenced-lock.js';
@@ -24,6 +24,8 @@ const PLACEMENT = process.env.NORI_SOAK_PLACEMENT;
 const RELEASE = process.env.NORI_SOAK_RELEASE;
 const FAULTS_MS = 20_000;
 const PHASE_MS = 180_000;
+/** Several times what a leader without progress needs to give way, because the load takes every core. */
+const COMMIT_BOUND_MS = 20_000;
 /** The exit code of `norikv check` while a replica is still being copied. */
 const CHECK_INCOMPLETE = 7;
 const WAIT = { timeout: PHASE_MS, interval: 500 };
@@ -96,6 +98,10 @@ const recordedRound = async (one: ServerCluster, seed: number, name: string): Pr
       for (const link of one.linksOf(isolated)) link.mode = 'held';
     },
     healing: () => one.heal(),
+    ...(SOAK_MINUTES > 0 &&
+      RELEASE === undefined && {
+        'losing large packets': async () => (await expectMajorityCommits(one, 1, 'large packets', COMMIT_BOUND_MS))(),
+      }),
   };
   try {
     await runRound({ cluster: one, parts, steps, phaseMs: PHASE_MS, log });

@@ -2,6 +2,7 @@
 // clocks, and a concurrent one targets the links.
 import { type Rng, sleep } from 'nori-testkit';
 import type { FaultCommand } from '../node-process.js';
+import { isBulkLane } from './handshake.js';
 import { Outsider } from './identity-faults.js';
 import type { ServerCluster } from './server-cluster.js';
 
@@ -146,6 +147,57 @@ const lossy: Fault = async (cluster, rng, log) => {
   for (const link of cluster.linksOf(number)) link.lossRate = 0;
 };
 
+/** Parts of a node's outgoing traffic that can be lost while its heartbeats arrive. */
+const LOSSES = {
+  // TLS sends certificates in one chunk, which must pass.
+  'large packets': (bytes: Buffer) => bytes.length > 4000,
+  'the bulk lane': (_bytes: Buffer, head: Buffer) => isBulkLane(head),
+};
+type Loss = keyof typeof LOSSES;
+
+/** Returns the function that ends the loss. */
+const lose = (cluster: ServerCluster, number: number, loss: Loss): (() => void) => {
+  const links = cluster.others(number).map((other) => cluster.link(number, other));
+  for (const link of links) link.loses = LOSSES[loss];
+  return () => {
+    for (const link of links) link.heal();
+  };
+};
+
+const partlyLost: Fault = async (cluster, rng, log) => {
+  const number = pickNode(cluster, rng);
+  const loss = rng.pick(Object.keys(LOSSES) as Loss[]);
+  log(`n${number} loses ${loss}`);
+  const heal = lose(cluster, number, loss);
+  await sleep(rng.range(2000, 6000));
+  heal();
+};
+
+/**
+ * Writes large values to every group through another node, while one loses a part of its traffic.
+ * @returns the function that ends the loss
+ * @throws Error unless all are committed within `boundMs`. Requires a cluster without other faults
+ */
+export const expectMajorityCommits = async (
+  cluster: ServerCluster,
+  number: number,
+  loss: Loss,
+  boundMs: number,
+): Promise<() => void> => {
+  const heal = lose(cluster, number, loss);
+  const untilMs = performance.now() + boundMs;
+  const [through] = cluster.others(number);
+  const put = async (key: string): Promise<void> => {
+    const request = { method: 'PUT', body: 'x'.repeat(8000) };
+    while ((await cluster.fetch(through!, `/kv/${key}`, request)).status !== 200 && performance.now() < untilMs);
+  };
+  const writes = Promise.all(Array.from({ length: 32 }, (_, i) => put(`majority${i}`)));
+  await Promise.race([writes, sleep(boundMs)]);
+  if (performance.now() < untilMs - 1) return heal;
+  writes.catch(() => {});
+  throw new Error(`The other nodes did not commit within ${boundMs} ms after n${number} lost ${loss}`);
+};
+
 /** Drops a node's responses to clients, which leaves the outcome of their requests unknown. */
 export const responsesLost: Fault = async (cluster, rng, log) => {
   const number = pickNode(cluster, rng);
@@ -232,6 +284,7 @@ const LINK_FAULTS: readonly Fault[] = [
   reset,
   slow,
   lossy,
+  partlyLost,
   responsesLost,
 ];
 

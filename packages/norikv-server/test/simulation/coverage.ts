@@ -94,6 +94,13 @@ const REQUIRED = {
       ...(['progress with a slow disk', 'host closed'] as const),
     ],
   },
+  stalledLeaders: {
+    common: ['stalled leader replaced'],
+    rare: [
+      ...(['progress without large packets', 'progress without bulk'] as const),
+      ...(['progress without control', 'progress without responses'] as const),
+    ],
+  },
   txnLocks: { common: ['lock acquired', 'lock order checked'], rare: ['lock lost', 'lock not acquired'] },
   txnBackups: { common: ['restored total checked'], rare: ['expired after a restore'] },
   txnRecovery: { common: ['restored total checked'], rare: [] },

@@ -11,6 +11,8 @@ import { TXN_VIEW_MUTANTS } from './txn-view-mutants.js';
 
 const leaseReads = testsOf('wiring/lease-reads.integration');
 const raftLeases = testsOf('../../nori-raft/test/core/leases');
+const abdication = testsOf('../../nori-raft/test/multi/leadership/abdication');
+const timeouts = testsOf('../../nori-raft/test/multi/lease/timeout-mismatch');
 const expiries = testsOf('core/expiry/expiry-events.integration');
 const locks = testsOf('core/locks/lock-service.integration');
 const cuts = testsOf('core/backup/cut');
@@ -33,6 +35,34 @@ const LEASE_MUTANTS: readonly DirectedMutant[] = [
     testsOf('../../nori-raft/test/multi/lease/stale-after-failure')('never heard from a leader'),
     'A replica without any contact counts as current at the start of its clock.',
     raft('multi/lease/freshness', 'this.#dueIndex === 0 || ', ''),
+  ),
+  directed(
+    'abdication-keeps-the-lease',
+    abdication('has no lease once it has abdicated'),
+    'A leader sends timeout-now without stepping down.',
+    raft('core/leader', 'r.becomeFollower(r.term, 0);\n  r.send(m);', 'r.send(m);'),
+  ),
+  directed(
+    'quiesced-abdication-keeps-the-lease',
+    abdication('has no lease once it has abdicated'),
+    'A quiesced leader abdicates, while the quiescence table still has its lease.',
+    raft(
+      'multi/group-driver',
+      'this.quiescence.wakeAndAdvance(this.#host.tick).abdicate(to)',
+      'this.#core.abdicate(to)',
+    ),
+  ),
+  directed(
+    'lease-despite-a-shorter-timeout',
+    timeouts('ends the lease at once'),
+    'A leader relies on the promises of a node with a shorter election timeout.',
+    raft('core/raft-core', 'if (r.areLeasesSuspended) return 0;', ''),
+  ),
+  directed(
+    'quiesced-lease-despite-a-shorter-timeout',
+    timeouts('an idle group has no lease'),
+    'The rounds of a quiesced leader grant a lease, although a follower has a shorter election timeout.',
+    raft('core/quiescence', 'if (r.areLeasesSuspended) return false;', ''),
   ),
   directed(
     'scan-without-a-lease',

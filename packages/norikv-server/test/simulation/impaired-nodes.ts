@@ -18,7 +18,11 @@ const OBSERVED_MS = 6000;
 /** Less than any timeout, and than a slow sync. */
 const PROMPT_MS = 250;
 
+/** What a leading host can lose, and the time after which the other hosts must have committed in every group. */
+const STALLS_MS = { 'large packets': 4000, bulk: 4000, control: 1500, responses: 1500 } as const;
+
 const NOTHING = new Uint8Array(0);
+const LARGE = new Uint8Array(2000);
 const isImpaired = (node: SimulatedNode): boolean => node.parts!.cluster.fitness!.impairments.length > 0;
 const workersOn = (sim: Simulation, host: string) => sim.nodes.filter(({ nodeId }) => hostOf(nodeId) === host);
 
@@ -40,9 +44,14 @@ const recovered = (sim: Simulation): Promise<void> =>
   );
 
 /** One write to each group, in a transaction or each by itself. */
-export const writeAll = (sim: Simulation, node: SimulatedNode, isAtomic: boolean): Promise<unknown> => {
+export const writeAll = (
+  sim: Simulation,
+  node: SimulatedNode,
+  isAtomic: boolean,
+  value = NOTHING,
+): Promise<unknown> => {
   const puts = dataGroups(sim).map(
-    (group) => ({ kind: 'put', key: Buffer.from(keyIn(sim, group, 'progress')), value: NOTHING, ttlMs: 0 }) as const,
+    (group) => ({ kind: 'put', key: Buffer.from(keyIn(sim, group, 'progress')), value, ttlMs: 0 }) as const,
   );
   const request = { identity: undefined, deadlineMs: sim.clock.monotonic() + 10_000, cancelled: false };
   const txns = (isAtomic ? [puts] : puts.map((put) => [put])).map((writes) => ({ checks: [], reads: [], writes }));
@@ -135,7 +144,7 @@ const diskSlowed = async (sim: Simulation, rng: Rng): Promise<void> => {
   await recovered(sim);
 };
 
-/** A host is closed to all others, and then opens to one of them seconds before the rest. That impairs nobody. */
+/** A host is closed to all others, and then opens to one of them seconds before the rest. That impairs no other. */
 const hostClosed = async (sim: Simulation, rng: Rng): Promise<void> => {
   await prepare(sim);
   const [host, ...others] = rng.shuffle(sim.shared.founders);
@@ -146,10 +155,44 @@ const hostClosed = async (sim: Simulation, rng: Rng): Promise<void> => {
       for (const to of closed) sim.shared.net.block(from.nodeId, to.nodeId, 'refused');
     }
     await sim.pause(5000);
-    expectOnlyImpaired(sim, []);
+    expectOnlyImpaired(sim, closed);
     sim.shared.net.unblock();
   }
   sim.count('host closed');
 };
 
-export const IMPAIRMENT_FAULTS = { linkLost, diskSlowed, hostClosed };
+/** A leading host loses a part of its traffic. The others must take over within a bound, and keep the leaderships. */
+const leaderStalled = async (sim: Simulation, rng: Rng): Promise<void> => {
+  await prepare(sim);
+  const group = rng.pick(dataGroups(sim));
+  const leader = sim.nodes.find(({ parts }) => parts!.opened.log.mayLead(group)) ?? sim.nodes[0]!;
+  const faulty = workersOn(sim, hostOf(leader.nodeId));
+  const healthy = sim.nodes.filter((node) => !faulty.includes(node));
+  const lost = rng.pick(Object.keys(STALLS_MS) as (keyof typeof STALLS_MS)[]);
+  sim.log(`${hostOf(leader.nodeId)} loses ${lost}`);
+  for (const { nodeId } of faulty) {
+    for (const other of healthy) {
+      if (lost === 'responses') sim.shared.net.block(other.nodeId, nodeId, 'dropped');
+      else sim.shared.net.lose(nodeId, other.nodeId, lost);
+    }
+  }
+  const startMs = sim.clock.monotonic();
+  await writeAll(sim, rng.pick(healthy), false, LARGE);
+  const gapMs = Math.round(sim.clock.monotonic() - startMs);
+  if (gapMs > STALLS_MS[lost]) throw new Error(`The healthy majority took ${gapMs} ms to commit`);
+  await sim.pause(2000);
+  // Beyond the time after which a blocked connection is replaced.
+  for (let turn = 0; turn < 10; turn++) {
+    const node = healthy[turn % healthy.length]!;
+    await expectPrompt(sim, `A write through ${node.nodeId}`, writeAll(sim, node, false, LARGE));
+    await sim.pause(1000);
+  }
+  const problem = leaderAmong(sim, faulty);
+  if (problem !== undefined) throw new Error(problem);
+  sim.count(`progress without ${lost}`);
+  sim.count('stalled leader replaced');
+  sim.shared.net.unblock();
+  await recovered(sim);
+};
+
+export const IMPAIRMENT_FAULTS = { linkLost, diskSlowed, hostClosed, leaderStalled };

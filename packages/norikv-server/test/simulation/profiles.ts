@@ -461,6 +461,8 @@ const BASIC = {
   txnLeaders: { ...TXNS, groups: 8, checksLeaders: true },
   impaired: { ...IMPAIRED, nodes: [3, 3, 5] },
   impairedWorkers: { ...IMPAIRED, hasWorkers: true },
+  stalledLeaders: { ...IMPAIRED, nodes: [3, 3, 5], faults: [['leaderStalled']] },
+  stalledWorkers: { ...IMPAIRED, hasWorkers: true, faults: [['leaderStalled']] },
   txnLocks: LOCKS,
   txnLocksUpgrade: { ...LOCKS, upgrades: true },
   encrypted: { faults: [MIXED, MIXED, ['allRestarted']], callers: EVERYTHING, changesKeys: true },

@@ -25,6 +25,14 @@ export interface Process {
   readonly isClient?: boolean;
 }
 
+/** What a path with a wrong MTU still carries. */
+const PACKET_BYTES = 1400;
+/** In the hello of a peer connection. */
+const LANE_AT = 11;
+const LANES = [undefined, 'control', 'bulk'];
+
+export type Loss = 'large packets' | 'bulk' | 'control';
+
 const refusal = (code: string, text: string) => Object.assign(new Error(`${text} (${code})`), { code });
 
 class VirtualSocket extends Duplex {
@@ -47,6 +55,7 @@ class VirtualSocket extends Duplex {
   readonly #inFlight: ((other: VirtualSocket) => void)[] = [];
   #unreadBytes = 0;
   #blocked: (() => void) | undefined;
+  #peerLane: string | undefined;
 
   constructor(net: VirtualNet, process: Process, remoteAddress: string, lane: string) {
     super({ allowHalfOpen: false, decodeStrings: true });
@@ -106,6 +115,10 @@ class VirtualSocket extends Duplex {
       return;
     }
     if (this.#isHttp2) this.#net.noteHttp2Traffic();
+    if (this.isDialer && this.bytesWritten === 0) this.#peerLane = LANES[bytes[LANE_AT]!];
+    const loss = this.#net.lossOf(this.process.name, this.remoteAddress);
+    // As in TCP, nothing behind a lost packet arrives.
+    if (loss === 'large packets' ? bytes.length > PACKET_BYTES : loss && loss === this.#peerLane) this.isMuted = true;
     this.bytesWritten += bytes.length;
     this.#unreadBytes += bytes.length;
     const segmentBytes = this.#net.wires.segmentBytes(this.process.name, this.remoteAddress);
@@ -217,6 +230,7 @@ export class VirtualNet {
   readonly servers = new Map<string, VirtualServer>();
   readonly sockets = new Set<VirtualSocket>();
   readonly #blocked = new Map<string, 'refused' | 'dropped'>();
+  readonly #losses = new Map<string, Loss>();
   #connections = 0;
   #turns = 0;
 
@@ -289,9 +303,19 @@ export class VirtualNet {
     }
   }
 
-  /** Removes all firewalls. The connections that have lost bytes are reset. */
+  /** The path from one host to another loses one size of packets, or one lane of the peer connections. */
+  lose(from: string, to: string, loss: Loss): void {
+    this.#losses.set(`${from}>${to}`, loss);
+  }
+
+  lossOf(from: string, to: string): Loss | undefined {
+    return this.#losses.size === 0 ? undefined : this.#losses.get(`${from}>${to}`);
+  }
+
+  /** Removes all firewalls and losses. The connections that have lost bytes are reset. */
   unblock(): void {
     this.#blocked.clear();
+    this.#losses.clear();
     for (const socket of this.sockets) if (socket.isMuted) socket.reset();
   }
 

@@ -132,7 +132,7 @@ describe.each(IS_LONG ? ['spread', 'gather', 'auto'] : ['spread', 'auto'])('with
     await start(3, placement);
     for (const id of ['n2', 'n3']) cluster.net.block(id, 'n1', 'dropped');
     await run(15_000);
-    expect(impairments()).toEqual([0, 0, 0]);
+    expect(impairments()).toEqual([1, 0, 0]);
     await expectService(['n2', 'n3']);
   });
 });
@@ -149,7 +149,8 @@ test('a node that reaches only one of four others is the only one to step aside'
   await start(5, 'spread');
   cluster.partition('n1', ['n2', 'n3', 'n4']);
   await run(15_000);
-  expect(impairments()).toEqual([1, 0, 0, 0, 0]);
+  // For its links, and for the quorum.
+  expect(impairments()).toEqual([2, 0, 0, 0, 0]);
   await expectService(ids.slice(1));
 });
 

@@ -17,6 +17,7 @@ interface CandidateGroup {
   readonly replicaId: number;
   readonly preferredLeader: number;
   readonly avoidsLeading: boolean;
+  readonly hasGivenWay: boolean;
 }
 
 /** A replica wants to lead unless it or its node avoids leading. */
@@ -36,7 +37,7 @@ export class GroupCandidacy implements Candidacy {
   }
 
   get avoidsElections(): boolean {
-    return this.#node.avoidsElections || this.#group.avoidsLeading;
+    return this.#node.avoidsElections || this.#group.avoidsLeading || this.#group.hasGivenWay;
   }
 
   /** The lowest penalty comes first, then the preferred leader, then the application's order. */

@@ -60,7 +60,7 @@ export class Inbox {
     try {
       decodeFrame(frame, {
         times: (sentMs, echo) => {
-          outbox.heard(from, sentMs);
+          outbox.heard(from, sentMs, tick);
           sentAfterMs = echoClock.timeOf(echo);
           promiseMs = Math.ceil(promiseOf(sentMs) * options.electionTimeoutMs);
           suspected.heard(from, lane, nowMs, promiseMs);

@@ -43,6 +43,10 @@ export class MemoryNodeNetwork {
           throw new RaftError('RAFT_MISUSE', `Node "${nodeId}" has a transport that was started already.`);
         }
         receiver = given;
+        for (const [peer, other] of this.#receivers) {
+          other.onPeerTimeout?.(nodeId, given.electionTimeoutMs);
+          given.onPeerTimeout?.(peer, other.electionTimeoutMs);
+        }
         this.#receivers.set(nodeId, given);
       },
       send: (to, lane, frame) => receiver !== undefined && this.#send(nodeId, receiver, to, lane, frame),

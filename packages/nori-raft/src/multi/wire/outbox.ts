@@ -14,6 +14,8 @@ interface Peer {
   readonly bulk: FrameEncoder;
   /** The clock in the last frame received from this peer; 0: none. */
   heardClock: number;
+  /** This node's tick when that frame arrived. */
+  heardTick: number;
 }
 
 /** Batches the messages of a Ready cycle into one frame per peer and lane. */
@@ -32,8 +34,21 @@ export class Outbox {
   }
 
   /** Records the clock of a received frame, to be echoed. */
-  heard(from: NodeId, clock: number): void {
-    this.#peer(from).heardClock = clock;
+  heard(from: NodeId, clock: number, tick: number): void {
+    const peer = this.#peer(from);
+    peer.heardClock = clock;
+    peer.heardTick = tick;
+  }
+
+  /** The tick at which the last frame from a node arrived; -Infinity: none has. */
+  heardTick(node: NodeId | undefined): number {
+    const peer = node === undefined ? undefined : this.#peers.get(node);
+    return peer === undefined || peer.heardClock === 0 ? Number.NEGATIVE_INFINITY : peer.heardTick;
+  }
+
+  hasPeerLastHeardAt(tick: number): boolean {
+    for (const { heardTick } of this.#peers.values()) if (heardTick === tick) return true;
+    return false;
   }
 
   /** @param isCurrent for heartbeats, see `HeartbeatNumbers.isCurrent` */
@@ -70,7 +85,7 @@ export class Outbox {
   #peer(to: NodeId): Peer {
     let peer = this.#peers.get(to);
     if (peer === undefined) {
-      peer = { control: new FrameEncoder(), bulk: new FrameEncoder(), heardClock: 0 };
+      peer = { control: new FrameEncoder(), bulk: new FrameEncoder(), heardClock: 0, heardTick: 0 };
       this.#peers.set(to, peer);
     }
     return peer;

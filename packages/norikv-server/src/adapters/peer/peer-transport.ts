@@ -11,7 +11,13 @@ import { asNodeError, NodeError } from '../../domain/node-error.js';
 import { isReadCall, peerCallOf } from '../../domain/peer-calls/call-table.js';
 import { StartupError } from '../../domain/startup-error.js';
 import type { LinkState, PeerLinks } from '../../ports/leader-fitness.js';
-import { PEER_METHOD, type PeerCalls, type PeerHandler, type PeerMethod } from '../../ports/peer-calls.js';
+import {
+  CONTROL_BYTES_MAX,
+  PEER_METHOD,
+  type PeerCalls,
+  type PeerHandler,
+  type PeerMethod,
+} from '../../ports/peer-calls.js';
 import { CallOutbox } from './call-outbox.js';
 import type { PeerSecurity } from './peer-security.js';
 
@@ -22,6 +28,7 @@ export interface PeerConnections extends PeerTransport {
   /** Sets the peers and their addresses (host:port). */
   setPeers(addresses: ReadonlyMap<string, string>): void;
   setCertificates(certificates: PeerCertificates): void;
+  receivedBytes(from: string, lane: Lane): number;
 }
 
 export interface NodeTransportOptions {
@@ -45,8 +52,6 @@ export interface NodeTransportOptions {
 }
 
 const CALL_FRAME = 0x80;
-/** Larger frames use the bulk lane, so that heartbeats do not wait behind them. */
-const CONTROL_BYTES_MAX = 64 * 1024;
 /** The largest frame that a peer accepts. */
 const FRAME_BYTES_MAX = 8 * 1024 * 1024;
 /** Bytes held for one peer and lane beyond which requests, and responses to reads, are refused. */
@@ -270,6 +275,8 @@ export class NodeTransport implements PeerTransport, PeerCalls, PeerLinks {
         },
         onUnreachable: (peer) => receiver.onUnreachable(peer),
         onSuspect: (peer, isSuspected) => receiver.onSuspect?.(peer, isSuspected),
+        electionTimeoutMs: receiver.electionTimeoutMs,
+        onPeerTimeout: (peer, timeoutMs) => receiver.onPeerTimeout?.(peer, timeoutMs),
       });
     } catch (error) {
       throw asStartupError(error, this.#listen);
@@ -308,6 +315,10 @@ export class NodeTransport implements PeerTransport, PeerCalls, PeerLinks {
     if (peer?.in.control === undefined || !this.#connected.has(nodeId)) return undefined;
     const { linkedMs, isAwaited, framesReceived } = peer;
     return { connectedMs: this.#clock.monotonic() - linkedMs, isAwaited, framesReceived };
+  }
+
+  bulkBytesFrom(nodeId: string): number {
+    return this.#tcp.receivedBytes(nodeId, 'bulk');
   }
 
   setBroken(nodeId: string, isBroken: boolean): void {

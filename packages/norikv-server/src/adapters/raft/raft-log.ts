@@ -648,6 +648,21 @@ export class RaftLog implements ReplicatedLog {
     this.#pacer.exempt(standings.flatMap((standing) => (standing.waivesPacing ? [standing.nodeId] : [])));
   }
 
+  /** Whether this node leads any group. */
+  get isLeading(): boolean {
+    return this.#open && this.#multi.stats().leading > 0;
+  }
+
+  /** See `MultiRaft.stalledPeers`. */
+  stalledPeers(): ReadonlySet<string> {
+    return this.#open ? this.#multi.stalledPeers() : new Set();
+  }
+
+  /** See `MultiRaft.giveWay`. */
+  giveWay(blocked: ReadonlySet<string>, isUp: (nodeId: string) => boolean): void {
+    if (this.#open) this.#multi.giveWay(blocked, isUp);
+  }
+
   /** Whether this node is ineligible, impaired, far behind, or has a damaged replica. */
   get avoidsLeading(): boolean {
     return this.#ineligibility.size > 0 || this.#hasPenalty || this.#catchUp.isBehind || this.rebuild.hasDamage;

@@ -27,7 +27,6 @@ import {
   Kv,
   LIMITS,
   Meta,
-  QUORUM_REQUIRED_QUERY,
   ServerReflection,
   ServerReflectionV1Alpha,
   Users,
@@ -59,7 +58,6 @@ import { JSON_OPTIONS } from './json-options.js';
 import { kvService, WATCH_CALL } from './kv-handlers.js';
 import { metaService } from './meta-service.js';
 import { methodEndpoint } from './method-needs.js';
-import { quorumInterceptor, REQUIRES_QUORUM } from './quorum-notices.js';
 import { reflectionService } from './reflection-service.js';
 import { gzip, limitRequestBody } from './request-limit.js';
 import { closeAfterResponse, ResponseWriter, sendTrailersOnly } from './send-response.js';
@@ -213,7 +211,7 @@ export const createRpcHandler = (context: RpcContext): RpcHandler => {
     writeMaxBytes: 2 * LIMITS.responseBytesMax,
     jsonOptions: JSON_OPTIONS,
     shutdownSignal: context.shutdownSignal,
-    interceptors: [errorInterceptor(logger), refusalInterceptor, quorumInterceptor(context.quorum, context.clock)],
+    interceptors: [errorInterceptor(logger), refusalInterceptor],
   });
   addServices(router, context);
   const handlers = new Map<string, UniversalHandler>(router.handlers.map((handler) => [handler.requestPath, handler]));
@@ -231,7 +229,6 @@ export const createRpcHandler = (context: RpcContext): RpcHandler => {
     // Connect builds a URL from the authority, but gRPC clients may send a list of nodes there. Only the path matters.
     request.headers['stream' in request ? ':authority' : 'host'] = 'node';
     const values = createContextValues().set(VERDICT, verdict);
-    if (isKvCall && request.url?.includes(QUORUM_REQUIRED_QUERY)) values.set(REQUIRES_QUORUM, true);
     if (isWatch && isKvCall && check?.error === undefined) {
       const call = new WatchCall(context.watches, 'stream' in request ? request.stream : request.socket, admission);
       (response as ServerResponse).once('close', () => call.close());

@@ -5,6 +5,7 @@ import { asNodeError } from '../../domain/node-error.js';
 import { FAILOVER_MS } from '../../domain/timing.js';
 import type { ContactReport } from '../../ports/contact.js';
 import type { LinkState, PeerLinks, ProbeResponse, Probes, ReachedNode, Standing } from '../../ports/leader-fitness.js';
+import { CONTROL_BYTES_MAX } from '../../ports/peer-calls.js';
 import { within } from '../time/waiting.js';
 import type { ClusterDirectory } from './cluster-directory.js';
 
@@ -19,6 +20,10 @@ const DETOUR_MS = 10_000;
 const CALL_TIMEOUT_MS = 3_000;
 /** Shorter, so that a frozen target does not hold back the results for the others. */
 const INDIRECT_TIMEOUT_MS = 1_000;
+/** Larger than any packet, and a call with it takes the bulk lane. */
+const PADDING = new Uint8Array(CONTROL_BYTES_MAX);
+/** A padded probe may have to cross a slow link. */
+const PADDED_TIMEOUT_MS = 10_000;
 /** The third nodes that are asked at once. */
 const INDIRECT_PROBERS = 3;
 /** A link is broken once third nodes have reached the peer in this many rounds in which this node could not. */
@@ -235,6 +240,24 @@ export class LinkMonitor {
         if (reached !== undefined && !works && peer.detour === detour) this.#reroute(nodeId, via);
       });
     }
+  }
+
+  /** What a peer has read on its bulk connection from this node. Undefined: no response, or an older release. */
+  async bulkBytesAt(nodeId: string): Promise<number | undefined> {
+    return (await this.#probe(nodeId))?.bulkBytes;
+  }
+
+  bulkBytesFrom(nodeId: string): number {
+    return this.#deps.links.bulkBytesFrom(nodeId);
+  }
+
+  /** Whether packets of full size reach a peer on the bulk lane. @param bothWays and return from it */
+  probeFullSize(nodeId: string, bothWays: boolean): Promise<boolean> {
+    const request = { ...this.standing, requestedBy: '', padding: PADDING, echoesPadding: bothWays };
+    return this.#deps.probes.probe(nodeId, request, PADDED_TIMEOUT_MS).then(
+      () => true,
+      (error: unknown) => asNodeError(error).code === 'UNIMPLEMENTED',
+    );
   }
 
   /** Whether these members and this one are on a majority of the hosts. */

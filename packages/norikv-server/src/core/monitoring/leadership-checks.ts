@@ -5,8 +5,12 @@ import type { Condition } from './condition.js';
 import type { HealthInput } from './health-input.js';
 
 const REMEDIES: Readonly<Record<Impairment['reason'], string>> = {
-  link: 'Open the peer ports between the nodes, in both directions.',
+  link: 'Open the peer ports between the nodes, in both directions. If they are open, check the MTU of the path.',
   disk: 'Check whether the volume is throttled, shared or failing.',
+  replication:
+    'The likely cause is a wrong MTU. Check it along the path, above all on tunnels and overlay networks, and check ' +
+    'firewalls that limit connections.',
+  quorum: "Check that the firewall admits this node's peer port, and the MTU of the path in both directions.",
 };
 
 const notLeading = ({ reason, detail }: Impairment): Condition => ({

@@ -7,19 +7,29 @@ import type { LoadSource } from '../../ports/load-reports.js';
 import type { Logger } from '../../ports/logger.js';
 import type { ReplicatedLog } from '../../ports/replicated-log.js';
 import { type LinkMonitor, OLDER_RELEASE } from '../cluster/link-monitor.js';
+import { BulkLaneCheck } from './bulk-lane-check.js';
 import { DiskComparison } from './disk-comparison.js';
+import { QuorumProbation, type QuorumProbationDependencies } from './quorum-probation.js';
 
 /** A node that is impaired, or whose disk may be slow, probes all members once in this many rounds. */
 const SURVEY_ROUNDS = 3;
 /** A peer's penalty ends unless the peer repeats it within this time. */
 const STANDING_LIFETIME_MS = 5_000;
-/** How long an impairment outlasts its fault. It doubles if the fault returns within `RELAPSE_MS`. */
-const COOLDOWN_MS = { min: 10_000, max: 80_000 };
+/**
+ * How long an impairment outlasts its fault. It doubles if the fault returns within `RELAPSE_MS`. A probe of full size
+ * proves the end of the last two faults, so they need less.
+ */
+const COOLDOWNS_MS: Readonly<Record<Impairment['reason'], { readonly min: number; readonly max: number }>> = {
+  link: { min: 10_000, max: 80_000 },
+  disk: { min: 10_000, max: 80_000 },
+  replication: { min: 1_000, max: 80_000 },
+  quorum: { min: 0, max: 0 },
+};
 const RELAPSE_MS = 5 * 60_000;
-/** A missing link fails requests, while a slow disk only delays them. */
-const PENALTIES: Readonly<Record<Impairment['reason'], number>> = { disk: 1, link: 2 };
+/** A slow disk delays requests, a missing link fails some, and lost entries stop all writes. */
+const PENALTIES: Readonly<Record<Impairment['reason'], number>> = { disk: 1, link: 2, quorum: 2, replication: 3 };
 
-export interface LeaderFitnessDependencies {
+export interface LeaderFitnessDependencies extends QuorumProbationDependencies {
   readonly clock: Clock;
   readonly meter: Meter;
   readonly logger: Logger;
@@ -28,6 +38,9 @@ export interface LeaderFitnessDependencies {
   readonly source: Pick<LoadSource, 'syncs'>;
   readonly log: Pick<ReplicatedLog, 'isBlank' | 'awaitLeader'> & {
     readonly catchingUp: number;
+    readonly isLeading: boolean;
+    stalledPeers(): ReadonlySet<string>;
+    giveWay(blocked: ReadonlySet<string>, isUp: (nodeId: string) => boolean): void;
     setStandings(standings: readonly Standing[], declinesTransfers: boolean): void;
   };
 }
@@ -36,44 +49,60 @@ export interface LeaderFitnessDependencies {
  * Keeps a node from leading while another replica would lead better. It runs on every node, in each round of
  * the {@link LinkMonitor}.
  *
- * 1. That monitor and {@link DiskComparison} look for a symptom. Without one, the node sends nothing.
+ * 1. That monitor, {@link DiskComparison}, {@link BulkLaneCheck} and {@link QuorumProbation} look for a symptom. Without
+ *    one, the node sends nothing.
  * 2. The monitor probes the peers, to learn whether the fault is this node's own.
  * 3. If it is, the node is *impaired*. It takes a penalty, which it repeats to all members in further probes.
- * 4. The Raft log moves each leadership to a replica with a lower penalty, and moves none back meanwhile.
+ * 4. The Raft log moves each leadership to a replica with a lower penalty, and moves none back meanwhile. A transfer
+ *    cannot complete while the leader's entries are lost, so then the leader abdicates.
  *
  * Invariants:
  * - Penalties steer leadership transfers, and in an election only order replicas with equal logs. A lost, late or
  *   repeated probe can misplace a leader for some seconds, but cannot leave a group without one.
- * - A peer that no third node reaches impairs nobody, whether it is down, starting or behind a firewall.
+ * - A minority that no third node reaches impairs nobody, whether it is down, starting or behind a firewall.
  * - Nothing is stored. An older release takes no penalty and probes for nobody, but its refusal proves a link.
  */
 export class LeaderFitness {
   readonly #deps: LeaderFitnessDependencies;
   readonly #links: LinkMonitor;
   readonly #disk = new DiskComparison();
-  readonly #linkCooldown: ImpairmentCooldown;
-  readonly #diskCooldown: ImpairmentCooldown;
+  readonly #lanes: BulkLaneCheck;
+  readonly #probation: QuorumProbation;
+  readonly #cooldowns: Readonly<Record<Impairment['reason'], ImpairmentCooldown>>;
   readonly #impairedPeers = new Map<string, { readonly standing: Standing; readonly atMs: number }>();
   readonly #olderPeers = new Set<string>();
+  #surveyedPenalty = 0;
 
   constructor(deps: LeaderFitnessDependencies) {
     this.#deps = deps;
     this.#links = deps.links;
-    this.#linkCooldown = new ImpairmentCooldown('link', deps);
-    this.#diskCooldown = new ImpairmentCooldown('disk', deps);
+    // Writes have stopped, so this does not wait for the next round.
+    this.#lanes = new BulkLaneCheck(deps.links, () => this.#update(deps.clock.monotonic()));
+    this.#probation = new QuorumProbation(deps);
+    this.#cooldowns = {
+      link: new ImpairmentCooldown('link', deps),
+      disk: new ImpairmentCooldown('disk', deps),
+      replication: new ImpairmentCooldown('replication', deps),
+      quorum: new ImpairmentCooldown('quorum', deps),
+    };
   }
 
   get status(): FitnessStatus {
-    const impairments = [this.#linkCooldown, this.#diskCooldown].flatMap(({ impairment }) => impairment ?? []);
+    const impairments = Object.values(this.#cooldowns).flatMap(({ impairment }) => impairment ?? []);
     return { impairments, unreachable: this.#links.others.filter((id) => this.#links.isBroken(id)) };
   }
 
-  handleProbe({ requestedBy, ...standing }: ProbeRequest): ProbeResponse {
+  handleProbe({ requestedBy, padding, echoesPadding, ...standing }: ProbeRequest): ProbeResponse {
     if (standing.penalty === 0) this.#impairedPeers.delete(standing.nodeId);
     else this.#impairedPeers.set(standing.nodeId, { standing, atMs: this.#deps.clock.monotonic() });
     // If only this node's frames are lost, it still hears the other node and has no symptom of its own.
     if (requestedBy !== '') this.#links.suspect(requestedBy);
-    return { syncMs: this.#disk.syncMs, hostsMissing: this.#links.hostsMissing };
+    return {
+      syncMs: this.#disk.syncMs,
+      hostsMissing: this.#links.hostsMissing,
+      bulkBytes: this.#links.bulkBytesFrom(standing.nodeId),
+      ...(echoesPadding && padding !== undefined && { padding }),
+    };
   }
 
   onProbed(nodeId: string, response: ProbeResponse): void {
@@ -87,21 +116,36 @@ export class LeaderFitness {
     const links = this.#links;
     const nowMs = this.#deps.clock.monotonic();
     this.#disk.sample(this.#deps.source.syncs(), lateMs, nowMs);
-    const before = links.standing.penalty;
-    links.standing = this.#judge(nowMs);
-    this.#applyStandings(nowMs);
+    this.#lanes.onRound(this.#deps.log.stalledPeers());
+    this.#probation.onRound(this.#deps.log.isLeading);
+    this.#update(nowMs);
     const { penalty } = links.standing;
     const isDue = links.round % SURVEY_ROUNDS === 0 && (penalty > 0 || this.#disk.needsPeers);
-    if (!isDue && penalty === before) return;
+    if (!isDue && penalty === this.#surveyedPenalty) return;
+    this.#surveyedPenalty = penalty;
     survey();
     if (penalty > 0) this.#startBlankGroups();
+  }
+
+  #update(nowMs: number): void {
+    const links = this.#links;
+    links.standing = this.#judge(nowMs);
+    this.#applyStandings(nowMs);
+    const { blocked } = this.#lanes;
+    if (blocked.length === 0) return;
+    const { unlinked } = links;
+    this.#deps.log.giveWay(new Set(blocked), (id) => !unlinked.includes(id) || links.isBroken(id));
   }
 
   #judge(nowMs: number): Standing {
     const { blamed, standing } = this.#links;
     const { isSlow, syncMs = 0, peersMs = 0 } = this.#disk;
-    this.#linkCooldown.update(blamed.length > 0 ? describeLinks(blamed) : undefined, nowMs);
-    this.#diskCooldown.update(isSlow ? describeDisk(syncMs, peersMs) : undefined, nowMs);
+    const { link, disk, replication, quorum } = this.#cooldowns;
+    const { fault } = this.#probation;
+    link.update(blamed.length > 0 ? describeLinks(blamed) : undefined, nowMs);
+    disk.update(isSlow ? describeDisk(syncMs, peersMs) : undefined, nowMs);
+    replication.update(describeLanes(this.#lanes.blocked) ?? (fault === 'large' ? ONLY_SMALL : undefined), nowMs);
+    quorum.update(fault === 'silent' ? NO_RESPONSES : undefined, nowMs);
     return {
       nodeId: standing.nodeId,
       penalty: Math.max(0, ...this.status.impairments.map(({ reason }) => PENALTIES[reason])),
@@ -112,14 +156,22 @@ export class LeaderFitness {
 
   #applyStandings(nowMs: number): void {
     const { standing: own } = this.#links;
-    const isImpaired = own.penalty > 0;
+    // A node on probation has no leadership left, unless an outage of the whole network has just ended. It keeps those.
+    const isImpaired = this.status.impairments.some(({ reason }) => reason !== 'quorum');
     const standings = isImpaired ? [own] : [];
     for (const [id, { standing, atMs }] of this.#impairedPeers) {
       if (nowMs - atMs > STANDING_LIFETIME_MS) this.#impairedPeers.delete(id);
       else standings.push(standing);
     }
+    // Their penalties may not arrive, and a transfer that gets no response blocks its group for an election timeout.
+    for (const nodeId of this.#links.unlinked.filter((id) => !this.#impairedPeers.has(id))) {
+      standings.push({ nodeId, penalty: PENALTIES.link, waivesPacing: false });
+    }
     // An older release would keep returning leaderships. Any other node offers one only as a last resort.
-    this.#deps.log.setStandings(standings, isImpaired && this.#links.others.some((id) => this.#olderPeers.has(id)));
+    const hasOlderPeer = isImpaired && this.#links.others.some((id) => this.#olderPeers.has(id));
+    // With these faults, the probes that carry the penalty may be lost too.
+    const { replication, quorum } = this.#cooldowns;
+    this.#deps.log.setStandings(standings, hasOlderPeer || (replication.impairment ?? quorum.impairment) !== undefined);
   }
 
   /** All nodes expect a group's preferred leader to start it on first use, and only a started group can move. */
@@ -129,8 +181,18 @@ export class LeaderFitness {
   }
 }
 
-const describeLinks = (nodeIds: readonly string[]): string =>
-  `it has no link to ${nodeIds.length === 1 ? 'node' : 'nodes'} ${nodeIds.toSorted().join(', ')}`;
+const NO_RESPONSES = 'it receives no responses from a majority of the nodes';
+const ONLY_SMALL = 'small packets pass between it and a majority of the nodes, but large ones do not';
+
+const describeNodes = (nodeIds: readonly string[]): string =>
+  `${nodeIds.length === 1 ? 'node' : 'nodes'} ${nodeIds.toSorted().join(', ')}`;
+
+const describeLinks = (nodeIds: readonly string[]): string => `it has no link to ${describeNodes(nodeIds)}`;
+
+const describeLanes = (nodeIds: readonly string[]): string | undefined =>
+  nodeIds.length === 0
+    ? undefined
+    : `its heartbeats reach ${describeNodes(nodeIds)}, but its log entries and other large packets do not`;
 
 const describeDisk = (syncMs: number, peersMs: number): string =>
   `its disk takes ${Math.ceil(syncMs)} ms per sync, against ${Math.ceil(peersMs)} ms on other nodes`;
@@ -143,7 +205,7 @@ class ImpairmentCooldown {
   readonly #gauge: Gauge;
   readonly #counter: Counter;
   #faultMs = Number.NEGATIVE_INFINITY;
-  #cooldownMs = COOLDOWN_MS.min;
+  #cooldownMs = 0;
 
   constructor(reason: Impairment['reason'], { meter, logger }: Pick<LeaderFitnessDependencies, 'meter' | 'logger'>) {
     this.#reason = reason;
@@ -151,7 +213,7 @@ class ImpairmentCooldown {
     this.#gauge = meter.gauge(
       'cluster_leader_impaired',
       { reason },
-      { help: '1 while this node leaves leadership to others, by reason: a missing link or a slow disk.' },
+      { help: '1 while this node leaves leadership to others, by reason: link, disk, replication or quorum.' },
     );
     this.#counter = meter.counter(
       'cluster_leader_impairments_total',
@@ -165,8 +227,8 @@ class ImpairmentCooldown {
     const reason = this.#reason;
     if (detail !== undefined) {
       if (this.impairment === undefined) {
-        this.#cooldownMs =
-          nowMs - this.#faultMs < RELAPSE_MS ? Math.min(2 * this.#cooldownMs, COOLDOWN_MS.max) : COOLDOWN_MS.min;
+        const { min, max } = COOLDOWNS_MS[reason];
+        this.#cooldownMs = nowMs - this.#faultMs < RELAPSE_MS ? Math.min(2 * this.#cooldownMs, max) : min;
         this.#counter.inc();
         this.#logger.warn({ reason }, `This node leaves leadership to other nodes, because ${detail}`);
       }

@@ -7,7 +7,6 @@ import {
   OPERATION_KIND,
   QUORUM_HEADER,
   QUORUM_NOTICES_HEADER,
-  QUORUM_REQUIRED_QUERY,
   ResultFrameDecoder,
   WatchResponseSchema,
 } from 'norikv-protocol';
@@ -33,11 +32,11 @@ const open = (headers) => {
   return client;
 };
 const notices = ({ frames }) => frames.map(({ noQuorum }) => noQuorum);
-const post = (path, body = { key: 'aw==' }) =>
-  fetch(`${server.url}/${path}`, {
+const check = () =>
+  fetch(`${server.url}/grpc.health.v1.Health/Check`, {
     method: 'POST',
     headers: { 'content-type': 'application/json', origin: ORIGIN },
-    body: JSON.stringify(body),
+    body: '{}',
   });
 
 test.each([
@@ -59,35 +58,11 @@ test.each([
 });
 
 test('a health check keeps its status, and has a header that a page can read', async () => {
-  const check = () => post('grpc.health.v1.Health/Check', {});
   expect((await check()).headers.get(QUORUM_HEADER)).toBeNull();
   server.quorum.set(true);
   const response = await check();
   expect([await response.json(), response.headers.get(QUORUM_HEADER)]).toEqual([{ status: 'SERVING' }, 'lost']);
   expect(response.headers.get('access-control-expose-headers')).toContain(QUORUM_HEADER);
-});
-
-test('a waiting call ends only if it requires a quorum, and a write keeps its outcome open', async () => {
-  server.node.holding = true;
-  server.node.scan = () => new Promise(() => {});
-  const plain = post('norikv.v1.Kv/Put');
-  const required = [
-    post(`norikv.v1.Kv/Put?${QUORUM_REQUIRED_QUERY}`),
-    post(`norikv.v1.Kv/Scan?${QUORUM_REQUIRED_QUERY}`, {}),
-  ];
-  await until(() => server.node.heldWrites === 2);
-  server.quorum.set(true);
-  const outcome = async (response) => [
-    (await response.json()).details[0].debug.code,
-    response.headers.get(QUORUM_HEADER),
-  ];
-  expect(await Promise.all((await Promise.all(required)).map(outcome))).toEqual([
-    ['ERROR_CODE_COMMIT_TIMEOUT', 'lost'],
-    ['ERROR_CODE_QUORUM_UNAVAILABLE', 'lost'],
-  ]);
-  expect((await post(`norikv.v1.Kv/Get?${QUORUM_REQUIRED_QUERY}`)).status).toBe(200);
-  server.node.release();
-  expect((await plain).status).toBe(200);
 });
 
 test('the fast codecs carry the notice', () => {

@@ -10,7 +10,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file peer/v1/placement.proto.
  */
 export const file_peer_v1_placement: GenFile = /*@__PURE__*/
-  fileDesc("ChdwZWVyL3YxL3BsYWNlbWVudC5wcm90bxIHcGVlci52MSKZAQoRUmVwb3J0TG9hZFJlcXVlc3QSDwoHbm9kZV9pZBgBIAEoCRIMCgRsb2FkGAIgASgBEhUKDWlzX292ZXJsb2FkZWQYAyABKAgSEwoLaXNfaW1wYWlyZWQYBCABKAgSFQoNZXhjZWVkc19jYWNoZRgFIAEoCBIPCgdsYWdnaW5nGAYgAygJEhEKCWxhY2tzX2NwdRgHIAEoCCIUChJSZXBvcnRMb2FkUmVzcG9uc2UiXQoMUHJvYmVSZXF1ZXN0Eg8KB25vZGVfaWQYASABKAkSDwoHcGVuYWx0eRgCIAEoDRIVCg13YWl2ZXNfcGFjaW5nGAMgASgIEhQKDHJlcXVlc3RlZF9ieRgEIAEoCSJICg1Qcm9iZVJlc3BvbnNlEhQKB3N5bmNfbXMYASABKAFIAIgBARIVCg1ob3N0c19taXNzaW5nGAIgASgNQgoKCF9zeW5jX21zIjoKFlByb2JlSW5kaXJlY3RseVJlcXVlc3QSDwoHbm9kZV9pZBgBIAEoCRIPCgd0YXJnZXRzGAIgAygJIkAKF1Byb2JlSW5kaXJlY3RseVJlc3BvbnNlEiUKB3JlYWNoZWQYASADKAsyFC5wZWVyLnYxLlJlYWNoZWROb2RlIksKC1JlYWNoZWROb2RlEg8KB25vZGVfaWQYASABKAkSFAoMY29ubmVjdGVkX21zGAIgASgBEhUKDWhvc3RzX21pc3NpbmcYAyABKA0y4AEKCVBsYWNlbWVudBJFCgpSZXBvcnRMb2FkEhoucGVlci52MS5SZXBvcnRMb2FkUmVxdWVzdBobLnBlZXIudjEuUmVwb3J0TG9hZFJlc3BvbnNlEjYKBVByb2JlEhUucGVlci52MS5Qcm9iZVJlcXVlc3QaFi5wZWVyLnYxLlByb2JlUmVzcG9uc2USVAoPUHJvYmVJbmRpcmVjdGx5Eh8ucGVlci52MS5Qcm9iZUluZGlyZWN0bHlSZXF1ZXN0GiAucGVlci52MS5Qcm9iZUluZGlyZWN0bHlSZXNwb25zZWIGcHJvdG8z");
+  fileDesc("ChdwZWVyL3YxL3BsYWNlbWVudC5wcm90bxIHcGVlci52MSKZAQoRUmVwb3J0TG9hZFJlcXVlc3QSDwoHbm9kZV9pZBgBIAEoCRIMCgRsb2FkGAIgASgBEhUKDWlzX292ZXJsb2FkZWQYAyABKAgSEwoLaXNfaW1wYWlyZWQYBCABKAgSFQoNZXhjZWVkc19jYWNoZRgFIAEoCBIPCgdsYWdnaW5nGAYgAygJEhEKCWxhY2tzX2NwdRgHIAEoCCIUChJSZXBvcnRMb2FkUmVzcG9uc2UihgEKDFByb2JlUmVxdWVzdBIPCgdub2RlX2lkGAEgASgJEg8KB3BlbmFsdHkYAiABKA0SFQoNd2FpdmVzX3BhY2luZxgDIAEoCBIUCgxyZXF1ZXN0ZWRfYnkYBCABKAkSDwoHcGFkZGluZxgFIAEoDBIWCg5lY2hvZXNfcGFkZGluZxgGIAEoCCKBAQoNUHJvYmVSZXNwb25zZRIUCgdzeW5jX21zGAEgASgBSACIAQESFQoNaG9zdHNfbWlzc2luZxgCIAEoDRIXCgpidWxrX2J5dGVzGAMgASgBSAGIAQESDwoHcGFkZGluZxgEIAEoDEIKCghfc3luY19tc0INCgtfYnVsa19ieXRlcyI6ChZQcm9iZUluZGlyZWN0bHlSZXF1ZXN0Eg8KB25vZGVfaWQYASABKAkSDwoHdGFyZ2V0cxgCIAMoCSJAChdQcm9iZUluZGlyZWN0bHlSZXNwb25zZRIlCgdyZWFjaGVkGAEgAygLMhQucGVlci52MS5SZWFjaGVkTm9kZSJLCgtSZWFjaGVkTm9kZRIPCgdub2RlX2lkGAEgASgJEhQKDGNvbm5lY3RlZF9tcxgCIAEoARIVCg1ob3N0c19taXNzaW5nGAMgASgNMuABCglQbGFjZW1lbnQSRQoKUmVwb3J0TG9hZBIaLnBlZXIudjEuUmVwb3J0TG9hZFJlcXVlc3QaGy5wZWVyLnYxLlJlcG9ydExvYWRSZXNwb25zZRI2CgVQcm9iZRIVLnBlZXIudjEuUHJvYmVSZXF1ZXN0GhYucGVlci52MS5Qcm9iZVJlc3BvbnNlElQKD1Byb2JlSW5kaXJlY3RseRIfLnBlZXIudjEuUHJvYmVJbmRpcmVjdGx5UmVxdWVzdBogLnBlZXIudjEuUHJvYmVJbmRpcmVjdGx5UmVzcG9uc2ViBnByb3RvMw");
 
 /**
  * @generated from message peer.v1.ReportLoadRequest
@@ -94,7 +94,8 @@ export type ProbeRequest = Message<"peer.v1.ProbeRequest"> & {
   nodeId: string;
 
   /**
-   * 0: none. 1: the sender's disk is slow. 2: it lacks a link. Leaderships move to the replica with the lowest penalty.
+   * 0: none. 1: the sender's disk is slow. 2: it lacks a link. 3: its large packets are lost. Leaderships move to the
+   * replica with the lowest penalty.
    *
    * @generated from field: uint32 penalty = 2;
    */
@@ -113,6 +114,20 @@ export type ProbeRequest = Message<"peer.v1.ProbeRequest"> & {
    * @generated from field: string requested_by = 4;
    */
   requestedBy: string;
+
+  /**
+   * Makes the request large enough for the bulk lane.
+   *
+   * @generated from field: bytes padding = 5;
+   */
+  padding: Uint8Array;
+
+  /**
+   * The response should have the same padding. An older node ignores this field.
+   *
+   * @generated from field: bool echoes_padding = 6;
+   */
+  echoesPadding: boolean;
 };
 
 /**
@@ -139,6 +154,18 @@ export type ProbeResponse = Message<"peer.v1.ProbeResponse"> & {
    * @generated from field: uint32 hosts_missing = 2;
    */
   hostsMissing: number;
+
+  /**
+   * The bytes that the callee has read from the sender's current bulk connection. Absent from an older node.
+   *
+   * @generated from field: optional double bulk_bytes = 3;
+   */
+  bulkBytes?: number | undefined;
+
+  /**
+   * @generated from field: bytes padding = 4;
+   */
+  padding: Uint8Array;
 };
 
 /**

@@ -38,7 +38,7 @@ export const CONTENTION_MUTANTS: readonly DirectedMutant[] = [
     'queues-with-locks',
     cluster('do not lock their other keys'),
     'An attempt locks its lower groups before it queues for a busy key.',
-    patch('core/txn/coordinator', "votes.indexOf('busy')", '0'),
+    patch('core/txn/coordinator', "attempt.busyAt = votes.indexOf('busy')", 'attempt.busyAt = 0'),
   ),
   directed(
     'prepares-crowd-out-writes',

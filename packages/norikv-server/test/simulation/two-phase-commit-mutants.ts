@@ -3,6 +3,7 @@ import { type DirectedMutant, directed, patch, testsOf } from './mutant.js';
 
 const failover = testsOf('wiring/txn-failover.integration');
 const oneStore = testsOf('core/txn/cross-group.integration');
+const wide = testsOf('wiring/wide-txns.integration');
 const shared = testsOf('core/txn/shared-resolve-calls');
 const formats = testsOf('domain/txn/formats');
 const restore = testsOf('backup/restore/prepared-txns');
@@ -79,6 +80,30 @@ export const TWO_PHASE_COMMIT_MUTANTS: readonly DirectedMutant[] = [
     oneStore('keys of higher groups'),
     'An attempt waits for the locks of all its participants at once, which can deadlock.',
     patch('core/txn/coordinator', 'this.#prepare(attempt, part, false)', 'this.#prepare(attempt, part, true)'),
+  ),
+  directed(
+    'waits-below-its-locks',
+    oneStore('release all groups above it'),
+    'An attempt keeps the locks of higher groups while it waits, which can deadlock.',
+    patch('core/txn/coordinator', 'this.#releaseAbove(attempt, votes, waitAt), ', ''),
+  ),
+  directed(
+    'release-of-any-prepare',
+    oneStore('a copy of its release'),
+    'A delayed release aborts a later part of its attempt, which then commits without it.',
+    patch('core/txn/resolver', '{ attempt, index, commits: false }', '{ attempt, index: 0, commits: false }'),
+  ),
+  directed(
+    'parallel-rounds-unbounded',
+    wide('always finds its next key locked'),
+    'The prepares of an attempt grow with the square of its groups.',
+    patch('core/txn/coordinator', 'round >= PARALLEL_ROUNDS_MAX', 'false'),
+  ),
+  directed(
+    'restarts-at-every-lock',
+    wide('always finds its next key locked'),
+    'An attempt gives up all its locks when a higher group is busy, so it can starve.',
+    patch('core/txn/coordinator', 'waitAt >= firstAt;', 'round === 0;'),
   ),
   directed(
     'prepares-not-aborted',

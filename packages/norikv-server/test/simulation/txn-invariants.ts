@@ -27,6 +27,7 @@ export const COUNTERS = tagged('counter', 6, 1).flat();
 /** The share of results that are requested again, as by a client that has lost the response. */
 const REPEATED_SHARE = 0.1;
 const FINAL_ATTEMPTS_MAX = 20;
+const SHORT_TRANSFERS = 4;
 
 /** @throws Error if the values of the keys of one moment break the invariant of a bank or of a roster */
 export const checkInvariants = (
@@ -67,7 +68,8 @@ export class TxnInvariants {
   async step(caller: Caller, rng: Rng): Promise<void> {
     const roll = rng.int(100);
     const { banks, rosters } = this.keys;
-    if (roll < 25) await this.transfer(caller, rng, rng.pick(banks));
+    if (roll < 4 && this.#sim.profile.spansGroups) await this.#wideTransfer(caller, rng);
+    else if (roll < 25) await this.transfer(caller, rng, rng.pick(banks));
     else if (roll < 40) await this.#checkedTransfer(caller, rng, rng.pick(banks));
     else if (roll < 50) await this.#audit(caller, rng.pick([...banks, ...rosters]));
     else if (roll < 60) await this.leave(caller, rng, rng.shuffle(rng.pick(rosters)));
@@ -85,6 +87,20 @@ export class TxnInvariants {
     const result = await this.#write(caller, rng, { reads: accounts, writes });
     if (this.keys.banks.includes(accounts)) this.#checkReads(accounts, result);
     return result;
+  }
+
+  /** Writes the accounts of all banks while short transfers keep locking them, so that it must release some groups. */
+  async #wideTransfer(caller: Caller, rng: Rng): Promise<void> {
+    const { banks } = this.keys;
+    const keepLocking = async (accounts: readonly string[], own: Rng): Promise<void> => {
+      const other = this.#sim.newCaller('forwarded');
+      for (let left = SHORT_TRANSFERS; left > 0; left--) await this.transfer(other, own, accounts);
+    };
+    const short = banks.map((accounts) => keepLocking(rng.shuffle(accounts).slice(0, 2), rng.fork()));
+    const writes = banks.flatMap((accounts) =>
+      rng.shuffle(accounts).map((key, at) => ({ kind: 'increment', key, by: at % 2 ? 1 : -1, min: BALANCE_MIN }) as const),
+    );
+    await Promise.all([...short, this.#sim.pause(rng.int(5)).then(() => this.#write(caller, rng, { writes }))]);
   }
 
   async #checkedTransfer(caller: Caller, rng: Rng, accounts: readonly string[]): Promise<void> {

@@ -24,6 +24,8 @@ const TIMEOUT_MS = 20_000;
 const PARTS_MAX = 100_000;
 const BYTES_MAX = 64 * 1024 * 1024;
 const RETRY_AFTER_MS = 50;
+/** Each parallel round that meets a lock wastes the prepares above it, so an attempt then takes one group at a time. */
+const PARALLEL_ROUNDS_MAX = 4;
 /** These errors of a prepare describe the transaction too. After any other, a retry may succeed at once. */
 const FINAL: ReadonlySet<ErrorCodeName> = new Set([
   'QUORUM_UNAVAILABLE',
@@ -106,10 +108,16 @@ const orThrow = (result: TxnResult | NodeError): TxnResult => {
  *     A transaction without writes reads the home's part instead.
  *  3. Respond, and let the {@link Resolver} tell the participants.
  *
- * Several participants are first prepared at once, without waiting for locks. If one is busy, the next attempt waits
- * for that one while it holds no lock. It then prepares the lower groups without waiting, and the higher ones in
- * ascending order. A transaction therefore waits only in groups above those in which it holds locks, so there is no
- * deadlock. Each further attempt starts at a lower group, so the attempts end.
+ * Transactions that wait for each other's locks could deadlock. Locking one group after another in ascending order
+ * prevents that, but costs a round of replication per group. So the coordinator keeps that order only for *waiting*:
+ *
+ *  - The first attempt prepares all participants in parallel. One whose keys are locked responds `busy` at once.
+ *  - The next attempt waits at the lowest busy group while it holds no lock, and then prepares the others in parallel.
+ *  - If a higher group is busy now, it releases the groups above that one, waits there, and prepares them again.
+ *  - If a lower group is busy, a new attempt begins with that group.
+ *
+ * A transaction therefore waits only in groups above those whose locks it keeps, so there is no deadlock. Each wait of
+ * an attempt is at a higher group, and each further attempt begins at a lower one, so no transaction starves.
  *
  * A transaction with ranges prepares the home's part too, validates the ranges under all its locks, and decides with
  * an empty part (docs/rules.md, 21).
@@ -178,10 +186,8 @@ export class Coordinator {
     let votes: Vote[] | 'busy';
     let isDeciding = false;
     try {
-      const { busyAt, parts } = attempt;
-      votes = await (busyAt === undefined
-        ? this.#prepareAtOnce(attempt, parts.length - 1)
-        : this.#prepareFrom(attempt, busyAt));
+      const { busyAt } = attempt;
+      votes = await (busyAt === undefined ? this.#prepareAtOnce(attempt) : this.#prepareFrom(attempt, busyAt));
       if (votes === 'busy') return votes;
       if (attempt.failure !== undefined) votes.push(voteAgainst(attempt.id, attempt.failure));
       if (attempt.validate !== undefined) await this.#validate(attempt, votes);
@@ -210,23 +216,48 @@ export class Coordinator {
     votes.splice(0, votes.length, voteAgainst(id, { ok: false, reason: 'check', index, current: undefined }));
   }
 
-  /** Prepares the first `count` parts without waiting for locks. */
-  async #prepareAtOnce(attempt: Attempt, count: number): Promise<Vote[] | 'busy'> {
-    const votes = await Promise.all(attempt.parts.slice(0, count).map((part) => this.#prepare(attempt, part, false)));
+  /** Prepares all participants without waiting for locks. */
+  async #prepareAtOnce(attempt: Attempt): Promise<Vote[] | 'busy'> {
+    const votes = await Promise.all(attempt.parts.slice(0, -1).map((part) => this.#prepare(attempt, part, false)));
     if (!votes.includes('busy')) return votes as Vote[];
     attempt.busyAt = votes.indexOf('busy');
     return 'busy';
   }
 
-  async #prepareFrom(attempt: Attempt, busyAt: number): Promise<Vote[] | 'busy'> {
+  async #prepareFrom(attempt: Attempt, firstAt: number): Promise<Vote[] | 'busy'> {
     const { parts } = attempt;
-    const first = (await this.#prepare(attempt, parts[busyAt]!, true)) as Vote;
-    const votes = busyAt === 0 ? [] : await this.#prepareAtOnce(attempt, busyAt);
-    if (votes === 'busy') return votes;
-    votes.push(first);
-    while (votes.length < parts.length - 1)
-      votes.push((await this.#prepare(attempt, parts[votes.length]!, true)) as Vote);
-    return votes;
+    // A participant counts as busy until it has voted.
+    const votes = new Array<Vote | 'busy'>(parts.length - 1).fill('busy');
+    const prepare = async (at: number, mayWait: boolean): Promise<void> => {
+      votes[at] = await this.#prepare(attempt, parts[at]!, mayWait);
+    };
+    let waitAt = firstAt;
+    for (let round = 0; waitAt >= firstAt; round++) {
+      await Promise.all([this.#releaseAbove(attempt, votes, waitAt), prepare(waitAt, true)]);
+      const missing = [...votes.keys()].filter((at) => votes[at] === 'busy');
+      if (missing.length === 0) return votes as Vote[];
+      const waitsForNext = round >= PARALLEL_ROUNDS_MAX || (missing.length === 1 && missing[0]! > waitAt);
+      if (!waitsForNext) await Promise.all(missing.map((at) => prepare(at, false)));
+      waitAt = votes.indexOf('busy');
+      if (waitAt < 0) return votes as Vote[];
+    }
+    attempt.busyAt = waitAt;
+    return 'busy';
+  }
+
+  /** Discards the votes after this position, and returns once their groups have unlocked the keys. */
+  async #releaseAbove({ id, asked }: Attempt, votes: (Vote | 'busy')[], at: number): Promise<void> {
+    const held = votes.slice(at + 1).filter((vote) => vote !== 'busy');
+    votes.fill('busy', at + 1);
+    const release = async (vote: Vote): Promise<void> => {
+      try {
+        await this.#deps.resolver.release(id, vote);
+      } catch (error) {
+        throw notPrepared(vote.group, error);
+      }
+      asked.delete(vote.group);
+    };
+    await Promise.all(held.map(release));
   }
 
   async #prepare(attempt: Attempt, { group, txn }: TxnPart, mayWait: boolean): Promise<Vote | 'busy'> {

@@ -1,5 +1,5 @@
 import type { GroupId } from '../../domain/cluster/groups.js';
-import type { AttemptId } from '../../domain/txn/step.js';
+import type { AttemptId, Vote } from '../../domain/txn/step.js';
 import type { CommitRecord } from '../../domain/txn/txn-table.js';
 import type { Resolution, TxnCalls } from '../../ports/txn-calls.js';
 import type { LeaderLocator } from '../leaders/leader-locator.js';
@@ -37,6 +37,14 @@ export class Resolver {
   /** Sends one abort. If it is lost, the participant's inquiry has the same effect. */
   abort(group: GroupId, attempt: AttemptId): void {
     this.#send(group, { attempt, index: 0, commits: false }).catch(() => {});
+  }
+
+  /**
+   * Aborts one prepare of an attempt that continues. It names the prepare's index, so a delayed copy cannot abort the
+   * part that the attempt prepares in that group later. @throws NodeError
+   */
+  release(attempt: AttemptId, { group, index }: Vote): Promise<void> {
+    return this.#send(group, { attempt, index, commits: false });
   }
 
   async commit(record: CommitRecord): Promise<void> {

@@ -344,6 +344,46 @@ describe('a locked key', () => {
     expect((await result).ok).toBe(true);
   });
 
+  /** Starts a transaction over all groups, which meets a lock on `first`. When that ends, `second` is locked. */
+  const meetTwoLocks = async (first: string, second: string) => {
+    const fixture = await open();
+    const { node, store, prepare, pass } = fixture;
+    const firstLock = await prepare(first, { writes: [deleteOf(first)] });
+    const result = transact(node, { writes: [A, B, C, D].map((key) => putOf(key, 'new')) });
+    await pass(100);
+    const { end } = await prepare(second, { writes: [deleteOf(second)] });
+    const resolves = vi.spyOn(fixture.txns.calls, 'resolve');
+    await firstLock.end(false);
+    await pass(200);
+    const locked = [A, B, C].filter((key) => store.tableOf(groupOf(key)).hasLocks);
+    return { ...fixture, result, end, locked, resolves };
+  };
+
+  test.each([
+    { first: A, second: B, locked: [A, B] },
+    { first: B, second: A, locked: [A] },
+  ])('makes an attempt release all groups above it before it waits there (%#)', async ({ first, second, locked }) => {
+    const met = await meetTwoLocks(first, second);
+    expect(met.locked).toEqual(locked);
+    await met.end(false);
+    await met.pass(100);
+    expect((await met.result).ok).toBe(true);
+    expect(valuesOf(await transact(met.node, { reads: [A, B, C, D] }))).toEqual(['new', 'new', 'new', 'new']);
+  });
+
+  test('stays locked if a copy of its release arrives after the attempt has prepared it again', async () => {
+    const { node, txns, prepare, pass, result, end, resolves } = await meetTwoLocks(A, B);
+    const release = resolves.mock.calls.find(([group]) => group === groupOf(C));
+    const home = await prepare(D, { writes: [deleteOf(D)] });
+    await end(false);
+    await pass(100);
+    await Promise.all([txns.calls.resolve(...release), pass(10)]);
+    await home.end(false);
+    await pass(100);
+    expect((await result).ok).toBe(true);
+    expect(await get(node, C)).toMatchObject({ value: 'new' });
+  });
+
   test('is unlocked although paced writes fill the queue', async () => {
     const { node, store, log, prepare, isPending, held } = await open();
     const { end } = await prepare(A, { writes: [putOf(A, '')] });

@@ -2,8 +2,9 @@
 import type { GroupId } from '../domain/cluster/groups.js';
 import type { MemberId } from '../domain/cluster/hosts.js';
 import type { KeyRange } from '../domain/kv/scan-range.js';
+import type { PooledCaller } from '../domain/kv/txn.js';
 import type { AttemptId } from '../domain/txn/step.js';
-import type { Baseline, TurnEnd, TurnReport, TxnView } from '../domain/txn/view.js';
+import type { Baseline, QueueStatus, RunEnd, RunReport, TxnView } from '../domain/txn/view.js';
 
 export interface GroupsRange extends KeyRange {
   /** Those that can have keys in the range. */
@@ -60,12 +61,29 @@ export interface TxnViewCodec {
   decode(state: Uint8Array): TxnView;
 }
 
+export interface EnterRequest {
+  readonly queue: number;
+  /** Which run of the function it is, from 1. Undefined or 0: the client does not say. */
+  readonly run?: number | undefined;
+  readonly pool?: PooledCaller | undefined;
+  /** The time that the transaction has left. */
+  readonly timeoutMs: number;
+}
+
+/** The calls of admission control. All but `announce` go to a queue's owner: see `ContentionQueues`. */
+export interface QueueCalls {
+  enter(request: EnterRequest): Promise<number>;
+  giveWay(queues: readonly number[], openedMs: number): Promise<void>;
+  finish(report: RunReport, end: RunEnd): Promise<void>;
+  /** Tells the callee about queues of the caller. */
+  announce(queues: readonly QueueStatus[]): Promise<void>;
+}
+
 /** What one member serves. Each call is safe to repeat, and throws a `NodeError`. */
-export interface ViewCalls {
+export interface ViewCalls extends QueueCalls {
   baseline(): Promise<{ readonly baseline: Baseline; readonly led: readonly GroupId[] }>;
   /** Fails unless the callee leads all the groups. */
   validate(request: ValidateRequest): Promise<Validation>;
-  finish(turn: TurnReport, end: TurnEnd): Promise<void>;
   /**
    * For the opener. Returns all baselines of the view, which lack those of silent members, or none if it has forgotten
    * the view. Undefined: an earlier read may have changed.
@@ -73,6 +91,4 @@ export interface ViewCalls {
   extend(request: ExtendRequest): Promise<readonly Baseline[] | undefined>;
   /** Whether the callee still has that trail, and none of its reads has changed or has a prepared write. */
   recheck(request: RecheckRequest): Promise<boolean>;
-  /** For the opener. See `RivalQueues.giveWay`. */
-  giveWay(queues: readonly number[], openedMs: number): Promise<void>;
 }

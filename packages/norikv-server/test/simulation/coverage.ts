@@ -106,7 +106,7 @@ const REQUIRED = {
   txnRecovery: { common: ['restored total checked'], rare: [] },
   crossMixed: {
     common: ['part committed', 'part aborted', 'contention checked', 'change checked'],
-    rare: ['request met a lock', 'expired while locked', 'lock shared', 'scan in a history'],
+    rare: ['request met a lock', 'expired while locked', 'lock shared', 'scan in a history', 'part prepared again'],
   },
   crossSteps: {
     common: ['part committed'],
@@ -123,6 +123,7 @@ const REQUIRED = {
       'callback committed beside a leaderless group',
       ...(['callback committed', 'callback unknown', 'snapshot lost', 'snapshot outlived a leader'] as const),
       'snapshot outlived its idle time',
+      ...(['peer call Enter', 'peer call GiveWay', 'peer call AnnounceQueues'] as const),
       ...(['prefix snapshot read', 'prefix snapshot without other groups'] as const),
     ],
   },

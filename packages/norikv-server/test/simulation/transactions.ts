@@ -12,8 +12,11 @@ import {
   VIEWS_LEVEL,
 } from '../../src/domain/cluster/features.js';
 import type { GroupId } from '../../src/domain/cluster/groups.js';
+import { ByteReader } from '../../src/domain/codec/byte-reader.js';
+import { readText } from '../../src/domain/codec/byte-text.js';
 import { SHARED_LOCKS_FORMAT, STEP_FORMAT } from '../../src/domain/kv/command.js';
 import type { TxnStep } from '../../src/domain/txn/step.js';
+import { PEER_METHOD } from '../../src/ports/peer-calls.js';
 import { AppliedLog, type AppliedLogObserver, recordAppliesIn } from './applied-log.js';
 import type { Expectation } from './backup-oracles.js';
 import type { Caller } from './caller.js';
@@ -56,6 +59,8 @@ export class Transactions implements AppliedLogObserver {
   readonly #locks: Locks;
   readonly #rng: Rng;
   readonly #log: AppliedLog;
+  /** The attempts that have prepared a part in each group. */
+  readonly #preparedIn = new Map<GroupModel, Set<string>>();
   readonly #watchers = new Map<Caller, Watcher>();
   readonly #stepWaiters = new Map<(groups: readonly GroupId[]) => void, TxnStep['kind']>();
 
@@ -69,6 +74,7 @@ export class Transactions implements AppliedLogObserver {
     this.#log = new AppliedLog(this, sim.clock);
     this.expiries = new Expiries(sim, this.#log, rng.fork());
     recordAppliesIn(this.#log);
+    for (const node of sim.nodes) node.onCall ??= (method, body) => this.#countCall(method, body);
     if (!sim.profile.upgrades) return;
     // Locks need transactions.
     const isRecent = sim.profile.callers.lock !== undefined || rng.chance(0.5);
@@ -79,6 +85,12 @@ export class Transactions implements AppliedLogObserver {
     if (sim.profile.hasViews)
       for (const node of sim.nodes)
         node.featureLevel = rng.pick([node.featureLevel, CROSS_SHARD_LEVEL, CROSS_SHARD_LEVEL]);
+  }
+
+  #countCall(method: number, body: Uint8Array): Uint8Array {
+    const rpc = method === PEER_METHOD.transactionViews ? readText(new ByteReader(body)) : '';
+    if (rpc === 'Enter' || rpc === 'GiveWay' || rpc === 'AnnounceQueues') this.#sim.count(`peer call ${rpc}`);
+    return body;
   }
 
   async upgrade(): Promise<void> {
@@ -163,6 +175,11 @@ export class Transactions implements AppliedLogObserver {
     const level = format >= STEP_FORMAT ? stepLevel : olderLevel;
     for (const { keys } of entry.prepared) {
       if ([...keys].some((key) => model.lockersOf(key) > 1)) this.#sim.count('lock shared');
+    }
+    for (const part of entry.prepared) {
+      const attempts = this.#preparedIn.get(model) ?? new Set<string>();
+      if (attempts.has(part.attempt)) this.#sim.count('part prepared again');
+      this.#preparedIn.set(model, attempts.add(part.attempt));
     }
     for (const [{ keys }, commits] of resolved) {
       this.#sim.count(commits ? 'part committed' : 'part aborted');

@@ -5,11 +5,11 @@ const views = testsOf('wiring/txn-views.integration');
 
 const partial = testsOf('wiring/partial-views.integration');
 const turns = testsOf('wiring/transact-turns.integration');
-const queues = testsOf('core/views/rival-queues');
+const queues = testsOf('core/views/contention-queues');
 
 const PARTIAL = 'core/views/partial-views';
-const QUEUES = 'core/views/rival-queues';
-const TURNS = 'core/views/turns';
+const QUEUES = 'core/views/contention-queues';
+const ADMISSION = 'core/views/admission-control';
 const VIEWS = 'core/views/txn-views';
 const BASELINES = 'core/views/baselines';
 const DETECTOR = 'core/views/change-detector';
@@ -97,90 +97,84 @@ const PARTIAL_VIEW_MUTANTS: readonly DirectedMutant[] = [
   ),
 ];
 
-const RIVAL_QUEUE_MUTANTS: readonly DirectedMutant[] = [
+const CONTENTION_QUEUE_MUTANTS: readonly DirectedMutant[] = [
   directed(
     'first-runs-queue',
     turns('a client without conflicts'),
     'A client that has had no conflict waits in a queue.',
-    patch(TURNS, ' && contended !== undefined', ''),
+    patch(ADMISSION, 'run !== 1 || contended !== undefined', 'true'),
   ),
   directed(
     'first-runs-wait-for-slow-turns',
     queues('a first run waits only'),
     'A first run waits for slow turns.',
-    patch(QUEUES, 'run === 1 && queue.durationMs > QUICK_TURN_MS', 'false'),
+    patch(QUEUES, 'run === 1 && queue.durationMs > QUICK_RUN_MS', 'false'),
   ),
   directed(
     'rerun-queued-by-its-first-read',
     turns('whatever they read first'),
     'A rerun joins the queue of its first read.',
-    patch(TURNS, 'run > 1 ?', 'false ?'),
+    patch(ADMISSION, 'if (run > 1) keys', 'if (false) keys'),
   ),
   directed(
     'losses-narrow-the-window',
     queues('only if a rival has committed'),
     'A loss to a plain write narrows the window.',
-    patch(QUEUES, 'queue.committedMs < openedMs', 'false'),
+    patch(QUEUES, 'queue.committedMs < beganMs', 'false'),
   ),
   directed(
     'turns-without-commits',
     queues('once no rival commits'),
     'A queue holds callers back although its turns yield no commit.',
-    patch(QUEUES, 'nowMs - committedMs >= IDLE_MS', 'false'),
+    patch(QUEUES, 'nowMs - committedMs < IDLE_MS', 'true'),
   ),
   directed(
     'slow-turns-add-up',
     queues('do not add up'),
     'A caller waits for all slow rivals before it.',
-    patch(QUEUES, ' || queue.durationMs >= SLOW_TURN_MS', ''),
+    patch(QUEUES, ' || queue.durationMs >= SLOW_RUN_MS', ''),
   ),
   directed(
     'bystanders-wait',
-    queues('a queue with bystanders'),
+    queues('a queue with unrelated transactions'),
     "An older client's transaction waits for slow rivals of others.",
-    patch(QUEUES, 'nowMs - bystanderMs < IDLE_MS', 'false'),
+    patch(QUEUES, 'nowMs - queue.unrelatedMs < IDLE_MS', 'false'),
   ),
   directed(
     'no-seniority',
     queues('has lost a turn'),
     'A transaction that has lost its turn goes to the end of the queue.',
-    patch(QUEUES, 'if (run > 2) queue.seniors.add(waiter);', ''),
+    patch(QUEUES, 'if (run > 2) queue.priorityWaiters.add(waiter);', ''),
   ),
   directed(
     'no-giving-way',
     turns('does not starve its rivals'),
-    'A commit without a slot overtakes the turn of a rival on another member.',
-    patch(VIEWS, 'if (!turn.givesWay) return undefined;', 'return undefined;'),
+    'A commit without a permit overtakes an admitted run.',
+    patch(ADMISSION, 'keys.length === 0 || (', 'true || ('),
   ),
   directed(
-    'opener-unaware-of-commits',
-    turns('take turns at the'),
-    "The opener does not learn of a first run's commit on another member.",
-    patch(VIEWS, 'contended !== undefined &&', 'false &&'),
+    'queue-per-opener',
+    turns('wherever their own keys are'),
+    'Each member that opens views has its own queue for a key.',
+    patch(ADMISSION, 'if (!allowsLeaderQueues()) return opener;', 'return opener;'),
+  ),
+  directed(
+    'queues-not-announced',
+    turns('wherever their own keys are'),
+    'A member does not learn that a key of another leader is contended.',
+    patch(ADMISSION, 'this.#announcements.receive(queues)', 'undefined'),
   ),
   directed(
     'ranges-have-no-name',
     turns('take turns at the'),
     'A commit in a range counts for its queue only if it has joined that.',
-    patch(TURNS, 'names.push(hashOf(start))', '{}'),
-  ),
-  directed(
-    'any-slot-overtakes',
-    turns('keep their own queues'),
-    'A commit with the slot of one key overtakes the turn at another.',
-    patch(VIEWS, 'turn.permit > 0 && names.includes(turn.queue)', 'turn.permit > 0'),
-  ),
-  directed(
-    'seldom-written-key-preferred',
-    turns('keep their own queues'),
-    'A rerun joins the queue of a first key that its rival has not written.',
-    patch(TURNS, 'queues.isBusier(named, busy)', 'false'),
+    patch(ADMISSION, 'keys.concat(writtenRangesOf(txn))', 'keys'),
   ),
 ];
 
 export const TXN_VIEW_MUTANTS: readonly DirectedMutant[] = [
   ...PARTIAL_VIEW_MUTANTS,
-  ...RIVAL_QUEUE_MUTANTS,
+  ...CONTENTION_QUEUE_MUTANTS,
   directed(
     'no-read-check',
     views('no mixed state'),

@@ -327,6 +327,19 @@ const SCHEDULES: Readonly<Record<string, (stage: Stage, keys: readonly string[])
       ),
       stage.after(stage.rng.int(20), () => stage.put(a).then(() => Promise.all([stage.get(c), stage.snapshot()]))),
     ]),
+  'callbacks that begin on different leaders update one key': (stage, [a, b, c]) =>
+    Promise.all(
+      [a, b, c, a, b, c, b, c].map((first, at) =>
+        stage.after(at < 6 ? 0 : DELAY_MS, () =>
+          stage.transact(async ({ reader, write }) => {
+            await reader.get(first);
+            await reader.get(a);
+            await stage.sim.pause(20);
+            write(stage.value(a));
+          }),
+        ),
+      ),
+    ),
   // These come last, because they move leaders.
   'views are opened on a leader that has not heard of its successor': async (stage, [a]) => {
     const node = stage.leaderOf(a);

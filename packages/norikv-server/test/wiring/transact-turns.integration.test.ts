@@ -1,5 +1,7 @@
 // Whom contended callback transactions delay (docs/rules.md, 21), on a real node in virtual time.
-import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest';
+import { ClusterDirectory } from '../../src/core/cluster/cluster-directory.js';
+import { LEADER_QUEUES_REVISION } from '../../src/domain/cluster/node-descriptor.js';
 import { utf8 } from '../core/fixture.js';
 import { TransactCluster } from './transact-cluster.js';
 
@@ -127,7 +129,10 @@ describe('rivals that first read a key of another leader', () => {
     ];
   });
   afterAll(() => nodes.close());
-  afterEach(() => nodes.clock.advanceAsync(2_100));
+  afterEach(async () => {
+    vi.restoreAllMocks();
+    await nodes.clock.advanceAsync(3_100);
+  });
 
   /** The first caller is a little faster. Without turns, it would win for as long as it runs. */
   const compete = (callers, key, pauseMs, read = (tx) => tx.get(key)) => {
@@ -157,5 +162,74 @@ describe('rivals that first read a key of another leader', () => {
     const [slow, quick] = await nodes.settle(all);
     expect(slow.tookMs.at(-1)).toBeLessThan(3_000);
     expect(quick.tookMs.at(-1)).toBeLessThan(1_500);
+  });
+
+  /** Each caller reads its own key, which that node leads, and updates `order`. The second is a little faster. */
+  const update = async (leaders: string[], work, forMs = 1_500) => {
+    const own = leaders.map((id, caller) => nodes.keyOn(id, (i) => `user:${caller}:${i}`));
+    const clients = leaders.map(() => nodes.client());
+    const runs: number[] = [];
+    const call = (caller) => {
+      const at = runs.push(0) - 1;
+      return clients[caller](async (tx) => {
+        runs[at]++;
+        await work(tx, own[caller]);
+        await nodes.sleep(caller === 1 ? 45 : 60);
+        tx.put(order, '');
+      });
+    };
+    const { tookMs, failures } = await nodes.settle(nodes.repeat(leaders.length, forMs, call));
+    expect(failures).toEqual([]);
+    return { mean: runs.reduce((sum, each) => sum + each) / runs.length, most: Math.max(...runs), tookMs };
+  };
+  const SPREAD = ['n1', 'n3', 'n2', 'n1', 'n2', 'n3'];
+  const getBoth = (tx, own) => tx.get(own).then(() => tx.get(order));
+  const queueCalls = () =>
+    Object.values(nodes.nodes).flatMap(({ parts }) =>
+      ['enter', 'giveWay', 'finish', 'announce'].map((name) => vi.spyOn(parts.txnViews.calls, name).mock.calls),
+    );
+
+  test.each([
+    ['read their key first', getBoth],
+    ['read both keys at once, and write both', (tx, own) => tx.getMany([own, order]).then(() => tx.put(own, ''))],
+  ])('need as few runs wherever their own keys are, if they %s', async (_, work) => {
+    const together = await update(new Array(6).fill('n2'), work);
+    await nodes.clock.advanceAsync(3_100);
+    const spread = await update(SPREAD, work);
+    expect(spread.mean / together.mean).toBeLessThan(1.2);
+    expect(spread.most).toBeLessThan(10);
+  });
+
+  test('cause no call of admission control without a conflict', async () => {
+    const calls = queueCalls();
+    for (const id of ['n1', 'n2', 'n3']) expect((await update([id], getBoth, 100)).most).toBe(1);
+    expect(calls.flat()).toEqual([]);
+  });
+
+  test('queue on their opener beside a release that has no queues for its peers', async () => {
+    vi.spyOn(ClusterDirectory.prototype, 'allHaveRevision').mockImplementation((it) => it < LEADER_QUEUES_REVISION);
+    const enters = Object.values(nodes.nodes).map(({ parts }) => vi.spyOn(parts.txnViews.calls, 'enter'));
+    const announcements = Object.values(nodes.nodes).map(({ parts }) => vi.spyOn(parts.txnViews.calls, 'announce'));
+    for (const announce of announcements) announce.mockResolvedValue(undefined);
+    expect((await update(new Array(6).fill('n1'), getBoth)).most).toBeLessThan(10);
+    expect(enters.flatMap(({ mock }) => mock.calls)).toEqual([]);
+  });
+
+  test('commit without permits if the calls to their queue fail', async () => {
+    const { calls } = nodes.nodes.n2.parts.txnViews;
+    for (const name of ['enter', 'giveWay']) vi.spyOn(calls, name).mockRejectedValue(new Error('Refused.'));
+    await update(SPREAD, getBoth, 300);
+    expect(calls.enter).toHaveBeenCalled();
+  });
+
+  // This comes last, because it moves a leader.
+  test('stop waiting for a silent member when their key has a new leader', async () => {
+    const enter = vi.spyOn(nodes.nodes.n2.parts.txnViews.calls, 'enter').mockReturnValue(new Promise(() => {}));
+    const transact = nodes.client();
+    const updating = nodes.repeat(2, 1, () => transact((tx) => getBoth(tx, settings).then(() => tx.put(order, ''))));
+    await nodes.until(() => enter.mock.calls.length > 0);
+    await nodes.moveLeader(nodes.groupOf(utf8(order)), 'n3');
+    const { tookMs, failures } = await nodes.settle(updating);
+    expect([failures, tookMs.at(-1) < 1_000]).toEqual([[], true]);
   });
 });

@@ -3,6 +3,7 @@ import { create, fromBinary, toBinary } from '@bufbuild/protobuf';
 import { TransactionViewSchema } from 'norikv-protocol';
 import { asGroupId } from '../../domain/cluster/groups.js';
 import { malformedView } from '../../domain/kv/view.js';
+import { NotYetAdmitted } from '../../domain/node-error.js';
 import { PEER_CALLS } from '../../domain/peer-calls/call-table.js';
 import type { CallHandler, PeerCalls } from '../../ports/peer-calls.js';
 import { CONFLICT_CAUSES, type TxnViewCodec, type ViewCalls } from '../../ports/view-calls.js';
@@ -10,24 +11,29 @@ import { protobufCaller, protobufHandler } from './protobuf-call.js';
 import { attemptOf, messageOf, RESPONSE_SLACK_MS } from './txn-calls.js';
 
 const TIMEOUT_MS = 2_000;
+/** By their numbers in the protocol. */
+const POOLS = [undefined, 'plain', 'retrying'] as const;
 
 export const txnViewCodec: TxnViewCodec = {
-  encode({ baselines, id, turn: { queue, prefixBytes, permit, openedMs, givesWay } }) {
-    const turn = { queue, prefixBytes, ticket: permit, openedMs, givesWay };
+  encode({ baselines, id, admission }) {
+    const { queue, prefixBytes, owner, permit, openedMs, namesConflicts, givesWay } = admission;
+    const queueOwner = owner === baselines[0]!.member ? '' : owner;
+    const admitted = { queue, prefixBytes, queueOwner, ticket: permit, openedMs, namesConflicts, givesWay };
     const fields =
       id === undefined
-        ? { baselines: [...baselines], ...turn }
-        : { baselines: [{ member: baselines[0]!.member }], id, firstBaselines: [...baselines], ...turn };
+        ? { baselines: [...baselines], ...admitted }
+        : { baselines: [{ member: baselines[0]!.member }], id, firstBaselines: [...baselines], ...admitted };
     return toBinary(TransactionViewSchema, create(TransactionViewSchema, fields));
   },
   decode(state) {
     try {
       const view = fromBinary(TransactionViewSchema, state);
-      const { id, queue, prefixBytes, ticket: permit, openedMs, givesWay } = view;
+      const { id, queue, prefixBytes, ticket: permit, openedMs, namesConflicts, givesWay } = view;
       const baselines = id.length > 0 ? view.firstBaselines : view.baselines;
       if (baselines.length === 0) throw new RangeError('the view has no baseline');
-      const turn = { queue, prefixBytes, permit, openedMs, givesWay };
-      return id.length > 0 ? { baselines, id, turn } : { baselines, turn };
+      const owner = view.queueOwner || baselines[0]!.member;
+      const admission = { queue, prefixBytes, owner, permit, openedMs, namesConflicts, givesWay };
+      return id.length > 0 ? { baselines, id, admission } : { baselines, admission };
     } catch (cause) {
       throw malformedView(cause);
     }
@@ -54,7 +60,12 @@ export const viewCaller = (peers: PeerCalls): ((member: string) => ViewCalls) =>
       return { conflict: isUnchanged ? undefined : { index, cause: CONFLICT_CAUSES[cause] ?? 'unknown' }, keyCount };
     },
     async finish({ queue, permit, openedMs }, end) {
-      const ends = { hasConflict: end === 'conflict', hasWritten: end === 'write', isBystander: end === 'bystander' };
+      const ends = {
+        hasConflict: end === 'conflict' || end === 'overtaken',
+        isOvertaken: end === 'overtaken',
+        hasWritten: end === 'write',
+        isBystander: end === 'unrelated',
+      };
       await call(member, 'finish', { queue, ticket: permit, openedMs, ...ends }, TIMEOUT_MS);
     },
     async extend({ view, members, reader, timeoutMs }) {
@@ -64,6 +75,15 @@ export const viewCaller = (peers: PeerCalls): ((member: string) => ViewCalls) =>
     },
     recheck: async (request) =>
       (await call(member, 'recheck', request, request.timeoutMs + RESPONSE_SLACK_MS)).isUnchanged,
+    async enter({ queue, run = 0, pool, timeoutMs }) {
+      const request = { queue, run, pool: POOLS.indexOf(pool), timeoutMs };
+      const { ticket, retryAfterMs } = await call(member, 'enter', request, timeoutMs + RESPONSE_SLACK_MS);
+      if (retryAfterMs > 0) throw new NotYetAdmitted(retryAfterMs);
+      return ticket;
+    },
+    async announce(queues) {
+      await call(member, 'announceQueues', { queues: [...queues] }, TIMEOUT_MS);
+    },
     async giveWay(queues, openedMs) {
       await call(member, 'giveWay', { queues: [...queues], openedMs }, TIMEOUT_MS);
     },
@@ -88,9 +108,10 @@ export const viewHandler = (calls: ViewCalls): CallHandler =>
         if (conflict === undefined) return { isUnchanged: true, keyCount };
         return { index: conflict.index, cause: CONFLICT_CAUSES.indexOf(conflict.cause), keyCount };
       },
-      async finish({ queue, ticket: permit, openedMs, hasConflict, hasWritten, isBystander }) {
-        const commit = hasWritten ? 'write' : isBystander ? 'bystander' : 'commit';
-        await calls.finish({ queue, permit, openedMs }, hasConflict ? 'conflict' : commit);
+      async finish({ queue, ticket: permit, openedMs, hasConflict, isOvertaken, hasWritten, isBystander }) {
+        const conflict = isOvertaken ? 'overtaken' : 'conflict';
+        const commit = hasWritten ? 'write' : isBystander ? 'unrelated' : 'commit';
+        await calls.finish({ queue, permit, openedMs }, hasConflict ? conflict : commit);
         return {};
       },
       async extend({ view, members, reader, timeoutMs }) {
@@ -98,6 +119,15 @@ export const viewHandler = (calls: ViewCalls): CallHandler =>
         return { isExtended: baselines !== undefined, baselines: [...(baselines ?? [])] };
       },
       recheck: async (request) => ({ isUnchanged: await calls.recheck(request) }),
+      async enter({ queue, run, pool, timeoutMs }) {
+        try {
+          return { ticket: await calls.enter({ queue, run, pool: POOLS[pool], timeoutMs }) };
+        } catch (error) {
+          if (!(error instanceof NotYetAdmitted)) throw error;
+          return { retryAfterMs: error.retryAfterMs! };
+        }
+      },
+      announceQueues: ({ queues }) => calls.announce(queues).then(() => ({})),
       giveWay: ({ queues, openedMs }) => calls.giveWay(queues, openedMs).then(() => ({})),
     },
     'This node does not know that call of a transaction view.',

@@ -8,7 +8,7 @@ import type { Txn, TxnResult, TxnSuccess, TxnVerdict } from '../../domain/kv/txn
 import type { View } from '../../domain/kv/view.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import { mergeResults, type SplitTxn, splitTxn, type TxnPart } from '../../domain/txn/parts.js';
-import type { Baseline, TurnEnd, TxnView } from '../../domain/txn/view.js';
+import type { Baseline, TxnView } from '../../domain/txn/view.js';
 import type { KvOperations, ScanPage, ScanQuery, TxnRequest } from '../../ports/kv.js';
 import type { ConflictCause, TxnViewCodec, ViewCalls } from '../../ports/view-calls.js';
 import type { TransactionViews } from '../../ports/views.js';
@@ -17,19 +17,18 @@ import { resultOfVerdict } from '../proposals/txn-result.js';
 import { PlainTxn } from '../requests/plain-txn.js';
 import { coveredRange, successor } from '../scan/covered-range.js';
 import type { CrossGroupTxns } from '../txn/cross-group-txns.js';
+import { AdmissionControl } from './admission-control.js';
 import { Baselines } from './baselines.js';
 import { ChangeDetector } from './change-detector.js';
 import { CommitsInFlight } from './commits-in-flight.js';
 import { CurrentValues } from './current-values.js';
 import { type AdmittedRead, PartialViews } from './partial-views.js';
-import { hashOf, isOneKey, taggedPrefixOf } from './ranges.js';
-import { RivalQueues } from './rival-queues.js';
-import { endOfCommit, namesOf, placeOf } from './turns.js';
+import { isOneKey, taggedPrefixOf } from './ranges.js';
 import { ViewLeaders, type ViewLeadersDependencies } from './view-leaders.js';
 
 /** How often the first read gets a new view before its caller learns of a conflict. */
 const REOPENS_MAX = 4;
-/** How long a request waits for the commits of its rivals. */
+/** How long a request waits for the commits in flight that write its keys. */
 const IN_FLIGHT_WAIT_MS = 250;
 
 const CAUSES: Readonly<Record<ConflictCause | 'outdated', string>> = {
@@ -52,6 +51,8 @@ export interface TxnViewsDependencies extends Omit<ViewLeadersDependencies, 'gro
   readonly codec: TxnViewCodec;
   /** False while a member may be too old for them. Only progress depends on it. */
   readonly allowsPartialViews: () => boolean;
+  /** False while a member may be too old for contention queues on the keys' leaders. */
+  readonly allowsLeaderQueues: () => boolean;
   /** Executes requests on this member. */
   readonly node: KvOperations;
   /** Takes requests to their leaders. */
@@ -64,7 +65,7 @@ export interface TxnViewsDependencies extends Omit<ViewLeadersDependencies, 'gro
 /**
  * The server's side of callback transactions (docs/rules.md, 21). They are optimistic, so a client holds no lock.
  *
- *  1. Open: wait for the rivals, if there are any ({@link RivalQueues}). Then take a baseline of each leader of
+ *  1. Open: under contention, wait for a permit ({@link AdmissionControl}). Then take a baseline of each leader of
  *     the first read ({@link ViewLeaders}, {@link Baselines}). These are the view, which the client stores.
  *  2. Read: add the baselines of further leaders ({@link PartialViews}), and do an ordinary get or scan. *Then* let the
  *     leaders confirm that what it covered has not changed since their baselines ({@link ChangeDetector}). All results
@@ -82,11 +83,10 @@ export class TxnViews implements TransactionViews {
   readonly #detector: ChangeDetector;
   readonly #leaders: ViewLeaders;
   readonly #partial: PartialViews;
-  readonly #queues: RivalQueues;
+  readonly #admission: AdmissionControl;
   readonly #inFlight: CommitsInFlight;
   readonly #current: CurrentValues;
   readonly #opened: Counter;
-  readonly #queued: Counter;
   readonly #conflicts: Readonly<Record<'read' | 'check' | 'range', Counter>>;
 
   constructor(deps: TxnViewsDependencies) {
@@ -99,23 +99,19 @@ export class TxnViews implements TransactionViews {
     const callsOf = (member: MemberId): ViewCalls => this.#callsOf(member);
     this.#leaders = new ViewLeaders({ ...deps, groups, callsOf });
     this.#partial = new PartialViews({ ...deps, member: peers.nodeId, baselines, leaders: this.#leaders, callsOf });
-    this.#queues = new RivalQueues(clock);
+    this.#admission = new AdmissionControl(deps);
     this.#inFlight = new CommitsInFlight(clock);
     this.#current = new CurrentValues(store, router, baselines);
     this.calls = {
       baseline: async () => ({ baseline: baselines.issue(), led: groups.filter((group) => store.log.mayLead(group)) }),
       validate: (request) => this.#detector.validate(request),
-      finish: async (turn, end) => this.#queues.finish(turn, end),
       extend: (request) => this.#partial.extend(request),
       recheck: (request) => this.#partial.recheck(request),
-      giveWay: async (queues, openedMs) => this.#queues.giveWay(queues, openedMs),
+      ...this.#admission.calls,
     };
     txns.onCommitted((group, part) => baselines.onCommitted(group, part));
     this.#opened = meter.counter('norikv_txn_views_total', undefined, {
       help: 'Runs of callback transactions that began on this node, including reruns.',
-    });
-    this.#queued = meter.counter('norikv_txn_views_queued_total', undefined, {
-      help: 'Runs of callback transactions that first waited for conflicting ones.',
     });
     const help = 'Conflicts of callback transactions: in a read, or in a check or range of the commit.';
     const conflicts = (at: string): Counter => meter.counter('norikv_txn_conflicts_total', { at }, { help });
@@ -124,32 +120,28 @@ export class TxnViews implements TransactionViews {
 
   async openAndRead(request: TxnRequest): Promise<TxnSuccess & { readonly view: Uint8Array }> {
     const { txn, deadlineMs } = request;
-    const { queue, prefixBytes, joins, mayHaveRivals } = placeOf(txn, this.#queues);
-    let permit = joins ? this.#queues.enter(queue, { deadlineMs, pool: txn.pool, run: txn.run }) : 0;
+    const admitting = this.#admission.admit(txn, deadlineMs);
     this.#opened.inc();
-    if (typeof permit !== 'number') {
-      this.#queued.inc();
-      permit = await permit;
-    }
+    const admission = admitting instanceof Promise ? await admitting : admitting;
     const groups = this.#firstGroupsOf(txn);
     for (let reopens = 0; ; reopens++) {
-      if (permit > 0) await this.#inFlight.after(txn.reads, IN_FLIGHT_WAIT_MS, async () => {});
+      if (admission.permit > 0) await this.#inFlight.after(txn.reads, IN_FLIGHT_WAIT_MS, async () => {});
       const round = this.#leaders.baselinesFor(groups);
       const remote = round === undefined ? [] : await round;
       const { spares } = this.#partial;
       // The local baseline is taken last, so that no write falls between it and a local read.
       const baselines = [this.#baselines.issue(), ...remote];
-      const givesWay = permit === 0 ? mayHaveRivals : this.#queues.hasStarving;
-      const turn = { queue, prefixBytes, permit, givesWay, openedMs: this.#deps.clock.monotonic() };
       const result = await this.#get(baselines, request);
       if (typeof result !== 'string') {
         const view: TxnView =
           groups === undefined || this.#leaders.areComplete(baselines)
-            ? { baselines, turn }
-            : { baselines, id: this.#partial.open(baselines, txn.reads.map(rangeOfKey), spares), turn };
+            ? { baselines, admission }
+            : { baselines, id: this.#partial.open(baselines, txn.reads.map(rangeOfKey), spares), admission };
         return { ...result, view: this.#deps.codec.encode(view) };
       }
-      if (reopens === REOPENS_MAX || request.cancelled) throw this.#readConflict({ baselines, turn }, result);
+      if (reopens === REOPENS_MAX || request.cancelled) {
+        throw this.#readConflict({ baselines, admission }, result, txn.reads[0]);
+      }
     }
   }
 
@@ -158,8 +150,8 @@ export class TxnViews implements TransactionViews {
     const { reads } = request.txn;
     const get = async (): Promise<TxnSuccess | ConflictCause> =>
       this.#get((isPartial(view) ? await this.#admit(view, reads.map(rangeOfKey), request) : view).baselines, request);
-    const result = await (view.turn.permit > 0 ? this.#inFlight.after(reads, IN_FLIGHT_WAIT_MS, get) : get());
-    if (typeof result === 'string') throw this.#readConflict(view, result, reads);
+    const result = await (view.admission.permit > 0 ? this.#inFlight.after(reads, IN_FLIGHT_WAIT_MS, get) : get());
+    if (typeof result === 'string') throw this.#readConflict(view, result, reads[0]);
     return result;
   }
 
@@ -177,24 +169,27 @@ export class TxnViews implements TransactionViews {
     const covered = coveredRange(query, page.nextToken);
     narrow?.(covered);
     const conflict = await this.#leaders.validate(baselines, [covered], undefined, query.deadlineMs);
-    if (conflict !== undefined) throw this.#readConflict(view, conflict.cause);
+    if (conflict !== undefined) {
+      throw this.#readConflict(view, conflict.cause, given.prefix.length > 0 ? given.prefix : given.start);
+    }
     return page;
   }
 
   async commit({ state }: View, request: TxnRequest): Promise<TxnResult> {
     const view = this.#deps.codec.decode(state);
     const { txn } = request;
-    const { permit } = view.turn;
-    const waiting = txn.writes.length > 0 ? this.#giveWay(view, txn) : undefined;
+    const { permit } = view.admission;
+    const waiting = txn.writes.length > 0 ? this.#admission.giveWay(view, txn) : undefined;
     if (waiting !== undefined) await waiting;
     const isContended = (permit > 0 && txn.writes.length > 0) || waiting !== undefined;
-    const result = await (isContended ? this.#commitInTurn(view, request) : this.#commit(view, request));
+    const result = await (isContended ? this.#commitContended(view, request) : this.#commit(view, request));
     if (!result.ok && (result.reason === 'check' || result.reason === 'changed')) {
       this.#conflicts[result.reason === 'check' ? 'check' : 'range'].inc();
       const { index } = result;
-      this.#onConflict(view, result.reason === 'check' ? txn.checks[index]?.key : txn.unchanged?.[index]?.start);
-    } else if (result.ok) this.#onCommit(view, txn);
-    else if (permit > 0) this.#finish(view, 'commit');
+      const key = result.reason === 'check' ? txn.checks[index]?.key : txn.unchanged?.[index]?.start;
+      this.#admission.onConflict(view, key);
+    } else if (result.ok) this.#admission.onCommit(view, txn);
+    else this.#admission.onRejected(view);
     if (isPartial(view)) this.#partial.forget(view.id);
     return result;
   }
@@ -202,6 +197,7 @@ export class TxnViews implements TransactionViews {
   close(): void {
     this.#baselines.close();
     this.#partial.close();
+    this.#admission.close();
   }
 
   /** The groups of a view's first read. Undefined: it may need any, so the view gets the baselines of all leaders. */
@@ -227,24 +223,13 @@ export class TxnViews implements TransactionViews {
   async #getAsPage(view: TxnView, key: Uint8Array, { deadlineMs }: ScanQuery): Promise<ScanPage> {
     const part = { group: this.#deps.router.groupOf(key), txn: { checks: [], reads: [key], writes: [] } };
     const verdict = await this.#getPart(view.baselines, part, { deadlineMs, trace: undefined });
-    if (typeof verdict === 'string') throw this.#readConflict(view, verdict);
+    if (typeof verdict === 'string') throw this.#readConflict(view, verdict, key);
     const [read] = this.#resultOf(part.txn, verdict).reads;
     return { entries: read ? [{ key, ...read }] : [], nextToken: NO_VALUE };
   }
 
-  /** Undefined: there is no turn to wait for. */
-  #giveWay({ baselines, turn }: TxnView, txn: Txn): Promise<void> | undefined {
-    const { member } = baselines[0]!;
-    const names = namesOf(txn, turn);
-    if (turn.permit > 0 && names.includes(turn.queue)) return undefined;
-    if (member === this.#deps.peers.nodeId) return this.#queues.giveWay(names, turn.openedMs);
-    if (!turn.givesWay) return undefined;
-    const call = this.#callsOf(member).giveWay(names, turn.openedMs);
-    return this.#leaders.unlessDeposed(member, call).catch(() => {});
-  }
-
   /** Rejects a commit that has already lost without preparing it, because its locks would hold up the next winner. */
-  #commitInTurn(view: TxnView, request: TxnRequest): Promise<TxnResult> {
+  #commitContended(view: TxnView, request: TxnRequest): Promise<TxnResult> {
     const { checks, writes, unchanged } = request.txn;
     const keys = checks.map(({ key }) => key);
     return this.#inFlight.after(keys, IN_FLIGHT_WAIT_MS, () => {
@@ -319,42 +304,12 @@ export class TxnViews implements TransactionViews {
     return (await this.#leaders.validate(baselines, ranges, undefined, deadlineMs))?.cause ?? verdict;
   }
 
-  #readConflict(view: TxnView, cause: keyof typeof CAUSES, keys: readonly Uint8Array[] = []): NodeError {
+  /** @param key the first key or the prefix of the read, which the client's rerun will name */
+  #readConflict(view: TxnView, cause: keyof typeof CAUSES, key?: Uint8Array): NodeError {
     this.#conflicts.read.inc();
-    // Only a write can come from a rival.
-    if (cause === 'written' || cause === 'outdated') this.#onConflict(view, keys.length === 1 ? keys[0] : undefined);
+    // No order of transactions prevents an expiry or a change of leader.
+    if (cause === 'written' || cause === 'outdated') this.#admission.onConflict(view, key);
     return new NodeError('CONFLICT', `${CAUSES[cause]} Nothing was written. Run it again.`);
-  }
-
-  #onCommit({ baselines, turn }: TxnView, txn: Txn): void {
-    const { end, contended } = endOfCommit(txn, turn, this.#queues);
-    if (turn.permit > 0 || (turn.givesWay && end === 'write')) this.#finish({ baselines, turn }, end);
-    // Its rivals wait on the opener, which would otherwise take their conflicts for losses to plain writes.
-    if (contended !== undefined && baselines[0]!.member !== this.#deps.peers.nodeId)
-      this.#finish({ baselines, turn: { ...turn, queue: contended, permit: 0 } }, 'write');
-  }
-
-  /** The key or range gets a queue of its own, for the rerun and for its rivals. */
-  #onConflict(view: TxnView, key: Uint8Array | undefined): void {
-    this.#finish(view, 'conflict');
-    const queue = key && hashOf(key);
-    if (queue === undefined || queue === view.turn.queue) return;
-    const isOwn = view.baselines[0]!.member === this.#deps.peers.nodeId;
-    // Another member's clock cannot tell whether a rival has committed since.
-    this.#queues.finish(
-      { queue, permit: 0, openedMs: isOwn ? view.turn.openedMs : Number.POSITIVE_INFINITY },
-      'conflict',
-    );
-  }
-
-  /** If the report is lost, the transaction's slot expires. */
-  #finish({ baselines, turn }: TxnView, end: TurnEnd): void {
-    const { peers } = this.#deps;
-    const { member } = baselines[0]!;
-    if (member !== peers.nodeId && !peers.reachable().includes(member)) return;
-    this.#callsOf(member)
-      .finish(turn, end)
-      .catch(() => {});
   }
 
   #callsOf(member: MemberId): ViewCalls {

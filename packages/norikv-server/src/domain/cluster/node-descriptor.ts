@@ -12,8 +12,9 @@ import { readStores, type StoreAddresses, writeStores } from './meta-command.js'
 export const PROTOCOL_VERSION = 1;
 
 /** Counts the changes that a node may use only while its peers have them, and that store nothing. */
-export const PEER_REVISION = 1;
+export const PEER_REVISION = 2;
 export const PARTIAL_VIEWS_REVISION = 1;
+export const LEADER_QUEUES_REVISION = 2;
 
 /** The positions are sent on the wire, so only append. */
 const PHASES = ['blank', 'accepted', 'formed', 'joining', 'applying'] as const;

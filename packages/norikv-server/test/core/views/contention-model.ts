@@ -1,6 +1,6 @@
 // Concurrent read-modify-write transactions on one key, through a first-come pool of connections, in virtual time.
 import { VirtualClock } from 'nori-testkit';
-import { RivalQueues } from '../../../src/core/views/rival-queues.js';
+import { ContentionQueues } from '../../../src/core/views/contention-queues.js';
 
 const TIMEOUT_MS = 10_000;
 const COMMIT_MS = 3;
@@ -8,7 +8,7 @@ const COMMIT_MS = 3;
 /** Returns how many calls timed out, the runs of all calls, and the longest wait of an unrelated request. */
 export const contend = async ({ calls, connections, roundTripMs, pool, countsRuns = false }) => {
   const clock = new VirtualClock();
-  const queues = new RivalQueues(clock);
+  const queues = new ContentionQueues(clock, () => {});
   const startMs = clock.monotonic();
   const deadlineMs = startMs + TIMEOUT_MS;
   const sleep = (ms) => new Promise((resolve) => clock.setTimer(ms, resolve));
@@ -29,7 +29,7 @@ export const contend = async ({ calls, connections, roundTripMs, pool, countsRun
   const open = async (run) => {
     try {
       const permit = await queues.enter(1, { deadlineMs, pool, run: countsRuns ? run : 0 });
-      return { permit, openedMs: clock.monotonic(), read: totals.committed };
+      return { permit, openedMs: clock.now(), read: totals.committed };
     } catch ({ retryAfterMs }) {
       return { retryAfterMs };
     }
@@ -38,7 +38,7 @@ export const contend = async ({ calls, connections, roundTripMs, pool, countsRun
     await sleep(COMMIT_MS);
     const isApplied = read === totals.committed && clock.monotonic() < deadlineMs;
     if (isApplied) Object.assign(totals, { committed: read + 1, lastCommitMs: clock.monotonic() - startMs });
-    queues.finish({ queue: 1, permit, openedMs }, isApplied ? 'write' : 'conflict');
+    queues.finish({ queue: 1, permit, openedMs }, isApplied ? 'write' : 'overtaken');
     return isApplied;
   };
   const transact = async () => {

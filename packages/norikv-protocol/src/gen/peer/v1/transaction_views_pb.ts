@@ -12,7 +12,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file peer/v1/transaction_views.proto.
  */
 export const file_peer_v1_transaction_views: GenFile = /*@__PURE__*/
-  fileDesc("Ch9wZWVyL3YxL3RyYW5zYWN0aW9uX3ZpZXdzLnByb3RvEgdwZWVyLnYxIsoBCg9UcmFuc2FjdGlvblZpZXcSJAoJYmFzZWxpbmVzGAEgAygLMhEucGVlci52MS5CYXNlbGluZRINCgVxdWV1ZRgCIAEoBxIOCgZ0aWNrZXQYAyABKA0SEQoJb3BlbmVkX21zGAQgASgBEhQKDHByZWZpeF9ieXRlcxgFIAEoDRIKCgJpZBgGIAEoDBIqCg9maXJzdF9iYXNlbGluZXMYByADKAsyES5wZWVyLnYxLkJhc2VsaW5lEhEKCWdpdmVzX3dheRgIIAEoCCJHCghCYXNlbGluZRIOCgZtZW1iZXIYASABKAkSDgoGYW5jaG9yGAIgASgBEgsKA3NlcRgDIAEoARIOCgZzZXJpYWwYBCABKAEiFAoSR2V0QmFzZWxpbmVSZXF1ZXN0IkcKE0dldEJhc2VsaW5lUmVzcG9uc2USIwoIYmFzZWxpbmUYASABKAsyES5wZWVyLnYxLkJhc2VsaW5lEgsKA2xlZBgCIAMoDSLSAQoPVmFsaWRhdGVSZXF1ZXN0EiMKCGJhc2VsaW5lGAEgASgLMhEucGVlci52MS5CYXNlbGluZRIuCgZyYW5nZXMYAiADKAsyHi5wZWVyLnYxLlZhbGlkYXRlUmVxdWVzdC5SYW5nZRIhCgdhdHRlbXB0GAMgASgLMhAucGVlci52MS5BdHRlbXB0EhIKCnRpbWVvdXRfbXMYBCABKA0aMwoFUmFuZ2USDgoGZ3JvdXBzGAEgAygNEg0KBXN0YXJ0GAIgASgMEgsKA2VuZBgDIAEoDCLUAQoQVmFsaWRhdGVSZXNwb25zZRIUCgxpc191bmNoYW5nZWQYASABKAgSDQoFaW5kZXgYAiABKA0SLgoFY2F1c2UYAyABKA4yHy5wZWVyLnYxLlZhbGlkYXRlUmVzcG9uc2UuQ2F1c2USEQoJa2V5X2NvdW50GAQgASgNIlgKBUNhdXNlEhUKEUNBVVNFX1VOU1BFQ0lGSUVEEAASEQoNQ0FVU0VfV1JJVFRFThABEhEKDUNBVVNFX0VYUElSRUQQAhISCg5DQVVTRV9QUkVQQVJFRBADIoIBCg1GaW5pc2hSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgHEg4KBnRpY2tldBgCIAEoDRIUCgxoYXNfY29uZmxpY3QYAyABKAgSEQoJb3BlbmVkX21zGAQgASgBEhMKC2hhc193cml0dGVuGAUgASgIEhQKDGlzX2J5c3RhbmRlchgGIAEoCCIQCg5GaW5pc2hSZXNwb25zZSK/AQoNRXh0ZW5kUmVxdWVzdBIMCgR2aWV3GAEgASgMEg8KB21lbWJlcnMYAiADKAkSLQoGcmVhZGVyGAMgASgLMh0ucGVlci52MS5FeHRlbmRSZXF1ZXN0LlJlYWRlchISCgp0aW1lb3V0X21zGAQgASgNGkwKBlJlYWRlchIOCgZtZW1iZXIYASABKAkSDQoFdHJhaWwYAiABKAwSIwoIYmFzZWxpbmUYAyABKAsyES5wZWVyLnYxLkJhc2VsaW5lIksKDkV4dGVuZFJlc3BvbnNlEhMKC2lzX2V4dGVuZGVkGAEgASgIEiQKCWJhc2VsaW5lcxgCIAMoCzIRLnBlZXIudjEuQmFzZWxpbmUiMwoOR2l2ZVdheVJlcXVlc3QSDgoGcXVldWVzGAEgAygHEhEKCW9wZW5lZF9tcxgCIAEoASIRCg9HaXZlV2F5UmVzcG9uc2UiQQoOUmVjaGVja1JlcXVlc3QSDAoEdmlldxgBIAEoDBINCgV0cmFpbBgCIAEoDBISCgp0aW1lb3V0X21zGAMgASgNIicKD1JlY2hlY2tSZXNwb25zZRIUCgxpc191bmNoYW5nZWQYASABKAgyjwMKEFRyYW5zYWN0aW9uVmlld3MSSAoLR2V0QmFzZWxpbmUSGy5wZWVyLnYxLkdldEJhc2VsaW5lUmVxdWVzdBocLnBlZXIudjEuR2V0QmFzZWxpbmVSZXNwb25zZRI/CghWYWxpZGF0ZRIYLnBlZXIudjEuVmFsaWRhdGVSZXF1ZXN0GhkucGVlci52MS5WYWxpZGF0ZVJlc3BvbnNlEjkKBkZpbmlzaBIWLnBlZXIudjEuRmluaXNoUmVxdWVzdBoXLnBlZXIudjEuRmluaXNoUmVzcG9uc2USOQoGRXh0ZW5kEhYucGVlci52MS5FeHRlbmRSZXF1ZXN0GhcucGVlci52MS5FeHRlbmRSZXNwb25zZRI8CgdSZWNoZWNrEhcucGVlci52MS5SZWNoZWNrUmVxdWVzdBoYLnBlZXIudjEuUmVjaGVja1Jlc3BvbnNlEjwKB0dpdmVXYXkSFy5wZWVyLnYxLkdpdmVXYXlSZXF1ZXN0GhgucGVlci52MS5HaXZlV2F5UmVzcG9uc2ViBnByb3RvMw", [file_peer_v1_transactions]);
+  fileDesc("Ch9wZWVyL3YxL3RyYW5zYWN0aW9uX3ZpZXdzLnByb3RvEgdwZWVyLnYxIvgBCg9UcmFuc2FjdGlvblZpZXcSJAoJYmFzZWxpbmVzGAEgAygLMhEucGVlci52MS5CYXNlbGluZRINCgVxdWV1ZRgCIAEoBxIOCgZ0aWNrZXQYAyABKA0SEQoJb3BlbmVkX21zGAQgASgBEhQKDHByZWZpeF9ieXRlcxgFIAEoDRIKCgJpZBgGIAEoDBIqCg9maXJzdF9iYXNlbGluZXMYByADKAsyES5wZWVyLnYxLkJhc2VsaW5lEhEKCWdpdmVzX3dheRgIIAEoCBITCgtxdWV1ZV9vd25lchgJIAEoCRIXCg9uYW1lc19jb25mbGljdHMYCiABKAgiRwoIQmFzZWxpbmUSDgoGbWVtYmVyGAEgASgJEg4KBmFuY2hvchgCIAEoARILCgNzZXEYAyABKAESDgoGc2VyaWFsGAQgASgBIhQKEkdldEJhc2VsaW5lUmVxdWVzdCJHChNHZXRCYXNlbGluZVJlc3BvbnNlEiMKCGJhc2VsaW5lGAEgASgLMhEucGVlci52MS5CYXNlbGluZRILCgNsZWQYAiADKA0i0gEKD1ZhbGlkYXRlUmVxdWVzdBIjCghiYXNlbGluZRgBIAEoCzIRLnBlZXIudjEuQmFzZWxpbmUSLgoGcmFuZ2VzGAIgAygLMh4ucGVlci52MS5WYWxpZGF0ZVJlcXVlc3QuUmFuZ2USIQoHYXR0ZW1wdBgDIAEoCzIQLnBlZXIudjEuQXR0ZW1wdBISCgp0aW1lb3V0X21zGAQgASgNGjMKBVJhbmdlEg4KBmdyb3VwcxgBIAMoDRINCgVzdGFydBgCIAEoDBILCgNlbmQYAyABKAwi1AEKEFZhbGlkYXRlUmVzcG9uc2USFAoMaXNfdW5jaGFuZ2VkGAEgASgIEg0KBWluZGV4GAIgASgNEi4KBWNhdXNlGAMgASgOMh8ucGVlci52MS5WYWxpZGF0ZVJlc3BvbnNlLkNhdXNlEhEKCWtleV9jb3VudBgEIAEoDSJYCgVDYXVzZRIVChFDQVVTRV9VTlNQRUNJRklFRBAAEhEKDUNBVVNFX1dSSVRURU4QARIRCg1DQVVTRV9FWFBJUkVEEAISEgoOQ0FVU0VfUFJFUEFSRUQQAyKYAQoNRmluaXNoUmVxdWVzdBINCgVxdWV1ZRgBIAEoBxIOCgZ0aWNrZXQYAiABKA0SFAoMaGFzX2NvbmZsaWN0GAMgASgIEhEKCW9wZW5lZF9tcxgEIAEoARITCgtoYXNfd3JpdHRlbhgFIAEoCBIUCgxpc19ieXN0YW5kZXIYBiABKAgSFAoMaXNfb3ZlcnRha2VuGAcgASgIIhAKDkZpbmlzaFJlc3BvbnNlIr8BCg1FeHRlbmRSZXF1ZXN0EgwKBHZpZXcYASABKAwSDwoHbWVtYmVycxgCIAMoCRItCgZyZWFkZXIYAyABKAsyHS5wZWVyLnYxLkV4dGVuZFJlcXVlc3QuUmVhZGVyEhIKCnRpbWVvdXRfbXMYBCABKA0aTAoGUmVhZGVyEg4KBm1lbWJlchgBIAEoCRINCgV0cmFpbBgCIAEoDBIjCghiYXNlbGluZRgDIAEoCzIRLnBlZXIudjEuQmFzZWxpbmUiSwoORXh0ZW5kUmVzcG9uc2USEwoLaXNfZXh0ZW5kZWQYASABKAgSJAoJYmFzZWxpbmVzGAIgAygLMhEucGVlci52MS5CYXNlbGluZSIzCg5HaXZlV2F5UmVxdWVzdBIOCgZxdWV1ZXMYASADKAcSEQoJb3BlbmVkX21zGAIgASgBIhEKD0dpdmVXYXlSZXNwb25zZSKpAQoMRW50ZXJSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgHEgsKA3J1bhgCIAEoDRIoCgRwb29sGAMgASgOMhoucGVlci52MS5FbnRlclJlcXVlc3QuUG9vbBISCgp0aW1lb3V0X21zGAQgASgNIj8KBFBvb2wSFAoQUE9PTF9VTlNQRUNJRklFRBAAEg4KClBPT0xfUExBSU4QARIRCg1QT09MX1JFVFJZSU5HEAIiNwoNRW50ZXJSZXNwb25zZRIOCgZ0aWNrZXQYASABKA0SFgoOcmV0cnlfYWZ0ZXJfbXMYAiABKA0ieQoVQW5ub3VuY2VRdWV1ZXNSZXF1ZXN0EjQKBnF1ZXVlcxgBIAMoCzIkLnBlZXIudjEuQW5ub3VuY2VRdWV1ZXNSZXF1ZXN0LlF1ZXVlGioKBVF1ZXVlEgwKBG5hbWUYASABKAcSEwoLaXNfbGltaXRpbmcYAiABKAgiGAoWQW5ub3VuY2VRdWV1ZXNSZXNwb25zZSJBCg5SZWNoZWNrUmVxdWVzdBIMCgR2aWV3GAEgASgMEg0KBXRyYWlsGAIgASgMEhIKCnRpbWVvdXRfbXMYAyABKA0iJwoPUmVjaGVja1Jlc3BvbnNlEhQKDGlzX3VuY2hhbmdlZBgBIAEoCDKaBAoQVHJhbnNhY3Rpb25WaWV3cxJICgtHZXRCYXNlbGluZRIbLnBlZXIudjEuR2V0QmFzZWxpbmVSZXF1ZXN0GhwucGVlci52MS5HZXRCYXNlbGluZVJlc3BvbnNlEj8KCFZhbGlkYXRlEhgucGVlci52MS5WYWxpZGF0ZVJlcXVlc3QaGS5wZWVyLnYxLlZhbGlkYXRlUmVzcG9uc2USOQoGRmluaXNoEhYucGVlci52MS5GaW5pc2hSZXF1ZXN0GhcucGVlci52MS5GaW5pc2hSZXNwb25zZRI5CgZFeHRlbmQSFi5wZWVyLnYxLkV4dGVuZFJlcXVlc3QaFy5wZWVyLnYxLkV4dGVuZFJlc3BvbnNlEjwKB1JlY2hlY2sSFy5wZWVyLnYxLlJlY2hlY2tSZXF1ZXN0GhgucGVlci52MS5SZWNoZWNrUmVzcG9uc2USPAoHR2l2ZVdheRIXLnBlZXIudjEuR2l2ZVdheVJlcXVlc3QaGC5wZWVyLnYxLkdpdmVXYXlSZXNwb25zZRI2CgVFbnRlchIVLnBlZXIudjEuRW50ZXJSZXF1ZXN0GhYucGVlci52MS5FbnRlclJlc3BvbnNlElEKDkFubm91bmNlUXVldWVzEh4ucGVlci52MS5Bbm5vdW5jZVF1ZXVlc1JlcXVlc3QaHy5wZWVyLnYxLkFubm91bmNlUXVldWVzUmVzcG9uc2ViBnByb3RvMw", [file_peer_v1_transactions]);
 
 /**
  * The content of ViewEnvelope.transaction.
@@ -29,21 +29,21 @@ export type TransactionView = Message<"peer.v1.TransactionView"> & {
   baselines: Baseline[];
 
   /**
-   * A hash of the key or prefix by which the transaction is paced.
+   * The name of the run's contention queue: a hash of a key or prefix.
    *
    * @generated from field: fixed32 queue = 2;
    */
   queue: number;
 
   /**
-   * Its slot in that queue. 0: it has none.
+   * Its permit from that queue. 0: it has none.
    *
    * @generated from field: uint32 ticket = 3;
    */
   ticket: number;
 
   /**
-   * When it was opened, on the opener's monotonic clock.
+   * When it was opened, on the opener's wall clock. Release 0.4.0 uses its monotonic clock.
    *
    * @generated from field: double opened_ms = 4;
    */
@@ -69,11 +69,25 @@ export type TransactionView = Message<"peer.v1.TransactionView"> & {
   firstBaselines: Baseline[];
 
   /**
-   * It has no slot, but may have rivals that do. Its commit first calls GiveWay on the opener.
+   * Only beside release 0.4.0, which announces no queues: the commit first calls GiveWay on the opener.
    *
    * @generated from field: bool gives_way = 8;
    */
   givesWay: boolean;
+
+  /**
+   * The member that has the queue. Empty: the opener.
+   *
+   * @generated from field: string queue_owner = 9;
+   */
+  queueOwner: string;
+
+  /**
+   * The client names the key of a conflict in its rerun.
+   *
+   * @generated from field: bool names_conflicts = 10;
+   */
+  namesConflicts: boolean;
 };
 
 /**
@@ -328,6 +342,13 @@ export type FinishRequest = Message<"peer.v1.FinishRequest"> & {
    * @generated from field: bool is_bystander = 6;
    */
   isBystander: boolean;
+
+  /**
+   * With `has_conflict`: the caller has seen another transaction write the key of `queue` during the run.
+   *
+   * @generated from field: bool is_overtaken = 7;
+   */
+  isOvertaken: boolean;
 };
 
 /**
@@ -485,6 +506,152 @@ export const GiveWayResponseSchema: GenMessage<GiveWayResponse> = /*@__PURE__*/
   messageDesc(file_peer_v1_transaction_views, 11);
 
 /**
+ * @generated from message peer.v1.EnterRequest
+ */
+export type EnterRequest = Message<"peer.v1.EnterRequest"> & {
+  /**
+   * @generated from field: fixed32 queue = 1;
+   */
+  queue: number;
+
+  /**
+   * As in norikv.v1.TxnRequest.
+   *
+   * @generated from field: uint32 run = 2;
+   */
+  run: number;
+
+  /**
+   * @generated from field: peer.v1.EnterRequest.Pool pool = 3;
+   */
+  pool: EnterRequest_Pool;
+
+  /**
+   * The time that the transaction has left.
+   *
+   * @generated from field: uint32 timeout_ms = 4;
+   */
+  timeoutMs: number;
+};
+
+/**
+ * Describes the message peer.v1.EnterRequest.
+ * Use `create(EnterRequestSchema)` to create a new message.
+ */
+export const EnterRequestSchema: GenMessage<EnterRequest> = /*@__PURE__*/
+  messageDesc(file_peer_v1_transaction_views, 12);
+
+/**
+ * Whether the client's requests share a small pool of connections.
+ *
+ * @generated from enum peer.v1.EnterRequest.Pool
+ */
+export enum EnterRequest_Pool {
+  /**
+   * @generated from enum value: POOL_UNSPECIFIED = 0;
+   */
+  UNSPECIFIED = 0,
+
+  /**
+   * @generated from enum value: POOL_PLAIN = 1;
+   */
+  PLAIN = 1,
+
+  /**
+   * It also repeats a request after `retry_after_ms`.
+   *
+   * @generated from enum value: POOL_RETRYING = 2;
+   */
+  RETRYING = 2,
+}
+
+/**
+ * Describes the enum peer.v1.EnterRequest.Pool.
+ */
+export const EnterRequest_PoolSchema: GenEnum<EnterRequest_Pool> = /*@__PURE__*/
+  enumDesc(file_peer_v1_transaction_views, 12, 0);
+
+/**
+ * @generated from message peer.v1.EnterResponse
+ */
+export type EnterResponse = Message<"peer.v1.EnterResponse"> & {
+  /**
+   * The permit. 0: the run begins without one.
+   *
+   * @generated from field: uint32 ticket = 1;
+   */
+  ticket: number;
+
+  /**
+   * Unless it is 0, the run is not admitted, and its client must ask again after this time.
+   *
+   * @generated from field: uint32 retry_after_ms = 2;
+   */
+  retryAfterMs: number;
+};
+
+/**
+ * Describes the message peer.v1.EnterResponse.
+ * Use `create(EnterResponseSchema)` to create a new message.
+ */
+export const EnterResponseSchema: GenMessage<EnterResponse> = /*@__PURE__*/
+  messageDesc(file_peer_v1_transaction_views, 13);
+
+/**
+ * @generated from message peer.v1.AnnounceQueuesRequest
+ */
+export type AnnounceQueuesRequest = Message<"peer.v1.AnnounceQueuesRequest"> & {
+  /**
+   * @generated from field: repeated peer.v1.AnnounceQueuesRequest.Queue queues = 1;
+   */
+  queues: AnnounceQueuesRequest_Queue[];
+};
+
+/**
+ * Describes the message peer.v1.AnnounceQueuesRequest.
+ * Use `create(AnnounceQueuesRequestSchema)` to create a new message.
+ */
+export const AnnounceQueuesRequestSchema: GenMessage<AnnounceQueuesRequest> = /*@__PURE__*/
+  messageDesc(file_peer_v1_transaction_views, 14);
+
+/**
+ * @generated from message peer.v1.AnnounceQueuesRequest.Queue
+ */
+export type AnnounceQueuesRequest_Queue = Message<"peer.v1.AnnounceQueuesRequest.Queue"> & {
+  /**
+   * @generated from field: fixed32 name = 1;
+   */
+  name: number;
+
+  /**
+   * It limits how many transactions run at once.
+   *
+   * @generated from field: bool is_limiting = 2;
+   */
+  isLimiting: boolean;
+};
+
+/**
+ * Describes the message peer.v1.AnnounceQueuesRequest.Queue.
+ * Use `create(AnnounceQueuesRequest_QueueSchema)` to create a new message.
+ */
+export const AnnounceQueuesRequest_QueueSchema: GenMessage<AnnounceQueuesRequest_Queue> = /*@__PURE__*/
+  messageDesc(file_peer_v1_transaction_views, 14, 0);
+
+/**
+ * @generated from message peer.v1.AnnounceQueuesResponse
+ */
+export type AnnounceQueuesResponse = Message<"peer.v1.AnnounceQueuesResponse"> & {
+};
+
+/**
+ * Describes the message peer.v1.AnnounceQueuesResponse.
+ * Use `create(AnnounceQueuesResponseSchema)` to create a new message.
+ */
+export const AnnounceQueuesResponseSchema: GenMessage<AnnounceQueuesResponse> = /*@__PURE__*/
+  messageDesc(file_peer_v1_transaction_views, 15);
+
+/**
  * @generated from message peer.v1.RecheckRequest
  */
 export type RecheckRequest = Message<"peer.v1.RecheckRequest"> & {
@@ -509,7 +676,7 @@ export type RecheckRequest = Message<"peer.v1.RecheckRequest"> & {
  * Use `create(RecheckRequestSchema)` to create a new message.
  */
 export const RecheckRequestSchema: GenMessage<RecheckRequest> = /*@__PURE__*/
-  messageDesc(file_peer_v1_transaction_views, 12);
+  messageDesc(file_peer_v1_transaction_views, 16);
 
 /**
  * @generated from message peer.v1.RecheckResponse
@@ -526,7 +693,7 @@ export type RecheckResponse = Message<"peer.v1.RecheckResponse"> & {
  * Use `create(RecheckResponseSchema)` to create a new message.
  */
 export const RecheckResponseSchema: GenMessage<RecheckResponse> = /*@__PURE__*/
-  messageDesc(file_peer_v1_transaction_views, 13);
+  messageDesc(file_peer_v1_transaction_views, 17);
 
 /**
  * The views of callback transactions. Only nodes use it (docs/formats/peer-call.md). Every RPC is safe to repeat.
@@ -555,7 +722,7 @@ export const TransactionViews: GenService<{
     output: typeof ValidateResponseSchema;
   },
   /**
-   * Reports the end of a transaction whose view the callee has opened.
+   * Reports the end of a run to a contention queue of the callee.
    *
    * @generated from rpc peer.v1.TransactionViews.Finish
    */
@@ -585,7 +752,7 @@ export const TransactionViews: GenService<{
     output: typeof RecheckResponseSchema;
   },
   /**
-   * Responds once the rivals have had their turn, or after about as long as the caller's run has taken.
+   * Responds once a run that has a permit ends, or after about as long as the caller's run has taken.
    *
    * @generated from rpc peer.v1.TransactionViews.GiveWay
    */
@@ -593,6 +760,26 @@ export const TransactionViews: GenService<{
     methodKind: "unary";
     input: typeof GiveWayRequestSchema;
     output: typeof GiveWayResponseSchema;
+  },
+  /**
+   * Responds once a contention queue of the callee admits a run. This RPC and the next need peer revision 2.
+   *
+   * @generated from rpc peer.v1.TransactionViews.Enter
+   */
+  enter: {
+    methodKind: "unary";
+    input: typeof EnterRequestSchema;
+    output: typeof EnterResponseSchema;
+  },
+  /**
+   * Names contention queues of the caller. The callee remembers them for a few seconds.
+   *
+   * @generated from rpc peer.v1.TransactionViews.AnnounceQueues
+   */
+  announceQueues: {
+    methodKind: "unary";
+    input: typeof AnnounceQueuesRequestSchema;
+    output: typeof AnnounceQueuesResponseSchema;
   },
 }> = /*@__PURE__*/
   serviceDesc(file_peer_v1_transaction_views, 0);

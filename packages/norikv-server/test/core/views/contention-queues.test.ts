@@ -1,6 +1,6 @@
 import { VirtualClock } from 'nori-testkit';
 import { describe, expect, test } from 'vitest';
-import { RivalQueues } from '../../../src/core/views/rival-queues.js';
+import { ContentionQueues } from '../../../src/core/views/contention-queues.js';
 import { contend } from './contention-model.js';
 
 const NAME = 7;
@@ -12,9 +12,8 @@ const finish = (queues, permit, end, openedMs = 0) => queues.finish({ queue: NAM
 /** A queue whose window is one, and the permits that `count` transactions have received so far. */
 const contended = async (count, deadlineMs = Number.POSITIVE_INFINITY) => {
   const clock = new VirtualClock();
-  const queues = new RivalQueues(clock);
-  queues.onWritten(NAME);
-  for (let i = 0; i < 50; i++) finish(queues, 0, 'conflict');
+  const queues = new ContentionQueues(clock, () => {});
+  for (let i = 0; i < 50; i++) finish(queues, 0, 'overtaken');
   const permits = [];
   for (let i = 0; i < count; i++) {
     void Promise.resolve(queues.enter(NAME, { deadlineMs: clock.monotonic() + deadlineMs })).then((permit) => {
@@ -33,7 +32,7 @@ test('admits rivals one by one in order of arrival, and others at once', async (
   expect(permits).toEqual([1, 2]);
 });
 
-test('a stalled transaction loses its slot, and many of them end the queueing', async () => {
+test('a stalled transaction loses its permit, and many of them end the queueing', async () => {
   const { clock, permits } = await contended(500);
   await clock.advanceAsync(250);
   expect(permits.length).toBeGreaterThan(1);
@@ -48,7 +47,7 @@ test('a waiter is admitted before its deadline', async () => {
 });
 
 test('rare conflicts hold nobody back', () => {
-  const queues = new RivalQueues(new VirtualClock());
+  const queues = new ContentionQueues(new VirtualClock(), () => {});
   const permits = [];
   for (let i = 0; i < 2_000; i++) {
     permits.push(queues.enter(NAME, PATIENT));
@@ -63,7 +62,7 @@ test('forgets an idle queue', async () => {
   expect(queues.enter(NAME, PATIENT)).toBe(0);
 });
 
-test('rivals that are slower than their slots do not widen the window', async () => {
+test('rivals that are slower than their permits do not widen the window', async () => {
   const { clock, queues, permits } = await contended(100);
   await clock.advanceAsync(800);
   const slow = [...permits];
@@ -73,8 +72,31 @@ test('rivals that are slower than their slots do not widen the window', async ()
   expect(permits.length - slow.length).toBeLessThanOrEqual(2);
 });
 
+test.each([
+  { ageMs: 100, waitsMs: 100 },
+  { ageMs: -5_000, waitsMs: 249 },
+])('a commit gives way for as long as it has run, or to the end of a permit if clocks differ: %o', async (row) => {
+  const { clock, queues } = await contended(1);
+  const sinceMs = clock.monotonic();
+  const waited = queues.giveWay([NAME], clock.now() - row.ageMs).then(() => clock.monotonic() - sinceMs);
+  await clock.advanceAsync(1_000);
+  expect(await waited).toBe(row.waitsMs);
+});
+
+test('announces a queue at its first conflict, when it begins to limit, and each second while it is used', async () => {
+  const clock = new VirtualClock();
+  const announced = [];
+  const queues = new ContentionQueues(clock, ({ isLimiting }) => announced.push(isLimiting));
+  for (let i = 0; i < 15; i++) {
+    finish(queues, 0, 'overtaken');
+    await clock.advanceAsync(100);
+  }
+  await clock.advanceAsync(5_000);
+  expect(announced).toEqual([false, true, true]);
+});
+
 describe('whom a queue holds back', () => {
-  /** A queue whose window is one, whose turns take so long, and whose slot is taken. */
+  /** A queue whose window is one, whose turns take so long, and whose permit is taken. */
   const busy = async (turnMs) => {
     const { clock, queues } = await contended(0);
     const enter = (run?) => {
@@ -97,7 +119,7 @@ describe('whom a queue holds back', () => {
     return { clock, queues, enter, commit, first };
   };
 
-  test('a first run waits only for quick turns, and takes no slot from slow ones', async () => {
+  test('a first run waits only for quick turns, and takes no permit from slow ones', async () => {
     const [quick, slow] = [await busy(5), await busy(300)];
     const callers = [quick.enter(1), slow.enter(1), slow.enter(2)];
     await slow.clock.advanceAsync(1);
@@ -106,10 +128,10 @@ describe('whom a queue holds back', () => {
 
   test('a transaction that has lost a turn gets the next one', async () => {
     const { clock, enter, commit, first } = await busy(300);
-    const [junior, senior] = [enter(2), enter(3)];
+    const [second, third] = [enter(2), enter(3)];
     commit(first.permit);
     await clock.advanceAsync(1);
-    expect([junior.permit, senior.permit]).toEqual(['held', first.permit + 1]);
+    expect([second.permit, third.permit]).toEqual(['held', first.permit + 1]);
   });
 
   test.each([0, 2])('the waits for slow turns do not add up (run %i)', async (run) => {
@@ -126,10 +148,10 @@ describe('whom a queue holds back', () => {
 
   test('a conflict narrows the window only if a rival has committed during the run', async () => {
     const clock = new VirtualClock();
-    const queues = new RivalQueues(clock);
-    queues.onWritten(NAME);
+    const queues = new ContentionQueues(clock, () => {});
+    finish(queues, 0, 'overtaken');
     await clock.advanceAsync(1);
-    for (let i = 0; i < 50; i++) finish(queues, 0, 'conflict', clock.monotonic());
+    for (let i = 0; i < 50; i++) finish(queues, 0, 'conflict', clock.now());
     expect([1, 2, 3].map(() => queues.enter(NAME, PATIENT))).toEqual([1, 2, 3]);
   });
 
@@ -137,22 +159,22 @@ describe('whom a queue holds back', () => {
     const { clock, queues } = await contended(0);
     for (let i = 0; i < 4; i++) {
       await clock.advanceAsync(500);
-      finish(queues, 0, 'conflict', clock.monotonic());
+      finish(queues, 0, 'conflict', clock.now());
     }
     expect([1, 2, 3].map(() => queues.enter(NAME, PATIENT))).toEqual([1, 2, 3]);
   });
 
-  test('slow turns hold nobody back in a queue with bystanders', async () => {
+  test('slow turns hold nobody back in a queue with unrelated transactions', async () => {
     const { clock, queues, enter } = await busy(300);
     const callers = [enter(), enter()];
-    finish(queues, 0, 'bystander');
+    finish(queues, 0, 'unrelated');
     await clock.advanceAsync(1);
     expect(callers.map(({ permit }) => typeof permit)).toEqual(['number', 'number']);
   });
 });
 
 describe('callers with few connections', () => {
-  /** One caller has the slot and `count` wait, until its commit is overdue. */
+  /** One caller has the permit and `count` wait, until its commit is overdue. */
   const congested = async (pool, count, holder = pool) => {
     const { clock, queues } = await contended(0);
     const enter = (kind = pool, leftMs = 10_000) => {
@@ -194,7 +216,7 @@ describe('callers with few connections', () => {
     expect([delays[0] < delays[1], delays[1] < delays[2], delays.at(-1)]).toEqual([true, true, 1_000]);
   });
 
-  test('run without a slot if they would not retry, or have no time left', async () => {
+  test('run without a permit if they would not retry, or have no time left', async () => {
     const plain = await congested('plain', 5);
     expect(plain.outcomes).toEqual([2, 'held', 'held', 'held', 'held']);
     await plain.clock.advanceAsync(500);
@@ -205,11 +227,11 @@ describe('callers with few connections', () => {
     expect(callers).toEqual([{ outcome: 2 }, { outcome: 0 }]);
   });
 
-  test("keep waiting if another kind of caller's slot expires", async () => {
+  test("keep waiting if another kind of caller's permit expires", async () => {
     expect((await congested('retrying', 3, null)).outcomes).toEqual([2, 'held', 'held']);
   });
 
-  test('are held only one at a time and never beside their own slot, but get every other turn', async () => {
+  test('are held only one at a time and never beside their own permit, but get every other turn', async () => {
     const { clock, queues, enter } = await congested('retrying', 1);
     const [, other, first, second] = [enter(null), enter(null), enter(), enter()];
     finish(queues, 2, 'conflict');
@@ -226,8 +248,7 @@ describe('callers with few connections', () => {
     const { clock, queues, enter } = await congested('retrying', 1);
     for (let second = 0; second < 10; second++) {
       await clock.advanceAsync(1_000);
-      queues.onWritten(NAME);
-      finish(queues, 0, 'conflict');
+      finish(queues, 0, 'overtaken');
     }
     const callers = [enter(), enter(), enter()];
     await clock.advanceAsync(1);

@@ -1,0 +1,244 @@
+import type { Clock } from 'nori-io';
+import type { Counter, Meter } from 'nori-observe';
+import { LIMITS } from 'norikv-protocol';
+import type { MemberId } from '../../domain/cluster/hosts.js';
+import { NO_VALUE } from '../../domain/kv/read.js';
+import type { KeyRange } from '../../domain/kv/scan-range.js';
+import type { Txn } from '../../domain/kv/txn.js';
+import { NotYetAdmitted } from '../../domain/node-error.js';
+import type { Admission, RunEnd, RunReport, TxnView } from '../../domain/txn/view.js';
+import type { GroupPeers } from '../../ports/group-peers.js';
+import type { EnterRequest, QueueCalls } from '../../ports/view-calls.js';
+import type { LeaderLocator } from '../leaders/leader-locator.js';
+import type { Router } from '../requests/router.js';
+import { compareKeys } from '../scan/scan-range.js';
+import { ContentionQueues } from './contention-queues.js';
+import { QueueAnnouncements } from './queue-announcements.js';
+import { hashOf } from './ranges.js';
+
+/** Of a request's keys, only so many are considered. */
+const KEYS_MAX = 16;
+const RECENT_WRITES_MAX = 8_192;
+/** Longer than any queue holds a run. */
+const TIMEOUT_MS_MAX = 15_000;
+
+export interface AdmissionControlDependencies {
+  readonly clock: Clock;
+  readonly meter: Meter;
+  readonly router: Pick<Router, 'groupOf'>;
+  readonly leaders: Pick<LeaderLocator, 'leaderOf' | 'unlessReplaced'>;
+  readonly peers: Pick<GroupPeers, 'nodeId' | 'reachable'>;
+  readonly allowsLeaderQueues: () => boolean;
+  readonly remote: (member: MemberId) => QueueCalls;
+}
+
+const contains = ({ start, end }: KeyRange, key: Uint8Array): boolean =>
+  compareKeys(key, start) >= 0 && (end.length === 0 || compareKeys(key, end) < 0);
+
+/** The starts of the ranges that a commit has read and writes into. A start is mostly the scan's prefix. */
+const writtenRangesOf = ({ writes, unchanged = [] }: Txn): Uint8Array[] =>
+  unchanged
+    .filter((range) => writes.some(({ key }, at) => at < KEYS_MAX && contains(range, key)))
+    .slice(0, KEYS_MAX)
+    .map(({ start }) => start);
+
+/** The keys and prefixes whose queues a commit concerns. */
+const writtenKeysOf = (txn: Txn): Uint8Array[] => {
+  const keys = txn.writes.slice(0, KEYS_MAX).map(({ key }) => key);
+  return txn.unchanged === undefined ? keys : keys.concat(writtenRangesOf(txn));
+};
+
+const writesOwnQueue = (txn: Txn, { queue, prefixBytes }: Admission): boolean =>
+  txn.writes.some(({ key }) => hashOf(prefixBytes > 0 ? key.subarray(0, prefixBytes) : key) === queue) ||
+  writtenRangesOf(txn).some((start) => hashOf(start) === queue);
+
+const openerOf = ({ baselines }: TxnView): MemberId => baselines[0]!.member;
+
+/**
+ * Admission control for callback transactions (docs/rules.md, 21). They are optimistic, so of ten that update one
+ * counter at once, one commits and nine run again, and the fastest client can win every time. This class makes them
+ * wait in the counter's {@link ContentionQueues | contention queue} instead.
+ *
+ * Those ten may open their views on different members and commit on others, depending on their further keys. They must
+ * still meet in one queue, so its *owner* is the leader of the contended key. The steps are:
+ *
+ *  1. The member that finds a conflict reports it to the owner, which creates the queue and announces it to all.
+ *  2. The rerun names that key. The member that opens its view first asks the owner for a *permit*.
+ *  3. A commit that writes the key without a permit *gives way*: it lets the admitted run commit first.
+ *  4. The member that commits reports the result to the owner, which admits the next run.
+ *
+ * A transaction whose keys have no queue causes no call. Safety depends on none of this: if a call fails, the
+ * transaction proceeds, and an unreported permit expires. Beside release 0.4.0, the opener of a view owns its queues.
+ */
+export class AdmissionControl {
+  /** What this member serves to its peers. */
+  readonly calls: QueueCalls;
+  readonly #deps: AdmissionControlDependencies;
+  readonly #queues: ContentionQueues;
+  readonly #announcements: QueueAnnouncements;
+  /** When this member last committed a write of each key, by queue name. A new queue has not heard of those. */
+  readonly #recentWrites = new Map<number, number>();
+  readonly #queued: Counter;
+
+  constructor(deps: AdmissionControlDependencies) {
+    this.#deps = deps;
+    this.#announcements = new QueueAnnouncements(deps);
+    this.#queues = new ContentionQueues(deps.clock, (status) => this.#announcements.send(status));
+    this.#queued = deps.meter.counter('norikv_txn_views_queued_total', undefined, {
+      help: 'Runs of callback transactions that first waited for conflicting ones.',
+    });
+    this.calls = {
+      enter: async (request) => this.#enterHere(request),
+      giveWay: async (queues, openedMs) => this.#queues.giveWay(queues, openedMs),
+      finish: async (report, end) => this.#queues.finish(report, end),
+      announce: async (queues) => this.#announcements.receive(queues),
+    };
+  }
+
+  /**
+   * Returns once a run may open its view. Rejects with {@link NotYetAdmitted}.
+   *
+   *  - A rerun joins the queue of its conflict. If that does not limit, it prefers one of its first read that does,
+   *    because a client names the read that has failed, which may not be the one that has changed.
+   *  - A first run joins a queue only if its client has just had a conflict, and it begins by reading a contended key.
+   *    Each call on a busy key would otherwise waste a run.
+   *  - A client that does not count its runs joins the queue of its first read. If it opens its view without a read, as
+   *    over REST, it joins one queue on this member, so that strangers on other members cost it no call.
+   */
+  admit(txn: Txn, deadlineMs: number): Admission | Promise<Admission> {
+    const { clock, peers } = this.#deps;
+    const { reads, scanPrefix = NO_VALUE, run = 0, contended, pool } = txn;
+    const keys = reads.length > 0 ? reads.slice(0, KEYS_MAX) : [scanPrefix];
+    if (run > 1) keys.unshift(contended?.subarray(0, LIMITS.keyBytesMax) ?? NO_VALUE);
+    const mayJoin = run !== 1 || contended !== undefined;
+    const limited = mayJoin ? keys.find((key) => this.#isLimiting(hashOf(key))) : undefined;
+    const key = limited ?? keys[0]!;
+    const queue = hashOf(key);
+    const joins = run > 1 || limited !== undefined || (run === 0 && this.#queues.has(queue));
+    const needsOwner = run === 0 ? key.length > 0 : joins;
+    const owner = needsOwner ? this.#ownerOf(key, peers.nodeId) : peers.nodeId;
+    const admitted = (permit: number): Admission => ({
+      queue,
+      prefixBytes: reads.length === 0 && queue === hashOf(scanPrefix) ? scanPrefix.length : 0,
+      owner,
+      permit,
+      openedMs: clock.now(),
+      namesConflicts: run > 0,
+      givesWay: this.#queues.hasWaiters && !this.#deps.allowsLeaderQueues(),
+    });
+    if (!joins) return admitted(0);
+    const timeoutMs = Math.max(1, Math.ceil(Math.min(TIMEOUT_MS_MAX, deadlineMs - clock.monotonic())));
+    const request = { queue, run, pool, timeoutMs };
+    const permit = owner === peers.nodeId ? this.#enterHere(request) : this.#enterAt(owner, key, request);
+    return typeof permit === 'number' ? admitted(permit) : permit.then(admitted);
+  }
+
+  /** Resolves when a commit may begin. Undefined: it may begin now. */
+  giveWay(view: TxnView, txn: Txn): Promise<unknown> | undefined {
+    const { admission } = view;
+    const keys = writtenKeysOf(txn).filter((key) => admission.givesWay || this.#isLimiting(hashOf(key)));
+    if (keys.length === 0 || (admission.permit > 0 && writesOwnQueue(txn, admission))) return undefined;
+    const owners = keys.map((key) => this.#ownerOf(key, openerOf(view)));
+    const waits = [...new Set(owners)].flatMap((owner) => {
+      const owned = keys.filter((_, at) => owners[at] === owner);
+      return this.#giveWayAt(owner, owned, admission.openedMs) ?? [];
+    });
+    return waits.length > 0 ? Promise.all(waits) : undefined;
+  }
+
+  onCommit(view: TxnView, txn: Txn): void {
+    const { admission } = view;
+    const { queue, permit, openedMs, namesConflicts } = admission;
+    const isInQueue = permit > 0 || (!namesConflicts && this.#exists(queue));
+    let writesContendedKey = false;
+    if (this.#recentWrites.size >= RECENT_WRITES_MAX) this.#recentWrites.clear();
+    for (const key of writtenKeysOf(txn)) {
+      const name = hashOf(key);
+      this.#recentWrites.set(name, this.#deps.clock.now());
+      if ((isInQueue && name === queue) || !this.#exists(name)) continue;
+      writesContendedKey = true;
+      this.#report(this.#ownerOf(key, openerOf(view)), { queue: name, permit: 0, openedMs }, 'write');
+    }
+    if (!isInQueue) return;
+    const otherEnd = writesContendedKey || writtenRangesOf(txn).length > 0 ? 'commit' : 'unrelated';
+    this.#report(admission.owner, admission, writesOwnQueue(txn, admission) ? 'write' : otherEnd);
+  }
+
+  /** A commit has failed a condition that no rerun would repair, such as the bounds of a counter. */
+  onRejected({ admission }: TxnView): void {
+    if (admission.permit > 0) this.#report(admission.owner, admission, 'commit');
+  }
+
+  /** @param key the key or prefix of the conflict, if it is known */
+  onConflict(view: TxnView, key: Uint8Array | undefined): void {
+    const { admission } = view;
+    const { openedMs } = admission;
+    const endFor = (name: number): RunEnd =>
+      (this.#recentWrites.get(name) ?? Number.NEGATIVE_INFINITY) >= openedMs ? 'overtaken' : 'conflict';
+    const isInQueue = admission.permit > 0 || !admission.namesConflicts;
+    if (isInQueue) this.#report(admission.owner, admission, endFor(admission.queue));
+    if (key === undefined) return;
+    const name = hashOf(key);
+    // The opener may be of release 0.4.0, which would not announce the queue.
+    if (!this.#deps.allowsLeaderQueues()) this.#announcements.receive([{ name, isLimiting: true }]);
+    if (isInQueue && name === admission.queue) return;
+    this.#report(this.#ownerOf(key, openerOf(view)), { queue: name, permit: 0, openedMs }, endFor(name));
+  }
+
+  close(): void {
+    this.#announcements.close();
+  }
+
+  #exists(name: number): boolean {
+    return this.#queues.has(name) || this.#announcements.statusOf(name) !== undefined;
+  }
+
+  #isLimiting(name: number): boolean {
+    return this.#queues.isLimiting(name) || this.#announcements.statusOf(name)?.isLimiting === true;
+  }
+
+  /** A prefix without a hash tag has keys in all groups. It is hashed like a key, so that all members agree. */
+  #ownerOf(key: Uint8Array, opener: MemberId): MemberId {
+    const { leaders, router, allowsLeaderQueues } = this.#deps;
+    if (!allowsLeaderQueues()) return opener;
+    return leaders.leaderOf(router.groupOf(key))?.nodeId ?? opener;
+  }
+
+  #enterHere({ queue, run, pool, timeoutMs }: EnterRequest): number | Promise<number> {
+    const permit = this.#queues.enter(queue, { run, pool, deadlineMs: this.#deps.clock.monotonic() + timeoutMs });
+    if (typeof permit !== 'number') this.#queued.inc();
+    return permit;
+  }
+
+  async #enterAt(owner: MemberId, key: Uint8Array, request: EnterRequest): Promise<number> {
+    try {
+      return (await this.#call(owner, key, (calls) => calls.enter(request))) ?? 0;
+    } catch (error) {
+      if (error instanceof NotYetAdmitted) throw error;
+      return 0;
+    }
+  }
+
+  #giveWayAt(owner: MemberId, keys: readonly Uint8Array[], openedMs: number): Promise<void> | undefined {
+    const names = keys.map(hashOf);
+    if (owner === this.#deps.peers.nodeId) return this.#queues.giveWay(names, openedMs);
+    return this.#call(owner, keys[0]!, (calls) => calls.giveWay(names, openedMs))?.catch(() => {});
+  }
+
+  /** The call fails once the key has another leader, because the owner may be frozen. Undefined: it is unreachable. */
+  #call<T>(owner: MemberId, key: Uint8Array, send: (calls: QueueCalls) => Promise<T>): Promise<T> | undefined {
+    const { leaders, router, peers, remote } = this.#deps;
+    if (!peers.reachable().includes(owner)) return undefined;
+    return leaders.unlessReplaced(router.groupOf(key), owner, send(remote(owner)));
+  }
+
+  #report(owner: MemberId, report: RunReport, end: RunEnd): void {
+    const { peers, remote } = this.#deps;
+    if (owner === peers.nodeId) this.#queues.finish(report, end);
+    else if (peers.reachable().includes(owner)) {
+      remote(owner)
+        .finish(report, end)
+        .catch(() => {});
+    }
+  }
+}

@@ -76,6 +76,12 @@ for (const [runtime, [command, ...flags], isMissing] of RUNTIMES) {
       }
     });
 
+    test.runIf(IS_LONG)("the server's embedded mode keeps its data", async () => {
+      const [, program] = /## Embedded mode.*?```js\n(.*?)```/s.exec(readText('packages/norikv-server/README.md'));
+      const code = program.replace('norikv-server/', 'norikv/').replace('./app-data', join(dir, runtime, 'app-data'));
+      for (const count of [1, 2]) expect(await runBlock('embedded-mode', code)).toBe(`start number ${count}\n`);
+    });
+
     test('the embedded example runs on a directory', async () => {
       expect(blocks[1]).toContain('./my-data');
       const output = await runBlock('embedded', blocks[1]!.replace('./my-data', join(dir, runtime, 'embedded')));

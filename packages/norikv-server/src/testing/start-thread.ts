@@ -1,17 +1,34 @@
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { Worker } from 'node:worker_threads';
+import { TestClusterError } from './test-cluster-error.js';
+
+type Script = 'test-node' | 'test-certificates';
 
 /**
  * Replaces the process's options, because the hooks and loaders of a test runner only slow a thread down. The flag
- * makes Node.js choose the CommonJS build of dual packages, which loads twice as fast.
+ * makes Node.js choose the CommonJS build of dual packages, which loads twice as fast. Deno refuses it.
  */
-const THREAD_OPTIONS = ['--no-experimental-require-module'];
+const THREAD_OPTIONS = 'deno' in process.versions ? [] : ['--no-experimental-require-module'];
 
-/** A thread's script is beside this module in a build, and in dist/ when this module runs from source. */
-export const startThread = (script: 'test-node' | 'test-certificates', name: string, workerData: unknown): Worker => {
-  const places = [`./${script}.cjs`, `../../dist/${script}.cjs`].map((place) =>
-    fileURLToPath(new URL(place, import.meta.url)),
+/**
+ * A thread's script is beside this module in a build, and in dist/ when this module runs from source.
+ * @throws TestClusterError `NODE_FAILED` if it is in neither place, as in an application's bundle
+ */
+export const findThreadScript = (script: Script): string => {
+  // A CommonJS bundle has no `import.meta.url`, and other bundles may invent one.
+  const moduleUrl: string | undefined = import.meta.url;
+  const places = moduleUrl?.startsWith('file:') ? [`./${script}.cjs`, `../../dist/${script}.cjs`] : [];
+  const path = places.map((place) => fileURLToPath(new URL(place, moduleUrl))).find(existsSync);
+  if (path !== undefined) return path;
+  throw new TestClusterError(
+    'NODE_FAILED',
+    `Cannot find the thread script ${script}.cjs next to ${moduleUrl ?? 'a module without import.meta.url'}. ` +
+      'Embedded mode and test clusters cannot be bundled: mark the package as external, and ship it in node_modules. ' +
+      "With Next.js, set serverExternalPackages: ['norikv']; with esbuild, pass --external:norikv. " +
+      'In a checkout, build the package.',
   );
-  return new Worker(places.find(existsSync) ?? places[0]!, { name, workerData, execArgv: THREAD_OPTIONS });
 };
+
+export const startThread = (script: Script, name: string, workerData: unknown): Worker =>
+  new Worker(findThreadScript(script), { name, workerData, execArgv: THREAD_OPTIONS });

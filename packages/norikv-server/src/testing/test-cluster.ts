@@ -10,6 +10,7 @@ import { type ClusterDirectory, durableDirectory, temporaryDirectory } from './c
 import type { NodePorts } from './messages.js';
 import { NodeHandle } from './node-handle.js';
 import { newSharedState } from './shared-state.js';
+import { findThreadScript } from './start-thread.js';
 import { TestClusterError } from './test-cluster-error.js';
 import { HOST, testConfig } from './test-config.js';
 
@@ -100,6 +101,8 @@ export const startTestCluster = async (options: TestClusterOptions = {}): Promis
       'encrypted cannot be used with dataDir: its key is never stored, so no later start could read the data.',
     );
   }
+  // Fail before a directory is created.
+  findThreadScript('test-node');
   const wanted = { nodes, replicationGroups, secure };
   const path = dataDir === undefined ? undefined : resolve(dataDir);
   for (let tries = 1; ; tries++) {

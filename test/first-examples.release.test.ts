@@ -1,10 +1,10 @@
 // Runs the first example of each package's README, and the recipes, with plain Node as example.mjs in an empty folder.
 import { execFile } from 'node:child_process';
-import { mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
+import { copyFile, mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { NodeProcess } from '../packages/norikv-server/test/node-process.js';
 import { examplesWithOutput } from './manual-shell.js';
 import { readText, root, workspacePackages } from './workspace.js';
@@ -34,6 +34,7 @@ const runProgram = async (name: string, program: string): Promise<string> => {
   const dir = join(scratch, name);
   await mkdir(dir);
   await writeFile(join(dir, 'example.mjs'), program);
+  await copyFile(join(root, 'examples/sorted-keys/keys.mjs'), join(dir, 'keys.mjs'));
   return (await run(process.execPath, ['example.mjs'], { cwd: dir })).stdout;
 };
 
@@ -79,3 +80,30 @@ test('every recipe prints its documented output', { timeout: 120_000 }, async ()
     await node.stop();
   }
 });
+
+test('the migration recipe keeps expiries and concurrent edits, and restores no deleted record', async () => {
+  const page = readText('docs/recipes.md');
+  const [, frame] = /^```js\n(.*?)^```/ms.exec(page);
+  const [recipe] = firstExample(page.slice(page.indexOf('## Migrate all records')));
+  const trial = `
+    const keys = Array.from({ length: 1200 }, (_, i) => 'old:' + String(i).padStart(4, '0'));
+    await Promise.all(keys.map((key) => db.putJson(key, { email: key, edits: 0 }, { ttlMs: 600_000 })));
+    // Each record changes after the migration has listed it, and while that updates it.
+    const updateJson = db.updateJson.bind(db);
+    const edit = (member) => ({ ...member, edits: member.edits + 1 });
+    const change = (key) => (key.at(-1) === 48 ? db.delete(key) : updateJson(key, edit, { keepTtl: true }));
+    db.updateJson = (key, ...rest) => Promise.all([change(key), updateJson(key, ...rest)]);
+    await migrate('old:');
+    db.updateJson = updateJson;
+    await migrate('old:');
+    const kinds = {};
+    for await (const { key, value, expiresAtMs } of db.scan({ prefix: 'old:', as: 'json', withExpiry: true })) {
+      const kind = [value.format, value.edits, value.emails[0] === key, expiresAtMs > 0].join();
+      kinds[kind] = (kinds[kind] ?? 0) + 1;
+    }
+    console.log(JSON.stringify(kinds));`;
+  const node = await NodeProcess.start(join(scratch, 'migration-data'));
+  onTestFinished(() => node.stop());
+  const program = frame.replace(NODE_ADDRESS, node.rpc).replace('// The recipe goes here.', () => recipe + trial);
+  expect((await runProgram('migration', program)).trim().split('\n').at(-1)).toBe('{"2,1,true,true":1080}');
+}, 120_000);

@@ -15,7 +15,7 @@ export const shellBlocks = (page: string): string[] =>
 
 /** The page's programs whose first line is a comment with their file name, as pairs of that name and the rest. */
 export const namedPrograms = (page: string): string[][] =>
-  [...readText(page).matchAll(/^```[jt]s\n\/\/ (\S+)\n(.*?)^```/gms)].map((match) => match.slice(1));
+  [...readText(page).matchAll(/^```(?:[jt]s\n\/\/|python\n#) (\S+)\n(.*?)^```/gms)].map((match) => match.slice(1));
 
 /** The page's programs in a language that are followed by their output, as pairs of both. */
 export const examplesWithOutput = (page: string, language: string): string[][] =>

@@ -41,7 +41,14 @@ const PER_CORE: readonly string[] = [
   ...['nori-lsm/', 'test/encrypted-storage/', '/directed.mutants.', '/ca-directory.', '/scan-short-pages.'],
   ...['norikv-server/test/wiring/', '/cli/usage.', '/cli/prepare.', '/cli/transfer.', '/kubernetes-schemas.'],
   ...['test/site.', 'test/publish.', 'test/install.', 'test/first-', 'test/examples.', 'test/keyv-page.'],
-  ...['test/surroundings.', 'test/traced.', 'test/commands.', 'test/browser.', 'test/decrypt-example.'],
+  ...[
+    'test/surroundings.',
+    'test/frameworks-page.',
+    'test/traced.',
+    'test/commands.',
+    'test/browser.',
+    'test/decrypt-example.',
+  ],
   ...['/long-series.', '/long-replay.', 'test/check-languages.', 'test/bench-ycsb.', 'nori-raft/test/model/'],
 ];
 

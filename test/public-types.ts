@@ -8,6 +8,7 @@ import {
   type LiveMap,
   type NoriClient,
   type Page,
+  type Reader,
   type ScanEntry,
   type ScanKey,
 } from 'norikv-client';
@@ -92,7 +93,7 @@ await using snapshot = await db.snapshot();
 typeOf(snapshot.scan(asText)).is<Scan<ScanEntry<string, string>>>();
 typeOf((await snapshot.get<User>('key', { as: 'json', timeoutMs: 1 }))?.value).is<User | undefined>();
 typeOf(await db.transact((tx) => tx.getJson<User>('key'))).is<User | undefined>();
-typeOf(await db.transact(async (tx) => (await tx.get('key'))?.value)).is<Uint8Array | undefined>();
+typeOf(await db.transact(async (tx) => (await tx.get('key'))?.value)).is<Uint8Array<ArrayBuffer> | undefined>();
 typeOf(await db.transact((tx) => tx.page<User>({ prefix: '', as: 'json' }))).is<Page<ScanEntry<User, string>>>();
 const committed = await db.transact((tx) => tx.putJson<number>('key', 1), { withVersions: true, maxAttempts: 3 });
 typeOf(committed.versionOf('key')?.index).is<number | undefined>();
@@ -106,3 +107,11 @@ typeOf(await db.update('key', async (entry) => (entry ? DELETE : 'value'))).is<G
 typeOf(await db.updateJson<number>('key', (n = 0) => n + 1)).is<JsonResult<number>>();
 typeOf(await db.updateJson<number>('key', (n) => (n ? n - 1 : KEEP))).is<JsonResult<number> | undefined>();
 typeOf(await db.increment('key', { withExpiry: true })).is<GetResult<number>>();
+
+// One helper serves a client, a snapshot and a transaction, and a value suits web APIs.
+const usersIn = (reader: Reader) => reader.getMany<User>(['key'], { as: 'json' });
+typeOf((await usersIn(db))[0]?.value).is<User | undefined>();
+await usersIn(snapshot);
+await db.transact(usersIn);
+typeOf((await db.get('key'))!.value).is<Uint8Array<ArrayBuffer>>();
+typeOf((await snapshot.page()).entries[0]!.key).is<Uint8Array<ArrayBuffer>>();

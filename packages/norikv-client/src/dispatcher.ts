@@ -5,6 +5,7 @@ import { AbortRegistry } from './common/abort-registry.js';
 import { errorText, NoriError, type NoriErrorCode, type NoriErrorDetails, withoutStack } from './common/errors.js';
 import { isDefinitive, RetryBudget, retryDelayMs } from './common/retry.js';
 import type { ClientStats } from './common/types.js';
+import { withKeys } from './common/values.js';
 import { WriteIdentity } from './common/write-identity.js';
 import { Deadlines } from './deadlines.js';
 import { describeState } from './diagnostics.js';
@@ -448,7 +449,9 @@ export class Dispatcher implements LinkHost {
     this.#statistics.failed(finalCode);
     const text = unknown ? `The write may or may not have been applied. ${code}: ${message}` : message;
     const all = { attempts: operation.attempts ?? [], ...details };
-    operation.reject(withoutStack(finalCode, text, all, cause === undefined ? {} : { cause }));
+    operation.reject(
+      withoutStack(finalCode, withKeys(text, operation.keys), all, cause === undefined ? {} : { cause }),
+    );
   }
 
   #finish(operation: Operation): void {

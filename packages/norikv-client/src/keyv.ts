@@ -21,6 +21,8 @@ const ESCAPED = /[%{}\p{Surrogate}]/gu;
 /** got stores a response under its method and URL, which Keyv may prefix with the namespace. */
 const GOT_KEY = /(?:^|:)[A-Z]+:https?:/;
 
+const ONE_EACH = 'Give each Keyv its own';
+
 const utf8 = new TextDecoder('utf-8', { ignoreBOM: true });
 
 const escapeUnit = (unit: string): string => `%${unit.charCodeAt(0).toString(16).padStart(4, '0')}`;
@@ -68,9 +70,13 @@ export class KeyvNori extends EventEmitter {
 
   set namespace(namespace: string | undefined) {
     // Each Keyv listens for errors, and then sets its namespace.
-    this.#wasRenamed ||=
-      this.listenerCount('error') > 1 && this.#namespace !== undefined && namespace !== this.#namespace;
+    const isShared = this.listenerCount('error') > 1 && this.#namespace !== undefined && namespace !== this.#namespace;
     this.#namespace = namespace;
+    if (!isShared) return;
+    this.#wasRenamed = true;
+    this.#warnOnce('shared', `several Keyv namespaces share one KeyvNori, which mixes their keys. ${ONE_EACH}`);
+    // Keyv 5 binds this method next, so only the newest Keyv gets the one that iterates over its namespace.
+    this.iterator = () => this.#iterate(this.#isKeyv6 || this.#namespace !== namespace);
   }
 
   /** Only Keyv 6 reads this. Without a value, it passes TTLs as Keyv 5 does. */
@@ -146,13 +152,19 @@ export class KeyvNori extends EventEmitter {
   /** Deletes the keys of the namespace. It is not atomic. */
   async clear(): Promise<void> {
     if (this.#wasRenamed) {
-      throw invalidArgument('Several namespaces share this store, so nothing was cleared. Give each Keyv its own');
+      throw invalidArgument(`Several namespaces share this store, so nothing was cleared. ${ONE_EACH}`);
     }
     const prefix = this.#prefix;
     await this.#connection.run((client, signal) => client.deletePrefix(prefix, { signal }));
   }
 
-  async *iterator<Value = string>(): AsyncGenerator<[string, Awaited<Value>], void> {
+  iterator<Value = string>(): AsyncGenerator<[string, Awaited<Value>], void> {
+    return this.#iterate(this.#wasRenamed);
+  }
+
+  /** @param mayBeForeign the caller may have another namespace than the store */
+  async *#iterate<Value>(mayBeForeign: boolean): AsyncGenerator<[string, Awaited<Value>], void> {
+    if (mayBeForeign) throw invalidArgument(`Several namespaces share this store, so it cannot iterate. ${ONE_EACH}`);
     const prefix = this.#prefix;
     const entries = await this.#connection.run(async (client, signal) => client.scan({ prefix, signal }));
     try {

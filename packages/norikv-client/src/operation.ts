@@ -145,6 +145,11 @@ export class Operation implements DeadlineEntry, OperationRow {
     return this.kind === OPERATION_KIND.txn || this.kind === OPERATION_KIND.readTxn;
   }
 
+  /** For the message of its error. A scan has none, and the sender of a transaction names its keys. */
+  get keys(): Uint8Array[] {
+    return this.isTxn || this.kind === OPERATION_KIND.scan ? [] : (this.rows ?? [this]).map(({ key }) => key);
+  }
+
   get rowCount(): number {
     return this.rows === undefined ? 1 : this.rows.length;
   }

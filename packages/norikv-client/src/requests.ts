@@ -4,6 +4,7 @@ import { BATCH_DELETE, BATCH_PUT } from './common/call-options.js';
 import { invalidArgument, NoriError } from './common/errors.js';
 import { rowBuilders, type WriteRow } from './common/rows.js';
 import type { BatchOperation } from './common/types.js';
+import { withKeys } from './common/values.js';
 import type { OperationRow } from './operation.js';
 import { Slab } from './slab.js';
 import { checkCall } from './warn.js';
@@ -49,8 +50,11 @@ export const checkAtomic = (rows: readonly WriteRow[], shardOf: (key: Uint8Array
     if (other === shard) return;
     throw new NoriError(
       'CROSS_SHARD',
-      `An atomic batch cannot span shards: operations[0] is in shard ${shard}, operations[${at}] in ${other}. ` +
-        'Use txn, give the keys a common hash tag, as in {user:42}:name, or pass atomic: false',
+      withKeys(
+        `An atomic batch cannot span shards: operations[0] is in shard ${shard}, operations[${at}] in ${other}. ` +
+          'Use txn, give the keys a common hash tag, as in {user:42}:name, or pass atomic: false',
+        [rows[0]!.key, key],
+      ),
     );
   });
   if (bytes > LIMITS.requestBytesMax - FRAME_OVERHEAD_BYTES) {

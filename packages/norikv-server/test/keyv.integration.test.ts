@@ -75,6 +75,23 @@ describe.each([
     expect(await second.get('key')).toBe(1);
   });
 
+  test('never iterates over the values of another namespace that shares its store', async () => {
+    const store = new KeyvNori(client);
+    const [first, second] = [open('first', store), open('second', store)];
+    await second.set('key', 1);
+    const firstEntry = async (keyv) => {
+      const failed = new Promise((resolve) => keyv.on('error', resolve));
+      const { value } = await keyv
+        .iterator()
+        .next()
+        .catch((error) => ({ value: error }));
+      return value ?? failed;
+    };
+    const refusal = { message: expect.stringContaining('Give each Keyv its own') };
+    expect(await firstEntry(first)).toMatchObject(refusal);
+    expect(await firstEntry(second)).toMatchObject(version === 'Keyv 5' ? ['key', 1] : refusal);
+  });
+
   test('lets NoriKV expire the key, with any TTL', async () => {
     const keyv = open('ttl');
     for (const ttl of [60_000.5, 1e15]) expect(await keyv.set(String(ttl), 1, ttl)).toBe(true);

@@ -20,8 +20,9 @@ import { type LiveMap, type LiveMapOptions, WatchedMap } from './live-map.js';
 import { LockAcquisition } from './lock.js';
 import type { LockSession } from './lock-session.js';
 import type { Lock, LockOptions } from './lock-types.js';
-import type { Reruns } from './own-writes.js';
+import type { ReadRecorder, Reruns } from './own-writes.js';
 import { type AnyScan, type AnyScanOptions, RangeReader } from './range-reader.js';
+import { warnOfRange } from './range-warnings.js';
 import type { RecipeClient } from './recipe-client.js';
 import type { RowBuilders } from './rows.js';
 import { iterateScan } from './scan-iterator.js';
@@ -66,7 +67,7 @@ import type {
   Updater,
 } from './types.js';
 import { jsonUpdater, runUpdate, type UpdateHost } from './update.js';
-import { decodeValue, encodeJson, toFormat } from './values.js';
+import { decodeValue, encodeJson, namingKeys, toFormat } from './values.js';
 import type { ViewHost } from './view-reader.js';
 import type {
   Committed,
@@ -131,7 +132,7 @@ export abstract class BaseClient {
     this.#ranges = new RangeReader(backend, CLIENT_READS, (range, options) => this.#scanSource(range, options));
     this.#recipes = {
       scope: backend.scope,
-      get: (...args) => this.get(...args),
+      get: (key, options) => backend.get(key, options, undefined),
       delete: (...args) => this.delete(...args),
       locks: backend.locks,
       watch: backend.watch,
@@ -165,12 +166,30 @@ export abstract class BaseClient {
   ): Promise<GetResult<Decoded<F, T>> | undefined>;
   get(key: Bytes, options?: GetOptions, extra?: never): Promise<GetResult | undefined>;
   get(key: Bytes, options: AnyFormat<GetOptions> = NO_OPTIONS, extra?: never): Promise<unknown> {
-    return options?.as === undefined ? this.#backend.get(key, options, extra) : this.#getAs(key, options, extra);
+    return options?.as === undefined ? this.#get(key, options, extra) : this.#getAs(key, options, extra);
+  }
+
+  #get(key: Bytes, options: AnyFormat<GetOptions>, extra: unknown): Promise<GetResult | undefined> {
+    const record = this.#backend.scope.ownWrites.readRecorder();
+    return record ? this.#getRecorded(key, options, extra, record) : this.#backend.get(key, options, extra);
+  }
+
+  async #getRecorded(
+    given: Bytes,
+    options: AnyFormat<GetOptions>,
+    extra: unknown,
+    record: ReadRecorder,
+  ): Promise<GetResult | undefined> {
+    const key = this.#backend.rows.toKey(given);
+    const isStale = toConsistency(options?.consistency) === toConsistency('stale');
+    const found = await this.#backend.get(key, options, extra);
+    if (!isStale) record(key, found?.version);
+    return found;
   }
 
   async #getAs(key: Bytes, options: AnyFormat<GetOptions>, extra: unknown): Promise<unknown> {
     const format = toFormat(options.as);
-    const found = await this.#backend.get(key, options, extra);
+    const found = await this.#get(key, options, extra);
     return found && { ...found, value: decodeValue(key, found.value, format) };
   }
 
@@ -199,7 +218,7 @@ export abstract class BaseClient {
    * @throws NoriError `INVALID_ARGUMENT` if the value is not valid UTF-8
    */
   async getString(key: Bytes, options: GetOptions = NO_OPTIONS, extra?: never): Promise<string | undefined> {
-    const found = await this.#backend.get(key, options, extra);
+    const found = await this.#get(key, options, extra);
     return found === undefined ? undefined : (decodeValue(key, found.value, 'text') as string);
   }
 
@@ -209,7 +228,7 @@ export abstract class BaseClient {
    * @throws NoriError `INVALID_ARGUMENT` if the value is not valid JSON
    */
   async getJson<T = unknown>(key: Bytes, options: GetOptions = NO_OPTIONS, extra?: never): Promise<T | undefined> {
-    const found = await this.#backend.get(key, options, extra);
+    const found = await this.#get(key, options, extra);
     return found === undefined ? undefined : (decodeValue(key, found.value, 'json') as T);
   }
 
@@ -282,6 +301,8 @@ export abstract class BaseClient {
   /**
    * Runs `work` as one strictly serializable transaction, and resolves to its result. `work` runs again if something
    * that it has read changes before the commit, so it should have no other effects. If it throws, nothing is written.
+   * Read through `tx`: a read through the client is protected only if `work` then puts or deletes that key, and not in
+   * a browser.
    *
    * @throws NoriError `DEADLINE_EXCEEDED` if it did not commit in time, `VERSION_MISMATCH` or `ALREADY_EXISTS` if a
    *   `tx.check` fails, `CONFLICT` after `maxAttempts` runs, `INVALID_ARGUMENT` at the second conflict with a write
@@ -312,7 +333,8 @@ export abstract class BaseClient {
    */
   async snapshot(options: SnapshotOptions = NO_OPTIONS, extra?: never): Promise<Snapshot> {
     const host = this.#viewHost();
-    const view = await SnapshotView.open(host, host.checkCall(options, SNAPSHOT, extra));
+    warnOfRange(host.scope, SNAPSHOT, host.checkCall(options, SNAPSHOT, extra));
+    const view = await SnapshotView.open(host, options);
     return new SnapshotReader(host, view) as unknown as Snapshot;
   }
 
@@ -457,7 +479,16 @@ export abstract class BaseClient {
         throw invalidArgument('A snapshot is never stale; omit consistency');
       return new SnapshotPages(this.#viewHost(), { ...range, consistency: toConsistency(undefined) }, timeoutMs);
     }
-    return this.#backend.scanSource(range, timeoutMs === undefined ? undefined : checkTimeout(timeoutMs));
+    const source = this.#backend.scanSource(range, timeoutMs === undefined ? undefined : checkTimeout(timeoutMs));
+    const record = this.#backend.scope.ownWrites.readRecorder();
+    if (!record || range.keysOnly || range.countOnly || range.consistency === toConsistency('stale')) return source;
+    const fetchPage = source.page.bind(source);
+    source.page = async (token, limit) => {
+      const page = await fetchPage(token, limit);
+      for (const { key, version } of page.entries) record(key, version);
+      return page;
+    };
+    return source;
   }
 
   /**
@@ -516,11 +547,12 @@ export abstract class BaseClient {
    */
   async lock(key: Bytes, options: LockOptions = NO_OPTIONS, extra?: never): Promise<Lock> {
     const acquisition = new LockAcquisition(this.#recipes, key, this.#backend.checkCall(options, LOCK, extra));
-    return this.#recipes.locks.track(acquisition.lock(options));
+    return this.#recipes.locks.track(acquisition.lock(options)).catch(namingKeys([key]));
   }
 
   /** Like {@link lock}, but resolves to undefined if the lock is held or has waiters. */
   async tryLock(key: Bytes, options: LockOptions = NO_OPTIONS, extra?: never): Promise<Lock | undefined> {
-    return new LockAcquisition(this.#recipes, key, this.#backend.checkCall(options, LOCK, extra)).tryLock(options);
+    const acquisition = new LockAcquisition(this.#recipes, key, this.#backend.checkCall(options, LOCK, extra));
+    return acquisition.tryLock(options).catch(namingKeys([key]));
   }
 }

@@ -221,7 +221,7 @@ const NAME_LENGTH_MAX = 64;
 
 type Properties = Readonly<Record<string, unknown>>;
 
-const methodOf = ({ form }: CallShape): string => form.slice(0, form.indexOf('('));
+export const methodOf = ({ form }: CallShape): string => form.slice(0, form.indexOf('('));
 
 /** Whether ignoring a property that stands for `meaning` leaves the result as the caller intends it. */
 const isHarmless = (options: Properties, name: string, meaning: Meaning, { names }: CallShape): boolean => {

@@ -42,7 +42,12 @@ export interface NoriErrorDetails {
   readonly deleted?: number | undefined;
 }
 
-/** The error type of this package. Match on `code`, which is stable, rather than on `message`. */
+const BRAND = Symbol.for('norikv.error');
+
+/**
+ * The error type of this package. Match on `code`, which is stable, rather than on `message`. `instanceof` also accepts
+ * the errors of another copy of the package, as bundlers create.
+ */
 export class NoriError extends Error {
   override readonly name = 'NoriError';
   /** The kind of failure. It is stable across releases. */
@@ -61,6 +66,16 @@ export class NoriError extends Error {
     this.details = { attempts: [], ...details };
   }
 }
+
+Object.defineProperty(NoriError.prototype, BRAND, { value: true });
+Object.defineProperty(NoriError, Symbol.hasInstance, {
+  value(this: typeof NoriError, value: unknown): boolean {
+    // A subclass inherits this method, but is only its own.
+    return this === NoriError
+      ? (value as { [BRAND]?: true } | undefined)?.[BRAND] === true
+      : Object.prototype.isPrototypeOf.call(this.prototype, value as object);
+  },
+});
 
 /**
  * Creates an error without a stack trace, which takes 1 microsecond instead of 8. An overloaded client rejects tens of
@@ -89,6 +104,10 @@ export const invalidArgument = (message: string): NoriError => new NoriError('IN
 /** Longer values are truncated so that they do not bury the message. */
 const TEXT_LENGTH_MAX = 200;
 
+/** Does not split a surrogate pair. */
+export const shortened = (text: string, lengthMax: number): string =>
+  text.length > lengthMax ? `${text.slice(0, lengthMax).replace(/[\ud800-\udbff]$/, '')}…` : text;
+
 /** Formats any value for a message, including a bigint or an object without `toString`. */
 export const valueText = (value: unknown): string => {
   if (typeof value === 'bigint') return `${value}n`;
@@ -100,11 +119,11 @@ export const valueText = (value: unknown): string => {
     // It contains a bigint or a cycle.
   }
   text ??= Object.prototype.toString.call(value);
-  if (text.length > TEXT_LENGTH_MAX) text = `${text.slice(0, TEXT_LENGTH_MAX)}…`;
   // JSON leaves some characters unescaped that terminals and log viewers interpret.
-  return text.replace(
-    /[\x7f-\x9f\u2028-\u202e]/g,
-    (found) => `\\u${found.charCodeAt(0).toString(16).padStart(4, '0')}`,
+  const escapeUnit = (found: string): string => `\\u${found.charCodeAt(0).toString(16).padStart(4, '0')}`;
+  return shortened(
+    shortened(text, TEXT_LENGTH_MAX).replace(/[\x7f-\x9f\u2028-\u202e\u2066-\u2069]/g, escapeUnit),
+    TEXT_LENGTH_MAX,
   );
 };
 

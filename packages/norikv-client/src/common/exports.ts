@@ -41,6 +41,7 @@ export type {
   Paged,
   PutOptions,
   PutResult,
+  ResultBytes,
   ScanEntry,
   ScanKey,
   ScanOptions,
@@ -53,6 +54,7 @@ export { DELETE, KEEP } from './update.js';
 export { compareVersions, formatVersion, parseVersion } from './version.js';
 export type {
   Committed,
+  Reader,
   Snapshot,
   SnapshotOptions,
   Transaction,

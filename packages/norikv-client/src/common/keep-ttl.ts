@@ -3,6 +3,7 @@ import { encodeTxnRequest, type TxnCheckFields, type TxnResultFields } from 'nor
 import type { OperationRow } from '../operation.js';
 import { NoriError } from './errors.js';
 import type { PutResult } from './types.js';
+import { namingKeys, withKeys } from './values.js';
 import { formatVersion } from './version.js';
 
 /**
@@ -23,10 +24,12 @@ export const putKeepingTtl = async (
   const checks: TxnCheckFields[] = ifAbsent ? [{ kind: 'absent', key }] : [];
   if (ifVersion !== undefined) checks.push({ kind: 'version', key, version: ifVersion });
   const writes = [{ kind: 'put', key, value, ttlMs: 0, keepTtl: true } as const];
-  const response = await send(encodeTxnRequest({ checks, reads: [], writes })).catch(explainOldNode);
+  const response = await send(encodeTxnRequest({ checks, reads: [], writes }))
+    .catch(explainOldNode)
+    .catch(namingKeys([key]));
   if (response.ok) return { version: response.writes[0]!.version };
   const { current } = response;
   const found = current === undefined ? 'does not exist' : `exists with version ${formatVersion(current)}`;
   const code = ifAbsent ? 'ALREADY_EXISTS' : 'VERSION_MISMATCH';
-  throw new NoriError(code, `The key ${found}, so nothing was written`, current && { current });
+  throw new NoriError(code, withKeys(`The key ${found}, so nothing was written`, [key]), current && { current });
 };

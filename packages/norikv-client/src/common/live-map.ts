@@ -4,7 +4,7 @@ import { probeExpiries } from './expiry-probe.js';
 import { ExpiryTracker } from './expiry-tracker.js';
 import { LoadDeadline } from './load-deadline.js';
 import { RECIPE_PROGRESS_MS, type RecipeClient } from './recipe-client.js';
-import type { AnyFormat, Format, GetResult } from './types.js';
+import type { AnyFormat, Format, GetResult, ResultBytes } from './types.js';
 import { decodeValue, toEntry, toFormat, toText } from './values.js';
 import { toWatchRequest } from './watch-request.js';
 import type { ChangeOrExpiry, Watch, WatchBatch, WatchOptions, WatchRanges } from './watch-types.js';
@@ -25,7 +25,7 @@ export interface LiveMapOptions extends WatchRanges {
 }
 
 /** A copy of the watched keys in memory, by their whole key. Keys that are not UTF-8 are left out. */
-export interface LiveMap<Value = Uint8Array> extends ReadonlyMap<string, GetResult<Value>> {
+export interface LiveMap<Value = ResultBytes> extends ReadonlyMap<string, GetResult<Value>> {
   /** The contents may be out of date: the watch is not synced or has ended, or expired keys have yet to be dropped. */
   readonly stale: boolean;
   /** The error that ended the updates, such as a revoked token. */

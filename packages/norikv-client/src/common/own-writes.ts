@@ -1,9 +1,10 @@
-// Finds the writes that the function of a `transact` or an update makes through its own client. clients/views.md has
-// the rules.
+// Finds the writes and reads that the function of a `transact` or an update makes through its own client.
+// clients/views.md has the rules.
 import { OPERATION_KIND } from 'norikv-protocol';
 import { checkInteger } from './checks.js';
 import { invalidArgument, NoriError } from './errors.js';
 import { binaryText } from './key-order.js';
+import type { Version } from './types.js';
 import { keyText } from './values.js';
 
 /** The part of `AsyncLocalStorage` that is used here. */
@@ -34,12 +35,27 @@ interface OwnWrite extends Write {
   isPending: boolean;
 }
 
+/** The first read of a key that one run of a `transact` function has made through the client. */
+interface ClientRead {
+  /** Undefined if the key was absent. */
+  readonly version: Version | undefined;
+  /** The commit checks it, because the function has since put or deleted the key. */
+  isChecked?: boolean;
+  /** The function's write through the client that has changed the key since. */
+  overwrite?: Write;
+}
+
+/** By {@link binaryText} of the key. */
+export type ClientReads = Map<string, ClientRead>;
+
+export type ReadRecorder = (key: Uint8Array, version: Version | undefined) => void;
+
 /** Whether a write of this key, as {@link binaryText}, changes what a run has read. */
 export type ReadTest = (id: string, isTouch: boolean) => boolean;
 
 /**
- * Attributes the writes of one client to the calls whose functions make them, by their asynchronous context. Browsers
- * have none, so nothing is attributed there.
+ * Attributes the writes and reads of one client to the calls whose functions make them, by their asynchronous context.
+ * Browsers have none, so nothing is attributed there.
  */
 export class OwnWrites {
   readonly #storage: Storage | undefined;
@@ -60,6 +76,7 @@ export class OwnWrites {
       return await call(reruns);
     } finally {
       reruns.hasEnded = true;
+      reruns.reads = undefined;
       try {
         // Before Node.js 24, an enabled storage slows every promise of the process.
         if (--this.#callCount === 0) this.#storage?.disable();
@@ -67,6 +84,12 @@ export class OwnWrites {
         // Some edge runtimes lack this method.
       }
     }
+  }
+
+  /** Returns the function that records the results of a read which starts now. Undefined outside `transact`. */
+  readRecorder(): ReadRecorder | undefined {
+    const innermost = this.#callCount > 0 ? this.#storage?.getStore() : undefined;
+    return innermost && recorderOf(innermost);
   }
 
   /** Returns a promise that settles like `sent`. */
@@ -81,7 +104,7 @@ export class OwnWrites {
       for (const [at, write] of writes.entries()) {
         write.isPending = false;
         for (const call of calls) {
-          if (isApplied(write, at)) call.hasWritten = true;
+          if (isApplied(write, at)) call.onWritten(write);
           else call.writes.delete(write);
         }
       }
@@ -100,6 +123,16 @@ export class OwnWrites {
   }
 }
 
+const recorderOf = (innermost: Reruns): ReadRecorder | undefined => {
+  const runs: ClientReads[] = [];
+  for (let call: Reruns | undefined = innermost; call; call = call.outer) if (call.reads) runs.push(call.reads);
+  if (runs.length === 0) return undefined;
+  return (key, version) => {
+    const id = binaryText(key);
+    for (const reads of runs) if (!reads.has(id)) reads.set(id, { version: version && { ...version } });
+  };
+};
+
 const isDelete = (kind: Write['kind']): boolean => kind === 'delete' || kind === OPERATION_KIND.delete;
 
 /** Decides whether one call may run its function again after a conflict. */
@@ -108,6 +141,8 @@ export class Reruns {
   readonly outer: Reruns | undefined;
   /** The function's writes through the client that the current run may have missed. */
   readonly writes = new Set<OwnWrite>();
+  /** Those of the current run of a `transact` function. */
+  reads: ClientReads | undefined;
   hasWritten = false;
   hasEnded = false;
   conflicts = 0;
@@ -139,6 +174,17 @@ export class Reruns {
     return this.#storage ? this.#storage.run(this, work) : work();
   }
 
+  /** A write through the client was applied, or may have been. */
+  onWritten(write: OwnWrite): void {
+    this.hasWritten = true;
+    const read = this.writes.has(write) ? this.#readChangedBy(write) : undefined;
+    if (read !== undefined) read.overwrite = write;
+  }
+
+  #readChangedBy({ key, kind }: Write): ClientRead | undefined {
+    return this.reads?.size && kind !== 'touch' ? this.reads.get(binaryText(key)) : undefined;
+  }
+
   /** A run begins to read, and will see the writes that have ended. */
   onFirstRead(): void {
     for (const write of this.writes) if (!write.isPending) this.writes.delete(write);
@@ -151,7 +197,12 @@ export class Reruns {
    */
   onConflict(conflict: string, hasRead: ReadTest, subject: string, remedy: string): void {
     this.conflicts++;
-    const own = [...this.writes].find(({ key, kind }) => hasRead(binaryText(key), kind === 'touch'));
+    const isCause = (write: OwnWrite): unknown =>
+      hasRead(binaryText(write.key), write.kind === 'touch') ||
+      (write.isPending && this.#readChangedBy(write)?.isChecked);
+    const own =
+      [...this.writes].find(isCause) ??
+      [...(this.reads?.values() ?? [])].find(({ isChecked, overwrite }) => isChecked && overwrite)?.overwrite;
     if (own !== undefined) {
       if (this.#hasOwnConflict) {
         throw invalidArgument(

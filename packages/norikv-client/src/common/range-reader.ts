@@ -1,7 +1,9 @@
 import { LIMITS } from 'norikv-protocol';
 import type { CallChecker, RangeShapes } from './call-options.js';
 import { checkInteger, checkSignal, checkTimeout } from './checks.js';
+import type { ClientScope } from './client-scope.js';
 import { encodeCursor, rangeAfter } from './page-cursor.js';
+import { warnOfRange } from './range-warnings.js';
 import type { RowBuilders } from './rows.js';
 import { iterateScan } from './scan-iterator.js';
 import { countKeys, type ScanRange, type ScanSource, scanRange } from './scan-pages.js';
@@ -15,6 +17,7 @@ export type AnyScan = AsyncGenerator<ScanKey<Bytes>, void, undefined>;
 type SourceOpener = (range: ScanRange, options: CountOptions) => ScanSource;
 
 interface Converters {
+  readonly scope: ClientScope;
   readonly checkCall: CallChecker;
   readonly rows: RowBuilders;
 }
@@ -57,11 +60,13 @@ export class RangeReader {
   }
 
   #range(method: keyof RangeShapes, options: AnyScanOptions, extra: unknown): ScanRange {
-    const { checkCall, rows } = this.#converters;
+    const { scope, checkCall, rows } = this.#converters;
     const { timeoutMs, signal } = checkCall(options, this.#shapes[method], extra);
     if (timeoutMs !== undefined) checkTimeout(timeoutMs);
     checkSignal(signal);
-    return scanRange(options, rows.toBytes);
+    const range = scanRange(options, rows.toBytes);
+    warnOfRange(scope, this.#shapes[method], options, range);
+    return range;
   }
 
   #iterate(range: ScanRange, options: CountOptions, total: number, format: Format | undefined): AnyScan {

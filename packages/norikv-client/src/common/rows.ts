@@ -5,6 +5,7 @@ import type { OperationRow } from '../operation.js';
 import { toKeepTtl, toTtl, toVersion } from './checks.js';
 import { invalidArgument, NoriError } from './errors.js';
 import type { Bytes, Version } from './types.js';
+import { withKeys } from './values.js';
 
 const NO_BYTES = new Uint8Array(0);
 const LONE_SURROGATE = /\p{Surrogate}/u;
@@ -73,16 +74,17 @@ export const rowBuilders = (memory: Memory) => {
     const bytes = toBytes('key', key);
     if (bytes.length < LIMITS.keyBytesMin) throw invalidArgument('The key is empty; it must have at least 1 byte');
     if (bytes.length > LIMITS.keyBytesMax) {
-      throw invalidArgument(`The key has ${bytes.length} bytes; the limit is ${LIMITS.keyBytesMax}`);
+      throw invalidArgument(withKeys(`The key has ${bytes.length} bytes; the limit is ${LIMITS.keyBytesMax}`, [key]));
     }
     return bytes;
   };
 
   /** A lone surrogate in a value becomes U+FFFD, as in any UTF-8 encoder. */
-  const toValue = (value: Bytes): Uint8Array => {
+  const toValue = (value: Bytes, key?: Bytes): Uint8Array => {
     const bytes = typeof value === 'string' ? memory.encode(value) : copyOf('value', value);
     if (bytes.length > LIMITS.valueBytesMax) {
-      throw invalidArgument(`The value has ${bytes.length} bytes; the limit is ${LIMITS.valueBytesMax}`);
+      const message = `The value has ${bytes.length} bytes; the limit is ${LIMITS.valueBytesMax}`;
+      throw invalidArgument(withKeys(message, key ? [key] : []));
     }
     return bytes;
   };
@@ -103,7 +105,7 @@ export const rowBuilders = (memory: Memory) => {
     const row: OperationRow = {
       kind: OPERATION_KIND.put,
       key: toKey(key),
-      value: toValue(value),
+      value: toValue(value, key),
       ttlMs: toTtl(ttlMs),
       ifAbsent: ifAbsent ?? false,
       ifVersion: toVersion(ifVersion),

@@ -1,49 +1,13 @@
-import type { TxnWriteFields } from 'norikv-protocol';
 import { type CallShape, NO_OPTIONS, TX_DELETE, TX_INCREMENT, TX_PUT, TX_READS, TX_TOUCH } from './call-options.js';
 import { checkFlag } from './checks.js';
 import { invalidArgument } from './errors.js';
-import { binaryText } from './key-order.js';
+import { IncrementResult } from './increment-result.js';
 import type { ScanRange, ScanSource } from './scan-pages.js';
 import type { TransactRun } from './transact-run.js';
 import type { TxnCheck, TxnWrite } from './txn-types.js';
 import type { Bytes, ScanEntry } from './types.js';
-import { encodeJson, keyText } from './values.js';
+import { encodeJson } from './values.js';
 import { type Found, ignore, type ViewHost, ViewReader } from './view-reader.js';
-
-type Increment = Extract<TxnWriteFields, { kind: 'increment' }>;
-
-const SAFE_MAX = /* @__PURE__ */ BigInt(Number.MAX_SAFE_INTEGER);
-
-/** The default bounds of a number are not the caller's conditions. */
-const boundsOf = ({ min, max }: Increment): (bigint | undefined)[] => [
-  min === -SAFE_MAX ? undefined : min,
-  max === SAFE_MAX ? undefined : max,
-];
-
-/** The first's bounds apply before the second amount is added, so they move by it. */
-const sum = (first: Increment, second: Increment): Increment | undefined => {
-  const [low, high] = boundsOf(first).map((bound) => (bound === undefined ? bound : bound + second.by));
-  const min = low === undefined || (second.min ?? low) > low ? second.min : low;
-  const max = high === undefined || (second.max ?? high) < high ? second.max : high;
-  const by = first.by + second.by;
-  const isValid = [by, min ?? 0n, max ?? 0n].every((each) => BigInt.asIntN(64, each) === each);
-  const isEmpty = min !== undefined && max !== undefined && min > max;
-  return isValid && !isEmpty ? { ...first, by, min, max } : undefined;
-};
-
-/** A commit has one write per key. Returns the one that has the effect of both, if there is one. */
-const merge = (first: TxnWriteFields, second: TxnWriteFields): TxnWriteFields | undefined => {
-  if (second.kind === 'increment') return first.kind === 'increment' ? sum(first, second) : undefined;
-  if (first.kind === 'increment' && boundsOf(first).some((bound) => bound !== undefined)) return undefined;
-  if (second.kind === 'touch') {
-    if (first.kind === 'put') return { ...first, ttlMs: second.ttlMs, keepTtl: false };
-    return first.kind === 'touch' ? second : undefined;
-  }
-  if (second.kind === 'delete' || !second.keepTtl) return second;
-  if (first.kind === 'put') return { ...first, value: second.value };
-  if (first.kind === 'increment') return undefined;
-  return { ...second, ttlMs: first.kind === 'touch' ? first.ttlMs : 0, keepTtl: false };
-};
 
 /** The `tx` of a `transact` function. It validates and copies the arguments, and passes them to its run. */
 export class TransactHandle extends ViewReader {
@@ -68,8 +32,9 @@ export class TransactHandle extends ViewReader {
     this.#write({ type: 'delete', key }, options, TX_DELETE, extra);
   }
 
-  increment(key: Bytes, options: object = NO_OPTIONS, extra?: never): void {
+  increment(key: Bytes, options: object = NO_OPTIONS, extra?: never): unknown {
     this.#write({ type: 'increment', key }, options, TX_INCREMENT, extra);
+    return (this.#run.incrementResult ??= new IncrementResult(this.#run)).value;
   }
 
   touch(key: Bytes, options: object, extra?: never): void {
@@ -79,7 +44,7 @@ export class TransactHandle extends ViewReader {
   check(...checks: TxnCheck[]): void {
     this.#run.checkUsable();
     if (checks.length === 0) throw invalidArgument('tx.check takes a condition, as in tx.check(lock.check)');
-    this.#run.checks.push(...this.#host.convert({ checks }).checks);
+    for (const check of this.#host.convert({ checks }).checks) this.#run.buffer.check(check);
   }
 
   protected override track<Result>(read: Promise<Result>): Promise<Result> {
@@ -118,17 +83,7 @@ export class TransactHandle extends ViewReader {
     this.#run.checkUsable();
     const checked = this.#host.checkCall(options, shape, extra) as Record<string, unknown>;
     for (const name of shape.names) given[name] = checked[name];
-    const write = this.#host.convert({ writes: [given as TxnWrite] }).writes[0]!;
-    const id = binaryText(write.key);
-    const earlier = this.#run.writes.get(id);
-    const merged = earlier === undefined ? write : merge(earlier, write);
-    if (merged === undefined) {
-      const what = `The ${write.kind} of key ${keyText(write.key)} cannot follow its ${earlier!.kind}`;
-      throw invalidArgument(`${what} in one transaction. Read first, and then put the result`);
-    }
-    // A touch fails if the key is absent, which the write that replaces it would not.
-    if (earlier?.kind === 'touch' && merged.kind !== 'touch')
-      this.#run.checks.push({ kind: 'present', key: write.key });
-    this.#run.writes.set(id, merged);
+    this.#run.incrementResult?.refuseAmong(given);
+    this.#run.buffer.write(this.#host.convert({ writes: [given as TxnWrite] }).writes[0]!);
   }
 }

@@ -5,16 +5,18 @@ import {
   type TxnFields,
   type TxnReadFields,
   type TxnResultFields,
-  type TxnWriteFields,
 } from 'norikv-protocol';
 import { invalidArgument, NoriError } from './errors.js';
+import type { IncrementResult } from './increment-result.js';
 import { binaryText, coverTest, rangeTest } from './key-order.js';
-import type { ReadTest, Reruns } from './own-writes.js';
+import type { ReadRecorder, ReadTest, Reruns } from './own-writes.js';
 import type { ScanRange, ScanSource } from './scan-pages.js';
+import { checkOf, incremented, TransactBuffer } from './transact-buffer.js';
 import { type CoveredPage, overlaidPages } from './transact-overlay.js';
 import { outOfRange } from './transactions.js';
 import type { OperationOptions, Version } from './types.js';
 import { keyText } from './values.js';
+import { formatVersion } from './version.js';
 import { EMPTY_TXN, ignore, openedView, readInParts, type ViewHost } from './view-reader.js';
 
 type Read = TxnReadFields | undefined;
@@ -35,6 +37,9 @@ const ALL_KEYS = new Uint8Array(0);
 
 /** The bytes by which the nodes know the rivals for a range. */
 const hintOf = ({ prefix, start }: ScanRange): Uint8Array => (prefix.length > 0 ? prefix : (start ?? ALL_KEYS));
+
+const versionIn = (check: TxnCheckFields | undefined): string | undefined =>
+  check && (check.kind === 'version' ? formatVersion(check.version) : '');
 
 const onlyKeyOf = ({ start, end }: ScanRange): Uint8Array | undefined =>
   start?.length && end && binaryText(start) === binaryText(end) ? start : undefined;
@@ -89,10 +94,7 @@ class WatchedRead<Result> extends Promise<Result> {
  * - Nor does a run with a refused read that the function has neither awaited nor caught.
  */
 export class TransactRun {
-  /** By {@link binaryText} of the key. */
-  readonly writes = new Map<string, TxnWriteFields>();
-  /** The function's own conditions. */
-  readonly checks: TxnCheckFields[] = [];
+  readonly buffer: TransactBuffer;
   /** One promise for each read whose result the function has not received yet. They never reject. */
   readonly pending = new Set<Promise<unknown>>();
   /** Why the run cannot commit. After `CONFLICT`, another run may. */
@@ -100,7 +102,9 @@ export class TransactRun {
   /** The key or range of a `CONFLICT`. */
   contended: Uint8Array | undefined;
   hasEnded = false;
-  /** After the commit: one result for each of {@link writes}. */
+  /** Set by the first increment. */
+  incrementResult: IncrementResult | undefined;
+  /** After the commit: one result for each write. */
   results: readonly { readonly version: Version }[] = [];
   readonly #host: ViewHost;
   readonly #limits: () => OperationOptions;
@@ -108,7 +112,7 @@ export class TransactRun {
   readonly #rivalry: Rivalry;
   readonly #refused: { readonly error: NoriError; readonly usage: WatchedRead<unknown>['usage'] }[] = [];
   readonly #reads = new Map<string, Promise<Read>>();
-  readonly #readChecks: TxnCheckFields[] = [];
+  readonly #readChecks = new Map<string, TxnCheckFields>();
   readonly #ranges: { readonly covered: KeyRangeFields; readonly range: ScanRange }[] = [];
   #isInFailedRead: ((id: string) => boolean) | undefined;
   #batch: Batch | undefined;
@@ -117,6 +121,7 @@ export class TransactRun {
 
   /** @param limits returns the time left and the signal for a request */
   constructor(host: ViewHost, limits: () => OperationOptions, reruns: Reruns, rivalry: Rivalry) {
+    this.buffer = new TransactBuffer(host.scope, (reruns.reads = new Map()));
     this.#host = host;
     this.#limits = limits;
     this.#reruns = reruns;
@@ -157,21 +162,27 @@ export class TransactRun {
   /** Returns copies, because the function may modify them. */
   async get(key: Uint8Array): Promise<Entry> {
     const id = binaryText(key);
-    const write = this.writes.get(id);
+    const write = this.buffer.writes.get(id);
     if (write?.kind === 'delete') return undefined;
     if (write?.kind === 'put') return { value: new Uint8Array(write.value), version: undefined };
-    if (write?.kind === 'increment') {
+    if (write?.kind === 'increment' && !this.#reads.has(id)) {
       throw invalidArgument(`The transaction has incremented key ${keyText(key)}. Read first, and then increment`);
     }
-    if (!this.#reads.has(id)) this.#reads.set(id, this.#enqueue(key));
+    if (!this.#reads.has(id)) this.#reads.set(id, this.#enqueue(key, id));
     const read = await this.#reads.get(id);
+    if (write?.kind === 'increment') {
+      // The commit reports the bounds, because only it knows when the counter expires.
+      const value = incremented(read?.value, { ...write, min: undefined, max: undefined });
+      if (value instanceof NoriError) throw value;
+      return { value, version: undefined };
+    }
     return read && { value: new Uint8Array(read.value), version: { ...read.version } };
   }
 
   /** Starts a scan, which sees the writes so far. Returns the function that fetches its pages. */
   scan(range: ScanRange): ScanSource['page'] {
     this.checkUsable();
-    return overlaidPages(range, this.writes, this.#host.scope.clock.wallNow(), (...args) => this.#page(...args));
+    return overlaidPages(range, this.buffer.writes, this.#host.scope.clock.wallNow(), (...args) => this.#page(...args));
   }
 
   /** Whether a write of this key since the first read makes the run conflict. A touch keeps the version. */
@@ -203,22 +214,66 @@ export class TransactRun {
     return key ? this.#send([key]) : this.#send([], hint.length > 0 ? hint : undefined);
   }
 
+  /** Reports the keys that the run has got and not written to the function that has made this call. */
+  reportReads(record: ReadRecorder): void {
+    for (const [id, check] of this.#readChecks) {
+      if (!this.buffer.writes.has(id)) record(check.key, check.kind === 'version' ? check.version : undefined);
+    }
+  }
+
   /** Resolves to the error, unless the run has taken effect. */
   async commit(): Promise<NoriError | undefined> {
-    // The function's own checks are last: one that stems from an outdated read must cause a rerun, not an error.
-    const checks = [...this.#readChecks, ...this.checks];
-    const writes = [...this.writes.values()];
-    const unchanged = this.#ranges.map(({ covered }) => covered);
-    if (checks.length + writes.length + unchanged.length > LIMITS.txnOperationsMax) {
+    const { checks, writes, clientChecks, rejection } = this.buffer;
+    const checkCount = this.#readChecks.size + checks.length;
+    const room = LIMITS.txnOperationsMax - checkCount - writes.size - this.#ranges.length;
+    if (room < 0) {
       throw invalidArgument(
-        `The transaction has ${checks.length} keys read or checked, ${unchanged.length} pages scanned and ` +
-          `${writes.length} writes; the limit is ${LIMITS.txnOperationsMax} in all, so ${this.#reruns.outcome}`,
+        `The transaction has ${checkCount} keys read or checked, ${this.#ranges.length} pages scanned and ` +
+          `${writes.size} writes; the limit is ${LIMITS.txnOperationsMax} in all, so ${this.#reruns.outcome}`,
       );
     }
-    const fields: TxnFields = { checks, reads: [], writes, unchanged, view: this.#view };
+    const added: TxnCheckFields[] = [];
+    for (const [id, check] of clientChecks)
+      if (versionIn(this.#readChecks.get(id)) !== versionIn(check)) added.push(check);
+    if (rejection !== undefined) {
+      const error = checkCount + added.length > 0 ? await this.#submit(added, []) : undefined;
+      return error ?? new NoriError(rejection.code, `${rejection.message}, so ${this.#reruns.outcome}`);
+    }
+    const error = await this.#commitWith(added, room);
+    // The added checks may have made the request too large.
+    return error?.code === 'INVALID_ARGUMENT' && room * added.length > 0 ? this.#commitWith(added, 0) : error;
+  }
+
+  /** The checks of the client's reads that exceed `room` get a request of their own, just before the commit. */
+  async #commitWith(added: readonly TxnCheckFields[], room: number): Promise<NoriError | undefined> {
+    const writes = [...this.buffer.writes.values()];
+    if (added.length <= room) return this.#submit(added, writes);
+    const excess = { ...EMPTY_TXN, checks: added.slice(room) };
+    const error = (await this.#request(excess, added.length)) ?? (await this.#submit(added.slice(0, room), writes));
+    if (error === undefined) {
+      this.#host.scope.warnOnce(
+        'limit',
+        `a commit had no room to check key ${keyText(added[room]!.key)}, which its function read through the client, ` +
+          'so it could lose an update. Read through tx, and write fewer keys at once',
+      );
+    }
+    return error;
+  }
+
+  #submit(added: readonly TxnCheckFields[], writes: TxnFields['writes']): Promise<NoriError | undefined> {
+    // The function's own checks are last: one that stems from an outdated read must cause a rerun, not an error.
+    const checks = [...this.#readChecks.values(), ...added, ...this.buffer.checks];
+    const unchanged = this.#ranges.map(({ covered }) => covered);
+    return this.#request(
+      { checks, reads: [], writes, unchanged, view: this.#view },
+      this.#readChecks.size + added.length,
+    );
+  }
+
+  async #request(fields: TxnFields, readCount: number): Promise<NoriError | undefined> {
     try {
       const response = await this.#host.send(fields, this.#limits());
-      if (!response.ok) return this.#explain(response, fields);
+      if (!response.ok) return this.#explain(response, fields, readCount);
       this.results = response.writes;
       return undefined;
     } catch (error) {
@@ -230,7 +285,12 @@ export class TransactRun {
     }
   }
 
-  #explain({ reason, index, current, expiresAtMs }: Rejection, { checks, writes }: TxnFields): NoriError {
+  /** @param readCount how many of the checks stem from reads */
+  #explain(
+    { reason, index, current, expiresAtMs }: Rejection,
+    { checks, writes }: TxnFields,
+    readCount: number,
+  ): NoriError {
     if (reason === 'changed') {
       const why = `The range or a leader has changed, or the run exceeded its limit of ${LIMITS.txnViewMsMax / 1000} s`;
       const { range } = this.#ranges[index]!;
@@ -239,7 +299,7 @@ export class TransactRun {
     }
     const { key, kind } = (reason === 'check' ? checks : writes)[index]!;
     const subject = keysText([key]);
-    const isOutdated = reason === 'check' && index < checks.length - this.checks.length;
+    const isOutdated = reason === 'check' && index < readCount;
     if (isOutdated) {
       this.contended = key;
       return new NoriError('CONFLICT', `Conflict on ${subject}`);
@@ -253,14 +313,14 @@ export class TransactRun {
     return new NoriError(code, `${what}, so ${this.#reruns.outcome}`, current && { current });
   }
 
-  async #enqueue(key: Uint8Array): Promise<Read> {
+  async #enqueue(key: Uint8Array, id: string): Promise<Read> {
     if (this.#batch === undefined) {
       const keys: Uint8Array[] = [];
       this.#batch = { keys, found: this.#fetch(keys) };
     }
     const at = this.#batch.keys.push(key) - 1;
     const read = (await this.#batch.found)[at];
-    this.#readChecks.push(read ? { kind: 'version', key, version: read.version } : { kind: 'absent', key });
+    this.#readChecks.set(id, checkOf(key, read?.version));
     return read;
   }
 

@@ -48,6 +48,7 @@ export const runTransact = async <Result>(
   const latest = host.scope.latestConflict;
   let contended = latest && clock.now() - latest.atMs < CONFLICT_NAMED_MS ? latest.contended : undefined;
   let commitMs = 0;
+  const recordRead = host.scope.ownWrites.readRecorder();
   /** The last error of {@link timedOut}, which a read may have thrown. */
   let timeout: NoriError | undefined;
 
@@ -86,7 +87,7 @@ export const runTransact = async <Result>(
       else ended.catch(ignore);
     }
     run.failure ??= run.ignoredError;
-    if (run.failure === undefined && run.writes.size + run.checks.length > 0) {
+    if (run.failure === undefined && run.buffer.writes.size + run.buffer.checks.length > 0) {
       // A commit that the deadline interrupts has an unknown outcome, so stop while the outcome is certain.
       timeLeft(Math.min(4 * commitMs, timeoutMs / 4));
       const sentMs = clock.now();
@@ -95,7 +96,8 @@ export const runTransact = async <Result>(
       commitMs = Math.max(commitMs, clock.now() - sentMs);
     }
     if (run.failure !== undefined) throw run.failure;
-    return result;
+    if (recordRead !== undefined) run.reportReads(recordRead);
+    return run.incrementResult ? run.incrementResult.removeFrom(result) : result;
   };
 
   const leave = host.scope.join('transaction', checkSignal(signal), (error) => wait.stop(error));
@@ -112,7 +114,7 @@ export const runTransact = async <Result>(
         const result = await attempt();
         let versions: Map<string, Version> | undefined;
         const versionOf = (key: Bytes): Version | undefined => {
-          versions ??= new Map([...run.writes.keys()].map((id, at) => [id, run.results[at]!.version]));
+          versions ??= new Map([...run.buffer.writes.keys()].map((id, at) => [id, run.results[at]!.version]));
           return versions.get(binaryText(host.rows.toKey(key)));
         };
         return { result, versionOf };

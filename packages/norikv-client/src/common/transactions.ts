@@ -11,6 +11,7 @@ import { checkFlag, checkSignal, checkTimeout, toVersion } from './checks.js';
 import type { ClientScope, Clock } from './client-scope.js';
 import { invalidArgument, NoriError } from './errors.js';
 import { explainOldNode } from './keep-ttl.js';
+import { binaryText } from './key-order.js';
 import type { RowBuilders } from './rows.js';
 import { txnConverter } from './txn-request.js';
 import type {
@@ -22,8 +23,8 @@ import type {
   TxnWrite,
   TxnWriteResult,
 } from './txn-types.js';
-import type { Bytes, OperationOptions, Version } from './types.js';
-import { toEntry } from './values.js';
+import type { Bytes, OperationOptions, ResultBytes, Version } from './types.js';
+import { namingKeys, toEntry, withKeys } from './values.js';
 
 /** An upper bound on what a frame or request adds to a transaction and its routing key. */
 const OVERHEAD_BYTES = 320;
@@ -82,7 +83,7 @@ const toWriteResult = (
   return expiresAtMs === 0 ? result : { ...result, expiresAtMs };
 };
 
-const keyOf = ({ key }: { readonly key: Bytes }): Bytes => key;
+const keyOf = <Key>({ key }: { readonly key: Key }): Key => key;
 const keepsTtl = (write: TxnWriteFields): boolean => write.kind === 'put' && write.keepTtl === true;
 const hasBigint = (write: TxnWrite): boolean => write.type === 'increment' && typeof write.by === 'bigint';
 
@@ -129,6 +130,7 @@ export class Transactions {
     const checkKeys = txn.checks?.map(keyOf);
     const writeKeys = txn.writes?.map(keyOf);
     const isBigint = txn.writes?.map(hasBigint);
+    const record = fields.reads.length > 0 ? this.#scope.ownWrites.readRecorder() : undefined;
     const response = await this.run(fields, this.#checkCall(options, TXN_OPTIONS, extra));
     if (!response.ok) {
       const { reason, index, current, expiresAtMs } = response;
@@ -142,9 +144,15 @@ export class Transactions {
         ...(reason === 'bounds' && expiresAtMs ? { expiresAtMs } : {}),
       };
     }
+    if (record !== undefined) {
+      const written = new Set(fields.writes.map(({ key }) => binaryText(key)));
+      for (const [at, key] of fields.reads.entries()) {
+        if (!written.has(binaryText(key))) record(key, response.reads[at]?.version);
+      }
+    }
     return {
       ok: true,
-      reads: response.reads.map((read) => read && toEntry(read.value, read.version, read.expiresAtMs)),
+      reads: response.reads.map((read) => read && toEntry(read.value as ResultBytes, read.version, read.expiresAtMs)),
       writes: fields.writes.map((write, at) => toWriteResult(write, isBigint![at]!, response.writes[at]!)),
     };
   }
@@ -163,7 +171,7 @@ export class Transactions {
     }
     const [low, high] = typeof by === 'bigint' ? ['-2^63', '2^63 - 1'] : ['-(2^53 - 1)', '2^53 - 1'];
     const message = `Adding ${by ?? 1} would leave the counter outside ${min ?? low} to ${max ?? high}; it is unchanged`;
-    throw outOfRange(message, response.current, response.expiresAtMs, this.#scope.clock);
+    throw outOfRange(withKeys(message, [key]), response.current, response.expiresAtMs, this.#scope.clock);
   }
 
   async touch(key: Bytes, options: TouchOptions, extra?: unknown): Promise<boolean> {
@@ -175,7 +183,7 @@ export class Transactions {
     const { current } = response;
     const found = current === undefined ? 'does not exist' : `has version ${current.term}.${current.index}`;
     const message = `The key ${found}, but ifVersion is ${version!.term}.${version!.index}; its expiry is unchanged`;
-    throw new NoriError('VERSION_MISMATCH', message, current && { current });
+    throw new NoriError('VERSION_MISMATCH', withKeys(message, [key]), current && { current });
   }
 
   /** @throws NoriError `INVALID_ARGUMENT` if the request is too large */
@@ -196,7 +204,9 @@ export class Transactions {
     // Half of the time is left for another node, in case this one has stalled after all.
     const queuedMs =
       fields.openView === 'transaction' ? Math.min(QUEUED_MS_MAX, Math.floor(options.timeoutMs! / 2)) : 0;
-    const response = this.#send(key, request, writes.length > 0, options, traceparent, queuedMs);
+    const response = this.#send(key, request, writes.length > 0, options, traceparent, queuedMs).catch((error) =>
+      namingKeys([...writes, ...fields.checks].map(keyOf).concat(fields.reads))(error),
+    );
     if (writes.length === 0) return response;
     return this.#scope.ownWrites.record(writes.some(keepsTtl) ? response.catch(explainOldNode) : response, writes);
   }

@@ -55,7 +55,7 @@ export const txnConverter = ({ toKey, toValue }: RowBuilders, checkCall: CallChe
         return {
           kind: 'put',
           key: toKey(key),
-          value: toValue(value),
+          value: toValue(value, key),
           ttlMs: toTtl(ttlMs),
           keepTtl: toKeepTtl(keepTtl, ttlMs),
         };

@@ -4,6 +4,12 @@
 export type Bytes = string | Uint8Array;
 
 /**
+ * A key or value that the client returns. This is `Uint8Array<ArrayBuffer>`, which web APIs
+ * such as `Response` require, in a form that TypeScript before 5.7 accepts too.
+ */
+export type ResultBytes = ReturnType<Uint8Array['slice']>;
+
+/**
  * The version of a key: the position of the entry that wrote it in its Raft group's log. Versions of one key compare by
  * term, then by index.
  */
@@ -215,7 +221,7 @@ export interface PutResult {
 }
 
 /** The result of `get` for an existing key. */
-export interface GetResult<Value = Uint8Array> {
+export interface GetResult<Value = ResultBytes> {
   readonly value: Value;
   /** Pass it as `ifVersion` to write only if the value has not been written since. */
   readonly version: Version;
@@ -239,14 +245,14 @@ export interface BatchResult {
 }
 
 /** One entry of a scan with `keysOnly`. */
-export interface ScanKey<Key = Uint8Array> {
+export interface ScanKey<Key = ResultBytes> {
   readonly key: Key;
   /** With `withExpiry`: when the key expires, in Unix milliseconds. Absent if it does not expire. */
   readonly expiresAtMs?: number;
 }
 
 /** One entry of a scan. */
-export interface ScanEntry<Value = Uint8Array, Key = Uint8Array> extends ScanKey<Key> {
+export interface ScanEntry<Value = ResultBytes, Key = ResultBytes> extends ScanKey<Key> {
   readonly value: Value;
   readonly version: Version;
 }

@@ -15,6 +15,7 @@ import type {
   GetResult,
   PutOptions,
   PutResult,
+  ResultBytes,
   UpdateAction,
   UpdateOptions,
 } from './types.js';
@@ -64,6 +65,7 @@ export const runUpdate = async (
     new NoriError(
       'DEADLINE_EXCEEDED',
       `The update was not applied within ${timeoutMs} ms; other writes changed the key ${reruns.conflicts} times` +
+        `. Key: ${keyText(key)}` +
         reruns.caveat,
     );
   const timeLeft = (neededMs = 0): number => {
@@ -100,7 +102,7 @@ export const runUpdate = async (
       );
     }
     if (result === KEEP || (result === DELETE && entry === undefined)) return entry;
-    const value = result === DELETE ? undefined : unpooledRows.toValue(result as Bytes);
+    const value = result === DELETE ? undefined : unpooledRows.toValue(result as Bytes, key);
     const sentMs = clock.now();
     try {
       if (value === undefined) {
@@ -108,7 +110,7 @@ export const runUpdate = async (
         return undefined;
       }
       const { version } = await host.put(key, value, { ...condition, ttlMs, keepTtl, timeoutMs: timeLeft(), signal });
-      return { value, version };
+      return { value: value as ResultBytes, version };
     } catch (error) {
       const { code } = error as NoriError;
       if (code !== 'VERSION_MISMATCH' && code !== 'ALREADY_EXISTS') throw error;

@@ -1,5 +1,5 @@
 // Converts values and keys to and from text and JSON.
-import { errorText, invalidArgument, NoriError, valueText } from './errors.js';
+import { errorText, invalidArgument, NoriError, shortened, valueText } from './errors.js';
 import { parseJson, stringifyJson } from './json.js';
 import type { Bytes, Format, GetResult, Version } from './types.js';
 
@@ -18,13 +18,41 @@ export const toText = (bytes: Uint8Array): string | undefined => {
   }
 };
 
-/** Quotes a key for a message. One that is not UTF-8 is shown in hex. */
+const KEY_TEXT_MAX = 100;
+const KEYS_NAMED_MAX = 3;
+
+/** Quotes, escapes and shortens a key for a message. One that is not UTF-8 is shown in hex. */
 export const keyText = (key: Bytes): string => {
-  if (!ArrayBuffer.isView(key)) return valueText(key);
-  const text = toText(key);
-  if (text !== undefined) return valueText(text);
-  return `0x${Array.from(key, (byte) => byte.toString(16).padStart(2, '0')).join('')}`;
+  const text = ArrayBuffer.isView(key) ? toText(key) : key;
+  if (text !== undefined || !ArrayBuffer.isView(key)) return shortened(valueText(text), KEY_TEXT_MAX);
+  const digits = Array.from(key.subarray(0, KEY_TEXT_MAX), (byte) => byte.toString(16).padStart(2, '0'));
+  return shortened(`0x${digits.join('')}`, KEY_TEXT_MAX);
 };
+
+/**
+ * Appends the key of a failed request to its message. A node names no key, because its logs must not contain any. It
+ * gives the position of the write that has failed, if there are several.
+ *
+ * @param keys those of the request, starting with its writes
+ */
+export const withKeys = (message: string, keys: readonly Bytes[]): string => {
+  const failed = keys[Number(/\((?:write|operation) (\d+)/.exec(message)?.[1])];
+  const named = failed ? [failed] : keys;
+  const texts = [...new Set(named.slice(0, KEYS_NAMED_MAX).map(keyText))];
+  if (named.length > KEYS_NAMED_MAX) texts.push('…');
+  return texts.length === 0
+    ? message
+    : `${message.replace(/\.$/, '')}. Key${texts.length > 1 ? 's' : ''}: ${texts.join(', ')}`;
+};
+
+/** Returns a function that rethrows an error {@link withKeys}. `transact` itself names the key of a conflict. */
+export const namingKeys =
+  (keys: readonly Bytes[]) =>
+  (error: unknown): never => {
+    if (!(error instanceof NoriError) || error.code === 'CONFLICT') throw error;
+    const { code, message, details, cause } = error;
+    throw new NoriError(code, withKeys(message, keys), details, cause === undefined ? {} : { cause });
+  };
 
 /** Checks the option `as`. Returns undefined for bytes. */
 export const toFormat = (as: unknown): Format | undefined => {

@@ -13,6 +13,7 @@ import type {
   Page,
   Paged,
   PutOptions,
+  ResultBytes,
   ScanEntry,
   ScanKey,
   Version,
@@ -33,9 +34,9 @@ export interface ViewScanOptions extends ViewKeyScanOptions {
 }
 
 /** The result of a get in a snapshot or transaction, for an existing key. */
-export type ViewGetResult<Value = Uint8Array, V = Version> = {
+export type ViewGetResult<Value = ResultBytes, V = Version> = {
   readonly value: Value;
-  /** Undefined for a value that the transaction itself has put. */
+  /** Undefined for a value that the transaction itself has written. */
   readonly version: V;
   /** When the key expires, in Unix milliseconds. Absent if it does not, and in a transaction without `withExpiry`. */
   readonly expiresAtMs?: number;
@@ -44,7 +45,7 @@ export type ViewGetResult<Value = Uint8Array, V = Version> = {
 /** The client's reads, at one instant. Gets take `Get` and return versions of type `V`. The others take `Options`. */
 interface Reads<V, Options, Get = Options> {
   /** Reads a value with its version, or undefined if the key does not exist. */
-  get(key: Bytes, options?: Get & AsBytes): Promise<ViewGetResult<Uint8Array, V> | undefined>;
+  get(key: Bytes, options?: Get & AsBytes): Promise<ViewGetResult<ResultBytes, V> | undefined>;
   /** With `as`, the value is parsed JSON or a string. An invalid one is `INVALID_ARGUMENT`. */
   get<T = unknown, F extends Format = 'json'>(
     key: Bytes,
@@ -55,7 +56,7 @@ interface Reads<V, Options, Get = Options> {
   /** Reads a value as parsed JSON, or undefined if the key does not exist. Invalid JSON is `INVALID_ARGUMENT`. */
   getJson<T = unknown>(key: Bytes, options?: Options): Promise<T | undefined>;
   /** Reads many values, in the order of `keys`, with undefined for each key that does not exist. */
-  getMany(keys: readonly Bytes[], options?: Get & AsBytes): Promise<(ViewGetResult<Uint8Array, V> | undefined)[]>;
+  getMany(keys: readonly Bytes[], options?: Get & AsBytes): Promise<(ViewGetResult<ResultBytes, V> | undefined)[]>;
   /** With `as`, the values are parsed JSON or strings. An invalid one is `INVALID_ARGUMENT`. */
   getMany<T = unknown, F extends Format = 'json'>(
     keys: readonly Bytes[],
@@ -90,6 +91,9 @@ interface Reads<V, Options, Get = Options> {
   /** Counts the keys that a scan of this range would yield. */
   count(options?: KeyRange & Options): Promise<number>;
 }
+
+/** The reads that a client, a snapshot and a transaction all have. A helper that takes one works with each of them. */
+export interface Reader extends Reads<Version | undefined, unknown> {}
 
 /** Options of `snapshot`. The deadline and the signal apply only to opening it. */
 export interface SnapshotOptions extends OperationOptions {
@@ -151,10 +155,16 @@ export interface Transaction extends Reads<Version | undefined, unknown, WithExp
   putJson<T = unknown>(key: Bytes, value: T, options?: Expiry): void;
   /** Deletes a key at the commit. A missing key is not an error. */
   delete(key: Bytes): void;
-  /** Adds to a counter without reading it, so it causes no conflict. Its bounds fail the call with `OUT_OF_RANGE`. */
+  /**
+   * Adds to a counter without reading it, so it causes no conflict. Its bounds fail the call with `OUT_OF_RANGE`. It
+   * has no result, and using one fails the call. To number records, get the counter and put the next number.
+   */
   increment(key: Bytes, options?: Increment): void;
   /** Replaces a key's expiry. If the key does not exist, the call fails with `VERSION_MISMATCH`. */
   touch(key: Bytes, options: NewExpiry): void;
-  /** Adds a condition, such as `lock.check`. If it does not hold at the commit, the call fails without a rerun. */
+  /**
+   * Adds a condition, such as `lock.check`. If it does not hold at the commit, the call fails without a rerun. It sees
+   * the stored state, unless the function has put, deleted or incremented the key since its previous check.
+   */
   check(check: TxnCheck): void;
 }

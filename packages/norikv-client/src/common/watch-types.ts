@@ -1,5 +1,5 @@
 // Arguments and results of `watch`. See docs/watch.md.
-import type { Bytes, Version } from './types.js';
+import type { Bytes, ResultBytes, Version } from './types.js';
 
 /** What to watch: 1 to 1,024 keys and prefixes in all. They may overlap. The empty prefix matches all keys. */
 export interface WatchRanges {
@@ -38,7 +38,7 @@ export interface ExpiryWatchOptions extends WatchOptions {
 }
 
 /** A change of one key. An increment is a put. A touch changes only the expiry, and keeps the version. */
-export type Change<Value = Uint8Array, Key = Uint8Array> = {
+export type Change<Value = ResultBytes, Key = ResultBytes> = {
   readonly key: Key;
   readonly version: Version;
   /** When the key expires, in Unix milliseconds. Absent if it does not. */
@@ -46,7 +46,7 @@ export type Change<Value = Uint8Array, Key = Uint8Array> = {
 } & ({ readonly kind: 'put'; readonly value: Value } | { readonly kind: 'delete' | 'touch'; readonly value?: never });
 
 /** A key has expired. Only a watch with `expiries` has these. The version and expiry are those of the expired value. */
-export interface ExpireChange<Key = Uint8Array> {
+export interface ExpireChange<Key = ResultBytes> {
   readonly kind: 'expire';
   readonly key: Key;
   readonly version: Version;
@@ -56,7 +56,7 @@ export interface ExpireChange<Key = Uint8Array> {
 }
 
 /** A change of a watch with `expiries`. */
-export type ChangeOrExpiry<Value = Uint8Array, Key = Uint8Array> = Change<Value, Key> | ExpireChange<Key>;
+export type ChangeOrExpiry<Value = ResultBytes, Key = ResultBytes> = Change<Value, Key> | ExpireChange<Key>;
 
 /** One step of a watch. */
 export interface WatchBatch<C extends ChangeOrExpiry<unknown, Bytes> = Change> {

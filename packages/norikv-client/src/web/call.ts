@@ -1,5 +1,6 @@
 import { errorText, NoriError, type NoriErrorCode, type NoriErrorDetails } from '../common/errors.js';
 import { isDefinitive } from '../common/retry.js';
+import { withKeys } from '../common/values.js';
 import type { CallContext, PendingCall } from './call-context.js';
 import type { Endpoint } from './endpoints.js';
 import { Exchange } from './exchange.js';
@@ -107,11 +108,14 @@ export class Call<Result> implements PendingCall {
   fail(code: NoriErrorCode, message: string, details: Partial<NoriErrorDetails> = {}, cause?: unknown): void {
     if (this.#isSettled) return;
     const isUnknown = this.#ambiguous > 0 && !isDefinitive(code) && code !== 'INTERNAL';
+    const { method, key } = this.#rpc;
+    // The sender of a transaction names its keys.
+    const text = withKeys(message, method === 'Txn' || method === 'Scan' ? [] : [key]);
     this.#end();
     this.#reject(
       new NoriError(
         isUnknown ? 'OUTCOME_UNKNOWN' : code,
-        isUnknown ? `The write may or may not have been applied. ${code}: ${message}` : message,
+        isUnknown ? `The write may or may not have been applied. ${code}: ${text}` : text,
         { attempts: this.#failover.attempts, ...details },
         cause === undefined ? {} : { cause },
       ),

@@ -137,7 +137,7 @@ class ResponseReader extends FieldReader {
     return this.#version(found);
   }
 
-  get(message: Uint8Array): GetResult | undefined {
+  get(message: Uint8Array): GetResult<Uint8Array> | undefined {
     let [isFound, value, expiresAtMs] = [0, NO_BYTES as Uint8Array, 0];
     const of = this.#found(message, 3, (field, wire) => {
       if (field === 1) isFound = this.integer(wire);
@@ -162,7 +162,7 @@ class ResponseReader extends FieldReader {
   }
 
   scan(message: Uint8Array): ScanPage {
-    return this.#scanDecoder.decode(message);
+    return this.#scanDecoder.decode(message) as ScanPage;
   }
 
   /** Returns the cluster ID of a `WatchClusterResponse` in hex, or undefined if it has none or is malformed. */

@@ -1,5 +1,6 @@
 // What snapshots and `transact` send, and when, in virtual time. sdk-views.e2e.test.ts of the server uses real nodes.
 
+import { inspect } from 'node:util';
 import { decodeTxnRequest, type TxnFields } from 'norikv-protocol';
 import { describe, expect, test, vi } from 'vitest';
 import { BaseClient } from '../../src/common/base-client.js';
@@ -35,6 +36,7 @@ const start = () => {
       rows: unpooledRows,
       traceparent: () => '',
       sendTxn: (key: Uint8Array, request: Uint8Array) => txn(decodeTxnRequest(request), key),
+      get: async () => found,
       scanSource: () => ({ page, stop: () => {} }),
     },
   ]);
@@ -341,6 +343,71 @@ describe('transact', () => {
     });
   });
 
+  test('any use of the result of an increment as a value commits nothing, even if the error is caught', async () => {
+    const { db, commits } = start();
+    for (const misuse of [
+      (_, id) => `${id}`,
+      (_, id) => id > 100,
+      (_, id) => BigInt(id),
+      (_, id) => id.toString(36),
+      (_, { value }) => value,
+      (_, id) => JSON.stringify([id]),
+      (tx, id) => tx.putJson('a', { nested: [{ id }] }),
+      (tx, id) => tx.put('a', id),
+      (tx, id) => tx.increment('a', { by: id }),
+    ]) {
+      const work = async (tx) => (async () => misuse(tx, await tx.increment('n')))().catch(() => {});
+      await expect(db.transact(work)).rejects.toThrow(/To number records/);
+    }
+    await expect(db.transact((tx) => structuredClone(tx.increment('n')))).rejects.toThrow(/could not be cloned/);
+    expect(commits()).toEqual([]);
+  });
+
+  test('the result of an increment may be awaited, logged and returned, and is then undefined', async () => {
+    const { db } = start();
+    class Receipt {
+      constructor(readonly id: unknown) {}
+    }
+    const cyclic = (id) => {
+      const node = { id, self: {} };
+      return Object.assign(node, { self: node });
+    };
+    for (const wrap of [
+      (id) => id,
+      (id) => Promise.all([id, 1]),
+      (id) => ({ a: [{ id }], b: new Map([['id', id]]), c: new Receipt(id), d: utf8('bytes') }),
+      cyclic,
+    ]) {
+      const work = async (tx) => wrap(await tx.increment('n'));
+      expect(await db.transact(work)).toStrictEqual(await wrap(undefined));
+    }
+    let leaked: unknown;
+    const work = (tx: Transaction) => {
+      leaked = tx.increment('n');
+      inspect(leaked);
+      return leaked;
+    };
+    expect((await db.transact(work, { withVersions: true })).result).toBeUndefined();
+    expect(JSON.stringify({ leaked })).toBe('{}');
+  });
+
+  test("each run checks the first read through the client once, and not a finished run's", async () => {
+    const { db, txn, commits } = start();
+    txn.mockResolvedValueOnce({ ok: false, reason: 'check', index: 0 });
+    let runs = 0;
+    await db.transact(async (tx) => {
+      const key = utf8(++runs === 1 ? 'a' : 'b');
+      const reading = db.get(key);
+      key.fill(0);
+      await reading;
+      if (runs === 2) await tx.get('b');
+      for (const each of 'abab') tx.put(each, '');
+    });
+    expect(commits().map(({ checks }) => checks)).toEqual(
+      ['a', 'b'].map((key) => [{ kind: 'version', key: utf8(key), version: VERSION }]),
+    );
+  });
+
   test('a bound or a condition is never dropped silently', async () => {
     const { db } = start();
     await db.transact((tx) => {
@@ -352,6 +419,41 @@ describe('transact', () => {
     });
     await expect(db.transact(never, { retries: 1 } as never)).rejects.toThrow(/retries/);
   });
+});
+
+test('a prefix that is undefined warns once for each kind of call, and other undefined options do not', async () => {
+  const { db, runtime } = start();
+  await db.count({ gte: undefined, lt: undefined });
+  await db.count({ prefix: 'a\u00e9', gt: '', lt: 'a\u00ea' });
+  await db.count({ prefix: Uint8Array.of(1, 255), lt: Uint8Array.of(2) });
+  const prefix = undefined;
+  for (let round = 0; round < 2; round++) {
+    await db.page({ prefix });
+    await db.transact((tx) => tx.count({ prefix }));
+    await (await db.snapshot({ prefix })).close();
+  }
+  expect(runtime.warn.mock.calls.map(([message]) => /(\S+) got prefix: undefined/.exec(message)?.[1])).toEqual([
+    'page',
+    'tx.count',
+    'snapshot',
+  ]);
+});
+
+test('instanceof accepts the errors of another copy of the package, but a subclass only its own', async () => {
+  vi.resetModules();
+  const copy = await import('../../src/common/errors.js');
+  class Special extends NoriError {}
+  expect(copy.NoriError).not.toBe(NoriError);
+  const errors = [
+    new copy.NoriError('INTERNAL', ''),
+    new Special('INTERNAL', ''),
+    new Error(''),
+    { code: '' },
+    null,
+    1,
+  ];
+  expect(errors.map((each) => each instanceof NoriError)).toEqual([true, true, false, false, false, false]);
+  expect(errors.map((each) => each instanceof Special)).toEqual([false, true, false, false, false, false]);
 });
 
 describe('a snapshot', () => {

@@ -1,10 +1,10 @@
-// Compares what a `transact` function reads between its own writes, and what it commits, with a sorted map.
+// Compares what a `transact` function reads and checks between its own writes, and what it commits, with a model.
 import fc from 'fast-check';
 import { MemoryFileSystem } from 'nori-io/memory';
 import { inlineExecutor } from 'nori-lsm';
 import { freePorts, roundsFromEnv } from 'nori-testkit';
 import { NoriClient } from 'norikv-client';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { type RunningNode, startNode } from '../../src/node.js';
 import { silentLogger } from '../../src/ports/logger.js';
 import { testConfig } from '../../src/testing/test-config.js';
@@ -16,6 +16,8 @@ const LARGE = 'x'.repeat(600_000);
 let node: RunningNode;
 let db: NoriClient;
 beforeAll(async () => {
+  // Many of the random ranges and checks deserve one.
+  vi.spyOn(process, 'emitWarning').mockReturnValue();
   const [rpc, http, peer, gossip] = await freePorts(4);
   const config = { ...testConfig([{ rpc, http, peer, gossip }], 0, 'n1', '/data', undefined), replicationGroups: 4 };
   const fs = new MemoryFileSystem();
@@ -23,6 +25,7 @@ beforeAll(async () => {
   db = await NoriClient.connect({ endpoints: `127.0.0.1:${rpc}`, timeoutMs: 60_000 });
 });
 afterAll(async () => {
+  vi.restoreAllMocks();
   await db?.close();
   await node?.stop('the test has ended');
 });
@@ -141,4 +144,83 @@ test('transact reads and commits what a sorted map would', { timeout: 600_000 },
     await db.deletePrefix(root);
   });
   await fc.assert(property, { numRuns: roundsFromEnv(60, 1500) });
+});
+
+const smallKey = fc.constantFrom('a', 'b');
+const conditional = fc.array(
+  fc.oneof(
+    {
+      arbitrary: step('check', {
+        key: smallKey,
+        kind: fc.constantFrom('fitting', 'fitting', 'absent', 'present', 'version'),
+      }),
+      weight: 3,
+    },
+    step('put', { key: smallKey, value: fc.constantFrom('1', '7') }),
+    step('delete', { key: smallKey }),
+    step('increment', { key: smallKey }),
+    step('get', { key: smallKey }),
+    step('clientGet', { key: smallKey }),
+  ),
+  { maxLength: 12, size: 'max' },
+);
+
+/** The model of one key: its value, and what the function has done with it so far. */
+const keyModel = (value) => ({
+  stored: value,
+  value,
+  isChecked: false,
+  isWrittenSince: false,
+  isKnown: false,
+  isBlind: false,
+});
+
+/** Applies a step to `tx` and to the model. Returns the code with which it must fail the call, if any. */
+const applyConditional = async (tx, key, version, model, { op, kind, value }) => {
+  if (op === 'check') {
+    const isOwn = model.isChecked && model.isWrittenSince;
+    const exists = (isOwn ? model.value : model.stored) !== undefined;
+    const chosen = kind === 'fitting' ? (exists ? 'present' : 'absent') : kind;
+    tx.check({ key, [chosen]: chosen === 'version' ? version : true });
+    Object.assign(model, { isChecked: true, isWrittenSince: false });
+    if (chosen === 'absent') return exists ? 'ALREADY_EXISTS' : undefined;
+    return exists && !(isOwn && chosen === 'version') ? undefined : 'VERSION_MISMATCH';
+  }
+  if (op === 'clientGet') expect(await db.getString(key)).toBe(model.stored);
+  else if (op === 'get' && model.isBlind) await expect(tx.get(key)).rejects.toThrow(/Read first/);
+  else if (op === 'get') {
+    expect(await tx.getString(key)).toBe(model.value);
+    model.isKnown = true;
+  } else if (op === 'increment') {
+    tx.increment(key);
+    Object.assign(model, { value: `${Number(model.value ?? 0) + 1}`, isWrittenSince: true, isBlind: !model.isKnown });
+  } else {
+    if (op === 'put') tx.put(key, value);
+    else tx.delete(key);
+    Object.assign(model, { value, isWrittenSince: true, isKnown: true, isBlind: false });
+  }
+  return undefined;
+};
+
+test('transact judges checks and computes increments as a model does', { timeout: 600_000 }, async () => {
+  let round = 0;
+  const initial = fc.record({ a: optional(fc.constant('3')), b: optional(fc.constant('5')) });
+  const property = fc.asyncProperty(initial, conditional, async (values, program) => {
+    const root = `checks ${++round}:`;
+    const versions = { a: { term: 1, index: 1 }, b: { term: 1, index: 1 } };
+    for (const key of 'ab') if (values[key]) versions[key] = (await db.put(root + key, values[key])).version;
+    let models: object;
+    let expected: string | undefined;
+    const work = async (tx) => {
+      [models, expected] = [{ a: keyModel(values.a), b: keyModel(values.b) }, undefined];
+      for (const each of program) {
+        const code = await applyConditional(tx, root + each.key, versions[each.key], models[each.key], each);
+        expected ??= code;
+      }
+    };
+    const outcome = await db.transact(work).catch((error) => error.code ?? Promise.reject(error));
+    expect(outcome).toBe(expected);
+    for (const key of 'ab') expect(await db.getString(root + key)).toBe(expected ? values[key] : models[key].value);
+  });
+  await fc.assert(property, { numRuns: roundsFromEnv(80, 3000) });
 });

@@ -62,7 +62,7 @@ export const runExport = async (
   };
   const keys = await (typeof source === 'string'
     ? (snapshot ? withSnapshotClient : withClient)(session, (client) =>
-        print(client.scan({ prefix, withExpiry: true, snapshot })),
+        print(client.scan({ prefix: prefix ?? '', withExpiry: true, snapshot })),
       )
     : withBackupKeys(source, prefix, print));
   progress.note(session.output === 'json' ? JSON.stringify({ keys }) : `Exported ${keys} key${keys === 1 ? '' : 's'}.`);

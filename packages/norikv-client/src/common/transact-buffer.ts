@@ -1,0 +1,146 @@
+// The writes and conditions of one run of a `transact` function. clients/views.md has the rules.
+import type { TxnCheckFields, TxnWriteFields } from 'norikv-protocol';
+import type { ClientScope } from './client-scope.js';
+import { invalidArgument, NoriError } from './errors.js';
+import { binaryText } from './key-order.js';
+import type { ClientReads } from './own-writes.js';
+import type { Version } from './types.js';
+import { keyText, toText } from './values.js';
+
+type Increment = Extract<TxnWriteFields, { kind: 'increment' }>;
+
+const SAFE_MAX = /* @__PURE__ */ BigInt(Number.MAX_SAFE_INTEGER);
+
+const isInt64 = (value: bigint): boolean => BigInt.asIntN(64, value) === value;
+
+/** The default bounds of a number are not the caller's conditions. */
+const boundsOf = ({ min, max }: Increment): (bigint | undefined)[] => [
+  min === -SAFE_MAX ? undefined : min,
+  max === SAFE_MAX ? undefined : max,
+];
+
+/** The first's bounds apply before the second amount is added, so they move by it. */
+const sum = (first: Increment, second: Increment): Increment | undefined => {
+  const [low, high] = boundsOf(first).map((bound) => (bound === undefined ? bound : bound + second.by));
+  const min = low === undefined || (second.min ?? low) > low ? second.min : low;
+  const max = high === undefined || (second.max ?? high) < high ? second.max : high;
+  const by = first.by + second.by;
+  const isValid = [by, min ?? 0n, max ?? 0n].every(isInt64);
+  const isEmpty = min !== undefined && max !== undefined && min > max;
+  return isValid && !isEmpty ? { ...first, by, min, max } : undefined;
+};
+
+/** Returns the write that has the effect of both, if there is one. */
+const merge = (first: TxnWriteFields, second: TxnWriteFields): TxnWriteFields | undefined => {
+  if (second.kind === 'increment') return first.kind === 'increment' ? sum(first, second) : undefined;
+  if (first.kind === 'increment' && boundsOf(first).some((bound) => bound !== undefined)) return undefined;
+  if (second.kind === 'touch') {
+    if (first.kind === 'put') return { ...first, ttlMs: second.ttlMs, keepTtl: false };
+    return first.kind === 'touch' ? second : undefined;
+  }
+  if (second.kind === 'delete' || !second.keepTtl) return second;
+  if (first.kind === 'put') return { ...first, value: second.value };
+  if (first.kind === 'increment') return undefined;
+  return { ...second, ttlMs: first.kind === 'touch' ? first.ttlMs : 0, keepTtl: false };
+};
+
+/** The value after an increment as a node computes it, or the error. `stored` is undefined for an absent key. */
+export const incremented = (
+  stored: Uint8Array | undefined,
+  { key, by, min, max }: Increment,
+): Uint8Array | NoriError => {
+  const text = stored ? (toText(stored) ?? '') : '0';
+  if (!/^-?\d{1,20}$/.test(text) || !isInt64(BigInt(text))) {
+    return new NoriError('NOT_A_NUMBER', `The incremented key ${keyText(key)} does not hold a 64-bit integer`);
+  }
+  const value = BigInt(text) + by;
+  if (isInt64(value) && value >= (min ?? value) && value <= (max ?? value)) return new TextEncoder().encode(`${value}`);
+  return new NoriError('OUT_OF_RANGE', `The increment of key ${keyText(key)} would leave its bounds`);
+};
+
+export const checkOf = (key: Uint8Array, version: Version | undefined): TxnCheckFields =>
+  version ? { kind: 'version', key, version } : { kind: 'absent', key };
+
+/**
+ * A commit has one write per key, and the nodes judge its checks by the state before all writes. A function that is
+ * composed of helpers expects each step to follow the earlier ones. So the buffer merges the writes of a key, and
+ * itself judges the checks and increments that depend on them.
+ */
+export class TransactBuffer {
+  /** By {@link binaryText} of the key, like all maps here. */
+  readonly writes = new Map<string, TxnWriteFields>();
+  /** The function's conditions on the stored state. */
+  readonly checks: TxnCheckFields[] = [];
+  /** For each key that the function has read through the client, and then put or deleted. */
+  readonly clientChecks = new Map<string, TxnCheckFields>();
+  /** The first check or increment that has failed against the function's own writes. */
+  rejection: NoriError | undefined;
+  /** For each checked key: whether it was put, deleted or incremented after its latest check. */
+  readonly #isWrittenSinceCheck = new Map<string, boolean>();
+  readonly #scope: ClientScope;
+  readonly #clientReads: ClientReads;
+
+  constructor(scope: ClientScope, clientReads: ClientReads) {
+    this.#scope = scope;
+    this.#clientReads = clientReads;
+  }
+
+  check(check: TxnCheckFields): void {
+    const id = binaryText(check.key);
+    const kind = this.writes.get(id)?.kind ?? 'touch';
+    const followsOwnWrite = this.#isWrittenSinceCheck.get(id);
+    this.#isWrittenSinceCheck.set(id, false);
+    if (!followsOwnWrite) {
+      if (kind !== 'touch') {
+        this.#scope.warnOnce(
+          'check',
+          `tx.check of key ${keyText(check.key)} follows its ${kind}, but sees the stored state. Check before ` +
+            'you write, or read the key with tx.get',
+        );
+      }
+      this.#require(check);
+    } else if (check.kind !== (kind === 'delete' ? 'absent' : 'present')) {
+      this.rejection ??= new NoriError(
+        check.kind === 'absent' ? 'ALREADY_EXISTS' : 'VERSION_MISMATCH',
+        `The check of key ${keyText(check.key)} does not hold after the transaction's own ${kind}`,
+      );
+    }
+  }
+
+  /** @throws NoriError `INVALID_ARGUMENT` if the write cannot follow the key's earlier one */
+  write(write: TxnWriteFields): void {
+    const { key, kind } = write;
+    const id = binaryText(key);
+    const earlier = this.writes.get(id);
+    const merged = earlier === undefined ? write : this.#merge(earlier, write);
+    if (merged === undefined) {
+      const what = `The ${kind} of key ${keyText(key)} cannot follow its ${earlier!.kind}`;
+      throw invalidArgument(`${what} in one transaction. Read first, and then put the result`);
+    }
+    this.writes.set(id, merged);
+    if (kind === 'touch') return;
+    // A touch fails if the key is absent, which the write that replaces it would not.
+    if (earlier?.kind === 'touch') this.#require({ kind: 'present', key });
+    if (this.#isWrittenSinceCheck.has(id)) this.#isWrittenSinceCheck.set(id, true);
+    const read = this.#clientReads.get(id);
+    if (read === undefined || kind === 'increment') return;
+    read.isChecked = true;
+    this.clientChecks.set(id, checkOf(key, read.version));
+  }
+
+  /** The call reports the first condition that fails. */
+  #require(check: TxnCheckFields): void {
+    if (this.rejection === undefined) this.checks.push(check);
+  }
+
+  #merge(first: TxnWriteFields, second: TxnWriteFields): TxnWriteFields | undefined {
+    if (second.kind !== 'increment' || first.kind === 'increment' || first.kind === 'touch')
+      return merge(first, second);
+    const isPut = first.kind === 'put';
+    const value = incremented(isPut ? first.value : undefined, second);
+    if (!(value instanceof NoriError))
+      return { ...(isPut ? first : { key: first.key, ttlMs: second.ttlMs }), kind: 'put', value };
+    this.rejection ??= value;
+    return first;
+  }
+}

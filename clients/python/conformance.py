@@ -207,6 +207,13 @@ class Steps:
         elif op == "add":
             key = b64decode(step["key"])
             view.put_json(key, await resolved(view.get_json(key, 0)) + int(step["by"]))
+        elif op == "number":
+            key = b64decode(step["key"]).decode()
+            number = await resolved(view.increment(key))
+            if step["as"] == "json":
+                view.put_json(f"{key}:record", {"id": number})
+            else:
+                view.put(f"{key}:{number}", "")
         else:
             result = await resolved(invoke(view, op, step))
             if op in ("get", "getMany", "scan", "page", "count"):
@@ -365,7 +372,7 @@ TOKENS: dict[str, str] = {}
 
 def options(client: str, request: Request) -> Request:
     """Converts the fields of a ``connect`` request to keyword arguments."""
-    given: Request = {name: request[name] for name in ("endpoints", "tls", "token") if name in request}
+    given: Request = {name: request[name] for name in ("endpoints", "tls", "token", "lazy") if name in request}
     if request.keys() & {"caFile", "caPem", "serverName"}:
         given["tls"] = norikv.Tls(request.get("caFile"), request.get("caPem"), request.get("serverName"))
     if request.get("callback"):

@@ -21,6 +21,7 @@ class Client:
     :param cluster_id: the ID of the only cluster to use, as ``norikv status`` shows it. By default, the first reached.
     :param pending_operations_max: with this many unsettled operations, a call waits for room until its deadline
     :param pending_bytes_max: the same limit for the bytes of their keys and values
+    :param lazy: do not wait for a node. The first call connects, and raises the errors below.
     :raises ClusterMismatchError: the endpoints belong to different clusters, or not to ``cluster_id``
     :raises UnauthenticatedError: a node rejected the token, or requires a token or TLS
     :raises UnavailableError: no node was reachable within ``connect_timeout``, or no certificate was accepted
@@ -38,12 +39,14 @@ class Client:
         cluster_id: Optional[str] = None,
         pending_operations_max: int = OPERATIONS_MAX,
         pending_bytes_max: int = BYTES_MAX,
+        lazy: bool = False,
     ) -> None:
         super().__init__(
             endpoints, timeout, connect_timeout, tls, token, cluster_id, pending_operations_max, pending_bytes_max
         )
         try:
-            self._run(self._connecting()).result()
+            if not to_flag("lazy", lazy):
+                self._run(self._connecting()).result()
         except BaseException:
             self.close()
             raise
@@ -76,7 +79,7 @@ class Client:
         engine = self._ready_engine()
         call.notify, call.waiter = _release, threading.Lock()
         call.waiter.acquire()
-        own = track(self, call) if ENCLOSING.get() else None
+        own = Tracked(self, call) if ENCLOSING.get() else None
         try:
             engine.submit((call,))
             if not call.waiter.acquire(timeout=max(0, call.scope.deadline - time.monotonic())):

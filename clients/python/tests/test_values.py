@@ -18,6 +18,7 @@ from norikv._cursors import apply_cursor, encode_cursor
 from norikv._foreign_errors import add_note, contextmanager
 from norikv._json import _encode_at
 from norikv._rows import scan_request
+from norikv._slips import Slips
 from norikv._transactions import _encode_write, out_of_range
 from norikv._write_buffer import WriteBuffer
 
@@ -106,6 +107,12 @@ class ValuesTest(unittest.TestCase):
             ("delete", "keep"): Put("a", "2"),
             ("touch", "keep"): Put("a", "2", ttl=1),
             ("touch", "touch"): Touch("a", ttl=2),
+            ("put", "add"): Put("a", "3", ttl=1),
+            ("put", "bounded"): Put("a", "2", ttl=1),
+            ("keep", "add"): Put("a", "3", keep_ttl=True),
+            ("keep", "bounded"): Put("a", "2", keep_ttl=True),
+            ("delete", "add"): Put("a", "2", ttl=2),
+            ("delete", "bounded"): Put("a", "1"),
             ("add", "add"): Increment("a", 3, ttl=1),
             ("add", "bounded"): Increment("a", 2, min=0, ttl=1),
             ("bounded", "add"): Increment("a", 3, min=2),
@@ -113,7 +120,7 @@ class ValuesTest(unittest.TestCase):
         }
         for first, second in itertools.product(writes, writes):
             with self.subTest(first=first, second=second):
-                buffer = WriteBuffer()
+                buffer = WriteBuffer(Slips(), {})
                 buffer.add(writes[first](1))
                 if (first, second) in merged:
                     buffer.add(writes[second](2))
@@ -134,7 +141,7 @@ class ValuesTest(unittest.TestCase):
         bounds = [(None, None), (0, None), (None, 3), (1, 2)]
         increments = [Increment("a", by, min=low, max=high) for by in (-2, 3) for low, high in bounds]
         for pair in itertools.product(increments, increments):
-            buffer, expected = WriteBuffer(), [value for value in range(-9, 9) if accepts(value, *pair)]
+            buffer, expected = WriteBuffer(Slips(), {}), [value for value in range(-9, 9) if accepts(value, *pair)]
             buffer.add(pair[0])
             if expected:
                 buffer.add(pair[1])

@@ -21,7 +21,7 @@ from ._options import explained
 from ._plans import Plan, Result, Until
 from ._prefix_delete import PrefixDelete
 from ._requests import Pages, Update, check_batch, check_keys, check_results
-from ._reruns import ENCLOSING, track
+from ._reruns import ENCLOSING, Tracked
 from ._rows import Delete, Get, Put, Row, scan_request
 from ._scheduler import Task
 from ._snapshots import client_pages, open_snapshot
@@ -60,7 +60,7 @@ class AsyncClient(Core):
     """
 
     _bridge: Optional[LoopBridge] = None  # asyncio only
-    _is_connected = False  # asyncio only
+    _should_connect = True  # asyncio only
 
     @explained
     def __init__(
@@ -74,7 +74,9 @@ class AsyncClient(Core):
         cluster_id: Optional[str] = None,
         pending_operations_max: int = OPERATIONS_MAX,
         pending_bytes_max: int = BYTES_MAX,
+        lazy: bool = False,
     ) -> None:
+        self._should_connect = not to_flag("lazy", lazy)
         token = LoopToken(token) if callable(token) else token
         super().__init__(
             endpoints, timeout, connect_timeout, tls, token, cluster_id, pending_operations_max, pending_bytes_max
@@ -365,6 +367,7 @@ class AsyncClient(Core):
         request = scan_request(
             prefix, start, start_after, end, reverse, keys_only, with_expiry, consistency, max_staleness
         )
+        self._slips.check_range("scan", request)
         return self._scan(client_pages(self, request, limit, timeout, snapshot))
 
     @overload
@@ -451,6 +454,7 @@ class AsyncClient(Core):
         request = scan_request(
             prefix, start, start_after, end, reverse, keys_only, with_expiry, consistency, max_staleness
         )
+        self._slips.check_range("page", request)
         return await self._drive(client_pages(self, request, None, timeout, snapshot).page(limit, cursor))
 
     @explained
@@ -471,6 +475,7 @@ class AsyncClient(Core):
         ``timeout`` applies to each page. With ``snapshot``, all keys are counted at one instant.
         """
         request = scan_request(prefix, start, start_after, end, consistency=consistency, max_staleness=max_staleness)
+        self._slips.check_range("count", request)
         return await self._drive(client_pages(self, request, None, timeout, snapshot).count())
 
     async def _scan(self, pages: Pages) -> AsyncIterator[Union[Entry, KeyEntry]]:
@@ -567,6 +572,8 @@ class AsyncClient(Core):
         effects. An exception from it propagates, and nothing is written. ``timeout`` covers all runs,
         and cancels the function.
 
+        Read through ``tx``: a read through the client is protected only if ``function`` then puts or deletes that key.
+
         With ``with_versions``, the result is a :class:`Committed`, which also has the version of each written key.
 
         :raises ConditionError: a ``tx.check`` does not hold
@@ -575,7 +582,8 @@ class AsyncClient(Core):
         :raises InvalidArgumentError: ``function`` left work unfinished, or changes its own reads through the client
         :raises OutcomeUnknownError: the transaction may or may not have been applied
         """
-        transact = Transact(self, self._latest_conflict, function, max_attempts, with_versions, self._scope(timeout))
+        scope = self._scope(timeout)
+        transact = Transact(self, self._latest_conflict, self._slips, function, max_attempts, with_versions, scope)
         with transact.reruns:
             while True:
                 self._ready_engine()
@@ -740,7 +748,7 @@ class AsyncClient(Core):
             await asyncio.to_thread(join, threads)
 
     async def __aenter__(self) -> "AsyncClient":
-        return self if self._is_connected else await self._connect()
+        return await self._connect()
 
     async def __aexit__(
         self, kind: Optional[type[BaseException]], raised: Optional[BaseException], trace: Optional[TracebackType]
@@ -749,11 +757,12 @@ class AsyncClient(Core):
 
     async def _connect(self) -> "AsyncClient":  # asyncio only
         try:
-            (await self._run(self._connecting())).result()
+            if self._should_connect:
+                (await self._run(self._connecting())).result()
         except BaseException:
             await self.close()
             raise
-        self._is_connected = True
+        self._should_connect = False
         return self
 
     async def _txn(self, row: Txn, timeout: Optional[Seconds]) -> TxnResult:
@@ -798,7 +807,7 @@ class AsyncClient(Core):
         if bridge is None or bridge.loop is not loop or bridge.engine is not engine:
             bridge = self._bridge = LoopBridge(loop, engine)
             self._fetch_tokens_in(loop)
-        own = track(self, call) if ENCLOSING.get() else None
+        own = Tracked(self, call) if ENCLOSING.get() else None
         try:
             await bridge.submit(call)
         except BaseException as interruption:
@@ -845,6 +854,7 @@ def connect(  # asyncio only
     cluster_id: Optional[str] = None,
     pending_operations_max: int = OPERATIONS_MAX,
     pending_bytes_max: int = BYTES_MAX,
+    lazy: bool = False,
 ) -> Connecting:
     """Connects to a cluster from asyncio: ``async with norikv.connect("127.0.0.1:7447") as db``.
 
@@ -858,6 +868,7 @@ def connect(  # asyncio only
     :param cluster_id: the ID of the only cluster to use, as ``norikv status`` shows it. By default, the first reached.
     :param pending_operations_max: with this many unsettled operations, a call waits for room until its deadline
     :param pending_bytes_max: the same limit for the bytes of their keys and values
+    :param lazy: do not wait for a node. The first call connects, and raises the errors below.
     :raises ClusterMismatchError: the endpoints belong to different clusters, or not to ``cluster_id``
     :raises UnauthenticatedError: a node rejected the token, or requires a token or TLS
     :raises UnavailableError: no node was reachable within ``connect_timeout``, or no certificate was accepted
@@ -872,5 +883,6 @@ def connect(  # asyncio only
             cluster_id=cluster_id,
             pending_operations_max=pending_operations_max,
             pending_bytes_max=pending_bytes_max,
+            lazy=lazy,
         )
     )

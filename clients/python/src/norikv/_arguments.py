@@ -5,7 +5,7 @@ from collections.abc import Iterable
 from datetime import timedelta
 from typing import Optional, TypeVar
 
-from ._errors import InvalidArgumentError
+from ._errors import InvalidArgumentError, with_keys
 from ._json import encode
 from ._types import Bytes, Consistency, Deletion, Entry, Seconds, Version, VersionLike, checked_version, quoted
 
@@ -40,7 +40,8 @@ def to_key(given: Bytes) -> bytes:
     key = to_bytes("key", given)
     if 0 < len(key) <= KEY_BYTES_MAX:
         return key
-    raise InvalidArgumentError("INVALID_ARGUMENT", f"The key has {len(key)} bytes; it must have 1 to {KEY_BYTES_MAX}")
+    message = f"The key has {len(key)} bytes; it must have 1 to {KEY_BYTES_MAX}"
+    raise InvalidArgumentError("INVALID_ARGUMENT", with_keys(message, [key] if key else []))
 
 
 def to_json(key: Bytes, value: object) -> bytes:

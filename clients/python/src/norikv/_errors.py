@@ -1,10 +1,15 @@
 """Exceptions. Each subclass groups the error codes that a program handles in the same way."""
 
+import re
+from collections.abc import Sequence
 from typing import Optional
 
 from ._types import InvalidArgumentError as InvalidArgumentError
 from ._types import NoriError as NoriError
-from ._types import Version
+from ._types import Version, quoted
+
+_KEYS_NAMED_MAX = 3
+_FAILED_WRITE = re.compile(r"\((?:write|operation) ([0-9]{1,9})")
 
 
 class ConditionError(NoriError):
@@ -98,6 +103,18 @@ def copy_error(failure: NoriError, prefix: str = "") -> NoriError:
     """Creates an error of the same class. Callers must not share one, because raising it sets its traceback."""
     message = prefix + failure.message
     return type(failure)(failure.code, message, current=failure.current, retry_after=failure.retry_after)
+
+
+def with_keys(message: str, keys: Sequence[bytes]) -> str:
+    """Appends the key of a failed request to its message. ``keys`` starts with those of its writes.
+
+    A node names no key, because its logs must not contain any. It gives the position of the write that has failed.
+    """
+    if (failed := _FAILED_WRITE.search(message)) and int(failed[1]) < len(keys):
+        keys = [keys[int(failed[1])]]
+    texts = [*dict.fromkeys(map(quoted, keys[:_KEYS_NAMED_MAX])), *(["..."] if len(keys) > _KEYS_NAMED_MAX else [])]
+    label = "Keys" if len(texts) > 1 else "Key"
+    return f"{message.removesuffix('.')}. {label}: {', '.join(texts)}" if texts else message
 
 
 def closed_error() -> NoriError:

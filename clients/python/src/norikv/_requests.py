@@ -86,6 +86,12 @@ class Pages:
         return send(Scan(self._request), self._scope.renewed())
 
 
+class _UpdateGet(Get):
+    """The update goes on to write the key, so this is no read of an enclosing ``transact`` function."""
+
+    __slots__ = ()
+
+
 class Update:
     """The steps of a read-modify-write loop. The client calls the function between ``read`` and ``write``."""
 
@@ -115,7 +121,7 @@ class Update:
     def read(self) -> Plan[Any]:
         """Returns the argument of the function."""
         self.reruns.start_reading()
-        self.entry = yield from send(Get(self._key, "lease", None), self._scope)
+        self.entry = yield from send(_UpdateGet(self._key, "lease", None), self._scope)
         return decode_json(self._key, self.entry.value) if self.entry and self._is_json else self.entry
 
     def write(self, value: Any) -> Plan[bool]:

@@ -1,19 +1,22 @@
-"""Decides whether ``transact`` or an update may run its function again. clients/views.md has the rules."""
+"""Decides whether ``transact`` or an update may run its function again, and tracks what that does through its client.
+
+clients/views.md has the rules.
+"""
 
 import contextlib
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextvars import ContextVar
 from typing import Any, NamedTuple, Optional
 
-from ._arguments import to_limit
+from ._arguments import STALE, to_limit
 from ._errors import NoriError, error
 from ._foreign_errors import contextmanager
 from ._messages import TxnResponse
 from ._operations import Call
-from ._rows import Delete
+from ._rows import Delete, Get, Scan, ScanPage
 from ._transactions import Touch, Txn, TxnResult, Write
-from ._types import Deletion, quoted
+from ._types import Deletion, Entry, Version, quoted
 
 ENCLOSING: ContextVar[tuple["Reruns", ...]] = ContextVar("norikv_enclosing", default=())
 """The calls whose functions run this code. A task inherits them from the code that has started it."""
@@ -37,6 +40,45 @@ class LatestConflict:
 class _Key(NamedTuple):
     key: bytes
     is_touch: bool
+
+
+class ClientRead:
+    """The first read of a key that one run of a ``transact`` function has made through the client."""
+
+    __slots__ = ("is_checked", "is_overwritten", "version")
+
+    def __init__(self, version: Optional[Version]) -> None:
+        self.version = version
+        """``None`` if the key was absent."""
+        self.is_checked = False
+        """The commit checks it, because the function has since put or deleted the key."""
+        self.is_overwritten = False
+        """The function has since written the key through the client."""
+
+
+ClientReads = dict[bytes, ClientRead]
+
+
+def runs_of(client: object) -> list[ClientReads]:
+    """Returns the reads of each ``transact`` function of the client that runs this code."""
+    return [reads for each in ENCLOSING.get() if each.client is client and (reads := each.reads) is not None]
+
+
+def record(runs: list[ClientReads], found: Iterable[tuple[bytes, Optional[Entry]]]) -> None:
+    for key, entry in found if runs else ():
+        for reads in runs:
+            reads.setdefault(key, ClientRead(None if entry is None else entry.version))
+
+
+def _found_by(row: Any, result: Any) -> Iterable[tuple[bytes, Optional[Entry]]]:
+    """Returns what a row has read for the application, unless that is stale, from a view, or has no versions."""
+    if type(row) is Get and row.consistency != STALE and not isinstance(result, NoriError):
+        return [(row.key, result)]
+    if isinstance(result, ScanPage) and isinstance(row, Scan) and row.is_current:
+        return [(entry.key, entry) for entry in result if isinstance(entry, Entry)]
+    if isinstance(result, TxnResult):
+        return [(key, entry) for key, entry in zip(row.read_keys, result.reads) if key not in row.written]
+    return ()
 
 
 class OwnWrite:
@@ -63,6 +105,8 @@ class OwnWrite:
         for owner in self._owners:
             if self.keys:
                 owner.has_written = True
+                for _, read in owner.reads_changed_by(self) if self in owner.writes else ():
+                    read.is_overwritten = True
                 owner.is_certain &= not any(map(_is_unknown, outcomes))
             else:
                 owner.writes.pop(self, None)
@@ -90,10 +134,22 @@ def _may_have_changed(write: Write, at: int, outcome: Any) -> bool:
     return not isinstance(result, Deletion) or result.deleted
 
 
-def track(client: object, call: Call) -> Optional[OwnWrite]:
+class Tracked:
     """Attributes a call that is about to start to the functions that make it."""
-    owners = [each for each in ENCLOSING.get() if each.client is client]
-    return OwnWrite(call, owners) if owners and call.operations and call.operations[0].writes else None
+
+    def __init__(self, client: object, call: Call) -> None:
+        owners = [each for each in ENCLOSING.get() if each.client is client]
+        self._write = OwnWrite(call, owners) if owners and call.operations and call.operations[0].writes else None
+        self._runs = runs_of(client)
+        self._call = call
+        # An operation releases its rows when it ends.
+        self._rows = [operation.rows[0] for operation in call.operations] if self._runs else []
+
+    def end(self) -> None:
+        if self._write is not None:
+            self._write.end()
+        for row, result in zip(self._rows, self._call.results) if self._call.missing == 0 else ():
+            record(self._runs, _found_by(row, result))
 
 
 class Reruns:
@@ -107,6 +163,8 @@ class Reruns:
         """``None`` once the call has ended."""
         self.writes: dict[OwnWrite, None] = {}
         """The function's writes through the client that the current run may have missed."""
+        self.reads: Optional[ClientReads] = None
+        """Those of the current run of a ``transact`` function."""
         self.has_written = False
         self.is_certain = True
         self.conflicts = 0
@@ -119,7 +177,7 @@ class Reruns:
         return self
 
     def __exit__(self, *_: object) -> None:
-        self.client = None
+        self.client = self.reads = None
 
     @contextmanager
     def in_function(self) -> Iterator[None]:
@@ -131,6 +189,16 @@ class Reruns:
             with contextlib.suppress(ValueError):
                 ENCLOSING.reset(token)
 
+    def reads_changed_by(self, write: OwnWrite) -> list[tuple[bytes, ClientRead]]:
+        reads = self.reads or {}
+        return [(key, reads[key]) for key, is_touch in write.keys if not is_touch and key in reads]
+
+    def _overwritten_key(self) -> Optional[bytes]:
+        """A key whose read through the client the commit checks, and that the function has written there since."""
+        pending = [each for write in self.writes.copy() if write.is_pending for each in self.reads_changed_by(write)]
+        ended = [(key, read) for key, read in (self.reads or {}).copy().items() if read.is_overwritten]
+        return next((key for key, read in (*pending, *ended) if read.is_checked), None)
+
     def start_reading(self) -> None:
         """A run begins to read, and will see the writes that have ended."""
         for write in self.writes.copy():
@@ -141,7 +209,7 @@ class Reruns:
         """Raises if the call must end. ``has_read`` says whether a write or touch of a key affects the run."""
         self.conflicts += 1
         own = next((each.key for write in self.writes.copy() for each in write.keys if has_read(*each)), None)
-        if own is not None:
+        if (own := own or self._overwritten_key()) is not None:
             if self._has_own_conflict:
                 message = (
                     f"The {self._subject} has twice conflicted with its function's own write of key {quoted(own)} "

@@ -3,6 +3,7 @@
 from typing import Any, Optional, Protocol, Union
 
 from ._arguments import (
+    STALE,
     VALUE_BYTES_MAX,
     to_bound,
     to_bytes,
@@ -13,7 +14,7 @@ from ._arguments import (
     to_ms,
     to_version,
 )
-from ._errors import InvalidArgumentError, NoriError, error
+from ._errors import InvalidArgumentError, NoriError, error, with_keys
 from ._messages import ScanRequest, ScanResponse
 from ._options import explained
 from ._types import INTEGER_MAX, Bytes, Consistency, Deletion, Entry, KeyEntry, Seconds, Version, VersionLike
@@ -54,6 +55,9 @@ class Row(Protocol):
     """The lowest ``protocol_revision`` of a node that accepts it."""
 
     def add_to(self, columns: Columns) -> None: ...
+
+    def named_keys(self) -> list[bytes]:
+        """For the message of its error. The keys of writes are first."""
 
     def read(self, found: bool, value: bytes, version: Version, expiry_ms: float, /) -> Any:
         """Returns the result for the caller."""
@@ -98,6 +102,9 @@ class Get:
         columns.consistencies.append(self.consistency)
         columns.max_stalenesses_ms.append(self.max_staleness_ms)
 
+    def named_keys(self) -> list[bytes]:
+        return [self.key]
+
     def read(self, found: bool, value: bytes, version: Version, expiry_ms: float) -> Optional[Entry]:
         return _entry(self.key, value, version, expiry_ms) if found else None
 
@@ -125,7 +132,7 @@ class Put:
         self.value = to_bytes("value", value)
         if len(self.value) > VALUE_BYTES_MAX:
             message = f"The value has {len(self.value)} bytes; the limit is {VALUE_BYTES_MAX}"
-            raise InvalidArgumentError("INVALID_ARGUMENT", message)
+            raise InvalidArgumentError("INVALID_ARGUMENT", with_keys(message, [self.key]))
         if if_absent and if_version is not None:
             raise InvalidArgumentError("INVALID_ARGUMENT", "if_absent and if_version are mutually exclusive")
         self.ttl_ms = to_ms("ttl", ttl, INTEGER_MAX)
@@ -144,6 +151,9 @@ class Put:
         columns.keys.append(self.key)
         columns.values.append(self.value)
         columns.expect(self.if_version)
+
+    def named_keys(self) -> list[bytes]:
+        return [self.key]
 
     def read(self, _found: bool, _value: bytes, version: Version, _expiry_ms: float) -> Version:
         return version
@@ -168,6 +178,9 @@ class Delete:
         columns.keys.append(self.key)
         columns.expect(self.if_version)
 
+    def named_keys(self) -> list[bytes]:
+        return [self.key]
+
     def read(self, found: bool, _value: bytes, version: Version, _expiry_ms: float) -> Deletion:
         return Deletion(found, version)
 
@@ -187,7 +200,7 @@ class ScanPage(list[Union[Entry, KeyEntry]]):
 class Scan:
     """Reads one page of a scan."""
 
-    __slots__ = ("keys_only", "request", "size", "with_expiry")
+    __slots__ = ("is_current", "keys_only", "request", "size", "with_expiry")
     writes = False
     has_value = True
     revision = 0
@@ -197,11 +210,15 @@ class Scan:
         self.size = len(self.request)
         self.with_expiry: bool = request.with_expiry
         self.keys_only: bool = request.keys_only or request.count_only
+        self.is_current = not (request.view or request.open_snapshot or request.consistency == STALE)
 
     def add_to(self, columns: Columns) -> None:
         columns.kinds.append(4)
         columns.keys.append(b"")
         columns.scans.append(self.request)
+
+    def named_keys(self) -> list[bytes]:
+        return []
 
     def read(self, _found: bool, value: bytes, _version: Version, _expiry_ms: float) -> Union[ScanPage, NoriError]:
         response = ScanResponse.FromString(value)

@@ -20,7 +20,7 @@ from ._options import explained
 from ._plans import Plan, Result, Until
 from ._prefix_delete import PrefixDelete
 from ._requests import Pages, Update, check_batch, check_keys, check_results
-from ._reruns import ENCLOSING, track
+from ._reruns import ENCLOSING, Tracked
 from ._rows import Delete, Get, Put, Row, scan_request
 from ._snapshots import client_pages, open_snapshot
 from ._sync_views import Snapshot, Transaction, call_function
@@ -64,6 +64,7 @@ class Client(Core):
     :param cluster_id: the ID of the only cluster to use, as ``norikv status`` shows it. By default, the first reached.
     :param pending_operations_max: with this many unsettled operations, a call waits for room until its deadline
     :param pending_bytes_max: the same limit for the bytes of their keys and values
+    :param lazy: do not wait for a node. The first call connects, and raises the errors below.
     :raises ClusterMismatchError: the endpoints belong to different clusters, or not to ``cluster_id``
     :raises UnauthenticatedError: a node rejected the token, or requires a token or TLS
     :raises UnavailableError: no node was reachable within ``connect_timeout``, or no certificate was accepted
@@ -81,12 +82,14 @@ class Client(Core):
         cluster_id: Optional[str] = None,
         pending_operations_max: int = OPERATIONS_MAX,
         pending_bytes_max: int = BYTES_MAX,
+        lazy: bool = False,
     ) -> None:
         super().__init__(
             endpoints, timeout, connect_timeout, tls, token, cluster_id, pending_operations_max, pending_bytes_max
         )
         try:
-            self._run(self._connecting()).result()
+            if not to_flag("lazy", lazy):
+                self._run(self._connecting()).result()
         except BaseException:
             self.close()
             raise
@@ -373,6 +376,7 @@ class Client(Core):
         request = scan_request(
             prefix, start, start_after, end, reverse, keys_only, with_expiry, consistency, max_staleness
         )
+        self._slips.check_range("scan", request)
         return self._scan(client_pages(self, request, limit, timeout, snapshot))
 
     @overload
@@ -459,6 +463,7 @@ class Client(Core):
         request = scan_request(
             prefix, start, start_after, end, reverse, keys_only, with_expiry, consistency, max_staleness
         )
+        self._slips.check_range("page", request)
         return self._drive(client_pages(self, request, None, timeout, snapshot).page(limit, cursor))
 
     @explained
@@ -479,6 +484,7 @@ class Client(Core):
         ``timeout`` applies to each page. With ``snapshot``, all keys are counted at one instant.
         """
         request = scan_request(prefix, start, start_after, end, consistency=consistency, max_staleness=max_staleness)
+        self._slips.check_range("count", request)
         return self._drive(client_pages(self, request, None, timeout, snapshot).count())
 
     def _scan(self, pages: Pages) -> Iterator[Union[Entry, KeyEntry]]:
@@ -544,6 +550,8 @@ class Client(Core):
         effects. An exception from it propagates, and nothing is written. ``timeout`` covers all runs,
         but does not interrupt the function.
 
+        Read through ``tx``: a read through the client is protected only if ``function`` then puts or deletes that key.
+
         With ``with_versions``, the result is a :class:`Committed`, which also has the version of each written key.
 
         :raises ConditionError: a ``tx.check`` does not hold
@@ -552,7 +560,8 @@ class Client(Core):
         :raises InvalidArgumentError: ``function`` left work unfinished, or changes its own reads through the client
         :raises OutcomeUnknownError: the transaction may or may not have been applied
         """
-        transact = Transact(self, self._latest_conflict, function, max_attempts, with_versions, self._scope(timeout))
+        scope = self._scope(timeout)
+        transact = Transact(self, self._latest_conflict, self._slips, function, max_attempts, with_versions, scope)
         with transact.reruns:
             while True:
                 self._ready_engine()
@@ -754,7 +763,7 @@ class Client(Core):
         engine = self._ready_engine()
         call.notify, call.waiter = _release, threading.Lock()
         call.waiter.acquire()
-        own = track(self, call) if ENCLOSING.get() else None
+        own = Tracked(self, call) if ENCLOSING.get() else None
         try:
             engine.submit((call,))
             if not call.waiter.acquire(timeout=max(0, call.scope.deadline - time.monotonic())):

@@ -1,6 +1,7 @@
 """The logic of ``transact``, for both clients. clients/views.md has its rules."""
 
 import asyncio
+import contextlib
 import inspect
 import os
 import random
@@ -14,13 +15,15 @@ from typing import Any, Optional, Union, cast
 from ._arguments import to_flag
 from ._errors import ConflictError, DeadlineExceededError, InvalidArgumentError, NoriError, copy_error, error
 from ._foreign_errors import contextmanager
+from ._increment_result import refuse_if_caused, without_increment_results
 from ._messages import ScanRequest
 from ._operations import Call, Scope
 from ._plans import Plan, Until, send
 from ._requests import KEYS_PAGE, Pages
-from ._reruns import LatestConflict, Reruns
+from ._reruns import LatestConflict, Reruns, record, runs_of
 from ._rows import Scan, ScanPage, read_expiry, read_version
 from ._scheduler import Notifier
+from ._slips import NoriWarning, Slips
 from ._transactions import TXN_OPERATIONS_MAX, Check, Write, out_of_range
 from ._types import Committed, Entry, KeyEntry, Seconds, Version, Versions, quoted
 from ._views import ViewTxn, opened_view, read_in_parts
@@ -50,6 +53,7 @@ class Transact:
         self,
         client: object,
         latest_conflict: LatestConflict,
+        slips: Slips,
         function: Callable[..., object],
         max_attempts: Optional[int],
         with_versions: bool,
@@ -63,18 +67,20 @@ class Transact:
         self._with_versions = to_flag("with_versions", with_versions)
         self._conflict = ""
         self._latest_conflict = latest_conflict
+        self._slips = slips
         self._contended = latest_conflict.get()
         self._commit_time = 0.0
 
     @contextmanager
     def running(self) -> Iterator["Run"]:
-        run = Run(self.scope, self.reruns, self._contended)
+        run = Run(self.scope, self.reruns, self._contended, self._slips)
         try:
             yield run
         except Exception as raised:
             self._explain_timeout(raised, run)
             # After a conflict, the function's own exception may only wrap it.
             if not isinstance(run.failure, ConflictError):
+                refuse_if_caused(run, raised)
                 raise
         finally:
             run.end()
@@ -85,7 +91,7 @@ class Transact:
         try:
             yield from run.settle()
             run.check_failure()
-            if run.checks or run.writes.all():
+            if run.writes.checks or run.writes.all():
                 # A commit that the deadline interrupts has an unknown outcome, so stop while the outcome is certain.
                 if self.time_left() <= min(4 * self._commit_time, self.scope.timeout / 4):
                     raise self.timed_out(run)
@@ -109,6 +115,10 @@ class Transact:
         return False
 
     def result(self, run: "Run", result: Any) -> Any:
+        if runs := runs_of(self.reruns.client):
+            record(runs, run.unwritten_reads())
+        if run.has_increments:
+            result = without_increment_results(result, set())
         return Committed(result, Versions(run.versions)) if self._with_versions else result
 
     def time_left(self) -> float:
@@ -151,12 +161,12 @@ class Run(Notifier):
     - A run with a failed request never commits, even if the function has caught the error.
     """
 
-    def __init__(self, scope: Scope, reruns: Reruns, latest_conflict: bytes) -> None:
+    def __init__(self, scope: Scope, reruns: Reruns, latest_conflict: bytes, slips: Slips) -> None:
         super().__init__()
         self.reruns = reruns
-        self.writes = WriteBuffer()
-        self.checks: list[Check] = []
-        """The function's own conditions."""
+        reruns.reads = {}
+        self.writes = WriteBuffer(slips, reruns.reads)
+        self.has_increments = False
         self.failure: Optional[NoriError] = None
         """Why the run cannot commit. After ``CONFLICT``, another run may."""
         self.contended = b""
@@ -169,6 +179,7 @@ class Run(Notifier):
         self.on_use: Optional[Callable[[], None]] = None
         """Called by each thread or task that uses the run."""
         self._scope = scope
+        self._slips = slips
         self._rivalry: dict[str, Any] = {"run": reruns.conflicts + 1, "contended": latest_conflict}
         self._pid = os.getpid()
         self._view = b""
@@ -190,7 +201,7 @@ class Run(Notifier):
         with self._adding:
             self._check_running()
             if isinstance(part, Check):
-                self.checks.append(part)
+                self.writes.check(part)
             else:
                 self.writes.add(part)
 
@@ -239,9 +250,12 @@ class Run(Notifier):
             return True
         return any(is_covered(covered, key) for covered, _, _ in self._ranges)
 
+    def unwritten_reads(self) -> list[tuple[bytes, Optional[Entry]]]:
+        return [(key, entry) for key, entry in self._reads.items() if key not in self.versions]
+
     def get(self, keys: list[bytes], timeout: Optional[Seconds]) -> Plan[list[Optional[Entry]]]:
         self.check_usable(timeout)
-        own = self.writes.get(keys)
+        own = self.writes.get(keys, self._reads)
         if missing := [key for key in keys if key not in own and key not in self._reads]:
             self._wanted.update(dict.fromkeys(missing))
             with self._reading():
@@ -284,25 +298,57 @@ class Run(Notifier):
             yield 0.001
 
     def commit(self) -> Plan[None]:
-        read = [
-            Check(key, version=each.version) if each else Check(key, absent=True) for key, each in self._reads.items()
-        ]
-        # The function's own checks are last: one that stems from an outdated read must cause a rerun, not an error.
-        checks = [*read, *self.checks, *(Check(key, present=True) for key in self.writes.touched)]
-        writes, unchanged = self.writes.all(), [covered for covered, _, _ in self._ranges]
-        if len(checks) + len(writes) + len(unchanged) > TXN_OPERATIONS_MAX:
+        buffer, writes = self.writes, self.writes.all()
+        check_count = len(self._reads) + len(buffer.checks) + len(buffer.touched)
+        if (room := TXN_OPERATIONS_MAX - check_count - len(writes) - len(self._ranges)) < 0:
             message = (
-                f"The transaction has {len(checks)} keys read or checked, {len(unchanged)} pages scanned and "
+                f"The transaction has {check_count} keys read or checked, {len(self._ranges)} pages scanned and "
                 f"{len(writes)} writes; the limit is {TXN_OPERATIONS_MAX} in all. {self.reruns.outcome()}"
             )
             raise error("INVALID_ARGUMENT", message)
+        seen = {key: None if entry is None else entry.version for key, entry in self._reads.items()}
+        added = [_check_of(*each) for each in buffer.client_checks.items() if each not in seen.items()]
+        read = [_check_of(*each) for each in seen.items()]
+        if buffer.rejection is not None:
+            if check_count or added:
+                yield from self._submit([*read, *added], [])
+            raise error(buffer.rejection.code, f"{buffer.rejection.message}. {self.reruns.outcome()}")
         try:
-            response = yield from send(ViewTxn(checks, (), writes, view=self._view, unchanged=unchanged), self._scope)
+            yield from self._commit_with(read, added, room, writes)
+        except InvalidArgumentError:
+            # The added checks may have made the request too large.
+            if not (added and room):
+                raise
+            yield from self._commit_with(read, added, 0, writes)
+
+    def _commit_with(self, read: list[Check], added: list[Check], room: int, writes: list[Write]) -> Plan[None]:
+        """The checks of the client's reads that exceed ``room`` get a request of their own, just before the commit."""
+        if excess := added[room:]:
+            yield from self._request(excess, len(excess), [])
+        yield from self._submit([*read, *added[:room]], writes)
+        if excess:
+            message = (
+                f"A commit had no room to check key {quoted(excess[0].key)}, which its function read through the "
+                "client, so it could lose an update. Read through tx, and write fewer keys at once"
+            )
+            # A filter may turn it into an exception, but the call has committed.
+            with contextlib.suppress(NoriWarning):
+                self._slips.warn("limit", message)
+
+    def _submit(self, read: list[Check], writes: list[Write]) -> Plan[None]:
+        # The function's own checks are last: one that stems from an outdated read must cause a rerun, not an error.
+        checks = [*read, *self.writes.checks, *(Check(key, present=True) for key in self.writes.touched)]
+        unchanged = [covered for covered, _, _ in self._ranges]
+        return self._request(checks, len(read), writes, view=self._view, unchanged=unchanged)
+
+    def _request(self, checks: list[Check], read_count: int, writes: list[Write], **fields: Any) -> Plan[None]:
+        try:
+            response = yield from send(ViewTxn(checks, (), writes, **fields), self._scope)
         except DeadlineExceededError as failure:
             self.failure = failure
             raise
         if response.HasField("failure"):
-            raise self._explain(response.failure, checks, len(read), writes)
+            raise self._explain(response.failure, checks, read_count, writes)
         self.versions = {write.key: read_version(result.version) for write, result in zip(writes, response.writes)}
 
     def _explain(self, failure: Any, checks: list[Check], read_count: int, writes: list[Write]) -> NoriError:
@@ -315,7 +361,7 @@ class Run(Notifier):
         if failure.reason == failure.REASON_CHECK and failure.index < read_count:
             self.contended = checks[failure.index].key
             return error("CONFLICT", f"Conflict on key {key}")
-        if failure.reason == failure.REASON_CHECK and failure.index < read_count + len(self.checks):
+        if failure.reason == failure.REASON_CHECK and failure.index < read_count + len(self.writes.checks):
             code = "ALREADY_EXISTS" if checks[failure.index].absent else "VERSION_MISMATCH"
             return error(code, f"The check of key {key} does not hold. {outcome}", current=current)
         if failure.reason == failure.REASON_BOUNDS:
@@ -420,6 +466,10 @@ class _RunPages(Pages):
 def is_unseen(future: object) -> bool:
     """Whether nobody may have retrieved the exception of a future. Only those of asyncio have this private flag."""
     return getattr(future, "_log_traceback", True)
+
+
+def _check_of(key: bytes, version: Optional[Version]) -> Check:
+    return Check(key, version=version, absent=version is None)
 
 
 def _describe_keys(keys: list[bytes]) -> str:

@@ -5,11 +5,11 @@ from collections.abc import Iterable
 from typing import Any, Literal, NamedTuple, Optional, Union, cast
 
 from ._arguments import BATCH_BYTES_MAX, to_flag, to_int64, to_key, to_list, to_ms, to_version
-from ._errors import NoriError, error
+from ._errors import NoriError, error, with_keys
 from ._messages import TxnRequest, TxnResponse
 from ._options import explained
 from ._rows import Columns, Delete, Put, Row, read_entry, read_expiry, read_version
-from ._types import INTEGER_MAX, Bytes, CounterEntry, Entry, Seconds, Version, VersionLike
+from ._types import INTEGER_MAX, Bytes, CounterEntry, Entry, Seconds, Version, VersionLike, quoted
 
 TXN_OPERATIONS_MAX = 1000
 
@@ -132,9 +132,9 @@ class Txn:
         if (count := len(checks) + len(reads) + len(writes)) > TXN_OPERATIONS_MAX:
             message = f"The transaction has {count} checks, reads and writes; the limit is {TXN_OPERATIONS_MAX}"
             raise error("INVALID_ARGUMENT", message)
-        self._reads = [to_key(key) for key in reads]
+        self.read_keys = [to_key(key) for key in reads]
         request = TxnRequest(
-            checks=map(_encode_check, checks), reads=self._reads, writes=map(_encode_write, writes), **fields
+            checks=map(_encode_check, checks), reads=self.read_keys, writes=map(_encode_write, writes), **fields
         )
         self.revision = 2 if any(isinstance(write, Put) and write.keep_ttl for write in writes) else 1
         self._checked = [check.key for check in checks]
@@ -142,9 +142,11 @@ class Txn:
         if len(self.written) < len(writes):
             keys = [write.key for write in writes]
             twice = next(key for key in keys if keys.count(key) > 1)
-            raise error("INVALID_ARGUMENT", f"The transaction writes the key {twice!r} twice; combine these writes")
+            raise error(
+                "INVALID_ARGUMENT", f"The transaction writes the key {quoted(twice)} twice; combine these writes"
+            )
         self.writes = bool(writes)
-        self.key = next(iter(self._checked or self._reads or self.written), b"")
+        self.key = next(iter(self._checked or self.read_keys or self.written), b"")
         """The first key. Empty if the transaction is, which then needs no request."""
         self._request: bytes = request.SerializeToString()
         self.size = len(self.key) + len(self._request)
@@ -155,6 +157,9 @@ class Txn:
         columns.kinds.append(5 if self.writes else 6)
         columns.keys.append(self.key)
         columns.txns.append(self._request)
+
+    def named_keys(self) -> list[bytes]:
+        return [*self.written, *self._checked, *self.read_keys]
 
     def read(self, _found: bool, value: bytes, _version: Version, _expiry_ms: float) -> Any:
         response = TxnResponse.FromString(value)
@@ -167,7 +172,7 @@ class Txn:
             if reason == "bounds":
                 rejection.expires_at = read_expiry(failure.expires_at_ms)
             return TxnResult([], [], rejection)
-        reads = [read_entry(key, read) if read.found else None for key, read in zip(self._reads, response.reads)]
+        reads = [read_entry(key, read) if read.found else None for key, read in zip(self.read_keys, response.reads)]
         writes = [
             WriteResult(
                 read_version(result.version),
@@ -260,7 +265,7 @@ def incremented(result: TxnResult, increment: Increment, with_expiry: bool) -> U
         bounds = (("min", increment.min), ("max", increment.max))
         given = ", ".join(f"{name}={bound}" for name, bound in bounds if bound is not None)
         message = f"Adding {increment.by} would put the counter outside its bounds ({given}). Nothing was written"
-        raise out_of_range(message, result.failed.current, result.failed.expires_at)
+        raise out_of_range(with_keys(message, [increment.key]), result.failed.current, result.failed.expires_at)
     version, _, value, expires_at = result.writes[0]
     return CounterEntry(value or 0, version, expires_at) if with_expiry else value or 0
 
@@ -276,5 +281,6 @@ def touched(result: TxnResult) -> bool:
     if result.failed is not None and result.failed.reason == "check":
         current = result.failed.current
         state = "does not exist" if current is None else f"has version {current}"
-        raise error("VERSION_MISMATCH", f"The key {state}. Its expiry was not changed", current=current)
+        message = with_keys(f"The key {state}. Its expiry was not changed", [result.failed.key])
+        raise error("VERSION_MISMATCH", message, current=current)
     return result.ok

@@ -1,9 +1,11 @@
 """The write methods of ``tx``. They only fill a buffer, so both clients share them."""
 
 import copy
-from typing import Generic, Optional
+from typing import Generic, Optional, cast
 
 from ._arguments import to_json
+from ._errors import InvalidArgumentError
+from ._increment_result import AwaitableIncrementResult, IncrementResult, refuse_if_caused
 from ._options import explained
 from ._plans import Result
 from ._rows import Delete, Put
@@ -20,12 +22,20 @@ class TxWrites(Generic[Result]):
     @explained
     def put(self, key: Bytes, value: Bytes, *, ttl: Optional[Seconds] = None, keep_ttl: bool = False) -> Result:
         """Writes a value at the commit. Later gets return it, with ``None`` as its version."""
-        return self._write(Put(key, value, ttl=ttl, keep_ttl=keep_ttl))
+        try:
+            return self._write(Put(key, value, ttl=ttl, keep_ttl=keep_ttl))
+        except TypeError as raised:
+            refuse_if_caused(self._view, raised)
+            raise
 
     @explained
     def put_json(self, key: Bytes, value: object, *, ttl: Optional[Seconds] = None, keep_ttl: bool = False) -> Result:
         """Like :meth:`put`, but stores the value as JSON."""
-        return self.put(key, to_json(key, value), ttl=ttl, keep_ttl=keep_ttl)
+        try:
+            return self.put(key, to_json(key, value), ttl=ttl, keep_ttl=keep_ttl)
+        except InvalidArgumentError as raised:
+            refuse_if_caused(self._view, raised)
+            raise
 
     @explained
     def delete(self, key: Bytes) -> Result:
@@ -42,8 +52,15 @@ class TxWrites(Generic[Result]):
         max: Optional[int] = None,
         ttl: Optional[Seconds] = None,
     ) -> Result:
-        """Adds to a counter without reading it. Outside its bounds, ``transact`` raises ``OutOfRangeError``."""
-        return self._write(Increment(key, by, min=min, max=max, ttl=ttl))
+        """Adds to a counter without reading it. Outside its bounds, ``transact`` raises ``OutOfRangeError``.
+
+        It has no value, and using its result as one fails the call. To number records, get the counter and put the
+        next number.
+        """
+        buffered = self._write(Increment(key, by, min=min, max=max, ttl=ttl))
+        self._view.has_increments = True
+        kind = IncrementResult if buffered is None else AwaitableIncrementResult
+        return cast(Result, kind(self._view, buffered))
 
     @explained
     def touch(self, key: Bytes, *, ttl: Optional[Seconds]) -> Result:
@@ -51,7 +68,10 @@ class TxWrites(Generic[Result]):
         return self._write(Touch(key, ttl=ttl))
 
     def check(self, check: Check) -> Result:
-        """Adds a condition, such as ``lock.check``. If it does not hold, ``transact`` raises ``ConditionError``."""
+        """Adds a condition, such as ``lock.check``. If it does not hold, ``transact`` raises ``ConditionError``.
+
+        It sees the stored state, unless the function has put, deleted or incremented the key since its previous check.
+        """
         if not isinstance(check, Check):
             raise TypeError(f"check takes lock.check or a norikv.Check, not {type(check).__name__}")
         self._view.add(copy.copy(check))

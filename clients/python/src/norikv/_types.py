@@ -13,6 +13,7 @@ from ._json import decode
 
 INTEGER_MAX = 2**53 - 1
 
+_KEY_TEXT_MAX = 100
 _VERSION = re.compile(r"([0-9]{1,32})\.([0-9]{1,32})")
 
 Bytes = Union[str, bytes, bytearray, memoryview]
@@ -61,11 +62,12 @@ VersionLike = Union[Version, str, list[int]]
 
 
 def quoted(key: bytes) -> str:
-    """Formats a key for a message."""
+    """Quotes, escapes and shortens a key for a message."""
     try:
-        return repr(key.decode())
+        text = repr(key.decode())
     except UnicodeDecodeError:
-        return repr(key)
+        text = repr(key)
+    return text if len(text) <= _KEY_TEXT_MAX else f"{text[:_KEY_TEXT_MAX]}..."
 
 
 def decode_text(key: bytes, content: bytes) -> str:

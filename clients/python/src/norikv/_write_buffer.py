@@ -1,22 +1,39 @@
-"""The writes of a callback transaction, and how its reads see them. clients/views.md has the rules."""
+"""The writes and checks of a callback transaction, and how its reads see them. clients/views.md has the rules."""
 
 import copy
+import re
 import time
 from typing import Any, Optional, Union, cast
 
 from ._errors import NoriError, error
+from ._reruns import ClientReads
 from ._rows import Delete, Put, ScanPage
-from ._transactions import Increment, Touch, Write
+from ._slips import Slips
+from ._transactions import Check, Increment, Touch, Write
 from ._types import Entry, KeyEntry, Version, quoted
 
 UNCOMMITTED = Version(0, 0)
 """The version of a buffered put in a scan. No stored entry has it."""
+_COUNTER = re.compile(rb"-?[0-9]{1,20}")
 
 
 class WriteBuffer:
-    """Holds one write per key. A write is never modified once it is here, so readers need no lock."""
+    """Holds one write per key. A write is never modified once it is here, so readers need no lock.
 
-    def __init__(self) -> None:
+    The nodes judge checks by the state before all writes, but a function expects each step to follow the earlier ones.
+    So the buffer itself judges the checks and increments that depend on its writes.
+    """
+
+    def __init__(self, slips: Slips, client_reads: ClientReads) -> None:
+        self._slips = slips
+        self._client_reads = client_reads
+        self._is_written_since_check: dict[bytes, bool] = {}
+        self.checks: list[Check] = []
+        """The function's conditions on the stored state."""
+        self.client_checks: dict[bytes, Optional[Version]] = {}
+        """What the function has read through the client of the keys that it has then put or deleted."""
+        self.rejection: Optional[NoriError] = None
+        """The first check or increment that has failed against the function's own writes."""
         self._writes: dict[bytes, Write] = {}
         self.touched: list[bytes] = []
         """The keys whose touch another write has replaced. They must still exist at the commit."""
@@ -24,9 +41,26 @@ class WriteBuffer:
     def all(self) -> list[Write]:
         return list(self._writes.copy().values())
 
+    def check(self, check: Check) -> None:
+        key, write = check.key, self._writes.get(check.key)
+        kind = type(write).__name__.lower()
+        follows_own_write = self._is_written_since_check.get(key)
+        self._is_written_since_check[key] = False
+        if follows_own_write:
+            if self.rejection is None and not (check.absent if isinstance(write, Delete) else check.present):
+                message = f"The check of key {quoted(key)} does not hold after the transaction's own {kind}"
+                self.rejection = error("ALREADY_EXISTS" if check.absent else "VERSION_MISMATCH", message)
+            return
+        # The call reports the first condition that fails.
+        if self.rejection is None:
+            self.checks.append(check)
+        if isinstance(write, (Put, Delete, Increment)):
+            what = f"tx.check of key {quoted(key)} follows its {kind}, but sees the stored state"
+            self._slips.warn("check", f"{what}. Check before you write, or read the key with tx.get")
+
     def add(self, write: Write) -> None:
         earlier = self._writes.get(write.key)
-        if (merged := write if earlier is None else _merge(copy.copy(earlier), write)) is None:
+        if (merged := write if earlier is None else self._merge(copy.copy(earlier), write)) is None:
             first, second = type(earlier).__name__.lower(), type(write).__name__.lower()
             what = f"The {second} of key {quoted(write.key)} cannot follow its {first} in one transaction"
             why = ", because no 64-bit value is within the bounds of both" if first == second else ""
@@ -34,9 +68,26 @@ class WriteBuffer:
         if isinstance(earlier, Touch) and not isinstance(merged, Touch):
             self.touched.append(write.key)
         self._writes[write.key] = merged
+        if not isinstance(write, Touch) and write.key in self._is_written_since_check:
+            self._is_written_since_check[write.key] = True
+        if isinstance(write, (Put, Delete)) and (read := self._client_reads.get(write.key)) is not None:
+            read.is_checked = True
+            self.client_checks[write.key] = read.version
 
-    def get(self, keys: list[bytes]) -> dict[bytes, Optional[Entry]]:
-        """Returns the entries of those keys that were put or deleted."""
+    def _merge(self, first: Write, second: Write) -> Optional[Write]:
+        if not (isinstance(second, Increment) and isinstance(first, (Put, Delete))):
+            return _merge(first, second)
+        try:
+            value = _add_to(first.value if isinstance(first, Put) else None, second, second.min, second.max)
+        except NoriError as failure:
+            self.rejection = self.rejection or failure
+            return first
+        put = Put(first.key, value)
+        put.ttl_ms, put.keep_ttl = (first.ttl_ms, first.keep_ttl) if isinstance(first, Put) else (second.ttl_ms, False)
+        return put
+
+    def get(self, keys: list[bytes], stored: dict[bytes, Optional[Entry]]) -> dict[bytes, Optional[Entry]]:
+        """Returns the entries of those keys that were written. ``stored`` has what the run has read."""
         found: dict[bytes, Optional[Entry]] = {}
         for key in keys:
             write = self._writes.get(key)
@@ -45,7 +96,11 @@ class WriteBuffer:
             elif isinstance(write, Delete):
                 found[key] = None
             elif isinstance(write, Increment):
-                raise _incremented(key)
+                if key not in stored:
+                    raise _incremented(key)
+                # The commit reports the bounds, because only it knows when the counter expires.
+                value = _add_to(None if (entry := stored[key]) is None else entry.value, write, None, None)
+                found[key] = Entry(key, value, cast(Version, None))
         return found
 
 
@@ -105,6 +160,17 @@ def is_covered(covered: Any, key: bytes) -> bool:
 def _incremented(key: bytes) -> NoriError:
     message = f"The transaction has incremented key {quoted(key)}. Read first, and then increment"
     return error("INVALID_ARGUMENT", message)
+
+
+def _add_to(stored: Optional[bytes], increment: Increment, low: Optional[int], high: Optional[int]) -> bytes:
+    """Returns the value after an increment, as a node computes it."""
+    text, key = b"0" if stored is None else stored, quoted(increment.key)
+    if not _COUNTER.fullmatch(text) or not -(2**63) <= int(text) < 2**63:
+        raise error("NOT_A_NUMBER", f"The incremented key {key} does not hold a 64-bit integer")
+    value = int(text) + increment.by
+    if (-(2**63) if low is None else low) <= value <= (2**63 - 1 if high is None else high):
+        return b"%d" % value
+    raise error("OUT_OF_RANGE", f"The increment of key {key} would leave its bounds")
 
 
 def _merge(first: Write, second: Write) -> Optional[Write]:

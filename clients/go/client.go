@@ -40,11 +40,17 @@ type settings struct {
 	tokenFunc func(context.Context) (string, error)
 	clusterID *string
 	limits    load
+	isLazy    bool
 }
 
 // WithTimeout sets the deadline, including queueing and retries, of operations whose context has none. The default is
 // 10 seconds.
 func WithTimeout(timeout time.Duration) Option { return func(s *settings) { s.timeout = timeout } }
+
+// WithLazyConnect makes [Connect] only check its arguments, so that it needs no running node. The client connects in
+// the background, and each operation waits for a node until its deadline. It uses the cluster of the first node that
+// responds, unless [WithClusterID] names one.
+func WithLazyConnect() Option { return func(s *settings) { s.isLazy = true } }
 
 // WithDialOptions adds gRPC dial options, such as interceptors. Transport credentials among them replace the TLS
 // options and NORIKV_CERTS_DIR, and an authorization header replaces the token.
@@ -98,6 +104,10 @@ type core struct {
 	snapshots sync.Map
 	// latestConflict is that of any call of Transact.
 	latestConflict atomic.Pointer[contention]
+	// transactCount is the number of running calls of Transact.
+	transactCount atomic.Int64
+	// warned has the kinds of warnOnce as keys.
+	warned sync.Map
 	// lifetime is the parent of locks and watches. It is cancelled with the cause errClosed.
 	lifetime    context.Context
 	endLifetime context.CancelCauseFunc
@@ -165,7 +175,11 @@ func Connect(ctx context.Context, endpoints []string, options ...Option) (*Clien
 	if err != nil {
 		return nil, err
 	}
-	if err := c.awaitNodes(ctx); err != nil {
+	if set.isLazy {
+		c.mu.Lock()
+		c.isInUse = true
+		c.mu.Unlock()
+	} else if err := c.awaitNodes(ctx); err != nil {
 		c.close()
 		return nil, err
 	}

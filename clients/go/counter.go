@@ -70,7 +70,7 @@ func (c *Client) IncrementWithExpiry(
 
 func (t *Txn) outOfBounds(failure TxnFailure, outcome string) *Error {
 	by := t.request.Writes[failure.Index].By
-	message := fmt.Sprintf("Adding %d to %q would take it outside its bounds. %s", by, failure.Key, outcome)
+	message := fmt.Sprintf("Adding %d to %s would take it outside its bounds. %s", by, quoted(failure.Key), outcome)
 	err := &Error{Code: ErrOutOfRange, Message: message, Current: failure.Current, ExpiresAt: t.counterExpiry}
 	if !err.ExpiresAt.IsZero() {
 		err.RetryAfter = max(time.Millisecond, time.Until(err.ExpiresAt))

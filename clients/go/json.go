@@ -14,7 +14,7 @@ import (
 // For an entry of a [Tx] or of [Client.Update], a rerun first restores the target, as [Tx.GetJSON] does.
 func (e Entry) DecodeJSON(target any) error {
 	if e.Key != "" && e.Value == nil && e.Version == (Version{}) {
-		return invalid("The entry of key %q has no value to decode; scan without KeysOnly", e.Key)
+		return invalid("The entry of key %s has no value to decode; scan without KeysOnly", quoted(e.Key))
 	}
 	if len(e.Value) == 0 {
 		resetTarget(target)
@@ -28,10 +28,10 @@ func (e Entry) DecodeJSON(target any) error {
 func (e Entry) decode(target any) error {
 	// The json package would silently replace the invalid bytes.
 	if !utf8.Valid(e.Value) {
-		return invalid("The value of key %q is not valid UTF-8, so it is not JSON", e.Key)
+		return invalid("The value of key %s is not valid UTF-8, so it is not JSON", quoted(e.Key))
 	}
 	if err := decodeJSON(bytes.TrimPrefix(e.Value, []byte("\ufeff")), target); err != nil {
-		failure := invalid("Cannot decode the value of key %q as JSON: %v", e.Key, err)
+		failure := invalid("Cannot decode the value of key %s as JSON: %v", quoted(e.Key), err)
 		failure.cause = err
 		return failure
 	}
@@ -44,7 +44,7 @@ func PutJSON(key string, value any, options ...PutOption) Operation {
 	encoded, err := encodeJSON(value)
 	put := Put(key, encoded, options...)
 	if err != nil {
-		failure := invalid("The value for key %q has no JSON form, and was not written: %v", key, err)
+		failure := invalid("The value for key %s has no JSON form, and was not written: %v", quoted(key), err)
 		failure.cause, put.err = err, failure
 	}
 	return put

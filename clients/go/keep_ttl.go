@@ -35,6 +35,6 @@ func (c *Client) putKeepingTTL(ctx context.Context, put row) (Version, error) {
 	if put.hasVersion {
 		code, state = ErrVersionMismatch, fmt.Sprintf("does not have version %v", put.ifVersion)
 	}
-	message := fmt.Sprintf("The key %q %s. Nothing was written", put.key, state)
+	message := fmt.Sprintf("The key %s %s. Nothing was written", quoted(put.key), state)
 	return Version{}, &Error{Code: code, Message: message, Current: result.Failure.Current}
 }

@@ -105,7 +105,7 @@ func (l *Lock) checkClock() {
 }
 
 func (l *Lock) lose(reason string) {
-	l.end(&Error{Code: ErrLockLost, Message: fmt.Sprintf("The lock %q is lost: %s", l.key, reason)})
+	l.end(&Error{Code: ErrLockLost, Message: fmt.Sprintf("The lock %s is lost: %s", quoted(l.key), reason)})
 }
 
 // touch renews the key, and reports whether it still had this holder's token.

@@ -36,7 +36,7 @@ func (h *holderWatch) awaitChange(ctx context.Context, version Version) error {
 		go h.client.watchDeletions(ctx, h.key, h.deleted)
 	}
 	for {
-		holder, err := h.client.Get(ctx, h.key)
+		holder, err := h.client.get(ctx, h.key, nil)
 		if errors.Is(err, ErrNotFound) {
 			return nil
 		} else if err != nil || (version != Version{} && holder.Version != version) {

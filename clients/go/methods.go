@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/proto"
+
+	"github.com/norikv/norikv/clients/go/norikvpb"
 )
 
 const (
@@ -77,7 +79,7 @@ func (c *Client) write(ctx context.Context, write Operation) (Result, error) {
 	c.run(ctx, s.call)
 	own.end(s.operation.outcome)
 	if s.operation.failure != nil {
-		return Result{}, s.operation.failure
+		return Result{}, s.operation.namedFailure()
 	}
 	return s.row[0].result(), nil
 }
@@ -96,6 +98,27 @@ func (r *row) result() Result {
 
 // Get reads a key. It returns [ErrNotFound] if the key does not exist.
 func (c *Client) Get(ctx context.Context, key string, options ...ReadOption) (Entry, error) {
+	entry, err := c.get(ctx, key, options)
+	if err == nil || err == errNotFound {
+		c.trackReads(ctx, func() []clientRead {
+			if isStale(options) {
+				return nil
+			}
+			return []clientRead{{key: key, version: entry.Version}}
+		})
+	}
+	return entry, err
+}
+
+// isStale takes valid options.
+func isStale(options []ReadOption) bool {
+	var read operation
+	_ = read.applyGetOptions(options)
+	return read.consistency == norikvpb.Consistency_CONSISTENCY_STALE_OK
+}
+
+// get is a Get that the client makes for itself.
+func (c *Client) get(ctx context.Context, key string, options []ReadOption) (Entry, error) {
 	if err := checkKey(key); err != nil {
 		return Entry{}, err
 	}
@@ -107,7 +130,7 @@ func (c *Client) Get(ctx context.Context, key string, options ...ReadOption) (En
 	c.run(ctx, s.call)
 	switch r := &s.row[0]; {
 	case s.operation.failure != nil:
-		return Entry{}, s.operation.failure
+		return Entry{}, s.operation.namedFailure()
 	case !r.found:
 		return Entry{}, errNotFound
 	default:
@@ -131,12 +154,20 @@ func (c *Client) GetMany(ctx context.Context, keys []string, options ...ReadOpti
 	found := make(map[string]Entry, len(keys))
 	for _, o := range c.runEach(ctx, rows, read) {
 		if o.failure != nil {
-			return nil, o.failure
+			return nil, o.namedFailure()
 		}
 		if r := o.rows[0]; r.found {
 			found[r.key] = r.entry()
 		}
 	}
+	c.trackReads(ctx, func() (reads []clientRead) {
+		if !isStale(options) {
+			for _, key := range keys {
+				reads = append(reads, clientRead{key: key, version: found[key].Version})
+			}
+		}
+		return reads
+	})
 	return found, nil
 }
 
@@ -148,13 +179,15 @@ type Operation struct {
 	by       int64
 	min, max *int64
 	err      error
+	// In a Tx: the value of writeClock at the latest put or delete of the key.
+	replacedAt int64
 }
 
 // Put returns a put for [Txn.Then], [Client.Atomic] or [Client.Batch].
 func Put(key string, value []byte, options ...PutOption) Operation {
 	put := Operation{row: row{kind: kindPut, key: key, value: value}, err: checkKey(key)}
 	if len(value) > valueBytesMax {
-		put.err = invalid("The value has %d bytes; the limit is %d", len(value), valueBytesMax)
+		put.err = invalid("The value has %d bytes; the limit is %d", len(value), valueBytesMax).withKeys(key)
 	}
 	for _, option := range options {
 		if option == nil {
@@ -209,7 +242,7 @@ func (c *Client) Atomic(ctx context.Context, operations ...Operation) ([]Result,
 	c.run(ctx, k)
 	own.end(o.outcome)
 	if o.failure != nil {
-		return nil, o.failure
+		return nil, o.namedFailure()
 	}
 	results := make([]Result, len(rows))
 	for i := range rows {
@@ -237,7 +270,7 @@ func (c *Client) Batch(ctx context.Context, operations ...Operation) ([]Result, 
 		}
 		if failed++; failed == 1 {
 			copied := *failure
-			copied.Message = fmt.Sprintf("operation %d, on key %q: %s", i, rows[i].key, copied.Message)
+			copied.Message = fmt.Sprintf("operation %d: %s", i, copied.Message)
 			first = &copied
 		}
 	}
@@ -268,7 +301,7 @@ func (c *Client) writeEach(ctx context.Context, rows []row) []Result {
 		if o.failure == nil {
 			results[positions[i]] = o.rows[0].result()
 		} else {
-			results[positions[i]].Err = o.failure
+			results[positions[i]].Err = o.namedFailure()
 		}
 	}
 	txns.Wait()
@@ -309,7 +342,7 @@ func (c *Client) exchange(
 	}
 	c.run(ctx, s.call)
 	if s.operation.failure != nil {
-		return s.operation.failure
+		return s.operation.failure.withKeys(keysOf(request)...)
 	}
 	if err := proto.Unmarshal(s.row[0].payload, response); err != nil {
 		return &Error{Code: ErrInternal, Message: "Cannot decode the response: " + err.Error()}
@@ -347,7 +380,7 @@ func checkKey(key string) error {
 		return invalid("The key is empty; it must have at least 1 byte")
 	}
 	if len(key) > keyBytesMax {
-		return invalid("The key has %d bytes; the limit is %d", len(key), keyBytesMax)
+		return invalid("The key has %d bytes; the limit is %d", len(key), keyBytesMax).withKeys(key)
 	}
 	return nil
 }

@@ -50,16 +50,20 @@ type reruns struct {
 	// counted is the number of writes that precede the first own conflict. A slow one must not count twice.
 	counted  int
 	hasEnded bool
+	// reads has what the current run has read through the client, and checked those that its commit checks.
+	reads   map[string]clientRead
+	checked keyed[clientRead]
 }
 
 type rerunsKey struct{}
 
-// ownWrite is a request with writes that a function has made through a client.
+// ownWrite is a request with writes that a function has made through a client, or else the reads of an ended request.
 type ownWrite struct {
 	client    *core
 	startedAt int64
 	// enclosing counts the functions on its goroutine that have yet to collect it.
 	enclosing int
+	reads     []clientRead
 
 	mu sync.Mutex
 	// keys is what it has changed, or may have.
@@ -98,11 +102,14 @@ func (r *reruns) limit(option AttemptsOption) error {
 func (r *reruns) end() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.hasEnded, r.writes = true, nil
+	r.hasEnded, r.writes, r.reads = true, nil, nil
 }
 
 // call runs the function once, and then collects the writes that it has made on this goroutine.
 func (r *reruns) call(function func()) {
+	r.mu.Lock()
+	r.reads, r.checked = nil, keyed[clientRead]{}
+	r.mu.Unlock()
 	startedAt := writeClock.Load()
 	functionCount.Add(1)
 	r.targets.beginRun()
@@ -138,7 +145,11 @@ func (r *reruns) collect(since int64) {
 func (r *reruns) add(write *ownWrite) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if write.client == r.client && !r.hasEnded {
+	switch {
+	case write.client != r.client || r.hasEnded:
+	case len(write.reads) > 0:
+		r.addReads(write)
+	default:
 		r.writes = append(r.writes, write)
 	}
 }
@@ -151,8 +162,8 @@ func (r *reruns) countConflict(conflict string, hasRead func(writtenKey) bool) e
 	r.conflicts++
 	if key, ok := r.takeOwnConflict(hasRead); ok {
 		if r.hasOwnConflict {
-			return invalid("The %s has twice conflicted with its function's own write of key %q through the client. "+
-				"Those writes %s, but the %[1]s was not. %[4]s", r.subject, key, r.applied(), r.remedy)
+			return invalid("The %s has twice conflicted with its function's own write of key %s through the client. "+
+				"Those writes %s, but the %[1]s was not. %[4]s", r.subject, quoted(key), r.applied(), r.remedy)
 		}
 		r.hasOwnConflict = true
 	}
@@ -168,10 +179,12 @@ func (r *reruns) takeOwnConflict(hasRead func(writtenKey) bool) (string, bool) {
 	defer r.mu.Unlock()
 	for _, write := range r.writes[r.counted:] {
 		keys, endedAt, _ := write.state()
-		if endedAt != 0 && endedAt <= r.readFrom.Load() {
-			continue
+		follows := func(readAt int64) bool { return endedAt == 0 || endedAt > readAt }
+		isCause := func(key writtenKey) bool {
+			read, isChecked := r.checked.get(key.key)
+			return (isChecked && !key.isTouch && follows(read.at)) || (follows(r.readFrom.Load()) && hasRead(key))
 		}
-		if at := slices.IndexFunc(keys, hasRead); at >= 0 {
+		if at := slices.IndexFunc(keys, isCause); at >= 0 {
 			r.counted = len(r.writes)
 			return keys[at].key, true
 		}
@@ -207,12 +220,19 @@ func (r *reruns) outcome() string {
 // trackWrite attributes a request that is about to start to the functions that make it. It returns nil, without calling
 // keys, if there are none.
 func (c *core) trackWrite(ctx context.Context, keys func() []writtenKey) *ownWrite {
+	return c.track(ctx, func(write *ownWrite) { write.keys = keys() })
+}
+
+func (c *core) track(ctx context.Context, describe func(*ownWrite)) *ownWrite {
 	owner, _ := ctx.Value(rerunsKey{}).(*reruns)
 	enclosing := enclosingFunctions()
 	if owner == nil && enclosing == 0 {
 		return nil
 	}
-	write := &ownWrite{client: c, startedAt: writeClock.Add(1), enclosing: enclosing, keys: keys()}
+	write := &ownWrite{client: c, startedAt: writeClock.Add(1), enclosing: enclosing}
+	if describe(write); len(write.keys)+len(write.reads) == 0 {
+		return nil
+	}
 	for ; owner != nil; owner = owner.outer {
 		owner.add(write)
 	}

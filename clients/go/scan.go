@@ -66,12 +66,15 @@ type pageFunc func(*norikvpb.ScanResponse) bool
 // scanSource is a Client, a Snapshot or a Tx.
 type scanSource interface {
 	runScan(context.Context, *scan, pageFunc) error
+	// identify returns the client, and the name of the type for messages.
+	identify() (*core, string)
 }
 
 func scanIn(ctx context.Context, source scanSource, keys Range, options []ReadOption) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
 		s, err := newScan(keys, options)
 		if err == nil {
+			warnOfRange(source, "Scan", keys)
 			err = source.runScan(ctx, s, s.eachEntry(yield))
 		}
 		if err != nil {
@@ -85,6 +88,7 @@ func countIn(ctx context.Context, source scanSource, keys Range, options []ReadO
 	if err != nil {
 		return 0, err
 	}
+	warnOfRange(source, "Count", keys)
 	s.request.CountOnly, s.request.KeysOnly, s.request.WithExpiry = true, false, false
 	var count int64
 	err = source.runScan(ctx, s, func(page *norikvpb.ScanResponse) bool {
@@ -101,7 +105,18 @@ func (c *Client) runScan(ctx context.Context, s *scan, take pageFunc) error {
 	if s.inSnapshot {
 		return c.scanSnapshot(ctx, s, take)
 	}
-	return s.run(take, func() (*norikvpb.ScanResponse, error) { return c.fetchPage(ctx, s.request) })
+	return s.run(take, func() (*norikvpb.ScanResponse, error) {
+		page, err := c.fetchPage(ctx, s.request)
+		if err == nil && !s.isStale() && !s.request.KeysOnly && !s.request.CountOnly {
+			c.trackReads(ctx, func() (reads []clientRead) {
+				for _, entry := range page.Entries {
+					reads = append(reads, clientRead{key: string(entry.Key), version: versionOf(entry.Version)})
+				}
+				return reads
+			})
+		}
+		return page, err
+	})
 }
 
 func (c *Client) fetchPage(ctx context.Context, request *norikvpb.ScanRequest) (*norikvpb.ScanResponse, error) {

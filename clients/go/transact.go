@@ -38,6 +38,8 @@ type contention struct {
 // [Tx.Context]. It commits at most once, and repeats nothing after [ErrOutcomeUnknown]. A commit has up to 1,000 keys
 // read, pages scanned, checks and writes in all.
 //
+// Read through tx: a read through the client is protected only if work then puts or deletes that key.
+//
 // Write through tx. If work changes what it has read through the client instead, each run applies that write again and
 // conflicts with it, so the second such conflict is an [ErrInvalidArgument].
 func (c *Client) Transact(ctx context.Context, work func(tx *Tx) error) error {
@@ -108,6 +110,8 @@ func (c *Client) TransactWithOptions(ctx context.Context, work func(tx *Tx) erro
 	const remedy = "Write through tx, and pass tx to helpers instead of nesting Transact"
 	call := &transactCall{reruns: newReruns(ctx, c.core, "transaction", remedy)}
 	defer call.end()
+	c.transactCount.Add(1)
+	defer c.transactCount.Add(-1)
 	for _, option := range options {
 		if option == nil {
 			return errNilOption
@@ -145,6 +149,9 @@ func (c *Client) TransactWithOptions(ctx context.Context, work func(tx *Tx) erro
 		}
 		if err == nil {
 			err = failure
+		}
+		if err == nil {
+			tx.reportReads()
 		}
 		if err == nil && call.versions != nil {
 			*call.versions = make(map[string]Version, len(written))
@@ -216,6 +223,10 @@ type Tx struct {
 	writes keyed[Operation]
 	// touched has the keys whose touch another write has replaced. They must still exist at the commit.
 	touched []string
+	// isWrittenSinceCheck has the checked keys, and whether a put, delete or increment follows the latest check.
+	isWrittenSinceCheck map[string]bool
+	// rejection is the first check or increment that has failed against the function's own writes.
+	rejection *Error
 	// isInFailedRead reports whether the request that has failed the run asked for a key.
 	isInFailedRead func(key string) bool
 	// contended names the key or range of that request, or of the commit's conflict.
@@ -233,6 +244,11 @@ func (k *keyed[T]) get(key string) (element T, ok bool) {
 		return k.list[at], true
 	}
 	return element, false
+}
+
+func (k *keyed[T]) has(key string) bool {
+	_, ok := k.positions[key]
+	return ok
 }
 
 func (k *keyed[T]) set(key string, element T) {
@@ -293,13 +309,61 @@ func (tx *Tx) hasRead(write writtenKey) bool {
 		slices.ContainsFunc(tx.pages, func(page coveredPage) bool { return isCovered(page.covered, write.key) })
 }
 
+// reportReads attributes the keys that the run has got and not written to the function that has made this call.
+func (tx *Tx) reportReads() {
+	// The count includes this call.
+	if len(tx.reads.list) > 0 && tx.client.transactCount.Load() > 1 {
+		if reads := readsOf(tx.reads.list, tx.writes.has); len(reads) > 0 {
+			tx.client.trackReads(tx.ctx, func() []clientRead { return reads })
+		}
+	}
+}
+
 func (tx *Tx) commit() ([]WriteResult, error) {
 	keys := len(tx.reads.list) + len(tx.checks) + len(tx.touched)
-	if keys+len(tx.pages)+len(tx.writes.list) > txnOperationsMax {
+	room := txnOperationsMax - keys - len(tx.pages) - len(tx.writes.list)
+	if room < 0 {
 		return nil, invalid("The transaction has %d keys read or checked, %d pages scanned and %d writes; the limit "+
 			"is %d in all. %s", keys, len(tx.pages), len(tx.writes.list), txnOperationsMax, tx.runs.outcome())
 	}
-	txn := tx.client.Txn(tx.ctx).Then(tx.writes.list...)
+	var added []Check
+	for _, read := range tx.runs.checkReads(tx.writes.list) {
+		if seen, ok := tx.reads.get(read.key); !ok || seen.Version != read.version {
+			added = append(added, read.check())
+		}
+	}
+	if tx.rejection != nil {
+		if _, err := tx.submit(added, nil); err != nil {
+			return nil, err
+		}
+		return nil, &Error{Code: tx.rejection.Code, Message: tx.rejection.Message + ". " + tx.runs.outcome()}
+	}
+	written, err := tx.commitWith(added, room)
+	if len(added) > 0 && room > 0 && errors.Is(err, ErrInvalidArgument) {
+		// The added checks may have made the request too large.
+		return tx.commitWith(added, 0)
+	}
+	return written, err
+}
+
+// commitWith gives the checks of the client's reads that exceed room a request of their own, just before the commit.
+func (tx *Tx) commitWith(added []Check, room int) ([]WriteResult, error) {
+	if len(added) <= room {
+		return tx.submit(added, tx.writes.list)
+	}
+	if _, err := tx.request(tx.client.Txn(tx.ctx).If(added[room:]...), len(added)); err != nil {
+		return nil, err
+	}
+	written, err := tx.submit(added[:room], tx.writes.list)
+	if err == nil {
+		tx.client.warnOnce("limit", "a commit had no room to check key %s, which its function read through the "+
+			"client, so it could lose an update. Read through tx, and write fewer keys at once", quoted(added[room].key))
+	}
+	return written, err
+}
+
+func (tx *Tx) submit(added []Check, writes []Operation) ([]WriteResult, error) {
+	txn := tx.client.Txn(tx.ctx).Then(writes...)
 	for _, read := range tx.reads.list {
 		if read.Found {
 			txn.If(HasVersion(read.Key, read.Version))
@@ -307,6 +371,7 @@ func (tx *Tx) commit() ([]WriteResult, error) {
 			txn.If(Absent(read.Key))
 		}
 	}
+	txn.If(added...)
 	// The function's own checks are last: one that stems from an outdated read must cause a rerun, not an error.
 	txn.If(tx.checks...)
 	for _, key := range tx.touched {
@@ -316,16 +381,21 @@ func (tx *Tx) commit() ([]WriteResult, error) {
 	for _, page := range tx.pages {
 		txn.request.Unchanged = append(txn.request.Unchanged, page.covered)
 	}
+	return tx.request(txn, len(tx.reads.list)+len(added))
+}
+
+// request sends txn, whose first readCount checks stem from reads.
+func (tx *Tx) request(txn *Txn, readCount int) ([]WriteResult, error) {
 	result, err := txn.Commit()
 	if err != nil || result.Succeeded {
 		return result.Writes, err
 	}
-	return nil, tx.explain(txn, result.Failure)
+	return nil, tx.explain(txn, result.Failure, readCount)
 }
 
-func (tx *Tx) explain(txn *Txn, failure TxnFailure) error {
-	code, format := ErrVersionMismatch, "The check of key %q does not hold. %s"
-	switch own := failure.Index - len(tx.reads.list); {
+func (tx *Tx) explain(txn *Txn, failure TxnFailure, readCount int) error {
+	code, format := ErrVersionMismatch, "The check of key %s does not hold. %s"
+	switch own := failure.Index - readCount; {
 	case failure.Reason == reasonChanged:
 		tx.contended = tx.pages[failure.Index].hint
 		return &Error{Code: ErrConflict, Message: "Conflict on " + tx.pages[failure.Index].keys.text() +
@@ -333,12 +403,13 @@ func (tx *Tx) explain(txn *Txn, failure TxnFailure) error {
 	case failure.Reason == ReasonBounds:
 		return txn.outOfBounds(failure, tx.runs.outcome())
 	case failure.Reason == ReasonAbsent || own >= len(tx.checks):
-		format = "The touched key %q does not exist. %s"
+		format = "The touched key %s does not exist. %s"
 	case own < 0:
 		tx.contended = failure.Key
-		return &Error{Code: ErrConflict, Message: fmt.Sprintf("Conflict on key %q", failure.Key)}
+		return &Error{Code: ErrConflict, Message: "Conflict on key " + quoted(failure.Key)}
 	case tx.checks[own].kind == norikvpb.TxnCheck_KIND_ABSENT:
 		code = ErrAlreadyExists
 	}
-	return &Error{Code: code, Message: fmt.Sprintf(format, failure.Key, tx.runs.outcome()), Current: failure.Current}
+	message := fmt.Sprintf(format, quoted(failure.Key), tx.runs.outcome())
+	return &Error{Code: code, Message: message, Current: failure.Current}
 }

@@ -23,7 +23,7 @@ type coveredPage struct {
 }
 
 // Get reads a key, or returns [ErrNotFound]. The entry has no expiry, and after a put of the key no version. A get
-// after an increment of the key is an [ErrInvalidArgument].
+// after an increment of the key is an [ErrInvalidArgument], unless the run has got, put or deleted the key before.
 func (tx *Tx) Get(key string) (Entry, error) { return onlyEntry(tx.read([]string{key})) }
 
 // GetWithExpiry is like [Tx.Get], and sets [Entry.ExpiresAt]. A touch of the key is then a conflict too.
@@ -89,8 +89,16 @@ func (tx *Tx) read(keys []string) ([]ReadResult, error) {
 		for _, key := range keys {
 			write, _ := tx.writes.get(key)
 			switch earlier, wasRead := tx.reads.get(key); {
-			case write.row.kind == kindIncrement:
+			case write.row.kind == kindIncrement && !wasRead:
 				return incremented(key)
+			case write.row.kind == kindIncrement:
+				// The commit reports the bounds, because only it knows when the counter expires.
+				write.min, write.max = nil, nil
+				value, failure := write.addTo(earlier.Value, earlier.Found)
+				if failure != nil {
+					return failure
+				}
+				results = append(results, ReadResult{Entry{Key: key, Value: value}, true})
 			case write.row.isPutOrDelete():
 				entry := Entry{Key: key, Value: write.row.value}
 				results = append(results, ReadResult{entry, write.row.kind == kindPut})
@@ -230,9 +238,9 @@ func namingConflict(err error, subject func() string) error {
 }
 
 func keysText(keys []string) string {
-	text := fmt.Sprintf("key %q", keys[0])
+	text := fmt.Sprintf("key %s", quoted(keys[0]))
 	for _, key := range keys[1:min(len(keys), keysNamedMax)] {
-		text += fmt.Sprintf(" or %q", key)
+		text += fmt.Sprintf(" or %s", quoted(key))
 	}
 	if len(keys) > keysNamedMax {
 		text += " or another"
@@ -242,17 +250,17 @@ func keysText(keys []string) string {
 
 func (r Range) text() string {
 	if r.Start != "" && r.Start == r.End {
-		return fmt.Sprintf("key %q", r.Start)
+		return fmt.Sprintf("key %s", quoted(r.Start))
 	}
 	text := "all keys"
 	if r.Prefix != "" {
-		text = fmt.Sprintf("prefix %q", r.Prefix)
+		text = fmt.Sprintf("prefix %s", quoted(r.Prefix))
 	}
 	if r.Start != "" {
-		text += fmt.Sprintf(" from %q", r.Start)
+		text += fmt.Sprintf(" from %s", quoted(r.Start))
 	}
 	if r.End != "" {
-		text += fmt.Sprintf(" to %q", r.End)
+		text += fmt.Sprintf(" to %s", quoted(r.End))
 	}
 	return text
 }

@@ -1,7 +1,13 @@
 package norikv
 
 import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"strconv"
 	"time"
+
+	"github.com/norikv/norikv/clients/go/norikvpb"
 )
 
 // Put buffers a put of a copy of the value. The options are [TTL] and [KeepTTL].
@@ -23,14 +29,46 @@ func (tx *Tx) Touch(key string, ttl time.Duration) error { return tx.write(Touch
 
 // Check adds a condition, such as [Lock.Check]. If it does not hold at a commit without a conflict, the transaction
 // fails: with [ErrAlreadyExists] for [Absent], and otherwise with [ErrVersionMismatch].
+//
+// It sees the stored state, unless the function has put, deleted or incremented the key since its previous check.
 func (tx *Tx) Check(check Check) error {
 	return tx.use(func() error {
 		if err := check.validate(); err != nil {
 			tx.failure = invalid("check %d: %s", len(tx.checks), messageOf(err))
 		}
-		tx.checks = append(tx.checks, check)
+		tx.judge(check)
 		return tx.failure
 	})
+}
+
+// judge decides a check that depends on the function's own write. The nodes see only the state before all writes.
+func (tx *Tx) judge(check Check) {
+	write, isWritten := tx.writes.get(check.key)
+	followsOwnWrite := tx.isWrittenSinceCheck[check.key]
+	if tx.isWrittenSinceCheck == nil {
+		tx.isWrittenSinceCheck = map[string]bool{}
+	}
+	tx.isWrittenSinceCheck[check.key] = false
+	holding := norikvpb.TxnCheck_KIND_PRESENT
+	if write.row.kind == kindDelete {
+		holding = norikvpb.TxnCheck_KIND_ABSENT
+	}
+	switch {
+	case tx.rejection != nil:
+		// The call reports the first condition that fails.
+	case !followsOwnWrite:
+		tx.checks = append(tx.checks, check)
+		if isWritten && write.row.kind != kindTouch {
+			tx.client.warnOnce("check", "Tx.Check of key %s follows a write of it, but sees the stored state. Check "+
+				"before you write, or read the key with Tx.Get", quoted(check.key))
+		}
+	case check.kind != holding:
+		message := fmt.Sprintf("The check of key %s does not hold after the transaction's own write", quoted(check.key))
+		tx.rejection = &Error{Code: ErrVersionMismatch, Message: message}
+		if check.kind == norikvpb.TxnCheck_KIND_ABSENT {
+			tx.rejection.Code = ErrAlreadyExists
+		}
+	}
 }
 
 func (tx *Tx) write(write Operation) error {
@@ -48,16 +86,62 @@ func (tx *Tx) buffer(write Operation) error {
 	if write.row.hasCondition() {
 		return invalid("IfAbsent and IfVersion do not apply in a transaction; read the key, or use Tx.Check")
 	}
-	if first, ok := tx.writes.get(key); ok {
-		if write, ok = mergeWrites(first, write); !ok {
-			return invalid("The transaction cannot combine its two writes of key %q. Read first, and write once", key)
+	merged := write
+	first, hasFirst := tx.writes.get(key)
+	if first.row.isPutOrDelete() && write.row.kind == kindIncrement {
+		merged = tx.incrementOwn(first, write)
+	} else if hasFirst {
+		var ok bool
+		if merged, ok = mergeWrites(first, write); !ok {
+			return invalid("The transaction cannot combine its two writes of key %s. Read first, and write once",
+				quoted(key))
 		}
-		if first.row.kind == kindTouch && write.row.kind != kindTouch {
+		if first.row.kind == kindTouch && merged.row.kind != kindTouch {
 			tx.touched = append(tx.touched, key)
 		}
 	}
-	tx.writes.set(key, write)
+	if merged.replacedAt = first.replacedAt; write.row.isPutOrDelete() {
+		merged.replacedAt = writeClock.Load()
+	}
+	if _, isChecked := tx.isWrittenSinceCheck[key]; isChecked && write.row.kind != kindTouch {
+		tx.isWrittenSinceCheck[key] = true
+	}
+	tx.writes.set(key, merged)
 	return nil
+}
+
+// incrementOwn returns the put that has the effect of a put or delete and the increment that follows it.
+func (tx *Tx) incrementOwn(first, increment Operation) Operation {
+	value, failure := increment.addTo(first.row.value, first.row.kind == kindPut)
+	if failure != nil {
+		tx.rejection = cmp.Or(tx.rejection, failure)
+		return first
+	}
+	if first.row.kind == kindDelete {
+		first.row.kind, first.row.ttlMs = kindPut, increment.row.ttlMs
+	}
+	first.row.value = value
+	return first
+}
+
+var counterText = regexp.MustCompile(`^-?[0-9]{1,20}$`)
+
+// addTo returns the value after an increment, as a node computes it.
+func (o Operation) addTo(stored []byte, exists bool) ([]byte, *Error) {
+	var before int64
+	if exists {
+		var err error
+		if before, err = strconv.ParseInt(string(stored), 10, 64); err != nil || !counterText.Match(stored) {
+			message := fmt.Sprintf("The incremented key %s does not hold a 64-bit integer", quoted(o.row.key))
+			return nil, &Error{Code: ErrNotANumber, Message: message}
+		}
+	}
+	after := before + o.by
+	if (after < before) != (o.by < 0) || (o.min != nil && after < *o.min) || (o.max != nil && after > *o.max) {
+		message := fmt.Sprintf("The increment of key %s would leave its bounds", quoted(o.row.key))
+		return nil, &Error{Code: ErrOutOfRange, Message: message}
+	}
+	return strconv.AppendInt(nil, after, 10), nil
 }
 
 // mergeWrites returns the write that has the effect of both, if there is one. A commit has one write per key.

@@ -3,6 +3,7 @@ package norikv
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/norikv/norikv/clients/go/norikvpb"
@@ -229,7 +230,16 @@ func (t *Txn) send(kind byte) (TxnResult, error) {
 		t.ticket = response.Failure.Ticket
 		return t.rejection(response.Failure)
 	}
-	return t.success(response)
+	result, err := t.success(response)
+	if len(result.Reads) > 0 {
+		t.client.trackReads(t.ctx, func() []clientRead {
+			written := t.writtenKeys()
+			return readsOf(result.Reads, func(key string) bool {
+				return slices.ContainsFunc(written, func(write writtenKey) bool { return write.key == key })
+			})
+		})
+	}
+	return result, err
 }
 
 // CounterExpiry returns when the counter expires that has made Commit fail with [ReasonBounds]. It is zero if the

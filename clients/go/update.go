@@ -60,7 +60,7 @@ func (c *Client) Update(
 	defer cancel()
 	for {
 		runs.startReading()
-		current, err := c.Get(ctx, key)
+		current, err := c.get(ctx, key, nil)
 		found := err == nil
 		if !found && !errors.Is(err, ErrNotFound) {
 			return Entry{}, err
@@ -98,11 +98,12 @@ func (c *Client) Update(
 			return Entry{}, err
 		}
 		hasRead := func(write writtenKey) bool { return write.key == key && !write.isTouch }
-		if err := runs.countConflict(fmt.Sprintf("Conflict on key %q", key), hasRead); err != nil {
+		if err := runs.countConflict("Conflict on key "+quoted(key), hasRead); err != nil {
 			return Entry{}, err
 		}
 		if err := c.sleep(ctx, backoffOf(runs.conflicts, conflictMin, conflictMax)); err != nil {
-			where := fmt.Sprintf("other writes changed key %q %d times. %s", key, runs.conflicts, runs.outcome())
+			where := fmt.Sprintf("other writes changed key %s %d times. %s",
+				quoted(key), runs.conflicts, runs.outcome())
 			return Entry{}, contextError(err, where)
 		}
 	}

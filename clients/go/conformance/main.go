@@ -89,6 +89,7 @@ type request struct {
 	ServerName           string   `json:"serverName"`
 	Token                *string  `json:"token"`
 	Callback             bool     `json:"callback"`
+	Lazy                 bool     `json:"lazy"`
 	ClusterID            *string  `json:"clusterId"`
 	PendingOperationsMax *int     `json:"pendingOperationsMax"`
 }
@@ -267,6 +268,9 @@ func (r request) forConnect() []norikv.Option {
 		}))
 	} else if r.Token != nil {
 		options = append(options, norikv.WithToken(*r.Token))
+	}
+	if r.Lazy {
+		options = append(options, norikv.WithLazyConnect())
 	}
 	if r.ClusterID != nil {
 		options = append(options, norikv.WithClusterID(*r.ClusterID))

@@ -148,6 +148,7 @@ final class ConformanceDriver {
   private static NoriClient connect(String name, JsonObject request) {
     var builder = NoriClient.builder().endpoints(
         request.getAsJsonArray("endpoints").asList().stream().map(JsonElement::getAsString).toArray(String[]::new));
+    builder.lazy(isSet(request, "lazy"));
     if (request.has("clusterId")) builder.clusterId(request.get("clusterId").getAsString());
     if (request.has("pendingOperationsMax")) {
       builder.pendingOperationsMax(request.get("pendingOperationsMax").getAsInt());

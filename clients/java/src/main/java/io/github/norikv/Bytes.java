@@ -6,10 +6,16 @@ import java.time.Instant;
 import java.util.Comparator;
 import java.util.HexFormat;
 import java.util.Optional;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+import java.util.stream.Collectors;
 
 /** Conversions between API arguments and wire values. */
 final class Bytes {
   static final Comparator<ByteString> ORDER = ByteString.unsignedLexicographicalComparator();
+  private static final int KEY_TEXT_MAX = 100;
+  /** Includes the characters that terminals and log viewers interpret. */
+  private static final Pattern ESCAPED = Pattern.compile("[\"\\\\\\p{Cc}\\p{Cf}\\p{Zl}\\p{Zp}]");
 
   private Bytes() {}
 
@@ -37,9 +43,20 @@ final class Bytes {
     throw NoriException.invalid("The value of key " + quote(key) + " is not valid UTF-8; use valueBytes");
   }
 
-  /** Formats a key for a message. */
+  /** Quotes, escapes and shortens a key for a message. */
   static String quote(ByteString key) {
-    return key.isValidUtf8() ? "\"" + key.toStringUtf8() + "\"" : "0x" + HexFormat.of().formatHex(key.toByteArray());
+    String text = key.isValidUtf8()
+        ? '"' + ESCAPED.matcher(key.toStringUtf8()).replaceAll(found -> Matcher.quoteReplacement(escape(found.group())))
+            + '"'
+        : "0x" + HexFormat.of().formatHex(key.toByteArray());
+    if (text.codePointCount(0, text.length()) <= KEY_TEXT_MAX) return text;
+    return text.substring(0, text.offsetByCodePoints(0, KEY_TEXT_MAX)) + "...";
+  }
+
+  private static String escape(String character) {
+    if (character.equals("\"") || character.equals("\\")) return "\\" + character;
+    return character.chars().mapToObj(unit -> "\\u" + HexFormat.of().toHexDigits((char) unit))
+        .collect(Collectors.joining());
   }
 
   /** 0 means that the key does not expire. */

@@ -13,6 +13,7 @@ abstract class ClientOptions {
   private List<String> endpoints = List.of();
   private long timeoutMs = 10_000;
   private long connectTimeoutMs = 3_000;
+  private boolean isLazy;
   private @Nullable ClusterId clusterId;
   private int pendingOperationsMax = 65_536;
   private long pendingBytesMax = 64 << 20;
@@ -49,6 +50,19 @@ abstract class ClientOptions {
    */
   public Builder connectTimeout(Duration timeout) {
     connectTimeoutMs = Bytes.millis("timeout", timeout);
+    return (Builder) this;
+  }
+
+  /**
+   * Makes {@link #connect} only check the options, so that it needs no running node. The client connects in the
+   * background, and each operation waits for a node until its deadline. It uses the cluster of the first node that
+   * responds, unless {@link #clusterId} names one.
+   *
+   * @param enabled false by default
+   * @return this builder
+   */
+  public Builder lazy(boolean enabled) {
+    isLazy = enabled;
     return (Builder) this;
   }
 
@@ -170,6 +184,6 @@ abstract class ClientOptions {
     var admission = new Admission(pendingOperationsMax, pendingBytesMax);
     var startup = new Startup(connectTimeoutMs, timeoutMs);
     var dispatcher = new Dispatcher(parsed.nodes(), security, clusterId, admission, startup, detection);
-    return new NoriClient(new Session(dispatcher, startup), timeoutMs, Consistency.LEASE, 0);
+    return new NoriClient(new Session(dispatcher, isLazy ? null : startup), timeoutMs, Consistency.LEASE, 0);
   }
 }

@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import io.github.norikv.NoriException.Code;
 import io.github.norikv.v1.LockWait;
 import java.security.SecureRandom;
+import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BiConsumer;
@@ -242,7 +243,8 @@ final class LockAcquisition<R> {
 
   private void timeOut() {
     fail(NoriException.timedOut("The lock was not acquired within " + waitMs() + " ms"
-        + (lastFailure == null ? "" : "; last error: " + lastFailure.code() + ": " + lastFailure.getMessage())));
+        + (lastFailure == null ? "" : "; last error: " + lastFailure.code() + ": " + lastFailure.getMessage()))
+        .withKeys(List.of(calls.request().key)));
   }
 
   /** Runs at the end, and after each later response. */

@@ -115,7 +115,7 @@ public final class NoriClient implements AutoCloseable {
    * @return the entry, or empty if the key does not exist
    */
   public Optional<Entry> get(String key) {
-    return call(Request.get(Bytes.of(key), consistency));
+    return call(ClientReads.get(session, Bytes.of(key), consistency));
   }
 
   /**
@@ -125,7 +125,7 @@ public final class NoriClient implements AutoCloseable {
    * @return the entry, or empty if the key does not exist
    */
   public Optional<Entry> get(byte[] key) {
-    return call(Request.get(Bytes.of(key), consistency));
+    return call(ClientReads.get(session, Bytes.of(key), consistency));
   }
 
   /**
@@ -147,7 +147,7 @@ public final class NoriClient implements AutoCloseable {
    * @return a future of the entry, which is empty if the key does not exist
    */
   public CompletableFuture<Optional<Entry>> getAsync(String key) {
-    return callAsync(Request.get(Bytes.of(key), consistency));
+    return callAsync(ClientReads.get(session, Bytes.of(key), consistency));
   }
 
   /**
@@ -157,7 +157,7 @@ public final class NoriClient implements AutoCloseable {
    * @return a future of the entry, which is empty if the key does not exist
    */
   public CompletableFuture<Optional<Entry>> getAsync(byte[] key) {
-    return callAsync(Request.get(Bytes.of(key), consistency));
+    return callAsync(ClientReads.get(session, Bytes.of(key), consistency));
   }
 
   /**
@@ -169,7 +169,7 @@ public final class NoriClient implements AutoCloseable {
   public Map<String, Entry> getAll(Collection<String> keys) {
     var names = List.copyOf(new LinkedHashSet<>(keys));
     var found = new LinkedHashMap<String, Entry>();
-    var gets = names.stream().map(key -> Request.get(Bytes.of(key), consistency)).toList();
+    var gets = names.stream().map(key -> ClientReads.get(session, Bytes.of(key), consistency)).toList();
     var entries = Bulk.run(session, gets, timeoutMs);
     for (int i = 0; i < names.size(); i++) {
       String key = names.get(i);
@@ -637,7 +637,7 @@ public final class NoriClient implements AutoCloseable {
    * @return the results, or the first condition that did not hold
    */
   public TxnResult txn(Txn txn) {
-    return call(TxnCodec.txn(txn));
+    return call(ClientReads.txn(session, txn));
   }
 
   /**
@@ -647,7 +647,7 @@ public final class NoriClient implements AutoCloseable {
    * @return a future of the result
    */
   public CompletableFuture<TxnResult> txnAsync(Txn txn) {
-    return callAsync(TxnCodec.txn(txn));
+    return callAsync(ClientReads.txn(session, txn));
   }
 
   /**

@@ -1,6 +1,7 @@
 package io.github.norikv;
 
 import com.google.protobuf.Any;
+import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
 import io.github.norikv.v1.ErrorDetail;
 import io.grpc.Status;
@@ -10,15 +11,20 @@ import java.time.Duration;
 import java.time.Instant;
 import java.util.Arrays;
 import java.util.Collections;
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.SortedMap;
 import java.util.TreeMap;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
 /** The exception for every failure of this package. Match on {@link #code}, which is stable. */
 public final class NoriException extends RuntimeException {
   private static final long serialVersionUID = 1;
+  private static final int KEYS_NAMED_MAX = 3;
+  private static final Pattern FAILED_WRITE = Pattern.compile("\\((?:write|operation) ([0-9]{1,9})");
 
   /** The error code. The names are the same in all SDKs. */
   public enum Code {
@@ -257,6 +263,26 @@ public final class NoriException extends RuntimeException {
   }
 
   /** {@return class, code and message} */
+  /**
+   * Appends the key of the failed request to the message. A node names no key, because its logs must not contain any.
+   * It gives the position of the write that has failed.
+   *
+   * @param keys those of the request, starting with its writes
+   */
+  NoriException withKeys(List<ByteString> keys) {
+    // transact itself names the key of a conflict.
+    if (keys.isEmpty() || code == Code.CONFLICT) return this;
+    Matcher failed = FAILED_WRITE.matcher(getMessage());
+    int at = failed.find() ? Integer.parseInt(failed.group(1)) : keys.size();
+    List<ByteString> named = at < keys.size() ? List.of(keys.get(at)) : keys;
+    List<String> texts = named.stream().limit(KEYS_NAMED_MAX).distinct().map(Bytes::quote).toList();
+    String message = getMessage().endsWith(".") ? getMessage() : getMessage() + ".";
+    var copy = as(code, message + (texts.size() > 1 ? " Keys: " : " Key: ") + String.join(", ", texts)
+        + (named.size() > KEYS_NAMED_MAX ? ", ..." : ""));
+    copy.expiresAtMs = expiresAtMs;
+    return copy;
+  }
+
   @Override
   public String toString() {
     return getClass().getName() + ": " + code + ": " + getMessage();

@@ -12,7 +12,9 @@ import org.jspecify.annotations.Nullable;
  * The argument of a {@link NoriClient#transact} function, valid until that returns. Writes are buffered until then.
  *
  * <p>Gets, scans, counts and pages see the puts and deletes that the transaction made before they began. A read of the
- * value or expiry of an incremented key fails with {@link NoriException.Code#INVALID_ARGUMENT}: read first.
+ * value or expiry of an incremented key fails with {@link NoriException.Code#INVALID_ARGUMENT}, unless it is a get and
+ * the transaction has got the key before. A read through the client is protected only if the function then puts or
+ * deletes that key.
  *
  * <p>It is thread-safe, but runs one read at a time. {@link #getAll} reads several keys in one round trip. Threads are
  * not isolated from each other. An executor may lose an exception, so a call that fails on another thread than the
@@ -213,7 +215,8 @@ public final class NoriTransaction extends ReadView {
 
   /**
    * Adds conditions, such as {@link NoriLock#check}. If one does not hold and no read has changed, the call
-   * fails with {@code ALREADY_EXISTS} for an absence check, and otherwise with {@code VERSION_MISMATCH}.
+   * fails with {@code ALREADY_EXISTS} for an absence check, and otherwise with {@code VERSION_MISMATCH}. A check sees
+   * the stored state, unless the function has put, deleted or incremented the key since its previous check.
    *
    * @param checks at least one condition
    */

@@ -143,14 +143,14 @@ final class Operation<R> {
     try {
       result = request.result().apply(response);
     } catch (NoriException e) {
-      failure = e;
+      failure = e.withKeys(request.keys());
     }
     publish();
   }
 
   void fail(NoriException error) {
     if (tracked != null) tracked.fail(error);
-    failure = error;
+    failure = error.withKeys(request.keys());
     publish();
   }
 

@@ -6,6 +6,7 @@ import io.github.norikv.v1.TxnResponse;
 import io.github.norikv.v1.TxnWrite.Kind;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Objects;
 import java.util.Queue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentLinkedQueue;
@@ -36,6 +37,8 @@ final class OwnWrites {
     /** Once it has ended, only the keys that it has changed, or may have. */
     private volatile List<Key> keys;
     private volatile boolean isApplied;
+    /** Complete before the request is submitted. */
+    private final List<ClientReads> runs = new ArrayList<>();
 
     private Sent(Request<?> request) {
       keys = request.txn() == null
@@ -51,11 +54,17 @@ final class OwnWrites {
       } catch (NoriException malformed) {
         // The outcome is unknown, so all keys remain.
       }
-      ended.complete(null);
+      end();
     }
 
     void fail(NoriException failure) {
       if (failure.code() != Code.OUTCOME_UNKNOWN) keys = List.of();
+      end();
+    }
+
+    private void end() {
+      for (ClientReads run : runs) keys.forEach(key -> run.noteWritten(key, this));
+      runs.clear();
       ended.complete(null);
     }
 
@@ -85,6 +94,8 @@ final class OwnWrites {
   private volatile List<OwnWrites> callers = active();
   /** A write of an earlier run that was not rejected. */
   private volatile @Nullable Sent earlier;
+  /** Those of the current run of a {@code transact} function. */
+  private volatile @Nullable ClientReads reads;
   private volatile boolean hasEnded;
   private boolean hasConflicted;
 
@@ -99,8 +110,26 @@ final class OwnWrites {
       if (call.session != session) continue;
       if (write == null) write = new Sent(request);
       call.sent.add(write);
+      ClientReads run = call.reads;
+      if (run != null) write.runs.add(run);
     }
     return write;
+  }
+
+  /** Returns the runs of the client's {@code transact} functions to which a read that starts now belongs. */
+  static List<ClientReads> runsOf(Session session) {
+    if (session.transactCount.get() == 0) return List.of();
+    List<OwnWrites> calls = active();
+    if (calls.isEmpty()) return List.of();
+    return calls.stream().filter(call -> call.session == session).map(call -> call.reads).filter(Objects::nonNull)
+        .toList();
+  }
+
+  /** Starts a run of a {@code transact} function. */
+  ClientReads beginRun() {
+    var run = new ClientReads();
+    reads = run;
+    return run;
   }
 
   private static List<OwnWrites> active() {
@@ -155,14 +184,24 @@ final class OwnWrites {
       await.accept(write.ended);
       Key key = write.keys.stream().filter(wasRead).findFirst().orElse(null);
       if (key == null) continue;
-      if (hasConflicted) {
-        throw NoriException.invalid(subject + " stopped, because its function reads key " + Bytes.quote(key.bytes)
-            + " and also writes it through the client, so that it conflicts with itself. Those writes were applied"
-            + (write.isApplied ? ". " : ", or may have been. ") + remedy);
-      }
-      hasConflicted = true;
+      countOwnConflict(key.bytes, write, subject, remedy);
       return;
     }
+    ClientReads run = reads;
+    if (run == null) return;
+    for (Sent write : sent) {
+      if (write.keys.stream().anyMatch(run::isChecked)) await.accept(write.ended);
+    }
+    run.checkedOverwrite().ifPresent(own -> countOwnConflict(own.key(), own.write(), subject, remedy));
+  }
+
+  private void countOwnConflict(ByteString key, Sent write, String subject, String remedy) {
+    if (hasConflicted) {
+      throw NoriException.invalid(subject + " stopped, because its function reads key " + Bytes.quote(key)
+          + " and also writes it through the client, so that it conflicts with itself. Those writes were applied"
+          + (write.isApplied ? ". " : ", or may have been. ") + remedy);
+    }
+    hasConflicted = true;
   }
 
   /** A sentence for the call's error, with a leading space, or nothing if the function has made no such write. */
@@ -181,5 +220,6 @@ final class OwnWrites {
   void end() {
     hasEnded = true;
     callers = List.of();
+    reads = null;
   }
 }

@@ -2,6 +2,7 @@ package io.github.norikv;
 
 import com.google.protobuf.ByteString;
 import io.github.norikv.v1.ScanRequest;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.Function;
@@ -100,6 +101,16 @@ record Request<R>(@Nullable ByteString key, Consistency consistency, @Nullable S
   @Nullable ByteString firstKey() {
     if (txn != null) return txn.firstKey();
     return writes.isEmpty() ? key : keyOf(writes.get(0));
+  }
+
+  /** For the message of its error. The keys of writes are first, and a scan has none. */
+  List<ByteString> keys() {
+    if (txn == null) return key != null ? List.of(key) : writes.stream().map(Request::keyOf).toList();
+    var keys = new ArrayList<ByteString>();
+    for (var write : txn.message().getWritesList()) keys.add(write.getKey());
+    for (var check : txn.message().getChecksList()) keys.add(check.getKey());
+    keys.addAll(txn.message().getReadsList());
+    return keys;
   }
 
   static ByteString keyOf(Write write) {

@@ -204,7 +204,8 @@ public final class Scan implements Iterable<Entry> {
       throw NoriException.invalid("The limit of a page is " + size + "; it must be from 1 to " + PAGE_KEYS);
     }
     // One more entry shows whether this page is the last.
-    List<Entry> found = with(PageCursor.rangeAfter(request, cursor)).limit(size + 1).stream().toList();
+    Scan rest = with(PageCursor.rangeAfter(request, cursor)).limit(size + 1);
+    List<Entry> found = rest.new Pages("A page", request).stream().toList();
     if (found.size() <= size) return new ScanPage(found, Optional.empty());
     String next = PageCursor.encode(request, found.get((int) size - 1).keyBytes());
     return new ScanPage(found.subList(0, (int) size), Optional.of(next));
@@ -222,6 +223,7 @@ public final class Scan implements Iterable<Entry> {
     String span = active != null ? active : traceparent;
     long count = 0;
     try (ScanSource source = sources.get()) {
+      source.checkRange("A count", request);
       while (count < limit) {
         // The node chooses the page size of an unlimited count.
         if (limit < Long.MAX_VALUE) message.setLimit((int) Math.min(limit - count, PAGE_KEYS));
@@ -237,9 +239,7 @@ public final class Scan implements Iterable<Entry> {
 
   /** {@return the entries as a stream} It needs no closing. */
   public Stream<Entry> stream() {
-    var pages = new Pages();
-    Stream<Entry> entries = StreamSupport.stream(pages.spliterator(), false).onClose(pages.source::close);
-    return pages.source instanceof SnapshotPages ? ClosingStream.of(entries, pages.source) : entries;
+    return new Pages().stream();
   }
 
   /**
@@ -286,8 +286,19 @@ public final class Scan implements Iterable<Entry> {
     private @Nullable Supplier<ScanResponse> next = limit > 0 ? fetch(ByteString.EMPTY) : null;
 
     Pages() {
+      this("A scan", request);
+    }
+
+    /** @param given the range without a page's cursor */
+    Pages(String call, ScanRequest given) {
+      source.checkRange(call, given);
       // Nothing else reveals that a loop was left early.
       if (source instanceof SnapshotPages) Session.CLEANER.register(this, source::close);
+    }
+
+    Stream<Entry> stream() {
+      Stream<Entry> entries = StreamSupport.stream(spliterator(), false).onClose(source::close);
+      return source instanceof SnapshotPages ? ClosingStream.of(entries, source) : entries;
     }
 
     Spliterator<Entry> spliterator() {

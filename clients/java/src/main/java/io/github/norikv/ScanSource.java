@@ -2,6 +2,7 @@ package io.github.norikv;
 
 import io.github.norikv.v1.ScanRequest;
 import io.github.norikv.v1.ScanResponse;
+import java.util.List;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
@@ -12,12 +13,30 @@ interface ScanSource extends AutoCloseable {
     @Override
     public Supplier<ScanResponse> fetch(ScanRequest request, @Nullable String traceparent) {
       var operation = session.start(Request.page(request), Time.after(timeoutMs), traceparent);
-      return () -> Scan.decode(operation.await());
+      boolean hasCurrentVersions = request.getView().isEmpty() && !request.getOpenSnapshot() && !request.getKeysOnly()
+          && !request.getCountOnly() && request.getConsistency() != Consistency.STALE.message;
+      List<ClientReads> runs = hasCurrentVersions ? OwnWrites.runsOf(session) : List.of();
+      return () -> {
+        ScanResponse page = Scan.decode(operation.await());
+        if (runs.isEmpty()) return page;
+        for (var entry : page.getEntriesList()) {
+          ClientReads.record(runs, entry.getKey(), Version.of(entry.getVersion()));
+        }
+        return page;
+      };
+    }
+
+    @Override
+    public void checkRange(String call, ScanRequest range) {
+      session.slips.checkRange(call, range);
     }
   }
 
   /** Returns a function that waits for the page. The source decides whether to send the request before that call. */
   Supplier<ScanResponse> fetch(ScanRequest request, @Nullable String traceparent);
+
+  /** See {@link Slips#checkRange}. */
+  void checkRange(String call, ScanRequest range);
 
   /** Called before the consumer gets an entry. It may throw. */
   default void onEntry() {}

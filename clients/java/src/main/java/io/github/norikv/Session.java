@@ -10,6 +10,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicInteger;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -25,6 +26,9 @@ final class Session {
   final Dispatcher dispatcher;
   final LockPolls lockPolls = new LockPolls();
   final ThreadPoolExecutor transactThreads = TransactLoop.newThreads();
+  /** The running calls of {@code transact}. */
+  final AtomicInteger transactCount = new AtomicInteger();
+  final Slips slips = new Slips();
   volatile TransactLoop.@Nullable Contention latestConflict;
   /** Weak, because a snapshot that the application drops ends by itself. */
   final Set<SnapshotView> snapshots = Collections.synchronizedSet(Collections.newSetFromMap(new WeakHashMap<>()));
@@ -36,12 +40,12 @@ final class Session {
     this.dispatcher = dispatcher;
   }
 
-  /** Returns once a node has responded. */
-  Session(Dispatcher dispatcher, Startup startup) {
+  /** Returns once a node has responded, or without {@code startup} at once. */
+  Session(Dispatcher dispatcher, @Nullable Startup startup) {
     this.dispatcher = dispatcher;
     dispatcher.wake();
     try {
-      startup.await();
+      if (startup != null) startup.await();
     } catch (NoriException e) {
       dispatcher.close();
       throw e;
@@ -88,7 +92,7 @@ final class Session {
     } catch (NoriException e) {
       operation.fail(e);
       // A producer can check isDone to notice a full queue.
-      if (operation.future != null) operation.future.settle(null, e);
+      if (operation.future != null) operation.future.settle(null, operation.failure());
     } finally {
       Reference.reachabilityFence(this);
     }

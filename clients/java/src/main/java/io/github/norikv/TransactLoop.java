@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import io.github.norikv.NoriException.Code;
 import io.github.norikv.v1.TxnResponse;
 import io.grpc.netty.shaded.io.netty.util.concurrent.DefaultThreadFactory;
+import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.ThreadLocalRandom;
@@ -39,6 +40,8 @@ final class TransactLoop implements TransactRun.Sender {
   private final int maxAttempts;
   private final long deadline;
   private final OwnWrites ownWrites;
+  /** The runs of the functions that have made this call. */
+  private final List<ClientReads> callerRuns;
   private final @Nullable String traceparent = Tracing.traceparent();
   private final AtomicReference<Phase> phase = new AtomicReference<>(Phase.RUNNING);
   private volatile @Nullable Operation<?> inFlight;
@@ -50,6 +53,7 @@ final class TransactLoop implements TransactRun.Sender {
     this.session = session;
     this.maxAttempts = maxAttempts;
     ownWrites = new OwnWrites(session);
+    callerRuns = OwnWrites.runsOf(session);
     this.timeoutMs = timeoutMs;
     deadline = Time.after(timeoutMs);
   }
@@ -65,6 +69,7 @@ final class TransactLoop implements TransactRun.Sender {
   <R, E extends Exception> TransactResult<R> run(NoriTransaction.Work<R, E> work) throws E {
     Contention latest = session.latestConflict;
     ByteString contended = latest != null && Time.now() - latest.at < CONFLICT_NAMED ? latest.hint : ByteString.EMPTY;
+    session.transactCount.incrementAndGet();
     try {
       for (int rerun = 0;; rerun++) {
         if (rerun > IMMEDIATE_RERUNS) {
@@ -72,9 +77,12 @@ final class TransactLoop implements TransactRun.Sender {
           Time.pause(ThreadLocalRandom.current().nextLong(mostMs * Time.MS));
         }
         checkActive(0);
-        var run = new TransactRun(this, ownWrites, rerun + 1, contended);
+        var run = new TransactRun(this, ownWrites, session.slips, rerun + 1, contended);
         TransactResult<R> committed = attempt(run, work);
-        if (committed != null) return committed;
+        if (committed != null) {
+          if (!callerRuns.isEmpty()) run.reportReads(callerRuns);
+          return committed;
+        }
         contended = run.contended();
         session.latestConflict = new Contention(contended, Time.now());
         ownWrites.checkConflict(run::hasRead, this::await, "The transaction",
@@ -83,6 +91,7 @@ final class TransactLoop implements TransactRun.Sender {
       }
     } finally {
       ownWrites.end();
+      session.transactCount.decrementAndGet();
     }
   }
 
@@ -176,7 +185,8 @@ final class TransactLoop implements TransactRun.Sender {
   public TxnResponse commit(Request<TxnResponse> request) {
     // A commit that the deadline interrupts has an unknown outcome, so stop while the outcome is certain.
     checkActive(Math.min(4 * slowestCommit, Time.nanos(timeoutMs) / 4));
-    if (!phase.compareAndSet(Phase.RUNNING, Phase.COMMITTING)) throw NoriException.cancelled();
+    // A run may send its checks ahead of its commit.
+    if (phase.compareAndExchange(Phase.RUNNING, Phase.COMMITTING) == Phase.STOPPED) throw NoriException.cancelled();
     long sentAt = Time.now();
     try {
       return send(request);

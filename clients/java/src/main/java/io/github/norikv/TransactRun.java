@@ -9,8 +9,10 @@ import io.github.norikv.v1.TxnCheck;
 import io.github.norikv.v1.TxnFailure.Reason;
 import io.github.norikv.v1.TxnRequest;
 import io.github.norikv.v1.TxnResponse;
+import io.github.norikv.v1.TxnWrite;
 import io.github.norikv.v1.ViewKind;
 import java.util.ArrayList;
+import java.util.Collection;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -54,8 +56,8 @@ final class TransactRun {
   private final Thread functionThread = Thread.currentThread();
   private final AtomicInteger callsRunning = new AtomicInteger();
   private final ReentrantLock lock = new ReentrantLock();
-  private final WriteBuffer writes = new WriteBuffer();
-  private final List<TxnCheck> ownChecks = new ArrayList<>();
+  private final Slips slips;
+  private final WriteBuffer writes;
   private final Map<ByteString, Optional<Entry>> reads = new LinkedHashMap<>();
   private final List<Scanned> pages = new ArrayList<>();
   private final AtomicReference<@Nullable NoriException> failure = new AtomicReference<>();
@@ -69,9 +71,11 @@ final class TransactRun {
   private volatile ByteString contended = ByteString.EMPTY;
   private volatile boolean hasEnded;
 
-  TransactRun(Sender sender, OwnWrites ownWrites, int number, ByteString latestConflict) {
+  TransactRun(Sender sender, OwnWrites ownWrites, Slips slips, int number, ByteString latestConflict) {
     this.sender = sender;
     this.ownWrites = ownWrites;
+    this.slips = slips;
+    writes = new WriteBuffer(slips, ownWrites.beginRun());
     rivalry = TxnRequest.newBuilder().setRun(number).setContended(latestConflict).build();
   }
 
@@ -138,7 +142,8 @@ final class TransactRun {
       encoded.check();
       return use(() -> {
         encoded.message().getWritesList().forEach(writes::add);
-        return ownChecks.addAll(encoded.message().getChecksList());
+        encoded.message().getChecksList().forEach(writes::check);
+        return null;
       });
     });
   }
@@ -152,7 +157,7 @@ final class TransactRun {
       } catch (NoriException e) {
         throw fail(e, missing.get(0), describe(missing), missing::contains);
       }
-      return keys.stream().map(key -> writes.changes(key) ? writes.get(key) : reads.get(key)).toList();
+      return keys.stream().map(key -> writes.changes(key) ? writes.get(key, reads) : reads.get(key)).toList();
     });
   }
 
@@ -168,6 +173,11 @@ final class TransactRun {
           if (overlay == null) overlay = new ScanOverlay(request, writes.all());
           return overlay.merge(request, page(overlay.widen(request)));
         }));
+      }
+
+      @Override
+      public void checkRange(String call, ScanRequest range) {
+        slips.checkRange(call + " in a transaction", range);
       }
 
       @Override
@@ -235,13 +245,7 @@ final class TransactRun {
       if (failure() != null) throw failure();
       NoriException refused = incomplete.get();
       if (refused != null) throw refused;
-      var versions = new HashMap<ByteString, Version>();
-      if (!writes.all().isEmpty() || !ownChecks.isEmpty()) {
-        Request<TxnResponse> request = TxnCodec.raw(commitMessage());
-        TxnRequest message = request.txn().message();
-        List<TxnWriteResult> results = checkCommitted(message, sender.commit(request)).writes();
-        for (int i = 0; i < results.size(); i++) versions.put(message.getWrites(i).getKey(), results.get(i).version());
-      }
+      Map<ByteString, Version> versions = writes.all().isEmpty() && writes.checks.isEmpty() ? Map.of() : apply();
       shouldWarn.set(true);
       return versions;
     } finally {
@@ -249,21 +253,75 @@ final class TransactRun {
     }
   }
 
-  private TxnRequest.Builder commitMessage() {
-    var message = TxnRequest.newBuilder().setView(view).addAllWrites(writes.all());
-    reads.forEach((key, found) ->
-        message.addChecks((found.isEmpty() ? Check.absent(key) : Check.version(key, found.get().version())).message));
-    // The function's own checks are last: one that stems from an outdated read must cause a rerun, not an error.
-    message.addAllChecks(ownChecks);
-    for (ByteString key : writes.touched) message.addChecks(Check.present(key).message);
-    for (Scanned page : pages) message.addUnchanged(page.covered);
-    if (message.getChecksCount() + pages.size() + message.getWritesCount() <= TxnCodec.OPERATIONS_MAX) return message;
-    throw refusal("The transaction has " + message.getChecksCount() + " keys read or checked, " + pages.size()
-        + " pages scanned and " + message.getWritesCount() + " writes",
-        "The limit is " + TxnCodec.OPERATIONS_MAX + " in all", null);
+  /** Reports the keys that the committed run has got and not written to the functions that have made its call. */
+  void reportReads(List<ClientReads> runs) {
+    reads.forEach((key, found) -> {
+      if (!writes.changes(key)) ClientReads.record(runs, key, found.map(Entry::version).orElse(null));
+    });
   }
 
-  private TxnResult checkCommitted(TxnRequest request, TxnResponse response) {
+  private Map<ByteString, Version> apply() {
+    int checkCount = reads.size() + writes.checks.size() + writes.touched.size();
+    int room = TxnCodec.OPERATIONS_MAX - checkCount - pages.size() - writes.all().size();
+    if (room < 0) {
+      throw refusal("The transaction has " + checkCount + " keys read or checked, " + pages.size()
+          + " pages scanned and " + writes.all().size() + " writes",
+          "The limit is " + TxnCodec.OPERATIONS_MAX + " in all", null);
+    }
+    var added = new ArrayList<TxnCheck>();
+    writes.clientChecks.forEach((key, check) -> {
+      if (!reads.containsKey(key) || !checkOfRead(key).equals(check)) added.add(check);
+    });
+    NoriException rejection = writes.rejection();
+    if (rejection != null) {
+      if (checkCount + added.size() > 0) submit(added, List.of());
+      throw rejection.as(rejection.code(), rejection.getMessage() + notCommitted());
+    }
+    try {
+      return commitWith(added, room);
+    } catch (NoriException e) {
+      // The added checks may have made the request too large.
+      if (e.code() != Code.INVALID_ARGUMENT || added.isEmpty() || room == 0) throw e;
+      return commitWith(added, 0);
+    }
+  }
+
+  /** The checks of the client's reads that exceed {@code room} get a request of their own, just before the commit. */
+  private Map<ByteString, Version> commitWith(List<TxnCheck> added, int room) {
+    if (added.size() <= room) return submit(added, writes.all());
+    request(TxnRequest.newBuilder().addAllChecks(added.subList(room, added.size())), added.size());
+    var versions = submit(added.subList(0, room), writes.all());
+    slips.warn("limit", "A commit had no room to check key " + Bytes.quote(added.get(room).getKey())
+        + ", which its function read through the client, so it could lose an update. Read through tx, and write fewer"
+        + " keys at once");
+    return versions;
+  }
+
+  private TxnCheck checkOfRead(ByteString key) {
+    return reads.get(key).map(found -> Check.version(key, found.version())).orElseGet(() -> Check.absent(key)).message;
+  }
+
+  private Map<ByteString, Version> submit(List<TxnCheck> added, Collection<TxnWrite> sent) {
+    var message = TxnRequest.newBuilder().setView(view).addAllWrites(sent);
+    for (ByteString key : reads.keySet()) message.addChecks(checkOfRead(key));
+    // The function's own checks are last: one that stems from an outdated read must cause a rerun, not an error.
+    message.addAllChecks(added).addAllChecks(writes.checks);
+    for (ByteString key : writes.touched) message.addChecks(Check.present(key).message);
+    for (Scanned page : pages) message.addUnchanged(page.covered);
+    return request(message, reads.size() + added.size());
+  }
+
+  private Map<ByteString, Version> request(TxnRequest.Builder builder, int readCount) {
+    Request<TxnResponse> request = TxnCodec.raw(builder);
+    TxnRequest message = request.txn().message();
+    List<TxnWriteResult> results = checkCommitted(message, sender.commit(request), readCount).writes();
+    var versions = new HashMap<ByteString, Version>();
+    for (int i = 0; i < results.size(); i++) versions.put(message.getWrites(i).getKey(), results.get(i).version());
+    return versions;
+  }
+
+  /** @param readCount how many of the checks stem from reads */
+  private TxnResult checkCommitted(TxnRequest request, TxnResponse response, int readCount) {
     int index = response.getFailure().getIndex();
     if (response.getFailure().getReason() == Reason.REASON_CHANGED && index >= 0 && index < pages.size()) {
       String why = "The range or a leader has changed, or the run exceeded its limit of 10 s";
@@ -280,8 +338,8 @@ final class TransactRun {
       case ABSENT -> rejected(Code.VERSION_MISMATCH, untouchable, result);
       case CHECK -> {
         contended = request.getChecks(index).getKey();
-        if (index < reads.size()) yield conflict(key);
-        if (index >= reads.size() + ownChecks.size()) yield rejected(Code.VERSION_MISMATCH, untouchable, result);
+        if (index < readCount) yield conflict(key);
+        if (index >= readCount + writes.checks.size()) yield rejected(Code.VERSION_MISMATCH, untouchable, result);
         boolean exists = request.getChecks(index).getKind() == TxnCheck.Kind.KIND_ABSENT;
         yield rejected(exists ? Code.ALREADY_EXISTS : Code.VERSION_MISMATCH, "The check of " + key + " failed", result);
       }

@@ -1,29 +1,112 @@
 package io.github.norikv;
 
 import com.google.protobuf.ByteString;
+import io.github.norikv.NoriException.Code;
+import io.github.norikv.v1.TxnCheck;
 import io.github.norikv.v1.TxnWrite;
 import io.github.norikv.v1.TxnWrite.Kind;
+import java.math.BigInteger;
 import java.util.ArrayList;
 import java.util.Collection;
+import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.regex.Pattern;
+import org.jspecify.annotations.Nullable;
 
-/** The writes of a {@link TransactRun}. A commit has one write per key, so a second one merges with the first. */
+/**
+ * The writes and checks of a {@link TransactRun}. A commit has one write per key, so a second one merges with the
+ * first. The nodes judge checks by the state before all writes, but a function expects each step to follow the earlier
+ * ones. So the buffer itself judges the checks and increments that depend on its writes.
+ */
 final class WriteBuffer {
+  private static final Pattern COUNTER = Pattern.compile("-?[0-9]{1,20}");
+
+  private final Slips slips;
+  private final ClientReads clientReads;
+  /** For each checked key: whether it was put, deleted or incremented after its latest check. */
+  private final Map<ByteString, Boolean> isWrittenSinceCheck = new HashMap<>();
   private final Map<ByteString, TxnWrite> writes = new LinkedHashMap<>();
   /** The keys whose touch a later write has replaced. They must still exist. */
   final List<ByteString> touched = new ArrayList<>();
+  /** The function's conditions on the stored state. */
+  final List<TxnCheck> checks = new ArrayList<>();
+  /** For each key that the function has read through the client, and then put or deleted. */
+  final Map<ByteString, TxnCheck> clientChecks = new LinkedHashMap<>();
+  private @Nullable NoriException rejection;
+
+  WriteBuffer(Slips slips, ClientReads clientReads) {
+    this.slips = slips;
+    this.clientReads = clientReads;
+  }
+
+  /** The first check or increment that has failed against the function's own writes. */
+  @Nullable NoriException rejection() {
+    return rejection;
+  }
 
   Collection<TxnWrite> all() {
     return writes.values();
   }
 
+  void check(TxnCheck check) {
+    ByteString key = check.getKey();
+    boolean followsOwnWrite = Boolean.TRUE.equals(isWrittenSinceCheck.put(key, false));
+    // The call reports the first condition that fails.
+    if (rejection != null) return;
+    if (!followsOwnWrite) {
+      checks.add(check);
+      if (!changes(key)) return;
+      slips.warn("check", "tx.check of key " + Bytes.quote(key) + " follows a write of it, but sees the stored state."
+          + " Check before you write, or read the key with tx.get");
+      return;
+    }
+    boolean isDeleted = writes.get(key).getKind() == Kind.KIND_DELETE;
+    if (check.getKind() == (isDeleted ? TxnCheck.Kind.KIND_ABSENT : TxnCheck.Kind.KIND_PRESENT)) return;
+    rejection = new NoriException(
+        check.getKind() == TxnCheck.Kind.KIND_ABSENT ? Code.ALREADY_EXISTS : Code.VERSION_MISMATCH,
+        "The check of key " + Bytes.quote(key) + " failed after the transaction's own write", null);
+  }
+
   void add(TxnWrite write) {
-    TxnWrite first = writes.get(write.getKey());
-    writes.merge(write.getKey(), write, WriteBuffer::merge);
-    if (first != null && first.getKind() == Kind.KIND_TOUCH && changes(write.getKey())) touched.add(write.getKey());
+    ByteString key = write.getKey();
+    TxnWrite first = writes.get(key);
+    boolean incrementsOwn = write.getKind() == Kind.KIND_INCREMENT && first != null && isPutOrDelete(first);
+    writes.merge(key, write, incrementsOwn ? this::incrementOwn : WriteBuffer::merge);
+    if (write.getKind() == Kind.KIND_TOUCH) return;
+    if (first != null && first.getKind() == Kind.KIND_TOUCH) touched.add(key);
+    isWrittenSinceCheck.replace(key, true);
+    TxnCheck ofRead = isPutOrDelete(write) ? clientReads.check(key) : null;
+    if (ofRead != null) clientChecks.put(key, ofRead);
+  }
+
+  /** Returns the put that has the effect of a put or delete and the increment that follows it. */
+  private TxnWrite incrementOwn(TxnWrite first, TxnWrite increment) {
+    try {
+      if (isPut(first)) return first.toBuilder().setValue(addTo(first.getValue(), increment)).build();
+      return TxnCodec.write(Kind.KIND_PUT, first.getKey()).setValue(addTo(null, increment))
+          .setTtlMs(increment.getTtlMs()).build();
+    } catch (NoriException e) {
+      if (rejection == null) rejection = e;
+      return first;
+    }
+  }
+
+  /** Returns the value after an increment, as a node computes it. {@code stored} is null for an absent key. */
+  private static ByteString addTo(@Nullable ByteString stored, TxnWrite increment) {
+    String text = stored == null ? "0" : stored.toStringUtf8();
+    String key = Bytes.quote(increment.getKey());
+    if (!COUNTER.matcher(text).matches() || new BigInteger(text).bitLength() >= Long.SIZE) {
+      throw new NoriException(Code.NOT_A_NUMBER, "The incremented key " + key + " is not a 64-bit integer", null);
+    }
+    BigInteger sum = new BigInteger(text).add(BigInteger.valueOf(increment.getBy()));
+    if (sum.bitLength() >= Long.SIZE || increment.hasMin() && sum.longValue() < increment.getMin()
+        || increment.hasMax() && sum.longValue() > increment.getMax()) {
+      throw new NoriException(Code.OUT_OF_RANGE, "The increment of key " + key + " would leave its bounds", null);
+    }
+    return ByteString.copyFromUtf8(sum.toString());
   }
 
   /** Whether a write replaces the key's value. */
@@ -32,10 +115,15 @@ final class WriteBuffer {
     return write != null && write.getKind() != Kind.KIND_TOUCH;
   }
 
-  /** Reads a key that the buffer {@link #changes}. */
-  Optional<Entry> get(ByteString key) {
+  /** Reads a key that the buffer {@link #changes}. {@code stored} has what the run has read. */
+  Optional<Entry> get(ByteString key, Map<ByteString, Optional<Entry>> stored) {
     TxnWrite write = writes.get(key);
-    if (write.getKind() == Kind.KIND_INCREMENT) throw unknownCounter(key);
+    if (write.getKind() == Kind.KIND_INCREMENT) {
+      if (!stored.containsKey(key)) throw unknownCounter(key);
+      ByteString before = stored.get(key).map(entry -> Bytes.of(entry.valueBytes())).orElse(null);
+      // The commit reports the bounds, because only it knows when the counter expires.
+      return Optional.of(new Entry(key, addTo(before, write.toBuilder().clearMin().clearMax().build()), null, 0));
+    }
     return isPut(write) ? Optional.of(new Entry(key, write.getValue(), null, 0)) : Optional.empty();
   }
 
@@ -46,6 +134,10 @@ final class WriteBuffer {
 
   private static boolean isPut(TxnWrite write) {
     return write.getKind() == Kind.KIND_PUT || write.getKind() == Kind.KIND_PUT_KEEP_TTL;
+  }
+
+  private static boolean isPutOrDelete(TxnWrite write) {
+    return isPut(write) || write.getKind() == Kind.KIND_DELETE;
   }
 
   private static TxnWrite merge(TxnWrite first, TxnWrite second) {

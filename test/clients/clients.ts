@@ -35,7 +35,8 @@ export interface TestedClient {
    * What the SDK does not offer: an operation, `tls` options, the `NORIKV_*` `variables`, the `pipeline`,
    * `load balancing` over healthy nodes, `waiting for room` in a full queue, `connection events` that reveal a
    * reconnect, a type that can hold `huge TTLs`, `limited counts`, the `cancellation` of a running call,
-   * or a stream of `cluster views`. The package norikv-client has its own tests of `certificate faults`.
+   * `increment results` that a program could misuse, or a stream of `cluster views`.
+   * The package norikv-client has its own tests of `certificate faults`.
    */
   readonly without?: readonly string[];
 }
@@ -123,7 +124,13 @@ const ALL: readonly TestedClient[] = [
       'limited counts',
     ],
   },
-  { id: 'go', name: 'Go', toolchain: GO, driver: ['clients/go/dist/conformance'], without: ['huge TTLs'] },
+  {
+    id: 'go',
+    name: 'Go',
+    toolchain: GO,
+    driver: ['clients/go/dist/conformance'],
+    without: ['huge TTLs', 'increment results'],
+  },
   {
     id: 'python',
     name: 'Python, asyncio',
@@ -143,7 +150,7 @@ const ALL: readonly TestedClient[] = [
     name: 'Java',
     toolchain: JAVA,
     driver: ['java', '@clients/java/target/driver.args'],
-    without: ['setJson'],
+    without: ['setJson', 'increment results'],
   },
 ];
 

@@ -18,12 +18,14 @@ import { JSON_VALUES } from './coordination/json.js';
 import { contendForLock, LOCKS } from './coordination/locks.js';
 import { RANGES } from './coordination/ranges.js';
 import { CaseRunner } from './coordination/runner.js';
+import { SLIPS } from './coordination/slips.js';
 import { TRANSACTIONS } from './coordination/transactions.js';
 import { VIEWS } from './coordination/views.js';
 import { relayCursor, WATCHES } from './coordination/watches.js';
 import { Driver, type DriverClient, expectedFields, readable, withKeyPrefix } from './driver.js';
 import { FAILOVER_TIMEOUT_MS, runFailover } from './failover.js';
 import { CALLS } from './scenarios/calls.js';
+import { LAZY } from './scenarios/lazy.js';
 import { LOCK_FAULTS } from './scenarios/locks.js';
 import { ONE_CLUSTER } from './scenarios/one-cluster.js';
 import { OUTCOMES } from './scenarios/outcomes.js';
@@ -150,6 +152,7 @@ describe.concurrent('one node', () => {
     ...RANGES,
     ...VIEWS,
     ...COMPOSITION,
+    ...SLIPS,
     ...JSON_VALUES,
   ]) {
     testEach(each.name, { timeout: SCENARIO_TIMEOUT_MS, needs: each.needs }, (client, driver) =>
@@ -193,6 +196,7 @@ describe.concurrent('scripted clusters', () => {
   for (const { name, needs, run } of [
     ...[...UNHEALTHY_NODES, ...ONE_CLUSTER, ...LOCK_FAULTS, ...WATCH_FAULTS],
     ...[...OUTCOMES, ...TRANSACTION_FAULTS, ...UPDATES, ...CALLS, ...RANGE_PAGES, ...VIEW_FAULTS],
+    ...LAZY,
   ]) {
     testEach(name, { timeout: SCENARIO_TIMEOUT_MS, needs }, async (client, driver) => {
       const fixture = new Fixture(client, driver);

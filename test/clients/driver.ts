@@ -124,6 +124,10 @@ export class Driver {
     };
   }
 
+  get stderr(): string {
+    return this.#stderr;
+  }
+
   signal(name: 'SIGSTOP' | 'SIGCONT'): void {
     this.#process.kill(name);
   }

@@ -60,10 +60,15 @@ const detach = AsyncResource.bind((work) => work());
 const actions = {
   put: ({ key, value, ...options }, tx) => tx.put(bytes(key), bytes(value), options),
   delete: ({ key }, tx) => tx.delete(bytes(key)),
-  increment: ({ key, ...options }, tx) => tx.increment(bytes(key), counter(options)),
+  increment: ({ key, ...options }, tx) => void tx.increment(bytes(key), counter(options)),
   touch: ({ key, ttlMs = null }, tx) => tx.touch(bytes(key), { ttlMs }),
   check: (check, tx) => tx.check(toCheck(check)),
   add: async ({ key, by }, tx) => tx.putJson(bytes(key), ((await tx.getJson(bytes(key))) ?? 0) + Number(by)),
+  async number({ key, as }, tx) {
+    const id = await tx.increment(bytes(key));
+    if (as === 'json') tx.putJson(`${atob(key)}:record`, { id });
+    else tx.put(`${atob(key)}:${id}`, '');
+  },
   close: (_, snapshot) => snapshot.close(),
   fail: () => Promise.reject(Object.assign(new Error('The function failed'), { code: 'CALLBACK' })),
   async outside({ request: { op, ...request }, always, inRuns = [1], detached }, _, db, run) {

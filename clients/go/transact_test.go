@@ -175,7 +175,7 @@ func TestAnIgnoredInvalidReadOrWriteFailsTheTransaction(t *testing.T) {
 			func(tx *Tx) { tx.Put("a", nil, IfAbsent()) },
 			func(tx *Tx) { tx.PutJSON("a", math.NaN()) },
 			func(tx *Tx) { tx.Check(Check{}) },
-			func(tx *Tx) { tx.Delete("a"); tx.Increment("a", 1) },
+			func(tx *Tx) { tx.Touch("a", time.Hour); tx.Increment("a", 1) },
 			func(tx *Tx) { tx.Get("") },
 			func(tx *Tx) { tx.GetWithExpiry("") },
 			func(tx *Tx) { tx.Increment("a", 1); tx.GetMany([]string{"a"}) },

@@ -110,6 +110,8 @@ def invoke(db: Any, op: str, request: Request) -> Any:
 async def resolved(result: Any) -> Any:
     if inspect.isasyncgen(result):
         return [entry async for entry in result]
+    if inspect.isgenerator(result):
+        return list(result)
     return await result if inspect.isawaitable(result) else result
 
 

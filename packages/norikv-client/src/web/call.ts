@@ -80,6 +80,8 @@ export class Call<Result> implements PendingCall {
   #token: string | undefined;
   #awaitsToken = false;
   #isInLine = false;
+  /** Something other than a node has refused the call, whatever its key. */
+  #isEndpointWrong = false;
 
   /**
    * @param timeoutMs the caller's timeout for this operation, if any
@@ -110,7 +112,7 @@ export class Call<Result> implements PendingCall {
     const isUnknown = this.#ambiguous > 0 && !isDefinitive(code) && code !== 'INTERNAL';
     const { method, key } = this.#rpc;
     // The sender of a transaction names its keys.
-    const text = withKeys(message, method === 'Txn' || method === 'Scan' ? [] : [key]);
+    const text = withKeys(message, method === 'Txn' || method === 'Scan' || this.#isEndpointWrong ? [] : [key]);
     this.#end();
     this.#reject(
       new NoriError(
@@ -231,6 +233,7 @@ export class Call<Result> implements PendingCall {
   #giveUp(last: Failure, note: string): void {
     const { code, message, current, retryAfterMs, interrupt } = this.#failover.conclude(last);
     if (interrupt === undefined || this.#ambiguous > 0) {
+      this.#isEndpointWrong = last.isRefusal === true;
       this.fail(code, message + note, { ...(current && { current }), ...(retryAfterMs && { retryAfterMs }) });
       return;
     }

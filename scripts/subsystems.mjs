@@ -3,7 +3,10 @@
 
 /** @type {Readonly<Record<string, readonly string[]>>} */
 export const SUBSYSTEMS = {
-  backup: ['backup', 'restore', '/recover.', 'direct-reads', 'prepare-copy', '/one-group.', '/cli/transfer.'],
+  backup: [
+    ...['backup', 'restore', '/recover.', 'succession', 'direct-reads', 'prepare-copy', '/one-group.'],
+    '/cli/transfer.',
+  ],
   cli: ['norikv-server/test/cli/', 'test/commands.'],
   deploy: ['/deploy/', '/cli/prepare.', 'production-page', '/nat.', '/stop.', '/launch.'],
   docs: ['-page.', 'examples.', 'test/commands.', '/pages.', 'first-start', 'job-queue', 'test/site.'],

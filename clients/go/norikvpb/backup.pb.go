@@ -251,7 +251,9 @@ type GetLayoutResponse struct {
 	// The time of the cluster's latest backup, as far as this node knows. Absent if there is none.
 	LastBackupMs *uint64 `protobuf:"varint,7,opt,name=last_backup_ms,json=lastBackupMs,proto3,oneof" json:"last_backup_ms,omitempty"`
 	// Whether this node encrypts its data directory.
-	IsEncrypted   bool `protobuf:"varint,8,opt,name=is_encrypted,json=isEncrypted,proto3" json:"is_encrypted,omitempty"`
+	IsEncrypted bool `protobuf:"varint,8,opt,name=is_encrypted,json=isEncrypted,proto3" json:"is_encrypted,omitempty"`
+	// Whether this node refuses clients because a restored cluster has replaced its own.
+	IsReplaced    bool `protobuf:"varint,9,opt,name=is_replaced,json=isReplaced,proto3" json:"is_replaced,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -338,6 +340,13 @@ func (x *GetLayoutResponse) GetLastBackupMs() uint64 {
 func (x *GetLayoutResponse) GetIsEncrypted() bool {
 	if x != nil {
 		return x.IsEncrypted
+	}
+	return false
+}
+
+func (x *GetLayoutResponse) GetIsReplaced() bool {
+	if x != nil {
+		return x.IsReplaced
 	}
 	return false
 }
@@ -876,6 +885,104 @@ func (*SetFenceResponse) Descriptor() ([]byte, []int) {
 	return file_norikv_v1_backup_proto_rawDescGZIP(), []int{13}
 }
 
+type ReinstateRequest struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Target *BackupTarget          `protobuf:"bytes,1,opt,name=target,proto3" json:"target,omitempty"`
+	// The ID of the restored cluster, as 32 hexadecimal digits.
+	SuccessorId   string `protobuf:"bytes,2,opt,name=successor_id,json=successorId,proto3" json:"successor_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReinstateRequest) Reset() {
+	*x = ReinstateRequest{}
+	mi := &file_norikv_v1_backup_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReinstateRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReinstateRequest) ProtoMessage() {}
+
+func (x *ReinstateRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_norikv_v1_backup_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReinstateRequest.ProtoReflect.Descriptor instead.
+func (*ReinstateRequest) Descriptor() ([]byte, []int) {
+	return file_norikv_v1_backup_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *ReinstateRequest) GetTarget() *BackupTarget {
+	if x != nil {
+		return x.Target
+	}
+	return nil
+}
+
+func (x *ReinstateRequest) GetSuccessorId() string {
+	if x != nil {
+		return x.SuccessorId
+	}
+	return ""
+}
+
+type ReinstateResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The other successors, because of which the member still refuses clients.
+	ReplacedBy    []string `protobuf:"bytes,1,rep,name=replaced_by,json=replacedBy,proto3" json:"replaced_by,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReinstateResponse) Reset() {
+	*x = ReinstateResponse{}
+	mi := &file_norikv_v1_backup_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReinstateResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReinstateResponse) ProtoMessage() {}
+
+func (x *ReinstateResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_norikv_v1_backup_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReinstateResponse.ProtoReflect.Descriptor instead.
+func (*ReinstateResponse) Descriptor() ([]byte, []int) {
+	return file_norikv_v1_backup_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *ReinstateResponse) GetReplacedBy() []string {
+	if x != nil {
+		return x.ReplacedBy
+	}
+	return nil
+}
+
 type HoldReplicasRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Target *BackupTarget          `protobuf:"bytes,1,opt,name=target,proto3" json:"target,omitempty"`
@@ -888,7 +995,7 @@ type HoldReplicasRequest struct {
 
 func (x *HoldReplicasRequest) Reset() {
 	*x = HoldReplicasRequest{}
-	mi := &file_norikv_v1_backup_proto_msgTypes[14]
+	mi := &file_norikv_v1_backup_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -900,7 +1007,7 @@ func (x *HoldReplicasRequest) String() string {
 func (*HoldReplicasRequest) ProtoMessage() {}
 
 func (x *HoldReplicasRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_backup_proto_msgTypes[14]
+	mi := &file_norikv_v1_backup_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -913,7 +1020,7 @@ func (x *HoldReplicasRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldReplicasRequest.ProtoReflect.Descriptor instead.
 func (*HoldReplicasRequest) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_backup_proto_rawDescGZIP(), []int{14}
+	return file_norikv_v1_backup_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *HoldReplicasRequest) GetTarget() *BackupTarget {
@@ -947,7 +1054,7 @@ type HoldReplicasResponse struct {
 
 func (x *HoldReplicasResponse) Reset() {
 	*x = HoldReplicasResponse{}
-	mi := &file_norikv_v1_backup_proto_msgTypes[15]
+	mi := &file_norikv_v1_backup_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -959,7 +1066,7 @@ func (x *HoldReplicasResponse) String() string {
 func (*HoldReplicasResponse) ProtoMessage() {}
 
 func (x *HoldReplicasResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_backup_proto_msgTypes[15]
+	mi := &file_norikv_v1_backup_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -972,7 +1079,7 @@ func (x *HoldReplicasResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldReplicasResponse.ProtoReflect.Descriptor instead.
 func (*HoldReplicasResponse) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_backup_proto_rawDescGZIP(), []int{15}
+	return file_norikv_v1_backup_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *HoldReplicasResponse) GetResults() []*HoldReplicasResponse_Result {
@@ -996,7 +1103,7 @@ type ReadLogsRequest struct {
 
 func (x *ReadLogsRequest) Reset() {
 	*x = ReadLogsRequest{}
-	mi := &file_norikv_v1_backup_proto_msgTypes[16]
+	mi := &file_norikv_v1_backup_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1008,7 +1115,7 @@ func (x *ReadLogsRequest) String() string {
 func (*ReadLogsRequest) ProtoMessage() {}
 
 func (x *ReadLogsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_backup_proto_msgTypes[16]
+	mi := &file_norikv_v1_backup_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1021,7 +1128,7 @@ func (x *ReadLogsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadLogsRequest.ProtoReflect.Descriptor instead.
 func (*ReadLogsRequest) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_backup_proto_rawDescGZIP(), []int{16}
+	return file_norikv_v1_backup_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ReadLogsRequest) GetTarget() *BackupTarget {
@@ -1062,7 +1169,7 @@ type ReadLogsResponse struct {
 
 func (x *ReadLogsResponse) Reset() {
 	*x = ReadLogsResponse{}
-	mi := &file_norikv_v1_backup_proto_msgTypes[17]
+	mi := &file_norikv_v1_backup_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1074,7 +1181,7 @@ func (x *ReadLogsResponse) String() string {
 func (*ReadLogsResponse) ProtoMessage() {}
 
 func (x *ReadLogsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_backup_proto_msgTypes[17]
+	mi := &file_norikv_v1_backup_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1087,7 +1194,7 @@ func (x *ReadLogsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadLogsResponse.ProtoReflect.Descriptor instead.
 func (*ReadLogsResponse) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_backup_proto_rawDescGZIP(), []int{17}
+	return file_norikv_v1_backup_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ReadLogsResponse) GetSlices() []*ReadLogsResponse_Slice {
@@ -1113,7 +1220,7 @@ type ReadSnapshotRequest struct {
 
 func (x *ReadSnapshotRequest) Reset() {
 	*x = ReadSnapshotRequest{}
-	mi := &file_norikv_v1_backup_proto_msgTypes[18]
+	mi := &file_norikv_v1_backup_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1125,7 +1232,7 @@ func (x *ReadSnapshotRequest) String() string {
 func (*ReadSnapshotRequest) ProtoMessage() {}
 
 func (x *ReadSnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_backup_proto_msgTypes[18]
+	mi := &file_norikv_v1_backup_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1138,7 +1245,7 @@ func (x *ReadSnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadSnapshotRequest.ProtoReflect.Descriptor instead.
 func (*ReadSnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_backup_proto_rawDescGZIP(), []int{18}
+	return file_norikv_v1_backup_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ReadSnapshotRequest) GetTarget() *BackupTarget {
@@ -1193,7 +1300,7 @@ type ReadSnapshotResponse struct {
 
 func (x *ReadSnapshotResponse) Reset() {
 	*x = ReadSnapshotResponse{}
-	mi := &file_norikv_v1_backup_proto_msgTypes[19]
+	mi := &file_norikv_v1_backup_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1205,7 +1312,7 @@ func (x *ReadSnapshotResponse) String() string {
 func (*ReadSnapshotResponse) ProtoMessage() {}
 
 func (x *ReadSnapshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_backup_proto_msgTypes[19]
+	mi := &file_norikv_v1_backup_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1218,7 +1325,7 @@ func (x *ReadSnapshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadSnapshotResponse.ProtoReflect.Descriptor instead.
 func (*ReadSnapshotResponse) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_backup_proto_rawDescGZIP(), []int{19}
+	return file_norikv_v1_backup_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ReadSnapshotResponse) GetData() []byte {
@@ -1239,7 +1346,7 @@ type CloseSnapshotsRequest struct {
 
 func (x *CloseSnapshotsRequest) Reset() {
 	*x = CloseSnapshotsRequest{}
-	mi := &file_norikv_v1_backup_proto_msgTypes[20]
+	mi := &file_norikv_v1_backup_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1251,7 +1358,7 @@ func (x *CloseSnapshotsRequest) String() string {
 func (*CloseSnapshotsRequest) ProtoMessage() {}
 
 func (x *CloseSnapshotsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_backup_proto_msgTypes[20]
+	mi := &file_norikv_v1_backup_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1264,7 +1371,7 @@ func (x *CloseSnapshotsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseSnapshotsRequest.ProtoReflect.Descriptor instead.
 func (*CloseSnapshotsRequest) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_backup_proto_rawDescGZIP(), []int{20}
+	return file_norikv_v1_backup_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *CloseSnapshotsRequest) GetTarget() *BackupTarget {
@@ -1296,7 +1403,7 @@ type CloseSnapshotsResponse struct {
 
 func (x *CloseSnapshotsResponse) Reset() {
 	*x = CloseSnapshotsResponse{}
-	mi := &file_norikv_v1_backup_proto_msgTypes[21]
+	mi := &file_norikv_v1_backup_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1308,7 +1415,7 @@ func (x *CloseSnapshotsResponse) String() string {
 func (*CloseSnapshotsResponse) ProtoMessage() {}
 
 func (x *CloseSnapshotsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_backup_proto_msgTypes[21]
+	mi := &file_norikv_v1_backup_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1321,7 +1428,7 @@ func (x *CloseSnapshotsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseSnapshotsResponse.ProtoReflect.Descriptor instead.
 func (*CloseSnapshotsResponse) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_backup_proto_rawDescGZIP(), []int{21}
+	return file_norikv_v1_backup_proto_rawDescGZIP(), []int{23}
 }
 
 type RenewSessionRequest struct {
@@ -1334,7 +1441,7 @@ type RenewSessionRequest struct {
 
 func (x *RenewSessionRequest) Reset() {
 	*x = RenewSessionRequest{}
-	mi := &file_norikv_v1_backup_proto_msgTypes[22]
+	mi := &file_norikv_v1_backup_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1346,7 +1453,7 @@ func (x *RenewSessionRequest) String() string {
 func (*RenewSessionRequest) ProtoMessage() {}
 
 func (x *RenewSessionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_backup_proto_msgTypes[22]
+	mi := &file_norikv_v1_backup_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1359,7 +1466,7 @@ func (x *RenewSessionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewSessionRequest.ProtoReflect.Descriptor instead.
 func (*RenewSessionRequest) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_backup_proto_rawDescGZIP(), []int{22}
+	return file_norikv_v1_backup_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *RenewSessionRequest) GetTarget() *BackupTarget {
@@ -1384,7 +1491,7 @@ type RenewSessionResponse struct {
 
 func (x *RenewSessionResponse) Reset() {
 	*x = RenewSessionResponse{}
-	mi := &file_norikv_v1_backup_proto_msgTypes[23]
+	mi := &file_norikv_v1_backup_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1396,7 +1503,7 @@ func (x *RenewSessionResponse) String() string {
 func (*RenewSessionResponse) ProtoMessage() {}
 
 func (x *RenewSessionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_backup_proto_msgTypes[23]
+	mi := &file_norikv_v1_backup_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1409,7 +1516,7 @@ func (x *RenewSessionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewSessionResponse.ProtoReflect.Descriptor instead.
 func (*RenewSessionResponse) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_backup_proto_rawDescGZIP(), []int{23}
+	return file_norikv_v1_backup_proto_rawDescGZIP(), []int{25}
 }
 
 type ReleaseSessionRequest struct {
@@ -1422,7 +1529,7 @@ type ReleaseSessionRequest struct {
 
 func (x *ReleaseSessionRequest) Reset() {
 	*x = ReleaseSessionRequest{}
-	mi := &file_norikv_v1_backup_proto_msgTypes[24]
+	mi := &file_norikv_v1_backup_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1434,7 +1541,7 @@ func (x *ReleaseSessionRequest) String() string {
 func (*ReleaseSessionRequest) ProtoMessage() {}
 
 func (x *ReleaseSessionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_backup_proto_msgTypes[24]
+	mi := &file_norikv_v1_backup_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1447,7 +1554,7 @@ func (x *ReleaseSessionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseSessionRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseSessionRequest) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_backup_proto_rawDescGZIP(), []int{24}
+	return file_norikv_v1_backup_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ReleaseSessionRequest) GetTarget() *BackupTarget {
@@ -1472,7 +1579,7 @@ type ReleaseSessionResponse struct {
 
 func (x *ReleaseSessionResponse) Reset() {
 	*x = ReleaseSessionResponse{}
-	mi := &file_norikv_v1_backup_proto_msgTypes[25]
+	mi := &file_norikv_v1_backup_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1484,7 +1591,7 @@ func (x *ReleaseSessionResponse) String() string {
 func (*ReleaseSessionResponse) ProtoMessage() {}
 
 func (x *ReleaseSessionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_backup_proto_msgTypes[25]
+	mi := &file_norikv_v1_backup_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1497,7 +1604,7 @@ func (x *ReleaseSessionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseSessionResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseSessionResponse) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_backup_proto_rawDescGZIP(), []int{25}
+	return file_norikv_v1_backup_proto_rawDescGZIP(), []int{27}
 }
 
 type SurveyNodeResponse_Replica struct {
@@ -1518,7 +1625,7 @@ type SurveyNodeResponse_Replica struct {
 
 func (x *SurveyNodeResponse_Replica) Reset() {
 	*x = SurveyNodeResponse_Replica{}
-	mi := &file_norikv_v1_backup_proto_msgTypes[27]
+	mi := &file_norikv_v1_backup_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1530,7 +1637,7 @@ func (x *SurveyNodeResponse_Replica) String() string {
 func (*SurveyNodeResponse_Replica) ProtoMessage() {}
 
 func (x *SurveyNodeResponse_Replica) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_backup_proto_msgTypes[27]
+	mi := &file_norikv_v1_backup_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1600,7 +1707,7 @@ type SurveyNodeResponse_Placement struct {
 
 func (x *SurveyNodeResponse_Placement) Reset() {
 	*x = SurveyNodeResponse_Placement{}
-	mi := &file_norikv_v1_backup_proto_msgTypes[28]
+	mi := &file_norikv_v1_backup_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1612,7 +1719,7 @@ func (x *SurveyNodeResponse_Placement) String() string {
 func (*SurveyNodeResponse_Placement) ProtoMessage() {}
 
 func (x *SurveyNodeResponse_Placement) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_backup_proto_msgTypes[28]
+	mi := &file_norikv_v1_backup_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1659,7 +1766,7 @@ type SetFenceRequest_Fence struct {
 
 func (x *SetFenceRequest_Fence) Reset() {
 	*x = SetFenceRequest_Fence{}
-	mi := &file_norikv_v1_backup_proto_msgTypes[29]
+	mi := &file_norikv_v1_backup_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1671,7 +1778,7 @@ func (x *SetFenceRequest_Fence) String() string {
 func (*SetFenceRequest_Fence) ProtoMessage() {}
 
 func (x *SetFenceRequest_Fence) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_backup_proto_msgTypes[29]
+	mi := &file_norikv_v1_backup_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1709,7 +1816,7 @@ type HoldReplicasRequest_Hold struct {
 
 func (x *HoldReplicasRequest_Hold) Reset() {
 	*x = HoldReplicasRequest_Hold{}
-	mi := &file_norikv_v1_backup_proto_msgTypes[30]
+	mi := &file_norikv_v1_backup_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1721,7 +1828,7 @@ func (x *HoldReplicasRequest_Hold) String() string {
 func (*HoldReplicasRequest_Hold) ProtoMessage() {}
 
 func (x *HoldReplicasRequest_Hold) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_backup_proto_msgTypes[30]
+	mi := &file_norikv_v1_backup_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1734,7 +1841,7 @@ func (x *HoldReplicasRequest_Hold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldReplicasRequest_Hold.ProtoReflect.Descriptor instead.
 func (*HoldReplicasRequest_Hold) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_backup_proto_rawDescGZIP(), []int{14, 0}
+	return file_norikv_v1_backup_proto_rawDescGZIP(), []int{16, 0}
 }
 
 func (x *HoldReplicasRequest_Hold) GetGroup() uint32 {
@@ -1769,7 +1876,7 @@ type HoldReplicasRequest_TimeRange struct {
 
 func (x *HoldReplicasRequest_TimeRange) Reset() {
 	*x = HoldReplicasRequest_TimeRange{}
-	mi := &file_norikv_v1_backup_proto_msgTypes[31]
+	mi := &file_norikv_v1_backup_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1781,7 +1888,7 @@ func (x *HoldReplicasRequest_TimeRange) String() string {
 func (*HoldReplicasRequest_TimeRange) ProtoMessage() {}
 
 func (x *HoldReplicasRequest_TimeRange) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_backup_proto_msgTypes[31]
+	mi := &file_norikv_v1_backup_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1794,7 +1901,7 @@ func (x *HoldReplicasRequest_TimeRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldReplicasRequest_TimeRange.ProtoReflect.Descriptor instead.
 func (*HoldReplicasRequest_TimeRange) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_backup_proto_rawDescGZIP(), []int{14, 1}
+	return file_norikv_v1_backup_proto_rawDescGZIP(), []int{16, 1}
 }
 
 func (x *HoldReplicasRequest_TimeRange) GetMinMs() uint64 {
@@ -1823,7 +1930,7 @@ type HoldReplicasResponse_Log struct {
 
 func (x *HoldReplicasResponse_Log) Reset() {
 	*x = HoldReplicasResponse_Log{}
-	mi := &file_norikv_v1_backup_proto_msgTypes[32]
+	mi := &file_norikv_v1_backup_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1835,7 +1942,7 @@ func (x *HoldReplicasResponse_Log) String() string {
 func (*HoldReplicasResponse_Log) ProtoMessage() {}
 
 func (x *HoldReplicasResponse_Log) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_backup_proto_msgTypes[32]
+	mi := &file_norikv_v1_backup_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1848,7 +1955,7 @@ func (x *HoldReplicasResponse_Log) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldReplicasResponse_Log.ProtoReflect.Descriptor instead.
 func (*HoldReplicasResponse_Log) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_backup_proto_rawDescGZIP(), []int{15, 0}
+	return file_norikv_v1_backup_proto_rawDescGZIP(), []int{17, 0}
 }
 
 func (x *HoldReplicasResponse_Log) GetChecksum() uint32 {
@@ -1879,7 +1986,7 @@ type HoldReplicasResponse_Snapshot struct {
 
 func (x *HoldReplicasResponse_Snapshot) Reset() {
 	*x = HoldReplicasResponse_Snapshot{}
-	mi := &file_norikv_v1_backup_proto_msgTypes[33]
+	mi := &file_norikv_v1_backup_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1891,7 +1998,7 @@ func (x *HoldReplicasResponse_Snapshot) String() string {
 func (*HoldReplicasResponse_Snapshot) ProtoMessage() {}
 
 func (x *HoldReplicasResponse_Snapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_backup_proto_msgTypes[33]
+	mi := &file_norikv_v1_backup_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1904,7 +2011,7 @@ func (x *HoldReplicasResponse_Snapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldReplicasResponse_Snapshot.ProtoReflect.Descriptor instead.
 func (*HoldReplicasResponse_Snapshot) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_backup_proto_rawDescGZIP(), []int{15, 1}
+	return file_norikv_v1_backup_proto_rawDescGZIP(), []int{17, 1}
 }
 
 func (x *HoldReplicasResponse_Snapshot) GetPosition() *LogPosition {
@@ -1949,7 +2056,7 @@ type HoldReplicasResponse_Result struct {
 
 func (x *HoldReplicasResponse_Result) Reset() {
 	*x = HoldReplicasResponse_Result{}
-	mi := &file_norikv_v1_backup_proto_msgTypes[34]
+	mi := &file_norikv_v1_backup_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1961,7 +2068,7 @@ func (x *HoldReplicasResponse_Result) String() string {
 func (*HoldReplicasResponse_Result) ProtoMessage() {}
 
 func (x *HoldReplicasResponse_Result) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_backup_proto_msgTypes[34]
+	mi := &file_norikv_v1_backup_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1974,7 +2081,7 @@ func (x *HoldReplicasResponse_Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldReplicasResponse_Result.ProtoReflect.Descriptor instead.
 func (*HoldReplicasResponse_Result) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_backup_proto_rawDescGZIP(), []int{15, 2}
+	return file_norikv_v1_backup_proto_rawDescGZIP(), []int{17, 2}
 }
 
 func (x *HoldReplicasResponse_Result) GetResult() isHoldReplicasResponse_Result_Result {
@@ -2046,7 +2153,7 @@ type ReadLogsRequest_Range struct {
 
 func (x *ReadLogsRequest_Range) Reset() {
 	*x = ReadLogsRequest_Range{}
-	mi := &file_norikv_v1_backup_proto_msgTypes[35]
+	mi := &file_norikv_v1_backup_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2058,7 +2165,7 @@ func (x *ReadLogsRequest_Range) String() string {
 func (*ReadLogsRequest_Range) ProtoMessage() {}
 
 func (x *ReadLogsRequest_Range) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_backup_proto_msgTypes[35]
+	mi := &file_norikv_v1_backup_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2071,7 +2178,7 @@ func (x *ReadLogsRequest_Range) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadLogsRequest_Range.ProtoReflect.Descriptor instead.
 func (*ReadLogsRequest_Range) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_backup_proto_rawDescGZIP(), []int{16, 0}
+	return file_norikv_v1_backup_proto_rawDescGZIP(), []int{18, 0}
 }
 
 func (x *ReadLogsRequest_Range) GetGroup() uint32 {
@@ -2107,7 +2214,7 @@ type ReadLogsResponse_Entry struct {
 
 func (x *ReadLogsResponse_Entry) Reset() {
 	*x = ReadLogsResponse_Entry{}
-	mi := &file_norikv_v1_backup_proto_msgTypes[36]
+	mi := &file_norikv_v1_backup_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2119,7 +2226,7 @@ func (x *ReadLogsResponse_Entry) String() string {
 func (*ReadLogsResponse_Entry) ProtoMessage() {}
 
 func (x *ReadLogsResponse_Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_backup_proto_msgTypes[36]
+	mi := &file_norikv_v1_backup_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2132,7 +2239,7 @@ func (x *ReadLogsResponse_Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadLogsResponse_Entry.ProtoReflect.Descriptor instead.
 func (*ReadLogsResponse_Entry) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_backup_proto_rawDescGZIP(), []int{17, 0}
+	return file_norikv_v1_backup_proto_rawDescGZIP(), []int{19, 0}
 }
 
 func (x *ReadLogsResponse_Entry) GetTerm() uint64 {
@@ -2167,7 +2274,7 @@ type ReadLogsResponse_Slice struct {
 
 func (x *ReadLogsResponse_Slice) Reset() {
 	*x = ReadLogsResponse_Slice{}
-	mi := &file_norikv_v1_backup_proto_msgTypes[37]
+	mi := &file_norikv_v1_backup_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2179,7 +2286,7 @@ func (x *ReadLogsResponse_Slice) String() string {
 func (*ReadLogsResponse_Slice) ProtoMessage() {}
 
 func (x *ReadLogsResponse_Slice) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_backup_proto_msgTypes[37]
+	mi := &file_norikv_v1_backup_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2192,7 +2299,7 @@ func (x *ReadLogsResponse_Slice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadLogsResponse_Slice.ProtoReflect.Descriptor instead.
 func (*ReadLogsResponse_Slice) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_backup_proto_rawDescGZIP(), []int{17, 1}
+	return file_norikv_v1_backup_proto_rawDescGZIP(), []int{19, 1}
 }
 
 func (x *ReadLogsResponse_Slice) GetEntries() []*ReadLogsResponse_Entry {
@@ -2222,7 +2329,7 @@ const file_norikv_v1_backup_proto_rawDesc = "" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\"C\n" +
 	"\x10GetLayoutRequest\x12/\n" +
-	"\x06target\x18\x01 \x01(\v2\x17.norikv.v1.BackupTargetR\x06target\"\xb2\x02\n" +
+	"\x06target\x18\x01 \x01(\v2\x17.norikv.v1.BackupTargetR\x06target\"\xd3\x02\n" +
 	"\x11GetLayoutResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x1d\n" +
 	"\n" +
@@ -2233,7 +2340,9 @@ const file_norikv_v1_backup_proto_rawDesc = "" +
 	"groupCount\x12\x18\n" +
 	"\amembers\x18\x06 \x03(\tR\amembers\x12)\n" +
 	"\x0elast_backup_ms\x18\a \x01(\x04H\x00R\flastBackupMs\x88\x01\x01\x12!\n" +
-	"\fis_encrypted\x18\b \x01(\bR\visEncryptedB\x11\n" +
+	"\fis_encrypted\x18\b \x01(\bR\visEncrypted\x12\x1f\n" +
+	"\vis_replaced\x18\t \x01(\bR\n" +
+	"isReplacedB\x11\n" +
 	"\x0f_last_backup_ms\"E\n" +
 	"\x12StartGroupsRequest\x12/\n" +
 	"\x06target\x18\x01 \x01(\v2\x17.norikv.v1.BackupTargetR\x06target\"\x15\n" +
@@ -2281,7 +2390,13 @@ const file_norikv_v1_backup_proto_rawDesc = "" +
 	"\x05fence\x18\x02 \x01(\v2 .norikv.v1.SetFenceRequest.FenceR\x05fence\x1a\x1b\n" +
 	"\x05Fence\x12\x12\n" +
 	"\x04lost\x18\x01 \x03(\tR\x04lost\"\x12\n" +
-	"\x10SetFenceResponse\"\xe1\x02\n" +
+	"\x10SetFenceResponse\"f\n" +
+	"\x10ReinstateRequest\x12/\n" +
+	"\x06target\x18\x01 \x01(\v2\x17.norikv.v1.BackupTargetR\x06target\x12!\n" +
+	"\fsuccessor_id\x18\x02 \x01(\tR\vsuccessorId\"4\n" +
+	"\x11ReinstateResponse\x12\x1f\n" +
+	"\vreplaced_by\x18\x01 \x03(\tR\n" +
+	"replacedBy\"\xe1\x02\n" +
 	"\x13HoldReplicasRequest\x12/\n" +
 	"\x06target\x18\x01 \x01(\v2\x17.norikv.v1.BackupTargetR\x06target\x12\x18\n" +
 	"\asession\x18\x02 \x01(\tR\asession\x129\n" +
@@ -2363,7 +2478,7 @@ const file_norikv_v1_backup_proto_rawDesc = "" +
 	"\x19REPLICA_REFUSAL_COMPACTED\x10\x01\x12\x1a\n" +
 	"\x16REPLICA_REFUSAL_BEHIND\x10\x02\x12\x1c\n" +
 	"\x18REPLICA_REFUSAL_DIVERGED\x10\x03\x12\x1e\n" +
-	"\x1aREPLICA_REFUSAL_NO_REPLICA\x10\x042\xa7\a\n" +
+	"\x1aREPLICA_REFUSAL_NO_REPLICA\x10\x042\xef\a\n" +
 	"\x06Backup\x12F\n" +
 	"\tGetLayout\x12\x1b.norikv.v1.GetLayoutRequest\x1a\x1c.norikv.v1.GetLayoutResponse\x12L\n" +
 	"\vStartGroups\x12\x1d.norikv.v1.StartGroupsRequest\x1a\x1e.norikv.v1.StartGroupsResponse\x12@\n" +
@@ -2371,7 +2486,8 @@ const file_norikv_v1_backup_proto_rawDesc = "" +
 	"\fRecordBackup\x12\x1e.norikv.v1.RecordBackupRequest\x1a\x1f.norikv.v1.RecordBackupResponse\x12I\n" +
 	"\n" +
 	"SurveyNode\x12\x1c.norikv.v1.SurveyNodeRequest\x1a\x1d.norikv.v1.SurveyNodeResponse\x12C\n" +
-	"\bSetFence\x12\x1a.norikv.v1.SetFenceRequest\x1a\x1b.norikv.v1.SetFenceResponse\x12O\n" +
+	"\bSetFence\x12\x1a.norikv.v1.SetFenceRequest\x1a\x1b.norikv.v1.SetFenceResponse\x12F\n" +
+	"\tReinstate\x12\x1b.norikv.v1.ReinstateRequest\x1a\x1c.norikv.v1.ReinstateResponse\x12O\n" +
 	"\fHoldReplicas\x12\x1e.norikv.v1.HoldReplicasRequest\x1a\x1f.norikv.v1.HoldReplicasResponse\x12C\n" +
 	"\bReadLogs\x12\x1a.norikv.v1.ReadLogsRequest\x1a\x1b.norikv.v1.ReadLogsResponse\x12O\n" +
 	"\fReadSnapshot\x12\x1e.norikv.v1.ReadSnapshotRequest\x1a\x1f.norikv.v1.ReadSnapshotResponse\x12U\n" +
@@ -2393,7 +2509,7 @@ func file_norikv_v1_backup_proto_rawDescGZIP() []byte {
 }
 
 var file_norikv_v1_backup_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_norikv_v1_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
+var file_norikv_v1_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
 var file_norikv_v1_backup_proto_goTypes = []any{
 	(ReplicaRefusal)(0),                   // 0: norikv.v1.ReplicaRefusal
 	(*BackupTarget)(nil),                  // 1: norikv.v1.BackupTarget
@@ -2410,93 +2526,98 @@ var file_norikv_v1_backup_proto_goTypes = []any{
 	(*SurveyNodeResponse)(nil),            // 12: norikv.v1.SurveyNodeResponse
 	(*SetFenceRequest)(nil),               // 13: norikv.v1.SetFenceRequest
 	(*SetFenceResponse)(nil),              // 14: norikv.v1.SetFenceResponse
-	(*HoldReplicasRequest)(nil),           // 15: norikv.v1.HoldReplicasRequest
-	(*HoldReplicasResponse)(nil),          // 16: norikv.v1.HoldReplicasResponse
-	(*ReadLogsRequest)(nil),               // 17: norikv.v1.ReadLogsRequest
-	(*ReadLogsResponse)(nil),              // 18: norikv.v1.ReadLogsResponse
-	(*ReadSnapshotRequest)(nil),           // 19: norikv.v1.ReadSnapshotRequest
-	(*ReadSnapshotResponse)(nil),          // 20: norikv.v1.ReadSnapshotResponse
-	(*CloseSnapshotsRequest)(nil),         // 21: norikv.v1.CloseSnapshotsRequest
-	(*CloseSnapshotsResponse)(nil),        // 22: norikv.v1.CloseSnapshotsResponse
-	(*RenewSessionRequest)(nil),           // 23: norikv.v1.RenewSessionRequest
-	(*RenewSessionResponse)(nil),          // 24: norikv.v1.RenewSessionResponse
-	(*ReleaseSessionRequest)(nil),         // 25: norikv.v1.ReleaseSessionRequest
-	(*ReleaseSessionResponse)(nil),        // 26: norikv.v1.ReleaseSessionResponse
-	nil,                                   // 27: norikv.v1.TakeCutResponse.PositionsEntry
-	(*SurveyNodeResponse_Replica)(nil),    // 28: norikv.v1.SurveyNodeResponse.Replica
-	(*SurveyNodeResponse_Placement)(nil),  // 29: norikv.v1.SurveyNodeResponse.Placement
-	(*SetFenceRequest_Fence)(nil),         // 30: norikv.v1.SetFenceRequest.Fence
-	(*HoldReplicasRequest_Hold)(nil),      // 31: norikv.v1.HoldReplicasRequest.Hold
-	(*HoldReplicasRequest_TimeRange)(nil), // 32: norikv.v1.HoldReplicasRequest.TimeRange
-	(*HoldReplicasResponse_Log)(nil),      // 33: norikv.v1.HoldReplicasResponse.Log
-	(*HoldReplicasResponse_Snapshot)(nil), // 34: norikv.v1.HoldReplicasResponse.Snapshot
-	(*HoldReplicasResponse_Result)(nil),   // 35: norikv.v1.HoldReplicasResponse.Result
-	(*ReadLogsRequest_Range)(nil),         // 36: norikv.v1.ReadLogsRequest.Range
-	(*ReadLogsResponse_Entry)(nil),        // 37: norikv.v1.ReadLogsResponse.Entry
-	(*ReadLogsResponse_Slice)(nil),        // 38: norikv.v1.ReadLogsResponse.Slice
+	(*ReinstateRequest)(nil),              // 15: norikv.v1.ReinstateRequest
+	(*ReinstateResponse)(nil),             // 16: norikv.v1.ReinstateResponse
+	(*HoldReplicasRequest)(nil),           // 17: norikv.v1.HoldReplicasRequest
+	(*HoldReplicasResponse)(nil),          // 18: norikv.v1.HoldReplicasResponse
+	(*ReadLogsRequest)(nil),               // 19: norikv.v1.ReadLogsRequest
+	(*ReadLogsResponse)(nil),              // 20: norikv.v1.ReadLogsResponse
+	(*ReadSnapshotRequest)(nil),           // 21: norikv.v1.ReadSnapshotRequest
+	(*ReadSnapshotResponse)(nil),          // 22: norikv.v1.ReadSnapshotResponse
+	(*CloseSnapshotsRequest)(nil),         // 23: norikv.v1.CloseSnapshotsRequest
+	(*CloseSnapshotsResponse)(nil),        // 24: norikv.v1.CloseSnapshotsResponse
+	(*RenewSessionRequest)(nil),           // 25: norikv.v1.RenewSessionRequest
+	(*RenewSessionResponse)(nil),          // 26: norikv.v1.RenewSessionResponse
+	(*ReleaseSessionRequest)(nil),         // 27: norikv.v1.ReleaseSessionRequest
+	(*ReleaseSessionResponse)(nil),        // 28: norikv.v1.ReleaseSessionResponse
+	nil,                                   // 29: norikv.v1.TakeCutResponse.PositionsEntry
+	(*SurveyNodeResponse_Replica)(nil),    // 30: norikv.v1.SurveyNodeResponse.Replica
+	(*SurveyNodeResponse_Placement)(nil),  // 31: norikv.v1.SurveyNodeResponse.Placement
+	(*SetFenceRequest_Fence)(nil),         // 32: norikv.v1.SetFenceRequest.Fence
+	(*HoldReplicasRequest_Hold)(nil),      // 33: norikv.v1.HoldReplicasRequest.Hold
+	(*HoldReplicasRequest_TimeRange)(nil), // 34: norikv.v1.HoldReplicasRequest.TimeRange
+	(*HoldReplicasResponse_Log)(nil),      // 35: norikv.v1.HoldReplicasResponse.Log
+	(*HoldReplicasResponse_Snapshot)(nil), // 36: norikv.v1.HoldReplicasResponse.Snapshot
+	(*HoldReplicasResponse_Result)(nil),   // 37: norikv.v1.HoldReplicasResponse.Result
+	(*ReadLogsRequest_Range)(nil),         // 38: norikv.v1.ReadLogsRequest.Range
+	(*ReadLogsResponse_Entry)(nil),        // 39: norikv.v1.ReadLogsResponse.Entry
+	(*ReadLogsResponse_Slice)(nil),        // 40: norikv.v1.ReadLogsResponse.Slice
 }
 var file_norikv_v1_backup_proto_depIdxs = []int32{
 	1,  // 0: norikv.v1.GetLayoutRequest.target:type_name -> norikv.v1.BackupTarget
 	1,  // 1: norikv.v1.StartGroupsRequest.target:type_name -> norikv.v1.BackupTarget
 	1,  // 2: norikv.v1.TakeCutRequest.target:type_name -> norikv.v1.BackupTarget
-	27, // 3: norikv.v1.TakeCutResponse.positions:type_name -> norikv.v1.TakeCutResponse.PositionsEntry
+	29, // 3: norikv.v1.TakeCutResponse.positions:type_name -> norikv.v1.TakeCutResponse.PositionsEntry
 	1,  // 4: norikv.v1.RecordBackupRequest.target:type_name -> norikv.v1.BackupTarget
 	1,  // 5: norikv.v1.SurveyNodeRequest.target:type_name -> norikv.v1.BackupTarget
-	28, // 6: norikv.v1.SurveyNodeResponse.replicas:type_name -> norikv.v1.SurveyNodeResponse.Replica
-	29, // 7: norikv.v1.SurveyNodeResponse.placement:type_name -> norikv.v1.SurveyNodeResponse.Placement
+	30, // 6: norikv.v1.SurveyNodeResponse.replicas:type_name -> norikv.v1.SurveyNodeResponse.Replica
+	31, // 7: norikv.v1.SurveyNodeResponse.placement:type_name -> norikv.v1.SurveyNodeResponse.Placement
 	1,  // 8: norikv.v1.SetFenceRequest.target:type_name -> norikv.v1.BackupTarget
-	30, // 9: norikv.v1.SetFenceRequest.fence:type_name -> norikv.v1.SetFenceRequest.Fence
-	1,  // 10: norikv.v1.HoldReplicasRequest.target:type_name -> norikv.v1.BackupTarget
-	31, // 11: norikv.v1.HoldReplicasRequest.holds:type_name -> norikv.v1.HoldReplicasRequest.Hold
-	35, // 12: norikv.v1.HoldReplicasResponse.results:type_name -> norikv.v1.HoldReplicasResponse.Result
-	1,  // 13: norikv.v1.ReadLogsRequest.target:type_name -> norikv.v1.BackupTarget
-	36, // 14: norikv.v1.ReadLogsRequest.ranges:type_name -> norikv.v1.ReadLogsRequest.Range
-	38, // 15: norikv.v1.ReadLogsResponse.slices:type_name -> norikv.v1.ReadLogsResponse.Slice
-	1,  // 16: norikv.v1.ReadSnapshotRequest.target:type_name -> norikv.v1.BackupTarget
-	2,  // 17: norikv.v1.ReadSnapshotRequest.position:type_name -> norikv.v1.LogPosition
-	1,  // 18: norikv.v1.CloseSnapshotsRequest.target:type_name -> norikv.v1.BackupTarget
-	1,  // 19: norikv.v1.RenewSessionRequest.target:type_name -> norikv.v1.BackupTarget
-	1,  // 20: norikv.v1.ReleaseSessionRequest.target:type_name -> norikv.v1.BackupTarget
-	2,  // 21: norikv.v1.TakeCutResponse.PositionsEntry.value:type_name -> norikv.v1.LogPosition
-	2,  // 22: norikv.v1.SurveyNodeResponse.Replica.last:type_name -> norikv.v1.LogPosition
-	2,  // 23: norikv.v1.HoldReplicasRequest.Hold.after:type_name -> norikv.v1.LogPosition
-	32, // 24: norikv.v1.HoldReplicasRequest.Hold.time:type_name -> norikv.v1.HoldReplicasRequest.TimeRange
-	2,  // 25: norikv.v1.HoldReplicasResponse.Snapshot.position:type_name -> norikv.v1.LogPosition
-	33, // 26: norikv.v1.HoldReplicasResponse.Result.log:type_name -> norikv.v1.HoldReplicasResponse.Log
-	34, // 27: norikv.v1.HoldReplicasResponse.Result.snapshot:type_name -> norikv.v1.HoldReplicasResponse.Snapshot
-	0,  // 28: norikv.v1.HoldReplicasResponse.Result.refused:type_name -> norikv.v1.ReplicaRefusal
-	2,  // 29: norikv.v1.ReadLogsRequest.Range.through:type_name -> norikv.v1.LogPosition
-	37, // 30: norikv.v1.ReadLogsResponse.Slice.entries:type_name -> norikv.v1.ReadLogsResponse.Entry
-	0,  // 31: norikv.v1.ReadLogsResponse.Slice.refused:type_name -> norikv.v1.ReplicaRefusal
-	3,  // 32: norikv.v1.Backup.GetLayout:input_type -> norikv.v1.GetLayoutRequest
-	5,  // 33: norikv.v1.Backup.StartGroups:input_type -> norikv.v1.StartGroupsRequest
-	7,  // 34: norikv.v1.Backup.TakeCut:input_type -> norikv.v1.TakeCutRequest
-	9,  // 35: norikv.v1.Backup.RecordBackup:input_type -> norikv.v1.RecordBackupRequest
-	11, // 36: norikv.v1.Backup.SurveyNode:input_type -> norikv.v1.SurveyNodeRequest
-	13, // 37: norikv.v1.Backup.SetFence:input_type -> norikv.v1.SetFenceRequest
-	15, // 38: norikv.v1.Backup.HoldReplicas:input_type -> norikv.v1.HoldReplicasRequest
-	17, // 39: norikv.v1.Backup.ReadLogs:input_type -> norikv.v1.ReadLogsRequest
-	19, // 40: norikv.v1.Backup.ReadSnapshot:input_type -> norikv.v1.ReadSnapshotRequest
-	21, // 41: norikv.v1.Backup.CloseSnapshots:input_type -> norikv.v1.CloseSnapshotsRequest
-	23, // 42: norikv.v1.Backup.RenewSession:input_type -> norikv.v1.RenewSessionRequest
-	25, // 43: norikv.v1.Backup.ReleaseSession:input_type -> norikv.v1.ReleaseSessionRequest
-	4,  // 44: norikv.v1.Backup.GetLayout:output_type -> norikv.v1.GetLayoutResponse
-	6,  // 45: norikv.v1.Backup.StartGroups:output_type -> norikv.v1.StartGroupsResponse
-	8,  // 46: norikv.v1.Backup.TakeCut:output_type -> norikv.v1.TakeCutResponse
-	10, // 47: norikv.v1.Backup.RecordBackup:output_type -> norikv.v1.RecordBackupResponse
-	12, // 48: norikv.v1.Backup.SurveyNode:output_type -> norikv.v1.SurveyNodeResponse
-	14, // 49: norikv.v1.Backup.SetFence:output_type -> norikv.v1.SetFenceResponse
-	16, // 50: norikv.v1.Backup.HoldReplicas:output_type -> norikv.v1.HoldReplicasResponse
-	18, // 51: norikv.v1.Backup.ReadLogs:output_type -> norikv.v1.ReadLogsResponse
-	20, // 52: norikv.v1.Backup.ReadSnapshot:output_type -> norikv.v1.ReadSnapshotResponse
-	22, // 53: norikv.v1.Backup.CloseSnapshots:output_type -> norikv.v1.CloseSnapshotsResponse
-	24, // 54: norikv.v1.Backup.RenewSession:output_type -> norikv.v1.RenewSessionResponse
-	26, // 55: norikv.v1.Backup.ReleaseSession:output_type -> norikv.v1.ReleaseSessionResponse
-	44, // [44:56] is the sub-list for method output_type
-	32, // [32:44] is the sub-list for method input_type
-	32, // [32:32] is the sub-list for extension type_name
-	32, // [32:32] is the sub-list for extension extendee
-	0,  // [0:32] is the sub-list for field type_name
+	32, // 9: norikv.v1.SetFenceRequest.fence:type_name -> norikv.v1.SetFenceRequest.Fence
+	1,  // 10: norikv.v1.ReinstateRequest.target:type_name -> norikv.v1.BackupTarget
+	1,  // 11: norikv.v1.HoldReplicasRequest.target:type_name -> norikv.v1.BackupTarget
+	33, // 12: norikv.v1.HoldReplicasRequest.holds:type_name -> norikv.v1.HoldReplicasRequest.Hold
+	37, // 13: norikv.v1.HoldReplicasResponse.results:type_name -> norikv.v1.HoldReplicasResponse.Result
+	1,  // 14: norikv.v1.ReadLogsRequest.target:type_name -> norikv.v1.BackupTarget
+	38, // 15: norikv.v1.ReadLogsRequest.ranges:type_name -> norikv.v1.ReadLogsRequest.Range
+	40, // 16: norikv.v1.ReadLogsResponse.slices:type_name -> norikv.v1.ReadLogsResponse.Slice
+	1,  // 17: norikv.v1.ReadSnapshotRequest.target:type_name -> norikv.v1.BackupTarget
+	2,  // 18: norikv.v1.ReadSnapshotRequest.position:type_name -> norikv.v1.LogPosition
+	1,  // 19: norikv.v1.CloseSnapshotsRequest.target:type_name -> norikv.v1.BackupTarget
+	1,  // 20: norikv.v1.RenewSessionRequest.target:type_name -> norikv.v1.BackupTarget
+	1,  // 21: norikv.v1.ReleaseSessionRequest.target:type_name -> norikv.v1.BackupTarget
+	2,  // 22: norikv.v1.TakeCutResponse.PositionsEntry.value:type_name -> norikv.v1.LogPosition
+	2,  // 23: norikv.v1.SurveyNodeResponse.Replica.last:type_name -> norikv.v1.LogPosition
+	2,  // 24: norikv.v1.HoldReplicasRequest.Hold.after:type_name -> norikv.v1.LogPosition
+	34, // 25: norikv.v1.HoldReplicasRequest.Hold.time:type_name -> norikv.v1.HoldReplicasRequest.TimeRange
+	2,  // 26: norikv.v1.HoldReplicasResponse.Snapshot.position:type_name -> norikv.v1.LogPosition
+	35, // 27: norikv.v1.HoldReplicasResponse.Result.log:type_name -> norikv.v1.HoldReplicasResponse.Log
+	36, // 28: norikv.v1.HoldReplicasResponse.Result.snapshot:type_name -> norikv.v1.HoldReplicasResponse.Snapshot
+	0,  // 29: norikv.v1.HoldReplicasResponse.Result.refused:type_name -> norikv.v1.ReplicaRefusal
+	2,  // 30: norikv.v1.ReadLogsRequest.Range.through:type_name -> norikv.v1.LogPosition
+	39, // 31: norikv.v1.ReadLogsResponse.Slice.entries:type_name -> norikv.v1.ReadLogsResponse.Entry
+	0,  // 32: norikv.v1.ReadLogsResponse.Slice.refused:type_name -> norikv.v1.ReplicaRefusal
+	3,  // 33: norikv.v1.Backup.GetLayout:input_type -> norikv.v1.GetLayoutRequest
+	5,  // 34: norikv.v1.Backup.StartGroups:input_type -> norikv.v1.StartGroupsRequest
+	7,  // 35: norikv.v1.Backup.TakeCut:input_type -> norikv.v1.TakeCutRequest
+	9,  // 36: norikv.v1.Backup.RecordBackup:input_type -> norikv.v1.RecordBackupRequest
+	11, // 37: norikv.v1.Backup.SurveyNode:input_type -> norikv.v1.SurveyNodeRequest
+	13, // 38: norikv.v1.Backup.SetFence:input_type -> norikv.v1.SetFenceRequest
+	15, // 39: norikv.v1.Backup.Reinstate:input_type -> norikv.v1.ReinstateRequest
+	17, // 40: norikv.v1.Backup.HoldReplicas:input_type -> norikv.v1.HoldReplicasRequest
+	19, // 41: norikv.v1.Backup.ReadLogs:input_type -> norikv.v1.ReadLogsRequest
+	21, // 42: norikv.v1.Backup.ReadSnapshot:input_type -> norikv.v1.ReadSnapshotRequest
+	23, // 43: norikv.v1.Backup.CloseSnapshots:input_type -> norikv.v1.CloseSnapshotsRequest
+	25, // 44: norikv.v1.Backup.RenewSession:input_type -> norikv.v1.RenewSessionRequest
+	27, // 45: norikv.v1.Backup.ReleaseSession:input_type -> norikv.v1.ReleaseSessionRequest
+	4,  // 46: norikv.v1.Backup.GetLayout:output_type -> norikv.v1.GetLayoutResponse
+	6,  // 47: norikv.v1.Backup.StartGroups:output_type -> norikv.v1.StartGroupsResponse
+	8,  // 48: norikv.v1.Backup.TakeCut:output_type -> norikv.v1.TakeCutResponse
+	10, // 49: norikv.v1.Backup.RecordBackup:output_type -> norikv.v1.RecordBackupResponse
+	12, // 50: norikv.v1.Backup.SurveyNode:output_type -> norikv.v1.SurveyNodeResponse
+	14, // 51: norikv.v1.Backup.SetFence:output_type -> norikv.v1.SetFenceResponse
+	16, // 52: norikv.v1.Backup.Reinstate:output_type -> norikv.v1.ReinstateResponse
+	18, // 53: norikv.v1.Backup.HoldReplicas:output_type -> norikv.v1.HoldReplicasResponse
+	20, // 54: norikv.v1.Backup.ReadLogs:output_type -> norikv.v1.ReadLogsResponse
+	22, // 55: norikv.v1.Backup.ReadSnapshot:output_type -> norikv.v1.ReadSnapshotResponse
+	24, // 56: norikv.v1.Backup.CloseSnapshots:output_type -> norikv.v1.CloseSnapshotsResponse
+	26, // 57: norikv.v1.Backup.RenewSession:output_type -> norikv.v1.RenewSessionResponse
+	28, // 58: norikv.v1.Backup.ReleaseSession:output_type -> norikv.v1.ReleaseSessionResponse
+	46, // [46:59] is the sub-list for method output_type
+	33, // [33:46] is the sub-list for method input_type
+	33, // [33:33] is the sub-list for extension type_name
+	33, // [33:33] is the sub-list for extension extendee
+	0,  // [0:33] is the sub-list for field type_name
 }
 
 func init() { file_norikv_v1_backup_proto_init() }
@@ -2505,22 +2626,22 @@ func file_norikv_v1_backup_proto_init() {
 		return
 	}
 	file_norikv_v1_backup_proto_msgTypes[3].OneofWrappers = []any{}
-	file_norikv_v1_backup_proto_msgTypes[19].OneofWrappers = []any{}
-	file_norikv_v1_backup_proto_msgTypes[32].OneofWrappers = []any{}
-	file_norikv_v1_backup_proto_msgTypes[33].OneofWrappers = []any{}
-	file_norikv_v1_backup_proto_msgTypes[34].OneofWrappers = []any{
+	file_norikv_v1_backup_proto_msgTypes[21].OneofWrappers = []any{}
+	file_norikv_v1_backup_proto_msgTypes[34].OneofWrappers = []any{}
+	file_norikv_v1_backup_proto_msgTypes[35].OneofWrappers = []any{}
+	file_norikv_v1_backup_proto_msgTypes[36].OneofWrappers = []any{
 		(*HoldReplicasResponse_Result_Log)(nil),
 		(*HoldReplicasResponse_Result_Snapshot)(nil),
 		(*HoldReplicasResponse_Result_Refused)(nil),
 	}
-	file_norikv_v1_backup_proto_msgTypes[37].OneofWrappers = []any{}
+	file_norikv_v1_backup_proto_msgTypes[39].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_norikv_v1_backup_proto_rawDesc), len(file_norikv_v1_backup_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   38,
+			NumMessages:   40,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -21,6 +21,8 @@ export interface AdmissionPolicy {
   ownsId?(candidate: Announcement): boolean;
   /** Whether this node stops when an earlier node with its id is alive. Default: yes. */
   yieldsId?(): boolean;
+  /** Whether a member of another realm that this node has contacted also learns of this node. Default: no. */
+  greets?(realm: string, ownRealm: string): boolean;
   /** Reports each contact with another realm. `member` is the sender, if it announced itself. */
   onForeign?(realm: string, address: Address, member?: Announcement): void;
 }
@@ -131,6 +133,13 @@ export class Realms {
   /** Whether a ping over TCP, which has no tag, is meant for this run. Boot 0 asks for any run. */
   isForThisRun({ boot }: Ping): boolean {
     return this.own === '' || boot === 0 || boot === this.#c.alive.boot;
+  }
+
+  /** What makes a foreign member report this node. Undefined if the policy forbids it, or the member would merge it. */
+  greetingFor(member: Alive): PushPull | undefined {
+    if (!this.#tags(member) || !this.#policy?.greets?.(this.#realmOf(member), this.own)) return undefined;
+    const alive = { ...this.#c.alive };
+    return { type: 'push-pull', join: false, records: [{ alive, state: 'left', ageMs: Number.MAX_SAFE_INTEGER }] };
   }
 
   /** A request for a view that changes nothing at the receiver: its only record is too old to be merged. */

@@ -13,6 +13,8 @@ type Exchange =
   | { readonly purpose: 'join'; readonly ticket: number; readonly wasAlone: boolean }
   /** Reads a seed's state to learn its realm before joining it. */
   | { readonly purpose: 'inspect'; readonly ticket: number; readonly to: Address }
+  /** Reads a node's state without joining it, or greets a node of another realm. */
+  | { readonly purpose: 'look'; readonly to: Address }
   | { readonly purpose: 'check'; readonly check: Check };
 
 /** A pending ID conflict check: a ping to the member at another address that has the joining node's ID. */
@@ -79,6 +81,11 @@ export class StateSync {
     else this.#send(to, realms.viewRequest(), { purpose: 'inspect', ticket, to });
   }
 
+  inspect(to: Address): void {
+    const { realms } = this.#c;
+    if (realms.own !== '') this.#send(to, realms.viewRequest(), { purpose: 'look', to });
+  }
+
   #join(ticket: number, to: Address): void {
     this.#request(to, true, { purpose: 'join', ticket, wasAlone: this.#c.table.size === 0 });
   }
@@ -130,7 +137,12 @@ export class StateSync {
       if (message.type === 'ack') this.ack(message);
     } else if (message.type === 'push-pull-reply' && c.realms.rejectsSender(message.records[0]?.alive)) {
       c.ignore('other-cluster');
-      if (open.purpose !== 'sync') c.act({ type: 'join-failed', ticket: open.ticket, reason: 'failed' });
+      if ('ticket' in open) c.act({ type: 'join-failed', ticket: open.ticket, reason: 'failed' });
+      // The reply to a greeting has no records, so it causes no further one.
+      const greeting = c.realms.greetingFor(message.records[0]!.alive);
+      if (greeting !== undefined && 'to' in open) this.#send(open.to, greeting, { purpose: 'look', to: open.to });
+    } else if (open.purpose === 'look') {
+      return true;
     } else if (message.type === 'push-pull-reply' && open.purpose === 'inspect') {
       this.#join(open.ticket, open.to);
     } else if (message.type === 'push-pull-reply' && open.purpose !== 'inspect') {

@@ -19,6 +19,8 @@ export type CoreInput =
   | { readonly type: 'no-reply'; readonly exchange: number; readonly reason: 'failed' | 'no-answer' }
   /** Join through the node at `to`. A `joined` or `join-failed` action with this ticket follows. */
   | { readonly type: 'join'; readonly ticket: number; readonly to: Address }
+  /** Find out whether the node at `to` is of another realm, without joining it. */
+  | { readonly type: 'inspect'; readonly to: Address }
   /** Leave gracefully. A `left` action follows. */
   | { readonly type: 'leave' }
   /** Gossip bytes to all members. */

@@ -176,6 +176,9 @@ export class SwimCore {
         this.#prober.tcp(input.exchange, input.reason);
         this.#stateSync.noReply(input.exchange, input.reason);
         return;
+      case 'inspect':
+        this.#stateSync.inspect(input.to);
+        return;
       case 'join':
         c.reserve();
         this.#stateSync.join(input.ticket, input.to);

@@ -133,6 +133,15 @@ export class Swim implements AsyncDisposable {
     }
   }
 
+  /**
+   * Contacts the node at `address` (IP:port) without joining it. If it is of another realm, the admission policy's
+   * `onForeign` reports it. Does nothing once this node has left or is closed.
+   */
+  inspect(address: string): void {
+    checkSeed(address);
+    if (this.#driver.core.phase === 'running') this.#driver.step({ type: 'inspect', to: address });
+  }
+
   /** Gossips a graceful departure, so that the others do not declare this node dead. Call `close` afterwards. */
   async leave(): Promise<void> {
     this.#assertOpen();

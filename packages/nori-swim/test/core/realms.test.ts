@@ -109,6 +109,17 @@ const viewOf = ({ core }: TestNode): string[] =>
 const eventsOf = ({ actions }: TestNode) => actions.flatMap((action) => (action.type === 'event' ? action.event : []));
 
 describe('two realms', () => {
+  test('an inspection joins nobody, and a greeting makes the other realm report the inspector', () => {
+    const net = new Network();
+    const [polite, silent] = [net.start('n1', 1, 'A', { greets: () => true }), net.start('n2', 2, 'C')];
+    const others = [net.start('n3', 3, 'B'), net.start('n4', 4, 'B', 'old'), net.start('n5', 5, '')];
+    for (const node of [polite, silent])
+      for (const { core } of others) net.step(node, { type: 'inspect', to: core.address });
+    net.run(5_000);
+    expect([polite, silent, ...others].map(({ foreign }) => [...foreign])).toEqual([['B'], ['B'], ['A'], [], []]);
+    expect([polite, silent, ...others].flatMap(viewOf)).toEqual([]);
+  });
+
   test("a node on a dead member's address is not that member, and its cluster is unaffected", () => {
     const net = new Network();
     const [a, b] = [net.cluster('A', 1, [{}, {}, {}]), net.cluster('B', 11, [{}, {}, {}])];

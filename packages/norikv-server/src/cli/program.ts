@@ -23,6 +23,7 @@ import { prepareCommand } from './prepare.js';
 import { prepareCopyCommand } from './prepare-copy.js';
 import { putCommand } from './put.js';
 import { recoverCommand } from './recover.js';
+import { reinstateCommand } from './reinstate.js';
 import { restoreCommand } from './restore.js';
 import { scanCommand } from './scan.js';
 import { addSessionOptions } from './session.js';
@@ -71,6 +72,7 @@ export const buildProgram = (): Command => {
     verifyCommand(),
     restoreCommand(),
     recoverCommand(),
+    reinstateCommand(),
     prepareCopyCommand(),
     statusCommand(),
     topCommand(),

@@ -33,6 +33,8 @@ export interface ClusterLayout {
   readonly lastBackupMs?: number | undefined;
   /** Whether the node that responded encrypts its data directory. */
   readonly isEncrypted?: boolean;
+  /** Whether the node that responded refuses clients because a successor has replaced the cluster. */
+  readonly isReplaced?: boolean;
 }
 
 /** One committed position per group. Together they describe the whole cluster at one instant. */
@@ -175,6 +177,8 @@ export interface BackupNode extends ReplicaAccess {
    * logs. `lost` names the members that the node must no longer exchange Raft messages with. Undefined lifts the fence.
    */
   setFence(fence: { readonly lost: readonly string[] } | undefined): Promise<void>;
+  /** Durably lets the node serve in spite of this successor. Resolves with the others that still stop it. */
+  reinstate(successorId: string): Promise<readonly string[]>;
 }
 
 /** The cluster, through any one node. It relays calls to the others, and keeps no state for them. */

@@ -180,6 +180,8 @@ export interface KvNode extends KvOperations {
   watch(query: WatchQuery): ChangeFeed;
   status(): NodeStatus;
   cluster(): ClusterSnapshot;
+  /** Set while the node refuses clients because its cluster is replaced. A change counts as one of the map. */
+  readonly refusal?: NodeError | undefined;
   /** Calls `listener` after each change of the cluster map. Returns the function that unsubscribes. */
   onClusterChange(listener: () => void): () => void;
   /** Writes all memtables to tables. */

@@ -34,6 +34,13 @@ export interface Membership {
   peers(): readonly Peer[];
   /** Nodes of other clusters that were contacted directly, the latest one of each address. They are not members. */
   foreigners(): readonly Peer[];
+  /** Calls `listener` at each contact with a node of another cluster. */
+  onForeigner(listener: (peer: Peer) => void): void;
+  /**
+   * Reads the descriptor of the node at a gossip address (IP:port), without joining it. If that node's cluster has the
+   * lineage of this one, it gets this node's descriptor in turn, as it does after a join.
+   */
+  inspect(address: string): void;
   /** Replaces this node's descriptor and gossips it. */
   announce(descriptor: Uint8Array): void;
   /**

@@ -35,6 +35,7 @@ export const serveBackups = async (
     reservations,
     cuts,
     fence: cluster.fence,
+    replacement: cluster.replacement,
     lastBackup,
     metaConfig: () => log.control(META_GROUP)?.config,
     connected: () => cluster.calls?.reachable() ?? [],

@@ -1,3 +1,4 @@
+import { baseFileSystem } from 'nori-io';
 import type { PeerEvent } from 'nori-raft/tcp-transport';
 import { checkReachable } from '../adapters/membership/own-addresses.js';
 import type { NodeTransport } from '../adapters/peer/peer-transport.js';
@@ -5,7 +6,7 @@ import { StartQuarantine } from '../adapters/peer/start-quarantine.js';
 import { noPeers } from '../adapters/raft/no-peers.js';
 import type { RaftLog } from '../adapters/raft/raft-log.js';
 import { AtomicFile } from '../adapters/storage/atomic-file.js';
-import type { DataDir } from '../adapters/storage/data-dir.js';
+import { type DataDir, SUCCESSORS_FILE } from '../adapters/storage/data-dir.js';
 import { WriteFence } from '../core/backup/write-fence.js';
 import { type BootstrapResult, ClusterBootstrap } from '../core/cluster/cluster-bootstrap.js';
 import { ClusterDirectory } from '../core/cluster/cluster-directory.js';
@@ -23,7 +24,9 @@ import { PeerRefusals } from '../core/cluster/peer-refusals.js';
 import { logPresence } from '../core/cluster/presence-log.js';
 import { QuorumMonitor } from '../core/cluster/quorum-monitor.js';
 import { releaseIgnoredAddresses, relocate } from '../core/cluster/relocation.js';
+import { Replacement } from '../core/cluster/replacement.js';
 import { ReplacementGate } from '../core/cluster/replacement-gate.js';
+import { SuccessionMonitor } from '../core/cluster/succession-monitor.js';
 import { votesWhereNeeded } from '../core/cluster/successor-progress.js';
 import { WorkerReconciler } from '../core/cluster/worker-reconciler.js';
 import { LeaderLocator } from '../core/leaders/leader-locator.js';
@@ -75,6 +78,9 @@ import type { StoreCluster } from './store.js';
 export class ClusterRuntime {
   readonly failed: Promise<Error>;
   readonly fence: WriteFence;
+  readonly replacement: Replacement;
+  /** Undefined if the node runs alone. */
+  readonly succession: SuccessionMonitor | undefined;
   readonly features: LevelRaiser;
   /** Both are undefined if the node runs alone, and until it has joined. */
   links: LinkMonitor | undefined;
@@ -118,8 +124,10 @@ export class ClusterRuntime {
     result: BootstrapResult,
     guard: IdentityGuard,
     fence: WriteFence,
+    replacement: Replacement,
   ) {
     this.fence = fence;
+    this.replacement = replacement;
     this.#guard = guard;
     this.#refusals = new PeerRefusals(guard, options.logger);
     this.#options = options;
@@ -150,6 +158,10 @@ export class ClusterRuntime {
         onEnd: () => this.#metaReconciler?.wake(),
       });
     }
+    const { logger } = options;
+    this.succession =
+      membership &&
+      new SuccessionMonitor({ clock, logger, clusterId: result.clusterId, directory, membership, replacement, state });
     this.#placement = new MetaPlacement(state, directory, result.initialMembers);
     const gate = new ReplacementGate({
       clock,
@@ -213,7 +225,7 @@ export class ClusterRuntime {
     const others = [...(meta?.state.nodes.values() ?? [])].filter(({ id }) => id !== config.nodeId);
     const hasPeers = config.join.length > 0 || others.length > 0 || hasUnknownPeers(dataDir, meta);
     const isAlone = !hasPeers && options.host.link === undefined;
-    const descriptor = initialDescriptor(options);
+    const descriptor = { ...initialDescriptor(options), awaitsQuorum: meta?.state.awaitsQuorum ?? false };
     if (!isAlone) checkDescriptorSize(descriptor, config);
     const gossip = isAlone ? undefined : await openGossip(options, descriptor, guard, others);
     const { membership, isAtPeerHost = false } = gossip ?? {};
@@ -264,7 +276,9 @@ export class ClusterRuntime {
       await dataDir.recordStart(nextStart(dataDir.identity!.start, known, options.newStartId), isAtPeerHost);
       if (ignored.join() !== (dataDir.identity!.ignoredAddresses ?? []).join()) await dataDir.ignoreAddresses(ignored);
       const fence = await WriteFence.open(new AtomicFile(options.fs, (await dataDir.store()).fence), logger);
-      return new ClusterRuntime(options, meta, directory, membership, result, guard, fence);
+      const file = new AtomicFile(baseFileSystem(options.fs), `${config.dataDir}/${SUCCESSORS_FILE}`);
+      const replacement = await Replacement.open({ clusterId: result.clusterId, file, fence, logger });
+      return new ClusterRuntime(options, meta, directory, membership, result, guard, fence, replacement);
     } catch (error) {
       directory.close();
       await membership?.leave();
@@ -411,7 +425,7 @@ export class ClusterRuntime {
         this.#transport = makeTransport(this.#options, this.clusterId, incarnation, {
           accepts: (peer, shown, known) => this.#guard.accepts(peer, shown, known),
           deferral: (peer, shown, connected) => this.#guard.deferral(peer, shown, connected),
-          excludes: (peer) => this.fence.excludes(peer),
+          excludes: (peer) => this.fence.excludes(peer) || this.succession!.excludes(peer),
           handler: (from, method, body) => this.#handlers.handle(method, body, from),
           onEvent: (event) => this.#onPeerEvent(event),
         });
@@ -472,6 +486,8 @@ export class ClusterRuntime {
     this.#directory.onChange(update);
     logPresence(this.#directory, this.#options.logger);
     this.#meta.onChange(update);
+    this.#meta.onChange(() => this.succession?.onMetaChange());
+    this.succession?.onMetaChange();
     this.#meta.onUsersChange(() => this.sample());
     update();
     this.#startGossipRejoin();
@@ -615,6 +631,9 @@ export class ClusterRuntime {
       this.#log?.firstElections.onPeerConnected();
     }
     this.#quarantine?.onPeerEvent(event);
+    if (event.type === 'refused' && event.reason === 'cluster' && event.direction === 'out' && event.peer) {
+      this.succession?.onForeignPeer(event.peer);
+    }
     if (event.type === 'refused' && event.tlsProblem === undefined) this.#refusals.handle(event);
   }
 
@@ -626,6 +645,7 @@ export class ClusterRuntime {
     this.#placementReconciler?.close();
     this.#workerReconciler?.close();
     this.#gossip?.close();
+    this.succession?.close();
     await this.#membership?.leave();
   }
 
@@ -637,11 +657,13 @@ export class ClusterRuntime {
     this.#placementReconciler?.close();
     this.#workerReconciler?.close();
     this.#gossip?.close();
+    this.succession?.close();
     this.#quarantine?.close();
     this.#map.close();
     this.#directory.close();
     await this.#whenIgnoredSaved?.();
     await this.#membership?.close();
+    await this.replacement.save().catch(() => {});
     await this.#meta.close();
   }
 }

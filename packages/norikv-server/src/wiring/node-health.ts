@@ -43,6 +43,7 @@ const LOGGED_PROBLEMS: readonly string[] = [
   'KEYS_LOCKED',
   'KEY_CONTENDED',
   'RESTART_BLOCKED',
+  'PREDECESSOR_RUNNING',
 ];
 
 /** The parts that most subsystems build on. They appear during the start. */
@@ -151,6 +152,8 @@ export class NodeHealth {
       cutOffFrom: cluster?.contact?.cutOffFrom ?? [],
       udpBlocked: cluster?.udpBlocked ?? [],
       isFenced: cluster?.fence.isActive ?? false,
+      replacedBy: cluster?.replacement.replacedBy,
+      predecessors: cluster?.succession?.predecessors,
       measures,
       restart: restartCheck && sampleRestart(restartCheck.report, meter),
       groupCount: router?.groupCount,

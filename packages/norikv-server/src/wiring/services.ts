@@ -60,7 +60,13 @@ export const startServices = async (node: JoinedNode) => {
   const txns = subsystems.add(serveTransactions(node));
   const txnViews = subsystems.add(serveTxnViews(node, txns));
   const snapshots = subsystems.add(serveSnapshots(node, cuts));
-  const { peers, leaders, features } = cluster;
+  const { peers, leaders, features, replacement } = cluster;
+  const refuseIfReplaced = (): void => {
+    node.service.refuseClients(replacement.error);
+    if (replacement.error !== undefined) watches.service.endAll(replacement.error);
+  };
+  replacement.onChange(refuseIfReplaced);
+  refuseIfReplaced();
   node.service.open({
     router,
     store: node.opened.store,

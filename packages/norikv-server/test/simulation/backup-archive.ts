@@ -60,22 +60,31 @@ export class BackupArchive {
 
   /** Replays a backup as `norikv export --from` does. @throws Error if its keys are not as expected */
   async checkKeys(id: string, expectation: Expectation): Promise<void> {
+    this.#checkRows(await this.#rowsOf(id), expectation);
+  }
+
+  async missingKeys(id: string, keys: readonly string[]): Promise<string[]> {
+    const found = (await this.#rowsOf(id)).map(({ key }) => Buffer.from(key).toString());
+    return keys.filter((key) => !found.includes(key));
+  }
+
+  async #rowsOf(id: string): Promise<KeyRow[]> {
     const fs = new MemoryFileSystem();
     await fs.mkdir('/tmp');
     const options = { prefix: NO_BYTES, tempDir: '/tmp', fs, clock: this.#sim.clock, executor: inlineExecutor(fs) };
     const rows: KeyRow[] = [];
     for await (const batch of readKeys({ reader: await this.#read(id), ...options })) rows.push(...batch);
-    this.#checkRows(rows, expectation);
+    return rows;
   }
 
   #checkRows(rows: readonly KeyRow[], expectation: Expectation): void {
     checkRows(this.#sim.transactions?.checkRestored(rows, expectation) ?? rows, expectation);
   }
 
-  async plan(id: string, members: readonly PlannedNode[], groupCount: number): Promise<RestorePlan> {
+  async plan(id: string, members: readonly PlannedNode[], groupCount: number, more = {}): Promise<RestorePlan> {
     const randomBytes = (length: number): Uint8Array => this.#rng.bytes(length);
     const nowMs = this.#sim.clock.now();
-    return makePlan({ reader: await this.#read(id), members, groupCount, replaces: true, nowMs, randomBytes });
+    return makePlan({ reader: await this.#read(id), members, groupCount, replaces: true, nowMs, randomBytes, ...more });
   }
 
   /** A disk with a node's share, on which an earlier attempt may have lost power. A restore that returns is durable. */

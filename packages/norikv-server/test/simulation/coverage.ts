@@ -50,6 +50,10 @@ const REQUIRED = {
       ...(['old disk refused', 'removed ID reused', 'empty twin ignored', 'value erased'] as const),
     ],
   },
+  replaced: {
+    common: ['reinstated'],
+    rare: ['stopped by the successor', 'stopped by a member', 'replaced with a quorum', 'replaced without a quorum'],
+  },
   restored: {
     common: ['check passed'],
     rare: [

@@ -6,6 +6,7 @@ import { ENCRYPTION_MUTANTS } from './encryption-mutants.js';
 import { type DirectedMutant, directed, patch, raft, testsOf } from './mutant.js';
 import { DIRECTED_SCAN_MUTANTS } from './scan-mutants.js';
 import { SHARED_LOCK_MUTANTS } from './shared-lock-mutants.js';
+import { SUCCESSION_MUTANTS } from './succession-mutants.js';
 import { TWO_PHASE_COMMIT_MUTANTS } from './two-phase-commit-mutants.js';
 import { TXN_VIEW_MUTANTS } from './txn-view-mutants.js';
 
@@ -347,4 +348,5 @@ export const DIRECTED_MUTANTS: readonly DirectedMutant[] = [
   ...TXN_VIEW_MUTANTS,
   ...CONTENTION_MUTANTS,
   ...SHARED_LOCK_MUTANTS,
+  ...SUCCESSION_MUTANTS,
 ];

@@ -1,6 +1,9 @@
 // A model of gossip (nori-swim has its own simulation). Every 500 ms each node sends all others the latest heartbeat
-// that it knows of each node. A node without a recent heartbeat becomes suspect, then dead.
+// that it knows of each node. A node without a recent heartbeat becomes suspect, then dead. Nodes of different clusters
+// never merge, and learn each other's descriptors only from a join or an inspection.
 import type { Clock } from 'nori-io';
+import { isSameLineage } from '../../src/domain/cluster/lineage.js';
+import { clusterOf, decodeDescriptor } from '../../src/domain/cluster/node-descriptor.js';
 import type { Membership, MembershipPolicy, Peer } from '../../src/ports/membership.js';
 import type { Process } from './virtual-net.js';
 import type { Wires } from './wires.js';
@@ -24,8 +27,17 @@ interface Heartbeat {
 interface Gossiper {
   readonly process: Process;
   receive(heartbeats: readonly Heartbeat[]): void;
+  /** Reports the sender if it belongs to another cluster, and returns whether it does. */
+  meet(sender: Heartbeat): boolean;
   readonly heartbeats: readonly Heartbeat[];
 }
+
+const clusters = new WeakMap<Uint8Array, string>();
+
+const clusterIn = (descriptor: Uint8Array): string => {
+  if (!clusters.has(descriptor)) clusters.set(descriptor, clusterOf(decodeDescriptor(descriptor)));
+  return clusters.get(descriptor)!;
+};
 
 /** The gossip endpoints, by address. */
 export type GossipEndpoints = Map<string, Gossiper>;
@@ -46,6 +58,8 @@ export const startGossip = (
 ): Membership => {
   const known = new Map<string, Heartbeat>();
   const listeners = new Set<() => void>();
+  const foreigners = new Map<string, Peer>();
+  const foreignListeners = new Set<(peer: Peer) => void>();
   let descriptor = initialDescriptor;
   let isOpen = true;
   let shown = '';
@@ -100,11 +114,23 @@ export const startGossip = (
     if (stateOf(current) === 'dead' || current.hasLeft) return true;
     return policy.isRegisteredAt(heartbeat.nodeId, heartbeat.address) || !policy.isConnected(heartbeat.nodeId);
   };
+  const isForeign = (heartbeat: Heartbeat): boolean => {
+    const [own, theirs] = [clusterIn(descriptor), clusterIn(heartbeat.descriptor)];
+    return own !== '' && theirs !== '' && own !== theirs;
+  };
   const self: Gossiper = {
     process,
+    meet: (sender) => {
+      if (!isOpen || !isForeign(sender)) return false;
+      const peer = { ...sender, state: 'alive' } as const;
+      foreigners.set(sender.address, peer);
+      for (const listener of foreignListeners) listener(peer);
+      return true;
+    },
     receive: (heartbeats) => {
-      if (!isOpen) return;
+      if (!isOpen || heartbeats.length === 0 || isForeign(heartbeats[0]!)) return;
       for (const heartbeat of heartbeats) {
+        if (isForeign(heartbeat)) continue;
         if (heartbeat.nodeId !== nodeId && supersedes(heartbeat, known.get(heartbeat.nodeId)))
           known.set(heartbeat.nodeId, heartbeat);
       }
@@ -120,17 +146,22 @@ export const startGossip = (
     notifyIfChanged();
     clock.setTimer(INTERVAL_MS, tick);
   };
-  const exchange = (peerAddress: string): Promise<boolean> =>
+  const exchange = (peerAddress: string, joins = true): Promise<boolean> =>
     new Promise((resolve) => {
       const timer = clock.setTimer(JOIN_MS, () => resolve(false));
       const other = endpoints.get(peerAddress);
       if (other === undefined || other === self) return;
-      send(other, self.heartbeats, () =>
+      send(other, joins ? self.heartbeats : [], () =>
         wires.send(other.process.name, process.name, GOSSIP, () =>
           process.run(() => {
             timer.cancel();
-            self.receive(other.heartbeats);
-            resolve(true);
+            const [sender] = other.heartbeats;
+            const isMet = self.meet(sender!);
+            if (isMet && isSameLineage(clusterIn(sender!.descriptor), clusterIn(descriptor))) {
+              send(other, [], () => other.meet(ownHeartbeat()));
+            }
+            if (joins) self.receive(other.heartbeats);
+            resolve(!isMet);
           }, GOSSIP),
         ),
       );
@@ -151,8 +182,11 @@ export const startGossip = (
       descriptor = changed;
       broadcast();
     },
-    foreigners: () => [],
-    join: async (seeds) => (await Promise.all(seeds.filter((seed) => seed !== address).map(exchange))).includes(true),
+    foreigners: () => [...foreigners.values()],
+    onForeigner: (listener) => void foreignListeners.add(listener),
+    inspect: (peerAddress) => void exchange(peerAddress, false),
+    join: async (seeds) =>
+      (await Promise.all(seeds.filter((seed) => seed !== address).map((seed) => exchange(seed)))).includes(true),
     resolve: async (seeds) => new Set(seeds),
     onChange: (listener) => {
       listeners.add(listener);

@@ -62,6 +62,8 @@ export interface Profile {
   readonly losesQuorum?: boolean;
   /** Before the faults, the cluster is backed up and replaced by one that is restored from a plan. */
   readonly startsFromRestore?: boolean;
+  /** Before the faults, a restored cluster replaces this one on some machines, and this one is reinstated. */
+  readonly isReplacedFirst?: boolean;
   /** Consistency checks run meanwhile, and the oracles of self-repair.ts apply. */
   readonly repairsItself?: boolean;
   /** A few kilobytes fill several levels of tables, which have several blocks. The block cache holds almost nothing. */
@@ -316,6 +318,7 @@ const BASIC = {
   backupsAndMoves: { ...BACKUPS, nodes: [3], faults: [BACKUP_FAULTS], changesMembers: true },
   recovery: { ...BACKUPS, faults: [BACKUP_FAULTS], losesQuorum: true },
   restored: { nodes: [3, 3, 4, 6], faults: [MIXED, MIXED], callers: { write: FEW }, startsFromRestore: true },
+  replaced: { nodes: [3, 4, 5, 5], groups: 3, faults: [MIXED], callers: { write: FEW }, isReplacedFirst: true },
   corruption: {
     nodes: [3, 3, 3, 5],
     faults: [CORRUPTIONS, DURING_REPAIR],

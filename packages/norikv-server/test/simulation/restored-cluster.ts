@@ -22,7 +22,7 @@ const MEETING_MS = 4000;
 type Restore = (node: SimulatedNode) => Promise<MemoryFileSystem>;
 
 /** Writes one key in each group. */
-const writeKeys = async (sim: Simulation, prefix: string): Promise<Map<string, Version>> => {
+export const writeKeys = async (sim: Simulation, prefix: string): Promise<Map<string, Version>> => {
   const caller = sim.newCaller('forwarded');
   const versions = new Map<string, Version>();
   for (const group of dataGroups(sim)) {
@@ -32,7 +32,7 @@ const writeKeys = async (sim: Simulation, prefix: string): Promise<Map<string, V
   return versions;
 };
 
-const checkKeys = async (sim: Simulation, versions: ReadonlyMap<string, Version>): Promise<void> => {
+export const checkKeys = async (sim: Simulation, versions: ReadonlyMap<string, Version>): Promise<void> => {
   const caller = sim.newCaller('forwarded');
   for (const [key, { term, index }] of versions) {
     const { version } = await caller.sendUntilDone({ kind: 'get', key, consistency: 'linearizable' });
@@ -40,7 +40,8 @@ const checkKeys = async (sim: Simulation, versions: ReadonlyMap<string, Version>
   }
 };
 
-const startAll = (nodes: readonly SimulatedNode[]): Promise<unknown> => Promise.all(nodes.map((node) => node.start()));
+export const startAll = (nodes: readonly SimulatedNode[]): Promise<unknown> =>
+  Promise.all(nodes.map((node) => node.start()));
 
 /** The whole cluster is wiped, and the same plan is run again. */
 const runTwice = async (sim: Simulation, restore: Restore): Promise<void> => {

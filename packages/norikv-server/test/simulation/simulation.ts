@@ -21,6 +21,7 @@ import { fillAndDeletePrefix } from './prefixes.js';
 import { type Job, PROFILES, type Profile } from './profiles.js';
 import { checkContact } from './readiness.js';
 import { loseQuorumAndRecover } from './recovery.js';
+import { replaceAndReinstate } from './replaced-cluster.js';
 import { startFromRestore } from './restored-cluster.js';
 import { hasColdReads, placementOf, type Run } from './runs.js';
 import { ScanIndexOracle } from './scan-indexes.js';
@@ -320,6 +321,7 @@ export class Simulation {
     this.#checkNodes();
     this.log('the cluster serves');
     const checkRestored = this.profile.startsFromRestore ? await startFromRestore(this, rng) : undefined;
+    if (this.profile.isReplacedFirst) await replaceAndReinstate(this, rng);
     if (this.profile.checksLeaders) await prepareLeaders(this, rng, forMs);
     await Promise.all(this.callers.map((caller) => caller.connect()));
     if (callers.some(({ job }) => job === 'scan')) this.#fixed = await writeFixedKeys(this, rng);

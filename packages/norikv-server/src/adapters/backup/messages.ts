@@ -41,6 +41,7 @@ export const WORK_TIMEOUT_MS: Readonly<Record<BackupMethod, number>> = {
   recordBackup: 3_000,
   surveyNode: 10_000,
   setFence: 30_000,
+  reinstate: 30_000,
   holdReplicas: 120_000,
   readLogs: 30_000,
   readSnapshot: 120_000,
@@ -205,6 +206,9 @@ export const backupHandlers = (source: BackupSource): BackupHandlers => {
       await (await member(target)).setFence(fence && { lost: fence.lost });
       return {};
     },
+    async reinstate({ target, successorId }) {
+      return { replacedBy: [...(await (await member(target)).reinstate(successorId))] };
+    },
     async holdReplicas(request) {
       const reservations = request.holds.map(({ group, after, time }) => ({
         group: asGroupId(group),
@@ -250,8 +254,17 @@ export const backupHandlers = (source: BackupSource): BackupHandlers => {
 /** A `BackupSource` that sends its calls as messages. Data in the results is a view of the response, not a copy. */
 export const backupClient = (call: BackupCall): BackupSource => ({
   async layout() {
-    const { nodeId, clusterId, featureLevel, groupOfShard, groupCount, members, lastBackupMs, isEncrypted } =
-      await call('getLayout', {});
+    const {
+      nodeId,
+      clusterId,
+      featureLevel,
+      groupOfShard,
+      groupCount,
+      members,
+      lastBackupMs,
+      isEncrypted,
+      isReplaced,
+    } = await call('getLayout', {});
     return {
       nodeId,
       clusterId,
@@ -261,6 +274,7 @@ export const backupClient = (call: BackupCall): BackupSource => ({
       members,
       lastBackupMs: lastBackupMs === undefined ? undefined : Number(lastBackupMs),
       ...(isEncrypted && { isEncrypted }),
+      ...(isReplaced && { isReplaced }),
     };
   },
   async startGroups() {
@@ -303,6 +317,9 @@ const memberClient = (call: BackupCall, nodeId: string): BackupNode => ({
   },
   async setFence(fence) {
     await call('setFence', fence === undefined ? {} : { fence: { lost: [...fence.lost] } }, nodeId);
+  },
+  async reinstate(successorId) {
+    return (await call('reinstate', { successorId }, nodeId)).replacedBy;
   },
   async reserve(session, requests) {
     const reservations = requests.map(({ group, after, time }) => ({

@@ -13,6 +13,7 @@ import {
 } from 'nori-swim';
 import { type Address, formatAddress, parseAddress } from '../../config/address.js';
 import { hostOf } from '../../domain/cluster/hosts.js';
+import { isSameLineage } from '../../domain/cluster/lineage.js';
 import { clusterOf, decodeDescriptor } from '../../domain/cluster/node-descriptor.js';
 import { StartupError } from '../../domain/startup-error.js';
 import type { Logger } from '../../ports/logger.js';
@@ -54,6 +55,7 @@ export interface MembershipOptions {
 /** Contacts with nodes of other clusters. */
 class Foreigners {
   readonly byAddress = new Map<string, Peer>();
+  readonly listeners = new Set<(peer: Peer) => void>();
   readonly #logged = new Set<string>();
   readonly #logger: Logger | undefined;
 
@@ -62,8 +64,11 @@ class Foreigners {
   }
 
   add(clusterId: string, address: string, member: Announcement | undefined): void {
-    if (member !== undefined && (this.byAddress.has(address) || this.byAddress.size < FOREIGN_MAX)) {
-      this.byAddress.set(address, { nodeId: member.id, address, state: 'alive', descriptor: member.metadata.slice() });
+    if (member !== undefined) {
+      const peer: Peer = { nodeId: member.id, address, state: 'alive', descriptor: member.metadata.slice() };
+      if (this.byAddress.has(address) || this.byAddress.size < FOREIGN_MAX) this.byAddress.set(address, peer);
+      // A listener may call back into gossip, which is in the middle of a step.
+      for (const listener of this.listeners) queueMicrotask(() => listener(peer));
     }
     if (this.#logged.has(clusterId) || this.#logged.size >= FOREIGN_MAX) return;
     this.#logged.add(clusterId);
@@ -82,6 +87,7 @@ const admission = (policy: MembershipPolicy | undefined, foreigners: Foreigners)
     ownsId,
     mayReplace: ({ id }, candidate) => policy === undefined || ownsId(candidate) || !policy.isConnected(id),
     yieldsId: () => policy?.isNewcomer() ?? true,
+    greets: isSameLineage,
     onForeign: (clusterId, address, member) => foreigners.add(clusterId, address, member),
   };
 };
@@ -204,6 +210,14 @@ export class SwimMembership implements Membership {
     return [...this.#foreigners.byAddress.values()];
   }
 
+  onForeigner(listener: (peer: Peer) => void): void {
+    this.#foreigners.listeners.add(listener);
+  }
+
+  inspect(address: string): void {
+    this.#swim.inspect(address);
+  }
+
   announce(descriptor: Uint8Array): void {
     this.#swim.setMetadata(descriptor);
   }
@@ -248,6 +262,7 @@ export class SwimMembership implements Membership {
 
   async close(): Promise<void> {
     clearTimeout(this.#unreachedTimer);
+    this.#foreigners.listeners.clear();
     this.#stopFollowingKeys?.();
     await this.#swim.close();
     await this.#ended;

@@ -78,6 +78,8 @@ export const metaService = (node: KvNode, drainSignal: AbortSignal): ServiceImpl
     const { signal } = linkedController(context.signal, drainSignal);
     try {
       for await (const cluster of latest.values(signal)) {
+        // A client that kept this map would not look for the successor.
+        if (node.refusal !== undefined) throw node.refusal;
         const isKnown = cluster.epoch < knownEpoch || (isFirst && cluster.epoch === knownEpoch);
         isFirst = false;
         if (isKnown || cluster.revision <= revision) continue;

@@ -27,6 +27,7 @@ const NEEDS: Readonly<Record<string, Need>> = {
   '/norikv.v1.Backup/RecordBackup': 'backup',
   '/norikv.v1.Backup/SurveyNode': 'backup',
   '/norikv.v1.Backup/SetFence': 'backup',
+  '/norikv.v1.Backup/Reinstate': 'backup',
   '/norikv.v1.Backup/HoldReplicas': 'backup',
   '/norikv.v1.Backup/ReadLogs': 'backup',
   '/norikv.v1.Backup/ReadSnapshot': 'backup',

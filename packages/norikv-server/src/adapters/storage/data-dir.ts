@@ -24,6 +24,8 @@ const IDENTITY_TEMPORARY = `${IDENTITY_FILE}.tmp`;
 /** The identity file while a restore writes the store. The restore renames it last. */
 export const RESTORE_MARKER = `${IDENTITY_FILE}.restoring`;
 export const LOCK_FILE = 'LOCK';
+/** Outside the store, so that it needs no encryption key: an older release would not move it to a new one. */
+export const SUCCESSORS_FILE = 'SUCCESSORS';
 export const STORE_DIR = 'store-0';
 /** Files that an interrupted first start may leave in a blank directory. */
 const BLANK_NAMES = new Set([IDENTITY_TEMPORARY, LOCK_FILE]);

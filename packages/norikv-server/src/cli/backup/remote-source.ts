@@ -4,7 +4,7 @@ import { Agent } from 'node:http';
 import { Agent as TlsAgent } from 'node:https';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type CallOptions, type Client, Code, ConnectError } from '@connectrpc/connect';
-import { Backup, ErrorDetailSchema, errorCodeName, Meta, type StoreView } from 'norikv-protocol';
+import { Backup, ErrorDetailSchema, errorCodeName, isSuccessorClusterId, Meta, type StoreView } from 'norikv-protocol';
 import {
   type BackupMethod,
   backupClient,
@@ -43,13 +43,21 @@ interface Endpoint {
 /** The endpoint itself could not be used, so this says nothing about the cluster. */
 class EndpointError extends NodeError {}
 
-/** Runs `use` with the cluster behind `--endpoints`, then closes the connections and aborts the calls in flight. */
+/**
+ * Runs `use` with the cluster behind `--endpoints`, then closes the connections and aborts the calls in flight.
+ * @param skipsReplaced if the endpoints lead to a replaced cluster and to another, use the other instead of failing
+ */
 export const withBackupSource = async <T>(
   session: SessionOptions,
   use: (source: BackupSource) => Promise<T>,
+  skipsReplaced = false,
 ): Promise<T> => {
   const { tls } = await session.credentials();
-  const router = new EndpointRouter(session, new (tls === false ? Agent : TlsAgent)({ keepAlive: true }));
+  const router = new EndpointRouter(
+    session,
+    new (tls === false ? Agent : TlsAgent)({ keepAlive: true }),
+    skipsReplaced,
+  );
   try {
     return await use({
       ...backupClient((method, request, nodeId) => router.call(method, request, nodeId)),
@@ -76,7 +84,8 @@ export const withBackupSource = async <T>(
 class EndpointRouter {
   readonly #session: SessionOptions;
   readonly #agent: Agent;
-  readonly #endpoints: readonly Endpoint[];
+  readonly #skipsReplaced: boolean;
+  #endpoints: readonly Endpoint[];
   /** By member: its advertised address, while that works. */
   readonly #direct = new Map<string, Endpoint>();
   /** Advertised addresses that have failed, and have not responded since. */
@@ -89,7 +98,8 @@ class EndpointRouter {
   #clusterId: Promise<string> | undefined;
   #isClosed = false;
 
-  constructor(session: SessionOptions, agent: Agent) {
+  constructor(session: SessionOptions, agent: Agent, skipsReplaced: boolean) {
+    this.#skipsReplaced = skipsReplaced;
     this.#session = session;
     this.#agent = agent;
     this.#endpoints = session.endpoints.map((address) => ({ address, nodeId: undefined, avoidUntilMs: 0 }));
@@ -211,16 +221,25 @@ class EndpointRouter {
   /** Returns the ID of the endpoints' cluster. */
   async #identify(): Promise<string> {
     const addressOfCluster = new Map<string, string>();
+    const clusterOf = new Map<Endpoint, string>();
+    const replaced = new Set<string>();
     const probes = this.#endpoints.map(async (endpoint) => {
-      const { nodeId, clusterId } = await this.#send(endpoint, 'getLayout', {});
+      const { nodeId, clusterId, isReplaced } = await this.#send(endpoint, 'getLayout', {});
       endpoint.nodeId = nodeId;
       addressOfCluster.set(clusterId, endpoint.address);
+      clusterOf.set(endpoint, clusterId);
+      if (isReplaced) replaced.add(clusterId);
     });
     await Promise.any(probes).catch(({ errors }: AggregateError) => {
       throw errors.find(isCredentialFailure) ?? mostTelling(errors);
     });
     await Promise.race([Promise.allSettled(probes), sleep(STRAGGLER_MS, undefined, { ref: false })]);
     if (addressOfCluster.size === 1) return [...addressOfCluster.keys()][0]!;
+    const [current, rival] = [...addressOfCluster.keys()].filter((clusterId) => !replaced.has(clusterId));
+    if (this.#skipsReplaced && current !== undefined && rival === undefined) {
+      this.#endpoints = this.#endpoints.filter((endpoint) => clusterOf.get(endpoint) === current);
+      if ([...replaced].every((clusterId) => isSuccessorClusterId(current, clusterId))) return current;
+    }
     const list = Array.from(addressOfCluster, ([clusterId, address]) => `${address} is in cluster ${clusterId}`);
     throw new NodeError('INVALID_ARGUMENT', `${list.sort().join(', but ')}. Give only the endpoints of one cluster.`);
   }

@@ -7,18 +7,21 @@ import { BackupError } from '../../backup/backup-error.js';
 import { type Backup, CLOCK_TOLERANCE_MS, type PruneReport } from '../../backup/repository/backup.js';
 import { Destination } from '../../backup/repository/destination.js';
 import { listBackups } from '../../backup/repository/layout.js';
+import { noteReplacing } from '../../backup/repository/notes.js';
 import type { ObjectStore } from '../../backup/stores/object-store.js';
 import { type FollowEvent, followCluster } from '../../backup/take/follow.js';
 import { backUpOnce, type OnceOptions } from '../../backup/take/once.js';
 import { explainSnapshots, type SnapshotReason } from '../../backup/take/snapshot-policy.js';
 import type { BackupProgress, TakenBackup, TakeOptions } from '../../backup/take/take-backup.js';
 import { abortable, sleep } from '../../core/time/waiting.js';
+import type { BackupSource } from '../../ports/backup.js';
 import { CommandFailure } from '../failure.js';
 import { type OutputFormat, surviveBrokenPipe, writeResult } from '../output.js';
 import type { SessionOptions } from '../session.js';
 import { StopSignal } from '../stop-signal.js';
 import { formatBytes, formatDuration } from '../units.js';
 import { openDestinationToWrite } from './destination.js';
+import { followSuccessors } from './follow-successors.js';
 import { type BackupKeyFlags, checkKeysToWrite, loadBackupKeys } from './keys.js';
 import { backupJson } from './list.js';
 import { describeTransfer, ProgressLine } from './progress.js';
@@ -46,7 +49,7 @@ export interface BackupRequest {
 }
 
 export const runBackup = async (session: SessionOptions, dest: string, request: BackupRequest): Promise<void> => {
-  const { isFull, intervalMs, keepMs, verifyAgeMs, bytesPerSecond, isDefaultRate } = request;
+  const { isFull, intervalMs, verifyAgeMs, bytesPerSecond, isDefaultRate } = request;
   if (isDefaultRate) lowerPriority();
   const store = await openDestinationToWrite(dest);
   const keys = await loadBackupKeys(request.keyFlags, store);
@@ -59,15 +62,20 @@ export const runBackup = async (session: SessionOptions, dest: string, request: 
   });
   surviveBrokenPipe();
   const line = new ProgressLine();
-  const work = withBackupSource(session, async (source) => {
+  const backUp = async (source: BackupSource): Promise<void> => {
     // Nothing is created at the destination before the cluster has responded.
     const layout = await abortable(source.layout(), signal);
-    const { clusterId, lastBackupMs } = layout;
+    const { clusterId, lastBackupMs, isReplaced } = layout;
+    // Its successor may not have taken a backup yet. Until then, only the notes of its restore protect the destination.
+    const keepMs = isReplaced ? undefined : request.keepMs;
+    if (isReplaced)
+      line.note(`WARNING: A restore has replaced cluster ${clusterId}, so none of its backups is pruned.`);
     const destination = await abortable(Destination.read(store), signal);
     const target = await abortable(
       destination.targetFor(clusterId, request.takesOver ? 'take-over' : 'continue'),
       signal,
     );
+    const unsaved = isReplaced ? await destination.unsavedRestores(await destination.list()) : [];
     await abortable(checkKeysToWrite(keys, target.previous, source, layout, isFull), signal);
     const writer = await openSystemWriter(target.store, clusterId, signal, {
       ...target.writerOptions,
@@ -108,9 +116,16 @@ export const runBackup = async (session: SessionOptions, dest: string, request: 
       if (intervalMs === undefined) await runOnce(options, store, keepMs, session.output, line);
       else await followCluster({ ...options, intervalMs, keepMs, ...followOutput(store, session.output, line) });
     } finally {
+      const latestId = writer.latest?.id;
+      for (const each of latestId === undefined ? [] : unsaved) await noteReplacing(store, { ...each, latestId });
       await writer.close();
     }
-  });
+  };
+  const onChange = (text: string): void => line.note(`${formatTime(clock.now())} ${text}`);
+  const work =
+    intervalMs === undefined
+      ? withBackupSource(session, backUp, true)
+      : followSuccessors(session, backUp, signal, onChange);
   try {
     await Promise.race([work, timedOut]);
   } catch (error) {

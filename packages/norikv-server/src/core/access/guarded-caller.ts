@@ -128,6 +128,10 @@ class GuardedNode implements KvNode {
     return this.#node.status();
   }
 
+  get refusal(): NodeError | undefined {
+    return this.#node.refusal;
+  }
+
   cluster(): ClusterSnapshot {
     return this.#node.cluster();
   }
@@ -188,6 +192,10 @@ const guardUsers = (users: UserAdmin, guard: Guard): UserAdmin => ({
 /** Logs the calls that begin a backup, open a member's data or fence it, but not the reads and cuts that follow. */
 const guardBackup = ({ backup, node }: Services, guard: Guard): BackupSource => {
   const unlogged = <T>(call: () => Promise<T>): Promise<T> => guard.asUnloggedAdmin('backup', call);
+  const confirmed: Guard['asConfirmedAdmin'] = (fields, call) =>
+    guard.asConfirmedAdmin(fields, call).catch((error: unknown) => {
+      throw error === USERS_UNCONFIRMED ? BACKUP_USERS_UNCONFIRMED : error;
+    });
   // Any other text comes from the caller, and may be a secret or hold control characters.
   const isMember = (id: string): boolean => node.cluster().nodes.some(({ nodeId }) => nodeId === id);
   const guardMember = (nodeId: string, member: BackupNode): BackupNode => {
@@ -196,11 +204,11 @@ const guardBackup = ({ backup, node }: Services, guard: Guard): BackupSource => 
       survey: () => unlogged(() => member.survey()),
       setFence: (fence) => {
         const logged = fence ? { ...fields('fence'), lost: fence.lost.filter(isMember) } : fields('lift fence');
-        return guard
-          .asConfirmedAdmin(logged, () => member.setFence(fence))
-          .catch((error: unknown) => {
-            throw error === USERS_UNCONFIRMED ? BACKUP_USERS_UNCONFIRMED : error;
-          });
+        return confirmed(logged, () => member.setFence(fence));
+      },
+      reinstate: (successorId) => {
+        const logged = { ...fields('reinstate'), ...(/^[0-9a-f]{32}$/.test(successorId) && { successorId }) };
+        return confirmed(logged, () => member.reinstate(successorId));
       },
       reserve: (session, requests) =>
         guard.asAdmin({ ...fields('backup hold'), groups: requests.length }, () => member.reserve(session, requests)),

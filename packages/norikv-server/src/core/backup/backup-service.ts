@@ -13,6 +13,7 @@ import type {
   ReplicaSurvey,
 } from '../../ports/backup.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
+import type { Replacement } from '../cluster/replacement.js';
 import type { LastBackup } from './last-backup.js';
 import type { WriteFence } from './write-fence.js';
 
@@ -30,7 +31,8 @@ export interface BackupBackend {
   readonly peers: Pick<GroupPeers, 'initialMembersOf'>;
   readonly reservations: ReplicaAccess & { replicas(): readonly ReplicaSurvey[] };
   readonly cuts: Pick<BackupSource, 'startGroups' | 'cut'>;
-  readonly fence: Pick<WriteFence, 'isActive' | 'set'>;
+  readonly fence: Pick<WriteFence, 'isRecovering' | 'set'>;
+  readonly replacement: Pick<Replacement, 'replacedBy' | 'reinstate'>;
   readonly lastBackup: Pick<LastBackup, 'record' | 'timeMs'>;
   /** The applied configuration of the meta group. Undefined: the node has no replica of it yet. */
   metaConfig(): GroupConfig | undefined;
@@ -75,7 +77,7 @@ export class BackupService implements BackupSource {
   }
 
   async layout(): Promise<ClusterLayout> {
-    const { clusterId, meta, lastBackup, isEncrypted } = this.#opened();
+    const { clusterId, meta, lastBackup, isEncrypted, replacement } = this.#opened();
     const { level, groupOfShard, groups, nodes } = meta.state;
     const members = [...nodes.keys()].sort();
     return {
@@ -87,6 +89,7 @@ export class BackupService implements BackupSource {
       members,
       lastBackupMs: lastBackup.timeMs,
       ...(isEncrypted && { isEncrypted }),
+      ...(replacement.replacedBy.length > 0 && { isReplaced: true }),
     };
   }
 
@@ -126,6 +129,7 @@ const localMember = (backend: BackupBackend): BackupMember => ({
   ...lazyAccess(() => backend.reservations),
   survey: async () => survey(backend),
   setFence: (fence) => backend.fence.set(fence),
+  reinstate: (successorId) => backend.replacement.reinstate(successorId).then(() => backend.replacement.replacedBy),
   recordBackup: (timeMs) => backend.lastBackup.record(timeMs),
 });
 
@@ -144,7 +148,7 @@ const survey = (backend: BackupBackend): NodeSurvey => {
     metaVoters: Array.from(new Set([...voters, ...votersOutgoing]), (number) => nodeOfNumber.get(number) ?? ''),
     connected: connected(),
     users: meta.users.encode(),
-    isFenced: fence.isActive,
+    isFenced: fence.isRecovering,
     clientP99Ms: clientP99Ms(),
     ...(isEncrypted && { isEncrypted }),
   };
@@ -164,5 +168,6 @@ const lazyMember = (find: () => BackupMember): BackupMember => ({
   ...lazyAccess(find),
   survey: async () => find().survey(),
   setFence: async (fence) => find().setFence(fence),
+  reinstate: async (successorId) => find().reinstate(successorId),
   recordBackup: async (timeMs) => find().recordBackup(timeMs),
 });

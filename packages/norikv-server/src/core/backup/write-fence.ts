@@ -27,13 +27,18 @@ export interface FencedStore {
  * they still commit time entries and resolves, which change nothing that a restore would not derive by itself.
  *
  * The fence is stored before it takes effect, and loaded before the node opens its log. Only `set(undefined)` lifts it.
+ *
+ * A node of a replaced cluster is fenced in the same way, for as long as its `Replacement` says. The file then exists
+ * too, so that the node still refuses writes after a rollback to a release that knows only this fence.
  */
 export class WriteFence {
   readonly #file: FenceFile;
   readonly #logger: Logger;
-  /** Undefined: the fence is not active. */
+  /** Undefined: there is no recovery. */
   #lost: readonly string[] | undefined;
+  #replacedError: NodeError | undefined;
   #error: NodeError | undefined;
+  #hasFile = false;
   #store: FencedStore | undefined;
   #lastChange: Promise<unknown> = Promise.resolve();
 
@@ -46,16 +51,23 @@ export class WriteFence {
   static async open(file: FenceFile, logger: Logger): Promise<WriteFence> {
     const fence = new WriteFence(file, logger);
     const bytes = await file.load();
+    fence.#hasFile = bytes !== undefined;
     if (bytes !== undefined) fence.#apply(decode(bytes));
     return fence;
   }
 
   get isActive(): boolean {
+    return this.#error !== undefined;
+  }
+
+  /** Whether `norikv recover` has set it. */
+  get isRecovering(): boolean {
     return this.#lost !== undefined;
   }
 
   /** Why the node is not ready. Undefined if the fence is not active. */
   get refusal(): string | undefined {
+    if (this.#replacedError !== undefined) return 'A restored cluster has replaced this one, which refuses clients';
     if (this.#lost === undefined) return undefined;
     return `Writes are fenced for a recovery from the loss of ${distinctHosts(this.#lost).join(', ')}. ${HOW_TO_LIFT}`;
   }
@@ -78,23 +90,50 @@ export class WriteFence {
 
   /** See `BackupNode.setFence`. Calls take effect in order. One that cannot be stored changes nothing. */
   set(fence: { readonly lost: readonly string[] } | undefined): Promise<void> {
-    const change = this.#lastChange.then(async () => {
-      if (fence === undefined) await this.#file.remove();
-      else await this.#file.save(new TextEncoder().encode(JSON.stringify({ format: FORMAT, lost: fence.lost })));
+    return this.#inTurn(async () => {
+      await this.#write(fence?.lost);
       this.#apply(fence?.lost);
       await this.#store?.whenAppended();
     });
+  }
+
+  /** Takes effect at once. {@link WriteFence.save} stores it. @param error undefined if the cluster is not replaced */
+  setReplaced(error: NodeError | undefined): void {
+    if (error === this.#replacedError) return;
+    this.#replacedError = error;
+    this.#refuse();
+  }
+
+  save(): Promise<void> {
+    return this.#inTurn(async () => {
+      if (this.#hasFile !== this.isActive) await this.#write(this.#lost);
+    });
+  }
+
+  #inTurn(step: () => Promise<void>): Promise<void> {
+    const change = this.#lastChange.then(step);
     this.#lastChange = change.catch(() => {});
     return change;
+  }
+
+  async #write(lost: readonly string[] | undefined): Promise<void> {
+    const fields = lost !== undefined ? { lost } : this.#replacedError && { lost: [], replaced: true };
+    if (fields === undefined) await this.#file.remove();
+    else await this.#file.save(new TextEncoder().encode(JSON.stringify({ format: FORMAT, ...fields })));
+    this.#hasFile = fields !== undefined;
   }
 
   #apply(lost: readonly string[] | undefined): void {
     if (lost?.join() === this.#lost?.join()) return;
     this.#lost = lost;
-    this.#error = lost === undefined ? undefined : fencedError(lost);
-    this.#store?.refuseWrites(this.#error);
+    this.#refuse();
     if (lost === undefined) this.#logger.info({}, 'The recovery was cancelled. Writes are no longer fenced');
     else this.#logger.warn({ lost }, this.refusal!);
+  }
+
+  #refuse(): void {
+    this.#error = this.#replacedError ?? (this.#lost && fencedError(this.#lost));
+    this.#store?.refuseWrites(this.#error);
   }
 }
 
@@ -106,9 +145,14 @@ const fencedError = (lost: readonly string[]): NodeError =>
       'The request was not applied. Retry when the restored cluster runs.',
   );
 
-const decode = (bytes: Uint8Array): readonly string[] => {
-  const { format, lost } = JSON.parse(new TextDecoder().decode(bytes)) as { format: number; lost: string[] };
-  if (format === FORMAT) return lost;
+/** Undefined if the file exists only because the cluster is replaced. */
+const decode = (bytes: Uint8Array): readonly string[] | undefined => {
+  const { format, lost, replaced } = JSON.parse(new TextDecoder().decode(bytes)) as {
+    format: number;
+    lost: string[];
+    replaced?: true;
+  };
+  if (format === FORMAT) return replaced ? undefined : lost;
   throw new StartupError(
     'DATA_DIR_NEWER_FORMAT',
     `The node is fenced for a recovery, in format ${format}; this version reads up to ${FORMAT}. ` +

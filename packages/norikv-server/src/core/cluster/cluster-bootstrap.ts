@@ -8,7 +8,13 @@ import {
 } from '../../domain/cluster/bootstrap.js';
 import { SHARD_COUNT } from '../../domain/cluster/groups.js';
 import { isMainWorker, MEMBERS_MAX, type MemberId } from '../../domain/cluster/hosts.js';
-import { clusterOf, noticeOf, PROTOCOL_VERSION } from '../../domain/cluster/node-descriptor.js';
+import {
+  clusterOf,
+  hasReplaced,
+  type NodeDescriptor,
+  noticeOf,
+  PROTOCOL_VERSION,
+} from '../../domain/cluster/node-descriptor.js';
 import { type ResolvedSeed, silentSeeds } from '../../domain/cluster/seeds.js';
 import { StartupError } from '../../domain/startup-error.js';
 import type { Identity, IdentityStore } from '../../ports/identity.js';
@@ -156,8 +162,12 @@ export class ClusterBootstrap {
       );
     if (foundOwn()) return this.#announceMembership(identity);
     this.#checkCompatible(named);
+    // A replaced node starts, so that its data can be saved. It must not keep its successor from starting either.
+    const isMistake = (theirs: NodeDescriptor): boolean =>
+      !hasReplaced(theirs, directory.descriptor) && !hasReplaced(directory.descriptor, theirs);
     const other = named.find(
-      ({ descriptor }) => descriptor !== undefined && descriptor.clusterId !== '' && descriptor.clusterId !== clusterId,
+      ({ descriptor }) =>
+        descriptor !== undefined && ![clusterId, ''].includes(descriptor.clusterId) && isMistake(descriptor),
     );
     // A member that has stayed at its address waits for its own cluster, whichever cluster its seeds belong to.
     if (other === undefined || isSettledMember) return this.#announceMembership(identity);
@@ -274,7 +284,10 @@ export class ClusterBootstrap {
     const described = named.filter(({ descriptor }) => descriptor !== undefined);
     const responding = new Set(described.map(({ address }) => address));
     return {
-      seen: described.map(({ nodeId, descriptor }) => noticeOf(nodeId, descriptor!)),
+      // A replaced cluster admits no node, and its successor may be among the seeds too.
+      seen: described.flatMap(({ nodeId, descriptor }) =>
+        descriptor!.isReplaced ? [] : noticeOf(nodeId, descriptor!),
+      ),
       silent: silentSeeds(resolved, directory.membership!.address, responding, this.#deps),
       sightings: [...this.#sightedMembers.values(), ...proposals],
     };

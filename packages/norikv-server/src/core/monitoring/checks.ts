@@ -15,6 +15,7 @@ import { leadershipConditions } from './leadership-checks.js';
 import { networkConditions } from './network-checks.js';
 import { securityConditions } from './security-checks.js';
 import { snapshotConditions } from './snapshot-checks.js';
+import { successionConditions } from './succession-checks.js';
 import { txnConditions } from './txn-checks.js';
 import { workerConditions } from './worker-checks.js';
 import { zoneConditions } from './zone-checks.js';
@@ -176,8 +177,9 @@ const copiesTroubled: Check = (now) =>
         (overruns > 0 ? ' Otherwise reduce the writes, or lower pacing-floor-percent on all nodes.' : ''),
     }));
 
-const writesRefused: Check = ({ refusals, isFenced }) =>
-  refusals.map((reason) => ({
+const writesRefused: Check = ({ refusals, isFenced, replacedBy = [] }) =>
+  // A replaced node reports CLUSTER_REPLACED instead.
+  (replacedBy.length > 0 ? [] : refusals).map((reason) => ({
     code: 'WRITES_REFUSED',
     subject: '',
     isCritical: true,
@@ -363,6 +365,7 @@ const CHECKS: readonly Check[] = [
   ...[txnConditions, integrityProblems, zonesAtRisk, lowDiskSpace, diskSlow, writesStall, workerConditions],
   snapshotConditions,
   ...[eventLoopBlocked, clockSkewed, groupsAhead, hotShard, requestsFail, securityProblems, backupProblems],
+  successionConditions,
   leadershipConditions,
   connectionConditions,
   ({ encryption }) => encryption ?? NONE,

@@ -8,6 +8,7 @@ import type { BackupStatus, ReportedModes } from '../../ports/monitoring.js';
 import type { PeerLag, TroubledCopy } from '../../ports/replicated-log.js';
 import type { LockInDoubt } from '../../ports/txn-calls.js';
 import type { WorkerInfo } from '../../ports/workers.js';
+import type { RunningPredecessor } from '../cluster/succession-monitor.js';
 import type { ClockStatus } from '../time/cluster-clock.js';
 import type { Condition } from './condition.js';
 import type { ConnectionHealth } from './connection-checks.js';
@@ -92,6 +93,9 @@ export interface HealthInput {
   readonly udpBlocked?: readonly string[];
   /** Writes are being rejected for a recovery from quorum loss. */
   readonly isFenced?: boolean;
+  /** The IDs of the successors that stop this node. */
+  readonly replacedBy?: readonly string[] | undefined;
+  readonly predecessors?: readonly RunningPredecessor[] | undefined;
   readonly measures: HealthCounters;
   /** Undefined with `tls=off`. */
   readonly security?: SecurityHealth | undefined;

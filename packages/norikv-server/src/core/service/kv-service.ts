@@ -75,6 +75,9 @@ export class KvService implements KvNode {
   readonly #clock: Clock;
   readonly #listeners = new Set<() => void>();
   #backend: (KvBackend & ScanContext) | undefined;
+  /** The backend, unless clients are refused. */
+  #serving: (KvBackend & ScanContext) | undefined;
+  #refusal: NodeError | undefined;
   #views: ViewDispatcher | undefined;
   /** Write operations received so far, by shard. */
   readonly writes = new Float64Array(SHARD_COUNT);
@@ -92,6 +95,19 @@ export class KvService implements KvNode {
   open(backend: KvBackend): void {
     this.#backend = scanContextOf({ ...backend, clock: this.#clock });
     this.#views = new ViewDispatcher(backend, () => this.cluster().clusterId);
+    this.#serving = this.#refusal === undefined ? this.#backend : undefined;
+    this.clusterChanged();
+  }
+
+  get refusal(): NodeError | undefined {
+    return this.#refusal;
+  }
+
+  /** Fails all further reads, writes and watches with `error`, but no request of an admin. Undefined serves again. */
+  refuseClients(error: NodeError | undefined): void {
+    if (error === this.#refusal) return;
+    this.#refusal = error;
+    this.#serving = error === undefined ? this.#backend : undefined;
     this.clusterChanged();
   }
 
@@ -103,11 +119,11 @@ export class KvService implements KvNode {
     tag: number,
     maxStalenessMs = 0,
   ): void {
-    if (this.#backend === undefined) {
-      sink.failed(tag, starting());
+    if (this.#serving === undefined) {
+      sink.failed(tag, this.#refusal ?? starting());
       return;
     }
-    const { router, store, peers } = this.#backend;
+    const { router, store, peers } = this.#serving;
     const problem = keyProblem(key) ?? freshnessProblem(consistency, maxStalenessMs);
     if (problem !== undefined) {
       sink.failed(tag, problem);
@@ -133,8 +149,8 @@ export class KvService implements KvNode {
   }
 
   write(request: WriteRequest): void {
-    const backend = this.#backend;
-    const group = backend === undefined ? starting() : this.#admit(request, backend.router);
+    const backend = this.#serving;
+    const group = backend === undefined ? (this.#refusal ?? starting()) : this.#admit(request, backend.router);
     if (group instanceof NodeError) failRequest(request, group);
     else {
       backend!.store.writes.write(group, request);
@@ -168,8 +184,8 @@ export class KvService implements KvNode {
   }
 
   txn(request: TxnRequest): Promise<TxnResult> {
-    const backend = this.#backend;
-    if (backend === undefined) return Promise.reject(starting());
+    const backend = this.#serving;
+    if (backend === undefined) return Promise.reject(this.#refusal ?? starting());
     const { txn, identity } = request;
     const problem = txnProblem(txn) ?? (identity && txn.writes.length > 0 ? identityProblem(identity) : undefined);
     if (problem === undefined && usesView(txn)) return this.#views!.txn(request);
@@ -215,18 +231,18 @@ export class KvService implements KvNode {
   }
 
   async scan(query: ScanQuery): Promise<ScanPage> {
-    if (this.#backend === undefined) throw starting();
+    if (this.#serving === undefined) throw this.#refusal ?? starting();
     try {
       if (query.openSnapshot) return await this.#views!.scanInNewSnapshot(query);
       if (query.view !== undefined) return await this.#views!.scan(query.view, query);
-      return await scanPage(query, this.#backend);
+      return await scanPage(query, this.#serving);
     } catch (error) {
       throw asNodeError(error);
     }
   }
 
   watch(query: WatchQuery): ChangeFeed {
-    return this.#backend?.watch(query) ?? failedFeed(starting());
+    return this.#serving?.watch(query) ?? failedFeed(this.#refusal ?? starting());
   }
 
   status(): NodeStatus {

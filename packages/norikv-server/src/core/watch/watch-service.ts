@@ -168,7 +168,11 @@ export class WatchService {
   close(): void {
     this.#closedError ??= unavailable('The node is shutting down');
     this.#timer?.cancel();
-    for (const watch of this.#watches) watch.close(this.#closedError);
+    this.endAll(this.#closedError);
+  }
+
+  endAll(error: NodeError): void {
+    for (const watch of this.#watches) watch.close(error);
   }
 
   #scheduleTick(): void {

@@ -149,6 +149,11 @@ export class MetaState {
     return node?.incarnation === '' && node.version !== '';
   }
 
+  /** Whether a restore wrote this state, and no member has registered since. Registering needs a quorum. */
+  get awaitsQuorum(): boolean {
+    return this.#nodes.size > 0 && [...this.#nodes.keys()].every((nodeId) => this.awaitsFirstStart(nodeId));
+  }
+
   /** A member's zone. Empty if it has none. */
   zoneOf(nodeId: MemberId): string {
     return this.#zones?.get(nodeId) ?? '';

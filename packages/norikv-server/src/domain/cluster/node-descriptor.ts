@@ -1,11 +1,14 @@
 // The metadata that a node publishes through gossip (docs/formats/node-descriptor.md): its cluster, its addresses,
 // and the settings that all members must share.
 
+import { isSuccessorClusterId } from 'norikv-protocol';
 import { ByteReader } from '../codec/byte-reader.js';
 import { readText, writeText } from '../codec/byte-text.js';
 import { ByteWriter } from '../codec/byte-writer.js';
+import { hexToBytes, toHex } from '../codec/hex.js';
 import type { BootstrapNotice } from './bootstrap.js';
 import type { MemberId } from './hosts.js';
+import { LINEAGE_AT } from './lineage.js';
 import { readStores, type StoreAddresses, writeStores } from './meta-command.js';
 
 /** The version of the protocols between nodes: gossip metadata, peer connections and meta entries. */
@@ -15,6 +18,8 @@ export const PROTOCOL_VERSION = 1;
 export const PEER_REVISION = 2;
 export const PARTIAL_VIEWS_REVISION = 1;
 export const LEADER_QUEUES_REVISION = 2;
+/** From this revision on, a node that does not say `awaitsQuorum` has had one. */
+const SUCCESSION_REVISION = 2;
 
 /** The positions are sent on the wire, so only append. */
 const PHASES = ['blank', 'accepted', 'formed', 'joining', 'applying'] as const;
@@ -27,6 +32,13 @@ const PHASES = ['blank', 'accepted', 'formed', 'joining', 'applying'] as const;
  * - `applying`: has no data, and waits to replace the member that has its id. Only clusters of level 5 see it.
  */
 export type NodePhase = (typeof PHASES)[number];
+
+/** A cluster that was restored to replace the node's own, and has had a quorum. */
+export interface KnownSuccessor {
+  readonly clusterId: string;
+  /** An operator has reinstated the node's cluster in spite of it. */
+  readonly isOverruled: boolean;
+}
 
 export interface NodeDescriptor {
   readonly protocolVersion: number;
@@ -48,6 +60,12 @@ export interface NodeDescriptor {
   readonly zone?: string;
   /** See {@link PEER_REVISION}. Releases up to 0.3.0 send none. */
   readonly revision?: number;
+  /** The node was restored, and does not know that its cluster has ever had a quorum. */
+  readonly awaitsQuorum?: boolean;
+  /** The node refuses clients because of a successor. */
+  readonly isReplaced?: boolean;
+  /** Only the first few are sent. */
+  readonly successors?: readonly KnownSuccessor[];
 }
 
 /** The first byte of a descriptor. It and the two varints after it keep their positions in all versions. */
@@ -55,6 +73,10 @@ const FORMAT = 1;
 const STORES_MAX = 64;
 /** The limit of gossip metadata. */
 export const DESCRIPTOR_BYTES_MAX = 512;
+const FLAG = { awaitsQuorum: 1, isReplaced: 2 } as const;
+const SUCCESSORS_MAX = 8;
+/** The part of a successor's ID that differs from the node's, and whether it is overruled. */
+const SUCCESSOR_BYTES = LINEAGE_AT / 2 + 1;
 
 export const encodeDescriptor = (descriptor: NodeDescriptor): Uint8Array => {
   const to = new ByteWriter(256);
@@ -69,8 +91,35 @@ export const encodeDescriptor = (descriptor: NodeDescriptor): Uint8Array => {
   const { groups, zone = '', revision } = descriptor;
   if (groups !== descriptor.shardCount || zone || revision) to.varint(groups);
   if (zone || revision) writeText(zone, to);
-  if (revision) to.varint(revision);
+  if (revision) writeRevision(revision, descriptor, to);
   return to.view().slice();
+};
+
+/** Writes as much of the succession as fits, so that a node whose names were short enough still starts. */
+const writeRevision = (revision: number, descriptor: NodeDescriptor, to: ByteWriter): void => {
+  const { awaitsQuorum, isReplaced, successors = [] } = descriptor;
+  const flags = (awaitsQuorum ? FLAG.awaitsQuorum : 0) | (isReplaced ? FLAG.isReplaced : 0);
+  const roomBytes = DESCRIPTOR_BYTES_MAX - to.length - 3;
+  // Without its flag, the node must not pass for one that has had a quorum.
+  to.varint(awaitsQuorum && roomBytes < 0 ? Math.min(revision, SUCCESSION_REVISION - 1) : revision);
+  if (roomBytes < 0 || (flags === 0 && successors.length === 0)) return;
+  const sent = successors.slice(0, Math.min(SUCCESSORS_MAX, Math.floor(roomBytes / SUCCESSOR_BYTES)));
+  to.u8(flags);
+  to.u8(sent.length);
+  for (const { clusterId, isOverruled } of sent) {
+    to.bytes(hexToBytes(clusterId.slice(0, LINEAGE_AT)));
+    to.u8(Number(isOverruled));
+  }
+};
+
+const readSuccession = (from: ByteReader, clusterId: string): Partial<NodeDescriptor> => {
+  if (from.remaining === 0) return {};
+  const flags = from.u8();
+  const successors = Array.from({ length: from.u8() }, () => ({
+    clusterId: toHex(from.bytes(LINEAGE_AT / 2)) + clusterId.slice(LINEAGE_AT),
+    isOverruled: from.u8() === 1,
+  }));
+  return { awaitsQuorum: (flags & FLAG.awaitsQuorum) !== 0, isReplaced: (flags & FLAG.isReplaced) !== 0, successors };
 };
 
 /** Undefined if the bytes are malformed. For another protocol version, only the version and shard count are set. */
@@ -90,7 +139,8 @@ export const decodeDescriptor = (bytes: Uint8Array): NodeDescriptor | undefined 
     const stores = readStores(from, STORES_MAX);
     const groups = from.remaining > 0 ? from.varint() : shardCount;
     const zone = from.remaining > 0 ? { zone: readText(from) } : {};
-    const appended = from.remaining > 0 ? { ...zone, revision: from.varint() } : zone;
+    const appended =
+      from.remaining > 0 ? { ...zone, revision: from.varint(), ...readSuccession(from, clusterId) } : zone;
     return { protocolVersion, shardCount, phase, clusterId, members, version, http, stores, groups, ...appended };
   } catch {
     return undefined;
@@ -102,6 +152,14 @@ export const clusterOf = (descriptor: NodeDescriptor | undefined): string =>
   descriptor === undefined || descriptor.phase === 'blank' || descriptor.phase === 'accepted'
     ? ''
     : descriptor.clusterId;
+
+/** Whether the node's cluster is known to have had a quorum. Nodes of releases up to 0.4.0 cannot tell. */
+export const hasHadQuorum = ({ phase, revision = 0, awaitsQuorum }: NodeDescriptor): boolean =>
+  phase === 'formed' && revision >= SUCCESSION_REVISION && !awaitsQuorum;
+
+/** Whether the first node's cluster has taken the place of the second one's. */
+export const hasReplaced = (successor: NodeDescriptor, former: NodeDescriptor): boolean =>
+  hasHadQuorum(successor) && isSuccessorClusterId(successor.clusterId, former.clusterId);
 
 /** The bootstrap state in a descriptor. */
 export const noticeOf = (nodeId: MemberId, { phase, clusterId, members }: NodeDescriptor): BootstrapNotice => ({

@@ -13,7 +13,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file norikv/v1/backup.proto.
  */
 export const file_norikv_v1_backup: GenFile = /*@__PURE__*/
-  fileDesc("ChZub3Jpa3YvdjEvYmFja3VwLnByb3RvEglub3Jpa3YudjEiMwoMQmFja3VwVGFyZ2V0EhIKCmNsdXN0ZXJfaWQYASABKAkSDwoHbm9kZV9pZBgCIAEoCSIqCgtMb2dQb3NpdGlvbhIMCgR0ZXJtGAEgASgEEg0KBWluZGV4GAIgASgEIjsKEEdldExheW91dFJlcXVlc3QSJwoGdGFyZ2V0GAEgASgLMhcubm9yaWt2LnYxLkJhY2t1cFRhcmdldCLTAQoRR2V0TGF5b3V0UmVzcG9uc2USDwoHbm9kZV9pZBgBIAEoCRISCgpjbHVzdGVyX2lkGAIgASgJEhUKDWZlYXR1cmVfbGV2ZWwYAyABKA0SFgoOZ3JvdXBfb2Zfc2hhcmQYBCADKA0SEwoLZ3JvdXBfY291bnQYBSABKA0SDwoHbWVtYmVycxgGIAMoCRIbCg5sYXN0X2JhY2t1cF9tcxgHIAEoBEgAiAEBEhQKDGlzX2VuY3J5cHRlZBgIIAEoCEIRCg9fbGFzdF9iYWNrdXBfbXMiPQoSU3RhcnRHcm91cHNSZXF1ZXN0EicKBnRhcmdldBgBIAEoCzIXLm5vcmlrdi52MS5CYWNrdXBUYXJnZXQiFQoTU3RhcnRHcm91cHNSZXNwb25zZSI5Cg5UYWtlQ3V0UmVxdWVzdBInCgZ0YXJnZXQYASABKAsyFy5ub3Jpa3YudjEuQmFja3VwVGFyZ2V0ItABCg9UYWtlQ3V0UmVzcG9uc2USDwoHdGltZV9tcxgBIAEoBBI8Cglwb3NpdGlvbnMYAiADKAsyKS5ub3Jpa3YudjEuVGFrZUN1dFJlc3BvbnNlLlBvc2l0aW9uc0VudHJ5Eg0KBXVzZXJzGAMgASgMEhUKDWZlYXR1cmVfbGV2ZWwYBCABKA0aSAoOUG9zaXRpb25zRW50cnkSCwoDa2V5GAEgASgNEiUKBXZhbHVlGAIgASgLMhYubm9yaWt2LnYxLkxvZ1Bvc2l0aW9uOgI4ASJPChNSZWNvcmRCYWNrdXBSZXF1ZXN0EicKBnRhcmdldBgBIAEoCzIXLm5vcmlrdi52MS5CYWNrdXBUYXJnZXQSDwoHdGltZV9tcxgCIAEoBCIWChRSZWNvcmRCYWNrdXBSZXNwb25zZSI8ChFTdXJ2ZXlOb2RlUmVxdWVzdBInCgZ0YXJnZXQYASABKAsyFy5ub3Jpa3YudjEuQmFja3VwVGFyZ2V0IuMDChJTdXJ2ZXlOb2RlUmVzcG9uc2USNwoIcmVwbGljYXMYASADKAsyJS5ub3Jpa3YudjEuU3VydmV5Tm9kZVJlc3BvbnNlLlJlcGxpY2ESDQoFZXBvY2gYAiABKAQSOgoJcGxhY2VtZW50GAMgAygLMicubm9yaWt2LnYxLlN1cnZleU5vZGVSZXNwb25zZS5QbGFjZW1lbnQSEQoJY29ubmVjdGVkGAQgAygJEg0KBXVzZXJzGAUgASgMEg4KBmZlbmNlZBgGIAEoCBITCgttZXRhX3ZvdGVycxgHIAMoCRIVCg1jbGllbnRfcDk5X21zGAggASgBEhQKDGlzX2VuY3J5cHRlZBgJIAEoCBqMAQoHUmVwbGljYRINCgVncm91cBgBIAEoDRIOCgZsZWFkZXIYAiABKAgSDQoFdm90ZXIYAyABKAgSFQoNYXBwbGllZF9pbmRleBgEIAEoBBIkCgRsYXN0GAUgASgLMhYubm9yaWt2LnYxLkxvZ1Bvc2l0aW9uEhYKDnNuYXBzaG90X2J5dGVzGAYgASgEGkYKCVBsYWNlbWVudBINCgVncm91cBgBIAEoDRIQCghub2RlX2lkcxgCIAMoCRIYChBpbml0aWFsX25vZGVfaWRzGAMgAygJIoIBCg9TZXRGZW5jZVJlcXVlc3QSJwoGdGFyZ2V0GAEgASgLMhcubm9yaWt2LnYxLkJhY2t1cFRhcmdldBIvCgVmZW5jZRgCIAEoCzIgLm5vcmlrdi52MS5TZXRGZW5jZVJlcXVlc3QuRmVuY2UaFQoFRmVuY2USDAoEbG9zdBgBIAMoCSISChBTZXRGZW5jZVJlc3BvbnNlIqYCChNIb2xkUmVwbGljYXNSZXF1ZXN0EicKBnRhcmdldBgBIAEoCzIXLm5vcmlrdi52MS5CYWNrdXBUYXJnZXQSDwoHc2Vzc2lvbhgCIAEoCRIyCgVob2xkcxgDIAMoCzIjLm5vcmlrdi52MS5Ib2xkUmVwbGljYXNSZXF1ZXN0LkhvbGQadAoESG9sZBINCgVncm91cBgBIAEoDRIlCgVhZnRlchgCIAEoCzIWLm5vcmlrdi52MS5Mb2dQb3NpdGlvbhI2CgR0aW1lGAMgASgLMigubm9yaWt2LnYxLkhvbGRSZXBsaWNhc1JlcXVlc3QuVGltZVJhbmdlGisKCVRpbWVSYW5nZRIOCgZtaW5fbXMYASABKAQSDgoGbWF4X21zGAIgASgEIukDChRIb2xkUmVwbGljYXNSZXNwb25zZRI3CgdyZXN1bHRzGAEgAygLMiYubm9yaWt2LnYxLkhvbGRSZXBsaWNhc1Jlc3BvbnNlLlJlc3VsdBpLCgNMb2cSFQoIY2hlY2tzdW0YASABKA1IAIgBARIUCgd0aW1lX21zGAIgASgESAGIAQFCCwoJX2NoZWNrc3VtQgoKCF90aW1lX21zGpUBCghTbmFwc2hvdBIoCghwb3NpdGlvbhgBIAEoCzIWLm5vcmlrdi52MS5Mb2dQb3NpdGlvbhIZChFhcHByb3hpbWF0ZV9ieXRlcxgCIAEoBBIVCghjaGVja3N1bRgDIAEoDUgAiAEBEhQKB3RpbWVfbXMYBCABKARIAYgBAUILCglfY2hlY2tzdW1CCgoIX3RpbWVfbXMasgEKBlJlc3VsdBIyCgNsb2cYASABKAsyIy5ub3Jpa3YudjEuSG9sZFJlcGxpY2FzUmVzcG9uc2UuTG9nSAASPAoIc25hcHNob3QYAiABKAsyKC5ub3Jpa3YudjEuSG9sZFJlcGxpY2FzUmVzcG9uc2UuU25hcHNob3RIABIsCgdyZWZ1c2VkGAMgASgOMhkubm9yaWt2LnYxLlJlcGxpY2FSZWZ1c2FsSABCCAoGcmVzdWx0IuYBCg9SZWFkTG9nc1JlcXVlc3QSJwoGdGFyZ2V0GAEgASgLMhcubm9yaWt2LnYxLkJhY2t1cFRhcmdldBIPCgdzZXNzaW9uGAIgASgJEjAKBnJhbmdlcxgDIAMoCzIgLm5vcmlrdi52MS5SZWFkTG9nc1JlcXVlc3QuUmFuZ2USEQoJYnl0ZXNfbWF4GAQgASgNGlQKBVJhbmdlEg0KBWdyb3VwGAEgASgNEhMKC2FmdGVyX2luZGV4GAIgASgEEicKB3Rocm91Z2gYAyABKAsyFi5ub3Jpa3YudjEuTG9nUG9zaXRpb24i8wEKEFJlYWRMb2dzUmVzcG9uc2USMQoGc2xpY2VzGAEgAygLMiEubm9yaWt2LnYxLlJlYWRMb2dzUmVzcG9uc2UuU2xpY2UaMgoFRW50cnkSDAoEdGVybRgBIAEoBBINCgVpbmRleBgCIAEoBBIMCgRkYXRhGAMgASgMGngKBVNsaWNlEjIKB2VudHJpZXMYASADKAsyIS5ub3Jpa3YudjEuUmVhZExvZ3NSZXNwb25zZS5FbnRyeRIvCgdyZWZ1c2VkGAIgASgOMhkubm9yaWt2LnYxLlJlcGxpY2FSZWZ1c2FsSACIAQFCCgoIX3JlZnVzZWQiqwEKE1JlYWRTbmFwc2hvdFJlcXVlc3QSJwoGdGFyZ2V0GAEgASgLMhcubm9yaWt2LnYxLkJhY2t1cFRhcmdldBIPCgdzZXNzaW9uGAIgASgJEg0KBWdyb3VwGAMgASgNEigKCHBvc2l0aW9uGAQgASgLMhYubm9yaWt2LnYxLkxvZ1Bvc2l0aW9uEg4KBm9mZnNldBgFIAEoBBIRCglieXRlc19tYXgYBiABKA0iMgoUUmVhZFNuYXBzaG90UmVzcG9uc2USEQoEZGF0YRgBIAEoDEgAiAEBQgcKBV9kYXRhImEKFUNsb3NlU25hcHNob3RzUmVxdWVzdBInCgZ0YXJnZXQYASABKAsyFy5ub3Jpa3YudjEuQmFja3VwVGFyZ2V0Eg8KB3Nlc3Npb24YAiABKAkSDgoGZ3JvdXBzGAMgAygNIhgKFkNsb3NlU25hcHNob3RzUmVzcG9uc2UiTwoTUmVuZXdTZXNzaW9uUmVxdWVzdBInCgZ0YXJnZXQYASABKAsyFy5ub3Jpa3YudjEuQmFja3VwVGFyZ2V0Eg8KB3Nlc3Npb24YAiABKAkiFgoUUmVuZXdTZXNzaW9uUmVzcG9uc2UiUQoVUmVsZWFzZVNlc3Npb25SZXF1ZXN0EicKBnRhcmdldBgBIAEoCzIXLm5vcmlrdi52MS5CYWNrdXBUYXJnZXQSDwoHc2Vzc2lvbhgCIAEoCSIYChZSZWxlYXNlU2Vzc2lvblJlc3BvbnNlKqoBCg5SZXBsaWNhUmVmdXNhbBIfChtSRVBMSUNBX1JFRlVTQUxfVU5TUEVDSUZJRUQQABIdChlSRVBMSUNBX1JFRlVTQUxfQ09NUEFDVEVEEAESGgoWUkVQTElDQV9SRUZVU0FMX0JFSElORBACEhwKGFJFUExJQ0FfUkVGVVNBTF9ESVZFUkdFRBADEh4KGlJFUExJQ0FfUkVGVVNBTF9OT19SRVBMSUNBEAQypwcKBkJhY2t1cBJGCglHZXRMYXlvdXQSGy5ub3Jpa3YudjEuR2V0TGF5b3V0UmVxdWVzdBocLm5vcmlrdi52MS5HZXRMYXlvdXRSZXNwb25zZRJMCgtTdGFydEdyb3VwcxIdLm5vcmlrdi52MS5TdGFydEdyb3Vwc1JlcXVlc3QaHi5ub3Jpa3YudjEuU3RhcnRHcm91cHNSZXNwb25zZRJACgdUYWtlQ3V0Ehkubm9yaWt2LnYxLlRha2VDdXRSZXF1ZXN0Ghoubm9yaWt2LnYxLlRha2VDdXRSZXNwb25zZRJPCgxSZWNvcmRCYWNrdXASHi5ub3Jpa3YudjEuUmVjb3JkQmFja3VwUmVxdWVzdBofLm5vcmlrdi52MS5SZWNvcmRCYWNrdXBSZXNwb25zZRJJCgpTdXJ2ZXlOb2RlEhwubm9yaWt2LnYxLlN1cnZleU5vZGVSZXF1ZXN0Gh0ubm9yaWt2LnYxLlN1cnZleU5vZGVSZXNwb25zZRJDCghTZXRGZW5jZRIaLm5vcmlrdi52MS5TZXRGZW5jZVJlcXVlc3QaGy5ub3Jpa3YudjEuU2V0RmVuY2VSZXNwb25zZRJPCgxIb2xkUmVwbGljYXMSHi5ub3Jpa3YudjEuSG9sZFJlcGxpY2FzUmVxdWVzdBofLm5vcmlrdi52MS5Ib2xkUmVwbGljYXNSZXNwb25zZRJDCghSZWFkTG9ncxIaLm5vcmlrdi52MS5SZWFkTG9nc1JlcXVlc3QaGy5ub3Jpa3YudjEuUmVhZExvZ3NSZXNwb25zZRJPCgxSZWFkU25hcHNob3QSHi5ub3Jpa3YudjEuUmVhZFNuYXBzaG90UmVxdWVzdBofLm5vcmlrdi52MS5SZWFkU25hcHNob3RSZXNwb25zZRJVCg5DbG9zZVNuYXBzaG90cxIgLm5vcmlrdi52MS5DbG9zZVNuYXBzaG90c1JlcXVlc3QaIS5ub3Jpa3YudjEuQ2xvc2VTbmFwc2hvdHNSZXNwb25zZRJPCgxSZW5ld1Nlc3Npb24SHi5ub3Jpa3YudjEuUmVuZXdTZXNzaW9uUmVxdWVzdBofLm5vcmlrdi52MS5SZW5ld1Nlc3Npb25SZXNwb25zZRJVCg5SZWxlYXNlU2Vzc2lvbhIgLm5vcmlrdi52MS5SZWxlYXNlU2Vzc2lvblJlcXVlc3QaIS5ub3Jpa3YudjEuUmVsZWFzZVNlc3Npb25SZXNwb25zZUJaChNpby5naXRodWIubm9yaWt2LnYxUAFaNWdpdGh1Yi5jb20vbm9yaWt2L25vcmlrdi9jbGllbnRzL2dvL25vcmlrdnBiO25vcmlrdnBiqgIJTm9yaUtWLlYxYgZwcm90bzM");
+  fileDesc("ChZub3Jpa3YvdjEvYmFja3VwLnByb3RvEglub3Jpa3YudjEiMwoMQmFja3VwVGFyZ2V0EhIKCmNsdXN0ZXJfaWQYASABKAkSDwoHbm9kZV9pZBgCIAEoCSIqCgtMb2dQb3NpdGlvbhIMCgR0ZXJtGAEgASgEEg0KBWluZGV4GAIgASgEIjsKEEdldExheW91dFJlcXVlc3QSJwoGdGFyZ2V0GAEgASgLMhcubm9yaWt2LnYxLkJhY2t1cFRhcmdldCLoAQoRR2V0TGF5b3V0UmVzcG9uc2USDwoHbm9kZV9pZBgBIAEoCRISCgpjbHVzdGVyX2lkGAIgASgJEhUKDWZlYXR1cmVfbGV2ZWwYAyABKA0SFgoOZ3JvdXBfb2Zfc2hhcmQYBCADKA0SEwoLZ3JvdXBfY291bnQYBSABKA0SDwoHbWVtYmVycxgGIAMoCRIbCg5sYXN0X2JhY2t1cF9tcxgHIAEoBEgAiAEBEhQKDGlzX2VuY3J5cHRlZBgIIAEoCBITCgtpc19yZXBsYWNlZBgJIAEoCEIRCg9fbGFzdF9iYWNrdXBfbXMiPQoSU3RhcnRHcm91cHNSZXF1ZXN0EicKBnRhcmdldBgBIAEoCzIXLm5vcmlrdi52MS5CYWNrdXBUYXJnZXQiFQoTU3RhcnRHcm91cHNSZXNwb25zZSI5Cg5UYWtlQ3V0UmVxdWVzdBInCgZ0YXJnZXQYASABKAsyFy5ub3Jpa3YudjEuQmFja3VwVGFyZ2V0ItABCg9UYWtlQ3V0UmVzcG9uc2USDwoHdGltZV9tcxgBIAEoBBI8Cglwb3NpdGlvbnMYAiADKAsyKS5ub3Jpa3YudjEuVGFrZUN1dFJlc3BvbnNlLlBvc2l0aW9uc0VudHJ5Eg0KBXVzZXJzGAMgASgMEhUKDWZlYXR1cmVfbGV2ZWwYBCABKA0aSAoOUG9zaXRpb25zRW50cnkSCwoDa2V5GAEgASgNEiUKBXZhbHVlGAIgASgLMhYubm9yaWt2LnYxLkxvZ1Bvc2l0aW9uOgI4ASJPChNSZWNvcmRCYWNrdXBSZXF1ZXN0EicKBnRhcmdldBgBIAEoCzIXLm5vcmlrdi52MS5CYWNrdXBUYXJnZXQSDwoHdGltZV9tcxgCIAEoBCIWChRSZWNvcmRCYWNrdXBSZXNwb25zZSI8ChFTdXJ2ZXlOb2RlUmVxdWVzdBInCgZ0YXJnZXQYASABKAsyFy5ub3Jpa3YudjEuQmFja3VwVGFyZ2V0IuMDChJTdXJ2ZXlOb2RlUmVzcG9uc2USNwoIcmVwbGljYXMYASADKAsyJS5ub3Jpa3YudjEuU3VydmV5Tm9kZVJlc3BvbnNlLlJlcGxpY2ESDQoFZXBvY2gYAiABKAQSOgoJcGxhY2VtZW50GAMgAygLMicubm9yaWt2LnYxLlN1cnZleU5vZGVSZXNwb25zZS5QbGFjZW1lbnQSEQoJY29ubmVjdGVkGAQgAygJEg0KBXVzZXJzGAUgASgMEg4KBmZlbmNlZBgGIAEoCBITCgttZXRhX3ZvdGVycxgHIAMoCRIVCg1jbGllbnRfcDk5X21zGAggASgBEhQKDGlzX2VuY3J5cHRlZBgJIAEoCBqMAQoHUmVwbGljYRINCgVncm91cBgBIAEoDRIOCgZsZWFkZXIYAiABKAgSDQoFdm90ZXIYAyABKAgSFQoNYXBwbGllZF9pbmRleBgEIAEoBBIkCgRsYXN0GAUgASgLMhYubm9yaWt2LnYxLkxvZ1Bvc2l0aW9uEhYKDnNuYXBzaG90X2J5dGVzGAYgASgEGkYKCVBsYWNlbWVudBINCgVncm91cBgBIAEoDRIQCghub2RlX2lkcxgCIAMoCRIYChBpbml0aWFsX25vZGVfaWRzGAMgAygJIoIBCg9TZXRGZW5jZVJlcXVlc3QSJwoGdGFyZ2V0GAEgASgLMhcubm9yaWt2LnYxLkJhY2t1cFRhcmdldBIvCgVmZW5jZRgCIAEoCzIgLm5vcmlrdi52MS5TZXRGZW5jZVJlcXVlc3QuRmVuY2UaFQoFRmVuY2USDAoEbG9zdBgBIAMoCSISChBTZXRGZW5jZVJlc3BvbnNlIlEKEFJlaW5zdGF0ZVJlcXVlc3QSJwoGdGFyZ2V0GAEgASgLMhcubm9yaWt2LnYxLkJhY2t1cFRhcmdldBIUCgxzdWNjZXNzb3JfaWQYAiABKAkiKAoRUmVpbnN0YXRlUmVzcG9uc2USEwoLcmVwbGFjZWRfYnkYASADKAkipgIKE0hvbGRSZXBsaWNhc1JlcXVlc3QSJwoGdGFyZ2V0GAEgASgLMhcubm9yaWt2LnYxLkJhY2t1cFRhcmdldBIPCgdzZXNzaW9uGAIgASgJEjIKBWhvbGRzGAMgAygLMiMubm9yaWt2LnYxLkhvbGRSZXBsaWNhc1JlcXVlc3QuSG9sZBp0CgRIb2xkEg0KBWdyb3VwGAEgASgNEiUKBWFmdGVyGAIgASgLMhYubm9yaWt2LnYxLkxvZ1Bvc2l0aW9uEjYKBHRpbWUYAyABKAsyKC5ub3Jpa3YudjEuSG9sZFJlcGxpY2FzUmVxdWVzdC5UaW1lUmFuZ2UaKwoJVGltZVJhbmdlEg4KBm1pbl9tcxgBIAEoBBIOCgZtYXhfbXMYAiABKAQi6QMKFEhvbGRSZXBsaWNhc1Jlc3BvbnNlEjcKB3Jlc3VsdHMYASADKAsyJi5ub3Jpa3YudjEuSG9sZFJlcGxpY2FzUmVzcG9uc2UuUmVzdWx0GksKA0xvZxIVCghjaGVja3N1bRgBIAEoDUgAiAEBEhQKB3RpbWVfbXMYAiABKARIAYgBAUILCglfY2hlY2tzdW1CCgoIX3RpbWVfbXMalQEKCFNuYXBzaG90EigKCHBvc2l0aW9uGAEgASgLMhYubm9yaWt2LnYxLkxvZ1Bvc2l0aW9uEhkKEWFwcHJveGltYXRlX2J5dGVzGAIgASgEEhUKCGNoZWNrc3VtGAMgASgNSACIAQESFAoHdGltZV9tcxgEIAEoBEgBiAEBQgsKCV9jaGVja3N1bUIKCghfdGltZV9tcxqyAQoGUmVzdWx0EjIKA2xvZxgBIAEoCzIjLm5vcmlrdi52MS5Ib2xkUmVwbGljYXNSZXNwb25zZS5Mb2dIABI8CghzbmFwc2hvdBgCIAEoCzIoLm5vcmlrdi52MS5Ib2xkUmVwbGljYXNSZXNwb25zZS5TbmFwc2hvdEgAEiwKB3JlZnVzZWQYAyABKA4yGS5ub3Jpa3YudjEuUmVwbGljYVJlZnVzYWxIAEIICgZyZXN1bHQi5gEKD1JlYWRMb2dzUmVxdWVzdBInCgZ0YXJnZXQYASABKAsyFy5ub3Jpa3YudjEuQmFja3VwVGFyZ2V0Eg8KB3Nlc3Npb24YAiABKAkSMAoGcmFuZ2VzGAMgAygLMiAubm9yaWt2LnYxLlJlYWRMb2dzUmVxdWVzdC5SYW5nZRIRCglieXRlc19tYXgYBCABKA0aVAoFUmFuZ2USDQoFZ3JvdXAYASABKA0SEwoLYWZ0ZXJfaW5kZXgYAiABKAQSJwoHdGhyb3VnaBgDIAEoCzIWLm5vcmlrdi52MS5Mb2dQb3NpdGlvbiLzAQoQUmVhZExvZ3NSZXNwb25zZRIxCgZzbGljZXMYASADKAsyIS5ub3Jpa3YudjEuUmVhZExvZ3NSZXNwb25zZS5TbGljZRoyCgVFbnRyeRIMCgR0ZXJtGAEgASgEEg0KBWluZGV4GAIgASgEEgwKBGRhdGEYAyABKAwaeAoFU2xpY2USMgoHZW50cmllcxgBIAMoCzIhLm5vcmlrdi52MS5SZWFkTG9nc1Jlc3BvbnNlLkVudHJ5Ei8KB3JlZnVzZWQYAiABKA4yGS5ub3Jpa3YudjEuUmVwbGljYVJlZnVzYWxIAIgBAUIKCghfcmVmdXNlZCKrAQoTUmVhZFNuYXBzaG90UmVxdWVzdBInCgZ0YXJnZXQYASABKAsyFy5ub3Jpa3YudjEuQmFja3VwVGFyZ2V0Eg8KB3Nlc3Npb24YAiABKAkSDQoFZ3JvdXAYAyABKA0SKAoIcG9zaXRpb24YBCABKAsyFi5ub3Jpa3YudjEuTG9nUG9zaXRpb24SDgoGb2Zmc2V0GAUgASgEEhEKCWJ5dGVzX21heBgGIAEoDSIyChRSZWFkU25hcHNob3RSZXNwb25zZRIRCgRkYXRhGAEgASgMSACIAQFCBwoFX2RhdGEiYQoVQ2xvc2VTbmFwc2hvdHNSZXF1ZXN0EicKBnRhcmdldBgBIAEoCzIXLm5vcmlrdi52MS5CYWNrdXBUYXJnZXQSDwoHc2Vzc2lvbhgCIAEoCRIOCgZncm91cHMYAyADKA0iGAoWQ2xvc2VTbmFwc2hvdHNSZXNwb25zZSJPChNSZW5ld1Nlc3Npb25SZXF1ZXN0EicKBnRhcmdldBgBIAEoCzIXLm5vcmlrdi52MS5CYWNrdXBUYXJnZXQSDwoHc2Vzc2lvbhgCIAEoCSIWChRSZW5ld1Nlc3Npb25SZXNwb25zZSJRChVSZWxlYXNlU2Vzc2lvblJlcXVlc3QSJwoGdGFyZ2V0GAEgASgLMhcubm9yaWt2LnYxLkJhY2t1cFRhcmdldBIPCgdzZXNzaW9uGAIgASgJIhgKFlJlbGVhc2VTZXNzaW9uUmVzcG9uc2UqqgEKDlJlcGxpY2FSZWZ1c2FsEh8KG1JFUExJQ0FfUkVGVVNBTF9VTlNQRUNJRklFRBAAEh0KGVJFUExJQ0FfUkVGVVNBTF9DT01QQUNURUQQARIaChZSRVBMSUNBX1JFRlVTQUxfQkVISU5EEAISHAoYUkVQTElDQV9SRUZVU0FMX0RJVkVSR0VEEAMSHgoaUkVQTElDQV9SRUZVU0FMX05PX1JFUExJQ0EQBDLvBwoGQmFja3VwEkYKCUdldExheW91dBIbLm5vcmlrdi52MS5HZXRMYXlvdXRSZXF1ZXN0Ghwubm9yaWt2LnYxLkdldExheW91dFJlc3BvbnNlEkwKC1N0YXJ0R3JvdXBzEh0ubm9yaWt2LnYxLlN0YXJ0R3JvdXBzUmVxdWVzdBoeLm5vcmlrdi52MS5TdGFydEdyb3Vwc1Jlc3BvbnNlEkAKB1Rha2VDdXQSGS5ub3Jpa3YudjEuVGFrZUN1dFJlcXVlc3QaGi5ub3Jpa3YudjEuVGFrZUN1dFJlc3BvbnNlEk8KDFJlY29yZEJhY2t1cBIeLm5vcmlrdi52MS5SZWNvcmRCYWNrdXBSZXF1ZXN0Gh8ubm9yaWt2LnYxLlJlY29yZEJhY2t1cFJlc3BvbnNlEkkKClN1cnZleU5vZGUSHC5ub3Jpa3YudjEuU3VydmV5Tm9kZVJlcXVlc3QaHS5ub3Jpa3YudjEuU3VydmV5Tm9kZVJlc3BvbnNlEkMKCFNldEZlbmNlEhoubm9yaWt2LnYxLlNldEZlbmNlUmVxdWVzdBobLm5vcmlrdi52MS5TZXRGZW5jZVJlc3BvbnNlEkYKCVJlaW5zdGF0ZRIbLm5vcmlrdi52MS5SZWluc3RhdGVSZXF1ZXN0Ghwubm9yaWt2LnYxLlJlaW5zdGF0ZVJlc3BvbnNlEk8KDEhvbGRSZXBsaWNhcxIeLm5vcmlrdi52MS5Ib2xkUmVwbGljYXNSZXF1ZXN0Gh8ubm9yaWt2LnYxLkhvbGRSZXBsaWNhc1Jlc3BvbnNlEkMKCFJlYWRMb2dzEhoubm9yaWt2LnYxLlJlYWRMb2dzUmVxdWVzdBobLm5vcmlrdi52MS5SZWFkTG9nc1Jlc3BvbnNlEk8KDFJlYWRTbmFwc2hvdBIeLm5vcmlrdi52MS5SZWFkU25hcHNob3RSZXF1ZXN0Gh8ubm9yaWt2LnYxLlJlYWRTbmFwc2hvdFJlc3BvbnNlElUKDkNsb3NlU25hcHNob3RzEiAubm9yaWt2LnYxLkNsb3NlU25hcHNob3RzUmVxdWVzdBohLm5vcmlrdi52MS5DbG9zZVNuYXBzaG90c1Jlc3BvbnNlEk8KDFJlbmV3U2Vzc2lvbhIeLm5vcmlrdi52MS5SZW5ld1Nlc3Npb25SZXF1ZXN0Gh8ubm9yaWt2LnYxLlJlbmV3U2Vzc2lvblJlc3BvbnNlElUKDlJlbGVhc2VTZXNzaW9uEiAubm9yaWt2LnYxLlJlbGVhc2VTZXNzaW9uUmVxdWVzdBohLm5vcmlrdi52MS5SZWxlYXNlU2Vzc2lvblJlc3BvbnNlQloKE2lvLmdpdGh1Yi5ub3Jpa3YudjFQAVo1Z2l0aHViLmNvbS9ub3Jpa3Yvbm9yaWt2L2NsaWVudHMvZ28vbm9yaWt2cGI7bm9yaWt2cGKqAglOb3JpS1YuVjFiBnByb3RvMw");
 
 /**
  * Whom a request is for.
@@ -139,6 +139,13 @@ export type GetLayoutResponse = Message<"norikv.v1.GetLayoutResponse"> & {
    * @generated from field: bool is_encrypted = 8;
    */
   isEncrypted: boolean;
+
+  /**
+   * Whether this node refuses clients because a restored cluster has replaced its own.
+   *
+   * @generated from field: bool is_replaced = 9;
+   */
+  isReplaced: boolean;
 };
 
 /**
@@ -498,6 +505,49 @@ export const SetFenceResponseSchema: GenMessage<SetFenceResponse> = /*@__PURE__*
   messageDesc(file_norikv_v1_backup, 13);
 
 /**
+ * @generated from message norikv.v1.ReinstateRequest
+ */
+export type ReinstateRequest = Message<"norikv.v1.ReinstateRequest"> & {
+  /**
+   * @generated from field: norikv.v1.BackupTarget target = 1;
+   */
+  target?: BackupTarget | undefined;
+
+  /**
+   * The ID of the restored cluster, as 32 hexadecimal digits.
+   *
+   * @generated from field: string successor_id = 2;
+   */
+  successorId: string;
+};
+
+/**
+ * Describes the message norikv.v1.ReinstateRequest.
+ * Use `create(ReinstateRequestSchema)` to create a new message.
+ */
+export const ReinstateRequestSchema: GenMessage<ReinstateRequest> = /*@__PURE__*/
+  messageDesc(file_norikv_v1_backup, 14);
+
+/**
+ * @generated from message norikv.v1.ReinstateResponse
+ */
+export type ReinstateResponse = Message<"norikv.v1.ReinstateResponse"> & {
+  /**
+   * The other successors, because of which the member still refuses clients.
+   *
+   * @generated from field: repeated string replaced_by = 1;
+   */
+  replacedBy: string[];
+};
+
+/**
+ * Describes the message norikv.v1.ReinstateResponse.
+ * Use `create(ReinstateResponseSchema)` to create a new message.
+ */
+export const ReinstateResponseSchema: GenMessage<ReinstateResponse> = /*@__PURE__*/
+  messageDesc(file_norikv_v1_backup, 15);
+
+/**
  * @generated from message norikv.v1.HoldReplicasRequest
  */
 export type HoldReplicasRequest = Message<"norikv.v1.HoldReplicasRequest"> & {
@@ -524,7 +574,7 @@ export type HoldReplicasRequest = Message<"norikv.v1.HoldReplicasRequest"> & {
  * Use `create(HoldReplicasRequestSchema)` to create a new message.
  */
 export const HoldReplicasRequestSchema: GenMessage<HoldReplicasRequest> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_backup, 14);
+  messageDesc(file_norikv_v1_backup, 16);
 
 /**
  * Replaces the session's earlier hold on the group.
@@ -558,7 +608,7 @@ export type HoldReplicasRequest_Hold = Message<"norikv.v1.HoldReplicasRequest.Ho
  * Use `create(HoldReplicasRequest_HoldSchema)` to create a new message.
  */
 export const HoldReplicasRequest_HoldSchema: GenMessage<HoldReplicasRequest_Hold> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_backup, 14, 0);
+  messageDesc(file_norikv_v1_backup, 16, 0);
 
 /**
  * Milliseconds since 1970. Both ends are included.
@@ -582,7 +632,7 @@ export type HoldReplicasRequest_TimeRange = Message<"norikv.v1.HoldReplicasReque
  * Use `create(HoldReplicasRequest_TimeRangeSchema)` to create a new message.
  */
 export const HoldReplicasRequest_TimeRangeSchema: GenMessage<HoldReplicasRequest_TimeRange> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_backup, 14, 1);
+  messageDesc(file_norikv_v1_backup, 16, 1);
 
 /**
  * @generated from message norikv.v1.HoldReplicasResponse
@@ -601,7 +651,7 @@ export type HoldReplicasResponse = Message<"norikv.v1.HoldReplicasResponse"> & {
  * Use `create(HoldReplicasResponseSchema)` to create a new message.
  */
 export const HoldReplicasResponseSchema: GenMessage<HoldReplicasResponse> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_backup, 15);
+  messageDesc(file_norikv_v1_backup, 17);
 
 /**
  * @generated from message norikv.v1.HoldReplicasResponse.Log
@@ -627,7 +677,7 @@ export type HoldReplicasResponse_Log = Message<"norikv.v1.HoldReplicasResponse.L
  * Use `create(HoldReplicasResponse_LogSchema)` to create a new message.
  */
 export const HoldReplicasResponse_LogSchema: GenMessage<HoldReplicasResponse_Log> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_backup, 15, 0);
+  messageDesc(file_norikv_v1_backup, 17, 0);
 
 /**
  * @generated from message norikv.v1.HoldReplicasResponse.Snapshot
@@ -663,7 +713,7 @@ export type HoldReplicasResponse_Snapshot = Message<"norikv.v1.HoldReplicasRespo
  * Use `create(HoldReplicasResponse_SnapshotSchema)` to create a new message.
  */
 export const HoldReplicasResponse_SnapshotSchema: GenMessage<HoldReplicasResponse_Snapshot> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_backup, 15, 1);
+  messageDesc(file_norikv_v1_backup, 17, 1);
 
 /**
  * @generated from message norikv.v1.HoldReplicasResponse.Result
@@ -698,7 +748,7 @@ export type HoldReplicasResponse_Result = Message<"norikv.v1.HoldReplicasRespons
  * Use `create(HoldReplicasResponse_ResultSchema)` to create a new message.
  */
 export const HoldReplicasResponse_ResultSchema: GenMessage<HoldReplicasResponse_Result> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_backup, 15, 2);
+  messageDesc(file_norikv_v1_backup, 17, 2);
 
 /**
  * @generated from message norikv.v1.ReadLogsRequest
@@ -733,7 +783,7 @@ export type ReadLogsRequest = Message<"norikv.v1.ReadLogsRequest"> & {
  * Use `create(ReadLogsRequestSchema)` to create a new message.
  */
 export const ReadLogsRequestSchema: GenMessage<ReadLogsRequest> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_backup, 16);
+  messageDesc(file_norikv_v1_backup, 18);
 
 /**
  * The entries after `after_index`, up to and including `through`.
@@ -764,7 +814,7 @@ export type ReadLogsRequest_Range = Message<"norikv.v1.ReadLogsRequest.Range"> &
  * Use `create(ReadLogsRequest_RangeSchema)` to create a new message.
  */
 export const ReadLogsRequest_RangeSchema: GenMessage<ReadLogsRequest_Range> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_backup, 16, 0);
+  messageDesc(file_norikv_v1_backup, 18, 0);
 
 /**
  * @generated from message norikv.v1.ReadLogsResponse
@@ -783,7 +833,7 @@ export type ReadLogsResponse = Message<"norikv.v1.ReadLogsResponse"> & {
  * Use `create(ReadLogsResponseSchema)` to create a new message.
  */
 export const ReadLogsResponseSchema: GenMessage<ReadLogsResponse> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_backup, 17);
+  messageDesc(file_norikv_v1_backup, 19);
 
 /**
  * @generated from message norikv.v1.ReadLogsResponse.Entry
@@ -812,7 +862,7 @@ export type ReadLogsResponse_Entry = Message<"norikv.v1.ReadLogsResponse.Entry">
  * Use `create(ReadLogsResponse_EntrySchema)` to create a new message.
  */
 export const ReadLogsResponse_EntrySchema: GenMessage<ReadLogsResponse_Entry> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_backup, 17, 0);
+  messageDesc(file_norikv_v1_backup, 19, 0);
 
 /**
  * @generated from message norikv.v1.ReadLogsResponse.Slice
@@ -836,7 +886,7 @@ export type ReadLogsResponse_Slice = Message<"norikv.v1.ReadLogsResponse.Slice">
  * Use `create(ReadLogsResponse_SliceSchema)` to create a new message.
  */
 export const ReadLogsResponse_SliceSchema: GenMessage<ReadLogsResponse_Slice> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_backup, 17, 1);
+  messageDesc(file_norikv_v1_backup, 19, 1);
 
 /**
  * @generated from message norikv.v1.ReadSnapshotRequest
@@ -882,7 +932,7 @@ export type ReadSnapshotRequest = Message<"norikv.v1.ReadSnapshotRequest"> & {
  * Use `create(ReadSnapshotRequestSchema)` to create a new message.
  */
 export const ReadSnapshotRequestSchema: GenMessage<ReadSnapshotRequest> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_backup, 18);
+  messageDesc(file_norikv_v1_backup, 20);
 
 /**
  * @generated from message norikv.v1.ReadSnapshotResponse
@@ -901,7 +951,7 @@ export type ReadSnapshotResponse = Message<"norikv.v1.ReadSnapshotResponse"> & {
  * Use `create(ReadSnapshotResponseSchema)` to create a new message.
  */
 export const ReadSnapshotResponseSchema: GenMessage<ReadSnapshotResponse> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_backup, 19);
+  messageDesc(file_norikv_v1_backup, 21);
 
 /**
  * @generated from message norikv.v1.CloseSnapshotsRequest
@@ -928,7 +978,7 @@ export type CloseSnapshotsRequest = Message<"norikv.v1.CloseSnapshotsRequest"> &
  * Use `create(CloseSnapshotsRequestSchema)` to create a new message.
  */
 export const CloseSnapshotsRequestSchema: GenMessage<CloseSnapshotsRequest> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_backup, 20);
+  messageDesc(file_norikv_v1_backup, 22);
 
 /**
  * @generated from message norikv.v1.CloseSnapshotsResponse
@@ -941,7 +991,7 @@ export type CloseSnapshotsResponse = Message<"norikv.v1.CloseSnapshotsResponse">
  * Use `create(CloseSnapshotsResponseSchema)` to create a new message.
  */
 export const CloseSnapshotsResponseSchema: GenMessage<CloseSnapshotsResponse> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_backup, 21);
+  messageDesc(file_norikv_v1_backup, 23);
 
 /**
  * @generated from message norikv.v1.RenewSessionRequest
@@ -963,7 +1013,7 @@ export type RenewSessionRequest = Message<"norikv.v1.RenewSessionRequest"> & {
  * Use `create(RenewSessionRequestSchema)` to create a new message.
  */
 export const RenewSessionRequestSchema: GenMessage<RenewSessionRequest> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_backup, 22);
+  messageDesc(file_norikv_v1_backup, 24);
 
 /**
  * @generated from message norikv.v1.RenewSessionResponse
@@ -976,7 +1026,7 @@ export type RenewSessionResponse = Message<"norikv.v1.RenewSessionResponse"> & {
  * Use `create(RenewSessionResponseSchema)` to create a new message.
  */
 export const RenewSessionResponseSchema: GenMessage<RenewSessionResponse> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_backup, 23);
+  messageDesc(file_norikv_v1_backup, 25);
 
 /**
  * @generated from message norikv.v1.ReleaseSessionRequest
@@ -998,7 +1048,7 @@ export type ReleaseSessionRequest = Message<"norikv.v1.ReleaseSessionRequest"> &
  * Use `create(ReleaseSessionRequestSchema)` to create a new message.
  */
 export const ReleaseSessionRequestSchema: GenMessage<ReleaseSessionRequest> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_backup, 24);
+  messageDesc(file_norikv_v1_backup, 26);
 
 /**
  * @generated from message norikv.v1.ReleaseSessionResponse
@@ -1011,7 +1061,7 @@ export type ReleaseSessionResponse = Message<"norikv.v1.ReleaseSessionResponse">
  * Use `create(ReleaseSessionResponseSchema)` to create a new message.
  */
 export const ReleaseSessionResponseSchema: GenMessage<ReleaseSessionResponse> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_backup, 25);
+  messageDesc(file_norikv_v1_backup, 27);
 
 /**
  * Why a replica cannot serve a position.
@@ -1127,6 +1177,16 @@ export const Backup: GenService<{
     methodKind: "unary";
     input: typeof SetFenceRequestSchema;
     output: typeof SetFenceResponseSchema;
+  },
+  /**
+   * Durably lets a member serve again although a restored cluster has replaced its own. It tells the other members.
+   *
+   * @generated from rpc norikv.v1.Backup.Reinstate
+   */
+  reinstate: {
+    methodKind: "unary";
+    input: typeof ReinstateRequestSchema;
+    output: typeof ReinstateResponseSchema;
   },
   /**
    * Makes a member retain what a session is going to read. The snapshots of one call are opened together.

@@ -134,9 +134,9 @@ class Writer {
 const EMPTY = new Uint8Array(0);
 const NO_ROWS: readonly Uint8Array[] = [];
 const NO_NUMBERS: readonly number[] = [];
-const utf8 = new TextEncoder();
-const EMPTY_VIEW = new DataView(EMPTY.buffer);
-const writer = new Writer();
+const utf8 = /* @__PURE__ */ new TextEncoder();
+const EMPTY_VIEW = /* @__PURE__ */ new DataView(EMPTY.buffer);
+const writer = /* @__PURE__ */ new Writer();
 
 /** Encodes a frame as a length-prefixed gRPC message. */
 export const encodeOperationFrame = (frame: OperationColumns): Uint8Array => {

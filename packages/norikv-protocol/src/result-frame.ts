@@ -152,7 +152,7 @@ export const validateResultFrame = (frame: ResultColumns): string | undefined =>
     : checkExpiries(frame);
 };
 
-const NO_RESULTS: ResultColumns = Object.freeze({
+const NO_RESULTS: ResultColumns = /* @__PURE__ */ Object.freeze({
   ids: [],
   statuses: new Uint8Array(0),
   values: [],

@@ -2344,9 +2344,12 @@ type ResultFrame struct {
 	ExpiriesMs []float64 `protobuf:"fixed64,9,rep,packed,name=expiries_ms,json=expiriesMs,proto3" json:"expiries_ms,omitempty"`
 	// Only in a frame without rows, on a stream with the request header `norikv-quorum-notices`. True: the node cannot
 	// reach a majority of the nodes, so another may serve the operations sooner. They stay in flight. False: it can again.
-	NoQuorum      *bool `protobuf:"varint,10,opt,name=no_quorum,json=noQuorum,proto3,oneof" json:"no_quorum,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	NoQuorum *bool `protobuf:"varint,10,opt,name=no_quorum,json=noQuorum,proto3,oneof" json:"no_quorum,omitempty"`
+	// Only in a frame without rows, on a stream with the header `norikv-size-notices`: the size of the next frame,
+	// if that has at least 64 KiB. A client that cannot see the progress of a download then knows to wait for it.
+	NextFrameBytes uint32 `protobuf:"varint,11,opt,name=next_frame_bytes,json=nextFrameBytes,proto3" json:"next_frame_bytes,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ResultFrame) Reset() {
@@ -2447,6 +2450,13 @@ func (x *ResultFrame) GetNoQuorum() bool {
 		return *x.NoQuorum
 	}
 	return false
+}
+
+func (x *ResultFrame) GetNextFrameBytes() uint32 {
+	if x != nil {
+		return x.NextFrameBytes
+	}
+	return 0
 }
 
 var File_norikv_v1_kv_proto protoreflect.FileDescriptor
@@ -2653,7 +2663,7 @@ const file_norikv_v1_kv_proto_rawDesc = "" +
 	"\n" +
 	"trace_rows\x18\x18 \x03(\rR\ttraceRows\x12\"\n" +
 	"\ftraceparents\x18\x19 \x03(\tR\ftraceparents\x12\x12\n" +
-	"\x04txns\x18\x1a \x03(\fR\x04txnsJ\x04\b\x14\x10\x15J\x04\b\x15\x10\x16\"\xb9\x02\n" +
+	"\x04txns\x18\x1a \x03(\fR\x04txnsJ\x04\b\x14\x10\x15J\x04\b\x15\x10\x16\"\xe3\x02\n" +
 	"\vResultFrame\x12\x10\n" +
 	"\x03ids\x18\x01 \x03(\rR\x03ids\x12\x1a\n" +
 	"\bstatuses\x18\x02 \x01(\fR\bstatuses\x12\x16\n" +
@@ -2667,7 +2677,8 @@ const file_norikv_v1_kv_proto_rawDesc = "" +
 	"\vexpiries_ms\x18\t \x03(\x01R\n" +
 	"expiriesMs\x12 \n" +
 	"\tno_quorum\x18\n" +
-	" \x01(\bH\x00R\bnoQuorum\x88\x01\x01B\f\n" +
+	" \x01(\bH\x00R\bnoQuorum\x88\x01\x01\x12(\n" +
+	"\x10next_frame_bytes\x18\v \x01(\rR\x0enextFrameBytesB\f\n" +
 	"\n" +
 	"_no_quorum*X\n" +
 	"\bViewKind\x12\x19\n" +

@@ -81,6 +81,8 @@ const LIMITS_DEFAULT: Omit<ClientPortLimits, 'heldBytesMax'> = Object.freeze({
 const SDK_USER_AGENT = 'norikv-client';
 /** The SDK sends this header to ask for forwarding when it cannot reach the leaders. */
 const FORWARD_HEADER = 'norikv-pass-on';
+/** Asks a pipeline to announce large frames. */
+const SIZE_NOTICES_HEADER = 'norikv-size-notices';
 const PIPELINE_PATH = '/norikv.v1.Kv/Pipeline';
 /** gRPC with protobuf messages; others (JSON, gRPC-web, Connect) are served by connect-node. */
 const GRPC_PROTO = /^application\/grpc(\+proto)?\s*(;|$)/i;
@@ -419,6 +421,7 @@ export class ClientPort implements Transport {
     });
     const wantsNotices = headers[QUORUM_NOTICES_HEADER] !== undefined;
     const stopNotices = wantsNotices ? this.#quorum.watch((isLost) => pipeline.sendQuorumNotice(isLost)) : undefined;
+    pipeline.announcesSizes = headers[SIZE_NOTICES_HEADER] !== undefined;
     session.pipelines.add(pipeline);
     this.#pipelines.add(1);
   }

@@ -1,7 +1,8 @@
 // `Kv.Pipeline` in the gRPC wire format, directly on a node:http2 stream. This is the node's hot path.
 import { constants, type ServerHttp2Stream } from 'node:http2';
+import { create, toBinary } from '@bufbuild/protobuf';
 import type { Clock, TimerHandle } from 'nori-io';
-import { frameMessage, MessageSplitter } from 'norikv-protocol';
+import { frameMessage, MessageSplitter, ResultFrameSchema } from 'norikv-protocol';
 import { NodeError } from '../../domain/node-error.js';
 import type { BufferBudget } from '../net/buffer-budget.js';
 import { toNodeError } from './error-details.js';
@@ -16,6 +17,7 @@ import type { ResultColumns } from './result-columns.js';
 const OUTPUT_BYTES_MAX = 4 * 1024 * 1024;
 /** How often the client is told that its message is still arriving. */
 const PROGRESS_INTERVAL_MS = 100;
+const ANNOUNCED_BYTES_MIN = 64 * 1024;
 const EMPTY_FRAME = frameMessage(new Uint8Array(0));
 
 const decoder = new OperationFrameDecoder();
@@ -36,6 +38,8 @@ const buffers = new MessageBuffers();
  * Backpressure: the stream stops reading while the runner is full, so HTTP/2 flow control blocks the client.
  */
 export class PipelineStream implements RunnerOutput {
+  /** Whether a frame with `next_frame_bytes` precedes each large one. */
+  announcesSizes = false;
   readonly #stream: ServerHttp2Stream;
   readonly #clock: Clock;
   readonly #runner: OperationRunner;
@@ -106,6 +110,10 @@ export class PipelineStream implements RunnerOutput {
   write(results: ResultColumns): void {
     if (this.#stream.destroyed || this.#trailers !== undefined) return;
     const message = results.toGrpcMessage(buffers);
+    if (this.announcesSizes && message.length >= ANNOUNCED_BYTES_MIN) {
+      const notice = create(ResultFrameSchema, { nextFrameBytes: message.length });
+      this.#stream.write(frameMessage(toBinary(ResultFrameSchema, notice)));
+    }
     this.#stream.write(message, (error) => {
       // After a failed write, the connection may still reference the buffer.
       if (!error) buffers.give(message);

@@ -164,6 +164,13 @@ export class ClusterLink implements ChannelListener {
     this.#notifyWatchers();
   }
 
+  onReplaced(channel: Channel): void {
+    // The other connection to this address may lead to the same node, so it does not wait as long.
+    for (const other of this.routes.all())
+      if (other !== channel && other.address === channel.address) other.health.stall();
+    this.failover.onReplaced(channel);
+  }
+
   onIdentified(): void {
     this.failover.reroute();
   }

@@ -10,7 +10,7 @@ import { WriteIdentity } from './common/write-identity.js';
 import { Deadlines } from './deadlines.js';
 import { describeState } from './diagnostics.js';
 import { LazyStart } from './lazy-start.js';
-import { ALL_SHARDS, ANY_SHARD, type AttemptFailure, type Operation, STATE } from './operation.js';
+import { ALL_SHARDS, ANY_SHARD, type AttemptFailure, type Operation, type ReportedError, STATE } from './operation.js';
 import type { ResolvedOptions } from './options.js';
 import type { ClusterMap } from './routing/cluster-map.js';
 import { HedgedReads } from './routing/hedged-reads.js';
@@ -27,8 +27,19 @@ const QUORUM_POLL_MS = 20;
 
 const NO_TIME_LEFT = '(no time left to retry)';
 
-/** The error to report for an operation. */
-type ReportedError = Pick<AttemptFailure, 'code' | 'message'> & Partial<AttemptFailure>;
+/** How long a refused operation waits for an earlier attempt before it is sent again. */
+const EARLIER_ATTEMPT_MS = 2_000;
+
+/** The refusals that an earlier attempt may still overrule. A node may have evicted a sequence that is in flight. */
+const TENTATIVE: ReadonlySet<string> = new Set(['QUORUM_UNAVAILABLE', 'RESOURCE_EXHAUSTED', 'OUTCOME_UNKNOWN']);
+
+/** The errors after which an attempt may be applied. */
+const AMBIGUOUS: ReadonlySet<string> = new Set(['COMMIT_TIMEOUT', 'OUTCOME_UNKNOWN', 'INTERNAL']);
+
+const detailsOf = ({ current, retryAfterMs }: ReportedError): Partial<NoriErrorDetails> => ({
+  ...(current && { current }),
+  ...(retryAfterMs ? { retryAfterMs } : {}),
+});
 
 /** A failure that is retried with plain exponential backoff. */
 const TRANSIENT = { code: 'UNAVAILABLE', leaderAddress: '', retryAfterMs: 0 } as const;
@@ -43,7 +54,7 @@ const TRANSIENT = { code: 'UNAVAILABLE', leaderAddress: '', retryAfterMs: 0 } as
  *    matches results to operations by ID.
  * 4. Retry. After a retryable error or a lost connection the operation returns to step 2, following
  *    {@link retryDelayMs} and {@link Redirects}. The {@link ClusterLink} maintains the connections, and has operations
- *    resent if their node is deposed or frozen.
+ *    resent if their node is deposed, frozen or stalled. A stalled attempt stays in flight, and its result counts.
  * 5. Settle. A result, a permanent error, the deadline, an abort or `close` ends the operation.
  *
  * Invariants:
@@ -53,6 +64,7 @@ const TRANSIENT = { code: 'UNAVAILABLE', leaderAddress: '', retryAfterMs: 0 } as
  * - Every attempt of a write carries the same client ID and sequence, so nodes apply it at most once. The floor passes
  *   the sequence only when the write has settled and will never be sent again.
  * - A write that may have been applied fails with `OUTCOME_UNKNOWN`, unless a node returns its definitive outcome.
+ *   That includes every write with an earlier attempt in flight.
  */
 export class Dispatcher implements LinkHost {
   readonly options: ResolvedOptions;
@@ -228,6 +240,10 @@ export class Dispatcher implements LinkHost {
   // LinkHost.
 
   succeeded(operation: Operation, result: unknown, nowMs: number): void {
+    if (operation.original !== undefined) {
+      operation = operation.endAttempt();
+      operation.channel?.release(operation, true);
+    }
     operation.channel = undefined;
     this.#finish(operation);
     this.#budget.earn();
@@ -236,6 +252,11 @@ export class Dispatcher implements LinkHost {
   }
 
   failed(operation: Operation, channel: Channel, failure: AttemptFailure): void {
+    this.link.failover.replaceIfLast(channel);
+    if (operation.original !== undefined) {
+      this.#earlierFailed(operation.endAttempt(), failure);
+      return;
+    }
     operation.detach();
     this.#recordAttempt(operation, channel.address, failure.code, failure.message);
     // The write is in the log and may still commit. Only a retry with the same sequence reveals the outcome.
@@ -247,6 +268,12 @@ export class Dispatcher implements LinkHost {
   }
 
   lost(operation: Operation, { address }: Channel, reason: string, refused: boolean): void {
+    // Losing another operation may have ended this one.
+    if (operation.state === STATE.done) return;
+    if (operation.original !== undefined) {
+      this.#earlierFailed(operation.endAttempt(), undefined);
+      return;
+    }
     operation.detach();
     if (operation.write) operation.ambiguous = true;
     const message = refused ? reason : `The connection was lost: ${reason}`;
@@ -273,6 +300,12 @@ export class Dispatcher implements LinkHost {
     this.#dispatch(operation, via);
   }
 
+  sendCopy(operation: Operation, { address }: Channel, why: string, via?: Channel): void {
+    this.#recordAttempt(operation, address, 'UNAVAILABLE', why);
+    this.#statistics.retried();
+    this.#dispatch(operation, via);
+  }
+
   refuse(operation: Operation, { code, message, cause }: NoriError): void {
     operation.channel = undefined;
     this.#fail(operation, code, message, {}, cause);
@@ -296,6 +329,17 @@ export class Dispatcher implements LinkHost {
       return;
     }
     channel.enqueue(operation);
+  }
+
+  /** @param failure undefined if the attempt's connection was lost */
+  #earlierFailed(operation: Operation, failure: AttemptFailure | undefined): void {
+    if (failure === undefined || AMBIGUOUS.has(failure.code)) operation.ambiguous = operation.write;
+    else if (isDefinitive(failure.code)) {
+      this.#fail(operation, failure.code, failure.message, detailsOf(failure), undefined);
+      return;
+    }
+    const { refusal, earlier } = operation;
+    if (refusal !== undefined && earlier === undefined) this.#retry(operation, undefined, refusal);
   }
 
   #followLeader(operation: Operation, channel: Channel, failure: AttemptFailure): void {
@@ -350,15 +394,16 @@ export class Dispatcher implements LinkHost {
     counted = true,
     via?: Channel,
   ): void {
-    const { current, retryAfterMs } = reported;
-    const details = { ...(current && { current }), ...(retryAfterMs ? { retryAfterMs } : {}) };
+    const details = detailsOf(reported);
     if (delayMs === undefined || this.#closed) {
+      if (!this.#closed && TENTATIVE.has(reported.code) && this.#awaitEarlier(operation, reported)) return;
       this.#fail(operation, reported.code, reported.message, details, undefined);
       return;
     }
     if (counted && delayMs > 0 && !this.#budget.take()) delayMs = Math.max(delayMs, EXHAUSTED_DELAY_MS);
     const wakeMs = Math.ceil(this.now() + delayMs);
     if (wakeMs >= operation.deadlineMs) {
+      if (this.#awaitEarlier(operation, reported)) return;
       const message = `${reported.message} ${NO_TIME_LEFT}`;
       this.#fail(operation, reported.code, message, details, undefined);
       return;
@@ -370,6 +415,16 @@ export class Dispatcher implements LinkHost {
     }
     this.#park(operation, wakeMs);
     if (reported.code !== 'RESOURCE_EXHAUSTED') this.#awaitingLeader.set(operation, this.map.termOf(operation.shard));
+  }
+
+  /** Parks a refused operation if an earlier attempt is in flight. Returns whether it did. */
+  #awaitEarlier(operation: Operation, refusal: ReportedError): boolean {
+    if (operation.earlier === undefined) return false;
+    if (refusal.code === 'OUTCOME_UNKNOWN') operation.ambiguous = operation.write;
+    operation.refusal = refusal;
+    operation.noQuorum = undefined;
+    this.#park(operation, Math.min(operation.deadlineMs, Math.ceil(this.now()) + EARLIER_ATTEMPT_MS));
+    return true;
   }
 
   /** An operation is woken once for each election, so this needs no retry budget. */
@@ -395,6 +450,7 @@ export class Dispatcher implements LinkHost {
     if (this.now() < operation.deadlineMs) {
       operation.dueMs = operation.deadlineMs;
       this.#deadlines.add(operation);
+      operation.refusal = undefined;
       const undecided = operation.noQuorum?.undecided;
       if (undecided === undefined) this.#dispatch(operation);
       else this.#findQuorum(operation, undecided);
@@ -443,8 +499,9 @@ export class Dispatcher implements LinkHost {
       }
       channel.release(operation, cancel);
     }
+    const mayBeApplied = sent || operation.ambiguous || operation.earlier !== undefined;
     this.#finish(operation);
-    const unknown = operation.write && (sent || operation.ambiguous) && !isDefinitive(code);
+    const unknown = operation.write && mayBeApplied && !isDefinitive(code);
     const finalCode = unknown ? 'OUTCOME_UNKNOWN' : code;
     this.#statistics.failed(finalCode);
     const text = unknown ? `The write may or may not have been applied. ${code}: ${message}` : message;
@@ -459,6 +516,11 @@ export class Dispatcher implements LinkHost {
     this.lazyStart?.release(operation);
     operation.state = STATE.done;
     this.#deadlines.remove(operation);
+    while (operation.earlier !== undefined) {
+      const attempt = operation.earlier[0]!;
+      attempt.endAttempt();
+      attempt.channel!.release(attempt, true);
+    }
     if (operation.mayBeStale) this.#hedgedReads.end();
     if (operation.signal !== undefined) this.#aborts.remove(operation.signal, operation);
     if (operation.sequence > 0) this.identity.resolve(operation.sequence);

@@ -58,6 +58,7 @@ export class LockDispatcher implements LockTransport {
     const isFirstClaim = lock?.ticket === 0 && !lock.leave;
     const operation = new Operation(txnRow(key, request, isWrite), isWrite, 0);
     operation.shard = map.shardCount === 0 ? UNKNOWN_SHARD : this.#hasher.shardOf(key, map.shardCount);
+    operation.queuedMs = lock?.waitMs ?? 0;
     operation.traceparent = options.traceparent();
     const dispatcher = isFirstClaim && !isFull ? this.#shared : this.#isolated();
     const urgent = isFirstClaim || lock?.waitMs ? 0 : 1;

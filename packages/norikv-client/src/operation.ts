@@ -114,6 +114,12 @@ export class Operation implements DeadlineEntry, OperationRow {
   /** The number of failed attempts. */
   failures = 0;
   attempts: Attempt[] | undefined = undefined;
+  /** The earlier attempts that are still in flight, each as an operation of its own. */
+  earlier: Operation[] | undefined = undefined;
+  /** For such an attempt: the operation that its result settles. */
+  original: Operation | undefined = undefined;
+  /** The refusal that is not reported yet, because an earlier attempt may still return a result. */
+  refusal: ReportedError | undefined = undefined;
   /** Set once a node has returned `QUORUM_UNAVAILABLE` for it. */
   noQuorum: NoQuorum | undefined = undefined;
   /** The results of a batch's rows, filled in as they arrive. */
@@ -158,6 +164,30 @@ export class Operation implements DeadlineEntry, OperationRow {
   detach(): void {
     this.channel = undefined;
     this.state = STATE.fresh;
+  }
+
+  /** Returns an operation that takes over the attempt in flight, so that this one can be sent again meanwhile. */
+  splitAttempt(holder: OperationHolder): Operation {
+    const attempt = new Operation(this, this.write, this.consistency, this.rows);
+    attempt.original = this;
+    attempt.channel = holder;
+    attempt.state = STATE.sent;
+    attempt.id = this.id;
+    attempt.attemptMs = this.attemptMs;
+    attempt.results = this.results;
+    attempt.#rowsLeft = this.#rowsLeft;
+    (this.earlier ??= []).push(attempt);
+    this.detach();
+    return attempt;
+  }
+
+  /** Ends an earlier attempt, and returns its operation. */
+  endAttempt(): Operation {
+    const original = this.original!;
+    const others = original.earlier!.filter((other) => other !== this);
+    original.earlier = others.length > 0 ? others : undefined;
+    this.state = STATE.done;
+    return original;
   }
 
   /** Resets the row results of a batch for a new attempt. */
@@ -205,6 +235,9 @@ export interface AttemptFailure {
   readonly retryAfterMs: number;
 }
 
+/** The error to report for an operation. */
+export type ReportedError = Pick<AttemptFailure, 'code' | 'message'> & Partial<AttemptFailure>;
+
 /** The progress of an operation's search for a node that has a quorum. */
 export interface NoQuorum {
   /** The nodes that have reported none. */
@@ -214,6 +247,11 @@ export interface NoQuorum {
   readonly term: number;
   /** The last report came over a proxy connection. */
   wasForwarded: boolean;
+  /** Where the last report came from, and how many connections that channel had had. */
+  channel: OperationHolder;
+  connects: number;
+  /** How far the last resort has come, which is a new connection of that channel. */
+  replacement: 'untried' | 'awaited' | 'tried';
   /** The last report, while the operation is parked until the other nodes' state is known. */
   undecided: AttemptFailure | undefined;
 }

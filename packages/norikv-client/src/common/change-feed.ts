@@ -1,4 +1,4 @@
-import { decodeWatchResponse, type WatchChangeFields } from 'norikv-protocol';
+import { decodeWatchResponse, type WatchBatchFields, type WatchChangeFields } from 'norikv-protocol';
 import { checkSignal } from './checks.js';
 import type { ClientScope } from './client-scope.js';
 import { ConsumerLag } from './consumer-lag.js';
@@ -15,6 +15,8 @@ const RECONNECT_MAX_MS = 1_000;
 /** Progress intervals of silence after which a stream is lost. The limit doubles with each consecutive timeout. */
 const SILENT_INTERVALS = 3;
 const DOUBLINGS_MAX = 6;
+/** How often a feed leaves a node without a quorum at once, until it is synced again. Perhaps no node has one. */
+const QUICK_MOVES = 3;
 /** After a pause of the process, timers run before the sockets are read. A timeout waits this long for the latter. */
 const POLL_MS = 10;
 /** A response that nothing follows for this long was the last one that waited for the consumer. */
@@ -68,8 +70,8 @@ const toChange = ({ kind, key, value, version, expiresAtMs }: WatchChangeFields)
   return expiresAtMs === 0 ? change : { ...change, expiresAtMs };
 };
 
-const toBatch = (message: Uint8Array, request: WatchRequest): Batch => {
-  const { changes, cursor, synced, reset, unreachableGroups, expiries } = decodeWatchResponse(message);
+const toBatch = (response: WatchBatchFields, request: WatchRequest): Batch => {
+  const { changes, cursor, synced, reset, unreachableGroups, expiries } = response;
   // An older node ignores the request for expiries.
   if (request.expiries && !expiries) {
     throw new NoriError('UNIMPLEMENTED', 'The node is too old to send expiry events; upgrade all nodes');
@@ -141,6 +143,7 @@ export class ChangeFeed<Stream extends WatchStream = WatchStream> implements Wat
   #partialSinceMs: number | undefined;
   /** How often the feed has abandoned the current initial state because of them. */
   #restarts = 0;
+  #quickMoves = 0;
   /** Since when only nodes of another cluster have responded. */
   #foreignSinceMs: number | undefined;
 
@@ -248,8 +251,10 @@ export class ChangeFeed<Stream extends WatchStream = WatchStream> implements Wat
       this.#stream ??= this.#open({ ...this.#request, cursor: this.#cursor }, this.#previous);
       const message = await this.#wait.for(this.#lag.wait(this.#read(this.#stream)));
       if (message === undefined) return undefined;
-      const batch = this.#accept(toBatch(message, this.#request));
-      if (!batch?.synced || !this.#lag.mayBeBehind || !(await this.#hasMore(this.#stream))) return batch;
+      const response = decodeWatchResponse(message);
+      const batch = this.#accept(toBatch(response, this.#request), response.noQuorum);
+      const stream = this.#stream;
+      if (!batch?.synced || !stream || !this.#lag.mayBeBehind || !(await this.#hasMore(stream))) return batch;
       return batch.changes.length > 0 || batch.reset ? { ...batch, synced: false } : undefined;
     } catch (error) {
       if (this.#wait.error !== undefined) throw this.#wait.error;
@@ -298,10 +303,11 @@ export class ChangeFeed<Stream extends WatchStream = WatchStream> implements Wat
     });
   }
 
-  #accept(batch: Batch): Batch | undefined {
+  #accept(batch: Batch, noQuorum = false): Batch | undefined {
     // A stream that fails again before it has caught up keeps its backoff.
     if (batch.synced) {
       this.#failures = 0;
+      if (!noQuorum) this.#quickMoves = 0;
       this.#stream?.onSynced?.();
     }
     this.#timeouts = 0;
@@ -311,12 +317,17 @@ export class ChangeFeed<Stream extends WatchStream = WatchStream> implements Wat
     // The node may be isolated, while another one reaches all groups. An initial state starts over there, so the feed
     // waits twice as long each time.
     const nowMs = this.#scope.clock.now();
-    if (batch.unreachableGroups === 0) this.#partialSinceMs = undefined;
+    if (noQuorum && this.#quickMoves++ < QUICK_MOVES) this.#leaveIsolated();
+    else if (batch.unreachableGroups === 0) this.#partialSinceMs = undefined;
     else if (nowMs - (this.#partialSinceMs ??= nowMs) > this.#silenceMs * 2 ** this.#restarts) {
       this.#restarts = Math.min(this.#restarts + 1, DOUBLINGS_MAX);
-      this.#disconnect();
+      this.#leaveIsolated();
     }
     return isNews(batch, this.#status) ? batch : undefined;
+  }
+
+  #leaveIsolated(): void {
+    this.#disconnect(new NoriError('QUORUM_UNAVAILABLE', 'The node cannot reach the watched groups'));
   }
 
   /** Returns the batch that reports the interruption, unless that is needless. Throws a permanent failure. */

@@ -75,6 +75,28 @@ const TRANSIENT: ReadonlySet<string> = new Set([
 /** Whether an error may end with an outage. Watches and locks outlast those. */
 export const isTransient = (code: string): boolean => TRANSIENT.has(code);
 
+const REDIAL_MAX_MS = 8_000;
+const REDIAL_RESET_MS = 5_000;
+
+/**
+ * Spaces the attempts to replace one connection. Each waits as long as all earlier ones have, up to 8 seconds. The
+ * backoff starts over when no replacement has been wanted for 5 seconds.
+ */
+export class RedialBackoff {
+  #wantedMs = Number.NEGATIVE_INFINITY;
+  #firstMs = 0;
+  #dueMs = 0;
+
+  /** Notes that a replacement is wanted. Returns whether an attempt may start, and counts it. */
+  take(nowMs: number, minMs: number): boolean {
+    if (nowMs - this.#wantedMs > REDIAL_RESET_MS) this.#firstMs = this.#dueMs = nowMs;
+    this.#wantedMs = nowMs;
+    if (nowMs < this.#dueMs) return false;
+    this.#dueMs = nowMs + Math.max(minMs, Math.min(nowMs - this.#firstMs, REDIAL_MAX_MS));
+    return true;
+  }
+}
+
 /** A token bucket of retries. */
 export class RetryBudget {
   readonly #max: number;

@@ -14,6 +14,8 @@ const OVERDUE_MS = 2_000;
 /** After so long, the client connects to the other nodes. Only their views show that an isolated leader is deposed. */
 const SLOW_MS = 500;
 const OVERDUE_CHECK_TICKS = 5;
+/** How long a node without a quorum may hold an operation. It still serves some reads. */
+const UNREADY_MS = 200;
 
 /** The dispatcher, as seen by the components that move operations between channels. */
 export interface Resender {
@@ -30,7 +32,10 @@ export interface Resender {
  * - A view shows that its node is no longer the leader.
  * - Its node is frozen (`ChannelHealth`). The client then connects to the other nodes, which provide views and forward
  *   the operations. This also works if only the client has lost contact with the node, so that no election follows.
- * - Its node responds to health checks, but not to an operation. A node that is ready then forwards that operation.
+ * - Its node responds to health checks but not to an operation, or says that it is not ready or has no quorum. A node
+ *   that is ready then forwards a copy of that operation.
+ *
+ * The address may also lead to another node, so a frozen or stalled channel opens a new connection (`Replacer`).
  *
  * Resending is safe, because reads have no effect and writes keep their sequence. An operation stays where it is unless
  * a better node is connected, so a slow node causes no failure.
@@ -38,6 +43,8 @@ export interface Resender {
 export class Failover {
   /** Called at each tick while a node is frozen. */
   onFrozen: (channel: Channel) => void = () => {};
+  /** Called when a new connection has taken over from a frozen or stalled one. */
+  onReplaced: (channel: Channel) => void = () => {};
   readonly #host: Resender;
   readonly #routes: Routes;
   readonly #map: ClusterMap;
@@ -75,6 +82,13 @@ export class Failover {
     this.reroute();
     this.#checkLeadersSoon();
     this.watchHealth();
+  }
+
+  /** Replaces the connection of a stalled channel, unless another address can take its operations. */
+  replaceIfLast(channel: Channel): void {
+    const isAlternative = ({ address, isUsable, health }: Channel): boolean =>
+      address !== channel.address && isUsable && !health.isAvoided && !health.isSuspect;
+    if (channel.health.isSuspect && ![...this.#routes.channels].some(isAlternative)) channel.replace();
   }
 
   /** Starts the health ticks, which stop by themselves. */
@@ -122,11 +136,55 @@ export class Failover {
     const checksOverdue = ++this.#ticks % OVERDUE_CHECK_TICKS === 0;
     for (const channel of channels) {
       if (channel.health.isFrozen) this.onFrozen(channel);
+      this.#replaceIfSuspect(channel);
       if (channel.pending === 0) continue;
       if (channel.health.isFrozen) this.#leaveFrozen(channel);
+      else if (channel.health.lacksQuorum || channel.health.isHoldingUnready) this.#leaveUnready(channel);
       else if (checksOverdue) this.#resendOverdue(channel);
     }
   };
+
+  /** A stalled node may accept a new connection too, so its operations go to another node first if there is one. */
+  #replaceIfSuspect(channel: Channel): void {
+    const nowMs = this.#host.now();
+    const { health, inFlightBytes } = channel;
+    if (channel.hasInFlight(({ attemptMs, queuedMs }) => health.isFrozen || nowMs - attemptMs >= queuedMs)) {
+      health.owe(inFlightBytes);
+      if (health.isFrozen) channel.replace();
+      else this.replaceIfLast(channel);
+    } else if (channel.pending === 0 && health.takeStall()) channel.replace();
+  }
+
+  #leaveUnready(channel: Channel): void {
+    const nowMs = this.#host.now();
+    const { health } = channel;
+    const isHeld = ({ attemptMs, queuedMs }: Operation): boolean =>
+      nowMs - attemptMs >= UNREADY_MS + (health.lacksQuorum ? 0 : queuedMs);
+    if (!channel.hasInFlight(isHeld)) return;
+    this.#routes.openAdvertised();
+    const proxy = this.#readyProxy(channel);
+    if (typeof proxy === 'object') channel.copyWhere(isHeld, 'The node is not ready, or has no quorum', proxy);
+    else if (proxy === undefined) {
+      health.stall();
+      channel.replace();
+    }
+  }
+
+  /** Avoids a channel, and returns a proxy connection to a node that is ready, or `later` if that is not known yet. */
+  #readyProxy(channel: Channel): Channel | 'later' | undefined {
+    this.#routes.avoid(channel.address);
+    // Without a quorum no node is ready, and this one is about to report that the operation was not applied.
+    const direct = [...this.#routes.channels];
+    const others = direct.filter(({ isUsable, health }) => isUsable && !health.isAvoided);
+    const readiness = others.map(({ health }) => health.readiness());
+    if (!readiness.includes(true)) {
+      return readiness.includes(undefined) || direct.some(({ isInGracePeriod }) => isInGracePeriod)
+        ? 'later'
+        : undefined;
+    }
+    const proxy = this.#routes.proxy();
+    return proxy === undefined || proxy.health.isAvoided ? undefined : proxy;
+  }
 
   #leaveFrozen(channel: Channel): void {
     if (!this.#routes.all().some(({ isUsable }) => isUsable)) return;
@@ -144,16 +202,10 @@ export class Failover {
       state === STATE.sent &&
       nowMs - Math.max(attemptMs, channel.uploadProgressMs) > Math.max(queuedMs, OVERDUE_MS * 2 ** failures);
     if (!channel.hasInFlight(isOverdue)) return;
-    this.#routes.avoid(channel.address);
-    // Without a quorum no node is ready, and this one is about to report that the operation was not applied.
-    const others = [...this.#routes.channels].filter(({ isUsable, health }) => isUsable && !health.isAvoided);
-    if (!others.map(({ health }) => health.readiness()).includes(true)) return;
-    const proxy = this.#routes.proxy();
-    if (proxy === undefined || proxy.health.isAvoided) return;
+    const proxy = this.#readyProxy(channel);
+    if (typeof proxy !== 'object') return;
     // The budget keeps an overloaded leader from getting all its operations a second time.
-    for (const operation of channel.takeWhere((each) => isOverdue(each) && this.#budget.take())) {
-      this.#host.resend(operation, channel, 'No response in time', proxy);
-    }
+    channel.copyWhere((each) => isOverdue(each) && this.#budget.take(), 'No response in time', proxy);
   }
 
   #move(channel: Channel, why: string, matches: (operation: Operation) => boolean): void {

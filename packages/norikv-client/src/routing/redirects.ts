@@ -1,6 +1,6 @@
 // What the client concludes from a node's `NOT_LEADER` or `QUORUM_UNAVAILABLE`, and where the operation goes next.
 import { errorText } from '../common/errors.js';
-import type { AttemptFailure, Operation } from '../operation.js';
+import type { AttemptFailure, NoQuorum, Operation } from '../operation.js';
 import type { Channel } from '../transport/channel.js';
 import type { ClusterMap } from './cluster-map.js';
 import type { Routes } from './routes.js';
@@ -57,11 +57,15 @@ export class Redirects {
     this.#map.revertSuccessor(operation.shard, from);
     this.#routes.avoid(channel.address);
     const term = this.#map.termOf(operation.shard);
-    operation.noQuorum ??= { addresses: new Set(), sinceMs: nowMs, term, wasForwarded: false, undecided: undefined };
+    const report = { channel, connects: channel.connects, wasForwarded: channel.isProxy };
+    operation.noQuorum ??= {
+      ...{ addresses: new Set(), sinceMs: nowMs, term },
+      ...{ replacement: 'untried', undecided: undefined, ...report },
+    };
     const { addresses, sinceMs } = operation.noQuorum;
     if (addresses.has(from) && nowMs - sinceMs >= UNDECIDED_MS) return false;
     addresses.add(from).add(channel.address);
-    operation.noQuorum.wasForwarded = channel.isProxy;
+    Object.assign(operation.noQuorum, report);
     return true;
   }
 
@@ -90,7 +94,25 @@ export class Redirects {
     const ready = others[readiness.indexOf(true)];
     const next = ready === undefined || replicas.includes(ready) ? ready : this.#routes.proxy();
     if (next !== undefined && !addresses.has(next.address)) return next;
-    return readiness.includes(undefined) && nowMs - sinceMs < UNDECIDED_MS ? 'later' : undefined;
+    if (readiness.includes(undefined) && nowMs - sinceMs < UNDECIDED_MS) return 'later';
+    return this.#tryNewConnection(noQuorum!);
+  }
+
+  /** The last resort, once for each operation: an address that no node advertises may also lead to another one. */
+  #tryNewConnection(search: NoQuorum): Channel | 'later' | undefined {
+    const channel = this.#routes.all().find((each) => each === search.channel);
+    if (channel === undefined || search.replacement === 'tried' || this.#map.has(channel.address)) return undefined;
+    if (channel.connects > search.connects) {
+      search.replacement = 'tried';
+      search.addresses.delete(channel.address);
+      return channel;
+    }
+    if (search.replacement === 'untried') {
+      search.replacement = 'awaited';
+      channel.health.stall();
+      channel.replace();
+    }
+    return channel.isReplacing ? 'later' : undefined;
   }
 }
 

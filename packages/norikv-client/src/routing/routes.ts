@@ -204,7 +204,7 @@ export class Routes {
   /** Closes the proxy connections that have no pending operations. Returns whether none is left. */
   closeIdleProxies(): boolean {
     for (const [address, proxy] of [...this.#proxies]) {
-      if (proxy.pending > 0) continue;
+      if (!proxy.isIdle) continue;
       proxy.close();
       this.#proxies.delete(address);
     }
@@ -227,7 +227,7 @@ export class Routes {
     if (!named.some((channel) => channel.state === 'ready') || named.some((channel) => this.isUnreachable(channel)))
       return;
     for (const channel of [...this.#channels.values()]) {
-      if (this.#map.has(channel.address) || channel.pending > 0 || channel.isOpening) continue;
+      if (this.#map.has(channel.address) || !channel.isIdle || channel.isOpening) continue;
       channel.close();
       this.#channels.delete(channel.address);
     }

@@ -15,8 +15,8 @@ const isHealthy = ({ isUsable, isDraining, health }: Channel): boolean => isUsab
  * Chooses the node for each stream of a watch. Any node can serve any watch. One that covers a single shard prefers the
  * shard's leader, which saves a hop; the others take turns among the nodes that the client's channels find healthy.
  *
- * A stream leaves a node that is found frozen. An idle client sends no health checks, so each new cluster view causes
- * one for the nodes that serve its watches.
+ * A stream leaves a node that is found frozen, and an address whose connection for operations is replaced. An idle
+ * client sends no health checks, so each new cluster view causes one for the nodes that serve its watches.
  */
 export class WatchRoutes {
   readonly #link: ClusterLink;
@@ -50,7 +50,13 @@ export class WatchRoutes {
     });
     link.failover.onFrozen = ({ address }) => {
       if (![...link.routes.channels].some((other) => other.isUsable && other.address !== address)) return;
-      for (const stream of this.#synced) if (stream.address === address) stream.leaveFrozen();
+      for (const stream of this.#synced)
+        if (stream.address === address) stream.leave('the node does not respond to a health check');
+    };
+    link.failover.onReplaced = ({ address }) => {
+      this.#connections.retireAll(address);
+      for (const stream of this.#synced)
+        if (stream.address === address) stream.leave('the endpoint has returned no results');
     };
   }
 
@@ -62,6 +68,7 @@ export class WatchRoutes {
       request,
       this.#mismatch,
       this.#synced,
+      Math.ceil(this.#options.timeoutMs / 2),
     );
 
   readonly #mismatch = (): NoriError | undefined => {

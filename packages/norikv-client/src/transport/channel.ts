@@ -1,4 +1,4 @@
-import { CLUSTER_ID_HEADER, OPERATION_KIND, type ClusterView as ViewMessage } from 'norikv-protocol';
+import { OPERATION_KIND, type ClusterView as ViewMessage } from 'norikv-protocol';
 import { type ClientClock, type ClientTimer, nextTick, UNREF } from '../clock.js';
 import { errorText, NoriError } from '../common/errors.js';
 import { backoffMs } from '../common/retry.js';
@@ -7,9 +7,10 @@ import type { WriteIdentity } from '../common/write-identity.js';
 import { type AttemptFailure, type Operation, type OperationHolder, STATE } from '../operation.js';
 import type { ResolvedOptions } from '../options.js';
 import { ChannelHealth } from './channel-health.js';
-import { Connection, type ConnectionEvents } from './connection.js';
 import { OperationQueue } from './operation-queue.js';
-import { Pipeline, type PipelineHost, type StreamEnd } from './pipeline.js';
+import type { Pipeline } from './pipeline.js';
+import { type ConnectionOwner, PipelineConnection } from './pipeline-connection.js';
+import { Replacer, type ReplacerHost } from './replacer.js';
 import { RttEstimator } from './rtt-estimator.js';
 
 /**
@@ -27,8 +28,15 @@ const CONNECT_GRACE_MS = 500;
 /** Failed attempts after which an address counts as down. A name or a load balancer may lead to several nodes. */
 export const CONNECT_FAILURES_MAX = 3;
 
-/** The gRPC status with which a draining node ends a stream. Any other status means that it rejected a frame. */
-const GRPC_UNAVAILABLE = 14;
+/** The errors that say nothing about an operation, only that this node cannot serve it now. */
+const REFUSALS: ReadonlySet<string> = new Set([
+  'UNAVAILABLE',
+  'NOT_LEADER',
+  'QUORUM_UNAVAILABLE',
+  'COMMIT_TIMEOUT',
+  'DEADLINE_EXCEEDED',
+  'CANCELLED',
+]);
 
 /** The dispatcher, as seen by a channel. */
 export interface ChannelHost {
@@ -48,6 +56,8 @@ export interface ChannelHost {
    * @param refused the node ended the stream because of something sent on it, possibly another operation
    */
   lost(operation: Operation, channel: Channel, message: string, refused: boolean): void;
+  /** Sends an operation again whose attempt on the channel `from` stays in flight: on `via`, or by its usual route. */
+  sendCopy(operation: Operation, from: Channel, why: string, via?: Channel): void;
   framesSent(rows: number): void;
 }
 
@@ -58,6 +68,8 @@ export interface ChannelListener {
   /** @throws NoriError to reject the node */
   onView(channel: Channel, view: ViewMessage): void;
   onReady(channel: Channel): void;
+  /** A new connection has taken over from one that is still open. */
+  onReplaced(channel: Channel): void;
   /** Whether the cluster map lists this address. */
   isAdvertised(address: string): boolean;
   /** A node at an address that is not in the view has reported its node ID. */
@@ -69,7 +81,8 @@ export interface ChannelListener {
 }
 
 /**
- * The send queue for one address, and a connection with a pipeline that is reopened whenever it ends.
+ * The send queue for one address, and a connection with a pipeline that is reopened whenever it ends. The
+ * {@link Replacer} exchanges one that stays open but returns no results.
  *
  *     connecting ──> ready ──> connecting (immediately)
  *         │  ^         │
@@ -81,7 +94,7 @@ export interface ChannelListener {
  * end of the iteration, which fills frames. A burst of gets is flushed earlier still ({@link EAGER_GETS}). Otherwise
  * callers woken by the same frame would move in lockstep, and client and node would take turns being idle.
  */
-export class Channel implements OperationHolder, PipelineHost {
+export class Channel implements OperationHolder, ReplacerHost {
   readonly address: string;
   readonly isProxy: boolean;
   readonly clock: ClientClock;
@@ -93,7 +106,9 @@ export class Channel implements OperationHolder, PipelineHost {
   readonly #queue = new OperationQueue();
   #state: ChannelStats['state'] = 'connecting';
   #draining = false;
-  #connection: Connection | undefined;
+  readonly #replacer = new Replacer(this);
+  #current: PipelineConnection | undefined;
+  /** That of the current connection, while the channel is ready. */
   #pipeline: Pipeline | undefined;
   #timer: ClientTimer | undefined;
   /** Set during the grace period of the first connection. */
@@ -115,6 +130,33 @@ export class Channel implements OperationHolder, PipelineHost {
   #nodeId = '';
   /** The connected node would reject a whole frame that contains a transaction. */
   #lacksTxns = false;
+
+  readonly #owner: ConnectionOwner = {
+    onView: (view) => this.onView(view),
+    onReady: () => this.#use(this.#current!),
+    onDraining: () => this.#drain(),
+    onEnd: (error, refused) => this.#down(error, refused),
+    onRoom: () => this.#schedule(),
+    onRelease: () => this.#schedule(),
+    onData: () => {
+      if (this.#isReceiving) this.health.transferred();
+      this.#isReceiving = true;
+    },
+    onFrame: (isEmpty, noQuorum) => {
+      this.#isReceiving = false;
+      if (noQuorum !== undefined) {
+        this.health.lacksQuorum = noQuorum;
+        return;
+      }
+      this.#host.startBatching();
+      this.#failures = 0;
+      this.#lastResultMs = this.#host.now();
+      this.#isUnresponsive = false;
+      if (!isEmpty) return;
+      this.uploadProgressMs = this.#lastResultMs;
+      this.health.transferred();
+    },
+  };
 
   /** @param isProxy the node is asked to forward operations to their leaders */
   constructor(address: string, host: ChannelHost, listener: ChannelListener, isProxy = false) {
@@ -179,6 +221,16 @@ export class Channel implements OperationHolder, PipelineHost {
     return this.#connects > 0;
   }
 
+  /** How many connections have been ready. */
+  get connects(): number {
+    return this.#connects;
+  }
+
+  /** A new connection is being opened to take over from the current one. */
+  get isReplacing(): boolean {
+    return this.#replacer.isDialing;
+  }
+
   /** Why the last connection failed or ended. */
   get lastError(): Error | undefined {
     return this.#lastError;
@@ -201,6 +253,11 @@ export class Channel implements OperationHolder, PipelineHost {
     return this.#queue.size + (this.#pipeline?.inFlight.rows ?? 0);
   }
 
+  /** No operation needs the channel, not even for an earlier attempt. */
+  get isIdle(): boolean {
+    return this.pending === 0 && !this.#replacer.hasRetired;
+  }
+
   get inFlightBytes(): number {
     return this.#pipeline?.inFlight.bytes ?? 0;
   }
@@ -212,6 +269,14 @@ export class Channel implements OperationHolder, PipelineHost {
 
   get identity(): WriteIdentity {
     return this.#host.identity;
+  }
+
+  get options(): ResolvedOptions {
+    return this.#host.options;
+  }
+
+  get clusterId(): string {
+    return this.#listener.clusterId;
   }
 
   get inFlightBytesMax(): number {
@@ -227,6 +292,7 @@ export class Channel implements OperationHolder, PipelineHost {
     operation.state = STATE.queued;
     operation.channel = this;
     this.#queue.push(operation);
+    if (!operation.mayBeStale) this.health.needsQuorum = true;
     if (this.#pipeline === undefined || this.#draining) return;
     if (!operation.write && this.#queue.size >= EAGER_GETS && this.#pipeline.inFlight.rows === 0) this.#flush();
     else this.#schedule();
@@ -264,7 +330,19 @@ export class Channel implements OperationHolder, PipelineHost {
   }
 
   hasInFlight(matches: (operation: Operation) => boolean): boolean {
-    return this.#pipeline?.inFlight.some(matches) === true;
+    return (
+      this.#pipeline?.inFlight.some((operation) => operation.original === undefined && matches(operation)) === true
+    );
+  }
+
+  /** Sends the matching operations again, on `via`. Their attempts here stay in flight. */
+  copyWhere(matches: (operation: Operation) => boolean, why: string, via: Channel): void {
+    for (const operation of this.#current?.splitAttempts(matches) ?? []) this.#host.sendCopy(operation, this, why, via);
+  }
+
+  /** Opens a connection to take over from the current one, unless the backoff forbids it. */
+  replace(): void {
+    if (this.#state === 'ready' && !this.#draining) this.#replacer.dial();
   }
 
   /** Whether operations are in flight and no result has arrived within the hedge delay. */
@@ -303,6 +381,7 @@ export class Channel implements OperationHolder, PipelineHost {
 
   /** Ends the connection as if it were lost, if it is ready. */
   reconnect(reason: Error): void {
+    this.#replacer.close(reason);
     if (this.#state === 'ready') this.#down(reason);
   }
 
@@ -311,13 +390,13 @@ export class Channel implements OperationHolder, PipelineHost {
     this.#state = 'closed';
     this.#timer?.cancel();
     this.#graceTimer?.cancel();
-    this.#pipeline?.close();
-    this.#connection?.close();
+    this.#replacer.close(new Error('The channel was closed'));
+    this.#current?.close();
     this.#pipeline = undefined;
-    this.#connection = undefined;
+    this.#current = undefined;
   }
 
-  // PipelineHost.
+  // ReplacerHost.
 
   now(): number {
     return this.#host.now();
@@ -326,13 +405,18 @@ export class Channel implements OperationHolder, PipelineHost {
   succeeded(operation: Operation, result: unknown, nowMs: number): void {
     if (operation.kind === OPERATION_KIND.get) this.#rtt.observe(nowMs - operation.attemptMs);
     this.health.observe(nowMs - operation.attemptMs);
+    if (this.#isOnCurrent(operation)) this.health.answered(operation.mayBeStale);
     this.#host.succeeded(operation, result, nowMs);
   }
 
   failed(operation: Operation, failure: AttemptFailure): void {
     // The stream's token was dropped. The operation was not applied, and the next connection may have another token.
     const isDropped = failure.code === 'UNAUTHENTICATED';
-    if (isDropped) this.#drain();
+    if (this.#isOnCurrent(operation)) {
+      if (isDropped) this.#drain();
+      if (!REFUSALS.has(failure.code)) this.health.answered(operation.mayBeStale);
+      else this.health.refused();
+    }
     this.#host.failed(operation, this, isDropped ? { ...failure, code: 'UNAVAILABLE' } : failure);
   }
 
@@ -340,66 +424,56 @@ export class Channel implements OperationHolder, PipelineHost {
     this.#host.framesSent(rows);
   }
 
-  onData(): void {
-    this.#isReceiving = true;
-    this.#connection?.noteReceived();
+  onView(view: ViewMessage): void {
+    this.#listener.onView(this, view);
   }
 
-  onProgress(): void {
-    this.#host.startBatching();
-    this.#failures = 0;
-    this.#lastResultMs = this.#host.now();
-    this.#isUnresponsive = false;
-    this.#isReceiving = false;
+  takeOver(next: PipelineConnection): void {
+    const old = this.#current!;
+    const unanswered = old.splitAttempts(() => true);
+    this.#replacer.retire(old);
+    next.owner = this.#owner;
+    this.#current = next;
+    this.#draining = false;
+    this.#nodeId = '';
+    this.health.isAvoided = false;
+    this.#use(next);
+    for (const operation of unanswered)
+      this.#host.sendCopy(operation, this, 'No response; the connection was replaced');
+    this.#listener.onReplaced(this);
   }
 
-  onUploadProgress(): void {
-    this.uploadProgressMs = this.#host.now();
+  lost(attempt: Operation, error: Error): void {
+    this.#host.lost(attempt, this, errorText(error), false);
   }
 
-  onRoom(): void {
-    this.#schedule();
-  }
-
-  onEnd(end: StreamEnd): void {
-    const { message, status } = end;
-    if (status === undefined) this.#down(new Error(message));
-    else {
-      const text = `The node ended the stream with gRPC status ${status}: ${message}`;
-      this.#down(new Error(text), status !== GRPC_UNAVAILABLE);
-    }
+  #isOnCurrent({ original, channel }: Operation): boolean {
+    return original === undefined || channel === this.#current;
   }
 
   #connect(): void {
     this.#state = 'connecting';
     this.#draining = false;
-    const startedMs = this.now();
     try {
-      const events: ConnectionEvents = {
-        onView: (view) => {
-          this.#lacksTxns = view.protocolRevision === 0;
-          this.#listener.onView(this, view);
-        },
-        onReady: (session, headers) => {
-          this.#connects++;
-          this.#state = 'ready';
-          this.#isUnresponsive = false;
-          this.#isReceiving = false;
-          this.health.attach(this.#connection, this.now() - startedMs);
-          // A load balancer may send this stream to another node than the cluster watch.
-          this.#pipeline = new Pipeline(session, { ...headers, [CLUSTER_ID_HEADER]: this.#listener.clusterId }, this);
-          if (this.#lacksTxns) for (const txn of this.takeWhere(({ isTxn }) => isTxn)) this.#refuseTxn(txn);
-          this.#schedule();
-          this.#listener.onReady(this);
-          if (!this.isProxy && !this.#listener.isAdvertised(this.address)) void this.#identify();
-        },
-        onDraining: () => this.#drain(),
-        onEnd: (error) => this.#down(error),
-      };
-      this.#connection = new Connection(this.address, this.#host.options, events, this.#failures);
+      this.#current = new PipelineConnection(this, this.#owner, this.#failures + this.#replacer.dials);
     } catch (error) {
       nextTick(() => this.#down(error as Error));
     }
+  }
+
+  #use({ connection, pipeline, handshakeMs, lacksTxns, lacksQuorum }: PipelineConnection): void {
+    this.#connects++;
+    this.#state = 'ready';
+    this.#isUnresponsive = false;
+    this.#isReceiving = false;
+    this.#lacksTxns = lacksTxns;
+    this.#pipeline = pipeline;
+    this.health.attach(connection, handshakeMs);
+    this.health.lacksQuorum = lacksQuorum;
+    if (lacksTxns) for (const txn of this.takeWhere(({ isTxn }) => isTxn)) this.#refuseTxn(txn);
+    this.#schedule();
+    this.#listener.onReady(this);
+    if (!this.isProxy && !this.#listener.isAdvertised(this.address)) void this.#identify();
   }
 
   #refuseTxn(operation: Operation): void {
@@ -416,9 +490,9 @@ export class Channel implements OperationHolder, PipelineHost {
   }
 
   async #identify(): Promise<void> {
-    const connection = this.#connection;
-    const nodeId = await connection?.fetchNodeId();
-    if (nodeId === undefined || connection !== this.#connection) return;
+    const current = this.#current;
+    const nodeId = await current?.connection.fetchNodeId();
+    if (nodeId === undefined || current !== this.#current) return;
     this.#nodeId = nodeId;
     this.#listener.onIdentified(this);
   }
@@ -428,11 +502,10 @@ export class Channel implements OperationHolder, PipelineHost {
     const wasReady = this.#state === 'ready';
     this.#failedAttempts = wasReady ? 0 : this.#failedAttempts + 1;
     if (wasReady) this.#lostAtMs = this.now() - this.health.silentMs;
-    const sent = this.#pipeline?.inFlight.takeAll() ?? [];
-    this.#pipeline?.close();
-    this.#connection?.close();
+    const sent = this.#current?.close() ?? [];
+    this.#replacer.cancel();
     this.#pipeline = undefined;
-    this.#connection = undefined;
+    this.#current = undefined;
     this.health.attach(undefined);
     this.#lastError = error;
     this.#nodeId = '';

@@ -11,6 +11,7 @@ import {
   LIMITS,
   Meta,
   PORTS,
+  QUORUM_HEADER,
   HealthCheckResponse_ServingStatus as ServingStatus,
 } from 'norikv-protocol';
 import { type ClientClock, type ClientTimer, UNREF } from '../clock.js';
@@ -70,14 +71,14 @@ export class Connection {
   #isDraining = false;
 
   /**
-   * @param failures how many attempts have failed before, which selects among the addresses of a host name
+   * @param offset selects among the addresses of a host name
    * @param windowBytes the flow-control window of each stream
    */
   constructor(
     address: string,
     options: ResolvedOptions,
     events: ConnectionEvents,
-    failures = 0,
+    offset = 0,
     windowBytes = STREAM_WINDOW_BYTES,
   ) {
     this.#address = address;
@@ -87,7 +88,7 @@ export class Connection {
     this.#events = events;
     // URL normalizes the address: it lowercases the host and drops port 80.
     const { origin: plainOrigin, hostname, port } = new URL(`http://${address}`);
-    const target = { host: hostname.replace(/^\[|\]$/g, ''), port: Number(port || 80), ...rotatedLookup(failures) };
+    const target = { host: hostname.replace(/^\[|\]$/g, ''), port: Number(port || 80), ...rotatedLookup(offset) };
     const tls = options.credentials.connectionOptions(address);
     const origin = tls === undefined ? plainOrigin : new URL(`https://${address}`).origin;
     this.#session = connect(origin, {
@@ -130,11 +131,16 @@ export class Connection {
     return this.#receivedMs;
   }
 
-  /** Resolves to whether the node is ready. A node or proxy without the health service counts as ready. */
+  /** Resolves to whether the node is ready and has a quorum. A node or proxy without the health service is ready. */
   async checkHealth(): Promise<boolean> {
     try {
-      const { status } = await createClient(Health, this.#transport).check({}, { signal: this.#aborted.signal });
-      return status === ServingStatus.SERVING;
+      let hasQuorum = true;
+      const onHeader = (headers: Headers): void => {
+        hasQuorum = !headers.has(QUORUM_HEADER);
+      };
+      const { signal } = this.#aborted;
+      const { status } = await createClient(Health, this.#transport).check({}, { signal, onHeader });
+      return status === ServingStatus.SERVING && hasQuorum;
     } catch (error) {
       return error instanceof ConnectError && error.code === Code.Unimplemented;
     }

@@ -48,9 +48,10 @@ export class FrameReader {
   /**
    * Retains no reference to `message`.
    *
+   * @returns the frame's notice of whether the node lacks a quorum, if it has one
    * @throws ProtocolError `PROTOCOL_MALFORMED` if the frame is invalid or has a result for an unknown ID
    */
-  read(message: Uint8Array, nowMs: number): void {
+  read(message: Uint8Array, nowMs: number): boolean | undefined {
     const frame = this.#decoder.decode(message);
     const wrong = validateResultFrame(frame);
     if (wrong !== undefined) throw new ProtocolError('PROTOCOL_MALFORMED', `A result frame is inconsistent: ${wrong}`);
@@ -67,7 +68,9 @@ export class FrameReader {
       else if (operation.isTxn) this.#readTxn(operation, nowMs);
       else if (operation.state === STATE.sent) this.#readWritten(operation, nowMs);
     }
+    const { noQuorum } = frame;
     this.#decoder.clear();
+    return noQuorum;
   }
 
   #readFailed(operation: Operation): void {

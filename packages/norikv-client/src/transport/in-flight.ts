@@ -83,6 +83,12 @@ export class InFlight {
     }
   }
 
+  /** Puts `attempt` under the remaining IDs of an operation. */
+  substitute(operation: Operation, attempt: Operation): void {
+    const { id, rowCount } = attempt;
+    for (let row = 0; row < rowCount; row++) if (this.#get(id + row) === operation) this.#replace(id + row, attempt);
+  }
+
   /** The operations that callers are waiting for, in ID order. */
   operations(): Operation[] {
     const all = new Set<Operation>();

@@ -1,5 +1,5 @@
 import { type ClientHttp2Session, type ClientHttp2Stream, constants } from 'node:http2';
-import { LIMITS, MessageSplitter, ProtocolError } from 'norikv-protocol';
+import { LIMITS, MessageSplitter, ProtocolError, QUORUM_NOTICES_HEADER } from 'norikv-protocol';
 import type { ClientClock } from '../clock.js';
 import type { WriteIdentity } from '../common/write-identity.js';
 import { type Operation, STATE } from '../operation.js';
@@ -41,17 +41,26 @@ export interface PipelineHost extends ResultListener {
   readonly isProxy: boolean;
   /** Milliseconds of the client's clock. */
   now(): number;
+  framesSent(rows: number): void;
+}
+
+/** What happens on the stream of a {@link Pipeline}. */
+export interface PipelineEvents {
+  /** A node has accepted the stream. */
+  onOpen(): void;
   /** Bytes have arrived, possibly only part of a frame. */
   onData(): void;
-  /** A valid result frame has arrived. */
-  onProgress(): void;
-  /** An empty frame has arrived: the node is still receiving a request. */
-  onUploadProgress(): void;
+  /**
+   * A valid result frame has arrived.
+   *
+   * @param isEmpty it only says that the node is still receiving a request
+   * @param noQuorum its notice of whether the node lacks a quorum, if it has one
+   */
+  onFrame(isEmpty: boolean, noQuorum: boolean | undefined): void;
   /** Backpressure has ended, so the queue can be flushed. */
   onRoom(): void;
   /** The stream has ended. Called at most once, and not after {@link Pipeline.close}. */
   onEnd(end: StreamEnd): void;
-  framesSent(rows: number): void;
 }
 
 /**
@@ -61,6 +70,7 @@ export interface PipelineHost extends ResultListener {
  */
 export class Pipeline {
   readonly #host: PipelineHost;
+  readonly #events: PipelineEvents;
   readonly #stream: ClientHttp2Stream;
   readonly #writer: FrameWriter;
   readonly inFlight = new InFlight();
@@ -72,8 +82,14 @@ export class Pipeline {
   #status: number | undefined;
   #statusMessage = '';
 
-  constructor(session: ClientHttp2Session, headers: Readonly<Record<string, string>>, host: PipelineHost) {
+  constructor(
+    session: ClientHttp2Session,
+    headers: Readonly<Record<string, string>>,
+    host: PipelineHost,
+    events: PipelineEvents,
+  ) {
     this.#host = host;
+    this.#events = events;
     this.#writer = new FrameWriter(host.identity);
     this.#stream = session.request(
       {
@@ -84,26 +100,24 @@ export class Pipeline {
         [constants.HTTP2_HEADER_CONTENT_TYPE]: 'application/grpc+proto',
         [constants.HTTP2_HEADER_TE]: 'trailers',
         [constants.HTTP2_HEADER_USER_AGENT]: 'norikv-client',
+        [QUORUM_NOTICES_HEADER]: '1',
         ...(host.isProxy ? { 'norikv-pass-on': 'true' } : {}),
       },
       { endStream: false },
     );
     const reader = new FrameReader(this.inFlight, host);
-    const onFrame = (message: Uint8Array) => {
-      reader.read(message, host.now());
-      host.onProgress();
-      if (message.length === 0) host.onUploadProgress();
-    };
+    const onFrame = (message: Uint8Array) => events.onFrame(message.length === 0, reader.read(message, host.now()));
     const splitter = new MessageSplitter(onFrame, LIMITS.responseBytesMax, FRAME_MEMORY_BYTES);
     this.#stream.on('response', (headers) => {
       const status = Number(headers[constants.HTTP2_HEADER_STATUS]);
       if (status !== 200) this.#end(`The node responded with HTTP status ${status}`);
       else this.#readStatus(headers);
+      if (!this.#ended && this.#status === undefined) events.onOpen();
     });
     this.#stream.on('trailers', (headers) => this.#readStatus(headers));
     this.#stream.on('data', (chunk: Buffer) => {
       if (this.#ended) return;
-      host.onData();
+      events.onData();
       try {
         splitter.push(new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length));
       } catch (error) {
@@ -179,7 +193,7 @@ export class Pipeline {
   #unblock(): void {
     if (!this.#hasRoom()) return;
     this.#blocked = false;
-    this.#host.onRoom();
+    this.#events.onRoom();
   }
 
   #add(operation: Operation, id: number, now: number, wallMs: number): void {
@@ -217,6 +231,6 @@ export class Pipeline {
     const failed = this.#status !== undefined && this.#status !== 0;
     const reason = failed && this.#statusMessage !== '' ? this.#statusMessage : message;
     this.#stream.close(constants.NGHTTP2_CANCEL);
-    this.#host.onEnd({ message: reason, status: failed ? this.#status : undefined });
+    this.#events.onEnd({ message: reason, status: failed ? this.#status : undefined });
   }
 }

@@ -13,29 +13,43 @@ const STREAMS_MAX = 256;
 const STREAMS_RESERVED = 2;
 /** How long an unused connection stays open, so that waits for a contended lock can share it. */
 const IDLE_MS = 10_000;
+const SETTLED_MS = 1_000;
 
 /** A connection that carries only watches. */
 export class WatchConnection {
-  /** Resolves when streams can be opened, and rejects if the connection fails first. */
+  /** Resolves when streams can be opened or the connection is retired, and rejects if the connection fails first. */
   readonly ready: Promise<void>;
   readonly #address: string;
   readonly #isWide: boolean;
   readonly #clock: ClientClock;
   readonly #onClose: () => void;
+  readonly #onRetire: () => void;
+  readonly #openedMs: number;
   readonly #streams = new Set<ClientHttp2Stream>();
   #connection: Connection | undefined;
   #session: ClientHttp2Session | undefined;
   #streamsMax = 1;
   #isRetired = false;
+  #endWait: (() => void) | undefined;
   #idleTimer: ClientTimer | undefined;
 
-  /** @param failures how many connections to the address have failed in a row */
-  constructor(address: string, options: ResolvedOptions, failures: number, isWide: boolean, onClose: () => void) {
+  /** @param offset selects among the addresses of a host name */
+  constructor(
+    address: string,
+    options: ResolvedOptions,
+    offset: number,
+    isWide: boolean,
+    onClose: () => void,
+    onRetire: () => void,
+  ) {
+    this.#onRetire = onRetire;
+    this.#openedMs = options.clock.monotonic();
     this.#address = address;
     this.#isWide = isWide;
     this.#clock = options.clock;
     this.#onClose = onClose;
     this.ready = new Promise((resolve, reject) => {
+      this.#endWait = resolve;
       this.#connection = new Connection(
         address,
         options,
@@ -59,7 +73,7 @@ export class WatchConnection {
             reject(new NoriError(code, `Cannot connect to ${address}. ${errorText(error)}`, {}, { cause: error }));
           },
         },
-        failures,
+        offset,
         isWide ? WIDE.windowBytes : STREAM_WINDOW_BYTES,
       );
     });
@@ -70,6 +84,11 @@ export class WatchConnection {
   /** False once it is retired, so that another connection takes its place. */
   get isWide(): boolean {
     return this.#isWide && !this.#isRetired;
+  }
+
+  /** It is old enough to be retired for a refusal. Many refused watches would otherwise open a connection each. */
+  get isSettled(): boolean {
+    return this.#clock.monotonic() - this.#openedMs >= SETTLED_MS;
   }
 
   get hasRoom(): boolean {
@@ -105,6 +124,8 @@ export class WatchConnection {
   retire(): void {
     if (this.#isRetired) return;
     this.#isRetired = true;
+    this.#onRetire();
+    this.#endWait?.();
     this.#closeIfUnused();
   }
 
@@ -132,8 +153,8 @@ export class WatchConnection {
 export class WatchConnections {
   readonly #options: ResolvedOptions;
   readonly #connections = new Map<WatchConnection, string>();
-  /** By address: consecutive failures, which select among the addresses of a host name. */
-  readonly #failures = new Map<string, number>();
+  /** By address: where the next connection starts among the addresses of a host name. */
+  readonly #offsets = new Map<string, number>();
 
   constructor(options: ResolvedOptions) {
     this.#options = options;
@@ -151,6 +172,11 @@ export class WatchConnections {
     }
   }
 
+  /** Keeps further streams off the present connections to `address`. */
+  retireAll(address: string): void {
+    for (const [connection, at] of [...this.#connections]) if (at === address) connection.retire();
+  }
+
   close(): void {
     for (const connection of this.#connections.keys()) connection.close();
   }
@@ -160,15 +186,12 @@ export class WatchConnections {
     const wide = open.find(({ isWide }) => isWide);
     const found = wide && [wide, ...open].find(({ hasRoom }) => hasRoom);
     if (found !== undefined) return found;
-    const failures = this.#failures.get(address) ?? 0;
-    const connection = new WatchConnection(address, this.#options, failures, wide === undefined, () =>
-      this.#connections.delete(connection),
-    );
+    const offset = this.#offsets.get(address) ?? 0;
+    const rotate = (): unknown => this.#offsets.set(address, offset + 1);
+    const remove = (): unknown => this.#connections.delete(connection);
+    const connection = new WatchConnection(address, this.#options, offset, wide === undefined, remove, rotate);
     this.#connections.set(connection, address);
-    connection.ready.then(
-      () => this.#failures.delete(address),
-      () => this.#failures.set(address, failures + 1),
-    );
+    connection.ready.catch(rotate);
     return connection;
   }
 }

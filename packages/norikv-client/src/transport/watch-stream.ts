@@ -8,6 +8,8 @@ import type { WatchRequest } from '../common/watch-request.js';
 import { statusError } from './grpc-status.js';
 import type { WatchConnection, WatchConnections } from './watch-connections.js';
 
+const RETIRING: ReadonlySet<string> = new Set(['DEADLINE_EXCEEDED', 'QUORUM_UNAVAILABLE', 'UNAUTHENTICATED']);
+
 /** Where a watch goes, and with which credentials. */
 export interface WatchTarget {
   readonly address: string;
@@ -23,6 +25,7 @@ export class GrpcWatchStream implements WatchStream {
   /** Empty until the node is chosen. */
   address = '';
   readonly mismatch: WatchStream['mismatch'];
+  readonly startTimeoutMs: number;
   readonly #clock: ClientClock;
   readonly #synced: Set<GrpcWatchStream>;
   readonly #messages: Uint8Array[] = [];
@@ -41,7 +44,9 @@ export class GrpcWatchStream implements WatchStream {
     request: WatchRequest,
     mismatch: WatchStream['mismatch'],
     synced: Set<GrpcWatchStream>,
+    startTimeoutMs: number,
   ) {
+    this.startTimeoutMs = startTimeoutMs;
     this.#synced = synced;
     this.mismatch = mismatch;
     this.#clock = clock;
@@ -59,9 +64,10 @@ export class GrpcWatchStream implements WatchStream {
     if (this.#error === undefined) this.#synced.add(this);
   }
 
-  leaveFrozen(): void {
+  /** Fails the stream, and keeps further ones off its connection. */
+  leave(why: string): void {
     this.#connection?.retire();
-    this.#lose('the node does not respond to a health check');
+    this.#lose(why);
   }
 
   close(failure?: NoriError): void {
@@ -70,8 +76,9 @@ export class GrpcWatchStream implements WatchStream {
     const stream = this.#stream;
     // Deferred for the same reason as in `Connection.close`. A paused stream would never finish closing.
     if (stream !== undefined) this.#clock.nextTurn(() => stream.resume().close(constants.NGHTTP2_CANCEL));
-    // The connection may be dead, or its cluster watch may use a dropped token.
-    if (failure?.code === 'DEADLINE_EXCEEDED' || failure?.code === 'UNAUTHENTICATED') this.#connection?.retire();
+    // The connection may be dead or lead to an isolated node, or its cluster watch may use a dropped token.
+    if (failure !== undefined && RETIRING.has(failure.code)) this.#connection?.retire();
+    else if (failure?.code === 'UNAVAILABLE' && this.#connection?.isSettled) this.#connection.retire();
   }
 
   async #open(connections: WatchConnections, target: Promise<WatchTarget>, request: WatchRequest): Promise<void> {

@@ -27,6 +27,8 @@ export interface Rpc<Result> {
 /** The longest timer, so that a page notices a missed deadline soon after it resumes. */
 const CHECK_INTERVAL_MS = 1_000;
 const ABANDONED_AFTER_MS = 10_000;
+/** How long a refused call waits for an earlier attempt before it tries again. */
+const EARLIER_ATTEMPT_MS = 1_000;
 
 /** Returns a function that gives the milliseconds elapsed since this call, including time spent suspended. */
 const stopwatch = (): (() => number) => {
@@ -185,7 +187,10 @@ export class Call<Result> implements PendingCall {
       const commits = this.#context.turns?.commits ?? 0;
       const failure = await this.#attempt(endpoint, attempt);
       if (failure === undefined || this.#isSettled) return;
-      const delayMs = failover.delayMs(endpoint, failure);
+      const mayWait = failure.code === 'QUORUM_UNAVAILABLE' || failure.isUnready;
+      const delayMs =
+        failover.delayMs(endpoint, failure) ??
+        (mayWait && this.#attemptAt(endpoint) !== undefined ? EARLIER_ATTEMPT_MS : undefined);
       if (delayMs === undefined) {
         const refused = this.#token;
         const mayRenew: boolean = !isTokenRenewed && failover.conclude(failure).code === 'UNAUTHENTICATED';
@@ -202,6 +207,11 @@ export class Call<Result> implements PendingCall {
       }
       await this.#fetchToken();
     }
+  }
+
+  /** The earliest attempt that is in flight at an endpoint. */
+  #attemptAt(endpoint: Endpoint): Exchange | undefined {
+    return [...this.#inFlight.keys()].find((exchange) => exchange.endpoint === endpoint);
   }
 
   #sleep(delayMs: number): Promise<unknown> {
@@ -256,6 +266,10 @@ export class Call<Result> implements PendingCall {
       this.#inFlight.set(exchange, detector);
       void this.#send(exchange, new Handshake(exchange, this.#limiter, attempt)).then((result) => {
         const isAborted = exchange.isAborted;
+        // A copy has overtaken an attempt at the same endpoint, whose watches may be on the same node as that.
+        if (attempt > 1 && result instanceof Uint8Array && this.#attemptAt(endpoint) !== exchange) {
+          for (const stream of endpoint.watches) stream.leaveFrozen();
+        }
         detector.stop();
         exchange.abort();
         this.#inFlight.delete(exchange);
@@ -283,6 +297,7 @@ export class Call<Result> implements PendingCall {
     const body = isWrite ? request(this.#identify()) : request;
     const reply = await exchange.kv(exchange.endpoint, method, body, this.#traceparent);
     if (isWrite && isNotApplied(reply.result)) this.#ambiguous--;
+    if ((reply.result as Failure).code === 'QUORUM_UNAVAILABLE') exchange.discardConnection();
     return handshake.verify(reply);
   }
 

@@ -1,3 +1,5 @@
+import { RedialBackoff } from '../common/retry.js';
+
 /** The weight of a slower response in the estimate of the round-trip time. A faster one replaces the estimate. */
 const SLOWER_WEIGHT = 1 / 8;
 
@@ -21,6 +23,9 @@ export class Endpoint {
   probedMs = Number.NEGATIVE_INFINITY;
   /** When a health check last found the node not ready. */
   unreadyMs = Number.NEGATIVE_INFINITY;
+  /** When a health check last found it without a quorum. */
+  noQuorumMs = Number.NEGATIVE_INFINITY;
+  readonly redials = new RedialBackoff();
   /** 0 until a request has been timed. */
   roundTripMs = 0;
   /** The attempts in flight, and the bytes of their keys and values. */

@@ -1,4 +1,4 @@
-import { CLUSTER_ID_ANY, CLUSTER_ID_HEADER, frameMessage } from 'norikv-protocol';
+import { CLUSTER_ID_ANY, CLUSTER_ID_HEADER, frameMessage, QUORUM_HEADER } from 'norikv-protocol';
 import type { CallContext } from './call-context.js';
 import type { Endpoint } from './endpoints.js';
 import { type Failure, noResponse, readFirstMessage, readResponse } from './response.js';
@@ -24,6 +24,12 @@ const NO_BYTES = new Uint8Array(0);
 const NOT_SERVING = '8,2';
 /** How long all calls rely on that response. */
 const UNREADY_MS = 200;
+/** A health check that takes longer, and more than four round trips, may be on a dead connection. */
+const CHECK_MS = 400;
+/** The shortest time between two connections that the client closes on purpose. */
+const REDIAL_MS = 250;
+/** For this long after a health check, its node is no alternative to a new connection. */
+const UNUSABLE_MS = 2_000;
 
 /** An older node responds to these with a plain 404. The handshake has shown that the endpoint is a node. */
 const NEWER_METHODS = /Kv\/(Txn|Watch)$/;
@@ -102,11 +108,58 @@ export class Exchange {
   async checkReady(): Promise<Failure | undefined> {
     const { endpoint } = this;
     if (performance.now() - endpoint.unreadyMs >= UNREADY_MS) {
-      const { result } = await this.checkHealth();
-      if (!(result instanceof Uint8Array) || result.join() !== NOT_SERVING) return undefined;
+      const sentMs = performance.now();
+      const { result } = await this.#checkOnLiveConnection(Math.max(CHECK_MS, 4 * endpoint.roundTripMs));
+      const isUnready = result instanceof Uint8Array && result.join() === NOT_SERVING;
+      if (!isUnready && endpoint.noQuorumMs < sentMs) return undefined;
       endpoint.unreadyMs = performance.now();
+      this.discardConnection();
     }
     return { code: 'UNAVAILABLE', message: `${endpoint.url} is not ready`, isUnready: true };
+  }
+
+  /**
+   * Closes the connection that has just responded, unless another endpoint may be ready. Behind a load balancer, the
+   * next one may reach another node. `fetch` has no method for that, but closes an HTTP/1.1 connection whose response
+   * is not read to its end.
+   */
+  discardConnection(): void {
+    const nowMs = performance.now();
+    const { endpoint } = this;
+    const isLast = this.context.endpoints.all.every(
+      (each) => each === endpoint || nowMs - each.unreadyMs < UNUSABLE_MS,
+    );
+    if (!isLast || !endpoint.redials.take(nowMs, REDIAL_MS)) return;
+    const other = this.#sibling();
+    const timer = setTimeout(() => other.abort(), CHECK_MS);
+    // Node.js returns a connection to its pool only in the next iteration of the event loop.
+    setTimeout(() => other.firstView(endpoint, UNUSABLE_MS).then(() => clearTimeout(timer)));
+  }
+
+  /** An exchange that is aborted separately, and is no attempt. */
+  #sibling(): Exchange {
+    const other = new Exchange(this.context, this.endpoint, this.sender);
+    other.release();
+    return other;
+  }
+
+  /** The pool of `fetch` may have more dead connections. Aborting a check closes the one that it has taken. */
+  async #checkOnLiveConnection(timeoutMs: number): Promise<Reply> {
+    for (;;) {
+      const check = this.#sibling();
+      const abort = (): void => check.abort();
+      const { signal } = this.#aborter;
+      const abortIfDue = (): void => {
+        if (this.endpoint.redials.take(performance.now(), REDIAL_MS)) abort();
+        else timer = setTimeout(abortIfDue, timeoutMs);
+      };
+      let timer = setTimeout(abortIfDue, timeoutMs);
+      signal.addEventListener('abort', abort);
+      const reply = await check.checkHealth();
+      signal.removeEventListener('abort', abort);
+      clearTimeout(timer);
+      if (!check.isAborted || signal.aborted) return reply;
+    }
   }
 
   /** @param read undefined for a health check */
@@ -141,6 +194,7 @@ export class Exchange {
       });
       onProgress();
       endpoint.responded(endpoint.heardMs - startedMs);
+      if (response.headers.has(QUORUM_HEADER)) endpoint.noQuorumMs = endpoint.heardMs;
       this.context.endpoints.hasResponded = true;
       const result = await (read ?? readResponse)(url, response, onProgress);
       if (response.status === 404 && NEWER_METHODS.test(path)) return { result: tooOld(url, path) };

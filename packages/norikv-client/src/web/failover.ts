@@ -51,7 +51,7 @@ export class Failover {
    */
   get needsReadyNode(): boolean {
     return [...this.#failures.values()].some(
-      (each) => lacksQuorum(each) || (each.isHeld && this.#rounds <= READY_ROUNDS),
+      (each) => lacksQuorum(each) || each.isIsolated || (each.isHeld && this.#rounds <= READY_ROUNDS),
     );
   }
 
@@ -59,6 +59,8 @@ export class Failover {
   get isHopeless(): boolean {
     if (this.untried > 0) return false;
     const all = [...this.#failures.values()];
+    // The only endpoint may be a load balancer, so it gets a second round on a new connection.
+    if (all.length === 1 && this.#rounds === 1 && all.some(lacksQuorum)) return false;
     return all.some(needsConfirmation)
       ? all.every(isUnusable)
       : all.every(isPermanent) && (!all.some(isForeign) || this.#rounds >= MISMATCH_ROUNDS);

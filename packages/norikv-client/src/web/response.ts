@@ -30,6 +30,8 @@ export interface Failure {
   readonly isStall?: boolean;
   /** The node is not known to be silent meanwhile, so it may still give its verdict. */
   readonly isHeld?: boolean;
+  /** The node holds the attempt, and says that it has no quorum. */
+  readonly isIsolated?: boolean;
   /** Nothing was sent, because a health check found the node not ready. */
   readonly isUnready?: boolean;
   /** No other endpoint may be tried. */

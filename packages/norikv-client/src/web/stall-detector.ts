@@ -7,6 +7,8 @@ const QUIET_MS = 200;
 const PROBE_MS = 400;
 /** How long an operation may make no progress on a node that responds to other requests. */
 const SLOW_MS = 2_000;
+/** The same after this much silence, during which the connection may have been dropped. */
+const IDLE_MS = 3_000;
 /** `fetch` reports no progress for uploads. These are the slowest links on which a request is not sent twice. */
 const UPLOAD_BYTES_PER_MS = 64;
 /** The same, if a health check waits behind the uploads. */
@@ -21,10 +23,11 @@ const SMALL_BYTES_MAX = 16 * 1024;
 export const LATE_MS = 100;
 
 /**
- * Decides when an attempt should be repeated on another endpoint. The attempt stays in flight and may still succeed.
+ * Decides when an attempt should be repeated, on another endpoint or connection. It stays in flight, and may succeed.
  *
  * - Frozen: nothing has arrived from the endpoint, not even for a health check. Concurrent attempts share one check.
  * - Slow: this attempt makes no progress, whatever else arrives.
+ * - Isolated: a health check has found the node without a quorum.
  *
  * Both limits double with each stall of the call, and grow with the bytes being uploaded. After a late timer, one
  * verdict is postponed so that waiting responses are read first. Only one is, because a background tab's timers are
@@ -51,7 +54,10 @@ export class StallDetector {
     const leftMs = exchange.sender.timeLeftMs();
     this.#exchange = exchange;
     this.#factor = 2 ** stalls;
-    const slowMs = Math.min(SLOW_MS * this.#factor, untried > 0 ? leftMs / (untried + 1) : Number.POSITIVE_INFINITY);
+    const { heardMs, roundTripMs } = exchange.endpoint;
+    const wasIdle = stalls === 0 && roundTripMs > 0 && exchange.progressMs - heardMs > IDLE_MS;
+    const limitMs = wasIdle ? Math.max(QUIET_MS + PROBE_MS, 6 * roundTripMs) : SLOW_MS * this.#factor;
+    const slowMs = Math.min(limitMs, untried > 0 ? leftMs / (untried + 1) : Number.POSITIVE_INFINITY);
     this.#slowMs = Math.max(slowMs, queuedMs);
     this.#uploadMsMax = leftMs / 2;
     this.#onStall = onStall;
@@ -75,10 +81,17 @@ export class StallDetector {
     return Math.max(QUIET_MS, 2 * this.#exchange.endpoint.roundTripMs);
   }
 
+  /** With one endpoint, a health check may have reached another node than the attempt. */
+  get #isIsolated(): boolean {
+    const { endpoint, context, progressMs } = this.#exchange;
+    return endpoint.noQuorumMs > progressMs + QUIET_MS - 1 && context.endpoints.all.length > 1;
+  }
+
   #check(isLate: boolean): void {
     const nowMs = performance.now();
     const { endpoint, progressMs } = this.#exchange;
-    const slowAtMs = progressMs + this.#slowMs + endpoint.attemptBytes / UPLOAD_BYTES_PER_MS;
+    const patienceMs = this.#isIsolated ? 0 : this.#slowMs + endpoint.attemptBytes / UPLOAD_BYTES_PER_MS;
+    const slowAtMs = progressMs + patienceMs;
     const frozenAtMs = this.#frozenAtMs(nowMs);
     let waitMs = Math.floor(Math.min(slowAtMs - nowMs, frozenAtMs - nowMs, QUIET_MS));
     if (waitMs <= 0) {
@@ -96,17 +109,24 @@ export class StallDetector {
   #frozenAtMs(nowMs: number): number {
     const { endpoint, context } = this.#exchange;
     const silentSinceMs = this.#silentSinceMs;
-    // With one endpoint there is nowhere else to go. Timers may fire a millisecond early.
+    // With one endpoint, a health check would take another connection. Timers may fire a millisecond early.
     if (context.endpoints.all.length === 1 || nowMs + 1 < silentSinceMs + this.#quietMs)
       return Number.POSITIVE_INFINITY;
     const probeMs = Math.max(PROBE_MS, 4 * endpoint.roundTripMs);
     if (this.#probe?.silentSinceMs !== silentSinceMs) {
       // An older check may have been aborted with its call.
-      if (endpoint.probedMs <= Math.max(endpoint.heardMs, silentSinceMs - probeMs)) void this.#exchange.checkHealth();
+      if (endpoint.probedMs <= Math.max(endpoint.heardMs, silentSinceMs - probeMs)) void this.#checkHealth();
       this.#probe = { sentMs: Math.max(endpoint.probedMs, silentSinceMs), silentSinceMs };
     }
     const uploadMs = Math.min(endpoint.attemptBytes / SHARED_UPLOAD_BYTES_PER_MS, this.#uploadMsMax);
     return this.#probe.sentMs + probeMs * this.#factor + uploadMs;
+  }
+
+  async #checkHealth(): Promise<void> {
+    await this.#exchange.checkHealth();
+    if (this.#timer === undefined || !this.#isIsolated) return;
+    clearTimeout(this.#timer);
+    this.#check(false);
   }
 
   #report(isFrozen: boolean, waitedMs: number): void {
@@ -119,6 +139,7 @@ export class StallDetector {
       if (endpoint.attempts > FROZEN_REQUESTS_KEPT && sender.bytes <= SMALL_BYTES_MAX) this.#exchange.abort();
     }
     const message = `No response from ${endpoint.url} for ${waitedMs} ms${isFrozen ? ', nor to a health check' : ''}`;
-    this.#onStall({ code: 'DEADLINE_EXCEEDED', message, isStall: true, isHeld, isUnreachable: isFrozen });
+    const isIsolated = this.#isIsolated;
+    this.#onStall({ code: 'DEADLINE_EXCEEDED', message, isStall: true, isHeld, isIsolated, isUnreachable: isFrozen });
   }
 }

@@ -15,7 +15,7 @@ const toError = ({ code, message }: Failure): NoriError => new NoriError(code, m
 
 /** One `Kv.Watch` call over `fetch`, in the Connect protocol. It reads from the response only when it is asked to. */
 export class FetchWatchStream implements WatchStream {
-  readonly startTimeoutMs: number | undefined;
+  readonly startTimeoutMs: number;
   readonly #context: CallContext;
   readonly #endpoint: Endpoint;
   /** The endpoints that the feed has used in this round. */
@@ -31,7 +31,7 @@ export class FetchWatchStream implements WatchStream {
     const { endpoints } = context;
     let tried = previous === undefined ? [] : [...previous.#tried];
     if (tried.length === endpoints.all.length) tried = tried.slice(1);
-    this.startTimeoutMs = endpoints.all.length > 1 ? Math.ceil(context.options.timeoutMs / 3) : undefined;
+    this.startTimeoutMs = Math.ceil(context.options.timeoutMs / (endpoints.all.length > 1 ? 3 : 2));
     this.#context = context;
     this.#endpoint = endpoints.pick(new Set(tried));
     this.#tried = new Set([...tried, this.#endpoint]);

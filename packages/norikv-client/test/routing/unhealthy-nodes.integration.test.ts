@@ -145,7 +145,8 @@ describe('a frozen node', () => {
     node.silent = true;
     node.onRows = (rows, call) => void clock.setTimer(900, () => call.respond(rows));
     await client.put('a', '1');
-    expect([node.rows.length, node.connections]).toEqual([2, 1]);
+    // The second connection has not taken over, because the node has not responded there either.
+    expect([node.rows.length, node.connections]).toEqual([2, 2]);
   });
 });
 

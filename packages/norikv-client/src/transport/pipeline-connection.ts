@@ -1,0 +1,121 @@
+import { CLUSTER_ID_HEADER, type ClusterView } from 'norikv-protocol';
+import type { Operation, OperationHolder } from '../operation.js';
+import type { ResolvedOptions } from '../options.js';
+import { Connection } from './connection.js';
+import { Pipeline, type PipelineEvents, type PipelineHost, type StreamEnd } from './pipeline.js';
+
+/** The gRPC status with which a draining node ends a stream. Any other status means that it rejected a frame. */
+const GRPC_UNAVAILABLE = 14;
+
+/** The channel, as seen by all of its connections. */
+export interface ConnectionHost extends PipelineHost {
+  readonly options: ResolvedOptions;
+  /** The ID of the client's cluster, in hex. Known once a view has been accepted. */
+  readonly clusterId: string;
+}
+
+/** Receives the events of a {@link PipelineConnection}. */
+export interface ConnectionOwner extends Partial<Omit<PipelineEvents, 'onEnd'>> {
+  /** Throwing rejects the node. */
+  onView?(view: ClusterView): void;
+  /** The first view was accepted, and the pipeline takes operations. */
+  onReady?(): void;
+  /** The node sent GOAWAY. */
+  onDraining?(): void;
+  /** An earlier attempt is no longer wanted. */
+  onRelease?(): void;
+  /** @param refused the node ended the stream because of something sent on it */
+  onEnd(error: Error, refused: boolean): void;
+}
+
+/**
+ * A connection with its pipeline. Its owner changes with its role: it may be opened as a replacement, then serve the
+ * channel, and be replaced in turn.
+ */
+export class PipelineConnection implements OperationHolder, PipelineEvents {
+  readonly address: string;
+  readonly connection: Connection;
+  owner: ConnectionOwner;
+  /** Undefined until the first view has been accepted. */
+  pipeline: Pipeline | undefined;
+  /** How long that took. */
+  handshakeMs = 0;
+  /** The node would reject a whole frame that contains a transaction. */
+  lacksTxns = false;
+  /** The node's latest notice says that it cannot reach a quorum. */
+  lacksQuorum = false;
+
+  /** @param offset selects among the addresses of a host name */
+  constructor(host: ConnectionHost, owner: ConnectionOwner, offset: number) {
+    this.address = host.address;
+    this.owner = owner;
+    const startedMs = host.now();
+    this.connection = new Connection(
+      host.address,
+      host.options,
+      {
+        onView: (view) => {
+          this.lacksTxns = view.protocolRevision === 0;
+          this.owner.onView?.(view);
+        },
+        onReady: (session, headers) => {
+          this.handshakeMs = host.now() - startedMs;
+          // A load balancer may send this stream to another node than the cluster watch.
+          this.pipeline = new Pipeline(session, { ...headers, [CLUSTER_ID_HEADER]: host.clusterId }, host, this);
+          this.owner.onReady?.();
+        },
+        onDraining: () => this.owner.onDraining?.(),
+        onEnd: (error) => this.owner.onEnd(error, false),
+      },
+      offset,
+    );
+  }
+
+  /** Leaves the matching attempts in flight, and returns their operations, which can then be sent again. */
+  splitAttempts(matches: (operation: Operation) => boolean): Operation[] {
+    const inFlight = this.pipeline?.inFlight;
+    if (inFlight === undefined) return [];
+    const split = inFlight.operations().filter((operation) => operation.original === undefined && matches(operation));
+    for (const operation of split) inFlight.substitute(operation, operation.splitAttempt(this));
+    return split;
+  }
+
+  release(attempt: Operation, cancel: boolean): void {
+    this.pipeline?.release(attempt, cancel);
+    this.owner.onRelease?.();
+  }
+
+  /** Closes the connection without calling `onEnd`. Returns the operations and earlier attempts that were in flight. */
+  close(): Operation[] {
+    const sent = this.pipeline?.inFlight.takeAll() ?? [];
+    this.pipeline?.close();
+    this.connection.close();
+    this.owner = { onEnd: () => {} };
+    return sent;
+  }
+
+  // PipelineEvents.
+
+  onOpen(): void {
+    this.owner.onOpen?.();
+  }
+
+  onData(): void {
+    this.connection.noteReceived();
+    this.owner.onData?.();
+  }
+
+  onFrame(isEmpty: boolean, noQuorum: boolean | undefined): void {
+    if (noQuorum !== undefined) this.lacksQuorum = noQuorum;
+    this.owner.onFrame?.(isEmpty, noQuorum);
+  }
+
+  onRoom(): void {
+    this.owner.onRoom?.();
+  }
+
+  onEnd({ message, status }: StreamEnd): void {
+    const text = status === undefined ? message : `The node ended the stream with gRPC status ${status}: ${message}`;
+    this.owner.onEnd(new Error(text), status !== undefined && status !== GRPC_UNAVAILABLE);
+  }
+}

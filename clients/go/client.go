@@ -71,7 +71,8 @@ func WithDialOptions(options ...grpc.DialOption) Option {
 //  3. Batch. The stream yields to other goroutines until the queues stop growing, then sends one frame. Results are
 //     matched to operations by ID.
 //  4. Redirect. If the node does not respond in time (health.go) or has no quorum, the operation moves to another
-//     node's stream, without waking its caller. A late result of the overdue attempt still counts.
+//     node's stream, without waking its caller. A late result of the overdue attempt still counts. The endpoint
+//     may lead to other nodes too, so its stream is also replaced (replace.go).
 //  5. Retry. After a retryable error or a lost stream, the caller backs off and queues the operation again, until its
 //     deadline.
 //
@@ -93,8 +94,9 @@ type Client struct {
 type core struct {
 	timeout  time.Duration
 	security *security
-	// endpoints holds the pipelines to the configured addresses. It never changes.
+	// endpoints holds the pipelines to the configured addresses. An element is replaced under mu (replace.go).
 	endpoints []*pipeline
+	running   context.Context
 	stop      context.CancelFunc
 	closing   <-chan struct{}
 	stopped   sync.WaitGroup
@@ -125,7 +127,7 @@ type core struct {
 	admission admission
 	queue     queue
 	identity  identity
-	// pipelines holds the endpoints, followed by the workers of their nodes. Its elements are never overwritten.
+	// pipelines holds the endpoints, their workers, and replaced pipelines. Its elements are never overwritten.
 	pipelines []*pipeline
 	// arrivals counts the operations that have been routed.
 	arrivals uint64
@@ -197,6 +199,7 @@ func startCore(
 	c := &core{
 		timeout:   timeout,
 		security:  security,
+		running:   running,
 		stop:      stop,
 		closing:   running.Done(),
 		decide:    sync.OnceFunc(func() { close(decided) }),

@@ -132,6 +132,8 @@ func TestOnlyTransientErrorsAreRetried(t *testing.T) {
 		t.Run(each.detail.Code.String(), func(t *testing.T) {
 			n, db := connect(t)
 			result := start(func() error { _, err := db.Delete(t.Context(), "key"); return err })
+			// A new stream gets no copy.
+			n.unready.Store(true)
 			n.fail(<-n.frames, each.detail)
 			if each.retried {
 				n.done(<-n.frames)

@@ -92,6 +92,7 @@ func TestSuccessorGetsNoWriteThatTheFormerClusterMayHaveApplied(t *testing.T) {
 	countWarnings(t)
 	simulate(t, []string{ownCluster, ""}, func(w *network) {
 		db, former, restored := w.connect(), w.nodes[0], w.nodes[1]
+		w.refuseReplacements(former)
 		write := w.put(db, "write")
 		w.arrival()
 		read := start(func() error { _, err := db.Get(w.Context(), "read"); return err })

@@ -64,7 +64,12 @@ func (p *pipeline) newConnection(handshaker *handshaker, streamWindowBytes int32
 		target, resolver := p.workerTarget()
 		return grpc.NewClient(target, append(append(options, resolver), security.dial...)...)
 	}
-	return grpc.NewClient("dns:///"+p.address, append(options, security.dial...)...)
+	// The first resolver of a scheme counts, so one among the application's options wins.
+	names := &nameResolver{address: p.address}
+	var err error
+	names.connection, err = grpc.NewClient("dns:///"+p.address,
+		append(append(options, security.dial...), grpc.WithResolvers(names))...)
+	return names.connection, err
 }
 
 func (p *pipeline) reconnectMax() time.Duration {
@@ -74,7 +79,7 @@ func (p *pipeline) reconnectMax() time.Duration {
 	return reconnectMax
 }
 
-// run keeps a stream open until ctx is done.
+// run keeps a stream open until ctx is done, or until another pipeline serves the address.
 func (p *pipeline) run(ctx context.Context) {
 	wasUnauthenticated := false
 	for failures := 0; ; failures++ {
@@ -90,6 +95,9 @@ func (p *pipeline) run(ctx context.Context) {
 		}
 		wasUnauthenticated = isUnauthenticated
 		p.lost(err, refusal, worked)
+		if p.leave() {
+			return
+		}
 		if refusal != nil && !isUnauthenticated {
 			// The old ClientConn would repeat a TLS failure until its own backoff ends, or stay with a foreign node.
 			// dial fails only for invalid options, which Connect has ruled out.
@@ -119,14 +127,15 @@ func (p *pipeline) pause(ctx context.Context, delay time.Duration) bool {
 }
 
 // opened makes the pipeline available for operations. It returns false if the client was closed, or has adopted a
-// successor, since the handshake.
-func (p *pipeline) opened(cluster clusterID, end context.CancelCauseFunc) bool {
+// successor, since the handshake, or if this is a candidate that is no longer needed.
+func (p *pipeline) opened(cluster clusterID, end context.CancelCauseFunc, roundTrip time.Duration) bool {
 	c := p.client
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.closed || cluster != c.cluster {
+	if c.closed || cluster != c.cluster || (p.replaces != nil && !p.takeOver()) {
 		return false
 	}
+	p.roundTrip, p.owed, p.isStalled, p.lacksQuorum = roundTrip, 0, false, false
 	p.end, p.lastError, p.refusal, p.tried = end, nil, nil, false
 	p.setState(healthy)
 	c.hasConnected, c.refused = true, false
@@ -141,15 +150,22 @@ func (p *pipeline) lost(err error, refusal *Error, worked bool) {
 	var completed []*call
 	c.mu.Lock()
 	p.setState(disconnected)
+	if p.candidate != nil {
+		p.candidate.cancel()
+		p.candidate = nil
+	}
 	p.lastError, p.refusal, p.tried, p.claims = err, refusal, !worked, nil
 	failure := errClosed
 	if !c.closed {
 		message := fmt.Sprintf("The connection to %s was lost: %v", p.address, err)
 		failure = &Error{Code: ErrUnavailable, Message: message}
 	}
-	for _, o := range p.sent {
+	for id, o := range p.sent {
 		if o.pipeline == p {
 			completed = c.settle(o, failure, completed)
+		} else if len(o.overdue) > 0 {
+			// The attempt will get no result, but may have been applied.
+			o.endOverdue(attempt{p, id}, &Error{Code: commitTimeout})
 		}
 	}
 	clear(p.sent)

@@ -37,12 +37,7 @@ func (w *network) respondRandomly(at int, random *rand.Rand, applied *sync.Map) 
 				result.Statuses[0] = 2
 				result.Errors = []*norikvpb.ErrorDetail{{Code: rejections[random.IntN(len(rejections))]}}
 			}
-			time.AfterFunc(time.Millisecond<<random.IntN(13), func() {
-				select {
-				case n.results <- result:
-				case <-done:
-				}
-			})
+			time.AfterFunc(time.Millisecond<<random.IntN(13), func() { n.respond(frame, result) })
 		}
 		switch random.IntN(100) {
 		case 0:

@@ -16,6 +16,13 @@ import (
 // connection than the one on which the client has read the ID.
 const clusterHeader = "norikv-cluster-id"
 
+const (
+	// quorumNoticesHeader makes a node report on the stream whether it can reach a quorum.
+	quorumNoticesHeader = "norikv-quorum-notices"
+	// quorumHeader is in the response to a health check while the node cannot.
+	quorumHeader = "norikv-quorum"
+)
+
 var (
 	viewsDesc    = &grpc.StreamDesc{StreamName: "WatchCluster", ServerStreams: true}
 	pipelineDesc = &grpc.StreamDesc{StreamName: "Pipeline", ClientStreams: true, ServerStreams: true}
@@ -24,12 +31,10 @@ var (
 	errNoView     = errors.New("the node has not reported its cluster; it is starting or has stopped responding")
 )
 
-// open verifies the node's cluster, opens a stream and makes the pipeline available. It also returns the views and the
-// round-trip time. end cancels ctx. Reading the cluster ID from the first view costs a round trip, but also works with
+// open verifies the node's cluster, opens a stream and makes the pipeline available. It also returns the views.
+// end cancels ctx. Reading the cluster ID from the first view costs a round trip, but also works with
 // older nodes.
-func (p *pipeline) open(
-	ctx context.Context, end context.CancelCauseFunc,
-) (grpc.ClientStream, *viewStream, time.Duration, error) {
+func (p *pipeline) open(ctx context.Context, end context.CancelCauseFunc) (grpc.ClientStream, *viewStream, error) {
 	timer := time.AfterFunc(connectTimeout, func() { end(errNoResponse) })
 	defer timer.Stop()
 	views, err := p.openViews(ctx)
@@ -37,29 +42,33 @@ func (p *pipeline) open(
 		err = p.verify(views.cluster)
 	}
 	if err != nil {
-		return nil, nil, 0, err
+		return nil, nil, err
 	}
 	views.apply(views.latest)
 	start := time.Now()
-	ctx = metadata.AppendToOutgoingContext(ctx, clusterHeader, views.cluster.String())
-	stream, err := p.connection.NewStream(ctx, pipelineDesc, "/norikv.v1.Kv/Pipeline")
+	headers := metadata.AppendToOutgoingContext(ctx, clusterHeader, views.cluster.String(), quorumNoticesHeader, "1")
+	stream, err := p.connection.NewStream(headers, pipelineDesc, "/norikv.v1.Kv/Pipeline")
 	if err != nil {
-		return nil, nil, 0, p.reasonOf(ctx, err)
+		return nil, nil, p.reasonOf(ctx, err)
 	}
 	header, err := stream.Header()
 	if err == nil && header == nil {
 		err = stream.RecvMsg(new(norikvpb.ResultFrame))
 	}
 	if err != nil {
-		return nil, nil, 0, p.reasonOf(ctx, err)
+		return nil, nil, p.reasonOf(ctx, err)
+	}
+	roundTrip := time.Since(start)
+	if err := p.checkCandidate(ctx, roundTrip); err != nil {
+		return nil, nil, err
 	}
 	if !timer.Stop() {
-		return nil, nil, 0, errNoResponse
+		return nil, nil, errNoResponse
 	}
-	if !p.opened(views.cluster, end) {
-		return nil, nil, 0, fmt.Errorf("the client has left cluster %v", views.cluster)
+	if !p.opened(views.cluster, end, roundTrip) {
+		return nil, nil, fmt.Errorf("the client has left cluster %v", views.cluster)
 	}
-	return stream, views, time.Since(start), nil
+	return stream, views, nil
 }
 
 // openViews opens Meta.WatchCluster and reads the first view. A node sends none until it has joined a cluster.

@@ -3,12 +3,14 @@ package norikv
 import (
 	"context"
 	"net"
+	"slices"
 	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 )
 
@@ -22,6 +24,8 @@ const (
 	probeTimeout = 10 * time.Second
 	// An operation on a responsive node is overdue after this time, which doubles with each such attempt.
 	overdueAfter = 2 * time.Second
+	// Operations leave a node that is not ready only after this time, in which the other nodes are probed.
+	unreadyWait = 3 * tick
 	// A node is avoided for at least this long, and then probed at this interval.
 	avoidMin = time.Second
 	// An attempt gets extra time to transfer its data over a link this slow, because a retry would slow it further.
@@ -41,6 +45,11 @@ type health struct {
 	recheckAt time.Duration
 	// transferredAt is the time on that clock at which a slow upload or download last made progress.
 	transferredAt time.Duration
+	// leaveAt is the time on that clock from which operations leave a node that is unready.
+	leaveAt time.Duration
+	// lacksQuorum is the node's latest notice on the stream.
+	lacksQuorum bool
+	roundTrip   time.Duration
 	// hasNewFrame means that a result frame has been completed since the last tick.
 	hasNewFrame bool
 	// hasNewView means that a view of the cluster has arrived since the last tick.
@@ -66,7 +75,7 @@ type progress struct {
 func (p *pipeline) track(o *operation, size int) {
 	p.backlog += size
 	o.progress = progress{p.clock, p.backlog, p.received.Load()}
-	p.owesResponse = true
+	p.owesResponse, p.needsQuorum = true, p.needsQuorum || !o.mayBeStale()
 	if !p.isMonitored {
 		p.isMonitored = true
 		signal(p.busy)
@@ -80,15 +89,32 @@ func (p *pipeline) avoid(state nodeState) {
 	signal(p.busy)
 }
 
-// monitor detects a node that is frozen or leaves operations unanswered, long before gRPC's keepalive would. It never
-// ends the stream, because the node or the link may only be slow.
+// noteQuorum applies a notice on the stream. The caller holds core.mu.
+func (p *pipeline) noteQuorum(isLost bool) {
+	if p.lacksQuorum = isLost; isLost {
+		p.leaveAt = p.clock
+		p.avoid(unready)
+	} else if p.state == unready {
+		p.setState(avoided)
+	}
+}
+
+// endWatches makes the synced watches of the endpoint reconnect. The caller holds core.mu.
+func (p *pipeline) endWatches() {
+	for _, end := range p.watches {
+		end(errSilent)
+	}
+	clear(p.watches)
+}
+
+// monitor detects a node that is frozen or leaves operations unanswered, long before gRPC's keepalive would. It ends no
+// stream on which a result is awaited, because the node or the link may only be slow.
 //
 //	healthy ── no quorum, or an overdue operation ──▶ avoided ── a probe reports SERVING ──▶ healthy
 //	healthy or avoided ── no response to a probe ──▶ silent ── any response ──▶ avoided
 //	healthy or avoided ── a probe reports NOT_SERVING ──▶ unready ── a probe reports SERVING ──▶ avoided
 type monitor struct {
 	*pipeline
-	roundTrip time.Duration
 	// seen is the value of received at the last tick. quiet is how long a response has been owed since it changed.
 	seen  int64
 	quiet time.Duration
@@ -100,8 +126,8 @@ type monitor struct {
 }
 
 // monitor watches the open stream until ctx is done. It sleeps while the node is healthy and owes no response.
-func (p *pipeline) monitor(ctx context.Context, roundTrip time.Duration) {
-	m := monitor{pipeline: p, roundTrip: roundTrip, seen: p.received.Load()}
+func (p *pipeline) monitor(ctx context.Context) {
+	m := monitor{pipeline: p, seen: p.received.Load()}
 	probes := make(chan probeResult, 1)
 	timer := time.NewTimer(tick)
 	defer timer.Stop()
@@ -119,7 +145,8 @@ func (p *pipeline) monitor(ctx context.Context, roundTrip time.Duration) {
 		case <-timer.C:
 			shouldProbe, isIdle := m.tick()
 			if shouldProbe {
-				go probe(ctx, p.connection, probes)
+				connection := p.connection
+				go func() { probes <- probe(ctx, connection, probeTimeout) }()
 			}
 			if isIdle {
 				busy = p.busy
@@ -155,18 +182,17 @@ func (m *monitor) tick() (shouldProbe, isIdle bool) {
 	if m.unanswered >= max(probeWait, 4*m.roundTrip) {
 		m.avoid(silent)
 	}
+	m.checkProgress()
 	m.redirectOverdue()
-	if m.state == silent && m.alternative(m.client.endpoints, nil) != nil {
-		for _, end := range m.watches {
-			end(errSilent)
-		}
-		clear(m.watches)
+	m.leaveUnready()
+	if m.state == silent && !m.isReplaced && m.alternative(m.client.endpoints, nil) != nil {
+		m.endWatches()
 	}
 	isRecheckDue := m.state != healthy && m.clock >= m.recheckAt
 	shouldProbe = !m.isProbing && (m.quiet >= probeAfter || isRecheckDue || m.wantsProbe)
 	m.hasNewFrame, m.hasNewView, m.wantsProbe = false, false, false
 	m.isProbing = m.isProbing || shouldProbe
-	m.isMonitored = m.isProbing || m.owesResponse || m.backlog > 0 || m.state != healthy
+	m.isMonitored = m.isProbing || m.owesResponse || m.backlog > 0 || m.state != healthy || m.isReplaced
 	return shouldProbe, !m.isMonitored
 }
 
@@ -201,21 +227,48 @@ func (m *monitor) redirectOverdue() {
 	}
 }
 
+// leaveUnready sends a copy of the operations that an unready node holds to a node that is ready. If there is none, the
+// stream counts as stalled. The caller holds core.mu.
+func (m *monitor) leaveUnready() {
+	if m.state != unready || m.clock < m.leaveAt || (!m.lacksQuorum && m.owed < probeAfter) {
+		return
+	}
+	for _, o := range m.sent {
+		waited := m.clock - o.progress.clock
+		if o.pipeline != m.pipeline || waited < probeAfter || (!m.lacksQuorum && waited < probeAfter+o.wait) {
+			continue
+		}
+		asked := slices.Clip(o.noQuorum)
+		for _, earlier := range o.overdue {
+			asked = append(asked, earlier.pipeline)
+		}
+		if target := m.alternative(m.client.pipelines, asked); target != nil && target.state > unready {
+			m.client.redirect(o, target)
+		} else {
+			m.isStalled = true
+			m.redial()
+		}
+	}
+}
+
 type probeResult struct {
 	hasResponse, isReady bool
 	took                 time.Duration
 }
 
-func probe(ctx context.Context, connection *grpc.ClientConn, results chan<- probeResult) {
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+func probe(ctx context.Context, connection *grpc.ClientConn, timeout time.Duration) probeResult {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	start := time.Now()
-	response, err := healthpb.NewHealthClient(connection).Check(ctx, new(healthpb.HealthCheckRequest))
+	var header metadata.MD
+	client := healthpb.NewHealthClient(connection)
+	response, err := client.Check(ctx, new(healthpb.HealthCheckRequest), grpc.Header(&header))
 	code := status.Code(err)
-	results <- probeResult{
+	isServing := response.GetStatus() == healthpb.HealthCheckResponse_SERVING && len(header[quorumHeader]) == 0
+	return probeResult{
 		hasResponse: code != codes.DeadlineExceeded && code != codes.Canceled,
 		// Behind a proxy that does not route health checks, no better sign will come.
-		isReady: response.GetStatus() == healthpb.HealthCheckResponse_SERVING || code == codes.Unimplemented,
+		isReady: isServing || code == codes.Unimplemented,
 		took:    time.Since(start),
 	}
 }
@@ -229,7 +282,10 @@ func (m *monitor) probed(result probeResult) {
 	}
 	m.seen = m.received.Load()
 	m.responded()
-	if !result.isReady {
+	if !result.isReady || m.lacksQuorum {
+		if m.state != unready {
+			m.leaveAt = m.clock + unreadyWait
+		}
 		m.avoid(unready)
 		m.probeAlternatives()
 		return

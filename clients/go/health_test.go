@@ -66,19 +66,6 @@ func TestIdleClientSendsNoProbes(t *testing.T) {
 	})
 }
 
-func TestOnlyNodeIsAwaitedWithoutARetry(t *testing.T) {
-	simulate(t, oneNode, func(w *network) {
-		result := w.put(w.connect(), "key")
-		n, frame := w.arrival()
-		w.links[0].frozen.Store(true)
-		time.Sleep(5 * time.Second)
-		w.links[0].frozen.Store(false)
-		w.wantNoFrames(3 * time.Second)
-		n.done(frame)
-		w.wantSuccess(<-result)
-	})
-}
-
 func TestOverdueWriteMovesAtDoublingIntervalsAndALateResultCounts(t *testing.T) {
 	simulate(t, threeNodes, func(w *network) {
 		result := w.put(w.connect(), "key")

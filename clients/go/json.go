@@ -10,6 +10,7 @@ import (
 // names the key, and wraps the error of the json package. An empty value, such as that of a lock, zeroes the target.
 //
 // An any gets an [encoding/json.Number] for an integer whose digits a float64 would change, and otherwise a float64.
+// An unpaired surrogate, such as "\ud800", is refused where it would become U+FFFD. A RawMessage keeps it.
 //
 // For an entry of a [Tx] or of [Client.Update], a rerun first restores the target, as [Tx.GetJSON] does.
 func (e Entry) DecodeJSON(target any) error {
@@ -34,6 +35,10 @@ func (e Entry) decode(target any) error {
 		failure := invalid("Cannot decode the value of key %s as JSON: %v", quoted(e.Key), err)
 		failure.cause = err
 		return failure
+	}
+	if lost := lostSurrogate(e.Value, target); lost != "" {
+		return invalid("The value of key %q has the unpaired surrogate %s, which a Go string cannot hold. "+
+			"Decode that part as a json.RawMessage", e.Key, lost)
 	}
 	return nil
 }

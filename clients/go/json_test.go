@@ -154,3 +154,16 @@ func TestAnEmptyValueZeroesItsTargetAndAMissingOneIsRefused(t *testing.T) {
 	}
 	wantCode(t, Entry{Key: "of a scan with KeysOnly"}.DecodeJSON(new(any)), ErrInvalidArgument)
 }
+
+func TestAnUnpairedSurrogateIsKeptOrRefused(t *testing.T) {
+	for _, text := range []string{`"\ud800"`, `["a\uDC00"]`, `{"\ud83d\u0041": 1}`, `"\\\ud800"`, `"\ude00\ud83d"`} {
+		wantCode(t, entryOf(text).DecodeJSON(new(any)), ErrInvalidArgument)
+	}
+	for _, text := range []string{`"\ud83d\ude00\ufffd"`, `"\\ud800\ufffd"`} {
+		must(0, entryOf(text).DecodeJSON(new(string)))
+	}
+	var got struct{ Raw json.RawMessage }
+	if must(0, entryOf(`{"raw": "\ud800", "skipped": "\ud800"}`).DecodeJSON(&got)); string(got.Raw) != `"\ud800"` {
+		t.Errorf("got %s", got.Raw)
+	}
+}

@@ -29,6 +29,26 @@ func decodeJSON(text []byte, target any) error {
 	return err
 }
 
+// escapes matches a surrogate pair, an unpaired surrogate as its group, or the start of any other escape.
+var escapes = regexp.MustCompile(`(?i)\\ud[89ab]..\\ud[c-f]..|(\\ud[89a-f]..)|\\.`)
+
+// lostSurrogate returns the escape of an unpaired surrogate in valid JSON, if decoding has replaced one in target.
+func lostSurrogate(text []byte, target any) string {
+	if !bytes.Contains(text, []byte(`\ud`)) && !bytes.Contains(text, []byte(`\uD`)) {
+		return ""
+	}
+	for _, match := range escapes.FindAllSubmatch(text, -1) {
+		if match[1] == nil {
+			continue
+		}
+		if decoded, err := json.Marshal(target); err == nil && !bytes.ContainsRune(decoded, utf8.RuneError) {
+			return ""
+		}
+		return string(match[1])
+	}
+	return ""
+}
+
 func hasLongNumber(text []byte) bool {
 	digits := 0
 	for _, char := range text {

@@ -82,13 +82,16 @@ func (w *viewStream) apply(view *norikvpb.ClusterView) {
 	leadsMost := claims != nil && nodeLeadsMost(view, claims)
 	p.client.mu.Lock()
 	defer p.client.mu.Unlock()
-	p.claims, p.leadsMost, p.hasNewView = claims, leadsMost, true
+	if p.hasNewView = true; p.isReplaced {
+		return
+	}
+	p.claims, p.leadsMost = claims, leadsMost
 	if claims != nil {
 		p.client.shardCount.Store(int32(len(claims)))
 	}
 	// An idle client sends no probes. The view may have changed because a node that serves its watches is frozen.
 	for _, each := range p.client.endpoints {
-		if each != p && len(each.watches) > 0 {
+		if each.address != p.address && len(each.watches) > 0 {
 			each.wantsProbe = true
 			signal(each.busy)
 		}

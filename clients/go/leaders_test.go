@@ -194,12 +194,15 @@ func TestUnusableViewOrEndedWatchOnlyDropsTheClaims(t *testing.T) {
 }
 
 func TestFullLeaderHoldsOnlyItsOwnOperationsAndOnlyUntilItIsAvoided(t *testing.T) {
+	countWarnings(t)
 	simulate(t, twoNodes, func(w *network) {
 		db, full, other := w.connect(), w.nodes[0], w.nodes[1]
 		// The view is large enough to resemble a transfer in progress.
 		view := w.view(1, 1, 2, 2)
 		view.Nodes = slices.Repeat([]*norikvpb.NodeView{{NodeId: "node"}}, controlBytesMax)
 		publish(view, w.nodes...)
+		// The node accepts no stream that could replace the full one.
+		full.cluster.Store(foreignCluster)
 		deletes := slices.Repeat([]Operation{Delete(shardKeys[0])}, unansweredRowsMax+1)
 		result := start(func() error { _, err := db.Batch(w.Context(), deletes...); return err })
 		for range unansweredRowsMax / frameRows {

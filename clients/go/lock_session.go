@@ -41,10 +41,10 @@ func (s *lockSession) join(w *waiter) (*Client, error) {
 	}
 	if s.client == nil {
 		var addresses []string
+		c.mu.Lock()
 		for _, p := range c.endpoints {
 			addresses = append(addresses, p.address)
 		}
-		c.mu.Lock()
 		cluster := c.cluster
 		c.mu.Unlock()
 		started, err := startCore(addresses, cluster, c.security, c.timeout, defaultLimits)

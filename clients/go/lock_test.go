@@ -156,6 +156,7 @@ func TestTryLockRenewsAfterASlowAcquisition(t *testing.T) {
 		w.serveTxn(acquisition, rejected)
 		wantCode(w.T, (<-result).err, ErrLocked)
 
+		w.refuseReplacements(w.nodes[0])
 		result = startLock(w.Context(), db.TryLock)
 		time.Sleep(lockTTL - lockTTL/20)
 		w.serveTxn(acquisition, granted)
@@ -252,6 +253,7 @@ func TestRenewalsDoNotWaitForTheCallsOfTheApplication(t *testing.T) {
 	simulate(t, oneNode, func(w *network) {
 		db := w.connect(WithPendingOperationsMax(1))
 		lock := w.hold(db)
+		w.refuseReplacements(w.nodes[0])
 		w.put(db, "unanswered")
 		w.arrival()
 		for range 4 {

@@ -61,6 +61,7 @@ func TestWaiterStartsOverIfItsLockHasExpiredOnArrival(t *testing.T) {
 		startLock(w.Context(), w.connect().Lock)
 		w.nextClaim("").queue(7)
 		poll := w.nextClaim("ticket: 7 wait_ms: 750")
+		w.refuseReplacements(w.nodes[0])
 		time.Sleep(lockTTL)
 		poll.answer(granted)
 		w.serveTxn(renewal, rejected)

@@ -119,6 +119,9 @@ func (w *network) tryConnect(options ...Option) (*Client, error) {
 
 func (w *network) connect(options ...Option) *Client { return must(w.tryConnect(options...)) }
 
+// refuseReplacements keeps the client on its stream to a node that holds a frame, so that no copy of that arrives.
+func (w *network) refuseReplacements(n *node) { n.unready.Store(true) }
+
 // put starts a write in the background.
 func (w *network) put(db *Client, key string) <-chan error {
 	return start(func() error { _, err := db.Put(w.Context(), key, nil); return err })

@@ -92,6 +92,8 @@ type operation struct {
 	stalls  int
 	// noQuorum lists the nodes that have reported ErrQuorumUnavailable since the caller queued the operation.
 	noQuorum []*pipeline
+	// hasRedialed means that it has waited for a new stream after that.
+	hasRedialed bool
 	// arrival orders the operations of different queues.
 	arrival uint64
 	// The queue that holds the operation, and its links.

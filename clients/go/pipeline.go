@@ -36,8 +36,8 @@ type pipeline struct {
 	endpoint   *pipeline
 	connection *grpc.ClientConn
 	handshaker *handshaker
-	// watchPool holds the node's connections for watches.
-	watchPool watchPool
+	// watchPool holds the endpoint's connections for watches. It and watches pass to a replacement.
+	watchPool *watchPool
 	// reportFirstAttempt tells Connect that the first attempt to open a stream has ended.
 	reportFirstAttempt func()
 	// hurry shortens the wait for the next attempt. wake wakes the sender, and busy the monitor.
@@ -56,6 +56,7 @@ type pipeline struct {
 	// Guarded by core.mu.
 
 	health
+	replacement
 	// end ends the open stream.
 	end       context.CancelCauseFunc
 	lastError error
@@ -90,6 +91,8 @@ func newPipeline(client *core, address string, endpoint *pipeline) (*pipeline, e
 		hurry:              make(chan struct{}, 1),
 		wake:               make(chan struct{}, 1),
 		busy:               make(chan struct{}, 1),
+		watchPool:          new(watchPool),
+		watches:            map[*watcher]context.CancelCauseFunc{},
 		sent:               map[uint32]*operation{},
 		nextID:             1,
 	}
@@ -108,14 +111,14 @@ func (p *pipeline) serve(ctx context.Context) (bool, error) {
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	stream, views, roundTrip, err := p.open(ctx, cancel)
+	stream, views, err := p.open(ctx, cancel)
 	if err != nil {
 		return false, err
 	}
 	var running sync.WaitGroup
 	var end error
 	running.Go(views.follow)
-	running.Go(func() { p.monitor(ctx, roundTrip) })
+	running.Go(func() { p.monitor(ctx) })
 	running.Go(func() {
 		end = p.receive(stream)
 		cancel(nil)

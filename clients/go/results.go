@@ -49,7 +49,9 @@ func (p *pipeline) read(frame *norikvpb.ResultFrame) error {
 		notify(completed)
 	}()
 	p.hasNewFrame = true
-	if len(frame.Ids) == 0 {
+	if frame.NoQuorum != nil {
+		p.noteQuorum(*frame.NoQuorum)
+	} else if len(frame.Ids) == 0 {
 		// The node reports that an upload is making progress.
 		p.transferredAt = p.clock
 	}
@@ -78,6 +80,7 @@ func (p *pipeline) read(frame *norikvpb.ResultFrame) error {
 			expiresAtMs, expiryRows, expiries = uint64(expiries[0]), expiryRows[1:], expiries[1:]
 		}
 		delete(p.sent, id)
+		p.noteResult(o, failure)
 		if o == abandonedWithValue || o == abandonedWithoutValue {
 			continue
 		}
@@ -107,7 +110,7 @@ func (p *pipeline) read(frame *norikvpb.ResultFrame) error {
 		}
 		switch {
 		case o.failure != nil && o.failure.Code == ErrQuorumUnavailable && p.redirectWithoutQuorum(o):
-		case o.failure != nil && o.failure.Code == ErrOutcomeUnknown && !isLate && c.resumeOverdue(o):
+		case o.failure != nil && o.failure.Code == ErrOutcomeUnknown && !isLate && c.resumeOverdue(o, true):
 		default:
 			completed = c.settle(o, o.failure, completed)
 		}

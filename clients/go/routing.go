@@ -21,6 +21,9 @@ const (
 // rank orders pipelines for operations without a healthy leader. Higher is better. A worker comes after every endpoint
 // that responds and is ready. Otherwise an operation might wait for each worker of a failed node in turn.
 func (p *pipeline) rank() int {
+	if p.isReplaced {
+		return 0
+	}
 	if p.endpoint != nil {
 		return 2*int(min(p.state, avoided)) - 1
 	}
@@ -34,13 +37,14 @@ func (p *pipeline) setState(state nodeState) {
 	}
 	c := p.client
 	p.state = state
-	for o := p.redirected.head; o != nil && state <= silent; o = p.redirected.head {
-		c.dequeue(o)
-		c.enqueue(&c.queue, o)
+	if state == disconnected {
+		c.moveAll(&p.refused, &c.queue)
 	}
-	for o := p.led.head; o != nil && state != healthy; o = p.led.head {
-		c.dequeue(o)
-		c.enqueue(&c.queue, o)
+	if state <= silent {
+		c.moveAll(&p.redirected, &c.queue)
+	}
+	if state != healthy {
+		c.moveAll(&p.led, &c.queue)
 	}
 	best := 2 * int(silent)
 	for _, each := range c.pipelines {
@@ -101,6 +105,13 @@ func (c *core) dequeue(o *operation) {
 	c.queued.Add(-1)
 }
 
+func (c *core) moveAll(from, to *queue) {
+	for o := from.head; o != nil; o = from.head {
+		c.dequeue(o)
+		c.enqueue(to, o)
+	}
+}
+
 // detach takes an operation out of its queue, or ends its current attempt.
 func (c *core) detach(o *operation) {
 	if o.queue != nil {
@@ -118,7 +129,7 @@ func (c *core) detach(o *operation) {
 func (p *pipeline) alternative(candidates, excluded []*pipeline) *pipeline {
 	var best *pipeline
 	for _, each := range candidates {
-		if each == p || each.state <= silent || slices.Contains(excluded, each) {
+		if each == p || each.state <= silent || each.isReplaced || slices.Contains(excluded, each) {
 			continue
 		}
 		if best == nil || each.rank() > best.rank() || (each.rank() == best.rank() && each.backlog < best.backlog) {
@@ -141,13 +152,14 @@ func (c *core) redirect(o *operation, target *pipeline) {
 }
 
 // redirectWithoutQuorum handles a node's report that it has no quorum, which may only mean that this node is isolated.
-// It returns false if every ready node has reported the same. The others would hold the operation for seconds first.
+// It returns false if every ready node has reported the same, and neither an earlier attempt nor a new stream is left
+// to wait for. The other nodes would hold the operation for seconds first.
 func (p *pipeline) redirectWithoutQuorum(o *operation) bool {
 	p.avoid(avoided)
 	o.noQuorum = append(o.noQuorum, p)
 	target := p.alternative(p.client.endpoints, o.noQuorum)
 	if target == nil || target.state == unready {
-		return false
+		return p.client.resumeOverdue(o, false) || p.awaitCandidate(o)
 	}
 	p.client.redirect(o, target)
 	return true
@@ -155,12 +167,12 @@ func (p *pipeline) redirectWithoutQuorum(o *operation) bool {
 
 // resumeOverdue waits again for an overdue attempt on a responsive node, if there is one. A node reports an unknown
 // outcome for a retry once it has evicted the sequence, but the earlier attempt may still return a result.
-func (c *core) resumeOverdue(o *operation) bool {
+func (c *core) resumeOverdue(o *operation, isAmbiguous bool) bool {
 	for i, earlier := range o.overdue {
 		if earlier.pipeline.state > silent && earlier.pipeline.sent[earlier.id] == o {
 			c.detach(o)
 			o.overdue = slices.Delete(o.overdue, i, i+1)
-			o.attempt, o.left, o.failure, o.ambiguous = earlier, 1, nil, true
+			o.attempt, o.left, o.failure, o.ambiguous = earlier, 1, nil, o.ambiguous || isAmbiguous
 			earlier.pipeline.track(o, o.bytes())
 			return true
 		}

@@ -22,6 +22,8 @@ const (
 	silentIntervals = 3
 	// Consecutive timeouts double that time, at most this often.
 	doublingsMax = 6
+	// A watch leaves a node without a quorum at once only this often, until it is synced again. Perhaps none has one.
+	quickMovesMax = 3
 )
 
 var (
@@ -58,6 +60,7 @@ type watcher struct {
 	// failures and timeouts are counted since the watch was last synced. On a slow link, each stream may deliver a
 	// small response before a large one times out.
 	failures, timeouts int
+	quickMoves         int
 	mismatch           mismatchGrace
 }
 
@@ -113,7 +116,7 @@ func (w *watcher) ending(ctx context.Context, failure *Error) *Error {
 }
 
 // stream delivers the responses of one stream. It returns why that has ended, or nil if the consumer has left its loop.
-func (w *watcher) stream(ctx context.Context) *Error {
+func (w *watcher) stream(ctx context.Context) (failure *Error) {
 	cluster, failure := w.choose()
 	if failure != nil {
 		return failure
@@ -122,17 +125,25 @@ func (w *watcher) stream(ctx context.Context) *Error {
 	if failure != nil {
 		return failure
 	}
-	defer w.node.watchPool.release(connection)
 	ctx, end := context.WithCancelCause(ctx)
-	defer end(nil)
+	defer func() {
+		end(nil)
+		retires := context.Cause(ctx) == errSilent || failure != nil && (failure.Code == ErrQuorumUnavailable ||
+			failure.Code == ErrUnavailable && time.Since(connection.openedAt) >= settledAfter)
+		w.node.watchPool.release(connection, retires)
+	}()
 	silence := silentIntervals * time.Duration(w.request.ProgressIntervalMs) * time.Millisecond
 	doublings := min(w.timeouts, doublingsMax)
 	timer := time.AfterFunc(silence<<doublings, func() { end(errSilent) })
 	defer timer.Stop()
 	// A frozen node must not use up the time for the first batch. One that is only busy still sends something.
 	before := connection.received.Load()
-	opening := time.AfterFunc(min(connectTimeout, w.client.timeout/3)<<doublings, func() {
-		if len(w.client.endpoints) > 1 && connection.received.Load() == before {
+	patience := min(connectTimeout, w.client.timeout/3)
+	if len(w.client.endpoints) == 1 {
+		patience = w.client.timeout / 2
+	}
+	opening := time.AfterFunc(patience<<doublings, func() {
+		if connection.received.Load() == before {
 			end(errSilent)
 		}
 	})
@@ -144,6 +155,7 @@ func (w *watcher) stream(ctx context.Context) *Error {
 	reader := readWatch(ctx, stream, connection.received)
 	isRegistered := false
 	defer w.register(nil)
+	var partialSince time.Time
 	for {
 		timer.Reset(silence << doublings)
 		response, err := reader.next()
@@ -164,6 +176,22 @@ func (w *watcher) stream(ctx context.Context) *Error {
 		if failure != nil || !w.received(batch) {
 			return failure
 		}
+		if batch.UnreachableGroups == 0 || batch.Cursor == "" {
+			partialSince = time.Time{}
+		} else if partialSince.IsZero() {
+			partialSince = time.Now()
+		}
+		if response.NoQuorum {
+			w.quickMoves++
+		} else if batch.Synced {
+			w.quickMoves = 0
+		}
+		// The node may be isolated, while another one reaches all groups.
+		staysPartial := !partialSince.IsZero() && time.Since(partialSince) > silence
+		if staysPartial || (response.NoQuorum && w.quickMoves <= quickMovesMax) {
+			message := fmt.Sprintf("The node at %s cannot reach the watched groups", w.node.address)
+			return &Error{Code: ErrQuorumUnavailable, Message: message}
+		}
 		doublings = min(w.timeouts, doublingsMax)
 	}
 }
@@ -176,9 +204,6 @@ func (w *watcher) register(end context.CancelCauseFunc) {
 	if end == nil {
 		delete(w.node.watches, w)
 		return
-	}
-	if w.node.watches == nil {
-		w.node.watches = map[*watcher]context.CancelCauseFunc{}
 	}
 	w.node.watches[w] = end
 }
@@ -194,7 +219,7 @@ func (w *watcher) choose() (clusterID, *Error) {
 		start = slices.Index(c.endpoints, w.node) + 1
 	} else if len(w.request.Keys) == 1 && len(w.request.Prefixes) == 0 {
 		if leader := c.leaderOf(stringOf(w.request.Keys[0])); leader != nil {
-			start = slices.Index(c.endpoints, cmp.Or(leader.endpoint, leader))
+			start = max(0, slices.Index(c.endpoints, cmp.Or(leader.endpoint, leader)))
 		}
 	}
 	var best *pipeline

@@ -69,6 +69,15 @@ class DispatcherTest(unittest.TestCase):
                     self.dispatcher.probed(stream, stream not in unready, 0.001)
         return probed
 
+    def fail_candidate(self, stream: Stream) -> None:
+        if stream.node.candidate is not None:
+            self.dispatcher.candidate_failed(stream.node, stream.node.candidate)
+
+    def replace(self, old: Stream) -> Stream:
+        stream = Stream(old.node, lambda: None)
+        self.assertTrue(self.dispatcher.opened(stream, CLUSTER, 0.001, old.node.candidate))
+        return stream
+
     def codes(self, call: Call) -> list[Optional[str]]:
         self.assertEqual(call.missing, 0)
         return [getattr(result, "code", None) for result in call.results]
@@ -148,6 +157,7 @@ class DispatcherTest(unittest.TestCase):
             (stream,) = self.start(1)
             call = self.submit()
             self.respond(stream, self.take(stream), code)
+            self.fail_candidate(stream)
             self.assertEqual(call.missing or call.results[0].code, 1 if code in transient else code)
 
     def test_a_frozen_node_is_avoided_and_its_late_response_counts(self) -> None:
@@ -182,6 +192,45 @@ class DispatcherTest(unittest.TestCase):
             self.run_for(TICK, streams)
         self.assertEqual(sent_at, [0, 2, 6])
 
+    def test_a_refused_copy_does_not_mean_that_a_write_was_not_applied(self) -> None:
+        for refusal, outcome in (("PERMISSION_DENIED", "OUTCOME_UNKNOWN"), ("QUORUM_UNAVAILABLE", None)):
+            (old,) = self.start(1)
+            call = self.submit()
+            first = self.take(old)
+            self.run_for(2.2, [old])
+            new = self.replace(old)
+            copy = self.take(new)
+            self.assertEqual((copy.sequences, copy.client_id), (first.sequences, first.client_id))
+            self.respond(new, copy, refusal)
+            self.run_for(0.5, [new])
+            self.respond(old, first)
+            self.assertEqual(self.codes(call), [outcome])
+            self.run_for(TICK)
+            self.assertEqual(self.dispatcher.nodes.replaced, [])
+
+    def test_candidates_back_off_and_one_is_refused_once_the_stream_has_recovered(self) -> None:
+        (old,) = self.start(1)
+        self.submit(timeout=60)
+        sent, dialed_at = self.take(old), []
+        while self.now < 30:
+            self.fail_candidate(old)
+            self.run_for(TICK, [old])
+            dialed_at += [round(self.now)] if old.node.candidate else []
+        self.assertEqual(dialed_at, [2, 3, 4, 6, 10, 18, 26])
+        self.run_for(5, [old])
+        self.respond(old, sent)
+        self.assertFalse(self.dispatcher.opened(Stream(old.node, lambda: None), CLUSTER, 0.001, old.node.candidate))
+
+    def test_an_announced_download_is_no_silence(self) -> None:
+        (stream,) = self.start(1)
+        self.submit([Get("a", "lease", None)], timeout=60)
+        self.take(stream)
+        self.dispatcher.receive(stream, ResultFrame(next_frame_bytes=2**20))
+        self.run_for(10)
+        self.assertEqual((stream.node.health.is_frozen, stream.node.candidate), (False, None))
+        self.run_for(8)
+        self.assertIsNotNone(stream.node.candidate)
+
     def test_a_lost_quorum_is_reported_without_asking_nodes_that_are_not_ready(self) -> None:
         streams = held, *others = self.start(3)
         call = self.submit()
@@ -189,6 +238,7 @@ class DispatcherTest(unittest.TestCase):
         self.run_for(4, streams, unready=streams)
         self.assertEqual([self.take(other) for other in others], [None, None])
         self.respond(held, sent, "QUORUM_UNAVAILABLE")
+        self.fail_candidate(held)
         self.assertEqual(self.codes(call), ["QUORUM_UNAVAILABLE"])
         self.submit()
         self.take(held)

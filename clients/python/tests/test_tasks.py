@@ -26,6 +26,7 @@ class Stream:
         self.address, self.request, self._wake = address, WatchRequest.FromString(request), wake
         self.responses: list[bytes] = []
         self.ending: Optional[norikv.NoriError] = None
+        self.link = None
         self.is_closed = False
 
     def send(self, **fields: Any) -> None:
@@ -42,7 +43,7 @@ class Stream:
     def failure(self) -> Optional[norikv.NoriError]:
         return self.ending
 
-    def close(self, is_silent: bool = False) -> None:
+    def close(self, retires: bool = False) -> None:
         self.is_closed = True
 
 

@@ -6,7 +6,7 @@ from typing import Any, Literal, NamedTuple, Optional
 
 from ._arguments import to_bound, to_flag, to_key, to_list, to_seconds
 from ._errors import error
-from ._messages import WatchRequest, WatchResponse
+from ._messages import WatchRequest
 from ._rows import read_expiry
 from ._types import Bytes, Seconds, Version, decode_json, decode_text
 
@@ -94,9 +94,8 @@ def watch_request(
     )
 
 
-def read_batch(message: bytes, expiries: bool) -> WatchBatch:
-    """Decodes a ``WatchResponse``. Skips changes of unknown kinds."""
-    response = WatchResponse.FromString(message)
+def read_batch(response: Any, expiries: bool) -> WatchBatch:
+    """Converts a ``WatchResponse``. Skips changes of unknown kinds."""
     if expiries and not response.expiries:
         raise error("UNIMPLEMENTED", "A node is too old for expiry events. Upgrade all nodes, or omit expiries")
     columns = (response.kinds, response.keys, response.values, response.terms, response.indexes)

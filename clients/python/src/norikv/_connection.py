@@ -5,13 +5,15 @@ import logging
 import threading
 import time
 from collections.abc import Iterator
+from functools import partial
 from typing import Any, Optional
 
 import grpc
 
 from ._dispatcher import Dispatcher
+from ._health import SILENCE
 from ._messages import HealthCheckResponse, ResultFrame, WatchClusterResponse
-from ._nodes import Node, Stream
+from ._nodes import Candidate, Node, Stream
 from ._process import Process, Signal
 from ._tokens import Postponed
 from ._transport import Ending, Reconnection, Transport
@@ -19,6 +21,8 @@ from ._transport import Ending, Reconnection, Transport
 _PIPELINE = "/norikv.v1.Kv/Pipeline"
 _WATCH_CLUSTER = "/norikv.v1.Meta/WatchCluster"
 _HEALTH_CHECK = "/grpc.health.v1.Health/Check"
+
+_NOTICES = (("norikv-quorum-notices", "1"), ("norikv-size-notices", "1"))
 
 _HANDSHAKE_TIMEOUT = 5.0
 _HANDSHAKE_TIMEOUT_MAX = 60.0
@@ -37,12 +41,25 @@ class Connection(threading.Thread):
     """Keeps a stream open to one endpoint. Each attempt has its own channel, and checks the cluster ID on it.
 
     This thread receives. gRPC sends from a thread of its own, which iterates over ``_requests``.
+
+    The connection of a ``candidate`` makes one attempt. If that takes over, the endpoint's former connection ends with
+    its stream.
     """
 
-    def __init__(self, node: Node, transport: Transport, dispatcher: Dispatcher, process: Process) -> None:
+    def __init__(
+        self,
+        node: Node,
+        transport: Transport,
+        dispatcher: Dispatcher,
+        process: Process,
+        candidate: Optional[Candidate] = None,
+    ) -> None:
         super().__init__(name=f"norikv {node.address}", daemon=True)
+        self.is_finished = False
         self.is_running = False
         """Replaces ``is_alive``, which under gevent stays true during a fork."""
+        self.candidate = candidate
+        """``None`` once the connection serves the endpoint."""
         self._node = node
         self._transport = transport
         self._dispatcher = dispatcher
@@ -51,7 +68,7 @@ class Connection(threading.Thread):
         self._channel: Any = None
         self._lock = threading.Lock()
         """Keeps the channel from being replaced after it was closed."""
-        self._is_closed = False
+        self._is_closed = self._is_replaced = False
         self._closing = Signal()
         self.hurry = Signal()
         """Shortens the wait for the next attempt."""
@@ -70,14 +87,17 @@ class Connection(threading.Thread):
         try:
             self._reconnect()
         finally:
-            self.is_running = False
+            if self.candidate is not None:
+                self._dispatcher.candidate_failed(self._node, self.candidate)
+            self.close()
+            self.is_running, self.is_finished = False, True
 
     def _reconnect(self) -> None:
         node, reconnection = self._node, Reconnection()
         # After gevent has patched the process, gRPC cannot be used from this thread any more.
         while not self._is_closed and self._process.is_prepared():
             ending, was_connected = self._attempt()
-            if self._is_closed:
+            if self._is_closed or self.candidate is not None or self._is_replaced:
                 return
             if ending.needs_diagnosis:
                 ending = self._transport.diagnose(node.address, ending)
@@ -89,8 +109,7 @@ class Connection(threading.Thread):
             if not self._closing.wait(pause):
                 self.hurry.wait(reconnection.delay - pause)
 
-    def probe(self, stream: Stream) -> None:
-        """Starts a health check on the stream's connection."""
+    def _probe(self, stream: Stream) -> None:
         dispatcher, started = self._dispatcher, time.monotonic()
 
         def report(call: Any) -> None:
@@ -138,8 +157,9 @@ class Connection(threading.Thread):
     ) -> tuple[Ending, bool]:
         work, started = Signal(), time.monotonic()
         stream = Stream(self._node, work.set, revision)
-        requests = self._requests(stream, work)
-        call = channel.stream_stream(_PIPELINE)(requests, metadata=(*metadata, ("norikv-cluster-id", cluster_id)))
+        headers = (*metadata, *_NOTICES, ("norikv-cluster-id", cluster_id))
+        call = channel.stream_stream(_PIPELINE)(self._requests(stream, work), metadata=headers)
+        stream.probe, stream.cancel = partial(self._probe, stream), call.cancel
         ending, is_open = Ending("the node ended the stream"), False
         try:
             has_headers = bool(call.initial_metadata())
@@ -148,28 +168,46 @@ class Connection(threading.Thread):
                 with contextlib.suppress(grpc.FutureTimeoutError):
                     call.exception(_STATUS_WAIT)
             if call.is_active():
-                is_open = self._dispatcher.opened(stream, cluster_id, round_trip)
+                if self.candidate is not None and not self._is_better(channel, round_trip):
+                    return Ending("it is not ready"), False
+                is_open = self._dispatcher.opened(stream, cluster_id, round_trip, self.candidate)
                 if not is_open:
                     return Ending("its cluster was replaced"), False
+                self.candidate = None
             for message in call:
                 self._dispatcher.receive(stream, ResultFrame.FromString(message))
-                if self._node.stream is not stream:
+                if stream.node.stream is not stream:
                     break
         except Exception as failure:
             ending = self._ending(failure)
         finally:
             self._dispatcher.lost(stream, ending.reason)
+            self._is_replaced = stream.node.is_replaced
+            # These references would form cycles that keep gRPC running.
+            stream.probe = stream.cancel = lambda: None
             call.cancel()
             work.set()
         return ending, is_open
 
+    def _is_better(self, channel: Any, round_trip: float) -> bool:
+        """Whether a candidate's node is ready. Any node that responds is better than a frozen one.
+
+        A proxy may send the check to a frozen node, so a late response counts as ready.
+        """
+        if self._node.health.is_frozen:
+            return True
+        check = channel.unary_unary(_HEALTH_CHECK).future(b"", timeout=SILENCE + 2 * round_trip)
+        return _is_serving(check) is not False
+
     def _requests(self, stream: Stream, work: Signal) -> Iterator[bytes]:
-        work.wait()
-        while self._node.stream is stream:
+        # A proxy may have sent the stream to a frozen node, which never accepts it.
+        if not work.wait(self._handshake_timeout):
+            stream.cancel()
+        while stream.node.stream is stream:
             if (frame := self._dispatcher.take(stream)) is not None:
                 yield frame
                 del frame
-            elif self._node.stream is stream:
+            elif stream.node.stream is stream:
                 work.wait()
 
     def _ending(self, failure: Exception) -> Ending:
@@ -198,7 +236,8 @@ def _handshake(channel: Any, metadata: tuple[tuple[str, str], ...], timeout: flo
 def _is_serving(probe: Any) -> Optional[bool]:
     code = probe.code()
     if code == grpc.StatusCode.OK:
-        return bool(HealthCheckResponse.FromString(probe.result()).status == HealthCheckResponse.SERVING)
+        has_quorum = "norikv-quorum" not in dict(probe.initial_metadata() or ())
+        return has_quorum and HealthCheckResponse.FromString(probe.result()).status == HealthCheckResponse.SERVING
     if code in (grpc.StatusCode.DEADLINE_EXCEEDED, grpc.StatusCode.CANCELLED):
         return None
     # A proxy that does not route health checks must not cause permanent avoidance.

@@ -15,9 +15,9 @@ from ._cluster_id import is_successor
 from ._errors import NoriError, closed_error, copy_error, error
 from ._foreign_errors import contextmanager
 from ._frames import FRAME_BYTES, FRAME_ROWS
-from ._health import STALL, transfer_time
-from ._nodes import Node, Nodes, Stream
-from ._operations import AMBIGUOUS, DEFINITIVE, Call, Operation, Outcome, WriteIdentity, is_transient
+from ._health import SILENCE, STALL, transfer_time
+from ._nodes import Candidate, Node, Nodes, Stream
+from ._operations import AMBIGUOUS, DEFINITIVE, REFUSALS, Call, Operation, Outcome, WriteIdentity, is_transient
 from ._transport import Ending
 
 TICK = 0.05
@@ -38,7 +38,8 @@ class Dispatcher:
        client does not track leaders: any node forwards to the leader.
     3. Batch. ``take`` fills one frame, and ``receive`` matches results to operations by ID.
     4. Retry. After a transient error or a lost stream, an operation backs off and is routed to the best node. ``tick``
-       also repeats the attempts of frozen and stalled nodes elsewhere; the first definitive response counts.
+       also repeats the attempts of frozen and stalled nodes elsewhere; the first definitive response counts. An
+       endpoint may lead to other nodes too, so it also asks for a ``Candidate`` to replace such a stream.
     5. End. ``_end`` records the outcome, and the caller is woken when its call has all of them.
 
     Invariants:
@@ -159,13 +160,27 @@ class Dispatcher:
                 return cluster_id
             return former
 
-    def opened(self, stream: Stream, cluster_id: str, round_trip: float) -> bool:
-        """Puts a stream to use, unless its cluster has been replaced since ``identify``."""
+    def opened(self, stream: Stream, cluster_id: str, round_trip: float, candidate: Optional[Candidate] = None) -> bool:
+        """Puts a stream to use, unless its cluster has been replaced since ``identify``.
+
+        That of a candidate takes over from the endpoint's stream, unless that has recovered.
+        """
         with self._changing():
-            if cluster_id != self.nodes.cluster_id or stream.node.stream is not None:
+            node, old = stream.node, stream.node.stream
+            if cluster_id != self.nodes.cluster_id or (old is None) != (candidate is None):
                 return False
+            if old is not None and candidate is not None:
+                if candidate is not node.candidate or not (node.health.is_frozen or node.health.is_stalled):
+                    return False
+                node.candidate, candidate.has_taken_over = None, True
+                self.nodes.retire(old)
             self.nodes.add(stream)
-            stream.node.health.connected(self._awake, round_trip)
+            node.health.connected(self._awake, round_trip)
+            if old is not None:
+                for operation in [*old.current_attempts(), *old.retries, *node.refused]:
+                    operation.no_quorum = tuple(each for each in operation.no_quorum if each != node.address)
+                    self._route(operation)
+                self._tick_by(0)
             self._connected_at = min(self._connected_at, self._clock())
             stream.wake()
             return True
@@ -175,6 +190,13 @@ class Dispatcher:
         with self._changing():
             if stream.node.stream is stream:
                 self._drop(stream, reason)
+
+    def candidate_failed(self, node: Node, candidate: Candidate) -> None:
+        with self._changing():
+            if node.candidate is candidate:
+                node.candidate = None
+                for operation, failure in list(node.refused.items()):
+                    self._end(operation, failure)
 
     def failed(self, node: Node, ending: Ending) -> None:
         """Records why a node has no stream."""
@@ -204,8 +226,10 @@ class Dispatcher:
             for operation in taken:
                 operation.node, operation.attempted_at = address, self._awake + operation.hold
                 operation.unanswered += (address,)
+            health = stream.node.health
             if not stream.frames.attempts:
-                stream.node.health.expect(self._awake)
+                health.expect(self._awake)
+            health.needs_quorum = health.needs_quorum or not all(operation.may_be_stale() for operation in taken)
             return stream.frames.encode(taken, self._identity, now)
 
     def receive(self, stream: Stream, frame: Any) -> None:
@@ -214,11 +238,24 @@ class Dispatcher:
             node = stream.node
             if node.stream is not stream:
                 return
-            node.health.responded(self._awake)
-            if not frame.ids:
-                node.health.uploaded_at = self._awake
+            health, is_answered = node.health, False
+            health.responded(self._awake)
+            if frame.ids:
+                health.transferred_at = min(health.transferred_at, self._awake)
+            elif frame.HasField("no_quorum"):
+                health.note_quorum(self._clock(), frame.no_quorum)
+            else:
+                health.expect_download(self._awake, frame.next_frame_bytes)
             for operation, outcome in stream.frames.decode(frame):
-                if isinstance(outcome, NoriError):
+                is_failure = isinstance(outcome, NoriError)
+                if is_failure and outcome.code in REFUSALS:
+                    health.refused(self._clock())
+                    if self.nodes.is_last_resort(node):
+                        self._redial(node)
+                elif not is_answered and not (health.needs_quorum and operation.may_be_stale()):
+                    is_answered = True
+                    health.answered()
+                if is_failure:
                     self._attempt_failed(operation, node, outcome, outcome.code in AMBIGUOUS)
                 else:
                     self._end(operation, outcome)
@@ -234,7 +271,8 @@ class Dispatcher:
         """Applies all timeouts. Returns the streams to probe, and the seconds to the next tick if one is needed."""
         with self._changing():
             now = self._clock()
-            self._awake += min(now - self._last_tick, 2 * TICK)
+            elapsed = min(now - self._last_tick, 2 * TICK)
+            self._awake += elapsed
             self._last_tick, self._next_tick = now, 0
             if now >= self._next_deadline:
                 for call in [call for call in self.calls if call.scope.deadline <= now]:
@@ -246,7 +284,12 @@ class Dispatcher:
                 self._next_retry = min(self._backoff.values(), default=math.inf)
             probes = self.nodes.to_probe(now, self._awake, bool(self.calls))
             for stream in self.nodes.streams:
+                self._check_progress(stream, elapsed)
                 self._fail_over(stream, now)
+            for stream in list(self.nodes.replaced):
+                self._fail_over(stream, now)
+                if all(operation.call is None for operation in stream.frames.attempts.values()):
+                    self._drop(stream, "a new connection has replaced it")
             is_idle, self._was_used = not (self.calls or self._was_used), False
             wait = max(_TICK_MIN, min(TICK, self._next_deadline - now, self._next_retry - now))
             self._next_tick = math.inf if is_idle else now + wait
@@ -257,10 +300,37 @@ class Dispatcher:
             self.wake_timer()
             self._next_tick = 0
 
+    def _check_progress(self, stream: Stream, elapsed: float) -> None:
+        """Sends copies of what an unready node holds to one that is ready. Redials for a frozen or stalled stream."""
+        node, health, awake = stream.node, stream.node.health, self._awake
+        is_due = any(health.is_frozen or operation.attempted_at <= awake for operation in stream.current_attempts())
+        if is_due:
+            health.owe(awake, elapsed, stream.frames.bytes_in_flight)
+        for operation in list(stream.current_attempts()) if health.should_be_left(awake) else ():
+            if awake - operation.attempted_at + (operation.hold if health.lacks_quorum else 0) < SILENCE:
+                continue
+            other = stream if (target := self.nodes.for_retry(operation)) is None else target
+            if other.node.health.rank < 2 and other.node.address not in operation.no_quorum:
+                self._route(operation)
+            else:
+                health.is_stalled = True
+                self._redial(node)
+        if is_due and (health.is_frozen or self.nodes.is_last_resort(node)):
+            self._redial(node)
+        elif health.is_stalled and health.has_owed and not any(stream.current_attempts()):
+            health.has_owed = False
+            self._redial(node)
+
+    def _redial(self, node: Node) -> None:
+        """Asks the timer's thread for a new connection, unless the backoff forbids it."""
+        if not node.is_replaced and node.redials.take(self._clock(), node.health.round_trip):
+            node.candidate = Candidate()
+            self._tick_by(0)
+
     def _fail_over(self, stream: Stream, now: float) -> None:
         """Repeats the operations of a frozen node, and those that have stalled, on other nodes."""
         node = stream.node
-        if len(self.nodes.streams) == 1:
+        if self.nodes.streams == [stream]:
             return
         is_frozen = node.health.is_frozen
         for operation in list(stream.retries) if is_frozen else ():
@@ -269,7 +339,7 @@ class Dispatcher:
         for operation in stream.frames.attempts.values():
             if operation.node != node.address:
                 continue
-            waited = self._awake - max(operation.attempted_at + allowance, node.health.uploaded_at)
+            waited = self._awake - max(operation.attempted_at + allowance, node.health.transferred_at)
             if not is_frozen and waited < STALL:
                 if operation.hold:
                     continue
@@ -293,7 +363,7 @@ class Dispatcher:
             operation.queue = queue
             queue[operation] = None
 
-    def _move(self, operation: Operation, queue: Optional[dict[Operation, Any]], value: Optional[float] = None) -> None:
+    def _move(self, operation: Operation, queue: Optional[dict[Operation, Any]], value: object = None) -> None:
         if operation.queue is not None:
             operation.queue.pop(operation, None)
         operation.queue, operation.node = queue, None
@@ -339,16 +409,19 @@ class Dispatcher:
     def _drop(self, stream: Stream, reason: str) -> None:
         node = stream.node
         self.nodes.remove(stream)
+        node.candidate = None
         stream.wake()
+        if node.is_replaced:
+            stream.cancel()
         if self._woken is stream:
             self._woken = None
         for operation in stream.frames.attempts.values():
             self._attempt_failed(operation, node, error("UNAVAILABLE", f"{node.address}: {reason}"), True)
-        for operation in list(stream.retries):
+        for operation in [*stream.retries, *node.refused]:
             self._route(operation)
 
     def _leave_cluster(self, failure: NoriError) -> None:
-        for stream in list(self.nodes.streams):
+        for stream in self.nodes.streams + self.nodes.replaced:
             self._drop(stream, failure.message)
         for operation in [operation for call in self.calls for operation in call.operations]:
             if operation.may_be_applied():
@@ -376,6 +449,8 @@ class Dispatcher:
         if operation.node != node.address and failure.code not in DEFINITIVE:
             return  # A later attempt has taken over.
         if failure.code == "QUORUM_UNAVAILABLE":
+            if not self.nodes.may_have_quorum(operation) and self._await_last_resort(operation, node, failure):
+                return
             # If an earlier attempt may have been applied, only a retry reveals the outcome.
             is_retryable = self.nodes.may_have_quorum(operation) or operation.may_be_applied()
             if not self.nodes.may_have_quorum(operation):
@@ -388,6 +463,20 @@ class Dispatcher:
             self._tick_by(due)
         else:
             self._end(operation, failure)
+
+    def _await_last_resort(self, operation: Operation, node: Node, failure: NoriError) -> bool:
+        """Lets an operation without a quorum wait for an earlier attempt, or once for a new connection."""
+        if (other := self.nodes.responsive_attempt(operation)) is not None:
+            self._move(operation, None)
+            operation.node = other
+            return True
+        if operation.has_redialed or len(operation.no_quorum) > 1 or operation.may_be_applied():
+            return False
+        operation.has_redialed = node.health.is_stalled = True
+        self._redial(node)
+        if node.candidate is not None:
+            self._move(operation, node.refused, failure)
+        return node.candidate is not None
 
     # Ending.
 

@@ -50,7 +50,9 @@ class Engine:
 
     @property
     def connection_count(self) -> int:
-        return len(self._transport.addresses) + len(self.watch_streams.links)
+        nodes = self.dispatcher.nodes
+        extra = len(nodes.replaced) + sum(node.candidate is not None for node in nodes.all)
+        return len(self._transport.addresses) + extra + len(self.watch_streams.links)
 
     def start(self, task: Task) -> None:
         self.scheduler.add(task)
@@ -181,8 +183,10 @@ class Timer(threading.Thread):
         self.signal = Signal()
         self._dispatcher = dispatcher
         self._watch_streams = runner.streams
-        self._connections = {node: Connection(node, transport, dispatcher, process) for node in dispatcher.nodes.all}
-        self._threads: list[Union[Connection, TaskRunner]] = [*self._connections.values(), runner]
+        self._transport = transport
+        self._process = process
+        self._runner = runner
+        self._connections = [Connection(node, transport, dispatcher, process) for node in dispatcher.nodes.all]
         self._is_stopping = False
         self._is_running = False
 
@@ -195,9 +199,9 @@ class Timer(threading.Thread):
 
     def run(self) -> None:
         self._is_running = True
-        dispatcher, connections = self._dispatcher, self._connections
+        dispatcher = self._dispatcher
         try:
-            unstarted = self._threads.copy()
+            unstarted: list[threading.Thread] = [*self._connections, self._runner]
             while not self._is_stopping:
                 # If the process is out of threads, calls must still end at their deadlines.
                 with contextlib.suppress(RuntimeError):
@@ -206,14 +210,34 @@ class Timer(threading.Thread):
                         del unstarted[0]
                 probes, wait = dispatcher.tick()
                 for stream in probes:
-                    connections[stream.node].probe(stream)
+                    stream.probe()
+                if candidates := self._candidates():
+                    unstarted += candidates
+                    wait = 0
                 self._watch_streams.wake_frozen()
                 if dispatcher.nodes.is_refused and dispatcher.calls:
-                    for connection in connections.values():
+                    for connection in self._connections:
                         connection.hurry.set()
                 self.signal.wait(wait)
         finally:
-            for thread in self._threads:
+            threads: list[Union[Connection, TaskRunner]] = [*self._connections, self._runner]
+            for thread in threads:
                 thread.close()
-            wait_until(lambda: not any(thread.is_running for thread in self._threads))
+            wait_until(lambda: not any(thread.is_running for thread in threads))
             self._is_running = False
+
+    def _candidates(self) -> list[Connection]:
+        """Returns a connection for each new candidate, and closes those of the abandoned ones."""
+        nodes, added = self._dispatcher.nodes.all, []
+        for node in nodes:
+            if (candidate := node.candidate) is not None and not candidate.is_started:
+                candidate.is_started = True
+                added.append(Connection(node, self._transport, self._dispatcher, self._process, candidate))
+        if added:
+            wanted = [node.candidate for node in nodes]
+            for connection in self._connections:
+                if (candidate := connection.candidate) and candidate not in wanted and not candidate.has_taken_over:
+                    connection.close()
+            self._connections = [each for each in self._connections if not each.is_finished] + added
+            self._process.fit_thread_pool()
+        return added

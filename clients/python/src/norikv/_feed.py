@@ -7,6 +7,7 @@ from typing import Any, NamedTuple, Optional
 
 from ._changes import WatchBatch, read_batch
 from ._errors import NoriError, copy_error, error
+from ._messages import WatchResponse
 from ._operations import jittered
 from ._scheduler import Scheduler, Steps, Task
 from ._watch_streams import WatchStream, WatchStreams
@@ -17,6 +18,8 @@ RETRYABLE = frozenset(
 _DELAY_MIN = 0.05
 _DELAY_MAX = 1.0
 _SILENCE_DOUBLINGS_MAX = 6
+_QUICK_MOVES_MAX = 3
+"""How often a watch leaves a node without a quorum at once, until it is synced again. Perhaps none has one."""
 _QUEUE_BYTES = 64 * 1024
 _LAG_MAX = 0.5
 MISMATCH_TIME = 15.0
@@ -64,7 +67,7 @@ class Feed(Task):
         self._last_failure: Optional[NoriError] = None
         self._tried: list[str] = []
         """The address of the last response, and those tried since."""
-        self._failures = self._silences = 0
+        self._failures = self._silences = self._quick_moves = 0
 
     # The consumer.
 
@@ -156,23 +159,24 @@ class Feed(Task):
         self._tried = [*(each for each in self._tried if each != address), address]
         stream = self._streams.open(address, self._request.SerializeToString(), preparation, self.wake)
         try:
-            return (yield from self._read(stream, has_alternative=len(addresses) > 1))
+            return (yield from self._read(stream))
         finally:
             stream.close()
 
-    def _read(self, stream: WatchStream, has_alternative: bool) -> Generator[float, None, NoriError]:
+    def _read(self, stream: WatchStream) -> Generator[float, None, NoriError]:
         cluster_id = self._streams.cluster_id
         # After reading has stalled, gRPC and the node hold responses of unknown age. Their `synced` does not count
         # until reading has continued for a while.
         trusted_at: Optional[float] = None
         is_synced = was_synced = False
+        partial_since = math.inf
         while True:
             if (yield from self._wait_for_room()):
                 trusted_at = self.scheduler.clock() + _LAG_MAX
             if cluster_id != self._streams.cluster_id:
                 return error("UNAVAILABLE", f"Cluster {cluster_id} was replaced")
             silence = 3 * self._request.progress_interval_ms / 1000
-            if self._last is None and has_alternative:
+            if self._last is None:
                 # A frozen node must leave another one time for the first batch.
                 silence = min(silence, self._timeout / 2)
             silence *= 2 ** min(self._silences, _SILENCE_DOUBLINGS_MAX)
@@ -181,22 +185,31 @@ class Feed(Task):
                 if (failure := stream.failure()) is not None:
                     return failure
                 # Before it is synced, the stream may only be slow, and its initial state would start over.
-                if was_synced and self._streams.should_leave(self._tried[-1]):
-                    stream.close(is_silent=True)
-                    return error("UNAVAILABLE", f"{self._tried[-1]}: no response to a health check")
+                if was_synced and self._streams.should_leave(stream.link):
+                    stream.close(retires=True)
+                    return error("UNAVAILABLE", f"{self._tried[-1]}: the node is frozen, or returns no results")
                 if self.scheduler.clock() >= lost_at:
                     self._silences += 1
-                    stream.close(is_silent=True)
+                    stream.close(retires=True)
                     return error("UNAVAILABLE", f"{self._tried[-1]}: no response for {silence:g} s")
                 if trusted_at is not None and self.scheduler.clock() >= trusted_at:
                     trusted_at = None
                     if is_synced and self._last is not None:
                         self._queue(self._last._replace(changes=[], synced=True))
                 yield lost_at if trusted_at is None else min(lost_at, trusted_at)
-            batch = read_batch(response, self._request.expiries)
+            message = WatchResponse.FromString(response)
+            batch, no_quorum = read_batch(message, self._request.expiries), message.no_quorum
             is_synced = batch.synced
             was_synced |= is_synced
             self._accept(batch if trusted_at is None else batch._replace(synced=False), len(response))
+            now = self.scheduler.clock()
+            partial_since = min(partial_since, now) if batch.unreachable_groups and batch.cursor else math.inf
+            if no_quorum or batch.synced:
+                self._quick_moves = self._quick_moves + 1 if no_quorum else 0
+            # The node may be isolated, while another one reaches all groups.
+            if (no_quorum and self._quick_moves <= _QUICK_MOVES_MAX) or now - partial_since > silence:
+                stream.close(retires=True)
+                return error("UNAVAILABLE", f"{self._tried[-1]} cannot reach the watched groups")
 
     def _wait_for_room(self) -> Generator[float, None, bool]:
         """Returns whether the wait was long enough to count as a stall."""

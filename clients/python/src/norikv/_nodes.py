@@ -1,14 +1,14 @@
 """The state of a client's endpoints: which can take an operation, and what to report if none can."""
 
 from collections import OrderedDict
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import Optional
 
 from ._cluster_id import is_successor
 from ._endpoints import PORT
 from ._errors import NoriError, OutageError, error
 from ._frames import Frames
-from ._health import Health
+from ._health import Health, RedialBackoff
 from ._operations import Operation
 from ._transport import Ending
 
@@ -16,8 +16,16 @@ _UNANSWERED_MAX = 4096
 """Beyond this many on a stream, operations stay in the queue, where a timeout means that they were not applied."""
 
 
+class Candidate:
+    """An attempt to replace the stream of an endpoint. See "Replacing a connection" in docs/sdks/failures.md."""
+
+    def __init__(self) -> None:
+        self.is_started = False
+        self.has_taken_over = False
+
+
 class Node:
-    """One endpoint."""
+    """One endpoint, or what is left of a stream that has been replaced."""
 
     def __init__(self, address: str) -> None:
         self.address = address
@@ -27,6 +35,12 @@ class Node:
         """Why there is no stream. ``None`` while the first attempt is in progress."""
         self.foreign_id: Optional[str] = None
         """The other cluster at this address about which a warning was logged."""
+        self.candidate: Optional[Candidate] = None
+        self.redials = RedialBackoff()
+        self.refused: dict[Operation, NoriError] = {}
+        """The operations that no node had a quorum for, while they wait for the candidate."""
+        self.replacements = 0
+        self.is_replaced = False
 
 
 class Stream:
@@ -38,6 +52,9 @@ class Stream:
         """The node's ``protocol_revision``."""
         self.wake = wake
         """Wakes the stream's sender."""
+        self.probe: Callable[[], None] = lambda: None
+        """Starts a health check on the stream's connection."""
+        self.cancel: Callable[[], object] = lambda: None
         self.is_idle = False
         self.frames = Frames()
         self.retries: OrderedDict[Operation, None] = OrderedDict()
@@ -45,6 +62,10 @@ class Stream:
 
     def owes_response(self, awake: float) -> bool:
         return any(operation.attempted_at <= awake for operation in self.frames.attempts.values())
+
+    def current_attempts(self) -> Iterator[Operation]:
+        """The operations that wait for this stream, and for no later attempt."""
+        return (operation for operation in self.frames.attempts.values() if operation.node == self.node.address)
 
 
 class Nodes:
@@ -55,6 +76,8 @@ class Nodes:
         self.cluster_id = cluster_id
         self.streams: list[Stream] = []
         """The open streams, least recently woken first."""
+        self.replaced: list[Stream] = []
+        """The streams that take no more operations, but whose results still count."""
         self.is_refused = False
         """Operations were refused, and no stream has opened since."""
         self._untried = set(self.all)
@@ -67,7 +90,25 @@ class Nodes:
 
     def remove(self, stream: Stream) -> None:
         stream.node.stream = None
-        self.streams.remove(stream)
+        (self.replaced if stream.node.is_replaced else self.streams).remove(stream)
+
+    def retire(self, old: Stream) -> None:
+        """Frees an endpoint for a new stream. Attempts are known by address, so the old one gets a name of its own."""
+        node = old.node
+        node.replacements += 1
+        former = Node(f"{node.address} (former connection {node.replacements})")
+        former.stream, former.is_replaced = old, True
+        # In this order, the stream's threads always find it open.
+        old.node, node.stream = former, None
+        self.streams.remove(old)
+        former.health, node.health = node.health, former.health
+        self.replaced.append(old)
+        for operation in old.frames.attempts.values():
+            if operation.call is not None:
+                operation.answered(node.address)
+                operation.unanswered += (former.address,)
+                if operation.node == node.address:
+                    operation.node = former.address
 
     def failed(self, node: Node, ending: Ending) -> Optional[NoriError]:
         """Records a failed attempt. Returns the error for all pending operations if that refuses the client."""
@@ -83,7 +124,7 @@ class Nodes:
 
     def is_preferred(self, stream: Stream) -> bool:
         """Whether the stream takes new operations, because it has room and no other node is in better health."""
-        if len(stream.frames.attempts) >= _UNANSWERED_MAX:
+        if len(stream.frames.attempts) >= _UNANSWERED_MAX or stream.node.is_replaced:
             return False
         rank = stream.node.health.rank
         return rank == 0 or all(other.node.health.rank >= rank for other in self.streams)
@@ -110,6 +151,14 @@ class Nodes:
             if node.address not in operation.no_quorum
         )
 
+    def is_last_resort(self, node: Node) -> bool:
+        """Whether a node is stalled, and no other can take its operations.
+
+        Otherwise they go there first, because a stalled node may accept a new stream too.
+        """
+        healths = (stream.node.health for stream in self.streams)
+        return node.health.is_stalled and all(health.is_stalled or health.rank > 1 for health in healths)
+
     def to_probe(self, now: float, awake: float, has_calls: bool) -> list[Stream]:
         """Applies the health timeouts. While an unready node holds operations, all nodes that could take over count."""
         is_searching = any(stream.node.health.is_unready and stream.frames.attempts for stream in self.streams)
@@ -123,7 +172,7 @@ class Nodes:
 
     def responsive_attempt(self, operation: Operation) -> Optional[str]:
         """The address of an unanswered attempt whose node is not frozen."""
-        addresses = [stream.node.address for stream in self.streams if not stream.node.health.is_frozen]
+        addresses = [stream.node.address for stream in self.streams + self.replaced if not stream.node.health.is_frozen]
         return next((address for address in operation.unanswered if address in addresses), None)
 
     # Errors.

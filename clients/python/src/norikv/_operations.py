@@ -7,6 +7,7 @@ from collections import OrderedDict
 from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple, Optional
 
+from ._arguments import STALE
 from ._errors import NoriError, error, with_keys
 from ._rows import Row
 
@@ -29,6 +30,10 @@ DEFINITIVE = frozenset(
 """Errors that are the final outcome of a write, even if another attempt was lost."""
 AMBIGUOUS = frozenset(("COMMIT_TIMEOUT", "INTERNAL"))
 """Errors after which the attempt may still be applied."""
+REFUSALS = frozenset(
+    ("UNAVAILABLE", "NOT_LEADER", "QUORUM_UNAVAILABLE", "COMMIT_TIMEOUT", "DEADLINE_EXCEEDED", "CANCELLED")
+)
+"""Errors that say nothing about an operation, only that this node cannot serve it now."""
 
 Outcome = Any
 """A ``NoriError``, the result of a row, or an atomic batch's list of results."""
@@ -87,6 +92,7 @@ class Operation:
         "call",
         "failures",
         "first_sent",
+        "has_redialed",
         "has_value",
         "hold",
         "index",
@@ -126,6 +132,8 @@ class Operation:
         """The addresses of all attempts that may still get a response."""
         self.no_quorum: tuple[str, ...] = ()
         """The addresses that have reported ``QUORUM_UNAVAILABLE``."""
+        self.has_redialed = False
+        """It has waited for a new connection after that."""
         self.ambiguous = False
         """An attempt that has ended may have been applied."""
         self.failures = self.stalls = 0
@@ -135,6 +143,9 @@ class Operation:
         others = list(self.unanswered)
         others.remove(address)
         self.unanswered = tuple(others)
+
+    def may_be_stale(self) -> bool:
+        return bool(self.rows) and getattr(self.rows[0], "consistency", None) == STALE
 
     def may_be_applied(self) -> bool:
         return self.writes and (self.ambiguous or bool(self.unanswered))

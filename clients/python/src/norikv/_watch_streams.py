@@ -29,6 +29,8 @@ _WIDE_WINDOW_BYTES = 4 * 1024 * 1024
 """One connection to each node has windows that fill a long link. It takes few streams, which bounds their memory."""
 _WIDE_STREAMS_MAX = 16
 _IDLE_TIME = 5.0
+_SETTLED_TIME = 1.0
+"""A younger connection is not retired for a refusal. Many refused watches would otherwise open one each."""
 _CONNECT_WAIT = 1.0
 _FINAL_STATUSES = ("INVALID_ARGUMENT", "PERMISSION_DENIED", "UNAUTHENTICATED", "UNIMPLEMENTED")
 """Any other gRPC status without an ``ErrorDetail`` is a connection error."""
@@ -73,15 +75,21 @@ class WatchStreams:
         nodes = [node for node in self._dispatcher.nodes.all if node.stream is not None]
         return [node.address for node in sorted(nodes, key=lambda node: (node.health.rank, random.random()))]
 
-    def should_leave(self, address: str) -> bool:
-        """Whether the node is frozen, and another is not."""
+    def should_leave(self, link: "_Link") -> bool:
+        """Whether the endpoint's stream has been replaced since, or its node is frozen while another is not."""
         frozen = {node.address: node.health.is_frozen for node in self._dispatcher.nodes.all if node.stream}
-        return frozen.get(address, False) and not all(frozen.values())
+        return self._is_outdated(link) or (frozen.get(link.address, False) and not all(frozen.values()))
+
+    def _replacements(self, address: str) -> int:
+        return next(node.replacements for node in self._dispatcher.nodes.all if node.address == address)
+
+    def _is_outdated(self, link: "_Link") -> bool:
+        return link.replacements != self._replacements(link.address)
 
     def wake_frozen(self) -> None:
         """Wakes the watches that should leave their nodes. Any thread may call it."""
         for link in self.links.copy():
-            for stream in link.streams.copy() if self.should_leave(link.address) else ():
+            for stream in link.streams.copy() if self.should_leave(link) else ():
                 stream.wake()
 
     def prepare(self, wake: Callable[[], None]) -> Preparation:
@@ -117,12 +125,15 @@ class WatchStreams:
             preparation.waiters.pop()()
 
     def open(self, address: str, request: bytes, preparation: Preparation, wake: Callable[[], None]) -> "WatchStream":
-        usable = [link for link in self.links if link.address == address and not link.is_retired]
+        usable = [
+            link for link in self.links if link.address == address and not (link.is_retired or self._is_outdated(link))
+        ]
         wide = [link for link in usable if link.is_wide]
         link = next((link for link in wide + usable if link.has_room()), None) if wide else None
         if link is None:
             channel = self._transport.channel(address, _WINDOW_BYTES if wide else _WIDE_WINDOW_BYTES)
             link = _Link(self._scheduler, self.links, address, channel, is_wide=not wide)
+            link.replacements = self._replacements(address)
             self._process.fit_thread_pool()
             self._scheduler.add(link)
         metadata = (*preparation.metadata, ("norikv-cluster-id", self.cluster_id))
@@ -145,6 +156,9 @@ class _Link(Task):
         self.streams: set[WatchStream] = set()
         self.is_retired = False
         """It takes no more streams. A new channel has the current CA, and none of gRPC's long backoff."""
+        self.replacements = 0
+        """How often the endpoint's stream for operations had been replaced when this connection was opened."""
+        self.opened_at = scheduler.clock()
         self._links = links
         links.append(self)
 
@@ -173,7 +187,7 @@ class WatchStream:
     """One ``Kv.Watch`` call. It receives a response only on request, and calls ``wake`` for that and at its end."""
 
     def __init__(self, link: _Link, call: Any, transport: Transport, wake: Callable[[], None]) -> None:
-        self._link = link
+        self.link = link
         self._call = call
         self._transport = transport
         self.wake = wake
@@ -197,27 +211,30 @@ class WatchStream:
 
     def failure(self) -> Optional[NoriError]:
         """Returns why the stream has ended, if it has."""
-        call, address = self._call, self._link.address
+        call, address = self._call, self.link.address
         if call is None:
             return error("UNAVAILABLE", f"{address}: the connection was closed")
         if not call.done():
             return None
         failure, status = _error_detail(call), call.code()
         if failure is not None and failure.code not in ("UNAUTHENTICATED", "UNIMPLEMENTED"):
+            # Behind a load balancer, a new connection may reach another node.
+            is_settled = self.link.scheduler.clock() - self.link.opened_at >= _SETTLED_TIME
+            self.link.is_retired |= is_settled and failure.code in ("UNAVAILABLE", "QUORUM_UNAVAILABLE")
             return failure
         code = status.name if status.name in _FINAL_STATUSES else "UNAVAILABLE"
-        self._link.is_retired |= code == "UNAVAILABLE"
+        self.link.is_retired |= code == "UNAVAILABLE"
         reason = self._transport.ending(call.details(), status).reason
         if code == "UNIMPLEMENTED":
             reason = f"{reason.rstrip('.')}. Upgrade all nodes that are too old for watch, if any"
         return error(code, f"{address}: {reason}")
 
-    def close(self, is_silent: bool = False) -> None:
-        call, self._call, link = self._call, None, self._link
+    def close(self, retires: bool = False) -> None:
+        call, self._call, link = self._call, None, self.link
         if call is not None:
             call.cancel()
             link.streams.remove(self)
-            link.is_retired |= is_silent
+            link.is_retired |= retires
             if not link.streams:
                 link.wake()
 

@@ -84,6 +84,32 @@ final class FailoverTest {
     }
   }
 
+  static void aRefusedCopyAtTheSameEndpointDoesNotMeanThatAWriteWasNotApplied(ScriptedNode node) {
+    try (NoriClient db = builder(node).connect()) {
+      var denied = db.putAsync("denied", "value");
+      Row first = node.next();
+      Row copy = awaitCopy(db, node);
+      check(first.sequence() == copy.sequence() && copy.ageMs() > 0, "it is the same write");
+      copy.refuse(Code.PERMISSION_DENIED);
+      fails(Code.OUTCOME_UNKNOWN, denied);
+
+      var put = db.putAsync("key", "value");
+      first = node.next();
+      awaitCopy(db, node).refuse(Code.QUORUM_UNAVAILABLE);
+      HealthClock.pass(db, 0);
+      first.succeed();
+      put.join();
+    }
+  }
+
+  private static Row awaitCopy(NoriClient db, ScriptedNode node) {
+    eventually("a new connection takes over", () -> {
+      HealthClock.pass(db, 200);
+      return !node.rows.isEmpty();
+    });
+    return node.next();
+  }
+
   static void aSlowAttemptOutlivesAnUnknownOutcomeOfItsRetry(ScriptedNode one, ScriptedNode two) {
     try (NoriClient db = connect(builder(one, two), one, two)) {
       var put = db.putAsync("key", "value");

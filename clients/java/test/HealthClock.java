@@ -25,7 +25,8 @@ final class HealthClock implements LongSupplier {
     Dispatcher dispatcher = db.session.dispatcher;
     return onLoop(db, () -> {
       for (Connection connection : dispatcher.nodes.connections) {
-        if (!connection.isReady() || waitsForProbes && connection.health.isProbing()) return false;
+        boolean isOpen = connection.isReady() || connection.isReplaced();
+        if (!isOpen || waitsForProbes && connection.health.isProbing()) return false;
       }
       ((HealthClock) dispatcher.detection.clock()).now += ms * Time.MS;
       // An idle client has stopped its timer.

@@ -40,11 +40,12 @@ final class RetryTest {
     }
   }
 
-  static void aSlowSingleNodeGetsNoSecondAttempt(ScriptedNode node) {
+  static void aSlowSingleNodeKeepsItsStreamUntilAnotherOpens(ScriptedNode node) {
     node.answersProbes = false;
     try (NoriClient db = builder(node).connect()) {
       var first = db.putAsync("first", "value");
       Row abandoned = node.next();
+      node.clusterId = ScriptedNode.FOREIGN;
       HealthClock.runDespiteProbesUntil(db, "the node looks frozen", () -> HealthClock.all(db, Health.State.FROZEN));
       long overdueAt = 3_000 * Time.MS;
       HealthClock.runDespiteProbesUntil(db, "the put is overdue",
@@ -58,7 +59,7 @@ final class RetryTest {
       abandoned.succeed();
       next.succeed();
       put.join();
-      check(node.probes.get() <= 1 && node.streams.size() == 1, "the client neither probes again nor reconnects");
+      check(node.probes.get() <= 1 && node.streams.size() == 1, "the client neither probes again nor leaves");
     }
   }
 
@@ -70,6 +71,8 @@ final class RetryTest {
         node.next().succeed();
         put.join();
       }
+      // A new connection gets no copy.
+      node.isReady = false;
       for (Code code : List.of(Code.QUORUM_UNAVAILABLE, Code.RESOURCE_EXHAUSTED, Code.VERSION_MISMATCH)) {
         var put = db.putAsync("key", "value");
         node.next().refuse(code);

@@ -14,6 +14,8 @@ final class Attempt {
   final int firstId;
   /** On the clock of {@link Health#now}. */
   final long sentAt;
+  /** From when a result is due. Until then, a healthy node may hold the request. */
+  final long dueAt;
   final Request.Row[] response;
   /** The rows without a result. */
   int missing;
@@ -31,6 +33,7 @@ final class Attempt {
     missing = operation.rows;
     response = new Request.Row[missing];
     long hold = operation.isTxn ? holdOf(operation.request.txn().message()) : 0;
+    dueAt = sentAt + hold;
     timeout = hold + (TIMEOUT << Math.min(operation.stalls, 16)) + Health.uploadTime(unansweredBytes);
   }
 

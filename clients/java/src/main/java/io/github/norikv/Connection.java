@@ -26,16 +26,19 @@ import org.jspecify.annotations.Nullable;
  *
  * <pre>
  * HANDSHAKE --cluster ID accepted, stream open--> READY --token changed, or worker dropped--> RETIRED
+ * READY --a candidate of the {@link Replacer} has taken over--> REPLACED
  * any state --stream or connection lost--> CLOSED
  * </pre>
  */
 final class Connection {
-  private enum State { HANDSHAKE, READY, RETIRED, CLOSED }
+  private enum State { HANDSHAKE, READY, RETIRED, REPLACED, CLOSED }
 
   /** A node sends no view until it has joined a cluster. */
   static final String NO_RESPONSE = "no response, or the node has not joined a cluster yet";
   private static final Metadata.Key<String> CLUSTER_ID =
       Metadata.Key.of("norikv-cluster-id", Metadata.ASCII_STRING_MARSHALLER);
+  private static final Metadata.Key<String> QUORUM_NOTICES =
+      Metadata.Key.of("norikv-quorum-notices", Metadata.ASCII_STRING_MARSHALLER);
   private static final long HANDSHAKE_TIMEOUT = 10_000 * Time.MS;
 
   final Node node;
@@ -50,9 +53,12 @@ final class Connection {
   private final ClientCall<OperationFrame, ResultFrame> stream;
   private final long createdAt;
   private State state = State.HANDSHAKE;
+  private boolean isCandidate;
   // From the first view.
   private String clusterIdHex = "";
   private int protocolRevision;
+  /** The latest view of the client's own cluster. */
+  private ClusterView view = ClusterView.getDefaultInstance();
 
   Connection(Dispatcher dispatcher, Node node, ManagedChannel channel, @Nullable String token) {
     this.dispatcher = dispatcher;
@@ -76,6 +82,38 @@ final class Connection {
 
   boolean isReady() {
     return state == State.READY;
+  }
+
+  boolean isReplaced() {
+    return state == State.REPLACED;
+  }
+
+  boolean isCandidate() {
+    return isCandidate;
+  }
+
+  /** The connection stays in its handshake until {@link #takeOverFrom}, and its failure is not that of its node. */
+  void markCandidate() {
+    isCandidate = true;
+  }
+
+  void takeOverFrom(Connection old) {
+    old.state = State.REPLACED;
+    old.workers.dropAll();
+    isCandidate = false;
+    state = State.READY;
+    workers.follow(view);
+  }
+
+  /** A stalled node may accept a new connection too, so its operations go to another node first if there is one. */
+  void replaceIfLast() {
+    if (health.isSuspect() && !dispatcher.nodes.hasServing()) node.replacer.dial(this);
+  }
+
+  /** Declares the connection stalled, and tries to replace it. */
+  void stall() {
+    health.stall();
+    node.replacer.dial(this);
   }
 
   boolean isHealthy() {
@@ -103,8 +141,16 @@ final class Connection {
 
   /** @param isSearching whether watches, or operations on other nodes, need to know if this one is ready */
   void tick(boolean isSearching) {
-    if (state == State.READY || state == State.RETIRED) {
+    if (isCandidate) node.replacer.tick();
+    if (state == State.REPLACED && !pipeline.isAwaited()) {
+      close(new NoriException(Code.UNAVAILABLE, "a new connection has replaced it", null));
+    } else if (state != State.HANDSHAKE && state != State.CLOSED) {
       health.tick(isSearching || !pipeline.isIdle(), pipeline.unansweredBytes());
+      boolean isDue = pipeline.hasDue(health.state() == Health.State.FROZEN);
+      health.owe(isDue, pipeline.unansweredBytes());
+      if (isDue && health.state() == Health.State.FROZEN) node.replacer.dial(this);
+      else if (isDue) replaceIfLast();
+      else if (health.isSuspect() && !pipeline.hasDue(true) && health.takeStall()) node.replacer.dial(this);
       workers.dialIfDue(Time.now());
     } else if (health.now() - Math.max(createdAt, health.excusedUntil()) >= HANDSHAKE_TIMEOUT) {
       close(new NoriException(Code.UNAVAILABLE, NO_RESPONSE, null));
@@ -136,11 +182,12 @@ final class Connection {
 
   void close(NoriException reason) {
     if (state == State.CLOSED) return;
-    boolean isCurrent = state != State.RETIRED;
+    boolean isCurrent = state != State.RETIRED && state != State.REPLACED && !isCandidate;
     state = State.CLOSED;
     channel.shutdownNow();
     dispatcher.nodes.connections.remove(this);
     workers.dropAll();
+    node.replacer.closed(this);
     if (isCurrent) node.failed(reason);
     var lost = reason.as(Code.UNAVAILABLE, "The connection to " + node + " was lost: " + reason.getMessage());
     for (Attempt attempt : pipeline.drain()) dispatcher.lost(attempt, lost);
@@ -160,28 +207,31 @@ final class Connection {
     @Override
     public void onMessage(WatchClusterResponse response) {
       if (state == State.CLOSED) return;
-      ClusterView view = response.getView();
-      if (clusterId == null) openStreamIfAccepted(view);
-      boolean isOwn = view.getClusterId().equals(clusterId);
+      if (clusterId == null) openStreamIfAccepted(response.getView());
+      boolean isOwn = response.getView().getClusterId().equals(clusterId);
+      view = isOwn ? response.getView() : ClusterView.getDefaultInstance();
       claims = isOwn ? Claims.of(view, node) : Claims.NONE;
-      if (isOwn && state != State.RETIRED) workers.follow(view);
+      if (!isCandidate && (state == State.HANDSHAKE || state == State.READY)) workers.follow(view);
       else workers.dropAll();
       dispatcher.watches.onView();
     }
 
-    private void openStreamIfAccepted(ClusterView view) {
-      var id = ClusterId.of(view.getClusterId());
+    private void openStreamIfAccepted(ClusterView first) {
+      var id = ClusterId.of(first.getClusterId());
       if (!dispatcher.nodes.accept(Connection.this, id)) return;
-      clusterId = view.getClusterId();
+      clusterId = first.getClusterId();
       clusterIdHex = id.hex();
-      protocolRevision = view.getProtocolRevision();
-      stream.start(new StreamListener(), headers(token));
+      protocolRevision = first.getProtocolRevision();
+      Metadata headers = headers(token);
+      headers.put(QUORUM_NOTICES, "1");
+      stream.start(new StreamListener(), headers);
       stream.request(Integer.MAX_VALUE);
     }
 
     @Override
     public void onClose(Status status, Metadata trailers) {
       claims = Claims.NONE;
+      view = ClusterView.getDefaultInstance();
       workers.dropAll();
       if (clusterId == null) ended(status, trailers);
     }
@@ -199,8 +249,12 @@ final class Connection {
         close(new NoriException(Code.UNAVAILABLE, "the connection was replaced during the handshake", null));
         return;
       }
-      state = State.READY;
       health.measured(health.now() - startedAt);
+      if (isCandidate) {
+        node.replacer.offer(Connection.this);
+        return;
+      }
+      state = State.READY;
       node.connected();
       dispatcher.wake();
     }
@@ -209,8 +263,9 @@ final class Connection {
     public void onMessage(ResultFrame results) {
       if (state == State.CLOSED) return;
       health.receivedFrame();
-      // An empty frame reports that a slow upload is making progress.
-      if (results.getIdsCount() == 0) health.excuse();
+      // Without a notice, an empty frame reports that a slow upload is making progress.
+      if (results.hasNoQuorum()) health.noteQuorum(results.getNoQuorum());
+      else if (results.getIdsCount() == 0) health.transferred();
       pipeline.read(results, dispatcher::answered);
       dispatcher.wakeIfQueued();
     }

@@ -24,7 +24,8 @@ import org.jspecify.annotations.Nullable;
  * <li>Batch. A frame takes what has been queued since the previous one, as far as its {@link Pipeline} has room. There
  * is no fixed delay.
  * <li>Retry. After a retryable error or a lost stream, the operation backs off and is queued again. If its node is
- * frozen or slow, it is also sent to another, and the first result counts.
+ * frozen or slow, it is also sent to another, and the first result counts. An endpoint may lead to other nodes too,
+ * so the {@link Replacer} also opens a new connection to it.
  * <li>Complete. The event loop unparks a blocking caller itself. Futures complete in {@link Callbacks}, so the
  * application's code never runs on the event loop.
  * </ol>
@@ -221,12 +222,15 @@ final class Dispatcher {
   void answered(Attempt attempt) {
     Operation<?> operation = attempt.operation;
     NoriException failure = attempt.failure;
+    Connection connection = attempt.connection;
     operation.unanswered.remove(attempt);
+    if (failure == null || !RetryPolicy.isRefusal(failure.code())) connection.health.answered(operation);
+    else connection.health.refused();
+    connection.replaceIfLast();
     if (failure == null) {
       if (remove(operation)) operation.succeed(attempt.response);
       return;
     }
-    Connection connection = attempt.connection;
     switch (failure.code()) {
       case COMMIT_TIMEOUT -> operation.isAmbiguous = true;
       // The caller sees this code only from the current attempt.
@@ -234,7 +238,7 @@ final class Dispatcher {
       case UNAVAILABLE -> connection.health.avoid();
       case QUORUM_UNAVAILABLE -> {
         connection.health.avoid();
-        operation.noteNoQuorum(connection.node);
+        if (!connection.isReplaced()) operation.noteNoQuorum(connection);
       }
       case UNAUTHENTICATED -> connection.retire();
       default -> {}
@@ -260,6 +264,18 @@ final class Dispatcher {
     if (delay == RetryPolicy.NEVER) fail(operation, failure);
     else if (delay > 0) operation.retryAt = Time.now() + delay;
     else retries.add(operation);
+  }
+
+  /** A new connection has taken over. The attempts on the old one stay in flight. */
+  void replaced(Connection old) {
+    for (Operation<?> operation : pending) {
+      if (operation.withoutQuorum.contains(old.node)) operation.withoutQuorum.remove(old.node);
+      if (operation.current == null || operation.current.connection != old) continue;
+      operation.current = null;
+      retries.add(operation);
+    }
+    watches.leaveReplaced(old.node);
+    wake();
   }
 
   /** The successor does not know which writes the former cluster applied after its backup. */
@@ -339,15 +355,34 @@ final class Dispatcher {
     Health health = operation.current.connection.health;
     boolean isOverdue = operation.current.isOverdue();
     boolean isFrozen = health.state() == Health.State.FROZEN;
-    Connection target = isOverdue || isFrozen ? nodes.choose(operation) : null;
-    if (target == null || !isFrozen && target.health.state() == Health.State.UNREADY) return;
+    boolean isHeld = health.holds(operation.current);
+    Connection target = isOverdue || isFrozen || isHeld ? nodes.choose(operation) : null;
+    if (target == null || !isFrozen && target.health.state() == Health.State.UNREADY) {
+      if (isHeld) operation.current.connection.stall();
+      return;
+    }
     if (isOverdue) operation.stalls++;
     health.avoid();
     operation.current = null;
     retries.add(operation);
   }
 
+  /** Lets an operation without a quorum wait for an earlier attempt, or for a new connection. */
+  private boolean awaitsLastResort(Operation<?> operation) {
+    for (Attempt earlier : operation.unanswered) {
+      if (earlier.connection.health.state() == Health.State.FROZEN) continue;
+      retries.remove(operation);
+      operation.current = earlier;
+      return true;
+    }
+    if (operation.withoutQuorum.size() > 1) return false;
+    if (!operation.hasRedialed) operation.refusedBy.stall();
+    operation.hasRedialed = true;
+    return operation.refusedBy.node.replacer.isDialing();
+  }
+
   private void allLackQuorum(Operation<?> operation, long now) {
+    if (awaitsLastResort(operation)) return;
     if (!operation.mayBeApplied() && operation.lastFailure != null
         && operation.lastFailure.code() == Code.QUORUM_UNAVAILABLE) {
       fail(operation, operation.lastFailure);

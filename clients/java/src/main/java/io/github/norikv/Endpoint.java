@@ -31,9 +31,10 @@ final class Endpoint {
     return resolvedAt != 0;
   }
 
-  /** Reconnects lost nodes. While one is lost, the name may resolve differently. */
+  /** Reconnects lost nodes. While one is lost or suspect, the name may resolve differently. */
   void maintain(long now, boolean isUrgent) {
-    boolean isStale = nodes.isEmpty() || nodes.stream().anyMatch(node -> node.isDown() || node.failure != null);
+    boolean isStale = nodes.isEmpty()
+        || nodes.stream().anyMatch(node -> node.isDown() || node.failure != null || node.replacer.isDialing());
     if (isStale && !isResolving && (!isResolved() || now - resolvedAt >= RESOLVE_INTERVAL)) {
       isResolving = true;
       Callbacks.execute(() -> {

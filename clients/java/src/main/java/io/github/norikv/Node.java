@@ -4,6 +4,7 @@ import io.github.norikv.NoriException.Code;
 import io.grpc.ManagedChannel;
 import io.grpc.netty.shaded.io.netty.util.NetUtil;
 import java.net.InetSocketAddress;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -20,6 +21,7 @@ final class Node {
   final String endpoint;
   final InetSocketAddress address;
   final boolean isWorker;
+  final Replacer replacer;
   /** Whether this worker is no longer wanted. */
   boolean isDropped;
   private final Dispatcher dispatcher;
@@ -49,6 +51,7 @@ final class Node {
     this.security = security;
     this.endpoint = endpoint;
     this.address = address;
+    replacer = new Replacer(dispatcher, this);
   }
 
   /** Whether a {@code host:port} from a view names this node. */
@@ -82,6 +85,11 @@ final class Node {
   void dialIfDue(long now, boolean isUrgent) {
     if (!isDown() || now - failedAt < (isUrgent ? Math.min(delay, URGENT_DELAY) : delay)) return;
     dialedAt = now;
+    newConnection(dispatcher.nodes::open, this::failed);
+  }
+
+  /** Creates a connection that is not started yet. Either callback runs on the event loop. */
+  void newConnection(Consumer<Connection> onCreated, Consumer<NoriException> onFailed) {
     EventLoop loop = dispatcher.loop;
     // Reading the token and setting up TLS may block.
     Callbacks.execute(() -> {
@@ -89,9 +97,9 @@ final class Node {
         String token = security.currentToken();
         ManagedChannel channel =
             loop.newChannel(address, security.authority(endpoint), security.credentials(), WINDOW_BYTES);
-        loop.execute(() -> dispatcher.nodes.open(new Connection(dispatcher, this, channel, token)));
+        loop.execute(() -> onCreated.accept(new Connection(dispatcher, this, channel, token)));
       } catch (RuntimeException | Error e) {
-        loop.execute(() -> failed(e instanceof NoriException known ? known : NoriException.ofSetup(e)));
+        loop.execute(() -> onFailed.accept(e instanceof NoriException known ? known : NoriException.ofSetup(e)));
       }
     });
   }

@@ -116,12 +116,12 @@ final class NodeTrustManager extends X509ExtendedTrustManager {
       manager.checkServerTrusted(chain, authType, engine);
     } catch (CertificateException e) {
       throw new Rejection(
-          "The certificate of " + engine.getPeerHost() + " " + explain(manager, chain, authType, e), e);
+          "The certificate of " + engine.getPeerHost() + " " + explain(manager, chain, authType, engine, e), e);
     }
   }
 
   private String explain(X509ExtendedTrustManager manager, X509Certificate[] chain, String authType,
-      CertificateException failure) {
+      SSLEngine engine, CertificateException failure) {
     try {
       for (var certificate : chain) certificate.checkValidity();
     } catch (CertificateException e) {
@@ -135,6 +135,10 @@ final class NodeTrustManager extends X509ExtendedTrustManager {
       String problem = file == null ? null : file.problem();
       return "is not trusted by " + source + ". "
           + (problem == null ? "Use the cluster's ca.crt in NORIKV_CERTS_DIR or caFile()" : problem);
+    }
+    if (String.valueOf(engine.getPeerHost()).contains("_")) {
+      return "cannot be verified, because Java rejects a host name with an underscore. Set serverName() to a name"
+          + " without one that the certificate lists, or add such a name with `norikv cert node`";
     }
     return "is not valid for that host (" + failure.getMessage()
         + "). Connect by a name that it lists, set serverName(), or reissue it for this host with `norikv cert node`";

@@ -59,6 +59,11 @@ final class Nodes {
     return readyEndpoints().findAny().isPresent();
   }
 
+  /** Whether an endpoint is neither frozen, unready nor stalled. */
+  boolean hasServing() {
+    return readyEndpoints().anyMatch(each -> each.health.isUsable() && !each.health.isSuspect());
+  }
+
   private Stream<Connection> readyEndpoints() {
     return connections.stream().filter(each -> each.isReady() && !each.node.isWorker);
   }

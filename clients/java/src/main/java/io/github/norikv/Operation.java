@@ -19,6 +19,7 @@ final class Operation<R> {
   final Dispatcher dispatcher;
   final boolean isWrite;
   final boolean isTxn;
+  final boolean mayBeStale;
   final int rows;
   final long bytes;
   final long startedAt = Time.now();
@@ -59,6 +60,10 @@ final class Operation<R> {
   boolean isAmbiguous;
   /** The nodes that have reported {@code QUORUM_UNAVAILABLE}. */
   Set<Node> withoutQuorum = Set.of();
+  /** The connection of the latest such report. */
+  @Nullable Connection refusedBy;
+  /** Whether it has asked for a new connection after that. */
+  boolean hasRedialed;
 
   Operation(Dispatcher dispatcher, Request<R> request, long deadline, @Nullable String traceparent, boolean isAsync) {
     this.dispatcher = dispatcher;
@@ -67,6 +72,7 @@ final class Operation<R> {
     this.traceparent = traceparent;
     isWrite = request.isWrite();
     isTxn = request.txn() != null;
+    mayBeStale = request.consistency() == Consistency.STALE;
     rows = request.rows();
     bytes = request.bytes();
     future = isAsync ? new OperationFuture<>(this::cancel) : null;
@@ -106,9 +112,10 @@ final class Operation<R> {
     return true;
   }
 
-  void noteNoQuorum(Node node) {
+  void noteNoQuorum(Connection connection) {
+    refusedBy = connection;
     withoutQuorum = new HashSet<>(withoutQuorum);
-    withoutQuorum.add(node);
+    withoutQuorum.add(connection.node);
   }
 
   /** Called before each attempt. Returns false if the caller has withdrawn the operation. */

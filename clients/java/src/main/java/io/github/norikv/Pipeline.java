@@ -43,6 +43,21 @@ final class Pipeline {
     return unanswered.isEmpty();
   }
 
+  /** Whether a result would still count. */
+  boolean isAwaited() {
+    return unanswered.values().stream().anyMatch(attempt -> !attempt.operation.isDone());
+  }
+
+  /** Whether an operation waits for this stream and for no later attempt, and its result is due. */
+  boolean hasDue(boolean ignoresHolds) {
+    long now = connection.health.now();
+    for (Attempt attempt : unanswered.values()) {
+      boolean isCurrent = attempt.operation.current == attempt && !attempt.operation.isDone();
+      if (isCurrent && (ignoresHolds || now >= attempt.dueAt)) return true;
+    }
+    return false;
+  }
+
   long unansweredBytes() {
     return unansweredBytes;
   }
@@ -75,6 +90,7 @@ final class Pipeline {
       firstId = nextId;
     }
     if (isIdle()) connection.health.expectResponse();
+    connection.health.sent(operation);
     int timeoutMs = (int) Math.min((operation.deadline - now) / Time.MS + 1, Integer.MAX_VALUE);
     int ageMs = operation.identify(identities, now);
     frame.add(operation.request, timeoutMs, operation.sequence, ageMs, operation.traceparent);

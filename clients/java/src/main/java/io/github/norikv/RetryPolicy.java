@@ -20,6 +20,11 @@ final class RetryPolicy {
     };
   }
 
+  /** Whether the code says nothing about an operation, only that this node cannot serve it now. */
+  static boolean isRefusal(Code code) {
+    return code == Code.COMMIT_TIMEOUT || isTransient(code) && code != Code.RESOURCE_EXHAUSTED;
+  }
+
   /** Whether a watch, or a wait for a lock, continues after this error. */
   static boolean isTransient(Code code) {
     return switch (code) {

@@ -37,6 +37,7 @@ final class WatchConnector {
     final ManagedChannel grpc;
     /** Takes no more calls. */
     boolean isRetired;
+    final long openedAt = Time.now();
     private final boolean isWide;
     private int calls;
 
@@ -86,6 +87,13 @@ final class WatchConnector {
   void leaveFrozen(Node node) {
     if (synced.isEmpty() || !dispatcher.nodes.shouldLeave(node)) return;
     synced.stream().filter(stream -> stream.node == node).toList().forEach(this::leaveIfUnhealthy);
+  }
+
+  /** The connection for operations has been replaced, and those of the watches may lead to the same node. */
+  void leaveReplaced(Node node) {
+    for (Channel channel : channels) channel.isRetired |= channel.node == node;
+    var reason = new NoriException(Code.UNAVAILABLE, node + " has returned no results", null);
+    synced.stream().filter(stream -> stream.node == node).toList().forEach(stream -> stream.interrupt(reason));
   }
 
   /** Whether the health of the nodes matters, as it does while a call awaits its first response. */

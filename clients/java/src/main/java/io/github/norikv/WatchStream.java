@@ -33,6 +33,10 @@ import org.jspecify.annotations.Nullable;
 final class WatchStream {
   private static final int SILENT_INTERVALS = 3;
   private static final int DOUBLINGS_MAX = 6;
+  /** How often a watch leaves a node without a quorum at once, until it is synced again. Perhaps none has one. */
+  private static final int QUICK_MOVES_MAX = 3;
+  /** A younger channel is not retired for a refusal. Many refused watches would otherwise open one each. */
+  private static final long SETTLED = 1_000 * Time.MS;
   /** How long an established watch waits for its cluster while only another one responds. */
   static final long CLUSTER_GONE_MAX = 15_000 * Time.MS;
   private static final long NEVER = Long.MAX_VALUE;
@@ -58,6 +62,7 @@ final class WatchStream {
   private boolean hasEnded;
   /** Since the watch was last synced. On a slow link, each call may deliver a response before the next times out. */
   private int timeouts;
+  private int quickMoves;
   // Since the last response.
   private int failures;
   private @Nullable NoriException lastFailure;
@@ -184,7 +189,23 @@ final class WatchStream {
     lastFailure = null;
     if (batch.isSynced()) dispatcher.watches.setSynced(this, true);
     dispatcher.watches.remove(this);
-    advance();
+    if (mayBeIsolated(response)) {
+      call.channel.isRetired = true;
+      interrupt(new NoriException(Code.UNAVAILABLE, node + " cannot reach the watched groups", null));
+    } else {
+      advance();
+    }
+  }
+
+  /** Whether another node may reach the groups that this one does not. */
+  private boolean mayBeIsolated(WatchResponse response) {
+    long now = timer.now();
+    boolean isPartial = response.getUnreachableGroups() > 0 && !response.getCursor().isEmpty();
+    call.partialSince = isPartial ? Math.min(call.partialSince, now) : NEVER;
+    if (response.getNoQuorum()) quickMoves++;
+    else if (response.getSynced()) quickMoves = 0;
+    return response.getNoQuorum() && quickMoves <= QUICK_MOVES_MAX
+        || isPartial && now - call.partialSince > silenceMax();
   }
 
   /** Ends the current call, and either the watch too or prepares the next call. */
@@ -230,7 +251,10 @@ final class WatchStream {
 
   /** Doubles with each timeout, so that a large response can cross a slow link. */
   private long silenceMax() {
-    return SILENT_INTERVALS * Time.MS * request.getProgressIntervalMs() << Math.min(timeouts, DOUBLINGS_MAX);
+    long limitMs = (long) SILENT_INTERVALS * request.getProgressIntervalMs();
+    // A frozen node must leave another one time for the first batch.
+    if (position == null) limitMs = Math.min(limitMs, Math.max(1, timeoutMs / 2));
+    return limitMs * Time.MS << Math.min(timeouts, DOUBLINGS_MAX);
   }
 
   private void checkSilenceIn(long delay) {
@@ -257,6 +281,8 @@ final class WatchStream {
     final ClientCall<WatchRequest, WatchResponse> grpc;
     boolean isRequested;
     long requestedAt;
+    /** Since when the call has reported unreachable groups. */
+    long partialSince = NEVER;
 
     Call(WatchConnector.Channel channel) {
       this.channel = channel;
@@ -287,6 +313,9 @@ final class WatchStream {
       var failure = status.asException(trailers);
       NoriException fromNode = NoriException.fromNode(failure).orElse(null);
       if (fromNode != null) {
+        // Behind a load balancer, a new connection may reach another node.
+        boolean isRefusal = fromNode.code() == Code.UNAVAILABLE || fromNode.code() == Code.QUORUM_UNAVAILABLE;
+        channel.isRetired |= isRefusal && Time.now() - channel.openedAt >= SETTLED;
         interrupt(fromNode);
         return;
       }

@@ -99,6 +99,19 @@ export const runCertificateFaults = async (driver: Driver, plaintext: string, di
       expect(await open('bad', one)).toMatch(message);
     }
 
+    // Java cannot verify such a name, although the certificate lists it.
+    first.restartWith(await issue(ca, 'db_1.test'));
+    const named = await send({
+      op: 'connect',
+      client: 'underscore',
+      endpoints: [one],
+      caFile,
+      serverName: 'db_1.test',
+    });
+    if (named === 'OK') opened.push('underscore');
+    else expect(named).toMatch(/^UNAVAILABLE: .*underscore.*serverName/);
+    first.restartWith(localhostOnly);
+
     // An intermediate CA is trusted without its root, and its sibling is not.
     const [ours, sibling] = await Promise.all([createCa({}, ca), createCa({}, ca)]);
     writeFileSync(caFile, ours.cert);

@@ -24,6 +24,7 @@ import { VIEWS } from './coordination/views.js';
 import { relayCursor, WATCHES } from './coordination/watches.js';
 import { Driver, type DriverClient, expectedFields, readable, withKeyPrefix } from './driver.js';
 import { FAILOVER_TIMEOUT_MS, runFailover } from './failover.js';
+import { BALANCER_FAULTS } from './scenarios/balancers.js';
 import { CALLS } from './scenarios/calls.js';
 import { LAZY } from './scenarios/lazy.js';
 import { LOCK_FAULTS } from './scenarios/locks.js';
@@ -194,7 +195,7 @@ describe.concurrent('a node that holds the feature level', () => {
 
 describe.concurrent('scripted clusters', () => {
   for (const { name, needs, run } of [
-    ...[...UNHEALTHY_NODES, ...ONE_CLUSTER, ...LOCK_FAULTS, ...WATCH_FAULTS],
+    ...[...UNHEALTHY_NODES, ...BALANCER_FAULTS, ...ONE_CLUSTER, ...LOCK_FAULTS, ...WATCH_FAULTS],
     ...[...OUTCOMES, ...TRANSACTION_FAULTS, ...UPDATES, ...CALLS, ...RANGE_PAGES, ...VIEW_FAULTS],
     ...LAZY,
   ]) {

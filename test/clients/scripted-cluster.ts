@@ -8,6 +8,7 @@ import { noopMeter as meter } from '../../packages/nori-observe/src/index.js';
 import { Readiness } from '../../packages/norikv-server/src/adapters/requests/readiness.js';
 import { ClientPort } from '../../packages/norikv-server/src/adapters/rpc/client-port.js';
 import { RequestMetrics } from '../../packages/norikv-server/src/adapters/telemetry/request-metrics.js';
+import { QuorumSignal } from '../../packages/norikv-server/src/core/cluster/quorum-signal.js';
 import type { TxnResult } from '../../packages/norikv-server/src/domain/kv/txn.js';
 import { NodeError } from '../../packages/norikv-server/src/domain/node-error.js';
 import type { WatchQuery } from '../../packages/norikv-server/src/ports/change-feed.js';
@@ -63,6 +64,8 @@ export class ScriptedCluster {
   readonly store = new MemoryNode(clock);
   readonly watches = new ScriptedWatches();
   script: (attempt: Attempt) => Reaction | Promise<Reaction> = () => 'serve';
+  /** Views name these addresses instead of the nodes' own. */
+  advertised: readonly string[] | undefined;
   readonly #outcomes = new Map<string, Promise<RowResult[]>>();
   readonly #txnResults = new Map<string, Promise<TxnResult>>();
   #leader = 0;
@@ -100,7 +103,11 @@ export class ScriptedCluster {
       ...{ clusterId: Buffer.from(this.id, 'hex'), epoch: 1, revision: this.#term },
       ...{ shardCount, replicationFactor: this.nodes.length },
       nodes: this.nodes.map(({ nodeId }) => ({ ...nodes[0]!, nodeId })),
-      stores: this.nodes.map(({ nodeId, address }) => ({ nodeId, store: 0, address })),
+      stores: this.nodes.map(({ nodeId, address }, at) => ({
+        nodeId,
+        store: 0,
+        address: this.advertised?.[at] ?? address,
+      })),
       shardLeaders: perShard(this.#leader + 1),
       shardTerms: perShard(this.#term),
       replicaCounts: perShard(this.nodes.length),
@@ -145,6 +152,7 @@ export class ScriptedNode extends MemoryNode {
   readonly address: string;
   /** The node is frozen while this is `held`, and down while it is `cut`. */
   readonly link: FaultLink;
+  readonly quorum = new QuorumSignal();
   /** Like older releases. Takes effect through a mock in conformance.sdks.test.ts. */
   ignoresClusterHeader = false;
   /** Reports protocol revision 0, also through a mock. */
@@ -173,6 +181,7 @@ export class ScriptedNode extends MemoryNode {
       access: testAccess(this).access,
       metrics: new RequestMetrics(meter),
       readiness: new Readiness(this, clock),
+      quorum: this.quorum,
       address: { host: '127.0.0.1', port: 0 },
       // The port would otherwise close the connections of a frozen node, which that node cannot do.
       limits: { sniffTimeoutMs: 600_000, pingIntervalMs: 600_000 },

@@ -30,7 +30,7 @@ const ALONE: readonly string[] = [
   // The SDKs' timers must fire in time.
   ...['.sdks.test.', 'test/clients/workers.', '-coordination.release.', '/lock-order.'],
   // Each build of the Java driver deletes the classes that a running one still loads.
-  ...['test/clients/pages.', 'test/clients/ranges.'],
+  ...['test/clients/pages.', 'test/clients/ranges.', 'test/clients/balancers.'],
 ];
 
 /** Simulations that use every core. Their timeouts allow for long stretches without any processor time. */

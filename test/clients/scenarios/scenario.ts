@@ -4,7 +4,9 @@
 // deadline can pass early. So what must always hold is asserted directly, and what holds only while the machine keeps
 // up is repeated with `eventually`.
 import { setTimeout as sleep } from 'node:timers/promises';
+import { FaultProxy } from 'nori-testkit';
 import { expect, vi } from 'vitest';
+import type { Balancer } from '../balancers.js';
 import type { TestedClient } from '../clients.js';
 import type { Driver, DriverClient, DriverResponse } from '../driver.js';
 import { type Attempt, newClusterId, ScriptedCluster } from '../scripted-cluster.js';
@@ -28,6 +30,7 @@ export class Fixture {
   readonly #driver: Driver;
   readonly #clusters: ScriptedCluster[] = [];
   readonly #clients: DriverClient[] = [];
+  readonly #proxies: (Balancer | FaultProxy)[] = [];
 
   constructor(sdk: TestedClient, driver: Driver) {
     this.#sdk = sdk;
@@ -81,9 +84,24 @@ export class Fixture {
     return { cluster, db };
   }
 
+  /** Like {@link connected}, but the client reaches the nodes only through a balancer, which starts with the first. */
+  async balanced<Kind extends Balancer>(kind: new (target: string) => Kind, nodes = 2) {
+    const cluster = await this.cluster(nodes);
+    // A proxy without a target resets every connection.
+    const closed = await Promise.all(cluster.nodes.map(() => FaultProxy.open()));
+    cluster.advertised = closed.map(({ address }) => address);
+    const balancer = await new kind(cluster.endpoints[0]!).listen();
+    this.#proxies.push(...closed, balancer);
+    const db = await this.connect([balancer.address]);
+    expectCode(await db.send(put('connected')), 'OK');
+    cluster.attempts.length = 0;
+    return { cluster, balancer, db };
+  }
+
   async close(): Promise<void> {
     // Closing may wait for the calls that a failed scenario has left, which would hide its error.
     await Promise.race([Promise.all(this.#clients.map((client) => client.close())), sleep(2_000)]);
+    await Promise.all(this.#proxies.map((proxy) => proxy.close()));
     await Promise.all(this.#clusters.map((cluster) => cluster.stop()));
   }
 }

@@ -38,11 +38,18 @@ export const startCommand = (): Command =>
     .action(async (flags: Readonly<Record<string, unknown>>) => {
       if (flags.supervisedWorker !== undefined) return runWorker();
       const loaded = await loadStartConfig(flags);
-      const { config, file } = loaded;
+      const { withReachableAddresses } = await import('../adapters/membership/listen-addresses.js');
+      const [config, file] = [await withReachableAddresses(loaded.config), loaded.file];
       await withLog(config, undefined, async (dependencies, problems) => {
         const { logger } = dependencies;
         const stopped = new StopSignal().received;
         for (const problem of [...(loaded.warnings ?? []), ...problems]) logger.warn({}, problem);
+        if (config !== loaded.config) {
+          logger.info(
+            { name: loaded.config.gossipAddr.host, peers: config.gossipAddr.host },
+            'This machine maps its own name to a loopback address, so the client ports listen on all addresses',
+          );
+        }
         const announce = (node: Addresses): void => {
           const { tls, auth, dataDir: data } = config;
           logger.info({ rpc: node.rpcAddress, http: node.httpAddress, tls, auth, data, configFile: file }, 'Serving');
@@ -55,7 +62,8 @@ export const startCommand = (): Command =>
         const stored = await storedWorkers(fs, dataDir);
         await withRestartWatcher({ loaded, dir: dataDir, flags, logger }, async (restartCheck) => {
           if (config.workers! > 1 || stored.length > 0) {
-            return runSupervisor({ loaded, dataDir, stored, logger, restartCheck }, stopped, announce);
+            const options = { loaded: { ...loaded, config }, dataDir, stored, logger, restartCheck };
+            return runSupervisor(options, stopped, announce);
           }
           const { startWatchedNode } = await import('../node.js');
           const start = (signal: AbortSignal) => startWatchedNode(config, { ...dependencies, signal }, restartCheck);
@@ -64,7 +72,7 @@ export const startCommand = (): Command =>
       });
     });
 
-const loadStartConfig = async (flags: Readonly<Record<string, unknown>>): Promise<LoadedConfig> => {
+export const loadStartConfig = async (flags: Readonly<Record<string, unknown>>): Promise<LoadedConfig> => {
   const loaded = await loadNodeConfig(flags);
   const { encryptionKeyFile, encryptionKeyCommand } = loaded.config;
   if (!encryptionKeyFile && !encryptionKeyCommand) refuseStrayKeyVariable(process.env, 'NORIKV_');

@@ -1,7 +1,9 @@
 // Builds the descriptor that a starting node gossips.
 
+import { X509Certificate } from 'node:crypto';
+import { coversHost } from '../adapters/credentials/certificate-check.js';
 import { namesTooLong } from '../adapters/membership/swim-membership.js';
-import { formatAddress, parseAddress } from '../config/address.js';
+import { type Address, formatAddress, isIpAddress, parseAddress } from '../config/address.js';
 import type { NodeConfig } from '../config/node-config.js';
 import { MEMBERS_KEY_MAX, membersKey } from '../domain/cluster/bootstrap.js';
 import { SHARD_COUNT } from '../domain/cluster/groups.js';
@@ -23,6 +25,22 @@ const clusterFields = ({ dataDir: { identity } }: ClusterOptions): Pick<NodeDesc
     ? { phase: 'blank', clusterId: '' }
     : { phase: identity.phase ?? 'formed', clusterId: identity.clusterId };
 
+/**
+ * The name that a port listens on, if clients can verify the node by that name and not by the bound IP address. Wherever
+ * the IP address works, it stays: clients may be unable to resolve the name, or match workers by their IP address.
+ */
+export const certifiedAddress = (given: Address, bound: string, certificate: string | undefined): string => {
+  if (certificate === undefined || isIpAddress(given.host)) return bound;
+  const [leaf, { host, port }] = [new X509Certificate(certificate), parseAddress(bound)!];
+  return coversHost(leaf, given.host) && !coversHost(leaf, host) ? formatAddress({ host: given.host, port }) : bound;
+};
+
+const clientAddress = ({ config, rpcAddress, credentials }: ClusterOptions): string =>
+  certifiedAddress(config.rpcAddr, rpcAddress, credentials?.current.tls.cert);
+
+const httpAddress = ({ config, httpAddress: bound, credentials }: ClusterOptions): string =>
+  certifiedAddress(config.httpAddr, bound, credentials?.current.tls.cert);
+
 export const initialDescriptor = (options: ClusterOptions): NodeDescriptor => ({
   protocolVersion: PROTOCOL_VERSION,
   shardCount: SHARD_COUNT,
@@ -32,8 +50,8 @@ export const initialDescriptor = (options: ClusterOptions): NodeDescriptor => ({
   version: options.version,
   zone: options.config.zone ?? '',
   revision: PEER_REVISION,
-  http: options.config.httpAdvertise || options.httpAddress,
-  stores: [{ client: options.config.rpcAdvertise || options.rpcAddress, peer: '' }],
+  http: options.config.httpAdvertise || httpAddress(options),
+  stores: [{ client: options.config.rpcAdvertise || clientAddress(options), peer: '' }],
 });
 
 /**
@@ -53,13 +71,14 @@ export const checkDescriptorSize = (descriptor: NodeDescriptor, { peerAddr, peer
 
 /** The addresses to advertise: the configured ones, or else the listen addresses. */
 export const advertisedAddresses = (
-  { rpcAddress, httpAddress, config }: ClusterOptions,
+  options: ClusterOptions,
   gossip: string,
 ): Pick<NodeDescriptor, 'http' | 'stores'> => {
+  const { config } = options;
   const bound = config.peerAddr.port === 0 ? '' : resolveWildcard(formatAddress(config.peerAddr), gossip);
-  const client = config.rpcAdvertise || resolveWildcard(rpcAddress, gossip);
+  const client = config.rpcAdvertise || resolveWildcard(clientAddress(options), gossip);
   return {
-    http: config.httpAdvertise || resolveWildcard(httpAddress, gossip),
+    http: config.httpAdvertise || resolveWildcard(httpAddress(options), gossip),
     stores: [{ client, peer: config.peerAdvertise || bound }],
   };
 };

@@ -44,6 +44,7 @@ const LOGGED_PROBLEMS: readonly string[] = [
   'KEY_CONTENDED',
   'RESTART_BLOCKED',
   'PREDECESSOR_RUNNING',
+  'CERTIFICATE_LACKS_HOST',
 ];
 
 /** The parts that most subsystems build on. They appear during the start. */

@@ -46,7 +46,9 @@ export class NodeSecurity {
   /** Logs new warnings, and returns the input of the health checks. Call every few seconds. */
   sample(view: ClusterSnapshot, peers: PeerCalls | undefined): SecurityHealth {
     const { config, clock, logger } = this.#deps;
-    const warnings = this.#warningsFor(view);
+    const warnings = this.credentials.exposedSecrets.map(
+      (path) => `Every user of this machine can read ${path}. Restrict it with chmod 600`,
+    );
     for (const warning of warnings) if (!this.#warnings.includes(warning)) logger.warn({}, warning);
     this.#warnings = warnings;
     const { certificate, failures } = this.credentials;
@@ -57,30 +59,19 @@ export class NodeSecurity {
       certificateLifetimeMs: certificate.lifetimeMs,
       caLifetimeMs: certificate.caLifetimeMs,
       reloadFailures: failures,
+      uncoveredHosts: this.#uncoveredHosts(view),
       modes: new Map([...peerModes, [hostOf(config.nodeId), this.modes]]),
     };
   }
 
-  #warningsFor({ nodes, stores }: ClusterSnapshot): string[] {
+  #uncoveredHosts({ nodes, stores }: ClusterSnapshot): string[] {
     const { nodeId } = this.#deps.config;
     const advertised = [
       ...stores.flatMap((store) => (store.nodeId === nodeId ? store.address : [])),
       ...nodes.flatMap((node) => (node.nodeId === nodeId ? node.httpAddress : [])),
     ];
     const hosts = new Set(advertised.flatMap((address) => parseAddress(address)?.host ?? []));
-    return [
-      ...[...hosts]
-        .filter((host) => !isWildcard(host) && !this.frontEnd.covers(host))
-        .map(
-          (host) =>
-            `The certificate does not cover the advertised host ${host}, so clients that dial it will fail. Add the ` +
-            `host with \`norikv cert node ${hostOf(nodeId)} HOST...\`, or set --rpc-advertise and --http-advertise to a ` +
-            'name in the certificate',
-        ),
-      ...this.credentials.exposedSecrets.map(
-        (path) => `Every user of this machine can read ${path}. Restrict it with chmod 600`,
-      ),
-    ];
+    return [...hosts].filter((host) => !isWildcard(host) && !this.frontEnd.covers(host));
   }
 }
 

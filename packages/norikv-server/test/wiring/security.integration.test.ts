@@ -21,7 +21,11 @@ test('a node reloads by itself, and reports what is wrong with the new files', {
   const dates = { notBeforeMs: Date.now() - 80 * DAY_MS, notAfterMs: Date.now() + 10.5 * DAY_MS };
   writeFiles(certsDir, { ...(await leafFiles(ca, { hosts: ['127.0.0.1'], ...dates })), 'root-token.sha256': 'junk' });
   chmodSync(join(certsDir, 'tls.key'), 0o644);
-  const expected = [/"CERTIFICATE_EXPIRES".*expires in 10 days/, /"RELOAD_FAILED".*root-token.sha256:1/];
+  const expected = [
+    /"CERTIFICATE_EXPIRES".*expires in 10 days/,
+    /"RELOAD_FAILED".*root-token.sha256:1/,
+    /"CERTIFICATE_LACKS_HOST".*advertised host localhost/,
+  ];
   await vi.waitFor(
     async () => {
       const health = await read('/health');
@@ -31,8 +35,8 @@ test('a node reloads by itself, and reports what is wrong with the new files', {
   );
   expect(lines.filter((line) => line.startsWith('warn'))).toEqual([
     expect.stringMatching(/Kept the previous credentials: .*root-token.sha256:1/),
-    expect.stringMatching(/does not cover the advertised host localhost.*`norikv cert node n1 HOST...`/),
     ...(process.platform === 'win32' ? [] : [expect.stringMatching(/can read .*tls.key. Restrict it with chmod 600/)]),
+    expect.stringMatching(/does not cover the advertised host localhost.*`norikv cert node ID HOST...`/),
   ]);
 });
 

@@ -94,6 +94,10 @@ export const createCa = async (validity: Validity = {}, parent?: KeyPair): Promi
   return { cert: `${cert.toString('pem')}\n`, key };
 };
 
+/** The library misreads an IPv6 address that ends in the dotted form, such as `::ffff:10.0.0.1`. */
+const undotted = (host: string): string =>
+  isIP(host) === 6 && host.includes('.') ? new URL(`http://[${host}]`).hostname.slice(1, -1) : host;
+
 /** Issues a node's certificate, for use as a server and as a client of its peers. */
 export const issueCertificate = async (ca: KeyPair, request: CertificateRequest): Promise<KeyPair> => {
   const x509 = await loadLibrary();
@@ -105,7 +109,7 @@ export const issueCertificate = async (ca: KeyPair, request: CertificateRequest)
   const hosts = [...new Set(request.hosts)].filter((host) => host !== nodeId || isIP(host) !== 0);
   const names = new x509.SubjectAlternativeNameExtension([
     { type: 'dns', value: nodeId },
-    ...hosts.map((value) => ({ type: isIP(value) === 0 ? ('dns' as const) : ('ip' as const), value })),
+    ...hosts.map((host) => ({ type: isIP(host) === 0 ? ('dns' as const) : ('ip' as const), value: undotted(host) })),
   ]);
   const cert = await x509.X509CertificateGenerator.create({
     subject: [{ CN: [nodeId] }],

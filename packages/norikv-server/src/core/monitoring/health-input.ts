@@ -51,6 +51,8 @@ export interface SecurityHealth {
   readonly caLifetimeMs: number | undefined;
   /** Why files in `certs-dir` are not in use. */
   readonly reloadFailures: readonly string[];
+  /** The hosts that the node advertises to clients, and that its certificate lacks. */
+  readonly uncoveredHosts: readonly string[];
   /** Of this node and its connected peers, by node ID. */
   readonly modes: ReadonlyMap<string, ReportedModes>;
 }

@@ -37,6 +37,16 @@ const reloadFailed = (failure: string): Condition => ({
   advice: 'Correct the file in certs-dir. Until then, the node cannot be restarted.',
 });
 
+const lacksHost = (host: string): Condition => ({
+  code: 'CERTIFICATE_LACKS_HOST',
+  subject: host,
+  isCritical: false,
+  message: `The certificate of this node does not cover the advertised host ${host}, so clients that dial it fail.`,
+  advice:
+    'Add the host with `norikv cert node ID HOST...`, or set rpc-advertise and http-advertise to a name in the ' +
+    'certificate.',
+});
+
 /** The message is the same on all nodes, so that a cluster-wide list shows it once. */
 const modesDiffer = ({ modes }: SecurityHealth): Condition[] => {
   const nodesByModes = new Map<string, string[]>();
@@ -62,5 +72,6 @@ export const securityConditions = (security: SecurityHealth): Condition[] => [
   ...expiry('node', security.certificateLeftMs, security.certificateLifetimeMs),
   ...expiry('ca', security.caLeftMs, security.caLifetimeMs),
   ...security.reloadFailures.map(reloadFailed),
+  ...security.uncoveredHosts.map(lacksHost),
   ...modesDiffer(security),
 ];

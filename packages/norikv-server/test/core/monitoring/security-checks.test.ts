@@ -14,6 +14,7 @@ const WELL: SecurityHealth = {
   certificateLifetimeMs: 365 * DAY_MS,
   caLifetimeMs: 3650 * DAY_MS,
   reloadFailures: [],
+  uncoveredHosts: [],
   modes: new Map(Object.entries({ n1: STRICT, n2: STRICT })),
 };
 

@@ -6,8 +6,10 @@ export type RestartCause = (typeof RESTART_CAUSES)[number];
 
 export interface RestartObstacle {
   readonly cause: RestartCause;
-  /** The error with which the start would fail. */
+  /** The error with which the start would fail. Every user may read it. */
   readonly message: string;
+  /** The whole error, if `message` leaves out what a key command has printed. Only for admins and the log. */
+  readonly adminMessage?: string;
   /** It may pass by itself, as a brief outage of a KMS does, and is no health problem yet. */
   readonly isTentative?: boolean;
 }

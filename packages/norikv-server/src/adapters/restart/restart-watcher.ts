@@ -48,10 +48,14 @@ export class RestartWatcher implements RestartCheck {
     const run = this.#last.then(async () => {
       if (isFresh) this.#queued = undefined;
       this.#timer?.cancel();
-      const known = this.report.unchecked;
+      const { unchecked: known, obstacles: earlier } = this.report;
       this.report = await this.#dryRun({ hasPeers: this.#hasPeers, isFresh });
       for (const note of this.report.unchecked.filter((each) => !known.includes(each))) {
         this.#logger.warn({}, `The node cannot tell whether it could start again. ${note}`);
+      }
+      for (const { adminMessage } of this.report.obstacles) {
+        if (adminMessage === undefined || earlier.some((each) => each.adminMessage === adminMessage)) continue;
+        this.#logger.warn({}, `The node could not start again: ${adminMessage}`);
       }
       const delayMs = this.report.obstacles.length > 0 ? INTERVAL_MS.blocked : INTERVAL_MS.clear;
       if (this.#isWatching) this.#timer = this.#clock.setTimer(delayMs, () => void this.#run(false), { unref: true });

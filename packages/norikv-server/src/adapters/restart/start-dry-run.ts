@@ -28,6 +28,8 @@ import type { DryRun } from './restart-watcher.js';
 const MESSAGE_CHARS_MAX = 1500;
 /** This process lacks a resource that a new one would have. The messages of a start quote these system codes. */
 const EXHAUSTED = /\b(EMFILE|ENFILE|ENOMEM|EAGAIN)\b/;
+const KEY_COMMAND_FAILS =
+  'encryption-key-command fails, or lacks a key that the data needs. Its error is in the log of the node.';
 
 export interface StartDryRunOptions {
   /** What the node has started with. */
@@ -152,8 +154,8 @@ export class StartDryRun {
     if (!command) return run().then(() => undefined);
     const failure = await (await this.#probe).check({ fingerprint: () => fingerprintOf(config), run }, isFresh);
     if (failure === undefined) return undefined;
-    const obstacle = obstacleOf('keys', failure.error);
-    return failure.isTentative ? { ...obstacle, isTentative: true } : obstacle;
+    const { message: adminMessage, isTentative } = obstacleOf('keys', failure.error);
+    return { cause: 'keys', message: KEY_COMMAND_FAILS, adminMessage, isTentative: failure.isTentative || isTentative };
   }
 
   /** The node holds its own ports, so only the host of such an address is tried. */
@@ -209,7 +211,7 @@ const fingerprintOf = async ({ encryptionKeyCommand: command = '' }: NodeConfig)
   return parts.join('\n');
 };
 
-const obstacleOf = (cause: RestartCause, error: unknown): RestartObstacle => {
+const obstacleOf = (cause: RestartCause, error: unknown): RestartObstacle & { readonly isTentative: boolean } => {
   const text = (error instanceof Error ? error.message : String(error)).replace(/ Nothing was (changed|written)\./, '');
   const line = escapeControls(withoutKeys(text).replace(/\s+/g, ' '));
   return { cause, message: asSentence(line.slice(0, MESSAGE_CHARS_MAX)), isTentative: EXHAUSTED.test(line) };

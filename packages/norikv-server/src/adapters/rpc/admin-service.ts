@@ -13,6 +13,7 @@ import {
   GroupVerdict,
   ReplicaVerdict,
 } from 'norikv-protocol';
+import type { Caller } from '../../core/access/caller.js';
 import { hostStatus, isWorkerReady, workerSummaries } from '../../core/monitoring/host-status.js';
 import { isReleased } from '../../core/monitoring/old-keys.js';
 import { linkedController } from '../../core/time/waiting.js';
@@ -30,6 +31,7 @@ import { toInteger } from './request-fields.js';
 /** At a lower rate, a check would pin tables for days. */
 const BYTES_PER_SECOND_MIN = 64 * 1024;
 const RUN_ID_LENGTH_MAX = 64;
+const LAST_RESULT = 'This is the result of its last periodic check, because only an admin can request a new one.';
 
 const GROUP_VERDICTS = {
   equal: GroupVerdict.EQUAL,
@@ -57,13 +59,14 @@ const COMPACT_VERDICTS = {
  */
 export const adminService = (
   node: KvNode,
+  caller: Pick<Caller, 'ifAdmin'>,
   readiness: Readiness,
   drainSignal: AbortSignal,
   flushOthers?: () => Promise<void>,
   restartCheck?: RestartCheck,
 ): ServiceImpl<typeof Admin> => ({
   async status({ checkRestart }) {
-    const restart = checkRestart ? await restartCheck?.refresh() : undefined;
+    const restart = checkRestart && restartCheck ? await restartStatusFor(caller, restartCheck) : undefined;
     const { storage, log, featureLevel, ...status } = hostStatus(node.status());
     const self = node.cluster().nodes.find(({ nodeId }) => nodeId === status.nodeId);
     return {
@@ -94,9 +97,7 @@ export const adminService = (
       ...(status.lastBackupMs !== undefined && { lastBackupMs: BigInt(status.lastBackupMs) }),
       ...(featureLevel && { featureLevel: { ...featureLevel, heldBy: [...featureLevel.heldBy] } }),
       ...(status.encryption && { encryption: encryptionOf(status.encryption) }),
-      ...(restart && {
-        restart: { obstacles: restart.obstacles.map(({ message }) => message), unchecked: [...restart.unchecked] },
-      }),
+      ...(restart && { restart }),
       leaving: self?.leaving ?? false,
       zone: self?.zone ?? '',
       problems: status.problems.map(({ isCritical, sinceMs, ...problem }) => ({
@@ -133,6 +134,20 @@ export const adminService = (
     }
   },
 });
+
+/** A fresh check runs the key command, which may be a paid call of a KMS, and may print what only admins should see. */
+const restartStatusFor = async (
+  caller: Pick<Caller, 'ifAdmin'>,
+  check: RestartCheck,
+): Promise<{ obstacles: string[]; unchecked: string[] }> => {
+  const fresh = await caller.ifAdmin('restart check', () => check.refresh());
+  if (fresh !== undefined) {
+    const obstacles = fresh.obstacles.map(({ message, adminMessage = message }) => adminMessage);
+    return { obstacles, unchecked: [...fresh.unchecked] };
+  }
+  const { obstacles, unchecked } = check.report;
+  return { obstacles: obstacles.map(({ message }) => message), unchecked: [...unchecked, LAST_RESULT] };
+};
 
 /** @throws NodeError `INVALID_ARGUMENT` */
 const rateOf = (given: bigint): number => {

@@ -190,8 +190,8 @@ const addServices = (router: ConnectRouter, context: RpcContext): void => {
     router.service(service, perCaller(service, build));
   addGuarded(Kv, ({ forwarder }) => kvService({ node: forwarder, clock, metrics, logger, tracing }, quorum));
   addGuarded(Meta, ({ node }) => metaService(node, drainSignal));
-  addGuarded(Admin, ({ node }) =>
-    adminService(node, readiness, drainSignal, context.flushOthers, context.restartCheck),
+  addGuarded(Admin, (caller) =>
+    adminService(caller.node, caller, readiness, drainSignal, context.flushOthers, context.restartCheck),
   );
   addGuarded(Users, ({ users }) => usersService(users));
   addGuarded(Backup, ({ backup }) => backupHandlers(backup));

@@ -104,7 +104,12 @@ export class Access {
     const audit = new AuditLog(clock, logger, mode === 'off' && !requiresTls ? noopMeter : meter);
     this.#policy = { mode, accounts: new Accounts(options.rootTokens, directory), directory, audit, sha256 };
     const nobody = new GuardedCaller(services, new Guard(this.#policy, NO_ORIGIN, undefined, false));
-    this.#unguarded = { ...services, users: nobody.users, onRevoked: (listener) => nobody.onRevoked(listener) };
+    this.#unguarded = {
+      ...services,
+      users: nobody.users,
+      ifAdmin: (_, call) => call(),
+      onRevoked: (listener) => nobody.onRevoked(listener),
+    };
     if (mode !== 'require') return;
     // Confirm the users as soon as there is a leader to ask, so that the first request need not be retried.
     services.node.onClusterChange(() => void this.#confirmUsers());

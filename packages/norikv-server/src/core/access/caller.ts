@@ -44,6 +44,8 @@ export interface Services {
 
 /** The services, limited to what the sender of a request may do. */
 export interface Caller extends Services {
+  /** Runs and logs an optional part of a request if the caller is an admin. Otherwise it resolves with undefined. */
+  ifAdmin<T>(operation: string, call: () => Promise<T>): Promise<T | undefined>;
   /**
    * Calls `listener` once if the caller's token is dropped. A stream must then end with the error.
    * @returns the function that unsubscribes

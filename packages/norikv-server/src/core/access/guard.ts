@@ -106,6 +106,17 @@ export class Guard {
     return this.asUnloggedAdmin(fields.operation, logged, mode);
   }
 
+  /**
+   * {@link Guard.asAdmin} for an optional part of a request, which is skipped for others. That is no denial, so
+   * `permissive` makes no exception. The users on disk may predate a revocation, and count only once confirmed.
+   */
+  async ifAdmin<T>(fields: AuditFields, call: () => Promise<T>): Promise<T | undefined> {
+    const { account } = this;
+    const { mode, directory } = this.#policy;
+    const isAdmin = account?.isAdmin === true && (account.isRoot || directory.isCaughtUp);
+    return isAdmin || mode === 'off' ? this.asAdmin(fields, call) : undefined;
+  }
+
   /** Runs an admin call that is too frequent for the audit log. A denial is still logged. @throws NodeError */
   async asUnloggedAdmin<T>(operation: string, call: () => Promise<T>, mode = this.#policy.mode): Promise<T> {
     const error = this.account?.isAdmin ? undefined : this.deny('admin', operation, mode);

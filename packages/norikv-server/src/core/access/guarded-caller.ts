@@ -272,6 +272,10 @@ export class GuardedCaller implements Caller {
     return this.#services.metricsPage;
   }
 
+  ifAdmin<T>(operation: string, call: () => Promise<T>): Promise<T | undefined> {
+    return this.#guard.ifAdmin({ operation }, call);
+  }
+
   onRevoked(listener: (error: NodeError) => void): () => void {
     return this.#guard.onRevoked(listener);
   }

@@ -149,10 +149,16 @@ test('a key command runs when a file that it names changes, and on request', asy
   writeFiles(root, { grant: undefined });
   time.aheadMs += 60_000;
   expect([await found(), readFileSync(`${root}/runs`).length]).toEqual(['', 0]);
-  expect((await run(true)).obstacles).toMatchObject([{ message: expect.stringContaining('grant'), isTentative: true }]);
+  expect((await run(true)).obstacles).toMatchObject([
+    {
+      message: expect.not.stringMatching(/grant|kms/),
+      adminMessage: expect.stringContaining('grant'),
+      isTentative: true,
+    },
+  ]);
   writeFiles(root, { grant: '', 'data.key': KEY_A });
   expect((await run()).obstacles).toMatchObject([
-    { message: expect.stringContaining(idOf(KEY_B)), isTentative: false },
+    { adminMessage: expect.stringContaining(idOf(KEY_B)), isTentative: false },
   ]);
 });
 

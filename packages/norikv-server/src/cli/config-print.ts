@@ -1,11 +1,28 @@
-// norikv config print: the effective configuration and the source of each value.
+// norikv config: the effective configuration with the source of each value, and whether a node could start with it.
 import { Command } from 'commander';
 import { addSettingOptions, loadNodeConfig } from './node-options.js';
-import { formatTable, writeJson, writeOut } from './output.js';
+import { formatTable, writeJson, writeOut, writeResult } from './output.js';
 import { sessionOptions } from './session.js';
+import { loadStartConfig } from './start.js';
 
 export const configCommand = (): Command =>
-  new Command('config').description('Inspect the node configuration').addCommand(printCommand());
+  new Command('config')
+    .description('Inspect the node configuration')
+    .addCommand(printCommand())
+    .addCommand(checkCommand());
+
+const checkCommand = (): Command =>
+  addSettingOptions(new Command('check'))
+    .description('Check that a node could start with these settings, as this user; it changes nothing')
+    .option('--running', 'the node runs now, so its ports may be in use')
+    .action(async (flags: Readonly<Record<string, unknown>>, command: Command) => {
+      const { output } = sessionOptions(command);
+      const { config } = await loadStartConfig(flags);
+      const { checkStart } = await import('../adapters/restart/start-check.js');
+      await checkStart(config, flags.running === true);
+      const { nodeId } = config;
+      await writeResult(output, { json: { nodeId }, table: { NODE: nodeId }, plain: `OK node ${nodeId} could start` });
+    });
 
 const printCommand = (): Command =>
   addSettingOptions(new Command('print'))

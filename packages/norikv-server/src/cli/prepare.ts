@@ -6,13 +6,14 @@ import { shown, trimmed } from '../config/text.js';
 import { parseChoice } from './arguments.js';
 import { parseHosts, parseNodeId } from './cert.js';
 import { usageFailure } from './failure.js';
-import { formatTable, writeJson, writeOut } from './output.js';
+import { formatTable, writeError, writeJson, writeOut } from './output.js';
 import type { NodeName } from './prepare/node-folders.js';
 import { outputFormatOf } from './session.js';
 
 interface PrepareFlags {
   readonly bootstrap?: string;
   readonly backupTo?: string;
+  readonly allowOlder?: true;
   readonly certsDir?: string;
 }
 
@@ -22,6 +23,7 @@ export const prepareCommand = (): Command =>
     .argument('[node...]', 'HOST, or ID=HOST; the default ID is the first part of the name (default: the same nodes)')
     .option('--bootstrap <MODE>', 'set it to allow or never for all nodes; use never once the cluster exists')
     .option('--backup-to <DEST>', 'add nightly backups to this directory or s3://BUCKET/PREFIX; needs backup.token')
+    .option('--allow-older', 'accept secrets from before a rotation')
     .action(async (given: string[], flags: PrepareFlags, command: Command) => {
       const output = outputFormatOf(command);
       // The variable is ignored, because it may be left from another cluster.
@@ -34,9 +36,11 @@ export const prepareCommand = (): Command =>
         nodes: parseNodes(given),
         bootstrap: flags.bootstrap === undefined ? undefined : parseChoice('--bootstrap', flags.bootstrap, MODES),
         backupTo: flags.backupTo === undefined ? undefined : parseDestination(flags.backupTo),
+        allowsOlder: flags.allowOlder === true,
       };
       const { prepareFolders } = await import('./prepare/node-folders.js');
-      const { created, nodes } = await prepareFolders(request);
+      const { created, notes: remarks, nodes } = await prepareFolders(request);
+      for (const remark of remarks) writeError(remark);
       if (output === 'json') return writeJson({ created, nodes });
       const rows = nodes.map(({ nodeId, dir, endpoint, bootstrap, backups }) => [
         nodeId,
@@ -50,7 +54,7 @@ export const prepareCommand = (): Command =>
         created.length === 0
           ? 'All secrets were kept.'
           : `Created ${created.join(', ')}. Store copies away from the cluster: a lost key cannot be recovered.`,
-        'Copy each folder to its machine, and run its install.sh as root. To connect from here: . ./client.env',
+        'Install the folders with `norikv deploy`. To connect from here: . ./client.env',
       ];
       await writeOut(output === 'table' ? table : `${table}${notes.join('\n')}\n`);
     });

@@ -13,6 +13,7 @@ import { configCommand } from './config-print.js';
 import { debugCommand } from './debug.js';
 import { decommissionCommand } from './decommission.js';
 import { deleteCommand } from './delete.js';
+import { deployCommand, rehearseCommand, restoreClusterCommand } from './deploy.js';
 import { exportCommand } from './export.js';
 import { getCommand } from './get.js';
 import { importCommand } from './import.js';
@@ -82,6 +83,9 @@ export const buildProgram = (): Command => {
     userCommand(),
     benchCommand(),
     prepareCommand(),
+    deployCommand(),
+    rehearseCommand(),
+    restoreClusterCommand(),
     certCommand(),
     keyCommand(),
     configCommand(),

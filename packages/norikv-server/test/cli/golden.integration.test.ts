@@ -1,7 +1,8 @@
 // Directories of `norikv prepare` that releases wrote keep their secrets and settings. NORI_UPDATE_GOLDEN=prepared-NAME
 // writes a missing one; existing files are never changed. Their secrets protect nothing.
+import { X509Certificate } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { brotliCompressSync, brotliDecompressSync } from 'node:zlib';
 import { expect, test } from 'vitest';
@@ -9,8 +10,12 @@ import { generateToken } from '../../src/adapters/users/tokens.js';
 import { norikv, withDirectory } from './norikv.js';
 
 const FOLDER = fileURLToPath(new URL('./golden', import.meta.url));
-/** Each run writes these again, with the current script and the directory's own path. */
-const RENEWED = /(^|\/)(install\.sh|client\.env)$/;
+/** Each run writes these again, with the current scripts and units, and the directory's own path. */
+const RENEWED = /(\.sh|\.service|\.timer|released-units\.sha256|client\.env|history)$/;
+
+const DEPLOY = fileURLToPath(new URL('../../../../deploy', import.meta.url));
+
+const isDue = (pem) => Date.parse(new X509Certificate(pem).validTo) < Date.now() + 31 * 86_400_000;
 
 const filesOf = (dir) =>
   readdirSync(dir, { recursive: true, encoding: 'utf8' })
@@ -35,7 +40,9 @@ if (set?.startsWith('prepared-') === true && !existsSync(join(FOLDER, `${set}.br
   });
 }
 
-test.each(readdirSync(FOLDER))('%s: norikv prepare finds the same nodes, and keeps every secret and setting', (name) =>
+const names = readdirSync(FOLDER).filter((name) => name.startsWith('prepared-'));
+
+test.each(names)('%s: norikv prepare finds the same nodes, and keeps every secret and setting', (name) =>
   withDirectory(async (dir) => {
     const { nodes, files } = JSON.parse(brotliDecompressSync(readFileSync(join(FOLDER, name))).toString());
     for (const { name: path, mode, text } of files) {
@@ -43,7 +50,15 @@ test.each(readdirSync(FOLDER))('%s: norikv prepare finds the same nodes, and kee
       writeFileSync(join(dir, path), text, { mode });
     }
     expect(await prepare(dir)).toMatchObject({ created: [], nodes });
-    const kept = files.filter((file) => !RENEWED.test(file.name));
+    // The certificates expire a year after they were written.
+    const kept = files.filter(
+      ({ name: path, text }) => !RENEWED.test(path) && !(path.endsWith('tls.crt') && isDue(text)),
+    );
     expect(filesOf(dir)).toEqual(expect.arrayContaining(kept));
+    for (const { name: path, text } of files) {
+      const now = readFileSync(join(dir, path), 'utf8');
+      if (path.endsWith('history')) expect(now.startsWith(text)).toBe(true);
+      if (/\.(service|timer)$/.test(path)) expect(now).toBe(readFileSync(join(DEPLOY, basename(path)), 'utf8'));
+    }
   }),
 );

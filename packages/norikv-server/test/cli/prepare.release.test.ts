@@ -1,9 +1,24 @@
 // norikv prepare. test/production-page.release.test.ts installs and runs its folders.
-import { appendFileSync, existsSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import {
+  appendFileSync,
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { nodeFileSystem } from 'nori-io';
 import { expect, test } from 'vitest';
+import { hasReleased, RELEASES } from '../../../../scripts/releases.mjs';
+import { lacking } from '../../../../test/prerequisites.js';
+import { writeNodeDirectory } from '../../src/adapters/pki/ca-directory.js';
 import { generateToken } from '../../src/adapters/users/tokens.js';
+import { digestOf } from '../../src/cli/prepare/history.js';
 import { parseNodes } from '../../src/cli/prepare.js';
 import { filesBelow, KEY_A } from '../encryption-keys.js';
 import { norikv, withDirectory } from './norikv.js';
@@ -64,3 +79,53 @@ test('a repeated run keeps secrets and edits, and a refusal changes nothing', { 
     expect(['2', 'a'].map((id) => existsSync(path(`nodes/${id}/backup.key`)))).toEqual([true, false]);
   }),
 );
+
+test(
+  'it renews certificates and unedited units, and notices secrets from before a rotation',
+  { timeout: 120_000 },
+  () =>
+    withDirectory(async (cwd) => {
+      const path = (name: string): string => join(cwd, name);
+      const prepare = async (...args: string[]) => (await norikv(['prepare', ...args], { cwd })).stderr;
+      const endIn = (days: number) => {
+        const notAfterMs = Date.now() + days * 86_400_000;
+        return writeNodeDirectory(path('certs'), 'a', { notAfterMs, notBeforeMs: notAfterMs - 365 * 86_400_000 });
+      };
+      await prepare('a=127.0.0.1');
+      await endIn(-1);
+      appendFileSync(path('nodes/a/norikv.service'), 'Nice=1\n');
+      mkdirSync(path('nodes/a/norikv.service.d'));
+      writeFileSync(path('nodes/a/norikv.service.d/nice.conf'), '[Service]\r\nNice=1\r\n');
+      expect(await prepare()).toMatch(/^Renewed the certificate of a, which expired.*\n.*norikv.service was edited/);
+      expect(readFileSync(path('nodes/a/norikv.service'), 'utf8')).toContain('Nice=1');
+      expect(readFileSync(path('nodes/a/norikv.service.d/nice.conf'), 'utf8')).toBe('[Service]\nNice=1\n');
+      rmSync(path('nodes/a/norikv.service'));
+
+      cpSync(path('certs'), path('stored'), { recursive: true });
+      await norikv(['cert', 'rotate', 'root-token', 'add'], { cwd });
+      await endIn(20);
+      expect(await prepare()).toMatch(/^Renewed the certificate of a, which expires[^\n]*\n$/);
+      cpSync(path('stored'), path('certs'), { recursive: true });
+      expect(await prepare()).toContain('root-token.sha256 is an earlier version');
+      expect(await prepare('--allow-older')).toBe('');
+
+      await endIn(-1);
+      rmSync(path('certs/ca.key'));
+      expect(await prepare()).toMatch(/FAILED_PRECONDITION: The certificate of a expired.*at your CA/);
+    }),
+);
+
+const lacksHistory = lacking(
+  RELEASES.every(({ commit }) => hasReleased(commit)),
+  'fetch the git history',
+);
+
+test.skipIf(lacksHistory)('the units of every release count as unedited', () => {
+  const git = (...args: string[]) => execFileSync('git', args, { cwd: new URL('../../../..', import.meta.url) });
+  const known = readFileSync(new URL('../../../../deploy/released-units.sha256', import.meta.url), 'utf8');
+  for (const { commit } of RELEASES) {
+    for (const unit of String(git('ls-tree', '--name-only', commit, 'deploy/')).match(/.*\.(service|timer)$/gm) ?? []) {
+      expect(known, `${unit} of ${commit}`).toContain(digestOf(git('show', `${commit}:${unit}`)));
+    }
+  }
+});

@@ -5,35 +5,39 @@
 //   client.env                      the variables that connect the CLI as root
 //   nodes/ID/                       what deploy/install-node.sh installs on one machine
 //
-// In a node's folder, norikv.yaml, norikv-backup.env and the units belong to the operator once they exist. Everything
-// else there is a copy, which each run renews.
+// In a node's folder, norikv.yaml, norikv-backup.env, drop-ins and edited units belong to the operator. Everything else
+// there is a copy, which each run renews.
 import { existsSync } from 'node:fs';
-import { readdir, readFile, rm } from 'node:fs/promises';
+import { readdir, rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { stringify } from 'yaml';
 import { loadEncryptionKeys } from '../../adapters/credentials/encryption-keys.js';
 import { CA_FILES, NODE_FILES } from '../../adapters/credentials/file-names.js';
-import {
-  describeNodeCertificate,
-  initCaDirectory,
-  LOOPBACK_HOSTS,
-  readRequired,
-  writeNodeDirectory,
-} from '../../adapters/pki/ca-directory.js';
+import { initCaDirectory } from '../../adapters/pki/ca-directory.js';
 import { createKeyFile } from '../../adapters/pki/key-file.js';
-import { explainWriteError, type Files, withLock, writeFiles } from '../../adapters/pki/secret-files.js';
-import { formatAddress, isWildcard, parseAddress } from '../../config/address.js';
+import { explainWriteError, withLock, writeFiles } from '../../adapters/pki/secret-files.js';
+import { formatAddress, isWildcard } from '../../config/address.js';
 import { loadConfig } from '../../config/load.js';
-import type { NodeConfig } from '../../config/node-config.js';
-import { decodeText } from '../../config/text.js';
-import { CommandFailure, usageFailure } from '../failure.js';
+import { usageFailure } from '../failure.js';
 import { quoted } from '../output.js';
 import { readSavedToken } from '../user/token-file.js';
+import {
+  BACKUP_ENV,
+  backupVariablesOf,
+  CERTS,
+  CONFIG,
+  endpointOf,
+  type Folder,
+  hostOf,
+  INSTALLED,
+  readText,
+  refusal,
+  TOKEN,
+} from './folder.js';
+import { assertNotReverted, certify, deployDirectory, filesOf, readHistory } from './folder-files.js';
 
-const [CERTS, NODES, CLIENT_ENV, TOKEN] = ['certs', 'nodes', 'client.env', 'backup.token'];
-const [CONFIG, BACKUP_ENV] = ['norikv.yaml', 'norikv-backup.env'];
+const [NODES, CLIENT_ENV] = ['nodes', 'client.env'];
 const KEY_FILES = ['data.key', 'backup.key'];
-const INSTALLED = '/etc/norikv';
 const PORTS = { rpc: 7447, peer: 7448, gossip: 7449, http: 8080 };
 /** The configuration is for another machine, so this one's size must not limit it. */
 const ANY_MACHINE = { memory: { usableBytes: 2 ** 44, isLimited: false }, cores: 1 };
@@ -47,11 +51,16 @@ export interface PrepareRequest {
   readonly nodes: readonly NodeName[];
   readonly bootstrap: 'allow' | 'never' | undefined;
   readonly backupTo: string | undefined;
+  /** Accepts secrets that a rotation has replaced. */
+  readonly allowsOlder: boolean;
 }
 
 export interface Prepared {
   /** The secrets that are new. */
   readonly created: readonly string[];
+  /** Renewals and warnings, as sentences. */
+  readonly notes: readonly string[];
+  readonly folders: readonly Folder[];
   readonly nodes: readonly {
     readonly nodeId: string;
     readonly dir: string;
@@ -62,23 +71,12 @@ export interface Prepared {
   }[];
 }
 
-interface Folder {
-  readonly dir: string;
-  readonly yaml: string;
-  readonly config: NodeConfig;
-  /** Only one node takes backups. */
-  readonly backupEnv: string | undefined;
-}
-
-const refusal = (problem: string, advice: string): CommandFailure =>
-  new CommandFailure('FAILED_PRECONDITION', `${problem}. Nothing was changed. ${advice}`);
-
 /** Works in the current directory. It validates the nodes and the existing keys before it creates anything. */
 export const prepareFolders = (request: PrepareRequest): Promise<Prepared> =>
   withLock('.', () => prepare(request), '.prepare.lock').catch(explainWriteError(resolve('.')));
 
 const prepare = async (request: PrepareRequest): Promise<Prepared> => {
-  const deploy = deployDirectory();
+  deployDirectory();
   const folders = withBackups(await planFolders(request), request.backupTo);
   const hasBackups = folders.some(({ backupEnv }) => backupEnv !== undefined);
   if (hasBackups && (await readSavedToken(TOKEN)) === undefined) {
@@ -88,6 +86,9 @@ const prepare = async (request: PrepareRequest): Promise<Prepared> => {
     );
   }
   await checkSecrets(folders);
+  const histories = await Promise.all(folders.map(readHistory));
+  if (!request.allowsOlder)
+    for (const [at, folder] of folders.entries()) await assertNotReverted(folder, histories[at]!);
 
   const created: string[] = [];
   if (!existsSync(join(CERTS, NODE_FILES.ca))) {
@@ -95,32 +96,22 @@ const prepare = async (request: PrepareRequest): Promise<Prepared> => {
     created.push(CERTS);
   }
   for (const name of KEY_FILES) if ((await createKeyFile(name)) !== undefined) created.push(name);
-  for (const folder of folders) await certify(folder.config);
-  const files = await Promise.all(folders.map((folder) => filesOf(folder, deploy)));
-  await writeFiles([...files.flat(), [CLIENT_ENV, clientEnvOf(folders)]]);
+  const notes: string[] = [];
+  for (const folder of folders) notes.push(...(await certify(folder, Date.now())));
+  const nodeIds = folders.map(({ config }) => config.nodeId);
+  const contents = await Promise.all(folders.map((folder, at) => filesOf(folder, histories[at]!, nodeIds)));
+  await writeFiles([...contents.flatMap(({ files }) => files), [CLIENT_ENV, clientEnvOf(folders)]]);
   for (const { dir, config } of folders)
     if (!config.encryptionKeyFile) await rm(join(dir, 'data.key'), { force: true });
-  const nodes = folders.map(({ dir, config, backupEnv = '' }) => ({
-    nodeId: config.nodeId,
-    dir,
-    endpoint: endpointOf(config),
-    bootstrap: config.bootstrap ?? 'allow',
-    backups: /^DEST=(.*)/m.exec(backupEnv)?.[1] ?? null,
+  const nodes = folders.map((folder) => ({
+    nodeId: folder.config.nodeId,
+    dir: folder.dir,
+    endpoint: endpointOf(folder.config),
+    bootstrap: folder.config.bootstrap ?? 'allow',
+    backups: backupVariablesOf(folder).DEST ?? null,
   }));
-  return { created, nodes };
+  return { created, notes: [...notes, ...contents.flatMap((each) => each.notes)], folders, nodes };
 };
-
-/** The places are relative to dist/ of the archive, and of a clone. */
-const deployDirectory = (): URL => {
-  const places = ['../deploy/', '../../../deploy/'].map((place) => new URL(place, import.meta.url));
-  const found = places.find((place) => existsSync(new URL('install-node.sh', place)));
-  if (found !== undefined) return found;
-  throw refusal('This installation has no systemd units', 'Use the norikv command of the archive, or of a clone.');
-};
-
-/** systemd and the install script read these files, and accept neither UTF-16 nor Windows line endings. */
-const readText = async (path: string): Promise<string | undefined> =>
-  existsSync(path) ? decodeText(await readFile(path)).replace(/\r\n?/g, '\n') : undefined;
 
 const folderOf = async (name: string, yaml: string): Promise<Folder> => {
   const dir = join(NODES, name);
@@ -132,11 +123,7 @@ const folderOf = async (name: string, yaml: string): Promise<Folder> => {
   return { dir, yaml, config, backupEnv: await readText(join(dir, BACKUP_ENV)) };
 };
 
-const endpointOf = ({ rpcAdvertise, rpcAddr }: NodeConfig): string => rpcAdvertise || formatAddress(rpcAddr);
-
 const endpointsOf = (folders: readonly Folder[]): string => folders.map(({ config }) => endpointOf(config)).join();
-
-const hostOf = (config: NodeConfig): string => parseAddress(endpointOf(config))!.host;
 
 /** Nodes that are added to existing folders can only join those. */
 const planFolders = async ({ nodes, bootstrap }: PrepareRequest): Promise<Folder[]> => {
@@ -220,33 +207,6 @@ const checkSecrets = async (folders: readonly Folder[]): Promise<void> => {
       );
     }
   }
-};
-
-/** Keeps a certificate that names the node's host. `norikv cert node` renews it. */
-const certify = async (config: NodeConfig): Promise<void> => {
-  const dir = join(CERTS, config.nodeId);
-  const hosts = existsSync(join(dir, NODE_FILES.cert)) ? (await describeNodeCertificate(dir)).hosts : [];
-  if (hosts.includes(hostOf(config))) return;
-  await writeNodeDirectory(CERTS, config.nodeId, {
-    hosts: [...new Set([hostOf(config), ...hosts, ...LOOPBACK_HOSTS])],
-  });
-};
-
-const filesOf = async ({ dir, yaml, config, backupEnv }: Folder, deploy: URL): Promise<Files> => {
-  const files: Record<string, string | Uint8Array> = { 'node-id': `${config.nodeId}\n`, [CONFIG]: yaml };
-  for (const name of Object.values(NODE_FILES)) {
-    files[join(CERTS, name)] = (await readRequired(join(CERTS, config.nodeId), name)).text;
-  }
-  if (config.encryptionKeyFile) files['data.key'] = await readFile('data.key');
-  const units = ['norikv.service'];
-  if (backupEnv !== undefined) {
-    files[BACKUP_ENV] = backupEnv;
-    for (const name of ['backup.key', TOKEN]) files[name] = await readFile(name);
-    units.push('norikv-backup.service', 'norikv-backup.timer');
-  }
-  for (const name of units) files[name] = (await readText(join(dir, name))) ?? (await readFile(new URL(name, deploy)));
-  files['install.sh'] = await readFile(new URL('install-node.sh', deploy));
-  return Object.entries(files).map(([name, content]) => [join(dir, name), content]);
 };
 
 const clientEnvOf = (folders: readonly Folder[]): string =>

@@ -1,0 +1,273 @@
+// norikv restore-cluster.
+import { isSameLineage } from '../../domain/cluster/lineage.js';
+import type { DirectoryState } from '../restore/dry-run.js';
+import { formatBytes, formatDuration } from '../units.js';
+import { Backups, noBackupJob } from './backups.js';
+import { machinesToUpgrade } from './deploy.js';
+import { type Fleet, idsOf, say } from './fleet.js';
+import type { Machine } from './machine.js';
+import { hasSwitched, newRecord, type RestoreRecord, recordsOf, resumes } from './restore-record.js';
+import {
+  confirm,
+  findReplaced,
+  hasData,
+  keptFolderOf,
+  needsConsent,
+  RESUME,
+  type Replaced,
+  type SwitchRequest,
+  surveyMachines,
+  switchOver,
+  takeLastBackup,
+} from './switch-over.js';
+
+const STAGED = '.restore/data';
+
+export interface RestoreRequest extends SwitchRequest {
+  readonly at: string | undefined;
+  readonly from: string | undefined;
+  readonly discardsOldData: boolean;
+}
+
+interface Listing {
+  readonly clusterId: string;
+  readonly backups: readonly { readonly id: string }[];
+}
+
+/** An earlier restore that this one undoes. */
+interface Undone {
+  readonly clusterId: string;
+  readonly backups: number;
+}
+
+/**
+ * Replaces the cluster on the machines by one from a backup, and destroys nothing until it is sure to finish.
+ *
+ *  1. Check every machine. Fix the backup, verify it, and write the plan, or take both from an interrupted run.
+ *  2. Let every machine read its share, and check its space.
+ *  3. Print the steps, and have the replaced cluster confirmed.
+ *  4. Restore each share beside the node's data, while the old cluster still serves.
+ *  5. Back that cluster up.
+ *  6. Stop it, exchange the data, and start the new one ({@link switchOver}).
+ *  7. Take the new cluster's first backup, which makes it the destination's latest.
+ *
+ * The progress is on the machines, so any copy of the directory can resume. A machine without room for both copies does
+ * step 4 within step 6, after deleting its old data.
+ */
+class ClusterRestore {
+  readonly #fleet: Fleet;
+  readonly #request: RestoreRequest;
+  readonly #backups: Backups;
+  readonly #from: string;
+
+  constructor(fleet: Fleet, request: RestoreRequest) {
+    this.#fleet = fleet;
+    this.#request = request;
+    this.#backups = new Backups(fleet);
+    const from = request.from ?? this.#backups.destination;
+    if (from === undefined) throw noBackupJob();
+    this.#from = from;
+  }
+
+  async run(): Promise<void> {
+    const [fleet, request, backups] = [this.#fleet, this.#request, this.#backups];
+    const { machines, options } = fleet;
+    await this.#checkMachines();
+    const listing = await fleet.one(backups.main, (main) => backups.run<Listing>(main, 'backup', 'list', this.#from));
+    const resumed = this.#findResumed(listing);
+    const pending = machines.filter(({ state }) => state.cluster !== resumed?.clusterId);
+    const old = await findReplaced(fleet, pending);
+    // A command from the shell's history is refused before it reads a whole backup.
+    if (request.confirmed && old.clusterId && !resumed) await confirm(fleet, old.clusterId, request);
+    const isOwn = old.clusterId !== undefined && isSameLineage(old.clusterId, listing.clusterId);
+    const { record, undone } = resumed
+      ? { record: resumed, undone: [] }
+      : await this.#plan(isOwn ? old.clusterId : undefined);
+    const { clusterId } = record;
+    const lacking = pending.filter(({ state }) => state.staged !== clusterId);
+    const cramped = await this.#checkShares(record, lacking);
+    const takesLastBackup = old.isServing && isOwn && request.takesLastBackup;
+
+    const age = formatDuration(Math.max(0, Date.now() - Date.parse(record.time)));
+    const kept = pending.filter((machine) => hasData(machine) && !cramped.includes(machine));
+    const lines = [
+      `${resumed ? 'Resuming the restore of' : 'Ready to restore'} backup ${record.backup} of ${record.time} ` +
+        `(${age} ago) from ${this.#from}, as cluster ${clusterId} on ${idsOf(machines)}.`,
+      pending.length > 0 && `${describeReplaced(old, record, isOwn)} Writes since the backup will be missing.`,
+      ...undone.map((each) => `It goes back behind the earlier restore that created cluster ${each.clusterId}.`),
+      old.isServing && (takesLastBackup ? 'A last backup is taken first.' : 'NO last backup is taken.'),
+      kept.length > 0 && `The present data is kept on ${idsOf(kept)}.`,
+      cramped.length > 0 && `The present data is DELETED on ${idsOf(cramped)}.`,
+      options.without.length > 0 && `Left out, and not stopped: ${options.without.join(', ')}.`,
+    ];
+    await say(lines.filter(Boolean).join('\n'));
+    if (options.isDryRun) return say('OK This was a dry run. No data was changed.');
+    if (needsConsent(pending, clusterId) || undone.length > 0) {
+      await confirm(fleet, old.clusterId ?? record.replacesClusterId, request);
+    }
+
+    const back = old.clusterId && `\`norikv restore-cluster --switch-to ${old.clusterId}\``;
+    if (!machines.some(({ state }) => state.target || state.cluster === clusterId)) {
+      fleet.outcome = `No node was stopped. ${RESUME}${back ? ` To give up, run ${back}.` : ''}`;
+    }
+    await fleet.each(machines, (machine) => machine.run('begin_restore', machine.dataDir, JSON.stringify(record)));
+    const roomy = lacking.filter((machine) => !cramped.includes(machine));
+    if (roomy.length > 0) await say(`Restoring the shares of ${idsOf(roomy)}.`);
+    await fleet.each(roomy, (machine) => this.#restoreShare(machine));
+    if (takesLastBackup) {
+      await fleet.each(machines, (machine) => machine.run('note_last_backup', machine.dataDir));
+      await takeLastBackup(fleet, backups, backups.destination ?? this.#from);
+    }
+
+    fleet.outcome = `The restore is unfinished. ${RESUME}${back ? ` ${back} returns to the former data.` : ''}`;
+    const nowMs = Date.now();
+    await switchOver(fleet, clusterId, async (machine) => {
+      const folder = keptFolderOf(machine, nowMs);
+      if (cramped.includes(machine)) {
+        await machine.run('exchange_data', machine.dataDir, folder);
+        await machine.run('remove', machine.dataDir, folder);
+        await this.#restoreShare(machine);
+      }
+      await machine.run('exchange_data', machine.dataDir, folder, STAGED);
+    });
+    await fleet.untilReady(machines);
+    await this.#takeFirstBackup(clusterId);
+    await fleet.each(machines, (machine) => machine.run('remove', machine.dataDir, '.restore'));
+    await say(`OK Cluster ${clusterId} serves backup ${record.backup}. Store a new copy of this directory.`);
+    for (const each of kept)
+      await say(`${each.id} keeps its former data in ${each.dataDir}/${keptFolderOf(each, nowMs)}`);
+    if (back && kept.length > 0) await say(`${back} returns to it.`);
+  }
+
+  /** Only the archive is installed before the confirmation, and only where no node runs. */
+  async #checkMachines(): Promise<void> {
+    const fleet = this.#fleet;
+    const { machines, archive } = fleet;
+    await surveyMachines(fleet);
+    if (machines.some(({ state }) => state.target)) fleet.outcome = 'The interrupted run is still unfinished.';
+    const upgrading = machinesToUpgrade(fleet, { restarts: false, downgrades: false });
+    await fleet.each(machines, (machine) => machine.run('assert_mounted', this.#from));
+    await fleet.check(machines, upgrading, ['--restoring']);
+    const versions = machines.map((each) => (upgrading.includes(each) ? archive!.version : each.state.version));
+    if (new Set(versions).size > 1) {
+      const list = machines.map(({ id }, at) => `${id} ${versions[at]}`).join(', ');
+      throw fleet.failure(
+        `The machines need one release, and have ${list}`,
+        'Stop the older nodes, and add --archive.',
+      );
+    }
+    if (upgrading.length > 0) {
+      if (fleet.options.isDryRun) {
+        const advice = 'Run `norikv deploy --no-start` with the archive first, or leave out --dry-run.';
+        throw fleet.failure(`A dry run cannot install the archive on ${idsOf(upgrading)}`, advice);
+      }
+      await say(`Installing norikv ${archive!.version} on ${idsOf(upgrading)}.`);
+      fleet.outcome = 'No data was changed.';
+      await fleet.each(upgrading, (machine) => machine.installArchive(archive!));
+      await fleet.check(upgrading, [], ['--restoring']);
+    }
+    await this.#backups.copySecrets();
+  }
+
+  #findResumed({ backups }: Listing): RestoreRecord | undefined {
+    const { at } = this.#request;
+    const states = new Map(this.#fleet.machines.map(({ id, state }) => [id, state]));
+    const rerun = { states, from: this.#from, at, latest: backups.at(-1)?.id, nowMs: Date.now() };
+    const found = recordsOf([...states.values()]).find((record) => resumes(record, rerun));
+    const target = [...states.values()].find((state) => state.target)?.target;
+    if (found !== undefined || target === undefined || at !== undefined) return found;
+    // The latest backup may now be the last one of the replaced cluster.
+    throw this.#fleet.failure(
+      `The nodes were stopped for cluster ${target}, and this command does not continue that`,
+      'Repeat the earlier command, start over with --at, or choose a cluster with --switch-to.',
+    );
+  }
+
+  async #plan(replaced: string | undefined): Promise<{ record: RestoreRecord; undone: Undone[] }> {
+    const [fleet, backups, { at }] = [this.#fleet, this.#backups, this.#request];
+    const { machines } = fleet;
+    const members = await fleet.each(machines, async (machine) => {
+      const { zone, workers, hasAutoWorkers } = machine.folder.config;
+      const print = () =>
+        backups.run<{ workers: { value: number } }>(machine, 'config', 'print', '--config=norikv.yaml');
+      return `${machine.id}${zone ? `=${zone}` : ''}:${hasAutoWorkers ? (await print()).workers.value : workers}`;
+    });
+    const groups = machines.find(({ folder }) => !folder.config.hasDefaultGroups)?.folder.config.replicationGroups;
+    const words = [
+      ...['restore', this.#from, '--dry-run', '--replace', `--members=${members.join()}`],
+      ...(at === undefined ? [] : [`--at=${at}`]),
+      ...(replaced === undefined ? [] : [`--replace-cluster=${replaced}`]),
+      ...(groups === undefined ? [] : [`--replication-groups=${groups}`]),
+    ];
+    await say(`Verifying the backup on ${backups.main.id}.`);
+    const result = await fleet.one(backups.main, (main) =>
+      backups.run<RestoreRecord & { behind: Undone[] }>(main, ...words),
+    );
+    const states = machines.map(({ state }) => state);
+    const unstarted = recordsOf(states).filter((record) => !hasSwitched(record, states));
+    // The destination also knows restores whose shares were written, and then abandoned.
+    const isAbandoned = ({ clusterId, backups: count }: Undone): boolean =>
+      count === 0 &&
+      !states.some(({ cluster }) => cluster === clusterId) &&
+      (replaced !== undefined || unstarted.some((record) => record.clusterId === clusterId));
+    const undone = result.behind.filter((each) => !isAbandoned(each));
+    if (undone.length > 0 && at === undefined) {
+      throw fleet.failure(
+        `The latest backup, ${result.backup} of ${result.time}, is from before the restore that created cluster ` +
+          undone.at(-1)!.clusterId,
+        'If that cluster serves, back it up. To undo that restore, name the backup with --at.',
+      );
+    }
+    return { record: newRecord({ ...result, from: this.#from, requestedAt: at ?? null }), undone };
+  }
+
+  /** Returns the machines that lack room for their share beside their data. */
+  async #checkShares(record: RestoreRecord, machines: readonly Machine[]): Promise<Machine[]> {
+    const fleet = this.#fleet;
+    const found = await fleet.each(machines, async (machine) => {
+      await machine.shell.put({ 'plan.json': JSON.stringify(record.plan) });
+      // A part of this share, or a share of an abandoned plan, would take the room.
+      const isAbandoned = machine.state.target === '' || machine.state.target === record.clusterId;
+      if (!fleet.options.isDryRun && isAbandoned) await machine.run('remove', machine.dataDir, STAGED);
+      return this.#restore<DirectoryState>(machine, machine.dataDir, '--dry-run');
+    });
+    const cramped = machines.filter((_, at) => !found[at]!.fitsBeside);
+    if (cramped.length === 0 || this.#request.discardsOldData) return cramped;
+    const { neededBytes, freeBytes } = found[machines.indexOf(cramped[0]!)]!;
+    throw fleet.failure(
+      `There is no room for the restored data beside the present data on ${idsOf(cramped)}: ${cramped[0]!.id} needs ` +
+        `${formatBytes(neededBytes)}, and has ${formatBytes(freeBytes)} free`,
+      'Free some space, for example in the .replaced-* folders of the data directory, or add --discard-old-data.',
+    );
+  }
+
+  #restore<T>(machine: Machine, dir: string, ...flags: readonly string[]): Promise<T> {
+    const words = [this.#from, '--plan=plan.json', '--config=norikv.yaml', `--data-dir=${dir}`, ...flags];
+    return this.#backups.run<T>(machine, 'restore', ...words);
+  }
+
+  async #restoreShare(machine: Machine): Promise<void> {
+    const { doubtfulTransactions: doubts } = await this.#restore<{ doubtfulTransactions?: unknown[] }>(
+      machine,
+      `${machine.dataDir}/${STAGED}`,
+    );
+    if (doubts) await say(`${machine.id}: these transactions may be applied in part: ${JSON.stringify(doubts)}`);
+  }
+
+  async #takeFirstBackup(clusterId: string): Promise<void> {
+    const { job } = this.#backups;
+    if (job === undefined) return say('WARNING: This directory has no nightly backups. Back the new cluster up now.');
+    await say('Taking the first backup.');
+    this.#fleet.outcome = `Cluster ${clusterId} serves, but has no backup yet. ${RESUME}`;
+    await this.#fleet.one(job, () => job.run('run_backup_job'));
+  }
+}
+
+const describeReplaced = ({ clusterId, isServing }: Replaced, record: RestoreRecord, isOwn: boolean): string => {
+  if (clusterId === undefined) return `It replaces cluster ${record.replacesClusterId}, which no machine holds.`;
+  const unrelated = isOwn ? '' : ' These backups are of ANOTHER cluster.';
+  return `It replaces cluster ${clusterId}, which ${isServing ? 'IS SERVING' : 'does not serve'}.${unrelated}`;
+};
+
+export const restoreCluster = (fleet: Fleet, request: RestoreRequest): Promise<void> =>
+  new ClusterRestore(fleet, request).run();

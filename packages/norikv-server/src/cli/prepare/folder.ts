@@ -1,0 +1,42 @@
+// A node's folder in the directory of `norikv prepare`.
+import { existsSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
+import { formatAddress, parseAddress } from '../../config/address.js';
+import type { NodeConfig } from '../../config/node-config.js';
+import { decodeText } from '../../config/text.js';
+import { CommandFailure } from '../failure.js';
+
+export const CERTS = 'certs';
+export const TOKEN = 'backup.token';
+export const CONFIG = 'norikv.yaml';
+export const BACKUP_ENV = 'norikv-backup.env';
+/** Where a machine keeps its secrets. */
+export const INSTALLED = '/etc/norikv';
+
+export interface Folder {
+  readonly dir: string;
+  readonly yaml: string;
+  readonly config: NodeConfig;
+  /** Only one node takes backups. */
+  readonly backupEnv: string | undefined;
+}
+
+export const refusal = (problem: string, advice: string): CommandFailure =>
+  new CommandFailure('FAILED_PRECONDITION', `${problem}. Nothing was changed. ${advice}`);
+
+/** systemd and the install script read these files, and accept neither UTF-16 nor Windows line endings. */
+export const readText = async (path: string): Promise<string | undefined> =>
+  existsSync(path) ? decodeText(await readFile(path)).replace(/\r\n?/g, '\n') : undefined;
+
+export const endpointOf = ({ rpcAdvertise, rpcAddr }: NodeConfig): string => rpcAdvertise || formatAddress(rpcAddr);
+
+export const hostOf = (config: NodeConfig): string => parseAddress(endpointOf(config))!.host;
+
+/** The variables of the backup job, as systemd reads them. */
+export const backupVariablesOf = ({ backupEnv = '' }: Folder): Record<string, string> =>
+  Object.fromEntries(
+    Array.from(backupEnv.matchAll(/^[ \t]*([A-Za-z_]\w*)=(["']?)(.*)\2[ \t]*$/gm), ([, name, , value]) => [
+      name,
+      value!.trim(),
+    ]),
+  );

@@ -1,0 +1,218 @@
+// The decisions of `norikv restore-cluster`, on scripted machines that can fail at every step.
+// test/production-page.release.test.ts runs it on real ones.
+import { readFileSync } from 'node:fs';
+import { beforeEach, expect, test, vi } from 'vitest';
+import { Backups } from '../../../src/cli/deploy/backups.js';
+import { Fleet } from '../../../src/cli/deploy/fleet.js';
+import { Machine } from '../../../src/cli/deploy/machine.js';
+import { restoreCluster } from '../../../src/cli/deploy/restore-cluster.js';
+import { newRecord, recordsOf } from '../../../src/cli/deploy/restore-record.js';
+import { CommandFailure } from '../../../src/cli/failure.js';
+
+const idOf = (number) => String(number).repeat(16) + 'f'.repeat(16);
+const OLD = idOf(1);
+const IDS = ['db1', 'db2', 'db3'];
+const BLANK = { version: '1.0.0', archive: '', service: 'stopped', cluster: '', files: '', restore: '', staged: '' };
+const CHANGES = /^(stop_for_switch|exchange_data|install_folder start)/;
+
+beforeEach(() => {
+  vi.spyOn(Backups.prototype, 'copySecrets').mockResolvedValue();
+  return () => vi.restoreAllMocks();
+});
+vi.mock('../../../src/cli/output.js', async (original) => ({ ...(await original()), writeOut: async () => {} }));
+
+const worldOf = (state = { service: 'serving', cluster: OLD, files: 'NORIKV' }) => {
+  const disks = new Map(IDS.map((id) => [id, { ...BLANK, lastBackup: '', target: '', replaced: '', ...state }]));
+  const world = {
+    disks,
+    log: [],
+    backups: ['b1'],
+    plans: [],
+    behind: [],
+    members: IDS,
+    cramped: [],
+    failsAt: () => false,
+  };
+  const norikv = (id, disk, words) => {
+    const text = words.join(' ');
+    if (text.includes('backup list')) return { clusterId: OLD, backups: world.backups.map((each) => ({ id: each })) };
+    if (words[0] === 'backup') return world.backups.push(`b${world.backups.length + 1}`);
+    if (text.includes('--members')) {
+      const backup = /--at=(\S+)/.exec(text)?.[1] ?? world.backups.at(-1);
+      const plan = { createdAtMs: Date.now(), members: IDS.map((each) => ({ id: each })) };
+      const clusterId = idOf(world.plans.push(backup) + 1);
+      return {
+        backup,
+        time: '2030-01-01T00:00:00Z',
+        at: backup,
+        replacesClusterId: OLD,
+        clusterId,
+        plan,
+        behind: world.behind,
+      };
+    }
+    if (text.includes('--dry-run'))
+      return { fitsBeside: !(world.cramped.includes(id) && disk.files), neededBytes: 2, freeBytes: 1 };
+    disk.staged = JSON.parse(disk.restore).clusterId;
+    return {};
+  };
+  const step = (id, disk, [name, ...words]) => {
+    const [, first, second] = words;
+    if (name === 'survey')
+      return Object.entries(disk)
+        .map((pair) => pair.join('='))
+        .join('\n');
+    if (name === 'with_backups') return JSON.stringify(norikv(id, disk, words));
+    if (name === 'begin_restore' && disk.restore !== first)
+      Object.assign(disk, { restore: first, staged: '', lastBackup: '' });
+    if (name === 'note_last_backup') disk.lastBackup = 'yes';
+    if (name === 'stop_for_switch') Object.assign(disk, { target: first, service: 'stopped' });
+    if (name === 'exchange_data') {
+      expect([...disks.values()].filter((each) => each.cluster === OLD && each.service !== 'stopped')).toEqual([]);
+      if (disk.files) disk.replaced += first;
+      const cluster = second ? disk.staged : '';
+      Object.assign(disk, { cluster, files: cluster && 'NORIKV', staged: '' });
+    }
+    if (name === 'install_folder' && !words.includes('--check')) disk.service = 'serving';
+    if (name === 'remove' && first === '.switching') disk.target = '';
+    if (name === 'remove' && first === '.restore') Object.assign(disk, { restore: '', lastBackup: '' });
+    if (name === 'remove' && first === disk.replaced) disk.replaced = '';
+    return '';
+  };
+  const labelOf = ([name, ...words]) => {
+    if (name === 'install_folder') return `${name} ${words.includes('--check') ? 'check' : 'start'}`;
+    if (name !== 'with_backups') return name;
+    if (words[0] === 'backup') return 'last backup';
+    return words.includes('--dry-run') || words.includes('list') ? 'read' : 'restore share';
+  };
+  world.restore = (request = {}, options = {}) => {
+    const machines = IDS.map((nodeId) => {
+      const config = { nodeId, dataDir: '/data', rpcAdvertise: `${nodeId}:1`, workers: 1, hasDefaultGroups: true };
+      const run = async (...words) => {
+        const label = `${labelOf(words)} ${nodeId}`;
+        if (world.failsAt(label, world.log.push(label))) throw new CommandFailure('UNAVAILABLE', 'Lost.');
+        return { stdout: step(nodeId, disks.get(nodeId), words), stderr: '' };
+      };
+      return new Machine(
+        { config, backupEnv: nodeId === 'db1' ? 'DEST=/backups' : undefined },
+        { run, put: async () => {} },
+      );
+    });
+    const folders = machines.map(({ folder }) => folder);
+    const fleet = Object.assign(new Fleet({ options: { without: [], ...options }, folders, machines }), {
+      status: async ({ id }) => ({
+        ready: [...disks.values()].filter(({ service }) => service === 'serving').length > 1,
+        clusterId: Buffer.from(disks.get(id).cluster, 'hex'),
+      }),
+      members: async () => world.members,
+      untilReady: async () => {},
+    });
+    return restoreCluster(fleet, { takesLastBackup: true, confirmed: OLD, ...request });
+  };
+  world.refuses = async (problem, ...args) => {
+    world.log = [];
+    await expect(world.restore(...args)).rejects.toThrow(problem);
+    expect(world.log.filter((label) => CHANGES.test(label))).toEqual([]);
+  };
+  return world;
+};
+
+test('the shares are restored, and the old cluster is backed up, before a node is stopped', async () => {
+  const world = worldOf();
+  await world.restore();
+  const steps = world.log
+    .map((label) => label.slice(0, -4))
+    .filter((name) => CHANGES.test(name) || / share|backup$|job/.test(name));
+  expect([...new Set(steps)]).toEqual([
+    ...['restore share', 'note_last_backup', 'last backup', 'stop_for_switch', 'exchange_data'],
+    ...['install_folder start', 'run_backup_job'],
+  ]);
+});
+
+test('after a failure at any step, the same command finishes with the same backup and keeps the old data', async () => {
+  const whole = worldOf();
+  await whole.restore();
+  for (let failing = 1; failing <= whole.log.length; failing++) {
+    const world = worldOf();
+    world.failsAt = (_, number) => number === failing;
+    await expect(world.restore()).rejects.toThrow('Lost.');
+    await world.restore();
+    expect(new Set(world.plans), whole.log[failing - 1]).toEqual(new Set(['b1']));
+    const done = { cluster: idOf(world.plans.length + 1), service: 'serving', target: '', restore: '' };
+    const replaced = expect.stringMatching(new RegExp(`^\\.replaced-\\w+-cluster-${OLD}$`));
+    expect([...world.disks.values()]).toMatchObject(IDS.map(() => ({ ...done, replaced })));
+  }
+});
+
+test.each(['read db3', 'install_folder check db2', 'assert_mounted db3', 'restore share db3', 'last backup db1'])(
+  'a failure of "%s" stops no node',
+  async (failing) => {
+    const world = worldOf();
+    world.failsAt = (label) => label === failing;
+    await world.refuses('Lost.');
+  },
+);
+
+test('data is replaced only with the ID of its cluster, so a repeated command is refused', async () => {
+  await worldOf({ cluster: OLD, files: 'NORIKV' }).refuses('--confirm', { confirmed: undefined });
+  await worldOf({ files: 'store-0' }).refuses('--confirm', { confirmed: undefined });
+  const world = worldOf({});
+  await world.restore({ confirmed: undefined });
+  await world.refuses('--confirm', { confirmed: undefined });
+  await world.refuses('not the one that you confirmed');
+});
+
+test('a dry run changes nothing', async () => {
+  const world = worldOf();
+  const before = structuredClone(world.disks);
+  await world.restore({}, { isDryRun: true });
+  expect([world.disks, world.backups]).toEqual([before, ['b1']]);
+});
+
+test('going back behind an earlier restore needs --at and a confirmation, even on empty machines', async () => {
+  const world = worldOf({});
+  world.behind = [{ clusterId: idOf(9), backups: 0 }];
+  await world.refuses('name the backup with --at');
+  await world.refuses('--confirm', { at: 'b1', confirmed: undefined });
+  await world.restore({ at: 'b1' });
+});
+
+test('an abandoned restore neither counts as an earlier one, nor fixes the backup of a later one', async () => {
+  const world = worldOf();
+  world.failsAt = (label) => label === 'restore share db3';
+  await world.refuses('Lost.');
+  Object.assign(world, { failsAt: () => false, backups: ['b1', 'b2'], behind: [{ clusterId: idOf(2), backups: 0 }] });
+  await world.restore();
+  expect(world.plans).toEqual(['b1', 'b2']);
+});
+
+test('once a node is stopped, another request must name its backup', async () => {
+  const world = worldOf();
+  world.failsAt = (label) => label === 'exchange_data db3';
+  await expect(world.restore()).rejects.toThrow('is unfinished');
+  await world.refuses('does not continue that', { from: '/elsewhere' });
+});
+
+test('old data is deleted only on request, and only where there is no room', async () => {
+  const world = worldOf();
+  world.cramped = ['db2'];
+  await world.refuses('--discard-old-data');
+  await world.restore({ discardsOldData: true });
+  const disks = [...world.disks.values()];
+  expect(disks.map(({ replaced }) => replaced !== '')).toEqual([true, false, true]);
+  expect(new Set(disks.map(({ cluster }) => cluster))).toEqual(new Set([idOf(3)]));
+});
+
+test('members without a folder must be named, because they would keep running', async () => {
+  const world = worldOf();
+  world.members = [...IDS, 'db4'];
+  await world.refuses('also has db4');
+  await world.restore({}, { without: ['db4'] });
+});
+
+test('the record of format 1 is read and written unchanged, and a newer one is refused', () => {
+  const text = readFileSync(new URL('../golden/restore-record-1.jsonl', import.meta.url), 'utf8');
+  const [record] = recordsOf([{ restore: '' }, { restore: text }]);
+  expect(newRecord(record)).toEqual(JSON.parse(text));
+  expect(() => recordsOf([{ restore: '{"format":2}' }])).toThrow('newer release');
+});

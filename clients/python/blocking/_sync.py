@@ -79,7 +79,7 @@ class Client:
         engine = self._ready_engine()
         call.notify, call.waiter = _release, threading.Lock()
         call.waiter.acquire()
-        own = Tracked(self, call) if ENCLOSING.get() else None
+        own = track(self, call) if ENCLOSING.get() else None
         try:
             engine.submit((call,))
             if not call.waiter.acquire(timeout=max(0, call.scope.deadline - time.monotonic())):

@@ -21,7 +21,7 @@ from ._options import explained
 from ._plans import Plan, Result, Until
 from ._prefix_delete import PrefixDelete
 from ._requests import Pages, Update, check_batch, check_keys, check_results
-from ._reruns import ENCLOSING, Tracked
+from ._reruns import ENCLOSING, track
 from ._rows import Delete, Get, Put, Row, scan_request
 from ._scheduler import Task
 from ._snapshots import client_pages, open_snapshot
@@ -807,7 +807,7 @@ class AsyncClient(Core):
         if bridge is None or bridge.loop is not loop or bridge.engine is not engine:
             bridge = self._bridge = LoopBridge(loop, engine)
             self._fetch_tokens_in(loop)
-        own = Tracked(self, call) if ENCLOSING.get() else None
+        own = track(self, call) if ENCLOSING.get() else None
         try:
             await bridge.submit(call)
         except BaseException as interruption:

@@ -152,6 +152,13 @@ class Tracked:
             record(self._runs, _found_by(row, result))
 
 
+def track(client: object, call: Call) -> Optional[Tracked]:
+    """Returns ``None`` for the most frequent call inside a function, which is a get of ``tx``."""
+    row = call.operations[0].rows[0] if call.operations else None
+    is_in_view = isinstance(row, Txn) and type(row) is not Txn and not row.writes
+    return None if is_in_view else Tracked(client, call)
+
+
 class Reruns:
     """Counts the conflicts of one call, and finds those that its function has caused through the client.
 

@@ -20,7 +20,7 @@ from ._options import explained
 from ._plans import Plan, Result, Until
 from ._prefix_delete import PrefixDelete
 from ._requests import Pages, Update, check_batch, check_keys, check_results
-from ._reruns import ENCLOSING, Tracked
+from ._reruns import ENCLOSING, track
 from ._rows import Delete, Get, Put, Row, scan_request
 from ._snapshots import client_pages, open_snapshot
 from ._sync_views import Snapshot, Transaction, call_function
@@ -763,7 +763,7 @@ class Client(Core):
         engine = self._ready_engine()
         call.notify, call.waiter = _release, threading.Lock()
         call.waiter.acquire()
-        own = Tracked(self, call) if ENCLOSING.get() else None
+        own = track(self, call) if ENCLOSING.get() else None
         try:
             engine.submit((call,))
             if not call.waiter.acquire(timeout=max(0, call.scope.deadline - time.monotonic())):

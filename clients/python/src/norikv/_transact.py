@@ -20,7 +20,7 @@ from ._messages import ScanRequest
 from ._operations import Call, Scope
 from ._plans import Plan, Until, send
 from ._requests import KEYS_PAGE, Pages
-from ._reruns import LatestConflict, Reruns, record, runs_of
+from ._reruns import ENCLOSING, LatestConflict, Reruns, record, runs_of
 from ._rows import Scan, ScanPage, read_expiry, read_version
 from ._scheduler import Notifier
 from ._slips import NoriWarning, Slips
@@ -115,8 +115,8 @@ class Transact:
         return False
 
     def result(self, run: "Run", result: Any) -> Any:
-        if runs := runs_of(self.reruns.client):
-            record(runs, run.unwritten_reads())
+        if ENCLOSING.get():
+            record(runs_of(self.reruns.client), run.unwritten_reads())
         if run.has_increments:
             result = without_increment_results(result, set())
         return Committed(result, Versions(run.versions)) if self._with_versions else result
@@ -306,11 +306,23 @@ class Run(Notifier):
                 f"{len(writes)} writes; the limit is {TXN_OPERATIONS_MAX} in all. {self.reruns.outcome()}"
             )
             raise error("INVALID_ARGUMENT", message)
-        seen = {key: None if entry is None else entry.version for key, entry in self._reads.items()}
-        added = [_check_of(*each) for each in buffer.client_checks.items() if each not in seen.items()]
-        read = [_check_of(*each) for each in seen.items()]
+        read = [
+            Check(key, version=each.version) if each else Check(key, absent=True) for key, each in self._reads.items()
+        ]
+        if buffer.client_checks or buffer.rejection is not None:
+            return self._commit_checked(read, room, writes)
+        return self._submit(read, writes)
+
+    def _commit_checked(self, read: list[Check], room: int, writes: list[Write]) -> Plan[None]:
+        """Commits a run that has a rejection, or has read keys through the client and then written them."""
+        buffer, seen = self.writes, {check.key: check.version for check in read}
+        added = [
+            Check(key, version=version, absent=version is None)
+            for key, version in buffer.client_checks.items()
+            if (key, version) not in seen.items()
+        ]
         if buffer.rejection is not None:
-            if check_count or added:
+            if read or added or buffer.checks or buffer.touched:
                 yield from self._submit([*read, *added], [])
             raise error(buffer.rejection.code, f"{buffer.rejection.message}. {self.reruns.outcome()}")
         try:
@@ -466,10 +478,6 @@ class _RunPages(Pages):
 def is_unseen(future: object) -> bool:
     """Whether nobody may have retrieved the exception of a future. Only those of asyncio have this private flag."""
     return getattr(future, "_log_traceback", True)
-
-
-def _check_of(key: bytes, version: Optional[Version]) -> Check:
-    return Check(key, version=version, absent=version is None)
 
 
 def _describe_keys(keys: list[bytes]) -> str:

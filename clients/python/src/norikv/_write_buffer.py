@@ -68,9 +68,10 @@ class WriteBuffer:
         if isinstance(earlier, Touch) and not isinstance(merged, Touch):
             self.touched.append(write.key)
         self._writes[write.key] = merged
-        if not isinstance(write, Touch) and write.key in self._is_written_since_check:
+        if write.key in self._is_written_since_check and not isinstance(write, Touch):
             self._is_written_since_check[write.key] = True
-        if isinstance(write, (Put, Delete)) and (read := self._client_reads.get(write.key)) is not None:
+        if write.key in self._client_reads and isinstance(write, (Put, Delete)):
+            read = self._client_reads[write.key]
             read.is_checked = True
             self.client_checks[write.key] = read.version
 

@@ -19,6 +19,8 @@ export interface ErrorCodeRow {
   readonly retryable: boolean;
 }
 
+/** The annotations keep the table out of the web client's bundle. */
+/* @__NO_SIDE_EFFECTS__ */
 const row = (
   code: ErrorCode,
   connectCode: string,
@@ -28,7 +30,7 @@ const row = (
 ): ErrorCodeRow => Object.freeze({ number: code, connectCode, grpcStatus, httpStatus, retryable });
 
 /** Every error code with its Connect, gRPC and HTTP status. */
-export const ERROR_TABLE: Readonly<Record<ErrorCodeName, ErrorCodeRow>> = Object.freeze({
+export const ERROR_TABLE: Readonly<Record<ErrorCodeName, ErrorCodeRow>> = /* @__PURE__ */ Object.freeze({
   INVALID_ARGUMENT: row(ErrorCode.INVALID_ARGUMENT, 'invalid_argument', 3, 400, false),
   VERSION_MISMATCH: row(ErrorCode.VERSION_MISMATCH, 'failed_precondition', 9, 412, false),
   ALREADY_EXISTS: row(ErrorCode.ALREADY_EXISTS, 'already_exists', 6, 409, false),
@@ -53,17 +55,9 @@ export const ERROR_TABLE: Readonly<Record<ErrorCodeName, ErrorCodeRow>> = Object
   CONFLICT: row(ErrorCode.CONFLICT, 'aborted', 10, 409, false),
 });
 
-const NAMES: readonly ErrorCodeName[] = Object.freeze(
-  (Object.keys(ERROR_TABLE) as ErrorCodeName[]).reduce<ErrorCodeName[]>((names, name) => {
-    names[ERROR_TABLE[name].number] = name;
-    return names;
-  }, []),
-);
+export const errorCodeName = (code: number): ErrorCodeName =>
+  ((code > 0 && ErrorCode[code]) || 'INTERNAL') as ErrorCodeName;
 
-/** Returns the name of a wire code, or `INTERNAL` for an unknown one. */
-export const errorCodeName = (code: number): ErrorCodeName => NAMES[code] ?? 'INTERNAL';
-
-/** Codes of {@link ProtocolError}. */
 export type ProtocolErrorCode =
   /** The length prefix of a message exceeds the limit. */
   | 'PROTOCOL_MESSAGE_TOO_LARGE'

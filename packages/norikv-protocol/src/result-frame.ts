@@ -154,7 +154,7 @@ export const validateResultFrame = (frame: ResultColumns): string | undefined =>
 
 const NO_RESULTS: ResultColumns = /* @__PURE__ */ Object.freeze({
   ids: [],
-  statuses: new Uint8Array(0),
+  statuses: /* @__PURE__ */ new Uint8Array(0),
   values: [],
   term: 0,
   terms: [],

@@ -8,7 +8,8 @@ import { ask } from './terminal.js';
 
 const SSH_OPTIONS = ['-T', '-o', 'ConnectTimeout=15', '-o', 'ServerAliveInterval=15'];
 const [READY, PROMPT] = ['norikv-ready\n', 'norikv-password'];
-const BUSY = 75;
+/** Exit codes: of a session that did not get the lock, and of ssh itself. */
+const [BUSY, SSH_FAILED] = [75, 255];
 
 /**
  * The lock belongs to the shell, which outlives a broken connection until its command has ended. Commands do not
@@ -75,9 +76,12 @@ export class Ssh {
     let connection = await tryConnect(host, script, this.#password);
     for (let asked = 0; !connection.isUp; asked++) {
       const { code, stderr } = await connection.ended;
-      const needsPassword = code !== 255 && /^sudo/m.test(stderr) && /passw|askpass|-S\b/i.test(stderr);
+      const needsPassword = code !== SSH_FAILED && /^sudo/m.test(stderr) && /passw|askpass|-S\b/i.test(stderr);
       const password = needsPassword && asked < 3 ? await ask(`Password for sudo on ${host}: `, true) : undefined;
-      if (password === undefined) throw new CommandFailure('UNAVAILABLE', `ssh or sudo failed: ${stderr || code}`);
+      if (password === undefined) {
+        const why = `ssh or sudo failed: ${stderr || `exit code ${code}`}`;
+        throw new CommandFailure(code === SSH_FAILED ? 'UNAVAILABLE' : 'FAILED_PRECONDITION', why);
+      }
       this.#password = password;
       connection = await tryConnect(host, script, password);
     }

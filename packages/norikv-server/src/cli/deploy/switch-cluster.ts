@@ -44,14 +44,18 @@ export const switchCluster = async (fleet: Fleet, wanted: string, request: Switc
     throw fleet.failure(`${bootstrapping.id} would start empty`, 'Run `norikv prepare --bootstrap never` first.');
   }
   const old = await findReplaced(fleet, pending);
-  // Where the target runs too, the destination belongs to it.
-  const destination =
-    old.isServing && request.takesLastBackup && pending.length === machines.length && backups.destination;
+  const current = await findReplaced(
+    fleet,
+    machines.filter((machine) => !pending.includes(machine)),
+  );
+  // Where the target serves too, the destination belongs to it.
+  const destination = old.isServing && !current.isServing && request.takesLastBackup && backups.destination;
   const lines = [
     `Ready to run cluster ${target} on ${idsOf(machines)}.`,
     old.clusterId && `It replaces cluster ${old.clusterId} on ${idsOf(pending)}, whose data is kept.`,
     old.isServing && `That cluster IS SERVING. ${destination ? 'A' : 'NO'} last backup is taken.`,
     empty.length > 0 && `These have none of its data, and start empty: ${idsOf(empty)}.`,
+    empty.length > 0 && !current.isServing && 'It serves only if the others are a majority of its members.',
   ];
   await say(lines.filter(Boolean).join('\n'));
   if (fleet.options.isDryRun) return say('OK This was a dry run. No data was changed.');

@@ -26,7 +26,8 @@ spec:
   concurrencyPolicy: Forbid
   jobTemplate:
     spec:
-      backoffLimit: 3
+      # Kubernetes doubles the pause after each failure, up to six minutes. So this outlasts an outage of an hour.
+      backoffLimit: 15
       # A job that cannot start must not block the next one.
       activeDeadlineSeconds: 72000
       template:

@@ -1,4 +1,5 @@
-# What rollout.sh and restore.sh share. They act on the current context of kubectl.
+# What rollout.sh and restore.sh share. They act on the current context of kubectl, and on the namespace of the
+# kustomization.
 # shellcheck shell=sh
 
 TOKEN_FILE=${NORIKV_TOKEN_FILE:-certs/root.token}
@@ -13,13 +14,22 @@ fail() {
 [ -r "$TOKEN_FILE" ] || fail "$TOKEN_FILE cannot be read. Set NORIKV_TOKEN_FILE to a file with a token."
 case $TIMEOUT_S in *[!0-9]* | 0?*) fail "TIMEOUT_S must be a number of seconds, not $TIMEOUT_S." ;; esac
 
-# Prints fields of the StatefulSet as the kustomization would apply it.
+MANIFESTS=${KUSTOMIZATION:-$(dirname "$0")}
+[ -d "$MANIFESTS" ] || fail "KUSTOMIZATION must be the folder of your overlay, not $MANIFESTS."
+
+# Prints the fields $2 of the StatefulSet in a dry run of the kustomization, on the client or the server ($1).
 planned() {
-  kubectl apply --kustomize "$(dirname "$0")" --dry-run=server \
-    --output "jsonpath={range .items[?(@.kind==\"StatefulSet\")]}$1{end}"
+  kubectl apply --kustomize "$MANIFESTS" "--dry-run=$1" \
+    --output "jsonpath={range .items[?(@.kind==\"StatefulSet\")]}$2{end}"
 }
 
-NAMESPACE=$(planned '{.metadata.namespace}')
+NAMESPACE=$(planned client '{.metadata.namespace}')
+current=$(kubectl config view --minify --output 'jsonpath={.contexts[0].context.namespace}')
+case ${KUSTOMIZATION:+given}:$current in given:* | : | :default | ":$NAMESPACE") ;; *)
+  fail "Nothing was changed. The current namespace is $current, but the manifests in $MANIFESTS are for $NAMESPACE." \
+    'Set KUSTOMIZATION to the folder of the manifests that you mean.'
+  ;;
+esac
 
 # The current namespace may hold another cluster.
 kube() {

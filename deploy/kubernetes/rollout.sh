@@ -8,14 +8,22 @@
 set -eu
 # shellcheck source=deploy/kubernetes/common.sh
 . "$(dirname "$0")/common.sh"
-[ $# -eq 0 ] || fail "Usage: [TIMEOUT_S=900] [NORIKV_TOKEN_FILE=certs/root.token] $0"
+[ $# -eq 0 ] || fail "Usage: [KUSTOMIZATION=OVERLAY] [TIMEOUT_S=900] [NORIKV_TOKEN_FILE=certs/root.token] $0"
 
+# The manifests of release 0.4.0 have neither the label nor the annotation.
+origin=$(kube get statefulset norikv \
+  --output 'jsonpath={.metadata.labels.app\.kubernetes\.io/name}:{.metadata.annotations.config\.kubernetes\.io/origin}')
+case ${KUSTOMIZATION:+given}:$origin in given:* | :: | *:'path: statefulset.yaml') ;; *)
+  fail "Nothing was changed. The cluster was applied from an overlay, which the manifests in $MANIFESTS would undo." \
+    'Set KUSTOMIZATION to the folder of the overlay.'
+  ;;
+esac
 replicas=$(kube get statefulset norikv --output 'jsonpath={.spec.replicas}')
-plan=$(planned '{.spec.replicas} {.spec.updateStrategy.type}')
+plan=$(planned server '{.spec.replicas} {.spec.updateStrategy.type}')
 [ "$plan" = "$replicas OnDelete" ] ||
   fail "Nothing was changed. statefulset.yaml must have the current count, replicas: $replicas, and the update" \
     "strategy OnDelete. Otherwise applying it could stop several pods."
-kubectl apply --kustomize "$(dirname "$0")"
+kubectl apply --kustomize "$MANIFESTS"
 
 all=$(seq -f 'norikv-%g' $((replicas - 1)) -1 0)
 pending=$all

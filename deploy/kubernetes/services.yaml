@@ -3,6 +3,9 @@ apiVersion: v1
 kind: Service
 metadata:
   name: norikv
+  labels:
+    app.kubernetes.io/name: norikv
+    app.kubernetes.io/component: discovery
 spec:
   clusterIP: None
   publishNotReadyAddresses: true

@@ -2,6 +2,8 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: norikv
+  labels:
+    app.kubernetes.io/name: norikv
 spec:
   serviceName: norikv
   # Decommission nodes before you lower this.

@@ -3,7 +3,7 @@
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { generateKeyPairSync, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -114,9 +114,8 @@ describe.skipIf(isSkipped)('a Kubernetes API server', { timeout: TIMEOUT_MS }, (
   });
 
   test('accepts all manifests without a warning', () => {
-    const jobs = ['verify.yaml', 'restore.yaml'].map((name) => readFileSync(join(MANIFESTS, name), 'utf8'));
-    const created = output(VALIDATE, [built, ...jobs].join('---\n'));
-    for (const kind of ['statefulset', 'service', 'poddisruptionbudget', 'cronjob', 'job']) {
+    const created = output(VALIDATE, built);
+    for (const kind of ['statefulset', 'service', 'poddisruptionbudget', 'cronjob', 'networkpolicy']) {
       expect(created).toMatch(new RegExp(`^${kind}[./]`, 'm'));
     }
   });
@@ -164,9 +163,9 @@ describe.skipIf(isSkipped)('a Kubernetes API server', { timeout: TIMEOUT_MS }, (
       output('create --filename -', JSON.stringify({ apiVersion: 'v1', kind: 'Node', metadata, status }));
     };
     /** Returns the script's output, and then its exit code. */
-    const run = async (script: string, TIMEOUT_S = '120'): Promise<string> => {
+    const run = async (script: string, TIMEOUT_S = '120', more = {}): Promise<string> => {
       const paths = { PATH: `${dir}:${process.env.PATH}`, HOME: dir, KUBECONFIG: join(dir, 'kubeconfig') };
-      const env = { ...paths, TIMEOUT_S, NORIKV_TOKEN_FILE: file('token', 'unused') };
+      const env = { ...paths, TIMEOUT_S, NORIKV_TOKEN_FILE: file('token', 'unused'), ...more };
       const child = spawn('sh', script.split(' '), { cwd: MANIFESTS, env, timeout: TIMEOUT_MS });
       let text = '';
       for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk) => (text += String(chunk)));
@@ -176,7 +175,8 @@ describe.skipIf(isSkipped)('a Kubernetes API server', { timeout: TIMEOUT_MS }, (
 
     beforeAll(() => {
       // These two need a container. Both always approve, so the states in Kubernetes alone must stop the scripts.
-      const stubs = `case $3 in exec) exit ;; logs) echo Whole: b7; echo '{"restorePlan":1}'; exit ;; esac`;
+      const results = "'plan {}' 'backup b7' 'at c1/b7' 'replacesClusterId c1' 'clusterId c2'";
+      const stubs = `case $3 in exec) exit ;; logs) printf 'result %s\\n' ${results}; exit ;; esac`;
       file('kubectl', `#!/bin/sh\n${stubs}\nPATH=\${PATH#*:}\nexec kubectl "$@"\n`);
       const kubeconfig = join(dir, 'kubeconfig');
       const common = { 'secure-port': 0, 'leader-elect': 'false' };
@@ -217,21 +217,62 @@ describe.skipIf(isSkipped)('a Kubernetes API server', { timeout: TIMEOUT_MS }, (
       expect(kubelet.started).toEqual(['norikv-1', 'norikv-1', 'norikv-2', 'norikv-0']);
     });
 
-    test('restore.sh deletes the volumes only if no backup runs and the verification succeeds', async () => {
-      const claim = () => output('get pvc data-norikv-1 --output jsonpath={.metadata.uid}');
-      const before = claim();
+    test('rollout.sh does not undo an overlay, and no script acts on another namespace than the current', async () => {
+      cpSync(MANIFESTS, join(dir, 'base'), { recursive: true });
+      const page = readFileSync(join(MANIFESTS, '../../docs/operations/kubernetes.md'), 'utf8');
+      const [, overlay] = /^```yaml\n(resources:.*?)^```/ms.exec(page)!;
+      // The size of the claims cannot be changed in a StatefulSet that exists.
+      file(
+        'kustomization.yaml',
+        overlay
+          .replace('../deploy/kubernetes', 'base')
+          .replace('500Gi', '50Gi')
+          .replace(/.*storageClassName.*\n/, ''),
+      );
+      output(`apply --kustomize ${dir}`);
+      expect(await run('rollout.sh')).toMatch(/applied from an overlay.*exit 1$/s);
+      expect(await run('rollout.sh', '120', { KUSTOMIZATION: dir })).toMatch(/exit 0$/);
+      output('config set-context --current --namespace staging');
+      expect(await run('restore.sh latest')).toMatch(/current namespace is staging.*exit 1$/s);
+      output('config set-context --current --namespace norikv');
+    });
+
+    const state = () =>
+      output('get statefulset norikv --output jsonpath={.spec.replicas},') +
+      output('get cronjob norikv-backup --output jsonpath={.spec.suspend}');
+
+    test('restore.sh stops no pod while a backup runs, or before it is confirmed', async () => {
+      kubelet.started.length = 0;
       const job = JSON.parse(output('create job nightly --from cronjob/norikv-backup --dry-run=client --output json'));
       output('create --filename -', JSON.stringify({ ...job, spec: { ...job.spec, suspend: true } }));
       expect(await run('restore.sh latest')).toMatch(/job is running: nightly.*exit 1$/s);
       output('delete job nightly');
-      kubelet.isBroken = true;
-      expect(await run('restore.sh latest')).toMatch(/could not be verified.*exit 1$/s);
-      expect(claim()).toBe(before);
-      kubelet.isBroken = false;
+      expect(await run('restore.sh latest')).toMatch(/--confirm c1. No data was changed.*exit 1$/s);
+      expect([kubelet.started, state()]).toEqual([[], '3,false']);
+    });
+
+    test('restore.sh starts the old cluster again if a volume fails', async () => {
       output('patch configmap norikv-backup --patch {"data":{"DESTINATION":"s3://backups"}}');
-      expect(await run('restore.sh latest')).toMatch(/restore-norikv-2.*OK restored b7.*exit 0$/s);
-      await expect.poll(claim, POLL).not.toBe(before);
-      expect(output('get cronjob norikv-backup --output jsonpath={.spec.suspend}')).toBe('false');
+      kubelet.failingJob = 'prepare-norikv-1';
+      expect(await run('restore.sh latest --confirm c1')).toMatch(
+        /cannot finish on: norikv-1.*their old data.*exit 1$/s,
+      );
+      expect(state()).toBe('3,false');
+    });
+
+    test('restore.sh keeps its backup and the claims, and resumes a switch', async () => {
+      const claims = () => output('get pvc --output jsonpath={..uid}');
+      const before = claims();
+      kubelet.failingJob = 'switch-norikv-2';
+      expect(await run('restore.sh latest --confirm c1 --no-last-backup')).toMatch(
+        /has chosen the backup c1.b7.*to resume.*exit 1$/s,
+      );
+      const image = output('get job switch-norikv-2 --output jsonpath={..image}');
+      expect(image).toBe('registry.example/norikv:0.4.0');
+      expect(await run('restore.sh b5')).toMatch(/is unfinished.*exit 1$/s);
+      kubelet.failingJob = undefined;
+      expect(await run('restore.sh latest')).toMatch(/Resuming.*OK restored b7.*exit 0$/s);
+      expect([state(), claims()]).toEqual(['3,false', before]);
     });
   });
 });

@@ -26,7 +26,7 @@ const { namespace, objects } = readKustomization(join(root, 'deploy/kubernetes/k
 const [DNS, KUBECTL] = ['cluster-dns', 'kubectl'].map((name) =>
   fileURLToPath(new URL(`./kubernetes/${name}.cjs`, import.meta.url)),
 ) as [string, string];
-const POLL = { timeout: 120_000 };
+const POLL = { timeout: 120_000, interval: 250 };
 
 /** The `sh` blocks below a heading of the page. */
 const blocksOf = (heading: string): string[] => {
@@ -53,6 +53,10 @@ const startKubernetes = async (): Promise<{
     // The manifests turn service links off, but a node must also start with them.
     NORIKV_PORT: 'tcp://norikv:7447',
     NORIKV_CLIENT_SERVICE_PORT: '7447',
+    // These only save time.
+    NORIKV_REPLICATION_GROUPS: '3',
+    NORIKV_BALLAST_MB: '0',
+    NODE_COMPILE_CACHE: join(dir, 'compile-cache'),
   };
   const ports = new Map<number, number>();
   for (const port of [7447, 7448, 7449, 8080]) ports.set(port, await freePort());
@@ -107,7 +111,7 @@ const startWriter = async (cluster: LocalKubernetes) => {
         () => acknowledged.push(key),
         () => {},
       );
-      await sleep(20);
+      await sleep(200);
     }
   })();
   const stop = (): Promise<void> => {
@@ -143,17 +147,27 @@ const membersOf = async (cluster: LocalKubernetes): Promise<{ clusterId: string;
   return { clusterId, nodes: nodes.map(({ nodeId, state, zone }) => `${nodeId} ${state} ${zone}`).sort() };
 };
 
-test('the Services and the disruption budget select the nodes, and not the backups', () => {
+test('the Services, the disruption budget and the network policy select the nodes, and not the backups', () => {
   const labels = objects.flatMap<Strings>((object) => {
     if (object.kind === 'CronJob') return object.spec.jobTemplate.spec.template.metadata!.labels;
     return object.kind === 'StatefulSet' ? object.spec.template.metadata!.labels : [];
   });
   const selectors = objects.flatMap<Strings>((object) => {
     if (object.kind === 'PodDisruptionBudget') return object.spec.selector.matchLabels;
+    if (object.kind === 'NetworkPolicy') return object.spec.podSelector.matchLabels;
     return object.kind === 'Service' ? object.spec.selector : [];
   });
   const selected = selectors.map((selector) => labels.map((each) => matches(selector, each)));
-  expect(selected).toEqual([1, 2, 3].map(() => [true, false]));
+  expect(selected).toEqual([1, 2, 3, 4].map(() => [true, false]));
+});
+
+test('the ServiceMonitor scrapes a port of the Service that lists all pods', () => {
+  const [{ spec }] = readKustomization(join(root, 'deploy/kubernetes/monitoring/kustomization.yaml')).objects;
+  const services = objects.filter(
+    ({ kind, metadata }) => kind === 'Service' && matches(spec.selector.matchLabels, metadata.labels),
+  );
+  const ports = expect.arrayContaining([{ name: spec.endpoints[0].port, port: 8080 }]);
+  expect(services).toMatchObject([{ metadata: { name: 'norikv' }, spec: { publishNotReadyAddresses: true, ports } }]);
 });
 
 // Other systems have only one loopback address.
@@ -200,34 +214,12 @@ test.skipIf(platform() !== 'linux')('the commands of the page operate a cluster'
   for (const [script, size] of [
     [up, 5],
     [down, 3],
-    [up, 5],
   ] as const) {
     await shell(script);
     await expectCluster(size);
+    // The manifest still has three replicas, so applying it would stop two pods.
+    if (size === 5) expect(await shell(ROLLOUT, 1)).toMatch(/Nothing was changed.*replicas: 5/);
   }
-
-  // The manifest still has three replicas, so applying it would stop two pods.
-  expect(await shell(ROLLOUT, 1)).toMatch(/Nothing was changed.*replicas: 5/);
-
-  await writer.stop();
-  await follow('Back up');
-  expect((await cluster.jobs.get('first-backup'))!.log).toMatch(/prun/i);
-  const stored = join(cluster.volumeOf('norikv-backups'), 'norikv/objects');
-  // Every byte, because the backup does not need those of a snapshot that it retried.
-  const flipBits = (): void => {
-    for (const name of readdirSync(stored)) {
-      const flipped = readFileSync(join(stored, name)).map((byte) => byte ^ 1);
-      writeFileSync(join(stored, name), flipped);
-    }
-  };
-  flipBits();
-  expect(await shell(blocksOf('Restore')[0]!, 1)).toMatch(/Broken: b1.*No data was changed/s);
-  expect(cluster.get('CronJob', 'norikv-backup').spec.suspend).toBe(false);
-  await expectCluster(5);
-  flipBits();
-  expect(await follow('Restore')).toMatch(/norikv-0 is the only member.*OK restored b1/s);
-  await writer.check();
-  expect((await status()).clusterId).not.toBe(clusterId);
 
   const failures = cluster.history.flatMap(({ options, failures: all }) =>
     all.map((each) => `${options.name} ${each}`),
@@ -271,11 +263,55 @@ test.skipIf(platform() !== 'linux')('no command of the page stops a second pod',
   await writer.check();
 });
 
-test.skipIf(platform() !== 'linux')('restore.sh restores the share of every pod', { timeout: 600_000 }, async () => {
+test.skipIf(platform() !== 'linux')('restore.sh survives slips and two disasters', { timeout: 600_000 }, async () => {
   const { cluster, shell } = await startKubernetes();
-  await shell([...blocksOf('Install'), ...blocksOf('Connect')].join(''));
-  await shell(`${ADMIN}admin put restored yes\n${blocksOf('Back up')[0]}admin put restored no\n`);
+  const follow = (heading: string): Promise<string> => shell(blocksOf(heading).join(''));
+  const status = () => membersOf(cluster);
+  for (const heading of ['Encrypt', 'Install', 'Connect']) await follow(heading);
+  const { clusterId } = await status();
+  const writer = await startWriter(cluster);
+  await writer.check();
+  await writer.stop();
+  await follow('Back up');
+  expect((await cluster.jobs.get('first-backup'))!.log).toMatch(/prun/i);
+  const stored = join(cluster.volumeOf('norikv-backups'), 'norikv/objects');
+  // Every byte, because the backup does not need those of a snapshot that it retried.
+  const flipBits = (): void => {
+    for (const name of readdirSync(stored)) {
+      const flipped = readFileSync(join(stored, name)).map((byte) => byte ^ 1);
+      writeFileSync(join(stored, name), flipped);
+    }
+  };
+  const RESTORE = blocksOf('Restore')[0]!.trim();
+  flipBits();
+  expect(await shell(RESTORE, 1)).toMatch(/BACKUP_CORRUPT.*No data was changed/s);
+  flipBits();
+  const dataKey = cluster.get('ConfigMap', 'norikv-data-key');
+  await cluster.delete('ConfigMap', 'norikv-data-key');
+  expect(await shell(RESTORE, 1)).toMatch(/encrypted at rest.*No data was changed/s);
+  await cluster.apply([dataKey]);
+  expect(cluster.get('CronJob', 'norikv-backup').spec.suspend).toBe(false);
+  expect(cluster.history.filter(({ options }) => options.name === 'norikv-0')).toHaveLength(1);
+
+  // The last backup is b2, and the new cluster's first one b3.
+  const confirmed = `${RESTORE} --confirm ${clusterId}`;
+  expect(await shell(`admin put shop:late yes\n${confirmed}`)).toMatch(
+    /OK b2.*the only member.*OK b3.*OK restored b1/s,
+  );
+  await writer.check();
+  const second = (await status()).clusterId;
+  const volume = cluster.volumeOf('data-norikv-1');
+  const kept = readdirSync(volume).find((name) => name.startsWith('.before-restore-'));
+  expect(readFileSync(join(volume, kept, 'NORIKV'), 'utf8')).toContain(clusterId);
+  expect(await shell(confirmed, 1)).toMatch(new RegExp(`Backup b3 .*--confirm ${second}. No data was changed`, 's'));
+
+  // A second disaster takes all volumes, and now every machine can mount the backups.
+  await shell(
+    'kubectl scale statefulset/norikv --replicas 0\nkubectl delete pvc data-norikv-0 data-norikv-1 data-norikv-2',
+  );
+  cluster.get('StatefulSet', 'norikv').spec.replicas = 3;
   cluster.get('PersistentVolumeClaim', 'norikv-backups').spec.accessModes = ['ReadWriteMany'];
-  expect(await shell(blocksOf('Restore')[0]!)).toMatch(/norikv-2 is one of 3 members.*OK restored b1/s);
-  expect(await shell(`${ADMIN}admin get restored\nadmin check\n`)).toMatch(/yes.*EQUAL/s);
+  expect(await shell(RESTORE)).toMatch(/norikv-2 is one of 3 members.*OK restored b3/s);
+  await writer.check();
+  expect(await shell('admin check\nadmin get shop:late', 3)).toContain('EQUAL');
 });

@@ -261,10 +261,12 @@ describe.skipIf(lacksSeaweedFs())('S3Store on SeaweedFS', () => {
       expect(await run('backup', 'prune', dest, '--keep-days', '0', '-o', 'json')).toMatch(/"removedBackups":\s*1/);
       expect(await run('verify', dest)).toContain('Whole: b2');
       expect((await run('backup', 'list', dest)).includes('KEY')).toBe(kind === 'encrypted');
-      await run('restore', dest, '--data-dir', join(dir, 'restored'));
+      await run('restore', dest, '--replace', '--data-dir', join(dir, 'restored'));
       const restored = await NodeProcess.start(join(dir, 'restored'), ['--ballast-mb', '0']);
       try {
         expect(await run('get', 'key', '--endpoints', restored.rpc)).toMatch(/^second/);
+        expect(await run('backup', dest, '--keep-days', '0', '--endpoints', restored.rpc)).toContain('OK b3');
+        expect(await run('verify', dest)).toContain('Whole: b2..b3');
       } finally {
         await restored.kill();
       }

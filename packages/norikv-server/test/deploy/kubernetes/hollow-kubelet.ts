@@ -19,8 +19,9 @@ interface ApiPod {
 export class HollowKubelet {
   /** The names of the StatefulSet's pods, in the order in which they started. */
   readonly started: string[] = [];
-  /** Whether new pods stay unready, and new jobs fail. */
+  /** Whether new pods stay unready. */
   isBroken = false;
+  failingJob: string | undefined;
   readonly #api: ApiServer;
   readonly #running: Promise<void>;
   #isClosed = false;
@@ -50,7 +51,8 @@ export class HollowKubelet {
   async #sync({ metadata: { name, deletionTimestamp }, spec, status }: ApiPod): Promise<void> {
     if (deletionTimestamp !== undefined) return void (await this.#call('DELETE', `/${name}?gracePeriodSeconds=0`));
     if (spec.nodeName === undefined || status.phase !== 'Pending') return;
-    if (spec.restartPolicy === 'Never') return this.report(name, this.isBroken ? 'Failed' : 'Succeeded', false);
+    if (spec.restartPolicy === 'Never')
+      return this.report(name, name.startsWith(`${this.failingJob}-`) ? 'Failed' : 'Succeeded', false);
     this.started.push(name);
     await this.report(name, 'Running', !this.isBroken);
   }

@@ -1,7 +1,8 @@
 // The kubectl commands of docs/operations/kubernetes.md, carried out on a LocalKubernetes. Any other command fails.
 import { readdirSync, readFileSync, statSync } from 'node:fs';
-import { basename, join } from 'node:path';
+import { basename, join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
+import { expandTemplate } from './json-path.js';
 import type { LocalKubernetes } from './local-kubernetes.js';
 import { type Kind, matches, parseObjects, readKustomization, readObjects } from './objects.js';
 
@@ -20,36 +21,42 @@ const KINDS: Readonly<Record<string, Kind>> = {
 };
 const [TEXT, LIST, SWITCH] = [{ type: 'string' }, { type: 'string', multiple: true }, { type: 'boolean' }] as const;
 const OPTIONS = {
-  ...{ 'from-file': LIST, 'from-literal': LIST, current: SWITCH, stdin: SWITCH, 'ignore-not-found': SWITCH },
+  ...{
+    'from-file': LIST,
+    'from-literal': LIST,
+    current: SWITCH,
+    minify: SWITCH,
+    stdin: SWITCH,
+    'ignore-not-found': SWITCH,
+  },
   ...{ cascade: TEXT, 'dry-run': TEXT, filename: TEXT, for: TEXT, from: TEXT, kustomize: TEXT, namespace: TEXT },
   ...{ output: TEXT, patch: TEXT, raw: TEXT, replicas: TEXT, selector: TEXT, timeout: TEXT, wait: TEXT },
 };
 
-const pairsOf = (texts: readonly string[]) => Object.fromEntries(texts.map((text) => text.split('=')));
+const pairsOf = (texts: readonly string[]) => Object.fromEntries(texts.map((text) => text.split(/=(.*)/s, 2)));
 
 /** The entries for `--from-file [KEY=]PATH`, where the path may be a directory. */
 const filesOf = (cwd: string, source: string): [string, string][] => {
   const [path, key = basename(path!)] = source.split('=').reverse() as [string, string?];
-  if (!statSync(join(cwd, path)).isDirectory()) return [[key, readFileSync(join(cwd, path), 'utf8')]];
+  if (!statSync(resolve(cwd, path)).isDirectory()) return [[key, readFileSync(resolve(cwd, path), 'utf8')]];
   return readdirSync(join(cwd, path)).flatMap((name) => filesOf(cwd, join(path, name)));
 };
 
-/** Expands the plain fields of a JSONPath template. */
-const fieldsOf = (object: object, output: string): string =>
-  output
-    .replace(/^jsonpath=|\{(range .*?|end)\}/g, '')
-    .replace(/\{\.(.*?)\}/g, (_, path: string) =>
-      String(
-        path
-          .split('.')
-          .reduce<unknown>((value, key) => (value as Record<string, unknown> | undefined)?.[key], object) ?? '',
-      ),
-    );
-
-const conditionOf = async (cluster: LocalKubernetes, job: string): Promise<string> => {
-  const ended = await Promise.race([cluster.jobs.get(job), undefined]);
-  if (ended === undefined) return '';
-  return ended.code === 0 ? 'SuccessCriteriaMet Complete' : 'FailureTarget Failed';
+/** The objects of a kind, with the states that the controllers would report. */
+const objectsOf = async (cluster: LocalKubernetes, kind: string) => {
+  if (kind === 'pod') {
+    // A pod's place in the history serves as its UID.
+    return [...cluster.pods].sort().map(([name, pod]) => ({
+      metadata: { name, uid: cluster.history.indexOf(pod), labels: pod.options.labels },
+      status: { conditions: [{ type: 'Ready', status: pod.isReady ? 'True' : 'False' }] },
+    }));
+  }
+  const withStatus = async ({ metadata, spec }) => {
+    const ended = await Promise.race([cluster.jobs.get(metadata.name), undefined]);
+    const conditions = ended && [{ type: ended.code === 0 ? 'Complete' : 'Failed', status: 'True' }];
+    return { metadata: { labels: spec.template.metadata?.labels, ...metadata }, status: { conditions } };
+  };
+  return kind === 'job' ? Promise.all(cluster.all('Job').map(withStatus)) : cluster.all(KINDS[kind]);
 };
 
 export const kubectl = async (cluster: LocalKubernetes, args: string[], input: string): Promise<KubectlResult> => {
@@ -59,21 +66,32 @@ export const kubectl = async (cluster: LocalKubernetes, args: string[], input: s
   const words = rest.flatMap((word) => word.split('/'));
   const name = words.at(-1)!;
   const ok = { code: 0, text: '', errors: '' };
+  const print = (object) => ({ ...ok, text: expandTemplate(object, values.output!.replace('jsonpath=', '')) });
+  if (verb === 'get') {
+    const [kind, wanted] = words;
+    const items = (await objectsOf(cluster, kind)).filter(({ metadata }) =>
+      wanted === undefined
+        ? matches(pairsOf(values.selector?.split(',') ?? []), metadata.labels)
+        : metadata.name === wanted,
+    );
+    if (wanted === undefined) return print({ items });
+    if (items.length > 0) return print(items[0]);
+    return values['ignore-not-found'] ? ok : { ...ok, code: 1, errors: `${kind} ${wanted} not found\n` };
+  }
   switch (`${verb} ${words[0] ?? ''}`.trim()) {
     case 'create namespace':
     case 'config set-context':
       if ((values.namespace ?? name) !== cluster.namespace) throw new Error('The kustomization has another namespace.');
       break;
+    case 'config view':
+      return print({ contexts: [{ context: { namespace: cluster.namespace } }] });
     case 'create configmap':
-      await cluster.apply([
-        { kind: 'ConfigMap', metadata: { name }, spec: undefined, data: pairsOf(values['from-literal']!) },
-      ]);
-      break;
     case 'create secret': {
-      const data = Object.fromEntries(values['from-file']!.flatMap((source) => filesOf(cluster.dir, source)));
-      const secret = { kind: 'Secret', metadata: { name }, spec: undefined, data } as const;
-      if (values['dry-run'] !== undefined) return { ...ok, text: JSON.stringify(secret) };
-      await cluster.apply([secret]);
+      const files = Object.fromEntries((values['from-file'] ?? []).flatMap((source) => filesOf(cluster.dir, source)));
+      const data = { ...files, ...pairsOf(values['from-literal'] ?? []) };
+      const object = { kind: KINDS[words[0]] ?? 'Secret', metadata: { name }, spec: undefined, data };
+      if (values['dry-run'] !== undefined) return { ...ok, text: JSON.stringify(object) };
+      await cluster.apply([object]);
       break;
     }
     case 'replace':
@@ -88,10 +106,7 @@ export const kubectl = async (cluster: LocalKubernetes, args: string[], input: s
         values.kustomize === undefined
           ? readObjects(join(cluster.dir, values.filename!))
           : readKustomization(join(cluster.dir, values.kustomize, 'kustomization.yaml')).objects;
-      if (values['dry-run'] !== undefined) {
-        const { spec } = objects.find(({ kind }) => kind === 'StatefulSet')!;
-        return { ...ok, text: fieldsOf({ spec, metadata: { namespace: cluster.namespace } }, values.output!) };
-      }
+      if (values['dry-run'] !== undefined) return print({ items: objects });
       await cluster.apply(objects);
       break;
     }
@@ -99,27 +114,6 @@ export const kubectl = async (cluster: LocalKubernetes, args: string[], input: s
       const set = cluster.get('StatefulSet', name);
       await cluster.apply([{ ...set, spec: { ...set.spec, replicas: Number(values.replicas) } }]);
       break;
-    }
-    case 'get configmap':
-    case 'get pvc':
-    case 'get statefulset':
-    case 'get cronjob':
-      return { ...ok, text: fieldsOf(cluster.get(KINDS[words[0]!]!, name), values.output!) };
-    case 'get pod': {
-      // A pod's place in the history serves as its UID.
-      const uidOf = (pod: string): string => String(cluster.history.indexOf(cluster.pods.get(pod)!));
-      const lines = [...cluster.pods].map(
-        ([pod, { isReady }]) => `${pod} ${uidOf(pod)} ${isReady ? 'True' : 'False'}\n`,
-      );
-      return { ...ok, text: values.selector === undefined ? uidOf(name) : lines.sort().join('') };
-    }
-    case 'get job': {
-      if (values.selector === undefined) return { ...ok, text: await conditionOf(cluster, name) };
-      const lines = cluster
-        .all('Job')
-        .filter(({ spec }) => matches(pairsOf(values.selector!.split(',')), spec.template.metadata?.labels))
-        .map(async ({ metadata }) => `${metadata.name} ${await conditionOf(cluster, metadata.name)}\n`);
-      return { ...ok, text: (await Promise.all(lines)).join('') };
     }
     case 'logs job':
       return { ...ok, text: (await cluster.jobs.get(name)!).log };

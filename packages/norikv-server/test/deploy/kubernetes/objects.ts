@@ -86,7 +86,13 @@ export const readObjects = (path: string): KubernetesObject[] => parseObjects(re
 
 export const readKustomization = (path: string): { namespace: string; objects: KubernetesObject[] } => {
   const { namespace, resources } = parse(readFileSync(path, 'utf8')) as { namespace: string; resources: string[] };
-  return { namespace, objects: resources.flatMap((name) => readObjects(join(dirname(path), name))) };
+  const objects = resources.flatMap((name) =>
+    readObjects(join(dirname(path), name)).map((object) => {
+      const annotations = { 'config.kubernetes.io/origin': `path: ${name}\n` };
+      return { ...object, metadata: { ...object.metadata, namespace, annotations } };
+    }),
+  );
+  return { namespace, objects };
 };
 
 export const matches = (selector: Strings, labels: Strings = {}): boolean =>

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type Container, type Environment, readImage, runContainer } from '../containers.js';
 import type { PodTemplate, Probe, Reference, Strings, Volume } from './objects.js';
 
-const PROBE_INTERVAL_MS = 100;
+const PROBE_INTERVAL_MS = 200;
 const RESTART_DELAY_MS = 5_000;
 
 /** What a pod needs from its cluster. */
@@ -87,7 +87,7 @@ export class Pod {
   /** Runs the container once, and resolves with its exit code. */
   async run(): Promise<number | null> {
     const { name, address, labels, spec } = this.options;
-    const [{ command: entrypoint, args, envFrom, env = [] }] = spec.containers;
+    const [{ command: entrypoint, args = [], envFrom, env = [] }] = spec.containers;
     const fields: Record<string, string> = {
       'metadata.name': name,
       'metadata.namespace': this.#host.namespace,

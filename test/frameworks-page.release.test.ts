@@ -1,6 +1,6 @@
 // Runs the programs of docs/frameworks.md in Next.js, unstorage and Django, which it installs from their registries.
 import { execFile, spawn } from 'node:child_process';
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
@@ -25,6 +25,12 @@ const OWN_FILES = {
   'app/first/route.js': `
     import { db } from '../../first-db.mjs';
     export const GET = async () => new Response(await db.getString('visits'));`,
+  'app/embedded/route.js': `
+    import { startTestCluster } from '../../bundled/testing.js';
+    export async function POST() {
+      const cluster = await startTestCluster({ dataDir: './embedded-data', nodes: 1 });
+      return Response.json(await cluster.client.increment('starts').finally(() => cluster.close()));
+    }`,
   'use-storage.mjs': `
     import { deepEqual } from 'node:assert/strict';
     import { db } from './db.mjs';
@@ -114,6 +120,8 @@ describe.skipIf(skipping(!IS_CI, 'set CI=true (needs the npm registry and PyPI)'
       const archive = (await run('npm', 'pack', '--ignore-scripts', '--silent', root)).stdout.trim();
       const packages = ['next@16', 'react@19', 'react-dom@19', 'unstorage@1'];
       await run('npm', 'install', '--ignore-scripts', `./${archive}`, ...packages);
+      // Next.js bundles this copy, as it would the package without the page's configuration.
+      cpSync(join(dir, 'node_modules/norikv/dist'), join(dir, 'bundled'), { recursive: true });
       // No node runs yet.
       await run('node_modules/.bin/next', 'build');
       node = await launchNode(join(dir, 'data'), ['--rpc-addr', rpc]);
@@ -131,6 +139,7 @@ describe.skipIf(skipping(!IS_CI, 'set CI=true (needs the npm registry and PyPI)'
       expect(await ask('/visits', 'POST')).toBe('{"visits":1}');
       expect(await ask('/')).toContain('Visits: 1');
       expect(await ask('/first')).toBe('1');
+      expect(await ask('/embedded', 'POST')).toBe('1');
     });
 
     test('the unstorage driver stores, lists, expires and clears only its own keys', async () => {

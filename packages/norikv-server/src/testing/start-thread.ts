@@ -19,7 +19,8 @@ export const findThreadScript = (script: Script): string => {
   // A CommonJS bundle has no `import.meta.url`, and other bundles may invent one.
   const moduleUrl: string | undefined = import.meta.url;
   const places = moduleUrl?.startsWith('file:') ? [`./${script}.cjs`, `../../dist/${script}.cjs`] : [];
-  const path = places.map((place) => fileURLToPath(new URL(place, moduleUrl))).find(existsSync);
+  const urls = places.map((place) => new URL(/* turbopackIgnore: true */ /* webpackIgnore: true */ place, moduleUrl));
+  const path = urls.map((url) => fileURLToPath(url)).find(existsSync);
   if (path !== undefined) return path;
   throw new TestClusterError(
     'NODE_FAILED',
@@ -30,5 +31,6 @@ export const findThreadScript = (script: Script): string => {
   );
 };
 
+/** For `new Worker` with a computed path, Next.js would bundle every file of the package, and its build would fail. */
 export const startThread = (script: Script, name: string, workerData: unknown): Worker =>
-  new Worker(findThreadScript(script), { name, workerData, execArgv: THREAD_OPTIONS });
+  Reflect.construct(Worker, [findThreadScript(script), { name, workerData, execArgv: THREAD_OPTIONS }]);

@@ -315,7 +315,7 @@ export class ContentionQueues {
 const isLimiting = ({ window, committedMs }: Queue, nowMs: number): boolean =>
   window <= WINDOW_LIMITING_MAX && nowMs - committedMs < IDLE_MS;
 
-/** Clients that do not count their runs bring unrelated transactions into a queue. These must not wait for slow runs. */
+/** Clients that do not count runs bring unrelated transactions into a queue, which must not wait for slow ones. */
 const hasRoom = (queue: Queue, nowMs: number): boolean =>
   !isLimiting(queue, nowMs) ||
   queue.permits.size + 1 <= queue.window ||

@@ -98,7 +98,9 @@ export class TxnInvariants {
     };
     const short = banks.map((accounts) => keepLocking(rng.shuffle(accounts).slice(0, 2), rng.fork()));
     const writes = banks.flatMap((accounts) =>
-      rng.shuffle(accounts).map((key, at) => ({ kind: 'increment', key, by: at % 2 ? 1 : -1, min: BALANCE_MIN }) as const),
+      rng
+        .shuffle(accounts)
+        .map((key, at) => ({ kind: 'increment', key, by: at % 2 ? 1 : -1, min: BALANCE_MIN }) as const),
     );
     await Promise.all([...short, this.#sim.pause(rng.int(5)).then(() => this.#write(caller, rng, { writes }))]);
   }

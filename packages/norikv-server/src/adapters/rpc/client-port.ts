@@ -94,7 +94,7 @@ const SESSION_MEMORY_MIB = 64;
 const HEADER_PAIRS_MAX = 64;
 /**
  * nghttp2 ends a connection that resets more streams. Its default, 1,000 and then 33 a second, is reached by an ordinary
- * client whose calls time out. Older versions of Node.js ignore these options.
+ * client whose calls time out. Node.js 20 ignores these options, and keeps that default.
  */
 const RESET_LIMITS = { streamResetBurst: 100_000, streamResetRate: 10_000 };
 const TCP_KEEP_ALIVE_DELAY_MS = 60_000;

@@ -19,6 +19,8 @@ const clusterHeader = "norikv-cluster-id"
 const (
 	// quorumNoticesHeader makes a node report on the stream whether it can reach a quorum.
 	quorumNoticesHeader = "norikv-quorum-notices"
+	// readyHeader is in the response to such a stream, unless the node is older.
+	readyHeader = "norikv-ready"
 	// quorumHeader is in the response to a health check while the node cannot.
 	quorumHeader = "norikv-quorum"
 )
@@ -59,7 +61,7 @@ func (p *pipeline) open(ctx context.Context, end context.CancelCauseFunc) (grpc.
 		return nil, nil, p.reasonOf(ctx, err)
 	}
 	roundTrip := time.Since(start)
-	if err := p.checkCandidate(ctx, roundTrip); err != nil {
+	if err := p.checkCandidate(ctx, header[readyHeader], roundTrip); err != nil {
 		return nil, nil, err
 	}
 	if !timer.Stop() {

@@ -58,7 +58,10 @@ const startProxy = async (command: readonly string[], configOf: (port: number) =
   const child = spawn(command[0]!, [...command.slice(1), file], { stdio: ['ignore', 'ignore', 'pipe'] });
   let log = '';
   child.stderr.on('data', (text) => (log += text));
-  onTestFinished(() => void child.kill('SIGKILL'));
+  onTestFinished(({ task }) => {
+    child.kill('SIGKILL');
+    if (task.result?.state === 'fail') console.error(log.slice(-8_000));
+  });
   await vi.waitFor(async () => {
     expect(child.exitCode, log).toBeNull();
     const socket = connect(port, '127.0.0.1');
@@ -108,8 +111,8 @@ describe.skipIf(lacking(hasProxies, 'install nginx and haproxy'))("the manual's 
       await expectProgress(`${id} resumed`);
     }
     await cluster.partition(['n1']);
-    await expectProgress('n1 isolated');
-    await cluster.heal();
+    await expectProgress('n1 isolated').finally(() => cluster.heal());
+    await expectProgress('n1 reconnected');
   };
 
   test('no call fails behind nginx while a node is frozen or isolated', async () => {

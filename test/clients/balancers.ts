@@ -64,10 +64,13 @@ export class TcpBalancer extends Balancer {
 
 /** Like nginx's `grpc_pass`, it chooses a node for each call, health checks too, and answers pings itself. */
 export class GrpcProxy extends Balancer {
+  /** Gets the health checks instead of `target`. */
+  healthTarget: string | undefined;
   protected readonly server = http2.createServer().on('stream', (near, headers) => this.#relay(near, headers));
 
   #relay(near: http2.ServerHttp2Stream, headers: http2.IncomingHttpHeaders): void {
-    const session = http2.connect(`http://${this.target}`).on('error', () => near.destroy());
+    const target = (headers[':path']!.includes('Health') && this.healthTarget) || this.target;
+    const session = http2.connect(`http://${target}`).on('error', () => near.destroy());
     const far = session.request(headers).on('error', () => near.destroy());
     let trailers = {};
     far.on('trailers', (received) => (trailers = received));

@@ -40,7 +40,7 @@ export {
 export { hashTagOf, jumpHash, KEY_HASH_NAME, type KeyHasher, loadKeyHasher } from './key-hash.js';
 export { EXPIRY_REVISION, LIMITS, PORTS, PROTOCOL_REVISION, SHARD_COUNT_DEFAULT, VIEWS_REVISION } from './limits.js';
 export { OPERATION_KIND, type OperationColumns, OperationReader, validateOperationFrame } from './operation-frame.js';
-export { QUORUM_HEADER, QUORUM_LOST, QUORUM_NOTICES_HEADER } from './quorum.js';
+export { QUORUM_HEADER, QUORUM_LOST, QUORUM_NOTICES_HEADER, READY_HEADER } from './quorum.js';
 export { RESULT_STATUS, ResultFrameBuilder, ResultReader, validateResultFrame } from './result-frame.js';
 export { ResultFrameDecoder } from './result-frame-decoder.js';
 export { encodeScanRequest, type ScanRequestFields } from './scan-request.js';

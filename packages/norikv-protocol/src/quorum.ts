@@ -2,6 +2,8 @@
 
 /** With this request header, of any value, `Kv.Pipeline` sends a frame with `no_quorum` at each change. */
 export const QUORUM_NOTICES_HEADER = 'norikv-quorum-notices';
+/** The response header of such a pipeline: `true` if the node is ready and has a quorum, or else `false`. */
+export const READY_HEADER = 'norikv-ready';
 /** The response header of a health check. */
 export const QUORUM_HEADER = 'norikv-quorum';
 /** Its only value. A node that has a quorum omits the header. */

@@ -162,6 +162,12 @@ export const MORE_BALANCER_FAULTS: readonly Scenario[] = [
       await eventually(async () => expectCode(await db.send(put('a', { timeoutMs: 500 })), 'OK'));
     }),
   ]),
+  behind(GrpcProxy, 'a new connection counts although its health checks reach the isolated node', async (fixture) => {
+    const { cluster, balancer, db } = await fixture.balanced(GrpcProxy);
+    balancer.healthTarget = balancer.target;
+    breakFirst(cluster, balancer, FAULTS['says that it has no quorum']);
+    expectCode(await db.send(put('a', { ifAbsent: true })), 'OK');
+  }),
   behind(GrpcProxy, 'stale reads do not hide a node that holds all writes', async (fixture) => {
     const { cluster, balancer, db } = await fixture.balanced(GrpcProxy);
     breakFirst(cluster, balancer, (first) => {

@@ -162,13 +162,13 @@ class Connection(threading.Thread):
         stream.probe, stream.cancel = partial(self._probe, stream), call.cancel
         ending, is_open = Ending("the node ended the stream"), False
         try:
-            has_headers = bool(call.initial_metadata())
+            response = dict(call.initial_metadata() or ())
             round_trip = time.monotonic() - started
-            if not has_headers:
+            if not response:
                 with contextlib.suppress(grpc.FutureTimeoutError):
                     call.exception(_STATUS_WAIT)
             if call.is_active():
-                if self.candidate is not None and not self._is_better(channel, round_trip):
+                if self.candidate is not None and not self._is_better(channel, response, round_trip):
                     return Ending("it is not ready"), False
                 is_open = self._dispatcher.opened(stream, cluster_id, round_trip, self.candidate)
                 if not is_open:
@@ -189,13 +189,15 @@ class Connection(threading.Thread):
             work.set()
         return ending, is_open
 
-    def _is_better(self, channel: Any, round_trip: float) -> bool:
+    def _is_better(self, channel: Any, response: dict[str, str], round_trip: float) -> bool:
         """Whether a candidate's node is ready. Any node that responds is better than a frozen one.
 
-        A proxy may send the check to a frozen node, so a late response counts as ready.
+        An older node needs a health check. A proxy may send that to a frozen one, so a late response counts as ready.
         """
         if self._node.health.is_frozen:
             return True
+        if "norikv-ready" in response:
+            return response["norikv-ready"] == "true"
         check = channel.unary_unary(_HEALTH_CHECK).future(b"", timeout=SILENCE + 2 * round_trip)
         return _is_serving(check) is not False
 

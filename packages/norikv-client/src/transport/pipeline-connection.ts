@@ -96,8 +96,8 @@ export class PipelineConnection implements OperationHolder, PipelineEvents {
 
   // PipelineEvents.
 
-  onOpen(): void {
-    this.owner.onOpen?.();
+  onOpen(isReady: boolean | undefined): void {
+    this.owner.onOpen?.(isReady);
   }
 
   onData(): void {

@@ -1,5 +1,5 @@
 import { type ClientHttp2Session, type ClientHttp2Stream, constants } from 'node:http2';
-import { LIMITS, MessageSplitter, ProtocolError, QUORUM_NOTICES_HEADER } from 'norikv-protocol';
+import { LIMITS, MessageSplitter, ProtocolError, QUORUM_NOTICES_HEADER, READY_HEADER } from 'norikv-protocol';
 import type { ClientClock } from '../clock.js';
 import type { WriteIdentity } from '../common/write-identity.js';
 import { type Operation, STATE } from '../operation.js';
@@ -46,8 +46,8 @@ export interface PipelineHost extends ResultListener {
 
 /** What happens on the stream of a {@link Pipeline}. */
 export interface PipelineEvents {
-  /** A node has accepted the stream. */
-  onOpen(): void;
+  /** A node has accepted the stream. An older one does not say whether it is ready. */
+  onOpen(isReady: boolean | undefined): void;
   /** Bytes have arrived, possibly only part of a frame. */
   onData(): void;
   /**
@@ -112,7 +112,8 @@ export class Pipeline {
       const status = Number(headers[constants.HTTP2_HEADER_STATUS]);
       if (status !== 200) this.#end(`The node responded with HTTP status ${status}`);
       else this.#readStatus(headers);
-      if (!this.#ended && this.#status === undefined) events.onOpen();
+      const ready = headers[READY_HEADER];
+      if (!this.#ended && this.#status === undefined) events.onOpen(ready === undefined ? undefined : ready === 'true');
     });
     this.#stream.on('trailers', (headers) => this.#readStatus(headers));
     this.#stream.on('data', (chunk: Buffer) => {

@@ -7,7 +7,7 @@ import { type ConnectionHost, PipelineConnection } from './pipeline-connection.j
 /** An attempt is abandoned when the next is due, so it gets at least this long, and the round trips of a handshake. */
 const ATTEMPT_MS = 1_000;
 const HANDSHAKE_ROUND_TRIPS = 8;
-/** A proxy may send the health check to a frozen node, so a late response counts as ready. */
+/** An older node needs a health check. A proxy may send that to a frozen one, so a late response counts as ready. */
 const CHECK_MS = 200;
 
 /** The channel, as seen by its {@link Replacer}. */
@@ -56,7 +56,7 @@ export class Replacer {
     if (!this.#backoff.take(host.now(), ATTEMPT_MS + HANDSHAKE_ROUND_TRIPS * host.health.roundTripMs)) return;
     this.cancel();
     const drop = (): void => this.cancel();
-    const onOpen = (): void => void this.#offer(this.#candidate!);
+    const onOpen = (isReady: boolean | undefined): void => void this.#offer(this.#candidate!, isReady);
     try {
       const owner = { onView: (view: ClusterView) => host.onView(view), onOpen, onDraining: drop, onEnd: drop };
       this.#candidate = new PipelineConnection(host, owner, ++this.dials);
@@ -89,11 +89,11 @@ export class Replacer {
     for (const old of [...this.#retired]) this.#end(old, reason);
   }
 
-  async #offer(candidate: PipelineConnection): Promise<void> {
+  async #offer(candidate: PipelineConnection, saysReady: boolean | undefined): Promise<void> {
     const { clock, health } = this.#host;
     // Any node that responds is better than a frozen one.
     const isReady = await new Promise<boolean>((resolve) => {
-      if (health.isFrozen) return resolve(true);
+      if (health.isFrozen || saysReady !== undefined) return resolve(health.isFrozen || saysReady === true);
       clock.setTimer(CHECK_MS + 2 * health.roundTripMs, () => resolve(true), UNREF);
       void candidate.connection.checkHealth().then(resolve);
     });

@@ -4,7 +4,7 @@ import http2 from 'node:http2';
 import net from 'node:net';
 import type { Clock, TimerHandle } from 'nori-io';
 import type { Gauge, Meter } from 'nori-observe';
-import { QUORUM_NOTICES_HEADER } from 'norikv-protocol';
+import { QUORUM_NOTICES_HEADER, READY_HEADER } from 'norikv-protocol';
 import { CONNECTIONS_MAX } from '../../config/open-files.js';
 import { Refusal } from '../../core/access/access.js';
 import type { Caller } from '../../core/access/caller.js';
@@ -413,13 +413,17 @@ export class ClientPort implements Transport {
     const routesItself = headers['user-agent'] === SDK_USER_AGENT && !headers[FORWARD_HEADER];
     const context = this.#contextOf(routesItself ? caller.node : caller.forwarder, headers);
     const unwatch = caller.onRevoked((error) => pipeline.revoke(error));
-    const pipeline = new PipelineStream(stream, context, this.#held, timeoutMs, (ended) => {
+    const onEnded = (ended: PipelineStream): void => {
       unwatch();
       stopNotices?.();
       session.pipelines.delete(ended);
       this.#pipelines.add(-1);
-    });
+    };
     const wantsNotices = headers[QUORUM_NOTICES_HEADER] !== undefined;
+    // Behind a proxy, a health check may reach another node than this stream.
+    const isReady = wantsNotices && !this.#quorum.isLost && this.#options.readiness.verdict().ready;
+    const response = wantsNotices ? { [READY_HEADER]: String(isReady) } : {};
+    const pipeline = new PipelineStream(stream, context, this.#held, timeoutMs, onEnded, response);
     const stopNotices = wantsNotices ? this.#quorum.watch((isLost) => pipeline.sendQuorumNotice(isLost)) : undefined;
     pipeline.announcesSizes = headers[SIZE_NOTICES_HEADER] !== undefined;
     session.pipelines.add(pipeline);

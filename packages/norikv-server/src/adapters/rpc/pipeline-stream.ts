@@ -59,6 +59,7 @@ export class PipelineStream implements RunnerOutput {
   /**
    * @param timeoutMs the timeout of the whole stream, if any
    * @param onEnded called once, when the stream is closed
+   * @param headers further response headers
    */
   constructor(
     stream: ServerHttp2Stream,
@@ -66,6 +67,7 @@ export class PipelineStream implements RunnerOutput {
     held: BufferBudget,
     timeoutMs: number | undefined,
     onEnded: (stream: PipelineStream) => void,
+    headers: Readonly<Record<string, string>> = {},
   ) {
     this.#stream = stream;
     this.#clock = context.clock;
@@ -84,7 +86,7 @@ export class PipelineStream implements RunnerOutput {
     stream.on('data', (chunk: Uint8Array) => this.#read(chunk));
     stream.on('end', () => this.#inputEnded());
     stream.respond(
-      { ':status': 200, 'content-type': 'application/grpc+proto', 'grpc-accept-encoding': 'identity' },
+      { ':status': 200, 'content-type': 'application/grpc+proto', 'grpc-accept-encoding': 'identity', ...headers },
       { waitForTrailers: true },
     );
     if (timeoutMs !== undefined) {

@@ -39,6 +39,8 @@ final class Connection {
       Metadata.Key.of("norikv-cluster-id", Metadata.ASCII_STRING_MARSHALLER);
   private static final Metadata.Key<String> QUORUM_NOTICES =
       Metadata.Key.of("norikv-quorum-notices", Metadata.ASCII_STRING_MARSHALLER);
+  private static final Metadata.Key<String> IS_READY =
+      Metadata.Key.of("norikv-ready", Metadata.ASCII_STRING_MARSHALLER);
   private static final long HANDSHAKE_TIMEOUT = 10_000 * Time.MS;
 
   final Node node;
@@ -251,7 +253,7 @@ final class Connection {
       }
       health.measured(health.now() - startedAt);
       if (isCandidate) {
-        node.replacer.offer(Connection.this);
+        node.replacer.offer(Connection.this, headers.get(IS_READY));
         return;
       }
       state = State.READY;

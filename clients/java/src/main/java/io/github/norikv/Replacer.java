@@ -75,11 +75,16 @@ final class Replacer {
     return true;
   }
 
-  /** The stream of a candidate is open. Any node that responds is better than a frozen one. */
-  void offer(Connection opened) {
+  /**
+   * The stream of a candidate is open. Any node that responds is better than a frozen one.
+   *
+   * @param ready what the node says about itself. An older one says nothing, and needs a health check
+   */
+  void offer(Connection opened, @Nullable String ready) {
     if (opened != candidate) return;
-    if (old.health.state() == Health.State.FROZEN) {
-      decide(opened, true);
+    boolean isFrozen = old.health.state() == Health.State.FROZEN;
+    if (isFrozen || ready != null) {
+      decide(opened, isFrozen || ready.equals("true"));
       return;
     }
     checkedBy = opened.health.now() + CHECK_TIMEOUT + 2 * opened.health.roundTrip();

@@ -210,6 +210,8 @@ func (m *monitor) redirectOverdue() {
 	if target == nil {
 		return
 	}
+	// Only the current stream can be replaced, so an operation must return to it even if it is not ready.
+	isBetter := target.state > unready || m.isReplaced
 	for _, o := range m.sent {
 		if o.pipeline != m.pipeline {
 			continue
@@ -219,7 +221,7 @@ func (m *monitor) redirectOverdue() {
 		waited := m.clock - o.progress.clock - transfer
 		if m.state == silent && waited > 0 {
 			m.client.redirect(o, target)
-		} else if min(waited-o.wait, m.clock-m.transferredAt) >= overdueAfter<<o.stalls && target.state > unready {
+		} else if min(waited-o.wait, m.clock-m.transferredAt) >= overdueAfter<<o.stalls && isBetter {
 			o.stalls++
 			m.avoid(avoided)
 			m.client.redirect(o, target)

@@ -168,6 +168,18 @@ export const MORE_BALANCER_FAULTS: readonly Scenario[] = [
     breakFirst(cluster, balancer, FAULTS['says that it has no quorum']);
     expectCode(await db.send(put('a', { ifAbsent: true })), 'OK');
   }),
+  behind(GrpcProxy, 'a call whose first attempt hangs continues after its copy had no quorum', async (fixture) => {
+    const { cluster, balancer, db } = await fixture.balanced(GrpcProxy, 3);
+    const [, isolated, healthy] = cluster.nodes;
+    breakFirst(cluster, balancer, FAULTS['is frozen']);
+    cluster.script = ({ node }) => {
+      if (node !== isolated) return 'serve';
+      isolated.quorum.set(true);
+      balancer.target = healthy!.address;
+      return 'QUORUM_UNAVAILABLE';
+    };
+    expectCode(await db.send(put('a', { ifAbsent: true })), 'OK');
+  }),
   behind(GrpcProxy, 'stale reads do not hide a node that holds all writes', async (fixture) => {
     const { cluster, balancer, db } = await fixture.balanced(GrpcProxy);
     breakFirst(cluster, balancer, (first) => {

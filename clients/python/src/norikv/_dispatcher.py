@@ -345,7 +345,8 @@ class Dispatcher:
                     continue
                 break
             target = self.nodes.for_retry(operation) if is_frozen or waited >= STALL * 2**operation.stalls else None
-            if target is not None and (is_frozen or not target.node.health.is_unready):
+            # Only the current stream can be replaced, so an operation must return to it even if it is not ready.
+            if target is not None and (is_frozen or node.is_replaced or not target.node.health.is_unready):
                 if not is_frozen:
                     operation.stalls += 1
                     node.health.avoid(now)

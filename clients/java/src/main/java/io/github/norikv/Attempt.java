@@ -22,6 +22,8 @@ final class Attempt {
   @Nullable NoriException failure;
   /** Never overdue, because a retry cannot reveal the outcome. */
   boolean isLastResort;
+  /** When its operation came back to wait for it, after a later attempt was refused. */
+  long resumedAt;
   private final long timeout;
 
   /** @param unansweredBytes what the connection may have to upload until the node has this attempt */
@@ -45,6 +47,6 @@ final class Attempt {
 
   boolean isOverdue() {
     Health health = connection.health;
-    return !isLastResort && health.now() - Math.max(sentAt, health.excusedUntil()) >= timeout;
+    return !isLastResort && health.now() - Math.max(Math.max(sentAt, resumedAt), health.excusedUntil()) >= timeout;
   }
 }

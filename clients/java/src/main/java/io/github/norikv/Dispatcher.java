@@ -355,9 +355,11 @@ final class Dispatcher {
     Health health = operation.current.connection.health;
     boolean isOverdue = operation.current.isOverdue();
     boolean isFrozen = health.state() == Health.State.FROZEN;
-    boolean isHeld = health.holds(operation.current);
+    boolean isHeld = health.holds(operation.current) && operation.current.resumedAt == 0;
+    // Only the current connection can be replaced, so an operation must return to it even if it is not ready.
+    boolean mustMove = isFrozen || isOverdue && operation.current.connection.isReplaced();
     Connection target = isOverdue || isFrozen || isHeld ? nodes.choose(operation) : null;
-    if (target == null || !isFrozen && target.health.state() == Health.State.UNREADY) {
+    if (target == null || !mustMove && target.health.state() == Health.State.UNREADY) {
       if (isHeld) operation.current.connection.stall();
       return;
     }
@@ -373,6 +375,9 @@ final class Dispatcher {
       if (earlier.connection.health.state() == Health.State.FROZEN) continue;
       retries.remove(operation);
       operation.current = earlier;
+      earlier.resumedAt = earlier.connection.health.now();
+      // That attempt may never end, so the others are asked again once it is overdue.
+      operation.withoutQuorum = Set.of();
       return true;
     }
     if (operation.withoutQuorum.size() > 1) return false;

@@ -203,11 +203,16 @@ func (p *pipeline) takeOver() bool {
 	for _, waiting := range []*queue{&old.refused, &old.redirected, &old.led} {
 		c.moveAll(waiting, &p.redirected)
 	}
-	for _, o := range old.sent {
-		// An atomic batch gives up its earlier attempt, so on a slow node it must not start over each time.
-		if o.pipeline == old && (len(o.rows) == 1 || o.stalls == 0 || old.state == silent) {
-			o.stalls++
-			c.redirect(o, p)
+	for _, former := range c.pipelines {
+		if !former.isReplaced || former.address != p.address {
+			continue
+		}
+		for _, o := range former.sent {
+			// An atomic batch gives up its earlier attempt, so on a slow node it must not start over each time.
+			if o.pipeline == former && (len(o.rows) == 1 || o.stalls == 0 || former.state == silent) {
+				o.stalls++
+				c.redirect(o, p)
+			}
 		}
 	}
 	p.watchPool.retireAll()

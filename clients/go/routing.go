@@ -159,7 +159,12 @@ func (p *pipeline) redirectWithoutQuorum(o *operation) bool {
 	o.noQuorum = append(o.noQuorum, p)
 	target := p.alternative(p.client.endpoints, o.noQuorum)
 	if target == nil || target.state == unready {
-		return p.client.resumeOverdue(o, false) || p.awaitCandidate(o)
+		if !p.client.resumeOverdue(o, false) {
+			return p.awaitCandidate(o)
+		}
+		p.isStalled = true
+		p.redialIfLast()
+		return true
 	}
 	p.client.redirect(o, target)
 	return true

@@ -177,7 +177,9 @@ class Dispatcher:
             self.nodes.add(stream)
             node.health.connected(self._awake, round_trip)
             if old is not None:
-                for operation in [*old.current_attempts(), *old.retries, *node.refused]:
+                formers = [each for each in self.nodes.replaced if each.node.successor is node]
+                waiting = [operation for each in formers for operation in each.current_attempts()]
+                for operation in [*waiting, *old.retries, *node.refused]:
                     operation.no_quorum = tuple(each for each in operation.no_quorum if each != node.address)
                     self._route(operation)
                 self._tick_by(0)
@@ -469,7 +471,9 @@ class Dispatcher:
         """Lets an operation without a quorum wait for an earlier attempt, or once for a new connection."""
         if (other := self.nodes.responsive_attempt(operation)) is not None:
             self._move(operation, None)
-            operation.node = other
+            operation.node, node.health.is_stalled = other, True
+            if self.nodes.is_last_resort(node):
+                self._redial(node)
             return True
         if operation.has_redialed or len(operation.no_quorum) > 1 or operation.may_be_applied():
             return False

@@ -40,7 +40,12 @@ class Node:
         self.refused: dict[Operation, NoriError] = {}
         """The operations that no node had a quorum for, while they wait for the candidate."""
         self.replacements = 0
-        self.is_replaced = False
+        self.successor: Optional[Node] = None
+        """For a replaced stream: its endpoint."""
+
+    @property
+    def is_replaced(self) -> bool:
+        return self.successor is not None
 
 
 class Stream:
@@ -97,7 +102,7 @@ class Nodes:
         node = old.node
         node.replacements += 1
         former = Node(f"{node.address} (former connection {node.replacements})")
-        former.stream, former.is_replaced = old, True
+        former.stream, former.successor = old, node
         # In this order, the stream's threads always find it open.
         old.node, node.stream = former, None
         self.streams.remove(old)

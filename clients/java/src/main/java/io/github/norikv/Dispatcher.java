@@ -270,7 +270,8 @@ final class Dispatcher {
   void replaced(Connection old) {
     for (Operation<?> operation : pending) {
       if (operation.withoutQuorum.contains(old.node)) operation.withoutQuorum.remove(old.node);
-      if (operation.current == null || operation.current.connection != old) continue;
+      Connection awaited = operation.current == null ? null : operation.current.connection;
+      if (awaited == null || awaited.node != old.node || operation.current.isLastResort) continue;
       operation.current = null;
       retries.add(operation);
     }
@@ -371,6 +372,8 @@ final class Dispatcher {
 
   /** Lets an operation without a quorum wait for an earlier attempt, or for a new connection. */
   private boolean awaitsLastResort(Operation<?> operation) {
+    boolean isOnlyEndpoint = operation.withoutQuorum.size() == 1;
+    if (isOnlyEndpoint && (!operation.hasRedialed || !operation.unanswered.isEmpty())) operation.refusedBy.stall();
     for (Attempt earlier : operation.unanswered) {
       if (earlier.connection.health.state() == Health.State.FROZEN) continue;
       retries.remove(operation);
@@ -380,10 +383,8 @@ final class Dispatcher {
       operation.withoutQuorum = Set.of();
       return true;
     }
-    if (operation.withoutQuorum.size() > 1) return false;
-    if (!operation.hasRedialed) operation.refusedBy.stall();
     operation.hasRedialed = true;
-    return operation.refusedBy.node.replacer.isDialing();
+    return isOnlyEndpoint && operation.refusedBy.node.replacer.isDialing();
   }
 
   private void allLackQuorum(Operation<?> operation, long now) {

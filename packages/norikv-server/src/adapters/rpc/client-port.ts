@@ -425,6 +425,8 @@ export class ClientPort implements Transport {
     const response = wantsNotices ? { [READY_HEADER]: String(isReady) } : {};
     const pipeline = new PipelineStream(stream, context, this.#held, timeoutMs, onEnded, response);
     const stopNotices = wantsNotices ? this.#quorum.watch((isLost) => pipeline.sendQuorumNotice(isLost)) : undefined;
+    // nginx with TLS holds back the response headers until a frame follows them, and SDKs wait for those.
+    if (wantsNotices && !this.#quorum.isLost) pipeline.sendQuorumNotice(false);
     pipeline.announcesSizes = headers[SIZE_NOTICES_HEADER] !== undefined;
     session.pipelines.add(pipeline);
     this.#pipelines.add(1);

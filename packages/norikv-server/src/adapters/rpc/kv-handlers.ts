@@ -199,6 +199,7 @@ export const kvService = (parts: RunnerContext, quorum: QuorumSignal): ServiceIm
       signal.addEventListener('abort', () => queue.wake());
       const wantsNotices = context.requestHeader.has(QUORUM_NOTICES_HEADER);
       const stopNotices = wantsNotices ? quorum.watch((isLost) => queue.sendQuorumNotice(isLost)) : undefined;
+      if (wantsNotices && !quorum.isLost) queue.sendQuorumNotice(false);
       try {
         while (!signal.aborted) {
           const frame = queue.take();

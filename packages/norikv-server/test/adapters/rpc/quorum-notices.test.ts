@@ -42,7 +42,7 @@ const check = () =>
 test.each([
   ['plain gRPC', {}],
   ['connect-node', { 'grpc-encoding': 'gzip' }],
-])('a pipeline that asks gets one frame per change, and keeps its operations: %s', async (_name, headers) => {
+])('a pipeline that asks gets the state and each change, and keeps its operations: %s', async (_name, headers) => {
   server.node.holding = true;
   const [asking, other] = [open({ ...headers, [QUORUM_NOTICES_HEADER]: '1' }), open(headers)];
   for (const client of [asking, other]) client.send(PUT);
@@ -53,7 +53,7 @@ test.each([
   server.quorum.set(false);
   server.node.release();
   await Promise.all([asking.answered(1), other.answered(1), until(() => late.frames.length > 1)]);
-  expect([asking, other, late].map(notices)).toEqual([[true, false, undefined], [undefined], [true, false]]);
+  expect([asking, other, late].map(notices)).toEqual([[false, true, false, undefined], [undefined], [true, false]]);
   expect(asking.rows.get(0).status).toBe(0);
 });
 

@@ -1,11 +1,21 @@
 // Follows docs/operations/kubernetes.md with deploy/kubernetes. The pods are local processes with the manifests' own
 // commands and environment; the folder kubernetes/ stands in for kubectl, the kubelet and cluster DNS.
-import { spawn } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { get } from 'node:https';
 import { createRequire } from 'node:module';
-import { createServer } from 'node:net';
+import { Socket } from 'node:net';
 import { platform, tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -23,8 +33,8 @@ import { LocalKubernetes } from './kubernetes/local-kubernetes.js';
 import { matches, readKustomization, type Strings } from './kubernetes/objects.js';
 
 const { namespace, objects } = readKustomization(join(root, 'deploy/kubernetes/kustomization.yaml'));
-const [DNS, KUBECTL] = ['cluster-dns', 'kubectl'].map((name) =>
-  fileURLToPath(new URL(`./kubernetes/${name}.cjs`, import.meta.url)),
+const [DNS, KUBECTL] = ['cluster-dns.cjs', 'kubectl.sh'].map((name) =>
+  fileURLToPath(new URL(`./kubernetes/${name}`, import.meta.url)),
 ) as [string, string];
 const POLL = { timeout: 120_000, interval: 250 };
 
@@ -45,7 +55,7 @@ const startKubernetes = async (): Promise<{
   cpSync(join(root, 'deploy'), join(dir, 'deploy'), { recursive: true });
   mkdirSync(join(dir, 'bin'));
   symlinkSync(ENTRY, join(dir, 'bin/norikv'));
-  writeFileSync(join(dir, 'bin/kubectl'), `#!/bin/sh\nexec node '${KUBECTL}' "$@"\n`, { mode: 0o755 });
+  symlinkSync(KUBECTL, join(dir, 'bin/kubectl'));
   const environment = {
     PATH: [join(dir, 'bin'), dirname(process.execPath), process.env.PATH].join(delimiter),
     NODE_OPTIONS: `--require "${DNS}"`,
@@ -64,24 +74,31 @@ const startKubernetes = async (): Promise<{
   process.env.CLUSTER_DNS = environment.CLUSTER_DNS;
   createRequire(import.meta.url)(DNS);
 
-  const server = createServer(async (socket) => {
-    socket.on('error', () => {});
-    const { args, input } = JSON.parse((await once(createInterface(socket), 'line'))[0]);
+  const calls = join(dir, 'kubectl.calls');
+  execFileSync('mkfifo', [calls]);
+  const fifo = new Socket({ fd: openSync(calls, 'r+'), writable: false });
+  createInterface(fifo).on('line', async (call) => {
+    const [list, input] = ['args', 'input'].map((name) => readFileSync(join(call, name), 'utf8'));
+    const args = list.split('\0').slice(0, -1);
     const failed = (error: Error) => ({ code: 1, text: '', errors: `kubectl ${args.join(' ')}: ${error.stack}\n` });
-    socket.end(JSON.stringify(await kubectl(cluster, args, input).catch(failed)));
-  }).listen(join(dir, 'kubectl.sock'));
+    const { code, text, errors } = await kubectl(cluster, args, input).catch(failed);
+    if (fifo.destroyed) return;
+    writeFileSync(join(call, 'text'), text);
+    writeFileSync(join(call, 'errors'), errors);
+    writeFileSync(join(call, 'code'), `${code ?? 1}\n`, { flag: 'r+' });
+  });
   const shells = new Set<number>();
   onTestFailed(() => {
     for (const { options, log } of cluster.history.slice(-5)) console.error(`${options.name}:\n${log.slice(-4_000)}`);
   });
   onTestFinished(async () => {
     for (const pid of shells) process.kill(-pid, 'SIGKILL');
-    server.close();
+    fifo.destroy();
     await cluster.close();
     rmSync(dir, { recursive: true, force: true, maxRetries: 5 });
   });
 
-  const env = { ...environment, HOME: dir, LOCAL_KUBERNETES: join(dir, 'kubectl.sock') };
+  const env = { ...environment, HOME: dir, LOCAL_KUBERNETES: calls };
   const shell = async (script: string, exitCode = 0): Promise<string> => {
     // An operator's shell goes on after a failure, so commands that must stop there get no help from -e.
     const child = spawn('sh', [exitCode === 0 ? '-euc' : '-uc', ADMIN + script], { cwd: dir, env, detached: true });

@@ -8,6 +8,8 @@ const MISMATCH_ROUNDS = 3;
 /** How often, and for how many rounds, a call that is slow on one node looks for another that is ready. */
 const READY_POLL_MS = 250;
 const READY_ROUNDS = 12;
+/** How many more rounds follow a refusal by a node that was cut off. After an outage, the election takes a moment. */
+const RECOVERY_ROUNDS = 6;
 
 /** The cluster's verdict, unless the node is isolated, or is foreign and therefore does not know the token. */
 const needsConfirmation = ({ code }: Failure): boolean => code === 'QUORUM_UNAVAILABLE' || code === 'UNAUTHENTICATED';
@@ -35,6 +37,7 @@ export class Failover {
   readonly #failures = new Map<Endpoint, Failure>();
   readonly #tried = new Set<Endpoint>();
   #rounds = 1;
+  #roundsMin = 0;
 
   constructor(endpoints: Endpoints) {
     this.#endpoints = endpoints;
@@ -57,7 +60,7 @@ export class Failover {
 
   /** Whether no endpoint can be expected to do better than it has. */
   get isHopeless(): boolean {
-    if (this.untried > 0) return false;
+    if (this.untried > 0 || this.#rounds < this.#roundsMin) return false;
     const all = [...this.#failures.values()];
     // The only endpoint may be a load balancer, so it gets a second round on a new connection.
     if (all.length === 1 && this.#rounds === 1 && all.some(lacksQuorum)) return false;
@@ -82,6 +85,7 @@ export class Failover {
     const last = this.#failures.get(endpoint);
     // The node's own verdict, or the attempt that is waiting for it, says more than a health check.
     if (failure.isUnready && last !== undefined && (lacksQuorum(last) || last.isHeld)) return;
+    if (last?.isIsolated && lacksQuorum(failure)) this.#roundsMin = this.#rounds + RECOVERY_ROUNDS;
     const { code, message } = failure;
     const durationMs = Math.round(elapsedMs);
     const about = { node: '', address: endpoint.url, shard: -1, epoch: 0 };

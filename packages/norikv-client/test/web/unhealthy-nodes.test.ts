@@ -204,6 +204,18 @@ describe('QUORUM_UNAVAILABLE', () => {
     expect(writtenTo()).toEqual([A]);
   });
 
+  test('is not reported if the cluster recovers just after a node that was cut off has refused', async () => {
+    const db = await start();
+    const readyMs = Date.now() + 4_800;
+    const headers = { 'content-type': 'application/proto', 'norikv-quorum': 'lost' };
+    web.on = ({ method }) => {
+      if (Date.now() >= readyMs) return undefined;
+      if (method === 'Check') return new Response(new Uint8Array([8, 1]), { headers });
+      return after(4_100, () => refusal('QUORUM_UNAVAILABLE'));
+    };
+    expect(await timed(db.put('a', '1'))).toMatchObject({ code: 'OK' });
+  });
+
   test.each([2_600, Number.POSITIVE_INFINITY])('a slow node is left if another is ready after %d ms', async (ms) => {
     const db = await start();
     const readyMs = Date.now() + ms;

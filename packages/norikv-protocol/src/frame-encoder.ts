@@ -131,11 +131,11 @@ class Writer {
   }
 }
 
-const EMPTY = new Uint8Array(0);
+const EMPTY = /* @__PURE__ */ new Uint8Array(0);
 const NO_ROWS: readonly Uint8Array[] = [];
 const NO_NUMBERS: readonly number[] = [];
 const utf8 = /* @__PURE__ */ new TextEncoder();
-const EMPTY_VIEW = /* @__PURE__ */ new DataView(EMPTY.buffer);
+const EMPTY_VIEW = /* @__PURE__ */ new DataView(/* @__PURE__ */ new ArrayBuffer(0));
 const writer = /* @__PURE__ */ new Writer();
 
 /** Encodes a frame as a length-prefixed gRPC message. */

@@ -197,7 +197,7 @@ export const validateOperationFrame = (frame: OperationColumns): string | undefi
   return frame.atomicStarts.length + frame.atomicCounts.length === 0 ? undefined : checkAtomicGroups(frame);
 };
 
-const NO_BYTES = new Uint8Array(0);
+const NO_BYTES = /* @__PURE__ */ new Uint8Array(0);
 
 /**
  * A cursor over the rows of a valid frame. Call `reset(frame)`; then each successful `next()` loads one row into the

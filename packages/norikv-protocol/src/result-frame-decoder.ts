@@ -16,7 +16,7 @@ const FIELD_NAMES = [
   'expiries_ms',
   'no_quorum',
 ];
-const NO_BYTES = new Uint8Array(0);
+const NO_BYTES = /* @__PURE__ */ new Uint8Array(0);
 
 /**
  * Decodes the result frames of one stream. It reuses the column arrays: V8 would otherwise start allocating them in the

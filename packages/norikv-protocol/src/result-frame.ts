@@ -4,15 +4,17 @@ import { create } from '@bufbuild/protobuf';
 import { encodeResultFrame, type ResultColumns } from './frame-encoder.js';
 import { type ErrorDetail, ErrorDetailSchema } from './gen/norikv/v1/types_pb.js';
 
-/** The values of the `statuses` column. */
-export const RESULT_STATUS = Object.freeze({
-  done: 0,
-  /** A get found no value; a delete found nothing to delete. */
-  notFound: 1,
-  failed: 2,
-} as const);
+const DONE = 0;
+const NOT_FOUND = 1;
+const FAILED = 2;
 
-const { done: DONE, notFound: NOT_FOUND, failed: FAILED } = RESULT_STATUS;
+/** The values of the `statuses` column. */
+export const RESULT_STATUS = /* @__PURE__ */ Object.freeze({
+  done: DONE,
+  /** A get found no value; a delete found nothing to delete. */
+  notFound: NOT_FOUND,
+  failed: FAILED,
+} as const);
 
 /** Collects results and encodes them as frames. One builder is reused for the life of a stream. */
 export class ResultFrameBuilder {

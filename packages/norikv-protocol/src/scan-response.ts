@@ -40,7 +40,7 @@ const TAG = {
   term: 0x08,
   index: 0x10,
 } as const;
-const NO_BYTES = new Uint8Array(0);
+const NO_BYTES = /* @__PURE__ */ new Uint8Array(0);
 const NO_VERSION: VersionFields = { term: 0, index: 0 };
 
 // Fields with default values are omitted, except for the optional expiry.

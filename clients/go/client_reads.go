@@ -1,6 +1,9 @@
 package norikv
 
-import "context"
+import (
+	"context"
+	"math"
+)
 
 // clientRead is what the function of a transaction has read of a key through the client. If it then puts or deletes the
 // key, the commit checks that. clients/views.md has the rules.
@@ -8,8 +11,8 @@ type clientRead struct {
 	key string
 	// version is zero if the key was absent.
 	version Version
-	// at is the value of writeClock at the end of the read.
-	at int64
+	// since and at are the values of writeClock at the start and at the end of the read.
+	since, at int64
 }
 
 func (r clientRead) check() Check {
@@ -20,10 +23,15 @@ func (r clientRead) check() Check {
 }
 
 // trackReads attributes the results of a read that has just ended to the functions that have made it, in the same ways
-// as a write. If there are none, it does not call results.
-func (c *core) trackReads(ctx context.Context, results func() []clientRead) {
+// as a write. If there are none, it does not call results. since is the value of writeClock at its start.
+func (c *core) trackReads(ctx context.Context, since int64, results func() []clientRead) {
 	if c.transactCount.Load() > 0 {
-		c.track(ctx, func(request *ownWrite) { request.reads = results() })
+		c.track(ctx, func(request *ownWrite) {
+			request.reads = results()
+			for i := range request.reads {
+				request.reads[i].since, request.reads[i].at = since, request.startedAt
+			}
+		})
 	}
 }
 
@@ -37,29 +45,47 @@ func readsOf(results []ReadResult, isWritten func(key string) bool) (reads []cli
 	return reads
 }
 
-// addReads keeps the first read of each key. The caller holds r.mu.
-func (r *reruns) addReads(request *ownWrite) {
-	if r.reads == nil {
-		r.reads = map[string]clientRead{}
-	}
-	for _, read := range request.reads {
-		if earlier, ok := r.reads[read.key]; !ok || earlier.at > request.startedAt {
-			read.at = request.startedAt
-			r.reads[read.key] = read
+// checkReads returns the first read of each key that precedes a put or delete through tx. A read does not count if the
+// function has since written its key through the client: its check would fail in every run, and each would apply that
+// write again.
+func (r *reruns) checkReads(writes *keyed[Operation]) []clientRead {
+	reads, writtenAt := r.clientRequests()
+	var checked keyed[clientRead]
+	for _, read := range reads {
+		write, isWritten := writes.get(read.key)
+		if !isWritten || read.at > write.replacedAt {
+			continue
+		}
+		if read.at > write.changedAt {
+			r.client.warnOnce("missed", "key %s was read through the client between two writes through tx, so it "+
+				"could lose an update. Read through tx", quoted(read.key))
+		}
+		if first, ok := checked.get(read.key); read.since >= writtenAt[read.key] && (!ok || first.at > read.at) {
+			checked.set(read.key, read)
 		}
 	}
+	return checked.list
 }
 
-// checkReads returns the reads that precede a put or delete of their key, and notes them for countConflict.
-func (r *reruns) checkReads(writes []Operation) []clientRead {
+// clientRequests returns the reads of the current run and, if there are any, when the function's latest write of each
+// key has ended. One that is still in flight may overtake the commit.
+func (r *reruns) clientRequests() (reads []clientRead, writtenAt map[string]int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	var checked []clientRead
-	for i := range writes {
-		if read, ok := r.reads[writes[i].row.key]; ok && read.at <= writes[i].replacedAt {
-			checked = append(checked, read)
-			r.checked.set(read.key, read)
+	if len(r.reads) == 0 {
+		return nil, nil
+	}
+	writtenAt = map[string]int64{}
+	for _, write := range r.writes {
+		keys, endedAt, _ := write.state()
+		if endedAt == 0 {
+			endedAt = math.MaxInt64
+		}
+		for _, each := range keys {
+			if !each.isTouch {
+				writtenAt[each.key] = max(writtenAt[each.key], endedAt)
+			}
 		}
 	}
-	return checked
+	return r.reads, writtenAt
 }

@@ -69,6 +69,8 @@ func (w *waiter) run(ctx context.Context, acquire func(context.Context) (*Lock, 
 	locks.setTicket(w, 0)
 	if err == nil {
 		locks.finish(w)
+		// The claim was sent from another goroutine, or through the session's client.
+		w.client.trackRows(ctx, []row{{key: w.key}}).end(func(int) (bool, error) { return true, nil })
 		return lock, nil
 	}
 	go func() {

@@ -98,9 +98,10 @@ func (r *row) result() Result {
 
 // Get reads a key. It returns [ErrNotFound] if the key does not exist.
 func (c *Client) Get(ctx context.Context, key string, options ...ReadOption) (Entry, error) {
+	since := writeClock.Load()
 	entry, err := c.get(ctx, key, options)
 	if err == nil || err == errNotFound {
-		c.trackReads(ctx, func() []clientRead {
+		c.trackReads(ctx, since, func() []clientRead {
 			if isStale(options) {
 				return nil
 			}
@@ -151,7 +152,7 @@ func (c *Client) GetMany(ctx context.Context, keys []string, options ...ReadOpti
 		}
 		rows[i] = row{kind: kindGet, key: key}
 	}
-	found := make(map[string]Entry, len(keys))
+	found, since := make(map[string]Entry, len(keys)), writeClock.Load()
 	for _, o := range c.runEach(ctx, rows, read) {
 		if o.failure != nil {
 			return nil, o.namedFailure()
@@ -160,7 +161,7 @@ func (c *Client) GetMany(ctx context.Context, keys []string, options ...ReadOpti
 			found[r.key] = r.entry()
 		}
 	}
-	c.trackReads(ctx, func() (reads []clientRead) {
+	c.trackReads(ctx, since, func() (reads []clientRead) {
 		if !isStale(options) {
 			for _, key := range keys {
 				reads = append(reads, clientRead{key: key, version: found[key].Version})
@@ -181,6 +182,8 @@ type Operation struct {
 	err      error
 	// In a Tx: the value of writeClock at the latest put or delete of the key.
 	replacedAt int64
+	// changedAt is that of its first put, delete or increment of the key.
+	changedAt int64
 }
 
 // Put returns a put for [Txn.Then], [Client.Atomic] or [Client.Batch].

@@ -50,9 +50,8 @@ type reruns struct {
 	// counted is the number of writes that precede the first own conflict. A slow one must not count twice.
 	counted  int
 	hasEnded bool
-	// reads has what the current run has read through the client, and checked those that its commit checks.
-	reads   map[string]clientRead
-	checked keyed[clientRead]
+	// reads has what the current run has read through the client.
+	reads []clientRead
 }
 
 type rerunsKey struct{}
@@ -108,7 +107,7 @@ func (r *reruns) end() {
 // call runs the function once, and then collects the writes that it has made on this goroutine.
 func (r *reruns) call(function func()) {
 	r.mu.Lock()
-	r.reads, r.checked = nil, keyed[clientRead]{}
+	r.reads = nil
 	r.mu.Unlock()
 	startedAt := writeClock.Load()
 	functionCount.Add(1)
@@ -148,7 +147,7 @@ func (r *reruns) add(write *ownWrite) {
 	switch {
 	case write.client != r.client || r.hasEnded:
 	case len(write.reads) > 0:
-		r.addReads(write)
+		r.reads = append(r.reads, write.reads...)
 	default:
 		r.writes = append(r.writes, write)
 	}
@@ -179,12 +178,10 @@ func (r *reruns) takeOwnConflict(hasRead func(writtenKey) bool) (string, bool) {
 	defer r.mu.Unlock()
 	for _, write := range r.writes[r.counted:] {
 		keys, endedAt, _ := write.state()
-		follows := func(readAt int64) bool { return endedAt == 0 || endedAt > readAt }
-		isCause := func(key writtenKey) bool {
-			read, isChecked := r.checked.get(key.key)
-			return (isChecked && !key.isTouch && follows(read.at)) || (follows(r.readFrom.Load()) && hasRead(key))
+		if endedAt != 0 && endedAt <= r.readFrom.Load() {
+			continue
 		}
-		if at := slices.IndexFunc(keys, isCause); at >= 0 {
+		if at := slices.IndexFunc(keys, hasRead); at >= 0 {
 			r.counted = len(r.writes)
 			return keys[at].key, true
 		}

@@ -106,9 +106,10 @@ func (c *Client) runScan(ctx context.Context, s *scan, take pageFunc) error {
 		return c.scanSnapshot(ctx, s, take)
 	}
 	return s.run(take, func() (*norikvpb.ScanResponse, error) {
+		since := writeClock.Load()
 		page, err := c.fetchPage(ctx, s.request)
 		if err == nil && !s.isStale() && !s.request.KeysOnly && !s.request.CountOnly {
-			c.trackReads(ctx, func() (reads []clientRead) {
+			c.trackReads(ctx, since, func() (reads []clientRead) {
 				for _, entry := range page.Entries {
 					reads = append(reads, clientRead{key: string(entry.Key), version: versionOf(entry.Version)})
 				}

@@ -314,7 +314,7 @@ func (tx *Tx) reportReads() {
 	// The count includes this call.
 	if len(tx.reads.list) > 0 && tx.client.transactCount.Load() > 1 {
 		if reads := readsOf(tx.reads.list, tx.writes.has); len(reads) > 0 {
-			tx.client.trackReads(tx.ctx, func() []clientRead { return reads })
+			tx.client.trackReads(tx.ctx, tx.runs.readFrom.Load(), func() []clientRead { return reads })
 		}
 	}
 }
@@ -327,7 +327,7 @@ func (tx *Tx) commit() ([]WriteResult, error) {
 			"is %d in all. %s", keys, len(tx.pages), len(tx.writes.list), txnOperationsMax, tx.runs.outcome())
 	}
 	var added []Check
-	for _, read := range tx.runs.checkReads(tx.writes.list) {
+	for _, read := range tx.runs.checkReads(&tx.writes) {
 		if seen, ok := tx.reads.get(read.key); !ok || seen.Version != read.version {
 			added = append(added, read.check())
 		}

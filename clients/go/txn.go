@@ -222,7 +222,7 @@ func (t *Txn) writtenKeys() []writtenKey {
 }
 
 func (t *Txn) send(kind byte) (TxnResult, error) {
-	response := new(norikvpb.TxnResponse)
+	response, since := new(norikvpb.TxnResponse), writeClock.Load()
 	if err := t.client.exchange(t.ctx, kind, t.homeKey(), t.demands(), &t.request, response); err != nil {
 		return TxnResult{}, err
 	}
@@ -232,7 +232,7 @@ func (t *Txn) send(kind byte) (TxnResult, error) {
 	}
 	result, err := t.success(response)
 	if len(result.Reads) > 0 {
-		t.client.trackReads(t.ctx, func() []clientRead {
+		t.client.trackReads(t.ctx, since, func() []clientRead {
 			written := t.writtenKeys()
 			return readsOf(result.Reads, func(key string) bool {
 				return slices.ContainsFunc(written, func(write writtenKey) bool { return write.key == key })

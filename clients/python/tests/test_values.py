@@ -17,6 +17,7 @@ from norikv._arguments import to_json
 from norikv._cursors import apply_cursor, encode_cursor
 from norikv._foreign_errors import add_note, contextmanager
 from norikv._json import _encode_at
+from norikv._reruns import ClientReads
 from norikv._rows import scan_request
 from norikv._slips import Slips
 from norikv._transactions import _encode_write, out_of_range
@@ -120,7 +121,7 @@ class ValuesTest(unittest.TestCase):
         }
         for first, second in itertools.product(writes, writes):
             with self.subTest(first=first, second=second):
-                buffer = WriteBuffer(Slips(), {})
+                buffer = WriteBuffer(Slips(), ClientReads())
                 buffer.add(writes[first](1))
                 if (first, second) in merged:
                     buffer.add(writes[second](2))
@@ -141,7 +142,8 @@ class ValuesTest(unittest.TestCase):
         bounds = [(None, None), (0, None), (None, 3), (1, 2)]
         increments = [Increment("a", by, min=low, max=high) for by in (-2, 3) for low, high in bounds]
         for pair in itertools.product(increments, increments):
-            buffer, expected = WriteBuffer(Slips(), {}), [value for value in range(-9, 9) if accepts(value, *pair)]
+            buffer = WriteBuffer(Slips(), ClientReads())
+            expected = [value for value in range(-9, 9) if accepts(value, *pair)]
             buffer.add(pair[0])
             if expected:
                 buffer.add(pair[1])

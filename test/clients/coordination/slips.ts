@@ -129,12 +129,60 @@ const CASES: readonly CoordinationCase[] = [
     },
   },
   {
-    name: 'a write through the client is an own conflict only if it follows the read through the client',
+    name: "the function's own write through the client does not count against its earlier read through the client",
     async run({ db }) {
-      const steps = [viaClient(get('a')), viaClient(increment('a')), get('other'), put('a')];
-      expect(await failure(db, steps)).toMatchObject({ ...naming('INVALID_ARGUMENT', 'were applied'), runs: 2 });
-      const first = [viaClient(increment('b')), viaClient(get('b')), rival(increment('b'), [1, 2, 3]), put('b')];
-      expect(await transact(db, first)).toMatchObject({ runs: 4 });
+      const read = viaClient(get('a'));
+      const writes = [
+        put('a', '5'),
+        remove('a'),
+        increment('a'),
+        { op: 'update', key: 'a' },
+        { op: 'txn', writes: [{ type: 'put', key: 'a', value: '5' }] },
+        { op: 'transact', steps: [{ op: 'add', key: 'a', by: '1' }] },
+      ].map((request) => viaClient(request));
+      await db.put('a', '1');
+      for (const steps of [
+        ...writes.map((write) => [read, write, get('other'), put('a', '9')]),
+        [read, put('a', '9'), writes[0]!],
+        [viaClient({ op: 'scan', prefix: 'a' }), writes[0]!, read, put('a', '9')],
+      ]) {
+        expect([(await transact(db, steps)).runs, await stored(db, 'a')], JSON.stringify(steps)).toEqual([1, '9']);
+      }
+    },
+  },
+  {
+    name: 'a lock that the function takes does not count against its earlier read through the client',
+    async run({ db }) {
+      const steps = [viaClient(get('a')), viaClient({ op: 'lock', name: `${db.prefix}own`, key: 'a' }), remove('a')];
+      expect(await transact(db, steps)).toMatchObject({ runs: 1 });
+    },
+  },
+  {
+    name: 'a read through the client stays protected after a write that changes nothing, and so is one after any write',
+    async run({ db }) {
+      const read = viaClient(get('a'));
+      for (const before of [
+        [read, viaClient(touch('a'))],
+        [read, viaClient(put('a', '', { ifAbsent: true }), { catch: true })],
+        [read, viaClient(put('b'))],
+        [viaClient(increment('a')), read],
+        [read, viaClient(increment('a')), read],
+      ]) {
+        await db.put('a', '1');
+        const { runs } = await transact(db, [...before, rival(increment('a'), [1, 2, 3]), put('a')]);
+        expect(runs, JSON.stringify(before)).toBe(4);
+      }
+    },
+  },
+  {
+    name: 'a read through the client between two writes of its key through tx warns once',
+    async run(context) {
+      const db = await context.connect();
+      const change = (key: string) => [viaClient(get(key)), put(key)];
+      await transact(db, [...change('quiet'), put('quiet'), viaClient(get('quiet'))]);
+      await transact(db, [touch('quiet'), ...change('quiet')]);
+      for (const key of ['first', 'second']) await transact(db, [...change(key), ...change(key)]);
+      await expectWarnings(context, /first.*between two writes/);
     },
   },
   {

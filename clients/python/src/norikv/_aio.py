@@ -14,6 +14,7 @@ from ._changes import watch_request
 from ._core import Core
 from ._endpoints import Endpoints
 from ._engine import join
+from ._lease import Lease
 from ._lock import AsyncLock
 from ._loops import LoopBridge, LoopToken
 from ._operations import Call
@@ -21,7 +22,7 @@ from ._options import explained
 from ._plans import Plan, Result, Until
 from ._prefix_delete import PrefixDelete
 from ._requests import Pages, Update, check_batch, check_keys, check_results
-from ._reruns import ENCLOSING, track
+from ._reruns import ENCLOSING, record_lock, track
 from ._rows import Delete, Get, Put, Row, scan_request
 from ._scheduler import Task
 from ._snapshots import client_pages, open_snapshot
@@ -730,7 +731,11 @@ class AsyncClient(Core):
         with self._acquiring(key, ttl, value, self._scope(None), waits=True) as lease:
             await wait_async(lease, lease.is_ready, deadline)
             lease.outcome()
-            return AsyncLock(lease, self.delete)
+            return self._held(lease)
+
+    def _held(self, lease: Lease) -> AsyncLock:
+        record_lock(self, lease.key)
+        return AsyncLock(lease, self.delete)
 
     @explained
     async def try_lock(
@@ -740,7 +745,7 @@ class AsyncClient(Core):
         scope, deadline = self._trying(timeout)
         with self._acquiring(key, ttl, value, scope, waits=False) as lease:
             await wait_async(lease, lease.is_ready, deadline)
-            return AsyncLock(lease, self.delete) if lease.outcome() else None
+            return self._held(lease) if lease.outcome() else None
 
     async def close(self) -> None:
         """Disconnects. Pending operations fail with ``CLIENT_CLOSED``, sent writes with ``OUTCOME_UNKNOWN``."""

@@ -4,6 +4,7 @@ clients/views.md has the rules.
 """
 
 import contextlib
+import itertools
 import time
 from collections.abc import Callable, Iterable, Iterator
 from contextvars import ContextVar
@@ -42,21 +43,47 @@ class _Key(NamedTuple):
     is_touch: bool
 
 
-class ClientRead:
-    """The first read of a key that one run of a ``transact`` function has made through the client."""
-
-    __slots__ = ("is_checked", "is_overwritten", "version")
-
-    def __init__(self, version: Optional[Version]) -> None:
-        self.version = version
-        """``None`` if the key was absent."""
-        self.is_checked = False
-        """The commit checks it, because the function has since put or deleted the key."""
-        self.is_overwritten = False
-        """The function has since written the key through the client."""
+tick = itertools.count(1).__next__
+"""Orders the starts of reads and the ends of writes that functions make through a client."""
 
 
-ClientReads = dict[bytes, ClientRead]
+class _Read(NamedTuple):
+    version: Optional[Version]
+    """``None`` if the key was absent."""
+    started_at: int
+
+
+class ClientReads:
+    """What one run of a ``transact`` function has read through the client.
+
+    A read no longer counts once the function has written its key through the client. Its check would fail in every run,
+    and each would apply that write again.
+    """
+
+    __slots__ = ("_first", "_is_missed", "checked", "written_at")
+
+    def __init__(self) -> None:
+        self._first: dict[bytes, _Read] = {}
+        self._is_missed: dict[bytes, bool] = {}
+        """For each key that ``tx`` has changed: whether a read through the client has followed."""
+        self.checked: dict[bytes, _Read] = {}
+        """The reads of the keys that the function has then put or deleted through ``tx``."""
+        self.written_at: dict[bytes, int] = {}
+
+    def counts(self, key: bytes, read: _Read) -> bool:
+        return read.started_at > self.written_at.get(key, 0)
+
+    def add(self, key: bytes, read: _Read) -> None:
+        if key in self._is_missed:
+            self._is_missed[key] = True
+        if not self.counts(key, self._first.setdefault(key, read)):
+            self._first[key] = read
+
+    def on_buffered(self, key: bytes, replaces: bool) -> bool:
+        """Notes a change through ``tx``. Returns whether it replaces one that a read has not seen."""
+        if replaces and key in self._first:
+            self.checked[key] = self._first[key]
+        return self._is_missed.setdefault(key, False) and replaces
 
 
 def runs_of(client: object) -> list[ClientReads]:
@@ -64,10 +91,16 @@ def runs_of(client: object) -> list[ClientReads]:
     return [reads for each in ENCLOSING.get() if each.client is client and (reads := each.reads) is not None]
 
 
-def record(runs: list[ClientReads], found: Iterable[tuple[bytes, Optional[Entry]]]) -> None:
+def record(runs: list[ClientReads], found: Iterable[tuple[bytes, Optional[Entry]]], started_at: int) -> None:
     for key, entry in found if runs else ():
         for reads in runs:
-            reads.setdefault(key, ClientRead(None if entry is None else entry.version))
+            reads.add(key, _Read(None if entry is None else entry.version, started_at))
+
+
+def record_lock(client: object, key: bytes) -> None:
+    """Notes an acquired lock as a write. Its claims are sent from the engine's thread, which belongs to no function."""
+    for reads in runs_of(client):
+        reads.written_at[key] = tick()
 
 
 def _found_by(row: Any, result: Any) -> Iterable[tuple[bytes, Optional[Entry]]]:
@@ -94,6 +127,10 @@ class OwnWrite:
         for owner in owners:
             owner.writes[self] = None
 
+    def changed_keys(self) -> list[bytes]:
+        """A touch keeps the version."""
+        return [key for key, is_touch in self.keys if not is_touch]
+
     def end(self) -> None:
         outcomes = self._call.results
         self.keys = [
@@ -105,8 +142,8 @@ class OwnWrite:
         for owner in self._owners:
             if self.keys:
                 owner.has_written = True
-                for _, read in owner.reads_changed_by(self) if self in owner.writes else ():
-                    read.is_overwritten = True
+                if (reads := owner.reads) is not None:
+                    reads.written_at.update(dict.fromkeys(self.changed_keys(), tick()))
                 owner.is_certain &= not any(map(_is_unknown, outcomes))
             else:
                 owner.writes.pop(self, None)
@@ -141,6 +178,7 @@ class Tracked:
         owners = [each for each in ENCLOSING.get() if each.client is client]
         self._write = OwnWrite(call, owners) if owners and call.operations and call.operations[0].writes else None
         self._runs = runs_of(client)
+        self._started_at = tick()
         self._call = call
         # An operation releases its rows when it ends.
         self._rows = [operation.rows[0] for operation in call.operations] if self._runs else []
@@ -149,7 +187,7 @@ class Tracked:
         if self._write is not None:
             self._write.end()
         for row, result in zip(self._rows, self._call.results) if self._call.missing == 0 else ():
-            record(self._runs, _found_by(row, result))
+            record(self._runs, _found_by(row, result), self._started_at)
 
 
 def track(client: object, call: Call) -> Optional[Tracked]:
@@ -196,15 +234,12 @@ class Reruns:
             with contextlib.suppress(ValueError):
                 ENCLOSING.reset(token)
 
-    def reads_changed_by(self, write: OwnWrite) -> list[tuple[bytes, ClientRead]]:
-        reads = self.reads or {}
-        return [(key, reads[key]) for key, is_touch in write.keys if not is_touch and key in reads]
-
-    def _overwritten_key(self) -> Optional[bytes]:
-        """A key whose read through the client the commit checks, and that the function has written there since."""
-        pending = [each for write in self.writes.copy() if write.is_pending for each in self.reads_changed_by(write)]
-        ended = [(key, read) for key, read in (self.reads or {}).copy().items() if read.is_overwritten]
-        return next((key for key, read in (*pending, *ended) if read.is_checked), None)
+    def checked_reads(self) -> list[tuple[bytes, Optional[Version]]]:
+        """The reads through the client that the commit checks. A write that is still in flight may overtake it."""
+        pending = {key for write in self.writes.copy() if write.is_pending for key in write.changed_keys()}
+        reads = self.reads or ClientReads()
+        checked = reads.checked.items()
+        return [(key, read.version) for key, read in checked if key not in pending and reads.counts(key, read)]
 
     def start_reading(self) -> None:
         """A run begins to read, and will see the writes that have ended."""
@@ -216,7 +251,7 @@ class Reruns:
         """Raises if the call must end. ``has_read`` says whether a write or touch of a key affects the run."""
         self.conflicts += 1
         own = next((each.key for write in self.writes.copy() for each in write.keys if has_read(*each)), None)
-        if (own := own or self._overwritten_key()) is not None:
+        if own is not None:
             if self._has_own_conflict:
                 message = (
                     f"The {self._subject} has twice conflicted with its function's own write of key {quoted(own)} "

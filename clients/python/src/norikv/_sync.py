@@ -14,13 +14,14 @@ from ._changes import watch_request
 from ._core import Core
 from ._endpoints import Endpoints
 from ._engine import join
+from ._lease import Lease
 from ._lock import Lock
 from ._operations import Call
 from ._options import explained
 from ._plans import Plan, Result, Until
 from ._prefix_delete import PrefixDelete
 from ._requests import Pages, Update, check_batch, check_keys, check_results
-from ._reruns import ENCLOSING, track
+from ._reruns import ENCLOSING, record_lock, track
 from ._rows import Delete, Get, Put, Row, scan_request
 from ._snapshots import client_pages, open_snapshot
 from ._sync_views import Snapshot, Transaction, call_function
@@ -706,7 +707,11 @@ class Client(Core):
         with self._acquiring(key, ttl, value, self._scope(None), waits=True) as lease:
             wait(lease, lease.is_ready, deadline)
             lease.outcome()
-            return Lock(lease, self.delete)
+            return self._held(lease)
+
+    def _held(self, lease: Lease) -> Lock:
+        record_lock(self, lease.key)
+        return Lock(lease, self.delete)
 
     @explained
     def try_lock(
@@ -716,7 +721,7 @@ class Client(Core):
         scope, deadline = self._trying(timeout)
         with self._acquiring(key, ttl, value, scope, waits=False) as lease:
             wait(lease, lease.is_ready, deadline)
-            return Lock(lease, self.delete) if lease.outcome() else None
+            return self._held(lease) if lease.outcome() else None
 
     def close(self) -> None:
         """Disconnects. Pending operations fail with ``CLIENT_CLOSED``, sent writes with ``OUTCOME_UNKNOWN``."""

@@ -20,7 +20,7 @@ from ._messages import ScanRequest
 from ._operations import Call, Scope
 from ._plans import Plan, Until, send
 from ._requests import KEYS_PAGE, Pages
-from ._reruns import ENCLOSING, LatestConflict, Reruns, record, runs_of
+from ._reruns import ENCLOSING, ClientReads, LatestConflict, Reruns, record, runs_of, tick
 from ._rows import Scan, ScanPage, read_expiry, read_version
 from ._scheduler import Notifier
 from ._slips import NoriWarning, Slips
@@ -70,6 +70,7 @@ class Transact:
         self._slips = slips
         self._contended = latest_conflict.get()
         self._commit_time = 0.0
+        self._started_at = tick()
 
     @contextmanager
     def running(self) -> Iterator["Run"]:
@@ -116,7 +117,7 @@ class Transact:
 
     def result(self, run: "Run", result: Any) -> Any:
         if ENCLOSING.get():
-            record(runs_of(self.reruns.client), run.unwritten_reads())
+            record(runs_of(self.reruns.client), run.unwritten_reads(), self._started_at)
         if run.has_increments:
             result = without_increment_results(result, set())
         return Committed(result, Versions(run.versions)) if self._with_versions else result
@@ -164,7 +165,7 @@ class Run(Notifier):
     def __init__(self, scope: Scope, reruns: Reruns, latest_conflict: bytes, slips: Slips) -> None:
         super().__init__()
         self.reruns = reruns
-        reruns.reads = {}
+        reruns.reads = ClientReads()
         self.writes = WriteBuffer(slips, reruns.reads)
         self.has_increments = False
         self.failure: Optional[NoriError] = None
@@ -309,7 +310,7 @@ class Run(Notifier):
         read = [
             Check(key, version=each.version) if each else Check(key, absent=True) for key, each in self._reads.items()
         ]
-        if buffer.client_checks or buffer.rejection is not None:
+        if buffer.client_reads.checked or buffer.rejection is not None:
             return self._commit_checked(read, room, writes)
         return self._submit(read, writes)
 
@@ -318,7 +319,7 @@ class Run(Notifier):
         buffer, seen = self.writes, {check.key: check.version for check in read}
         added = [
             Check(key, version=version, absent=version is None)
-            for key, version in buffer.client_checks.items()
+            for key, version in self.reruns.checked_reads()
             if (key, version) not in seen.items()
         ]
         if buffer.rejection is not None:

@@ -26,12 +26,10 @@ class WriteBuffer:
 
     def __init__(self, slips: Slips, client_reads: ClientReads) -> None:
         self._slips = slips
-        self._client_reads = client_reads
+        self.client_reads = client_reads
         self._is_written_since_check: dict[bytes, bool] = {}
         self.checks: list[Check] = []
         """The function's conditions on the stored state."""
-        self.client_checks: dict[bytes, Optional[Version]] = {}
-        """What the function has read through the client of the keys that it has then put or deleted."""
         self.rejection: Optional[NoriError] = None
         """The first check or increment that has failed against the function's own writes."""
         self._writes: dict[bytes, Write] = {}
@@ -68,12 +66,13 @@ class WriteBuffer:
         if isinstance(earlier, Touch) and not isinstance(merged, Touch):
             self.touched.append(write.key)
         self._writes[write.key] = merged
-        if write.key in self._is_written_since_check and not isinstance(write, Touch):
+        if isinstance(write, Touch):
+            return
+        if write.key in self._is_written_since_check:
             self._is_written_since_check[write.key] = True
-        if write.key in self._client_reads and isinstance(write, (Put, Delete)):
-            read = self._client_reads[write.key]
-            read.is_checked = True
-            self.client_checks[write.key] = read.version
+        if self.client_reads.on_buffered(write.key, not isinstance(write, Increment)):
+            what = f"Key {quoted(write.key)} was read through the client between two writes through tx"
+            self._slips.warn("missed", f"{what}, so it could lose an update. Read through tx")
 
     def _merge(self, first: Write, second: Write) -> Optional[Write]:
         if not (isinstance(second, Increment) and isinstance(first, (Put, Delete))):

@@ -189,10 +189,12 @@ export class LockAcquisition {
     const lock = { waiter: this.#id, ticket: this.#place?.ticket ?? 0, waitMs, leave };
     const ageMs = stopwatch(scope.clock);
     try {
-      const result = await locks.send(
-        { checks: [{ kind: 'absent', key }], reads: [], writes: [{ kind: 'put', key, value, ttlMs }], lock },
+      const writes = [{ kind: 'put', key, value, ttlMs } as const];
+      const sent = locks.send(
+        { checks: [{ kind: 'absent', key }], reads: [], writes, lock },
         waitMs > 0 ? { timeoutMs: Math.max(scope.timeoutMs, POLL_TIMEOUT_MS) } : {},
       );
+      const result = await scope.ownWrites.record(sent, writes);
       if (result.ok) this.#lease = { key, token: result.writes[0]!.version, ttlMs, ageMs };
       this.#mustLeave = !leave && !result.ok && result.ticket !== undefined;
       return result;

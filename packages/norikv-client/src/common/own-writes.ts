@@ -35,18 +35,16 @@ interface OwnWrite extends Write {
   isPending: boolean;
 }
 
-/** The first read of a key that one run of a `transact` function has made through the client. */
-interface ClientRead {
-  /** Undefined if the key was absent. */
-  readonly version: Version | undefined;
-  /** The commit checks it, because the function has since put or deleted the key. */
-  isChecked?: boolean;
-  /** The function's write through the client that has changed the key since. */
-  overwrite?: Write;
+/** One run of a `transact` function, as the receiver of what the function does through the client. */
+interface Run {
+  /** @param startedAt the value of {@link writeClock} when the read began */
+  onClientRead(key: Uint8Array, version: Version | undefined, startedAt: number): void;
+  /** @param endedAt greater than `startedAt` of every read that may have missed the write */
+  onClientWrite(id: string, endedAt: number): void;
 }
 
-/** By {@link binaryText} of the key. */
-export type ClientReads = Map<string, ClientRead>;
+/** Advances when a function's write through a client has ended. */
+let writeClock = 0;
 
 export type ReadRecorder = (key: Uint8Array, version: Version | undefined) => void;
 
@@ -76,7 +74,7 @@ export class OwnWrites {
       return await call(reruns);
     } finally {
       reruns.hasEnded = true;
-      reruns.reads = undefined;
+      reruns.current = undefined;
       try {
         // Before Node.js 24, an enabled storage slows every promise of the process.
         if (--this.#callCount === 0) this.#storage?.disable();
@@ -124,12 +122,12 @@ export class OwnWrites {
 }
 
 const recorderOf = (innermost: Reruns): ReadRecorder | undefined => {
-  const runs: ClientReads[] = [];
-  for (let call: Reruns | undefined = innermost; call; call = call.outer) if (call.reads) runs.push(call.reads);
+  const runs: Run[] = [];
+  for (let call: Reruns | undefined = innermost; call; call = call.outer) if (call.current) runs.push(call.current);
   if (runs.length === 0) return undefined;
+  const startedAt = writeClock;
   return (key, version) => {
-    const id = binaryText(key);
-    for (const reads of runs) if (!reads.has(id)) reads.set(id, { version: version && { ...version } });
+    for (const run of runs) run.onClientRead(key, version && { ...version }, startedAt);
   };
 };
 
@@ -141,8 +139,8 @@ export class Reruns {
   readonly outer: Reruns | undefined;
   /** The function's writes through the client that the current run may have missed. */
   readonly writes = new Set<OwnWrite>();
-  /** Those of the current run of a `transact` function. */
-  reads: ClientReads | undefined;
+  /** Undefined for an update. */
+  current: Run | undefined;
   hasWritten = false;
   hasEnded = false;
   conflicts = 0;
@@ -175,14 +173,9 @@ export class Reruns {
   }
 
   /** A write through the client was applied, or may have been. */
-  onWritten(write: OwnWrite): void {
+  onWritten({ key, kind }: Write): void {
     this.hasWritten = true;
-    const read = this.writes.has(write) ? this.#readChangedBy(write) : undefined;
-    if (read !== undefined) read.overwrite = write;
-  }
-
-  #readChangedBy({ key, kind }: Write): ClientRead | undefined {
-    return this.reads?.size && kind !== 'touch' ? this.reads.get(binaryText(key)) : undefined;
+    if (kind !== 'touch') this.current?.onClientWrite(binaryText(key), ++writeClock);
   }
 
   /** A run begins to read, and will see the writes that have ended. */
@@ -197,12 +190,7 @@ export class Reruns {
    */
   onConflict(conflict: string, hasRead: ReadTest, subject: string, remedy: string): void {
     this.conflicts++;
-    const isCause = (write: OwnWrite): unknown =>
-      hasRead(binaryText(write.key), write.kind === 'touch') ||
-      (write.isPending && this.#readChangedBy(write)?.isChecked);
-    const own =
-      [...this.writes].find(isCause) ??
-      [...(this.reads?.values() ?? [])].find(({ isChecked, overwrite }) => isChecked && overwrite)?.overwrite;
+    const own = [...this.writes].find(({ key, kind }) => hasRead(binaryText(key), kind === 'touch'));
     if (own !== undefined) {
       if (this.#hasOwnConflict) {
         throw invalidArgument(

@@ -3,7 +3,6 @@ import type { TxnCheckFields, TxnWriteFields } from 'norikv-protocol';
 import type { ClientScope } from './client-scope.js';
 import { invalidArgument, NoriError } from './errors.js';
 import { binaryText } from './key-order.js';
-import type { ClientReads } from './own-writes.js';
 import type { Version } from './types.js';
 import { keyText, toText } from './values.js';
 
@@ -71,18 +70,36 @@ export class TransactBuffer {
   readonly writes = new Map<string, TxnWriteFields>();
   /** The function's conditions on the stored state. */
   readonly checks: TxnCheckFields[] = [];
-  /** For each key that the function has read through the client, and then put or deleted. */
+  /** For each key that the function has read through the client, and then put or deleted through `tx`. */
   readonly clientChecks = new Map<string, TxnCheckFields>();
   /** The first check or increment that has failed against the function's own writes. */
   rejection: NoriError | undefined;
   /** For each checked key: whether it was put, deleted or incremented after its latest check. */
   readonly #isWrittenSinceCheck = new Map<string, boolean>();
+  /** The first read of each key through the client, since the function's latest write of it there. */
+  readonly #clientReads = new Map<string, TxnCheckFields>();
+  readonly #clientWrittenAt = new Map<string, number>();
+  /** The keys whose buffered write a read through the client has not seen. */
+  readonly #missed = new Set<string>();
   readonly #scope: ClientScope;
-  readonly #clientReads: ClientReads;
 
-  constructor(scope: ClientScope, clientReads: ClientReads) {
+  constructor(scope: ClientScope) {
     this.#scope = scope;
-    this.#clientReads = clientReads;
+  }
+
+  onClientRead(key: Uint8Array, version: Version | undefined, startedAt: number): void {
+    const id = binaryText(key);
+    if ((this.writes.get(id)?.kind ?? 'touch') !== 'touch') this.#missed.add(id);
+    if (!this.#clientReads.has(id) && (this.#clientWrittenAt.get(id) ?? 0) <= startedAt) {
+      this.#clientReads.set(id, checkOf(key, version));
+    }
+  }
+
+  /** The check of an earlier read would fail in every run, and each would apply this write again. */
+  onClientWrite(id: string, endedAt: number): void {
+    this.#clientWrittenAt.set(id, endedAt);
+    this.#clientReads.delete(id);
+    this.clientChecks.delete(id);
   }
 
   check(check: TxnCheckFields): void {
@@ -122,10 +139,16 @@ export class TransactBuffer {
     // A touch fails if the key is absent, which the write that replaces it would not.
     if (earlier?.kind === 'touch') this.#require({ kind: 'present', key });
     if (this.#isWrittenSinceCheck.has(id)) this.#isWrittenSinceCheck.set(id, true);
+    if (kind === 'increment') return;
     const read = this.#clientReads.get(id);
-    if (read === undefined || kind === 'increment') return;
-    read.isChecked = true;
-    this.clientChecks.set(id, checkOf(key, read.version));
+    if (read !== undefined) this.clientChecks.set(id, read);
+    if (this.#missed.has(id)) {
+      this.#scope.warnOnce(
+        'read',
+        `key ${keyText(key)} was read through the client between two writes through tx, so it could lose an update. ` +
+          'Read through tx',
+      );
+    }
   }
 
   /** The call reports the first condition that fails. */

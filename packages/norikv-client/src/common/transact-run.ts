@@ -121,7 +121,7 @@ export class TransactRun {
 
   /** @param limits returns the time left and the signal for a request */
   constructor(host: ViewHost, limits: () => OperationOptions, reruns: Reruns, rivalry: Rivalry) {
-    this.buffer = new TransactBuffer(host.scope, (reruns.reads = new Map()));
+    this.buffer = reruns.current = new TransactBuffer(host.scope);
     this.#host = host;
     this.#limits = limits;
     this.#reruns = reruns;
@@ -232,6 +232,9 @@ export class TransactRun {
           `${writes.size} writes; the limit is ${LIMITS.txnOperationsMax} in all, so ${this.#reruns.outcome}`,
       );
     }
+    // A write through the client that is still in flight may overtake the commit.
+    for (const { key, kind, isPending } of this.#reruns.writes)
+      if (isPending && kind !== 'touch') clientChecks.delete(binaryText(key));
     const added: TxnCheckFields[] = [];
     for (const [id, check] of clientChecks)
       if (versionIn(this.#readChecks.get(id)) !== versionIn(check)) added.push(check);

@@ -408,6 +408,31 @@ describe('transact', () => {
     );
   });
 
+  test('a read through the client is not checked if it may have missed a write through the client', async () => {
+    const { db, txn, commits } = start();
+    const write = () => db.txn({ writes: [{ type: 'put', key: 'a', value: '' }] });
+    const applied = { ok: true, reads: [], writes: [{ version: VERSION }] };
+    txn.mockResolvedValue(applied);
+    const [read, written] = [deferred<object>(), deferred<object>()];
+    await db.transact(async (tx) => {
+      txn.mockReturnValueOnce(read.promise);
+      const reading = db.txn({ reads: ['a'] });
+      await write();
+      read.resolve({ ok: true, reads: [found], writes: [] });
+      await reading;
+      tx.put('a', '');
+    });
+    const { writing } = await db.transact(async (tx) => {
+      await db.get('a');
+      txn.mockReturnValueOnce(written.promise);
+      tx.put('a', '');
+      return { writing: write() };
+    });
+    written.resolve(applied);
+    await writing;
+    expect(commits().map(({ checks }) => checks)).toEqual([[], [], [], []]);
+  });
+
   test('a bound or a condition is never dropped silently', async () => {
     const { db } = start();
     await db.transact((tx) => {

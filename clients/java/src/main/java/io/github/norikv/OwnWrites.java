@@ -8,12 +8,14 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
 import java.util.Queue;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.ForkJoinPool;
 import java.util.concurrent.ForkJoinWorkerThread;
 import java.util.function.Consumer;
 import java.util.function.Predicate;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
@@ -63,7 +65,7 @@ final class OwnWrites {
     }
 
     private void end() {
-      for (ClientReads run : runs) keys.forEach(key -> run.noteWritten(key, this));
+      for (ClientReads run : runs) keys.forEach(run::noteWritten);
       runs.clear();
       ended.complete(null);
     }
@@ -132,6 +134,13 @@ final class OwnWrites {
     return run;
   }
 
+  /** The keys that the function's writes in flight may change. */
+  Set<ByteString> pendingKeys() {
+    if (sent.isEmpty()) return Set.of();
+    return sent.stream().filter(write -> !write.ended.isDone()).flatMap(write -> write.keys.stream())
+        .filter(key -> !key.isTouch()).map(Key::bytes).collect(Collectors.toSet());
+  }
+
   private static List<OwnWrites> active() {
     List<OwnWrites> calls = ACTIVE.get();
     return calls == null || isInQueuedTask() ? List.of() : calls.stream().filter(call -> !call.hasEnded).toList();
@@ -187,12 +196,6 @@ final class OwnWrites {
       countOwnConflict(key.bytes, write, subject, remedy);
       return;
     }
-    ClientReads run = reads;
-    if (run == null) return;
-    for (Sent write : sent) {
-      if (write.keys.stream().anyMatch(run::isChecked)) await.accept(write.ended);
-    }
-    run.checkedOverwrite().ifPresent(own -> countOwnConflict(own.key(), own.write(), subject, remedy));
   }
 
   private void countOwnConflict(ByteString key, Sent write, String subject, String remedy) {

@@ -2,7 +2,6 @@ package io.github.norikv;
 
 import io.github.norikv.v1.ScanRequest;
 import io.github.norikv.v1.ScanResponse;
-import java.util.List;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
@@ -12,16 +11,14 @@ interface ScanSource extends AutoCloseable {
   record Direct(Session session, long timeoutMs) implements ScanSource {
     @Override
     public Supplier<ScanResponse> fetch(ScanRequest request, @Nullable String traceparent) {
+      var recorder = ClientReads.Recorder.of(session);
       var operation = session.start(Request.page(request), Time.after(timeoutMs), traceparent);
       boolean hasCurrentVersions = request.getView().isEmpty() && !request.getOpenSnapshot() && !request.getKeysOnly()
           && !request.getCountOnly() && request.getConsistency() != Consistency.STALE.message;
-      List<ClientReads> runs = hasCurrentVersions ? OwnWrites.runsOf(session) : List.of();
       return () -> {
         ScanResponse page = Scan.decode(operation.await());
-        if (runs.isEmpty()) return page;
-        for (var entry : page.getEntriesList()) {
-          ClientReads.record(runs, entry.getKey(), Version.of(entry.getVersion()));
-        }
+        if (recorder.isEmpty() || !hasCurrentVersions) return page;
+        for (var entry : page.getEntriesList()) recorder.add(entry.getKey(), Version.of(entry.getVersion()));
         return page;
       };
     }

@@ -4,7 +4,6 @@ import com.google.protobuf.ByteString;
 import io.github.norikv.NoriException.Code;
 import io.github.norikv.v1.TxnResponse;
 import io.grpc.netty.shaded.io.netty.util.concurrent.DefaultThreadFactory;
-import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.ThreadLocalRandom;
@@ -41,7 +40,7 @@ final class TransactLoop implements TransactRun.Sender {
   private final long deadline;
   private final OwnWrites ownWrites;
   /** The runs of the functions that have made this call. */
-  private final List<ClientReads> callerRuns;
+  private final ClientReads.Recorder callerRuns;
   private final @Nullable String traceparent = Tracing.traceparent();
   private final AtomicReference<Phase> phase = new AtomicReference<>(Phase.RUNNING);
   private volatile @Nullable Operation<?> inFlight;
@@ -53,7 +52,7 @@ final class TransactLoop implements TransactRun.Sender {
     this.session = session;
     this.maxAttempts = maxAttempts;
     ownWrites = new OwnWrites(session);
-    callerRuns = OwnWrites.runsOf(session);
+    callerRuns = ClientReads.Recorder.of(session);
     this.timeoutMs = timeoutMs;
     deadline = Time.after(timeoutMs);
   }

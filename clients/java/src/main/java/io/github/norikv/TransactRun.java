@@ -254,9 +254,9 @@ final class TransactRun {
   }
 
   /** Reports the keys that the committed run has got and not written to the functions that have made its call. */
-  void reportReads(List<ClientReads> runs) {
+  void reportReads(ClientReads.Recorder recorder) {
     reads.forEach((key, found) -> {
-      if (!writes.changes(key)) ClientReads.record(runs, key, found.map(Entry::version).orElse(null));
+      if (!writes.changes(key)) recorder.add(key, found.map(Entry::version).orElse(null));
     });
   }
 
@@ -269,9 +269,9 @@ final class TransactRun {
           "The limit is " + TxnCodec.OPERATIONS_MAX + " in all", null);
     }
     var added = new ArrayList<TxnCheck>();
-    writes.clientChecks.forEach((key, check) -> {
-      if (!reads.containsKey(key) || !checkOfRead(key).equals(check)) added.add(check);
-    });
+    for (TxnCheck check : writes.clientReads.checks(ownWrites.pendingKeys())) {
+      if (!reads.containsKey(check.getKey()) || !checkOfRead(check.getKey()).equals(check)) added.add(check);
+    }
     NoriException rejection = writes.rejection();
     if (rejection != null) {
       if (checkCount + added.size() > 0) submit(added, List.of());

@@ -25,7 +25,6 @@ final class WriteBuffer {
   private static final Pattern COUNTER = Pattern.compile("-?[0-9]{1,20}");
 
   private final Slips slips;
-  private final ClientReads clientReads;
   /** For each checked key: whether it was put, deleted or incremented after its latest check. */
   private final Map<ByteString, Boolean> isWrittenSinceCheck = new HashMap<>();
   private final Map<ByteString, TxnWrite> writes = new LinkedHashMap<>();
@@ -33,8 +32,7 @@ final class WriteBuffer {
   final List<ByteString> touched = new ArrayList<>();
   /** The function's conditions on the stored state. */
   final List<TxnCheck> checks = new ArrayList<>();
-  /** For each key that the function has read through the client, and then put or deleted. */
-  final Map<ByteString, TxnCheck> clientChecks = new LinkedHashMap<>();
+  final ClientReads clientReads;
   private @Nullable NoriException rejection;
 
   WriteBuffer(Slips slips, ClientReads clientReads) {
@@ -78,8 +76,10 @@ final class WriteBuffer {
     if (write.getKind() == Kind.KIND_TOUCH) return;
     if (first != null && first.getKind() == Kind.KIND_TOUCH) touched.add(key);
     isWrittenSinceCheck.replace(key, true);
-    TxnCheck ofRead = isPutOrDelete(write) ? clientReads.check(key) : null;
-    if (ofRead != null) clientChecks.put(key, ofRead);
+    if (clientReads.noteBuffered(key, isPutOrDelete(write))) {
+      slips.warn("missed", "Key " + Bytes.quote(key) + " was read through the client between two writes through tx,"
+          + " so it could lose an update. Read through tx");
+    }
   }
 
   /** Returns the put that has the effect of a put or delete and the increment that follows it. */

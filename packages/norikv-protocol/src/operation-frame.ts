@@ -43,7 +43,7 @@ const SCAN = OPERATION_KIND.scan;
 const TXN = OPERATION_KIND.txn;
 const READ_TXN = OPERATION_KIND.readTxn;
 
-const ANY_KIND = (1 << GET) | (1 << PUT) | (1 << DELETE) | (1 << SCAN) | (1 << TXN) | (1 << READ_TXN);
+const ANY_KIND = /* @__PURE__ */ [GET, PUT, DELETE, SCAN, TXN, READ_TXN].reduce((mask, kind) => mask | (1 << kind), 0);
 
 const KIND_VALUES = '1 (get), 2 (put), 3 (delete), 4 (scan), 5 (transaction), 6 (read-only transaction)';
 const CONSISTENCY_VALUES = '0 (default), 1 (lease), 2 (linearizable), 3 (stale_ok)';

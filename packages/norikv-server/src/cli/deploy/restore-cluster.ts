@@ -1,12 +1,14 @@
 // norikv restore-cluster.
-import { isSameLineage } from '../../domain/cluster/lineage.js';
+import { isSuccessorClusterId } from 'norikv-protocol';
+import { isSameLineage, newestCluster } from '../../domain/cluster/lineage.js';
+import { CommandFailure } from '../failure.js';
 import type { DirectoryState } from '../restore/dry-run.js';
 import { formatBytes, formatDuration } from '../units.js';
 import { Backups, noBackupJob } from './backups.js';
 import { machinesToUpgrade } from './deploy.js';
 import { type Fleet, idsOf, say } from './fleet.js';
 import type { Machine } from './machine.js';
-import { hasSwitched, newRecord, type RestoreRecord, recordsOf, resumes } from './restore-record.js';
+import { hasLostShare, hasSwitched, newRecord, type RestoreRecord, recordsOf, resumes } from './restore-record.js';
 import {
   confirm,
   findReplaced,
@@ -15,13 +17,12 @@ import {
   needsConsent,
   RESUME,
   type Replaced,
+  STAGED,
   type SwitchRequest,
   surveyMachines,
   switchOver,
   takeLastBackup,
 } from './switch-over.js';
-
-const STAGED = '.restore/data';
 
 export interface RestoreRequest extends SwitchRequest {
   readonly at: string | undefined;
@@ -31,7 +32,7 @@ export interface RestoreRequest extends SwitchRequest {
 
 interface Listing {
   readonly clusterId: string;
-  readonly backups: readonly { readonly id: string }[];
+  readonly backups: readonly { readonly id: string; readonly clusterId: string }[];
 }
 
 /** An earlier restore that this one undoes. */
@@ -82,7 +83,7 @@ class ClusterRestore {
     const isOwn = old.clusterId !== undefined && isSameLineage(old.clusterId, listing.clusterId);
     const { record, undone } = resumed
       ? { record: resumed, undone: [] }
-      : await this.#plan(isOwn ? old.clusterId : undefined);
+      : await this.#plan(await this.#clusterToSucceed(listing, isOwn ? old.clusterId : undefined));
     const { clusterId } = record;
     const lacking = pending.filter(({ state }) => state.staged !== clusterId);
     const cramped = await this.#checkShares(record, lacking);
@@ -90,12 +91,19 @@ class ClusterRestore {
 
     const age = formatDuration(Math.max(0, Date.now() - Date.parse(record.time)));
     const kept = pending.filter((machine) => hasData(machine) && !cramped.includes(machine));
+    const latest = listing.backups.at(-1)?.id;
+    const isOvertaken = resumed && request.at === undefined && pending.length > 0 && latest !== record.backup;
     const lines = [
       `${resumed ? 'Resuming the restore of' : 'Ready to restore'} backup ${record.backup} of ${record.time} ` +
         `(${age} ago) from ${this.#from}, as cluster ${clusterId} on ${idsOf(machines)}.`,
+      isOvertaken && `There are later backups, up to ${latest}. --at selects one of them instead.`,
       pending.length > 0 && `${describeReplaced(old, record, isOwn)} Writes since the backup will be missing.`,
       ...undone.map((each) => `It goes back behind the earlier restore that created cluster ${each.clusterId}.`),
       old.isServing && (takesLastBackup ? 'A last backup is taken first.' : 'NO last backup is taken.'),
+      !old.isServing &&
+        old.clusterId &&
+        !machines.some(({ state }) => state.target) &&
+        'NO last backup is taken. To save its newer writes, first start its nodes, or run `norikv recover`.',
       kept.length > 0 && `The present data is kept on ${idsOf(kept)}.`,
       cramped.length > 0 && `The present data is DELETED on ${idsOf(cramped)}.`,
       options.without.length > 0 && `Left out, and not stopped: ${options.without.join(', ')}.`,
@@ -133,7 +141,8 @@ class ClusterRestore {
     await fleet.untilReady(machines);
     await this.#takeFirstBackup(clusterId);
     await fleet.each(machines, (machine) => machine.run('remove', machine.dataDir, '.restore'));
-    await say(`OK Cluster ${clusterId} serves backup ${record.backup}. Store a new copy of this directory.`);
+    const since = pending.length < machines.length ? ', and any writes since an earlier run restored it' : '';
+    await say(`OK Cluster ${clusterId} serves backup ${record.backup}${since}. Store a new copy of this directory.`);
     for (const each of kept)
       await say(`${each.id} keeps its former data in ${each.dataDir}/${keptFolderOf(each, nowMs)}`);
     if (back && kept.length > 0) await say(`${back} returns to it.`);
@@ -173,14 +182,39 @@ class ClusterRestore {
     const { at } = this.#request;
     const states = new Map(this.#fleet.machines.map(({ id, state }) => [id, state]));
     const rerun = { states, from: this.#from, at, latest: backups.at(-1)?.id, nowMs: Date.now() };
-    const found = recordsOf([...states.values()]).find((record) => resumes(record, rerun));
-    const target = [...states.values()].find((state) => state.target)?.target;
+    const all = [...states.values()];
+    const found = recordsOf(all).find((record) => resumes(record, rerun));
+    const lost = this.#fleet.machines.filter(({ state }) => found && hasLostShare(found, state, all));
+    if (found !== undefined && lost.length > 0) {
+      if (at !== undefined) return undefined;
+      const without = lost.map(({ id }) => id).join();
+      throw this.#fleet.failure(
+        `The restore of backup ${found.backup} cannot continue, because its data is gone on ${idsOf(lost)}`,
+        `Start over with --at ${found.backup}${hasSwitched(found, all) ? `, or add --without ${without}` : ''}.`,
+      );
+    }
+    const target = all.find((state) => state.target)?.target;
     if (found !== undefined || target === undefined || at !== undefined) return found;
     // The latest backup may now be the last one of the replaced cluster.
     throw this.#fleet.failure(
       `The nodes were stopped for cluster ${target}, and this command does not continue that`,
       'Repeat the earlier command, start over with --at, or choose a cluster with --switch-to.',
     );
+  }
+
+  /**
+   * A copy of the destination may lack later restores. The new cluster must succeed those too, or the destination would
+   * refuse its backups, and a returning node would stop it.
+   */
+  async #clusterToSucceed(copy: Listing, held: string | undefined): Promise<string | undefined> {
+    const { destination, main } = this.#backups;
+    if (destination === undefined || destination === this.#from) return held;
+    const original = await this.#backups.run<Listing>(main, 'backup', 'list', destination).catch(ignoreFailure);
+    const known = new Set(copy.backups.map(({ clusterId }) => clusterId));
+    const missed = [...new Set(original?.backups.map(({ clusterId }) => clusterId))].filter(
+      (id) => !known.has(id) && isSuccessorClusterId(id, copy.clusterId),
+    );
+    return missed.length === 0 ? held : newestCluster(held ?? missed[0]!, ...missed);
   }
 
   async #plan(replaced: string | undefined): Promise<{ record: RestoreRecord; undone: Undone[] }> {
@@ -208,6 +242,7 @@ class ClusterRestore {
     // The destination also knows restores whose shares were written, and then abandoned.
     const isAbandoned = ({ clusterId, backups: count }: Undone): boolean =>
       count === 0 &&
+      clusterId !== replaced &&
       !states.some(({ cluster }) => cluster === clusterId) &&
       (replaced !== undefined || unstarted.some((record) => record.clusterId === clusterId));
     const undone = result.behind.filter((each) => !isAbandoned(each));
@@ -226,10 +261,14 @@ class ClusterRestore {
     const fleet = this.#fleet;
     const found = await fleet.each(machines, async (machine) => {
       await machine.shell.put({ 'plan.json': JSON.stringify(record.plan) });
-      // A part of this share, or a share of an abandoned plan, would take the room.
-      const isAbandoned = machine.state.target === '' || machine.state.target === record.clusterId;
-      if (!fleet.options.isDryRun && isAbandoned) await machine.run('remove', machine.dataDir, STAGED);
-      return this.#restore<DirectoryState>(machine, machine.dataDir, '--dry-run');
+      const { staged, target } = machine.state;
+      const check = () => this.#restore<DirectoryState>(machine, machine.dataDir, '--dry-run');
+      if (fleet.options.isDryRun || (target !== '' && target !== record.clusterId)) return check();
+      // Nothing is confirmed yet, so another plan's whole share stays unless it takes the room.
+      const beside = staged === '' ? undefined : await check().catch(ignoreFailure);
+      if (beside?.fitsBeside) return beside;
+      await machine.run('remove', machine.dataDir, staged === '' ? STAGED : '.restore');
+      return check();
     });
     const cramped = machines.filter((_, at) => !found[at]!.fitsBeside);
     if (cramped.length === 0 || this.#request.discardsOldData) return cramped;
@@ -262,6 +301,10 @@ class ClusterRestore {
     await this.#fleet.one(job, () => job.run('run_backup_job'));
   }
 }
+
+const ignoreFailure = (error: unknown): undefined => {
+  if (!(error instanceof CommandFailure)) throw error;
+};
 
 const describeReplaced = ({ clusterId, isServing }: Replaced, record: RestoreRecord, isOwn: boolean): string => {
   if (clusterId === undefined) return `It replaces cluster ${record.replacesClusterId}, which no machine holds.`;

@@ -46,6 +46,14 @@ export const recordsOf = (states: readonly Pick<MachineState, 'restore'>[]): Res
 export const hasSwitched = ({ clusterId }: RestoreRecord, states: readonly MachineState[]): boolean =>
   states.some(({ target, cluster }) => target === clusterId || cluster === clusterId);
 
+/**
+ * Whether a machine has lost its share, which the destination does not let it restore twice. All machines get the
+ * record before any restores its share.
+ */
+export const hasLostShare = (record: RestoreRecord, state: MachineState, states: readonly MachineState[]): boolean =>
+  ![state.cluster, recordsOf([state])[0]?.clusterId].includes(record.clusterId) &&
+  (hasSwitched(record, states) || states.some(({ staged }) => staged === record.clusterId));
+
 export interface Rerun {
   /** By node ID. */
   readonly states: ReadonlyMap<string, MachineState>;

@@ -12,6 +12,7 @@ import {
   keptFolderOf,
   needsConsent,
   RESUME,
+  STAGED,
   type SwitchRequest,
   surveyMachines,
   switchOver,
@@ -36,18 +37,20 @@ export const switchCluster = async (fleet: Fleet, wanted: string, request: Switc
   await fleet.check(machines, [], ['--restoring']);
   await backups.copySecrets();
   const pending = machines.filter(({ state }) => state.cluster !== target);
-  const sourceOf = (machine: Machine): string | undefined =>
-    keptFolders(machine).findLast((folder) => keptClusterOf(folder) === target);
-  const empty = pending.filter((machine) => sourceOf(machine) === undefined);
-  const bootstrapping = empty.find(({ folder }) => folder.config.bootstrap !== 'never');
-  if (bootstrapping !== undefined) {
-    throw fleet.failure(`${bootstrapping.id} would start empty`, 'Run `norikv prepare --bootstrap never` first.');
-  }
   const old = await findReplaced(fleet, pending);
   const current = await findReplaced(
     fleet,
     machines.filter((machine) => !pending.includes(machine)),
   );
+  // An interrupted restore has shares that it has not yet put in place. Without them, the target has no quorum.
+  const sourceOf = (machine: Machine): string | undefined =>
+    keptFolders(machine).findLast((folder) => keptClusterOf(folder) === target) ??
+    (machine.state.staged === target && !current.isServing ? STAGED : undefined);
+  const empty = pending.filter((machine) => sourceOf(machine) === undefined);
+  const bootstrapping = empty.find(({ folder }) => folder.config.bootstrap !== 'never');
+  if (bootstrapping !== undefined) {
+    throw fleet.failure(`${bootstrapping.id} would start empty`, 'Run `norikv prepare --bootstrap never` first.');
+  }
   // Where the target serves too, the destination belongs to it.
   const destination = old.isServing && !current.isServing && request.takesLastBackup && backups.destination;
   const lines = [
@@ -56,20 +59,29 @@ export const switchCluster = async (fleet: Fleet, wanted: string, request: Switc
     old.isServing && `That cluster IS SERVING. ${destination ? 'A' : 'NO'} last backup is taken.`,
     empty.length > 0 && `These have none of its data, and start empty: ${idsOf(empty)}.`,
     empty.length > 0 && !current.isServing && 'It serves only if the others are a majority of its members.',
+    fleet.options.without.length > 0 &&
+      `Left out, and not stopped: ${fleet.options.without.join(', ')}. A newer cluster there keeps accepting writes.`,
   ];
   await say(lines.filter(Boolean).join('\n'));
   if (fleet.options.isDryRun) return say('OK This was a dry run. No data was changed.');
   if (needsConsent(pending, target)) await confirm(fleet, old.clusterId ?? target, request);
   if (destination) await takeLastBackup(fleet, backups, destination);
 
-  fleet.outcome = `The switch is unfinished. ${RESUME}`;
+  const back = old.clusterId && !current.isServing ? ` --switch-to ${old.clusterId} goes back.` : '';
+  fleet.outcome = `The switch is unfinished. ${RESUME}${back}`;
   const nowMs = Date.now();
-  await fleet.each(machines, (machine) => machine.run('remove', machine.dataDir, '.restore'));
+  const forgetRestore = (machine: Machine) => machine.run('remove', machine.dataDir, '.restore');
+  const staged = pending.filter((machine) => sourceOf(machine) === STAGED);
+  await fleet.each(
+    machines.filter((machine) => !staged.includes(machine)),
+    forgetRestore,
+  );
   await switchOver(fleet, target, async (machine) => {
     const source = sourceOf(machine);
     if (source !== undefined) await raiseTerms(machine, source);
     await machine.run('exchange_data', machine.dataDir, keptFolderOf(machine, nowMs), source ?? '');
   });
+  await fleet.each(staged, forgetRestore);
   // A node that has met a successor of its cluster refuses clients, and the destination refuses its backups.
   const successors = ids.filter((id) => isSuccessorClusterId(id, target));
   await fleet.untilReady(

@@ -8,6 +8,9 @@ import { ask } from './terminal.js';
 
 export const RESUME = 'Repeat the command to continue.';
 
+/** The folder of a data directory with the share that has been restored beside the node's data. */
+export const STAGED = '.restore/data';
+
 export interface SwitchRequest {
   /** The ID of the cluster to replace, or its beginning. */
   readonly confirmed: string | undefined;

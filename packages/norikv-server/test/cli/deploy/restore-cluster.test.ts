@@ -7,9 +7,10 @@ import { Fleet } from '../../../src/cli/deploy/fleet.js';
 import { Machine } from '../../../src/cli/deploy/machine.js';
 import { restoreCluster } from '../../../src/cli/deploy/restore-cluster.js';
 import { newRecord, recordsOf } from '../../../src/cli/deploy/restore-record.js';
+import { switchCluster } from '../../../src/cli/deploy/switch-cluster.js';
 import { CommandFailure } from '../../../src/cli/failure.js';
 
-const idOf = (number) => String(number).repeat(16) + 'f'.repeat(16);
+const idOf = (number) => `${String(number).repeat(12)}000${number}${'f'.repeat(16)}`;
 const OLD = idOf(1);
 const IDS = ['db1', 'db2', 'db3'];
 const BLANK = { version: '1.0.0', archive: '', service: 'stopped', cluster: '', files: '', restore: '', staged: '' };
@@ -19,7 +20,11 @@ beforeEach(() => {
   vi.spyOn(Backups.prototype, 'copySecrets').mockResolvedValue();
   return () => vi.restoreAllMocks();
 });
-vi.mock('../../../src/cli/output.js', async (original) => ({ ...(await original()), writeOut: async () => {} }));
+const printed = vi.hoisted(() => []);
+vi.mock('../../../src/cli/output.js', async (original) => ({
+  ...(await original()),
+  writeOut: async (text) => void printed.push(text),
+}));
 
 const worldOf = (state = { service: 'serving', cluster: OLD, files: 'NORIKV' }) => {
   const disks = new Map(IDS.map((id) => [id, { ...BLANK, lastBackup: '', target: '', replaced: '', ...state }]));
@@ -29,31 +34,42 @@ const worldOf = (state = { service: 'serving', cluster: OLD, files: 'NORIKV' }) 
     backups: ['b1'],
     plans: [],
     behind: [],
+    restored: new Set(),
+    successors: [],
     members: IDS,
     cramped: [],
     failsAt: () => false,
   };
+  const plans = new Map();
   const norikv = (id, disk, words) => {
     const text = words.join(' ');
-    if (text.includes('backup list')) return { clusterId: OLD, backups: world.backups.map((each) => ({ id: each })) };
+    if (text.includes('backup list')) {
+      const later = text.endsWith('/backups') ? world.successors.map((clusterId) => ({ id: 'b9', clusterId })) : [];
+      return { clusterId: OLD, backups: [...world.backups.map((each) => ({ id: each, clusterId: OLD })), ...later] };
+    }
+    if (words[0] === 'prepare-copy') return {};
     if (words[0] === 'backup') return world.backups.push(`b${world.backups.length + 1}`);
     if (text.includes('--members')) {
       const backup = /--at=(\S+)/.exec(text)?.[1] ?? world.backups.at(-1);
-      const plan = { createdAtMs: Date.now(), members: IDS.map((each) => ({ id: each })) };
+      const plan = { number: world.plans.length, createdAtMs: Date.now(), members: IDS.map((each) => ({ id: each })) };
       const clusterId = idOf(world.plans.push(backup) + 1);
+      const named = /--replace-cluster=(\S+)/.exec(text)?.[1] ?? OLD;
       return {
         backup,
         time: '2030-01-01T00:00:00Z',
         at: backup,
-        replacesClusterId: OLD,
+        replacesClusterId: named,
         clusterId,
         plan,
-        behind: world.behind,
+        behind: world.successors.includes(named) ? [{ clusterId: named, backups: 0 }] : world.behind,
       };
     }
+    const share = `${plans.get(id)} ${id}`;
+    if (world.restored.has(share)) throw new CommandFailure('FAILED_PRECONDITION', 'Already restored from this plan.');
     if (text.includes('--dry-run'))
       return { fitsBeside: !(world.cramped.includes(id) && disk.files), neededBytes: 2, freeBytes: 1 };
     disk.staged = JSON.parse(disk.restore).clusterId;
+    world.restored.add(share);
     return {};
   };
   const step = (id, disk, [name, ...words]) => {
@@ -75,7 +91,8 @@ const worldOf = (state = { service: 'serving', cluster: OLD, files: 'NORIKV' }) 
     }
     if (name === 'install_folder' && !words.includes('--check')) disk.service = 'serving';
     if (name === 'remove' && first === '.switching') disk.target = '';
-    if (name === 'remove' && first === '.restore') Object.assign(disk, { restore: '', lastBackup: '' });
+    if (name === 'remove' && first === '.restore') Object.assign(disk, { restore: '', staged: '', lastBackup: '' });
+    if (name === 'remove' && first === '.restore/data') disk.staged = '';
     if (name === 'remove' && first === disk.replaced) disk.replaced = '';
     return '';
   };
@@ -95,7 +112,7 @@ const worldOf = (state = { service: 'serving', cluster: OLD, files: 'NORIKV' }) 
       };
       return new Machine(
         { config, backupEnv: nodeId === 'db1' ? 'DEST=/backups' : undefined },
-        { run, put: async () => {} },
+        { run, put: async (files) => void plans.set(nodeId, files['plan.json']) },
       );
     });
     const folders = machines.map(({ folder }) => folder);
@@ -106,8 +123,10 @@ const worldOf = (state = { service: 'serving', cluster: OLD, files: 'NORIKV' }) 
       }),
       members: async () => world.members,
       untilReady: async () => {},
+      reinstate: async () => {},
     });
-    return restoreCluster(fleet, { takesLastBackup: true, confirmed: OLD, ...request });
+    const whole = { takesLastBackup: true, confirmed: OLD, ...request };
+    return request.switchTo ? switchCluster(fleet, request.switchTo, whole) : restoreCluster(fleet, whole);
   };
   world.refuses = async (problem, ...args) => {
     world.log = [];
@@ -191,6 +210,54 @@ test('once a node is stopped, another request must name its backup', async () =>
   world.failsAt = (label) => label === 'exchange_data db3';
   await expect(world.restore()).rejects.toThrow('is unfinished');
   await world.refuses('does not continue that', { from: '/elsewhere' });
+});
+
+const interruptedAt = async (failing) => {
+  const world = worldOf();
+  world.failsAt = (label) => failing.test(label);
+  await expect(world.restore()).rejects.toThrow('Lost.');
+  return Object.assign(world, { failsAt: () => false });
+};
+const clustersOf = ({ disks }) => Array.from(disks.values(), ({ cluster }) => cluster);
+
+test('a request that is not confirmed leaves an interrupted restore resumable', async () => {
+  const world = await interruptedAt(/^last backup/);
+  world.backups.push('b2');
+  await world.refuses('--confirm', { at: 'b2', confirmed: undefined });
+  printed.length = 0;
+  await world.restore();
+  expect(printed[1]).toMatch(/^Resuming the restore of backup b1 .*later backups, up to b2/s);
+  expect(clustersOf(world)).toEqual(IDS.map(() => idOf(2)));
+});
+
+test.each([
+  [/^last backup/, 'Start over with --at b1.'],
+  [/^exchange_data/, 'Start over with --at b1, or add --without db2.'],
+])('a restore can start over if a machine is replaced after %s', async (failing, advice) => {
+  const world = await interruptedAt(failing);
+  Object.assign(world.disks.get('db2'), BLANK, { lastBackup: '', target: '' });
+  await world.refuses(advice);
+  await world.restore({ at: 'b1' });
+  expect(clustersOf(world)).toEqual(IDS.map(() => idOf(3)));
+});
+
+test('a switch to the cluster of an interrupted restore uses the shares that are not yet in place', async () => {
+  const world = await interruptedAt(/^exchange_data db[23]/);
+  await world.restore({ switchTo: idOf(2) });
+  expect([...world.disks.values()]).toMatchObject(IDS.map(() => ({ cluster: idOf(2), restore: '', target: '' })));
+});
+
+test('a run that only finishes an earlier one does not claim to have gone back to the backup', async () => {
+  const world = await interruptedAt(/^run_backup_job/);
+  await world.restore();
+  expect(printed.at(-1)).toContain('and any writes since an earlier run');
+});
+
+test('a restore from an outdated copy succeeds the clusters that only the destination knows', async () => {
+  const world = worldOf({});
+  world.successors = [idOf(8), idOf(9)];
+  await world.refuses(`created cluster ${idOf(9)}`, { from: '/copy' });
+  await world.restore({ from: '/copy', at: 'b1', confirmed: idOf(9) });
 });
 
 test('old data is deleted only on request, and only where there is no room', async () => {

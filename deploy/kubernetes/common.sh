@@ -39,8 +39,9 @@ kube() {
 # Prints "NAME UID" for each ready pod. A terminating pod still serves, but does not count.
 ready_pods() {
   state='{.status.conditions[?(@.type=="Ready")].status}{.metadata.deletionTimestamp}'
-  kube get pod --selector "$NODES" \
-    --output "jsonpath={range .items[*]}{.metadata.name} {.metadata.uid} $state{\"\\n\"}{end}" | sed -n 's/ True$//p'
+  states=$(kube get pod --selector "$NODES" \
+    --output "jsonpath={range .items[*]}{.metadata.name} {.metadata.uid} $state{\"\\n\"}{end}") || return
+  printf '%s\n' "$states" | sed -n 's/ True$//p'
 }
 
 # Asks the pod $2 whether every Raft group keeps a caught-up majority without the pod $1.

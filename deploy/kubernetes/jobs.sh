@@ -103,6 +103,7 @@ finish_job() {
 }
 
 delete_jobs() {
+  assert_latest_run
   kube delete job --selector "$JOBS" --cascade=foreground --timeout "${TIMEOUT_S}s" > /dev/null
 }
 

@@ -56,15 +56,29 @@ done << EOS
 $saved
 EOS
 
+# A second run takes over, because it cannot tell whether the first has been killed. The first must then not even clean
+# up: it would delete the restored data that the second is about to switch to, or start the pods in between.
+run=
+assert_latest_run() {
+  [ -n "$run" ] || return 0
+  latest=$(kube get configmap norikv-restore --ignore-not-found --output 'jsonpath={.data.RESTORE_RUN}') || return 0
+  [ "$latest" != "$run" ] || return 0
+  trap - EXIT
+  fail 'Another run of this script has taken over, so this one stops.'
+}
+
 save() {
+  assert_latest_run
+  id=${run:-$(date +%s)-$$}
   kube create configmap norikv-restore --from-file "RESTORE_SCRIPT=$dir/restore-job.sh" \
     --from-literal "RESTORE_STAGE=$stage" --from-literal "RESTORE_REQUEST=$request" \
     --from-literal "RESTORE_CHOSEN_S=$chosen_s" --from-literal "RESTORE_AT=$at" \
     --from-literal "RESTORE_FOUND=$found" --from-literal "RESTORE_CLUSTER=$cluster" \
     --from-literal "RESTORE_OLD=$old" --from-literal "RESTORE_MEMBERS=$members" \
     --from-literal "RESTORE_REPLICAS=$replicas" --from-literal "RESTORE_WAS_SUSPENDED=$was_suspended" \
-    --from-literal "RESTORE_PLAN=$plan" --from-literal "RESTORE_DELETES=$deletes" --dry-run=client --output json |
-    kube apply --filename - > /dev/null
+    --from-literal "RESTORE_PLAN=$plan" --from-literal "RESTORE_DELETES=$deletes" \
+    --from-literal "RESTORE_RUN=$id" --dry-run=client --output json | kube apply --filename - > /dev/null
+  run=$id
 }
 
 suspend_backups() {
@@ -72,6 +86,7 @@ suspend_backups() {
 }
 
 scale() {
+  assert_latest_run
   kube scale statefulset/norikv --replicas "$1" > /dev/null
 }
 
@@ -163,6 +178,8 @@ choose() {
   ready=$(ready_pods)
   echo "Backup $(result backup) of $(result time) in $destination is whole."
   echo "It will replace the cluster $replaced in the namespace $NAMESPACE${ready:+, which is serving}."
+  [ -n "$ready" ] || [ -z "$running" ] ||
+    echo "WARNING: No pod is ready, so it gets no last backup. \`norikv recover\` can save its newer writes first."
   [ -z "$unrelated" ] || echo "WARNING: That cluster is unrelated to these backups, and gets no last backup."
   if [ -n "$behind" ]; then
     echo "WARNING: This goes back behind an earlier restore, and lacks all writes to: $behind."
@@ -171,10 +188,12 @@ choose() {
   outdated=
   [ "$wanted:$(result isLatest)" != latest:false ] || outdated='There is a later backup now.'
   [ -z "$outdated" ] || echo "WARNING: $outdated"
-  [ -z "$ready$behind$unrelated$outdated$confirmed$deletes" ] || confirm "$replaced"
+  [ -z "$ready$running$behind$unrelated$outdated$confirmed$deletes" ] || confirm "$replaced"
   [ -n "$stage" ] || chosen_s=$(date +%s)
   stage=chosen at=$(result at) old=.before-restore-$(date -u +%Y%m%dT%H%M%SZ)
   save
+  # The pods may have become ready while the question was open.
+  [ -n "$ready" ] || ready=$(ready_pods)
   if [ -n "$ready" ] && [ -z "$skips_backup$unrelated" ]; then
     run_job backup || fail "The last backup failed. Fix the cause, or add --no-last-backup. $UNCHANGED"
   fi
@@ -222,8 +241,10 @@ case $stage in
       ;;
     esac
     echo "Resuming the restore of $at."
+    save
     ;;
   *)
+    save
     trap go_back EXIT
     choose
     create_claims

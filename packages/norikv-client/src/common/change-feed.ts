@@ -317,8 +317,11 @@ export class ChangeFeed<Stream extends WatchStream = WatchStream> implements Wat
     // The node may be isolated, while another one reaches all groups. An initial state starts over there, so the feed
     // waits twice as long each time.
     const nowMs = this.#scope.clock.now();
-    if (noQuorum && this.#quickMoves++ < QUICK_MOVES) this.#leaveIsolated();
-    else if (batch.unreachableGroups === 0) this.#partialSinceMs = undefined;
+    if (noQuorum && this.#quickMoves++ < QUICK_MOVES) {
+      this.#leaveIsolated();
+      // The node may still call it synced, and the next one may not respond.
+      batch = { ...batch, synced: false };
+    } else if (batch.unreachableGroups === 0) this.#partialSinceMs = undefined;
     else if (nowMs - (this.#partialSinceMs ??= nowMs) > this.#silenceMs * 2 ** this.#restarts) {
       this.#restarts = Math.min(this.#restarts + 1, DOUBLINGS_MAX);
       this.#leaveIsolated();

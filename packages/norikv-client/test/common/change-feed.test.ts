@@ -82,6 +82,22 @@ test('moves on from a node that keeps reporting unreachable groups', async () =>
   expect(batches).toHaveLength(1);
 });
 
+test('is not synced while it leaves a node without a quorum, as the next one may not respond', async () => {
+  const { client, batches } = consume();
+  await client.send({ cursor: 'a' });
+  await client.send({ cursor: 'a', noQuorum: true });
+  expect(batches.at(-1)).toEqual({ ...INTERRUPTED, cursor: 'a' });
+  await client.send({ changes: [change('put', 'k')], cursor: 'b', noQuorum: true });
+  await client.send({ cursor: 'b' });
+  expect(batches.map(({ changes, synced }) => `${changes.length} ${synced}`)).toEqual([
+    '0 true',
+    '0 false',
+    '1 false',
+    '0 true',
+  ]);
+  expect(client.streams.map(({ request }) => request.cursor)).toEqual(['', 'a', 'b']);
+});
+
 test('also moves on during the initial state, and waits longer before each new start', async () => {
   const { client } = consume({ initial: true });
   const streams: number[] = [];

@@ -436,7 +436,8 @@ export class Channel implements OperationHolder, ReplacerHost {
     this.#current = next;
     this.#draining = false;
     this.#nodeId = '';
-    this.health.isAvoided = false;
+    // The copies set `needsQuorum` again. Otherwise a client that only reads stale would never stop replacing.
+    this.health.isAvoided = this.health.needsQuorum = false;
     this.#use(next);
     for (const operation of unanswered)
       this.#host.sendCopy(operation, this, 'No response; the connection was replaced');

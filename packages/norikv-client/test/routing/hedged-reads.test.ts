@@ -1,7 +1,7 @@
 // Stale reads are hedged to another replica when a node does not respond.
 import { expect, test } from 'vitest';
 import { errorDetail, type FakeNode } from '../support/fake-node.js';
-import { connect, failure, startNode, text, until } from '../support/harness.js';
+import { connect, failure, sleep, startNode, text, until } from '../support/harness.js';
 
 const SHARDS = 16;
 const STALE = { consistency: 'stale_ok' } as const;
@@ -81,4 +81,14 @@ test('a read returns to the leader when the other replicas are too stale', async
   expect(await answer).toBe('1');
   expect(leader.frames.at(-1)!.maxStalenessesMs).toEqual([1000]);
   expect(others.map(({ rows }) => rows.length)).toEqual([1, 1]);
+});
+
+test('one unanswered write costs a client of stale reads one connection, and no more', async () => {
+  const node = await startNode();
+  const client = await connect(node);
+  node.onRows = () => {};
+  await failure(client.put('k', '1', { timeoutMs: 100 }));
+  node.onRows = (rows, call) => void sleep(100).then(() => call.respond(rows));
+  for (let i = 0; i < 60; i++) await client.get('k', STALE);
+  expect(node.connections).toBe(2);
 });

@@ -295,9 +295,11 @@ export class Call<Result> implements PendingCall {
     if (this.#isSettled || exchange.isAborted) return undefined;
     if (refusal !== undefined) return refusal;
     const body = isWrite ? request(this.#identify()) : request;
+    const sentMs = performance.now();
     const reply = await exchange.kv(exchange.endpoint, method, body, this.#traceparent);
     if (isWrite && isNotApplied(reply.result)) this.#ambiguous--;
-    if ((reply.result as Failure).code === 'QUORUM_UNAVAILABLE') exchange.discardConnection();
+    if ((reply.result as Failure).code === 'QUORUM_UNAVAILABLE')
+      exchange.discardConnections(performance.now() - sentMs);
     return handshake.verify(reply);
   }
 

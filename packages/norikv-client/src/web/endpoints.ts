@@ -31,6 +31,8 @@ export class Endpoint {
   /** The attempts in flight, and the bytes of their keys and values. */
   attempts = 0;
   attemptBytes = 0;
+  /** The most attempts at once since connections were last discarded. `fetch` may keep as many open. */
+  attemptsMax = 0;
   /** The streams of synced watches. */
   readonly watches = new Set<{ leaveFrozen(): void }>();
 

@@ -26,8 +26,11 @@ const NOT_SERVING = '8,2';
 const UNREADY_MS = 200;
 /** A health check that takes longer, and more than four round trips, may be on a dead connection. */
 const CHECK_MS = 400;
-/** The shortest time between two connections that the client closes on purpose. */
+/** The shortest time between two occasions on which the client closes connections on purpose. */
 const REDIAL_MS = 250;
+/** The most that it closes at once. Browsers keep six. */
+const DISCARDS_MAX = 8;
+const HELD_MS = 1_000;
 /** For this long after a health check, its node is no alternative to a new connection. */
 const UNUSABLE_MS = 2_000;
 
@@ -76,6 +79,7 @@ export class Exchange {
 
   /** Calls a method of `Kv`. A node of another cluster refuses it, unless the node ignores the header. */
   kv(endpoint: Endpoint, method: string, body: Uint8Array<ArrayBuffer>, traceparent = ''): Promise<Reply> {
+    endpoint.attemptsMax = Math.max(endpoint.attemptsMax, endpoint.attempts);
     const headers = {
       [CLUSTER_ID_HEADER]: this.context.cluster.id ?? CLUSTER_ID_ANY,
       'connect-timeout-ms': String(Math.max(1, Math.ceil(this.sender.timeLeftMs()))),
@@ -113,27 +117,33 @@ export class Exchange {
       const isUnready = result instanceof Uint8Array && result.join() === NOT_SERVING;
       if (!isUnready && endpoint.noQuorumMs < sentMs) return undefined;
       endpoint.unreadyMs = performance.now();
-      this.discardConnection();
+      this.discardConnections();
     }
     return { code: 'UNAVAILABLE', message: `${endpoint.url} is not ready`, isUnready: true };
   }
 
   /**
-   * Closes the connection that has just responded, unless another endpoint may be ready. Behind a load balancer, the
-   * next one may reach another node. `fetch` has no method for that, but closes an HTTP/1.1 connection whose response
-   * is not read to its end.
+   * Closes the connection that has just responded and the other idle ones, unless another endpoint may be ready. Behind
+   * a load balancer, the next one may reach another node. `fetch` has no method for that, but closes an HTTP/1.1
+   * connection whose response is not read to its end.
+   *
+   * @param heldMs how long the node held its request. After a long time no backoff is needed
    */
-  discardConnection(): void {
+  discardConnections(heldMs = 0): void {
     const nowMs = performance.now();
     const { endpoint } = this;
     const isLast = this.context.endpoints.all.every(
       (each) => each === endpoint || nowMs - each.unreadyMs < UNUSABLE_MS,
     );
-    if (!isLast || !endpoint.redials.take(nowMs, REDIAL_MS)) return;
-    const other = this.#sibling();
-    const timer = setTimeout(() => other.abort(), CHECK_MS);
-    // Node.js returns a connection to its pool only in the next iteration of the event loop.
-    setTimeout(() => other.firstView(endpoint, UNUSABLE_MS).then(() => clearTimeout(timer)));
+    if (!isLast || !(endpoint.redials.take(nowMs, REDIAL_MS) || heldMs > HELD_MS)) return;
+    const count = Math.min(Math.max(endpoint.attemptsMax, 1), DISCARDS_MAX);
+    endpoint.attemptsMax = 0;
+    for (let i = 0; i < count; i++) {
+      const other = this.#sibling();
+      const timer = setTimeout(() => other.abort(), CHECK_MS);
+      // Node.js returns a connection to its pool only in the next iteration of the event loop.
+      setTimeout(() => other.firstView(endpoint, UNUSABLE_MS).then(() => clearTimeout(timer)));
+    }
   }
 
   /** An exchange that is aborted separately, and is no attempt. */

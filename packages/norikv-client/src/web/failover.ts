@@ -38,6 +38,8 @@ export class Failover {
   readonly #tried = new Set<Endpoint>();
   #rounds = 1;
   #roundsMin = 0;
+  /** A health check has failed in this round. */
+  #isUnready = false;
 
   constructor(endpoints: Endpoints) {
     this.#endpoints = endpoints;
@@ -62,8 +64,6 @@ export class Failover {
   get isHopeless(): boolean {
     if (this.untried > 0 || this.#rounds < this.#roundsMin) return false;
     const all = [...this.#failures.values()];
-    // The only endpoint may be a load balancer, so it gets a second round on a new connection.
-    if (all.length === 1 && this.#rounds === 1 && all.some(lacksQuorum)) return false;
     return all.some(needsConfirmation)
       ? all.every(isUnusable)
       : all.every(isPermanent) && (!all.some(isForeign) || this.#rounds >= MISMATCH_ROUNDS);
@@ -74,6 +74,7 @@ export class Failover {
     if (this.untried === 0) {
       this.#tried.clear();
       this.#rounds++;
+      this.#isUnready = false;
     }
     const endpoint = this.#endpoints.pick(this.#tried);
     this.#tried.add(endpoint);
@@ -83,9 +84,13 @@ export class Failover {
   /** Records a failure, also the late one of a stalled attempt. Later calls then prefer the other endpoints. */
   record(endpoint: Endpoint, failure: Failure, elapsedMs: number): void {
     const last = this.#failures.get(endpoint);
+    if (failure.isUnready) this.#isUnready = true;
     // The node's own verdict, or the attempt that is waiting for it, says more than a health check.
     if (failure.isUnready && last !== undefined && (lacksQuorum(last) || last.isHeld)) return;
     if (last?.isIsolated && lacksQuorum(failure)) this.#roundsMin = this.#rounds + RECOVERY_ROUNDS;
+    // The only endpoint may be a load balancer, so it gets one further round on a new connection.
+    const mayBeBalancer = this.#endpoints.all.length === 1 && !this.#isUnready;
+    if (mayBeBalancer && lacksQuorum(failure)) this.#roundsMin ||= this.#rounds + 1;
     const { code, message } = failure;
     const durationMs = Math.round(elapsedMs);
     const about = { node: '', address: endpoint.url, shard: -1, epoch: 0 };

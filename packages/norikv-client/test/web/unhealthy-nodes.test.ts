@@ -216,6 +216,34 @@ describe('QUORUM_UNAVAILABLE', () => {
     expect(await timed(db.put('a', '1'))).toMatchObject({ code: 'OK' });
   });
 
+  test.each([
+    ['all', -1],
+    ['all but the second', 1],
+  ])('fails no call if %s of the pooled connections to a balancer lead to an isolated node', async (_, healthy) => {
+    // A request takes the first idle connection. New connections reach a healthy node.
+    const refusedMs = Date.now() + 4_000;
+    const pool: { isBusy: boolean; isIsolated: boolean }[] = [];
+    const pooled = async (url: string, init: RequestInit) => {
+      const connection =
+        pool.find(({ isBusy }) => !isBusy) ?? pool[pool.push({ isBusy: true, isIsolated: false }) - 1]!;
+      const { isIsolated } = Object.assign(connection, { isBusy: true });
+      try {
+        // The client does not read this response to its end, which closes the connection.
+        if (url.endsWith('WatchCluster')) pool.splice(pool.indexOf(connection), 1);
+        else if (isIsolated && url.endsWith('Check')) return notServing();
+        else if (isIsolated) return await after(refusedMs - Date.now(), () => refusal('QUORUM_UNAVAILABLE'));
+        return await web.fetch(url, init);
+      } finally {
+        setTimeout(() => (connection.isBusy = false));
+      }
+    };
+    const db = await start({ endpoints: [A], fetch: pooled });
+    await timed(Promise.all(Array.from({ length: 8 }, () => db.get('a'))));
+    await vi.advanceTimersByTimeAsync(10);
+    for (const [at, connection] of pool.entries()) connection.isIsolated = at !== healthy;
+    expect(await timed(db.put('a', '1'))).toMatchObject({ code: 'OK' });
+  });
+
   test.each([2_600, Number.POSITIVE_INFINITY])('a slow node is left if another is ready after %d ms', async (ms) => {
     const db = await start();
     const readyMs = Date.now() + ms;

@@ -138,7 +138,8 @@ export const RPC_SAMPLES: Readonly<Record<string, readonly Sample<object>[]>> = 
   'norikv.v1.Backup/RecordBackup': empty('admin'),
   'norikv.v1.Backup/SurveyNode': onMember(),
   'norikv.v1.Backup/SetFence': onMember(),
-  'norikv.v1.Backup/Reinstate': onMember(),
+  // Only an admin learns that the request names no successor.
+  'norikv.v1.Backup/Reinstate': onMember().map((sample) => ({ ...sample, result: 'INVALID_ARGUMENT' })),
   'norikv.v1.Backup/HoldReplicas': onMember(),
   'norikv.v1.Backup/ReadLogs': onMember(),
   'norikv.v1.Backup/ReadSnapshot': onMember({ group: 1, position: { term: 1n, index: 1n } }),

@@ -87,7 +87,9 @@ class ClusterRestore {
     const { clusterId } = record;
     const lacking = pending.filter(({ state }) => state.staged !== clusterId);
     const cramped = await this.#checkShares(record, lacking);
-    const takesLastBackup = old.isServing && isOwn && request.takesLastBackup;
+    // With another cluster's backups in --from, the destination of the nightly job is still that of the serving one.
+    const hasDestination = isOwn || (backups.destination ?? this.#from) !== this.#from;
+    const takesLastBackup = old.isServing && hasDestination && request.takesLastBackup;
 
     const age = formatDuration(Math.max(0, Date.now() - Date.parse(record.time)));
     const kept = pending.filter((machine) => hasData(machine) && !cramped.includes(machine));
@@ -139,7 +141,7 @@ class ClusterRestore {
       await machine.run('exchange_data', machine.dataDir, folder, STAGED);
     });
     await fleet.untilReady(machines);
-    await this.#takeFirstBackup(clusterId);
+    await this.#takeFirstBackup(clusterId, back);
     await fleet.each(machines, (machine) => machine.run('remove', machine.dataDir, '.restore'));
     const since = pending.length < machines.length ? ', and any writes since an earlier run restored it' : '';
     await say(`OK Cluster ${clusterId} serves backup ${record.backup}${since}. Store a new copy of this directory.`);
@@ -293,12 +295,12 @@ class ClusterRestore {
     if (doubts) await say(`${machine.id}: these transactions may be applied in part: ${JSON.stringify(doubts)}`);
   }
 
-  async #takeFirstBackup(clusterId: string): Promise<void> {
+  async #takeFirstBackup(clusterId: string, back: string | undefined): Promise<void> {
     const { job } = this.#backups;
     if (job === undefined) return say('WARNING: This directory has no nightly backups. Back the new cluster up now.');
     await say('Taking the first backup.');
-    this.#fleet.outcome = `Cluster ${clusterId} serves, but has no backup yet. ${RESUME}`;
-    await this.#fleet.one(job, () => job.run('run_backup_job'));
+    this.#fleet.outcome = `Cluster ${clusterId} serves, but has no backup yet. Correct that, and repeat the command.`;
+    await this.#fleet.one(job, () => job.run('run_backup_job'), back && `${back} returns to the former data.`);
   }
 }
 

@@ -260,6 +260,14 @@ test('a restore from an outdated copy succeeds the clusters that only the destin
   await world.restore({ from: '/copy', at: 'b1', confirmed: idOf(9) });
 });
 
+test('the serving cluster gets its last backup although --from has the backups of another', async () => {
+  const cluster = 'e'.repeat(32);
+  const world = worldOf({ service: 'serving', cluster, files: 'NORIKV' });
+  world.failsAt = (label) => label === 'run_backup_job db1';
+  await expect(world.restore({ from: '/other', confirmed: cluster })).rejects.toThrow(`--switch-to ${cluster}`);
+  expect(world.log).toContain('last backup db1');
+});
+
 test('old data is deleted only on request, and only where there is no room', async () => {
   const world = worldOf();
   world.cramped = ['db2'];

@@ -282,8 +282,13 @@ export class VirtualCluster {
     const range = { prefix: NOTHING, start: undefined, startExclusive: false, end: undefined, endInclusive: false };
     const page = { reverse: false, limit: 0, token: NOTHING, consistency, maxStalenessMs: 0, signal: undefined };
     const query = { ...range, ...page, deadlineMs: this.clock.monotonic() + 20_000 };
-    const { entries } = await this.settle(this.nodes[nodeId]!.forwarder!.scan(query));
-    return entries.map(({ key }) => new TextDecoder().decode(key));
+    const keys: string[] = [];
+    do {
+      const { entries, nextToken } = await this.settle(this.nodes[nodeId]!.forwarder!.scan({ ...query }));
+      keys.push(...entries.map(({ key }) => new TextDecoder().decode(key)));
+      query.token = nextToken;
+    } while (query.token.length > 0);
+    return keys;
   }
 
   close(): void {

@@ -59,6 +59,11 @@ export const writeError = (line: string): void => {
   process.stderr.write(`${process.stderr.isTTY ? escapeControls(line) : line}\n`);
 };
 
+/** Writes a question to stderr, and leaves the cursor behind it. */
+export const writePrompt = (text: string): void => {
+  process.stderr.write(escapeControls(text));
+};
+
 /** Keeps text on one line of a terminal, and escapes it now so that its length is final. */
 export const singleLine = (text: string): string =>
   process.stdout.isTTY ? escapeControls(text).replace(/[\n\t]/g, escapeCharacter) : text;

@@ -66,21 +66,21 @@ export const checkOf = (key: Uint8Array, version: Version | undefined): TxnCheck
  * itself judges the checks and increments that depend on them.
  */
 export class TransactBuffer {
-  /** By {@link binaryText} of the key, like all maps here. */
+  /** By {@link binaryText} of the key, like all maps here. The others are made when needed, as most runs use none. */
   readonly writes = new Map<string, TxnWriteFields>();
   /** The function's conditions on the stored state. */
   readonly checks: TxnCheckFields[] = [];
   /** For each key that the function has read through the client, and then put or deleted through `tx`. */
-  readonly clientChecks = new Map<string, TxnCheckFields>();
+  clientChecks: Map<string, TxnCheckFields> | undefined;
   /** The first check or increment that has failed against the function's own writes. */
   rejection: NoriError | undefined;
   /** For each checked key: whether it was put, deleted or incremented after its latest check. */
-  readonly #isWrittenSinceCheck = new Map<string, boolean>();
+  #isWrittenSinceCheck: Map<string, boolean> | undefined;
   /** The first read of each key through the client, since the function's latest write of it there. */
-  readonly #clientReads = new Map<string, TxnCheckFields>();
-  readonly #clientWrittenAt = new Map<string, number>();
+  #clientReads: Map<string, TxnCheckFields> | undefined;
+  #clientWrittenAt: Map<string, number> | undefined;
   /** The keys whose buffered write a read through the client has not seen. */
-  readonly #missed = new Set<string>();
+  #missed: Set<string> | undefined;
   readonly #scope: ClientScope;
 
   constructor(scope: ClientScope) {
@@ -89,24 +89,24 @@ export class TransactBuffer {
 
   onClientRead(key: Uint8Array, version: Version | undefined, startedAt: number): void {
     const id = binaryText(key);
-    if ((this.writes.get(id)?.kind ?? 'touch') !== 'touch') this.#missed.add(id);
-    if (!this.#clientReads.has(id) && (this.#clientWrittenAt.get(id) ?? 0) <= startedAt) {
-      this.#clientReads.set(id, checkOf(key, version));
+    if ((this.writes.get(id)?.kind ?? 'touch') !== 'touch') (this.#missed ??= new Set()).add(id);
+    if (!this.#clientReads?.has(id) && (this.#clientWrittenAt?.get(id) ?? 0) <= startedAt) {
+      (this.#clientReads ??= new Map()).set(id, checkOf(key, version));
     }
   }
 
   /** The check of an earlier read would fail in every run, and each would apply this write again. */
   onClientWrite(id: string, endedAt: number): void {
-    this.#clientWrittenAt.set(id, endedAt);
-    this.#clientReads.delete(id);
-    this.clientChecks.delete(id);
+    (this.#clientWrittenAt ??= new Map()).set(id, endedAt);
+    this.#clientReads?.delete(id);
+    this.clientChecks?.delete(id);
   }
 
   check(check: TxnCheckFields): void {
     const id = binaryText(check.key);
     const kind = this.writes.get(id)?.kind ?? 'touch';
-    const followsOwnWrite = this.#isWrittenSinceCheck.get(id);
-    this.#isWrittenSinceCheck.set(id, false);
+    const followsOwnWrite = this.#isWrittenSinceCheck?.get(id);
+    (this.#isWrittenSinceCheck ??= new Map()).set(id, false);
     if (!followsOwnWrite) {
       if (kind !== 'touch') {
         this.#scope.warnOnce(
@@ -138,11 +138,11 @@ export class TransactBuffer {
     if (kind === 'touch') return;
     // A touch fails if the key is absent, which the write that replaces it would not.
     if (earlier?.kind === 'touch') this.#require({ kind: 'present', key });
-    if (this.#isWrittenSinceCheck.has(id)) this.#isWrittenSinceCheck.set(id, true);
+    if (this.#isWrittenSinceCheck?.has(id)) this.#isWrittenSinceCheck.set(id, true);
     if (kind === 'increment') return;
-    const read = this.#clientReads.get(id);
-    if (read !== undefined) this.clientChecks.set(id, read);
-    if (this.#missed.has(id)) {
+    const read = this.#clientReads?.get(id);
+    if (read !== undefined) (this.clientChecks ??= new Map()).set(id, read);
+    if (this.#missed?.has(id)) {
       this.#scope.warnOnce(
         'read',
         `key ${keyText(key)} was read through the client between two writes through tx, so it could lose an update. ` +

@@ -232,11 +232,12 @@ export class TransactRun {
           `${writes.size} writes; the limit is ${LIMITS.txnOperationsMax} in all, so ${this.#reruns.outcome}`,
       );
     }
+    if (clientChecks === undefined && rejection === undefined) return await this.#submit([], [...writes.values()]);
     // A write through the client that is still in flight may overtake the commit.
     for (const { key, kind, isPending } of this.#reruns.writes)
-      if (isPending && kind !== 'touch') clientChecks.delete(binaryText(key));
+      if (isPending && kind !== 'touch') clientChecks?.delete(binaryText(key));
     const added: TxnCheckFields[] = [];
-    for (const [id, check] of clientChecks)
+    for (const [id, check] of clientChecks ?? [])
       if (versionIn(this.#readChecks.get(id)) !== versionIn(check)) added.push(check);
     if (rejection !== undefined) {
       const error = checkCount + added.length > 0 ? await this.#submit(added, []) : undefined;

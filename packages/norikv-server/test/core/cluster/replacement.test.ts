@@ -83,7 +83,7 @@ test.each([NEXT, LATER])('stays stopped after a restart, also for a release that
   expect(node.fence.error).toMatchObject({ code: 'UNAVAILABLE', message: expect.stringContaining(id) });
   await node.replacement.save();
   const { replacement, fence, fenceFile, announced } = await start(fs.kill());
-  expect([replacement.replacedBy, fence.isRecovering, announced.isReplaced]).toEqual([[id], false, true]);
+  expect([replacement.replacedBy, fence.isRecovering, announced?.isReplaced]).toEqual([[id], false, true]);
   // Neither a recovery nor its cancellation lifts it.
   await fence.set({ lost: ['n2'] });
   await fence.set(undefined);

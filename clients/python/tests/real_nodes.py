@@ -193,8 +193,10 @@ class LockTest(NodesTest):
     def test_a_lock_is_renewed_while_the_calls_of_its_client_are_stuck(self) -> None:
         relay = Relay(self, CLUSTER[0])
         db = self.connect(relay.address, pending_operations_max=1)
-        relay.blocked.update(relay.connections)
-        self.threads.submit(db.put, "stuck", "")
+        # The put also blocks each connection that replaces its own.
+        relay.marker = b"never arrives"
+        self.threads.submit(db.put, "stuck", relay.marker)
+        eventually(lambda: bool(relay.blocked))
         lock = db.lock(self.key, ttl=6)
         expires_at = self.db.get(self.key).expires_at
         eventually(lambda: self.db.get(self.key).expires_at > expires_at)

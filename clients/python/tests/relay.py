@@ -17,6 +17,8 @@ class Relay(socketserver.ThreadingTCPServer):
         self.connections: list[socket.socket] = []
         self.blocked: set[socket.socket] = set()
         """What the client sends on these connections never arrives."""
+        self.marker = b""
+        """A connection is blocked as soon as it carries these bytes."""
         self._target = target
         threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
         test.addCleanup(self.server_close)
@@ -40,6 +42,8 @@ class Relay(socketserver.ThreadingTCPServer):
     def _copy(self, source: socket.socket, sink: socket.socket) -> None:
         with contextlib.suppress(OSError):
             while data := source.recv(65536):
+                if self.marker and self.marker in data:
+                    self.blocked.add(source)
                 if source not in self.blocked:
                     sink.sendall(data)
         with contextlib.suppress(OSError):

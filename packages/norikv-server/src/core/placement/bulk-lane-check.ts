@@ -25,7 +25,7 @@ interface Lane {
  *
  * 1. In each round it asks the peer, on the control lane, how much it has read from the bulk lane.
  * 2. If that has not grown, it sends a probe of full size on the bulk lane. A response ends the check.
- * 3. After 2 s in which the peer responds and its count stands still, the lane is *blocked*.
+ * 3. After 2 s in which the peer responds and its count has stalled, the lane is *blocked*.
  * 4. It stays so until such a probe passes, or the peer is down.
  *
  * A peer that is silent, or runs a release that reports no count, never counts as blocked.

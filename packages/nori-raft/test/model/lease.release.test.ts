@@ -1,11 +1,6 @@
 // Checks lease.pml with Spin: the lease rules hold together, and none of them can be removed.
-import { execFile } from 'node:child_process';
-import { copyFile, mkdtemp, readFile, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { promisify } from 'node:util';
-import { describe, expect, onTestFinished, test } from 'vitest';
-import { lacking, runs } from '../../../../test/prerequisites.js';
+import { describe, expect, test } from 'vitest';
+import { expectNoViolation, expectViolation, faultsOf, lacksSpin } from '../../../../test/spin.js';
 
 const MODEL = new URL('./lease.pml', import.meta.url);
 
@@ -45,39 +40,20 @@ const REACHABLE = [
   ['LEASE_AFTER_CHANGE', 'a joint configuration'],
 ];
 
-/** Spin generates a C program that searches the model's states. @returns that program's report */
-const search = async (definitions, compilerFlags = []) => {
-  const cwd = await mkdtemp(join(tmpdir(), 'nori-spin-'));
-  onTestFinished(() => rm(cwd, { recursive: true, force: true }));
-  const run = (command, args) => promisify(execFile)(command, args, { cwd });
-  await copyFile(MODEL, join(cwd, 'lease.pml'));
-  await run('spin', [...definitions.map((definition) => `-D${definition}`), '-a', 'lease.pml']);
-  // Optimizing would take longer than the search.
-  await run('gcc', ['-O0', '-w', '-DSAFETY', '-DNOREDUCE', ...compilerFlags, '-o', 'pan', 'pan.c']);
-  return (await run('./pan', ['-m100000', '-w22'])).stdout;
-};
-
-/** A breadth-first search reaches a violation soonest. */
-const expectViolation = async (definitions) =>
-  expect(await search(definitions, ['-DBFS'])).toMatch(/^pan:1: assertion violated/m);
-
 test('every fault of the model is checked', async () => {
-  const named = (await readFile(MODEL, 'utf8')).matchAll(/FAULT == (\w+)/g);
-  expect(new Set(Array.from(named, ([, name]) => name))).toEqual(new Set(FAULTS.map(([name]) => name)));
+  expect(await faultsOf(MODEL)).toEqual(new Set(FAULTS.map(([name]) => name)));
 });
 
-describe.skipIf(lacking(runs('spin', '-V') && runs('gcc', '--version'), 'install Spin and gcc'))('Spin', () => {
-  test.each(Object.keys(CLUSTERS))('finds no replaced leader with a lease in %s', async (cluster) => {
-    const report = await search(CLUSTERS[cluster]);
-    expect(report).toContain('errors: 0');
-    expect(report).not.toMatch(/depth too small|Search not completed/);
-  });
+describe.skipIf(lacksSpin())('Spin', () => {
+  test.each(Object.keys(CLUSTERS))('finds no replaced leader with a lease in %s', (cluster) =>
+    expectNoViolation(MODEL, CLUSTERS[cluster]),
+  );
 
   test.each(FAULTS)('finds one with %s in %s', (fault, cluster) =>
-    expectViolation([...CLUSTERS[cluster], `FAULT=${fault}`]),
+    expectViolation(MODEL, [...CLUSTERS[cluster], `FAULT=${fault}`]),
   );
 
   test.each(REACHABLE)('reaches %s in %s', (state, cluster) =>
-    expectViolation([...CLUSTERS[cluster], `REACH=${state}`]),
+    expectViolation(MODEL, [...CLUSTERS[cluster], `REACH=${state}`]),
   );
 });

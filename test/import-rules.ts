@@ -108,6 +108,7 @@ export const CORE_FOLDERS: readonly string[] = [
   // Maintenance.
   'backup',
   'integrity',
+  'split',
   // The entrance of requests.
   'service',
   'access',

@@ -28,6 +28,7 @@ export { Placement as PlacementService } from './gen/peer/v1/placement_pb.js';
 export { Relay } from './gen/peer/v1/relay_pb.js';
 export { Snapshots as SnapshotsService } from './gen/peer/v1/snapshots_pb.js';
 export { Space as SpaceService } from './gen/peer/v1/space_pb.js';
+export { Split as SplitService } from './gen/peer/v1/split_pb.js';
 export {
   TransactionViewSchema,
   TransactionViews as TransactionViewsService,

@@ -4,6 +4,7 @@ import { loadKeyHasher } from 'norikv-protocol';
 import type { WorkerLink } from './adapters/process/worker-link.js';
 import type { RestartWatcher } from './adapters/restart/restart-watcher.js';
 import { readWorkDone } from './adapters/telemetry/monitoring-input.js';
+import { type Address, parseAddress } from './config/address.js';
 import { ConfigError } from './config/config-error.js';
 import type { NodeConfig } from './config/node-config.js';
 import { Router } from './core/requests/router.js';
@@ -22,12 +23,16 @@ import { openNodeStore } from './wiring/node-store.js';
 import { servePacing } from './wiring/pacing.js';
 import { type NodeSecurity, serveSecurity } from './wiring/security.js';
 import { type StartedParts, startServices } from './wiring/services.js';
+import { completeSplit, whenSplit } from './wiring/split.js';
+import type { Stop } from './wiring/subsystems.js';
 import { systemHost } from './wiring/system-host.js';
 
 export type { NodeDependencies };
 
 /** The timeout of the last export to a telemetry collector. */
 const LAST_TELEMETRY_MS = 500;
+/** All requests are refused by then, so their responses only have to be sent. */
+const RESTART_DRAIN_MS = 50;
 /** A build output. The relative path holds from both `src` and `dist`. A CommonJS bundle has no `import.meta.url`. */
 const DASHBOARD_FILE = import.meta.url === undefined ? undefined : new URL('../dist/dashboard.html', import.meta.url);
 
@@ -86,20 +91,75 @@ export const startNodeOn = async (
   config: NodeConfig,
   dependencies: NodeDependencies,
 ): Promise<RunningNode> => {
-  const node = createContext(host, config, dependencies);
+  let current = await startLayout(host, { config, dependencies, isRestart: false });
+  const stopped = linkedController(dependencies.signal);
+  let restarting: Promise<unknown> | undefined;
+  // A split happens once, so the node starts again at most once.
+  const restart = async (): Promise<Error> => {
+    const close = await current.split;
+    if (stopped.signal.aborted) return current.failed;
+    const started = close().then(async (next) => {
+      current = await startLayout(host, { ...next, dependencies: { ...next.dependencies, signal: stopped.signal } });
+      return true;
+    });
+    restarting = started.catch(() => false);
+    await started;
+    return current.failed;
+  };
+  const failedRestart = restart().catch((error: Error) => (stopped.signal.aborted ? current.failed : error));
+  let stopping: Promise<void> | undefined;
+  const stop = async (): Promise<void> => {
+    stopped.abort();
+    // A start that has failed has closed everything.
+    if ((await restarting) !== false) await current.stop();
+  };
+  return {
+    nodeId: config.nodeId,
+    rpcAddress: current.rpcAddress,
+    httpAddress: current.httpAddress,
+    failed: Promise.race([current.failed, failedRestart]),
+    releaseMemory: () => current.releaseMemory(),
+    workDone: () => current.workDone(),
+    stop: () => (stopping ??= stop()),
+  };
+};
+
+interface StartOptions {
+  readonly config: NodeConfig;
+  readonly dependencies: NodeDependencies;
+  /** The node has closed for a split, and starts again in the same process. */
+  readonly isRestart: boolean;
+}
+
+/** Closes a node for its restart after a split, and resolves with the options of that. */
+type CloseForRestart = () => Promise<StartOptions>;
+
+/** A node with one layout of Raft groups. No subsystem ever sees a second one (docs/rules.md, 23). */
+interface StartedLayout extends Omit<RunningNode, 'nodeId' | 'stop'> {
+  /** Resolves once a split has made this layout obsolete. */
+  readonly split: Promise<CloseForRestart>;
+  stop(): Promise<void>;
+}
+
+const startLayout = async (host: InspectingHost, options: StartOptions): Promise<StartedLayout> => {
+  const node = createContext(host, options.config, options.dependencies);
   host.inspect?.(node.parts);
-  try {
-    return await start(node, dependencies);
-  } catch (error) {
+  const started = await start(node, options).catch(async (error: unknown) => {
     await node.subsystems.close({ isGraceful: false, sinceMs: node.clock.monotonic() });
     throw error;
-  }
+  });
+  return typeof started === 'function' ? startLayout(host, await started()) : started;
 };
+
+/** A port that the system has chosen must stay the same, because others know it. */
+const withBoundPort = (given: Address, bound: string): Address =>
+  given.port === 0 ? { ...given, port: parseAddress(bound)?.port ?? 0 } : given;
 
 /**
  * The steps of a start:
  *
- * 1. Load the credentials, if the node uses TLS, and its encryption keys. Check and lock the data directory.
+ * 1. Load the credentials, if the node uses TLS, and its encryption keys. Check and lock the data directory, and
+ *    complete a split that has been committed.
  * 2. Open the listeners. They serve liveness probes from now on, but no data until step 7.
  * 3. Start gossip, and bootstrap, find or rejoin the cluster (`ClusterRuntime.open`).
  * 4. Open the store and replay its log, however long that takes. Groups with other voters replay in the background.
@@ -108,8 +168,10 @@ export const startNodeOn = async (
  * 7. Start the other subsystems, and open the service (`startServices`).
  *
  * Whatever is opened is added to `Subsystems`, whose stages are the order of the teardown.
+ * @returns a function instead, if the node has learned of a split before step 7
  */
-const start = async (context: NodeContext, dependencies: NodeDependencies): Promise<RunningNode> => {
+const start = async (context: NodeContext, options: StartOptions): Promise<StartedLayout | CloseForRestart> => {
+  const { dependencies, isRestart } = options;
   const { host, config, clock, time, meter, registry, telemetry, health, subsystems, parts } = context;
   const { nodeId } = config;
   subsystems.add({
@@ -117,6 +179,7 @@ const start = async (context: NodeContext, dependencies: NodeDependencies): Prom
   });
   const security = subsystems.add(await serveSecurity(context));
   const node = subsystems.add(await openFiles(context, dependencies));
+  await completeSplit(node);
   const keySurvey = subsystems.add(monitorKeys(node));
   const listeners = await listen(node, security);
   const { rpcAddress, httpAddress } = listeners;
@@ -145,6 +208,7 @@ const start = async (context: NodeContext, dependencies: NodeDependencies): Prom
       newClusterId: () => toHex(node.randomBytes(16)),
       newStartId: () => toHex(node.randomBytes(4)),
       signal,
+      isRestart,
       onPeerConnected: () => time.onPeerConnected(),
     }),
   );
@@ -170,25 +234,41 @@ const start = async (context: NodeContext, dependencies: NodeDependencies): Prom
   servePacing(nodeId, opened.log, cluster);
   await keySurvey?.start();
 
-  const router = new Router(await loadKeyHasher(), cluster.groupOfShard);
+  const hasher = await loadKeyHasher();
+  const closeForRestart: CloseForRestart = async () => {
+    const bound = {
+      rpcAddr: withBoundPort(config.rpcAddr, rpcAddress),
+      httpAddr: withBoundPort(config.httpAddr, httpAddress),
+      peerAddr: withBoundPort(config.peerAddr, cluster.peerAddress),
+      gossipAddr: withBoundPort(config.gossipAddr, cluster.gossipAddress),
+    };
+    await subsystems.close({ isGraceful: false, isRestart: true, sinceMs: clock.monotonic() });
+    // The file system has the keys, so a key command need not run again.
+    const again = { ...dependencies, fs: node.fs, encryptionKeys: undefined };
+    return { config: { ...config, ...bound }, dependencies: again, isRestart: true };
+  };
+  const untilSplit = (): Promise<CloseForRestart> =>
+    whenSplit({ ...node, cluster, opened }, signal).then(() => closeForRestart);
+  if (cluster.isLayoutOutdated) return untilSplit();
+
+  const router = new Router(hasher, cluster.groupOfShard);
   parts.router = router;
-  Object.assign(parts, await startServices({ ...node, cluster, opened, router }));
+  Object.assign(parts, await startServices({ ...node, cluster, opened, router }, hasher));
   subsystems.add({ close: { sampling: host.watchProcess(registry, node.dir, (process) => health.sample(process)) } });
   meter.event({ type: 'node.ready', atMs: clock.now(), nodeId });
 
-  let stopping: Promise<void> | undefined;
   const stop = (): Promise<void> => {
     meter.event({ type: 'node.draining', atMs: clock.now(), nodeId });
     return subsystems.close({ isGraceful: true, sinceMs: clock.monotonic() });
   };
   return {
-    nodeId,
+    split: untilSplit(),
     rpcAddress,
     httpAddress,
     failed,
     releaseMemory: () => opened.store.storage.releaseMemory(),
     workDone: () => readWorkDone(registry),
-    stop: () => (stopping ??= stop()),
+    stop,
   };
 };
 
@@ -213,7 +293,11 @@ const listen = async (node: NodeContext, security: NodeSecurity | undefined): Pr
     await listeners.drain(config.drainTimeoutMs);
     await link?.drained();
   };
-  node.subsystems.add({ close: { listeners: ({ isGraceful }) => (isGraceful ? drain() : listeners.close()) } });
+  const close = ({ isGraceful, isRestart }: Stop): Promise<void> => {
+    if (isRestart) return listeners.drain(RESTART_DRAIN_MS);
+    return isGraceful ? drain() : listeners.close();
+  };
+  node.subsystems.add({ close: { listeners: close } });
   await listeners.listen();
   link?.attach({
     report: () => ({ ...health.workerReport(), sending: node.rateShares.sending }),

@@ -23,6 +23,8 @@ export interface LeaseOptions {
    * message of this leader that lasts until then, at the largest drift. Default: the full length.
    */
   readonly leaseEndMs?: (startMs: number) => number;
+  /** The replica has never run, although its storage has a later term than 1. It has made no promises, so it votes. */
+  readonly isFirstStart?: boolean;
 }
 
 /** Whether a replica wants to lead. The driver may change it at any time. It never affects voting. */

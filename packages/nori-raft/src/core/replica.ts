@@ -157,7 +157,7 @@ export class Replica implements Membership {
     }
     this.durableTerm = this.term;
     // Term 1 has no leader, so a replica still in it has made no promises.
-    const restarted = this.term > 1 || this.vote !== 0;
+    const restarted = (this.term > 1 || this.vote !== 0) && lease?.isFirstStart !== true;
     this.guard = new VoteGuard(lease, restarted && !this.#wasAlwaysAlone);
     this.becomeFollower(this.term, 0);
   }

@@ -83,7 +83,7 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
   #areLeasesSuspended = false;
   failure: RaftError | undefined;
 
-  constructor(host: GroupHost<GroupDriver>, log: GroupLog, options: GroupOptions<unknown>) {
+  constructor(host: GroupHost<GroupDriver>, log: GroupLog, options: GroupOptions<unknown>, isFirstStart: boolean) {
     this.#host = host;
     this.#log = log;
     this.groupId = options.groupId;
@@ -103,7 +103,7 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     this.#reader = new GroupLogReader(log, mark, this.#snapshots, host.catchUpLimiter, o.clock);
     this.followers = new Followers(host, this, log);
     this.#core = new RaftCore({
-      ...coreOptions(o, clock.nowMs(), host.horizon.extend),
+      ...coreOptions(o, clock.nowMs(), host.horizon.extend, isFirstStart),
       id: options.replicaId,
       storage: this.#reader,
       appliedIndex: mark.index,

@@ -212,6 +212,7 @@ export function coreOptions(
   options: ResolvedMultiOptions,
   nowMs: number,
   leaseEndMs: (startMs: number) => number,
+  isFirstStart: boolean,
 ): Omit<RaftOptions, 'id' | 'storage'> {
   const { random, electionTicks, heartbeatTicks, entryBytesMax, uncommittedBytesMax, unappliedBytesMax } = options;
   const { electionTimeoutMs, maxClockDrift } = options;
@@ -231,6 +232,7 @@ export function coreOptions(
       maxClockDrift,
       nowMs,
       leaseEndMs,
+      isFirstStart,
     },
     commitsWithHeartbeats: true,
   };

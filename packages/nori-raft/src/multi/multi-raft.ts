@@ -264,6 +264,8 @@ export class MultiRaft {
       throw groupExists(groupId, `its replica here is ${stored.replicaId}, not ${replicaId}; remove that one first`);
     }
     const log = storage.log(groupId);
+    // Term 1 has no leader. The next step may raise the term of a replica that starts from a prepared state.
+    const isFirstStart = log.hardState.term <= 1 && log.hardState.vote === 0;
     if (mark.index > log.lastIndex() || (mark.index >= log.firstIndex() - 1 && log.term(mark.index) !== mark.term)) {
       // The state machine is ahead of the log: the node stopped between installing a snapshot and resetting the log.
       const { term, vote } = log.hardState;
@@ -275,10 +277,11 @@ export class MultiRaft {
       });
     }
     this.#checkOpen();
-    const group = new GroupDriver(this.#host, log, options);
+    const group = new GroupDriver(this.#host, log, options, isFirstStart);
     this.#groups.set(groupId, group);
     this.#host.scheduler.dueEarlier(group, 0);
-    group.applyControl.startReplay();
+    if (options.pauseAtStart === undefined) group.applyControl.startReplay();
+    else options.pauseAtStart(group.applyControl.pauseAtStart());
     this.options.onEvent({ type: 'raft.group_created', groupId, replicaId });
     const fresh = stored === undefined || stored.removed;
     if (group.isSoleVoter || (fresh && bootstrap && options.preferredLeader === replicaId)) group.campaign();

@@ -26,6 +26,8 @@ export interface GroupOptions<Result> {
   readonly isCorruption?: (error: unknown) => boolean;
   /** Called when the replica halts, with the cause. Must not throw. */
   readonly onHalt?: (error: unknown) => void;
+  /** If given, the replica starts paused, before it replays any entry, and this receives the pause. Must not throw. */
+  readonly pauseAtStart?: (pause: ApplyPause) => void;
 }
 
 /**

@@ -25,6 +25,8 @@ export interface ClusterOptions {
   readonly newClusterId: () => string;
   readonly newStartId: () => string;
   readonly signal: AbortSignal;
+  /** The process starts again after a split, so its log is certainly the one that it has just closed. */
+  readonly isRestart: boolean;
   readonly quorum: QuorumSignal;
   /** Called for each new control connection to a peer. */
   readonly onPeerConnected: () => void;

@@ -150,7 +150,7 @@ export class ClusterRuntime {
     // A restored directory may be the second of a member that has voted.
     const mayHaveVoted =
       meta.state.nodes.get(directory.nodeId)?.incarnation || meta.state.awaitsFirstStart(directory.nodeId);
-    if (meta.state.nodes.size > 1 && mayHaveVoted) {
+    if (meta.state.nodes.size > 1 && mayHaveVoted && !options.isRestart) {
       this.#quarantine = new StartQuarantine({
         clock,
         expected: () =>
@@ -162,7 +162,7 @@ export class ClusterRuntime {
     this.succession =
       membership &&
       new SuccessionMonitor({ clock, logger, clusterId: result.clusterId, directory, membership, replacement, state });
-    this.#placement = new MetaPlacement(state, directory, result.initialMembers);
+    this.#placement = new MetaPlacement(state, directory, result.initialMembers, () => this.isLayoutOutdated);
     const gate = new ReplacementGate({
       clock,
       state,
@@ -394,8 +394,22 @@ export class ClusterRuntime {
   }
 
   /** The meta group's local replica. */
-  get meta(): Pick<MetaGroup, 'state' | 'users'> {
+  get meta(): Pick<MetaGroup, 'state' | 'users' | 'onChange' | 'whenSaved'> {
     return this.#meta;
+  }
+
+  get metaClient(): Pick<MetaClient, 'propose'> {
+    return this.#client;
+  }
+
+  /** Whether the cluster has been split, while this process still has the files of the one group. */
+  get isLayoutOutdated(): boolean {
+    return this.#meta.state.split.phase === 'done' && this.#options.dataDir.identity?.groups === 1;
+  }
+
+  /** The address on which the node listens for its peers. Empty if it runs alone. */
+  get peerAddress(): string {
+    return this.#transport?.address ?? '';
   }
 
   /** Undefined until the store is opened, and if there are no other nodes. It never changes afterwards. */
@@ -426,6 +440,7 @@ export class ClusterRuntime {
           accepts: (peer, shown, known) => this.#guard.accepts(peer, shown, known),
           deferral: (peer, shown, connected) => this.#guard.deferral(peer, shown, connected),
           excludes: (peer) => this.fence.excludes(peer) || this.succession!.excludes(peer),
+          isSplit: () => this.#meta.state.split.phase === 'done' && !this.isLayoutOutdated,
           handler: (from, method, body) => this.#handlers.handle(method, body, from),
           onEvent: (event) => this.#onPeerEvent(event),
         });
@@ -545,6 +560,7 @@ export class ClusterRuntime {
     this.serve(PEER_METHOD.placement, leaders.handler);
     const reconciler = new PlacementReconciler({
       ...common,
+      isFenced: () => this.fence.isActive || this.isLayoutOutdated,
       leaders,
       placement: this.#placement,
       log: this.#log!,

@@ -48,6 +48,7 @@ export const openNodeStore = async (
     fsync,
     pacingFloorPercent: config.pacingFloorPercent,
     hasGroupPerShard: dataDir.identity?.groups === undefined,
+    isSealed: dataDir.identity?.sealedAttempt !== undefined,
   };
   const environment = {
     ...node,

@@ -76,6 +76,7 @@ export interface TransportHooks {
   /** Why a peer is refused for now, if it is. */
   readonly deferral?: (peer: string, shown: string, connected: string | undefined) => string | undefined;
   readonly excludes?: (peer: string) => boolean;
+  readonly isSplit?: () => boolean;
   readonly handler: PeerHandler;
   /** Gets all events. Those with a `tlsProblem` have been logged. */
   readonly onEvent: (event: PeerEvent) => void;

@@ -1,4 +1,5 @@
 // Starts the subsystems that work on a node's store, and opens its service to requests.
+import type { KeyHasher } from 'norikv-protocol';
 import { ForwardedRequestHandler } from '../core/forwarding/forwarded-request-handler.js';
 import { LockService } from '../core/locks/lock-service.js';
 import { encodeReport } from '../core/monitoring/cluster-watcher.js';
@@ -12,6 +13,7 @@ import { serveIntegrity } from './integrity.js';
 import type { JoinedNode } from './node-context.js';
 import type { CoreParts } from './node-health.js';
 import { serveSnapshots } from './snapshots.js';
+import { serveSplit } from './split.js';
 import type { Served } from './subsystems.js';
 import { serveTransactions, serveTxnViews } from './transactions.js';
 import { serveWatches } from './watch.js';
@@ -48,10 +50,11 @@ const serveLocks = ({ cluster, opened: { store }, clock, meter }: JoinedNode): S
 };
 
 /** A new subsystem is added here. It returns its own `close` and `sample`. */
-export const startServices = async (node: JoinedNode) => {
+export const startServices = async (node: JoinedNode, hasher: KeyHasher) => {
   const { subsystems, cluster, router, forwarder, randomBytes } = node;
   const integrity = subsystems.add(await serveIntegrity(node));
   const compaction = subsystems.add(serveCompaction(node));
+  const split = subsystems.add(serveSplit(node, hasher));
   const cuts = subsystems.add(serveCuts(node));
   const backups = subsystems.add(await serveBackups(node, cuts.coordinator));
   servePeers(node);
@@ -62,7 +65,7 @@ export const startServices = async (node: JoinedNode) => {
   const snapshots = subsystems.add(serveSnapshots(node, cuts));
   const { peers, leaders, features, replacement } = cluster;
   const refuseIfReplaced = (): void => {
-    node.service.refuseClients(replacement.error);
+    if (!cluster.isLayoutOutdated) node.service.refuseClients(replacement.error);
     if (replacement.error !== undefined) watches.service.endAll(replacement.error);
   };
   replacement.onChange(refuseIfReplaced);
@@ -85,5 +88,5 @@ export const startServices = async (node: JoinedNode) => {
   });
   forwarder.connect(peers, { leaders, groupOf: (key) => router.groupOf(key), randomBytes });
   subsystems.add({ close: { waiters: () => forwarder.polls.close() } });
-  return { integrity, compaction, backups, watches, txns, txnViews, snapshots };
+  return { integrity, compaction, split, backups, watches, txns, txnViews, snapshots };
 };

@@ -14,6 +14,7 @@ import type { ReplayMonitor } from '../core/monitoring/replay-monitor.js';
 import { LOG_BYTES_MAX } from '../core/store/flush-trigger.js';
 import { Store } from '../core/store/store.js';
 import type { GroupId } from '../domain/cluster/groups.js';
+import { ONLY_GROUP } from '../domain/cluster/split-state.js';
 import { MULTI_SHARD_LIMITS, SINGLE_SHARD_LIMITS } from '../domain/dedup/dedup-limits.js';
 import type { ClusterTime } from '../ports/cluster-time.js';
 import type { LogHistory } from '../ports/log-history.js';
@@ -52,6 +53,8 @@ export interface StoreSettings {
   readonly pacingFloorPercent?: number | undefined;
   /** Each shard has a group of its own. */
   readonly hasGroupPerShard: boolean;
+  /** The only group was sealed for a split, whose outcome the node has not learned. */
+  readonly isSealed?: boolean;
 }
 
 /** The injected dependencies of a store. */
@@ -88,6 +91,7 @@ export interface StoreCluster {
 /** An open store, and the report of its log replay. */
 export interface OpenedStore {
   readonly store: Store;
+  readonly storage: LsmStorage;
   readonly log: RaftLog;
   readonly history: LogHistory;
   readonly rebuild: ReplicaRebuild;
@@ -147,6 +151,7 @@ export const openStore = async (
     meta: cluster.meta,
     onLeadersChanged: cluster.onLeadersChanged,
     keepLogMs: cluster.keepLogMs,
+    sealedGroup: settings.isSealed ? ONLY_GROUP : undefined,
   });
   try {
     const { store, report } = await Store.open({
@@ -180,7 +185,7 @@ export const openStore = async (
           hooks,
         ),
     });
-    return { store, log, history: log.history(), rebuild: log.rebuild, report };
+    return { store, storage: store.storage as LsmStorage, log, history: log.history(), rebuild: log.rebuild, report };
   } catch (error) {
     await log.close();
     throw error;

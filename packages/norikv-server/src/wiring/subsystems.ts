@@ -28,6 +28,8 @@ const STAGES = [
 export interface Stop {
   /** False after a failed start, which does not transfer leaderships, drain, leave gossip or flush. */
   readonly isGraceful: boolean;
+  /** The node starts again after a split. That is not graceful, but lets the last responses reach their clients. */
+  readonly isRestart?: boolean;
   /** When the stop began, on the monotonic clock. */
   readonly sinceMs: number;
 }

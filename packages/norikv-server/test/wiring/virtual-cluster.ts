@@ -160,12 +160,13 @@ export class VirtualCluster {
       },
       peers: (options) => new TcpTransport({ ...options, net: this.net.of(process) }),
       watchProcess: (_registry, _dir, onSample) => {
+        let timer: { cancel(): void };
         const sample = (): void => {
           onSample({ lateMs: 0, cpuSeconds: 0, memoryBytes: 0 });
-          clock.setTimer(HEALTH_INTERVAL_MS, sample);
+          timer = clock.setTimer(HEALTH_INTERVAL_MS, sample);
         };
         sample();
-        return () => {};
+        return () => timer.cancel();
       },
     };
     const log = (_fields: unknown, message: string): void => void node.logs.push(message);

@@ -129,6 +129,13 @@ export class ApplyControl implements ReplayingGroup {
     return this.#newPause();
   }
 
+  /** Call it in place of {@link ApplyControl.startReplay}. */
+  pauseAtStart(): ApplyPause {
+    this.#pauses++;
+    this.#suspend();
+    return this.#newPause();
+  }
+
   #newPause(): ApplyPause {
     let isSpent = false;
     const end = (): void => {

@@ -8,7 +8,7 @@ import { ByteReader } from '../../domain/codec/byte-reader.js';
 import { readText, writeText } from '../../domain/codec/byte-text.js';
 import { ByteWriter } from '../../domain/codec/byte-writer.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
-import { isReadCall, peerCallOf } from '../../domain/peer-calls/call-table.js';
+import { AFTER_SPLIT, isReadCall, peerCallOf } from '../../domain/peer-calls/call-table.js';
 import { StartupError } from '../../domain/startup-error.js';
 import type { LinkState, PeerLinks } from '../../ports/leader-fitness.js';
 import {
@@ -45,6 +45,8 @@ export interface NodeTransportOptions {
   readonly accepts: (nodeId: string, incarnation: string, known: string | undefined) => boolean;
   /** Whether to drop the Raft frames to and from a peer for now. Calls still pass. Default: never. */
   readonly excludes?: (nodeId: string) => boolean;
+  /** Whether this process has the new Raft groups of a split. Default: never. */
+  readonly isSplit?: () => boolean;
   readonly onEvent: (event: PeerEvent) => void;
   readonly handler: PeerHandler;
   /** Default: plaintext. */
@@ -132,6 +134,7 @@ export class NodeTransport implements PeerTransport, PeerCalls, PeerLinks {
   readonly #clock: Clock;
   readonly #handler: PeerHandler;
   readonly #excludes: (nodeId: string) => boolean;
+  readonly #isSplit: () => boolean;
   readonly #listen: string;
   readonly #peers = new Map<string, Peer>();
   readonly #connected = new Set<string>();
@@ -142,12 +145,22 @@ export class NodeTransport implements PeerTransport, PeerCalls, PeerLinks {
   #lastCall: number;
 
   constructor(options: NodeTransportOptions) {
-    const { handler, accepts, excludes = () => false, connect, onEvent, security, ...rest } = options;
+    const {
+      handler,
+      accepts,
+      excludes = () => false,
+      isSplit = () => false,
+      connect,
+      onEvent,
+      security,
+      ...rest
+    } = options;
     this.nodeId = options.nodeId;
     this.#clock = options.clock;
     this.#createdMs = options.clock.monotonic();
     this.#handler = handler;
     this.#excludes = excludes;
+    this.#isSplit = isSplit;
     this.#listen = options.listen;
     this.#lastCall = Math.floor(options.random() * FIRST_CALL_IDS);
     this.#tcp = connect({
@@ -340,7 +353,7 @@ export class NodeTransport implements PeerTransport, PeerCalls, PeerLinks {
       }
       if (peer.outboxes[lane].heldBytes > HELD_BYTES_MAX) throw congested(this.nodeId, nodeId);
       const id = ++this.#lastCall;
-      const frame = encodeFrame({ kind: KIND.request, id, method, body });
+      const frame = encodeFrame({ kind: KIND.request, id, method: this.#onTheWire(method), body });
       const timer = this.#clock.setTimer(timeoutMs, () =>
         this.#failCall(peer, id, `Node ${nodeId} did not respond within ${timeoutMs} ms.`),
       );
@@ -355,6 +368,10 @@ export class NodeTransport implements PeerTransport, PeerCalls, PeerLinks {
         },
       });
     });
+  }
+
+  #onTheWire(method: number): number {
+    return this.#isSplit() && peerCallOf(method)?.usesGroups ? method + AFTER_SPLIT : method;
   }
 
   #settle(peer: Peer, id: number): PendingCall | undefined {
@@ -378,7 +395,7 @@ export class NodeTransport implements PeerTransport, PeerCalls, PeerLinks {
     if (frame === undefined) return;
     const { kind, id, method, body } = frame;
     if (kind === KIND.request) void this.#respond(peer, lane, frame);
-    else if (peer.pending.get(id)?.method !== method) return;
+    else if (peer.pending.get(id)?.method !== withoutLayout(method)) return;
     else if (kind === KIND.response) this.#settle(peer, id)?.resolve(body);
     else this.#settle(peer, id)?.reject(decodeError(body));
   }
@@ -389,12 +406,15 @@ export class NodeTransport implements PeerTransport, PeerCalls, PeerLinks {
     let lane: Lane = 'control';
     let frame: Uint8Array;
     try {
-      if (peer.in[requestLane]?.isApplicant && !peerCallOf(request.method)?.admitsApplicants) {
+      const method = withoutLayout(request.method);
+      // Group 1 has all keys in one layout, and few in the other.
+      if (this.#onTheWire(method) !== request.method) throw otherLayout(this.nodeId, peer.id);
+      if (peer.in[requestLane]?.isApplicant && !peerCallOf(method)?.admitsApplicants) {
         throw new NodeError('UNAVAILABLE', `Node ${peer.id} has not joined the cluster yet.`);
       }
-      const body = await this.#handler(peer.id, request.method, request.body);
+      const body = await this.#handler(peer.id, method, request.body);
       // Only a read may be refused after it was executed: the caller takes a refusal to mean "not applied".
-      if (outboxes[laneOf(body)].heldBytes > HELD_BYTES_MAX && isReadCall(request.method, request.body)) {
+      if (outboxes[laneOf(body)].heldBytes > HELD_BYTES_MAX && isReadCall(method, request.body)) {
         throw congested(this.nodeId, peer.id);
       }
       frame = encodeFrame({ ...request, kind: KIND.response, body });
@@ -426,6 +446,14 @@ const watchCaller = (peer: Peer, requestLane: Lane): ((responseLane: Lane) => bo
     peer.incarnation === origin?.incarnation &&
     peer.endedOutCount[lane] === endedOutCount[lane];
 };
+
+const withoutLayout = (method: number): number =>
+  method > AFTER_SPLIT && peerCallOf(method - AFTER_SPLIT)?.usesGroups ? method - AFTER_SPLIT : method;
+
+const otherLayout = (one: string, other: string): NodeError =>
+  new NodeError('UNAVAILABLE', `Only one of the nodes ${one} and ${other} has completed the split. Retry shortly.`, {
+    retryAfterMs: 50,
+  });
 
 const connectionEnded = ({ id }: Peer): string => `The connection to node ${id} ended.`;
 

@@ -127,6 +127,11 @@ export class BallastedStorage implements RaftStorage {
     return this.#wal.removeGroup(groupId);
   }
 
+  /** See `WalStorage.dropKept`. */
+  dropKept(): void {
+    this.#wal.dropKept();
+  }
+
   compact(groupId: number, index: number, wantedFrom?: number, storedTo?: number): void {
     this.#wal.compact(groupId, index, wantedFrom, storedTo);
   }

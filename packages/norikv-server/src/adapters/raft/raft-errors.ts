@@ -15,7 +15,7 @@ export const leaderChanging = (group: GroupId): NodeError =>
 const underRepair = (group: GroupId, cause: RaftError): NodeError =>
   new NodeError(
     'UNAVAILABLE',
-    `The replica of Raft group ${group} on this node is being repaired. The request was not applied. Retry it.`,
+    `The replica of Raft group ${group} on this node is being repaired or split. The request was not applied. Retry it.`,
     { cause, retryAfterMs: RETRY_AFTER_MS },
   );
 

@@ -1,6 +1,13 @@
 import type { Clock, TimerHandle } from 'nori-io';
 import type { Counter, Meter } from 'nori-observe';
-import { MultiRaft, type PeerTransport, type ProposalOutcome, type RaftEvent, type RaftGroup } from 'nori-raft';
+import {
+  type ApplyPause,
+  MultiRaft,
+  type PeerTransport,
+  type ProposalOutcome,
+  type RaftEvent,
+  type RaftGroup,
+} from 'nori-raft';
 import { votersOnly } from '../../domain/cluster/group-config.js';
 import { asGroupId, GROUP_COUNT_MAX, type GroupId, META_GROUP } from '../../domain/cluster/groups.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
@@ -70,6 +77,8 @@ export interface RaftLogDependencies {
   readonly keepLogMs?: number | undefined;
   /** The state machine of the meta group. Default: the node has none. */
   readonly meta?: ReplicatedStateMachine | undefined;
+  /** A group whose replica must apply nothing until {@link RaftLog.pauseAtStart} is resumed. */
+  readonly sealedGroup?: GroupId | undefined;
   /** Called when this node learns that the leader of a group has changed. */
   readonly onLeadersChanged: (group: GroupId) => void;
 }
@@ -105,6 +114,15 @@ export class RaftLog implements ReplicatedLog {
   /** Called about twice a second while the other leaders should limit their writes to this node's groups. */
   onWriteLimit: (bytesPerSecond: number) => void = () => {};
   readonly firstElections: FirstElections;
+  /** The pause in which the replica of `sealedGroup` opens. */
+  readonly pauseAtStart = {
+    resume: (): void => {
+      this.#sealedGroup = undefined;
+      this.#sealedPause?.resume();
+    },
+  };
+  #sealedGroup: GroupId | undefined;
+  #sealedPause: ApplyPause | undefined;
   readonly #deps: RaftLogDependencies;
   readonly #leaderWaiters: LeaderWaiters;
   readonly #creating = new Map<GroupId, Promise<void>>();
@@ -141,6 +159,7 @@ export class RaftLog implements ReplicatedLog {
 
   constructor(deps: RaftLogDependencies) {
     this.#deps = deps;
+    this.#sealedGroup = deps.sealedGroup;
     this.firstElections = new FirstElections(deps.clock, (group) => this.#multi.group(group));
     this.#leaderWaiters = new LeaderWaiters(deps.clock);
     const { clock, meter, logger, pacingFloorPercent: floorPercent = PACING_FLOOR_PERCENT } = deps;
@@ -241,7 +260,7 @@ export class RaftLog implements ReplicatedLog {
         return await this.readBarrier(group);
       } catch (error) {
         // The replayed entries may have added voters.
-        if (!this.#isOnlyVoter(group) || this.rebuild.isHalted(group)) return;
+        if (!this.#isOnlyVoter(group) || this.rebuild.isHalted(group) || group === this.#sealedGroup) return;
         if (!this.#open || !(error instanceof NodeError)) throw error;
         // The only voter has a quorum and will become leader. But a replay can outlast the barrier's timeout, and
         // after a configuration change the replica withholds its vote at first.
@@ -278,6 +297,7 @@ export class RaftLog implements ReplicatedLog {
     const created = this.#multi
       .createGroup({
         ...{ groupId: group, replicaId, peers, bootstrap, preferredLeader, stateMachine },
+        ...(group === this.#sealedGroup && { pauseAtStart: (pause) => this.#keepSealed(pause) }),
         isCorruption: (error) => group !== META_GROUP && error instanceof NodeError && error.code === 'CORRUPTION',
         onHalt: (error) => {
           const message = `The replica of Raft group ${group} applies no entries until it is repaired`;
@@ -293,6 +313,11 @@ export class RaftLog implements ReplicatedLog {
       .finally(() => this.#creating.delete(group));
     this.#creating.set(group, created);
     return created;
+  }
+
+  #keepSealed(pause: ApplyPause): void {
+    this.#sealedPause = pause;
+    if (this.#sealedGroup === undefined) pause.resume();
   }
 
   /** Read access to the replicas' logs. The log must have been started. */
@@ -467,6 +492,13 @@ export class RaftLog implements ReplicatedLog {
     this.#retiring.set(group, settled);
     void settled.then(() => this.#retiring.delete(group));
     await retiring;
+  }
+
+  /** Removes a replica from the log alone, with all that is kept for readers. The node must close next. */
+  async discard(group: GroupId): Promise<void> {
+    if (this.#multi.storedGroup(group)?.removed !== false) return;
+    await this.#multi.removeGroup(group);
+    this.#deps.storage.dropKept();
   }
 
   async #retire(group: GroupId): Promise<void> {

@@ -50,6 +50,8 @@ export interface DataIdentity extends Identity {
   readonly gossipsAtPeerHost?: boolean;
   /** An ID is durable here before the first file under its key, and leaves after the last. Absent if there are none. */
   readonly encryptionKeyIds?: readonly string[];
+  /** The replica applies nothing until this attempt to split has ended (docs/rules.md, 23). */
+  readonly sealedAttempt?: number | undefined;
 }
 
 type IdentityChange = Identity & { readonly phase: IdentityPhase };
@@ -66,6 +68,10 @@ export interface DataDir extends IdentityStore {
   ignoreAddresses(addresses: readonly string[]): Promise<void>;
   /** Makes {@link DataIdentity.encryptionKeyIds} durable, unless the disk is full. */
   keepKeys(ids: readonly string[]): Promise<void>;
+  /** Makes {@link DataIdentity.sealedAttempt} durable. @throws StartupError */
+  saveSeal(attempt: number | undefined): Promise<void>;
+  /** Durably records that the files have the layout of a split. @throws StartupError */
+  saveSplit(groups: number): Promise<void>;
   readonly lock: DirectoryLock;
   /**
    * Resolves when the directory, or a subdirectory that the node writes to, is deleted or moved. Open files would keep
@@ -153,9 +159,21 @@ export const openDataDir = async (options: DataDirOptions): Promise<DataDir> => 
       let identity = await inspectDataDir(options);
       await syncParents(fs, dir);
       if (fs.encryption && identity !== undefined) identity = await adoptCurrentKey(options, identity);
+      // A seal and the survey of the keys may change the file at the same time.
+      let lastChange: Promise<unknown> = Promise.resolve();
+      const replace = (change: Partial<IdentityFields>): Promise<void> => {
+        const changed = lastChange.then(async () => {
+          identity = await write(options, { ...identity!, ...change });
+        });
+        lastChange = changed.catch(() => {});
+        return changed;
+      };
+      const fail = (error: unknown): never => {
+        throw asStartupError(dir, error);
+      };
       const update = async (change: Partial<IdentityFields>): Promise<void> => {
         try {
-          identity = await write(options, { ...identity!, ...change });
+          await replace(change);
         } catch (error) {
           if (!(error instanceof IoError && error.code === 'IO_NO_SPACE')) throw asStartupError(dir, error);
         }
@@ -185,6 +203,8 @@ export const openDataDir = async (options: DataDirOptions): Promise<DataDir> => 
         recordStart: (start, gossipsAtPeerHost = false) => update({ start, gossipsAtPeerHost }),
         ignoreAddresses: (ignoredAddresses) => update({ ignoredAddresses }),
         keepKeys: (encryptionKeyIds) => update({ encryptionKeyIds }),
+        saveSeal: (sealedAttempt) => replace({ sealedAttempt }).catch(fail),
+        saveSplit: (groups) => replace({ groups, sealedAttempt: undefined }).catch(fail),
         lock,
         lost: new Promise((resolve) => lock.watch?.lost.then((error) => resolve(lostError(dir, error)))),
         assertNotLost: async () => {
@@ -299,7 +319,7 @@ const parse = (dir: string, text: string): DataIdentity => {
         'Start the version that wrote it, or a newer one.',
     );
   }
-  const { memberNumber = 1, encryptionKeyIds = [] } = value ?? {};
+  const { memberNumber = 1, encryptionKeyIds = [], sealedAttempt = 0 } = value ?? {};
   const isKnown =
     format === DATA_FORMAT || format === DATA_FORMAT_WITHOUT_KEYS || format === DATA_FORMAT_WITHOUT_GROUPS;
   if (isKnown && typeof shardCount === 'number' && shardCount !== SHARD_COUNT) {
@@ -323,6 +343,7 @@ const parse = (dir: string, text: string): DataIdentity => {
     (groups === undefined || (Number.isInteger(groups) && groups >= 1 && groups <= SHARD_COUNT)) &&
     Number.isSafeInteger(memberNumber) &&
     memberNumber > 0 &&
+    Number.isSafeInteger(sealedAttempt) &&
     (start === undefined || (Number.isSafeInteger(start.number) && typeof start.id === 'string'));
   if (!valid) {
     throw dataCorrupt(`${dir}/${IDENTITY_FILE} is damaged`);
@@ -336,7 +357,10 @@ const formatOf = (groups: number | undefined, keyIds: readonly string[]): number
 };
 
 type IdentityFields = Identity &
-  Pick<DataIdentity, 'createdAtMs' | 'start' | 'ignoredAddresses' | 'gossipsAtPeerHost' | 'encryptionKeyIds'>;
+  Pick<
+    DataIdentity,
+    'createdAtMs' | 'start' | 'ignoredAddresses' | 'gossipsAtPeerHost' | 'encryptionKeyIds' | 'sealedAttempt'
+  >;
 
 const write = async ({ fs, dir, nodeId }: DataDirOptions, fields: IdentityFields): Promise<DataIdentity> => {
   const identity = identityOf(nodeId, { ...fields, encryptionKeyIds: withCurrentKey(fs, fields.encryptionKeyIds) });
@@ -361,6 +385,7 @@ export const identityOf = (nodeId: string, fields: IdentityFields): DataIdentity
     ...(ignoredAddresses.length === 0 ? {} : { ignoredAddresses }),
     ...(fields.gossipsAtPeerHost === true && { gossipsAtPeerHost: true }),
     ...(encryptionKeyIds.length > 0 && { encryptionKeyIds }),
+    ...(fields.sealedAttempt !== undefined && { sealedAttempt: fields.sealedAttempt }),
   };
 };
 

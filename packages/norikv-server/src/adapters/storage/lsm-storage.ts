@@ -1,6 +1,6 @@
 import type { Clock, FileSystem } from 'nori-io';
 import { type FoundEntry, Lsm, LsmError, type LsmOptions, type TaskExecutor, WriteBatch } from 'nori-lsm';
-import type { Meter } from 'nori-observe';
+import { type Meter, noopMeter } from 'nori-observe';
 import { asGroupId, GROUP_COUNT_MAX, type GroupId } from '../../domain/cluster/groups.js';
 import { ByteWriter } from '../../domain/codec/byte-writer.js';
 import type { ScanRange } from '../../domain/kv/read.js';
@@ -37,6 +37,7 @@ import {
   groupOfStored,
   isDamage,
   KEY_BYTES_MAX,
+  prefixOf,
   readFailure,
 } from './stored-entry.js';
 
@@ -51,6 +52,20 @@ const FITS_AGAIN_SHARE = 0.8;
 /** Slow reads show that the page cache does not hold the tables, whatever its size. It is not relied on for so long. */
 const COLD_MS = 600_000;
 const SIZE_CHECK_INTERVAL_MS = 1_000;
+/** A second tree is never read, and the clients wait for its last flush. */
+const SECOND_TREE = { memtableBytesMax: 16 * 1024 * 1024, blockCacheBytesMax: 1024 * 1024, openFilesMax: 64 };
+/** Writes are slowed at 12 runs. */
+const BACKLOG_L0_RUNS = 10;
+
+/** Repeats the writes of a storage in another one, whose stalls then hold up the first one too. */
+export interface StorageFollower {
+  /** @param stored undefined for a delete. Both arguments are valid only during the call */
+  onStaged(key: Uint8Array, stored: StoredValue | undefined): void;
+  onCommit(): void;
+  readonly isStalled: boolean;
+  /** Never rejects. */
+  whenWritable(): Promise<void>;
+}
 
 export interface LsmStorageOptions extends Pick<LsmOptions, 'diskReads' | 'concurrentReadsMax' | 'maxOpenFiles'> {
   /** Whether flushes and compactions leave most of the time to requests. Default: true. */
@@ -100,6 +115,8 @@ export class LsmStorage implements Storage {
   readonly effects: LsmEffects;
   readonly expiryIndex: LsmExpiryIndex;
   readonly changes: StorageChanges;
+  /** Set while the keys are copied for a split. */
+  follower: StorageFollower | undefined;
   readonly #hooks: StorageHooks;
   readonly #memtableExpiries: MemtableExpiries;
   readonly #skippedExpiries: SkippedExpiries;
@@ -186,6 +203,23 @@ export class LsmStorage implements Storage {
       { lsm, batch, snapshots, integrity, effects, expiryIndex, hooks, memtableExpiries, skippedExpiries },
       options,
     );
+  }
+
+  /** Opens another tree with this one's keys and format, but with little memory and without metrics. */
+  openSecond(dir: string, snapshotsDir: string, hooks: StorageHooks): Promise<LsmStorage> {
+    const { memtableBytes, blockCacheBytes, maxOpenFiles = SECOND_TREE.openFilesMax } = this.#options;
+    const options = {
+      ...this.#options,
+      dir,
+      snapshotsDir,
+      meter: noopMeter,
+      memtableBytes: Math.min(memtableBytes, SECOND_TREE.memtableBytesMax),
+      blockCacheBytes: Math.min(blockCacheBytes, SECOND_TREE.blockCacheBytesMax),
+      maxOpenFiles: Math.min(maxOpenFiles, SECOND_TREE.openFilesMax),
+      tableMemoryBytes: undefined,
+      pageCacheBytes: undefined,
+    };
+    return LsmStorage.open(options, hooks);
   }
 
   appliedStates(): ReadonlyMap<GroupId, Uint8Array> {
@@ -282,6 +316,7 @@ export class LsmStorage implements Storage {
     to.varint(index);
     to.bytes(value);
     this.#batch.put(storedKey, to.view(start), expiresAtMs);
+    this.follower?.onStaged(key, { value, term, index, expiresAtMs });
     if (expiresAtMs === 0) return;
     this.expiryIndex.stage(group, key, expiresAtMs, to);
     this.#memtableExpiries.add(group, expiresAtMs, key.length + value.length + ENTRY_OVERHEAD_BYTES);
@@ -289,6 +324,7 @@ export class LsmStorage implements Storage {
 
   stageDelete(group: GroupId, key: Uint8Array): void {
     this.#batch.delete(this.#stageKey(group, key));
+    this.follower?.onStaged(key, undefined);
   }
 
   #stageKey(group: GroupId, key: Uint8Array): Uint8Array {
@@ -306,6 +342,7 @@ export class LsmStorage implements Storage {
   commit(): void {
     try {
       if (this.#batch.count > 0) this.#lsm.apply(this.#batch);
+      this.follower?.onCommit();
     } finally {
       this.#batch.clear();
       this.#staging.reset(SCRATCH_KEEP_BYTES_MAX);
@@ -313,11 +350,23 @@ export class LsmStorage implements Storage {
   }
 
   get stalled(): boolean {
-    return this.#lsm.stalled;
+    return this.#lsm.stalled || this.follower?.isStalled === true;
   }
 
   whenWritable(): Promise<void> {
-    return this.#lsm.whenWritable();
+    return this.#lsm.stalled || !this.follower?.isStalled ? this.#lsm.whenWritable() : this.follower.whenWritable();
+  }
+
+  /** Whether flushes or compactions are behind, so that writes which can wait should do so. */
+  get hasBacklog(): boolean {
+    const { sealedMemtables, memtableBytes, l0Runs } = this.#lsm.stats();
+    const isFlushLate = sealedMemtables > 0 && memtableBytes > this.#options.memtableBytes / 2;
+    return this.#lsm.stalled || isFlushLate || l0Runs >= BACKLOG_L0_RUNS;
+  }
+
+  /** About how many bytes of the tables hold the group's keys before `key`. */
+  bytesBefore(group: GroupId, key: Uint8Array): number {
+    return this.#lsm.approximateSize({ gte: prefixOf(group), lte: Buffer.concat([prefixOf(group), key]) });
   }
 
   get refusal(): string | undefined {

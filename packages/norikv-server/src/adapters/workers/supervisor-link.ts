@@ -79,10 +79,11 @@ export class SupervisorLink implements WorkerLink {
     void send({ type: 'hello' });
   }
 
+  /** A worker attaches again after a split. */
   attach(local: LocalWorker): void {
+    if (this.#local === undefined) setInterval(() => this.#report(), POLL_INTERVAL_MS).unref();
     this.#local = local;
     this.#report();
-    setInterval(() => this.#report(), POLL_INTERVAL_MS).unref();
   }
 
   /** Call it when the worker serves. */

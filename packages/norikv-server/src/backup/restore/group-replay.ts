@@ -1,6 +1,7 @@
 import { receiveTables } from '../../adapters/snapshot/receive-tables.js';
 import { OWNER_ONLY } from '../../adapters/storage/data-dir.js';
 import type { LsmStorage } from '../../adapters/storage/lsm-storage.js';
+import { removeTree } from '../../adapters/storage/remove-tree.js';
 import type { PendingFilter } from '../../core/state-machine/entry-expiries.js';
 import { GroupStateMachine } from '../../core/state-machine/group-state-machine.js';
 import { splitSnapshot } from '../../core/store/snapshot-format.js';
@@ -16,7 +17,6 @@ import type { BackupReader } from '../repository/backup.js';
 import { inBatches } from './archived-groups.js';
 import { LiveKeys } from './live-keys.js';
 import type { PreparedTxns } from './prepared-txns.js';
-import { removeTree } from './remove-tree.js';
 import { moveTablesInto, openScratchStorage, type RestoreEnvironment, type StorageDirs } from './scratch-storage.js';
 
 /** One is written while the other is synced or ingested. The reader downloads ahead for both. */

@@ -1,6 +1,7 @@
 import { encryptedFileSystem, generateEncryptionKey } from 'nori-io';
 import { loadKeyHasher } from 'norikv-protocol';
 import { OWNER_ONLY } from '../../adapters/storage/data-dir.js';
+import { removeTree } from '../../adapters/storage/remove-tree.js';
 import { Router } from '../../core/requests/router.js';
 import type { KeyRow } from '../key-row.js';
 import type { BackupReader } from '../repository/backup.js';
@@ -8,7 +9,6 @@ import { allGroups, checkFeatureLevel, inBatches } from './archived-groups.js';
 import { GroupReplay } from './group-replay.js';
 import type { LiveKeys } from './live-keys.js';
 import { PreparedTxns } from './prepared-txns.js';
-import { removeTree } from './remove-tree.js';
 import { asRestoreError } from './restore-error.js';
 import type { RestoreEnvironment } from './scratch-storage.js';
 

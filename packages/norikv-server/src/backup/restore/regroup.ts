@@ -1,6 +1,7 @@
 import { loadKeyHasher } from 'norikv-protocol';
 import { GroupTableWriter } from '../../adapters/storage/group-table-writer.js';
 import type { LsmStorage } from '../../adapters/storage/lsm-storage.js';
+import { removeTree } from '../../adapters/storage/remove-tree.js';
 import { Router } from '../../core/requests/router.js';
 import { compareKeys } from '../../core/scan/scan-range.js';
 import { GroupStateMachine } from '../../core/state-machine/group-state-machine.js';
@@ -11,7 +12,6 @@ import type { Backup } from '../repository/backup.js';
 import { archivedBytes } from './archived-groups.js';
 import { GroupReplay, type ReplayOptions } from './group-replay.js';
 import type { LiveKeys } from './live-keys.js';
-import { removeTree } from './remove-tree.js';
 import { moveTablesInto } from './scratch-storage.js';
 
 /** A round takes further source groups until it has this much of the backup. */

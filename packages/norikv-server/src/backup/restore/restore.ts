@@ -4,6 +4,7 @@ import { AtomicFile } from '../../adapters/storage/atomic-file.js';
 import { type DataIdentity, identityOf, STORE_DIR, type StoreDirs } from '../../adapters/storage/data-dir.js';
 import { withCurrentKey } from '../../adapters/storage/data-keys.js';
 import type { LsmStorage } from '../../adapters/storage/lsm-storage.js';
+import { removeTree } from '../../adapters/storage/remove-tree.js';
 import { encodeLastBackup } from '../../core/backup/last-backup.js';
 import { encodeMetaFile } from '../../core/meta/meta-group.js';
 import type { GroupStateMachine } from '../../core/state-machine/group-state-machine.js';
@@ -21,7 +22,6 @@ import { metaConfigOf, replicationFactorOf, workersOf, zonesOf } from './initial
 import { checkPlan, checkPlannedBackup, NEW_PLAN_ADVICE, planRefusal, type RestorePlan } from './plan.js';
 import { clusterIdOf } from './plan-file.js';
 import { type DoubtfulTxn, PreparedTxns } from './prepared-txns.js';
-import { removeTree } from './remove-tree.js';
 import { asRestoreError } from './restore-error.js';
 import { openScratchStorage, type RestoreEnvironment } from './scratch-storage.js';
 import { Share } from './share.js';

@@ -11,12 +11,12 @@ import {
   type StoreDirs,
   storeDirs,
 } from '../../adapters/storage/data-dir.js';
+import { removeTree } from '../../adapters/storage/remove-tree.js';
 import { storedWorkers, workerDir } from '../../adapters/storage/worker-dirs.js';
 import { shown } from '../../config/text.js';
 import { workerNumberOf } from '../../domain/cluster/hosts.js';
 import { IDENTITY_FILE } from '../../domain/cluster/identity-file.js';
 import { BackupError } from '../backup-error.js';
-import { removeTree } from './remove-tree.js';
 
 /**
  * The data directory that a restore writes (docs/formats/data-directory.md).

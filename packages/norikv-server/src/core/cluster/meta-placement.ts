@@ -14,12 +14,20 @@ export class MetaPlacement implements Placement {
   readonly #nodeId: MemberId;
   readonly #state: () => MetaState;
   readonly #directory: ClusterDirectory;
+  readonly #isLayoutOutdated: () => boolean;
   /** Ascending. Undefined if this node joined later. */
   readonly #initialMembers: readonly MemberId[] | undefined;
   /** Whether the preferred leaders were gathered at this epoch of the meta state. */
   #gathering = { epoch: -1, isGathered: false };
 
-  constructor(state: () => MetaState, directory: ClusterDirectory, initialMembers: readonly MemberId[] | undefined) {
+  /** @param isLayoutOutdated whether the state has the new groups of a split, and this process still the old one */
+  constructor(
+    state: () => MetaState,
+    directory: ClusterDirectory,
+    initialMembers: readonly MemberId[] | undefined,
+    isLayoutOutdated: () => boolean = () => false,
+  ) {
+    this.#isLayoutOutdated = isLayoutOutdated;
     this.#nodeId = directory.nodeId;
     this.#state = state;
     this.#directory = directory;
@@ -29,6 +37,8 @@ export class MetaPlacement implements Placement {
   replicaOf(group: GroupId): ReplicaDescriptor | undefined {
     if (group === META_GROUP)
       return this.#initialMembers === undefined ? this.#metaOfJoined() : this.#metaOfInitialMember();
+    // A new group would start empty here.
+    if (this.#isLayoutOutdated()) return undefined;
     const descriptor = this.#state().descriptorOf(group);
     const own = descriptor?.replicas.find(({ nodeId }) => nodeId === this.#nodeId);
     if (descriptor === undefined || own === undefined) return undefined;

@@ -16,11 +16,12 @@ import type {
   ReplicatedStateMachine,
   StagedGroup,
 } from '../../ports/replicated-log.js';
-import { sleepUnref } from '../time/waiting.js';
+import { sleep, sleepUnref } from '../time/waiting.js';
 
 const FORMAT = 1;
 /** How often the save of a received snapshot is retried while the disk is full. */
 const SPACE_INTERVAL_MS = 500;
+const SAVE_RETRY_MS = 100;
 const STATE_BYTES_MAX = 64 * 1024 * 1024;
 const NO_STATE = new MetaState();
 
@@ -258,6 +259,17 @@ export class MetaGroup implements ReplicatedStateMachine {
         this.#savedUsersRevision = revision;
         this.#notifyUsers();
       }
+    }
+  }
+
+  /** Resolves when the file has the entry at `index`. Repeats a save that fails. @throws the reason of the signal */
+  async whenSaved(index: number, signal: AbortSignal): Promise<void> {
+    await this.#saving;
+    while (this.#savedIndex < index) {
+      signal.throwIfAborted();
+      if (this.#saving === undefined) await sleep(this.#clock, SAVE_RETRY_MS, signal);
+      if (this.#saving === undefined && this.#position !== undefined) this.#save();
+      await this.#saving;
     }
   }
 

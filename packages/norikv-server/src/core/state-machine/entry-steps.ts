@@ -34,7 +34,7 @@ export interface PrepareOutcome extends Outcome {
   readonly bytes: number;
 }
 
-export const stageChanges = (group: GroupId, changes: readonly Change[], storage: ApplyStorage): void => {
+export const stageChanges = (group: GroupId, changes: readonly Change[], storage: Omit<ApplyStorage, 'get'>): void => {
   for (const { kind, key, value, version, expiresAtMs } of changes) {
     if (kind === 'delete') storage.stageDelete(group, key);
     else storage.stagePut(group, key, value, version.term, version.index, expiresAtMs);

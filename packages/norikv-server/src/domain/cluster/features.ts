@@ -19,6 +19,7 @@
 //   peer call `transactions`).
 // - Level 11: views, which are snapshots and callback transactions. An older node would ignore the view of a request.
 //   Also shared locks (entry format 6, applied state format 8).
+// - Level 12: the split of the only Raft group (its meta commands, meta state format 7, and the peer call `split`).
 //
 // A cluster rises to level 3 as soon as all members have it. It rises to a higher level only when it first uses a
 // feature of that level. Until then it can still be rolled back, and admits nodes of level 3.
@@ -32,7 +33,7 @@
 import type { MetaCommand } from './meta-command.js';
 
 /** The level of this build. */
-export const FEATURE_LEVEL = 11;
+export const FEATURE_LEVEL = 12;
 /** The highest level that a cluster reaches by upgrades alone. */
 export const AUTOMATIC_LEVEL_MAX = 3;
 /** The level that allows entry format 2. */
@@ -57,6 +58,8 @@ export const WORKERS_LEVEL = 9;
 export const CROSS_SHARD_LEVEL = 10;
 /** The level that allows snapshots, callback transactions and shared locks. */
 export const VIEWS_LEVEL = 11;
+/** The level that allows a split. */
+export const SPLIT_LEVEL = 12;
 
 /** The level that each command requires. */
 export const COMMAND_LEVELS: Readonly<Record<MetaCommand['type'], number>> = {
@@ -73,6 +76,10 @@ export const COMMAND_LEVELS: Readonly<Record<MetaCommand['type'], number>> = {
   'set-zone': TOPOLOGY_LEVEL,
   'replace-node': TOPOLOGY_LEVEL,
   'raise-level': TRANSACTIONS_LEVEL,
+  'begin-split': SPLIT_LEVEL,
+  'abort-split': SPLIT_LEVEL,
+  'commit-split': SPLIT_LEVEL,
+  'cancel-split': SPLIT_LEVEL,
 };
 
 /** What a node with an encryption key source does with it. `plaintext` is an explicit choice. */

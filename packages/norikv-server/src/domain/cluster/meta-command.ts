@@ -5,6 +5,7 @@ import { ByteWriter } from '../codec/byte-writer.js';
 import type { UserCommand } from '../users/user.js';
 import { readUserCommand, writeUserCommand } from '../users/user-codec.js';
 import type { MemberId } from './hosts.js';
+import type { SplitCommand } from './split-state.js';
 
 /** The addresses of one store of a node, as host:port. */
 export interface StoreAddresses {
@@ -33,7 +34,7 @@ export const isSameNode = (a: NodeDescription, b: NodeDescription): boolean =>
   a.stores.length === b.stores.length &&
   a.stores.every(({ client, peer }, i) => client === b.stores[i]!.client && peer === b.stores[i]!.peer);
 
-/** Fixed at bootstrap, except for the replication factor, which can rise. */
+/** Fixed at bootstrap, except that the replication factor can rise, and that a single group can be split. */
 export interface ClusterSettings {
   readonly shardCount: number;
   /** The number of data groups. */
@@ -90,7 +91,8 @@ export type MetaCommand =
    */
   | { readonly type: 'replace-node'; readonly node: NodeDescription; readonly formerNumber: number }
   /** Raises the feature level for a feature that has no meta state of its own. */
-  | { readonly type: 'raise-level'; readonly level: number };
+  | { readonly type: 'raise-level'; readonly level: number }
+  | SplitCommand;
 
 const FORMAT = 1;
 /** The positions are stored in the log, so only append. */
@@ -110,6 +112,10 @@ const TYPES: readonly MetaCommand['type'][] = [
   'replace-node',
   'form',
   'raise-level',
+  'begin-split',
+  'abort-split',
+  'commit-split',
+  'cancel-split',
 ];
 /** The type number of a `form` with several shards per group, which older nodes must reject rather than misread. */
 const FORM_WITH_GROUPS = 9;
@@ -225,6 +231,20 @@ export const encodeMetaCommand = (command: MetaCommand): Uint8Array => {
     case 'raise-level':
       to.varint(command.level);
       break;
+    case 'begin-split':
+      to.varint(command.attempt);
+      to.varint(command.groupCount);
+      break;
+    case 'abort-split':
+      to.varint(command.attempt);
+      to.u8(Number(command.isFinal));
+      writeText(command.reason, to);
+      break;
+    case 'commit-split':
+      to.varint(command.attempt);
+      break;
+    case 'cancel-split':
+      break;
   }
   return to.view().slice();
 };
@@ -273,6 +293,14 @@ export const decodeMetaCommand = (bytes: Uint8Array): MetaCommand => {
       return { type, node: decodeNode(from), formerNumber: from.varint() };
     case 'raise-level':
       return { type, level: from.varint() };
+    case 'begin-split':
+      return { type, attempt: from.varint(), groupCount: from.varint() };
+    case 'abort-split':
+      return { type, attempt: from.varint(), isFinal: from.u8() === 1, reason: readText(from) };
+    case 'commit-split':
+      return { type, attempt: from.varint() };
+    case 'cancel-split':
+      return { type };
     default:
       throw new RangeError(`unknown meta command ${number}`);
   }

@@ -3,7 +3,7 @@ import { readText, writeText } from '../codec/byte-text.js';
 import { ByteWriter } from '../codec/byte-writer.js';
 import type { UserCommand } from '../users/user.js';
 import { type UserRefusal, UserTable } from '../users/user-table.js';
-import { AUTOMATIC_LEVEL_MAX, levelOf, plainVersion, TOPOLOGY_LEVEL, USERS_LEVEL } from './features.js';
+import { AUTOMATIC_LEVEL_MAX, levelOf, plainVersion, SPLIT_LEVEL, TOPOLOGY_LEVEL, USERS_LEVEL } from './features.js';
 import { evenRanges, type GroupId, groupIdAt, groupIndexOf } from './groups.js';
 import {
   canHold,
@@ -27,6 +27,7 @@ import {
   type NodeDescription,
   type ZonedBootstrap,
 } from './meta-command.js';
+import { NO_SPLIT, readSplit, type SplitCommand, type SplitState, splitAfter, writeSplit } from './split-state.js';
 
 /** A member of the cluster. */
 export interface MetaNode extends NodeDescription {
@@ -87,6 +88,8 @@ const FORMAT_WITH_USERS = 4;
 const FORMAT_WITH_ZONES = 5;
 /** Format 5 with the feature level at its end, for a cluster above {@link TOPOLOGY_LEVEL}. */
 const FORMAT_WITH_LEVEL = 6;
+/** Format 6 with the split at its end, for a cluster that has begun or cancelled one. */
+const FORMAT_WITH_SPLIT = 7;
 const DONE: MetaResult = Object.freeze({ ok: true });
 const refuse = (code: MetaRefusal, why: string): MetaResult => ({ ok: false, code, why });
 
@@ -112,6 +115,7 @@ export class MetaState {
   #zones: Map<MemberId, string> | undefined;
   /** The level that `raise-level` has set. Undefined unless it is above {@link TOPOLOGY_LEVEL}. */
   #raisedLevel: number | undefined;
+  #split = NO_SPLIT;
   /** A cache, cleared when a node changes. */
   #supportedLevel: number | undefined;
 
@@ -179,6 +183,11 @@ export class MetaState {
     return this.#groupOfShard;
   }
 
+  /** The latest split of the only data group. Its phase is `stopped` if there has been none. */
+  get split(): SplitState {
+    return this.#split;
+  }
+
   /** Has its own revision, because every change of the epoch sends each client a cluster map. */
   get users(): UserTable {
     return this.#users;
@@ -200,8 +209,13 @@ export class MetaState {
   /** Applies the command of the entry at `index`. A command that is refused changes nothing. */
   apply(command: MetaCommand, index: number): MetaResult {
     const epoch = this.#epoch;
+    const [before] = this.#groups;
     const result = this.#apply(command, index);
     if (!result.ok) this.#epoch = epoch;
+    if (this.#split.phase === 'copying' && !hasSameReplicas(before!, this.#groups[0]!)) {
+      // The reports of the attempt would be those of other replicas.
+      this.#split = { ...this.#split, attempt: index, reason: 'A replica has moved.' };
+    }
     return result;
   }
 
@@ -233,6 +247,11 @@ export class MetaState {
         return this.#replaceNode(command.node, command.formerNumber, index);
       case 'raise-level':
         return this.#raiseLevel(command.level, index);
+      case 'begin-split':
+      case 'abort-split':
+      case 'commit-split':
+      case 'cancel-split':
+        return this.#changeSplit(command, index);
     }
   }
 
@@ -355,6 +374,34 @@ export class MetaState {
     this.#zones ??= new Map();
     this.#epoch = index;
     return DONE;
+  }
+
+  #changeSplit(command: SplitCommand, index: number): MetaResult {
+    const { groupCount } = this.#settings!;
+    const split = splitAfter(this.#split, command, index);
+    if (typeof split === 'string') return refuse('INVALID', split);
+    if (groupCount > 1) return refuse('INVALID', `The cluster has ${groupCount} Raft groups. Only one can be split.`);
+    if (split === this.#split) return DONE;
+    const raised = this.#raiseLevel(SPLIT_LEVEL, index);
+    if (!raised.ok) return raised;
+    this.#split = split;
+    this.#epoch = index;
+    if (split.phase === 'done') this.#replaceOnlyGroup();
+    return DONE;
+  }
+
+  /** The new groups have the old one's nodes. Their replicas get new IDs, so that no message of the old group fits. */
+  #replaceOnlyGroup(): void {
+    const { groupCount } = this.#split;
+    const old = this.#groups[0]!;
+    const replicaIdOffset = old.nextReplicaId - 1;
+    const replicas = old.replicas.map(({ replicaId, nodeId }) => ({ replicaId: replicaId + replicaIdOffset, nodeId }));
+    const initialReplicas = replicas.map(({ replicaId }) => replicaId).sort((a, b) => a - b);
+    const nextReplicaId = old.nextReplicaId + replicaIdOffset;
+    this.#groups = Array.from({ length: groupCount }, () => ({ replicas, initialReplicas, nextReplicaId }));
+    this.#settings = { ...this.#settings!, groupCount };
+    this.#groupOfShard = evenRanges(this.#settings.shardCount, groupCount);
+    this.#split = { ...this.#split, replicaIdOffset };
   }
 
   #setNode(node: MetaNode): void {
@@ -484,7 +531,8 @@ export class MetaState {
     const rest = this.encodeWithoutUsers();
     if (this.#users.revision === 0 && this.#zones === undefined) return rest;
     const to = new ByteWriter();
-    if (this.#raisedLevel !== undefined) to.u8(FORMAT_WITH_LEVEL);
+    if (this.#split !== NO_SPLIT) to.u8(FORMAT_WITH_SPLIT);
+    else if (this.#raisedLevel !== undefined) to.u8(FORMAT_WITH_LEVEL);
     else to.u8(this.#zones === undefined ? FORMAT_WITH_USERS : FORMAT_WITH_ZONES);
     to.blob(this.#users.encode());
     to.bytes(rest);
@@ -532,6 +580,7 @@ export class MetaState {
     // Last, where older releases do not look.
     if (this.#zones !== undefined) for (const id of this.#nodes.keys()) writeText(this.zoneOf(id), to);
     if (this.#raisedLevel !== undefined) to.varint(this.#raisedLevel);
+    if (this.#split !== NO_SPLIT) writeSplit(this.#split, to);
     return to.view().slice();
   }
 
@@ -564,7 +613,7 @@ export class MetaState {
     const from = new ByteReader(bytes);
     const state = new MetaState();
     let format = from.u8();
-    if (format >= FORMAT_WITH_USERS && format <= FORMAT_WITH_LEVEL) {
+    if (format >= FORMAT_WITH_USERS && format <= FORMAT_WITH_SPLIT) {
       state.#users = UserTable.decode(from.blob());
       format = from.u8();
     }
@@ -606,6 +655,7 @@ export class MetaState {
     }
     if (from.remaining > 0) state.#zones = new Map(Array.from(state.#nodes.keys(), (id) => [id, readText(from)]));
     if (from.remaining > 0) state.#raisedLevel = from.varint();
+    if (from.remaining > 0) state.#split = readSplit(from);
     return state;
   }
 }
@@ -624,6 +674,10 @@ const withNewReplica = (descriptor: GroupDescriptor, nodeId: MemberId, replicati
     nextReplicaId: nextReplicaId + 1,
   };
 };
+
+/** IDs only grow, so a replica that has replaced another shows in the next ID. */
+const hasSameReplicas = (one: GroupDescriptor, other: GroupDescriptor): boolean =>
+  one.nextReplicaId === other.nextReplicaId && one.replicas.length === other.replicas.length;
 
 const decodeGroups = (from: ByteReader, shardCount: number, groupCount: number): Uint16Array => {
   if (shardCount > from.remaining) throw new RangeError('the state claims more shards than it has bytes');

@@ -8,6 +8,7 @@ import {
   Relay,
   SnapshotsService,
   SpaceService,
+  SplitService,
   TransactionsService,
   TransactionViewsService,
 } from 'norikv-protocol';
@@ -18,6 +19,8 @@ export interface PeerCall {
   readonly method: number;
   /** Whether the callee may replace a response with `UNAVAILABLE` under congestion. The caller then retries. */
   readonly isRead?: true | ((request: Uint8Array) => boolean);
+  /** Whether its messages depend on which keys a Raft group has. Both nodes must then have the same layout. */
+  readonly usesGroups?: true;
   /** Whether a node that has not joined the cluster yet may make the call. */
   readonly admitsApplicants?: true;
   /** The protobuf service that defines the requests and responses. Without one, the call has a codec of its own. */
@@ -30,9 +33,9 @@ export const PEER_CALLS = {
   /** Request: a meta command. Response: its result, and the meta state after it, without the users. */
   proposeMeta: { method: 2, admitsApplicants: true },
   /** Request and response: scan-part.ts. */
-  scanPart: { method: 3, isRead: true },
+  scanPart: { method: 3, usesGroups: true, isRead: true },
   /** Request and response: forwarded-operation.ts. */
-  forward: { method: 4, isRead: isForwardedRead },
+  forward: { method: 4, usesGroups: true, isRead: isForwardedRead },
   /** Request and response: JSON, see core/monitoring/cluster-watcher.ts. */
   report: { method: 5, isRead: true },
   /** Request: empty. Response: clock-reading.ts. */
@@ -40,27 +43,27 @@ export const PEER_CALLS = {
   /** Request: a node id as UTF-8. Response: empty. See core/placement/slow-nodes.ts. */
   reportSlowNode: { method: 7 },
   /** Request and response: read-indexes.ts. */
-  readIndexes: { method: 8, isRead: true },
+  readIndexes: { method: 8, usesGroups: true, isRead: true },
   /** Request: a revision of the users to wait for (varint). Response: the one that the callee has stored (varint). */
   awaitUsers: { method: 9 },
   /** A call of `BackupNode`, relayed for a backup command. */
-  backupRelay: { method: 10, isRead: true, service: Backup },
+  backupRelay: { method: 10, usesGroups: true, isRead: true, service: Backup },
   /** A step of a consistent cut. Request and response: cut-step.ts. */
-  backupCut: { method: 11 },
+  backupCut: { method: 11, usesGroups: true },
   /** A step of copying a replica's state for a repair. Request and response: repair-step.ts. */
-  repair: { method: 12 },
+  repair: { method: 12, usesGroups: true },
   /** A step of a consistency check. Request and response: check-step.ts. */
-  check: { method: 13 },
+  check: { method: 13, usesGroups: true },
   /** Request: a node id as UTF-8. Response: absence-survey.ts. */
   surveyAbsence: { method: 14 },
   /** A long poll for the changes of Raft groups. Request and response: read-changes.ts. */
-  readChanges: { method: 15, isRead: true },
+  readChanges: { method: 15, usesGroups: true, isRead: true },
   /** Help for a node that serves watches while one of its links is down. */
-  relay: { method: 17, isRead: true, service: Relay },
+  relay: { method: 17, usesGroups: true, isRead: true, service: Relay },
   /** Load reports, and probes of links and disks, for the placement of leaders. */
   placement: { method: 18, service: PlacementService },
   /** The prepares, resolves and inquiries of transactions over several Raft groups. */
-  transactions: { method: 19, service: TransactionsService },
+  transactions: { method: 19, usesGroups: true, service: TransactionsService },
   /** The links and leaders that a node observes, for readiness and the health checks. */
   contact: { method: 20, isRead: true, service: ContactService },
   /** Whether the caller's disk is full. */
@@ -68,14 +71,19 @@ export const PEER_CALLS = {
   /** A limit on writes, from a node whose log would otherwise outgrow its disk during a snapshot. */
   pacing: { method: 23, service: PacingService },
   /** Opening, reading and closing the snapshots of clients. */
-  snapshots: { method: 24, isRead: true, service: SnapshotsService },
+  snapshots: { method: 24, usesGroups: true, isRead: true, service: SnapshotsService },
   /** The baselines and validations of callback transactions. */
-  transactionViews: { method: 25, isRead: true, service: TransactionViewsService },
+  transactionViews: { method: 25, usesGroups: true, isRead: true, service: TransactionViewsService },
   /** Request: the groups that the caller has begun to lead, as the log ends of cut-step.ts. Response: empty. */
-  announceLeader: { method: 26 },
+  announceLeader: { method: 26, usesGroups: true },
   /** The reservations and the progress of a manual compaction. */
-  compaction: { method: 27, isRead: true, service: CompactionService },
+  compaction: { method: 27, usesGroups: true, isRead: true, service: CompactionService },
+  /** The progress, the seals and the reports of a split. */
+  split: { method: 28, service: SplitService },
 } as const satisfies Readonly<Record<string, PeerCall>>;
+
+/** A node that has the new groups of a split adds this to the methods that use groups (docs/rules.md, 23). */
+export const AFTER_SPLIT = 64;
 
 const BY_METHOD: ReadonlyMap<number, PeerCall> = new Map(Object.values(PEER_CALLS).map((call) => [call.method, call]));
 

@@ -1,0 +1,198 @@
+import type { Clock } from 'nori-io';
+import { sleepUnref } from '../../core/time/waiting.js';
+import { GROUP_COUNT_MAX, type GroupId } from '../../domain/cluster/groups.js';
+import { ONLY_GROUP } from '../../domain/cluster/split-state.js';
+import { keyText } from '../../domain/codec/byte-text.js';
+import { NodeError } from '../../domain/node-error.js';
+import type { SplitCopy } from '../../ports/split.js';
+import type { StorageHooks } from '../../ports/storage.js';
+import type { StorageCursor } from '../../ports/storage-cursor.js';
+import type { StoredValue } from '../../ports/stored-value.js';
+import type { LsmStorage, StorageFollower } from './lsm-storage.js';
+
+/** What the copy does between two turns of the event loop: about two milliseconds of work. */
+const SLICE_BYTES = 256 * 1024;
+/** What a key costs in a slice besides its bytes. */
+const KEY_COST_BYTES = 256;
+/** The pause between two slices, which leaves most of the event loop to a node that has writes. */
+const PAUSE_MS = { busy: 12, idle: 1 };
+/** A range ends after so many slices, or once the writes that wait for its end have so many bytes. */
+const RANGE_SLICES_MAX = 32;
+const WAITING_BYTES_MAX = 8 * 1024 * 1024;
+/** How often the copy looks whether the second tree's flushes and compactions have caught up. */
+const BACKLOG_PAUSE_MS = 20;
+
+/** The second tree drops no expired key, because the new groups may still owe its event. Only `store` sets marks. */
+export const COPY_HOOKS: StorageHooks = {
+  groupTimeMs: () => 0,
+  durableGroupTimesMs: () => new Float64Array(GROUP_COUNT_MAX),
+  collectAppliedStates: () => [],
+  onDurable: () => {},
+};
+
+interface Write {
+  readonly key: Uint8Array;
+  /** Undefined: a delete. */
+  readonly stored: StoredValue | undefined;
+}
+
+/**
+ * {@link SplitCopy} from one `LsmStorage` to another.
+ *
+ * The first tree changes while it is copied. One snapshot with a list of the keys that have changed since would hold
+ * disk space and memory for as long as the copy takes. So the copy goes through the keys in short ranges, each read
+ * from a new cursor, and treats a write by where its key lies:
+ *
+ *  - In a range that is finished: it is repeated in the second tree at once.
+ *  - Beyond that, while a cursor is open: the cursor does not show it, so it waits for the end of the range. If the
+ *    range has reached its key by then, it is written over what the cursor showed.
+ *  - Otherwise it is ignored, because a later cursor shows it.
+ */
+export class LsmSplitCopy implements SplitCopy, StorageFollower {
+  readonly #source: LsmStorage;
+  readonly #target: LsmStorage;
+  readonly #groupOf: (key: Uint8Array) => GroupId;
+  readonly #clock: Clock;
+  /** The last key of the finished ranges. No user key is empty. */
+  #copiedTo: Uint8Array = new Uint8Array(0);
+  /** The last write of each key beyond `copiedTo`, by `keyText`. Undefined while no cursor is open. */
+  #waiting: Map<string, Write> | undefined;
+  #waitingBytes = 0;
+  #hasSeenWrites = false;
+  #failure: unknown;
+  isComplete = false;
+
+  readonly writer: SplitCopy['writer'] = {
+    stagePut: (_group, key, value, term, index, expiresAtMs) =>
+      this.#target.stagePut(this.#groupOf(key), key, value, term, index, expiresAtMs),
+    stageDelete: (_group, key) => this.#target.stageDelete(this.#groupOf(key), key),
+    commit: () => this.#target.commit(),
+  };
+
+  constructor(source: LsmStorage, target: LsmStorage, groupOf: (key: Uint8Array) => GroupId, clock: Clock) {
+    this.#source = source;
+    this.#target = target;
+    this.#groupOf = groupOf;
+    this.#clock = clock;
+    source.follower = this;
+  }
+
+  get copiedBytes(): number {
+    return this.#source.bytesBefore(ONLY_GROUP, this.#copiedTo);
+  }
+
+  check(): void {
+    if (this.#failure !== undefined) throw this.#failure;
+    const { refusal, isFull } = this.#target;
+    if (refusal !== undefined || isFull) throw new NodeError('RESOURCE_EXHAUSTED', refusal ?? 'The disk is full.');
+  }
+
+  async advance(): Promise<void> {
+    this.check();
+    // The stall of a backlog would hold up the clients' writes too.
+    if (this.#target.hasBacklog) return sleepUnref(this.#clock, BACKLOG_PAUSE_MS);
+    const cursor = this.#source.cursor({ fillCache: false });
+    const waiting = new Map<string, Write>();
+    this.#waiting = waiting;
+    this.#waitingBytes = 0;
+    try {
+      await this.#copyRange(cursor, waiting);
+    } catch (error) {
+      this.#failure = error;
+      throw error;
+    } finally {
+      this.#waiting = undefined;
+      cursor.close();
+    }
+  }
+
+  async #copyRange(cursor: StorageCursor, waiting: ReadonlyMap<string, Write>): Promise<void> {
+    let last = this.#copiedTo;
+    cursor.seek(ONLY_GROUP, Buffer.concat([last, Uint8Array.of(0)]));
+    const hasEnded = (): boolean => !cursor.valid && !cursor.isSuspended;
+    for (let slices = 0; !hasEnded() && !this.#endsRange(slices, last !== this.#copiedTo); slices++) {
+      for (let bytes = 0; bytes < SLICE_BYTES && !hasEnded(); bytes += KEY_COST_BYTES) {
+        if (cursor.isSuspended) {
+          // The writes of the first tree share the second one's batch.
+          this.#target.commit();
+          if (cursor.pendingRead !== undefined) await cursor.pendingRead;
+          cursor.resume();
+          continue;
+        }
+        last = cursor.key();
+        const stored = cursor.entry();
+        this.#stage({ key: last, stored });
+        bytes += last.length + stored.value.length;
+        cursor.next();
+      }
+      this.#target.commit();
+      const pauseMs = this.#hasSeenWrites ? PAUSE_MS.busy : PAUSE_MS.idle;
+      this.#hasSeenWrites = false;
+      await sleepUnref(this.#clock, pauseMs);
+    }
+    this.#copiedTo = last;
+    this.isComplete = hasEnded();
+    for (const write of waiting.values()) if (this.#hasCopied(write.key)) this.#stage(write);
+    this.#target.commit();
+  }
+
+  /** A range that has found only deleted keys goes on, or the next one would begin with the same. */
+  #endsRange(slices: number, hasKeys: boolean): boolean {
+    return hasKeys && (slices >= RANGE_SLICES_MAX || this.#waitingBytes >= WAITING_BYTES_MAX);
+  }
+
+  #hasCopied(key: Uint8Array): boolean {
+    return this.isComplete || Buffer.compare(key, this.#copiedTo) <= 0;
+  }
+
+  #stage({ key, stored }: Write): void {
+    if (stored === undefined) this.writer.stageDelete(ONLY_GROUP, key);
+    else this.writer.stagePut(ONLY_GROUP, key, stored.value, stored.term, stored.index, stored.expiresAtMs);
+  }
+
+  // --- Calls from the first tree
+
+  onStaged(key: Uint8Array, stored: StoredValue | undefined): void {
+    if (this.#hasCopied(key)) this.#stage({ key, stored });
+    else if (this.#waiting !== undefined) {
+      const own = stored && { ...stored, value: new Uint8Array(stored.value) };
+      this.#waiting.set(keyText(key), { key: new Uint8Array(key), stored: own });
+      this.#waitingBytes += KEY_COST_BYTES + key.length + (stored?.value.length ?? 0);
+    }
+  }
+
+  onCommit(): void {
+    this.#hasSeenWrites = true;
+    try {
+      this.#target.commit();
+    } catch (error) {
+      // The replica must not fail with its copy.
+      this.#failure = error;
+      this.#source.follower = undefined;
+    }
+  }
+
+  get isStalled(): boolean {
+    return this.#target.stalled && this.#target.refusal === undefined;
+  }
+
+  whenWritable(): Promise<void> {
+    return this.#target.whenWritable().catch((error: unknown) => {
+      this.#failure ??= error;
+      if (this.#source.follower === this) this.#source.follower = undefined;
+    });
+  }
+
+  // --- The end
+
+  async store(appliedStates: readonly (readonly [GroupId, Uint8Array])[]): Promise<void> {
+    this.check();
+    await this.#target.ingest([], appliedStates);
+  }
+
+  close(): Promise<void> {
+    this.#failure ??= new NodeError('UNAVAILABLE', 'The copy has been closed.');
+    this.#source.follower = undefined;
+    return this.#target.close();
+  }
+}

@@ -1,0 +1,161 @@
+import type { Clock } from 'nori-io';
+import type { KeyHasher } from 'norikv-protocol';
+import { evenRanges, SHARD_COUNT } from '../../domain/cluster/groups.js';
+import { ONLY_GROUP } from '../../domain/cluster/split-state.js';
+import { asNodeError, NodeError } from '../../domain/node-error.js';
+import type { Logger } from '../../ports/logger.js';
+import type { SplitCopy, SplitFiles } from '../../ports/split.js';
+import { Router } from '../requests/router.js';
+import type { GroupStateMachine } from '../state-machine/group-state-machine.js';
+import type { Store } from '../store/store.js';
+import { sleep } from '../time/waiting.js';
+
+const MIB = 2 ** 20;
+/** Compactions of the second tree need more room than its keys do. */
+const ROOM_FACTOR = 1.25;
+/** What must stay free beside a large copy, for the log and for flushes. */
+const SPARE_BYTES_MAX = 256 * MIB;
+/** How often a complete copy is checked, and a failed one begun again. */
+const CHECK_INTERVAL_MS = 250;
+
+/** The free space that the copy of a replica needs. */
+export const roomForCopy = (replicaBytes: number): number =>
+  Math.ceil(replicaBytes * ROOM_FACTOR + Math.min(replicaBytes, SPARE_BYTES_MAX));
+
+export interface ReplicaCopierDependencies {
+  readonly store: Pick<Store, 'settledMachine' | 'snapshots' | 'storage'>;
+  readonly files: SplitFiles;
+  readonly hasher: KeyHasher;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** The number of groups to copy the replica into. Undefined: no copy is wanted. */
+  readonly wantedGroups: () => number | undefined;
+  /** While it is true, the files of the copy may be the only tree of the new groups, and must stay. */
+  readonly isSealed: () => boolean;
+  /** The disk cannot hold the copy, which has been discarded. */
+  readonly onNoRoom: (reason: string) => void;
+}
+
+export interface ReplicaCopy {
+  readonly tree: SplitCopy;
+  readonly groupCount: number;
+  /** A snapshot or a repair replaces the state machine, and writes keys that the copy does not see. */
+  readonly machine: GroupStateMachine;
+}
+
+/** Keeps a copy of the local replica for as long as a split wants one. After any failure it starts over. */
+export class ReplicaCopier {
+  readonly #deps: ReplicaCopierDependencies;
+  readonly #closed = new AbortController();
+  #copy: ReplicaCopy | undefined;
+  #running: Promise<void> | undefined;
+  #isWoken = false;
+  /** Why the last copy failed. Empty once another has made progress. */
+  failure = '';
+
+  constructor(deps: ReplicaCopierDependencies) {
+    this.#deps = deps;
+  }
+
+  /** The copy, if it is of the replica's present state. It may be incomplete. */
+  get copy(): ReplicaCopy | undefined {
+    return this.#copy?.machine === this.#deps.store.settledMachine(ONLY_GROUP) ? this.#copy : undefined;
+  }
+
+  get replicaBytes(): number {
+    const { snapshots, storage } = this.#deps.store;
+    return Math.max(snapshots.bytesOf(ONLY_GROUP), storage.stats().memtableBytes);
+  }
+
+  /** Why the disk cannot hold the rest of the copy. Undefined if it can. */
+  async lackOfRoom(): Promise<string | undefined> {
+    const { replicaBytes } = this;
+    const copiedBytes = this.copy?.tree.isComplete ? replicaBytes : (this.copy?.tree.copiedBytes ?? 0);
+    // A copy that has begun may use its margin, but not the spare space.
+    const neededBytes =
+      this.copy === undefined
+        ? roomForCopy(replicaBytes)
+        : Math.min(replicaBytes - copiedBytes / 2, SPARE_BYTES_MAX / 2);
+    const freeBytes = await this.#deps.files.freeBytes();
+    if (freeBytes >= neededBytes) return undefined;
+    return (
+      `The copy of its data needs ${Math.ceil(roomForCopy(replicaBytes) / MIB)} MiB, and its disk has ` +
+      `${Math.floor(freeBytes / MIB)} MiB free. Free some space, or enlarge the disk.`
+    );
+  }
+
+  /** Starts or discards the copy, as `wantedGroups` says now. */
+  wake(): void {
+    this.#isWoken = true;
+    this.#running ??= this.#run().finally(() => {
+      this.#running = undefined;
+      if (this.#isWoken && !this.#closed.signal.aborted) this.wake();
+    });
+  }
+
+  async close(): Promise<void> {
+    this.#closed.abort();
+    await this.#running;
+  }
+
+  async #run(): Promise<void> {
+    const { files, logger, wantedGroups, isSealed } = this.#deps;
+    do {
+      this.#isWoken = false;
+      try {
+        if (isSealed() || this.#closed.signal.aborted) return;
+        await files.removeCopy();
+        const groupCount = wantedGroups();
+        if (groupCount === undefined) return;
+        await this.#keepCopy(groupCount);
+      } catch (error) {
+        const { message } = asNodeError(error);
+        if (message !== this.failure) logger.warn({}, `The copy for the split has failed. ${message}`);
+        this.failure = message;
+        if (wantedGroups() === undefined) return;
+      }
+    } while (await this.#pause());
+  }
+
+  /** Returns, or throws, when the copy is of no further use. It is closed then. */
+  async #keepCopy(groupCount: number): Promise<void> {
+    const { store, files, hasher, wantedGroups, isSealed } = this.#deps;
+    if (store.settledMachine(ONLY_GROUP) === undefined) return;
+    await this.#requireRoom();
+    const router = new Router(hasher, evenRanges(SHARD_COUNT, groupCount));
+    const tree = await files.openCopy((key) => router.groupOf(key));
+    try {
+      const machine = store.settledMachine(ONLY_GROUP);
+      if (machine === undefined) return;
+      this.#copy = { tree, groupCount, machine };
+      while (!this.#closed.signal.aborted) {
+        if (!isSealed()) {
+          if (this.copy === undefined || wantedGroups() !== groupCount) return;
+          tree.check();
+          await this.#requireRoom();
+        }
+        if (tree.isComplete) await this.#pause();
+        else await tree.advance();
+        this.failure = '';
+      }
+    } finally {
+      this.#copy = undefined;
+      await tree.close();
+    }
+  }
+
+  async #requireRoom(): Promise<void> {
+    const reason = await this.lackOfRoom();
+    if (reason === undefined || this.#deps.isSealed()) return;
+    this.#deps.onNoRoom(reason);
+    throw new NodeError('RESOURCE_EXHAUSTED', reason);
+  }
+
+  /** @returns false once the copier is closed */
+  #pause(): Promise<boolean> {
+    return sleep(this.#deps.clock, CHECK_INTERVAL_MS, this.#closed.signal).then(
+      () => true,
+      () => false,
+    );
+  }
+}

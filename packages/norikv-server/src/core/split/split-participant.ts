@@ -1,0 +1,242 @@
+import type { Clock } from 'nori-io';
+import { mustHold } from 'nori-observe/invariants';
+import type { KeyHasher } from 'norikv-protocol';
+import { META_GROUP } from '../../domain/cluster/groups.js';
+import type { MemberId } from '../../domain/cluster/hosts.js';
+import { ONLY_GROUP } from '../../domain/cluster/split-state.js';
+import type { Version } from '../../domain/kv/version.js';
+import { asNodeError, NodeError } from '../../domain/node-error.js';
+import { FAILOVER_MS, HEARTBEAT_ROUND_MS, SLOW_FAILOVER_MS } from '../../domain/timing.js';
+import type { Logger } from '../../ports/logger.js';
+import type { PausedReplica, ReplicaRebuild } from '../../ports/replica-rebuild.js';
+import type { SplitFiles, SplitMember, SplitReadiness } from '../../ports/split.js';
+import type { MetaClient } from '../meta/meta-client.js';
+import type { MetaGroup } from '../meta/meta-group.js';
+import type { ControllableLog } from '../placement/placement-reconciler.js';
+import type { Store } from '../store/store.js';
+import { sleep, within } from '../time/waiting.js';
+import { commitDecidedParts, newAppliedStates } from './new-groups.js';
+import { ReplicaCopier } from './replica-copier.js';
+
+const RETRY_MS = 200;
+
+/** How long replicas stay sealed without a commit. Later attempts wait longer, because a disk may just be slow. */
+export const sealTimeoutMs = (failedAttempts: number): number => FAILOVER_MS * Math.min(1 + failedAttempts / 2, 4);
+
+export interface SplitParticipantDependencies {
+  readonly nodeId: MemberId;
+  readonly store: Store;
+  readonly log: Pick<ControllableLog, 'control' | 'readBarrier'>;
+  readonly rebuild: Pick<ReplicaRebuild, 'pause'>;
+  readonly meta: Pick<MetaGroup, 'state' | 'whenSaved'>;
+  readonly client: Pick<MetaClient, 'propose'>;
+  readonly files: SplitFiles;
+  readonly hasher: KeyHasher;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Why the node could not start again. Undefined if it could. */
+  readonly restartObstacle: () => string | undefined;
+  /** The seal of an earlier process, with the pause in which the replica has been opened. */
+  readonly storedSeal: { readonly attempt: number; readonly pause: Pick<PausedReplica, 'resume'> } | undefined;
+}
+
+interface Seal {
+  readonly attempt: number;
+  /** Aborted when the attempt has ended, or the node closes. */
+  readonly ended: AbortController;
+  /** Resolves once the replica applies no entries. Undefined: it has none to pause. */
+  readonly paused: Promise<Pick<PausedReplica, 'resume'> | undefined>;
+  /** Resolves once the copy and the seal are durable. */
+  readonly stored: Promise<Version>;
+}
+
+const notNow = (message: string): NodeError => new NodeError('UNAVAILABLE', message);
+
+/**
+ * A member's part in the split of the cluster's only Raft group (docs/rules.md, 23).
+ *
+ * Every replica builds the new groups from its own keys, so all must stop at the same entry. It is not enough that the
+ * leader stops proposing: it may be replaced, and a write that its successor acknowledged would be missing from the
+ * copies. So each replica *seals* itself: it stops applying entries, also across a crash, until the meta group has
+ * decided the attempt.
+ *
+ * For example, three replicas seal at index 100, and report that. A leader may still commit entry 101, but nobody
+ * applies it, so no client sees it. If one replica had applied it first, it would report 101, and the attempt would be
+ * aborted.
+ *
+ *  1. While the meta state has a split, the {@link ReplicaCopier} keeps a copy of the replica.
+ *  2. `seal` passes a read barrier, so that the replica has all that was ever acknowledged, and pauses it.
+ *  3. It stores the copy with the new groups' applied states, and records the seal. Only then does `report` respond.
+ *  4. After a timeout it proposes to abort the attempt.
+ *  5. It resumes when the meta state has a later attempt. After a commit it stays sealed, and the node restarts.
+ */
+export class SplitParticipant implements SplitMember {
+  readonly #deps: SplitParticipantDependencies;
+  readonly #copier: ReplicaCopier;
+  readonly #closed = new AbortController();
+  #seal: Seal | undefined;
+  #unsealing: Promise<void> | undefined;
+
+  constructor(deps: SplitParticipantDependencies) {
+    this.#deps = deps;
+    this.#copier = new ReplicaCopier({
+      ...deps,
+      wantedGroups: () => {
+        const { phase, groupCount } = deps.meta.state.split;
+        return phase === 'copying' && this.#hasReplica ? groupCount : undefined;
+      },
+      isSealed: () => this.#seal !== undefined,
+      onNoRoom: (reason) => void this.#abort(deps.meta.state.split.attempt, `Node ${deps.nodeId}: ${reason}`, true),
+    });
+    const { storedSeal } = deps;
+    if (storedSeal === undefined) return;
+    const stored = Promise.reject(notNow('The node has restarted.'));
+    const paused = Promise.resolve(storedSeal.pause);
+    this.#keepSealed({ attempt: storedSeal.attempt, ended: new AbortController(), paused, stored });
+  }
+
+  get #hasReplica(): boolean {
+    const { meta, nodeId } = this.#deps;
+    return meta.state.descriptorOf(ONLY_GROUP)?.replicas.some((replica) => replica.nodeId === nodeId) === true;
+  }
+
+  /** Call it at the start, and after each change of the meta state. */
+  onMetaChange(): void {
+    const { phase, attempt } = this.#deps.meta.state.split;
+    if (phase === 'done' || this.#closed.signal.aborted) return;
+    if (this.#seal === undefined) this.#copier.wake();
+    else if (attempt > this.#seal.attempt) this.#unsealing ??= this.#unseal(this.#seal);
+  }
+
+  async survey(): Promise<SplitReadiness> {
+    const { store, log, clock, meta, restartObstacle } = this.#deps;
+    const blocked = restartObstacle();
+    const cannotStart = blocked && `It could not start again: ${blocked}`;
+    if (!this.#hasReplica) return { obstacle: cannotStart ?? '', copiedBytes: 0, totalBytes: 0, isReady: true };
+    const failure = meta.state.split.phase === 'copying' ? this.#copier.failure : '';
+    const obstacle = cannotStart ?? this.#replicaObstacle() ?? (await this.#copier.lackOfRoom()) ?? failure;
+    const totalBytes = this.#copier.replicaBytes;
+    const tree = this.#copier.copy?.tree;
+    if (tree?.isComplete !== true) {
+      return { obstacle, copiedBytes: Math.min(totalBytes, tree?.copiedBytes ?? 0), totalBytes, isReady: false };
+    }
+    // A replica that is far behind would keep the others sealed while it catches up.
+    const barrier = log.readBarrier(ONLY_GROUP).then(
+      () => true,
+      () => false,
+    );
+    const isReady = (await within(clock, HEARTBEAT_ROUND_MS, barrier)) === true && !store.storage.stalled;
+    return { obstacle, copiedBytes: totalBytes, totalBytes, isReady };
+  }
+
+  #replicaObstacle(): string | undefined {
+    const { store, log } = this.#deps;
+    if (log.control(ONLY_GROUP)?.isDamaged) return 'Its replica is damaged. Wait until it has been repaired.';
+    return store.refusal;
+  }
+
+  async seal(attempt: number): Promise<void> {
+    if (this.#seal === undefined) this.#beginSeal(attempt);
+    await this.#sealOf(attempt).paused;
+  }
+
+  async report(attempt: number): Promise<Version> {
+    return this.#sealOf(attempt).stored;
+  }
+
+  #sealOf(attempt: number): Seal {
+    if (this.#seal?.attempt !== attempt) throw notNow('The replica is not sealed in that attempt.');
+    return this.#seal;
+  }
+
+  #beginSeal(attempt: number): void {
+    const { meta, log, rebuild } = this.#deps;
+    const { split } = meta.state;
+    const { copy } = this.#copier;
+    if (split.phase !== 'copying' || split.attempt !== attempt) throw notNow('The node does not know that attempt.');
+    if (copy?.tree.isComplete !== true || copy.groupCount !== split.groupCount) throw notNow('The copy is incomplete.');
+    const obstacle = this.#closed.signal.aborted ? 'The node is stopping.' : this.#replicaObstacle();
+    if (obstacle !== undefined) throw notNow(obstacle);
+    const ended = new AbortController();
+    const paused = log.readBarrier(ONLY_GROUP).then(() => rebuild.pause(ONLY_GROUP));
+    const stored = paused.then((pause) => {
+      if (pause === undefined || this.#copier.copy !== copy) throw notNow('The replica has been replaced.');
+      return this.#store(attempt, ended.signal);
+    });
+    this.#keepSealed({ attempt, ended, paused, stored });
+  }
+
+  async #store(attempt: number, signal: AbortSignal): Promise<Version> {
+    const { meta, files } = this.#deps;
+    const { tree, machine, groupCount } = this.#copier.copy!;
+    const { term, index } = machine;
+    commitDecidedParts(machine, tree);
+    await tree.store(newAppliedStates(machine, groupCount));
+    // An older release ignores the seal, but refuses a meta file that has a split.
+    await meta.whenSaved(attempt, signal);
+    await files.saveSeal(attempt);
+    globalThis.NORI_CHECKS &&
+      mustHold('a sealed replica applies nothing', machine.index === index, machine.index, index);
+    return { term, index };
+  }
+
+  #keepSealed(seal: Seal): void {
+    this.#seal = seal;
+    void this.#abortWhenDue(seal);
+  }
+
+  /** The coordinator may be gone, so each sealed replica makes sure that the attempt ends. */
+  async #abortWhenDue({ attempt, ended: { signal }, stored }: Seal): Promise<void> {
+    const { nodeId, meta, clock } = this.#deps;
+    const timeoutMs = sealTimeoutMs(meta.state.split.failedAttempts);
+    try {
+      const due = sleep(clock, timeoutMs, signal).then(() => `The replicas were sealed for ${timeoutMs} ms in vain.`);
+      const failed = stored.then(
+        () => due,
+        (error: unknown) => `Node ${nodeId}: ${asNodeError(error).message}`,
+      );
+      for (const reason = await Promise.race([due, failed]); ; await sleep(clock, RETRY_MS, signal)) {
+        await this.#abort(attempt, reason, false);
+      }
+    } catch {
+      // The attempt has ended.
+    }
+  }
+
+  async #abort(attempt: number, reason: string, isFinal: boolean): Promise<void> {
+    const { client, log } = this.#deps;
+    try {
+      await client.propose({ type: 'abort-split', attempt, reason, isFinal }, SLOW_FAILOVER_MS);
+      // Its heartbeats tell all members the outcome at once.
+      await log.readBarrier(META_GROUP);
+    } catch {
+      // The caller tries again.
+    }
+  }
+
+  async #unseal({ ended, paused, stored }: Seal): Promise<void> {
+    const { files, meta, logger } = this.#deps;
+    ended.abort();
+    // The copy cannot follow the replica while it is being stored.
+    await stored.catch(() => {});
+    (await paused.catch(() => undefined))?.resume();
+    logger.warn({}, `An attempt to split has ended, and the Raft group serves again. ${meta.state.split.reason}`);
+    // A seal that stays on disk only delays the next start, until that has learned the outcome too.
+    await files.saveSeal(undefined).catch(() => {});
+    this.#seal = undefined;
+    this.#unsealing = undefined;
+    this.onMetaChange();
+  }
+
+  async close(): Promise<void> {
+    this.#closed.abort();
+    this.#seal?.ended.abort();
+    await this.#copier.close();
+  }
+
+  /** Call it after the log has closed, which ends a read barrier. Resolves when nothing writes to the files. */
+  async settled(): Promise<void> {
+    await this.#seal?.stored.catch(() => {});
+    await this.#unsealing;
+  }
+}

@@ -1,0 +1,106 @@
+// The meta group's record of the split of its only data group (docs/rules.md, 23).
+import type { ByteReader } from '../codec/byte-reader.js';
+import { readText, writeText } from '../codec/byte-text.js';
+import type { ByteWriter } from '../codec/byte-writer.js';
+import { asGroupId, type GroupId } from './groups.js';
+import { MEMBERS_MAX } from './hosts.js';
+
+/** The data group of a cluster that has only one. */
+export const ONLY_GROUP: GroupId = asGroupId(1);
+
+/** With more groups than a cluster can have workers, no further one would be used. */
+export const SPLIT_GROUPS_MAX: number = MEMBERS_MAX;
+
+/** Each failed attempt pauses the cluster for seconds, so a split gives up after so many. */
+export const ATTEMPTS_MAX = 8;
+
+/** The positions are stored, so only append. */
+const PHASES = ['copying', 'stopped', 'done'] as const;
+
+export interface SplitState {
+  /** `stopped`: the split was cancelled or has given up, and another may begin. */
+  readonly phase: (typeof PHASES)[number];
+  /** The number of new groups. */
+  readonly groupCount: number;
+  /** The index of the entry that last changed this record. While copying, it names the current attempt. */
+  readonly attempt: number;
+  readonly failedAttempts: number;
+  /** Why the last attempt ended. Empty if none has. */
+  readonly reason: string;
+  /** An operator has cancelled a split, now or earlier, so the cluster never begins one by itself. */
+  readonly wasCancelled: boolean;
+  /** Once it is done: a node's replicas of the new groups have the ID of its old one, plus this. */
+  readonly replicaIdOffset: number;
+}
+
+export const NO_SPLIT: SplitState = {
+  phase: 'stopped',
+  groupCount: 0,
+  attempt: 0,
+  failedAttempts: 0,
+  reason: '',
+  wasCancelled: false,
+  replicaIdOffset: 0,
+};
+
+/** Each command names the record that its proposer saw, so that a late copy changes nothing. */
+export type SplitCommand =
+  /** Starts the copy. `attempt` is that of the stopped split before, or 0. */
+  | { readonly type: 'begin-split'; readonly attempt: number; readonly groupCount: number }
+  /** Ends an attempt, which unseals the replicas. Unless that is final, the next attempt uses the same copies. */
+  | { readonly type: 'abort-split'; readonly attempt: number; readonly reason: string; readonly isFinal: boolean }
+  /** The commit point. Every replica must have reported the same position in this attempt. */
+  | { readonly type: 'commit-split'; readonly attempt: number }
+  /** An operator stops the split, whatever its attempt, and turns the automatic one off. */
+  | { readonly type: 'cancel-split' };
+
+/** The record after a command at `index`, or the reason to refuse it. Returns `split` itself if nothing changes. */
+export const splitAfter = (split: SplitState, command: SplitCommand, index: number): SplitState | string => {
+  if (split.phase === 'done') return `The cluster has been split into ${split.groupCount} Raft groups.`;
+  if (command.type === 'cancel-split') {
+    if (split.phase === 'stopped' && split.wasCancelled) return split;
+    return { ...split, phase: 'stopped', attempt: index, reason: 'It was cancelled.', wasCancelled: true };
+  }
+  if (command.type === 'begin-split') return begin(split, command, index);
+  if (split.phase !== 'copying' || split.attempt !== command.attempt) return 'That attempt to split has ended.';
+  if (command.type === 'commit-split') return { ...split, phase: 'done', attempt: index, reason: '' };
+  const failedAttempts = split.failedAttempts + 1;
+  const phase = command.isFinal || failedAttempts >= ATTEMPTS_MAX ? 'stopped' : 'copying';
+  return { ...split, phase, attempt: index, failedAttempts, reason: command.reason };
+};
+
+const begin = (
+  split: SplitState,
+  { attempt, groupCount }: SplitCommand & { readonly type: 'begin-split' },
+  index: number,
+): SplitState | string => {
+  if (groupCount < 2 || groupCount > SPLIT_GROUPS_MAX) return `A split makes 2 to ${SPLIT_GROUPS_MAX} Raft groups.`;
+  if (split.phase === 'copying') {
+    return split.groupCount === groupCount ? split : `A split into ${split.groupCount} Raft groups is in progress.`;
+  }
+  if (split.attempt !== attempt) return 'Another split has begun or ended meanwhile.';
+  return { ...NO_SPLIT, phase: 'copying', groupCount, attempt: index, wasCancelled: split.wasCancelled };
+};
+
+export const writeSplit = (split: SplitState, to: ByteWriter): void => {
+  to.u8(PHASES.indexOf(split.phase));
+  for (const number of [split.groupCount, split.attempt, split.failedAttempts, split.replicaIdOffset])
+    to.varint(number);
+  to.u8(Number(split.wasCancelled));
+  writeText(split.reason, to);
+};
+
+/** @throws RangeError if the bytes are malformed */
+export const readSplit = (from: ByteReader): SplitState => {
+  const phase = PHASES[from.u8()];
+  if (phase === undefined) throw new RangeError('a split has an unknown phase');
+  return {
+    phase,
+    groupCount: from.varint(),
+    attempt: from.varint(),
+    failedAttempts: from.varint(),
+    replicaIdOffset: from.varint(),
+    wasCancelled: from.u8() === 1,
+    reason: readText(from),
+  };
+};

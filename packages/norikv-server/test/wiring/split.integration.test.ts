@@ -1,0 +1,45 @@
+// The split of a cluster's only Raft group (docs/rules.md, 23), on real nodes in virtual time.
+import { afterEach, expect, test } from 'vitest';
+import { SplitCluster } from './split-cluster.js';
+import { isReady } from './virtual-cluster.js';
+
+const keysOf = (prefix, count) => Array.from({ length: count }, (_, i) => `${prefix} ${String(i).padStart(5, '0')}`);
+
+let cluster: SplitCluster;
+afterEach(() => cluster.close());
+
+test.each([1, 3, 5])('%i nodes keep all keys, take new ones, and start again', async (size) => {
+  cluster = await SplitCluster.start(size);
+  const [before, after] = [keysOf('before', 3000), keysOf('later', 50)];
+  await cluster.put('n1', before);
+  await cluster.split();
+  await cluster.put('n1', after);
+  expect(await cluster.keys('n1')).toEqual([...before, ...after]);
+
+  await cluster.clock.advanceAsync(6000);
+  for (const [id, node] of Object.entries(cluster.nodes)) {
+    expect(node.failure).toBeUndefined();
+    expect(await node.disk.stat('/data/store-0/split')).toBeUndefined();
+    cluster.start(id, { disk: node.kill() });
+  }
+  await cluster.until(() => cluster.running.every(isReady));
+  expect(await cluster.keys('n1')).toEqual([...before, ...after]);
+});
+
+test('a group that was never written to is split too', async () => {
+  cluster = await SplitCluster.start(3);
+  await cluster.split();
+  await cluster.put('n2', keysOf('key', 20));
+  expect(await cluster.keys('n3')).toEqual(keysOf('key', 20));
+});
+
+test('the new groups take writes before a restarted replica could vote', async () => {
+  cluster = await SplitCluster.start(3);
+  await cluster.put('n1', ['first']);
+  await cluster.begin();
+  await cluster.until(() => cluster.running.some(({ parts }) => parts.cluster?.meta.state.split.phase === 'done'), 5);
+  const committedMs = cluster.clock.monotonic();
+  await cluster.until(() => cluster.nodes.n1.parts.router?.groupCount > 1 && cluster.nodes.n1.service.isOpen, 5);
+  await cluster.put('n1', keysOf('key', 50));
+  expect(cluster.clock.monotonic() - committedMs).toBeLessThan(1500);
+});

@@ -93,7 +93,7 @@ export const startNodeOn = async (
 ): Promise<RunningNode> => {
   let current = await startLayout(host, { config, dependencies, isRestart: false });
   const stopped = linkedController(dependencies.signal);
-  let restarting: Promise<unknown> | undefined;
+  let restarting: Promise<boolean> | undefined;
   // A split happens once, so the node starts again at most once.
   const restart = async (): Promise<Error> => {
     const close = await current.split;
@@ -111,7 +111,7 @@ export const startNodeOn = async (
   const stop = async (): Promise<void> => {
     stopped.abort();
     // A start that has failed has closed everything.
-    if ((await restarting) !== false) await current.stop();
+    if (restarting === undefined || (await restarting)) await current.stop();
   };
   return {
     nodeId: config.nodeId,

@@ -28,15 +28,23 @@ export interface Codec {
   readonly id: number;
   /**
    * Compresses `source[start, end)`. The `none` codec returns a view of `source`.
+   * @param allocate provides the memory of the result, once the input has been read. Default: a new buffer
    * @throws IoError `IO_UNSUPPORTED` if the input exceeds {@link COMPRESSION_BYTES_MAX}
    */
-  compress(source: Uint8Array, start: number, end: number): Uint8Array;
+  compress(source: Uint8Array, start: number, end: number, allocate?: (bytes: number) => Uint8Array): Uint8Array;
   /**
    * Decompresses `source[start, end)` to exactly `bytes` bytes. The `none` codec returns a view of `source`. Memory use
    * is proportional to `bytes` and `end - start`, whatever the input.
+   * @param allocate as for {@link Codec.compress}
    * @throws IoError `IO_CORRUPT` if the input is invalid or has a different uncompressed size
    */
-  decompress(source: Uint8Array, start: number, end: number, bytes: number): Uint8Array;
+  decompress(
+    source: Uint8Array,
+    start: number,
+    end: number,
+    bytes: number,
+    allocate?: (bytes: number) => Uint8Array,
+  ): Uint8Array;
 }
 
 /** Maximum uncompressed size: 1 GiB. */
@@ -44,6 +52,7 @@ export const COMPRESSION_BYTES_MAX = 2 ** 30;
 
 /** Compression must save at least 1/8 of the input. */
 const SAVING_PARTS = 8;
+const SCRATCH_BYTES = 128 * 1024;
 const ZSTD_ID = 3;
 const CHUNK_BYTES_MIN = 64;
 const CHUNK_BYTES_MAX = 1024 * 1024;
@@ -61,17 +70,25 @@ export interface Zstd {
   readonly constants: { readonly ZSTD_c_compressionLevel: number };
 }
 
+type Allocate = (bytes: number) => Uint8Array;
+
+const newMemory: Allocate = (bytes) => new Uint8Array(bytes);
+/** Holds compressed bytes until it is clear that they are worth keeping. */
+let scratch: Uint8Array | undefined;
+const scratchMemory: Allocate = (bytes) =>
+  bytes > SCRATCH_BYTES ? newMemory(bytes) : (scratch ??= newMemory(SCRATCH_BYTES)).subarray(0, bytes);
+
 class FunctionCodec implements Codec {
   readonly name: Compression;
   readonly id: number;
-  readonly #compress: (source: Uint8Array) => Uint8Array;
-  readonly #decompress: (source: Uint8Array, bytes: number) => Uint8Array;
+  readonly #compress: (source: Uint8Array, allocate?: Allocate) => Uint8Array;
+  readonly #decompress: (source: Uint8Array, bytes: number, allocate?: Allocate) => Uint8Array;
 
   constructor(
     name: Compression,
     id: number,
-    compress: (source: Uint8Array) => Uint8Array,
-    decompress: (source: Uint8Array, bytes: number) => Uint8Array,
+    compress: (source: Uint8Array, allocate?: Allocate) => Uint8Array,
+    decompress: (source: Uint8Array, bytes: number, allocate?: Allocate) => Uint8Array,
   ) {
     this.name = name;
     this.id = id;
@@ -79,20 +96,20 @@ class FunctionCodec implements Codec {
     this.#decompress = decompress;
   }
 
-  compress(source: Uint8Array, start: number, end: number): Uint8Array {
+  compress(source: Uint8Array, start: number, end: number, allocate?: Allocate): Uint8Array {
     if (end - start > COMPRESSION_BYTES_MAX) {
       throw unsupported(`Cannot compress ${end - start} bytes: the limit is ${COMPRESSION_BYTES_MAX}`);
     }
-    return this.#compress(source.subarray(start, end));
+    return this.#compress(source.subarray(start, end), allocate);
   }
 
-  decompress(source: Uint8Array, start: number, end: number, bytes: number): Uint8Array {
+  decompress(source: Uint8Array, start: number, end: number, bytes: number, allocate?: Allocate): Uint8Array {
     if (!(bytes >= 0 && bytes <= COMPRESSION_BYTES_MAX)) {
       throw corrupt(`${this.name}: a size of ${bytes} is not between 0 and ${COMPRESSION_BYTES_MAX}`);
     }
     let result: Uint8Array;
     try {
-      result = this.#decompress(source.subarray(start, end), bytes);
+      result = this.#decompress(source.subarray(start, end), bytes, allocate);
     } catch (error) {
       throw corrupt(`${this.name}: ${(error as Error).message}`, error);
     }
@@ -104,18 +121,25 @@ class FunctionCodec implements Codec {
 const NONE = new FunctionCodec(
   'none',
   0,
-  (source) => source,
-  (source) => source,
+  (source, allocate) => placed(source, allocate),
+  (source, _, allocate) => placed(source, allocate),
 );
 
-const LZ4 = new FunctionCodec('lz4', 1, compressLz4, decompressLz4);
+const LZ4 = new FunctionCodec(
+  'lz4',
+  1,
+  (source, allocate = newMemory) => compressLz4(source, allocate),
+  (source, bytes, allocate = newMemory) => decompressLz4(source, bytes, allocate),
+);
 
 const DEFLATE = new FunctionCodec(
   'deflate',
   2,
-  (source) =>
-    plain(throughZlibGate(() => zlib.deflateRawSync(source, { level: 1, chunkSize: chunkBytes(source.length) }))),
-  (source, bytes) => inflated(source, bytes, zlib.inflateRawSync),
+  (source, allocate) => {
+    const options = { level: 1, chunkSize: chunkBytes(source.length) };
+    return placed(plain(throughZlibGate(() => zlib.deflateRawSync(source, options))), allocate);
+  },
+  (source, bytes, allocate) => placed(inflated(source, bytes, zlib.inflateRawSync), allocate),
 );
 
 /** Returns the zstd codec, or undefined if `from` lacks zstd support. */
@@ -126,8 +150,11 @@ export function zstdCodec(from: Partial<Zstd>): Codec | undefined {
   return new FunctionCodec(
     'zstd',
     ZSTD_ID,
-    (source) => plain(throughZlibGate(() => zstdCompressSync(source, { params, chunkSize: frameRoom(source.length) }))),
-    (source, bytes) => inflated(source, bytes, zstdDecompressSync),
+    (source, allocate) => {
+      const options = { params, chunkSize: frameRoom(source.length) };
+      return placed(plain(throughZlibGate(() => zstdCompressSync(source, options))), allocate);
+    },
+    (source, bytes, allocate) => placed(inflated(source, bytes, zstdDecompressSync), allocate),
   );
 }
 
@@ -160,14 +187,21 @@ export function codecFor(compression: Compression | number): Codec {
 /**
  * Returns the uncompressed size as a varint, followed by the compressed `source[start, end)`. Returns undefined if that
  * saves less than an eighth; store the bytes uncompressed in that case.
+ * @param allocate as for {@link Codec.compress}. It may return a part of `source`, to compress in place
  */
-export function compressWithSize(codec: Codec, source: Uint8Array, start: number, end: number): Uint8Array | undefined {
+export function compressWithSize(
+  codec: Codec,
+  source: Uint8Array,
+  start: number,
+  end: number,
+  allocate: (bytes: number) => Uint8Array = newMemory,
+): Uint8Array | undefined {
   const bytes = end - start;
   if (codec === NONE) return undefined;
-  const compressed = codec.compress(source, start, end);
+  const compressed = codec.compress(source, start, end, scratchMemory);
   const sizeBytes = varintSize(bytes);
   if (sizeBytes + compressed.length > bytes - bytes / SAVING_PARTS) return undefined;
-  const stored = new Uint8Array(sizeBytes + compressed.length);
+  const stored = allocate(sizeBytes + compressed.length);
   writeVarint(stored, 0, bytes);
   stored.set(compressed, sizeBytes);
   return stored;
@@ -175,6 +209,7 @@ export function compressWithSize(codec: Codec, source: Uint8Array, start: number
 
 /**
  * Reverses {@link compressWithSize}.
+ * @param allocate as for {@link Codec.compress}
  * @throws IoError `IO_CORRUPT` if the input is invalid or declares a size above `bytesMax`
  */
 export function decompressWithSize(
@@ -183,12 +218,13 @@ export function decompressWithSize(
   start: number,
   end: number,
   bytesMax: number,
+  allocate?: (bytes: number) => Uint8Array,
 ): Uint8Array {
   const cursor = new VarintCursor();
   const at = readVarint(source, start, cursor, end);
   if (at < 0) throw corrupt(`${codec.name}: the size is ${cursor.problem}`);
   if (cursor.value > bytesMax) throw corrupt(`${codec.name}: a size of ${cursor.value} is above ${bytesMax}`);
-  return codec.decompress(source, at, end, cursor.value);
+  return codec.decompress(source, at, end, cursor.value, allocate);
 }
 
 function checkedLz4(): Codec {
@@ -198,6 +234,14 @@ function checkedLz4(): Codec {
     throw unsupported('Compression lz4 needs the package lz4-wasm-nodejs and WebAssembly; it cannot be loaded', error);
   }
   return LZ4;
+}
+
+/** Copies a result to the caller's memory, if there is any. */
+function placed(result: Uint8Array, allocate: Allocate | undefined): Uint8Array {
+  if (allocate === undefined) return result;
+  const memory = allocate(result.length);
+  memory.set(result);
+  return memory;
 }
 
 /** Decompresses with a synchronous node:zlib function, and checks that it consumed all of `source`. */

@@ -247,3 +247,17 @@ describe('with size', () => {
 function fakeCodec(bytes: number): Codec {
   return { name: 'lz4', id: 1, compress: () => new Uint8Array(bytes), decompress: () => new Uint8Array(0) };
 }
+
+test.each(names.slice(1))('%s compresses in place, and decompresses into given memory', (name) => {
+  const codec = codecFor(name);
+  // The sizes make the WebAssembly memory grow between two calls, and the instance be replaced.
+  for (const size of [4096, 3_000_000, 4096, 5_000_000, 4096]) {
+    const original = Buffer.alloc(size, `${size} bytes of text. `);
+    const memory = new Uint8Array(original);
+    const inPlace = (bytes: number): Uint8Array => memory.subarray(0, bytes);
+    const stored = compressWithSize(codec, memory, 0, size, inPlace)!;
+    expect(stored.buffer).toBe(memory.buffer);
+    decompressWithSize(codec, memory, 0, stored.length, size, inPlace);
+    expect(original.equals(memory)).toBe(true);
+  }
+});

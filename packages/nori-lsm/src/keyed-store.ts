@@ -281,12 +281,15 @@ export abstract class KeyedStore {
 
   /**
    * Estimates the bytes on disk for a key range: after compression, and including overwritten and deleted entries that
-   * are not compacted yet. Memtables are not counted.
+   * are not compacted yet. Memtables are not counted. With `uncompressed`, it estimates the size before compression.
    */
-  approximateSize(range: KeyBounds = {}): number {
+  approximateSize(range: KeyBounds = {}, options: { readonly uncompressed?: boolean } = {}): number {
     this.#assertOpen();
     assertObject(range, 'range');
-    return this.#database.approximateSize(this.#scope.keys.toStoredRange(rangeOf(range)));
+    return this.#database.approximateSize(
+      this.#scope.keys.toStoredRange(rangeOf(range)),
+      options?.uncompressed === true,
+    );
   }
 
   /**

@@ -37,7 +37,7 @@ export function pooledMemory(bytes: number): Uint8Array {
 }
 
 /** Marks an existing buffer as untransferable. */
-export function asSharedMemory<T extends Uint8Array>(memory: T): T {
+function asSharedMemory<T extends Uint8Array>(memory: T): T {
   markAsUntransferable(memory.buffer);
   return memory;
 }

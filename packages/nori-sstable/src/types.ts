@@ -41,6 +41,8 @@ export interface TableProperties {
   /** Size of all data blocks in the file. */
   readonly dataBytes: number;
   readonly fileBytes: number;
+  /** How much larger the data blocks would be without compression. 0 in tables of release 0.4.0 and earlier. */
+  readonly savedBytes: number;
   /** The LSM level that the table was written for. A hint, 0 by default. */
   readonly level: number;
   readonly blockBytes: number;

@@ -39,6 +39,7 @@ describe.each(features)('the golden file %s', (name, options) => {
     expect(items.filter((item) => item.type === 'entry').map(copyOf)).toEqual(featureEntries());
     expect(items.some((item) => item.type === 'index-partition')).toBe(name === 'v1-two-level');
     expect(table.properties.compression).toBe(compression);
+    expect(table.properties.savedBytes > 0).toBe(name === 'v1-lz4-saved');
     for (const entry of featureEntries()) expect(copyOf(table.get(entry.key, entry.seq)!)).toEqual(entry);
     await table.verify();
     await table.close();

@@ -152,7 +152,8 @@ export interface LsmOptions {
   /**
    * Block compression: `none`, `lz4`, `deflate`, or `zstd` if the runtime supports it (otherwise
    * `LSM_INVALID_OPTIONS`). An array sets it per level, starting at L0, and its last element applies to all deeper
-   * levels. Existing tables keep their compression until they are compacted. Default `none`.
+   * levels. Existing tables keep their compression until they are compacted, as by {@link Lsm.compact}. The target
+   * sizes of tables and levels apply before compression. Default `none`.
    */
   readonly compression?: Compression | readonly Compression[];
   /** Run compactions automatically. Default true. */
@@ -402,7 +403,10 @@ export interface LevelStats {
   readonly level: number;
   readonly tables: number;
   readonly bytes: number;
-  /** Target size. 0: the level should be empty. Infinite for L0, which counts runs, and for the last level. */
+  /**
+   * Target size before compression. 0: the level should be empty. Infinite for L0, which counts runs, and for the last
+   * level.
+   */
   readonly targetBytes: number;
   /** Compaction score. The level is due for compaction at 1 or more. */
   readonly score: number;
@@ -452,9 +456,11 @@ export interface LsmStats {
   readonly baseLevel: number;
   /** Bytes of all tables. */
   readonly tableBytes: number;
+  /** How much larger the tables would be without compression. */
+  readonly savedBytes: number;
   readonly keyFiles: KeyFileStats;
   readonly keyDirectories: KeyDirectoryStats;
-  /** Compaction debt: the estimated bytes to write until all levels meet their targets. */
+  /** Compaction debt: the estimated bytes to write until all levels meet their targets, before compression. */
   readonly pendingCompactionBytes: number;
   /** Size of all tables divided by the size of the deepest level in use. */
   readonly spaceAmplification: number;
@@ -540,11 +546,11 @@ export interface IngestReport {
 
 /** Options of {@link Lsm.exportTables}. */
 export interface ExportOptions extends KeyBounds, ReadOptions {
-  /** Target size of a table, in bytes. Default: the database's `tableBytes`. */
+  /** Target size of a table before compression, in bytes. Default: the database's `tableBytes`. */
   readonly tableBytes?: number;
   /**
-   * Stop after the table that reaches this many bytes in total, or earlier. Continue from {@link ExportReport.next}.
-   * Default: unlimited.
+   * Stop after the table that reaches this many bytes in total before compression, or earlier. Continue from
+   * {@link ExportReport.next}. Default: unlimited.
    */
   readonly bytesMax?: number;
   /** Whether to make the tables durable. Pass false for temporary ones, which a crash may damage. Default: true. */

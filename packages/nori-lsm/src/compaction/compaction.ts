@@ -83,11 +83,11 @@ export const pickRewrite = (reason: CompactionReason, level: number, table: Tabl
 export const splitIfWide = (pick: Compaction, reason: CompactionReason, stepBytes: number): Compaction => {
   const boundaries: Uint8Array[] = [];
   let bytes = 0;
-  for (const [at, { meta }] of pick.lower.entries()) {
-    bytes += meta.fileBytes;
+  for (const [at, { uncompressedBytes }] of pick.lower.entries()) {
+    bytes += uncompressedBytes;
     if (at === 0 || bytes <= stepBytes) continue;
     boundaries.push(pick.lower[at - 1]!.largestKey);
-    bytes = meta.fileBytes;
+    bytes = uncompressedBytes;
   }
   const wide = pick.upper.findLast(({ smallestKey, largestKey }) =>
     boundaries.some((key) => compareKeys(smallestKey, key) <= 0 && compareKeys(key, largestKey) < 0),
@@ -141,7 +141,12 @@ export const keyRange = (tables: readonly Table[]): KeySpan => {
   return [smallestKey, largestKey];
 };
 
-export const bytesOf = (tables: readonly Table[]): number => tables.reduce((sum, { meta }) => sum + meta.fileBytes, 0);
+/** Their size before compression: see {@link Table.uncompressedBytes}. */
+export const bytesOf = (tables: readonly Table[]): number =>
+  tables.reduce((sum, table) => sum + table.uncompressedBytes, 0);
+
+export const fileBytesOf = (tables: readonly Table[]): number =>
+  tables.reduce((sum, { meta }) => sum + meta.fileBytes, 0);
 
 /** True if no deeper table, and no older L0 table, overlaps the table. */
 export const isBottommost = (version: Version, level: number, table: Table): boolean => {

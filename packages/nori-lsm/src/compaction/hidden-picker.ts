@@ -6,7 +6,7 @@
 import { LAST_LEVEL } from '../base/limits.js';
 import { stripeOf } from '../base/snapshot-stripes.js';
 import type { Table } from '../table/table.js';
-import { bytesOf, type Compaction, pickRewrite } from './compaction.js';
+import { type Compaction, fileBytesOf, pickRewrite } from './compaction.js';
 import { type GarbageFound, type GarbageView, PAYOFF_MIN } from './garbage-picker.js';
 import { pickMergeDown } from './l0-picker.js';
 
@@ -41,7 +41,7 @@ export const pickHidden = (view: GarbageView, base: number, bytesMin: number): G
   let bestPayoff = PAYOFF_MIN;
   const consider = (pick: Compaction, freedBelow: number): void => {
     const inputs = [...pick.upper, ...pick.lower];
-    const payoff = (freedBelow + sumOf(inside, inputs)) / bytesOf(inputs);
+    const payoff = (freedBelow + sumOf(inside, inputs)) / fileBytesOf(inputs);
     if (payoff < bestPayoff || inputs.some(isBlocked)) return;
     best = pick;
     bestPayoff = payoff;

@@ -1,12 +1,21 @@
+import type { Compression } from 'nori-io';
 import { compareKeys } from '../base/bytes.js';
 import { closedError, LsmError } from '../base/errors.js';
+import { keyspaceOf } from '../base/key-codec.js';
 import { LAST_LEVEL } from '../base/limits.js';
 import type { TableMeta } from '../base/table-meta.js';
 import type { CompactOptions, CompactReport } from '../base/types.js';
 import type { BackgroundContext } from '../context/background.js';
 import type { VersionEdit } from '../manifest/version-edit.js';
 import type { Table } from '../table/table.js';
-import { bytesOf, type Compaction, type CompactionReason, type KeySpan, keyRange, pickRewrite } from './compaction.js';
+import {
+  type Compaction,
+  type CompactionReason,
+  fileBytesOf,
+  type KeySpan,
+  keyRange,
+  pickRewrite,
+} from './compaction.js';
 import { mergedBytes, pickPurge, pickPushDown } from './manual-picker.js';
 import { mayHide } from './range-garbage.js';
 
@@ -46,7 +55,7 @@ export interface StepRunner {
  *
  * 1. Flush. The *target* is the sequence number up to which everything is then in tables.
  * 2. Push those tables down, level by level (manual-picker.ts).
- * 3. Rewrite the tables of the last level that may still hold garbage, in key order.
+ * 3. Rewrite the tables of the last level that may still hold garbage or have another compression, in key order.
  * 4. Wait until the replaced files are deleted.
  *
  * While the flush or a step might not fit, tables are *purged* first, from the bottom up: each is rewritten alone,
@@ -88,7 +97,7 @@ export class ManualCompaction {
     const { versions, options } = this.#background;
     if (pick.kind !== 'merge' || pick.reason === 'damage') return true;
     if (!URGENT.has(pick.reason)) return false;
-    return mergedBytes(pick) <= this.#roomBytes || versions.current.l0Runs.length >= options.l0Stop;
+    return this.#outputBytes(pick) <= this.#roomBytes || versions.current.l0Runs.length >= options.l0Stop;
   }
 
   /** Called when a compaction, manual or automatic, becomes visible. */
@@ -176,19 +185,19 @@ export class ManualCompaction {
     await versions.deleted();
     this.#freeBytes = await options.fs.freeBytes(options.dir).catch(() => Number.POSITIVE_INFINITY);
     // A cursor keeps the inputs of earlier steps on disk. They count as written, or the steps would add up.
-    const keptBytes = bytesOf(versions.replacedTables());
+    const keptBytes = fileBytesOf(versions.replacedTables());
     this.#roomBytes = Math.max(0, ROOM_SHARE * (this.#freeBytes + keptBytes) - keptBytes);
   }
 
   /** Runs `pick`, or first a purge to make room for it. Returns false if there is no pick. */
   async #step(pick: Compaction | undefined, done?: () => void): Promise<boolean> {
     if (pick === undefined) return false;
-    if (mergedBytes(pick) > this.#roomBytes && (await this.#purgeNext())) return true;
+    if (this.#outputBytes(pick) > this.#roomBytes && (await this.#purgeNext())) return true;
     const failure = await this.#attempt(pick);
     if (failure === undefined) done?.();
     // The tables of a split are larger than its input.
     else if (!(await this.#purgeNext())) {
-      const neededBytes = Math.max(mergedBytes(pick), RETRY_GROWTH * this.#roomBytes) / ROOM_SHARE;
+      const neededBytes = Math.max(this.#outputBytes(pick), RETRY_GROWTH * this.#roomBytes) / ROOM_SHARE;
       // With a cause, the file system has refused a write despite its free space, as under a quota.
       throw failure.cause === undefined ? this.#shortage('The next step', neededBytes) : failure;
     }
@@ -219,7 +228,7 @@ export class ManualCompaction {
     this.#unpurged ??= new Map(version.levels.flat().map(({ meta }) => [meta.number, 0]));
     for (let level = LAST_LEVEL; level >= 0; level--) {
       for (const table of version.tablesIn(level).toReversed()) {
-        const { number, fileBytes } = table.meta;
+        const { number } = table.meta;
         const neededBytes = this.#unpurged.get(number);
         if (neededBytes === undefined || neededBytes > this.#roomBytes || table.isDamaged) continue;
         this.#unpurged.delete(number);
@@ -228,7 +237,8 @@ export class ManualCompaction {
         // Any of their entries may take the place of one that hides an old value further down.
         for (const each of pick.newer!) this.#pending.set(each.meta.number, keyRange([each]));
         const hasFitted = (await this.#attempt(pick)) === undefined;
-        if (!hasFitted && this.#roomBytes < fileBytes) this.#unpurged.set(number, RETRY_GROWTH * this.#roomBytes + 1);
+        if (!hasFitted && this.#roomBytes < this.#outputBytes(pick))
+          this.#unpurged.set(number, RETRY_GROWTH * this.#roomBytes + 1);
         return true;
       }
     }
@@ -248,15 +258,42 @@ export class ManualCompaction {
     const horizon = this.#background.horizon();
     const latestMs = typeof horizon === 'number' ? horizon : horizon.reduce((a, b) => Math.max(a, b), 0);
     const hasOldSnapshot = this.#hasOldSnapshot;
+    // Decompression must not fill the disk that the caller wants to free.
+    const mayGrow = this.#growthOf(versions.current.tablesIn(LAST_LEVEL), LAST_LEVEL) <= this.#roomBytes;
     return (table) => {
       const { number, smallestSeq, largestKey, expiring, earliestExpiryMs } = table.meta;
       if (smallestSeq > this.#targetSeq) return false;
       if (this.#passedKey !== undefined && compareKeys(largestKey, this.#passedKey) <= 0) return false;
       const wasHeld = this.#written.get(number);
       if (wasHeld !== undefined) return !hasOldSnapshot && (wasHeld ? this.#hides(table) : this.#isCovered(table));
+      const compression = this.#compressionFor(table, LAST_LEVEL);
+      if (compression === 'none' ? mayGrow && table.savedBytes > 0 : compression !== table.compression) return true;
       const hasExpired = expiring > 0 && earliestExpiryMs <= latestMs;
       return options.compactionFilter !== undefined || hasExpired || this.#hides(table) || versions.hasOldKey(table);
     };
+  }
+
+  /** About the most that a compaction can write. */
+  #outputBytes(pick: Compaction): number {
+    return pick.kind === 'merge'
+      ? mergedBytes(pick) + this.#growthOf([...pick.upper, ...pick.lower], pick.outputLevel)
+      : 0;
+  }
+
+  /** How much larger these tables get if they are rewritten for a level that does not compress them. */
+  #growthOf(tables: readonly Table[], level: number): number {
+    let bytes = 0;
+    for (const table of tables) {
+      if (table.savedBytes > 0 && this.#compressionFor(table, level) === 'none') bytes += table.savedBytes;
+    }
+    return bytes;
+  }
+
+  #compressionFor({ smallestKey }: Table, level: number): Compression {
+    const { versions, options } = this.#background;
+    const { keyspaces } = versions.manifest.state;
+    const keyspace = level === 0 ? undefined : keyspaces.get(keyspaceOf(smallestKey, 0, smallestKey.length));
+    return keyspace?.settings.compression ?? options.compression[level]!;
   }
 
   /** True if the table has tombstones, or entries that it or a range tombstone may hide. */
@@ -277,7 +314,7 @@ export class ManualCompaction {
     for (const { smallestKey, largestKey } of upper) {
       for (const table of version.overlapping(LAST_LEVEL, smallestKey, largestKey)) last.add(table);
     }
-    return bytesOf(upper) + bytesOf([...last]);
+    return fileBytesOf(upper) + fileBytesOf([...last]);
   }
 
   /** Waits up to `waitMs`, and returns whether the condition holds. */

@@ -2,7 +2,7 @@
 import { LAST_LEVEL } from '../base/limits.js';
 import type { Version } from '../manifest/version.js';
 import type { Table } from '../table/table.js';
-import { bytesOf, type Compaction, nextLevelWith, pickInto, pickRewrite, splitIfWide } from './compaction.js';
+import { type Compaction, fileBytesOf, nextLevelWith, pickInto, pickRewrite, splitIfWide } from './compaction.js';
 import { l0Piece } from './l0-picker.js';
 import { levelTargets, type TreeShape } from './level-targets.js';
 
@@ -49,6 +49,6 @@ export const pickPurge = (
   return { ...pickRewrite('manual', level, table), newer: newer.filter(isPending) };
 };
 
-/** The size of the tables that a compaction rewrites, which is about the most that it can write. */
+/** The size of the files that a compaction rewrites. */
 export const mergedBytes = ({ kind, upper, lower }: Compaction): number =>
-  kind === 'merge' ? bytesOf(upper) + bytesOf(lower) : 0;
+  kind === 'merge' ? fileBytesOf(upper) + fileBytesOf(lower) : 0;

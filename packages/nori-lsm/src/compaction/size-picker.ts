@@ -99,9 +99,9 @@ export const byOverlap = (version: Version, level: number, belowLevel: number): 
     while (first < below.length && compareKeys(below[first]!.largestKey, table.smallestKey) < 0) first++;
     let bytes = 0;
     for (let i = first; i < below.length && compareKeys(below[i]!.smallestKey, table.largestKey) <= 0; i++) {
-      bytes += below[i]!.meta.fileBytes;
+      bytes += below[i]!.uncompressedBytes;
     }
-    rated.push({ table, ratio: bytes / table.meta.fileBytes });
+    rated.push({ table, ratio: bytes / table.uncompressedBytes });
   }
   rated.sort((a, b) => a.ratio - b.ratio);
   const tables = rated.map(({ table }) => table);

@@ -52,9 +52,9 @@ export const pickForSkips = (
 const isPaidFor = ({ upper, lower }: Compaction): boolean => {
   let entries = 0;
   let bytes = 0;
-  for (const { meta } of [...upper, ...lower]) {
+  for (const { meta, uncompressedBytes } of [...upper, ...lower]) {
     entries += meta.entries;
-    bytes += meta.fileBytes;
+    bytes += uncompressedBytes;
   }
   return upper.reduce((sum, { skips }) => sum + skips, 0) >= skipsWorth(entries, bytes);
 };

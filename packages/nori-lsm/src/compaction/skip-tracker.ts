@@ -74,7 +74,7 @@ export class SkipTracker implements SkipListener {
     const table = this.#newestTableWith(key);
     if (table === undefined || (rangeSeq === 0 && this.#awaitsHorizon(key, expiresAtMs))) return;
     table.skips += SKIPS_PER_SAMPLE;
-    if (table.skips >= skipsWorth(table.meta.entries, table.meta.fileBytes)) this.#schedule();
+    if (table.skips >= skipsWorth(table.meta.entries, table.uncompressedBytes)) this.#schedule();
   }
 
   /** True for an expired entry that compaction would still keep. */

@@ -49,10 +49,10 @@ const mergeableFrom = (view: SmallTableView, level: number, first: number): numb
   let largest = 0;
   for (let count = 1; count <= TABLES_MAX && first + count <= tables.length; count++) {
     const table = tables[first + count - 1]!;
-    const { fileBytes } = table.meta;
-    bytes += fileBytes;
-    largest = Math.max(largest, fileBytes);
-    if (fileBytes >= smallBytes || bytes > shape.tableBytes || table.isDamaged || isBlocked(table)) break;
+    const { uncompressedBytes } = table;
+    bytes += uncompressedBytes;
+    largest = Math.max(largest, uncompressedBytes);
+    if (uncompressedBytes >= smallBytes || bytes > shape.tableBytes || table.isDamaged || isBlocked(table)) break;
     const span = keyRange([tables[first]!, table]);
     // The output also covers the gaps between its inputs, and must not make a later compaction too large.
     if (isSplitBetween(view, ...span) || overlapBelow(version, level, ...span) > shape.compactionBytesMax) break;

@@ -33,6 +33,7 @@ export class LsmMetrics {
   readonly #l0Runs: Gauge;
   readonly #tables: Gauge[];
   readonly #levelBytes: Gauge[];
+  readonly #savedBytes: Gauge;
   readonly #compactionSeconds = new Map<string, Histogram>();
   readonly counts = {
     writtenBytes: 0,
@@ -102,6 +103,11 @@ export class LsmMetrics {
     this.#levelBytes = perLevel((level) =>
       meter.gauge('lsm_level_size_bytes', { level }, { help: 'Bytes of SSTables per level.' }),
     );
+    this.#savedBytes = meter.gauge(
+      'lsm_compression_saved_bytes',
+      {},
+      { help: 'Bytes that compression saves in the SSTables.' },
+    );
   }
 
   compactionSeconds(level: number, result: 'ok' | 'failed'): Histogram {
@@ -161,9 +167,10 @@ export class LsmMetrics {
   recordVersion(version: Version): void {
     this.keyFiles.record(version);
     this.#l0Runs.set(version.l0Runs.length);
+    this.#savedBytes.set(version.savedBytes);
     for (let level = 0; level < LEVELS; level++) {
       this.#tables[level]!.set(version.tablesIn(level).length);
-      this.#levelBytes[level]!.set(version.bytesIn(level));
+      this.#levelBytes[level]!.set(version.fileBytesIn(level));
     }
   }
 }

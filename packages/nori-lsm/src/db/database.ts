@@ -328,14 +328,16 @@ export class Database {
   }
 
   /** Estimates the table bytes in a range of stored keys. */
-  approximateSize({ lower, upper }: KeyRange): number {
+  approximateSize({ lower, upper }: KeyRange, isUncompressed = false): number {
     this.assertOpen();
     const end = upper ?? new Uint8Array(0);
     let bytes = 0;
     for (let level = 0; level < LEVELS; level++) {
       for (const table of this.versions.current.overlappingRange(level, lower, end)) {
-        bytes +=
-          (upper === undefined ? table.dataBytes : table.approximateOffset(upper)) - table.approximateOffset(lower);
+        const { dataBytes, savedBytes } = table;
+        const stored =
+          (upper === undefined ? dataBytes : table.approximateOffset(upper)) - table.approximateOffset(lower);
+        bytes += isUncompressed && savedBytes > 0 ? stored + Math.round((stored * savedBytes) / dataBytes) : stored;
       }
     }
     return bytes;

@@ -452,6 +452,7 @@ type TreeStats = Pick<
   | 'l0Runs'
   | 'baseLevel'
   | 'tableBytes'
+  | 'savedBytes'
   | 'pendingCompactionBytes'
   | 'spaceAmplification'
   | 'pinnedBytes'
@@ -466,7 +467,7 @@ const treeStats = (
 ): TreeStats => {
   const targets = levelTargets(version, shape);
   const scores = levelScores(version, shape, targets);
-  const deepestBytes = version.bytesIn(version.deepestLevel);
+  const deepestBytes = version.fileBytesIn(version.deepestLevel);
   let pinnedBytes = 0;
   for (const tables of version.levels) {
     for (const table of tables) pinnedBytes += table.pinnedBytes + (table.keyFile?.pinnedBytes ?? 0);
@@ -476,13 +477,14 @@ const treeStats = (
     levels: version.levels.map((tables, level) => ({
       level,
       tables: tables.length,
-      bytes: version.bytesIn(level),
+      bytes: version.fileBytesIn(level),
       targetBytes: targets.bytes[level]!,
       score: scores[level]!,
     })),
     l0Runs: version.l0Runs.length,
     baseLevel: targets.base,
     tableBytes: version.bytes,
+    savedBytes: version.savedBytes,
     pendingCompactionBytes: pendingCompactionBytes(version, shape, targets),
     spaceAmplification: deepestBytes === 0 ? 1 : version.bytes / deepestBytes,
     pinnedBytes,

@@ -17,15 +17,15 @@ import { firstEndingAtOrAfter } from '../table/table-iterator.js';
  */
 export class Version {
   readonly levels: readonly (readonly Table[])[];
-  readonly #bytes: readonly number[];
+  readonly #sizes: readonly LevelSize[];
   #references = 1;
   #runs: readonly SortedRun[] | undefined;
   #l0Runs: readonly SortedRun[] | undefined;
 
-  /** @param bytes the size of each level, where already known */
-  constructor(levels: readonly (readonly Table[])[], bytes: readonly (number | undefined)[] = []) {
+  /** @param sizes the size of each level, where already known */
+  constructor(levels: readonly (readonly Table[])[], sizes: readonly (LevelSize | undefined)[] = []) {
     this.levels = levels;
-    this.#bytes = levels.map((tables, level) => bytes[level] ?? sumOf(tables));
+    this.#sizes = levels.map((tables, level) => sizes[level] ?? sizeOf(tables));
     for (const tables of levels) for (const table of tables) table.retain();
   }
 
@@ -59,13 +59,23 @@ export class Version {
     return this.#l0Runs;
   }
 
+  /** The size of a level before compression: see {@link Table.uncompressedBytes}. */
   bytesIn(level: number): number {
-    return this.#bytes[level]!;
+    return this.#sizes[level]!.fileBytes + this.#sizes[level]!.savedBytes;
   }
 
-  /** Bytes of all tables. */
+  fileBytesIn(level: number): number {
+    return this.#sizes[level]!.fileBytes;
+  }
+
+  /** Bytes of all table files. */
   get bytes(): number {
-    return this.#bytes.reduce((sum, bytes) => sum + bytes, 0);
+    return this.#sizes.reduce((sum, { fileBytes }) => sum + fileBytes, 0);
+  }
+
+  /** What compression saves in all tables. */
+  get savedBytes(): number {
+    return this.#sizes.reduce((sum, { savedBytes }) => sum + savedBytes, 0);
   }
 
   /** Level of the deepest table; 0 if there is none below L0. */
@@ -105,9 +115,9 @@ export class Version {
   endOfPart({ lower, upper }: KeyRange, bytes: number): Uint8Array | undefined {
     for (let level = LEVELS - 1; level > 0; level--) {
       let sum = 0;
-      for (const { meta } of this.overlappingRange(level, lower, upper ?? new Uint8Array(0))) {
-        if (sum >= bytes) return meta.smallestKey;
-        sum += meta.fileBytes;
+      for (const table of this.overlappingRange(level, lower, upper ?? new Uint8Array(0))) {
+        if (sum >= bytes) return table.smallestKey;
+        sum += table.uncompressedBytes;
       }
     }
     return undefined;
@@ -115,20 +125,20 @@ export class Version {
 
   /** Returns the next version, with tables removed and added. */
   edited(removed: ReadonlySet<number>, added: readonly { readonly level: number; readonly table: Table }[]): Version {
-    const bytes: (number | undefined)[] = [...this.#bytes];
+    const sizes: (LevelSize | undefined)[] = [...this.#sizes];
     const levels = this.levels.map((tables, level) => {
       const isChanged =
         added.some((each) => each.level === level) ||
         (removed.size > 0 && tables.some((table) => removed.has(table.meta.number)));
       if (!isChanged) return tables;
-      bytes[level] = undefined;
+      sizes[level] = undefined;
       const kept = tables.filter((table) => !removed.has(table.meta.number));
       for (const each of added) if (each.level === level) kept.push(each.table);
       sortLevel(level, kept);
       globalThis.NORI_CHECKS && mustBeDisjoint(level, kept);
       return kept;
     });
-    return new Version(levels, bytes);
+    return new Version(levels, sizes);
   }
 }
 
@@ -175,8 +185,16 @@ const mustBeDisjoint = (level: number, tables: readonly Table[]): void => {
   }
 };
 
-const sumOf = (tables: readonly Table[]): number => {
-  let bytes = 0;
-  for (const { meta } of tables) bytes += meta.fileBytes;
-  return bytes;
+interface LevelSize {
+  readonly fileBytes: number;
+  readonly savedBytes: number;
+}
+
+const sizeOf = (tables: readonly Table[]): LevelSize => {
+  let [fileBytes, savedBytes] = [0, 0];
+  for (const table of tables) {
+    fileBytes += table.meta.fileBytes;
+    savedBytes += table.savedBytes;
+  }
+  return { fileBytes, savedBytes };
 };

@@ -44,7 +44,7 @@ export interface OutputSettings {
  * these grandparent boundaries instead, so that it overlaps fewer tables in its next compaction. A boundary is taken
  * from 0.8 of the target size (slightly later if many were passed) and awaited up to 1.5 times that size. This saves an
  * eighth of the bytes that compactions write. A table also ends at each of the partition `boundaries`, and at
- * `splitKey`.
+ * `splitKey`. These sizes are measured before compression.
  */
 export class OutputWriter {
   /** The numbers of the finished tables that got a scan index. */
@@ -60,6 +60,7 @@ export class OutputWriter {
   #writer: SSTableWriter | undefined;
   #used = 0;
   #doneBytes = 0;
+  #savedBytes = 0;
   readonly #keyspaces: ReadonlyMap<number, TableSettings>;
   /** The keyspace of the current key if it has its own tables, otherwise 0. */
   #keyspace = 0;
@@ -83,9 +84,9 @@ export class OutputWriter {
     return this.bytes + DISK_BLOCK_BYTES * this.#used;
   }
 
-  /** Size of the tables that are finished. */
+  /** Size of the tables that are finished, before compression. */
   get doneBytes(): number {
-    return this.#doneBytes;
+    return this.#doneBytes + this.#savedBytes;
   }
 
   /**
@@ -103,7 +104,7 @@ export class OutputWriter {
       return;
     }
     const full = this.#settings.tableBytes;
-    const bytes = writer.estimatedFileBytes;
+    const bytes = writer.estimatedFileBytes + writer.savedBytes;
     if (isBoundary && bytes >= (this.#settings.splitBytesMin ?? 0)) this.#finishTable();
     else if (cuts > 0) {
       if (bytes >= full * Math.min(CUT_FROM_MAX, CUT_FROM + CUT_STEP * (this.#cutsPassed - 1))) this.#finishTable();
@@ -178,6 +179,7 @@ export class OutputWriter {
     const properties = writer.finishSync();
     this.#writer = undefined;
     this.#doneBytes += properties.fileBytes;
+    this.#savedBytes += properties.savedBytes;
     const number = this.#settings.firstNumber + this.#used - 1;
     this.#done.push(metaOf(number, properties));
     if (writer.keyFileBytes > 0) this.keyFiles.push(number);

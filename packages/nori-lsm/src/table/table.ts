@@ -1,3 +1,4 @@
+import type { Compression } from 'nori-io';
 import type {
   BlockDamage,
   BlockSource,
@@ -104,6 +105,23 @@ export class Table implements IterableTable {
   /** Total size of its data blocks. */
   get dataBytes(): number {
     return this.#reader instanceof Error ? this.meta.fileBytes : this.#reader.properties.dataBytes;
+  }
+
+  /** What compression saves in the file. */
+  get savedBytes(): number {
+    return this.#reader instanceof Error ? 0 : this.#reader.properties.savedBytes;
+  }
+
+  /**
+   * The size of the file without compression. The work of a compaction follows this size, so the tree is shaped by it:
+   * otherwise a level of very compressible data would hold, and rewrite, many times the entries.
+   */
+  get uncompressedBytes(): number {
+    return this.meta.fileBytes + this.savedBytes;
+  }
+
+  get compression(): Compression {
+    return this.#reader instanceof Error ? 'none' : this.#reader.properties.compression;
   }
 
   get blockBytes(): number {

@@ -6,6 +6,7 @@ import type { Table } from '../../src/table/table.js';
 const table = (number: number, smallest: string, largest: string): Table => {
   const [smallestKey, largestKey] = [Buffer.from(smallest), Buffer.from(largest)];
   return {
+    savedBytes: 0,
     meta: { number, fileBytes: 1, smallestSeq: 1, largestSeq: 1 },
     smallestKey,
     largestKey,

@@ -26,9 +26,10 @@ export function decompressBlock(
   type: number,
   file: string,
   offset: number,
+  allocate?: (bytes: number) => Uint8Array,
 ): Uint8Array | string {
   try {
-    return decompressWithSize(codecFor(type), bytes, at, at + size, DATA_BLOCK_BYTES_MAX);
+    return decompressWithSize(codecFor(type), bytes, at, at + size, DATA_BLOCK_BYTES_MAX, allocate);
   } catch (error) {
     if (!(error instanceof IoError)) throw error;
     if (error.code === 'IO_UNSUPPORTED') throw unsupportedCompression(type, file, offset, error);

@@ -25,6 +25,7 @@ const NUMBERS = {
   latestExpiryMs: { name: 'nori.expiry_latest_ms', required: false },
   keyBytes: { name: 'nori.key_bytes', required: false },
   valueBytes: { name: 'nori.value_bytes', required: false },
+  savedBytes: { name: 'nori.saved_bytes', required: false },
   level: { name: 'nori.level', required: false },
   blockBytes: { name: 'nori.block_bytes', required: false },
   restartInterval: { name: 'nori.restart_interval', required: false },
@@ -58,7 +59,9 @@ export function encodeProperties(properties: Omit<TableProperties, 'fileBytes'>)
   for (const field of NUMBER_FIELDS) {
     const value = properties[field];
     const isAbsent =
-      (field.endsWith('ExpiryMs') && properties.expiring === 0) || (field.endsWith('Seq') && properties.entries === 0);
+      (field.endsWith('ExpiryMs') && properties.expiring === 0) ||
+      (field.endsWith('Seq') && properties.entries === 0) ||
+      (field === 'savedBytes' && value === 0);
     if (!isAbsent) all.set(NUMBERS[field].name, encodeNumber(value));
   }
   if (properties.compression !== 'none') {

@@ -13,7 +13,7 @@ import {
 } from '../format/constants.js';
 import { corruptBlock, DataBlock } from '../format/data-block.js';
 import { IndexBlock } from '../format/index-block.js';
-import { asSharedMemory, pooledMemory, sharedMemory } from '../shared-memory.js';
+import { pooledMemory, sharedMemory } from '../shared-memory.js';
 import { type BlockAddress, type BlockDamage, damageOf, isDeviceError } from './block-damage.js';
 import { BLOCKING_SOURCE, type BlockFile, type BlockSource } from './block-source.js';
 import { corrupt, type TableMetadata } from './table-metadata.js';
@@ -251,9 +251,10 @@ export class TableFile implements BlockFile {
     if (problem) throw corruptBlock(this.path, offset, problem);
     const type = bytes[at + size]!;
     if (type === COMPRESSION_NONE) return out.reset(bytes, at, size, this.path, offset);
-    const contents = decompressBlock(bytes, at, size, type, this.path, offset);
+    const allocate = out === scratchBlock ? scratchMemory : pooledMemory;
+    const contents = decompressBlock(bytes, at, size, type, this.path, offset, allocate);
     if (typeof contents === 'string') throw corruptBlock(this.path, offset, contents);
-    return out.reset(asSharedMemory(contents), 0, contents.length, this.path, offset);
+    return out.reset(contents, 0, contents.length, this.path, offset);
   }
 
   /** Records the damage that a failure to load a block proves, if any. Returns the error to throw. */

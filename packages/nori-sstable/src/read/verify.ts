@@ -18,7 +18,15 @@ export interface TableVerification {
 
 type Counts = Omit<
   TableProperties,
-  'fileBytes' | 'level' | 'blockBytes' | 'restartInterval' | 'bloomBitsPerKey' | 'compression' | 'extra' | 'dataBytes'
+  | 'fileBytes'
+  | 'level'
+  | 'blockBytes'
+  | 'restartInterval'
+  | 'bloomBitsPerKey'
+  | 'compression'
+  | 'extra'
+  | 'dataBytes'
+  | 'savedBytes'
 >;
 type MutableCounts = { -readonly [Name in keyof Counts]: Counts[Name] };
 

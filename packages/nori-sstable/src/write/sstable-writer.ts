@@ -1,5 +1,5 @@
 import { types } from 'node:util';
-import { compressWithSize, crc32c, type File, type FileSystem, varintSize, writeU32LE, writeVarint } from 'nori-io';
+import { crc32c, type File, type FileSystem, varintSize, writeU32LE, writeVarint } from 'nori-io';
 import { copyBytes, copyView } from '../copy.js';
 import { checkBytes, SSTableError } from '../errors.js';
 import { BloomFilterBuilder } from '../format/bloom-filter.js';
@@ -20,6 +20,7 @@ import { encodeProperties } from '../format/properties-block.js';
 import { KeyCollector } from '../keys/key-collector.js';
 import { checksumsOf } from '../read/table-metadata.js';
 import type { EntryKind, TableProperties } from '../types.js';
+import { BlockCompressor } from './block-compressor.js';
 import { TableOutput } from './table-output.js';
 import { resolveWriterOptions, type SSTableWriterOptions, type WriterSettings } from './writer-options.js';
 
@@ -50,6 +51,7 @@ export class SSTableWriter {
   readonly #file: File;
   readonly #output: TableOutput;
   readonly #isSync: boolean;
+  readonly #compressor: BlockCompressor;
   readonly #index: IndexBuilder;
   readonly #filter: BloomFilterBuilder | undefined;
   readonly #scanIndex: KeyCollector | undefined;
@@ -86,6 +88,7 @@ export class SSTableWriter {
     this.#file = file;
     this.#isSync = isSync;
     this.#output = new TableOutput(file, isSync);
+    this.#compressor = new BlockCompressor(settings.codec, this.#output);
     this.#index = new IndexBuilder(settings.indexPartitionBytes);
     if (settings.bloomBitsPerKey > 0) this.#filter = new BloomFilterBuilder(settings.bloomBitsPerKey);
     const { fs, keyFile } = options;
@@ -238,6 +241,11 @@ export class SSTableWriter {
     return this.#output.position + filterBytes + indexBytes + FOOTER_BYTES;
   }
 
+  /** What compression has saved so far. */
+  get savedBytes(): number {
+    return this.#compressor.savedBytes;
+  }
+
   /** True while background writes are backlogged. Await {@link SSTableWriter.drain} before adding more. */
   get needsDrain(): boolean {
     return this.#output.needsDrain;
@@ -354,24 +362,12 @@ export class SSTableWriter {
     }
     writeU32LE(output.buffer, output.length, this.#restartCount);
     output.length += 4;
-    const handle = this.#writeTrailer(this.#blockStart, this.#compressBlock());
+    const handle = this.#writeTrailer(this.#blockStart, this.#compressor.compress(this.#blockStart));
     this.#index.add(separatorKey, separatorLength, separatorSeq, handle.offset, handle.size);
     this.#scanIndex?.endDataBlock(output.buffer, output.length, this.#entries, this.#keyBytes, this.#valueBytes);
     this.#blockEntries = 0;
     this.#restartCount = 0;
     output.flushIfFull();
-  }
-
-  // Compresses the last data block in place if that saves enough. Returns its compression type.
-  #compressBlock(): number {
-    const output = this.#output;
-    const start = this.#blockStart;
-    const { codec } = this.#settings;
-    const stored = compressWithSize(codec, output.buffer, start, output.length);
-    if (stored === undefined) return COMPRESSION_NONE;
-    output.buffer.set(stored, start);
-    output.length = start + stored.length;
-    return codec.id;
   }
 
   // Ends the block that begins at `start` in the output's buffer.
@@ -418,6 +414,7 @@ export class SSTableWriter {
       valueBytes: this.#valueBytes,
       dataBlocks: this.#index.count,
       dataBytes,
+      savedBytes: this.#compressor.savedBytes,
       level: this.#settings.level,
       blockBytes: this.#settings.blockBytes,
       restartInterval: this.#settings.restartInterval,

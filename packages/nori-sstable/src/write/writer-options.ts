@@ -28,7 +28,7 @@ export interface SSTableWriterOptions {
   readonly bloomBitsPerKey?: number;
   /**
    * Compression of each data block: `none` (default), `lz4`, `deflate`, or `zstd` if the runtime supports it. A block
-   * that shrinks by less than an eighth is stored uncompressed.
+   * that shrinks by less than an eighth is stored uncompressed. In a long run of such blocks, only a sample is tried.
    */
   readonly compression?: Compression;
   /**

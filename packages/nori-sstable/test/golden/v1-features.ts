@@ -5,6 +5,7 @@ import { put } from '../support.js';
 export const features: readonly (readonly [file: string, options: Partial<SSTableWriterOptions>])[] = [
   ['v1-two-level', { blockBytes: 128, restartInterval: 4, indexPartitionBytes: 64 }],
   ['v1-lz4', { blockBytes: 512, compression: 'lz4' }],
+  ['v1-lz4-saved', { blockBytes: 512, compression: 'lz4' }],
   ['v1-deflate', { blockBytes: 512, compression: 'deflate' }],
   ['v1-zstd', { blockBytes: 512, compression: 'zstd' }],
 ];

@@ -127,6 +127,8 @@ export interface NodeConfig {
   readonly pinnedAllowanceBytes?: number;
   /** The size up to which tables can stay in the page cache. Default: 512 MiB, and the node does not warm it. */
   readonly pageCacheBytes?: number;
+  /** Of the tables that the node writes. Default: `auto`, which is `lz4`, or `none` if the node encrypts. */
+  readonly compression?: 'auto' | 'lz4' | 'none';
   readonly logSegmentBytes: number;
   /** How much of the newest log stays readable after it is flushed, for incremental backups. Default: 0. */
   readonly historyBytes?: number;

@@ -334,6 +334,14 @@ export const SETTINGS: readonly Setting[] = [
     description: 'Size of the SSTable block cache; auto follows memory-budget',
   },
   {
+    key: 'compression',
+    field: 'compression',
+    kind: { type: 'choice', choices: ['auto', 'lz4', 'none'], switched: ['none', 'lz4'] },
+    default: 'auto',
+    placeholder: 'CODEC',
+    description: 'Compression of new SSTables; auto is lz4, or none with encryption at rest. May change at any restart',
+  },
+  {
     key: 'log-segment-mb',
     field: 'logSegmentBytes',
     kind: { type: 'integer', min: 4, max: 1024, scale: MIB },

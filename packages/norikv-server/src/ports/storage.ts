@@ -65,6 +65,8 @@ export interface StorageStats {
   readonly memtableBytes: number;
   readonly memtables: number;
   readonly tableBytes: number;
+  /** How much larger the tables would be without compression. Absent in the reports of other nodes. */
+  readonly savedBytes?: number;
   readonly levelTables: readonly number[];
   readonly levelBytes: readonly number[];
   readonly blockCacheBytes: number;

@@ -1,4 +1,5 @@
 // Opens a node's store with its settings, and closes it.
+import { tableCompressionOf } from '../adapters/storage/table-compression.js';
 import { asStartupError } from '../domain/startup-error.js';
 import type { ClusterRuntime } from './cluster.js';
 import type { NodeDependencies, NodeWithFiles } from './node-context.js';
@@ -15,6 +16,19 @@ const MEMTABLE_SPREAD = 0.25;
 const STOP_MS = 7_000;
 /** The least time that is left for the flush after the drain. */
 const FLUSH_MS = 2_000;
+const MIB = 1024 * 1024;
+
+/** Compressed tables grow as they are rewritten. That comes as a surprise to someone who has only turned on encryption. */
+const warnOfGrowth = async ({ fs, logger }: NodeWithFiles, dir: string, growthBytes: number): Promise<void> => {
+  if (growthBytes === 0) return;
+  const freeBytes = await fs.freeBytes(dir).catch(() => Number.POSITIVE_INFINITY);
+  const [growthMiB, freeMiB] = [Math.ceil(growthBytes / MIB), Math.floor(freeBytes / MIB)];
+  logger[growthBytes > freeBytes / 2 ? 'warn' : 'info'](
+    { growthMiB, freeMiB },
+    `Compression is off, so the compressed tables grow by ${growthMiB} MiB as they are rewritten. ` +
+      `The disk has ${freeMiB} MiB free. To keep them compressed, set compression to lz4`,
+  );
+};
 
 /** Logs what the replay found. @throws StartupError */
 export const openNodeStore = async (
@@ -38,6 +52,7 @@ export const openNodeStore = async (
     blockCacheBytes,
     tableMemoryBytes: pinnedAllowanceBytes === undefined ? undefined : blockCacheBytes + pinnedAllowanceBytes,
     pageCacheBytes: config.pageCacheBytes,
+    compression: tableCompressionOf(config.compression, node.fs),
     logSegmentBytes,
     historyBytes: config.historyBytes,
     snapshotBytesPerSecond: config.snapshotBytesPerSecond,
@@ -71,7 +86,9 @@ export const openNodeStore = async (
         `Truncated ${cut.bytes} bytes from ${cut.file} at offset ${cut.offset}. No acknowledged write was lost`,
     );
   }
-  logger.info({ groups, entriesReplayed, shards: health.activeShards() }, 'Opened the store');
+  const { compression } = settings;
+  logger.info({ groups, entriesReplayed, shards: health.activeShards(), compression }, 'Opened the store');
+  if (compression === 'none') await warnOfGrowth(node, dirs.tables, store.storage.stats().savedBytes ?? 0);
   cluster.fence.attach({
     refuseWrites: (error) => store.refuseWrites(error),
     whenAppended: () => history.whenAppended(Array.from(log.localReplicas(), ({ group }) => group)),

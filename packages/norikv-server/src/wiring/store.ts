@@ -10,6 +10,7 @@ import { RaftLog } from '../adapters/raft/raft-log.js';
 import { AtomicFile } from '../adapters/storage/atomic-file.js';
 import { Ballast } from '../adapters/storage/ballast.js';
 import { LsmStorage } from '../adapters/storage/lsm-storage.js';
+import type { TableCompression } from '../adapters/storage/table-compression.js';
 import type { ReplayMonitor } from '../core/monitoring/replay-monitor.js';
 import { LOG_BYTES_MAX } from '../core/store/flush-trigger.js';
 import { Store } from '../core/store/store.js';
@@ -38,6 +39,8 @@ export interface StoreSettings {
   readonly tableMemoryBytes?: number | undefined;
   /** The size up to which tables can stay in the page cache. Default: 512 MiB, without warming. */
   readonly pageCacheBytes?: number | undefined;
+  /** Default: `none`. */
+  readonly compression?: TableCompression | undefined;
   readonly logSegmentBytes: number;
   /** How much of the newest log stays readable after it is flushed. Default: 0. */
   readonly historyBytes?: number | undefined;
@@ -179,6 +182,7 @@ export const openStore = async (
             blockCacheBytes: settings.blockCacheBytes,
             tableMemoryBytes: settings.tableMemoryBytes,
             pageCacheBytes: settings.pageCacheBytes,
+            compression: settings.compression,
             ...(executor === undefined ? {} : { executor }),
             ...environment.tableReads,
           },

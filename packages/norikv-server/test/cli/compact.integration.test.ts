@@ -1,4 +1,5 @@
 // The norikv compact command, against a node in this process.
+import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { createServer } from 'node:http';
@@ -64,7 +65,7 @@ afterAll(async () => {
 });
 
 test('flushes, and erases a deleted value on a second run', async () => {
-  await client.put('photo', OLD.padEnd(100_000));
+  await client.put('photo', Buffer.concat([Buffer.from(OLD), randomBytes(100_000)]));
   const first = await compact();
   expect(first).toMatchObject({
     code: 0,

@@ -1,5 +1,6 @@
 // Fills a real file system, a small tmpfs. The test is skipped without the privilege to mount one.
 import { execFileSync } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -9,7 +10,7 @@ import { skipping } from '../../../../test/prerequisites.js';
 import { DEFAULT_BALLAST, launchNode, temporaryDir } from './launch.js';
 
 const BALLAST_BYTES = 24 * 1024 * 1024;
-const VALUE = new Uint8Array(16 * 1024).fill(7);
+const VALUE = new Uint8Array(randomBytes(16 * 1024));
 const REFUSALS_IN_A_ROW = 20;
 const ignore = () => undefined;
 

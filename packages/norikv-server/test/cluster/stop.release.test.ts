@@ -1,5 +1,6 @@
 // Containers get 10 s between SIGTERM and SIGKILL. A node must stop sooner, despite open connections and requests that
 // wait for dead peers.
+import { randomBytes } from 'node:crypto';
 import { connect } from 'node:net';
 import { sleep } from 'nori-testkit';
 import { NoriClient } from 'norikv-client';
@@ -10,7 +11,7 @@ import { launchNode, temporaryDir } from './launch.js';
 import { NO_BALLAST, ServerCluster } from './server-cluster.js';
 
 const KILLED_AFTER_MS = 10_000;
-const VALUE = new Uint8Array(16 * 1024).map((_, i) => (i * 31) ^ (i >> 3));
+const VALUE = randomBytes(16 * 1024);
 
 let dir: Awaited<ReturnType<typeof temporaryDir>>;
 let nodes: NodeProcess[] = [];

@@ -104,6 +104,14 @@ const holdAndRollBack = async ({ one, released, features }: ReleasedCluster, lev
   await features.expectExpiring();
   await untilLevel(one, level);
 
+  // The release must read compressed tables.
+  for (const number of one.numbers) {
+    const flush = { method: 'POST', headers: { 'content-type': 'application/json' }, body: '{}' };
+    expect((await fetch(`http://${one.rpc(number)}/norikv.v1.Admin/Flush`, flush)).status).toBe(200);
+    expect(await one.metric(number, 'norikv_lsm_compression_saved_bytes')).toBeGreaterThan(0);
+  }
+  await write(client);
+
   // One node returns to the release after a crash, and the others after a clean stop.
   await one.kill(1);
   for (const number of one.numbers) {

@@ -43,6 +43,7 @@ const HEALTH_INTERVAL_MS = 2000;
 const KIB = 1024;
 /** Each process draws one, so that a log reaches back to the previous backup on some replicas and not on others. */
 const HISTORY_BYTES = [0, 0, 64 * KIB, 4096 * KIB];
+const COMPRESSIONS = ['auto', 'lz4', 'none'] as const;
 const SCRUB_RATES = [0, 0, 32 * KIB];
 export const DATA_DIR = '/data/node';
 const PORTS = { rpc: 7447, peer: 7448, gossip: 7946, http: 8080 };
@@ -167,6 +168,7 @@ export class SimulatedNode {
   #fs: MemoryFileSystem;
   #current: NodeProcess | undefined;
   #wallOffsetMs = 0;
+  #starts = 0;
   /** The delay before each flush or compaction task. */
   #tableMs = 0;
   /** Added to each sync. */
@@ -304,7 +306,12 @@ export class SimulatedNode {
     const historyBytes = histories === undefined ? 0 : this.#rng.pick(histories);
     // Without the scrub, corruption stays hidden until something else meets it.
     const scrub = profile.hasSmallTables && { scrubBytesPerSecond: this.#rng.pick(SCRUB_RATES), scrubIntervalMs: 3000 };
-    const config = { ...configOf(this, this.#shared), historyBytes, holdFeatureLevel: this.holdFeatureLevel, ...scrub };
+    // Nodes differ in their compression, and change it at restarts. The disk of an ageing node is judged by its values.
+    const compression = profile.ages
+      ? 'none'
+      : COMPRESSIONS[(this.#starts++ + this.nodeId.charCodeAt(1)) % COMPRESSIONS.length];
+    const { holdFeatureLevel } = this;
+    const config = { ...configOf(this, this.#shared), historyBytes, holdFeatureLevel, compression, ...scrub };
     const fixedKeys = profile.encrypts && !this.forgetsKey ? [KEY_A] : undefined;
     const serving = startNodeOn(this.#host(current), config, {
       logger: logger ?? silentLogger,

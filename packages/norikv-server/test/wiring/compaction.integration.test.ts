@@ -13,6 +13,8 @@ const KIB = 1024;
 const OLD = 'old-value';
 const NODES = ['n1', 'n2', 'n3'];
 const KEYS = Array.from({ length: 40 }, (_, i) => `key ${i}`);
+/** The tests fill disks and take time by the size of their values. */
+const UNCOMPRESSED = { compression: 'none' } as const;
 const SLOW = { bytesPerSecond: KIB };
 
 let cluster: VirtualCluster;
@@ -44,7 +46,7 @@ const flushAll = async () => {
 
 /** Two values among many are old, too few for an automatic compaction. */
 const start = async (options = {}, ttlMs = 0) => {
-  cluster = new VirtualCluster(3, 4);
+  cluster = new VirtualCluster(3, 4, UNCOMPRESSED);
   await cluster.bootstrap({ n1: options, n2: options, n3: options });
   await write(KEYS, 'live'.padEnd(KIB));
   await write(['deleted', 'overwritten'], OLD, ttlMs);
@@ -213,7 +215,7 @@ test('a node that restarts is compacted again, and one that is cut off ends befo
 });
 
 test('frees a full disk after deletes, so that the node accepts writes again', async () => {
-  cluster = new VirtualCluster(1, 4, { ballastBytes: 256 * KIB });
+  cluster = new VirtualCluster(1, 4, { ...UNCOMPRESSED, ballastBytes: 256 * KIB });
   await cluster.bootstrap();
   const { disk, service } = cluster.nodes.n1;
   const photos = Array.from({ length: 64 }, (_, i) => `photo ${i}`);

@@ -8,6 +8,7 @@ import { effectRangeOf, type LsmEffects } from '../storage/lsm-effects.js';
 import { indexRangeOf, type LsmExpiryIndex } from '../storage/lsm-expiry-index.js';
 import type { LsmIntegrity } from '../storage/lsm-integrity.js';
 import { prefixOf, rangeOf } from '../storage/stored-entry.js';
+import type { TableCompression } from '../storage/table-compression.js';
 import { receiveTables, verifyReceived } from './receive-tables.js';
 import { type Directories, SnapshotExport } from './snapshot-export.js';
 
@@ -25,6 +26,8 @@ export interface GroupSnapshotsDependencies {
   readonly clock: Clock;
   /** Holds the temporary tables. */
   readonly dir: string;
+  /** That of `lsm`. */
+  readonly compression: TableCompression;
 }
 
 /**
@@ -48,10 +51,20 @@ export class GroupSnapshots implements StorageSnapshots, Directories {
   readonly #fs: FileSystem;
   readonly #clock: Clock;
   readonly #dir: string;
+  readonly #compression: TableCompression;
   /** The numbers of the temporary directories in use. An emptied directory is reused. */
   readonly #used = new Set<number>();
 
-  private constructor({ lsm, integrity, effects, expiryIndex, fs, clock, dir }: GroupSnapshotsDependencies) {
+  private constructor({
+    lsm,
+    integrity,
+    effects,
+    expiryIndex,
+    fs,
+    clock,
+    dir,
+    compression,
+  }: GroupSnapshotsDependencies) {
     this.#lsm = lsm;
     this.#integrity = integrity;
     this.#effects = effects;
@@ -59,6 +72,7 @@ export class GroupSnapshots implements StorageSnapshots, Directories {
     this.#fs = fs;
     this.#clock = clock;
     this.#dir = dir;
+    this.#compression = compression;
   }
 
   /** Deletes the temporary files of an earlier process. */
@@ -72,12 +86,13 @@ export class GroupSnapshots implements StorageSnapshots, Directories {
 
   /** @param inParts whether the receiver can read an export that is sent in parts */
   export(group: GroupId, inParts: boolean): GroupExport {
-    return new SnapshotExport({ lsm: this.#lsm, fs: this.#fs, dirs: this, prefix: prefixOf(group) }, inParts);
+    const exported = { lsm: this.#lsm, fs: this.#fs, dirs: this, prefix: prefixOf(group) };
+    return new SnapshotExport({ ...exported, approximateBytes: this.bytesOf(group) }, inParts);
   }
 
-  /** The approximate size of an export. */
+  /** The approximate size of an export. It has this node's compression, which older tables may not have. */
   bytesOf(group: GroupId): number {
-    return this.#lsm.approximateSize({ prefix: prefixOf(group) });
+    return this.#lsm.approximateSize({ prefix: prefixOf(group) }, { uncompressed: this.#compression === 'none' });
   }
 
   async receive(group: GroupId, chunks: AsyncIterable<Uint8Array>): Promise<ReceivedGroup> {

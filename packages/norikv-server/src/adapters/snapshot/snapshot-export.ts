@@ -6,7 +6,7 @@ import { readFailure } from '../storage/stored-entry.js';
 
 const CHUNK_BYTES = 256 * 1024;
 /**
- * Bytes of tables in one part, which is usually one table. Two parts exist at a time: the one being sent and the next.
+ * Uncompressed bytes in one part, which is usually one table. Two parts exist at a time: the one sent and the next.
  * They are not synced, so most are deleted before they reach the disk, where they would delay the WAL's syncs.
  */
 const PART_BYTES = 8 * 1024 * 1024;
@@ -25,6 +25,8 @@ export interface ExportedGroup {
   readonly fs: FileSystem;
   readonly dirs: Directories;
   readonly prefix: Uint8Array;
+  /** The size of all tables, by which the receiver checks its free space. */
+  readonly approximateBytes: number;
   /** The size of a part. Default: 8 MiB. */
   readonly partBytes?: number;
 }
@@ -136,8 +138,8 @@ export class SnapshotExport implements GroupExport {
   }
 
   async *#multipleParts(): AsyncGenerator<Part> {
-    const { lsm, prefix, partBytes = PART_BYTES } = this.#group;
-    yield { pieces: [u32(IN_PARTS), u64(lsm.approximateSize({ prefix }))] };
+    const { approximateBytes, partBytes = PART_BYTES } = this.#group;
+    yield { pieces: [u32(IN_PARTS), u64(approximateBytes)] };
     let next: Uint8Array | undefined;
     do {
       const part = await this.#export(partBytes, next);

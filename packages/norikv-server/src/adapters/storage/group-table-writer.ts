@@ -4,8 +4,9 @@ import type { GroupId } from '../../domain/cluster/groups.js';
 import { ByteWriter } from '../../domain/codec/byte-writer.js';
 import type { StoredValue } from '../../ports/stored-value.js';
 import { GROUP_BYTES } from './stored-entry.js';
+import type { TableCompression } from './table-compression.js';
 
-/** The size of the tables that compactions write. */
+/** The size of the tables that compactions write, before compression. */
 const TABLE_BYTES = 8 * 1024 * 1024;
 const KIND_PUT = 1;
 /** An ingestion assigns the real sequence number. */
@@ -16,14 +17,16 @@ export class GroupTableWriter {
   readonly #fs: FileSystem;
   readonly #dir: string;
   readonly #group: GroupId;
+  readonly #compression: TableCompression;
   readonly #paths: string[] = [];
   readonly #entry = new ByteWriter();
   #table: SSTableWriter | undefined;
 
-  constructor(fs: FileSystem, dir: string, group: GroupId) {
+  constructor(fs: FileSystem, dir: string, group: GroupId, compression: TableCompression) {
     this.#fs = fs;
     this.#dir = dir;
     this.#group = group;
+    this.#compression = compression;
   }
 
   add(key: Uint8Array, { value, term, index, expiresAtMs }: StoredValue): void {
@@ -38,14 +41,14 @@ export class GroupTableWriter {
     const keyBytes = GROUP_BYTES + key.length;
     const table = this.#table ?? this.#beginTable();
     table.add(entry.view().subarray(0, keyBytes), SEQUENCE, KIND_PUT, expiresAtMs, entry.view(keyBytes));
-    if (table.estimatedFileBytes < TABLE_BYTES) return;
+    if (table.estimatedFileBytes + table.savedBytes < TABLE_BYTES) return;
     table.finishSync();
     this.#table = undefined;
   }
 
   #beginTable(): SSTableWriter {
     const path = `${this.#dir}/${this.#group}-${this.#paths.length}.sst`;
-    this.#table = SSTableWriter.createSync({ fs: this.#fs, path });
+    this.#table = SSTableWriter.createSync({ fs: this.#fs, path, compression: this.#compression });
     this.#paths.push(path);
     return this.#table;
   }

@@ -189,12 +189,12 @@ export class LsmExpiryIndex implements ExpiryIndex {
   /** A build reads no more bytes than have changed since the last one, so its cost per write is constant. */
   shrink(group: GroupId, afterMs: number): void {
     const index = this.#groups.get(group)!;
-    const keyBytes = this.#lsm.approximateSize(rangeOf(group));
+    const keyBytes = this.#lsm.approximateSize(rangeOf(group), { uncompressed: true });
     index.changedBytes += Math.max(0, index.keyBytes - keyBytes);
     index.keyBytes = keyBytes;
     if (index.changedBytes < SHRINK_BYTES_MIN || index.completeToMs <= afterMs) return;
     const range = { gte: keyOf(group, afterMs + 1), lt: indexRangeOf(group).lt };
-    const bytes = Math.min(index.changedBytes, this.#lsm.approximateSize(range));
+    const bytes = Math.min(index.changedBytes, this.#lsm.approximateSize(range, { uncompressed: true }));
     if (bytes < Math.max(SHRINK_BYTES_MIN, 2 * keyBytes)) return;
     this.#setComplete(group, afterMs);
     this.#delete(range.gte, range.lt);

@@ -40,6 +40,7 @@ import {
   prefixOf,
   readFailure,
 } from './stored-entry.js';
+import type { TableCompression } from './table-compression.js';
 
 /** Beyond the two sealed memtables of a stall: room for the entries in flight, and for prepared transactions. */
 const OVERFILL_BYTES_MAX = 64 * 1024 * 1024;
@@ -82,6 +83,8 @@ export interface LsmStorageOptions extends Pick<LsmOptions, 'diskReads' | 'concu
   readonly tableMemoryBytes?: number | undefined;
   /** The size up to which tables can stay in the page cache. Default: 512 MiB, without warming. */
   readonly pageCacheBytes?: number | undefined;
+  /** Of the tables that flushes, compactions and snapshots write. Default: `none`. */
+  readonly compression?: TableCompression | undefined;
   /** Default: nori-lsm's own (worker threads on the real file system). */
   readonly executor?: TaskExecutor;
 }
@@ -115,6 +118,7 @@ export class LsmStorage implements Storage {
   readonly effects: LsmEffects;
   readonly expiryIndex: LsmExpiryIndex;
   readonly changes: StorageChanges;
+  readonly compression: TableCompression;
   /** Set while the keys are copied for a split. */
   follower: StorageFollower | undefined;
   readonly #hooks: StorageHooks;
@@ -136,6 +140,7 @@ export class LsmStorage implements Storage {
     options: LsmStorageOptions,
   ) {
     this.#options = options;
+    this.compression = options.compression ?? 'none';
     this.#memtableExpiries = memtableExpiries;
     this.#skippedExpiries = skippedExpiries;
     this.#lsm = lsm;
@@ -156,6 +161,7 @@ export class LsmStorage implements Storage {
     let expiryIndex: LsmExpiryIndex | undefined;
     const memtableExpiries = new MemtableExpiries();
     const skippedExpiries = new SkippedExpiries();
+    const { compression = 'none' } = options;
     const lsm = await Lsm.open({
       dir: options.dir,
       fs: options.fs,
@@ -170,6 +176,7 @@ export class LsmStorage implements Storage {
       ...(options.diskReads === undefined ? {} : { diskReads: options.diskReads }),
       ...(options.concurrentReadsMax === undefined ? {} : { concurrentReadsMax: options.concurrentReadsMax }),
       ...(options.maxOpenFiles === undefined ? {} : { maxOpenFiles: options.maxOpenFiles }),
+      compression,
       wal: false,
       lock: false,
       // A table with both keys and records would overlap all groups in between, and so would its corruption.
@@ -197,8 +204,8 @@ export class LsmStorage implements Storage {
     effects = new LsmEffects(lsm, batch);
     expiryIndex = new LsmExpiryIndex(lsm, batch, options.clock);
     integrity = new LsmIntegrity(lsm, options.clock, appliedStatesOf(lsm).keys(), effects, expiryIndex);
-    const { fs, clock, snapshotsDir } = options;
-    const snapshots = await GroupSnapshots.open({ lsm, integrity, effects, expiryIndex, fs, clock, dir: snapshotsDir });
+    const { fs, clock, snapshotsDir: dir } = options;
+    const snapshots = await GroupSnapshots.open({ lsm, integrity, effects, expiryIndex, fs, clock, dir, compression });
     return new LsmStorage(
       { lsm, batch, snapshots, integrity, effects, expiryIndex, hooks, memtableExpiries, skippedExpiries },
       options,
@@ -288,12 +295,13 @@ export class LsmStorage implements Storage {
     const nowMs = clock.monotonic();
     if (nowMs < this.#nextSizeCheckMs) return;
     this.#nextSizeCheckMs = nowMs + SIZE_CHECK_INTERVAL_MS;
-    const { tableBytes, keyFiles } = this.stats();
+    const { tableBytes, savedBytes = 0, keyFiles } = this.stats();
     if (this.hasSlowReads) this.#coldUntilMs = nowMs + COLD_MS;
-    // The block cache mostly duplicates the page cache, so their sizes do not add up.
-    const cacheBytes = Math.max(blockCacheBytes, nowMs < this.#coldUntilMs ? 0 : pageCacheBytes);
+    // The block cache mostly duplicates the page cache, so their sizes do not add up. It holds blocks uncompressed.
+    const blockBytes = savedBytes === 0 ? blockCacheBytes : (blockCacheBytes * tableBytes) / (tableBytes + savedBytes);
+    const cacheBytes = Math.max(blockBytes, nowMs < this.#coldUntilMs ? 0 : pageCacheBytes);
     this.#exceedsCache = tableBytes > cacheBytes * (this.#exceedsCache ? FITS_AGAIN_SHARE : 1);
-    const memoryBytes = Math.max(blockCacheBytes, pageCacheBytes);
+    const memoryBytes = Math.max(blockBytes, pageCacheBytes);
     this.#exceedsMemory = tableBytes > memoryBytes * (this.#exceedsMemory ? FITS_AGAIN_SHARE : 1);
     // Key blocks take at most half of the block cache.
     this.#cachesKeys = (keyFiles?.bytes ?? 0) <= blockCacheBytes / 2;
@@ -366,7 +374,8 @@ export class LsmStorage implements Storage {
 
   /** About how many bytes of the tables hold the group's keys before `key`. */
   bytesBefore(group: GroupId, key: Uint8Array): number {
-    return this.#lsm.approximateSize({ gte: prefixOf(group), lte: Buffer.concat([prefixOf(group), key]) });
+    const range = { gte: prefixOf(group), lte: Buffer.concat([prefixOf(group), key]) };
+    return this.#lsm.approximateSize(range, { uncompressed: this.compression === 'none' });
   }
 
   get refusal(): string | undefined {
@@ -482,6 +491,7 @@ export class LsmStorage implements Storage {
       memtableBytes: stats.memtableBytes + stats.sealedBytes,
       memtables: stats.sealedMemtables + 1,
       tableBytes: levelBytes.reduce((sum, bytes) => sum + bytes, 0),
+      savedBytes: stats.savedBytes,
       levelTables: Array.from(levelTables, (tables) => tables ?? 0),
       levelBytes: Array.from(levelBytes, (bytes) => bytes ?? 0),
       blockCacheBytes: stats.cache.bytes,

@@ -90,10 +90,18 @@ export class GroupReplay {
     const { backup } = options.reader;
     const limits = dedupLimitsFor(backup.groupCount);
     const machines = new Map(groups.map((group) => [group, new GroupStateMachine(group, limits)]));
-    const replay = new GroupReplay(options, await openScratchStorage(options, dirs, machines), machines);
+    let replay = new GroupReplay(options, await openScratchStorage(options, dirs, machines), machines);
     const archived = groups.filter((group) => backup.groups.has(group));
     try {
       await replay.#installSnapshots(archived, dirs.incoming);
+      if (replay.storage.compression === 'none' && replay.storage.stats().savedBytes) {
+        // The free space was checked against the backup's size, so rewritten tables must not grow.
+        await replay.storage.close();
+        const storage = await openScratchStorage({ ...options, compression: 'lz4' }, dirs, machines);
+        replay = new GroupReplay(options, storage, machines);
+        // Otherwise the storage would take a corrupt table for garbage, and delete it.
+        for (const group of archived) storage.integrity.setMayHaveKeys(group, true);
+      }
       await replay.#applyEntries(archived);
       for (const machine of machines.values()) options.txns.addHome(machine);
       return replay;

@@ -94,11 +94,18 @@ export class Regrouping {
       const dirs = { tables: `${tempDir}/tables`, incoming: `${tempDir}/incoming` };
       const replay = await GroupReplay.run(options, dirs, [...sources]);
       try {
+        const { compression } = replay.storage;
         const paths = new Map<LsmStorage, string[]>();
         for (let at = 0; at < targets.length; at += targetsPerPass) {
           const passTargets = targets.slice(at, at + targetsPerPass);
           const keysOf = (source: GroupId): LiveKeys => replay.liveKeys(source, nowMs);
-          for (const [target, tables] of await this.#pass(options, keysOf, router, passTargets, dirs.incoming)) {
+          for (const [target, tables] of await this.#pass(
+            { ...options, compression },
+            keysOf,
+            router,
+            passTargets,
+            dirs.incoming,
+          )) {
             paths.set(storageOf(target), [...(paths.get(storageOf(target)) ?? []), ...tables]);
           }
         }
@@ -117,13 +124,13 @@ export class Regrouping {
 
   /** Writes the tables of some new groups to `dir`, and returns their paths. */
   async #pass(
-    { fs, clock, signal }: ReplayOptions,
+    { fs, clock, signal, compression = 'none' }: ReplayOptions,
     keysOf: (source: GroupId) => LiveKeys,
     router: Router,
     targets: readonly GroupId[],
     dir: string,
   ): Promise<Map<GroupId, readonly string[]>> {
-    const writers = new Map(targets.map((target) => [target, new GroupTableWriter(fs, dir, target)]));
+    const writers = new Map(targets.map((target) => [target, new GroupTableWriter(fs, dir, target, compression)]));
     const sources = new Set(targets.flatMap((target) => [...this.#sourcesOf.get(target)!]));
     const inputs = [...sources].map(keysOf);
     try {

@@ -3,6 +3,7 @@ import type { Clock, FileSystem } from 'nori-io';
 import { inlineExecutor, type TaskExecutor } from 'nori-lsm';
 import { noopMeter } from 'nori-observe';
 import { LsmStorage } from '../../adapters/storage/lsm-storage.js';
+import type { TableCompression } from '../../adapters/storage/table-compression.js';
 import type { GroupStateMachine } from '../../core/state-machine/group-state-machine.js';
 import { asGroupId, GROUP_COUNT_MAX, type GroupId } from '../../domain/cluster/groups.js';
 
@@ -15,6 +16,8 @@ export interface RestoreEnvironment {
   readonly clock: Clock;
   /** Default: this thread, which has no requests to serve. Worker threads would add a heap each. */
   readonly executor?: TaskExecutor | undefined;
+  /** Of the tables that are written. Default: `none`. The tables of a backup stay compressed in any case. */
+  readonly compression?: TableCompression | undefined;
   /** An abort rejects with the signal's reason, after the files are removed. */
   readonly signal?: AbortSignal | undefined;
 }
@@ -30,7 +33,7 @@ export interface StorageDirs {
  * @param machines their times decide which keys have expired
  */
 export const openScratchStorage = (
-  { fs, clock, executor }: RestoreEnvironment,
+  { fs, clock, executor, compression }: RestoreEnvironment,
   dirs: StorageDirs,
   machines: ReadonlyMap<GroupId, GroupStateMachine>,
 ): Promise<LsmStorage> => {
@@ -44,6 +47,7 @@ export const openScratchStorage = (
       meter: noopMeter,
       memtableBytes: MEMTABLE_BYTES,
       blockCacheBytes: BLOCK_CACHE_BYTES,
+      compression,
       paceBackground: false,
       diskReads: 'sync',
       executor: executor ?? inlineExecutor(fs, { clock }),

@@ -1,10 +1,12 @@
 // The three forms of `norikv restore`. Without --members and --plan, it runs a plan with one member at once.
+
 import { randomBytes } from 'node:crypto';
 import { systemClock as clock, encryptedFileSystem, type Keyring, nodeFileSystem } from 'nori-io';
 import { assertKeyRetrievable, keySourceOf, loadEncryptionKeys } from '../../adapters/credentials/encryption-keys.js';
 import { refuseStrayKeyVariable } from '../../adapters/credentials/stray-key-variable.js';
 import { readBoundedFile } from '../../adapters/process/bounded-input.js';
 import { limitGarbage } from '../../adapters/process/garbage-limit.js';
+import { tableCompressionOf } from '../../adapters/storage/table-compression.js';
 import { BackupError } from '../../backup/backup-error.js';
 import type { Backup, BackupReader } from '../../backup/repository/backup.js';
 import { noteReplacing, noteRestored, wasRestored } from '../../backup/repository/notes.js';
@@ -243,6 +245,7 @@ const restore = async (
   const { bytes, replicas, users, doubtfulTxns } = await restoreBackup({
     ...options,
     ...{ dataDir, nodeId, fs, clock, random: Math.random, signal: stop.signal },
+    compression: tableCompressionOf(request.loaded.config.compression, fs),
     onProgress: ({ doneBytes, totalBytes }) =>
       line.update(() => `Restoring: ${describeTransfer(doneBytes, totalBytes, clock.monotonic() - startMs)}`),
     beforeCommit: owner?.apply,

@@ -37,6 +37,7 @@ const openAt = async (dir: string, fs = new MemoryFileSystem()) => {
       fs,
       clock: systemClock,
       dir: `${dir}/copies`,
+      compression: 'none',
     }),
   };
 };
@@ -71,7 +72,14 @@ const settled = () => new Promise((resolve) => setTimeout(resolve, 20));
 for (const inParts of [true, false]) {
   test(`a snapshot sent ${inParts ? 'in parts' : 'at once'} arrives complete, from any resume offset`, async () => {
     const from = await filled();
-    const group = { lsm: from.lsm, fs: from.fs, dirs: from.copies, prefix: PREFIX, partBytes: 50_000 };
+    const group = {
+      lsm: from.lsm,
+      fs: from.fs,
+      dirs: from.copies,
+      prefix: PREFIX,
+      partBytes: 50_000,
+      approximateBytes: 0,
+    };
     const copy = new SnapshotExport(group, inParts);
     // Not part of the snapshot.
     await from.lsm.put(keyOf(5), 'later');
@@ -103,7 +111,10 @@ for (const inParts of [true, false]) {
 
 test('a snapshot in parts uses disk space only for the parts in flight', async () => {
   const { fs, lsm, copies } = await filled();
-  const copy = new SnapshotExport({ lsm, fs, dirs: copies, prefix: PREFIX, partBytes: 50_000 }, true);
+  const copy = new SnapshotExport(
+    { lsm, fs, dirs: copies, prefix: PREFIX, partBytes: 50_000, approximateBytes: 0 },
+    true,
+  );
   let offset = 0;
   let most = 0;
   for await (const chunk of copy.read(0)) {

@@ -34,7 +34,7 @@ const runWorkload = async (source: SourceGroups, rng: Rng) => {
     const ttlMs = rng.chance(0.3) ? 1 + rng.int(1500) : 0;
     const write = rng.chance(0.15)
       ? operation(key, undefined)
-      : operation(key, `v${step}`, { ifAbsent, ifVersion, ttlMs });
+      : operation(key, `v${step}`.repeat(1 + (step % 3) * 20), { ifAbsent, ifVersion, ttlMs });
     const identity = { clientId: String(rng.int(3)).repeat(32), sequence: step, floor: 1, ageMs: 0 };
     sent.push({ command: { operations: [write], identity }, atMs: source.timeMs });
     await source.write(sent.at(-1)!.command);
@@ -66,7 +66,7 @@ test.each(CASES)('a backup of %i groups matches the model as %j, and by prefix (
   const keyStreams = mode === 'encrypted' && watchKeyStreams();
   const keyed = (fs) => (keyStreams ? encryptedFileSystem(keyStreams.wrap(fs), KEY_A) : fs);
   const rng = new Rng(SEED + from);
-  await using source = await SourceGroups.open(from);
+  await using source = await SourceGroups.open(from, 'lz4');
   const { rows, sent } = await runWorkload(source, rng);
   const reader = source.reader();
 

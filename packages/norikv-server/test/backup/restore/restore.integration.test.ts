@@ -158,6 +158,21 @@ describe('the restored directory', () => {
     expect(restored.storage.stats().levelTables.at(-1)).toBeGreaterThan(2);
     expect(Object.values(restored.rows()).filter((row) => row.startsWith(value))).toHaveLength(40);
   });
+
+  test.each([1, 2])('needs no more space than estimated for a compressed backup, as %i groups', async (groupCount) => {
+    await using source = await SourceGroups.open(1, 'lz4');
+    for (let i = 0; i < 40; i++) await source.put(`key ${i}`, 'x'.repeat(MIB / 8));
+    await source.snapshot(FIRST);
+    const { bytes } = await restore(new MemoryFileSystem({ capacityBytes: 2 * MIB }), source.reader(), { groupCount });
+    expect(bytes).toBeLessThan(MIB / 10);
+  });
+
+  test.each([1, 2])('compresses what it rewrites if the node will, as %i groups', async (groupCount) => {
+    await using source = await SourceGroups.open(1);
+    await source.put('key', 'x'.repeat(MIB));
+    const { bytes } = await restore(new MemoryFileSystem(), source.reader(), { groupCount, compression: 'lz4' });
+    expect(bytes).toBeLessThan(MIB / 10);
+  });
 });
 
 describe('the target', () => {
@@ -247,16 +262,19 @@ describe('a restore fails and leaves nothing', () => {
     }
   });
 
-  test('if a condition depends on an unreadable block, even in a group of one replica', async () => {
-    await using source = await SourceGroups.open(1);
-    await source.put('a', 'needle');
-    source.machines.get(FIRST)!.config = undefined;
-    await source.snapshot(FIRST);
-    await source.put('a', 'two', { ifAbsent: true });
-    const { snapshot } = source.archives.get(FIRST)!;
-    snapshot[Buffer.from(snapshot).indexOf('needle')]!++;
-    await expectFailure(source.reader(), 'RESTORE_FAILED', 'is corrupt or unreadable at offset');
-  });
+  test.each([undefined, 'lz4'])(
+    'if a condition needs an unreadable block, even with one replica (%s)',
+    async (codec) => {
+      await using source = await SourceGroups.open(1, codec);
+      await source.put('a', 'needle'.padEnd(1000));
+      source.machines.get(FIRST)!.config = undefined;
+      await source.snapshot(FIRST);
+      await source.put('a', 'two', { ifAbsent: true });
+      const { snapshot } = source.archives.get(FIRST)!;
+      snapshot[Buffer.from(snapshot).indexOf('needle')]!++;
+      await expectFailure(source.reader(), 'RESTORE_FAILED', 'is corrupt or unreadable at offset');
+    },
+  );
 
   test('if the disk fills while the replay waits for a flush', async () => {
     await using source = await SourceGroups.open(1);

@@ -61,9 +61,9 @@ export class SourceGroups {
     readonly machines: Map<GroupId, GroupStateMachine>,
   ) {}
 
-  static async open(groupCount: number): Promise<SourceGroups> {
+  static async open(groupCount: number, compression?: 'lz4'): Promise<SourceGroups> {
     const machines = new Map<GroupId, GroupStateMachine>();
-    const environment = { fs: new MemoryFileSystem(), clock: systemClock };
+    const environment = { fs: new MemoryFileSystem(), clock: systemClock, compression };
     const storage = await openScratchStorage(environment, { tables: '/tables', incoming: '/incoming' }, machines);
     return new SourceGroups(await routerFor(groupCount), storage, machines);
   }

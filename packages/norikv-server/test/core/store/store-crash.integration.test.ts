@@ -24,7 +24,13 @@ const run = async (seed: number, isEncrypted: boolean): Promise<void> => {
   const keyStreams = isEncrypted ? watchKeyStreams() : undefined;
   const rng = new Rng(seed);
   const fs = new MemoryFileSystem();
-  const fixture = await openFixture({ fs, keyStreams, memtableBytes: 64 * 1024, logSegmentBytes: 16 * 1024 });
+  // Over four seeds, the compression before and after the crash takes every combination.
+  const settings = (bit: number) => ({
+    keyStreams,
+    logSegmentBytes: 16 * 1024,
+    compression: seed & bit ? 'none' : 'lz4',
+  });
+  const fixture = await openFixture({ fs, ...settings(1) });
   const target = 1 + rng.int(900);
   const crashRng = rng.fork();
   const issued: Issued[] = [];
@@ -57,7 +63,7 @@ const run = async (seed: number, isEncrypted: boolean): Promise<void> => {
   crashed ??= { fs: fs.crash(crashRng), acknowledged, issued: issued.length };
   await fixture.store.close({ flush: false });
 
-  const again = await openFixture({ fs: crashed.fs, keyStreams, memtableBytes: 64 * 1024, logSegmentBytes: 16 * 1024 });
+  const again = await openFixture({ fs: crashed.fs, ...settings(2) });
   const before = issued.slice(0, crashed.issued);
   for (let k = 0; k < KEYS; k++) {
     const key = `key ${k}`;

@@ -5,7 +5,7 @@ import { DRIVERS } from './drivers.mjs';
 import { keyAt, valuesOf } from './keys.mjs';
 import { closedLoop, endlessLoop, openLoop, writeAll } from './loops.mjs';
 
-const VALUES = 64;
+const VALUES = 1024;
 const WARMING_CALLERS = 64;
 
 const tell = (event) => process.stdout.write(`${JSON.stringify(event)}\n`);

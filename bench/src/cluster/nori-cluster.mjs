@@ -16,7 +16,7 @@ const YOUNG_GENERATION = ['--min-semi-space-size=8', '--max-semi-space-size=32']
 const STABLE_MS = 1000;
 const ANSWER_TIMEOUT_MS = 5000;
 const READY_TIMEOUT_MS = 300_000;
-const READY_POLL_MS = 200;
+const READY_POLL_MS = 20;
 const REQUEST_BUCKET = /^norikv_request_duration_seconds_bucket{.*le="(.+?)".*} (\d+)/gm;
 
 const readyLineOf = ({ child, name, over, lastWords }) =>
@@ -117,6 +117,15 @@ class NoriCluster {
     const { rpc, http } = await readyLineOf(this.servers[at]);
     this.endpoints[at] = rpc;
     this.https[at] = http;
+  }
+
+  /** Writes the memtables of all nodes to tables. */
+  async flush() {
+    const request = { method: 'POST', headers: { 'content-type': 'application/json' }, body: '{}' };
+    for (const endpoint of this.endpoints) {
+      const { ok, status } = await fetch(`http://${endpoint}/norikv.v1.Admin/Flush`, request);
+      if (!ok) throw new Error(`the flush of ${endpoint} failed with status ${status}`);
+    }
   }
 
   async isReady(at) {

@@ -24,6 +24,8 @@ const PRESETS = {
   spread: { 'leader-placement': 'spread' },
   gather: { 'leader-placement': 'gather' },
   encrypted: { 'encryption-key-command': KEY_COMMAND },
+  compressed: { compression: 'lz4' },
+  uncompressed: { compression: 'none' },
   one: { workers: 1 },
 };
 const IDLE = { cores: 0.15, coresPerProcess: 0.03, sampleMs: 200 };

@@ -18,8 +18,20 @@ const HEADLINE = ['put-1', 'put-16', 'put-64', 'put-512', 'get-64', 'get-512', '
 /** The README promises this many rounds for each figure of its headline. */
 const HEADLINE_ROUNDS_MIN = 3;
 const STORES = { etcd: 'etcd', redis: 'Valkey', 'classic-level': 'LevelDB', lmdb: 'LMDB' };
-const NAMES = { ...STORES, one: 'One worker', warm: 'Warm', plaintext: 'Not encrypted' };
-const OWN_NAMES = { workers: 'Four workers', storage: 'nori-lsm', 'after-idle': 'First 2 s', encryption: 'Encrypted' };
+const NAMES = {
+  ...STORES,
+  one: 'One worker',
+  warm: 'Warm',
+  plaintext: 'Not encrypted',
+  uncompressed: 'Not compressed',
+};
+const OWN_NAMES = {
+  workers: 'Four workers',
+  storage: 'nori-lsm',
+  'after-idle': 'First 2 s',
+  encryption: 'Encrypted',
+  compression: 'LZ4',
+};
 const PROGRAMS = ['etcd', 'valkey', 'ioredis', 'classic-level', 'lmdb'];
 const LINE_MAX = 120;
 

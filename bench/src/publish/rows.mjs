@@ -1,5 +1,5 @@
 // The rows of bench/README.md: their text, and the workloads that measure them.
-import { fineMilliseconds, mebibytes, microseconds, milliseconds, percent, rate, seconds } from '../figures.mjs';
+import { fineMilliseconds, mebibytes, microseconds, milliseconds, percent, rate, seconds, times } from '../figures.mjs';
 import { TARGETS } from '../suites/targets.mjs';
 import { scanRateWhen } from '../suites/ycsb.mjs';
 
@@ -90,6 +90,17 @@ export const TABLES = {
       row('encrypted-scan', 'uncached scans of 50 keys', from('encryption', 'cold-scan')),
       row('encrypted-backup', 'backup, records', from('encryption', 'backup', 'backup')),
       row('encrypted-restore', 'restore, records', from('encryption', 'backup', 'restore')),
+    ],
+  },
+  compression: {
+    peers: ['uncompressed'],
+    rows: [
+      row('json-space', 'tables per byte of JSON', from('compression', 'space', 'share'), cost(times)),
+      row('json-put', 'puts of JSON, 512 callers', from('compression', 'put-json')),
+      row('random-put', 'puts of random bytes, 512 callers', from('compression', 'put-random')),
+      row('json-get', 'cached gets of JSON, 512 callers', from('compression', 'get')),
+      row('json-cold-get', 'uncached gets of JSON, 512 callers', from('compression', 'cold-get')),
+      row('json-cold-scan', 'uncached scans of 50 JSON values', from('compression', 'cold-scan')),
     ],
   },
   'one-node': {

@@ -13,6 +13,7 @@ export const RUNS = {
   'one-group': 'one-group',
   'after-idle': 'after-idle',
   encryption: 'encryption put-512 cold-get cold-scan backup',
+  compression: 'compression',
   grpc: 'grpc go-put-64 go-get-64',
   transactions: `everyday txn-64 increment transfer-64 transfer-512 key-latency prefix-latency ${ROUNDS}`,
   transact: `transact transfer hot-transfer ${ROUNDS}`,

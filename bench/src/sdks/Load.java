@@ -12,12 +12,14 @@ public final class Load {
   public static void main(String[] args) throws Exception {
     int callers = Integer.parseInt(args[1]);
     int keys = Integer.parseInt(args[2]);
-    byte[] value = new byte[Integer.parseInt(args[3])];
-    ThreadLocalRandom.current().nextBytes(value);
+    byte[][] values = new byte[1024][Integer.parseInt(args[3])];
+    for (byte[] value : values) {
+      ThreadLocalRandom.current().nextBytes(value);
+    }
     ExecutorService threads = Executors.newFixedThreadPool(callers);
     try (NoriClient client = NoriClient.connect(args[0].split(","));
         Scanner commands = new Scanner(System.in)) {
-      Consumer<String> put = key -> client.put(key, value);
+      Consumer<String> put = key -> client.put(key, values[key.hashCode() & 1023]);
       Consumer<String> get = key -> client.get(key).orElseThrow();
       while (commands.hasNext()) {
         Consumer<String> operation = commands.next().equals("put") ? put : get;

@@ -44,16 +44,16 @@ export const connect = async (cluster, plan) =>
     ? startGo([await cluster.leaderEndpoint()], plan, 'etcd')
     : startGo(cluster.endpoints, plan);
 
-/** @type {(cluster: any, plan: Plan, operation: string, ms?: number) => Promise<any>} */
-export const runOnce = async (cluster, plan, operation, ms) => {
+/** @type {(cluster: any, plan: Plan, operation: string, ms?: number, job?: object) => Promise<any>} */
+export const runOnce = async (cluster, plan, operation, ms, job) => {
   const generator = await connect(cluster, plan);
-  return generator.run(operation, ms).finally(generator.end);
+  return generator.run(operation, ms, job).finally(generator.end);
 };
 
 /** @type {(cluster: any, plan: Plan) => Promise<void>} Writes every key, unless an earlier workload has. */
 const fill = async (cluster, plan) => {
-  const data = `${plan.keys} of ${plan.valueBytes} bytes`;
-  if (cluster.data !== data) await runOnce(cluster, { ...plan, callers: 512 }, 'load');
+  const data = `${plan.keys} of ${plan.valueBytes} bytes from ${plan.loadWith ?? 'put'}`;
+  if (cluster.data !== data) await runOnce(cluster, { ...plan, callers: 512 }, 'load', 0, { operation: plan.loadWith });
   cluster.data = data;
 };
 

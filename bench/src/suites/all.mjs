@@ -2,7 +2,9 @@
 
 import { afterIdle } from './after-idle.mjs';
 import { backup } from './backup.mjs';
+import { capacity } from './capacity.mjs';
 import { cluster } from './cluster.mjs';
+import { compression } from './compression.mjs';
 import { coordination } from './coordination.mjs';
 import { encryption } from './encryption.mjs';
 import { everyday } from './everyday.mjs';
@@ -42,6 +44,8 @@ export const SUITES = {
   coordination,
   workers,
   encryption,
+  compression,
+  capacity,
   backup,
   restore,
   storage,

@@ -14,7 +14,7 @@ import (
 
 // connectEtcd spreads the callers over several clients, each with one connection, or with failsOver one to
 // each member.
-func connectEtcd(endpoints []string, failsOver bool, value string, count, callers, keys int) store {
+func connectEtcd(endpoints []string, failsOver bool, value func() string, count, callers, keys int) store {
 	connect := func(i int) *clientv3.Client {
 		config := clientv3.Config{Endpoints: []string{endpoints[i%len(endpoints)]}, DialTimeout: 5 * time.Second}
 		if failsOver {
@@ -40,12 +40,12 @@ func connectEtcd(endpoints []string, failsOver bool, value string, count, caller
 		"get-linearizable": get(),
 		"get-stale":        get(clientv3.WithSerializable()),
 		"put": func(ctx context.Context, caller int, key string) error {
-			_, err := clients[caller%count].Put(ctx, key, value)
+			_, err := clients[caller%count].Put(ctx, key, value())
 			return err
 		},
 		"txn": func(ctx context.Context, caller int, key string) error {
 			result, err := clients[caller%count].Txn(ctx).If(clientv3.Compare(clientv3.Version(key), ">", 0)).
-				Then(clientv3.OpPut(key, value), clientv3.OpPut(companion(key), value)).Commit()
+				Then(clientv3.OpPut(key, value()), clientv3.OpPut(companion(key), value())).Commit()
 			if err == nil && !result.Succeeded {
 				return errors.New("a transaction was rejected")
 			}
@@ -77,7 +77,7 @@ func connectEtcd(endpoints []string, failsOver bool, value string, count, caller
 	}
 	workloads := etcdLockWorkloads(clients)
 	maps.Copy(workloads, etcdTransactWorkloads(clients, callers, keys))
-	return store{operations, watch, workloads, etcdRecords(clients), nil}
+	return store{operations, watch, workloads, etcdRecords(clients), nil, nil}
 }
 
 func etcdRecords(clients []*clientv3.Client) records {

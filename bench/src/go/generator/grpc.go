@@ -28,13 +28,14 @@ func appendField(to []byte, number byte, data string) []byte {
 }
 
 // connectGrpc spreads the callers over several connections to one node.
-func connectGrpc(endpoint, value string, count int) store {
+func connectGrpc(endpoint string, values func() string, count int) store {
 	connections := perCaller(count, func(int) *grpc.ClientConn {
 		return must(grpc.NewClient(endpoint, grpc.WithTransportCredentials(insecure.NewCredentials()),
 			grpc.WithDefaultCallOptions(grpc.ForceCodec(asTheyAre{}))))
 	})()
 	return store{operations: map[string]operation{
 		"put": func(ctx context.Context, caller int, key string) error {
+			value := values()
 			request := appendField(appendField(make([]byte, 0, len(key)+len(value)+16), 1, key), 2, value)
 			return connections[caller%count].Invoke(ctx, "/norikv.v1.Kv/Put", request, new([]byte))
 		},

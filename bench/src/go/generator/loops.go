@@ -27,6 +27,7 @@ type latencies struct {
 	P50Ms  float64 `json:"p50Ms"`
 	P95Ms  float64 `json:"p95Ms"`
 	P99Ms  float64 `json:"p99Ms"`
+	P999Ms float64 `json:"p999Ms"`
 	MaxMs  float64 `json:"maxMs"`
 }
 
@@ -35,8 +36,8 @@ func summarize(samples []time.Duration, failed int) latencies {
 		return latencies{}
 	}
 	slices.Sort(samples)
-	at := func(percent int) float64 { return samples[(len(samples)*percent-1)/100].Seconds() * 1000 }
-	return latencies{len(samples) - failed, failed, at(50), at(95), at(99), at(100)}
+	at := func(perMille int) float64 { return samples[(len(samples)*perMille-1)/1000].Seconds() * 1000 }
+	return latencies{len(samples) - failed, failed, at(500), at(950), at(990), at(999), at(1000)}
 }
 
 // openLoop starts a request at every interval until stop yields. Latency counts from the scheduled start.

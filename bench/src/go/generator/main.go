@@ -3,6 +3,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -33,6 +34,7 @@ type store struct {
 	workloads map[string]workload
 	records   records
 	sdk       *norikv.Client
+	value     func() []byte
 }
 
 const prefix = "bench:"
@@ -125,18 +127,15 @@ func main() {
 	debug.SetGCPercent(800)
 	number := func(at int) int { return must(strconv.Atoi(os.Args[at])) }
 	endpoints, callers, keys := strings.Split(os.Args[1], ","), number(2), number(3)
-	value := make([]byte, number(4))
-	for i := range value {
-		value[i] = byte(rand.Uint32())
-	}
+	valueBytes := number(4)
 	var db store
 	switch os.Args[5] {
 	case "etcd", "etcd-any":
-		db = connectEtcd(endpoints, os.Args[5] == "etcd-any", string(value), number(6), callers, keys)
+		db = connectEtcd(endpoints, os.Args[5] == "etcd-any", randomValues[string](valueBytes), number(6), callers, keys)
 	case "grpc":
-		db = connectGrpc(endpoints[0], string(value), number(6))
+		db = connectGrpc(endpoints[0], randomValues[string](valueBytes), number(6))
 	default:
-		db = connectNori(endpoints, value, callers, keys)
+		db = connectNori(endpoints, valueBytes, callers, keys)
 	}
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		words := append(strings.SplitN(lines.Text(), " ", 3), "{}")
@@ -165,11 +164,13 @@ func (db store) run(name string, amount int, details job, callers, keys int) any
 	randomKey := func() (int, bool) { return rand.IntN(keys), time.Now().Before(end) }
 	switch name {
 	case "load":
-		return runCallers(callers, db.operations["put"], eachKey(keys))
+		return runCallers(callers, db.operations[cmp.Or(details.Operation, "put")], eachKey(keys))
 	case "ycsb-load":
 		return db.records.load(details.ycsbJob)
 	case "ycsb-mix":
 		return db.records.mix(details.ycsbJob, duration)
+	case "grow", "overwrite", "read":
+		return db.capacity(name, details.ycsbJob, duration)
 	case "failover":
 		return db.failover(details.faultJob, duration)
 	case "paced":

@@ -11,11 +11,19 @@ import (
 	norikv "github.com/norikv/norikv/clients/go"
 )
 
-func connectNori(endpoints []string, value []byte, callers, keys int) store {
+func connectNori(endpoints []string, valueBytes, callers, keys int) store {
 	connect := func(int) *norikv.Client { return must(norikv.Connect(context.Background(), endpoints)) }
 	client := connect(0)
+	value, order := randomValues[[]byte](valueBytes), orderValues(valueBytes)
 	operations := map[string]operation{
-		"put": func(ctx context.Context, _ int, key string) error { _, err := client.Put(ctx, key, value); return err },
+		"put": func(ctx context.Context, _ int, key string) error {
+			_, err := client.Put(ctx, key, value())
+			return err
+		},
+		"put-json": func(ctx context.Context, _ int, key string) error {
+			_, err := client.Put(ctx, key, order())
+			return err
+		},
 		"get": func(ctx context.Context, _ int, key string) error { _, err := client.Get(ctx, key); return err },
 		"get-linearizable": func(ctx context.Context, _ int, key string) error {
 			_, err := client.Get(ctx, key, norikv.Linearizable())
@@ -34,17 +42,17 @@ func connectNori(endpoints []string, value []byte, callers, keys int) store {
 			return nil
 		},
 		"put-long-ttl": func(ctx context.Context, _ int, key string) error {
-			_, err := client.Put(ctx, key, value, norikv.TTL(time.Hour))
+			_, err := client.Put(ctx, key, value(), norikv.TTL(time.Hour))
 			return err
 		},
 		// Each key is new, so that none is overwritten before it expires.
 		"put-short-ttl": func(ctx context.Context, _ int, _ string) error {
-			_, err := client.Put(ctx, freshPrefix(), value, norikv.TTL(250*time.Millisecond))
+			_, err := client.Put(ctx, freshPrefix(), value(), norikv.TTL(250*time.Millisecond))
 			return err
 		},
 		"txn": func(ctx context.Context, _ int, key string) error {
 			result, err := client.Txn(ctx).If(norikv.Present(key)).
-				Then(norikv.Put(key, value), norikv.Put(companion(key), value)).Commit()
+				Then(norikv.Put(key, value()), norikv.Put(companion(key), value())).Commit()
 			if err == nil && !result.Succeeded {
 				return errors.New("a transaction was rejected")
 			}
@@ -64,7 +72,7 @@ func connectNori(endpoints []string, value []byte, callers, keys int) store {
 	})
 	separate := perCaller(callers, connect)
 	operations["put-separately"] = func(ctx context.Context, caller int, key string) error {
-		_, err := separate()[caller].Put(ctx, key, value)
+		_, err := separate()[caller].Put(ctx, key, value())
 		return err
 	}
 	clientOf := watchClients(connect)
@@ -91,12 +99,12 @@ func connectNori(endpoints []string, value []byte, callers, keys int) store {
 		}(started)
 		<-started
 	}
-	workloads := expiryLoad{client, func() *norikv.Client { return clientOf(0) }, value, callers, keys}.workloads()
+	workloads := expiryLoad{client, func() *norikv.Client { return clientOf(0) }, value(), callers, keys}.workloads()
 	maps.Copy(workloads, noriLockWorkloads(connect, callers))
 	maps.Copy(workloads, noriTransactWorkloads(client, callers, keys))
 	reader := sync.OnceValue(func() *norikv.Client { return connect(0) })
 	maps.Copy(workloads, snapshotWorkloads(reader, operations["put"], callers, keys))
-	return store{operations, watch, workloads, noriRecords(client), client}
+	return store{operations, watch, workloads, noriRecords(client), client, value}
 }
 
 func noriRecords(client *norikv.Client) records {

@@ -1,6 +1,6 @@
 // Bundles a simulator or a test with patches applied to its source text, so that the published code has no mutants.
-import { readFileSync } from 'node:fs';
-import { join, relative } from 'node:path';
+import { readFileSync, symlinkSync } from 'node:fs';
+import { dirname, join, relative } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { type BuildOptions, build, type Plugin } from 'esbuild';
 
@@ -87,6 +87,9 @@ export const buildSimulator = (
   simulator: Simulator = 'core',
 ): Promise<void> => {
   const entryPoints = [join(PACKAGE, 'test/mutants', WORKERS[simulator])];
+  // Nodes load their LZ4 library at run time, from beside the bundle.
+  if (simulator === 'world')
+    symlinkSync(join(PACKAGE, '../nori-io/node_modules'), join(dirname(outfile), 'node_modules'));
   return bundle({ entryPoints, outfile }, patches, simulator);
 };
 

@@ -5,7 +5,8 @@ import { FastRandom, ZipfRanks } from './random.js';
 
 const KEY_DIGITS = 12;
 const PREPARED_KEYS_MAX = 262_144;
-const VALUE_POOL = 64;
+/** Small values need many, or a block of a table would hold repeats, which compress. */
+const VALUE_POOL = { count: 64, bytes: 1024 * 1024, countMax: 4096 };
 const DIGIT_ZERO = 48;
 /** Spreads Zipf ranks over the keys. This prime is coprime to every allowed key count. */
 const RANK_SPREAD = 2_147_483_647;
@@ -34,7 +35,8 @@ export class Workload {
     if (plan.keys <= PREPARED_KEYS_MAX) {
       for (let index = 0; index < plan.keys; index++) this.#keys.push(this.#encodeKey(index));
     }
-    for (let at = 0; at < VALUE_POOL; at++) this.#values.push(this.#random.fill(new Uint8Array(plan.valueBytes)));
+    const values = Math.min(VALUE_POOL.countMax, Math.max(VALUE_POOL.count, VALUE_POOL.bytes / plan.valueBytes));
+    for (let at = 0; at < values; at++) this.#values.push(this.#random.fill(new Uint8Array(plan.valueBytes)));
   }
 
   nextOperation(): OperationName {
@@ -47,7 +49,7 @@ export class Workload {
   }
 
   nextValue(): Uint8Array {
-    return this.#values[this.#valueSequence++ % VALUE_POOL] as Uint8Array;
+    return this.#values[this.#valueSequence++ % this.#values.length] as Uint8Array;
   }
 
   /** Key number `index`: the prefix and 12 digits. */

@@ -45,6 +45,16 @@ const LOW_DISK_BYTES = 2 * 1024 ** 3;
 /** Of the IDs in a view, which comes from a client. */
 const ID_LENGTH_MAX = 64;
 
+/** @throws NodeError unless the snapshot has this node's Raft groups */
+const checkLayout = ({ pinnerOfGroup }: SnapshotView, groupCount: number): void => {
+  if (pinnerOfGroup.length === groupCount) return;
+  if (pinnerOfGroup.length === 1) {
+    throw new NodeError('COMPACTED', 'The snapshot has ended with a split. Open a new snapshot and read again.');
+  }
+  if (groupCount > 1 || pinnerOfGroup.length === 0) throw invalidView();
+  throw new NodeError('UNAVAILABLE', 'The snapshot is from after a split that this node has not completed. Retry.');
+};
+
 export interface SnapshotServiceDependencies extends HeldCutsDependencies {
   readonly store: Store;
   readonly history: LogHistory;
@@ -219,6 +229,7 @@ export class SnapshotService implements SnapshotViews {
   /** A snapshot that one pinner has lost is useless, so the others release it and report the same cause. */
   async #reading<T>(view: View, read: (snapshot: SnapshotView) => Promise<T>): Promise<T> {
     const snapshot = this.#decode(view);
+    checkLayout(snapshot, this.#allGroups.length);
     try {
       return await read(snapshot);
     } catch (thrown) {
@@ -229,7 +240,8 @@ export class SnapshotService implements SnapshotViews {
   }
 
   async close(view: View): Promise<void> {
-    this.#close(this.#decode(view), '');
+    const snapshot = this.#decode(view);
+    if (snapshot.pinnerOfGroup.length === this.#allGroups.length) this.#close(snapshot, '');
   }
 
   #close(snapshot: SnapshotView, message: string): void {
@@ -239,13 +251,11 @@ export class SnapshotService implements SnapshotViews {
 
   /** The handle gets the authenticated user, whom the pinners compare with the one that opened it. */
   #decode({ state, user }: View): SnapshotView {
-    const { groupCount } = this.#deps.router;
     const view = this.#deps.codec.decode(state);
     if (view === undefined) throw invalidView();
     const { cut, handle, pinners, pinnerOfGroup, prefix } = view;
-    const isWhole = pinnerOfGroup.length === groupCount && pinnerOfGroup.every((at) => at < pinners.length);
-    if (!isWhole || pinners.length > groupCount || Math.max(cut.length, handle.id.length) > ID_LENGTH_MAX)
-      throw invalidView();
+    const isWhole = pinners.length <= pinnerOfGroup.length && pinnerOfGroup.every((at) => at < pinners.length);
+    if (!isWhole || Math.max(cut.length, handle.id.length) > ID_LENGTH_MAX) throw invalidView();
     return { cut, handle: { id: handle.id, user }, pinners, pinnerOfGroup, prefix };
   }
 

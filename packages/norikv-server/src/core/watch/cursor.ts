@@ -114,5 +114,5 @@ export const decodeCursor = (text: string): Cursor => {
   }
 };
 
-export const damagedCursor = (): NodeError =>
+const damagedCursor = (): NodeError =>
   new NodeError('INVALID_ARGUMENT', 'The cursor is damaged or incomplete. Pass it exactly as a watch returned it.');

@@ -9,7 +9,7 @@ import type { WatchQuery } from '../../ports/change-feed.js';
 import type { Router } from '../requests/router.js';
 import { keyProblem } from '../requests/validation.js';
 import { compacted } from './change-stream.js';
-import { type Cursor, damagedCursor, decodeCursor, hashOfRanges } from './cursor.js';
+import { type Cursor, decodeCursor, hashOfRanges } from './cursor.js';
 
 export interface WatchPlan {
   readonly ranges: KeyRanges;
@@ -88,6 +88,8 @@ export class WatchPlanner {
       throw invalid('The cursor belongs to other keys and prefixes. Pass those of its watch, or omit the cursor.');
     }
     if (Buffer.compare(clusterId, this.#clusterId) !== 0) throw compacted('The cursor is from another cluster.');
-    if (positions.length !== plan.groups.length) throw damagedCursor();
+    // With as many positions, as for one key, a cursor from before a split lies before the start of the new log.
+    if (positions.length !== plan.groups.length)
+      throw compacted('The cursor is from other Raft groups, as before a split.');
   }
 }

@@ -1554,7 +1554,9 @@ func (*CheckResponse_Result) isCheckResponse_Event() {}
 type CheckPlan struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The groups that will be checked, in order.
-	Groups        []uint32 `protobuf:"varint,1,rep,packed,name=groups,proto3" json:"groups,omitempty"`
+	Groups []uint32 `protobuf:"varint,1,rep,packed,name=groups,proto3" json:"groups,omitempty"`
+	// The number of data groups in the cluster. After a split, the same IDs name other groups. 0 from older nodes.
+	GroupCount    uint32 `protobuf:"varint,2,opt,name=group_count,json=groupCount,proto3" json:"group_count,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1594,6 +1596,13 @@ func (x *CheckPlan) GetGroups() []uint32 {
 		return x.Groups
 	}
 	return nil
+}
+
+func (x *CheckPlan) GetGroupCount() uint32 {
+	if x != nil {
+		return x.GroupCount
+	}
+	return 0
 }
 
 type CheckProgress struct {
@@ -2303,9 +2312,11 @@ const file_norikv_v1_admin_proto_rawDesc = "" +
 	"\x04plan\x18\x01 \x01(\v2\x14.norikv.v1.CheckPlanH\x00R\x04plan\x126\n" +
 	"\bprogress\x18\x02 \x01(\v2\x18.norikv.v1.CheckProgressH\x00R\bprogress\x12/\n" +
 	"\x06result\x18\x03 \x01(\v2\x15.norikv.v1.GroupCheckH\x00R\x06resultB\a\n" +
-	"\x05event\"#\n" +
+	"\x05event\"D\n" +
 	"\tCheckPlan\x12\x16\n" +
-	"\x06groups\x18\x01 \x03(\rR\x06groups\"[\n" +
+	"\x06groups\x18\x01 \x03(\rR\x06groups\x12\x1f\n" +
+	"\vgroup_count\x18\x02 \x01(\rR\n" +
+	"groupCount\"[\n" +
 	"\rCheckProgress\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\rR\x05group\x12\x14\n" +
 	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\x12\x1e\n" +

@@ -90,7 +90,10 @@ type BackupTarget struct {
 	// 32 hexadecimal digits. A node of another cluster fails with INVALID_ARGUMENT. Empty: any cluster.
 	ClusterId string `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	// Only for the methods that address one member.
-	NodeId        string `protobuf:"bytes,2,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	NodeId string `protobuf:"bytes,2,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	// Whether the caller handles a change of the number of Raft groups. Without that, a node of a cluster that has been
+	// split fails StartGroups, TakeCut, HoldReplicas and a new fence with INVALID_ARGUMENT, unless `cluster_id` is empty.
+	SupportsSplit bool `protobuf:"varint,3,opt,name=supports_split,json=supportsSplit,proto3" json:"supports_split,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -137,6 +140,13 @@ func (x *BackupTarget) GetNodeId() string {
 		return x.NodeId
 	}
 	return ""
+}
+
+func (x *BackupTarget) GetSupportsSplit() bool {
+	if x != nil {
+		return x.SupportsSplit
+	}
+	return false
 }
 
 // A position in the log of one Raft group. By log matching, it also identifies all earlier entries.
@@ -253,9 +263,11 @@ type GetLayoutResponse struct {
 	// Whether this node encrypts its data directory.
 	IsEncrypted bool `protobuf:"varint,8,opt,name=is_encrypted,json=isEncrypted,proto3" json:"is_encrypted,omitempty"`
 	// Whether this node refuses clients because a restored cluster has replaced its own.
-	IsReplaced    bool `protobuf:"varint,9,opt,name=is_replaced,json=isReplaced,proto3" json:"is_replaced,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	IsReplaced bool `protobuf:"varint,9,opt,name=is_replaced,json=isReplaced,proto3" json:"is_replaced,omitempty"`
+	// Whether the cluster has one Raft group by default, and not by the operator's choice.
+	HasDefaultGroup bool `protobuf:"varint,10,opt,name=has_default_group,json=hasDefaultGroup,proto3" json:"has_default_group,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *GetLayoutResponse) Reset() {
@@ -347,6 +359,13 @@ func (x *GetLayoutResponse) GetIsEncrypted() bool {
 func (x *GetLayoutResponse) GetIsReplaced() bool {
 	if x != nil {
 		return x.IsReplaced
+	}
+	return false
+}
+
+func (x *GetLayoutResponse) GetHasDefaultGroup() bool {
+	if x != nil {
+		return x.HasDefaultGroup
 	}
 	return false
 }
@@ -2320,16 +2339,17 @@ var File_norikv_v1_backup_proto protoreflect.FileDescriptor
 
 const file_norikv_v1_backup_proto_rawDesc = "" +
 	"\n" +
-	"\x16norikv/v1/backup.proto\x12\tnorikv.v1\"F\n" +
+	"\x16norikv/v1/backup.proto\x12\tnorikv.v1\"m\n" +
 	"\fBackupTarget\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x17\n" +
-	"\anode_id\x18\x02 \x01(\tR\x06nodeId\"7\n" +
+	"\anode_id\x18\x02 \x01(\tR\x06nodeId\x12%\n" +
+	"\x0esupports_split\x18\x03 \x01(\bR\rsupportsSplit\"7\n" +
 	"\vLogPosition\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\"C\n" +
 	"\x10GetLayoutRequest\x12/\n" +
-	"\x06target\x18\x01 \x01(\v2\x17.norikv.v1.BackupTargetR\x06target\"\xd3\x02\n" +
+	"\x06target\x18\x01 \x01(\v2\x17.norikv.v1.BackupTargetR\x06target\"\xff\x02\n" +
 	"\x11GetLayoutResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x1d\n" +
 	"\n" +
@@ -2342,7 +2362,9 @@ const file_norikv_v1_backup_proto_rawDesc = "" +
 	"\x0elast_backup_ms\x18\a \x01(\x04H\x00R\flastBackupMs\x88\x01\x01\x12!\n" +
 	"\fis_encrypted\x18\b \x01(\bR\visEncrypted\x12\x1f\n" +
 	"\vis_replaced\x18\t \x01(\bR\n" +
-	"isReplacedB\x11\n" +
+	"isReplaced\x12*\n" +
+	"\x11has_default_group\x18\n" +
+	" \x01(\bR\x0fhasDefaultGroupB\x11\n" +
 	"\x0f_last_backup_ms\"E\n" +
 	"\x12StartGroupsRequest\x12/\n" +
 	"\x06target\x18\x01 \x01(\v2\x17.norikv.v1.BackupTargetR\x06target\"\x15\n" +

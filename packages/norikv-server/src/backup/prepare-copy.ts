@@ -49,7 +49,7 @@ export interface PreparedCopy {
  * A replica may learn of a higher term at any time, so Raft stays safe wherever this stops, and whichever nodes it runs
  * on. A quorum with one such replica commits nothing in a lower term. Only the Raft log changes, whose format all
  * releases share.
- * @throws StartupError, RaftError, NodeError `INVALID_ARGUMENT` if the clock gives no higher term
+ * @throws StartupError, RaftError, NodeError `INVALID_ARGUMENT` if the clock gives no higher term, or during a split's seal
  */
 export const prepareCopy = async (options: PrepareOptions): Promise<PreparedCopy> => {
   const { dir, fs } = options;
@@ -77,6 +77,14 @@ const prepareWorker = async (options: PrepareOptions, isMain: boolean): Promise<
   if (isMain && !isMainWorker(nodeId)) {
     const message = `${dir} belongs to one worker. Nothing was changed. Set --data-dir to the directory above it.`;
     throw new StartupError('DATA_DIR_FOREIGN', message);
+  }
+  if (identity.sealedAttempt !== undefined) {
+    // The new groups would begin at the terms that they had in the abandoned history.
+    throw new NodeError(
+      'INVALID_ARGUMENT',
+      `${dir} was copied while a split was being committed, so its terms cannot be raised yet. Start all nodes of ` +
+        'the copy without clients, stop them once they are ready, and run this command again on each.',
+    );
   }
   const dataDir = await openDataDir({ fs, dir, nodeId, nowMs: clock.now() });
   try {

@@ -35,6 +35,10 @@ export interface ClusterLayout {
   readonly isEncrypted?: boolean;
   /** Whether the node that responded refuses clients because a successor has replaced the cluster. */
   readonly isReplaced?: boolean;
+  /** Whether the cluster has one Raft group by default, and not by the operator's choice. */
+  readonly hasDefaultGroup?: boolean;
+  /** Whether its groups stem from a split. Only the node itself knows it. */
+  readonly isSplit?: boolean;
 }
 
 /** One committed position per group. Together they describe the whole cluster at one instant. */

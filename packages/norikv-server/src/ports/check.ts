@@ -45,6 +45,6 @@ export interface CheckProgress {
 
 /** A check reports its plan, and then for each group any progress and one result. */
 export type CheckEvent =
-  | { readonly type: 'plan'; readonly groups: readonly GroupId[] }
+  | { readonly type: 'plan'; readonly groups: readonly GroupId[]; readonly groupCount: number }
   | ({ readonly type: 'progress' } & CheckProgress)
   | ({ readonly type: 'result' } & GroupCheck);

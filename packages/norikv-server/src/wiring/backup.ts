@@ -37,6 +37,7 @@ export const serveBackups = async (
     fence: cluster.fence,
     replacement: cluster.replacement,
     lastBackup,
+    isLayoutOutdated: () => cluster.isLayoutOutdated,
     metaConfig: () => log.control(META_GROUP)?.config,
     connected: () => cluster.calls?.reachable() ?? [],
     clientP99Ms: () => node.monitor.clientP99Ms,

@@ -39,6 +39,12 @@ export const serveCheck = async (deps: CheckDependencies): Promise<ServedCheck> 
     clock,
   });
   store.subscribe(participant);
+  // The new groups of a split have no replicas in this process, and would pass as never started.
+  const closeIfOutdated = (): void => {
+    if (cluster.isLayoutOutdated) participant.close();
+  };
+  cluster.meta.onChange(closeIfOutdated);
+  closeIfOutdated();
   cluster.serve(PEER_METHOD.check, (body) => participant.handle(body));
   const state = () => cluster.meta.state;
   const { peers } = cluster;

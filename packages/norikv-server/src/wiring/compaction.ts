@@ -1,5 +1,6 @@
 // Assembles a node's side of `norikv compact`: its participant, its coordinator and their peer calls.
 import { protobufCaller, protobufHandler } from '../adapters/peer/protobuf-call.js';
+import { hasSplitFiles } from '../adapters/storage/split-files.js';
 import { CompactionCoordinator } from '../core/integrity/compaction-coordinator.js';
 import { CompactionParticipant } from '../core/integrity/compaction-participant.js';
 import type { MemberId } from '../domain/cluster/hosts.js';
@@ -25,12 +26,19 @@ const remoteMember = (calls: PeerCalls, nodeId: MemberId): CompactionMember => {
   };
 };
 
-export const serveCompaction = ({ cluster, opened, clock, logger }: JoinedNode): Served<CompactionCoordinator> => {
+export const serveCompaction = (node: JoinedNode): Served<CompactionCoordinator> => {
+  const { cluster, opened, clock, logger } = node;
   const { peers, calls } = cluster;
   const member = (nodeId: MemberId): CompactionMember =>
     calls === undefined || nodeId === peers.nodeId ? own : remoteMember(calls, nodeId);
   const others = (): CompactionMember[] => peers.reachable().map(member);
-  const own = new CompactionParticipant({ store: opened.store, others, clock, logger });
+  const own = new CompactionParticipant({
+    store: opened.store,
+    others,
+    hasSplitFiles: () => hasSplitFiles(node),
+    clock,
+    logger,
+  });
   opened.store.subscribe(own);
   const ack = (): object => ({});
   const handler = protobufHandler(

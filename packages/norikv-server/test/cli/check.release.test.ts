@@ -219,3 +219,11 @@ test('continues through the next endpoint if the coordinator fails, and is incom
     });
   });
 });
+
+test('does not continue with the new groups of a split', () => {
+  const plan = create(CheckResponseSchema, { event: { case: 'plan', value: { groups: [1], groupCount: 1 } } });
+  return withServer(200, frameMessage(toBinary(CheckResponseSchema, plan)), async (endpoint) => {
+    const result = await norikv(['check', '--endpoints', `${endpoint},${endpoints[0]}`]);
+    expect(result).toMatchObject({ code: 7, text: expect.stringContaining('has been split meanwhile') });
+  });
+});

@@ -142,20 +142,28 @@ const sliceOf = ({ entries, refused }: Response<'readLogs'>['slices'][number]): 
 /** Serves the messages from `source`. The addressed member validates sessions, groups and ranges. */
 export const backupHandlers = (source: BackupSource): BackupHandlers => {
   // A long-running command must not continue on a restored cluster that has taken over the addresses.
-  const cluster = async (target: BackupTarget | undefined): Promise<BackupSource> => {
+  const cluster = async (target: BackupTarget | undefined, usesGroups = false): Promise<BackupSource> => {
     if (!target?.clusterId) return source;
-    const { nodeId, clusterId } = await source.layout();
-    if (clusterId === target.clusterId) return source;
-    throw invalid(
-      `Node ${nodeId} belongs to cluster ${clusterId}, not to the cluster that the command began with. ` +
-        'Give only the endpoints of one cluster.',
-    );
+    const { nodeId, clusterId, isSplit } = await source.layout();
+    if (clusterId !== target.clusterId) {
+      throw invalid(
+        `Node ${nodeId} belongs to cluster ${clusterId}, not to the cluster that the command began with. ` +
+          'Give only the endpoints of one cluster.',
+      );
+    }
+    // An older command would take the new group 1 for the old one.
+    if (usesGroups && isSplit && !target.supportsSplit) {
+      throw invalid(
+        'The cluster has been split, which this version of norikv does not support. Use that of the nodes.',
+      );
+    }
+    return source;
   };
-  const member = async (target: BackupTarget | undefined): Promise<BackupNode> =>
-    (await cluster(target)).node(target?.nodeId ?? '');
+  const member = async (target: BackupTarget | undefined, usesGroups = false): Promise<BackupNode> =>
+    (await cluster(target, usesGroups)).node(target?.nodeId ?? '');
   return {
     async getLayout({ target }) {
-      const { lastBackupMs, ...layout } = await (await cluster(target)).layout();
+      const { lastBackupMs, isSplit: _, ...layout } = await (await cluster(target)).layout();
       return {
         ...layout,
         groupOfShard: [...layout.groupOfShard],
@@ -164,11 +172,11 @@ export const backupHandlers = (source: BackupSource): BackupHandlers => {
       };
     },
     async startGroups({ target }) {
-      await (await cluster(target)).startGroups();
+      await (await cluster(target, true)).startGroups();
       return {};
     },
     async takeCut({ target }) {
-      const { timeMs, positions, users, featureLevel } = await (await cluster(target)).cut();
+      const { timeMs, positions, users, featureLevel } = await (await cluster(target, true)).cut();
       const byGroup = Object.fromEntries(Array.from(positions, ([group, position]) => [group, toPosition(position)]));
       return { timeMs: toUint64(timeMs), positions: byGroup, users, featureLevel };
     },
@@ -203,7 +211,7 @@ export const backupHandlers = (source: BackupSource): BackupHandlers => {
       };
     },
     async setFence({ target, fence }) {
-      await (await member(target)).setFence(fence && { lost: fence.lost });
+      await (await member(target, fence !== undefined)).setFence(fence && { lost: fence.lost });
       return {};
     },
     async reinstate({ target, successorId }) {
@@ -215,7 +223,7 @@ export const backupHandlers = (source: BackupSource): BackupHandlers => {
         after: after && positionOf(after),
         ...(time && { time: { minMs: numberOf(time.minMs), maxMs: numberOf(time.maxMs) } }),
       }));
-      const results = await (await member(request.target)).reserve(request.session, reservations);
+      const results = await (await member(request.target, true)).reserve(request.session, reservations);
       return { results: results.map((result) => ({ result: toReservationResult(result) })) };
     },
     async readLogs(request) {
@@ -264,6 +272,7 @@ export const backupClient = (call: BackupCall): BackupSource => ({
       lastBackupMs,
       isEncrypted,
       isReplaced,
+      hasDefaultGroup,
     } = await call('getLayout', {});
     return {
       nodeId,
@@ -275,6 +284,7 @@ export const backupClient = (call: BackupCall): BackupSource => ({
       lastBackupMs: lastBackupMs === undefined ? undefined : Number(lastBackupMs),
       ...(isEncrypted && { isEncrypted }),
       ...(isReplaced && { isReplaced }),
+      ...(hasDefaultGroup && { hasDefaultGroup }),
     };
   },
   async startGroups() {

@@ -184,7 +184,9 @@ const compactResponseOf = (event: CompactEvent): MessageInitShape<typeof Compact
 };
 
 const checkResponseOf = (event: CheckEvent): MessageInitShape<typeof CheckResponseSchema> => {
-  if (event.type === 'plan') return { event: { case: 'plan', value: { groups: [...event.groups] } } };
+  if (event.type === 'plan') {
+    return { event: { case: 'plan', value: { groups: [...event.groups], groupCount: event.groupCount } } };
+  }
   const { group } = event;
   if (event.type === 'progress') {
     return { event: { case: 'progress', value: { group, bytes: BigInt(event.bytes), rebuilding: event.rebuilding } } };

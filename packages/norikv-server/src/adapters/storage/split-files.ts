@@ -29,6 +29,9 @@ const pathsOf = (dir: string): Readonly<Record<'store' | 'root' | 'copy' | 'snap
 /** Deletes a copy, or the tables that one has replaced. */
 export const removeSplitFiles = ({ fs, dir }: SplitDirectory): Promise<void> => removeTree(fs, pathsOf(dir).root);
 
+export const hasSplitFiles = async ({ fs, dir }: SplitDirectory): Promise<boolean> =>
+  (await fs.stat(pathsOf(dir).root)) !== undefined;
+
 export const splitFiles = (node: SplitDirectory, storage: LsmStorage): SplitFiles => {
   const { fs, clock, dir, dataDir } = node;
   const { store, root, copy, snapshots } = pathsOf(dir);

@@ -12,9 +12,13 @@ import type { ClusterSurvey } from './survey.js';
  */
 export const isAbandoned = async (
   backup: Backup | undefined,
-  { survivors }: ClusterSurvey,
+  { layout, survivors }: ClusterSurvey,
   options: Omit<ReadSessionOptions, 'onBytes'>,
 ): Promise<boolean> => {
+  // A cluster is split once, from one group into many.
+  if (backup !== undefined && layout.groupCount > 1 && backup.groupCount !== layout.groupCount) {
+    return backup.groupCount > 1;
+  }
   // The positions of an earlier recovery may never have been committed.
   if (backup === undefined || backup.kind === 'recovery') return false;
   const groups = [...backup.groups];

@@ -38,7 +38,7 @@ export interface RecoveryPlan {
   /** The copy with the highest revision. `nodeId` is undefined if it is that of the latest backup. */
   readonly users: { readonly table: UserTable; readonly nodeId: string | undefined };
   /** The repository's latest backup. */
-  readonly latest: BackupSummary | undefined;
+  readonly latest: (BackupSummary & Pick<Backup, 'groupCount'>) | undefined;
   /** Set in place of `latest` if that backup is from a history that the cluster has rolled back. */
   readonly abandoned?: BackupSummary | undefined;
 }
@@ -57,6 +57,12 @@ export const planRecovery = (
 ): RecoveryPlan => {
   checkLost(survey, lost);
   const { layout, survivors } = survey;
+  if (latest !== undefined && latest.groupCount > layout.groupCount) {
+    throw refuse(
+      `Backup ${latest.id} is from after a split that the survivors have missed, so it has all their data. ` +
+        'Restore it with norikv restore. To recover their older state instead, give another DEST.',
+    );
+  }
   const [newest] = newestOf(survivors).values();
   const replicasOf = new Map<GroupId, Map<string, ReplicaSurvey>>();
   for (const [nodeId, { replicas }] of survivors) {
@@ -70,7 +76,7 @@ export const planRecovery = (
       replicas: replicasOf.get(group) ?? new Map(),
       hosts: newest!.placement.get(group) ?? [],
       initialHosts: newest!.initialPlacement.get(group) ?? [],
-      archived: latest?.groups.get(group)?.position,
+      archived: latest?.groupCount === layout.groupCount ? latest.groups.get(group)?.position : undefined,
     }),
   );
   const hasMetaQuorum = isMajority(newest!.metaVoters, survivors);
@@ -144,10 +150,12 @@ export const groupsFrom = ({ groups }: RecoveryPlan, kind: Origin['kind']): Grou
 export const checkNothingMissing = (plan: RecoveryPlan): void => {
   const missing = groupsFrom(plan, 'missing').length;
   if (missing === 0) return;
-  if (plan.abandoned !== undefined) {
+  const unusable = plan.abandoned ?? (plan.latest?.groupCount === plan.groups.length ? undefined : plan.latest);
+  if (unusable !== undefined) {
+    const what = unusable === plan.abandoned ? 'rolled back' : 'split';
     throw refuse(
-      `No survivor has a copy of ${missing} of ${plan.groups.length} Raft groups, and the cluster was rolled back ` +
-        `after backup ${plan.abandoned.id}. Restore a backup instead, or add --allow-empty to give up their keys.`,
+      `No survivor has a copy of ${missing} of ${plan.groups.length} Raft groups, and the cluster was ${what} ` +
+        `after backup ${unusable.id}. Restore a backup instead, or add --allow-empty to give up their keys.`,
     );
   }
   throw refuse(

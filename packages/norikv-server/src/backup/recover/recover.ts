@@ -25,7 +25,7 @@ import { copyLogs, copySnapshot } from '../take/copy.js';
 import { ReadSession } from '../take/read-session.js';
 import { isAbandoned } from './abandoned-backup.js';
 import { checkNothingMissing, planRecovery, type RecoveryPlan } from './plan.js';
-import { type ClusterSurvey, fencedOf, lostMembers, refuse, surveyCluster } from './survey.js';
+import { type ClusterSurvey, checkOneLayout, fencedOf, lostMembers, refuse, surveyCluster } from './survey.js';
 
 const ATTEMPTS_MAX = 5;
 /** About as long as an election takes. */
@@ -61,6 +61,7 @@ type PlanOptions = Omit<RecoverOptions, 'writer'> & { readonly latest: Backup | 
 const makePlan = async (survey: ClusterSurvey, options: PlanOptions): Promise<RecoveryPlan> => {
   const { latest, allowEmpty } = options;
   const lost = lostMembers(survey, options.lost);
+  checkOneLayout(survey);
   const plan = (await isAbandoned(latest, survey, options))
     ? { ...planRecovery(survey, lost, undefined), abandoned: latest }
     : planRecovery(survey, lost, latest);
@@ -113,7 +114,9 @@ const checkFenced = ({ survivors }: ClusterSurvey, lost: readonly string[]): voi
 const copy = async (plan: RecoveryPlan, options: RecoverOptions): Promise<Backup | string> => {
   const { source, writer, clock, randomBytes, onProgress, signal } = options;
   const draft = writer.begin();
-  const latest = plan.abandoned === undefined ? writer.latest : undefined;
+  const isContinued = plan.abandoned === undefined && writer.latest?.groupCount === plan.layout.groupCount;
+  const latest = isContinued ? writer.latest : undefined;
+  if (!isContinued) for (const group of writer.latest?.groups.keys() ?? []) draft.omit(group);
   const assignments = new Map<string, Map<GroupId, LogPosition>>();
   for (const { group, origin } of plan.groups) {
     if (origin.kind !== 'replica') continue;
@@ -149,8 +152,12 @@ const copy = async (plan: RecoveryPlan, options: RecoverOptions): Promise<Backup
   for (const { group, origin } of plan.groups) {
     if (origin.kind === 'unused' || origin.kind === 'missing') draft.omit(group);
   }
+  const survey = await abortable(surveyCluster(source), signal);
   // A cancellation during the copy has let the survivors acknowledge writes that this backup lacks.
-  checkFenced(await abortable(surveyCluster(source), signal), plan.lost);
+  checkFenced(survey, plan.lost);
+  // A survivor that has completed a split meanwhile may have served its new group 1 for the old one.
+  const isUnchanged = (nodeId: string): boolean => survey.survivors.get(nodeId)?.placement.size === 1;
+  if (plan.layout.groupCount === 1 && !plan.survivors.every(isUnchanged)) return 'A survivor has restarted.';
   return draft.commit(headerOf(plan, latest, clock.now()), { isRecovery: true });
 };
 
@@ -221,6 +228,7 @@ const headerOf = (
   featureLevel: Math.max(layout.featureLevel, latest?.featureLevel ?? 0, users.table.revision > 0 ? USERS_LEVEL : 0),
   groupOfShard: layout.groupOfShard,
   groupCount: layout.groupCount,
+  hasDefaultGroup: layout.hasDefaultGroup,
   users: users.table.encode(),
   isSourceEncrypted,
 });

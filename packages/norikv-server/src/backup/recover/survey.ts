@@ -5,6 +5,7 @@ import { NodeError } from '../../domain/node-error.js';
 import { asClause } from '../../domain/punctuation.js';
 import type { BackupSource, ClusterLayout, NodeSurvey } from '../../ports/backup.js';
 import { BackupError } from '../backup-error.js';
+import { hasOtherGroups } from '../take/replicas.js';
 
 export interface ClusterSurvey {
   readonly layout: ClusterLayout;
@@ -57,6 +58,17 @@ export const lostMembers = ({ survivors, failures }: ClusterSurvey, names: reado
   return [...new Set(names.flatMap((name) => [name, ...workersOf(name)]))];
 };
 
+/** @throws BackupError `RECOVERY_REFUSED` if the survivors are on both sides of a split */
+export const checkOneLayout = ({ layout, survivors }: ClusterSurvey): void => {
+  const groupCount = Math.max(layout.groupCount, ...Array.from(survivors.values(), ({ placement }) => placement.size));
+  const behind = [...survivors].flatMap(([nodeId, survey]) => (hasOtherGroups(survey, groupCount) ? nodeId : []));
+  if (behind.length === 0 && groupCount === layout.groupCount) return;
+  throw refuse(
+    `The cluster has been split, but ${behind.join(', ') || layout.nodeId} still has the former Raft group. ` +
+      'Try again in a few seconds. If that lasts, stop it and name it in --lost.',
+  );
+};
+
 /** @throws BackupError `RECOVERY_REFUSED` unless exactly the members in `lost` are down */
 export const checkLost = ({ layout, survivors, failures }: ClusterSurvey, lost: readonly string[]): void => {
   const members = [...survivors.keys(), ...failures.keys()].sort();
@@ -85,6 +97,15 @@ export const checkLost = ({ layout, survivors, failures }: ClusterSurvey, lost: 
   if (silent.some(([nodeId]) => !layout.members.includes(nodeId))) {
     const [informed] = newestOf(survivors).keys();
     throw refuse(`Node ${layout.nodeId} does not know all members. Give only node ${informed} in --endpoints.`);
+  }
+  // A node does not relay calls to one on the other side of a split.
+  const running = silent.find(([nodeId]) => survivors.get(layout.nodeId)?.connected.includes(nodeId));
+  if (running !== undefined) {
+    const [nodeId, { message }] = running;
+    throw refuse(
+      `Node ${nodeId} is running, but does not respond (${asClause(message)}). ` +
+        'Try again in a few seconds, with all survivors in --endpoints.',
+    );
   }
   if (silent.length > 0) {
     const reasons = silent.map(([nodeId, { message }]) => `${nodeId}: ${asClause(message)}`);

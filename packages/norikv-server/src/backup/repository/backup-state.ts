@@ -43,7 +43,7 @@ export const applyManifest = (
   parent: BackupState | undefined,
 ): BackupState => {
   const malformed = (reason: string): DamageError => new DamageError(store, listed.name, `is malformed (${reason})`);
-  const { clusterId, featureLevel, isSourceEncrypted, verified, users = parent?.users } = manifest;
+  const { clusterId, featureLevel, isSourceEncrypted, hasDefaultGroup, verified, users = parent?.users } = manifest;
   const layout = manifest.layout ?? parent;
   if (layout === undefined || users === undefined) throw malformed('it lacks the shard map or the users');
   if (parent !== undefined && parent.clusterId !== clusterId) throw malformed('its parent is of another cluster');
@@ -60,7 +60,16 @@ export const applyManifest = (
   }
   if (listed.kind !== 'recovery' && groups.size !== groupCount) throw malformed('it lacks groups');
   const baseSequence = parent?.baseSequence ?? listed.sequence;
-  const header = { clusterId, featureLevel, isSourceEncrypted, verified, groupCount, groupOfShard, users };
+  const header = {
+    clusterId,
+    featureLevel,
+    isSourceEncrypted,
+    hasDefaultGroup,
+    verified,
+    groupCount,
+    groupOfShard,
+    users,
+  };
   return { ...listed, ...header, keyId, mac, encryptedUsers, groups, baseSequence };
 };
 

@@ -47,6 +47,8 @@ export interface BackupHeader {
   /** The group of each shard. The groups are numbered from 1 to `groupCount`. */
   readonly groupOfShard: Readonly<Uint16Array>;
   readonly groupCount: number;
+  /** Whether the cluster had one group by default. Releases up to 0.4.0 had one only by choice. */
+  readonly hasDefaultGroup?: boolean | undefined;
   /** `UserTable.encode()`. */
   readonly users: Uint8Array;
   /** Whether a member of the cluster was encrypted at rest. Releases up to 0.3.0 have not recorded it. */
@@ -95,7 +97,7 @@ export interface BackupDraft {
    * @param checksum that of the entry at `snapshotPosition`, if it is known
    */
   restart(group: GroupId, snapshotPosition: LogPosition, checksum?: number): void;
-  /** Leaves a group out. Only for a recovery. */
+  /** Leaves a group out. Only a recovery may lack one that the cluster has. */
   omit(group: GroupId): void;
   /**
    * Stores the snapshot that `restart` announced, before or after the entries that follow it. Calls for different

@@ -148,7 +148,11 @@ export class Draft implements BackupDraft {
     this.#isEnded = true;
     await this.#packer.flush();
     const content = this.#increment(header) ?? (await this.#base(header, isRecovery));
-    const manifest = { ...content, isSourceEncrypted: header.isSourceEncrypted };
+    const manifest = {
+      ...content,
+      isSourceEncrypted: header.isSourceEncrypted,
+      hasDefaultGroup: header.hasDefaultGroup,
+    };
     const isFull = this.#inherited.size === 0;
     const kind = isRecovery ? 'recovery' : isFull ? 'full' : 'incremental';
     return this.#target.publish({ timeMs: header.timeMs, kind, addedBytes: this.#addedBytes }, manifest, isFull);

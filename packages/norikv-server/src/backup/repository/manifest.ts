@@ -58,6 +58,7 @@ export interface Manifest extends EncryptionFields {
   readonly clusterId: string;
   readonly featureLevel: number;
   readonly isSourceEncrypted?: boolean | undefined;
+  readonly hasDefaultGroup?: boolean | undefined;
   readonly verified?: Verification | undefined;
   readonly parent: ListedBackup | undefined;
   readonly layout: ShardLayout | undefined;
@@ -94,6 +95,7 @@ export const encodeManifest = ({ sequence, timeMs, kind }: Identity, manifest: M
     kind,
     featureLevel,
     sourceEncrypted: manifest.isSourceEncrypted || undefined,
+    defaultGroup: manifest.hasDefaultGroup || undefined,
     verified: verified && [verified.writerMs, verified.clusterMs],
     parent: parent?.name,
     groupCount: layout?.groupCount,
@@ -122,6 +124,7 @@ export const readManifest = async (store: ObjectStore, listed: ListedBackup): Pr
       clusterId: asClusterId(fields.clusterId),
       featureLevel,
       ...(fields.sourceEncrypted === true && { isSourceEncrypted: true }),
+      ...(fields.defaultGroup === true && { hasDefaultGroup: true }),
       verified: optional(fields.verified, decodeVerification),
       parent: optional(fields.parent, (name) => decodeParent(name, listed)),
       layout: optional(fields.groupCount, (groupCount) => decodeLayout(groupCount, fields.groupOfShard)),

@@ -37,11 +37,17 @@ export const surveyMembers = async (
   return new Map(responses.flatMap((survey, at) => (survey ? [[members[at]!, survey]] : [])));
 };
 
-/** The replicas that have state. */
-export const replicasOf = (surveys: ReadonlyMap<string, NodeSurvey>): readonly Replica[] =>
-  [...surveys].flatMap(([nodeId, { replicas }]) =>
-    replicas.filter(({ appliedIndex }) => appliedIndex > 0).map((each) => ({ ...each, nodeId })),
-  );
+/** Whether the member is on the other side of a split, so that its group 1 has other keys. */
+export const hasOtherGroups = ({ placement }: NodeSurvey, groupCount: number): boolean =>
+  placement.size > 0 && placement.size !== groupCount;
+
+/** The replicas of these groups that have state. */
+export const replicasOf = (surveys: ReadonlyMap<string, NodeSurvey>, groupCount: number): readonly Replica[] =>
+  [...surveys]
+    .filter(([, survey]) => !hasOtherGroups(survey, groupCount))
+    .flatMap(([nodeId, { replicas }]) =>
+      replicas.filter(({ appliedIndex }) => appliedIndex > 0).map((each) => ({ ...each, nodeId })),
+    );
 
 /**
  * Offers each replica of a group once. It prefers nodes that have failed least often, and then up-to-date voters. Among

@@ -6,12 +6,13 @@ import { PIECE_COST_BYTES } from '../repository/merge-plan.js';
 /**
  * - `first`, `requested`, `recovery`: there is no previous backup; `--full`; the previous backup is not a cut.
  * - `key`: the previous backup has another encryption key, or none.
+ * - `split`: the previous backup has the one group that the cluster has split since.
  * - `diverged`: the cluster's logs do not continue the previous backup.
  * - `compacted`: no replica's log reaches back to the previous backup.
  * - `log-size`, `log-pieces`: the archived log would make a restore slow.
  */
 export type SnapshotReason =
-  'first' | 'requested' | 'recovery' | 'key' | 'diverged' | 'compacted' | 'log-size' | 'log-pieces';
+  'first' | 'requested' | 'recovery' | 'key' | 'split' | 'diverged' | 'compacted' | 'log-size' | 'log-pieces';
 
 /** This much log, over all groups, replays within seconds and never justifies a snapshot. */
 const LOG_BYTES_MIN = 256 * 1024 * 1024;
@@ -37,6 +38,9 @@ export const planSnapshots = (
   if (previous === undefined || isFull || previous.kind === 'recovery') {
     const reason = previous === undefined ? 'first' : isFull ? 'requested' : 'recovery';
     return new Map(groups.map((group) => [group, reason]));
+  }
+  if (previous.groupCount !== groups.length) {
+    return new Map(groups.map((group) => [group, previous.groupCount === 1 ? 'split' : 'diverged']));
   }
   const due = Array.from(previous.groups, ([group, archived]) => ({ group, ...excessOf(archived, groups.length) }))
     .filter(({ ratio }) => ratio > 1)
@@ -78,6 +82,7 @@ const EXPLANATIONS: Readonly<Record<SnapshotReason, string>> = {
   requested: '--full was given',
   recovery: 'the previous backup is a recovery, which no log continues',
   key: 'the encryption key has changed',
+  split: 'the cluster has been split since the previous backup',
   diverged: "the cluster's history differs from the previous backup, as after a rollback to copied data directories",
   compacted:
     'the nodes no longer retain the log since the previous backup; ' +

@@ -1,5 +1,5 @@
 import { abortable, sleep, within } from '../../core/time/waiting.js';
-import { type GroupId, groupIdAt } from '../../domain/cluster/groups.js';
+import { countGroups, type GroupId, groupIdAt } from '../../domain/cluster/groups.js';
 import { workerNumberOf } from '../../domain/cluster/hosts.js';
 import { NodeError } from '../../domain/node-error.js';
 import { asSentence } from '../../domain/punctuation.js';
@@ -77,7 +77,8 @@ interface Plan {
  * 5. If any group continues the previous backup, have the writer check that one. If it is damaged, start a new draft.
  *
  * A failure ends the round, but the draft keeps its entries and its complete snapshots. The next round takes the rest
- * from other replicas, and extends all logs to a new cut.
+ * from other replicas, and extends all logs to a new cut. If that cut has another number of groups, the cluster has
+ * been split, and the backup starts over.
  *
  * Invariants: snapshots are opened before the cut, so no group is ahead of it. Each round reserves the logs again,
  * which verifies that they continue the draft. `copy` returns only when every group ends exactly at the cut.
@@ -124,13 +125,13 @@ export class BackupRun {
         const cut = await this.#round();
         const isFull = this.#plan!.reservations.reasons.size === cut.positions.size;
         if (isFull || (await abortable(writer.check(cut.timeMs), signal))) return cut;
-        this.#draft = writer.begin();
-        this.#plan = undefined;
+        this.#startOver();
         fewestMissing = Number.POSITIVE_INFINITY;
         progressMs = waitedMs();
       } catch (error) {
         if (!isTransient(error)) throw error;
         const missing = this.#plan?.reservations.missingSnapshots ?? Number.POSITIVE_INFINITY;
+        if (this.#plan === undefined) fewestMissing = missing;
         if (missing < fewestMissing) {
           fewestMissing = missing;
           progressMs = waitedMs();
@@ -146,9 +147,9 @@ export class BackupRun {
   /** Makes the draft a backup, and reports it to the cluster. `cut` is the result of `copy`. */
   async commit(cut: Cut): Promise<TakenBackup> {
     const { layout, reservations } = this.#plan!;
-    const { groupOfShard, groupCount } = layout;
+    const { groupOfShard, groupCount, hasDefaultGroup } = layout;
     const { timeMs, featureLevel, users } = cut;
-    const header = { timeMs, featureLevel, groupOfShard, groupCount, users };
+    const header = { timeMs, featureLevel, groupOfShard, groupCount, hasDefaultGroup, users };
     const backup = await this.#draft.commit({ ...header, isSourceEncrypted: this.#isSourceEncrypted });
     await this.record(cut);
     return { backup, cut, clockOffsetMs: this.#clockOffsetMs, snapshots: reservations.reasons };
@@ -168,14 +169,20 @@ export class BackupRun {
   async #round(): Promise<Cut> {
     const { source, clock, signal, writer, refusesEncryptedSource } = this.#options;
     const layout = await this.#readLayout();
-    const { reservations } = (this.#plan ??= this.#makePlan(layout));
+    this.#plan ??= this.#makePlan(layout);
+    const { reservations } = this.#plan;
+    const { groupCount } = this.#plan.layout;
     await abortable(Promise.all([source.startGroups(), source.locateMembers?.()]), signal);
     const surveys = await abortable(surveyMembers(source, layout.members, clock), signal);
     const encryption = sourceEncryptionOf(layout, surveys, writer.latest);
     if (encryption !== undefined && refusesEncryptedSource) throw plaintextBackupRefused(encryption);
     this.#isSourceEncrypted ||= encryption !== undefined;
-    await reservations.acquire(replicasOf(surveys));
+    await reservations.acquire(replicasOf(surveys, groupCount));
     const cut = await abortable(source.cut(), signal);
+    if (cut.positions.size !== groupCount) {
+      this.#startOver();
+      throw new NodeError('UNAVAILABLE', `The cluster now has ${countGroups(cut.positions.size)}.`);
+    }
     this.#clockOffsetMs = cut.timeMs - clock.now();
     await reservations.check(cut);
     if (this.hasSnapshots && this.#options.isLogOnly) throw needsSnapshots();
@@ -189,6 +196,11 @@ export class BackupRun {
     // Another cluster may have taken over the endpoints in the meantime.
     await this.#readLayout();
     return cut;
+  }
+
+  #startOver(): void {
+    this.#draft = this.#options.writer.begin();
+    this.#plan = undefined;
   }
 
   async #readLayout(): Promise<ClusterLayout> {
@@ -207,8 +219,10 @@ export class BackupRun {
     const { latest, changesKey } = writer;
     const groups = Array.from({ length: layout.groupCount }, (_, index) => groupIdAt(index));
     const snapshots = planSnapshots(latest, groups, { isFull, changesKey, bytesMax: this.#snapshotBytesMax });
-    if (isLogOnly && latest !== undefined) snapshots.clear();
-    const previous = isFull || latest?.kind === 'recovery' ? undefined : latest;
+    const hasSameGroups = latest?.groupCount === layout.groupCount;
+    if (isLogOnly && hasSameGroups) snapshots.clear();
+    if (!hasSameGroups) for (const group of latest?.groups.keys() ?? []) this.#draft.omit(group);
+    const previous = isFull || !hasSameGroups || latest.kind === 'recovery' ? undefined : latest;
     return {
       layout,
       reservations: new GroupReservations({ session: this.#session, draft: this.#draft, groups, previous, snapshots }),

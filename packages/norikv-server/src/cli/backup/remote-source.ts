@@ -111,7 +111,7 @@ class EndpointRouter {
   }
 
   async call<M extends BackupMethod>(method: M, request: RequestInit<M>, nodeId?: string): Promise<Response<M>> {
-    const target = { clusterId: await this.#identifyOnce(), nodeId };
+    const target = { clusterId: await this.#identifyOnce(), nodeId, supportsSplit: true };
     if (this.#locating !== undefined && performance.now() >= this.#locatedMs + LOCATE_INTERVAL_MS) void this.#locate();
     const failures: unknown[] = [];
     for (const endpoint of this.#byPreference(nodeId)) {

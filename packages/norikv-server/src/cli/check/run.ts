@@ -1,5 +1,5 @@
 // Runs a consistency check through one node, and continues through another if that one fails.
-import type { CheckProgress, CheckResponse, GroupCheck } from 'norikv-protocol';
+import type { CheckPlan, CheckProgress, CheckResponse, GroupCheck } from 'norikv-protocol';
 import { callAnyEndpoint, followAdminStream, StreamInterrupted } from '../admin.js';
 import { ProgressLine } from '../backup/progress.js';
 import { CommandFailure } from '../failure.js';
@@ -36,6 +36,8 @@ class RemoteCheck {
   readonly #results: GroupCheck[] = [];
   /** Undefined until a node has sent its plan. */
   #remaining: Set<number> | undefined;
+  /** That of the first plan. 0 until then, and from an older node. */
+  #groupCount = 0;
   /** Why the last node that had begun the check did not complete it. */
   #interruption = '';
 
@@ -73,11 +75,19 @@ class RemoteCheck {
   }
 
   #onEvent(event: CheckResponse['event']): void {
-    if (event.case === 'plan') this.#remaining = new Set(event.value.groups);
+    if (event.case === 'plan') this.#onPlan(event.value);
     if (event.case === 'result' && this.#remaining?.delete(event.value.group)) this.#results.push(event.value);
     const done = this.#results.length;
     const detail = event.case === 'progress' ? describeProgress(event.value) : '';
     this.line.update(`Checked ${done} of ${done + (this.#remaining?.size ?? 0)} Raft groups${detail}`);
+  }
+
+  #onPlan({ groups, groupCount }: CheckPlan): void {
+    this.#groupCount ||= groupCount;
+    if (groupCount !== 0 && groupCount !== this.#groupCount) {
+      throw new CommandFailure('UNAVAILABLE', 'The Raft group has been split meanwhile.');
+    }
+    this.#remaining = new Set(groups);
   }
 }
 

@@ -34,6 +34,8 @@ export interface BackupBackend {
   readonly fence: Pick<WriteFence, 'isRecovering' | 'set'>;
   readonly replacement: Pick<Replacement, 'replacedBy' | 'reinstate'>;
   readonly lastBackup: Pick<LastBackup, 'record' | 'timeMs'>;
+  /** Whether the meta state has the new groups of a split, and the store still the old one. */
+  isLayoutOutdated(): boolean;
   /** The applied configuration of the meta group. Undefined: the node has no replica of it yet. */
   metaConfig(): GroupConfig | undefined;
   /** The other members that this node is connected to. */
@@ -78,7 +80,7 @@ export class BackupService implements BackupSource {
 
   async layout(): Promise<ClusterLayout> {
     const { clusterId, meta, lastBackup, isEncrypted, replacement } = this.#opened();
-    const { level, groupOfShard, groups, nodes } = meta.state;
+    const { level, groupOfShard, groups, nodes, split } = meta.state;
     const members = [...nodes.keys()].sort();
     return {
       nodeId: this.#nodeId,
@@ -90,6 +92,7 @@ export class BackupService implements BackupSource {
       lastBackupMs: lastBackup.timeMs,
       ...(isEncrypted && { isEncrypted }),
       ...(replacement.replacedBy.length > 0 && { isReplaced: true }),
+      ...(split.phase === 'done' && { isSplit: true }),
     };
   }
 
@@ -120,8 +123,9 @@ export class BackupService implements BackupSource {
   }
 
   #opened(): BackupBackend {
-    if (this.#backend !== undefined) return this.#backend;
-    throw new NodeError('UNAVAILABLE', `Node ${this.#nodeId} is ${this.#phase}. Retry later.`);
+    if (this.#backend?.isLayoutOutdated() === false) return this.#backend;
+    const phase = this.#backend === undefined ? this.#phase : 'completing a split';
+    throw new NodeError('UNAVAILABLE', `Node ${this.#nodeId} is ${phase}. Retry later.`);
   }
 }
 

@@ -86,7 +86,7 @@ export class CheckCoordinator {
       throw new NodeError('INVALID_ARGUMENT', message);
     }
     const groups = request.groups.length === 0 ? all : all.filter((group) => request.groups.includes(group));
-    yield { type: 'plan', groups };
+    yield { type: 'plan', groups, groupCount: all.length - 1 };
     const run: Run = { ...request, signal, slowNodes: new Set() };
     for (const group of groups) {
       const found = yield* this.#compare(run, group);

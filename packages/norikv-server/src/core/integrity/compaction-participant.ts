@@ -34,6 +34,8 @@ export interface CompactionParticipantDependencies {
   readonly store: Store;
   /** The other members that are connected. */
   readonly others: () => readonly CompactionMember[];
+  /** Whether the disk has the copy of a split, or the tables that it has replaced. */
+  readonly hasSplitFiles: () => Promise<boolean>;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -153,7 +155,7 @@ export class CompactionParticipant implements CompactionMember, StoreListener {
 
   /** Returns why old values may remain, or an empty string. */
   async #compact(run: Run, bytesPerSecond: number): Promise<string> {
-    const { store, others, clock } = this.#deps;
+    const { store, others, hasSplitFiles, clock } = this.#deps;
     const { storage } = store;
     const { signal } = run.stop;
     const timesMs = new Map(Array.from(store.activeGroups(), (group) => [group, store.reads.groupNowMs(group)]));
@@ -187,6 +189,7 @@ export class CompactionParticipant implements CompactionMember, StoreListener {
     if (isHeld) {
       return 'An open snapshot, backup, check or scan keeps old values. Compact it again when that has ended.';
     }
+    if (await hasSplitFiles()) return 'A split keeps a second copy of the data. Compact it again when that has ended.';
     return hasExpired
       ? 'Expired values remain, for an open snapshot or until their expiry is committed. Compact it again later.'
       : '';

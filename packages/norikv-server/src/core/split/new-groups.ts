@@ -10,7 +10,14 @@ import { GroupStateMachine } from '../state-machine/group-state-machine.js';
  * The sealed group may still elect leaders, and clients and nodes prefer the leader with the higher term. The new
  * groups therefore begin far above it.
  */
-const TERM_STEP = 1_000;
+const TERM_STEP = { min: 8, max: 1_000 };
+
+/**
+ * A restore and `prepare-copy` take the seconds since 1970 as their term, which must exceed every earlier one. So the
+ * step of a group that has such a term does not go far beyond the group's time.
+ */
+const termAfter = ({ term, timeMs }: GroupStateMachine): number =>
+  Math.max(term + TERM_STEP.min, Math.min(term + TERM_STEP.max, Math.floor(timeMs / 1000)));
 
 /**
  * Writes the prepared parts that have a commit record to the copy. The others never get one, because no further entry
@@ -28,7 +35,7 @@ export const newAppliedStates = (sealed: GroupStateMachine, groupCount: number):
   const to = new ByteWriter();
   sealed.encodeAppliedState(to);
   const machine = GroupStateMachine.fromAppliedState(sealed.group, to.view().slice());
-  machine.term = sealed.term + TERM_STEP;
+  machine.term = termAfter(sealed);
   machine.index = sealed.index + 1;
   // The placement has the IDs of the new replicas.
   machine.config = undefined;

@@ -11,7 +11,8 @@ const plan = (sizes: readonly Partial<ArchivedGroup>[], bytesMax = Number.POSITI
   const groups = new Map(
     GROUPS.map((group, at) => [group, { snapshotBytes: 0, logBytes: 0, logPieces: 0, ...sizes[at] }]),
   );
-  return planSnapshots({ kind: 'incremental', groups } as unknown as Backup, GROUPS, { isFull: false, bytesMax });
+  const previous = { kind: 'incremental', groups, groupCount: groups.size } as unknown as Backup;
+  return planSnapshots(previous, GROUPS, { isFull: false, bytesMax });
 };
 
 test('a log is replaced once it outgrows its snapshot, unless it is small', () => {

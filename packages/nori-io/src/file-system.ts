@@ -1,5 +1,6 @@
 import type { Keyring } from './encryption/keyring.js';
 import type { IoError } from './io-error.js';
+import type { ReadThreads } from './read-threads.js';
 
 /**
  * How a file is opened.
@@ -38,8 +39,11 @@ export interface File {
   readonly path: string;
   /** Set by `encryptedFileSystem` if the file is encrypted, or if its writes are restricted. */
   readonly encryption?: FileEncryption;
-  /** Fills `buffer` from `position`. Returns the number of bytes read, which is short only at the end of the file. */
-  read(buffer: Uint8Array, position: number): Promise<number>;
+  /**
+   * Fills `buffer` from `position`. Returns the number of bytes read, which is short only at the end of the file.
+   * @param threads may perform the read instead of Node's thread pool
+   */
+  read(buffer: Uint8Array, position: number, threads?: ReadThreads): Promise<number>;
   /** Like {@link File.read}, but blocks the calling thread. */
   readSync(buffer: Uint8Array, position: number): number;
   /**

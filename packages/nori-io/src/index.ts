@@ -38,6 +38,7 @@ export { isBytes, isTaken } from './is-bytes.js';
 export type { LockHolder } from './lock-holder.js';
 export { nodeFileSystem } from './node-file-system.js';
 export { parentOf, syncParents } from './parent-directories.js';
+export { ReadThreads } from './read-threads.js';
 export { systemClock } from './system-clock.js';
 export { readVarint, VARINT_BYTES_MAX, VarintCursor, type VarintProblem, varintSize, writeVarint } from './varint.js';
 export { closeZlibGate, useZlibGate } from './zlib-gate.js';

@@ -2,6 +2,7 @@ import fs from 'node:fs';
 import { checkBuffer, checkBuffers, checkOffset } from './file-arguments.js';
 import type { File } from './file-system.js';
 import { fromNodeError, IoError, ioError } from './io-error.js';
+import type { ReadThreads } from './read-threads.js';
 
 const IOV_MAX = 1024;
 
@@ -18,7 +19,7 @@ export class NodeFile implements File {
     this.#syncsWrites = syncsWrites;
   }
 
-  read(buffer: Uint8Array, position: number): Promise<number> {
+  read(buffer: Uint8Array, position: number, threads?: ReadThreads): Promise<number> {
     const fd = this.#open('read');
     checkBuffer(buffer, 'read', this.path);
     checkOffset(position, 'read', this.path);
@@ -35,8 +36,14 @@ export class NodeFile implements File {
           else next();
         });
       };
+      const afterThreads = (count: number): void => {
+        done = count;
+        if (buffer.length !== length) reject(detachedBuffer('read', this.path));
+        else if (done === length) resolve(done);
+        else next();
+      };
       if (length === 0) resolve(0);
-      else next();
+      else if (threads === undefined || !threads.read(fd, buffer, position, afterThreads)) next();
     });
   }
 

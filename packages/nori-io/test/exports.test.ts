@@ -8,6 +8,7 @@ test('the package exports exactly this', () => {
     'IoError',
     'Keyring',
     'PLAINTEXT',
+    'ReadThreads',
     'VARINT_BYTES_MAX',
     'VarintCursor',
     'baseFileSystem',

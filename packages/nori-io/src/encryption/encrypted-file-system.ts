@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { checkBuffer, checkBuffers, checkOffset } from '../file-arguments.js';
 import type { File, FileEncryption, FileStat, FileSystem, OpenMode } from '../file-system.js';
 import { IoError } from '../io-error.js';
+import type { ReadThreads } from '../read-threads.js';
 import { freeOutput } from './cipher-output.js';
 import { correctHeader, decodeHeader, encodeHeader, HEADER_BYTES, hexOf, SALT_BYTES } from './header.js';
 import { KeyStream } from './key-stream.js';
@@ -160,8 +161,8 @@ class LayerFile implements File, FileEncryption {
     return this.#isHeaderDeferred ? this.#layer.keys.currentId : (this.#stream?.keyId ?? PLAINTEXT);
   }
 
-  async read(buffer: Uint8Array, position: number): Promise<number> {
-    return this.#decrypt(buffer, await this.readStored(buffer, position), position);
+  async read(buffer: Uint8Array, position: number, threads?: ReadThreads): Promise<number> {
+    return this.#decrypt(buffer, await this.#file.read(buffer, this.#stored(position, 'read'), threads), position);
   }
 
   readSync(buffer: Uint8Array, position: number): number {

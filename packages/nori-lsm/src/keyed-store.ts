@@ -69,7 +69,7 @@ export abstract class KeyedStore {
    * Returns the value of `key`, or undefined if it is absent. The value may share memory with the block cache and other
    * values. Do not modify it, and copy it (`value.slice()`) before you transfer it or pass it to a byte stream.
    *
-   * The result is the state at the time of the call, even if the read waits for a slow disk.
+   * The result is the state at the time of the call, even if the read waits for the disk.
    */
   async get(key: Bytes, options?: ReadOptions): Promise<Uint8Array | undefined> {
     const found = this.#reader.read(this.#storedKey(key), this.#reader.seqOf(options?.snapshot));
@@ -87,7 +87,7 @@ export abstract class KeyedStore {
   }
 
   /**
-   * As {@link getEntry}, but returns a promise instead of blocking on a slow disk. The result is the state and the
+   * As {@link getEntry}, but returns a promise if its disk read is asynchronous. The result is the state and the
    * expiry time at the time of the call. The key may be modified as soon as the call returns.
    */
   readEntry(key: Bytes, options?: ReadOptions): FoundEntry | undefined | Promise<FoundEntry | undefined> {
@@ -111,7 +111,7 @@ export abstract class KeyedStore {
 
   /**
    * Returns the values of `keys` in order, from one consistent view. Yields to the event loop every few milliseconds.
-   * Slow disk reads run concurrently.
+   * Reads that wait for the device overlap.
    */
   async getMany(keys: readonly Bytes[], options?: ReadOptions): Promise<(Uint8Array | undefined)[]> {
     if (!Array.isArray(keys)) throw invalid('keys must be an array');

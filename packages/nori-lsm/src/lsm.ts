@@ -56,6 +56,11 @@ export class Lsm extends KeyedStore {
     return this.#database.engine.reader.isAsync;
   }
 
+  /** True while reads are asynchronous even for a single caller, because the device is slow or `diskReads` says so. */
+  get diskIsSlow(): boolean {
+    return this.#database.engine.reader.isSlow;
+  }
+
   /** The sequence number of the last visible write. */
   get lastSeq(): number {
     return this.#database.engine.reader.lastSeq;

@@ -1,11 +1,13 @@
 // Damages tables anywhere, repairs the reported key prefixes in random order, and crashes in between. A read must
 // return what the model says, or fail on a key that the damage report contains.
+import { systemClock } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
 import { Rng, roundsFromEnv, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { compareKeys } from '../src/base/bytes.js';
 import { inlineExecutor, Lsm, type LsmOptions, WriteBatch } from '../src/index.js';
 import { contains, damagedRanges, flipBit, idle, readTable, writeTable } from './damage-support.js';
+import { Device } from './device-support.js';
 import { DIR, FOREVER, namesOf } from './faults-support.js';
 import { hex, Model, smallOptions, withSeed } from './support.js';
 
@@ -22,6 +24,7 @@ class Run {
   readonly #options: Omit<LsmOptions, 'dir'>;
   readonly #model = new Model();
   readonly #unreadable = new Set<string>();
+  readonly #device = Device.changing();
   #fs = new MemoryFileSystem();
   #db!: Lsm;
   #files = 0;
@@ -34,7 +37,7 @@ class Run {
       ...smallOptions(rng),
       blockBytes: rng.pick([64, 256]),
       compression: rng.pick(['none', 'lz4'] as const),
-      diskReads: rng.pick(['async', 'sync'] as const),
+      diskReads: rng.pick(['async', 'sync', 'auto'] as const),
       wal: false,
       tolerateDamage: true,
     };
@@ -65,7 +68,8 @@ class Run {
 
   async #open(): Promise<void> {
     const fs = this.#fs;
-    this.#db = await Lsm.open({ ...this.#options, dir: DIR, fs, executor: inlineExecutor(fs) });
+    const device = { fs: this.#device.below(fs), clock: this.#device.delay(systemClock) };
+    this.#db = await Lsm.open({ ...this.#options, dir: DIR, ...device, executor: inlineExecutor(fs) });
   }
 
   /** Ignores stalls, as a state machine with its own log may. */
@@ -157,12 +161,13 @@ class Run {
       }
       expect(found).toEqual(expected);
     };
-    for (let i = 0; i < KEYS; i++) {
+    const checkKey = async (i: number): Promise<void> => {
       const key = keyOf(group, i);
       const get = async () => (i % 2 === 0 ? db.getSync(key) : db.get(key));
       const isReported = () => damagedRanges(db).some((range) => contains(range, key));
       await attempt(() => get().then((value) => value && hex(value)), this.#model.get(key, 0), isReported);
-    }
+    };
+    await Promise.all(Array.from({ length: KEYS }, (_, i) => checkKey(i)));
     const entries = this.#entriesOf(group);
     const isDamaged = () => this.#isDamaged(group);
     await attempt(() => this.#scan(group, false), entries, isDamaged);

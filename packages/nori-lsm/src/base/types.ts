@@ -23,7 +23,8 @@ export type Durability = 'sync' | 'batch' | 'os' | 'none';
  * How methods that can wait, such as `get` and `scan`, read a block that is not in the block cache.
  * - `sync`: on the event loop. This is fastest if the operating system's page cache has the block.
  * - `async`: on Node's thread pool, concurrently.
- * - `auto`: like `sync` while reads are fast, and like `async` while they are slow. This is the default.
+ * - `auto`: like `async` while several reads wait for the device, or the device is slow. Otherwise like `sync`. This is
+ *   the default.
  */
 export type DiskReadMode = 'auto' | 'sync' | 'async';
 
@@ -106,7 +107,7 @@ export interface LsmOptions {
    * the device also brings its surroundings into that cache. Needs `diskReads: 'auto'`. Default 0: never.
    */
   readonly pageCacheBytes?: number;
-  /** Whether block cache misses block the event loop. Default `auto`: only while they are fast. */
+  /** Whether block cache misses block the event loop. Default `auto`: only while that is cheaper. */
   readonly diskReads?: DiskReadMode;
   /**
    * Maximum number of asynchronous block reads in flight. Default: the size of Node's thread pool
@@ -114,6 +115,12 @@ export interface LsmOptions {
    * file system, all databases of a thread share the default limit.
    */
   readonly concurrentReadsMax?: number;
+  /**
+   * Whether thousands of overlapping reads a second from a fast device may start six threads, which take about 50 MiB
+   * and halve the CPU time of a read. All databases of a thread share them. `concurrentReadsMax` rules them out,
+   * and so does a `maxOpenFiles` below 128. Default true.
+   */
+  readonly readThreads?: boolean;
   /** Number of sorted runs in L0 that triggers a compaction. Each flush adds one. Default 8. */
   readonly l0Trigger?: number;
   /**
@@ -276,7 +283,7 @@ export interface CursorOptions extends RangeOptions {
    */
   readonly stepsMax?: number | undefined;
   /**
-   * Suspend a move instead of blocking on a slow disk read; see {@link Cursor.pendingRead} and
+   * Suspend a move instead of blocking while reads are asynchronous; see {@link Cursor.pendingRead} and
    * {@link LsmOptions.diskReads}. Default false.
    */
   readonly asyncReads?: boolean | undefined;

@@ -297,7 +297,9 @@ export class GarbageSampler {
     const loader = new BlockLoader(this.#deps.disk);
     for (;;) {
       try {
-        return read(loader);
+        const result = read(loader);
+        loader.clear();
+        return result;
       } catch (error) {
         if (error !== READ_DEFERRED) throw error;
       }

@@ -35,6 +35,7 @@ export interface ResolvedOptions {
   readonly pageCacheBytes: number;
   readonly diskReads: DiskReadMode;
   readonly concurrentReadsMax: number | undefined;
+  readonly readThreads: boolean;
   readonly l0Trigger: number;
   /** Number of L0 runs from which writes are slowed. */
   readonly l0Slowdown: number;
@@ -103,6 +104,7 @@ export const resolveOptions = (options: LsmOptions, workerExecutor: () => TaskEx
     diskReads: checkMode('diskReads', options.diskReads ?? 'auto', DISK_READ_MODES),
     concurrentReadsMax:
       options.concurrentReadsMax === undefined ? undefined : integer(options, 'concurrentReadsMax', 0, 1, 1_024),
+    readThreads: options.readThreads ?? true,
     l0Trigger,
     l0Slowdown: l0Trigger + Math.ceil((l0Stop - l0Trigger) / 3),
     l0Stop,

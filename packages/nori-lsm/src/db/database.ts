@@ -428,7 +428,8 @@ export class Database {
       get nextSequence() {
         return next();
       },
-      versionOf: (key) => engine.reader.versionOf(key),
+      prefetch: (conditions) => this.#prefetch(conditions),
+      versionOf: (key, prefetched) => engine.reader.versionOf(key, prefetched),
       isExpired: (key, expiresAtMs) => engine.reader.isExpired(key, expiresAtMs),
       takeSequence: (count) => this.#takeSequence(count),
       nextTurn: (callback) => void this.clock.nextTurn(callback),
@@ -446,6 +447,14 @@ export class Database {
     const first = this.#nextSeq;
     this.#nextSeq += count;
     return first;
+  }
+
+  /** See `WriteTarget.prefetch`. */
+  #prefetch(conditions: readonly Condition[]): Promise<unknown> | undefined {
+    const { reader } = this.engine;
+    if (!reader.isAsync) return undefined;
+    const reads = conditions.flatMap((condition) => reader.prefetchVersion(condition) ?? []);
+    return reads.length > 1 ? Promise.all(reads) : reads[0];
   }
 
   /** Checks the conditions and applies the batch: immediately, or after a stall and the writes queued behind it. */

@@ -1,4 +1,4 @@
-import { type File, type FileSystem, IoError, nodeFileSystem, type OpenMode } from 'nori-io';
+import { type File, type FileSystem, IoError, nodeFileSystem, type OpenMode, type ReadThreads } from 'nori-io';
 import { codeOf, type LsmError } from '../base/errors.js';
 import { belowEncryption } from './encryption.js';
 import { withOpening } from './with-opening.js';
@@ -197,8 +197,8 @@ class CachedFile implements File {
     return this.#opened().readSync(buffer, position);
   }
 
-  read(buffer: Uint8Array, position: number): Promise<number> {
-    return this.#use((file) => file.read(buffer, position));
+  read(buffer: Uint8Array, position: number, threads?: ReadThreads): Promise<number> {
+    return this.#use((file) => file.read(buffer, position, threads));
   }
 
   sizeSync(): number {

@@ -1,4 +1,4 @@
-import type { FileSystem } from 'nori-io';
+import { type FileSystem, ReadThreads } from 'nori-io';
 import { isRealFileSystem } from './encryption.js';
 
 const POOL_THREADS_DEFAULT = 4;
@@ -15,11 +15,16 @@ interface Waiter {
  * write or fsync would queue up behind them. Callers bound the length of the queue, because each waits for its reads.
  */
 export class ReadQueue {
+  readonly concurrentMax: number;
+  readonly threads: ReadThreads | undefined;
   #free: number;
   #first: Waiter | undefined;
   #last: Waiter | undefined;
 
-  constructor(concurrentMax: number) {
+  /** @param threads perform the reads instead of the thread pool */
+  constructor(concurrentMax: number, threads?: ReadThreads) {
+    this.threads = threads;
+    this.concurrentMax = concurrentMax;
     this.#free = concurrentMax;
   }
 
@@ -61,6 +66,15 @@ export const readQueueFor = (fs: FileSystem, concurrentMax: number | undefined):
   if (concurrentMax !== undefined) return new ReadQueue(concurrentMax);
   const own = new ReadQueue(defaultReadLimit(process.env.UV_THREADPOOL_SIZE));
   return isRealFileSystem(fs) ? (shared ??= own) : own;
+};
+
+let ofThreads: ReadQueue | undefined;
+
+/** The queue for the {@link ReadThreads} that all databases share. */
+export const readThreadQueue = (): ReadQueue => {
+  if (ofThreads !== undefined) return ofThreads;
+  const threads = new ReadThreads();
+  return (ofThreads = new ReadQueue(threads.concurrentMax, threads));
 };
 
 /**

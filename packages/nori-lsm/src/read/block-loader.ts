@@ -1,33 +1,30 @@
-import { isTaken } from 'nori-io';
 import { type BlockFile, type BlockSource, READ_DEFERRED } from 'nori-sstable';
-import { type AsyncRead, type DiskReads, readId } from './disk-reads.js';
+import { type AsyncRead, ReadSet } from './async-read.js';
+import type { DiskReads } from './disk-reads.js';
+
+type Allocate = (length: number) => Uint8Array;
+
+/** The source of a lookup that returns `READ_DEFERRED` instead of throwing it. */
+export type LookupSource = BlockSource<typeof READ_DEFERRED>;
 
 /** A source that never reads. */
-export const CACHE_ONLY: BlockSource = {
-  read: () => {
-    throw READ_DEFERRED;
-  },
-};
+export const CACHE_ONLY: LookupSource = { read: () => READ_DEFERRED };
 
 /**
- * The `BlockSource` of one operation that can wait: a point read or a cursor move. It lets blocking and asynchronous
- * reads share one lookup path.
+ * The `BlockSource` of one operation that can wait. It lets blocking and asynchronous reads share one lookup path.
  *
- * 1. On a cache miss while the disk is slow, or with {@link BlockLoader.mustDefer}, it starts an asynchronous read and
- *    throws `READ_DEFERRED`.
- * 2. The operation awaits {@link BlockLoader.pending} and runs again.
+ * 1. On a cache miss that {@link DiskReads} wants deferred, it starts an asynchronous read and returns `READ_DEFERRED`.
+ * 2. The operation awaits {@link LookupLoader.pending} and runs again.
  * 3. The loader now returns the bytes, or throws the read's error. The table verifies and decodes them as usual.
  *
- * It holds every read until {@link BlockLoader.clear}. So an operation reads each block at most once, and completes
+ * It holds every read until {@link LookupLoader.clear}. So an operation reads each block at most once, and completes
  * even if the cache keeps nothing.
  */
-export class BlockLoader implements BlockSource {
+export class LookupLoader implements LookupSource {
   /** Set while the operation cannot wait. */
   mustBlock = false;
-  /** Defers reads although the disk is fast, until {@link BlockLoader.clear}. */
-  mustDefer = false;
   readonly #disk: DiskReads;
-  #reads: Map<string, AsyncRead> | undefined;
+  #reads: ReadSet | undefined;
   /** The reads that the operation is deferred for. */
   #awaited: AsyncRead[] = [];
 
@@ -35,41 +32,48 @@ export class BlockLoader implements BlockSource {
     this.#disk = disk;
   }
 
-  read(file: BlockFile, offset: number, length: number, allocate: (length: number) => Uint8Array): Uint8Array {
+  read(file: BlockFile, offset: number, length: number, allocate: Allocate): Uint8Array | typeof READ_DEFERRED {
     const disk = this.#disk;
-    if (!disk.isAsync && !this.mustDefer && this.#reads === undefined) {
-      return disk.read(file, offset, length, allocate);
-    }
-    const id = readId(file, offset, length);
-    let read = this.#reads?.get(id);
-    if (read?.outcome !== undefined) {
-      if ('error' in read.outcome) throw read.outcome.error;
-      if (!isTaken(read.outcome.bytes)) return read.outcome.bytes;
-      // A caller has detached the buffer through one of its values.
+    let read = this.#reads?.find(file, offset, length);
+    if (read?.isDone) {
+      const bytes = read.bytes(allocate);
+      if (bytes !== undefined) return bytes;
+      this.#reads!.delete(read);
       read = undefined;
     }
-    const blocks = this.mustBlock || (read === undefined && !this.mustDefer && !disk.shouldDefer());
-    if (blocks) return disk.read(file, offset, length, allocate);
-    read ??= disk.start(id, file, offset, length);
-    (this.#reads ??= new Map()).set(id, read);
+    if (this.mustBlock || (read === undefined && !disk.shouldDefer())) return disk.read(file, offset, length, allocate);
+    if (read === undefined) {
+      read = disk.start(file, offset, length);
+      (this.#reads ??= new ReadSet()).add(read);
+    }
     this.#awaited.push(read);
-    throw READ_DEFERRED;
+    return READ_DEFERRED;
   }
 
   /** Resolves when the operation can run again. Undefined if it can run now. Never rejects. */
   get pending(): Promise<void> | undefined {
-    const awaited = (this.#awaited = this.#awaited.filter((read) => read.outcome === undefined));
+    const awaited = (this.#awaited = this.#awaited.filter((read) => !read.isDone));
     return awaited.length > 1 ? allDone(awaited.slice()) : awaited[0]?.done;
   }
 
   /** Drops the reads of a completed or abandoned operation. */
   clear(): void {
-    this.mustDefer = false;
+    if (this.#reads === undefined) return;
+    this.#reads.releaseAll();
     this.#reads = undefined;
     this.#awaited = [];
   }
 }
 
+/** The loader of a cursor, whose moves are deferred by throwing. */
+export class BlockLoader extends LookupLoader implements BlockSource {
+  override read(file: BlockFile, offset: number, length: number, allocate: Allocate): Uint8Array {
+    const bytes = super.read(file, offset, length, allocate);
+    if (bytes === READ_DEFERRED) throw bytes;
+    return bytes;
+  }
+}
+
 const allDone = async (reads: readonly AsyncRead[]): Promise<void> => {
-  for (const read of reads) if (read.outcome === undefined) await read.done;
+  for (const read of reads) if (!read.isDone) await read.done;
 };

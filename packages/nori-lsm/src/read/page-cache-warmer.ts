@@ -7,6 +7,12 @@ const REGION_BYTES = 256 * 1024;
 const SEQUENTIAL_BYTES = 32 * 1024;
 /** A region is not read again for this long. */
 const REPEAT_AFTER_MS = 30_000;
+/** Warming is under way for so long after it has started a read. */
+const ACTIVE_MS = 100;
+/** Four seconds at the higher rate. */
+const SOON_BYTES = 1024 * 1024 * 1024;
+/** The share of the read slots for which warming queues up. Overlapping reads would otherwise leave it none. */
+const SLOT_SHARE = 1 / 3;
 
 /** One region per `intervalMs` on average, and at most `burst` at once or in flight. */
 const LIMITS = {
@@ -33,7 +39,8 @@ let scratch: Uint8Array | undefined;
  */
 export class PageCacheWarmer {
   readonly #queue: ReadQueue;
-  readonly #tablesFit: () => boolean;
+  readonly #tableBytes: () => number;
+  readonly #roomBytes: number;
   readonly #warmedBytes: Counter;
   /** By file and region: the monotonic time from which it may be read again. */
   readonly #repeatAtMs = new WeakMap<BlockFile, number[]>();
@@ -42,11 +49,13 @@ export class PageCacheWarmer {
   /** The monotonic time until which earlier reads have used up each rate. */
   readonly #spentUntilMs = { fast: Number.NEGATIVE_INFINITY, slow: Number.NEGATIVE_INFINITY };
   #inFlight = 0;
+  #lastStartMs = Number.NEGATIVE_INFINITY;
 
-  /** @param tablesFit whether the page cache can hold all tables. Otherwise, warming would evict useful pages. */
-  constructor(queue: ReadQueue, meter: Meter, tablesFit: () => boolean) {
+  /** @param roomBytes what the page cache can hold. With more tables than that, warming would evict useful pages. */
+  constructor(queue: ReadQueue, meter: Meter, tableBytes: () => number, roomBytes: number) {
     this.#queue = queue;
-    this.#tablesFit = tablesFit;
+    this.#tableBytes = tableBytes;
+    this.#roomBytes = roomBytes;
     this.#warmedBytes = meter.counter(
       'lsm_page_cache_warmed_bytes_total',
       {},
@@ -72,17 +81,29 @@ export class PageCacheWarmer {
     }
     const { intervalMs, burst } = LIMITS[device];
     const spentUntilMs = Math.max(this.#spentUntilMs[device], nowMs - (burst - 1) * intervalMs);
-    if (spentUntilMs > nowMs || this.#inFlight >= burst || !this.#queue.hasSpareSlot || !this.#tablesFit()) return;
+    if (spentUntilMs > nowMs || this.#inFlight >= burst || !this.#hasSlot) return;
+    if (this.#roomBytes === 0 || this.#tableBytes() > this.#roomBytes) return;
     const repeatAtMs = this.#repeatAtMs.get(file) ?? [];
     if (nowMs < (repeatAtMs[region] ?? nowMs)) return;
     repeatAtMs[region] = nowMs + REPEAT_AFTER_MS;
     this.#repeatAtMs.set(file, repeatAtMs);
     this.#spentUntilMs[device] = spentUntilMs + intervalMs;
+    this.#lastStartMs = nowMs;
+    this.#inFlight++;
     this.#queue.add(() => void this.#read(file, region));
   }
 
+  /** Whether warming is under way, has yet to read this offset, and needs only seconds for all tables. */
+  willSoonCover(file: BlockFile, offset: number, nowMs: number): boolean {
+    if (nowMs - this.#lastStartMs > ACTIVE_MS || this.#tableBytes() > SOON_BYTES) return false;
+    return nowMs >= (this.#repeatAtMs.get(file)?.[Math.floor(offset / REGION_BYTES)] ?? nowMs);
+  }
+
+  get #hasSlot(): boolean {
+    return this.#queue.hasSpareSlot || this.#inFlight + 1 <= this.#queue.concurrentMax * SLOT_SHARE;
+  }
+
   async #read(file: BlockFile, region: number): Promise<void> {
-    this.#inFlight++;
     try {
       this.#warmedBytes.inc(await file.warm!(region * REGION_BYTES, (scratch ??= new Uint8Array(REGION_BYTES))));
     } catch {

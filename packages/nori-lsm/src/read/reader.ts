@@ -30,7 +30,8 @@ import { MemtableIterator } from '../memtable/memtable-iterator.js';
 import type { SortedRun } from '../table/sorted-run.js';
 import type { Table } from '../table/table.js';
 import { firstEndingAtOrAfter, type IterableTable, TableIterator } from '../table/table-iterator.js';
-import { BlockLoader, CACHE_ONLY } from './block-loader.js';
+import type { Condition, PrefetchedVersion } from '../write/conditions.js';
+import { BlockLoader, CACHE_ONLY, LookupLoader, type LookupSource } from './block-loader.js';
 import { CursorPin, DbCursor } from './db-cursor.js';
 import type { DiskReads } from './disk-reads.js';
 import type { LiveRangeTombstones } from './live-range-tombstones.js';
@@ -120,7 +121,9 @@ export class Reader {
   readonly #skips: SkipListener;
   readonly #directories: KeyDirectories;
   /** Point reads that wait for the disk. */
-  readonly #waiting = new Set<Promise<unknown>>();
+  #waiting = 0;
+  /** Callers of `settled`. */
+  readonly #onSettled: (() => void)[] = [];
 
   constructor({
     state,
@@ -155,8 +158,17 @@ export class Reader {
     return this.#disk.isAsync;
   }
 
-  /** Returns the entry of `key` that is visible at `seq`. By default a disk read blocks. */
-  get(key: Uint8Array, seq = this.#state.lastSeq, source: BlockSource = this.#disk): VisibleEntry | undefined {
+  /** See `Lsm.diskIsSlow`. */
+  get isSlow(): boolean {
+    return this.#disk.isSlow;
+  }
+
+  /** Returns the entry of `key` that is visible at `seq`. A disk read blocks. */
+  get(key: Uint8Array, seq = this.#state.lastSeq): VisibleEntry | undefined {
+    return this.#lookUp(key, seq, this.#disk) as VisibleEntry | undefined;
+  }
+
+  #lookUp(key: Uint8Array, seq: number, source: LookupSource): VisibleEntry | undefined | typeof READ_DEFERRED {
     let { entries } = this.#state.active;
     let entry = entries.find(key, seq);
     for (let i = 0; entry === 0 && i < this.#state.sealed.length; i++) {
@@ -165,7 +177,7 @@ export class Reader {
     }
     if (entry === 0) {
       const found = this.#find(this.#versions.current, this.#ranges.set, key, seq, source);
-      return found !== undefined && !this.isExpired(key, found.expiresAtMs) ? found : undefined;
+      return typeof found === 'object' && this.isExpired(key, found.expiresAtMs) ? undefined : found;
     }
     if (entries.kindOf(entry) !== KIND_PUT) return undefined;
     const ranges = this.#ranges.set;
@@ -175,31 +187,19 @@ export class Reader {
     return { value: entries.copyValue(entry), expiresAtMs, seq: entries.seqOf(entry) };
   }
 
-  /** As {@link Reader.get}, but returns a promise if it has to wait for a slow disk. */
+  /** As {@link Reader.get}, but returns a promise if its disk read is deferred. */
   read(key: Uint8Array, seq = this.#state.lastSeq): VisibleEntry | undefined | Promise<VisibleEntry | undefined> {
     if (!this.#disk.isAsync) return this.get(key, seq);
-    const loader = new BlockLoader(this.#disk);
-    try {
-      return this.get(key, seq, loader);
-    } catch (error) {
-      if (error !== READ_DEFERRED) throw error;
-    }
+    const loader = new LookupLoader(this.#disk);
+    const found = this.#lookUp(key, seq, loader);
     // Callers use `instanceof Promise`, which a native promise fails if a library has replaced the global class.
-    const waiting = Promise.resolve(this.#finishRead(copyOf(key), seq, loader));
-    const forget = (): boolean => this.#waiting.delete(waiting);
-    this.#waiting.add(waiting);
-    waiting.then(forget, forget);
-    return waiting;
+    return found === READ_DEFERRED ? Promise.resolve(this.#finishRead(copyOf(key), seq, loader)) : found;
   }
 
   /** As {@link Reader.get}, but never reads from disk. */
-  getCached(key: Uint8Array, seq?: number): VisibleEntry | undefined | typeof NOT_CACHED {
-    try {
-      return this.get(key, seq, CACHE_ONLY);
-    } catch (error) {
-      if (error !== READ_DEFERRED) throw error;
-      return NOT_CACHED;
-    }
+  getCached(key: Uint8Array, seq = this.#state.lastSeq): VisibleEntry | undefined | typeof NOT_CACHED {
+    const found = this.#lookUp(key, seq, CACHE_ONLY);
+    return found === READ_DEFERRED ? NOT_CACHED : found;
   }
 
   get lastSeq(): number {
@@ -211,7 +211,7 @@ export class Reader {
     const { active, sealed, lastSeq } = this.#state;
     const ranges = this.#ranges.set;
     const deletedSeq = ranges.isEmpty ? 0 : ranges.newestIn(ranges.intervalOf(key, 0, key.length), lastSeq);
-    let found: (LastWrite & { readonly kind: number }) | undefined;
+    let found: (LastWrite & { readonly kind: number }) | undefined | typeof READ_DEFERRED;
     for (let i = -1; found === undefined && i < sealed.length; i++) {
       const { entries } = i < 0 ? active : sealed[i]!;
       const at = entries.find(key, lastSeq);
@@ -220,21 +220,49 @@ export class Reader {
     try {
       found ??= findInTables(this.#versions.current, key, lastSeq, deletedSeq, CACHE_ONLY);
     } catch (error) {
-      if (error === READ_DEFERRED) return NOT_CACHED;
       throw this.#failure(error, this.#versions.current);
     }
+    if (found === READ_DEFERRED) return NOT_CACHED;
     if (deletedSeq > (found?.seq ?? 0)) return { seq: deletedSeq, expiresAtMs: 0 };
     return found && { seq: found.seq, expiresAtMs: found.kind === KIND_PUT ? found.expiresAtMs : 0 };
   }
 
-  /** Resolves when the point reads that now wait for the disk have completed. */
+  /** Resolves when no point read waits for the disk. */
   async settled(): Promise<void> {
-    await Promise.allSettled(this.#waiting);
+    if (this.#waiting > 0) await new Promise<void>((resolve) => this.#onSettled.push(resolve));
+  }
+
+  /**
+   * Looks up the version of a condition's key ahead of its evaluation. Returns a promise if that has to wait for the
+   * disk. It never fails: `versionOf` then reads again, and reports the error.
+   */
+  prefetchVersion(condition: Condition): Promise<void> | undefined {
+    const tables = this.#versions.current;
+    const { sealed } = this.#state;
+    const keep = (found: VisibleEntry | undefined): void => {
+      condition.prefetched = { tables, sealed, version: found?.seq ?? 0, expiresAtMs: found?.expiresAtMs ?? 0 };
+    };
+    try {
+      const found = this.read(condition.key);
+      if (found instanceof Promise) return found.then(keep, () => {});
+      keep(found);
+    } catch {}
+    return undefined;
   }
 
   /** The current version of `key`; 0 if it is absent. */
-  versionOf(key: Uint8Array): number {
-    return this.get(key)?.seq ?? 0;
+  versionOf(key: Uint8Array, prefetched?: PrefetchedVersion): number {
+    const { active, sealed, lastSeq } = this.#state;
+    // With the same tables and sealed memtables, any later write of the key is in the active memtable.
+    const isCurrent =
+      prefetched?.tables === this.#versions.current &&
+      prefetched.sealed === sealed &&
+      active.entries.find(key, lastSeq) === 0;
+    if (!isCurrent) return this.get(key)?.seq ?? 0;
+    const { version, expiresAtMs } = prefetched;
+    const ranges = this.#ranges.set;
+    const isDeleted = ranges.newestSeq !== 0 && ranges.hides(key, version, lastSeq);
+    return isDeleted || this.isExpired(key, expiresAtMs) ? 0 : version;
   }
 
   /** Whether an entry of `key` with this expiry has expired. */
@@ -345,14 +373,14 @@ export class Reader {
     ranges: FragmentedRangeTombstones,
     key: Uint8Array,
     seq: number,
-    source: BlockSource,
-  ): TableEntry | undefined {
+    source: LookupSource,
+  ): TableEntry | undefined | typeof READ_DEFERRED {
     const deletedSeq = ranges.isEmpty ? 0 : ranges.newestIn(ranges.intervalOf(key, 0, key.length), seq);
     try {
       const entry = findInTables(version, key, seq, deletedSeq, source);
-      return entry?.kind === KIND_PUT && entry.seq >= deletedSeq ? entry : undefined;
+      return typeof entry !== 'object' || (entry.kind === KIND_PUT && entry.seq >= deletedSeq) ? entry : undefined;
     } catch (error) {
-      throw error === READ_DEFERRED ? error : this.#failure(error, version);
+      throw this.#failure(error, version);
     }
   }
 
@@ -363,26 +391,25 @@ export class Reader {
   }
 
   /** Completes a point read that `loader` has just deferred. */
-  async #finishRead(key: Uint8Array, seq: number, loader: BlockLoader): Promise<VisibleEntry | undefined> {
+  async #finishRead(key: Uint8Array, seq: number, loader: LookupLoader): Promise<VisibleEntry | undefined> {
     // With a later time, an entry that is overwritten during the wait and then expires would be reported as absent,
     // although the key never was.
     const nowMs = this.#readNowMs(key);
     const ranges = this.#ranges.set;
     const version = this.#versions.current;
     version.retain();
+    this.#waiting++;
     try {
       for (;;) {
         await loader.pending;
-        try {
-          const found = this.#find(version, ranges, key, seq, loader);
-          if (found === undefined) return undefined;
-          return found.expiresAtMs !== 0 && found.expiresAtMs <= nowMs ? undefined : found;
-        } catch (error) {
-          if (error !== READ_DEFERRED) throw error;
-        }
+        const found = this.#find(version, ranges, key, seq, loader);
+        if (found === READ_DEFERRED) continue;
+        return found !== undefined && found.expiresAtMs !== 0 && found.expiresAtMs <= nowMs ? undefined : found;
       }
     } finally {
+      loader.clear();
       version.release();
+      if (--this.#waiting === 0) for (const resolve of this.#onSettled.splice(0)) resolve();
     }
   }
 }
@@ -400,8 +427,8 @@ const findInTables = (
   key: Uint8Array,
   seq: number,
   deletedSeq: number,
-  source: BlockSource,
-): TableEntry | undefined => {
+  source: LookupSource,
+): TableEntry | undefined | typeof READ_DEFERRED => {
   const { l0Runs, runs } = version;
   const lastRun = runs.length - 1;
   if (l0Runs.length > 0 || lastRun > 0) hashKey(key, hash);
@@ -423,7 +450,7 @@ const findInTables = (
     return table.getExpected(key, seq, source);
   } catch (error) {
     // To save a comparison, the table was searched even if it starts after the key.
-    if (error !== READ_DEFERRED && compareKeys(key, table.smallestKey) < 0) return undefined;
+    if (compareKeys(key, table.smallestKey) < 0) return undefined;
     throw error;
   }
 };

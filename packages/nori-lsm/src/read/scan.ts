@@ -1,5 +1,5 @@
 // Scans: iterators over a cursor. The asynchronous one yields to the event loop between time slices and
-// during slow disk reads.
+// during asynchronous disk reads.
 import type { Clock } from 'nori-io';
 import { assertObject, closedError, LsmError } from '../base/errors.js';
 import { TimeSlice } from '../base/time-slice.js';

@@ -4,6 +4,7 @@ import type {
   BlockSource,
   KeyFile,
   KeyHash,
+  READ_DEFERRED,
   SSTableReader,
   TableCursor,
   TableCursorOptions,
@@ -153,7 +154,12 @@ export class Table implements IterableTable {
    * The newest version of `key` at or below `seq`, tombstones included.
    * @throws SSTableError, IoError
    */
-  get(key: Uint8Array, seq: number, hash: KeyHash, source?: BlockSource): TableEntry | undefined {
+  get<Deferred extends typeof READ_DEFERRED = never>(
+    key: Uint8Array,
+    seq: number,
+    hash: KeyHash,
+    source?: BlockSource<Deferred>,
+  ): TableEntry | undefined | Deferred {
     const { sequence } = this.meta;
     return sequence === 0
       ? this.reader.get(key, seq, hash, source)
@@ -161,7 +167,11 @@ export class Table implements IterableTable {
   }
 
   /** As {@link Table.get}, for a key that is probably here: see `SSTableReader.getExpected`. */
-  getExpected(key: Uint8Array, seq: number, source?: BlockSource): TableEntry | undefined {
+  getExpected<Deferred extends typeof READ_DEFERRED = never>(
+    key: Uint8Array,
+    seq: number,
+    source?: BlockSource<Deferred>,
+  ): TableEntry | undefined | Deferred {
     const { sequence } = this.meta;
     return sequence === 0
       ? this.reader.getExpected(key, seq, source)
@@ -169,11 +179,14 @@ export class Table implements IterableTable {
   }
 
   /** Applies the table's global sequence number to the result of `find`. */
-  #renumbered(seq: number, find: () => TableEntry | undefined): TableEntry | undefined {
+  #renumbered<Deferred extends typeof READ_DEFERRED>(
+    seq: number,
+    find: () => TableEntry | undefined | Deferred,
+  ): TableEntry | undefined | Deferred {
     const { sequence } = this.meta;
     if (seq < sequence) return undefined;
     const entry = find();
-    return entry && { ...entry, seq: sequence };
+    return typeof entry === 'object' ? { ...entry, seq: sequence } : entry;
   }
 
   /** Checks the bloom filter, without a disk read. False means that the key is absent, or the table corrupt. */

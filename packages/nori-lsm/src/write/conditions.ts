@@ -15,12 +15,22 @@ export interface Condition {
   readonly version: number;
   /** Decodes the key for error messages. */
   readonly keys: KeyCodec;
+  /** Set by `Reader.prefetchVersion`. */
+  prefetched?: PrefetchedVersion;
+}
+
+/** What a key had before its condition was due, with the state by which the reader tells whether that still holds. */
+export interface PrefetchedVersion {
+  readonly version: number;
+  readonly expiresAtMs: number;
+  readonly tables: object;
+  readonly sealed: object;
 }
 
 /** The reads that evaluating a condition needs. */
 export interface ConditionSource {
   /** The current version of `key`; 0 if it is absent. */
-  versionOf(key: Uint8Array): number;
+  versionOf(key: Uint8Array, prefetched?: PrefetchedVersion): number;
   /** Whether an entry of `key` with this expiry (0: never) has expired. */
   isExpired(key: Uint8Array, expiresAtMs: number): boolean;
 }
@@ -64,8 +74,8 @@ export class ConditionEvaluator {
 
   /** @throws LsmError `LSM_CONDITION_FAILED` for the first condition that does not hold, or a read error */
   check(conditions: readonly Condition[]): void {
-    for (const { key, version, keys } of conditions) {
-      const found = this.#versionOf(key);
+    for (const { key, version, keys, prefetched } of conditions) {
+      const found = this.#versionOf(key, prefetched);
       if (found !== version) throw conditionFailed(keys.toKey(copyOf(key), key.length), version, found);
     }
   }
@@ -82,10 +92,10 @@ export class ConditionEvaluator {
     });
   }
 
-  #versionOf(key: Uint8Array): number {
+  #versionOf(key: Uint8Array, prefetched: PrefetchedVersion | undefined): number {
     const pending = this.#pending.size === 0 ? undefined : this.#pending.get(latin1.decode(key));
     this.foundPending = pending !== undefined;
-    if (pending === undefined) return this.#state.versionOf(key);
+    if (pending === undefined) return this.#state.versionOf(key, prefetched);
     return this.#state.isExpired(key, pending.expiresAtMs) ? 0 : pending.version;
   }
 }

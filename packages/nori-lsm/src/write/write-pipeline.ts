@@ -18,6 +18,8 @@ export interface RecordLog {
 
 /** What the pipeline needs from the engine. */
 export interface WriteTarget extends ConditionSource {
+  /** Starts the disk reads that the conditions need. Undefined if there are none to wait for. Never rejects. */
+  prefetch?(conditions: readonly Condition[]): Promise<unknown> | undefined;
   /** The next sequence number to be allocated. */
   readonly nextSequence: number;
   /** Allocates `count` sequence numbers and returns the first. */
@@ -62,6 +64,8 @@ class WriteGroup {
   calls: ConditionalCall[] | undefined;
   /** Total record size of `calls`. */
   callBytes = 0;
+  /** The calls whose conditions are waiting for the disk. */
+  prefetching = 0;
 
   constructor(durability: Durability, record: LogRecord) {
     this.durability = durability;
@@ -93,7 +97,8 @@ class WriteGroup {
  *
  * Conditional writes form their own groups, which later unconditional writes may join. Such a group waits until nothing
  * is in flight, so all earlier writes have been applied or have failed. Its calls are then evaluated in order, each
- * seeing the writes of the calls before it. Those that pass continue at step 2 as one record.
+ * seeing the writes of the calls before it. Those that pass continue at step 2 as one record. While reads are deferred,
+ * each call starts the reads for its conditions at once, so that they overlap, and the group also waits for those.
  */
 export class WritePipeline {
   readonly #log: RecordLog;
@@ -165,7 +170,13 @@ export class WritePipeline {
    */
   addConditional(durability: Durability, record: LogRecord, conditions: readonly Condition[]): Promise<void> {
     const copies = conditions.map((condition) => ({ ...condition, key: copyOf(condition.key) }));
-    return this.#addCall(this.#conditionalGroupFor(durability, record.size), record, copies);
+    const group = this.#conditionalGroupFor(durability, record.size);
+    const prefetch = this.#target.prefetch?.(copies);
+    if (prefetch !== undefined) {
+      group.prefetching++;
+      void prefetch.then(() => --group.prefetching === 0 && this.#schedule());
+    }
+    return this.#addCall(group, record, copies);
   }
 
   #addCall(group: WriteGroup, record: LogRecord, conditions: readonly Condition[]): Promise<void> {
@@ -270,11 +281,14 @@ export class WritePipeline {
       const wait = this.#isClosing ? undefined : this.#mustFlush ? this.#flushUnlogged() : this.#target.waitWritable();
       if (wait !== undefined) this.#block(wait);
       else if (this.#unsent[0]!.calls === undefined) this.#append(this.#unsent.shift()!);
-      else if (this.#inFlight.length === 0) this.#appendPassed(this.#unsent.shift()!);
-      else {
+      else if (this.#inFlight.length > 0) {
         this.#awaitsDrain = true;
         return;
-      }
+      } else if (this.#unsent[0]!.prefetching > 0) {
+        // Further calls would keep it waiting.
+        this.#unsent[0]!.isOpen = false;
+        return;
+      } else this.#appendPassed(this.#unsent.shift()!);
     }
   }
 

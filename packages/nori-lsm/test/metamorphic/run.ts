@@ -13,6 +13,7 @@ import type {
   Snapshot,
 } from '../../src/index.js';
 import { Lsm, type LsmOptions } from '../../src/index.js';
+import { Device } from '../device-support.js';
 import { hardKeys, TestClock, utf8 } from '../support.js';
 import { COUNTER, checkRecovered, compareList, MARK_ID, OTHER, storeIn } from './compare.js';
 import { History, type HistoryView, isInRange, KeyModel, type ModelWrite } from './model.js';
@@ -48,6 +49,7 @@ interface Aftermath {
 export class Run {
   readonly keys: readonly Uint8Array[];
   readonly clock = new TestClock();
+  readonly #device = Device.changing();
   readonly wal: boolean;
   readonly model: KeyModel;
   readonly snapshots: { readonly snapshot: Snapshot; readonly model: KeyModel }[] = [];
@@ -288,7 +290,8 @@ export class Run {
       this.#strike?.();
     };
     this.note(`open ${JSON.stringify(options, (name, value) => (name === 'clock' ? undefined : value))}`);
-    this.db = await Lsm.open({ dir: DIR, fs: this.fs, ...options, ...(this.wal ? {} : this.#markOptions()) });
+    const device = { fs: this.#device.below(this.fs), clock: this.#device.delay(this.clock) };
+    this.db = await Lsm.open({ dir: DIR, ...options, ...device, ...(this.wal ? {} : this.#markOptions()) });
     if (this.hasKeyspaces) await this.db.openKeyspace(OTHER);
     this.store = this.keyspace === '' ? this.db : await this.db.openKeyspace(this.keyspace, randomSettings(rng));
   }

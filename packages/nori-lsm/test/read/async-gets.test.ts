@@ -261,7 +261,7 @@ test('reads become asynchronous when the disk slows down, probe rarely, and bloc
   expect([db.readsAreAsync, meter.value('lsm_async_reads_active')]).toEqual([true, 1]);
   blockedMs = 0;
   await load(900);
-  expect(blockedMs).toBe(4);
+  expect(blockedMs).toBe(18);
   readMs = 0.003;
   await load(400);
   expect([db.readsAreAsync, meter.value('lsm_async_reads_active')]).toEqual([false, 0]);

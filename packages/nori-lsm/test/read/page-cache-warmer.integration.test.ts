@@ -139,7 +139,7 @@ test('a slow device gets a burst and then one region per 8 ms, also after asynch
   disk.deviceMs = 1;
   await get(REGIONS, 2);
   expect(db.readsAreAsync).toBe(true);
-  expect([disk.nowMs, disk.regions]).toEqual([58, 22]);
+  expect([disk.nowMs, disk.regions]).toEqual([63, 23]);
 });
 
 test.each([
@@ -155,6 +155,19 @@ test.each([
   expect(disk.closes).toBe(0);
   await held.run(closing);
   expect(disk.closes).toBe(1);
+});
+
+test('reads that overlap leave warming a share of the slots, at the higher rate', async () => {
+  const { db, disk, pages, get } = await open({ concurrentReadsMax: 6 });
+  for (; !db.readsAreAsync; pages.clear()) await get(REGIONS);
+  disk.nowMs += 60_000;
+  disk.regions = 0;
+  // The first get is a probe, and the others take every slot.
+  await Promise.all(
+    Array.from({ length: 4 * REGIONS }, (_, i) => db.get(keyAt((i * KEYS_PER_REGION + (i >> 2)) % KEYS))),
+  );
+  await idle();
+  expect([db.diskIsSlow, disk.regions > 1]).toEqual([false, true]);
 });
 
 test('a region that cannot be read fails no get, and is neither damage nor retried', async () => {

@@ -259,7 +259,13 @@ test(`agrees with a sequential model under faults and a crash (${ROUNDS} rounds)
     for (let round = 0; round < ROUNDS; round++) {
       const rng = new Rng(SEED + round);
       const fs = new MemoryFileSystem();
-      const db = await open(fs, { memtableBytes: rng.pick([1024, 1 << 20]), l0Trigger: 2, walSegmentBytesMax: 4096 });
+      const reads = round % 2 === 0 ? {} : ({ diskReads: 'async', blockCacheBytes: 0 } as const);
+      const db = await open(fs, {
+        memtableBytes: rng.pick([1024, 1 << 20]),
+        l0Trigger: 2,
+        walSegmentBytesMax: 4096,
+        ...reads,
+      });
       const steps: Step[] = [];
       const pending: Promise<unknown>[] = [];
       /** The value that was seen with a version. */

@@ -1,4 +1,4 @@
-import type { File, FileEncryption } from 'nori-io';
+import type { File, FileEncryption, ReadThreads } from 'nori-io';
 import { SSTableError } from '../errors.js';
 import type { BlockFile } from '../read/block-source.js';
 
@@ -25,9 +25,14 @@ export class ScanIndexHandle implements BlockFile {
   }
 
   /** @param encryption reads the bytes without decrypting them */
-  async read(offset: number, bytes: Uint8Array, encryption?: FileEncryption): Promise<Uint8Array> {
+  async read(
+    offset: number,
+    bytes: Uint8Array,
+    encryption?: FileEncryption,
+    threads?: ReadThreads,
+  ): Promise<Uint8Array> {
     this.assertOpen();
-    const reading = encryption?.readStored(bytes, offset) ?? this.#file.read(bytes, offset);
+    const reading = encryption?.readStored(bytes, offset) ?? this.#file.read(bytes, offset, threads);
     this.#reading.add(reading);
     try {
       return bytes.subarray(0, await reading);
@@ -36,8 +41,13 @@ export class ScanIndexHandle implements BlockFile {
     }
   }
 
-  load(offset: number, length: number): Promise<Uint8Array> {
-    return this.read(offset, new Uint8Array(length));
+  load(
+    offset: number,
+    length: number,
+    into: Uint8Array = new Uint8Array(length),
+    threads?: ReadThreads,
+  ): Promise<Uint8Array> {
+    return this.read(offset, into, undefined, threads);
   }
 
   async warm(offset: number, scratch: Uint8Array): Promise<number> {

@@ -8,7 +8,7 @@ import { hashKey, KeyHash } from '../format/key-hash.js';
 import { copyProperties } from '../format/properties-block.js';
 import type { TableEntry, TableProperties } from '../types.js';
 import type { BlockDamage } from './block-damage.js';
-import { BLOCKING_SOURCE, type BlockSource } from './block-source.js';
+import { BLOCKING_SOURCE, type BlockSource, type READ_DEFERRED } from './block-source.js';
 import { dumpTable, type TableDumpItem } from './dump.js';
 import { findEntry } from './find-entry.js';
 import { openTableFile, openTableFileSync } from './open-file.js';
@@ -143,12 +143,12 @@ export class SSTableReader {
    * entry's `key` is the argument itself. To search several tables, compute `hash` once with `hashKey`.
    * @throws SSTableError `SSTABLE_CORRUPT_BLOCK`, `SSTABLE_CLOSED`; IoError
    */
-  get(
+  get<Deferred extends typeof READ_DEFERRED = never>(
     key: Uint8Array,
     maxSeq = Number.POSITIVE_INFINITY,
     hash?: KeyHash,
-    source?: BlockSource,
-  ): TableEntry | undefined {
+    source?: BlockSource<Deferred>,
+  ): TableEntry | undefined | Deferred {
     this.#table.assertOpen();
     checkBytes('key', key);
     return this.#isFilteredOut(key, hash) ? undefined : this.#find(key, maxSeq, false, source);
@@ -158,7 +158,11 @@ export class SSTableReader {
    * Like {@link SSTableReader.get}, for a key that is probably present, as in the last table that can hold it. Skips
    * the filter if the block is cached, unless the table has a two-level index.
    */
-  getExpected(key: Uint8Array, maxSeq = Number.POSITIVE_INFINITY, source?: BlockSource): TableEntry | undefined {
+  getExpected<Deferred extends typeof READ_DEFERRED = never>(
+    key: Uint8Array,
+    maxSeq = Number.POSITIVE_INFINITY,
+    source?: BlockSource<Deferred>,
+  ): TableEntry | undefined | Deferred {
     const table = this.#table;
     table.assertOpen();
     checkBytes('key', key);
@@ -236,22 +240,25 @@ export class SSTableReader {
     return true;
   }
 
-  #find(
+  #find<Deferred extends typeof READ_DEFERRED>(
     key: Uint8Array,
     maxSeq: number,
     isFilteredBeforeRead: boolean,
-    source = BLOCKING_SOURCE,
-  ): TableEntry | undefined {
+    source: BlockSource<Deferred> = BLOCKING_SOURCE,
+  ): TableEntry | undefined | Deferred {
     const table = this.#table;
     const p = table.findPart(key, maxSeq);
     if (p >= table.partCount) return undefined;
     const part = table.part(p, true, source);
+    if (typeof part === 'symbol') return part;
     const i = part.find(key, maxSeq);
     if (i >= part.count) return undefined;
     let block = table.cachedBlock(p, i);
     if (block === undefined) {
       if (isFilteredBeforeRead && this.#isFilteredOut(key)) return undefined;
-      block = table.transientBlock(part, p, i, source);
+      const read = table.transientBlock(part, p, i, source);
+      if (typeof read === 'symbol') return read;
+      block = read;
     }
     const entry = this.#entry;
     if (findEntry(block, key, maxSeq, entry) < 0 || !entry.matches) return undefined;

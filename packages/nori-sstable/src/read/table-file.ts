@@ -1,4 +1,4 @@
-import { type File, type IoError, PLAINTEXT } from 'nori-io';
+import { type File, type IoError, PLAINTEXT, type ReadThreads } from 'nori-io';
 import type { Counter, Meter } from 'nori-observe';
 import type { BlockCache } from '../cache/block-cache.js';
 import { SlotArray } from '../cache/cache-unit.js';
@@ -15,7 +15,7 @@ import { corruptBlock, DataBlock } from '../format/data-block.js';
 import { IndexBlock } from '../format/index-block.js';
 import { pooledMemory, sharedMemory } from '../shared-memory.js';
 import { type BlockAddress, type BlockDamage, damageOf, isDeviceError } from './block-damage.js';
-import { BLOCKING_SOURCE, type BlockFile, type BlockSource } from './block-source.js';
+import { BLOCKING_SOURCE, type BlockFile, type BlockSource, type READ_DEFERRED } from './block-source.js';
 import { corrupt, type TableMetadata } from './table-metadata.js';
 
 /** Point lookups read blocks up to this size into a shared scratch buffer. */
@@ -101,7 +101,11 @@ export class TableFile implements BlockFile {
   }
 
   /** Returns part `p`. If it has to be read and `fillCache` is set, it is offered to the cache. */
-  part(p: number, fillCache: boolean, source = BLOCKING_SOURCE): IndexBlock {
+  part<Deferred extends typeof READ_DEFERRED = never>(
+    p: number,
+    fillCache: boolean,
+    source: BlockSource<Deferred> = BLOCKING_SOURCE,
+  ): IndexBlock | Deferred {
     try {
       return this.#single ?? this.#partition(p, fillCache, source);
     } catch (error) {
@@ -109,7 +113,11 @@ export class TableFile implements BlockFile {
     }
   }
 
-  #partition(p: number, fillCache: boolean, source: BlockSource): IndexBlock {
+  #partition<Deferred extends typeof READ_DEFERRED>(
+    p: number,
+    fillCache: boolean,
+    source: BlockSource<Deferred>,
+  ): IndexBlock | Deferred {
     this.assertOpen();
     const cache = this.#cache;
     const slots = this.#partSlots;
@@ -121,6 +129,7 @@ export class TableFile implements BlockFile {
     }
     const { index } = this.metadata;
     const bytes = source.read(this, index.offset(p), storedBytes(index, p), newMemory);
+    if (typeof bytes === 'symbol') return bytes;
     if (cache) cache.indexMisses++;
     const part = this.decodePartition(p, bytes);
     if (cache && fillCache && cache.admits(slots!, p, part.memoryBytes))
@@ -182,10 +191,16 @@ export class TableFile implements BlockFile {
    * Reads a data block after a {@link TableFile.cachedBlock} miss and offers it to the cache. If it is not admitted,
    * the next read of any table may overwrite it. See {@link isTransient}.
    */
-  transientBlock(part: IndexBlock, p: number, i: number, source: BlockSource): DataBlock {
+  transientBlock<Deferred extends typeof READ_DEFERRED>(
+    part: IndexBlock,
+    p: number,
+    i: number,
+    source: BlockSource<Deferred>,
+  ): DataBlock | Deferred {
     const offset = part.offset(i);
     try {
       const bytes = source.read(this, offset, storedBytes(part, i), scratchMemory);
+      if (typeof bytes === 'symbol') return bytes;
       this.#countMiss();
       const block = this.#decode(bytes, 0, part.size(i), offset, scratchBlock);
       return this.#admitted(block, part, p, i) ?? block;
@@ -314,9 +329,9 @@ export class TableFile implements BlockFile {
   }
 
   /** Asynchronous {@link TableFile.readSync}. */
-  async read(offset: number, bytes: Uint8Array): Promise<Uint8Array> {
+  async read(offset: number, bytes: Uint8Array, threads?: ReadThreads): Promise<Uint8Array> {
     this.assertOpen();
-    const reading = this.#file.read(bytes, offset);
+    const reading = this.#file.read(bytes, offset, threads);
     this.#reading.add(reading);
     try {
       const count = await reading;
@@ -327,8 +342,13 @@ export class TableFile implements BlockFile {
     }
   }
 
-  load(offset: number, length: number): Promise<Uint8Array> {
-    return this.read(offset, sharedMemory(length));
+  load(
+    offset: number,
+    length: number,
+    into: Uint8Array = sharedMemory(length),
+    threads?: ReadThreads,
+  ): Promise<Uint8Array> {
+    return this.read(offset, into, threads);
   }
 
   warm(offset: number, bytes: Uint8Array): Promise<number> {

@@ -120,7 +120,7 @@ export interface Storage {
    */
   get(group: GroupId, key: Uint8Array, showsExpired?: boolean): StoredValue | undefined;
   /**
-   * Like `get`, but a cache miss on a slow disk returns a promise. It resolves with what `get` would have returned at
+   * Like `get`, but a cache miss may return a promise. It resolves with what `get` would have returned at
    * the moment of the call, whatever is written, deleted or expires meanwhile. `key` may be reused at once.
    */
   read(
@@ -130,7 +130,7 @@ export interface Storage {
   ): StoredValue | undefined | Promise<StoredValue | undefined>;
   /** Like `get`, but never reads from the disk. */
   getCached(group: GroupId, key: Uint8Array, showsExpired?: boolean): StoredValue | undefined | typeof NOT_CACHED;
-  /** Whether recent disk reads were so slow that `read` returns a promise for a cache miss. */
+  /** Whether `read` returns a promise for a cache miss: several reads wait for the device, or the disk is slow. */
   readonly hasSlowReads: boolean;
   /** Whether the tables are too large to stay cached. May be a second out of date. */
   readonly exceedsCache: boolean;

@@ -1,5 +1,6 @@
 // Opens a node's store with its settings, and closes it.
 import { tableCompressionOf } from '../adapters/storage/table-compression.js';
+import { isSmallBudget } from '../config/memory-budget.js';
 import { asStartupError } from '../domain/startup-error.js';
 import type { ClusterRuntime } from './cluster.js';
 import type { NodeDependencies, NodeWithFiles } from './node-context.js';
@@ -70,7 +71,11 @@ export const openNodeStore = async (
     executor: given.executor,
     signal: given.signal,
     replayMonitor: health.replay,
-    tableReads: { ...node.host.tableLimits, ...given.tableReads },
+    tableReads: {
+      readThreads: !isSmallBudget(config.memoryBudgetBytes ?? Number.POSITIVE_INFINITY),
+      ...node.host.tableLimits,
+      ...given.tableReads,
+    },
   };
   const opened = await openStore(settings, environment, cluster.storeDependencies()).catch((error: unknown) => {
     given.signal?.throwIfAborted();

@@ -72,7 +72,9 @@ export interface StoreEnvironment {
   /** Default: nori-lsm's own. */
   readonly executor?: TaskExecutor | undefined;
   /** How block cache misses are read. Default: nori-lsm decides by the disk's latency. */
-  readonly tableReads?: Pick<LsmOptions, 'diskReads' | 'concurrentReadsMax' | 'maxOpenFiles'> | undefined;
+  readonly tableReads?:
+    | Pick<LsmOptions, 'diskReads' | 'concurrentReadsMax' | 'readThreads' | 'maxOpenFiles'>
+    | undefined;
   /** Ends the opening of the log and its replay. */
   readonly signal?: AbortSignal | undefined;
   readonly replayMonitor?: Pick<ReplayMonitor, 'onLogRead' | 'onReplay'>;

@@ -7,22 +7,15 @@ import { BlockLoader } from '../block-loader.js';
 import type { DiskReads } from '../disk-reads.js';
 import type { EntrySource } from './merge-source.js';
 
-/** Limits of one call of `read`. On a slow disk, that many reads run concurrently. */
+/** Limits of one call of `read`. That many reads can overlap. */
 const BYTES_MAX = 512 * 1024;
 const READS_MAX = 64;
-/** The page cache counts as cold after this many misses of one batch, and as many for each hit. */
-const COLD_MISSES = 3;
-/** Fewer reads gain less from overlapping than the wait for the thread pool costs. */
-const OVERLAPPED_MIN = 8;
 /** What copying a memtable value costs besides its bytes. */
 const COPY_OVERHEAD_BYTES = 128;
 
 /**
  * Remembers where the values of a merged cursor's entries are, and fetches them later. A source passes the blocks of
  * a prefix in order, so a value can only join the previous read of its source and prefix, and nothing needs sorting.
- *
- * A short scan needs dozens of scattered blocks. If the first few miss the page cache, the rest are read concurrently
- * even from a fast device, which would otherwise be idle between two reads. A slow one is left to `DiskSpeed`.
  */
 export class KeptValues {
   readonly #disk: DiskReads;
@@ -99,16 +92,7 @@ export class KeptValues {
   read(): void {
     if (this.pending !== undefined) return;
     if (this.#batch.length === 0) this.#fillBatch(this.#copyFromMemtables());
-    const { served } = this.#disk;
-    const { cache, fast, slow } = served;
-    const loader = this.#loader;
-    this.#batch = this.#batch.filter((read, at, { length }) => {
-      if (served.fast > fast && length - at >= OVERLAPPED_MIN && loader !== undefined) {
-        const misses = served.fast - fast + served.slow - slow;
-        loader.mustDefer ||= misses >= COLD_MISSES * Math.max(1, served.cache - cache);
-      }
-      return !this.#completes(read);
-    });
+    this.#batch = this.#batch.filter((read) => !this.#completes(read));
     if (this.#batch.length === 0) this.#loader?.clear();
   }
 

@@ -68,7 +68,8 @@ export interface StorageFollower {
   whenWritable(): Promise<void>;
 }
 
-export interface LsmStorageOptions extends Pick<LsmOptions, 'diskReads' | 'concurrentReadsMax' | 'maxOpenFiles'> {
+export interface LsmStorageOptions
+  extends Pick<LsmOptions, 'diskReads' | 'concurrentReadsMax' | 'readThreads' | 'maxOpenFiles'> {
   /** Whether flushes and compactions leave most of the time to requests. Default: true. */
   readonly paceBackground?: boolean;
   readonly dir: string;
@@ -175,6 +176,7 @@ export class LsmStorage implements Storage {
       ...(options.executor === undefined ? {} : { executor: options.executor }),
       ...(options.diskReads === undefined ? {} : { diskReads: options.diskReads }),
       ...(options.concurrentReadsMax === undefined ? {} : { concurrentReadsMax: options.concurrentReadsMax }),
+      readThreads: options.readThreads ?? true,
       ...(options.maxOpenFiles === undefined ? {} : { maxOpenFiles: options.maxOpenFiles }),
       compression,
       wal: false,
@@ -296,7 +298,7 @@ export class LsmStorage implements Storage {
     if (nowMs < this.#nextSizeCheckMs) return;
     this.#nextSizeCheckMs = nowMs + SIZE_CHECK_INTERVAL_MS;
     const { tableBytes, savedBytes = 0, keyFiles } = this.stats();
-    if (this.hasSlowReads) this.#coldUntilMs = nowMs + COLD_MS;
+    if (this.#lsm.diskIsSlow) this.#coldUntilMs = nowMs + COLD_MS;
     // The block cache mostly duplicates the page cache, so their sizes do not add up. It holds blocks uncompressed.
     const blockBytes = savedBytes === 0 ? blockCacheBytes : (blockCacheBytes * tableBytes) / (tableBytes + savedBytes);
     const cacheBytes = Math.max(blockBytes, nowMs < this.#coldUntilMs ? 0 : pageCacheBytes);

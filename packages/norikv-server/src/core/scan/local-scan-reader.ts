@@ -9,7 +9,7 @@ import type { LocalKeys, Step } from './scan-merge.js';
 
 /** After about so many deleted or expired entries in a row, the merge considers ending the page. */
 const SKIPS_MAX = 64;
-/** What a read from a slow disk counts as. */
+/** What a deferred disk read counts as. */
 const SKIPS_PER_READ = 16;
 /** A read that must be repeated goes on for so many due keys per group, so that one repetition serves most groups. */
 const DUE_KEYS_PER_GROUP = 8;

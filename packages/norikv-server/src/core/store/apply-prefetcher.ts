@@ -81,7 +81,7 @@ interface Prefetch {
 }
 
 /**
- * Reads the keys that committed entries depend on before they are applied, so that a slow disk does not block the event
+ * Reads the keys that committed entries depend on before they are applied, so that the disk does not block the event
  * loop. The reads of all entries and groups run concurrently. Groups take turns when there are too many. The prefetcher
  * keeps versions, because concurrent gets could evict a cached block before the apply. The group's later entries wait
  * behind a prefetch, and meanwhile its lease reads use ReadIndex.

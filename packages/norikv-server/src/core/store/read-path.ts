@@ -42,7 +42,7 @@ export interface ReadPathDependencies {
  * Except for `stale_ok`, a read of a locked key waits in {@link LockedKeyQueue} and looks it up once unlocked. It
  * needs no second lease check or barrier, because the applied state is then a newer committed one (docs/rules.md, 18).
  *
- * A cache miss on a slow disk waits in {@link WaitingGets}. The wait needs no second lease check or barrier:
+ * A deferred disk read waits in {@link WaitingGets}. The wait needs no second lease check or barrier:
  *
  *  - A disk read returns the state, and is judged by the time, of the moment at which it started. The get takes effect
  *    at that moment, so a later write, expiry or change of leader is concurrent with it.
@@ -75,7 +75,7 @@ export class ReadPath {
     );
   }
 
-  /** Responds on `sink`, synchronously unless the read needs a barrier, a slow disk or a time entry. */
+  /** Responds on `sink`, synchronously unless the read needs a barrier, a deferred disk read or a time entry. */
   get(
     group: GroupId,
     key: Uint8Array,

@@ -79,7 +79,7 @@ interface WaitingTxn extends WaitingRead {
  *     The applied time is then later than the start of the call, so it alone decides, and one repetition is enough.
  *  4. Evaluate the checks and reads.
  *
- * A transaction that needs a slow disk waits in {@link WaitingGets}, where each of its disk reads takes a slot.
+ * A transaction with deferred disk reads waits in {@link WaitingGets}, where each of its disk reads takes a slot.
  */
 export class TxnReadPath {
   readonly #deps: TxnReadPathDependencies;

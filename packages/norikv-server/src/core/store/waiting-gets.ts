@@ -27,7 +27,7 @@ export interface WaitingGet extends WaitingRead {
 }
 
 /**
- * Admission control for gets that wait for a slow disk.
+ * Admission control for gets that wait for the disk.
  *
  * A get is *reading* while the storage loads its value. When too many reads are in flight, further gets are *queued*
  * and start in FIFO order. When the queue is full too, they are refused.

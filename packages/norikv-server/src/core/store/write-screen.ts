@@ -19,8 +19,8 @@ export interface WriteScreenDependencies {
  *
  * A delete, a conditional write or a transaction reads keys when it is applied. If a read fails, the replica halts and
  * the writes in flight have an unknown outcome. If it fails on every replica, the whole group halts. The leader
- * therefore reads such keys before it proposes, which also caches their blocks for the apply. On a slow disk it does so
- * only for a replica that is known to be damaged, because the read blocks the event loop.
+ * therefore reads such keys before it proposes, which also caches their blocks for the apply. While disk reads are
+ * deferred, it does so only for a replica that is known to be damaged, because the read blocks the event loop.
  */
 export class WriteScreen {
   readonly #deps: WriteScreenDependencies;

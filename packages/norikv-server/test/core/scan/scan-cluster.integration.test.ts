@@ -1,4 +1,6 @@
 // Scans over real stores in virtual time: from local replicas after read indexes, and from other nodes' parts.
+
+import { Lsm } from 'nori-lsm';
 import { loadKeyHasher } from 'norikv-protocol';
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { Router } from '../../../src/core/requests/router.js';
@@ -161,8 +163,9 @@ describe('a node with a replica of every group', () => {
     const { cluster } = await start(3);
     const { storage } = cluster.node('n1').store;
     vi.spyOn(storage, 'stats').mockReturnValue({ ...storage.stats(), tableBytes: 200 * 2 ** 20 });
-    vi.spyOn(storage, 'hasSlowReads', 'get').mockReturnValueOnce(true);
+    const isSlow = vi.spyOn(Lsm.prototype, 'diskIsSlow', 'get').mockReturnValue(true);
     expect([storage.exceedsCache, storage.exceedsMemory]).toEqual([true, false]);
+    isSlow.mockRestore();
     await cluster.pass(2000);
     expect(storage.exceedsCache).toBe(true);
     const later = vi.spyOn(cluster.clock, 'monotonic').mockReturnValue(cluster.clock.monotonic() + 600_000);

@@ -1,19 +1,30 @@
-// Delays a node's syncs through ./slow-disk.c.
+// Delays a node's syncs or reads through ./slow-disk.c.
 import { execFileSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { temporaryPath } from '../storage/children.mjs';
 
 const SOURCE = fileURLToPath(new URL('./slow-disk.c', import.meta.url));
 
-/** @type {() => Record<string, string>} Compiles the library, and returns the variables. */
-export const slowDiskEnv = () => {
-  if (process.platform !== 'linux') throw new Error('delaying syncs with LD_PRELOAD needs Linux');
+/** @type {string | undefined} */
+let compiled;
+
+/** @type {() => string} */
+const compile = () => {
+  if (process.platform !== 'linux') throw new Error('delaying the disk with LD_PRELOAD needs Linux');
   const library = `${temporaryPath('slow-disk')}.so`;
   try {
     execFileSync('cc', ['-O2', '-shared', '-fPIC', '-o', library, SOURCE, '-ldl'], { stdio: 'pipe' });
   } catch (error) {
-    throw error.code === 'ENOENT' ? new Error('delaying syncs needs a C compiler (cc)') : error;
+    throw error.code === 'ENOENT' ? new Error('delaying the disk needs a C compiler (cc)') : error;
   }
-  // Calls through io_uring would bypass the library.
-  return { LD_PRELOAD: library, UV_USE_IO_URING: '0' };
+  return library;
 };
+
+/** @type {(delays: { syncUs?: number, readUs?: number }) => Record<string, string>} The variables of a node. */
+export const slowDiskEnv = ({ syncUs = 0, readUs = 0 }) => ({
+  LD_PRELOAD: (compiled ??= compile()),
+  SLOW_SYNC_US: String(syncUs),
+  SLOW_READ_US: String(readUs),
+  // Calls through io_uring would bypass the library.
+  UV_USE_IO_URING: '0',
+});

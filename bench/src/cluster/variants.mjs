@@ -54,7 +54,8 @@ export const nodeOptionsOf = async (variant, plan) => {
     ranges[`n${node}`] = `--worker-ports=${ports[0]}-${ports.at(-1)}`;
   }
   const flags = (name) => common.concat(ranges[name] ?? []);
-  return { root: other.root ?? plan.root, flags, workers, env: plan.env, execArgv: plan.execArgvOf };
+  const env = variant === 'undelayed' ? undefined : plan.env;
+  return { root: other.root ?? plan.root, flags, workers, env, execArgv: plan.execArgvOf };
 };
 
 /** @type {(variant: string, plan: Plan) => Promise<any>} Starts `plan.nodes` empty servers, until `close()`. */

@@ -24,6 +24,7 @@ const NAMES = {
   warm: 'Warm',
   plaintext: 'Not encrypted',
   uncompressed: 'Not compressed',
+  undelayed: 'Page cache',
 };
 const OWN_NAMES = {
   workers: 'Four workers',
@@ -31,6 +32,7 @@ const OWN_NAMES = {
   'after-idle': 'First 2 s',
   encryption: 'Encrypted',
   compression: 'LZ4',
+  'disk-reads': 'Delayed',
 };
 const PROGRAMS = ['etcd', 'valkey', 'ioredis', 'classic-level', 'lmdb'];
 const LINE_MAX = 120;

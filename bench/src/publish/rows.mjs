@@ -68,6 +68,16 @@ export const TABLES = {
       row('e', 'YCSB E: scans beside inserts', from('ycsb', 'e')),
     ],
   },
+  'disk-reads': {
+    peers: ['undelayed'],
+    rows: [
+      row('ssd-get', 'gets at 100 µs, 256 callers', from('disk-reads', 'ssd-get')),
+      row('ssd-put', 'a put beside them: latency', from('disk-reads', 'ssd-get', 'putMs'), cost(fineMilliseconds)),
+      row('ssd-get-1', 'get at 100 µs, one caller', from('disk-reads', 'ssd-get-1', 'p50Ms'), cost(fineMilliseconds)),
+      row('ssd-scan', 'scans of 50 keys at 100 µs', from('disk-reads', 'ssd-scan')),
+      row('volume-get', 'gets at 1 ms, 256 callers', from('disk-reads', 'volume-get')),
+    ],
+  },
   'one-group': {
     peers: ['etcd'],
     rows: [

@@ -19,6 +19,7 @@ export const RUNS = {
   transact: `transact transfer hot-transfer ${ROUNDS}`,
   locks: 'coordination lock-handovers',
   ycsb: 'ycsb scan-small load get scan scan-rate a b e --duration-s 3 --warmup-s 8',
+  'disk-reads': 'disk-reads',
   workers: 'workers put get scan',
   storage: 'storage put-batch put-durable get-sync get-awaited iterate',
   'storage-large': 'storage load open --rounds 1',

@@ -6,6 +6,7 @@ import { capacity } from './capacity.mjs';
 import { cluster } from './cluster.mjs';
 import { compression } from './compression.mjs';
 import { coordination } from './coordination.mjs';
+import { diskReads } from './disk-reads.mjs';
 import { encryption } from './encryption.mjs';
 import { everyday } from './everyday.mjs';
 import { failover } from './failover.mjs';
@@ -34,6 +35,7 @@ export const SUITES = {
   start,
   targets,
   ycsb,
+  'disk-reads': diskReads,
   placement,
   writes,
   grpc,

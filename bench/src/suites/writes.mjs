@@ -28,7 +28,7 @@ const cost = (id, what, callers, operation = 'put') => ({
   sharesServers: true,
   takesSettings: true,
   measure: async (variant, plan) => {
-    if (plan.slowSync) slowEnv ??= slowDiskEnv();
+    if (plan.slowSync) slowEnv ??= slowDiskEnv({ syncUs: 1000 });
     const cluster = await sharedCluster(variant, { ...plan, env: slowEnv }, (empty) =>
       runOnce(empty, { ...plan, callers: 16 }, 'put', plan.warmupMs),
     );

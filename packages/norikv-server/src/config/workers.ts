@@ -1,4 +1,5 @@
 // Decides how many workers a node has, and divides its ports, memory and disk bandwidth among them.
+import { manyGroupsFor } from '../domain/cluster/default-groups.js';
 import { hostOf, MEMBERS_MAX, memberIdOf } from '../domain/cluster/hosts.js';
 import type { SeedSettings } from '../domain/cluster/seeds.js';
 import { type Address, formatAddress, parseAddress } from './address.js';
@@ -21,8 +22,6 @@ const WORKER_BYTES_MIN = 320 * MIB;
 const AUTO_PLAN = { bytes: 1024 * MIB, cores: 2 };
 /** `auto` leaves room for a cluster of this many nodes, or of as many as the settings name. */
 const AUTO_HOSTS_MIN = 3;
-const GROUPS_MIN = 24;
-const GROUPS_PER_WORKER = 3;
 
 /** The number of workers that `cores` cores can keep busy. */
 export const workersForCores = (cores: number): number => Math.max(1, Math.floor(cores / AUTO_PLAN.cores));
@@ -30,12 +29,7 @@ export const workersForCores = (cores: number): number => Math.max(1, Math.floor
 /** The number of nodes that bootstrap the cluster. */
 export const initialHosts = ({ expect, initialMembers = [] }: SeedSettings): number => initialMembers.length || expect;
 
-/**
- * Several groups for each worker to lead, so that leaders stay balanced as the cluster grows. Initial members accept
- * another's default only up to `MEMBERS_MAX`.
- */
-export const defaultGroups = (hosts: number, workers: number): number =>
-  Math.max(GROUPS_MIN, Math.min(MEMBERS_MAX, GROUPS_PER_WORKER * hosts * workers));
+export const defaultGroups = (hosts: number, workers: number): number => manyGroupsFor(hosts * workers);
 
 export const autoWorkers = (
   config: SeedSettings & Pick<NodeConfig, 'workerPorts' | 'workerPortsAdvertise'>,

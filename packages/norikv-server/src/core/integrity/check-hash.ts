@@ -5,6 +5,7 @@ import { META_GROUP } from '../../domain/cluster/groups.js';
 import { ByteWriter } from '../../domain/codec/byte-writer.js';
 import type { ReplicatedStateMachine } from '../../ports/replicated-log.js';
 import type { Storage } from '../../ports/storage.js';
+import { withoutDefaultGroup } from '../meta/meta-group.js';
 import { ScanSlicer } from '../scan/scan-slicer.js';
 import type { GroupStateMachine } from '../state-machine/group-state-machine.js';
 import { live } from '../state-machine/txn-evaluation.js';
@@ -104,7 +105,9 @@ export const captureMeta = (machine: ReplicatedStateMachine): Capture | undefine
   if (index === undefined) return undefined;
   const snapshot = machine.snapshot(META_GROUP, { term: 0, index, config: votersOnly([]) });
   const hash = async ({ hasher }: HashRun): Promise<void> => {
-    for await (const chunk of snapshot.read(0)) hasher.update(chunk);
+    const chunks: Uint8Array[] = [];
+    for await (const chunk of snapshot.read(0)) chunks.push(chunk);
+    hasher.update(withoutDefaultGroup(Buffer.concat(chunks)));
   };
   return { index, timeMs: 0, hash, release: () => snapshot.release() };
 };

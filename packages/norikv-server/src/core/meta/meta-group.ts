@@ -1,7 +1,7 @@
 import type { Clock } from 'nori-io';
 import { decodeGroupConfig, encodeGroupConfig, type GroupConfig } from '../../domain/cluster/group-config.js';
 import { type GroupId, META_GROUP } from '../../domain/cluster/groups.js';
-import { decodeMetaCommand, encodeMetaCommand, type MetaCommand } from '../../domain/cluster/meta-command.js';
+import { decodeMetaCommand, encodeMetaCommand, type MetaCommand, readHasDefaultGroup } from '../../domain/cluster/meta-command.js';
 import { type MetaResult, MetaState } from '../../domain/cluster/meta-state.js';
 import { ByteReader } from '../../domain/codec/byte-reader.js';
 import { ByteWriter } from '../../domain/codec/byte-writer.js';
@@ -288,13 +288,19 @@ export const encodeMetaFile = ({ term, index, config }: AppliedPosition, state: 
   to.varint(index);
   encodeGroupConfig(config, to);
   to.blob(state.encode());
+  // Last, where older releases do not look.
+  if (state.hasDefaultGroup) to.u8(1);
   return to.view().slice();
 };
+
+/** A snapshot without what replicas may differ in. */
+export const withoutDefaultGroup = (snapshot: Uint8Array): Uint8Array =>
+  decode(snapshot).state.hasDefaultGroup ? snapshot.subarray(0, -1) : snapshot;
 
 const decode = (bytes: Uint8Array): { readonly position: AppliedPosition; readonly state: MetaState } => {
   const from = new ByteReader(bytes);
   const format = from.u8();
   if (format !== FORMAT) throw new RangeError(`unknown meta group format ${format}`);
   const position = { term: from.varint(), index: from.varint(), config: decodeGroupConfig(from) };
-  return { position, state: MetaState.decode(from.blob()) };
+  return { position, state: MetaState.decode(from.blob(), readHasDefaultGroup(from)) };
 };

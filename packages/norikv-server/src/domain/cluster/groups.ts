@@ -2,9 +2,9 @@
 //
 //   key ── hash ──▶ ShardId (0 to 1023) ── groupOfShard ──▶ GroupId (from 1) ── groupIndexOf ──▶ group index (from 0)
 //
-// The number of groups is set at bootstrap, and changes only when a single one is split. Each group holds a contiguous range of shards. Group 0 is the meta
-// group, which holds no shards. A group index is the position of a data group in the meta state, in meta commands and
-// in group bitmaps. It never appears in messages.
+// The number of groups is set at bootstrap, and changes only when a single one is split. Each group holds a contiguous
+// range of shards. Group 0 is the meta group, which holds no shards. A group index is the position of a data group in
+// the meta state, in meta commands and in group bitmaps. It never appears in messages.
 
 declare const brand: unique symbol;
 

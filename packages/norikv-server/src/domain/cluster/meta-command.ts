@@ -60,6 +60,8 @@ export type MetaCommand =
       readonly members: readonly MemberId[];
       /** Needs feature level 5 on all members, which the proposer must check: none has registered its level yet. */
       readonly zoned?: ZonedBootstrap;
+      /** See `MetaState.hasDefaultGroup`. */
+      readonly hasDefaultGroup?: boolean;
     }
   /** Records a member's current start and addresses. */
   | { readonly type: 'register'; readonly node: NodeDescription }
@@ -179,6 +181,9 @@ const readZoned = (from: ByteReader, settings: ClusterSettings, members: readonl
   return { zones, layout: Array.from({ length: groupCount }, readGroup) };
 };
 
+/** The optional last byte of a `form` command, and of the meta file. */
+export const readHasDefaultGroup = (from: ByteReader): boolean => from.remaining > 0 && from.u8() === 1;
+
 export const encodeMetaCommand = (command: MetaCommand): Uint8Array => {
   const to = new ByteWriter(256);
   to.u8(FORMAT);
@@ -191,6 +196,8 @@ export const encodeMetaCommand = (command: MetaCommand): Uint8Array => {
       for (const number of [shardCount, replicationFactor, protocolVersion, command.members.length]) to.varint(number);
       for (const member of command.members) writeText(member, to);
       if (command.zoned !== undefined) writeZoned(command.zoned, command.members, to);
+      // Last, where older releases do not look.
+      if (command.hasDefaultGroup) to.u8(1);
       break;
     }
     case 'register':
@@ -266,8 +273,8 @@ export const decodeMetaCommand = (bytes: Uint8Array): MetaCommand => {
       const count = from.varint();
       if (count > from.remaining) throw new RangeError('a command claims more members than it has bytes');
       const members = Array.from({ length: count }, () => readText(from));
-      if (number !== FORM_WITH_ZONES) return { type, settings, members };
-      return { type, settings, members, zoned: readZoned(from, settings, members) };
+      const zoned = number === FORM_WITH_ZONES && { zoned: readZoned(from, settings, members) };
+      return { type, settings, members, ...zoned, ...(readHasDefaultGroup(from) && { hasDefaultGroup: true }) };
     }
     case 'register':
     case 'join':

@@ -116,6 +116,7 @@ export class MetaState {
   /** The level that `raise-level` has set. Undefined unless it is above {@link TOPOLOGY_LEVEL}. */
   #raisedLevel: number | undefined;
   #split = NO_SPLIT;
+  #tookDefaultGroup = false;
   /** A cache, cleared when a node changes. */
   #supportedLevel: number | undefined;
 
@@ -188,6 +189,14 @@ export class MetaState {
     return this.#split;
   }
 
+  /**
+   * Whether the cluster has one Raft group because nobody chose a number. It needs no feature level, so it is no part
+   * of {@link encode}, and a replica that an older release has saved forgets it. No command may depend on it.
+   */
+  get hasDefaultGroup(): boolean {
+    return this.#tookDefaultGroup && this.#groups.length === 1;
+  }
+
   /** Has its own revision, because every change of the epoch sends each client a cluster map. */
   get users(): UserTable {
     return this.#users;
@@ -220,7 +229,7 @@ export class MetaState {
   }
 
   #apply(command: MetaCommand, index: number): MetaResult {
-    if (command.type === 'form') return this.#form(command.settings, command.members, index, command.zoned);
+    if (command.type === 'form') return this.#form(command, index);
     if (this.#settings === undefined) return refuse('NOT_FORMED', 'The cluster is not bootstrapped yet.');
     switch (command.type) {
       case 'register':
@@ -255,7 +264,8 @@ export class MetaState {
     }
   }
 
-  #form(settings: ClusterSettings, members: readonly MemberId[], index: number, zoned?: ZonedBootstrap): MetaResult {
+  #form(command: MetaCommand & { readonly type: 'form' }, index: number): MetaResult {
+    const { settings, members, zoned, hasDefaultGroup = false } = command;
     if (this.#settings !== undefined) return DONE;
     const { shardCount, groupCount, replicationFactor } = settings;
     const fits = replicationFactor >= 1 && replicationFactor <= members.length;
@@ -271,6 +281,7 @@ export class MetaState {
     }
     if (zoned !== undefined) this.#zones = new Map(members.map((id, at) => [id, zoned.zones[at]!]));
     this.#settings = settings;
+    this.#tookDefaultGroup = hasDefaultGroup;
     for (const id of [...members].sort()) {
       this.#setNode({
         id,
@@ -588,16 +599,17 @@ export class MetaState {
    * The state of a restored cluster, as if its main workers had bootstrapped it and the others had joined, all in the
    * entry at `index`. The members' version sets the feature level at once, which keeps out nodes that cannot read the
    * restored formats. Each member registers its other fields when it starts.
-   * @param source the users and the feature level of the backup
+   * @param source what the cluster takes over from the backup
    */
   static restored(
     settings: ClusterSettings,
     { members, zoneOf, layout, version }: RestoredCluster,
-    source: { readonly users: UserTable; readonly level: number },
+    source: { readonly users: UserTable; readonly level: number; readonly hasDefaultGroup?: boolean },
     index: number,
   ): MetaState {
     const state = new MetaState();
-    state.#form(settings, members.filter(isMainWorker), index, { zones: [], layout });
+    state.#form({ type: 'form', settings, members: members.filter(isMainWorker), zoned: { zones: [], layout } }, index);
+    state.#tookDefaultGroup = source.hasDefaultGroup ?? false;
     for (const id of members) {
       const number = state.#nodes.get(id)?.number ?? state.#nextNumber++;
       state.#setNode({ id, number, incarnation: '', version, gossip: '', http: '', stores: [] });
@@ -609,9 +621,10 @@ export class MetaState {
   }
 
   /** @throws RangeError if the bytes are malformed */
-  static decode(bytes: Uint8Array): MetaState {
+  static decode(bytes: Uint8Array, hasDefaultGroup = false): MetaState {
     const from = new ByteReader(bytes);
     const state = new MetaState();
+    state.#tookDefaultGroup = hasDefaultGroup;
     let format = from.u8();
     if (format >= FORMAT_WITH_USERS && format <= FORMAT_WITH_SPLIT) {
       state.#users = UserTable.decode(from.blob());

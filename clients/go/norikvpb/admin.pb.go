@@ -187,6 +187,73 @@ func (CompactVerdict) EnumDescriptor() ([]byte, []int) {
 	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{2}
 }
 
+type SplitPhase int32
+
+const (
+	SplitPhase_SPLIT_PHASE_UNSPECIFIED SplitPhase = 0
+	SplitPhase_SPLIT_PHASE_NONE        SplitPhase = 1
+	// The cluster has grown, and will split by itself.
+	SplitPhase_SPLIT_PHASE_PLANNED SplitPhase = 2
+	SplitPhase_SPLIT_PHASE_COPYING SplitPhase = 3
+	// The split is committed, and some members do not serve the new groups yet.
+	SplitPhase_SPLIT_PHASE_RESTARTING SplitPhase = 4
+	SplitPhase_SPLIT_PHASE_DONE       SplitPhase = 5
+	SplitPhase_SPLIT_PHASE_CANCELLED  SplitPhase = 6
+	// The split has given up. The cluster serves with its one group.
+	SplitPhase_SPLIT_PHASE_FAILED SplitPhase = 7
+)
+
+// Enum value maps for SplitPhase.
+var (
+	SplitPhase_name = map[int32]string{
+		0: "SPLIT_PHASE_UNSPECIFIED",
+		1: "SPLIT_PHASE_NONE",
+		2: "SPLIT_PHASE_PLANNED",
+		3: "SPLIT_PHASE_COPYING",
+		4: "SPLIT_PHASE_RESTARTING",
+		5: "SPLIT_PHASE_DONE",
+		6: "SPLIT_PHASE_CANCELLED",
+		7: "SPLIT_PHASE_FAILED",
+	}
+	SplitPhase_value = map[string]int32{
+		"SPLIT_PHASE_UNSPECIFIED": 0,
+		"SPLIT_PHASE_NONE":        1,
+		"SPLIT_PHASE_PLANNED":     2,
+		"SPLIT_PHASE_COPYING":     3,
+		"SPLIT_PHASE_RESTARTING":  4,
+		"SPLIT_PHASE_DONE":        5,
+		"SPLIT_PHASE_CANCELLED":   6,
+		"SPLIT_PHASE_FAILED":      7,
+	}
+)
+
+func (x SplitPhase) Enum() *SplitPhase {
+	p := new(SplitPhase)
+	*p = x
+	return p
+}
+
+func (x SplitPhase) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (SplitPhase) Descriptor() protoreflect.EnumDescriptor {
+	return file_norikv_v1_admin_proto_enumTypes[3].Descriptor()
+}
+
+func (SplitPhase) Type() protoreflect.EnumType {
+	return &file_norikv_v1_admin_proto_enumTypes[3]
+}
+
+func (x SplitPhase) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use SplitPhase.Descriptor instead.
+func (SplitPhase) EnumDescriptor() ([]byte, []int) {
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{3}
+}
+
 type StatusRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Checks now whether the node could start again. That runs its encryption key command, and can take a minute.
@@ -271,7 +338,9 @@ type StatusResponse struct {
 	// Encryption at rest. Absent from older nodes.
 	Encryption *EncryptionStatus `protobuf:"bytes,21,opt,name=encryption,proto3" json:"encryption,omitempty"`
 	// The result of check_restart. Absent from older nodes, and from nodes that another program embeds.
-	Restart       *RestartStatus `protobuf:"bytes,22,opt,name=restart,proto3" json:"restart,omitempty"`
+	Restart *RestartStatus `protobuf:"bytes,22,opt,name=restart,proto3" json:"restart,omitempty"`
+	// Up to a few seconds old. Absent from older nodes, and if the cluster has always had several Raft groups.
+	Split         *SplitStatus `protobuf:"bytes,23,opt,name=split,proto3" json:"split,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -456,6 +525,13 @@ func (x *StatusResponse) GetEncryption() *EncryptionStatus {
 func (x *StatusResponse) GetRestart() *RestartStatus {
 	if x != nil {
 		return x.Restart
+	}
+	return nil
+}
+
+func (x *StatusResponse) GetSplit() *SplitStatus {
+	if x != nil {
+		return x.Split
 	}
 	return nil
 }
@@ -2197,13 +2273,325 @@ func (x *CompactResult) GetReason() string {
 	return ""
 }
 
+type SplitRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The number of new Raft groups, from 2 to 72. 0: three for each member, and at least 24.
+	Groups uint32 `protobuf:"varint,1,opt,name=groups,proto3" json:"groups,omitempty"`
+	// Required if the cluster was configured with one group, because its changes then have one order until the split.
+	Force bool `protobuf:"varint,2,opt,name=force,proto3" json:"force,omitempty"`
+	// Stops a split that has not been committed, and keeps the cluster from ever splitting by itself.
+	Cancel        bool `protobuf:"varint,3,opt,name=cancel,proto3" json:"cancel,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SplitRequest) Reset() {
+	*x = SplitRequest{}
+	mi := &file_norikv_v1_admin_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SplitRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SplitRequest) ProtoMessage() {}
+
+func (x *SplitRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_norikv_v1_admin_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SplitRequest.ProtoReflect.Descriptor instead.
+func (*SplitRequest) Descriptor() ([]byte, []int) {
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *SplitRequest) GetGroups() uint32 {
+	if x != nil {
+		return x.Groups
+	}
+	return 0
+}
+
+func (x *SplitRequest) GetForce() bool {
+	if x != nil {
+		return x.Force
+	}
+	return false
+}
+
+func (x *SplitRequest) GetCancel() bool {
+	if x != nil {
+		return x.Cancel
+	}
+	return false
+}
+
+type SplitResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Split         *SplitStatus           `protobuf:"bytes,1,opt,name=split,proto3" json:"split,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SplitResponse) Reset() {
+	*x = SplitResponse{}
+	mi := &file_norikv_v1_admin_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SplitResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SplitResponse) ProtoMessage() {}
+
+func (x *SplitResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_norikv_v1_admin_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SplitResponse.ProtoReflect.Descriptor instead.
+func (*SplitResponse) Descriptor() ([]byte, []int) {
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *SplitResponse) GetSplit() *SplitStatus {
+	if x != nil {
+		return x.Split
+	}
+	return nil
+}
+
+type GetSplitRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetSplitRequest) Reset() {
+	*x = GetSplitRequest{}
+	mi := &file_norikv_v1_admin_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetSplitRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetSplitRequest) ProtoMessage() {}
+
+func (x *GetSplitRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_norikv_v1_admin_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetSplitRequest.ProtoReflect.Descriptor instead.
+func (*GetSplitRequest) Descriptor() ([]byte, []int) {
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{29}
+}
+
+type GetSplitResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Absent if the cluster has always had several Raft groups.
+	Split *SplitStatus `protobuf:"bytes,1,opt,name=split,proto3" json:"split,omitempty"`
+	// After the commit: the members that are down, and change to the new groups when they start.
+	DownMembers   []string `protobuf:"bytes,2,rep,name=down_members,json=downMembers,proto3" json:"down_members,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetSplitResponse) Reset() {
+	*x = GetSplitResponse{}
+	mi := &file_norikv_v1_admin_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetSplitResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetSplitResponse) ProtoMessage() {}
+
+func (x *GetSplitResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_norikv_v1_admin_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetSplitResponse.ProtoReflect.Descriptor instead.
+func (*GetSplitResponse) Descriptor() ([]byte, []int) {
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{30}
+}
+
+func (x *GetSplitResponse) GetSplit() *SplitStatus {
+	if x != nil {
+		return x.Split
+	}
+	return nil
+}
+
+func (x *GetSplitResponse) GetDownMembers() []string {
+	if x != nil {
+		return x.DownMembers
+	}
+	return nil
+}
+
+type SplitStatus struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Phase SplitPhase             `protobuf:"varint,1,opt,name=phase,proto3,enum=norikv.v1.SplitPhase" json:"phase,omitempty"`
+	// The number of new Raft groups. 0 if no split is planned or has begun.
+	Groups uint32 `protobuf:"varint,2,opt,name=groups,proto3" json:"groups,omitempty"`
+	// Grows with each change of the cluster's record. A lower one is from a node that lags.
+	Revision uint64 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
+	// The cluster splits by itself when it has grown.
+	Automatic bool `protobuf:"varint,4,opt,name=automatic,proto3" json:"automatic,omitempty"`
+	// What the split waits for, or why it has failed, as sentences. Otherwise empty.
+	Reason string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
+	// While copying: estimates for the replica that has the most left to copy.
+	CopiedBytes uint64 `protobuf:"varint,6,opt,name=copied_bytes,json=copiedBytes,proto3" json:"copied_bytes,omitempty"`
+	TotalBytes  uint64 `protobuf:"varint,7,opt,name=total_bytes,json=totalBytes,proto3" json:"total_bytes,omitempty"`
+	// Each has paused the cluster for some seconds. The eighth ends the split.
+	FailedAttempts uint32 `protobuf:"varint,8,opt,name=failed_attempts,json=failedAttempts,proto3" json:"failed_attempts,omitempty"`
+	// While planned: the earliest start. Absent while too few members are healthy, or during an upgrade or a hold.
+	StartsInMs    *uint64 `protobuf:"varint,9,opt,name=starts_in_ms,json=startsInMs,proto3,oneof" json:"starts_in_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SplitStatus) Reset() {
+	*x = SplitStatus{}
+	mi := &file_norikv_v1_admin_proto_msgTypes[31]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SplitStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SplitStatus) ProtoMessage() {}
+
+func (x *SplitStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_norikv_v1_admin_proto_msgTypes[31]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SplitStatus.ProtoReflect.Descriptor instead.
+func (*SplitStatus) Descriptor() ([]byte, []int) {
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{31}
+}
+
+func (x *SplitStatus) GetPhase() SplitPhase {
+	if x != nil {
+		return x.Phase
+	}
+	return SplitPhase_SPLIT_PHASE_UNSPECIFIED
+}
+
+func (x *SplitStatus) GetGroups() uint32 {
+	if x != nil {
+		return x.Groups
+	}
+	return 0
+}
+
+func (x *SplitStatus) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *SplitStatus) GetAutomatic() bool {
+	if x != nil {
+		return x.Automatic
+	}
+	return false
+}
+
+func (x *SplitStatus) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *SplitStatus) GetCopiedBytes() uint64 {
+	if x != nil {
+		return x.CopiedBytes
+	}
+	return 0
+}
+
+func (x *SplitStatus) GetTotalBytes() uint64 {
+	if x != nil {
+		return x.TotalBytes
+	}
+	return 0
+}
+
+func (x *SplitStatus) GetFailedAttempts() uint32 {
+	if x != nil {
+		return x.FailedAttempts
+	}
+	return 0
+}
+
+func (x *SplitStatus) GetStartsInMs() uint64 {
+	if x != nil && x.StartsInMs != nil {
+		return *x.StartsInMs
+	}
+	return 0
+}
+
 var File_norikv_v1_admin_proto protoreflect.FileDescriptor
 
 const file_norikv_v1_admin_proto_rawDesc = "" +
 	"\n" +
 	"\x15norikv/v1/admin.proto\x12\tnorikv.v1\"4\n" +
 	"\rStatusRequest\x12#\n" +
-	"\rcheck_restart\x18\x01 \x01(\bR\fcheckRestart\"\x92\a\n" +
+	"\rcheck_restart\x18\x01 \x01(\bR\fcheckRestart\"\xc0\a\n" +
 	"\x0eStatusResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x1b\n" +
@@ -2232,7 +2620,8 @@ const file_norikv_v1_admin_proto_rawDesc = "" +
 	"\n" +
 	"encryption\x18\x15 \x01(\v2\x1b.norikv.v1.EncryptionStatusR\n" +
 	"encryption\x122\n" +
-	"\arestart\x18\x16 \x01(\v2\x18.norikv.v1.RestartStatusR\arestartB\x11\n" +
+	"\arestart\x18\x16 \x01(\v2\x18.norikv.v1.RestartStatusR\arestart\x12,\n" +
+	"\x05split\x18\x17 \x01(\v2\x16.norikv.v1.SplitStatusR\x05splitB\x11\n" +
 	"\x0f_last_backup_msB\t\n" +
 	"\a_worker\"K\n" +
 	"\rRestartStatus\x12\x1c\n" +
@@ -2362,7 +2751,30 @@ const file_norikv_v1_admin_proto_rawDesc = "" +
 	"\vbytes_after\x18\x04 \x01(\x04R\n" +
 	"bytesAfter\x12\x12\n" +
 	"\x04code\x18\x05 \x01(\tR\x04code\x12\x16\n" +
-	"\x06reason\x18\x06 \x01(\tR\x06reason*\x80\x01\n" +
+	"\x06reason\x18\x06 \x01(\tR\x06reason\"T\n" +
+	"\fSplitRequest\x12\x16\n" +
+	"\x06groups\x18\x01 \x01(\rR\x06groups\x12\x14\n" +
+	"\x05force\x18\x02 \x01(\bR\x05force\x12\x16\n" +
+	"\x06cancel\x18\x03 \x01(\bR\x06cancel\"=\n" +
+	"\rSplitResponse\x12,\n" +
+	"\x05split\x18\x01 \x01(\v2\x16.norikv.v1.SplitStatusR\x05split\"\x11\n" +
+	"\x0fGetSplitRequest\"c\n" +
+	"\x10GetSplitResponse\x12,\n" +
+	"\x05split\x18\x01 \x01(\v2\x16.norikv.v1.SplitStatusR\x05split\x12!\n" +
+	"\fdown_members\x18\x02 \x03(\tR\vdownMembers\"\xc9\x02\n" +
+	"\vSplitStatus\x12+\n" +
+	"\x05phase\x18\x01 \x01(\x0e2\x15.norikv.v1.SplitPhaseR\x05phase\x12\x16\n" +
+	"\x06groups\x18\x02 \x01(\rR\x06groups\x12\x1a\n" +
+	"\brevision\x18\x03 \x01(\x04R\brevision\x12\x1c\n" +
+	"\tautomatic\x18\x04 \x01(\bR\tautomatic\x12\x16\n" +
+	"\x06reason\x18\x05 \x01(\tR\x06reason\x12!\n" +
+	"\fcopied_bytes\x18\x06 \x01(\x04R\vcopiedBytes\x12\x1f\n" +
+	"\vtotal_bytes\x18\a \x01(\x04R\n" +
+	"totalBytes\x12'\n" +
+	"\x0ffailed_attempts\x18\b \x01(\rR\x0efailedAttempts\x12%\n" +
+	"\fstarts_in_ms\x18\t \x01(\x04H\x00R\n" +
+	"startsInMs\x88\x01\x01B\x0f\n" +
+	"\r_starts_in_ms*\x80\x01\n" +
 	"\fGroupVerdict\x12\x1d\n" +
 	"\x19GROUP_VERDICT_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13GROUP_VERDICT_EQUAL\x10\x01\x12\x1a\n" +
@@ -2378,13 +2790,25 @@ const file_norikv_v1_admin_proto_rawDesc = "" +
 	"\x1bCOMPACT_VERDICT_UNSPECIFIED\x10\x00\x12\x18\n" +
 	"\x14COMPACT_VERDICT_DONE\x10\x01\x12\x1e\n" +
 	"\x1aCOMPACT_VERDICT_INCOMPLETE\x10\x02\x12\x1a\n" +
-	"\x16COMPACT_VERDICT_FAILED\x10\x032\xd5\x02\n" +
+	"\x16COMPACT_VERDICT_FAILED\x10\x03*\xd6\x01\n" +
+	"\n" +
+	"SplitPhase\x12\x1b\n" +
+	"\x17SPLIT_PHASE_UNSPECIFIED\x10\x00\x12\x14\n" +
+	"\x10SPLIT_PHASE_NONE\x10\x01\x12\x17\n" +
+	"\x13SPLIT_PHASE_PLANNED\x10\x02\x12\x17\n" +
+	"\x13SPLIT_PHASE_COPYING\x10\x03\x12\x1a\n" +
+	"\x16SPLIT_PHASE_RESTARTING\x10\x04\x12\x14\n" +
+	"\x10SPLIT_PHASE_DONE\x10\x05\x12\x19\n" +
+	"\x15SPLIT_PHASE_CANCELLED\x10\x06\x12\x16\n" +
+	"\x12SPLIT_PHASE_FAILED\x10\a2\xd6\x03\n" +
 	"\x05Admin\x12=\n" +
 	"\x06Status\x12\x18.norikv.v1.StatusRequest\x1a\x19.norikv.v1.StatusResponse\x12:\n" +
 	"\x05Flush\x12\x17.norikv.v1.FlushRequest\x1a\x18.norikv.v1.FlushResponse\x12O\n" +
 	"\fDecommission\x12\x1e.norikv.v1.DecommissionRequest\x1a\x1f.norikv.v1.DecommissionResponse\x12<\n" +
 	"\x05Check\x12\x17.norikv.v1.CheckRequest\x1a\x18.norikv.v1.CheckResponse0\x01\x12B\n" +
-	"\aCompact\x12\x19.norikv.v1.CompactRequest\x1a\x1a.norikv.v1.CompactResponse0\x01BZ\n" +
+	"\aCompact\x12\x19.norikv.v1.CompactRequest\x1a\x1a.norikv.v1.CompactResponse0\x01\x12:\n" +
+	"\x05Split\x12\x17.norikv.v1.SplitRequest\x1a\x18.norikv.v1.SplitResponse\x12C\n" +
+	"\bGetSplit\x12\x1a.norikv.v1.GetSplitRequest\x1a\x1b.norikv.v1.GetSplitResponseBZ\n" +
 	"\x13io.github.norikv.v1P\x01Z5github.com/norikv/norikv/clients/go/norikvpb;norikvpb\xaa\x02\tNoriKV.V1b\x06proto3"
 
 var (
@@ -2399,76 +2823,90 @@ func file_norikv_v1_admin_proto_rawDescGZIP() []byte {
 	return file_norikv_v1_admin_proto_rawDescData
 }
 
-var file_norikv_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_norikv_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
+var file_norikv_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
+var file_norikv_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
 var file_norikv_v1_admin_proto_goTypes = []any{
 	(GroupVerdict)(0),            // 0: norikv.v1.GroupVerdict
 	(ReplicaVerdict)(0),          // 1: norikv.v1.ReplicaVerdict
 	(CompactVerdict)(0),          // 2: norikv.v1.CompactVerdict
-	(*StatusRequest)(nil),        // 3: norikv.v1.StatusRequest
-	(*StatusResponse)(nil),       // 4: norikv.v1.StatusResponse
-	(*RestartStatus)(nil),        // 5: norikv.v1.RestartStatus
-	(*EncryptionStatus)(nil),     // 6: norikv.v1.EncryptionStatus
-	(*EncryptionKeyUsage)(nil),   // 7: norikv.v1.EncryptionKeyUsage
-	(*OldEncryptionKey)(nil),     // 8: norikv.v1.OldEncryptionKey
-	(*VotingShards)(nil),         // 9: norikv.v1.VotingShards
-	(*WorkerStatus)(nil),         // 10: norikv.v1.WorkerStatus
-	(*FeatureLevelStatus)(nil),   // 11: norikv.v1.FeatureLevelStatus
-	(*Problem)(nil),              // 12: norikv.v1.Problem
-	(*StorageStatus)(nil),        // 13: norikv.v1.StorageStatus
-	(*LogStatus)(nil),            // 14: norikv.v1.LogStatus
-	(*FlushRequest)(nil),         // 15: norikv.v1.FlushRequest
-	(*FlushResponse)(nil),        // 16: norikv.v1.FlushResponse
-	(*DecommissionRequest)(nil),  // 17: norikv.v1.DecommissionRequest
-	(*DecommissionResponse)(nil), // 18: norikv.v1.DecommissionResponse
-	(*CheckRequest)(nil),         // 19: norikv.v1.CheckRequest
-	(*CheckResponse)(nil),        // 20: norikv.v1.CheckResponse
-	(*CheckPlan)(nil),            // 21: norikv.v1.CheckPlan
-	(*CheckProgress)(nil),        // 22: norikv.v1.CheckProgress
-	(*GroupCheck)(nil),           // 23: norikv.v1.GroupCheck
-	(*ReplicaCheck)(nil),         // 24: norikv.v1.ReplicaCheck
-	(*CompactRequest)(nil),       // 25: norikv.v1.CompactRequest
-	(*CompactResponse)(nil),      // 26: norikv.v1.CompactResponse
-	(*CompactPlan)(nil),          // 27: norikv.v1.CompactPlan
-	(*CompactProgress)(nil),      // 28: norikv.v1.CompactProgress
-	(*CompactResult)(nil),        // 29: norikv.v1.CompactResult
+	(SplitPhase)(0),              // 3: norikv.v1.SplitPhase
+	(*StatusRequest)(nil),        // 4: norikv.v1.StatusRequest
+	(*StatusResponse)(nil),       // 5: norikv.v1.StatusResponse
+	(*RestartStatus)(nil),        // 6: norikv.v1.RestartStatus
+	(*EncryptionStatus)(nil),     // 7: norikv.v1.EncryptionStatus
+	(*EncryptionKeyUsage)(nil),   // 8: norikv.v1.EncryptionKeyUsage
+	(*OldEncryptionKey)(nil),     // 9: norikv.v1.OldEncryptionKey
+	(*VotingShards)(nil),         // 10: norikv.v1.VotingShards
+	(*WorkerStatus)(nil),         // 11: norikv.v1.WorkerStatus
+	(*FeatureLevelStatus)(nil),   // 12: norikv.v1.FeatureLevelStatus
+	(*Problem)(nil),              // 13: norikv.v1.Problem
+	(*StorageStatus)(nil),        // 14: norikv.v1.StorageStatus
+	(*LogStatus)(nil),            // 15: norikv.v1.LogStatus
+	(*FlushRequest)(nil),         // 16: norikv.v1.FlushRequest
+	(*FlushResponse)(nil),        // 17: norikv.v1.FlushResponse
+	(*DecommissionRequest)(nil),  // 18: norikv.v1.DecommissionRequest
+	(*DecommissionResponse)(nil), // 19: norikv.v1.DecommissionResponse
+	(*CheckRequest)(nil),         // 20: norikv.v1.CheckRequest
+	(*CheckResponse)(nil),        // 21: norikv.v1.CheckResponse
+	(*CheckPlan)(nil),            // 22: norikv.v1.CheckPlan
+	(*CheckProgress)(nil),        // 23: norikv.v1.CheckProgress
+	(*GroupCheck)(nil),           // 24: norikv.v1.GroupCheck
+	(*ReplicaCheck)(nil),         // 25: norikv.v1.ReplicaCheck
+	(*CompactRequest)(nil),       // 26: norikv.v1.CompactRequest
+	(*CompactResponse)(nil),      // 27: norikv.v1.CompactResponse
+	(*CompactPlan)(nil),          // 28: norikv.v1.CompactPlan
+	(*CompactProgress)(nil),      // 29: norikv.v1.CompactProgress
+	(*CompactResult)(nil),        // 30: norikv.v1.CompactResult
+	(*SplitRequest)(nil),         // 31: norikv.v1.SplitRequest
+	(*SplitResponse)(nil),        // 32: norikv.v1.SplitResponse
+	(*GetSplitRequest)(nil),      // 33: norikv.v1.GetSplitRequest
+	(*GetSplitResponse)(nil),     // 34: norikv.v1.GetSplitResponse
+	(*SplitStatus)(nil),          // 35: norikv.v1.SplitStatus
 }
 var file_norikv_v1_admin_proto_depIdxs = []int32{
-	13, // 0: norikv.v1.StatusResponse.storage:type_name -> norikv.v1.StorageStatus
-	14, // 1: norikv.v1.StatusResponse.log:type_name -> norikv.v1.LogStatus
-	12, // 2: norikv.v1.StatusResponse.problems:type_name -> norikv.v1.Problem
-	11, // 3: norikv.v1.StatusResponse.feature_level:type_name -> norikv.v1.FeatureLevelStatus
-	10, // 4: norikv.v1.StatusResponse.workers:type_name -> norikv.v1.WorkerStatus
-	9,  // 5: norikv.v1.StatusResponse.voting_shards:type_name -> norikv.v1.VotingShards
-	6,  // 6: norikv.v1.StatusResponse.encryption:type_name -> norikv.v1.EncryptionStatus
-	5,  // 7: norikv.v1.StatusResponse.restart:type_name -> norikv.v1.RestartStatus
-	7,  // 8: norikv.v1.EncryptionStatus.keys:type_name -> norikv.v1.EncryptionKeyUsage
-	8,  // 9: norikv.v1.EncryptionStatus.old_keys:type_name -> norikv.v1.OldEncryptionKey
-	21, // 10: norikv.v1.CheckResponse.plan:type_name -> norikv.v1.CheckPlan
-	22, // 11: norikv.v1.CheckResponse.progress:type_name -> norikv.v1.CheckProgress
-	23, // 12: norikv.v1.CheckResponse.result:type_name -> norikv.v1.GroupCheck
-	0,  // 13: norikv.v1.GroupCheck.verdict:type_name -> norikv.v1.GroupVerdict
-	24, // 14: norikv.v1.GroupCheck.replicas:type_name -> norikv.v1.ReplicaCheck
-	1,  // 15: norikv.v1.ReplicaCheck.verdict:type_name -> norikv.v1.ReplicaVerdict
-	27, // 16: norikv.v1.CompactResponse.plan:type_name -> norikv.v1.CompactPlan
-	28, // 17: norikv.v1.CompactResponse.progress:type_name -> norikv.v1.CompactProgress
-	29, // 18: norikv.v1.CompactResponse.result:type_name -> norikv.v1.CompactResult
-	2,  // 19: norikv.v1.CompactResult.verdict:type_name -> norikv.v1.CompactVerdict
-	3,  // 20: norikv.v1.Admin.Status:input_type -> norikv.v1.StatusRequest
-	15, // 21: norikv.v1.Admin.Flush:input_type -> norikv.v1.FlushRequest
-	17, // 22: norikv.v1.Admin.Decommission:input_type -> norikv.v1.DecommissionRequest
-	19, // 23: norikv.v1.Admin.Check:input_type -> norikv.v1.CheckRequest
-	25, // 24: norikv.v1.Admin.Compact:input_type -> norikv.v1.CompactRequest
-	4,  // 25: norikv.v1.Admin.Status:output_type -> norikv.v1.StatusResponse
-	16, // 26: norikv.v1.Admin.Flush:output_type -> norikv.v1.FlushResponse
-	18, // 27: norikv.v1.Admin.Decommission:output_type -> norikv.v1.DecommissionResponse
-	20, // 28: norikv.v1.Admin.Check:output_type -> norikv.v1.CheckResponse
-	26, // 29: norikv.v1.Admin.Compact:output_type -> norikv.v1.CompactResponse
-	25, // [25:30] is the sub-list for method output_type
-	20, // [20:25] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	14, // 0: norikv.v1.StatusResponse.storage:type_name -> norikv.v1.StorageStatus
+	15, // 1: norikv.v1.StatusResponse.log:type_name -> norikv.v1.LogStatus
+	13, // 2: norikv.v1.StatusResponse.problems:type_name -> norikv.v1.Problem
+	12, // 3: norikv.v1.StatusResponse.feature_level:type_name -> norikv.v1.FeatureLevelStatus
+	11, // 4: norikv.v1.StatusResponse.workers:type_name -> norikv.v1.WorkerStatus
+	10, // 5: norikv.v1.StatusResponse.voting_shards:type_name -> norikv.v1.VotingShards
+	7,  // 6: norikv.v1.StatusResponse.encryption:type_name -> norikv.v1.EncryptionStatus
+	6,  // 7: norikv.v1.StatusResponse.restart:type_name -> norikv.v1.RestartStatus
+	35, // 8: norikv.v1.StatusResponse.split:type_name -> norikv.v1.SplitStatus
+	8,  // 9: norikv.v1.EncryptionStatus.keys:type_name -> norikv.v1.EncryptionKeyUsage
+	9,  // 10: norikv.v1.EncryptionStatus.old_keys:type_name -> norikv.v1.OldEncryptionKey
+	22, // 11: norikv.v1.CheckResponse.plan:type_name -> norikv.v1.CheckPlan
+	23, // 12: norikv.v1.CheckResponse.progress:type_name -> norikv.v1.CheckProgress
+	24, // 13: norikv.v1.CheckResponse.result:type_name -> norikv.v1.GroupCheck
+	0,  // 14: norikv.v1.GroupCheck.verdict:type_name -> norikv.v1.GroupVerdict
+	25, // 15: norikv.v1.GroupCheck.replicas:type_name -> norikv.v1.ReplicaCheck
+	1,  // 16: norikv.v1.ReplicaCheck.verdict:type_name -> norikv.v1.ReplicaVerdict
+	28, // 17: norikv.v1.CompactResponse.plan:type_name -> norikv.v1.CompactPlan
+	29, // 18: norikv.v1.CompactResponse.progress:type_name -> norikv.v1.CompactProgress
+	30, // 19: norikv.v1.CompactResponse.result:type_name -> norikv.v1.CompactResult
+	2,  // 20: norikv.v1.CompactResult.verdict:type_name -> norikv.v1.CompactVerdict
+	35, // 21: norikv.v1.SplitResponse.split:type_name -> norikv.v1.SplitStatus
+	35, // 22: norikv.v1.GetSplitResponse.split:type_name -> norikv.v1.SplitStatus
+	3,  // 23: norikv.v1.SplitStatus.phase:type_name -> norikv.v1.SplitPhase
+	4,  // 24: norikv.v1.Admin.Status:input_type -> norikv.v1.StatusRequest
+	16, // 25: norikv.v1.Admin.Flush:input_type -> norikv.v1.FlushRequest
+	18, // 26: norikv.v1.Admin.Decommission:input_type -> norikv.v1.DecommissionRequest
+	20, // 27: norikv.v1.Admin.Check:input_type -> norikv.v1.CheckRequest
+	26, // 28: norikv.v1.Admin.Compact:input_type -> norikv.v1.CompactRequest
+	31, // 29: norikv.v1.Admin.Split:input_type -> norikv.v1.SplitRequest
+	33, // 30: norikv.v1.Admin.GetSplit:input_type -> norikv.v1.GetSplitRequest
+	5,  // 31: norikv.v1.Admin.Status:output_type -> norikv.v1.StatusResponse
+	17, // 32: norikv.v1.Admin.Flush:output_type -> norikv.v1.FlushResponse
+	19, // 33: norikv.v1.Admin.Decommission:output_type -> norikv.v1.DecommissionResponse
+	21, // 34: norikv.v1.Admin.Check:output_type -> norikv.v1.CheckResponse
+	27, // 35: norikv.v1.Admin.Compact:output_type -> norikv.v1.CompactResponse
+	32, // 36: norikv.v1.Admin.Split:output_type -> norikv.v1.SplitResponse
+	34, // 37: norikv.v1.Admin.GetSplit:output_type -> norikv.v1.GetSplitResponse
+	31, // [31:38] is the sub-list for method output_type
+	24, // [24:31] is the sub-list for method input_type
+	24, // [24:24] is the sub-list for extension type_name
+	24, // [24:24] is the sub-list for extension extendee
+	0,  // [0:24] is the sub-list for field type_name
 }
 
 func init() { file_norikv_v1_admin_proto_init() }
@@ -2488,13 +2926,14 @@ func file_norikv_v1_admin_proto_init() {
 		(*CompactResponse_Progress)(nil),
 		(*CompactResponse_Result)(nil),
 	}
+	file_norikv_v1_admin_proto_msgTypes[31].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_norikv_v1_admin_proto_rawDesc), len(file_norikv_v1_admin_proto_rawDesc)),
-			NumEnums:      3,
-			NumMessages:   27,
+			NumEnums:      4,
+			NumMessages:   32,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

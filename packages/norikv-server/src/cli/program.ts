@@ -28,6 +28,7 @@ import { reinstateCommand } from './reinstate.js';
 import { restoreCommand } from './restore.js';
 import { scanCommand } from './scan.js';
 import { addSessionOptions } from './session.js';
+import { splitCommand } from './split.js';
 import { startCommand } from './start.js';
 import { statusCommand } from './status.js';
 import { topCommand } from './top.js';
@@ -79,6 +80,7 @@ export const buildProgram = (): Command => {
     topCommand(),
     checkCommand(),
     compactCommand(),
+    splitCommand(),
     decommissionCommand(),
     userCommand(),
     benchCommand(),

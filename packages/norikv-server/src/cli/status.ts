@@ -13,6 +13,7 @@ import { CommandFailure, usageFailure } from './failure.js';
 import { formatTable, writeError, writeJson, writeOut } from './output.js';
 import { checkSafeToStop } from './safe-to-stop.js';
 import { type SessionOptions, sessionOptions } from './session.js';
+import { describeSplit, splitStatusOf } from './split/report.js';
 import { formatBytes, formatDuration } from './units.js';
 
 /** A node's status, or the error of the request. */
@@ -257,6 +258,7 @@ const resultText = (result: NodeResult): string => {
     ...(status.groupCount === 0
       ? []
       : [['raft groups', `${status.activeGroups} of ${status.groupCount} have data on this node`]]),
+    ...(status.split && status.groupCount === 1 ? [['split', describeSplit(splitStatusOf(status.split))]] : []),
     ['shards', `${status.activeShards} of ${status.shardCount} belong to groups with data on this node`],
     ['memtables', `${storage?.memtables ?? 0}, ${formatBytes(Number(storage?.memtableBytes ?? 0))}`],
     ['tables', `${sum(storage?.levelTables)}, ${formatBytes(Number(storage?.tableBytes ?? 0))}`],
@@ -307,6 +309,7 @@ const resultObject = (result: NodeResult): Record<string, unknown> => {
     featureLevel,
     workers,
     encryption,
+    split,
     ...status
   } = result.status;
   return {
@@ -324,6 +327,7 @@ const resultObject = (result: NodeResult): Record<string, unknown> => {
         oldKeys: encryption.oldKeys.map(plainNumbers),
       },
     }),
+    ...(split && { split: splitStatusOf(split) }),
     problems: problems.map(plainNumbers),
     votingShards: status.votingShards.map(plainNumbers),
     ...(workers.length > 0 && { workers: workers.map(plainNumbers) }),

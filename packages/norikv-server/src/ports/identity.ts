@@ -14,6 +14,8 @@ export interface Identity {
   readonly members?: readonly MemberId[];
   /** The number of data groups. Absent if each shard has its own. */
   readonly groups?: number;
+  /** The proposal that the node has accepted has one group by default. The meta state has the cluster's record. */
+  readonly hasDefaultGroup?: boolean;
   /** The node's number in the meta group. Present only if it has taken over the id of a lost or removed member. */
   readonly memberNumber?: number;
 }

@@ -11,7 +11,7 @@ import type { CheckEvent, CheckRequest } from './check.js';
 import type { CompactEvent, CompactRequest } from './compaction.js';
 import type { EncryptionStatus } from './encryption.js';
 import type { FeatureLevelStatus } from './feature-gate.js';
-import type { ClusterMember, Problem } from './monitoring.js';
+import type { ClusterMember, Problem, SplitStatus } from './monitoring.js';
 import type { StorageStats } from './storage.js';
 import type { Trace } from './trace.js';
 import type { WorkerInfo } from './workers.js';
@@ -128,6 +128,8 @@ export interface NodeStatus {
   /** The time of the last backup that was reported to this node. */
   readonly lastBackupMs?: number | undefined;
   readonly encryption?: EncryptionStatus | undefined;
+  /** Undefined if the cluster has always had several Raft groups. */
+  readonly split?: SplitStatus | undefined;
   /** Undefined until the node has a meta state. */
   readonly featureLevel?: FeatureLevelStatus | undefined;
   /** The number of the worker that this status is from. Undefined unless the node has a supervisor. */
@@ -142,6 +144,19 @@ export interface Departure {
   readonly replicas: number;
   /** The node is no longer a member of the cluster. */
   readonly removed: boolean;
+}
+
+/** See `SplitRequest` in admin.proto. */
+export interface SplitRequest {
+  readonly groups: number;
+  readonly force: boolean;
+  readonly cancel: boolean;
+}
+
+/** See `GetSplitResponse` in admin.proto. */
+export interface SplitProgress {
+  readonly split: SplitStatus | undefined;
+  readonly downMembers: readonly MemberId[];
 }
 
 /** Reads and writes. Transports only decode; the node validates the arguments. */
@@ -201,4 +216,11 @@ export interface KvNode extends KvOperations {
    * @throws NodeError, also while iterating
    */
   compact(request: CompactRequest): Promise<AsyncIterable<CompactEvent>>;
+  /**
+   * Begins or cancels the split of the cluster's only Raft group, which then proceeds by itself.
+   * @throws NodeError
+   */
+  split(request: SplitRequest): Promise<SplitStatus>;
+  /** Asks all members. @throws NodeError */
+  splitProgress(): Promise<SplitProgress>;
 }

@@ -115,6 +115,20 @@ export interface ReportedLevel {
   readonly heldAt: number;
 }
 
+/** The split of the cluster's only Raft group, as one node sees it. See `SplitStatus` in admin.proto. */
+export interface SplitStatus {
+  readonly phase: 'none' | 'planned' | 'copying' | 'restarting' | 'done' | 'cancelled' | 'failed';
+  readonly groups: number;
+  readonly revision: number;
+  /** The cluster has its one group by default, and no split has been cancelled. */
+  readonly automatic: boolean;
+  readonly reason: string;
+  readonly copiedBytes: number;
+  readonly totalBytes: number;
+  readonly failedAttempts: number;
+  readonly startsInMs?: number | undefined;
+}
+
 /** A node's report on itself. */
 export interface NodeReport {
   /** The current time on the node's clock. */
@@ -152,6 +166,8 @@ export interface NodeReport {
   readonly featureLevel?: ReportedLevel | undefined;
   /** Older nodes do not send it. */
   readonly encryption?: EncryptionStatus | undefined;
+  /** Absent if the cluster has always had several Raft groups. Older nodes do not send it. */
+  readonly split?: SplitStatus | undefined;
 }
 
 /** A member of the cluster. */

@@ -44,6 +44,7 @@ import { META_GROUP, SHARD_COUNT } from '../domain/cluster/groups.js';
 import { isMainWorker } from '../domain/cluster/hosts.js';
 import { incarnationOf, nextStart, successorNumber, withSuccessorNumber } from '../domain/cluster/incarnation.js';
 import { DEFAULT_LEADER_PLACEMENT } from '../domain/cluster/leader-plan.js';
+import type { NodeVersion } from '../domain/cluster/level-gate.js';
 import { decodeLogEnds } from '../domain/peer-calls/cut-step.js';
 import { StartupError } from '../domain/startup-error.js';
 import type { FeatureLevelStatus } from '../ports/feature-gate.js';
@@ -57,7 +58,13 @@ import type { WorkerAdmission } from '../ports/workers.js';
 import type { ClusterOptions } from './cluster-options.js';
 import { leaderPlacement } from './leader-placement.js';
 import { contactHandler, monitorLinks } from './links.js';
-import { advertisedAddresses, checkDescriptorSize, initialDescriptor, resolveWildcard } from './local-descriptor.js';
+import {
+  advertisedAddresses,
+  checkDescriptorSize,
+  initialDescriptor,
+  resolveWildcard,
+  wantedGroups,
+} from './local-descriptor.js';
 import { makeTransport, openGossip, validAddresses } from './peer-links.js';
 import { requestJoin } from './request-join.js';
 import type { StoreCluster } from './store.js';
@@ -249,6 +256,7 @@ export class ClusterRuntime {
       });
       directory.ignoreStored(ignored);
       const join = config.join.length > 0 ? config.join : storedAddresses;
+      const { groups, takesDefaultGroup } = wantedGroups(options);
       const bootstrap = new ClusterBootstrap({
         clock: options.clock,
         logger: options.logger,
@@ -261,7 +269,8 @@ export class ClusterRuntime {
         expect: config.expect,
         initialMembers: config.initialMembers ?? [],
         mayBootstrap: config.bootstrap !== 'never',
-        groups: config.replicationGroups === SHARD_COUNT ? undefined : config.replicationGroups,
+        groups: groups === SHARD_COUNT ? undefined : groups,
+        takesDefaultGroup,
         isGroupsDefault: config.hasDefaultGroups ?? false,
         newClusterId: options.newClusterId,
         checkReachable: async (named) => {
@@ -396,6 +405,11 @@ export class ClusterRuntime {
   /** The meta group's local replica. */
   get meta(): Pick<MetaGroup, 'state' | 'users' | 'onChange' | 'whenSaved'> {
     return this.#meta;
+  }
+
+  /** This node's version as it registers it. */
+  get self(): NodeVersion {
+    return this.#directory.self(this.#meta.state);
   }
 
   get metaClient(): Pick<MetaClient, 'propose'> {
@@ -539,6 +553,7 @@ export class ClusterRuntime {
       control: () => this.#log?.control(META_GROUP),
       initialMembers: this.#bootstrap.initialMembers,
       groupCount: this.#options.dataDir.identity?.groups ?? SHARD_COUNT,
+      hasDefaultGroup: this.#options.dataDir.identity?.hasDefaultGroup ?? false,
       startsGathered: (config.leaderPlacement ?? DEFAULT_LEADER_PLACEMENT) === 'auto',
       incarnation: this.#incarnation,
       mayRegister: () => !this.#isQuarantined(),

@@ -6,6 +6,7 @@ import { namesTooLong } from '../adapters/membership/swim-membership.js';
 import { type Address, formatAddress, isIpAddress, parseAddress } from '../config/address.js';
 import type { NodeConfig } from '../config/node-config.js';
 import { MEMBERS_KEY_MAX, membersKey } from '../domain/cluster/bootstrap.js';
+import { allowsSplit, manyGroupsFor } from '../domain/cluster/default-groups.js';
 import { SHARD_COUNT } from '../domain/cluster/groups.js';
 import {
   DESCRIPTOR_BYTES_MAX,
@@ -41,10 +42,27 @@ const clientAddress = ({ config, rpcAddress, credentials }: ClusterOptions): str
 const httpAddress = ({ config, httpAddress: bound, credentials }: ClusterOptions): string =>
   certifiedAddress(config.httpAddr, bound, credentials?.current.tls.cert);
 
+/** What a node without an identity proposes for a new cluster. */
+export const wantedGroups = ({ config, host }: ClusterOptions): { groups: number; takesDefaultGroup: boolean } => {
+  const { replicationGroups = SHARD_COUNT, hasDefaultGroups, holdFeatureLevel } = config;
+  if (!hasDefaultGroups || replicationGroups > 1) return { groups: replicationGroups, takesDefaultGroup: false };
+  return {
+    groups: manyGroupsFor(1),
+    takesDefaultGroup: allowsSplit(holdFeatureLevel) && allowsSplit(host.featureLevel),
+  };
+};
+
+const groupFields = (options: ClusterOptions): Pick<NodeDescriptor, 'groups' | 'takesDefaultGroup'> => {
+  const { identity } = options.dataDir;
+  if (identity === undefined) return wantedGroups(options);
+  const takesDefaultGroup = identity.phase === 'accepted' && identity.hasDefaultGroup === true;
+  return { groups: identity.groups ?? SHARD_COUNT, takesDefaultGroup };
+};
+
 export const initialDescriptor = (options: ClusterOptions): NodeDescriptor => ({
   protocolVersion: PROTOCOL_VERSION,
   shardCount: SHARD_COUNT,
-  groups: (options.dataDir.identity ?? { groups: options.config.replicationGroups }).groups ?? SHARD_COUNT,
+  ...groupFields(options),
   ...clusterFields(options),
   members: formedMembers(options),
   version: options.version,

@@ -22,6 +22,8 @@ export type NodeListeners = Pick<
 export interface NodeHost {
   /** Lets a simulated node register as an older release. Default: the level of this build. */
   readonly featureLevel?: number;
+  /** Lets a test shorten the hour before an automatic split. */
+  readonly automaticSplitMs?: number | undefined;
   /** Set if the process is one of a node's workers. */
   readonly link?: WorkerLink;
   /** Set if `norikv start` runs the node in a single process. The node starts and closes it. */

@@ -14,6 +14,7 @@ import type { JoinedNode } from './node-context.js';
 import type { CoreParts } from './node-health.js';
 import { serveSnapshots } from './snapshots.js';
 import { serveSplit } from './split.js';
+import { serveSplitControl } from './split-control.js';
 import type { Served } from './subsystems.js';
 import { serveTransactions, serveTxnViews } from './transactions.js';
 import { serveWatches } from './watch.js';
@@ -55,6 +56,7 @@ export const startServices = async (node: JoinedNode, hasher: KeyHasher) => {
   const integrity = subsystems.add(await serveIntegrity(node));
   const compaction = subsystems.add(serveCompaction(node));
   const split = subsystems.add(serveSplit(node, hasher));
+  const splitControl = subsystems.add(serveSplitControl(node, split));
   const cuts = subsystems.add(serveCuts(node));
   const backups = subsystems.add(await serveBackups(node, cuts.coordinator));
   servePeers(node);
@@ -85,6 +87,7 @@ export const startServices = async (node: JoinedNode, hasher: KeyHasher) => {
     decommission: (nodeId, isLeaving) => cluster.decommission(nodeId, isLeaving),
     check: integrity.check,
     compact: (request) => compaction.compact(request),
+    split: splitControl,
   });
   forwarder.connect(peers, { leaders, groupOf: (key) => router.groupOf(key), randomBytes });
   subsystems.add({ close: { waiters: () => forwarder.polls.close() } });

@@ -95,6 +95,7 @@ describe('help and version', () => {
       'status',
       'top',
       'compact',
+      'split',
       'decommission',
       'bench',
       'cert',

@@ -32,6 +32,7 @@ export interface StartOptions {
   /** Default: the node's ID. */
   readonly host?: string;
   readonly featureLevel?: number;
+  readonly automaticSplitMs?: number;
   readonly encryptionKeys?: readonly string[] | undefined;
   readonly config?: Partial<NodeConfig>;
 }
@@ -103,7 +104,7 @@ export class VirtualCluster {
 
   start(
     nodeId: string,
-    { disk = new MemoryFileSystem(), host = nodeId, featureLevel, encryptionKeys, config }: StartOptions = {},
+    { disk = new MemoryFileSystem(), host = nodeId, featureLevel, encryptionKeys, config, ...rest }: StartOptions = {},
   ): VirtualNode {
     const clock = new NodeClock(this.clock, 0);
     const process = {
@@ -138,6 +139,7 @@ export class VirtualCluster {
         : undefined;
     const sockets: InspectingHost = {
       ...(featureLevel === undefined ? {} : { featureLevel }),
+      automaticSplitMs: rest.automaticSplitMs,
       inspect: (parts) => {
         node.parts = parts;
       },

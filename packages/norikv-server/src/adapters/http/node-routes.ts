@@ -49,6 +49,7 @@ export const healthReport = (node: KvNode, readiness: Readiness) => {
     storage: status.storage,
     log: status.log,
     ...(status.lastBackupMs !== undefined && { lastBackupMs: status.lastBackupMs }),
+    ...(status.split !== undefined && { split: status.split }),
     ...(status.workers !== undefined && { workers: workerSummaries(status) }),
   };
 };

@@ -1,4 +1,4 @@
-// The `Admin` service: status, flush, decommission, the consistency check and manual compaction.
+// The `Admin` service: status, flush, decommission, the consistency check, manual compaction and the split.
 
 import type { MessageInitShape } from '@bufbuild/protobuf';
 import type { ServiceImpl } from '@connectrpc/connect';
@@ -12,6 +12,8 @@ import {
   type EncryptionStatusSchema,
   GroupVerdict,
   ReplicaVerdict,
+  SplitPhase,
+  type SplitStatusSchema,
 } from 'norikv-protocol';
 import type { Caller } from '../../core/access/caller.js';
 import { hostStatus, isWorkerReady, workerSummaries } from '../../core/monitoring/host-status.js';
@@ -24,6 +26,7 @@ import type { CheckEvent, CheckRequest } from '../../ports/check.js';
 import type { CompactEvent, CompactRequest } from '../../ports/compaction.js';
 import { type EncryptionStatus, NO_KEY } from '../../ports/encryption.js';
 import type { KvNode, NodeStatus } from '../../ports/kv.js';
+import type { SplitStatus } from '../../ports/monitoring.js';
 import type { RestartCheck } from '../../ports/restart-check.js';
 import type { Readiness } from '../requests/readiness.js';
 import { toInteger } from './request-fields.js';
@@ -50,6 +53,16 @@ const COMPACT_VERDICTS = {
   done: CompactVerdict.DONE,
   incomplete: CompactVerdict.INCOMPLETE,
   failed: CompactVerdict.FAILED,
+} as const;
+
+const SPLIT_PHASES = {
+  none: SplitPhase.NONE,
+  planned: SplitPhase.PLANNED,
+  copying: SplitPhase.COPYING,
+  restarting: SplitPhase.RESTARTING,
+  done: SplitPhase.DONE,
+  cancelled: SplitPhase.CANCELLED,
+  failed: SplitPhase.FAILED,
 } as const;
 
 /**
@@ -98,6 +111,7 @@ export const adminService = (
       ...(featureLevel && { featureLevel: { ...featureLevel, heldBy: [...featureLevel.heldBy] } }),
       ...(status.encryption && { encryption: encryptionOf(status.encryption) }),
       ...(restart && { restart }),
+      ...(status.split && { split: splitOf(status.split) }),
       leaving: self?.leaving ?? false,
       zone: self?.zone ?? '',
       problems: status.problems.map(({ isCritical, sinceMs, ...problem }) => ({
@@ -133,6 +147,24 @@ export const adminService = (
       yield compactResponseOf(event);
     }
   },
+
+  async split({ groups, force, cancel }) {
+    return { split: splitOf(await node.split({ groups, force, cancel })) };
+  },
+
+  async getSplit() {
+    const { split, downMembers } = await node.splitProgress();
+    return { ...(split && { split: splitOf(split) }), downMembers: [...downMembers] };
+  },
+});
+
+const splitOf = ({ startsInMs, ...split }: SplitStatus): MessageInitShape<typeof SplitStatusSchema> => ({
+  ...split,
+  phase: SPLIT_PHASES[split.phase],
+  revision: BigInt(split.revision),
+  copiedBytes: BigInt(Math.round(split.copiedBytes)),
+  totalBytes: BigInt(Math.round(split.totalBytes)),
+  ...(startsInMs !== undefined && { startsInMs: BigInt(Math.round(startsInMs)) }),
 });
 
 /** A fresh check runs the key command, which may be a paid call of a KMS, and may print what only admins should see. */

@@ -18,6 +18,8 @@ const NEEDS: Readonly<Record<string, Need>> = {
   '/norikv.v1.Admin/Decommission': 'admin',
   '/norikv.v1.Admin/Check': 'admin',
   '/norikv.v1.Admin/Compact': 'admin',
+  '/norikv.v1.Admin/Split': 'admin',
+  '/norikv.v1.Admin/GetSplit': 'admin',
   '/norikv.v1.Users/ListUsers': 'user-admin',
   '/norikv.v1.Users/ChangeUser': 'user-admin',
   '/norikv.v1.Users/AwaitUsers': 'user-admin',

@@ -380,6 +380,7 @@ export const identityOf = (nodeId: string, fields: IdentityFields): DataIdentity
     ...(phase === undefined ? {} : { phase }),
     ...(members === undefined ? {} : { members }),
     ...(groups === undefined ? {} : { groups }),
+    ...(fields.hasDefaultGroup === true && groups === 1 && { hasDefaultGroup: true }),
     ...(memberNumber === undefined ? {} : { memberNumber }),
     ...(start === undefined ? {} : { start }),
     ...(ignoredAddresses.length === 0 ? {} : { ignoredAddresses }),

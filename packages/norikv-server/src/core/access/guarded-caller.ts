@@ -19,10 +19,12 @@ import type {
   ResultSink,
   ScanPage,
   ScanQuery,
+  SplitProgress,
+  SplitRequest,
   TxnRequest,
   WriteRequest,
 } from '../../ports/kv.js';
-import type { ClusterWatch } from '../../ports/monitoring.js';
+import type { ClusterWatch, SplitStatus } from '../../ports/monitoring.js';
 import type { Trace } from '../../ports/trace.js';
 import type { UserAdmin } from '../../ports/users.js';
 import { failRequest } from '../proposals/respond.js';
@@ -161,6 +163,15 @@ class GuardedNode implements KvNode {
     const target = request.nodeIds.filter((name) => this.cluster().nodes.some(({ nodeId }) => nodeId === name)).join();
     const fields = { operation: request.cancel ? 'cancel compact' : 'compact', ...(target && { target }) };
     return this.#guard.asAdmin(fields, () => this.#node.compact(request));
+  }
+
+  split(request: SplitRequest): Promise<SplitStatus> {
+    const operation = request.cancel ? 'cancel split' : 'split';
+    return this.#guard.asConfirmedAdmin({ operation }, () => this.#node.split(request));
+  }
+
+  splitProgress(): Promise<SplitProgress> {
+    return this.#guard.asUnloggedAdmin('split progress', () => this.#node.splitProgress());
   }
 }
 

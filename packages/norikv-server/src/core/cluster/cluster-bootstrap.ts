@@ -1,5 +1,6 @@
 import type { Clock } from 'nori-io';
 import {
+  type BootstrapProposal,
   type BootstrapState,
   type BootstrapSurvey,
   type ClusterSighting,
@@ -48,6 +49,8 @@ export interface BootstrapDependencies {
   readonly groups: number | undefined;
   /** `groups` is a default, which yields to a higher one: the initial members may differ in their workers. */
   readonly isGroupsDefault?: boolean;
+  /** The cluster gets one group instead of `groups`, if all its initial members say so. */
+  readonly takesDefaultGroup?: boolean;
   readonly newClusterId: () => string;
   /** @throws StartupError if the nodes at these gossip addresses could not reach this one */
   readonly checkReachable: (named: ReadonlySet<string>) => Promise<void>;
@@ -61,6 +64,9 @@ export interface BootstrapResult {
   /** The meta group has not admitted this node yet. */
   readonly isJoining: boolean;
 }
+
+const hasAcceptedDefault = ({ takesDefaultGroup, groups }: NodeDescriptor): boolean =>
+  takesDefaultGroup === true && groups === 1;
 
 /**
  * Determines which cluster a starting node belongs to. It uses only gossip and the identity file, because Raft does not
@@ -136,7 +142,12 @@ export class ClusterBootstrap {
           'Start it with the same --join and --expect as before, or use another --data-dir.';
         throw new StartupError('BOOTSTRAP_REFUSED', why);
       }
-      await identityStore.saveIdentity({ clusterId, phase: 'formed', members, ...this.#groups });
+      await identityStore.saveIdentity({
+        clusterId,
+        phase: 'formed',
+        members,
+        ...this.#groupsFor({ clusterId, members }, []),
+      });
     }
     return this.#announceMembership(identityStore.identity!);
   }
@@ -207,6 +218,7 @@ export class ClusterBootstrap {
       clusterId,
       phase: phase === 'joining' ? 'joining' : 'formed',
       members: initialMembers === undefined ? '' : membersKey(initialMembers),
+      takesDefaultGroup: false,
     });
     return { clusterId, initialMembers: initialMembers && [...initialMembers].sort(), isJoining: phase === 'joining' };
   }
@@ -218,8 +230,22 @@ export class ClusterBootstrap {
     return groups === undefined ? {} : { groups };
   }
 
-  #announceAccepted({ clusterId, members }: Identity): void {
-    this.#deps.directory.announce({ clusterId, phase: 'accepted', members: membersKey(members ?? []) });
+  /** The node that makes a proposal decides whether it has the default group, and the others follow it. */
+  #groupsFor(
+    { clusterId, members }: BootstrapProposal,
+    named: readonly SeenNode[],
+  ): Pick<Identity, 'groups' | 'hasDefaultGroup'> {
+    const { identityStore, takesDefaultGroup } = this.#deps;
+    const others = named.filter(({ nodeId }) => members.includes(nodeId)).map(({ descriptor }) => descriptor);
+    const source = others.find((descriptor) => descriptor?.clusterId === clusterId);
+    const isAgreed = (source === undefined ? others : [source]).every((descriptor) => descriptor?.takesDefaultGroup);
+    const isDefault = takesDefaultGroup && isAgreed && identityStore.identity === undefined;
+    return isDefault ? { groups: 1, hasDefaultGroup: true } : this.#groups;
+  }
+
+  #announceAccepted({ clusterId, members, groups = SHARD_COUNT, hasDefaultGroup = false }: Identity): void {
+    const proposal = { clusterId, members: membersKey(members ?? []), groups, takesDefaultGroup: hasDefaultGroup };
+    this.#deps.directory.announce({ ...proposal, phase: 'accepted' });
   }
 
   /** One poll of the seeds. Undefined: no result yet. */
@@ -253,8 +279,12 @@ export class ClusterBootstrap {
       case 'refuse':
         throw new StartupError('BOOTSTRAP_REFUSED', `${step.why}.`);
       case 'accept':
-        await identityStore.saveIdentity({ ...step.proposal, phase: 'accepted', ...this.#groups });
-        this.#announceAccepted(step.proposal);
+        await identityStore.saveIdentity({
+          ...step.proposal,
+          phase: 'accepted',
+          ...this.#groupsFor(step.proposal, named),
+        });
+        this.#announceAccepted(identityStore.identity!);
         // A join delivers the announcement at once, instead of with the next round of gossip.
         this.#joinSeeds(join);
         return this.#step();
@@ -263,7 +293,7 @@ export class ClusterBootstrap {
         return this.#announceMembership({ ...step.proposal, phase: 'formed' });
       case 'join':
         if (identity !== undefined) await identityStore.discardProposal();
-        directory.announce({ clusterId: step.clusterId, phase: 'joining', members: '' });
+        directory.announce({ clusterId: step.clusterId, phase: 'joining', members: '', takesDefaultGroup: false });
         return { clusterId: step.clusterId, initialMembers: undefined, isJoining: true };
     }
   }
@@ -357,11 +387,16 @@ export class ClusterBootstrap {
     const groups = this.#groups.groups ?? SHARD_COUNT;
     const isBootstrapping = (phase: string) => phase === 'blank' || phase === 'accepted';
     const other = nodes.find(
-      ({ descriptor }) => descriptor !== undefined && isBootstrapping(descriptor.phase) && descriptor.groups !== groups,
+      ({ nodeId, descriptor }) =>
+        descriptor !== undefined &&
+        isBootstrapping(descriptor.phase) &&
+        descriptor.groups !== groups &&
+        !this.#mayDiffer(nodeId, descriptor),
     );
     if (other === undefined) return true;
     const { nodeId, address, descriptor } = other;
-    if (isGroupsDefault && descriptor!.groups < groups) {
+    // A node that has accepted the default group bootstraps without this one, or reports the mismatch itself.
+    if ((isGroupsDefault && descriptor!.groups < groups) || hasAcceptedDefault(descriptor!)) {
       this.#logWait(`node ${nodeId} has ${descriptor!.groups} Raft groups, and this node ${groups}`);
       return false;
     }
@@ -375,6 +410,15 @@ export class ClusterBootstrap {
       `Node ${nodeId} at ${address} is configured for ${descriptor!.groups} Raft groups, ` +
         `but this node for ${groups}. Start all nodes with the same version and the same --replication-groups.`,
     );
+  }
+
+  /** A blank node that takes the default group announces another count than one that has accepted it. */
+  #mayDiffer(nodeId: MemberId, descriptor: NodeDescriptor): boolean {
+    const { identityStore, takesDefaultGroup = false } = this.#deps;
+    const { identity } = identityStore;
+    if (identity === undefined) return takesDefaultGroup && hasAcceptedDefault(descriptor);
+    if (!identity.hasDefaultGroup) return false;
+    return descriptor.takesDefaultGroup === true || !identity.members?.includes(nodeId);
   }
 
   /** Names the advertised addresses that differ from `--join`, as they do behind NAT without `--gossip-advertise`. */

@@ -24,6 +24,7 @@ export interface MetaReconcilerDependencies extends PeriodicTaskDependencies, Do
   readonly initialMembers: readonly MemberId[] | undefined;
   /** The number of data groups to bootstrap. */
   readonly groupCount: number;
+  readonly hasDefaultGroup?: boolean;
   /** Whether the bootstrap gathers the groups' preferred leaders. */
   readonly startsGathered: boolean;
   /** Identifies this node's log and start. */
@@ -72,7 +73,7 @@ export class MetaReconciler extends PeriodicTask {
   }
 
   async #bootstrap(): Promise<void> {
-    const { initialMembers, client, directory, groupCount, startsGathered } = this.#deps;
+    const { initialMembers, client, directory, groupCount, hasDefaultGroup, startsGathered } = this.#deps;
     if (initialMembers === undefined) return;
     const settings = {
       shardCount: SHARD_COUNT,
@@ -88,7 +89,7 @@ export class MetaReconciler extends PeriodicTask {
       zones.includes('') || holdsBelow(directory.self().version, TOPOLOGY_LEVEL)
         ? {}
         : { zoned: { zones, layout: zonedLayout(initialMembers, groupCount, settings.replicationFactor, zoneOf) } };
-    const first = { ...form, ...zoned };
+    const first = { ...form, ...zoned, ...(hasDefaultGroup && { hasDefaultGroup }) };
     const commands = [first, ...(startsGathered ? initialGathering(first) : [])];
     await Promise.all(commands.map((command) => client.propose(command, SLOW_FAILOVER_MS)));
   }

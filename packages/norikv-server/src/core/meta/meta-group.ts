@@ -1,7 +1,12 @@
 import type { Clock } from 'nori-io';
 import { decodeGroupConfig, encodeGroupConfig, type GroupConfig } from '../../domain/cluster/group-config.js';
 import { type GroupId, META_GROUP } from '../../domain/cluster/groups.js';
-import { decodeMetaCommand, encodeMetaCommand, type MetaCommand, readHasDefaultGroup } from '../../domain/cluster/meta-command.js';
+import {
+  decodeMetaCommand,
+  encodeMetaCommand,
+  type MetaCommand,
+  readHasDefaultGroup,
+} from '../../domain/cluster/meta-command.js';
 import { type MetaResult, MetaState } from '../../domain/cluster/meta-state.js';
 import { ByteReader } from '../../domain/codec/byte-reader.js';
 import { ByteWriter } from '../../domain/codec/byte-writer.js';

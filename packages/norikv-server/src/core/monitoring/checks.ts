@@ -15,6 +15,7 @@ import { leadershipConditions } from './leadership-checks.js';
 import { networkConditions } from './network-checks.js';
 import { securityConditions } from './security-checks.js';
 import { snapshotConditions } from './snapshot-checks.js';
+import { splitConditions } from './split-checks.js';
 import { successionConditions } from './succession-checks.js';
 import { txnConditions } from './txn-checks.js';
 import { workerConditions } from './worker-checks.js';
@@ -365,6 +366,7 @@ const CHECKS: readonly Check[] = [
   ...[txnConditions, integrityProblems, zonesAtRisk, lowDiskSpace, diskSlow, writesStall, workerConditions],
   snapshotConditions,
   ...[eventLoopBlocked, clockSkewed, groupsAhead, hotShard, requestsFail, securityProblems, backupProblems],
+  splitConditions,
   successionConditions,
   leadershipConditions,
   connectionConditions,

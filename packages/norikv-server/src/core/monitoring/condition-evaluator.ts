@@ -13,8 +13,11 @@ const SAMPLE_INTERVAL_MS = 1000;
 const PENDING_MS = FAILOVER_MS;
 /** How long a condition is still reported after it was last detected. */
 const RESOLVE_MS = 15_000;
-/** These describe which nodes are up, so they are listed only while they are true. */
-const CURRENT_ONLY: readonly ProblemCode[] = ['NODE_AWAY', 'WORKER_AWAY', 'NO_LEADER', 'FEW_COPIES'];
+/** These describe which nodes are up, or the phase of a split, so they are listed only while they are true. */
+const CURRENT_ONLY: readonly ProblemCode[] = [
+  ...(['NODE_AWAY', 'WORKER_AWAY', 'NO_LEADER', 'FEW_COPIES'] as const),
+  ...(['SPLIT_PLANNED', 'SPLIT_RUNNING', 'SPLIT_FAILED'] as const),
+];
 /** A node is flapping if it became unreachable this many times within `FLAPS_MS`. */
 const FLAPS = 3;
 const FLAPS_MS = 10 * 60_000;

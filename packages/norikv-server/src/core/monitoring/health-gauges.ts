@@ -24,7 +24,19 @@ export const healthGauges = (meter: Meter): ((input: HealthInput) => void) => {
     'norikv_disk_stalled_seconds',
     'Age of the oldest WAL write in flight, or 0 if it is below 3 s.',
   );
-  return ({ nodes, replication, cutOffFrom = [], udpBlocked = [], diskStalledMs = 0 }) => {
+  const planned = gauge('norikv_split_planned', '1 while the cluster waits to split its Raft group by itself.');
+  const running = gauge('norikv_split_running', '1 from the beginning of a split until its commit or its end.');
+  const copied = gauge(
+    'norikv_split_copied_ratio',
+    'Share of the data that the slowest replica has copied for a split.',
+  );
+  const failed = gauge('norikv_split_failed_attempts', 'Failed attempts of a split that is running or has given up.');
+  return ({ nodes, replication, cutOffFrom = [], udpBlocked = [], diskStalledMs = 0, split }) => {
+    const { phase, copiedBytes = 0, totalBytes = 0, failedAttempts = 0, startsInMs } = split?.status ?? {};
+    planned.set(Number(phase === 'planned' || startsInMs !== undefined));
+    running.set(Number(phase === 'copying'));
+    copied.set(totalBytes === 0 ? 0 : copiedBytes / totalBytes);
+    failed.set(failedAttempts);
     cutOff.set(cutOffFrom.length);
     udp.set(udpBlocked.length);
     stalled.set(diskStalledMs / 1000);

@@ -4,7 +4,7 @@ import type { Contention } from '../../ports/contention.js';
 import type { IntegrityStatus } from '../../ports/integrity.js';
 import type { ClusterSnapshot } from '../../ports/kv.js';
 import type { FitnessStatus } from '../../ports/leader-fitness.js';
-import type { BackupStatus, ReportedModes } from '../../ports/monitoring.js';
+import type { BackupStatus, ReportedModes, SplitStatus } from '../../ports/monitoring.js';
 import type { PeerLag, TroubledCopy } from '../../ports/replicated-log.js';
 import type { LockInDoubt } from '../../ports/txn-calls.js';
 import type { WorkerInfo } from '../../ports/workers.js';
@@ -69,6 +69,19 @@ export interface CpuTimes {
   readonly workersFitting: number;
 }
 
+/** The state of a node in a cluster with one Raft group. */
+export interface SplitHealth {
+  readonly status: SplitStatus;
+  /** The operator has chosen one group. */
+  readonly needsForce: boolean;
+  /** The size of this node's replica, and the free space that its copy would need. 0 without a replica. */
+  readonly replicaBytes: number;
+  readonly roomBytes: number;
+  readonly leads: boolean;
+  /** The number of gets since the node started. */
+  readonly gets: number;
+}
+
 /** One sample of everything that the health checks read. */
 export interface HealthInput {
   /** Milliseconds since the epoch. It can jump; durations are measured with `monotonicMs`. */
@@ -115,6 +128,7 @@ export interface HealthInput {
   readonly workers?: readonly WorkerInfo[] | undefined;
   readonly connections?: ConnectionHealth | undefined;
   readonly snapshots?: SnapshotHealth | undefined;
+  readonly split?: SplitHealth | undefined;
   readonly cpu?: CpuTimes | undefined;
   /** Of the transactions in the groups that this node leads. */
   readonly lockInDoubt?: LockInDoubt | undefined;

@@ -1,4 +1,6 @@
 // The health checks of workers: whether they run, whether a node has too few, and whether the cluster has too many.
+import { ONE_GROUP_MEMBERS_MAX } from '../../domain/cluster/default-groups.js';
+import { countGroups } from '../../domain/cluster/groups.js';
 import { hostOf, MEMBERS_MAX, workerNumberOf } from '../../domain/cluster/hosts.js';
 import { asSentence } from '../../domain/punctuation.js';
 import type { WorkerInfo } from '../../ports/workers.js';
@@ -48,18 +50,25 @@ const ownWorkers = (workers: readonly WorkerInfo[]): Condition[] => {
   return [...conditions, { code: 'WORKERS_WAITING', subject: '', isCritical: false, message, advice }];
 };
 
-const tooFewGroups = ({ nodes, groupCount = 0 }: HealthInput): Condition[] => {
+const tooFewGroups = ({ nodes, groupCount = 0, split }: HealthInput): Condition[] => {
   const staying = nodes.filter(({ leaving }) => !leaving);
   if (groupCount === 0 || staying.length <= groupCount || hostMembers(staying).length === staying.length) return [];
+  // The checks of the split say more.
+  if (split?.status.phase === 'copying' || (split?.status.automatic && staying.length > ONE_GROUP_MEMBERS_MAX))
+    return [];
   return [
     {
       code: 'WORKERS_IDLE',
       subject: '',
       isCritical: false,
       message:
-        `The cluster has ${staying.length} workers for ${groupCount} Raft groups, ` +
+        `The cluster has ${staying.length} workers for ${countGroups(groupCount)}, ` +
         `so at least ${staying.length - groupCount} of them lead nothing.`,
-      advice: 'Lower --workers, or restore a backup with more --replication-groups.',
+      advice:
+        split === undefined
+          ? 'Lower --workers, or restore a backup with more --replication-groups.'
+          : `Lower --workers, or run norikv split${split.needsForce ? ' --force' : ''}, which pauses requests for some ` +
+            'seconds, and makes transactions over several keys two to three times as costly.',
     },
   ];
 };
@@ -82,10 +91,16 @@ const tooManyMembers = ({ nodes }: HealthInput): Condition[] => {
   ];
 };
 
+/** Whether the event loop has limited the throughput between two samples. */
+export const isSaturated = (now: HealthInput, before: HealthInput): boolean => {
+  const ms = now.monotonicMs - before.monotonicMs;
+  if (now.cpu === undefined || before.cpu === undefined || ms < SATURATED_MS) return false;
+  return now.cpu.loopBusyMs - before.cpu.loopBusyMs >= SATURATED_SHARE * ms;
+};
+
 const tooFewWorkers = (now: HealthInput, before: HealthInput): Condition[] => {
   const [ms, { cpu }, earlier] = [now.monotonicMs - before.monotonicMs, now, before.cpu];
-  if (cpu === undefined || earlier === undefined || ms < SATURATED_MS) return [];
-  if (cpu.loopBusyMs - earlier.loopBusyMs < SATURATED_SHARE * ms) return [];
+  if (cpu === undefined || earlier === undefined || !isSaturated(now, before)) return [];
   const running = now.workers?.length ?? 1;
   // The machine's idle time says nothing about a container's quota.
   const unusedQuota = cpu.cores - (running * (cpu.processMs - earlier.processMs)) / ms;
@@ -98,10 +113,11 @@ const tooFewWorkers = (now: HealthInput, before: HealthInput): Condition[] => {
       isCritical: false,
       message: `The event loop of this node is saturated, while ${idleCores} of ${Math.floor(cpu.cores)} cores idle.`,
       advice:
-        running < cpu.workersFitting || running === 1
+        (now.split === undefined ? '' : 'One worker leads the only Raft group, so run norikv split first. ') +
+        (running < cpu.workersFitting || running === 1
           ? `Restart this node with --workers ${Math.max(2, cpu.workersFitting)}, and 1 GiB of memory-budget for each.`
           : 'Spread the load over more keys and connections, and use an SDK that sends to the leading worker. ' +
-            'If this node leads all Raft groups of a cluster, set --leader-placement spread.',
+            'If this node leads all Raft groups of a cluster, set --leader-placement spread.'),
     },
   ];
 };

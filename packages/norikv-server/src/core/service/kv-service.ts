@@ -18,9 +18,12 @@ import type {
   ResultSink,
   ScanPage,
   ScanQuery,
+  SplitProgress,
+  SplitRequest,
   TxnRequest,
   WriteRequest,
 } from '../../ports/kv.js';
+import type { SplitStatus } from '../../ports/monitoring.js';
 import type { LeaderLocator } from '../leaders/leader-locator.js';
 import type { LockService } from '../locks/lock-service.js';
 import { txnProposal } from '../proposals/proposal.js';
@@ -31,6 +34,7 @@ import { crossShard, freshnessProblem, identityProblem, keyProblem, operationPro
 import type { ScanContext } from '../scan/scan.js';
 import { scanContextOf, scanPage } from '../scan/scan.js';
 import { hasReplica } from '../scan/scan-part.js';
+import type { SplitControl } from '../split/split-control.js';
 import type { Store } from '../store/store.js';
 import type { CrossGroupTxns } from '../txn/cross-group-txns.js';
 import { withRefusalExpiry } from '../txn/refusal-expiry.js';
@@ -58,6 +62,7 @@ export interface KvBackend extends ViewBackend {
   readonly decommission: (nodeId: string, isLeaving: boolean) => Promise<Departure>;
   readonly check: (request: CheckRequest, signal: AbortSignal) => AsyncIterable<CheckEvent>;
   readonly compact: (request: CompactRequest) => AsyncIterable<CompactEvent>;
+  readonly split: Pick<SplitControl, 'request' | 'progress'>;
 }
 
 /**
@@ -276,6 +281,14 @@ export class KvService implements KvNode {
   async compact(request: CompactRequest): Promise<AsyncIterable<CompactEvent>> {
     if (this.#backend === undefined) throw starting();
     return this.#backend.compact(request);
+  }
+
+  split(request: SplitRequest): Promise<SplitStatus> {
+    return this.#backend?.split.request(request) ?? Promise.reject(starting());
+  }
+
+  splitProgress(): Promise<SplitProgress> {
+    return this.#backend?.split.progress() ?? Promise.reject(starting());
   }
 
   async flush(): Promise<void> {

@@ -56,6 +56,11 @@ export interface NodeDescriptor {
   readonly stores: readonly StoreAddresses[];
   /** The number of data groups. A descriptor without this field means one group per shard. */
   readonly groups: number;
+  /**
+   * Only during a bootstrap. A blank node would take one group by default, although `groups` has the default of older
+   * releases, which would refuse any other. With `groups` 1, the node has accepted a proposal for that default.
+   */
+  readonly takesDefaultGroup?: boolean;
   /** Absent if the node has none. Only nodes of feature level 5 send it. */
   readonly zone?: string;
   /** See {@link PEER_REVISION}. Releases up to 0.3.0 send none. */
@@ -73,7 +78,7 @@ const FORMAT = 1;
 const STORES_MAX = 64;
 /** The limit of gossip metadata. */
 export const DESCRIPTOR_BYTES_MAX = 512;
-const FLAG = { awaitsQuorum: 1, isReplaced: 2 } as const;
+const FLAG = { awaitsQuorum: 1, isReplaced: 2, takesDefaultGroup: 4 } as const;
 const SUCCESSORS_MAX = 8;
 /** The part of a successor's ID that differs from the node's, and whether it is overruled. */
 const SUCCESSOR_BYTES = LINEAGE_AT / 2 + 1;
@@ -97,9 +102,13 @@ export const encodeDescriptor = (descriptor: NodeDescriptor): Uint8Array => {
 
 /** Writes as much of the succession as fits, so that a node whose names were short enough still starts. */
 const writeRevision = (revision: number, descriptor: NodeDescriptor, to: ByteWriter): void => {
-  const { awaitsQuorum, isReplaced, successors = [] } = descriptor;
-  const flags = (awaitsQuorum ? FLAG.awaitsQuorum : 0) | (isReplaced ? FLAG.isReplaced : 0);
-  const roomBytes = DESCRIPTOR_BYTES_MAX - to.length - 3;
+  const { awaitsQuorum, isReplaced, takesDefaultGroup, successors = [] } = descriptor;
+  const flags =
+    (awaitsQuorum ? FLAG.awaitsQuorum : 0) |
+    (isReplaced ? FLAG.isReplaced : 0) |
+    (takesDefaultGroup ? FLAG.takesDefaultGroup : 0);
+  // A bootstrap cannot do without its flag.
+  const roomBytes = takesDefaultGroup ? 0 : DESCRIPTOR_BYTES_MAX - to.length - 3;
   // Without its flag, the node must not pass for one that has had a quorum.
   to.varint(awaitsQuorum && roomBytes < 0 ? Math.min(revision, SUCCESSION_REVISION - 1) : revision);
   if (roomBytes < 0 || (flags === 0 && successors.length === 0)) return;
@@ -119,7 +128,12 @@ const readSuccession = (from: ByteReader, clusterId: string): Partial<NodeDescri
     clusterId: toHex(from.bytes(LINEAGE_AT / 2)) + clusterId.slice(LINEAGE_AT),
     isOverruled: from.u8() === 1,
   }));
-  return { awaitsQuorum: (flags & FLAG.awaitsQuorum) !== 0, isReplaced: (flags & FLAG.isReplaced) !== 0, successors };
+  return {
+    awaitsQuorum: (flags & FLAG.awaitsQuorum) !== 0,
+    isReplaced: (flags & FLAG.isReplaced) !== 0,
+    ...((flags & FLAG.takesDefaultGroup) !== 0 && { takesDefaultGroup: true }),
+    successors,
+  };
 };
 
 /** Undefined if the bytes are malformed. For another protocol version, only the version and shard count are set. */

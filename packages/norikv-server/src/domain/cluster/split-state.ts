@@ -24,6 +24,7 @@ export interface SplitState {
   readonly groupCount: number;
   /** The index of the entry that last changed this record. While copying, it names the current attempt. */
   readonly attempt: number;
+  /** A cancel resets it, so a stopped split that has some has given up. */
   readonly failedAttempts: number;
   /** Why the last attempt ended. Empty if none has. */
   readonly reason: string;
@@ -58,8 +59,15 @@ export type SplitCommand =
 export const splitAfter = (split: SplitState, command: SplitCommand, index: number): SplitState | string => {
   if (split.phase === 'done') return `The cluster has been split into ${split.groupCount} Raft groups.`;
   if (command.type === 'cancel-split') {
-    if (split.phase === 'stopped' && split.wasCancelled) return split;
-    return { ...split, phase: 'stopped', attempt: index, reason: 'It was cancelled.', wasCancelled: true };
+    if (split.phase === 'stopped' && split.wasCancelled && split.failedAttempts === 0) return split;
+    return {
+      ...split,
+      phase: 'stopped',
+      attempt: index,
+      failedAttempts: 0,
+      reason: 'It was cancelled.',
+      wasCancelled: true,
+    };
   }
   if (command.type === 'begin-split') return begin(split, command, index);
   if (split.phase !== 'copying' || split.attempt !== command.attempt) return 'That attempt to split has ended.';

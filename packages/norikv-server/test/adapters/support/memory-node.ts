@@ -283,6 +283,14 @@ export class MemoryNode implements KvNode {
     return { replicas: 7, removed: false };
   }
 
+  async split(): Promise<never> {
+    throw new NodeError('UNIMPLEMENTED', 'This node has no Raft groups.');
+  }
+
+  async splitProgress() {
+    return { split: undefined, downMembers: [] };
+  }
+
   async check(): Promise<never> {
     throw new NodeError('UNIMPLEMENTED', 'This node has no replicas to compare.');
   }

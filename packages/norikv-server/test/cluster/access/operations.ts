@@ -122,6 +122,8 @@ export const RPC_SAMPLES: Readonly<Record<string, readonly Sample<object>[]>> = 
   'norikv.v1.Admin/Decommission': [{ allowed: 'admin', request: () => ({ nodeId: 'n1', cancel: true }) }],
   'norikv.v1.Admin/Check': [{ allowed: 'admin', request: () => ({ groups: [0] }) }],
   'norikv.v1.Admin/Compact': [{ allowed: 'admin', request: () => ({ nodeIds: ['n1'], runId: 'access' }) }],
+  'norikv.v1.Admin/Split': [{ allowed: 'admin', result: 'INVALID_ARGUMENT', request: () => ({ groups: 1 }) }],
+  'norikv.v1.Admin/GetSplit': empty('admin'),
   'norikv.v1.Users/ListUsers': empty('admin'),
   'norikv.v1.Users/ChangeUser': [
     {

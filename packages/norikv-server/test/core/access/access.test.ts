@@ -193,6 +193,8 @@ describe('auth=require', () => {
     await expect(callerOf(shop).node.flush()).rejects.toMatchObject({ code: 'PERMISSION_DENIED' });
     await expect(callerOf(shop).node.decommission('node-1', true)).rejects.toMatchObject({ code: 'PERMISSION_DENIED' });
     await expect(callerOf(shop).node.compact({ nodeIds: [] })).rejects.toMatchObject({ code: 'PERMISSION_DENIED' });
+    await expect(callerOf(shop).node.split({ cancel: true })).rejects.toMatchObject({ code: 'PERMISSION_DENIED' });
+    await expect(callerOf(shop).node.splitProgress()).rejects.toMatchObject({ code: 'PERMISSION_DENIED' });
     expect([node.flushes, node.leaving.size]).toEqual([0, 0]);
   });
 
@@ -356,6 +358,8 @@ describe('the audit log', () => {
     await caller.node.decommission('node-1', true);
     await caller.node.decommission(shop, true);
     await caller.node.compact({ nodeIds: ['node-1', shop] }).catch(() => {});
+    await caller.node.split({ cancel: true }).catch(() => {});
+    await caller.node.splitProgress();
     await change(caller, { kind: 'add', name: 'new', ...permissions(['secret-key']), tokens: [token] });
     await change(caller, { kind: 'remove', name: shop }).catch(() => {});
     const by = { audit: true, user: 'ops', tokenId: admin.slice(4, 16), client: TLS.address, message: 'Admin call' };
@@ -366,6 +370,7 @@ describe('the audit log', () => {
       { ...by, operation: 'decommission', target: 'node-1', status: 'OK' },
       { ...by, operation: 'decommission', status: 'OK' },
       { ...by, operation: 'compact', target: 'node-1', status: 'UNIMPLEMENTED' },
+      { ...by, operation: 'cancel split', status: 'UNIMPLEMENTED' },
       { ...by, operation: 'user add', ...added, status: 'OK' },
       { ...by, operation: 'user remove', expectedRevision: 1, status: 'INTERNAL' },
     ]);

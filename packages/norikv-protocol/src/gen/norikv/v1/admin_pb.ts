@@ -12,7 +12,11 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file norikv/v1/admin.proto.
  */
 export const file_norikv_v1_admin: GenFile = /*@__PURE__*/
+<<<<<<< HEAD
   fileDesc("ChVub3Jpa3YvdjEvYWRtaW4ucHJvdG8SCW5vcmlrdi52MSImCg1TdGF0dXNSZXF1ZXN0EhUKDWNoZWNrX3Jlc3RhcnQYASABKAgiqQUKDlN0YXR1c1Jlc3BvbnNlEg8KB25vZGVfaWQYASABKAkSDwoHdmVyc2lvbhgCIAEoCRIRCgl1cHRpbWVfbXMYAyABKAQSDQoFcmVhZHkYBCABKAgSEgoKY2x1c3Rlcl9pZBgFIAEoDBITCgtzaGFyZF9jb3VudBgGIAEoDRIVCg1hY3RpdmVfc2hhcmRzGAcgASgNEikKB3N0b3JhZ2UYCCABKAsyGC5ub3Jpa3YudjEuU3RvcmFnZVN0YXR1cxIhCgNsb2cYCSABKAsyFC5ub3Jpa3YudjEuTG9nU3RhdHVzEg8KB2xlYXZpbmcYCiABKAgSJAoIcHJvYmxlbXMYCyADKAsyEi5ub3Jpa3YudjEuUHJvYmxlbRITCgtncm91cF9jb3VudBgMIAEoDRIVCg1hY3RpdmVfZ3JvdXBzGA0gASgNEhsKDmxhc3RfYmFja3VwX21zGA4gASgESACIAQESDAoEem9uZRgPIAEoCRI0Cg1mZWF0dXJlX2xldmVsGBAgASgLMh0ubm9yaWt2LnYxLkZlYXR1cmVMZXZlbFN0YXR1cxITCgZ3b3JrZXIYESABKA1IAYgBARIoCgd3b3JrZXJzGBIgAygLMhcubm9yaWt2LnYxLldvcmtlclN0YXR1cxIuCg12b3Rpbmdfc2hhcmRzGBMgAygLMhcubm9yaWt2LnYxLlZvdGluZ1NoYXJkcxIYChB1bmxpbmtlZF9tZW1iZXJzGBQgAygJEi8KCmVuY3J5cHRpb24YFSABKAsyGy5ub3Jpa3YudjEuRW5jcnlwdGlvblN0YXR1cxIpCgdyZXN0YXJ0GBYgASgLMhgubm9yaWt2LnYxLlJlc3RhcnRTdGF0dXNCEQoPX2xhc3RfYmFja3VwX21zQgkKB193b3JrZXIiNQoNUmVzdGFydFN0YXR1cxIRCglvYnN0YWNsZXMYASADKAkSEQoJdW5jaGVja2VkGAIgAygJIpcBChBFbmNyeXB0aW9uU3RhdHVzEg8KB2VuYWJsZWQYASABKAgSFgoOY3VycmVudF9rZXlfaWQYAiABKAkSKwoEa2V5cxgDIAMoCzIdLm5vcmlrdi52MS5FbmNyeXB0aW9uS2V5VXNhZ2USLQoIb2xkX2tleXMYBCADKAsyGy5ub3Jpa3YudjEuT2xkRW5jcnlwdGlvbktleSIzChJFbmNyeXB0aW9uS2V5VXNhZ2USDgoGa2V5X2lkGAEgASgJEg0KBWJ5dGVzGAIgASgEIlgKEE9sZEVuY3J5cHRpb25LZXkSDgoGa2V5X2lkGAEgASgJEhAKCHJlbGVhc2VkGAIgASgIEhEKCW5lZWRlZF9ieRgDIAMoCRIPCgd1bmtub3duGAQgAygJIi4KDFZvdGluZ1NoYXJkcxIOCgZ3b3JrZXIYASABKA0SDgoGYm91bmRzGAIgAygNIrgBCgxXb3JrZXJTdGF0dXMSDgoGbnVtYmVyGAEgASgNEg0KBXN0YXRlGAIgASgJEg0KBXJlYWR5GAMgASgIEg8KB3N1cnBsdXMYBCABKAgSDgoGZGV0YWlsGAUgASgJEgsKA3BpZBgGIAEoDRIQCghyZXN0YXJ0cxgHIAEoDRIPCgdhZGRyZXNzGAggASgJEhUKDWFjdGl2ZV9ncm91cHMYCSABKA0SEgoKbGVkX2dyb3VwcxgKIAEoDSJzChJGZWF0dXJlTGV2ZWxTdGF0dXMSDwoHY3VycmVudBgBIAEoDRIRCglzdXBwb3J0ZWQYAiABKA0SDwoHaGVsZF9hdBgDIAEoDRIPCgdoZWxkX2J5GAQgAygJEhcKD2NvbmZpZ3VyZWRfaG9sZBgFIAEoDSJcCgdQcm9ibGVtEgwKBGNvZGUYASABKAkSEAoIY3JpdGljYWwYAiABKAgSEAoIc2luY2VfbXMYAyABKAQSDwoHbWVzc2FnZRgEIAEoCRIOCgZhZHZpY2UYBSABKAki8gEKDVN0b3JhZ2VTdGF0dXMSFgoObWVtdGFibGVfYnl0ZXMYASABKAQSEQoJbWVtdGFibGVzGAIgASgNEhMKC3RhYmxlX2J5dGVzGAMgASgEEhQKDGxldmVsX3RhYmxlcxgEIAMoDRITCgtsZXZlbF9ieXRlcxgFIAMoARIZChFibG9ja19jYWNoZV9ieXRlcxgGIAEoBBIWCglrZXlfZmlsZXMYByABKA1IAIgBARIWCg5rZXlfZmlsZV9ieXRlcxgIIAEoBBIdChVrZXlfZmlsZV9tZW1vcnlfYnl0ZXMYCSABKARCDAoKX2tleV9maWxlcyIsCglMb2dTdGF0dXMSEAoIc2VnbWVudHMYASABKA0SDQoFYnl0ZXMYAiABKAQiDgoMRmx1c2hSZXF1ZXN0Ig8KDUZsdXNoUmVzcG9uc2UiNgoTRGVjb21taXNzaW9uUmVxdWVzdBIPCgdub2RlX2lkGAEgASgJEg4KBmNhbmNlbBgCIAEoCCI5ChREZWNvbW1pc3Npb25SZXNwb25zZRIQCghyZXBsaWNhcxgBIAEoDRIPCgdyZW1vdmVkGAIgASgIIkgKDENoZWNrUmVxdWVzdBIOCgZncm91cHMYASADKA0SGAoQYnl0ZXNfcGVyX3NlY29uZBgCIAEoBBIOCgZyZXBhaXIYAyABKAgilQEKDUNoZWNrUmVzcG9uc2USJAoEcGxhbhgBIAEoCzIULm5vcmlrdi52MS5DaGVja1BsYW5IABIsCghwcm9ncmVzcxgCIAEoCzIYLm5vcmlrdi52MS5DaGVja1Byb2dyZXNzSAASJwoGcmVzdWx0GAMgASgLMhUubm9yaWt2LnYxLkdyb3VwQ2hlY2tIAEIHCgVldmVudCIwCglDaGVja1BsYW4SDgoGZ3JvdXBzGAEgAygNEhMKC2dyb3VwX2NvdW50GAIgASgNIkEKDUNoZWNrUHJvZ3Jlc3MSDQoFZ3JvdXAYASABKA0SDQoFYnl0ZXMYAiABKAQSEgoKcmVidWlsZGluZxgDIAEoCSJ/CgpHcm91cENoZWNrEg0KBWdyb3VwGAEgASgNEigKB3ZlcmRpY3QYAiABKA4yFy5ub3Jpa3YudjEuR3JvdXBWZXJkaWN0Eg0KBWluZGV4GAMgASgEEikKCHJlcGxpY2FzGAQgAygLMhcubm9yaWt2LnYxLlJlcGxpY2FDaGVjayKXAQoMUmVwbGljYUNoZWNrEg8KB25vZGVfaWQYASABKAkSKgoHdmVyZGljdBgCIAEoDjIZLm5vcmlrdi52MS5SZXBsaWNhVmVyZGljdBIMCgRoYXNoGAMgASgJEgwKBGtleXMYBCABKAQSDQoFYnl0ZXMYBSABKAQSDgoGcmVhc29uGAYgASgJEg8KB3JlYnVpbHQYByABKAgiXAoOQ29tcGFjdFJlcXVlc3QSEAoIbm9kZV9pZHMYASADKAkSGAoQYnl0ZXNfcGVyX3NlY29uZBgCIAEoBBIOCgZydW5faWQYAyABKAkSDgoGY2FuY2VsGAQgASgIIp4BCg9Db21wYWN0UmVzcG9uc2USJgoEcGxhbhgBIAEoCzIWLm5vcmlrdi52MS5Db21wYWN0UGxhbkgAEi4KCHByb2dyZXNzGAIgASgLMhoubm9yaWt2LnYxLkNvbXBhY3RQcm9ncmVzc0gAEioKBnJlc3VsdBgDIAEoCzIYLm5vcmlrdi52MS5Db21wYWN0UmVzdWx0SABCBwoFZXZlbnQiHwoLQ29tcGFjdFBsYW4SEAoIbm9kZV9pZHMYASADKAkiSwoPQ29tcGFjdFByb2dyZXNzEg8KB25vZGVfaWQYASABKAkSEgoKZG9uZV9ieXRlcxgCIAEoBBITCgt0b3RhbF9ieXRlcxgDIAEoBCKVAQoNQ29tcGFjdFJlc3VsdBIPCgdub2RlX2lkGAEgASgJEioKB3ZlcmRpY3QYAiABKA4yGS5ub3Jpa3YudjEuQ29tcGFjdFZlcmRpY3QSFAoMYnl0ZXNfYmVmb3JlGAMgASgEEhMKC2J5dGVzX2FmdGVyGAQgASgEEgwKBGNvZGUYBSABKAkSDgoGcmVhc29uGAYgASgJKoABCgxHcm91cFZlcmRpY3QSHQoZR1JPVVBfVkVSRElDVF9VTlNQRUNJRklFRBAAEhcKE0dST1VQX1ZFUkRJQ1RfRVFVQUwQARIaChZHUk9VUF9WRVJESUNUX0RJVkVSR0VEEAISHAoYR1JPVVBfVkVSRElDVF9JTkNPTVBMRVRFEAMqqAEKDlJlcGxpY2FWZXJkaWN0Eh8KG1JFUExJQ0FfVkVSRElDVF9VTlNQRUNJRklFRBAAEhoKFlJFUExJQ0FfVkVSRElDVF9BR1JFRVMQARIcChhSRVBMSUNBX1ZFUkRJQ1RfTUlOT1JJVFkQAhIcChhSRVBMSUNBX1ZFUkRJQ1RfRElTUFVURUQQAxIdChlSRVBMSUNBX1ZFUkRJQ1RfVU5DSEVDS0VEEAQqhwEKDkNvbXBhY3RWZXJkaWN0Eh8KG0NPTVBBQ1RfVkVSRElDVF9VTlNQRUNJRklFRBAAEhgKFENPTVBBQ1RfVkVSRElDVF9ET05FEAESHgoaQ09NUEFDVF9WRVJESUNUX0lOQ09NUExFVEUQAhIaChZDT01QQUNUX1ZFUkRJQ1RfRkFJTEVEEAMy1QIKBUFkbWluEj0KBlN0YXR1cxIYLm5vcmlrdi52MS5TdGF0dXNSZXF1ZXN0Ghkubm9yaWt2LnYxLlN0YXR1c1Jlc3BvbnNlEjoKBUZsdXNoEhcubm9yaWt2LnYxLkZsdXNoUmVxdWVzdBoYLm5vcmlrdi52MS5GbHVzaFJlc3BvbnNlEk8KDERlY29tbWlzc2lvbhIeLm5vcmlrdi52MS5EZWNvbW1pc3Npb25SZXF1ZXN0Gh8ubm9yaWt2LnYxLkRlY29tbWlzc2lvblJlc3BvbnNlEjwKBUNoZWNrEhcubm9yaWt2LnYxLkNoZWNrUmVxdWVzdBoYLm5vcmlrdi52MS5DaGVja1Jlc3BvbnNlMAESQgoHQ29tcGFjdBIZLm5vcmlrdi52MS5Db21wYWN0UmVxdWVzdBoaLm5vcmlrdi52MS5Db21wYWN0UmVzcG9uc2UwAUJaChNpby5naXRodWIubm9yaWt2LnYxUAFaNWdpdGh1Yi5jb20vbm9yaWt2L25vcmlrdi9jbGllbnRzL2dvL25vcmlrdnBiO25vcmlrdnBiqgIJTm9yaUtWLlYxYgZwcm90bzM");
+=======
+  fileDesc("ChVub3Jpa3YvdjEvYWRtaW4ucHJvdG8SCW5vcmlrdi52MSImCg1TdGF0dXNSZXF1ZXN0EhUKDWNoZWNrX3Jlc3RhcnQYASABKAgi0AUKDlN0YXR1c1Jlc3BvbnNlEg8KB25vZGVfaWQYASABKAkSDwoHdmVyc2lvbhgCIAEoCRIRCgl1cHRpbWVfbXMYAyABKAQSDQoFcmVhZHkYBCABKAgSEgoKY2x1c3Rlcl9pZBgFIAEoDBITCgtzaGFyZF9jb3VudBgGIAEoDRIVCg1hY3RpdmVfc2hhcmRzGAcgASgNEikKB3N0b3JhZ2UYCCABKAsyGC5ub3Jpa3YudjEuU3RvcmFnZVN0YXR1cxIhCgNsb2cYCSABKAsyFC5ub3Jpa3YudjEuTG9nU3RhdHVzEg8KB2xlYXZpbmcYCiABKAgSJAoIcHJvYmxlbXMYCyADKAsyEi5ub3Jpa3YudjEuUHJvYmxlbRITCgtncm91cF9jb3VudBgMIAEoDRIVCg1hY3RpdmVfZ3JvdXBzGA0gASgNEhsKDmxhc3RfYmFja3VwX21zGA4gASgESACIAQESDAoEem9uZRgPIAEoCRI0Cg1mZWF0dXJlX2xldmVsGBAgASgLMh0ubm9yaWt2LnYxLkZlYXR1cmVMZXZlbFN0YXR1cxITCgZ3b3JrZXIYESABKA1IAYgBARIoCgd3b3JrZXJzGBIgAygLMhcubm9yaWt2LnYxLldvcmtlclN0YXR1cxIuCg12b3Rpbmdfc2hhcmRzGBMgAygLMhcubm9yaWt2LnYxLlZvdGluZ1NoYXJkcxIYChB1bmxpbmtlZF9tZW1iZXJzGBQgAygJEi8KCmVuY3J5cHRpb24YFSABKAsyGy5ub3Jpa3YudjEuRW5jcnlwdGlvblN0YXR1cxIpCgdyZXN0YXJ0GBYgASgLMhgubm9yaWt2LnYxLlJlc3RhcnRTdGF0dXMSJQoFc3BsaXQYFyABKAsyFi5ub3Jpa3YudjEuU3BsaXRTdGF0dXNCEQoPX2xhc3RfYmFja3VwX21zQgkKB193b3JrZXIiNQoNUmVzdGFydFN0YXR1cxIRCglvYnN0YWNsZXMYASADKAkSEQoJdW5jaGVja2VkGAIgAygJIpcBChBFbmNyeXB0aW9uU3RhdHVzEg8KB2VuYWJsZWQYASABKAgSFgoOY3VycmVudF9rZXlfaWQYAiABKAkSKwoEa2V5cxgDIAMoCzIdLm5vcmlrdi52MS5FbmNyeXB0aW9uS2V5VXNhZ2USLQoIb2xkX2tleXMYBCADKAsyGy5ub3Jpa3YudjEuT2xkRW5jcnlwdGlvbktleSIzChJFbmNyeXB0aW9uS2V5VXNhZ2USDgoGa2V5X2lkGAEgASgJEg0KBWJ5dGVzGAIgASgEIlgKEE9sZEVuY3J5cHRpb25LZXkSDgoGa2V5X2lkGAEgASgJEhAKCHJlbGVhc2VkGAIgASgIEhEKCW5lZWRlZF9ieRgDIAMoCRIPCgd1bmtub3duGAQgAygJIi4KDFZvdGluZ1NoYXJkcxIOCgZ3b3JrZXIYASABKA0SDgoGYm91bmRzGAIgAygNIrgBCgxXb3JrZXJTdGF0dXMSDgoGbnVtYmVyGAEgASgNEg0KBXN0YXRlGAIgASgJEg0KBXJlYWR5GAMgASgIEg8KB3N1cnBsdXMYBCABKAgSDgoGZGV0YWlsGAUgASgJEgsKA3BpZBgGIAEoDRIQCghyZXN0YXJ0cxgHIAEoDRIPCgdhZGRyZXNzGAggASgJEhUKDWFjdGl2ZV9ncm91cHMYCSABKA0SEgoKbGVkX2dyb3VwcxgKIAEoDSJzChJGZWF0dXJlTGV2ZWxTdGF0dXMSDwoHY3VycmVudBgBIAEoDRIRCglzdXBwb3J0ZWQYAiABKA0SDwoHaGVsZF9hdBgDIAEoDRIPCgdoZWxkX2J5GAQgAygJEhcKD2NvbmZpZ3VyZWRfaG9sZBgFIAEoDSJcCgdQcm9ibGVtEgwKBGNvZGUYASABKAkSEAoIY3JpdGljYWwYAiABKAgSEAoIc2luY2VfbXMYAyABKAQSDwoHbWVzc2FnZRgEIAEoCRIOCgZhZHZpY2UYBSABKAki8gEKDVN0b3JhZ2VTdGF0dXMSFgoObWVtdGFibGVfYnl0ZXMYASABKAQSEQoJbWVtdGFibGVzGAIgASgNEhMKC3RhYmxlX2J5dGVzGAMgASgEEhQKDGxldmVsX3RhYmxlcxgEIAMoDRITCgtsZXZlbF9ieXRlcxgFIAMoARIZChFibG9ja19jYWNoZV9ieXRlcxgGIAEoBBIWCglrZXlfZmlsZXMYByABKA1IAIgBARIWCg5rZXlfZmlsZV9ieXRlcxgIIAEoBBIdChVrZXlfZmlsZV9tZW1vcnlfYnl0ZXMYCSABKARCDAoKX2tleV9maWxlcyIsCglMb2dTdGF0dXMSEAoIc2VnbWVudHMYASABKA0SDQoFYnl0ZXMYAiABKAQiDgoMRmx1c2hSZXF1ZXN0Ig8KDUZsdXNoUmVzcG9uc2UiNgoTRGVjb21taXNzaW9uUmVxdWVzdBIPCgdub2RlX2lkGAEgASgJEg4KBmNhbmNlbBgCIAEoCCI5ChREZWNvbW1pc3Npb25SZXNwb25zZRIQCghyZXBsaWNhcxgBIAEoDRIPCgdyZW1vdmVkGAIgASgIIkgKDENoZWNrUmVxdWVzdBIOCgZncm91cHMYASADKA0SGAoQYnl0ZXNfcGVyX3NlY29uZBgCIAEoBBIOCgZyZXBhaXIYAyABKAgilQEKDUNoZWNrUmVzcG9uc2USJAoEcGxhbhgBIAEoCzIULm5vcmlrdi52MS5DaGVja1BsYW5IABIsCghwcm9ncmVzcxgCIAEoCzIYLm5vcmlrdi52MS5DaGVja1Byb2dyZXNzSAASJwoGcmVzdWx0GAMgASgLMhUubm9yaWt2LnYxLkdyb3VwQ2hlY2tIAEIHCgVldmVudCIbCglDaGVja1BsYW4SDgoGZ3JvdXBzGAEgAygNIkEKDUNoZWNrUHJvZ3Jlc3MSDQoFZ3JvdXAYASABKA0SDQoFYnl0ZXMYAiABKAQSEgoKcmVidWlsZGluZxgDIAEoCSJ/CgpHcm91cENoZWNrEg0KBWdyb3VwGAEgASgNEigKB3ZlcmRpY3QYAiABKA4yFy5ub3Jpa3YudjEuR3JvdXBWZXJkaWN0Eg0KBWluZGV4GAMgASgEEikKCHJlcGxpY2FzGAQgAygLMhcubm9yaWt2LnYxLlJlcGxpY2FDaGVjayKXAQoMUmVwbGljYUNoZWNrEg8KB25vZGVfaWQYASABKAkSKgoHdmVyZGljdBgCIAEoDjIZLm5vcmlrdi52MS5SZXBsaWNhVmVyZGljdBIMCgRoYXNoGAMgASgJEgwKBGtleXMYBCABKAQSDQoFYnl0ZXMYBSABKAQSDgoGcmVhc29uGAYgASgJEg8KB3JlYnVpbHQYByABKAgiXAoOQ29tcGFjdFJlcXVlc3QSEAoIbm9kZV9pZHMYASADKAkSGAoQYnl0ZXNfcGVyX3NlY29uZBgCIAEoBBIOCgZydW5faWQYAyABKAkSDgoGY2FuY2VsGAQgASgIIp4BCg9Db21wYWN0UmVzcG9uc2USJgoEcGxhbhgBIAEoCzIWLm5vcmlrdi52MS5Db21wYWN0UGxhbkgAEi4KCHByb2dyZXNzGAIgASgLMhoubm9yaWt2LnYxLkNvbXBhY3RQcm9ncmVzc0gAEioKBnJlc3VsdBgDIAEoCzIYLm5vcmlrdi52MS5Db21wYWN0UmVzdWx0SABCBwoFZXZlbnQiHwoLQ29tcGFjdFBsYW4SEAoIbm9kZV9pZHMYASADKAkiSwoPQ29tcGFjdFByb2dyZXNzEg8KB25vZGVfaWQYASABKAkSEgoKZG9uZV9ieXRlcxgCIAEoBBITCgt0b3RhbF9ieXRlcxgDIAEoBCKVAQoNQ29tcGFjdFJlc3VsdBIPCgdub2RlX2lkGAEgASgJEioKB3ZlcmRpY3QYAiABKA4yGS5ub3Jpa3YudjEuQ29tcGFjdFZlcmRpY3QSFAoMYnl0ZXNfYmVmb3JlGAMgASgEEhMKC2J5dGVzX2FmdGVyGAQgASgEEgwKBGNvZGUYBSABKAkSDgoGcmVhc29uGAYgASgJIj0KDFNwbGl0UmVxdWVzdBIOCgZncm91cHMYASABKA0SDQoFZm9yY2UYAiABKAgSDgoGY2FuY2VsGAMgASgIIjYKDVNwbGl0UmVzcG9uc2USJQoFc3BsaXQYASABKAsyFi5ub3Jpa3YudjEuU3BsaXRTdGF0dXMiEQoPR2V0U3BsaXRSZXF1ZXN0Ik8KEEdldFNwbGl0UmVzcG9uc2USJQoFc3BsaXQYASABKAsyFi5ub3Jpa3YudjEuU3BsaXRTdGF0dXMSFAoMZG93bl9tZW1iZXJzGAIgAygJIugBCgtTcGxpdFN0YXR1cxIkCgVwaGFzZRgBIAEoDjIVLm5vcmlrdi52MS5TcGxpdFBoYXNlEg4KBmdyb3VwcxgCIAEoDRIQCghyZXZpc2lvbhgDIAEoBBIRCglhdXRvbWF0aWMYBCABKAgSDgoGcmVhc29uGAUgASgJEhQKDGNvcGllZF9ieXRlcxgGIAEoBBITCgt0b3RhbF9ieXRlcxgHIAEoBBIXCg9mYWlsZWRfYXR0ZW1wdHMYCCABKA0SGQoMc3RhcnRzX2luX21zGAkgASgESACIAQFCDwoNX3N0YXJ0c19pbl9tcyqAAQoMR3JvdXBWZXJkaWN0Eh0KGUdST1VQX1ZFUkRJQ1RfVU5TUEVDSUZJRUQQABIXChNHUk9VUF9WRVJESUNUX0VRVUFMEAESGgoWR1JPVVBfVkVSRElDVF9ESVZFUkdFRBACEhwKGEdST1VQX1ZFUkRJQ1RfSU5DT01QTEVURRADKqgBCg5SZXBsaWNhVmVyZGljdBIfChtSRVBMSUNBX1ZFUkRJQ1RfVU5TUEVDSUZJRUQQABIaChZSRVBMSUNBX1ZFUkRJQ1RfQUdSRUVTEAESHAoYUkVQTElDQV9WRVJESUNUX01JTk9SSVRZEAISHAoYUkVQTElDQV9WRVJESUNUX0RJU1BVVEVEEAMSHQoZUkVQTElDQV9WRVJESUNUX1VOQ0hFQ0tFRBAEKocBCg5Db21wYWN0VmVyZGljdBIfChtDT01QQUNUX1ZFUkRJQ1RfVU5TUEVDSUZJRUQQABIYChRDT01QQUNUX1ZFUkRJQ1RfRE9ORRABEh4KGkNPTVBBQ1RfVkVSRElDVF9JTkNPTVBMRVRFEAISGgoWQ09NUEFDVF9WRVJESUNUX0ZBSUxFRBADKtYBCgpTcGxpdFBoYXNlEhsKF1NQTElUX1BIQVNFX1VOU1BFQ0lGSUVEEAASFAoQU1BMSVRfUEhBU0VfTk9ORRABEhcKE1NQTElUX1BIQVNFX1BMQU5ORUQQAhIXChNTUExJVF9QSEFTRV9DT1BZSU5HEAMSGgoWU1BMSVRfUEhBU0VfUkVTVEFSVElORxAEEhQKEFNQTElUX1BIQVNFX0RPTkUQBRIZChVTUExJVF9QSEFTRV9DQU5DRUxMRUQQBhIWChJTUExJVF9QSEFTRV9GQUlMRUQQBzLWAwoFQWRtaW4SPQoGU3RhdHVzEhgubm9yaWt2LnYxLlN0YXR1c1JlcXVlc3QaGS5ub3Jpa3YudjEuU3RhdHVzUmVzcG9uc2USOgoFRmx1c2gSFy5ub3Jpa3YudjEuRmx1c2hSZXF1ZXN0Ghgubm9yaWt2LnYxLkZsdXNoUmVzcG9uc2USTwoMRGVjb21taXNzaW9uEh4ubm9yaWt2LnYxLkRlY29tbWlzc2lvblJlcXVlc3QaHy5ub3Jpa3YudjEuRGVjb21taXNzaW9uUmVzcG9uc2USPAoFQ2hlY2sSFy5ub3Jpa3YudjEuQ2hlY2tSZXF1ZXN0Ghgubm9yaWt2LnYxLkNoZWNrUmVzcG9uc2UwARJCCgdDb21wYWN0Ehkubm9yaWt2LnYxLkNvbXBhY3RSZXF1ZXN0Ghoubm9yaWt2LnYxLkNvbXBhY3RSZXNwb25zZTABEjoKBVNwbGl0Ehcubm9yaWt2LnYxLlNwbGl0UmVxdWVzdBoYLm5vcmlrdi52MS5TcGxpdFJlc3BvbnNlEkMKCEdldFNwbGl0Ehoubm9yaWt2LnYxLkdldFNwbGl0UmVxdWVzdBobLm5vcmlrdi52MS5HZXRTcGxpdFJlc3BvbnNlQloKE2lvLmdpdGh1Yi5ub3Jpa3YudjFQAVo1Z2l0aHViLmNvbS9ub3Jpa3Yvbm9yaWt2L2NsaWVudHMvZ28vbm9yaWt2cGI7bm9yaWt2cGKqAglOb3JpS1YuVjFiBnByb3RvMw");
+>>>>>>> fd3ac2cd (server: add norikv split and the automatic split)
 
 /**
  * @generated from message norikv.v1.StatusRequest
@@ -176,6 +180,13 @@ export type StatusResponse = Message<"norikv.v1.StatusResponse"> & {
    * @generated from field: norikv.v1.RestartStatus restart = 22;
    */
   restart?: RestartStatus | undefined;
+
+  /**
+   * Up to a few seconds old. Absent from older nodes, and if the cluster has always had several Raft groups.
+   *
+   * @generated from field: norikv.v1.SplitStatus split = 23;
+   */
+  split?: SplitStatus | undefined;
 };
 
 /**
@@ -1057,6 +1068,166 @@ export const CompactResultSchema: GenMessage<CompactResult> = /*@__PURE__*/
   messageDesc(file_norikv_v1_admin, 26);
 
 /**
+ * @generated from message norikv.v1.SplitRequest
+ */
+export type SplitRequest = Message<"norikv.v1.SplitRequest"> & {
+  /**
+   * The number of new Raft groups, from 2 to 72. 0: three for each member, and at least 24.
+   *
+   * @generated from field: uint32 groups = 1;
+   */
+  groups: number;
+
+  /**
+   * Required if the cluster was configured with one group, because its changes then have one order until the split.
+   *
+   * @generated from field: bool force = 2;
+   */
+  force: boolean;
+
+  /**
+   * Stops a split that has not been committed, and keeps the cluster from ever splitting by itself.
+   *
+   * @generated from field: bool cancel = 3;
+   */
+  cancel: boolean;
+};
+
+/**
+ * Describes the message norikv.v1.SplitRequest.
+ * Use `create(SplitRequestSchema)` to create a new message.
+ */
+export const SplitRequestSchema: GenMessage<SplitRequest> = /*@__PURE__*/
+  messageDesc(file_norikv_v1_admin, 27);
+
+/**
+ * @generated from message norikv.v1.SplitResponse
+ */
+export type SplitResponse = Message<"norikv.v1.SplitResponse"> & {
+  /**
+   * @generated from field: norikv.v1.SplitStatus split = 1;
+   */
+  split?: SplitStatus | undefined;
+};
+
+/**
+ * Describes the message norikv.v1.SplitResponse.
+ * Use `create(SplitResponseSchema)` to create a new message.
+ */
+export const SplitResponseSchema: GenMessage<SplitResponse> = /*@__PURE__*/
+  messageDesc(file_norikv_v1_admin, 28);
+
+/**
+ * @generated from message norikv.v1.GetSplitRequest
+ */
+export type GetSplitRequest = Message<"norikv.v1.GetSplitRequest"> & {
+};
+
+/**
+ * Describes the message norikv.v1.GetSplitRequest.
+ * Use `create(GetSplitRequestSchema)` to create a new message.
+ */
+export const GetSplitRequestSchema: GenMessage<GetSplitRequest> = /*@__PURE__*/
+  messageDesc(file_norikv_v1_admin, 29);
+
+/**
+ * @generated from message norikv.v1.GetSplitResponse
+ */
+export type GetSplitResponse = Message<"norikv.v1.GetSplitResponse"> & {
+  /**
+   * Absent if the cluster has always had several Raft groups.
+   *
+   * @generated from field: norikv.v1.SplitStatus split = 1;
+   */
+  split?: SplitStatus | undefined;
+
+  /**
+   * After the commit: the members that are down, and change to the new groups when they start.
+   *
+   * @generated from field: repeated string down_members = 2;
+   */
+  downMembers: string[];
+};
+
+/**
+ * Describes the message norikv.v1.GetSplitResponse.
+ * Use `create(GetSplitResponseSchema)` to create a new message.
+ */
+export const GetSplitResponseSchema: GenMessage<GetSplitResponse> = /*@__PURE__*/
+  messageDesc(file_norikv_v1_admin, 30);
+
+/**
+ * @generated from message norikv.v1.SplitStatus
+ */
+export type SplitStatus = Message<"norikv.v1.SplitStatus"> & {
+  /**
+   * @generated from field: norikv.v1.SplitPhase phase = 1;
+   */
+  phase: SplitPhase;
+
+  /**
+   * The number of new Raft groups. 0 if no split is planned or has begun.
+   *
+   * @generated from field: uint32 groups = 2;
+   */
+  groups: number;
+
+  /**
+   * Grows with each change of the cluster's record. A lower one is from a node that lags.
+   *
+   * @generated from field: uint64 revision = 3;
+   */
+  revision: bigint;
+
+  /**
+   * The cluster splits by itself when it has grown.
+   *
+   * @generated from field: bool automatic = 4;
+   */
+  automatic: boolean;
+
+  /**
+   * What the split waits for, or why it has failed, as sentences. Otherwise empty.
+   *
+   * @generated from field: string reason = 5;
+   */
+  reason: string;
+
+  /**
+   * While copying: estimates for the replica that has the most left to copy.
+   *
+   * @generated from field: uint64 copied_bytes = 6;
+   */
+  copiedBytes: bigint;
+
+  /**
+   * @generated from field: uint64 total_bytes = 7;
+   */
+  totalBytes: bigint;
+
+  /**
+   * Each has paused the cluster for some seconds. The eighth ends the split.
+   *
+   * @generated from field: uint32 failed_attempts = 8;
+   */
+  failedAttempts: number;
+
+  /**
+   * While planned: the earliest start. Absent while too few members are healthy, or during an upgrade or a hold.
+   *
+   * @generated from field: optional uint64 starts_in_ms = 9;
+   */
+  startsInMs?: bigint | undefined;
+};
+
+/**
+ * Describes the message norikv.v1.SplitStatus.
+ * Use `create(SplitStatusSchema)` to create a new message.
+ */
+export const SplitStatusSchema: GenMessage<SplitStatus> = /*@__PURE__*/
+  messageDesc(file_norikv_v1_admin, 31);
+
+/**
  * @generated from enum norikv.v1.GroupVerdict
  */
 export enum GroupVerdict {
@@ -1165,6 +1336,63 @@ export const CompactVerdictSchema: GenEnum<CompactVerdict> = /*@__PURE__*/
   enumDesc(file_norikv_v1_admin, 2);
 
 /**
+ * @generated from enum norikv.v1.SplitPhase
+ */
+export enum SplitPhase {
+  /**
+   * @generated from enum value: SPLIT_PHASE_UNSPECIFIED = 0;
+   */
+  UNSPECIFIED = 0,
+
+  /**
+   * @generated from enum value: SPLIT_PHASE_NONE = 1;
+   */
+  NONE = 1,
+
+  /**
+   * The cluster has grown, and will split by itself.
+   *
+   * @generated from enum value: SPLIT_PHASE_PLANNED = 2;
+   */
+  PLANNED = 2,
+
+  /**
+   * @generated from enum value: SPLIT_PHASE_COPYING = 3;
+   */
+  COPYING = 3,
+
+  /**
+   * The split is committed, and some members do not serve the new groups yet.
+   *
+   * @generated from enum value: SPLIT_PHASE_RESTARTING = 4;
+   */
+  RESTARTING = 4,
+
+  /**
+   * @generated from enum value: SPLIT_PHASE_DONE = 5;
+   */
+  DONE = 5,
+
+  /**
+   * @generated from enum value: SPLIT_PHASE_CANCELLED = 6;
+   */
+  CANCELLED = 6,
+
+  /**
+   * The split has given up. The cluster serves with its one group.
+   *
+   * @generated from enum value: SPLIT_PHASE_FAILED = 7;
+   */
+  FAILED = 7,
+}
+
+/**
+ * Describes the enum norikv.v1.SplitPhase.
+ */
+export const SplitPhaseSchema: GenEnum<SplitPhase> = /*@__PURE__*/
+  enumDesc(file_norikv_v1_admin, 3);
+
+/**
  * @generated from service norikv.v1.Admin
  */
 export const Admin: GenService<{
@@ -1218,6 +1446,27 @@ export const Admin: GenService<{
     methodKind: "server_streaming";
     input: typeof CompactRequestSchema;
     output: typeof CompactResponseSchema;
+  },
+  /**
+   * Begins to split the cluster's only Raft group into many, or cancels that. Returns at once, and the cluster goes on
+   * by itself. Idempotent. Fails with UNAVAILABLE while a node is unhealthy or lacks disk space.
+   *
+   * @generated from rpc norikv.v1.Admin.Split
+   */
+  split: {
+    methodKind: "unary";
+    input: typeof SplitRequestSchema;
+    output: typeof SplitResponseSchema;
+  },
+  /**
+   * Asks all members how far the split has come.
+   *
+   * @generated from rpc norikv.v1.Admin.GetSplit
+   */
+  getSplit: {
+    methodKind: "unary";
+    input: typeof GetSplitRequestSchema;
+    output: typeof GetSplitResponseSchema;
   },
 }> = /*@__PURE__*/
   serviceDesc(file_norikv_v1_admin, 0);

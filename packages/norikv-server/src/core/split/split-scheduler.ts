@@ -1,0 +1,150 @@
+import { AUTOMATIC_SPLIT_MEMBERS, manyGroupsFor } from '../../domain/cluster/default-groups.js';
+import { buildLevelOf, holdOf, plainVersion, SPLIT_LEVEL } from '../../domain/cluster/features.js';
+import { distinctHosts, type MemberId } from '../../domain/cluster/hosts.js';
+import { levelRefusal, membersWith, type NodeVersion } from '../../domain/cluster/level-gate.js';
+import type { MetaState } from '../../domain/cluster/meta-state.js';
+import type { SplitStatus } from '../../ports/monitoring.js';
+import { PeriodicTask, type PeriodicTaskDependencies } from '../cluster/periodic-task.js';
+import { describeDecommission, type SplitControl, stayingMembers } from './split-control.js';
+
+const AUTOMATIC_SPLIT_MS = 3_600_000;
+const INTERVAL_MS = 2_000;
+/** How often the members are asked during the wait. Gossip knows only whether they run. */
+const INSPECTIONS = 120;
+/** After so long without a sample, this process was paused, and cannot vouch for that time. */
+const GAP_MS = 60_000;
+
+export interface SplitSchedulerDependencies extends PeriodicTaskDependencies {
+  readonly state: () => MetaState;
+  readonly self: () => NodeVersion;
+  readonly control: Pick<SplitControl, 'recorded' | 'inspect' | 'progress' | 'propose'>;
+  /** Whether gossip takes a member for alive, and this node has a link to it. */
+  readonly isUp: (nodeId: MemberId) => boolean;
+  /** A member that is down for less may be part of a rolling restart. */
+  readonly replaceAfterMs: number;
+  /** For tests. Default: an hour. */
+  readonly waitMs?: number | undefined;
+}
+
+/**
+ * Begins the split of a cluster that has its one Raft group by default, once five members have each been healthy for
+ * an hour. It also keeps the node's {@link SplitStatus} current.
+ *
+ * Every member measures that hour itself, on its monotonic clock, and whichever is first proposes the split. So no
+ * time is stored, and leaders play no part: a node that restarts loses only its own measurement. Proposals that meet
+ * have one effect, and one that meets a cancel has none, because each names the record that its proposer saw.
+ *
+ * A member's hour starts over when it is down, restarts or is not ready. That of all starts over after a decommission,
+ * an upgrade, a hold, or a split that gave up.
+ */
+export class SplitScheduler extends PeriodicTask {
+  readonly #deps: SplitSchedulerDependencies;
+  readonly #waitMs: number;
+  readonly #healthy = new Map<MemberId, { readonly sinceMs: number; readonly incarnation: string }>();
+  readonly #downSinceMs = new Map<MemberId, number>();
+  /** The results of the last inspection. */
+  #unready: readonly MemberId[] = [];
+  #obstacle = '';
+  #inspectedMs = Number.NEGATIVE_INFINITY;
+  #sampledMs = Number.NEGATIVE_INFINITY;
+  /** Of the record that the samples belong to. */
+  #revision = 0;
+  #progress: SplitStatus | undefined;
+
+  constructor(deps: SplitSchedulerDependencies) {
+    const { waitMs = AUTOMATIC_SPLIT_MS } = deps;
+    super(deps, 'The automatic split', INTERVAL_MS);
+    this.#deps = deps;
+    this.#waitMs = waitMs;
+  }
+
+  get status(): SplitStatus | undefined {
+    const { control, state, clock } = this.#deps;
+    const status = control.recorded;
+    if (status?.phase === 'copying' && this.#progress?.revision === status.revision) return this.#progress;
+    if (status === undefined || !this.#isPlanned(status)) return status;
+    const blocked = this.#blocked();
+    const dueMs = blocked === '' && this.#revision === status.revision ? this.#dueMs : undefined;
+    const startsInMs = dueMs === undefined ? undefined : Math.max(0, dueMs - clock.monotonic());
+    if (status.phase === 'failed') return { ...status, startsInMs };
+    const few = dueMs === undefined ? `Fewer than ${AUTOMATIC_SPLIT_MEMBERS} members are healthy.` : '';
+    const reason = blocked || this.#obstacle || few || this.#restarting();
+    return { ...status, phase: 'planned', groups: manyGroupsFor(stayingMembers(state()).length), reason, startsInMs };
+  }
+
+  #isPlanned({ phase, automatic }: SplitStatus): boolean {
+    const isStopped = phase === 'none' || phase === 'failed';
+    return isStopped && automatic && stayingMembers(this.#deps.state()).length >= AUTOMATIC_SPLIT_MEMBERS;
+  }
+
+  /** Why no time counts now. Empty if it does. */
+  #blocked(): string {
+    const { state, self } = this.#deps;
+    const members = membersWith(state(), self());
+    const holders = distinctHosts(members.flatMap(({ id, version }) => (holdOf(version) === undefined ? [] : id)));
+    if (holders.length > 0) return `The feature level is held by ${holders.sort().join(', ')}.`;
+    const builds = new Set(members.map(({ version }) => `${plainVersion(version)} ${buildLevelOf(version)}`));
+    if (builds.size > 1) return 'The nodes run different versions.';
+    return levelRefusal(SPLIT_LEVEL, state(), self())?.message ?? describeDecommission(state());
+  }
+
+  /** Names the members that have only just gone down. Empty if there are none. */
+  #restarting(): string {
+    const { clock, replaceAfterMs } = this.#deps;
+    const ids = [...this.#downSinceMs].flatMap(([id, ms]) => (clock.monotonic() - ms < replaceAfterMs ? id : []));
+    return ids.length === 0 ? '' : `${distinctHosts(ids).sort().join(', ')} may be restarting.`;
+  }
+
+  /** Undefined while too few members are healthy. */
+  get #dueMs(): number | undefined {
+    const times = Array.from(this.#healthy.values(), ({ sinceMs }) => sinceMs + this.#waitMs);
+    return times.sort((a, b) => a - b)[AUTOMATIC_SPLIT_MEMBERS - 1];
+  }
+
+  get #isDue(): boolean {
+    return this.#deps.clock.monotonic() >= (this.#dueMs ?? Number.POSITIVE_INFINITY) && this.#restarting() === '';
+  }
+
+  protected async runOnce(): Promise<void> {
+    const { control, clock, state, logger } = this.#deps;
+    if (control.recorded?.phase === 'copying') this.#progress = (await control.progress()).split;
+    if (!this.#sample()) return;
+    const isFirstTry = this.#isDue && this.#obstacle === '';
+    if (!isFirstTry && clock.monotonic() - this.#inspectedMs < this.#waitMs / INSPECTIONS) return;
+    const { obstacle, reports } = await control.inspect();
+    this.#inspectedMs = clock.monotonic();
+    this.#obstacle = obstacle;
+    this.#unready = [...reports].flatMap(([id, report]) => (report?.ready ? [] : id));
+    if (!this.#sample() || !this.#isDue || obstacle !== '' || this.isClosed) return;
+    const groupCount = manyGroupsFor(stayingMembers(state()).length);
+    await control.propose({ type: 'begin-split', attempt: this.#revision, groupCount });
+    logger.info({ groups: groupCount }, 'The cluster has grown, and has begun to split its Raft group');
+  }
+
+  /** Updates since when each member has been healthy, or down. @returns whether the time counts */
+  #sample(): boolean {
+    const { control, clock, state, isUp } = this.#deps;
+    const status = control.recorded;
+    const nowMs = clock.monotonic();
+    const counts = status !== undefined && this.#isPlanned(status) && this.#blocked() === '';
+    if (!counts || status.revision !== this.#revision || nowMs - this.#sampledMs > GAP_MS) {
+      this.#healthy.clear();
+      this.#downSinceMs.clear();
+      this.#obstacle = '';
+    }
+    this.#sampledMs = nowMs;
+    this.#revision = status?.revision ?? 0;
+    if (!counts) return false;
+    const { nodes } = state();
+    for (const map of [this.#healthy, this.#downSinceMs])
+      for (const id of map.keys()) if (!nodes.has(id)) map.delete(id);
+    for (const { id, incarnation } of nodes.values()) {
+      if (isUp(id)) this.#downSinceMs.delete(id);
+      else if (!this.#downSinceMs.has(id)) this.#downSinceMs.set(id, nowMs);
+      if (!isUp(id) || this.#unready.includes(id)) this.#healthy.delete(id);
+      else if (this.#healthy.get(id)?.incarnation !== incarnation)
+        this.#healthy.set(id, { sinceMs: nowMs, incarnation });
+    }
+    return true;
+  }
+}

@@ -85,6 +85,11 @@ class NoriCluster {
     return JSON.parse((await this.#get(http, path)).body);
   }
 
+  /** The cluster map of the first node. */
+  view() {
+    return this.#getJson(this.https[0], '/meta/cluster');
+  }
+
   /** Waits until all nodes are alive and the leaders have stopped moving, wherever they are. */
   async settle(workers = 1) {
     if (this.servers.length === 1) return;
@@ -105,7 +110,7 @@ class NoriCluster {
 
   /** The percentage of the shards that each leading node has, such as `100` or `33/33/33`. */
   async leaderShares() {
-    const view = await this.#getJson(this.https[0], '/meta/cluster');
+    const view = await this.view();
     return ledBy(view)
       .map(([, shards]) => Math.round((100 * shards) / view.shardCount))
       .join('/');
@@ -171,7 +176,7 @@ class NoriCluster {
 
   /** The process of the node that leads the most shards. */
   async leader() {
-    const view = await this.#getJson(this.https[0], '/meta/cluster');
+    const view = await this.view();
     const [[nodeId]] = ledBy(view);
     return this.servers.find(({ name }) => name === nodeId);
   }

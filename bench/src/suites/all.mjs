@@ -16,6 +16,7 @@ import { placement } from './placement.mjs';
 import { restore } from './restore.mjs';
 import { sdks } from './sdks.mjs';
 import { snapshots } from './snapshots.mjs';
+import { split } from './split.mjs';
 import { start } from './start.mjs';
 import { storage } from './storage.mjs';
 import { targets } from './targets.mjs';
@@ -32,6 +33,7 @@ export const SUITES = {
   failover,
   'after-idle': afterIdle,
   'one-group': oneGroup,
+  split,
   start,
   targets,
   ycsb,

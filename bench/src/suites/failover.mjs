@@ -1,5 +1,5 @@
 import { constants } from 'node:os';
-import { loadKeyHasher, SHARD_COUNT_DEFAULT } from 'norikv-protocol';
+import { keysOfAllGroups } from '../cluster/keys.mjs';
 import { processesOf, withVariant } from '../cluster/variants.mjs';
 import { seconds } from '../figures.mjs';
 import { median } from '../median.mjs';
@@ -15,21 +15,9 @@ const FAULTS = {
   freeze: { what: 'the leading node freezes', signal: 'SIGSTOP', median: [1.35, 1.1], worst: [] },
   worker: { what: 'one of its two workers is killed', signal: 'SIGKILL', workers: 2, median: [0.7, 0.3], worst: [] },
 };
-/** The default of `replication-groups`. */
-const GROUPS = 24;
 const OTHER_KINDS = ['scan', 'txn', 'transact', 'snapshot', 'watch', 'renewal', 'rest'];
 /** etcd's client would wait for seconds on a request that went to the failed leader, so it is cancelled and retried. */
 const ATTEMPT_MS = { etcd: 250, nori: 10_000 };
-
-/** @type {() => Promise<string[]>} One key for each of the default Raft groups, which hold even ranges of shards. */
-const keysOfAllGroups = async () => {
-  const [hasher, found] = [await loadKeyHasher(), new Map()];
-  for (let index = 0; found.size < GROUPS; index++) {
-    const shard = hasher.shardOf(Buffer.from(`bench:${index}`), SHARD_COUNT_DEFAULT);
-    found.set(Math.floor((shard * GROUPS) / SHARD_COUNT_DEFAULT), `bench:${index}`);
-  }
-  return [...found.values()];
-};
 
 /** @type {(fault: Fault, hasOtherKinds: boolean) => Workload['measure']} Each fault has a new cluster. */
 const inject =

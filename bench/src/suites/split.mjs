@@ -1,0 +1,163 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { NoriClient } from 'norikv-client';
+import { runCommand } from '../backup/commands.mjs';
+import { keyAt, keysOfAllGroups, valuesOf } from '../cluster/keys.mjs';
+import { load, VALUE_BYTES } from '../cluster/records.mjs';
+import { until } from '../cluster/servers.mjs';
+import { withVariant } from '../cluster/variants.mjs';
+import { factor, mebibytes, rate, seconds } from '../figures.mjs';
+import { peakResidentMibOf } from '../process-stats.mjs';
+import { costRow, zeroRow } from '../runner/rows.mjs';
+
+/** @typedef {import('../runner/rows.mjs').Workload} Workload */
+/** @typedef {{ fromMs: number, toMs: number }} Span */
+
+const PROBE_PAUSE_MS = 20;
+const EPOCH_POLL_MS = 20;
+
+/** Puts to random records, and to one key of each new Raft group, whose gaps it records. */
+class Writers {
+  /** @type {number[]} When each put of a record was acknowledged. */
+  #acknowledgedMs = [];
+  /** @type {Span} */
+  longestGap = { fromMs: 0, toMs: 0 };
+  /** @type {Record<string, number>} */
+  errors = {};
+  #isStopped = false;
+  #loops;
+
+  /** @param {NoriClient} client @param {string[]} probeKeys @param {{ records: number, callers: number }} sizes */
+  constructor(client, probeKeys, { records, callers }) {
+    const values = valuesOf(64, VALUE_BYTES);
+    const putRecord = async () => {
+      const index = Math.floor(Math.random() * records);
+      await client.put(keyAt(index), values[index % values.length]);
+      this.#acknowledgedMs.push(performance.now());
+    };
+    const probe = (key) => {
+      let fromMs = performance.now();
+      return async () => {
+        await sleep(PROBE_PAUSE_MS);
+        await client.put(key, values[0]);
+        const toMs = performance.now();
+        if (toMs - fromMs > this.longestGap.toMs - this.longestGap.fromMs) this.longestGap = { fromMs, toMs };
+        fromMs = toMs;
+      };
+    };
+    this.#loops = [...new Array(callers).fill(putRecord), ...probeKeys.map(probe)].map((put) => this.#repeat(put));
+  }
+
+  /** @param {() => Promise<void>} put A failed one is repeated even after the stop, so that every gap ends. */
+  async #repeat(put) {
+    for (let failures = 0; !this.#isStopped || failures === 1; ) {
+      try {
+        await put();
+        failures = 0;
+      } catch (error) {
+        failures++;
+        this.errors[error.code] = (this.errors[error.code] ?? 0) + 1;
+        await sleep(PROBE_PAUSE_MS);
+      }
+    }
+  }
+
+  /** @type {(span: Span) => number} */
+  perSecond({ fromMs, toMs }) {
+    return (1000 * this.#acknowledgedMs.filter((atMs) => atMs >= fromMs && atMs < toMs).length) / (toMs - fromMs);
+  }
+
+  async stop() {
+    this.#isStopped = true;
+    await Promise.all(this.#loops);
+  }
+}
+
+/** @type {(durationMs: number) => Promise<Span>} */
+const pass = async (durationMs) => {
+  const fromMs = performance.now();
+  await sleep(durationMs);
+  return { fromMs, toMs: performance.now() };
+};
+
+/** @type {(cluster: any) => Promise<number>} Resolves after the split, with the time at which its copy began. */
+const runSplit = async (cluster) => {
+  const { epoch } = await cluster.view();
+  const command = runCommand(['split', '--force', '--endpoints', cluster.endpoints.join(',')]);
+  while ((await cluster.view()).epoch === epoch) await Promise.race([sleep(EPOCH_POLL_MS), command]);
+  const beganMs = performance.now();
+  await command;
+  await until('all nodes are ready', cluster.servers, async () =>
+    (await Promise.all(cluster.servers.map((_, at) => cluster.isReady(at).catch(() => false)))).every(Boolean),
+  );
+  return beganMs;
+};
+
+/** @type {Workload['measure']} */
+const measure = (variant, plan) =>
+  withVariant(variant, { ...plan, settings: { 'replication-groups': 1, ...plan.settings } }, async (cluster) => {
+    const records = Math.ceil((plan.megabytes * 1e6) / VALUE_BYTES);
+    const peakMib = () => Math.max(...cluster.pids.map(peakResidentMibOf));
+    await load(cluster, records);
+    const client = await NoriClient.connect({ endpoints: cluster.endpoints });
+    const writers = new Writers(client, await keysOfAllGroups(), { records, callers: plan.callers });
+    try {
+      await sleep(plan.warmupMs);
+      const before = await pass(plan.windowMs);
+      const peakBeforeMib = peakMib();
+      writers.longestGap = { fromMs: 0, toMs: 0 };
+      const beganMs = await runSplit(cluster);
+      const after = await pass(plan.windowMs);
+      await writers.stop();
+      const { longestGap, errors } = writers;
+      // The longest gap is that of the seal and the restart, which follow the copy.
+      const copy = { fromMs: beganMs, toMs: longestGap.fromMs };
+      return {
+        gapS: (longestGap.toMs - longestGap.fromMs) / 1000,
+        copyS: (copy.toMs - copy.fromMs) / 1000,
+        puts: { before: writers.perSecond(before), copy: writers.perSecond(copy), after: writers.perSecond(after) },
+        errors,
+        peakMib: peakMib(),
+        peakBeforeMib,
+      };
+    } finally {
+      await writers.stop();
+      await client.close();
+    }
+  });
+
+/** @type {Workload} */
+const underLoad = {
+  id: 'under-load',
+  variants: ['nori', 'other'],
+  measure,
+  rows: [
+    costRow('longest write gap of any key', 'gapS', seconds, { floor: 5, goal: 2 }),
+    {
+      what: 'puts during the copy; before',
+      figure: ({ puts }) => puts.copy / puts.before,
+      format: factor,
+      floor: 0.6,
+      goal: 0.8,
+    },
+    costRow('duration of the copy', 'copyS', seconds),
+    zeroRow('failed calls'),
+    costRow('peak memory of a process', 'peakMib', mebibytes),
+  ],
+  notesOf: (runs) =>
+    Object.entries(runs).flatMap(([variant, results]) =>
+      results.map(
+        ({ gapS, puts, peakBeforeMib, errors }) =>
+          `${variant}: a gap of ${seconds(gapS)}; puts ${rate(puts.before)} before, ${rate(puts.copy)} during the ` +
+          `copy, ${rate(puts.after)} after; peak memory before: ${mebibytes(peakBeforeMib)}` +
+          Object.entries(errors).map(([code, count]) => `; ${count} ${code}`),
+      ),
+    ),
+};
+
+/** @type {import('../runner/rows.mjs').Suite} */
+export const split = {
+  about: 'The split of one Raft group under puts: the write gap, the rate during the copy, and memory',
+  full: { rounds: 3, nodes: 3, megabytes: 100, callers: 64, warmupMs: 2000, windowMs: 2000 },
+  quick: { rounds: 1, megabytes: 5, warmupMs: 300, windowMs: 500 },
+  workloads: [underLoad],
+};

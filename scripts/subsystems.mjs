@@ -27,7 +27,7 @@ export const SUBSYSTEMS = {
   scans: ['scan', 'key-ranges', '/ranges.'],
   sdks: ['test/clients/', '/sdk-', 'any-node', 'watch-clients', 'test/browser.', 'keyv', '/testing'],
   security: ['secur', '/pki/', '/cli/user.'],
-  split: ['split', '/one-group.', 'cluster-grows'],
+  split: ['split', '/one-group.', 'raised-limits', 'cluster-grows'],
   storage: [
     ...['nori-lsm/', 'data-dir', '/repair.', '/cli/check.', 'full-disk', 'full-volumes', 'upgrade-scan-indexes'],
     'encrypted-storage/crashes',

@@ -49,7 +49,7 @@ const PER_CORE: readonly string[] = [
     'test/browser.',
     'test/decrypt-example.',
   ],
-  ...['/long-series.', '/long-replay.', 'test/check-languages.', 'test/bench-ycsb.', '/test/model/'],
+  ...['/long-series.', '/long-replay.', '/raised-limits.', 'test/check-languages.', 'test/bench-ycsb.', '/test/model/'],
 ];
 
 /** The files that start first in their lane, the longest first. `.reports/SUITE/times.txt` has the times of a run. */

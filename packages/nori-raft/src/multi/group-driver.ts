@@ -24,7 +24,6 @@ import {
   checkProposalData,
   notLeader,
   outcomeUnknown,
-  READS_MAX,
 } from './requests/request-errors.js';
 import type { CallOptions } from './requests/waiter.js';
 import { GroupSnapshots } from './snapshot/group-snapshots.js';
@@ -200,7 +199,7 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     const refusal = this.failure ?? this.#suspension ?? checkCallOptions(options);
     if (refusal !== undefined) return Promise.reject(refusal);
     if (this.#core.leader === 0) return Promise.reject(notLeader(this));
-    if ((this.requests.reads?.size ?? 0) >= READS_MAX) return Promise.reject(busy());
+    if ((this.requests.reads?.size ?? 0) >= this.#host.options.pendingReadsMax) return Promise.reject(busy());
     this.#noteRead();
     this.#host.scheduler.addRequest(this);
     return this.requests.read(options);

@@ -64,6 +64,8 @@ export interface MultiRaftOptions {
   readonly unappliedBytesMax?: number;
   /** A group rejects proposals above this many appended but unapplied bytes. Default 16 MiB. */
   readonly uncommittedBytesMax?: number;
+  /** A group rejects reads while this many wait for a quorum or for its state machine. Default 65,536. */
+  readonly pendingReadsMax?: number;
   /**
    * Bytes of entries in flight to one peer, over all groups. Keep it well below the transport's queue limit. Entries
    * for a peer that is catching up take at most half. Default: a quarter of `unappliedBytesMax`, from 1 to 16 MiB.
@@ -133,6 +135,7 @@ export function resolveMultiOptions(options: MultiRaftOptions): ResolvedMultiOpt
     proposalBytesMax: options.proposalBytesMax ?? 64 * MIB,
     unappliedBytesMax,
     uncommittedBytesMax: options.uncommittedBytesMax ?? 16 * MIB,
+    pendingReadsMax: options.pendingReadsMax ?? 65_536,
     peerInflightBytesMax: options.peerInflightBytesMax ?? peerWindowFor(unappliedBytesMax),
     snapshotLagBytes: options.snapshotLagBytes ?? 8 * MIB,
     snapshotsMax: options.snapshotsMax ?? 2,
@@ -162,6 +165,7 @@ export function resolveMultiOptions(options: MultiRaftOptions): ResolvedMultiOpt
     'proposalBytesMax',
     'unappliedBytesMax',
     'uncommittedBytesMax',
+    'pendingReadsMax',
     'peerInflightBytesMax',
     'snapshotLagBytes',
     'snapshotsMax',

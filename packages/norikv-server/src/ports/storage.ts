@@ -3,7 +3,7 @@
 // The storage has no write-ahead log, because the Raft log serves as one (docs/decisions.md). Writes are staged and
 // then committed to memory together. The next flush makes them durable, along with the groups' applied states.
 
-import type { GroupId } from '../domain/cluster/groups.js';
+import { type GroupId, META_GROUP } from '../domain/cluster/groups.js';
 import type { ScanRange } from '../domain/kv/scan-range.js';
 import type { StorageCompacted, StorageCompaction } from './compaction.js';
 import type { EffectStorage } from './effect-storage.js';
@@ -14,6 +14,9 @@ import type { StorageChanges } from './storage-changes.js';
 import type { StorageCursor } from './storage-cursor.js';
 import type { StorageIntegrity } from './storage-integrity.js';
 import type { StoredValue } from './stored-value.js';
+
+/** The ID under which the table that groups inherit from a split is stored among their applied states. */
+export const INHERITED_TABLE_ID: GroupId = META_GROUP;
 
 /** Callbacks from the storage to the store. */
 export interface StorageHooks {
@@ -41,8 +44,8 @@ export interface GroupExport {
 
 /** An export that has been received but not installed. */
 export interface ReceivedGroup {
-  /** Replaces the group's keys and applied state, atomically and durably. */
-  install(appliedState: Uint8Array): Promise<void>;
+  /** Replaces the group's keys and applied state, and stores an inherited table, atomically and durably. */
+  install(appliedState: Uint8Array, inheritedTable?: Uint8Array): Promise<void>;
   discard(): Promise<void>;
 }
 

@@ -64,6 +64,7 @@ export const openNodeStore = async (
     fsync,
     pacingFloorPercent: config.pacingFloorPercent,
     hasGroupPerShard: dataDir.identity?.groups === undefined,
+    hasOneGroup: dataDir.identity?.groups === 1,
     isSealed: dataDir.identity?.sealedAttempt !== undefined,
   };
   const environment = {

@@ -5,6 +5,8 @@ import { LockService } from '../core/locks/lock-service.js';
 import { encodeReport } from '../core/monitoring/cluster-watcher.js';
 import { serveReadIndexes } from '../core/scan/read-index-server.js';
 import { ScanPartServer } from '../core/scan/scan-part.js';
+import { LimitRaiser } from '../core/store/limit-raiser.js';
+import { SPLIT_LEVEL } from '../domain/cluster/features.js';
 import { PEER_METHOD } from '../ports/peer-calls.js';
 import { serveBackups } from './backup.js';
 import { serveCompaction } from './compaction.js';
@@ -50,6 +52,14 @@ const serveLocks = ({ cluster, opened: { store }, clock, meter }: JoinedNode): S
   return { part: locks, close: { waiters: () => locks.close() } };
 };
 
+const raiseLimitsWhenNeeded = ({ cluster, opened: { store }, clock, logger }: JoinedNode): void => {
+  const { meta, features } = cluster;
+  const { level } = cluster.storeDependencies();
+  const mayRaiseLevel = (): boolean => meta.state.hasDefaultGroup && meta.state.supportedLevel >= SPLIT_LEVEL;
+  const raiseLevel = (): Promise<void> | undefined => features.requireRaisedLimits();
+  store.subscribe(new LimitRaiser({ store, level, mayRaiseLevel, raiseLevel, clock, logger }));
+};
+
 /** A new subsystem is added here. It returns its own `close` and `sample`. */
 export const startServices = async (node: JoinedNode, hasher: KeyHasher) => {
   const { subsystems, cluster, router, forwarder, randomBytes } = node;
@@ -60,6 +70,7 @@ export const startServices = async (node: JoinedNode, hasher: KeyHasher) => {
   const cuts = subsystems.add(serveCuts(node));
   const backups = subsystems.add(await serveBackups(node, cuts.coordinator));
   servePeers(node);
+  if (router.groupCount === 1) raiseLimitsWhenNeeded(node);
   const watches = subsystems.add(serveWatches(node));
   const locks = subsystems.add(serveLocks(node));
   const txns = subsystems.add(serveTransactions(node));
@@ -89,7 +100,12 @@ export const startServices = async (node: JoinedNode, hasher: KeyHasher) => {
     compact: (request) => compaction.compact(request),
     split: splitControl,
   });
-  forwarder.connect(peers, { leaders, groupOf: (key) => router.groupOf(key), randomBytes });
+  forwarder.connect(peers, {
+    leaders,
+    groupOf: (key) => router.groupOf(key),
+    hasOneGroup: router.groupCount === 1,
+    randomBytes,
+  });
   subsystems.add({ close: { waiters: () => forwarder.polls.close() } });
   return { integrity, compaction, split, backups, watches, txns, txnViews, snapshots };
 };

@@ -56,6 +56,8 @@ export interface StoreSettings {
   readonly pacingFloorPercent?: number | undefined;
   /** Each shard has a group of its own. */
   readonly hasGroupPerShard: boolean;
+  /** The cluster has only one data group. */
+  readonly hasOneGroup?: boolean;
   /** The only group was sealed for a split, whose outcome the node has not learned. */
   readonly isSealed?: boolean;
 }
@@ -156,6 +158,7 @@ export const openStore = async (
     meta: cluster.meta,
     onLeadersChanged: cluster.onLeadersChanged,
     keepLogMs: cluster.keepLogMs,
+    hasOneGroup: settings.hasOneGroup,
     sealedGroup: settings.isSealed ? ONLY_GROUP : undefined,
   });
   try {

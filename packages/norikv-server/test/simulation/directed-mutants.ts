@@ -4,6 +4,7 @@ import { CONTENTION_MUTANTS } from './contention-mutants.js';
 import { DIRECTED_SNAPSHOT_MUTANTS } from './directed-snapshot-mutants.js';
 import { ENCRYPTION_MUTANTS } from './encryption-mutants.js';
 import { type DirectedMutant, directed, patch, raft, testsOf } from './mutant.js';
+import { ONLY_GROUP_MUTANTS } from './only-group-mutants.js';
 import { DIRECTED_SCAN_MUTANTS } from './scan-mutants.js';
 import { SHARED_LOCK_MUTANTS } from './shared-lock-mutants.js';
 import { SUCCESSION_MUTANTS } from './succession-mutants.js';
@@ -348,5 +349,6 @@ export const DIRECTED_MUTANTS: readonly DirectedMutant[] = [
   ...TXN_VIEW_MUTANTS,
   ...CONTENTION_MUTANTS,
   ...SHARED_LOCK_MUTANTS,
+  ...ONLY_GROUP_MUTANTS,
   ...SUCCESSION_MUTANTS,
 ];

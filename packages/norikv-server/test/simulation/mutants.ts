@@ -54,8 +54,8 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
     'A replica restored from a snapshot has an empty deduplication table.',
     patch(
       'core/store/replica-snapshots',
-      'const machine = GroupStateMachine.fromAppliedState(group, appliedState);\n        replicas.installing',
-      'const whole = GroupStateMachine.fromAppliedState(group, appliedState); ' +
+      'const machine = GroupStateMachine.fromAppliedState(group, appliedState, stored);\n        replicas.installing',
+      'const whole = GroupStateMachine.fromAppliedState(group, appliedState, stored); ' +
         'const machine = new GroupStateMachine(group, replicas.dedupLimits); ' +
         'machine.timeMs = whole.timeMs; ' +
         'machine.moveTo(whole.term, whole.index, whole.config!);\n        replicas.installing',
@@ -73,7 +73,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
     'After a restart a group has lost the outcomes of its flushed writes.',
     patch(
       'core/state-machine/group-state-machine',
-      'if (hasRuns) machine.#dedup = DedupTable.decode(from, true, MULTI_SHARD_LIMITS);',
+      'if (hasRuns) machine.#dedup = DedupTable.decode(from, true, limits);',
       'if (hasRuns) return machine;',
     ),
     patch(

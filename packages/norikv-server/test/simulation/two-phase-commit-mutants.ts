@@ -183,13 +183,13 @@ export const TWO_PHASE_COMMIT_MUTANTS: readonly DirectedMutant[] = [
     'parts-unbounded',
     oneStore('beyond its bound'),
     'A group accepts any amount of prepared parts.',
-    patch('core/state-machine/entry-steps', 'this.#partBytes + bytes > TXN_STATE_BYTES_MAX', 'false'),
+    patch('core/state-machine/entry-steps', 'this.#partBytes + bytes > this.#bytesMax', 'false'),
   ),
   directed(
     'records-unbounded',
     formats('beyond its bound'),
     'A group accepts any amount of commit records.',
-    patch('core/state-machine/entry-steps', 'this.#recordBytes + recordBytes(record) > TXN_STATE_BYTES_MAX', 'false'),
+    patch('core/state-machine/entry-steps', 'this.#recordBytes + recordBytes(record) > this.#bytesMax', 'false'),
   ),
   directed(
     'unlocked-key-without-event',

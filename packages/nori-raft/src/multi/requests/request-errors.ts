@@ -5,9 +5,6 @@ import type { ResolvedMultiOptions } from '../multi-options.js';
 import type { ApplyState, RaftGroup } from '../raft-group.js';
 import type { CallOptions } from './waiter.js';
 
-/** Limit of pending reads per group. */
-export const READS_MAX = 65_536;
-
 export function notLeader({ groupId, leader, leaderNode, term }: RaftGroup): RaftError {
   const where = leaderNode === undefined ? '' : ` on node ${leaderNode}`;
   return new RaftError(
@@ -48,8 +45,8 @@ export function checkCallOptions({ signal, timeoutMs }: CallOptions): Error | un
 export function busy(): RaftError {
   return new RaftError(
     'RAFT_BUSY',
-    'This node is overloaded: it has reached proposalBytesMax, unappliedBytesMax or the limit of ' +
-      `${READS_MAX} pending reads per group. The request was not applied. Retry shortly.`,
+    'This node is overloaded: it has reached proposalBytesMax, unappliedBytesMax or pendingReadsMax. ' +
+      'The request was not applied. Retry shortly.',
   );
 }
 

@@ -9,7 +9,13 @@ import {
   type RaftGroup,
 } from 'nori-raft';
 import { votersOnly } from '../../domain/cluster/group-config.js';
-import { asGroupId, GROUP_COUNT_MAX, type GroupId, META_GROUP } from '../../domain/cluster/groups.js';
+import {
+  asGroupId,
+  GROUP_COUNT_MAX,
+  type GroupId,
+  META_GROUP,
+  ONLY_GROUP_SHARES,
+} from '../../domain/cluster/groups.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import { dataOutdated } from '../../domain/startup-error.js';
 import { ELECTION_TIMEOUT_MS, FAILOVER_MS, HEARTBEAT_MS, QUORUM_TIMEOUT_MS } from '../../domain/timing.js';
@@ -48,6 +54,8 @@ import { WritePacer } from './write-pacer.js';
 const SNAPSHOTS_MAX = 8;
 /** The largest entry: a request of the maximum size, after the other requests that share the entry. */
 const ENTRY_BYTES_MAX = 6 * 1024 * 1024;
+/** Reads of one group that wait for a quorum. */
+const PENDING_READS_MAX = 65_536;
 /** How often the lag of peers and of this node's own replicas is sampled. */
 const SAMPLE_INTERVAL_MS = 500;
 /** Leaders step down earlier. The longer wait keeps one slow write from making the node unready. */
@@ -77,6 +85,8 @@ export interface RaftLogDependencies {
   readonly keepLogMs?: number | undefined;
   /** The state machine of the meta group. Default: the node has none. */
   readonly meta?: ReplicatedStateMachine | undefined;
+  /** Whether the cluster has only one data group. */
+  readonly hasOneGroup?: boolean | undefined;
   /** A group whose replica must apply nothing until {@link RaftLog.pauseAtStart} is resumed. */
   readonly sealedGroup?: GroupId | undefined;
   /** Called when this node learns that the leader of a group has changed. */
@@ -207,6 +217,7 @@ export class RaftLog implements ReplicatedLog {
       ...(snapshotBytesPerSecond === undefined ? {} : { snapshotBytesPerSecond }),
       ...(this.#deps.snapshotRateShare && { snapshotRateShare: this.#deps.snapshotRateShare }),
       entryBytesMax: ENTRY_BYTES_MAX,
+      pendingReadsMax: PENDING_READS_MAX * (this.#deps.hasOneGroup ? ONLY_GROUP_SHARES : 1),
       keepLogMs,
       meter: this.#deps.meter,
       onEvent: (event) => this.#onEvent(event),

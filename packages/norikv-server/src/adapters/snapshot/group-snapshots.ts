@@ -3,7 +3,12 @@ import { type Lsm, LsmError } from 'nori-lsm';
 import { sleepUnref } from '../../core/time/waiting.js';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { NodeError } from '../../domain/node-error.js';
-import type { GroupExport, ReceivedGroup, StorageSnapshots } from '../../ports/storage.js';
+import {
+  type GroupExport,
+  INHERITED_TABLE_ID,
+  type ReceivedGroup,
+  type StorageSnapshots,
+} from '../../ports/storage.js';
 import { effectRangeOf, type LsmEffects } from '../storage/lsm-effects.js';
 import { indexRangeOf, type LsmExpiryIndex } from '../storage/lsm-expiry-index.js';
 import type { LsmIntegrity } from '../storage/lsm-integrity.js';
@@ -103,9 +108,9 @@ export class GroupSnapshots implements StorageSnapshots, Directories {
       for (const path of paths) await verifyReceived(this.#fs, path, group);
       await this.#fs.syncDir(dir);
       return {
-        install: async (appliedState) => {
+        install: async (appliedState, inheritedTable) => {
           this.#integrity.setMayHaveKeys(group, true);
-          await this.#replace(group, paths, appliedState);
+          await this.#replace(group, paths, appliedState, inheritedTable);
           await this.remove(dir);
         },
         discard: () => this.remove(dir),
@@ -119,13 +124,15 @@ export class GroupSnapshots implements StorageSnapshots, Directories {
   }
 
   /** Waits for space, because a full disk must not fail the replica. */
-  async #replace(group: GroupId, paths: readonly string[], appliedState: Uint8Array): Promise<void> {
+  async #replace(group: GroupId, paths: readonly string[], state: Uint8Array, inherited?: Uint8Array): Promise<void> {
+    const marks: [GroupId, Uint8Array][] = [[group, state]];
+    if (inherited !== undefined) marks.push([INHERITED_TABLE_ID, inherited]);
     this.#effects.forget(group);
     const replace = [rangeOf(group), effectRangeOf(group)];
     if (this.#expiryIndex.forget(group)) replace.push(indexRangeOf(group));
     for (;;) {
       try {
-        await this.#lsm.ingest(paths, { replace, marks: [[group, appliedState]] });
+        await this.#lsm.ingest(paths, { replace, marks });
         return;
       } catch (error) {
         if (!(error instanceof LsmError && error.code === 'LSM_NO_SPACE')) throw error;

@@ -12,6 +12,7 @@ import {
   type CacheStats,
   type ExpiringTable,
   type HasReached,
+  INHERITED_TABLE_ID,
   NOT_CACHED,
   type Storage,
   type StorageHooks,
@@ -205,7 +206,8 @@ export class LsmStorage implements Storage {
     const batch = new WriteBatch();
     effects = new LsmEffects(lsm, batch);
     expiryIndex = new LsmExpiryIndex(lsm, batch, options.clock);
-    integrity = new LsmIntegrity(lsm, options.clock, appliedStatesOf(lsm).keys(), effects, expiryIndex);
+    const groups = [...appliedStatesOf(lsm).keys()].filter((id) => id !== INHERITED_TABLE_ID);
+    integrity = new LsmIntegrity(lsm, options.clock, groups, effects, expiryIndex);
     const { fs, clock, snapshotsDir: dir } = options;
     const snapshots = await GroupSnapshots.open({ lsm, integrity, effects, expiryIndex, fs, clock, dir, compression });
     return new LsmStorage(

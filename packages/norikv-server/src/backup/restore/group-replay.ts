@@ -9,6 +9,7 @@ import { linkedController } from '../../core/time/waiting.js';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { ByteReader } from '../../domain/codec/byte-reader.js';
 import { dedupLimitsFor } from '../../domain/dedup/dedup-limits.js';
+import type { InheritedTable } from '../../domain/dedup/inherited-table.js';
 import { decodeCommands, decodeEntryFormat } from '../../domain/kv/command.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { LogEntry, LogPosition } from '../../ports/backup.js';
@@ -55,6 +56,8 @@ export class GroupReplay {
   /** Has every requested group. One that the backup omits is empty. */
   readonly machines: Map<GroupId, GroupStateMachine>;
   readonly #options: ReplayOptions;
+  /** The snapshots from just after a split all have the same. */
+  #inherited: InheritedTable | undefined;
 
   private constructor(options: ReplayOptions, storage: LsmStorage, machines: Map<GroupId, GroupStateMachine>) {
     this.#options = options;
@@ -141,7 +144,8 @@ export class GroupReplay {
     const chunks = this.#snapshotChunks(group, signal);
     try {
       const { appliedState, keys } = await splitSnapshot(group, chunks);
-      this.machines.set(group, GroupStateMachine.fromAppliedState(group, appliedState));
+      this.machines.set(group, GroupStateMachine.fromAppliedState(group, appliedState, this.#inherited));
+      this.#inherited ??= this.machines.get(group)!.inherited;
       this.#expectAt(group, reader.backup.groups.get(group)!.snapshotPosition);
       return await receiveTables(fs, keys, `${dir}/${group}-`);
     } catch (cause) {

@@ -2,11 +2,17 @@ import { version as VERSION } from '../../../package.json';
 import { sha256 } from '../../adapters/process/sha256.js';
 import { GroupStateMachine } from '../../core/state-machine/group-state-machine.js';
 import { splitSnapshot } from '../../core/store/snapshot-format.js';
-import { EXPIRY_LEVEL, registeredVersion, TRANSACTIONS_LEVEL, WORKERS_LEVEL } from '../../domain/cluster/features.js';
+import {
+  EXPIRY_LEVEL,
+  registeredVersion,
+  SPLIT_LEVEL,
+  TRANSACTIONS_LEVEL,
+  WORKERS_LEVEL,
+} from '../../domain/cluster/features.js';
 import type { MemberId } from '../../domain/cluster/hosts.js';
 import { ByteReader } from '../../domain/codec/byte-reader.js';
 import { toHex } from '../../domain/codec/hex.js';
-import { decodeEntryFormat } from '../../domain/kv/command.js';
+import { decodeEntryFormat, RAISED_LIMITS_FORMAT } from '../../domain/kv/command.js';
 import { BackupError } from '../backup-error.js';
 import type { Backup, BackupReader } from '../repository/backup.js';
 import { checkFeatureLevel } from './archived-groups.js';
@@ -115,10 +121,11 @@ const termAfter = (backup: Backup, nowMs: number): number => {
  * formats of their applied states and entries show what the restored ones need.
  */
 const levelOfData = async (reader: BackupReader): Promise<number> => {
-  const { kind, featureLevel, groups } = reader.backup;
-  if (kind !== 'recovery' || featureLevel >= EXPIRY_LEVEL) return featureLevel;
+  const { kind, featureLevel, groups, groupCount } = reader.backup;
+  if (kind !== 'recovery' || featureLevel >= (groupCount === 1 ? SPLIT_LEVEL : EXPIRY_LEVEL)) return featureLevel;
   let level = featureLevel;
-  const raise = (hasEffects: boolean, hasExpiries: boolean): void => {
+  const raise = (hasEffects: boolean, hasExpiries: boolean, hasRaisedLimits: boolean): void => {
+    if (hasRaisedLimits) level = Math.max(level, SPLIT_LEVEL);
     level = Math.max(level, hasEffects ? TRANSACTIONS_LEVEL : 0, hasExpiries ? EXPIRY_LEVEL : 0);
   };
   for (const group of groups.keys()) {
@@ -126,7 +133,7 @@ const levelOfData = async (reader: BackupReader): Promise<number> => {
     try {
       const { appliedState } = await splitSnapshot(group, { [Symbol.asyncIterator]: () => chunks });
       const machine = GroupStateMachine.fromAppliedState(group, appliedState);
-      raise(machine.recordsEffects, machine.expiriesSince !== undefined);
+      raise(machine.recordsEffects, machine.expiriesSince !== undefined, machine.hasRaisedLimits);
     } finally {
       await chunks.return?.();
     }
@@ -137,7 +144,7 @@ const levelOfData = async (reader: BackupReader): Promise<number> => {
       const from = new ByteReader(data);
       from.varint();
       const format = decodeEntryFormat(from);
-      raise(format > 2, format > 3);
+      raise(format > 2, format > 3, format === RAISED_LIMITS_FORMAT);
     }
   }
   return level;

@@ -14,6 +14,7 @@ import { MetaState } from '../../domain/cluster/meta-state.js';
 import { PROTOCOL_VERSION } from '../../domain/cluster/node-descriptor.js';
 import { ByteWriter } from '../../domain/codec/byte-writer.js';
 import { UserTable } from '../../domain/users/user-table.js';
+import { INHERITED_TABLE_ID } from '../../ports/storage.js';
 import { BackupError } from '../backup-error.js';
 import type { BackupReader } from '../repository/backup.js';
 import { checkFeatureLevel } from './archived-groups.js';
@@ -239,6 +240,8 @@ const storeAppliedStates = async (
     machine.encodeAppliedState(to);
     return [machine.group, to.view()] as const;
   });
+  const inherited = machines.find((machine) => machine.inherited !== undefined)?.inherited;
+  if (inherited !== undefined) states.push([INHERITED_TABLE_ID, inherited.bytes]);
   if (states.length > 0) await storage.ingest([], states);
 };
 

@@ -2,6 +2,7 @@
 //
 // A request is admitted while the usage of its group plus that of its target node is below what is still free. One
 // group therefore gets at most a third of the budget and one node at most half, and each leaves room for the next.
+// A cluster's only group can block no other, and gets the whole budget.
 import { mustAscend } from 'nori-observe/invariants';
 import type { GroupId } from '../../domain/cluster/groups.js';
 
@@ -39,14 +40,20 @@ export class ForwardingBudget {
   readonly #total: Usage = { requests: 0, bytes: 0 };
   readonly #groups = new Map<GroupId, Usage>();
   readonly #nodes = new Map<string | undefined, Usage>();
+  readonly #hasOneGroup: boolean;
+
+  constructor(hasOneGroup: boolean = false) {
+    this.#hasOneGroup = hasOneGroup;
+  }
 
   /** Returns undefined if there is no room for the request. */
   reserve(group: GroupId, nodeId: string | undefined, bytes: number): Reservation | undefined {
     const total = this.#total;
     const ofGroup = usageOf(this.#groups, group);
     let ofNode = usageOf(this.#nodes, nodeId);
-    if (ofGroup.requests + ofNode.requests >= REQUESTS_MAX - total.requests) return undefined;
-    if (ofGroup.bytes + ofNode.bytes >= BYTES_MAX - total.bytes) return undefined;
+    const weight = this.#hasOneGroup ? 0 : 1;
+    if (weight * (ofGroup.requests + ofNode.requests) >= REQUESTS_MAX - total.requests) return undefined;
+    if (weight * (ofGroup.bytes + ofNode.bytes) >= BYTES_MAX - total.bytes) return undefined;
     for (const usage of [total, ofGroup, ofNode]) charge(usage, 1, bytes);
     return {
       moveTo: (next) => {

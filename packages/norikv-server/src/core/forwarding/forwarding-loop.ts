@@ -12,7 +12,7 @@ import { asNodeError, type LeaderHint, NodeError } from '../../domain/node-error
 import { decodeResults, type ForwardedResult } from '../../domain/peer-calls/forwarded-operation.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
 import { type LeaderLocator, LeaderReplaced } from '../leaders/leader-locator.js';
-import { ForwardingBudget, type Reservation } from './forwarding-budget.js';
+import type { ForwardingBudget, Reservation } from './forwarding-budget.js';
 
 /** The longest that a request is retried, whatever its deadline. */
 const TIMEOUT_MS = 30_000;
@@ -62,10 +62,11 @@ export class ForwardingLoop {
   readonly #peers: GroupPeers;
   readonly #clock: Clock;
   readonly #forwarded: Counter;
-  readonly #budget = new ForwardingBudget();
+  readonly #budget: ForwardingBudget;
   readonly #leaders: LeaderLocator;
 
-  constructor(leaders: LeaderLocator, peers: GroupPeers, clock: Clock, forwarded: Counter) {
+  constructor(leaders: LeaderLocator, peers: GroupPeers, clock: Clock, forwarded: Counter, budget: ForwardingBudget) {
+    this.#budget = budget;
     this.#peers = peers;
     this.#clock = clock;
     this.#forwarded = forwarded;

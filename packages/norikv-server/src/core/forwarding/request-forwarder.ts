@@ -21,6 +21,7 @@ import type { LeaderLocator } from '../leaders/leader-locator.js';
 import { proposalBytes } from '../proposals/proposal.js';
 import { ForwardedPolls } from './forwarded-polls.js';
 import { ForwardedTxn, homeKeyOf } from './forwarded-txn.js';
+import { ForwardingBudget } from './forwarding-budget.js';
 import { type ForwardedRequest, ForwardingLoop, isRetryableRefusal, missingResult } from './forwarding-loop.js';
 import { IdempotencyKeys } from './idempotency-keys.js';
 import { Attempts, WriteAttempts } from './write-attempts.js';
@@ -29,6 +30,8 @@ import { Attempts, WriteAttempts } from './write-attempts.js';
 export interface ForwardingDependencies {
   readonly leaders: LeaderLocator;
   readonly groupOf: (key: Uint8Array) => GroupId;
+  /** Whether the cluster has only one Raft group. */
+  readonly hasOneGroup: boolean;
   readonly randomBytes: (length: number) => Uint8Array;
 }
 
@@ -147,9 +150,9 @@ export class RequestForwarder implements KvOperations {
   }
 
   /** Enables forwarding. Until then every request is served locally. */
-  connect(peers: GroupPeers, { leaders, groupOf, randomBytes }: ForwardingDependencies): void {
+  connect(peers: GroupPeers, { leaders, groupOf, hasOneGroup, randomBytes }: ForwardingDependencies): void {
     this.#forwarding = {
-      loop: new ForwardingLoop(leaders, peers, this.#clock, this.#forwarded),
+      loop: new ForwardingLoop(leaders, peers, this.#clock, this.#forwarded, new ForwardingBudget(hasOneGroup)),
       keys: new IdempotencyKeys(randomBytes),
       groupOf,
     };

@@ -53,7 +53,7 @@ export interface Capture {
  * differs between replicas, so the hash leaves those out.
  */
 export const captureGroup = (machine: GroupStateMachine, storage: Storage): Capture => {
-  const { group, index, timeMs, horizonMs } = machine;
+  const { group, index, timeMs, horizonMs, inherited } = machine;
   const state = new ByteWriter(256);
   machine.encodeComparableState(state);
   const cursor = storage.cursor({ fillCache: false });
@@ -61,6 +61,7 @@ export const captureGroup = (machine: GroupStateMachine, storage: Storage): Capt
     const { hasher, totals } = run;
     const pacer = new Pacer(run);
     const batch = new ByteWriter();
+    if (inherited !== undefined) hasher.update(inherited.bytes);
     batch.blob(state.view());
     cursor.seek(group, undefined);
     while (cursor.valid || cursor.isSuspended) {

@@ -2,6 +2,7 @@ import type { Clock } from 'nori-io';
 import {
   CROSS_SHARD_LEVEL,
   EXPIRY_LEVEL,
+  SPLIT_LEVEL,
   TOPOLOGY_LEVEL,
   TRANSACTIONS_LEVEL,
   VIEWS_LEVEL,
@@ -37,6 +38,7 @@ const EXPIRIES: Feature = { level: EXPIRY_LEVEL, name: 'Expiry events and puts t
 const WORKERS: Feature = { level: WORKERS_LEVEL, name: 'Workers' };
 const CROSS_SHARD: Feature = { level: CROSS_SHARD_LEVEL, name: 'Transactions over several shards' };
 const VIEWS: Feature = { level: VIEWS_LEVEL, name: 'Snapshots and callback transactions' };
+const RAISED_LIMITS: Feature = { level: SPLIT_LEVEL, name: 'Higher limits of the only Raft group' };
 const SHARED_LOCKS: Feature = { ...CROSS_SHARD, level: VIEWS_LEVEL };
 
 const notEnabled = ({ name }: Feature, why: string): NodeError =>
@@ -100,6 +102,11 @@ export class LevelRaiser implements FeatureGate {
   /** Must resolve before a further worker asks to join, because an older node would take it for a host. */
   requireWorkers(): Promise<void> | undefined {
     return this.#require(WORKERS);
+  }
+
+  /** Must resolve before a leader proposes to raise the limits of its group. */
+  requireRaisedLimits(): Promise<void> | undefined {
+    return this.#require(RAISED_LIMITS);
   }
 
   #require(feature: Feature): Promise<void> | undefined {

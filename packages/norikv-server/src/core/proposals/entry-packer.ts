@@ -2,7 +2,13 @@ import { LIMITS } from 'norikv-protocol';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { keyFingerprint, keyText } from '../../domain/codec/byte-text.js';
 import { ByteWriter } from '../../domain/codec/byte-writer.js';
-import { type EntryFormat, encodeCommands, SHARED_LOCKS_FORMAT, STEP_FORMAT } from '../../domain/kv/command.js';
+import {
+  type EntryFormat,
+  encodeCommands,
+  RAISED_LIMITS_FORMAT,
+  SHARED_LOCKS_FORMAT,
+  STEP_FORMAT,
+} from '../../domain/kv/command.js';
 import { hasTouch, keysOf, type Txn } from '../../domain/kv/txn.js';
 import { NodeError } from '../../domain/node-error.js';
 import { readBytesOf } from '../../domain/txn/parts.js';
@@ -150,10 +156,11 @@ const observedKeys = ({ checks, reads }: Txn): readonly string[] =>
 const storedBytesMax = (txn: Txn): number =>
   (txn.reads.length > 0 ? LIMITS.txnStoredReadBytesMax : 0) + (hasTouch(txn) ? LIMITS.requestBytesMax : 0);
 
-const hasStep = ({ step }: Proposal): boolean => step !== undefined;
+const needsOwnFormat = ({ step, kind }: Proposal): boolean => step !== undefined || kind === 'raise-limits';
 
-const formatOf = (requests: readonly Proposal[], withoutSteps: EntryFormat): EntryFormat => {
-  if (!requests.some(hasStep)) return withoutSteps;
+const formatOf = (requests: readonly Proposal[], usual: EntryFormat): EntryFormat => {
+  if (!requests.some(needsOwnFormat)) return usual;
+  if (requests.some(({ kind }) => kind === 'raise-limits')) return RAISED_LIMITS_FORMAT;
   return requests.some(({ step }) => takesSharedLocks(step)) ? SHARED_LOCKS_FORMAT : STEP_FORMAT;
 };
 
@@ -214,6 +221,7 @@ const footprintOf = (proposal: Proposal): Footprint => {
       return { ...NO_FOOTPRINT, operations: proposal.sweep.keys.length };
     case 'barrier':
     case 'time':
+    case 'raise-limits':
     case 'forget':
     case 'marker':
       return NO_FOOTPRINT;

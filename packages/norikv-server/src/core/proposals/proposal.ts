@@ -67,6 +67,8 @@ export type Upkeep =
   | { readonly kind: 'barrier' }
   /** An empty command in an entry of at least this time. */
   | { readonly kind: 'time'; readonly timeMs: number }
+  /** An empty command in an entry of the format that raises the group's limits. It needs feature level 12. */
+  | { readonly kind: 'raise-limits' }
   | { readonly kind: 'sweep'; readonly timeMs: number; readonly sweep: Sweep }
   /** `part` is the one that the resolve is expected to end, so that the packer knows its keys and its size. */
   | { readonly kind: 'resolve'; readonly step: ResolveStep; readonly part: PreparedPart | undefined }
@@ -86,6 +88,7 @@ const IS_UPKEEP: { readonly [Kind in Proposal['kind'] & string]: Kind extends Up
     decide: false,
     barrier: true,
     time: true,
+    'raise-limits': true,
     sweep: true,
     resolve: true,
     forget: true,
@@ -106,6 +109,7 @@ export const unblocksReads = (proposal: Proposal): boolean => {
       return true;
     case 'resolve':
       return proposal.part !== undefined;
+    case 'raise-limits':
     case 'sweep':
     case 'forget':
     case 'marker':

@@ -1,10 +1,10 @@
 // The state with which the groups of a split begin.
 import { type GroupId, groupIdAt } from '../../domain/cluster/groups.js';
 import { ByteWriter } from '../../domain/codec/byte-writer.js';
-import { TxnTable } from '../../domain/txn/txn-table.js';
 import type { SplitCopy } from '../../ports/split.js';
+import { INHERITED_TABLE_ID } from '../../ports/storage.js';
 import { stageChanges } from '../state-machine/entry-steps.js';
-import { GroupStateMachine } from '../state-machine/group-state-machine.js';
+import type { GroupStateMachine } from '../state-machine/group-state-machine.js';
 
 /**
  * The sealed group may still elect leaders, and clients and nodes prefer the leader with the higher term. The new
@@ -30,17 +30,25 @@ export const commitDecidedParts = ({ group, txns }: GroupStateMachine, { writer 
   writer.commit();
 };
 
-/** Each new group has the sealed one's deduplication table, time and expiry horizon, at a later position. */
-export const newAppliedStates = (sealed: GroupStateMachine, groupCount: number): [GroupId, Uint8Array][] => {
+/**
+ * Encodes the table that the new groups inherit. A full one takes about a second, in which the node must go on
+ * responding to heartbeats and to the coordinator.
+ */
+export const freezeTable = async (sealed: GroupStateMachine, pause: () => Promise<void>): Promise<Uint8Array> => {
+  for (const slices = sealed.dedup.freeze(); ; await pause()) {
+    const slice = slices.next();
+    if (slice.done) return slice.value;
+  }
+};
+
+/** The new groups' applied states, which continue the sealed one's at a later position, and their inherited table. */
+export const newAppliedStates = (
+  sealed: GroupStateMachine,
+  groupCount: number,
+  table: Uint8Array,
+): [GroupId, Uint8Array][] => {
   const to = new ByteWriter();
-  sealed.encodeAppliedState(to);
-  const machine = GroupStateMachine.fromAppliedState(sealed.group, to.view().slice());
-  machine.term = termAfter(sealed);
-  machine.index = sealed.index + 1;
-  // The placement has the IDs of the new replicas.
-  machine.config = undefined;
-  machine.txns = new TxnTable();
-  to.reset();
-  machine.encodeAppliedState(to);
-  return Array.from({ length: groupCount }, (_, groupIndex) => [groupIdAt(groupIndex), to.view()]);
+  sealed.encodeSuccessor(to, { term: termAfter(sealed), index: sealed.index + 1 });
+  const states = Array.from({ length: groupCount }, (_, i): [GroupId, Uint8Array] => [groupIdAt(i), to.view()]);
+  return [...states, [INHERITED_TABLE_ID, table]];
 };

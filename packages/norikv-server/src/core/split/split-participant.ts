@@ -15,7 +15,7 @@ import type { MetaGroup } from '../meta/meta-group.js';
 import type { ControllableLog } from '../placement/placement-reconciler.js';
 import type { Store } from '../store/store.js';
 import { sleep, within } from '../time/waiting.js';
-import { commitDecidedParts, newAppliedStates } from './new-groups.js';
+import { commitDecidedParts, freezeTable, newAppliedStates } from './new-groups.js';
 import { ReplicaCopier } from './replica-copier.js';
 
 const RETRY_MS = 200;
@@ -167,11 +167,12 @@ export class SplitParticipant implements SplitMember {
   }
 
   async #store(attempt: number, signal: AbortSignal): Promise<Version> {
-    const { meta, files } = this.#deps;
+    const { meta, files, clock } = this.#deps;
     const { tree, machine, groupCount } = this.#copier.copy!;
     const { term, index } = machine;
     commitDecidedParts(machine, tree);
-    await tree.store(newAppliedStates(machine, groupCount));
+    const table = await freezeTable(machine, () => sleep(clock, 0, signal));
+    await tree.store(newAppliedStates(machine, groupCount, table));
     // An older release ignores the seal, but refuses a meta file that has a split.
     await meta.whenSaved(attempt, signal);
     await files.saveSeal(attempt);

@@ -21,7 +21,6 @@ import {
   type PreparedPart,
   partBytes,
   recordBytes,
-  TXN_STATE_BYTES_MAX,
   type TxnTable,
 } from '../../domain/txn/txn-table.js';
 import type { Change } from '../../domain/watch/change.js';
@@ -50,10 +49,13 @@ export class EntrySteps {
   readonly #forgotten: AttemptId[] = [];
   /** Whether each commits. */
   readonly #resolved = new Map<PreparedPart, boolean>();
+  readonly #bytesMax: number;
   #partBytes: number;
   #recordBytes: number;
 
-  constructor(table: TxnTable, txns: EntryTxns) {
+  /** @param bytesMax for the table's parts, and again for its records */
+  constructor(table: TxnTable, txns: EntryTxns, bytesMax: number) {
+    this.#bytesMax = bytesMax;
     this.#table = table;
     this.#txns = txns;
     this.#partBytes = table.partBytes;
@@ -73,7 +75,7 @@ export class EntrySteps {
     const writes = outcome.verdict!.ok ? txns.changesOf(txn, outcome.verdict!).map(copyOfChange) : [];
     const part = { attempt, term, index, timeMs: txns.timeMs, keys: keysOf(txn), shared, writes };
     const bytes = partBytes(part);
-    if (this.#partBytes + bytes > TXN_STATE_BYTES_MAX) return 'full';
+    if (this.#partBytes + bytes > this.#bytesMax) return 'full';
     this.#partBytes += bytes;
     this.#prepared.push(part);
     return { ...outcome, term, index, bytes: txns.bytesOf(txn) };
@@ -92,7 +94,7 @@ export class EntrySteps {
     if (writers.length === 0) return { whole, own };
     const prepares = writers.map(({ group, term, index }) => ({ group, term, index }));
     const record = { attempt: step.attempt, prepares };
-    if (this.#recordBytes + recordBytes(record) > TXN_STATE_BYTES_MAX) return 'full';
+    if (this.#recordBytes + recordBytes(record) > this.#bytesMax) return 'full';
     this.#recordBytes += recordBytes(record);
     this.#records.push(record);
     return { whole, own };

@@ -1,16 +1,24 @@
 import { decodeGroupConfig, encodeGroupConfig, type GroupConfig } from '../../domain/cluster/group-config.js';
-import type { GroupId } from '../../domain/cluster/groups.js';
+import { type GroupId, ONLY_GROUP_SHARES } from '../../domain/cluster/groups.js';
 import { ByteReader } from '../../domain/codec/byte-reader.js';
 import type { ByteWriter } from '../../domain/codec/byte-writer.js';
-import { type DedupLimits, MULTI_SHARD_LIMITS, SINGLE_SHARD_LIMITS } from '../../domain/dedup/dedup-limits.js';
-import { DedupTable } from '../../domain/dedup/dedup-table.js';
+import {
+  type DedupLimits,
+  MULTI_SHARD_LIMITS,
+  RAISED_LIMITS,
+  SINGLE_SHARD_LIMITS,
+} from '../../domain/dedup/dedup-limits.js';
+import { DedupTable, type Inheritance } from '../../domain/dedup/dedup-table.js';
+import { InheritedTable } from '../../domain/dedup/inherited-table.js';
 import type { Outcome } from '../../domain/dedup/outcome.js';
-import type { Command, EntryFormat } from '../../domain/kv/command.js';
+import { type Command, type EntryFormat, RAISED_LIMITS_FORMAT } from '../../domain/kv/command.js';
 import type { WriteIdentity } from '../../domain/kv/operation.js';
 import { readsKey, type WriteOperation } from '../../domain/kv/operation.js';
 import { keysOf } from '../../domain/kv/txn.js';
+import { decodeTag } from '../../domain/kv/txn-codec.js';
+import type { Version } from '../../domain/kv/version.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
-import { type PreparedPart, TxnTable } from '../../domain/txn/txn-table.js';
+import { type PreparedPart, TXN_STATE_BYTES_MAX, TxnTable } from '../../domain/txn/txn-table.js';
 import { type EffectRecord, effectRecordOf } from '../../domain/watch/effect-record.js';
 import type { EntryPosition } from '../../ports/replicated-log.js';
 import type { ApplyStorage } from '../../ports/storage.js';
@@ -38,6 +46,10 @@ export interface EffectSink {
   stage(entry: EntryPosition, record: EffectRecord | undefined): void;
 }
 
+/** For groups with raised limits or an inherited table: a prefix that says so, and then one of the other formats. */
+const FORMAT_WITH_PREFIX = 9;
+/** The second byte of that prefix. */
+const PREFIX = { raisedLimits: 0, firstHalf: 1, secondHalf: 2 } as const;
 /** For groups that have shared locks at the moment. */
 const FORMAT_WITH_SHARED_LOCKS = 8;
 /** For groups that have prepared parts or commit records at the moment. */
@@ -95,13 +107,11 @@ export class GroupStateMachine {
   expiriesSince: number | undefined;
   txns: TxnTable = new TxnTable();
   #horizonMs = 0;
-  readonly #limits: DedupLimits;
   #dedup: DedupTable;
 
-  /** @param limits one of the two predefined sets, the same on all replicas; the applied state records only which */
+  /** @param limits one of the predefined sets, the same on all replicas; the applied state records only which */
   constructor(group: GroupId, limits: DedupLimits = SINGLE_SHARD_LIMITS) {
     this.group = group;
-    this.#limits = limits;
     this.#dedup = new DedupTable(limits);
   }
 
@@ -156,7 +166,7 @@ export class GroupStateMachine {
       }
       if (txn !== undefined || step !== undefined) txns ??= new EntryTxns(entry, timeMs, storage);
       if (step !== undefined) {
-        steps ??= new EntrySteps(this.txns, txns!);
+        steps ??= new EntrySteps(this.txns, txns!, this.#txnBytesMax);
         results[i] = done;
         if (step.kind === 'prepare') results[i] = steps.prepare(step, txn!);
         else if (step.kind === 'decide') {
@@ -186,12 +196,14 @@ export class GroupStateMachine {
       effects?.stage(entry, effectRecordOf(commands, entryTimeMs, timeMs, fresh, expired, resolved));
     }
     storage.commit();
+    if (format === RAISED_LIMITS_FORMAT) this.#dedup.raiseLimits();
     for (let i = 0; i < commands.length; i++) {
       const outcome = fresh[i] && (results[i] as Outcome);
       const { identity } = commands[i]!;
       if (outcome !== undefined && identity !== undefined) this.#dedup.record(identity, outcome);
     }
     steps?.finish();
+    this.#dedup.ageInheritance(timeMs);
     this.term = entry.term;
     this.index = entry.index;
     this.timeMs = timeMs;
@@ -244,9 +256,30 @@ export class GroupStateMachine {
     this.#horizonMs = this.timeMs;
   }
 
-  /** The parts of the deduplication table that are local to this replica. */
-  get dedup(): Pick<DedupTable, 'recent' | 'reconsider'> {
+  /** What others may use of the deduplication table. None of it changes the applied state. */
+  get dedup(): Pick<DedupTable, 'recent' | 'reconsider' | 'inheritanceDueMs' | 'freeze'> {
     return this.#dedup;
+  }
+
+  /** The table of the group that was split, while this one still consults it. */
+  get inherited(): InheritedTable | undefined {
+    return this.#dedup.inheritance?.table;
+  }
+
+  get hasRaisedLimits(): boolean {
+    return this.#dedup.limits === RAISED_LIMITS;
+  }
+
+  /** Whether a table is filling up. One part can take over half of the limit for parts, so that counts sooner. */
+  get needsRaisedLimits(): boolean {
+    const { limits, size } = this.#dedup;
+    if (limits !== MULTI_SHARD_LIMITS) return false;
+    const txnBytes = Math.max(this.txns.partBytes, this.txns.recordBytes);
+    return size > limits.totalSizeMax / 2 || txnBytes > TXN_STATE_BYTES_MAX / 4;
+  }
+
+  get #txnBytesMax(): number {
+    return this.hasRaisedLimits ? ONLY_GROUP_SHARES * TXN_STATE_BYTES_MAX : TXN_STATE_BYTES_MAX;
   }
 
   /** If so, unreadable data halts an apply instead of failing the request. */
@@ -269,15 +302,16 @@ export class GroupStateMachine {
     this.dirty = true;
   }
 
-  /** Appends the applied state (docs/formats/applied-state.md). */
+  /** Appends the applied state (docs/formats/applied-state.md), without the bytes of an inherited table. */
   encodeAppliedState(to: ByteWriter): void {
+    this.#encodePrefix(to);
     if (this.recordsEffects) {
       if (this.txns.sharers.size > 0) to.u8(FORMAT_WITH_SHARED_LOCKS);
       else if (!this.txns.isEmpty) to.u8(FORMAT_WITH_TXN_TABLE);
       else to.u8(this.expiriesSince === undefined ? FORMAT_WITH_TXNS : FORMAT_WITH_HORIZON);
-      to.u8(this.#limits.rules);
+      to.u8(this.#dedup.limits.rules);
       this.#encodeHorizon(to);
-    } else if (this.#limits.rules === 2) to.u8(FORMAT_WITH_RUNS);
+    } else if (this.#dedup.limits.rules === 2) to.u8(FORMAT_WITH_RUNS);
     else to.u8(this.#dedup.tracksEvicted ? FORMAT_WITH_EVICTED : FORMAT_WITH_CONFIG);
     to.varint(this.term);
     to.varint(this.index);
@@ -290,13 +324,21 @@ export class GroupStateMachine {
 
   /**
    * Appends the part of the applied state that is the same on all replicas after each entry: all but the position and
-   * the configuration, which a replica learns only at the end of a batch of entries.
+   * the configuration, which a replica learns only at the end of a batch of entries, and the inherited table's bytes.
    */
   encodeComparableState(to: ByteWriter): void {
+    this.#encodePrefix(to);
     to.varint(this.timeMs);
     this.#dedup.encode(to);
     this.#encodeHorizon(to);
     if (!this.txns.isEmpty) this.txns.encode(to);
+  }
+
+  /** Only a cluster's only group has raised limits, and only the groups of a split inherit, so none has both. */
+  #encodePrefix(to: ByteWriter): void {
+    const { inheritance } = this.#dedup;
+    if (inheritance !== undefined) encodeInheritance(inheritance, to);
+    else if (this.hasRaisedLimits) to.bytes(Uint8Array.of(FORMAT_WITH_PREFIX, PREFIX.raisedLimits));
   }
 
   #encodeHorizon(to: ByteWriter): void {
@@ -316,15 +358,48 @@ export class GroupStateMachine {
     return machine;
   }
 
-  /** @throws RangeError if the bytes are not an applied state */
-  static fromAppliedState(group: GroupId, appliedState: Uint8Array): GroupStateMachine {
+  /**
+   * Appends the applied state with which each group of a split begins. It inherits this one's table, time and expiry
+   * horizon. It has ordinary limits, and no configuration or transactions.
+   */
+  encodeSuccessor(to: ByteWriter, { term, index }: Version): void {
+    const successor = new GroupStateMachine(this.group, MULTI_SHARD_LIMITS);
+    successor.term = term;
+    successor.index = index;
+    successor.timeMs = this.timeMs;
+    successor.recordsEffects = this.recordsEffects;
+    successor.expiriesSince = this.expiriesSince;
+    successor.#horizonMs = this.#horizonMs;
+    encodeInheritance({ sinceMs: this.timeMs, isSecondHalf: false }, to);
+    successor.encodeAppliedState(to);
+  }
+
+  /**
+   * @param inherited the table that other replicas have already. Default: the one that follows the state in a snapshot
+   * @throws RangeError if the bytes are not an applied state
+   */
+  static fromAppliedState(group: GroupId, appliedState: Uint8Array, inherited?: InheritedTable): GroupStateMachine {
     const from = new ByteReader(appliedState);
+    if (appliedState[0] !== FORMAT_WITH_PREFIX) return GroupStateMachine.#decode(group, from, MULTI_SHARD_LIMITS);
+    from.u8();
+    const prefix = decodeTag(from, PREFIX.secondHalf, 'prefix of an applied state');
+    if (prefix === PREFIX.raisedLimits) return GroupStateMachine.#decode(group, from, RAISED_LIMITS);
+    const sinceMs = from.varint();
+    const machine = GroupStateMachine.#decode(group, from, MULTI_SHARD_LIMITS);
+    if (inherited === undefined && from.remaining === 0) throw new RangeError('its inherited table is missing');
+    const table = inherited ?? new InheritedTable(from.bytes(from.remaining));
+    machine.#dedup.inheritance = { table, sinceMs, isSecondHalf: prefix === PREFIX.secondHalf };
+    return machine;
+  }
+
+  /** Reads formats 1 to 8. @param limits those of a group with several shards */
+  static #decode(group: GroupId, from: ByteReader, limits: DedupLimits): GroupStateMachine {
     const format = from.u8();
     if (format < FORMAT_WITHOUT_CONFIG || format > FORMAT_WITH_SHARED_LOCKS) {
       throw new RangeError(`unknown applied state format ${format}`);
     }
     const hasRuns = format >= FORMAT_WITH_TXNS ? decodeRules(from) === 2 : format === FORMAT_WITH_RUNS;
-    const machine = new GroupStateMachine(group, hasRuns ? MULTI_SHARD_LIMITS : SINGLE_SHARD_LIMITS);
+    const machine = new GroupStateMachine(group, hasRuns ? limits : SINGLE_SHARD_LIMITS);
     machine.recordsEffects = format >= FORMAT_WITH_TXNS;
     if (format >= FORMAT_WITH_HORIZON) {
       machine.expiriesSince = from.varint();
@@ -334,7 +409,7 @@ export class GroupStateMachine {
     machine.index = from.varint();
     machine.timeMs = from.varint();
     if (format !== FORMAT_WITHOUT_CONFIG && from.u8() === 1) machine.config = decodeGroupConfig(from);
-    if (hasRuns) machine.#dedup = DedupTable.decode(from, true, MULTI_SHARD_LIMITS);
+    if (hasRuns) machine.#dedup = DedupTable.decode(from, true, limits);
     else machine.#dedup = DedupTable.decode(from, format >= FORMAT_WITH_EVICTED);
     if (format >= FORMAT_WITH_TXN_TABLE) machine.txns = TxnTable.decode(from, format === FORMAT_WITH_SHARED_LOCKS);
     machine.txns.advanceTo(machine.timeMs);
@@ -355,6 +430,12 @@ const needsSharedKey = ({ operations, txn, step }: Command, table: TxnTable): bo
   if (step?.kind === 'prepare' && !step.shares) return keysOf(txn!).some((key) => table.sharers.has(key));
   for (const { key } of txn?.writes ?? operations) if (table.isShared(key)) return true;
   return false;
+};
+
+const encodeInheritance = ({ sinceMs, isSecondHalf }: Omit<Inheritance, 'table'>, to: ByteWriter): void => {
+  to.u8(FORMAT_WITH_PREFIX);
+  to.u8(isSecondHalf ? PREFIX.secondHalf : PREFIX.firstHalf);
+  to.varint(sinceMs);
 };
 
 const decodeRules = (from: ByteReader): DedupLimits['rules'] => {

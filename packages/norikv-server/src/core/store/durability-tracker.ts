@@ -1,7 +1,8 @@
 import { mustAscend } from 'nori-observe/invariants';
 import { GROUP_COUNT_MAX, type GroupId } from '../../domain/cluster/groups.js';
 import { ByteWriter } from '../../domain/codec/byte-writer.js';
-import type { StorageHooks } from '../../ports/storage.js';
+import type { InheritedTable } from '../../domain/dedup/inherited-table.js';
+import { INHERITED_TABLE_ID, type StorageHooks } from '../../ports/storage.js';
 import type { GroupStateMachine } from '../state-machine/group-state-machine.js';
 
 interface SealedPosition {
@@ -21,6 +22,7 @@ interface SealedPosition {
  */
 export class DurabilityTracker implements StorageHooks {
   readonly #groups: readonly (GroupStateMachine | undefined)[];
+  readonly #installing: ReadonlySet<GroupId>;
   readonly #durableTimesMs = new Float64Array(GROUP_COUNT_MAX);
   readonly #durableIndexes = new Float64Array(GROUP_COUNT_MAX);
   /** Seals that are not durable yet, by number, oldest first. */
@@ -29,9 +31,12 @@ export class DurabilityTracker implements StorageHooks {
   readonly #pins = new Set<{ readonly group: GroupId; readonly timeMs: number }>();
   /** The number of the newest seal that is durable. */
   durableSeal = 0;
+  /** The table that groups have inherited from a split, while the storage has it and no seal deletes it. */
+  inherited: InheritedTable | undefined;
 
-  /** @param groups the replica table's own array, indexed by group ID */
-  constructor(groups: readonly (GroupStateMachine | undefined)[]) {
+  /** The arguments are the replica table's own. @param groups indexed by group ID */
+  constructor(groups: readonly (GroupStateMachine | undefined)[], installing: ReadonlySet<GroupId> = new Set()) {
+    this.#installing = installing;
     this.#groups = groups;
   }
 
@@ -39,6 +44,7 @@ export class DurabilityTracker implements StorageHooks {
   restored(machine: GroupStateMachine): void {
     this.#durableTimesMs[machine.group] = machine.horizonMs;
     this.#durableIndexes[machine.group] = machine.index;
+    this.inherited ??= machine.inherited;
   }
 
   /** Resets a group whose data has been deleted. */
@@ -95,8 +101,17 @@ export class DurabilityTracker implements StorageHooks {
       states.push([machine.group, writer.view().slice()]);
       sealed.push({ group: machine.group, index: machine.index, timeMs: machine.horizonMs });
     }
+    if (this.inherited !== undefined && !this.#needsInherited) {
+      states.push([INHERITED_TABLE_ID, new Uint8Array(0)]);
+      this.inherited = undefined;
+    }
     this.#seals.set(seal, sealed);
     return states;
+  }
+
+  /** A snapshot's applied state is durable before its state machine is in the table. */
+  get #needsInherited(): boolean {
+    return this.#installing.size > 0 || this.#groups.some((machine) => machine?.inherited !== undefined);
   }
 
   onDurable(seal: number): void {

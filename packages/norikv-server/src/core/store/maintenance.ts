@@ -84,12 +84,26 @@ export class Maintenance {
     clocks.advanceAll();
     this.#reportClockLag();
     if (storage.isFull) log.releaseBallast();
-    if (++this.#rounds % RECLAIM_EVERY_ROUNDS === 0) this.#reclaimer.run();
+    if (++this.#rounds % RECLAIM_EVERY_ROUNDS === 0) {
+      this.#reclaimer.run();
+      this.#ageInheritance();
+    }
     this.#retention.run();
     expiries.run();
     timelines.run();
     replicas.ageEvictedOutcomes(MAINTENANCE_INTERVAL_MS);
     this.start();
+  }
+
+  /** Only entries end the retention of an inherited table, and one idle group would keep it for the whole node. */
+  #ageInheritance(): void {
+    const { log, replicas, clocks, writes, clock } = this.#deps;
+    if (replicas.durability.inherited === undefined) return;
+    for (const group of replicas.activeGroups()) {
+      const dueMs = replicas.get(group)!.dedup.inheritanceDueMs;
+      if (log.leaderTerm(group) === undefined || !clocks.hasReached(group, dueMs)) continue;
+      writes.advanceTime(group, dueMs, clock.monotonic() + MAINTENANCE_INTERVAL_MS, () => {});
+    }
   }
 
   /** A group is ahead if this node's clock was set back, or if another node's clock is or was ahead. */

@@ -1,10 +1,12 @@
 import { SNAPSHOT_PARTS_LEVEL } from '../../domain/cluster/features.js';
 import type { GroupConfig } from '../../domain/cluster/group-config.js';
 import type { GroupId } from '../../domain/cluster/groups.js';
+import { ByteWriter } from '../../domain/codec/byte-writer.js';
+import { InheritedTable } from '../../domain/dedup/inherited-table.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { Logger } from '../../ports/logger.js';
 import type { GroupPosition, GroupSnapshot, StagedGroup } from '../../ports/replicated-log.js';
-import type { Storage } from '../../ports/storage.js';
+import { INHERITED_TABLE_ID, type Storage } from '../../ports/storage.js';
 import type { LockedKeyQueue } from '../contention/locked-key-queue.js';
 import type { Expiries } from '../expiry/expiries.js';
 import type { GroupTimelines } from '../history/group-timelines.js';
@@ -30,6 +32,12 @@ export interface ReplicaSnapshotsDependencies {
   readonly listeners: readonly StoreListener[];
 }
 
+const withoutInherited = (machine: GroupStateMachine): Uint8Array => {
+  const to = new ByteWriter();
+  machine.encodeAppliedState(to);
+  return to.view();
+};
+
 /** Handles a replica's state as a whole: loads it at startup, takes and installs snapshots of it, and deletes it. */
 export class ReplicaSnapshots {
   readonly #deps: ReplicaSnapshotsDependencies;
@@ -42,10 +50,17 @@ export class ReplicaSnapshots {
 
   /** Restores each group from its durable applied state. @throws NodeError `CORRUPTION` */
   loadAll(): void {
-    for (const [group, appliedState] of this.#storage.appliedStates()) {
+    const { durability } = this.#deps.replicas;
+    const states = [...this.#storage.appliedStates()];
+    states.sort(([a], [b]) => Number(b === INHERITED_TABLE_ID) - Number(a === INHERITED_TABLE_ID));
+    for (const [group, appliedState] of states) {
       let machine: GroupStateMachine;
       try {
-        machine = GroupStateMachine.fromAppliedState(group, appliedState);
+        if (group === INHERITED_TABLE_ID) {
+          durability.inherited = new InheritedTable(appliedState);
+          continue;
+        }
+        machine = GroupStateMachine.fromAppliedState(group, appliedState, durability.inherited);
       } catch (cause) {
         const message =
           `Cannot decode the applied state of Raft group ${group}: ${(cause as Error).message}. ` +
@@ -106,11 +121,13 @@ export class ReplicaSnapshots {
     return {
       install: async () => {
         const { replicas, expiries, timelines, listeners } = this.#deps;
-        const machine = GroupStateMachine.fromAppliedState(group, appliedState);
+        const stored = replicas.durability.inherited;
+        const machine = GroupStateMachine.fromAppliedState(group, appliedState, stored);
         replicas.installing.add(group);
         expiries.remove(group);
         try {
-          await received.install(appliedState);
+          if (machine.inherited === undefined) await received.install(appliedState);
+          else await received.install(withoutInherited(machine), stored ? undefined : machine.inherited.bytes);
           this.#restoreGroup(machine);
           timelines.onStateReplaced(machine);
         } finally {

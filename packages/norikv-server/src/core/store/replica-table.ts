@@ -18,7 +18,7 @@ export class ReplicaTable {
 
   constructor(dedupLimits: DedupLimits) {
     this.dedupLimits = dedupLimits;
-    this.durability = new DurabilityTracker(this.#groups);
+    this.durability = new DurabilityTracker(this.#groups, this.installing);
   }
 
   /** The group's state machine, even while its state is being replaced or deleted. */

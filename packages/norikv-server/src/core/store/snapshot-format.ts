@@ -1,5 +1,5 @@
 // The framing of a group snapshot (docs/formats/group-snapshot.md): the length of the group's applied state, that
-// state, and then the storage's export of the group's keys.
+// state with any inherited table, and then the storage's export of the group's keys.
 
 import type { GroupConfig } from '../../domain/cluster/group-config.js';
 import type { GroupId } from '../../domain/cluster/groups.js';
@@ -22,9 +22,12 @@ export const takeSnapshot = (
   const writer = new ByteWriter(256);
   machine.encodeAppliedState(writer);
   const appliedState = writer.view();
+  // It is not copied, because a backup holds the snapshots of all groups at once.
+  const inherited = machine.inherited?.bytes ?? new Uint8Array(0);
   const head = new Uint8Array(LENGTH_BYTES + appliedState.length);
-  new DataView(head.buffer).setUint32(0, appliedState.length);
+  new DataView(head.buffer).setUint32(0, appliedState.length + inherited.length);
   head.set(appliedState, LENGTH_BYTES);
+  const keysAt = head.length + inherited.length;
   const keys = storage.snapshots.export(machine.group, inParts);
   return {
     term,
@@ -32,9 +35,10 @@ export const takeSnapshot = (
     config,
     async *read(offset) {
       if (offset < head.length) yield head.subarray(offset);
-      yield* keys.read(Math.max(0, offset - head.length));
+      if (inherited.length > 0 && offset < keysAt) yield inherited.subarray(Math.max(0, offset - head.length));
+      yield* keys.read(Math.max(0, offset - keysAt));
     },
-    passed: (offset) => keys.passed(Math.max(0, offset - head.length)),
+    passed: (offset) => keys.passed(Math.max(0, offset - keysAt)),
     release: () => keys.release(),
   };
 };
@@ -61,23 +65,19 @@ export const splitSnapshot = async (
   chunks: AsyncIterable<Uint8Array>,
 ): Promise<{ readonly appliedState: Uint8Array; readonly keys: AsyncIterable<Uint8Array> }> => {
   const iterator = chunks[Symbol.asyncIterator]();
-  let head: Uint8Array = new Uint8Array(0);
-  const need = async (bytes: number) => {
+  const head = new ByteWriter();
+  const need = async (bytes: number): Promise<Uint8Array> => {
     while (head.length < bytes) {
       const next = await iterator.next();
       if (next.done === true)
         throw new NodeError('CORRUPTION', `The snapshot of Raft group ${group} has a truncated header.`);
-      const joined = new Uint8Array(head.length + next.value.length);
-      joined.set(head);
-      joined.set(next.value, head.length);
-      head = joined;
+      head.bytes(next.value);
     }
+    return head.view();
   };
-  await need(LENGTH_BYTES);
-  const length = new DataView(head.buffer, head.byteOffset).getUint32(0);
-  await need(LENGTH_BYTES + length);
-  const appliedState = head.slice(LENGTH_BYTES, LENGTH_BYTES + length);
-  const rest = head.subarray(LENGTH_BYTES + length);
+  const end = LENGTH_BYTES + new DataView((await need(LENGTH_BYTES)).buffer).getUint32(0);
+  const appliedState = (await need(end)).slice(LENGTH_BYTES, end);
+  const rest = head.view(end).slice();
   return { appliedState, keys: following(rest, iterator) };
 };
 

@@ -20,6 +20,7 @@
 // - Level 11: views, which are snapshots and callback transactions. An older node would ignore the view of a request.
 //   Also shared locks (entry format 6, applied state format 8).
 // - Level 12: the split of the only Raft group (its meta commands, meta state format 7, and the peer call `split`).
+//   Also that group's raised limits, and the inherited table (entry format 7, applied state format 9).
 //
 // A cluster rises to level 3 as soon as all members have it. It rises to a higher level only when it first uses a
 // feature of that level. Until then it can still be rolled back, and admits nodes of level 3.
@@ -58,7 +59,7 @@ export const WORKERS_LEVEL = 9;
 export const CROSS_SHARD_LEVEL = 10;
 /** The level that allows snapshots, callback transactions and shared locks. */
 export const VIEWS_LEVEL = 11;
-/** The level that allows a split. */
+/** The level that allows a split, and raised limits for the only group. */
 export const SPLIT_LEVEL = 12;
 
 /** The level that each command requires. */

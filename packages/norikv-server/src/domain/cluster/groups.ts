@@ -28,6 +28,9 @@ export const META_GROUP: GroupId = asGroupId(0);
 /** Replicas of each group, once the cluster has that many nodes. */
 export const REPLICATION_FACTOR = 3;
 
+/** A cluster's only Raft group gets the limits of so many groups together. It is part of applied state format 9. */
+export const ONLY_GROUP_SHARES = 24;
+
 /** The size of an array indexed by {@link GroupId}: one group per shard, plus the meta group. */
 export const GROUP_COUNT_MAX = SHARD_COUNT + 1;
 

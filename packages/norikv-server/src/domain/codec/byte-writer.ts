@@ -1,5 +1,8 @@
 const GROWTH_MIN_BYTES = 4096;
 
+/** The value of a hex digit's character code. Letters have bit 6 set. */
+const digitOf = (code: number): number => (code & 0x0f) + 9 * (code >> 6);
+
 /** A growable, reusable append buffer. Integers are LEB128 varints of up to 53 bits. */
 export class ByteWriter {
   #bytes: Uint8Array;
@@ -38,7 +41,8 @@ export class ByteWriter {
     let at = this.#length;
     let rest = value;
     while (rest > 0x7fffffff) {
-      bytes[at++] = (rest % 128) | 0x80;
+      // `&` keeps the low bits of any safe integer, and `%` would call into the runtime.
+      bytes[at++] = (rest & 0x7f) | 0x80;
       rest = Math.floor(rest / 128);
     }
     while (rest > 0x7f) {
@@ -53,6 +57,17 @@ export class ByteWriter {
     if (this.#length + value.length > this.#bytes.length) this.#grow(value.length);
     this.#bytes.set(value, this.#length);
     this.#length += value.length;
+  }
+
+  /** Writes the bytes of an even number of hex digits, without allocating. */
+  hex(text: string): void {
+    if (this.#length + text.length / 2 > this.#bytes.length) this.#grow(text.length / 2);
+    const bytes = this.#bytes;
+    let at = this.#length;
+    for (let i = 0; i < text.length; i += 2) {
+      bytes[at++] = (digitOf(text.charCodeAt(i)) << 4) | digitOf(text.charCodeAt(i + 1));
+    }
+    this.#length = at;
   }
 
   /** Writes length-prefixed bytes. */

@@ -1,10 +1,11 @@
 import { LIMITS } from 'norikv-protocol';
-import { SHARD_COUNT } from '../cluster/groups.js';
+import { ONLY_GROUP_SHARES, SHARD_COUNT } from '../cluster/groups.js';
+import { GENERATION_CLIENTS_MAX } from './evicted-clients.js';
 
 /**
  * The size limits of a deduplication table. All sizes in one set have the same unit.
  *
- * Replicas must evict alike, so a group keeps the limits that it was created with. Never change a set: add a new one.
+ * Replicas must evict alike, so only a log entry gives a group other limits. Never change a set: add a new one.
  */
 export interface DedupLimits {
   /**
@@ -23,6 +24,8 @@ export interface DedupLimits {
   readonly totalSizeMax: number;
   /** How much extra an eviction frees, so that not every write has to evict. */
   readonly slack: number;
+  /** A generation of evicted clients ends early at this count. */
+  readonly generationClientsMax: number;
   readonly clientSize: number;
   readonly outcomeSize: number;
   /** The size of one operation of a batch. */
@@ -38,6 +41,7 @@ export const SINGLE_SHARD_LIMITS: DedupLimits = {
   clientSizeMax: LIMITS.outcomesPerClientMax,
   totalSizeMax: 4096,
   slack: 0,
+  generationClientsMax: GENERATION_CLIENTS_MAX,
   clientSize: 0,
   outcomeSize: 1,
   operationSize: 0,
@@ -57,10 +61,20 @@ export const MULTI_SHARD_LIMITS: DedupLimits = {
   clientSizeMax: 2 * MIB,
   totalSizeMax: 16 * MIB,
   slack: 256 * KIB,
+  generationClientsMax: GENERATION_CLIENTS_MAX,
   clientSize: 640,
   outcomeSize: 128,
   operationSize: 8,
   verdictByteSize: 1,
+};
+
+/** For a cluster's only group, from its first entry of format 7 on. */
+export const RAISED_LIMITS: DedupLimits = {
+  ...MULTI_SHARD_LIMITS,
+  clientSizeMax: ONLY_GROUP_SHARES * MULTI_SHARD_LIMITS.clientSizeMax,
+  totalSizeMax: ONLY_GROUP_SHARES * MULTI_SHARD_LIMITS.totalSizeMax,
+  slack: MIB,
+  generationClientsMax: ONLY_GROUP_SHARES * GENERATION_CLIENTS_MAX,
 };
 
 /** The limits of a new group in a cluster with this many groups. */

@@ -1,10 +1,11 @@
 import type { ByteReader } from '../codec/byte-reader.js';
 import type { ByteWriter } from '../codec/byte-writer.js';
-import { hexToBytes, toHex } from '../codec/hex.js';
+import { toHex } from '../codec/hex.js';
 import type { WriteIdentity } from '../kv/operation.js';
-import { type DedupLimits, SINGLE_SHARD_LIMITS } from './dedup-limits.js';
+import { type DedupLimits, MULTI_SHARD_LIMITS, RAISED_LIMITS, SINGLE_SHARD_LIMITS } from './dedup-limits.js';
 import { EvictedClientHistory } from './evicted-clients.js';
 import type { EvictedOutcomes } from './evicted-outcomes.js';
+import { type FrozenClient, InheritedTable } from './inherited-table.js';
 import { decodeOutcome, encodeOutcome, type Outcome, verdictBytes } from './outcome.js';
 import { OutcomeList } from './outcome-list.js';
 import { decodeRuns, encodeRuns } from './outcome-runs.js';
@@ -18,10 +19,22 @@ const QUIET_MS = 60_000;
 /** The watermark's margin for transit times and for skew between the clocks of leaders. */
 export const CLOCK_MARGIN_MS = 60_000;
 
+/** The retention of an inherited table has two halves. An entry ends at most one, so a clock's jump spares the other. */
+const HALF_RETENTION_MS = CLIENT_RETENTION_MS / 2;
+
+/** A new group's hold on the table of the group that was split. */
+export interface Inheritance {
+  readonly table: InheritedTable;
+  /** The group time at which the present half of the retention began. */
+  readonly sinceMs: number;
+  readonly isSecondHalf: boolean;
+}
+
 /** What {@link DedupTable.admit} decides. */
 export type Admission = Outcome | 'new' | 'below_floor' | 'unknown';
 
 interface ClientRecord {
+  readonly clientId: string;
   floor: number;
   lastTimeMs: number;
   /** The greatest evicted sequence. A sequence up to it that has no outcome may have been applied. */
@@ -29,6 +42,9 @@ interface ClientRecord {
   /** The table's watermark when the record was created. Rules 1 raise it to the time of each evicted outcome. */
   watermarkMs: number;
   readonly outcomes: OutcomeList;
+  /** The neighbours in the order of last use. */
+  older: ClientRecord | undefined;
+  newer: ClientRecord | undefined;
 }
 
 /**
@@ -52,6 +68,9 @@ interface ClientRecord {
  * involved. An age of 0 proves nothing, because a delayed first attempt can arrive after its own retry. The watermark
  * is set a margin after the eviction, because the age includes neither transit time nor skew between leaders.
  *
+ * After a split, a write is new only if the {@link InheritedTable} agrees. When that is dropped, the watermark of every
+ * client rises beyond the split.
+ *
  * Entries of format 1 do not track evicted clients. There a first attempt always counts as new, and retries of unknown
  * clients fail for a minute after any eviction. Tracking starts with a group's first entry of format 2.
  *
@@ -59,11 +78,10 @@ interface ClientRecord {
  * other rules. Stored logs must replay to the same decisions, so neither table can adopt the rules of the other.
  */
 export class DedupTable {
-  readonly #limits: DedupLimits;
-  /** Least recently used first. */
+  #limits: DedupLimits;
   readonly #clients = new Map<string, ClientRecord>();
-  /** Caches the most recently used client, which usually sends the next write too. */
-  #newestId = '';
+  /** The ends of a list in the order of last use. A large Map is slow to yield its first key after many deletions. */
+  #oldest: ClientRecord | undefined;
   #newest: ClientRecord | undefined;
   /** The size of all clients, in the unit of the limits. */
   #size = 0;
@@ -74,10 +92,21 @@ export class DedupTable {
   #evicted: EvictedClientHistory | undefined;
   /** Receives what the table evicts. It is not replicated, and only {@link reconsider} reads it. */
   recent: EvictedOutcomes | undefined;
+  /** Not part of {@link encode}. */
+  inheritance: Inheritance | undefined;
 
   constructor(limits: DedupLimits = SINGLE_SHARD_LIMITS) {
     this.#limits = limits;
     if (limits.rules === 2) this.#evicted = new EvictedClientHistory(0);
+  }
+
+  get limits(): DedupLimits {
+    return this.#limits;
+  }
+
+  /** Has no effect on a single-shard group. */
+  raiseLimits(): void {
+    if (this.#limits === MULTI_SHARD_LIMITS) this.#limits = RAISED_LIMITS;
   }
 
   /** Whether evicted clients are tracked. If so, {@link encode} writes them too. */
@@ -114,22 +143,24 @@ export class DedupTable {
     const isRetry = ageMs > 0;
     const firstSentMs = timeMs - ageMs;
     const client = this.#find(clientId);
+    const found = client?.outcomes.get(sequence) ?? this.inheritance?.table.responseTo(identity, timeMs);
+    if (found !== undefined) return found;
     if (client === undefined) {
       if (sequence <= this.#evictedSequenceOf(clientId)) return 'unknown';
       if (isRetry && firstSentMs <= this.#watermarkMs) return 'unknown';
       this.#add(clientId, floor, timeMs);
       return 'new';
     }
-    const outcome = client.outcomes.get(sequence);
-    if (outcome !== undefined) return outcome;
     if (sequence < client.floor) return 'below_floor';
     if (sequence <= client.evictedSequence || (isRetry && firstSentMs <= client.watermarkMs)) return 'unknown';
     return 'new';
   }
 
   /** Unlike {@link admit}, this changes nothing. */
-  outcomeOf({ clientId, sequence }: WriteIdentity): Outcome | undefined {
-    return this.#find(clientId)?.outcomes.get(sequence);
+  outcomeOf(identity: WriteIdentity): Outcome | undefined {
+    return (
+      this.#find(identity.clientId)?.outcomes.get(identity.sequence) ?? this.inheritance?.table.outcomeOf(identity)
+    );
   }
 
   /**
@@ -140,7 +171,8 @@ export class DedupTable {
   reconsider(identity: WriteIdentity, timeMs: number): Admission | 'overtaken' {
     const { clientId, sequence } = identity;
     const client = this.#find(clientId);
-    const found = client?.outcomes.get(sequence) ?? this.recent?.find(identity, timeMs) ?? 'unknown';
+    const inherited = this.inheritance?.table.responseTo(identity, timeMs);
+    const found = client?.outcomes.get(sequence) ?? inherited ?? this.recent?.find(identity, timeMs) ?? 'unknown';
     if (found !== 'not_applied') return found;
     if (this.#evicted === undefined) return 'unknown';
     return sequence > (client?.evictedSequence ?? this.#evictedSequenceOf(clientId)) ? 'new' : 'overtaken';
@@ -153,9 +185,8 @@ export class DedupTable {
     if (client === undefined) client = this.#add(clientId, floor, outcome.timeMs);
     else {
       if (client !== this.#newest) {
-        // Move it to the end of the LRU order.
-        this.#clients.delete(clientId);
-        this.#append(clientId, client);
+        this.#unlink(client);
+        this.#append(client);
       }
       client.lastTimeMs = outcome.timeMs;
       if (floor > client.floor) this.#raiseFloor(client, floor);
@@ -168,9 +199,46 @@ export class DedupTable {
       if (outcome.status === 'txn') this.#size += verdictBytes(outcome) * verdictByteSize;
     }
     this.#enforceLimits(clientId, client, outcome.timeMs);
-    if (this.#evicted?.isDue(outcome.timeMs) === true) {
+    if (this.#evicted?.isDue(outcome.timeMs, this.#limits.generationClientsMax) === true) {
       const evictedMs = this.#evicted.rotate(outcome.timeMs);
       if (evictedMs > 0) this.forgetUntil(evictedMs);
+    }
+  }
+
+  /** The time of the next entry that brings the end of the inherited table closer. Infinite if there is none. */
+  get inheritanceDueMs(): number {
+    return this.inheritance === undefined ? Number.POSITIVE_INFINITY : this.inheritance.sinceMs + HALF_RETENTION_MS;
+  }
+
+  /** Call it at the end of each entry. */
+  ageInheritance(timeMs: number): void {
+    if (this.inheritance === undefined || timeMs < this.inheritanceDueMs) return;
+    const { table, sinceMs, isSecondHalf } = this.inheritance;
+    this.inheritance = isSecondHalf ? undefined : { table, sinceMs: timeMs, isSecondHalf: true };
+    if (!isSecondHalf) return;
+    this.forgetUntil(sinceMs);
+    const watermarkMs = sinceMs + CLOCK_MARGIN_MS;
+    for (const client of this.#clients.values()) client.watermarkMs = Math.max(client.watermarkMs, watermarkMs);
+    this.recent?.raiseWatermark(watermarkMs);
+  }
+
+  /** Encodes all that the table knows as an {@link InheritedTable}. It needs rules 2, and must not change meanwhile. */
+  freeze(): Generator<void, Uint8Array> {
+    const count = this.#evicted!.generations.reduce((sum, { size }) => sum + size, this.#clients.size);
+    return InheritedTable.encode(this.#watermarkMs, count, this.#frozenClients());
+  }
+
+  *#frozenClients(): Iterable<FrozenClient> {
+    for (let client = this.#oldest; client !== undefined; client = client.newer) {
+      const { clientId, floor, evictedSequence, watermarkMs, outcomes } = client;
+      yield { clientId, floor, evictedSequence, watermarkMs, greatest: greatestSequence(client), outcomes };
+    }
+    const watermarkMs = this.#watermarkMs;
+    const outcomes = new OutcomeList(false);
+    for (const sequences of this.#evicted!.generations) {
+      for (const [clientId, evictedSequence] of sequences) {
+        yield { clientId, floor: 0, evictedSequence, watermarkMs, greatest: 0, outcomes };
+      }
     }
   }
 
@@ -184,20 +252,40 @@ export class DedupTable {
     const evictedSequence = this.#evictedSequenceOf(clientId);
     const watermarkMs = this.#watermarkMs;
     const outcomes = new OutcomeList(this.#limits.rules === 1);
-    const client = { floor, lastTimeMs: timeMs, evictedSequence, watermarkMs, outcomes };
-    this.#append(clientId, client);
+    const client: ClientRecord = {
+      clientId,
+      floor,
+      lastTimeMs: timeMs,
+      evictedSequence,
+      watermarkMs,
+      outcomes,
+      older: undefined,
+      newer: undefined,
+    };
+    this.#clients.set(clientId, client);
+    this.#append(client);
     this.#size += this.#limits.clientSize;
     return client;
   }
 
   #find(clientId: string): ClientRecord | undefined {
-    return clientId === this.#newestId ? this.#newest : this.#clients.get(clientId);
+    // The most recently used client usually sends the next write too.
+    return clientId === this.#newest?.clientId ? this.#newest : this.#clients.get(clientId);
   }
 
-  #append(clientId: string, client: ClientRecord): void {
-    this.#clients.set(clientId, client);
-    this.#newestId = clientId;
+  #append(client: ClientRecord): void {
+    client.older = this.#newest;
+    client.newer = undefined;
+    if (this.#newest === undefined) this.#oldest = client;
+    else this.#newest.newer = client;
     this.#newest = client;
+  }
+
+  /** Takes any client but the newest out of the list. */
+  #unlink({ older, newer }: ClientRecord): void {
+    newer!.older = older;
+    if (older === undefined) this.#oldest = newer;
+    else older.newer = newer;
   }
 
   /** The size of a client's outcomes. */
@@ -261,12 +349,14 @@ export class DedupTable {
     // Avoid reading the oldest client. It has not been used for long, so that costs more than all the rest.
     if (!isCrowded && this.#oldestMs + CLIENT_RETENTION_MS > timeMs) return;
     const sizeMax = isCrowded ? totalSizeMax - slack : totalSizeMax;
-    for (const [clientId, client] of this.#clients) {
+    for (let client = this.#oldest; client !== undefined; client = this.#oldest) {
+      const { clientId } = client;
       this.#oldestMs = client.lastTimeMs;
       const isOverLimit = this.#clients.size > clientsMax || this.#size > sizeMax;
       if (client.lastTimeMs + (isOverLimit ? crowdedMs : CLIENT_RETENTION_MS) > timeMs) return;
       if (this.#clients.size === 1) return;
       this.#clients.delete(clientId);
+      this.#unlink(client);
       if (client.lastTimeMs + QUIET_MS <= timeMs) this.recent?.forget(clientId);
       else {
         this.recent?.beforeEviction(clientId, client);
@@ -282,8 +372,8 @@ export class DedupTable {
   encode(to: ByteWriter): void {
     to.varint(this.#watermarkMs);
     to.varint(this.#clients.size);
-    for (const [clientId, client] of this.#clients) {
-      to.bytes(hexToBytes(clientId));
+    for (let client = this.#oldest; client !== undefined; client = client.newer) {
+      to.hex(client.clientId);
       to.varint(client.floor);
       to.varint(client.lastTimeMs);
       to.varint(client.evictedSequence);
@@ -306,17 +396,22 @@ export class DedupTable {
     const clientCount = from.varint();
     for (let i = 0; i < clientCount; i++) {
       const clientId = toHex(from.bytes(16));
+      if (all.#clients.has(clientId)) throw new RangeError('a table lists a client twice');
       const client: ClientRecord = {
+        clientId,
         floor: from.varint(),
         lastTimeMs: from.varint(),
         evictedSequence: from.varint(),
         watermarkMs: from.varint(),
         outcomes: new OutcomeList(rules === 1),
+        older: undefined,
+        newer: undefined,
       };
       if (rules === 1) decodeOneByOne(client.outcomes, from);
       else decodeRuns(client.outcomes, client.floor, totalSizeMax / outcomeSize, from);
       all.#size += clientSize + all.#sizeOf(client.outcomes);
-      all.#append(clientId, client);
+      all.#clients.set(clientId, client);
+      all.#append(client);
     }
     if (tracksEvicted) all.#evicted = EvictedClientHistory.decode(from);
     return all;

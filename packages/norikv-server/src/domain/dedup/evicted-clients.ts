@@ -1,6 +1,6 @@
 import type { ByteReader } from '../codec/byte-reader.js';
 import type { ByteWriter } from '../codec/byte-writer.js';
-import { hexToBytes, toHex } from '../codec/hex.js';
+import { toHex } from '../codec/hex.js';
 
 /** How long one generation collects clients. */
 export const GENERATION_MS = 60_000;
@@ -43,14 +43,19 @@ export class EvictedClientHistory {
     return 0;
   }
 
+  /** The greatest sequences by client ID, the newest generation first. */
+  get generations(): readonly ReadonlyMap<string, number>[] {
+    return this.#generations.map(({ sequences }) => sequences);
+  }
+
   add(clientId: string, greatestSequence: number): void {
     this.#generations[0]!.sequences.set(clientId, greatestSequence);
   }
 
   /** Whether {@link EvictedClientHistory.rotate} is due. */
-  isDue(timeMs: number): boolean {
+  isDue(timeMs: number, clientsMax: number = GENERATION_CLIENTS_MAX): boolean {
     const { sinceMs, sequences } = this.#generations[0]!;
-    return timeMs >= sinceMs + GENERATION_MS || sequences.size >= GENERATION_CLIENTS_MAX;
+    return timeMs >= sinceMs + GENERATION_MS || sequences.size >= clientsMax;
   }
 
   /**
@@ -69,7 +74,7 @@ export class EvictedClientHistory {
       to.varint(sinceMs);
       to.varint(sequences.size);
       for (const [clientId, sequence] of sequences) {
-        to.bytes(hexToBytes(clientId));
+        to.hex(clientId);
         to.varint(sequence);
       }
     }

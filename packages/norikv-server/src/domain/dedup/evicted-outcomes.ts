@@ -25,6 +25,7 @@ interface Bounds {
 /** Its bounds are those before the first eviction that it has seen. Nothing is known about the writes within them. */
 interface ClientRecord extends Bounds {
   floor: number;
+  watermarkMs: number;
   /** By sequence. Undefined: applied, but there was no room for the outcome. */
   readonly applied: Map<number, Outcome | undefined>;
   bytes: number;
@@ -86,6 +87,11 @@ export class EvictedOutcomes {
     if (floor - client.floor < applied.size) for (let sequence = client.floor; sequence < floor; ) drop(sequence++);
     else for (const sequence of applied.keys()) if (sequence < floor) drop(sequence);
     client.floor = floor;
+  }
+
+  /** Writes that were first sent up to this time may have been applied without leaving a trace here. */
+  raiseWatermark(watermarkMs: number): void {
+    for (const client of this.#clients.values()) client.watermarkMs = Math.max(client.watermarkMs, watermarkMs);
   }
 
   forget(clientId: string): void {

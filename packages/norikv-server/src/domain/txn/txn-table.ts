@@ -17,7 +17,7 @@ import {
   type PreparePosition,
 } from './step.js';
 
-/** For a group's prepared parts, and again for its commit records. Replicas must refuse alike, so it cannot change. */
+/** For a group's prepared parts, and again for its commit records. Replicas must refuse alike: never change it. */
 export const TXN_STATE_BYTES_MAX = 4 * 1024 * 1024;
 /** What a part or a record counts as, and each key, write or participant in it. */
 const ITEM_BYTES = 128;

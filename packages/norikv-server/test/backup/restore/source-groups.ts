@@ -19,10 +19,12 @@ import { votersOnly } from '../../../src/domain/cluster/group-config.js';
 import { evenRanges, type GroupId, SHARD_COUNT } from '../../../src/domain/cluster/groups.js';
 import { ByteWriter } from '../../../src/domain/codec/byte-writer.js';
 import { dedupLimitsFor } from '../../../src/domain/dedup/dedup-limits.js';
+import { InheritedTable } from '../../../src/domain/dedup/inherited-table.js';
 import { type Command, encodeCommands } from '../../../src/domain/kv/command.js';
 import type { WriteOperation } from '../../../src/domain/kv/operation.js';
 import { UserTable } from '../../../src/domain/users/user-table.js';
 import type { LogEntry, LogPosition } from '../../../src/ports/backup.js';
+import { INHERITED_TABLE_ID } from '../../../src/ports/storage.js';
 import { compareShares } from './shares.js';
 
 export const START_MS = 1_700_000_000_000;
@@ -42,6 +44,8 @@ export const operation = (key: string, value: string | undefined, more?: Partial
   tag: 0,
   ...more,
 });
+
+const formatOf = ({ step, txn }: Command) => (step !== undefined ? (step.shares ? 6 : 5) : txn === undefined ? 2 : 3);
 
 interface Archive {
   readonly snapshot: Uint8Array;
@@ -69,10 +73,9 @@ export class SourceGroups {
   }
 
   /** Applies and archives one entry. */
-  async write(command: Command, timeMs = this.timeMs): Promise<ApplyResult> {
+  async write(command: Command, timeMs = this.timeMs, format = formatOf(command)): Promise<ApplyResult> {
     const [first] = command.txn?.writes ?? command.operations;
     const group = first ? this.router.groupOf(first.key) : command.step.attempt.home;
-    const format = command.step !== undefined ? (command.step.shares ? 6 : 5) : command.txn === undefined ? 2 : 3;
     if (!this.machines.has(group)) {
       this.machines.set(group, new GroupStateMachine(group, dedupLimitsFor(this.router.groupCount)));
       this.machines.get(group)!.moveTo(2, 2, CONFIG);
@@ -199,8 +202,10 @@ export const openRestored = async (fs: FileSystem) => {
   const machines = new Map<GroupId, GroupStateMachine>();
   const dirs = { tables: `${DATA_DIR}/store-0/tables`, incoming: `${DATA_DIR}/store-0/snapshots` };
   const storage = await openScratchStorage({ fs, clock: systemClock }, dirs, machines);
+  const stored = storage.appliedStates().get(INHERITED_TABLE_ID);
+  const inherited = stored && new InheritedTable(stored);
   for (const [group, state] of storage.appliedStates()) {
-    machines.set(group, GroupStateMachine.fromAppliedState(group, state));
+    if (group !== INHERITED_TABLE_ID) machines.set(group, GroupStateMachine.fromAppliedState(group, state, inherited));
   }
   const router = await routerFor(machines.size);
   return {

@@ -27,6 +27,11 @@ test.each([
   expect(fill(budget, [asGroupId(2)], 'n2', bytes).length).toBeGreaterThan(limit / 4);
 });
 
+test("a cluster's only group gets the whole budget", () => {
+  const counts = [1, MIB].map((bytes) => fill(new ForwardingBudget(true), [asGroupId(1)], 'n2', bytes).length);
+  expect(counts).toEqual([49_152, 192]);
+});
+
 test('a frozen node leaves room for other nodes, however many groups it leads', () => {
   const budget = new ForwardingBudget();
   const groups = Array.from({ length: 300 }, (_, group) => group + 1);

@@ -1,0 +1,59 @@
+import type { Clock } from 'nori-io';
+import { SPLIT_LEVEL } from '../../domain/cluster/features.js';
+import type { GroupId } from '../../domain/cluster/groups.js';
+import type { Logger } from '../../ports/logger.js';
+import type { GroupStateMachine } from '../state-machine/group-state-machine.js';
+import type { Store } from './store.js';
+import type { StoreListener } from './store-listener.js';
+
+const RETRY_AFTER_MS = 500;
+
+export interface LimitRaiserDependencies {
+  readonly store: Pick<Store, 'leads' | 'writes'>;
+  /** The cluster's feature level. */
+  readonly level: () => number;
+  /** Whether the cluster took the default number of groups, and no member is too old or holds the level. */
+  readonly mayRaiseLevel: () => boolean;
+  /** Resolves once `level` allows the entry. */
+  readonly raiseLevel: () => Promise<void> | undefined;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/**
+ * Gives a cluster's only Raft group the replicated limits of 24 groups (docs/rules.md, 9).
+ *
+ * That takes a feature level, which ends the rollback to earlier releases and starts expiry events. So the leader waits
+ * until a table is filling up. It looks after each entry, which leaves the rest of the table for the two commits.
+ */
+export class LimitRaiser implements StoreListener {
+  readonly #deps: LimitRaiserDependencies;
+  /** On the monotonic clock. Infinite while an attempt runs. */
+  #notBeforeMs = Number.NEGATIVE_INFINITY;
+
+  constructor(deps: LimitRaiserDependencies) {
+    this.#deps = deps;
+  }
+
+  onEntryApplied({ group, needsRaisedLimits }: GroupStateMachine): void {
+    if (!needsRaisedLimits) return;
+    const { store, level, mayRaiseLevel, clock } = this.#deps;
+    if (!store.leads(group) || clock.monotonic() < this.#notBeforeMs) return;
+    if (level() >= SPLIT_LEVEL || mayRaiseLevel()) void this.#raise(group);
+  }
+
+  async #raise(group: GroupId): Promise<void> {
+    const { store, raiseLevel, clock, logger } = this.#deps;
+    this.#notBeforeMs = Number.POSITIVE_INFINITY;
+    try {
+      await raiseLevel();
+      await new Promise<void>((resolve, reject) =>
+        store.writes.propose(group, { kind: 'raise-limits' }, (error) => (error ? reject(error) : resolve())),
+      );
+      logger.info({ level: SPLIT_LEVEL }, 'Raised the limits of the only Raft group, because they were filling up');
+    } catch (err) {
+      logger.debug({ err }, 'Cannot raise the limits of the only Raft group yet');
+    }
+    this.#notBeforeMs = clock.monotonic() + RETRY_AFTER_MS;
+  }
+}

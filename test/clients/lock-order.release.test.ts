@@ -16,7 +16,7 @@ const tested = CLIENTS.filter(({ toolchain }) => !(toolchain && lacking(toolchai
 test.skipIf(tested.length === 0)('waiters get a lock in order of arrival', { timeout: TASK_TIMEOUT_MS }, async () => {
   await Promise.all(tested.map(({ toolchain }) => toolchain?.build()));
   const dir = mkdtempSync(join(tmpdir(), 'nori-lock-order-'));
-  const node = await NodeProcess.start(dir);
+  const node = await NodeProcess.start(dir, ['--replication-groups', '24']);
   const drivers = tested.map(({ driver }) => new Driver(driver, root, []));
   onTestFinished(async () => {
     await Promise.all(drivers.map((driver) => driver.end()));

@@ -11,8 +11,10 @@ const scaling = (operation, callers, { loop, all }) => ({
     operation,
     callers,
     // Each worker's compiler needs as many calls as that of a single one.
-    sizesOf: ({ workers, warmupMs, equalCallers }, variant) =>
-      variant === 'one' ? {} : { callers: equalCallers ? callers : callers * workers, warmupMs: 2 * warmupMs },
+    sizesOf: ({ workers, warmupMs, equalCallers, settings }, variant) =>
+      variant === 'one'
+        ? { settings: { 'replication-groups': 24, ...settings } }
+        : { callers: equalCallers ? callers : callers * workers, warmupMs: 2 * warmupMs },
   }),
   variants: ['nori', 'one'],
   takesSettings: true,

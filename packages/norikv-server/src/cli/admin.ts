@@ -139,6 +139,17 @@ export const viewOf = async (session: SessionOptions, endpoint: string): Promise
 export const readView = (session: SessionOptions): Promise<ClusterView> =>
   callAnyEndpoint(session, (endpoint) => viewOf(session, endpoint));
 
+/** The number of Raft groups. 0 if it is unknown, as with older nodes. */
+export const readGroupCount = (session: SessionOptions): Promise<number> => {
+  const { timeoutMs } = session;
+  return callAnyEndpoint(session, (endpoint) =>
+    callAdmin(session, endpoint, (admin) => admin.status({}, { timeoutMs })),
+  ).then(
+    ({ groupCount }) => groupCount,
+    () => 0,
+  );
+};
+
 /** For each shard, the IDs of the nodes with a replica. */
 export const replicasByShard = ({ stores, shardReplicas, shardReplicaCounts }: ClusterView): string[][] => {
   let end = 0;

@@ -2,11 +2,13 @@
 import { availableParallelism } from 'node:os';
 import { Command, Option } from 'commander';
 import { shown } from '../config/text.js';
+import { readGroupCount, readView } from './admin.js';
 import { parseChoice, parseInteger, parseNumber } from './arguments.js';
 import { type BenchPlan, DISTRIBUTIONS, parseMix } from './bench/plan.js';
+import type { ClusterShape } from './bench/run-targets.js';
 import { CommandFailure, usageFailure } from './failure.js';
 import { writeError, writeJson, writeOut } from './output.js';
-import { sessionOptions, withClient } from './session.js';
+import { type SessionOptions, sessionOptions, withClient } from './session.js';
 
 interface BenchFlags {
   readonly mix: string;
@@ -90,8 +92,13 @@ const checkTargets = async (flags: BenchFlags, command: Command): Promise<void> 
   if (session.output === 'json') await writeJson({ endpoints: session.endpoints, ...report });
   else await writeOut(formatTargets(report, plan));
   requirePermitted(report.targets, plan);
-  requireMet(report.targets);
+  requireMet(report.targets, await readShape(session).catch(() => undefined));
 };
+
+const readShape = async (session: SessionOptions): Promise<ClusterShape> => ({
+  groups: await readGroupCount(session),
+  members: (await readView(session)).nodes.length,
+});
 
 const requirePermitted = (results: readonly { readonly errors: object }[], plan: BenchPlan): void => {
   const denial = ['UNAUTHENTICATED', 'PERMISSION_DENIED'].find((code) => results.some(({ errors }) => code in errors));

@@ -5,7 +5,7 @@ import type { ClusterView, DecommissionResponse, NodeState } from 'norikv-protoc
 import { countGroups, evenRanges } from '../domain/cluster/groups.js';
 import { asHostId, distinctHosts, hostOf } from '../domain/cluster/hosts.js';
 import { mayMoveWithout } from '../domain/cluster/placement-plan.js';
-import { callAdmin, callAnyEndpoint, readView, replicasByShard, shardsOf } from './admin.js';
+import { callAdmin, callAnyEndpoint, readGroupCount, readView, replicasByShard, shardsOf } from './admin.js';
 import { CommandFailure } from './failure.js';
 import { writeError, writeResult } from './output.js';
 import { type SessionOptions, sessionOptions, withClient } from './session.js';
@@ -84,17 +84,6 @@ const untilRemoved = async (session: SessionOptions, nodeId: string): Promise<Re
     }
   }
   return response;
-};
-
-/** Returns 0 if the number is unknown, as with older nodes. */
-const readGroupCount = (session: SessionOptions): Promise<number> => {
-  const { timeoutMs } = session;
-  return callAnyEndpoint(session, (endpoint) =>
-    callAdmin(session, endpoint, (admin) => admin.status({}, { timeoutMs })),
-  ).then(
-    ({ groupCount }) => groupCount,
-    () => 0,
-  );
 };
 
 const readGroupsOn = async (session: SessionOptions, nodeId: string): Promise<number | undefined> => {

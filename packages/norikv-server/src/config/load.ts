@@ -11,7 +11,7 @@ import { partialConfigSchema } from './schema.js';
 import { securityModesOf } from './security-modes.js';
 import { AUTO, environmentOf, SETTINGS, type Setting } from './settings.js';
 import { nearestName, pathProblem, shown, trimmed, withoutKeys } from './text.js';
-import { autoWorkers, checkWorkers, defaultGroups, initialHosts, nodeBudgetBytes, workerMemory } from './workers.js';
+import { autoWorkers, checkWorkers, defaultGroups, nodeBudgetBytes, workerMemory } from './workers.js';
 import type { ConfigFile } from './yaml-file.js';
 
 /** The inputs of {@link loadConfig}. */
@@ -138,7 +138,7 @@ const workerSettings = (
   return {
     workers,
     hasAutoWorkers: given('workers') === undefined,
-    replicationGroups: given('replicationGroups') ?? defaultGroups(initialHosts(config), workers),
+    replicationGroups: given('replicationGroups') ?? defaultGroups(config, workers),
     hasDefaultGroups: given('replicationGroups') === undefined,
   };
 };

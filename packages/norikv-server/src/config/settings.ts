@@ -492,8 +492,8 @@ export const SETTINGS: readonly Setting[] = [
     default: AUTO,
     placeholder: 'N',
     description:
-      'Number of Raft groups; fixed at bootstrap, and must be the same on all initial members. ' +
-      'auto is three for each of their workers, from 24 to 72',
+      'Number of Raft groups of a new cluster; must be the same on all initial members. auto is one group, which ' +
+      'splits as the cluster grows, if they have up to three workers in all; otherwise three for each, from 24 to 72',
   },
   {
     key: 'metric-names',

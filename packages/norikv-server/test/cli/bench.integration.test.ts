@@ -329,4 +329,14 @@ describe('design targets', () => {
     expect(exit('met', 'inconclusive')).toThrow(expect.objectContaining({ exitCode: 7 }));
     expect(exit('inconclusive', 'missed')).toThrow(expect.objectContaining({ exitCode: 1 }));
   });
+
+  test.each([
+    ['put', { groups: 1, members: 3 }, true],
+    ['stale-get', { groups: 1, members: 4 }, true],
+    ['stale-get', { groups: 1, members: 3 }, false],
+    ['put', { groups: 1, members: 1 }, false],
+    ['put', { groups: 24, members: 3 }, false],
+  ])('a missed %s with %o names the one Raft group: %s', (name, shape, isLimit) => {
+    expect(() => requireMet([{ name, verdict: 'missed' }], shape)).toThrow(isLimit ? /norikv split\.$/ : /: [\w-]+\.$/);
+  });
 });

@@ -173,7 +173,7 @@ describe('commands', () => {
   test('status shows the state of each endpoint', async () => {
     expect((await run('status')).text).toMatch(/^node +n1\nendpoint +127\.0\.0\.1:\d+\nstate +ready\n/);
     const [status] = JSON.parse((await run('status', '-o', 'json')).text);
-    expect(status).toMatchObject({ endpoint: node.rpc, nodeId: 'n1', ready: true, shardCount: 1024, groupCount: 24 });
+    expect(status).toMatchObject({ endpoint: node.rpc, nodeId: 'n1', ready: true, shardCount: 1024, groupCount: 1 });
     expect(status.clusterId).toMatch(/^[0-9a-f]{32}$/);
     expect((await run('status', '-o', 'table')).text).toMatch(/^ENDPOINT .*\n127\.0\.0\.1:\d+ +n1 +ready /);
   });
@@ -251,7 +251,7 @@ test('the example session of docs/cli.md prints what the page shows', async () =
   const examples = await readmeExamples();
   expect(examples.length).toBeGreaterThan(5);
   await withDirectory(async (dir) => {
-    const node = await NodeProcess.start(dir);
+    const node = await NodeProcess.start(dir, ['--replication-groups', '24']);
     for (const { args, output } of examples) {
       const { code, text, stderr } = await norikv(args, { env: { NORIKV_ENDPOINTS: node.rpc } });
       const expected = output.startsWith('norikv: NOT_FOUND') ? [3, '', output] : [0, output, ''];

@@ -8,7 +8,7 @@ import { skipping } from '../../../../test/prerequisites.js';
 import { type Finished, norikv } from '../cli/norikv.js';
 import { NodeProcess } from '../node-process.js';
 import { withRetries } from './requests.js';
-import { NO_BALLAST, ServerCluster } from './server-cluster.js';
+import { MANY_GROUPS, NO_BALLAST, ServerCluster } from './server-cluster.js';
 
 const KEYS = 300;
 /** Allows for a slow machine. */
@@ -60,7 +60,9 @@ const replicasOn = async (number: number): Promise<number> => {
 const until = (what: string, holds: () => Promise<boolean>) => cluster.until(what, holds, TIMEOUT_MS);
 
 test('a single node grows into a cluster and is decommissioned', { timeout: 4 * TIMEOUT_MS }, async () => {
-  const alone = await NodeProcess.start(join(cluster.dir, 'n1'), ['--node-id', 'n1', ...NO_BALLAST]);
+  const alone = await NodeProcess.start(join(cluster.dir, 'n1'), ['--node-id', 'n1', ...NO_BALLAST], {
+    env: MANY_GROUPS,
+  });
   await write('first', [alone.rpc]);
   await alone.stop();
   await joins(1);

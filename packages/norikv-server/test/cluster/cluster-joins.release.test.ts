@@ -167,7 +167,7 @@ describe('a running cluster', { timeout: 90_000 }, () => {
 
 describe('a bootstrapping node refuses a peer with', { timeout: 30_000 }, () => {
   const meet = async (fields: Partial<NodeDescriptor>, groups?: number): Promise<string> => {
-    const args = groups === undefined ? [] : ['--replication-groups', String(groups)];
+    const args = ['--replication-groups', String(groups ?? 'auto')];
     const full: NodeDescriptor = {
       ...{
         protocolVersion: PROTOCOL_VERSION,

@@ -13,8 +13,9 @@ export const temporaryDir = async (): Promise<{ readonly path: string; remove():
 export const DEFAULT_BALLAST: Variables = { NORIKV_BALLAST_MB: '' };
 
 /**
- * The node has no ballast unless `env` includes {@link DEFAULT_BALLAST}, which saves writing 64 MiB per start.
+ * The node has no ballast unless `env` includes {@link DEFAULT_BALLAST}, which saves writing 64 MiB per start. It
+ * has 24 Raft groups unless `args` sets their number.
  * @throws LaunchError if the process exits before it is ready
  */
 export const launchNode = (dataDir: string, args: readonly string[] = [], env: Variables = {}): Promise<NodeProcess> =>
-  NodeProcess.start(dataDir, args, { env: { NORIKV_BALLAST_MB: '0', ...env } });
+  NodeProcess.start(dataDir, args, { env: { NORIKV_BALLAST_MB: '0', NORIKV_REPLICATION_GROUPS: '24', ...env } });

@@ -7,7 +7,7 @@ import { withDirectory } from '../cli/norikv.js';
 import { NodeProcess } from '../node-process.js';
 
 const ENTRIES = 2_000_000;
-const FLAGS = ['--node-id', 'n1', '--memory-budget', '512MiB', '--ballast-mb', '0'];
+const FLAGS = ['--node-id', 'n1', '--memory-budget', '512MiB', '--ballast-mb', '0', '--replication-groups', '24'];
 
 const replayedBy = ({ log }: NodeProcess): number => Number(/"entriesReplayed":(\d+)/.exec(log)![1]);
 

@@ -98,7 +98,17 @@ test.each(['9000-9011', '"9000 - 9011"', '9000–9011', '９０００-９０１�
   },
 );
 
-test('by default every worker of the initial members can lead three groups, from 24 to 72 in all', async () => {
+test('by default up to three members have one Raft group, unless a hold would prevent its split', async () => {
+  const groupsOf = async (flags) => (await load(flags)).config.replicationGroups;
+  for (const small of [{}, hosts(3), { workers: 3, 'memory-budget': '4GiB' }, { 'hold-feature-level': 12 }]) {
+    expect(await groupsOf(small)).toBe(1);
+  }
+  for (const other of [hosts(4), { workers: 2, ...hosts(2) }, { workers: 'auto' }, { 'hold-feature-level': 11 }]) {
+    expect(await groupsOf(other)).toBe(24);
+  }
+});
+
+test('otherwise every worker of the initial members can lead three groups, from 24 to 72 in all', async () => {
   const groupsOf = async (flags) => (await load(flags)).config.replicationGroups;
   expect(await groupsOf({ workers: 2, ...hosts(3) })).toBe(24);
   expect(await groupsOf({ workers: 4, ...hosts(3) })).toBe(36);

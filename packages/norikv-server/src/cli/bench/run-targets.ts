@@ -2,6 +2,7 @@
 import { on } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import type { NoriClient } from 'norikv-client';
+import { REPLICATION_FACTOR } from '../../domain/cluster/groups.js';
 import { distinctHosts } from '../../domain/cluster/hosts.js';
 import { CommandFailure, EXIT, usageFailure } from '../failure.js';
 import type { Assignment } from './generator.js';
@@ -42,12 +43,34 @@ export const runTargets = async (client: NoriClient, options: TargetsOptions): P
   }
 };
 
+/** The cluster's Raft groups, and its workers on all nodes. */
+export interface ClusterShape {
+  readonly groups: number;
+  readonly members: number;
+}
+
+/** A sentence after a space, if more groups would let further members serve a missed target. Otherwise empty. */
+const groupLimit = (targets: readonly TargetResult[], shape: ClusterShape | undefined): string => {
+  if (shape?.groups !== 1) return '';
+  const serving = (name: TargetResult['name']): number =>
+    name === 'put' || name === 'linearizable-get' ? 1 : REPLICATION_FACTOR;
+  if (!targets.some(({ name, verdict }) => verdict === 'missed' && serving(name) < shape.members)) return '';
+  return (
+    ` Its one Raft group limits it: one of its ${shape.members} workers leads, and at most ${REPLICATION_FACTOR} ` +
+    'hold data. To use all, run norikv split.'
+  );
+};
+
 /** @throws CommandFailure unless every target is met */
-export const requireMet = (targets: readonly TargetResult[]): void => {
+export const requireMet = (targets: readonly TargetResult[], shape?: ClusterShape): void => {
   const [missed, inconclusive] = ['missed', 'inconclusive'].map((wanted) =>
     targets.flatMap(({ name, verdict }) => (verdict === wanted ? [name] : [])).join(', '),
   );
-  if (missed) throw new CommandFailure('TARGET_MISSED', `The cluster missed these targets: ${missed}.`);
+  if (missed)
+    throw new CommandFailure(
+      'TARGET_MISSED',
+      `The cluster missed these targets: ${missed}.${groupLimit(targets, shape)}`,
+    );
   if (!inconclusive) return;
   const advice = targets.some(({ p95Ms, unstarted }) => p95Ms === null && unstarted === 0)
     ? 'No operation was measured. Raise --scale or --duration-s.'

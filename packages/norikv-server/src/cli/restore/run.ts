@@ -28,6 +28,7 @@ import { Share } from '../../backup/restore/share.js';
 import { checkRestoreKeys } from '../../backup/source-encryption.js';
 import type { LoadedConfig } from '../../config/load.js';
 import { shown } from '../../config/text.js';
+import { manyGroupsFor } from '../../domain/cluster/default-groups.js';
 import { SHARD_COUNT } from '../../domain/cluster/groups.js';
 import { parseClusterId } from '../arguments.js';
 import { type BackupKeyFlags, keyFlagsOf } from '../backup/keys.js';
@@ -185,10 +186,10 @@ const planFor = async (
  * The configured number of groups, or else the backup's. One group per shard was the only layout of the first release,
  * so it is rarely a choice, and it makes a cluster much slower to replicate.
  */
-const groupCountOf = (backup: Backup, loaded: LoadedConfig): number =>
-  loaded.config.hasDefaultGroups && backup.groupCount !== SHARD_COUNT
-    ? backup.groupCount
-    : loaded.config.replicationGroups!;
+const groupCountOf = (backup: Backup, { config }: LoadedConfig): number => {
+  if (!config.hasDefaultGroups) return config.replicationGroups!;
+  return backup.groupCount === SHARD_COUNT ? Math.max(config.replicationGroups!, manyGroupsFor(1)) : backup.groupCount;
+};
 
 type NodeRestore = Pick<RestoreOptions, 'reader' | 'plan' | 'wasRestored'>;
 

@@ -16,6 +16,8 @@ import { describeSplit, splitStatusOf } from './report.js';
 const POLL_INTERVAL_MS = 500;
 /** How long all endpoints may fail, and how long the nodes may take to serve the new groups. */
 const RESTART_MS = 60_000;
+/** A node that has not learned of the commit takes the restart of another for a fault, but only briefly. */
+const LASTING_MS = 4_000;
 const GOES_ON = 'The split goes on. To follow it, run norikv split again. To stop it, run norikv split --cancel.';
 
 /** @throws CommandFailure unless the cluster has been split, or the cancel has taken effect */
@@ -84,6 +86,8 @@ const untilDone = async (
   let latest = begun;
   let respondedMs = performance.now();
   let committedMs: number | undefined;
+  let reasonSinceMs = respondedMs;
+  let noted = '';
   for (; ; await sleep(POLL_INTERVAL_MS, undefined, { signal })) {
     const progress = await poll(session, respondedMs);
     if (progress === undefined) continue;
@@ -97,7 +101,11 @@ const untilDone = async (
         throw new CommandFailure('UNAVAILABLE', `The split is committed. ${split.reason} See norikv status.`);
       }
     } else if (split.phase !== 'copying') throw failureOf(split);
-    else if (split.reason !== '' && split.reason !== latest.reason) line.note(`Waiting: ${split.reason}`);
+    else if (split.reason === '') reasonSinceMs = respondedMs;
+    else if (split.reason !== noted && respondedMs - reasonSinceMs > LASTING_MS) {
+      line.note(`Waiting: ${split.reason}`);
+      [noted, reasonSinceMs] = [split.reason, respondedMs];
+    }
     latest = split;
     const bar = split.copiedBytes < split.totalBytes ? line.bar(split.copiedBytes / split.totalBytes) : '';
     line.update(bar + describeSplit(split));

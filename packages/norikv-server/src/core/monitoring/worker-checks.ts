@@ -63,7 +63,7 @@ const tooFewGroups = ({ nodes, groupCount = 0, split }: HealthInput): Condition[
       isCritical: false,
       message:
         `The cluster has ${staying.length} workers for ${countGroups(groupCount)}, ` +
-        `so at least ${staying.length - groupCount} of them lead nothing.`,
+        `so at least ${staying.length - groupCount} of them ${staying.length - groupCount === 1 ? 'leads' : 'lead'} nothing.`,
       advice:
         split === undefined
           ? 'Lower --workers, or restore a backup with more --replication-groups.'

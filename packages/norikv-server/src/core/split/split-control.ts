@@ -165,6 +165,8 @@ export class SplitControl {
     if (split?.phase !== 'copying') return { split, downMembers: [] };
     const { reason } = this.#deps.state().split;
     const { surveys, obstacle } = await this.inspect();
+    // The members restart after a commit, which is no obstacle.
+    if (this.recorded?.revision !== split.revision) return { split: this.recorded, downMembers: [] };
     const [slowest] = surveys
       .filter(({ hasReplica }) => hasReplica)
       .sort((a, b) => b.totalBytes - b.copiedBytes - (a.totalBytes - a.copiedBytes));

@@ -23,6 +23,7 @@ export const CACHE_ONLY: LookupSource = { read: () => READ_DEFERRED };
 export class LookupLoader implements LookupSource {
   /** Set while the operation cannot wait. */
   mustBlock = false;
+  protected readonly isScan: boolean = false;
   readonly #disk: DiskReads;
   #reads: ReadSet | undefined;
   /** The reads that the operation is deferred for. */
@@ -41,7 +42,9 @@ export class LookupLoader implements LookupSource {
       this.#reads!.delete(read);
       read = undefined;
     }
-    if (this.mustBlock || (read === undefined && !disk.shouldDefer())) return disk.read(file, offset, length, allocate);
+    if (this.mustBlock || (read === undefined && !disk.shouldDefer())) {
+      return disk.read(file, offset, length, allocate, this.isScan);
+    }
     if (read === undefined) {
       read = disk.start(file, offset, length);
       (this.#reads ??= new ReadSet()).add(read);
@@ -67,6 +70,8 @@ export class LookupLoader implements LookupSource {
 
 /** The loader of a cursor, whose moves are deferred by throwing. */
 export class BlockLoader extends LookupLoader implements BlockSource {
+  protected override readonly isScan = true;
+
   override read(file: BlockFile, offset: number, length: number, allocate: Allocate): Uint8Array {
     const bytes = super.read(file, offset, length, allocate);
     if (bytes === READ_DEFERRED) throw bytes;

@@ -91,7 +91,14 @@ export class DiskReads implements BlockSource {
     return this.#policy?.isSlow ?? this.isAsync;
   }
 
-  read(file: BlockFile, offset: number, length: number, allocate: (length: number) => Uint8Array): Uint8Array {
+  /** @param isScan scans block for so long at a time that they hold back warming, so their misses always count */
+  read(
+    file: BlockFile,
+    offset: number,
+    length: number,
+    allocate: (length: number) => Uint8Array,
+    isScan = false,
+  ): Uint8Array {
     const buffer = allocate(length);
     const policy = this.#policy;
     if (policy === undefined) return file.readSync(offset, buffer);
@@ -105,7 +112,7 @@ export class DiskReads implements BlockSource {
       endMs = this.#clock.monotonic();
       const waitMs = waitOf(endMs - startMs - this.#decryptMs, length);
       source = servedBy(waitMs);
-      const isPassing = source !== 'cache' && this.#warmer.willSoonCover(file, offset, endMs);
+      const isPassing = !isScan && source !== 'cache' && this.#warmer.willSoonCover(file, offset, endMs);
       // A failed read counts too. Otherwise every read of a failing disk would be a probe.
       policy.blocked(waitMs, endMs, this.#pendingCount, isPassing);
       this.#followPolicy();

@@ -35,8 +35,8 @@ export const servedBy = (waitMs: number): 'cache' | 'fast' | 'slow' => {
  * therefore fills if the mean wait is higher, however page cache hits and device reads are mixed. Blocking counts as
  * costly from when the bucket is full until it is empty. The duration of an asynchronous read includes the wait for the
  * event loop, so it says little about the disk. An occasional read therefore still blocks, as a probe.
- * Misses of a fast device do not count while page cache warming is about to end them: overlapping them would only
- * compete with it.
+ * On a fast device, the misses of point reads do not count while page cache warming is about to end them: overlapping
+ * them would only compete with it.
  *
  * **Something else.** A blocking read hides the callers that wait behind it, but a deferred one lets them start their
  * reads. So reads stay deferred while they overlap. If they do not, they block, and one now and then is deferred as a

@@ -170,6 +170,25 @@ test('reads that overlap leave warming a share of the slots, at the higher rate'
   expect([db.diskIsSlow, disk.regions > 1]).toEqual([false, true]);
 });
 
+test.each([
+  ['gets keep blocking', false],
+  ['scans begin to overlap', true],
+])('while warming is about to end the misses of a fast device, %s', async (_, isScan) => {
+  const { db, disk, pages, memory } = await open({ concurrentReadsMax: 3 });
+  // Warming stalls after two regions.
+  const held = new HeldReads(memory);
+  disk.deviceMs = 0.2;
+  for (let i = 0; i < 100 && !db.readsAreAsync; i++, pages.clear()) {
+    await (isScan ? db.scan({ gte: keyAt(3 * i), limit: 1 }).next() : db.get(keyAt(3 * i)));
+  }
+  expect(db.readsAreAsync).toBe(isScan);
+  // A warming that makes no progress is no reason to wait.
+  disk.nowMs += 100;
+  for (let i = 0; i < 100; i++, pages.clear()) db.getSync(keyAt(3 * i));
+  expect(db.readsAreAsync).toBe(true);
+  await held.run(db.close());
+});
+
 test('a region that cannot be read fails no get, and is neither damage nor retried', async () => {
   let changes = 0;
   const { disk, get } = await open({ tolerateDamage: true, onDamageChange: () => changes++ });

@@ -31,7 +31,7 @@ export const restoreCommand = (): Command =>
     )
     .addOption(new Option('--plan <FILE>', "restore this node's share of that plan").conflicts(PLAN_OPTIONS))
     .option('--at <ID|TIME>', 'the backup with this ID, or the last one at or before this time (default: the latest)')
-    .option('--replication-groups <N>', "number of Raft groups, 1 to 1024 (default: the backup's, but 24 for 1024)")
+    .option('--replication-groups <N>', "number of Raft groups, 1 to 1024 (default: the backup's, if it was a choice)")
     .option('--replace', "take the former cluster's place: for its clients and its backups, and stop its nodes")
     .option('--replace-cluster <ID>', 'like --replace, and names that cluster; confirms going back behind its restore')
     .option('--dry-run', 'verify the backup and check that the command would succeed, but change nothing')

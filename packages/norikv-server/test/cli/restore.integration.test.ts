@@ -1,13 +1,15 @@
 // The choices and the report of `norikv restore`. cluster/restore.e2e.test.ts runs the restored nodes.
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { nodeFileSystem } from 'nori-io';
+import { nodeFileSystem, systemClock } from 'nori-io';
 import { expect, test } from 'vitest';
+import { AtomicFile } from '../../src/adapters/storage/atomic-file.js';
 import { allGroups } from '../../src/backup/restore/archived-groups.js';
 import { DirectoryStore } from '../../src/backup/stores/directory-store.js';
 import { openSystemWriter } from '../../src/cli/backup/writer.js';
 import { loadNodeConfig } from '../../src/cli/node-options.js';
 import { startCommand as startCommandLine } from '../../src/cli/start.js';
+import { MetaGroup } from '../../src/core/meta/meta-group.js';
 import { SourceGroups } from '../backup/restore/source-groups.js';
 import { KEY_A } from '../encryption-keys.js';
 import { norikv, withDirectory } from './norikv.js';
@@ -18,6 +20,7 @@ const writeRepository = async (
   groupCount: number,
   isSourceEncrypted = false,
   value = 'value',
+  hasDefaultGroup = false,
 ): Promise<void> => {
   await using source = await SourceGroups.open(groupCount);
   await source.put('key', value);
@@ -29,7 +32,7 @@ const writeRepository = async (
   for (const each of allGroups(groupCount)) draft.omit(each);
   draft.restart(group!, reader.backup.groups.get(group!)!.snapshotPosition);
   await draft.addSnapshot(group!, reader.snapshot(group!));
-  await draft.commit({ ...reader.backup, isSourceEncrypted }, { isRecovery: true });
+  await draft.commit({ ...reader.backup, isSourceEncrypted, hasDefaultGroup }, { isRecovery: true });
   await writer.close();
 };
 
@@ -54,6 +57,32 @@ test.each([
     expect(text).toContain(`\n  norikv start --data-dir '${data}' --node-id db1\n`);
   }),
 );
+
+test('a default group stays one in up to three members, and a chosen one in any number', () =>
+  withDirectory(async (dir) => {
+    const [byDefault, chosen, data, file] = ['default', 'chosen', 'data', 'plan'].map((name) => join(dir, name));
+    await writeRepository(byDefault, 1, false, 'value', true);
+    await writeRepository(chosen, 1);
+    const plan = async (backups: string, members: string, ...flags: string[]) =>
+      JSON.parse((await norikv(['restore', backups, '--members', members, ...flags])).text);
+    const plans = await Promise.all([
+      plan(byDefault, 'a:1,b:1,c:1'),
+      plan(byDefault, 'a:5,b:5'),
+      plan(byDefault, 'a:1', '--replication-groups', '1'),
+      plan(chosen, 'a:5,b:5'),
+    ]);
+    expect(plans.map(({ groups, hasDefaultGroup = false }) => `${groups.length} ${hasDefaultGroup}`)).toEqual([
+      '1 true',
+      '30 false',
+      '1 false',
+      '1 false',
+    ]);
+    writeFileSync(file, JSON.stringify(plans[0]));
+    const { code, stderr } = await norikv(['restore', byDefault, '--plan', file, '--node-id', 'b', '--data-dir', data]);
+    expect(code, stderr).toBe(0);
+    const meta = await MetaGroup.open(new AtomicFile(nodeFileSystem, join(data, 'store-0/meta')), systemClock);
+    expect(meta.state.hasDefaultGroup).toBe(true);
+  }));
 
 test('the backup of an encrypted cluster needs a stored data key, or an explicit choice of plaintext', () =>
   withDirectory(async (dir) => {

@@ -27,8 +27,8 @@ let store: DirectoryStore;
 
 afterEach(() => cluster.close());
 
-const start = async (size = 3) => {
-  cluster = await SplitCluster.start(size, { historyBytes: 2 ** 24 });
+const start = async (size = 3, config = {}) => {
+  cluster = await SplitCluster.start(size, { historyBytes: 2 ** 24, ...config });
   store = new DirectoryStore(new MemoryFileSystem(), '/backups');
   await cluster.put('n1', A);
 };
@@ -222,6 +222,17 @@ describe('backups', () => {
     await cluster.put('n1', B);
     expect([await backUp(), await backUp()]).toEqual(['full 1 diverged', 'incremental 1']);
     expect(await restoredKeys()).toEqual([A, [...A, ...B], [...A, ...B]]);
+  });
+
+  test('each records whether the group is the default, which a cancel of the automatic split ends', async () => {
+    await start(1, { hasDefaultGroups: true });
+    const isDefault = async () => {
+      await backUp();
+      return withWriter(async ({ writer }) => writer.latest.hasDefaultGroup);
+    };
+    expect([await isDefault(), await isDefault()]).toEqual([true, true]);
+    await cluster.propose({ type: 'cancel-split' });
+    expect(await isDefault()).toBeUndefined();
   });
 
   test('an older command is refused before it reads or fences, but only after a split', async () => {

@@ -108,5 +108,6 @@ const decodeFields = (fields: Fields): RestorePlan => {
     featureLevel: asCount(fields.featureLevel),
     members,
     groups,
+    ...(fields.hasDefaultGroup === true && { hasDefaultGroup: true }),
   };
 };

@@ -48,6 +48,8 @@ export interface RestorePlan {
   readonly members: readonly PlannedNode[];
   /** By group index: the workers that have a replica, the preferred leader first. */
   readonly groups: readonly (readonly MemberId[])[];
+  /** Present if nobody has chosen its one group, so that the cluster splits by itself when it grows. */
+  readonly hasDefaultGroup?: true;
 }
 
 /** See `Replacement`. */
@@ -62,6 +64,7 @@ export interface PlanRequest {
   readonly members: readonly PlannedNode[];
   /** 1 to 1,024. */
   readonly groupCount: number;
+  readonly hasDefaultGroup?: boolean;
   readonly replaces: boolean;
   /** Default: the backup's cluster. */
   readonly predecessors?: Predecessors | undefined;
@@ -91,6 +94,7 @@ export const makePlan = async (request: PlanRequest): Promise<RestorePlan> => {
     featureLevel: Math.max(dataLevel, members.some(({ workers }) => workers > 1) ? WORKERS_LEVEL : 0),
     members,
     groups: placeReplicas(members, groupCount),
+    ...(request.hasDefaultGroup && { hasDefaultGroup: true }),
   };
 };
 

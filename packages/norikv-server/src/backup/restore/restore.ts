@@ -134,7 +134,8 @@ const identityFor = ({ plan, fs, clock }: RestoreOptions, id: MemberId): DataIde
     encryptionKeyIds: withCurrentKey(fs),
   });
 
-const metaStateOf = ({ members, groups, release, featureLevel }: RestorePlan, users: UserTable): MetaState => {
+const metaStateOf = (plan: RestorePlan, users: UserTable): MetaState => {
+  const { members, groups, release, featureLevel: level, hasDefaultGroup = false } = plan;
   const settings = {
     shardCount: SHARD_COUNT,
     groupCount: groups.length,
@@ -142,7 +143,7 @@ const metaStateOf = ({ members, groups, release, featureLevel }: RestorePlan, us
     protocolVersion: PROTOCOL_VERSION,
   };
   const cluster = { members: members.flatMap(workersOf), zoneOf: zonesOf(members), layout: groups, version: release };
-  return MetaState.restored(settings, cluster, { users, level: featureLevel }, META_POSITION.index);
+  return MetaState.restored(settings, cluster, { users, level, hasDefaultGroup }, META_POSITION.index);
 };
 
 /** @throws BackupError `RESTORE_REFUSED` */

@@ -61,7 +61,7 @@ export const describePlan = (plan: RestorePlan, backup: Backup, source: string):
     `Planned cluster ${clusterIdOf(plan)} from backup ${backup.id} of ${formatTime(backup.timeMs)}, ` +
       `with ${counted(groups.length, 'Raft group')}. Nothing is restored yet.`,
     formatTable([['NODE', 'ZONE', 'WORKERS', 'GROUPS', 'FREE SPACE NEEDED'], ...rows]).trimEnd(),
-    ...(workers > groups.length
+    ...(workers > groups.length && !plan.hasDefaultGroup
       ? [`Only ${groups.length} of ${workers} workers can lead: see --replication-groups.`]
       : []),
     `Save the plan as plan.json, copy that file to every node, and run this there before ` +

@@ -17,6 +17,7 @@ import {
   checkPlannedBackup,
   makePlan,
   NEW_PLAN_ADVICE,
+  type PlanRequest,
   planRefusal,
   type RestorePlan,
   replacedBy,
@@ -28,7 +29,7 @@ import { Share } from '../../backup/restore/share.js';
 import { checkRestoreKeys } from '../../backup/source-encryption.js';
 import type { LoadedConfig } from '../../config/load.js';
 import { shown } from '../../config/text.js';
-import { manyGroupsFor } from '../../domain/cluster/default-groups.js';
+import { manyGroupsFor, ONE_GROUP_MEMBERS_MAX } from '../../domain/cluster/default-groups.js';
 import { SHARD_COUNT } from '../../domain/cluster/groups.js';
 import { parseClusterId } from '../arguments.js';
 import { type BackupKeyFlags, keyFlagsOf } from '../backup/keys.js';
@@ -171,24 +172,35 @@ const planFor = async (
   if (replacement && !flags.dryRun) checkConfirmed(replacement, selected, parseAt(flags.at) !== undefined, named);
   for (const undone of replacement?.behind ?? []) writeError(warningOf(undone));
   if (flags.dryRun) await verifyBackup(store, backup.id, keys);
-  const groupCount = groupCountOf(backup, loaded);
+  // A node that is restored alone adds its further workers when it starts.
+  const workers = flags.members === undefined ? (loaded.config.workers ?? 1) : members.flatMap(workersOf).length;
+  const groups = groupsOf(backup, loaded, workers);
+  const { groupCount } = groups;
   if (groupCount !== backup.groupCount) {
     writeError(
       `Changing the number of Raft groups from ${backup.groupCount} to ${groupCount}. ` +
         `--replication-groups ${backup.groupCount} would keep it.`,
     );
   }
-  const request = { reader, members, groupCount, replaces, predecessors: replacement, nowMs: clock.now(), randomBytes };
+  const request = { reader, members, ...groups, replaces, predecessors: replacement, nowMs: clock.now(), randomBytes };
   return { plan: await makePlan(request), replacement };
 };
 
 /**
- * The configured number of groups, or else the backup's. One group per shard was the only layout of the first release,
- * so it is rarely a choice, and it makes a cluster much slower to replicate.
+ * The configured number of groups, or else the backup's, unless nobody has chosen that. A default group stays one only
+ * where a new cluster would get it. One group per shard was the only layout of the first release, and makes a cluster
+ * much slower to replicate.
  */
-const groupCountOf = (backup: Backup, { config }: LoadedConfig): number => {
-  if (!config.hasDefaultGroups) return config.replicationGroups!;
-  return backup.groupCount === SHARD_COUNT ? Math.max(config.replicationGroups!, manyGroupsFor(1)) : backup.groupCount;
+const groupsOf = (
+  backup: Backup,
+  { config }: LoadedConfig,
+  workers: number,
+): Pick<PlanRequest, 'groupCount' | 'hasDefaultGroup'> => {
+  if (!config.hasDefaultGroups) return { groupCount: config.replicationGroups! };
+  if (backup.groupCount === SHARD_COUNT) return { groupCount: Math.max(config.replicationGroups!, manyGroupsFor(1)) };
+  if (!backup.hasDefaultGroup) return { groupCount: backup.groupCount };
+  if (workers > ONE_GROUP_MEMBERS_MAX) return { groupCount: manyGroupsFor(workers) };
+  return { groupCount: 1, hasDefaultGroup: true };
 };
 
 type NodeRestore = Pick<RestoreOptions, 'reader' | 'plan' | 'wasRestored'>;

@@ -80,7 +80,7 @@ export class BackupService implements BackupSource {
 
   async layout(): Promise<ClusterLayout> {
     const { clusterId, meta, lastBackup, isEncrypted, replacement } = this.#opened();
-    const { level, groupOfShard, groups, nodes, split } = meta.state;
+    const { level, groupOfShard, groups, nodes, split, hasDefaultGroup } = meta.state;
     const members = [...nodes.keys()].sort();
     return {
       nodeId: this.#nodeId,
@@ -92,6 +92,8 @@ export class BackupService implements BackupSource {
       lastBackupMs: lastBackup.timeMs,
       ...(isEncrypted && { isEncrypted }),
       ...(replacement.replacedBy.length > 0 && { isReplaced: true }),
+      // An operator who has turned the automatic split off has chosen one group.
+      ...(hasDefaultGroup && !split.wasCancelled && { hasDefaultGroup }),
       ...(split.phase === 'done' && { isSplit: true }),
     };
   }

@@ -3,13 +3,13 @@ import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { brotliCompressSync, brotliDecompressSync } from 'node:zlib';
 import { Keyring, nodeFileSystem } from 'nori-io';
-import { NoriClient } from 'norikv-client';
+import type { NoriClient } from 'norikv-client';
 import { expect } from 'vitest';
 import { hashToken } from '../../../src/adapters/users/tokens.js';
 import { DirectoryStore } from '../../../src/backup/stores/directory-store.js';
 import { openSystemWriter } from '../../../src/cli/backup/writer.js';
-import { startTestCluster } from '../../../src/testing.js';
 import { norikv, withDirectory } from '../../cli/norikv.js';
+import { NO_BALLAST, ServerCluster } from '../../cluster/server-cluster.js';
 import { KEY_A } from '../../encryption-keys.js';
 import { collect } from './archive.js';
 
@@ -17,6 +17,9 @@ const YEARS_100_MS = 100 * 365 * 86_400_000;
 
 /** Those of format 2 are encrypted. */
 export const keyOfGolden = (path) => (path.includes('backups-2') ? KEY_A : 'plaintext');
+
+/** The cluster of such a repository had the default group, and split it before the last backup. */
+export const hasSplit = (path) => path.endsWith('-split.br');
 
 export const keyVariables = (key) => ({ GOLDEN_KEY: key, NORIKV_BACKUP_ENCRYPTION_KEY_COMMAND: 'printenv GOLDEN_KEY' });
 
@@ -68,14 +71,10 @@ const fillBlock = async (store: DirectoryStore, { current: key, keys }): Promise
 
 export const makeGolden = (path: string): Promise<void> =>
   withDirectory(async (dir) => {
-    const cluster = await startTestCluster({ nodes: 3, secure: true, replicationGroups: 24 });
-    const client = await NoriClient.connect(cluster.clientOptions);
-    const env = {
-      NORIKV_ENDPOINTS: cluster.endpoints.join(),
-      NORIKV_CERTS_DIR: cluster.certsDir!,
-      NORIKV_TOKEN: cluster.rootToken!,
-      ...keyVariables(keyOfGolden(path)),
-    };
+    const args = [...NO_BALLAST, '--replication-groups', hasSplit(path) ? 'auto' : '24'];
+    const cluster = await ServerCluster.start({ nodes: 3, plain: true, tls: true, args });
+    const client = await cluster.client({ timeoutMs: 60_000 });
+    const env = { ...cluster.commandEnv, ...keyVariables(keyOfGolden(path)) };
     const store = new DirectoryStore(nodeFileSystem, dir);
     const rows: Record<string, string[]> = {};
     const backUp = async (id: string, round: number): Promise<void> => {
@@ -89,6 +88,7 @@ export const makeGolden = (path: string): Promise<void> =>
       const token = (await norikv(['user', 'add', 'shop', '--write', 'shop:'], { env })).text.trim();
       await backUp('b2', 1);
       await fillBlock(store, Keyring.from(keyOfGolden(path)));
+      if (hasSplit(path)) expect(await norikv(['split'], { env })).toMatchObject({ code: 0 });
       await backUp('b128', 2);
       const files: Record<string, string> = {};
       for (const { name } of await collect(store.list(''))) {
@@ -100,7 +100,6 @@ export const makeGolden = (path: string): Promise<void> =>
       await mkdir(dirname(path), { recursive: true });
       await writeFile(path, brotliCompressSync(JSON.stringify(golden)));
     } finally {
-      await client.close();
       await cluster.close();
     }
   });

@@ -14,7 +14,7 @@ import { UserTable } from '../../../src/domain/users/user-table.js';
 import { norikv, withDirectory } from '../../cli/norikv.js';
 import { launchNode } from '../../cluster/launch.js';
 import { collect } from './archive.js';
-import { exported, keyOfGolden, keyVariables, makeGolden, unpackGolden } from './golden-repository.js';
+import { exported, hasSplit, keyOfGolden, keyVariables, makeGolden, unpackGolden } from './golden-repository.js';
 
 const FOLDER = fileURLToPath(new URL('./golden', import.meta.url));
 
@@ -40,7 +40,8 @@ test.each(readdirSync(FOLDER))('%s: is whole, and restores every key and user', 
     const store = new DirectoryStore(nodeFileSystem, join(dir, 'backups'));
     const golden = await unpackGolden(join(FOLDER, name), store.location);
     const { keys } = Keyring.from(keyOfGolden(name));
-    const backups = ['full', 'incremental', 'incremental'].map((kind) => ({ kind, isWhole: true }));
+    const kinds = ['full', 'incremental', hasSplit(name) ? 'full' : 'incremental'];
+    const backups = kinds.map((kind) => ({ kind, isWhole: true }));
     expect(await verifyRepository(store, { keys })).toMatchObject({ backups, damage: [] });
 
     const repository = await Repository.open(store);
@@ -57,6 +58,7 @@ test.each(readdirSync(FOLDER))('%s: is whole, and restores every key and user', 
           expiresAtMs,
         ]);
       expect(rows.sort(), id).toEqual(lines.map(decodeRow).sort());
+      expect(reader.backup.hasDefaultGroup ?? false, id).toBe(hasSplit(name) && id !== 'b128');
       const user = UserTable.decode(reader.backup.users).userOfToken(golden.tokenHash);
       expect(user?.name).toBe(id === 'b1' ? undefined : 'shop');
     }

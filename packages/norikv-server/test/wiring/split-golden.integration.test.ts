@@ -1,0 +1,81 @@
+// Data directories of level 12, from three moments of a split. NORI_UPDATE_GOLDEN=level-12 writes the file if it is
+// missing.
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { brotliCompressSync, brotliDecompressSync } from 'node:zlib';
+import { parentOf } from 'nori-io';
+import { MemoryFileSystem } from 'nori-io/memory';
+import { Rng } from 'nori-testkit';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { replaceFile } from '../../src/adapters/storage/atomic-file.js';
+import { readIdentity } from '../../src/adapters/storage/data-dir.js';
+import { incrementOf, transact, valuesOf } from '../core/txns.js';
+import { filesBelow } from '../encryption-keys.js';
+import { NEW_GROUPS, SplitCluster } from './split-cluster.js';
+import { isReady } from './virtual-cluster.js';
+
+const FILE = new URL('./golden/level-12.br', import.meta.url);
+const KEYS = Array.from({ length: 20 }, (_, i) => `counter ${i}`);
+/** After the last write of any of the directories. */
+const WRITTEN_MS = 60_000;
+
+/** Each client increments all keys once, however often it retries. Returns the first key's value in its result. */
+const increment = async (cluster, client, ageMs = 0) => {
+  const identity = { clientId: String(client).repeat(32), sequence: 1, floor: 1, ageMs };
+  const writes = KEYS.map((key) => incrementOf(key));
+  return (await cluster.settle(transact(cluster.nodes.n1.forwarder, { writes }, { identity }))).writes[0].value;
+};
+
+const makeGolden = async () => {
+  const cluster = await SplitCluster.start(1, { hasDefaultGroups: true });
+  const node = cluster.nodes.n1;
+  const disks = {};
+  const keep = (moment) => (disks[moment] ??= node.disk.crash(new Rng(1)));
+  await increment(cluster, 1);
+  const { metaClient } = node.parts.cluster;
+  const propose = metaClient.propose.bind(metaClient);
+  vi.spyOn(metaClient, 'propose').mockImplementation((command, ...rest) => {
+    if (command.type === 'commit-split') keep('sealed');
+    return propose(command, ...rest);
+  });
+  const { onOperation } = node.disk;
+  node.disk.onOperation = (operation) => {
+    if (operation.path.includes('former-tables')) keep('committed');
+    return onOperation(operation);
+  };
+  await cluster.split();
+  await increment(cluster, 2);
+  keep('split');
+  cluster.close();
+  const golden = {};
+  for (const [moment, disk] of Object.entries(disks)) {
+    golden[moment] = Array.from(await filesBelow(disk, '/data'), ([path, bytes]) => [path, bytes.toString('base64')]);
+  }
+  writeFileSync(FILE, brotliCompressSync(JSON.stringify(golden)));
+};
+
+if (process.env.NORI_UPDATE_GOLDEN === 'level-12' && !existsSync(FILE)) await makeGolden();
+
+test.each([
+  ['sealed', { groups: 1, sealedAttempt: expect.any(Number) }, 1],
+  ['committed', { groups: 1, sealedAttempt: expect.any(Number) }, 1],
+  ['split', { groups: NEW_GROUPS }, 2],
+])('%s: ends in the new groups, keeps all data and deduplicates retries', async (moment, identity, clients) => {
+  const disk = new MemoryFileSystem();
+  for (const [path, content] of JSON.parse(brotliDecompressSync(readFileSync(FILE)).toString())[moment]) {
+    await disk.mkdir(parentOf(path));
+    await replaceFile(disk, path, [Buffer.from(content, 'base64')]);
+  }
+  expect(await readIdentity(disk, '/data')).toMatchObject(identity);
+  const cluster = new SplitCluster(1, 1, { hasDefaultGroups: true });
+  onTestFinished(() => cluster.close());
+  await cluster.clock.advanceAsync(WRITTEN_MS);
+  const node = cluster.start('n1', { disk });
+  await cluster.until(() => isReady(node));
+  await cluster.untilSplit();
+  for (let client = 1; client <= clients; client++) {
+    expect(await increment(cluster, client, WRITTEN_MS)).toBe(BigInt(client));
+  }
+  await increment(cluster, 9);
+  const read = await cluster.settle(transact(node.forwarder, { reads: KEYS }));
+  expect(valuesOf(read)).toEqual(KEYS.map(() => String(clients + 1)));
+});

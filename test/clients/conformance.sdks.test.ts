@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { create, fromBinary, toBinary } from '@bufbuild/protobuf';
 import { WatchClusterResponseSchema as ViewSchema } from 'norikv-protocol';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { IS_LONG } from '../../packages/nori-testkit/src/index.js';
 import type { Caller } from '../../packages/norikv-server/src/core/access/caller.js';
 import { NodeProcess } from '../../packages/norikv-server/test/node-process.js';
 import { lacking } from '../prerequisites.js';
@@ -40,6 +41,7 @@ import { WATCH_FAULTS } from './scenarios/watches.js';
 import type { ScriptedNode } from './scripted-cluster.js';
 import { SECURED_TIMEOUT_MS, SecuredCluster } from './secured.js';
 import { Session } from './session.js';
+import { runSplit, SPLIT_TIMEOUT_MS } from './split.js';
 
 const scratch = mkdtempSync(join(tmpdir(), 'nori-clients-'));
 
@@ -110,12 +112,17 @@ for (const client of CLIENTS.filter(({ toolchain }) => toolchain !== undefined))
   test.skipIf(skipped.has(client))(`${client.name}: its driver builds`, () => client.toolchain!.build());
 }
 
-describe.concurrent('one node', () => {
+const LAYOUTS = [
+  ['24 Raft groups', ['--replication-groups', '24']],
+  ['the default Raft group', []],
+] as const;
+
+describe.concurrent.each(LAYOUTS)('one node with %s', (layout, flags) => {
   let node: NodeProcess;
   let runner: CaseRunner;
   beforeAll(async () => {
-    node = await NodeProcess.start(join(scratch, 'alone'));
-    runner = new CaseRunner(node.rpc, join(scratch, 'foreign'));
+    node = await NodeProcess.start(join(scratch, layout), flags);
+    runner = new CaseRunner(node.rpc, join(scratch, `foreign to ${layout}`));
   });
   afterAll(async () => {
     await runner?.close();
@@ -138,10 +145,13 @@ describe.concurrent('one node', () => {
     await db.close();
   });
 
+  // In CI, only the split below coordinates in the default group.
+  if (flags.length === 0 && !IS_LONG) return;
+
   testEach(
     'reports faulty and rotated certificates',
     { timeout: FAULTS_TIMEOUT_MS, needs: 'certificate faults' },
-    (client, driver) => runCertificateFaults(driver, node.rpc, join(scratch, client.name)),
+    (client, driver) => runCertificateFaults(driver, node.rpc, join(scratch, `${client.name} ${flags.length}`)),
   );
 
   // The locks are first, because they wait longest.
@@ -168,6 +178,21 @@ describe.concurrent('one node', () => {
     skip(drivers.size === 0);
     await run(await runner.sessions(drivers.values()));
   });
+});
+
+test('no call fails while the default Raft group is split', { timeout: SPLIT_TIMEOUT_MS }, async ({ skip }) => {
+  skip(drivers.size === 0);
+  const node = await NodeProcess.start(join(scratch, 'split'));
+  const clients = new Map<string, DriverClient>();
+  try {
+    for (const [{ name }, driver] of drivers) {
+      clients.set(name, await driver.connect({ endpoints: [node.rpc], timeoutMs: 60_000 }));
+    }
+    await runSplit([node.rpc], clients);
+  } finally {
+    await Promise.all([...clients.values()].map((client) => client.close()));
+    await node.kill();
+  }
 });
 
 describe.concurrent('a node that holds the feature level', () => {

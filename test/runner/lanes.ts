@@ -29,6 +29,7 @@ const ALONE: readonly string[] = [
   ...['/nemesis.', '/cluster/bugs.', '/cluster/counters.', '/cluster/upgrade.', '/nine-nodes.'],
   // The SDKs' timers must fire in time.
   ...['.sdks.test.', 'test/clients/workers.', '-coordination.release.', '/lock-order.'],
+  'test/clients/split.',
   // Each build of the Java driver deletes the classes that a running one still loads.
   ...['test/clients/pages.', 'test/clients/ranges.', 'test/clients/balancers.'],
 ];

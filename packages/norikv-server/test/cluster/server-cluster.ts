@@ -93,6 +93,9 @@ export const NO_BALLAST: readonly string[] = ['--ballast-mb', '0'];
 /** What this build's nodes get unless a test sets `--replication-groups`, which may be `auto`. */
 export const MANY_GROUPS: Variables = { NORIKV_REPLICATION_GROUPS: '24' };
 
+/** In place of {@link MANY_GROUPS}. */
+export const DEFAULT_GROUPS: readonly string[] = ['--replication-groups', 'auto'];
+
 /** For tests in which every node must lead, or a node must get its leaderships back after a long fault. */
 export const SPREAD: readonly string[] = ['--leader-placement', 'spread'];
 
@@ -124,8 +127,8 @@ const afterCurrentTest = (action: () => Promise<void>): void => {
  * cannot tell which of them is calling.
  */
 export class ServerCluster {
-  /** The initial members, from 1. */
-  readonly numbers: readonly number[];
+  /** The initial members, from 1. A test may begin with fewer, and add those that have joined. */
+  numbers: readonly number[];
   readonly dir: string;
   /** Rejects when a process exits unexpectedly. */
   readonly broken: Promise<never>;

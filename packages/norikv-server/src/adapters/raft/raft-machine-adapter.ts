@@ -15,6 +15,8 @@ export class RaftMachineAdapter implements StateMachine<unknown> {
   readonly #machine: ReplicatedStateMachine;
   readonly #store: StoreStateMachine;
   readonly #initialConfig: GroupConfig;
+  /** The state of a restore or a split has keys, but no configuration yet. */
+  #lacksConfig: boolean;
 
   /** @param initialConfig the group's initial replicas; empty for a replica that joins later */
   constructor(group: GroupId, machine: ReplicatedStateMachine, store: StoreStateMachine, initialConfig: GroupConfig) {
@@ -22,6 +24,8 @@ export class RaftMachineAdapter implements StateMachine<unknown> {
     this.#group = group;
     this.#machine = machine;
     this.#initialConfig = initialConfig;
+    const position = machine.position(group);
+    this.#lacksConfig = position !== undefined && position.config === undefined;
   }
 
   get mark(): Mark {
@@ -36,11 +40,14 @@ export class RaftMachineAdapter implements StateMachine<unknown> {
   }
 
   apply(entries: readonly Entry[]): readonly unknown[] | Promise<readonly unknown[]> {
+    // Without it, the replica would take itself for the only one, and skip a write that needs unreadable data.
+    if (this.#lacksConfig) this.applied(this.mark);
     if (this.#machine.applyAll !== undefined) return this.#machine.applyAll(this.#group, entries);
     return entries.map(({ term, index, data }) => this.#machine.apply({ group: this.#group, term, index }, data));
   }
 
   applied({ term, index, config }: Mark): void {
+    this.#lacksConfig = false;
     this.#machine.advance(this.#group, { term, index, config });
   }
 

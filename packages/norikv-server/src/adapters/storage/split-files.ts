@@ -57,11 +57,26 @@ export const splitFiles = (node: SplitDirectory, storage: LsmStorage): SplitFile
  *  3. Move the files of the copy that remain into the place of the tables.
  *  4. Record the number of groups in the identity file.
  *
- * A member without a replica has no copy. It only drops what it may have kept of an earlier replica.
+ * A member without a replica has no copy. It only drops what it may have kept of an earlier replica. If the disk is
+ * full, the old tables and the ballast are deleted at once.
  * @param state from the meta file
  * @throws StartupError if the copy is missing
  */
 export const exchangeLayout = async (node: SplitDirectory, state: MetaState, dirs: StoreDirs): Promise<void> => {
+  try {
+    await exchange(node, state, dirs);
+  } catch (error) {
+    if (!isNoSpace(error)) throw error;
+    for (const path of [pathsOf(node.dir).former, dirs.ballast]) await removeTree(node.fs, path);
+    await exchange(node, state, dirs);
+  }
+};
+
+const isNoSpace = (error: unknown): boolean =>
+  error instanceof Error &&
+  (String((error as { readonly code?: unknown }).code).endsWith('_NO_SPACE') || isNoSpace(error.cause));
+
+const exchange = async (node: SplitDirectory, state: MetaState, dirs: StoreDirs): Promise<void> => {
   const { fs, clock, random, dir, dataDir } = node;
   const { nodeId, clusterId, sealedAttempt } = dataDir.identity!;
   const { groupCount, replicaIdOffset } = state.split;

@@ -7,6 +7,7 @@ import { type DirectedMutant, directed, patch, raft, testsOf } from './mutant.js
 import { ONLY_GROUP_MUTANTS } from './only-group-mutants.js';
 import { DIRECTED_SCAN_MUTANTS } from './scan-mutants.js';
 import { SHARED_LOCK_MUTANTS } from './shared-lock-mutants.js';
+import { SPLIT_MUTANTS } from './split-mutants.js';
 import { SUCCESSION_MUTANTS } from './succession-mutants.js';
 import { TWO_PHASE_COMMIT_MUTANTS } from './two-phase-commit-mutants.js';
 import { TXN_VIEW_MUTANTS } from './txn-view-mutants.js';
@@ -350,5 +351,6 @@ export const DIRECTED_MUTANTS: readonly DirectedMutant[] = [
   ...CONTENTION_MUTANTS,
   ...SHARED_LOCK_MUTANTS,
   ...ONLY_GROUP_MUTANTS,
+  ...SPLIT_MUTANTS,
   ...SUCCESSION_MUTANTS,
 ];

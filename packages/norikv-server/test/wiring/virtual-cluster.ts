@@ -46,6 +46,7 @@ export interface ClusterOptions extends Partial<NodeConfig> {
 /** One process of a node. */
 export interface VirtualNode {
   readonly disk: MemoryFileSystem;
+  readonly clock: NodeClock;
   readonly logs: string[];
   /** The duration of a sync. */
   syncMs: number;
@@ -117,6 +118,7 @@ export class VirtualCluster {
     let remains: MemoryFileSystem | undefined;
     const node: VirtualNode = {
       disk,
+      clock,
       logs: [],
       syncMs: 2,
       get isRunning() {

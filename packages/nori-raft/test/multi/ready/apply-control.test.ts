@@ -63,6 +63,25 @@ async function expectEverywhere(list: readonly string[]): Promise<void> {
 }
 
 describe('a paused replica', () => {
+  test('that starts paused replays nothing, but acknowledges entries', async () => {
+    await start();
+    await write('a', 'b');
+    await expectEverywhere(['a', 'b']);
+    const node = c.node(2);
+    const pauses: ApplyPause[] = [];
+    await node.kill({ power: true });
+    await c.settled(node.open().then(() => node.create(0, { pauseAtStart: (paused) => pauses.push(paused) })));
+    const { appliedIndex, commitIndex } = node.group(0);
+    expect(appliedIndex).toBeLessThan(commitIndex);
+    await c.node(3).kill();
+    await write('c');
+    await c.run(500);
+    expect(node.group(0)).toMatchObject({ applyState: 'paused', appliedIndex });
+    pauses[0].resume();
+    await c.run(500);
+    expect(node.machine(0).list).toEqual(['a', 'b', 'c']);
+  });
+
   test('acknowledges entries without holding them in memory, and applies them in batches afterwards', async () => {
     await start({ unappliedBytesMax: 3 * 1024 * 1024 });
     const node = c.node(2);

@@ -8,8 +8,10 @@ import {
   GroupStateMachine,
 } from '../../src/core/state-machine/group-state-machine.js';
 import type { GroupId } from '../../src/domain/cluster/groups.js';
+import { ONLY_GROUP } from '../../src/domain/cluster/split-state.js';
 import type { Command } from '../../src/domain/kv/command.js';
 import { nameOf, type TxnStep } from '../../src/domain/txn/step.js';
+import type { TxnTable } from '../../src/domain/txn/txn-table.js';
 import type { EntryPosition } from '../../src/ports/replicated-log.js';
 import type { ApplyStorage } from '../../src/ports/storage.js';
 import { fold, GroupModel, type ObservedEntry, type ObservedPart, type TextChange } from './group-model.js';
@@ -36,6 +38,9 @@ export interface AppliedLogObserver {
   onViolation(error: unknown): void;
 }
 
+/** The groups of a split begin above this term, and the elections of a run never reach it. */
+const SPLIT_TERM = 1000;
+
 let recording: AppliedLog | undefined;
 
 /** Selects the log that records the entries of all nodes from now on. */
@@ -59,8 +64,9 @@ GroupStateMachine.prototype.apply = function (...args) {
   const results = apply.call(this, entry, entryTimeMs, format, commands, tap(storage, entry, staged), sink, ...rest);
   const { group, index } = entry;
   const observed = { index, format, timeMs: this.timeMs, staged, reported, ...keysOf(commands) };
-  recording.addRequests(entry, commands, results);
-  recording.add(group, { ...observed, ...stepsOf(entry, commands, results) });
+  const log = recording.inTerm(entry.term);
+  log.addRequests(entry, commands, results);
+  log.add(group, { ...observed, ...stepsOf(entry, commands, results, this.txns) });
   return results;
 };
 
@@ -81,6 +87,7 @@ const stepsOf = (
   { term, index }: EntryPosition,
   commands: readonly Command[],
   results: readonly ApplyResult[],
+  { parts }: TxnTable,
 ): Pick<ObservedEntry, 'prepared' | 'resolves'> => ({
   prepared: commands.flatMap((command, at): ObservedPart | [] => {
     const verdict = verdictOf(results[at]!);
@@ -91,6 +98,10 @@ const stepsOf = (
       version: { term, index },
       keys: keysOf([command]).named,
       writes: new Map(writes.map(({ key, kind }) => [textOf(key), kind === 'increment' ? 'put' : kind])),
+      changes: (parts.get(nameOf(command.step.attempt))?.writes ?? []).map(({ kind, key, value, ...rest }) => ({
+        ...{ kind, key: textOf(key), value: kind === 'put' ? textOf(value) : '', expiresAtMs: rest.expiresAtMs },
+        version: { term: rest.version.term, index: rest.version.index },
+      })),
     };
   }),
   resolves: commands.flatMap(({ step }) =>
@@ -114,15 +125,24 @@ const tap = (storage: ApplyStorage, entry: EntryPosition, staged: TextChange[]):
   },
 });
 
-/** The first replica that applies an entry defines it. The others, and every replay, must write the same. */
+/**
+ * The first replica that applies an entry defines it. The others, and every replay, must write the same.
+ *
+ * After a split, each group's log begins with the old entries, reduced to its keys. Their indexes are all lower.
+ */
 export class AppliedLog {
+  /** After a split: the log of the only group, which must get no further entry. */
+  beforeSplit: AppliedLog | undefined;
+  #hasEnded = false;
   readonly #observer: AppliedLogObserver;
   readonly #clock: Clock;
-  readonly #groups = new Map<GroupId, AppliedGroup>();
+  #groups = new Map<GroupId, AppliedGroup>();
   /** The entry of each attempt's decision. */
   readonly #decisions = new Map<string, EntryPosition>();
+  /** The prepares that the decisions name, as `attempt index`. */
+  readonly #decidedParts = new Set<string>();
   /** The parts that have committed, with the index of their resolve. */
-  readonly #commits: { attempt: string; group: GroupId; index: number; changes: readonly TextChange[] }[] = [];
+  #commits: { attempt: string; group: GroupId; index: number; changes: readonly TextChange[] }[] = [];
 
   constructor(observer: AppliedLogObserver, clock: Clock) {
     this.#observer = observer;
@@ -134,11 +154,48 @@ export class AppliedLog {
     return this.#groups.get(group)!;
   }
 
+  /** The log of the layout that has this term. */
+  inTerm(term: number): AppliedLog {
+    return this.beforeSplit !== undefined && term < SPLIT_TERM ? this.beforeSplit : this;
+  }
+
+  /** Changes to the groups of a split. @returns the parts that were prepared, and whether each has committed */
+  split(groups: readonly GroupId[], groupOf: (key: string) => GroupId): Map<ObservedPart, boolean> {
+    const { entries, model } = this.#group(ONLY_GROUP);
+    const old = new AppliedLog(this.#observer, this.#clock);
+    [old.#groups, old.#commits, old.#hasEnded] = [this.#groups, this.#commits, true];
+    for (const [attempt, entry] of this.#decisions) old.#decisions.set(attempt, entry);
+    const parts = new Map(
+      [...model.parts.values()].map((part) => [part, this.#decidedParts.has(`${part.attempt} ${part.version.index}`)]),
+    );
+    const decided = [...parts.keys()].filter((part) => parts.get(part));
+    const index = ([...entries.keys()].at(-1) ?? 0) + 1;
+    old.#commits.push(...decided.map(({ attempt, changes }) => ({ attempt, group: ONLY_GROUP, index, changes })));
+    const last = { staged: [], changes: decided.flatMap(({ changes }) => changes), atMs: this.#clock.monotonic() };
+    [this.beforeSplit, this.#groups, this.#commits] = [old, new Map(), []];
+    for (const group of groups) {
+      const hasKey = (key: string): boolean => groupOf(key) === group;
+      const reduced = <T extends Pick<AppliedEntry, 'changes'>>(each: T): T => ({
+        ...each,
+        changes: each.changes.filter(({ key }) => hasKey(key)),
+      });
+      const own = model.inheritedBy(hasKey);
+      for (const change of reduced(last).changes) fold(own.state, change);
+      const all = [...entries, [index, last] as const].map(([at, entry]) => [at, reduced(entry)] as const);
+      this.#groups.set(group, { entries: new Map(all), model: own });
+      this.#commits.push(...old.#commits.map((commit) => ({ ...reduced(commit), group })));
+    }
+    return parts;
+  }
+
   /** Call it before {@link AppliedLog.add}. */
   addRequests(entry: EntryPosition, commands: readonly Command[], results: readonly ApplyResult[]): void {
     if (this.#group(entry.group).entries.has(entry.index)) return;
     for (const [at, { step }] of commands.entries()) {
-      if (step?.kind === 'decide' && verdictOf(results[at]!)?.ok) this.#decisions.set(nameOf(step.attempt), entry);
+      if (step?.kind === 'decide' && verdictOf(results[at]!)?.ok) {
+        this.#decisions.set(nameOf(step.attempt), entry);
+        for (const { index } of step.votes) this.#decidedParts.add(`${nameOf(step.attempt)} ${index}`);
+      }
       this.#observer.onRequest(entry.group, step, results[at]!);
     }
   }
@@ -158,6 +215,7 @@ export class AppliedLog {
     const known = entries.get(index)?.staged;
     try {
       if (known === undefined) {
+        if (this.#hasEnded) throw new Error(`A replica applies entry ${index} of the group that has been split`);
         const changes = model.apply(entry);
         entries.set(index, { staged, changes, atMs: this.#clock.monotonic() });
         for (const [{ attempt, writes }, commits] of model.resolved) {

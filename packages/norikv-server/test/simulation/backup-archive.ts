@@ -130,6 +130,7 @@ export class BackupArchive {
     const shared: SharedState = {
       ...sim.shared,
       groups,
+      splits: undefined,
       endpoints: new Map(),
       founders: [RESTORED_NODE],
       nodeIds: [RESTORED_NODE],

@@ -1,6 +1,7 @@
 // Checks cuts and restored keys against the writes that the callers have made.
 import type { KeyRow } from '../../src/backup/key-row.js';
 import type { GroupId } from '../../src/domain/cluster/groups.js';
+import { ONLY_GROUP } from '../../src/domain/cluster/split-state.js';
 import type { LogPosition } from '../../src/ports/backup.js';
 import type { RecordedWrite } from './caller.js';
 import { keyViolation } from './event-log.js';
@@ -48,7 +49,8 @@ export const checkCut = (cut: ObservedCut, writes: readonly RecordedWrite[]): Ex
   let lastBegun: RecordedWrite | undefined;
   let firstOmitted: RecordedWrite | undefined;
   for (const write of writes.filter(isAcknowledged)) {
-    const position = positions.get(write.group)!;
+    // A cut from before a split has one group.
+    const position = positions.get(positions.size === 1 ? ONLY_GROUP : write.group)!;
     const { term, index } = write.version;
     if ((index <= position.index && term > position.term) || (index >= position.index && term < position.term)) {
       throw keyViolation(

@@ -1,6 +1,7 @@
 // The rare events that some profiles exist to reach. A run counts them, so that a profile which no longer
 // reaches one fails instead of passing without testing anything.
 import type { ProfileName } from './profiles.js';
+import { SPLIT_STEPS, STEP_FAULTS } from './split-steps.js';
 
 /** From this many seeds of a profile on, its rare events must have occurred too. */
 const MANY_SEEDS = 100;
@@ -13,7 +14,7 @@ const AGEING = {
   rare: [],
 } as const;
 
-/** `common` events occur in nearly every seed. */
+/** `common` events occur in nearly every seed. A name that ends with `*` stands for all profiles with that prefix. */
 const REQUIRED = {
   keyFiles: {
     common: [
@@ -139,7 +140,25 @@ const REQUIRED = {
   viewUpgrade: { common: ['snapshot read'], rare: ['view refused by an older cluster'] },
   ageing: AGEING,
   ageingOneNode: AGEING,
-} as const satisfies Partial<Record<ProfileName, Record<'common' | 'rare', readonly string[]>>>;
+  'split*': {
+    common: ['split committed'],
+    rare: [
+      ...([
+        'split cancelled',
+        'split committed during the faults',
+        'started sealed',
+        'node down at the commit',
+      ] as const),
+      ...(['attempt ended by a move', 'watch ended by the split'] as const),
+    ],
+  },
+  splitSteps: {
+    common: SPLIT_STEPS.map((step) => `fault at ${step}` as const),
+    rare: SPLIT_STEPS.flatMap((step) => STEP_FAULTS.map((fault) => `${fault} at ${step}` as const)),
+  },
+  splitViews: { common: [], rare: ['part committed by the split', 'part dropped by the split'] },
+  splitFullDisks: { common: [], rare: ['split given up'] },
+} as const satisfies Partial<Record<ProfileName | 'split*', Record<'common' | 'rare', readonly string[]>>>;
 
 export type CoveredEvent = (typeof REQUIRED)[keyof typeof REQUIRED]['common' | 'rare'][number];
 export type Coverage = Partial<Record<CoveredEvent, number>>;
@@ -157,10 +176,13 @@ export const totalCoverage = (runs: readonly CoveredRun[]): Coverage => {
   return total;
 };
 
+const isInFamily = (profile: ProfileName, name: string): boolean =>
+  name.endsWith('*') && profile.startsWith(name.slice(0, -1));
+
 /** The events that the runs of a profile should have reached, and have not. */
 export const missingCoverage = (runs: readonly CoveredRun[]): string[] =>
   Object.entries(REQUIRED).flatMap(([profile, { common, rare }]) => {
-    const own = runs.filter((run) => run.profile === profile);
+    const own = runs.filter((run) => run.profile === profile || isInFamily(run.profile, profile));
     const total = totalCoverage(own);
     const required = [...(own.length > 0 ? common : []), ...(own.length >= MANY_SEEDS ? rare : [])];
     return required.filter((event) => total[event] === undefined).map((event) => `${profile}: ${event}`);

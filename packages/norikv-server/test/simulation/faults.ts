@@ -14,6 +14,7 @@ import { writesOvertaken } from './overtaken-writes.js';
 import { shardOf } from './requesters.js';
 import { keyFilesDamaged, keyFilesTorn } from './scan-indexes.js';
 import type { Simulation } from './simulation.js';
+import { nodeJoined } from './splits.js';
 import { txnsAtDeposedLeader, txnsContended } from './transactions.js';
 import { VIEW_FAULTS } from './view-schedules.js';
 import { WIPE_FAULTS } from './wiped-disks.js';
@@ -396,6 +397,7 @@ export const FAULTS = {
   jitter,
   nodeReplaced,
   diskReplaced,
+  nodeJoined,
   ...CORRUPTION_FAULTS,
   keyFilesDamaged,
   keyFilesTorn,

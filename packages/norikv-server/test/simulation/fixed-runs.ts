@@ -60,6 +60,8 @@ export const CI_RUNS = runsOf({
   largeMoveGathered: [89004],
   pacedMove: [89005],
   scanWorkers: [88001],
+  splitSteps: [2],
+  splitOneNode: [3],
 });
 
 /** What the release run adds. */
@@ -147,4 +149,19 @@ export const RELEASE_RUNS = runsOf({
   slowLearner: [89001],
   hopelessMove: [89002],
   scanWorkersGathered: [88002],
+  splitMixed: [1],
+  splitScans: [4],
+  splitRetries: [5],
+  splitTxns: [6],
+  splitViews: [7],
+  splitLocks: [8],
+  splitExpiries: [9],
+  splitBackups: [10],
+  splitEncrypted: [11],
+  splitWorkers: [12],
+  splitMoves: [13],
+  splitWipes: [14],
+  splitCorruption: [15],
+  splitAutomatic: [16],
+  splitFullDisks: [17],
 });

@@ -18,6 +18,8 @@ export interface ObservedPart {
   readonly keys: ReadonlySet<string>;
   /** The kind of each key's write. Empty if the part was rejected. */
   readonly writes: ReadonlyMap<string, TextChange['kind']>;
+  /** What a commit stores. Only a split needs it, because no resolve shows it then. */
+  readonly changes: readonly TextChange[];
 }
 
 export interface ObservedResolve {
@@ -117,6 +119,15 @@ export class GroupModel {
     this.resolved = resolved;
     const committed = [...resolved.keys()].filter((part) => resolved.get(part));
     return new Map(committed.flatMap((part) => [...part.writes.keys()].map((key) => [key, part] as const)));
+  }
+
+  /** The model of a group of a split, which has some of the keys and no part. */
+  inheritedBy(hasKey: (key: string) => boolean): GroupModel {
+    const model = new GroupModel();
+    for (const [key, cell] of this.state) if (hasKey(key)) model.state.set(key, cell);
+    model.activation = this.activation;
+    model.#timeMs = this.#timeMs;
+    return model;
   }
 
   /** The number of prepared parts that name the key. */

@@ -10,6 +10,8 @@ const expiryPins = new WeakMap<object, Set<unknown>>();
 const openTree = Lsm.open.bind(Lsm);
 Lsm.open = (options) => {
   const opening = openTree(options);
+  // The copy of a split is never read.
+  if (options.dir.includes('/split/')) return opening;
   opening.then((tree) => trees.set(options.fs, tree)).catch(() => {});
   return opening;
 };

@@ -94,6 +94,11 @@ export interface Profile {
   readonly stressesLeases?: boolean;
   /** Months pass, with the workloads and faults of ageing.ts. Needs `hasTransactions`. */
   readonly ages?: boolean;
+  /**
+   * The only group is split into one of these numbers. Faults are aimed at this share of the steps of split-steps.ts.
+   * With `automaticMs`, the cluster begins the split itself after that time, and otherwise an operator does.
+   */
+  readonly splits?: { readonly into: readonly number[]; readonly stepShare: number; readonly automaticMs?: number };
   /** Runs with scaled-down size limits. */
   readonly scenario?: Scenario;
 }
@@ -605,6 +610,62 @@ const ONE_GROUP = {
   oneGroupPacedReturn: inOneGroup(LARGE_COPIES.pacedReturn),
 } satisfies Record<string, Profile>;
 
-export const PROFILES = { ...BASIC, ...CROSS_GROUP, ...VIEWS, ...ONE_GROUP, ...LARGE_COPIES, ...SCAN_WORKERS };
+/** A split and its failed attempts make a run long, so it has few callers, which rest more. */
+const splitting = (profile: Profile, callers = profile.callers, restMs = 400, stepShare = 0.25): Profile => ({
+  ...inOneGroup(profile),
+  callers,
+  restMs,
+  isCurrent: true,
+  splits: { into: [2, 3, 5], stepShare },
+});
+
+const ALONE: readonly FaultName[] = [
+  ...(['killed', 'powerLost', 'allRestarted', 'stopped', 'flushed', 'slowFlushes', 'slowDisk', 'clockJumps'] as const),
+  ...(['requestsStalled', 'responsesHeld', 'clientReset'] as const),
+];
+const TWO: Profile['callers'] = { write: ['forwarded', 'plain'] };
+const FEW_TXNS: Profile['callers'] = {
+  ...{ write: ['forwarded'], transact: ['forwarded'], history: ['plain'] },
+  ...{ expire: ['forwarded'], follow: ['plain'] },
+};
+const FEW_SCANS: Profile['callers'] = { ...TWO, scan: ['forwarded'], scanLive: ['forwarded'], batch: ['forwarded'] };
+
+const SPLITS = {
+  splitMixed: splitting({ ...BASIC.mixed, nodes: [3, 3, 5], insertsKeys: true }, { ...TWO, watch: ['forwarded'] }),
+  splitSteps: splitting({ faults: [], callers: TWO, insertsKeys: true }, TWO, 300, 1),
+  splitOneNode: splitting({ ...TXNS, nodes: [1], faults: [ALONE] }, FEW_TXNS, 300, 0.5),
+  splitScans: splitting(BASIC.scans, FEW_SCANS),
+  splitRetries: splitting({ ...BASIC.retries, faults: [BASIC.retries.faults[0]!, ['responsesHeld']] }, { write: FEW }),
+  splitTxns: splitting(CROSS_GROUP.crossMixed, { ...FEW_TXNS, transact: ['sdk'], follow: ['sdk', 'plain'] }, 600),
+  splitViews: splitting(
+    { ...VIEWS.viewMixed, nodes: [1, 3, 3], faults: [ALONE] },
+    { write: ['forwarded'], history: ['forwarded'], view: ['sdk', 'sdk'] },
+    600,
+    0.15,
+  ),
+  splitLocks: splitting(CROSS_GROUP.crossLocks, { write: ['forwarded'], lock: ['sdk', 'sdk', 'forwarded'] }, 600, 0.15),
+  splitExpiries: splitting(BASIC.txnExpiries, { write: ['forwarded'], expire: TWO.write!, follow: ['plain'] }),
+  splitBackups: splitting({ ...BASIC.txnBackups, nodes: [3], spansGroups: true }, { ...FEW_TXNS, follow: [] }, 600),
+  splitEncrypted: splitting({ ...BASIC.encrypted, faults: [MIXED, ['allRestarted']] }, TWO, 400, 0.5),
+  splitWorkers: splitting({ ...BASIC.workers, nodes: [3, 3, 2] }, TWO, 600),
+  splitMoves: splitting({ ...BASIC.membership, faults: [MIXED, ['nodeJoined']], replaceAfterMs: 3000 }, TWO),
+  splitWipes: splitting(BASIC.wipedDisks, TWO, 600),
+  splitCorruption: splitting(BASIC.corruption, TWO),
+  splitAutomatic: {
+    ...splitting({ nodes: [5], faults: [MIXED], callers: TWO, settings: { hasDefaultGroups: true } }, TWO, 600, 0.15),
+    splits: { into: [24], stepShare: 0.15, automaticMs: 2000 },
+  },
+  splitFullDisks: splitting({ ...BASIC.fullDisks, checksLeaders: false }, { ...FEW_TXNS, follow: [] }, 600),
+} satisfies Record<string, Profile>;
+
+export const PROFILES = {
+  ...BASIC,
+  ...CROSS_GROUP,
+  ...VIEWS,
+  ...ONE_GROUP,
+  ...LARGE_COPIES,
+  ...SCAN_WORKERS,
+  ...SPLITS,
+};
 
 export type ProfileName = keyof typeof PROFILES;

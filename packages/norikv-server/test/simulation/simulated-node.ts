@@ -1,5 +1,6 @@
 // A simulated node: the code of `norikv start` on an in-memory disk and simulated sockets. It has no HTTP port, and its
 // gossip is a model.
+import type { TimerHandle } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
 import { inlineExecutor, type TaskExecutor } from 'nori-lsm';
 import type { MetricRegistry } from 'nori-observe';
@@ -29,6 +30,7 @@ import { type ClockSpread, NodeClock } from './node-clock.js';
 import type { Profile } from './profiles.js';
 import type { Version } from './requesters.js';
 import { DISK_BYTES } from './slow-follower.js';
+import type { Splits } from './splits.js';
 import type { Process, VirtualNet } from './virtual-net.js';
 import type { Wires } from './wires.js';
 
@@ -66,7 +68,9 @@ export interface SharedState {
   readonly net: VirtualNet;
   readonly endpoints: GossipEndpoints;
   readonly hasher: KeyHasher;
+  /** A split replaces it at its commit. */
   readonly router: Router;
+  readonly splits: Splits | undefined;
   readonly profile: Profile;
   /** The version that callers have seen of each value, by its label. */
   readonly versions: Map<string, string>;
@@ -77,7 +81,7 @@ export interface SharedState {
   readonly leaderPlacement: NodeConfig['leaderPlacement'];
   /** Tables are read asynchronously, and the block cache holds almost nothing. */
   readonly hasColdReads: boolean;
-  /** The number of Raft groups. */
+  /** The number of Raft groups at the bootstrap. */
   readonly groups: number;
   /** The current members. */
   readonly nodeIds: readonly string[];
@@ -148,6 +152,8 @@ interface NodeProcess {
   forwarder: KvOperations | undefined;
   running: RunningNode | undefined;
   parts?: Readonly<StartedParts>;
+  /** From the close of the old layout of a split until the new one has started. */
+  isRestarting?: boolean;
   users?: NodeUsers;
   backup?: BackupSource;
   watch?: ClusterWatch;
@@ -228,9 +234,17 @@ export class SimulatedNode {
     return this.#current?.forwarder;
   }
 
-  /** The internals of the current process. Undefined until it has started. */
+  /** The internals of the current process. Undefined until it has started, and with a layout that a split has ended. */
   get parts(): Required<StartedParts> | undefined {
-    return this.#current?.running === undefined ? undefined : (this.#current.parts as Required<StartedParts>);
+    const { running, isRestarting, parts } = this.#current ?? {};
+    if (running === undefined || isRestarting) return undefined;
+    const isOutdated = this.#shared.splits?.isCommitted && parts!.router!.groupCount === 1;
+    return isOutdated ? undefined : (parts as Required<StartedParts>);
+  }
+
+  /** Those that the current process has so far, of whichever layout. */
+  get startingParts(): Readonly<StartedParts> | undefined {
+    return this.#current?.parts;
   }
 
   /** A crash replaces the disk by what has survived. */
@@ -278,13 +292,19 @@ export class SimulatedNode {
     const current = this.#newProcess();
     const { clock } = current;
     const fs = this.#fs;
-    const { logger, observer } = this.#shared;
-    fs.onOperation = ({ kind, path }) => {
+    const { logger, observer, splits } = this.#shared;
+    fs.onOperation = (operation) => {
+      const { kind, path } = operation;
       if (kind === 'unlink' && !clock.hasEnded) observer?.onUnlink?.(this, path);
+      const struck = clock.hasEnded ? undefined : splits?.onOperation(this, operation);
+      if (struck !== undefined || (kind !== 'datasync' && kind !== 'sync-dir')) return struck;
       // Syncs take time, so that a crash can interrupt them.
-      return kind === 'datasync' || kind === 'sync-dir'
-        ? new Promise((resolve) => clock.setTimer(this.#syncMs + this.#rng.next() * SYNC_MS_MAX, resolve))
-        : undefined;
+      return new Promise((resolve) =>
+        clock.setTimer(this.#syncMs + this.#rng.next() * SYNC_MS_MAX, () => {
+          splits?.onSynced(this, path);
+          resolve();
+        }),
+      );
     };
     const { profile, hasColdReads } = this.#shared;
     // Asynchronous reads meet corruption in other code than synchronous ones.
@@ -325,14 +345,21 @@ export class SimulatedNode {
     }).then(
       (running) => {
         current.running = running;
-        const { storage } = current.parts!.opened!.store;
-        for (const [name, value] of Object.entries(this.residency)) Object.defineProperty(storage, name, { value });
-        if (this.#current === current) observer?.onStarted(this);
+        this.#onStarted(current);
         void running.failed.then((error) => this.#fail(current, error));
       },
       (error: Error) => this.#fail(current, error),
     );
     await Promise.race([serving, current.ended]);
+  }
+
+  #onStarted(current: NodeProcess): void {
+    const { storage } = current.parts!.opened!.store;
+    current.isRestarting = false;
+    for (const [name, value] of Object.entries(this.residency)) Object.defineProperty(storage, name, { value });
+    if (this.#current !== current) return;
+    this.#shared.splits?.onStarted(this);
+    if (this.parts !== undefined) this.#shared.observer?.onStarted(this);
   }
 
   troubledCopies() {
@@ -378,8 +405,17 @@ export class SimulatedNode {
     const own = net.of(process);
     return {
       featureLevel: this.featureLevel,
+      automaticSplitMs: profile.splits?.automaticMs,
       inspect: (parts) => {
         current.parts = parts;
+        current.isRestarting = current.running !== undefined;
+        if (current.isRestarting) this.harmedAtMs = Math.max(this.harmedAtMs, clock.monotonic());
+        if (this.#shared.splits === undefined) return;
+        const set = (value: unknown): void => {
+          Object.defineProperty(parts, 'cluster', { value });
+          if (this.#current === current) this.#shared.splits!.onClusterOpened(this);
+        };
+        Object.defineProperty(parts, 'cluster', { configurable: true, set });
       },
       ports: (deps) => {
         const { config, node, forwarder, meter, logger, users } = deps;
@@ -452,14 +488,17 @@ export class SimulatedNode {
       },
       watchProcess: (registry, _dir, look) => {
         current.registry = registry;
+        // This is the last step of a start.
+        if (current.isRestarting) this.#onStarted(current);
+        let timer: TimerHandle | undefined;
         const check = () => {
           look({ lateMs: 0, cpuSeconds: 0, memoryBytes: 0 });
-          clock.setTimer(HEALTH_INTERVAL_MS, check);
+          timer = clock.setTimer(HEALTH_INTERVAL_MS, check);
         };
         // Health checks cost CPU time, and only these profiles need them.
         const { hasWrongClocks, takesBackups, hasViews, ages, scenario } = profile;
         if (hasWrongClocks || takesBackups || hasViews || ages || scenario !== undefined) check();
-        return () => {};
+        return () => timer?.cancel();
       },
     };
   }

@@ -31,6 +31,7 @@ import { SelfRepair } from './self-repair.js';
 import { type SharedState, SimulatedNode } from './simulated-node.js';
 import { runScenario, SIZE_DIVISOR } from './slow-follower.js';
 import { useSmallTables } from './small-tables.js';
+import { Splits } from './splits.js';
 import { Transactions } from './transactions.js';
 import { UserChanges } from './user-changes.js';
 import { VirtualNet } from './virtual-net.js';
@@ -83,7 +84,7 @@ const divideSizes = (divisor: number): void => {
  *
  * 1. Start the nodes and connect the callers.
  * 2. Run the callers' workloads and the plan's fault sequences concurrently.
- * 3. Heal: release the links, and resume or restart every node.
+ * 3. Heal: release the links, and resume or restart every node. Complete the split, if the profile has one.
  * 4. Read every key, wait for the replicas to converge, and check the history for linearizability. Check the
  *    transactions and watches, if the profile has any.
  * 5. Check that the cluster has repaired itself, has its scan indexes and spans its zones, if the profile asks for
@@ -96,7 +97,8 @@ export class Simulation {
   readonly clock = new VirtualClock({ needsTurn: () => this.#net.needsTurn() });
   readonly rng: Rng;
   readonly profile: Profile;
-  readonly groups: number;
+  /** The number of Raft groups, which a split changes. */
+  groups: number;
   readonly wires: Wires;
   nodes: readonly SimulatedNode[];
   readonly callers: readonly Caller[];
@@ -111,7 +113,11 @@ export class Simulation {
   readonly selfRepair: SelfRepair | undefined;
   /** Undefined unless the profile has transactions. */
   readonly transactions: Transactions | undefined;
+  /** Undefined unless the profile splits its group. */
+  readonly splits: Splits | undefined;
   readonly coverage: Coverage = {};
+  isHealed = false;
+  #router: Router;
   readonly #scanIndexes: ScanIndexOracle | undefined;
   readonly #plan: Plan;
   readonly #net: VirtualNet;
@@ -148,13 +154,19 @@ export class Simulation {
     this.#log = log;
     stressLeases(this);
     const sim = this;
+    this.#router = new Router(hasher, evenRanges(SHARD_COUNT, this.groups));
     this.shared = {
       clock: this.clock,
       wires: this.wires,
       net: this.#net,
       endpoints: new Map(),
       hasher,
-      router: new Router(hasher, evenRanges(SHARD_COUNT, this.groups)),
+      get router() {
+        return sim.#router;
+      },
+      get splits() {
+        return sim.splits;
+      },
       profile: this.profile,
       versions: new Map(),
       writes: [],
@@ -181,6 +193,13 @@ export class Simulation {
     );
     this.backups = this.profile.takesBackups ? new Backups(this, this.rng.fork()) : undefined;
     this.transactions = this.profile.hasTransactions ? new Transactions(this, this.rng.fork()) : undefined;
+    this.splits = this.profile.splits ? new Splits(this, this.rng.fork()) : undefined;
+  }
+
+  /** A split has been committed. */
+  useGroups(count: number): void {
+    this.groups = count;
+    this.#router = new Router(this.shared.hasher, evenRanges(SHARD_COUNT, count));
   }
 
   get isOver(): boolean {
@@ -333,6 +352,7 @@ export class Simulation {
     );
     if (hasZones) await Promise.race([addZones(this, rng), workloads]);
     if (hasWorkers) await Promise.race([startWorkers(this, rng), workloads]);
+    if (this.splits !== undefined) await Promise.race([this.splits.start(), workloads]);
     const faults = sequences.map((queue) => this.#injectFaults(queue));
     if (this.shared.hasColdReads) this.background(this.#keepFlushing(rng.fork()));
     if (userChanges !== undefined) this.background(userChanges.run());
@@ -343,6 +363,7 @@ export class Simulation {
     if (this.profile.ages) faults.push(new Ageing(this, rng).live(Math.ceil(forMs / SHORT_MS)));
     await Promise.race([Promise.all([this.pause(forMs), ...faults]), workloads]);
     await this.#heal();
+    if (this.splits !== undefined) await Promise.race([this.splits.complete(), workloads]);
     await Promise.race([this.pause(2000), workloads]);
     let checkRecovery: (() => Promise<void>) | undefined;
     if (this.profile.losesQuorum) {
@@ -366,6 +387,7 @@ export class Simulation {
     await userChanges?.check();
     this.#checkHistory();
     await this.selfRepair?.check();
+    await this.splits?.check();
     await this.#scanIndexes?.check();
     await checkContact(this);
     if (hasZones) await checkZones(this);
@@ -426,9 +448,14 @@ export class Simulation {
   }
 
   async #injectFaults(sequence: readonly PlannedFault[]): Promise<void> {
-    const untilMs = this.clock.monotonic() + FAULT_WINDOW * this.#plan.forMs;
-    for (const { afterMs, fault, seed } of sequence) {
-      await this.pause(afterMs);
+    let untilMs = this.clock.monotonic() + FAULT_WINDOW * this.#plan.forMs;
+    for (const [at, { afterMs, fault, seed }] of sequence.entries()) {
+      // A split needs healthy voters, so it would otherwise come after most faults.
+      if (this.splits !== undefined && at === sequence.length >> 1) {
+        await this.splits.untilLaterStep();
+        untilMs = this.clock.monotonic() + FAULT_WINDOW * this.#plan.forMs;
+        await this.pause(afterMs % 300);
+      } else await this.pause(afterMs);
       if (this.#isOver || this.clock.monotonic() > untilMs) return;
       await FAULTS[fault](this, new Rng(seed));
     }
@@ -445,6 +472,7 @@ export class Simulation {
 
   async #heal(): Promise<void> {
     this.log('healing');
+    this.isHealed = true;
     this.wires.release();
     for (const node of this.nodes) {
       node.resume();

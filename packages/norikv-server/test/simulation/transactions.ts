@@ -24,6 +24,7 @@ import { checkContention, checkSettled } from './cross-group.js';
 import { Expiries, isShortLived } from './expiries.js';
 import { EXPIRY_FORMAT, fold, type GroupModel, type ObservedEntry, type TextChange } from './group-model.js';
 import { Locks } from './locks.js';
+import { dataGroups, groupOf } from './replicas.js';
 import type { Simulation } from './simulation.js';
 import { TxnHistories } from './txn-histories.js';
 import { COUNTERS, checkInvariants, SPREAD, TxnInvariants } from './txn-invariants.js';
@@ -195,6 +196,16 @@ export class Transactions implements AppliedLogObserver {
     this.views.onChanges(changes);
   }
 
+  /** The simulation has changed to the groups of a split. */
+  onSplit(): void {
+    const sim = this.#sim;
+    const parts = this.#log.split(dataGroups(sim), (key) => groupOf(sim, key));
+    for (const commits of parts.values()) sim.count(`part ${commits ? 'committed' : 'dropped'} by the split`);
+    if (this.views === undefined) return;
+    this.histories.onEntry({ prepared: [], timeMs: 0 }, parts.keys());
+    for (const [{ changes }, commits] of parts) if (commits) this.views.onChanges(changes);
+  }
+
   onViolation(error: unknown): void {
     this.#sim.fail(error);
   }
@@ -229,10 +240,9 @@ export class Transactions implements AppliedLogObserver {
     // A recovery has no cut, and may tear a transaction.
     if (positions !== undefined) checkInvariants(name, (key) => restored.get(key)?.value, SPREAD);
     this.#sim.count('restored total checked');
-    const applied = new Map(
-      [...(positions ?? [])].flatMap(([group, { index }]) => [...this.#log.stateAt(group, index)]),
-    );
-    for (const change of positions === undefined ? [] : this.#log.unresolvedAt(positions)) {
+    const log = (positions?.size === 1 && this.#log.beforeSplit) || this.#log;
+    const applied = new Map([...(positions ?? [])].flatMap(([group, { index }]) => [...log.stateAt(group, index)]));
+    for (const change of positions === undefined ? [] : log.unresolvedAt(positions)) {
       fold(applied, change);
       this.#sim.count('part committed by a restore');
     }

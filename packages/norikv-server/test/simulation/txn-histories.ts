@@ -200,7 +200,7 @@ export class TxnHistories {
     return this.#send(caller, { tag, id: ++this.#count, request: request.kind, txn }, request);
   }
 
-  onEntry({ prepared, timeMs }: ObservedEntry, resolved: Iterable<ObservedPart>): void {
+  onEntry({ prepared, timeMs }: Pick<ObservedEntry, 'prepared' | 'timeMs'>, resolved: Iterable<ObservedPart>): void {
     const { clock } = this.#sim;
     const fromAt = timeMs - clock.now() + clock.monotonic();
     for (const { keys } of prepared) this.#locks.push({ keys, fromAt, untilAt: Number.MAX_SAFE_INTEGER });

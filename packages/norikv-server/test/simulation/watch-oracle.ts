@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { decodeCursor } from '../../src/core/watch/cursor.js';
 import type { GroupId } from '../../src/domain/cluster/groups.js';
+import { ONLY_GROUP } from '../../src/domain/cluster/split-state.js';
 import type { AppliedLog } from './applied-log.js';
 import { byKey, fold, type TextChange } from './group-model.js';
 import { dataGroups, groupOf, plannedNodes } from './replicas.js';
@@ -16,6 +17,8 @@ const SYNCED_LAG_MS = 3000;
 const SWEEP_LAG_MS = 1000;
 
 const indexesOf = (cursor: string): number[] => decodeCursor(cursor).positions.map(({ index }) => index);
+
+const termOf = (cursor: string): number => decodeCursor(cursor).positions[0]!.term;
 
 const describe = (change: TextChange | undefined): string =>
   change === undefined
@@ -33,13 +36,15 @@ const describe = (change: TextChange | undefined): string =>
  * - A starting cursor, and that of a `synced` batch, are after every change that was applied before the watch opened.
  * - At a `synced` batch, the consumer's state is the store's at the cursor. It lacks no change, and with `expiries`
  *   has no expired value, that is older than the promised lag.
+ * - All cursors are of one layout. A split ends the watch with `COMPACTED`.
  */
 export class WatchOracle {
   readonly #sim: Simulation;
-  readonly #log: AppliedLog;
+  readonly #currentLog: AppliedLog;
   readonly #name: string;
   readonly #request: WatchRequest;
-  readonly #groups: readonly GroupId[];
+  /** A term of the last cursor, which tells its layout. */
+  #term = Number.POSITIVE_INFINITY;
   readonly #openedAtMs: number;
   /** Undefined until the first cursor. */
   #indexes: readonly number[] | undefined;
@@ -50,15 +55,33 @@ export class WatchOracle {
 
   constructor(sim: Simulation, log: AppliedLog, name: string, request: WatchRequest) {
     this.#sim = sim;
-    this.#log = log;
+    this.#currentLog = log;
     this.#name = name;
     this.#request = request;
-    const ofPrefixes = request.prefixes.map((prefix) => sim.shared.router.groupOfPrefix(bytesOf(prefix)));
-    const named = new Set([...request.keys.map((key) => groupOf(sim, key)), ...ofPrefixes]);
-    this.#groups = dataGroups(sim).filter((group) => named.has(group) || named.has(undefined));
+    if (request.cursor !== undefined) this.#term = termOf(request.cursor);
     this.#openedAtMs = sim.clock.monotonic();
     this.#indexes = request.cursor === undefined ? undefined : indexesOf(request.cursor);
     if (this.#indexes !== undefined) this.#state = this.#startingState(this.#indexes);
+  }
+
+  get #log(): AppliedLog {
+    return this.#currentLog.inTerm(this.#term);
+  }
+
+  get #isBeforeSplit(): boolean {
+    return this.#log !== this.#currentLog;
+  }
+
+  get #groups(): readonly GroupId[] {
+    if (this.#isBeforeSplit) return [ONLY_GROUP];
+    const [sim, { keys, prefixes }] = [this.#sim, this.#request];
+    const ofPrefixes = prefixes.map((prefix) => sim.shared.router.groupOfPrefix(bytesOf(prefix)));
+    const named = new Set([...keys.map((key) => groupOf(sim, key)), ...ofPrefixes]);
+    return dataGroups(sim).filter((group) => named.has(group) || named.has(undefined));
+  }
+
+  #groupOf(key: string): GroupId {
+    return this.#isBeforeSplit ? ONLY_GROUP : groupOf(this.#sim, key);
   }
 
   readonly #matches = (key: string): boolean =>
@@ -73,6 +96,10 @@ export class WatchOracle {
       const index = this.#log.lastChange(group, this.#wants, untilMs);
       if (index > (this.#indexes?.[at] ?? -1)) return `entry ${index} of group ${group}`;
     }
+    for (const group of this.#isBeforeSplit ? dataGroups(this.#sim) : []) {
+      const index = this.#currentLog.lastChange(group, this.#wants, untilMs);
+      if (index > this.#indexes![0]!) return `entry ${index} of the new group ${group}`;
+    }
     return undefined;
   }
 
@@ -82,7 +109,10 @@ export class WatchOracle {
     if (foreign !== undefined) this.#fail(`received ${describe(foreign)}, which it does not watch`);
     const indexes = cursor === undefined ? undefined : indexesOf(cursor);
     const isFirst = this.#indexes === undefined;
+    const log = this.#log;
+    if (cursor !== undefined) this.#term = termOf(cursor);
     if (this.#indexes !== undefined) {
+      if (this.#log !== log) this.#fail('continues with the other layout of a split');
       if (indexes === undefined || reset) this.#fail('starts over although it has a cursor');
       this.#checkChanges(changes, this.#indexes, indexes);
       for (const change of changes) fold(this.#state, change);
@@ -120,7 +150,7 @@ export class WatchOracle {
   }
 
   #checkChanges(changes: readonly TextChange[], from: readonly number[], to: readonly number[]): void {
-    const groups = changes.map(({ key }) => groupOf(this.#sim, key));
+    const groups = changes.map(({ key }) => this.#groupOf(key));
     for (const [at, group] of this.#groups.entries()) {
       const where = `between the entries ${from[at]} and ${to[at]} of group ${group}`;
       if (to[at]! < from[at]!) this.#fail(`goes back ${where}`);
@@ -142,7 +172,7 @@ export class WatchOracle {
     for (const change of changes) {
       const { kind, key, value, version } = change;
       // A key may have another expiry by the time that the scan reads it.
-      const origins = this.#log.changesOfVersion(groupOf(this.#sim, key), version.index);
+      const origins = this.#log.changesOfVersion(this.#groupOf(key), version.index);
       const isReal = origins.some((origin) => origin.key === key && (kind !== 'put' || origin.value === value));
       if (!isReal) this.#fail(`received ${describe(change)}, which was never applied`);
       const newest = this.#newest.get(key) ?? 0;
@@ -160,7 +190,7 @@ export class WatchOracle {
   /** Leaves out the values that have expired without an event. */
   #startingState(indexes: readonly number[]): Map<string, Cell> {
     const cells = [...this.#storedAt(indexes)].filter(([key, cell]) => {
-      const model = this.#log.model(groupOf(this.#sim, key));
+      const model = this.#log.model(this.#groupOf(key));
       return !this.#request.expiries || model.isLive(cell) || model.isCovered(cell);
     });
     return new Map(cells);
@@ -171,7 +201,7 @@ export class WatchOracle {
     for (const key of new Set([...stored.keys(), ...this.#state.keys()])) {
       const [held, cell] = [this.#state.get(key), stored.get(key)];
       if (isDeepStrictEqual(held, cell)) continue;
-      const model = this.#log.model(groupOf(this.#sim, key));
+      const model = this.#log.model(this.#groupOf(key));
       // An initial state omits expired values. Only a consumer without `expiries` may keep one after its event.
       if (!model.isLive(cell) && (this.#request.expiries ? held === undefined : !model.isLive(held))) continue;
       this.#fail(`has ${key} = ${JSON.stringify(held)} at its cursor, not ${JSON.stringify(cell)}`);
@@ -184,6 +214,10 @@ export class WatchOracle {
    * events begin after it
    */
   checkCompacted(isHealed: boolean): void {
+    if (this.#isBeforeSplit) {
+      this.#sim.count('watch ended by the split');
+      return;
+    }
     if (this.#indexes?.some((index, at) => this.#precedesActivation(index, at))) {
       this.#sim.count('cursor before the activation');
       return;

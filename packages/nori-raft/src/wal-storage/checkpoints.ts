@@ -163,6 +163,20 @@ export class Checkpoints {
     }
   }
 
+  /** See `WalStorage.shrink`. */
+  async shrink(): Promise<void> {
+    const { groups, wal } = this.#source;
+    this.dropKept();
+    await wal.beginSegment();
+    const carried = new Map<GroupMemory, readonly Entry[]>();
+    let budget = CARRIED_BYTES_MAX;
+    for (const group of groups.values()) {
+      budget -= group.bytes;
+      if (budget >= 0 && group.oldestSpan !== undefined) carried.set(group, group.allEntries());
+    }
+    await this.write(carried);
+  }
+
   /** The entries of a group that are reserved for replicas. */
   reservation(group: GroupMemory): LogReservation | undefined {
     const span = group.reservedSpan('reservedFrom');

@@ -307,6 +307,18 @@ export class WalStorage implements RaftStorage {
     this.#checkpoints.dropKept();
   }
 
+  /**
+   * Like {@link dropKept}, but also rewrites the remaining entries in a new segment, so that the next start reads no
+   * older one. Call it after removing a group that has filled the log.
+   * @throws RaftError as {@link write}
+   */
+  async shrink(): Promise<void> {
+    this.#checkOpen();
+    await this.#checkpoints.shrink().catch((error: unknown) => {
+      throw asRaftError(error);
+    });
+  }
+
   stalledMs(): number {
     const startedMs = this.#queue.oldestStartedMs;
     return startedMs === undefined ? 0 : Math.max(0, this.#options.clock.monotonic() - startedMs);

@@ -180,6 +180,24 @@ test('dropKept gives up the history, also of entries that are compacted later, a
   await storage.close();
 });
 
+test('after shrink, a log without its hot group has one short segment, and the entries of the others', async () => {
+  const fs = new MemoryFileSystem();
+  const storage = await create(fs);
+  await append(storage, IDLE, 100);
+  await heat(storage, 300);
+  await append(storage, IDLE, 100);
+  const lastIndex = storage.log(IDLE).lastIndex();
+  await storage.removeGroup(HOT);
+  await storage.shrink();
+  await storage.close();
+
+  const reopened = await open(fs);
+  expect(reopened.stats().segments).toBe(1);
+  expect(reopened.stats().bytes).toBeLessThan(KIB);
+  expect(reopened.log(IDLE).entries(lastIndex, lastIndex + 1, KIB)[0].data).toHaveLength(100);
+  await reopened.close();
+});
+
 test('a negative historyBytes is rejected', async () => {
   await expect(create(undefined, { historyBytes: -1 })).rejects.toMatchObject({ code: 'RAFT_INVALID_OPTION' });
 });

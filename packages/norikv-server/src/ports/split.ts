@@ -17,6 +17,8 @@ export interface SplitCopy {
   check(): void;
   /** Writes to the second tree alone. It ignores the group that it is given, and finds that of each key. */
   readonly writer: Omit<ApplyStorage, 'get'>;
+  /** Flushes what has gathered in memory, so that a `store` soon afterwards is quick. */
+  prepareStore(): Promise<void>;
   /** Makes the tree durable with these applied states. The first tree must commit nothing meanwhile. */
   store(appliedStates: readonly (readonly [GroupId, Uint8Array])[]): Promise<void>;
   /** Keeps the files. */

@@ -6,14 +6,14 @@ import { exchangeLayout, removeSplitFiles, splitFiles } from '../adapters/storag
 import { MetaGroup } from '../core/meta/meta-group.js';
 import { SplitCoordinator } from '../core/split/split-coordinator.js';
 import { SplitParticipant, sealTimeoutMs } from '../core/split/split-participant.js';
-import { within } from '../core/time/waiting.js';
+import { sleepUnref, within } from '../core/time/waiting.js';
 import { META_GROUP } from '../domain/cluster/groups.js';
 import type { MemberId } from '../domain/cluster/hosts.js';
 import { ATTEMPTS_MAX, ONLY_GROUP } from '../domain/cluster/split-state.js';
 import { NodeError } from '../domain/node-error.js';
 import { PEER_CALLS } from '../domain/peer-calls/call-table.js';
 import { asStartupError } from '../domain/startup-error.js';
-import { ELECTION_TIMEOUT_MS, HEARTBEAT_ROUND_MS } from '../domain/timing.js';
+import { ELECTION_TIMEOUT_MS } from '../domain/timing.js';
 import { PEER_METHOD, type PeerCalls } from '../ports/peer-calls.js';
 import type { SplitMember } from '../ports/split.js';
 import type { JoinedNode, NodeWithFiles } from './node-context.js';
@@ -21,6 +21,7 @@ import type { Served } from './subsystems.js';
 
 /** Deleting the former tables would delay the first syncs of the new groups. */
 const CLEANUP_DELAY_MS = 5_000;
+const ANNOUNCE_INTERVAL_MS = 20;
 
 const remoteMember = (calls: PeerCalls, nodeId: MemberId): SplitMember => {
   const call = protobufCaller(PEER_CALLS.split, calls);
@@ -49,6 +50,21 @@ export const completeSplit = async (node: NodeWithFiles): Promise<void> => {
   logger.info({ groups: meta.state.split.groupCount }, 'Split the Raft group');
 };
 
+/** Sends heartbeats of the meta group until every connected member has applied the commit, or has started again. */
+const announceCommit = async ({ cluster, opened, clock }: Omit<JoinedNode, 'router'>): Promise<void> => {
+  const knows = (nodeId: MemberId): Promise<boolean> =>
+    cluster.metaClient.fetch(nodeId).then(
+      ({ split }) => split.phase === 'done',
+      () => true,
+    );
+  for (;;) {
+    // It fails once the node has closed.
+    await opened.log.readBarrier(META_GROUP);
+    if ((await Promise.all((cluster.calls?.reachable() ?? []).map(knows))).every(Boolean)) return;
+    await sleepUnref(clock, ANNOUNCE_INTERVAL_MS);
+  }
+};
+
 /**
  * Resolves when a split has been committed, and the node is ready to start again in the new layout. It never does for
  * a node that has that layout already.
@@ -69,8 +85,8 @@ export const whenSplit = async (node: Omit<JoinedNode, 'router'>, signal: AbortS
   service.refuseClients(error);
   opened.store.refuseWrites(error);
   if (opened.log.control(META_GROUP)?.leads === true) {
-    // Its heartbeats tell the followers of the commit. They would otherwise need an election to learn it.
-    await within(clock, HEARTBEAT_ROUND_MS, opened.log.readBarrier(META_GROUP)).catch(() => {});
+    // The followers would otherwise need an election to learn of the commit.
+    await within(clock, ELECTION_TIMEOUT_MS, announceCommit(node)).catch(() => {});
   }
   await cluster.meta.whenSaved(attempt, signal);
   // The start would otherwise read the old group's whole log.
@@ -90,7 +106,7 @@ export const serveSplit = (node: JoinedNode, hasher: KeyHasher): Served<SplitCoo
     rebuild,
     meta,
     hasher,
-    files: splitFiles(node, opened.storage),
+    files: splitFiles(node, opened.storage, node.host.eventLoopBusyMs),
     restartObstacle: () => node.restartCheck?.report.obstacles[0]?.message,
     storedSeal: sealedAttempt === undefined ? undefined : { attempt: sealedAttempt, pause: log.pauseAtStart },
   });
@@ -116,9 +132,18 @@ export const serveSplit = (node: JoinedNode, hasher: KeyHasher): Served<SplitCoo
   };
   meta.onChange(onMetaChange);
   onMetaChange();
+  let closing: Promise<void> | undefined;
   return {
     part: coordinator,
-    close: { monitors: () => coordinator.close(), background: () => own.close(), tasks: () => own.settled() },
+    close: {
+      monitors: () => coordinator.close(),
+      background: ({ isRestart }) => {
+        closing = own.close();
+        // The clients wait for a restart, and a sealed copy no longer reads the store. So both close at once.
+        return isRestart ? undefined : closing;
+      },
+      tasks: () => Promise.all([closing, own.settled()]),
+    },
   };
 };
 

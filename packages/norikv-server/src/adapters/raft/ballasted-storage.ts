@@ -127,9 +127,9 @@ export class BallastedStorage implements RaftStorage {
     return this.#wal.removeGroup(groupId);
   }
 
-  /** See `WalStorage.dropKept`. */
-  dropKept(): void {
-    this.#wal.dropKept();
+  /** See `WalStorage.shrink`. */
+  shrink(): Promise<void> {
+    return this.#wal.shrink();
   }
 
   compact(groupId: number, index: number, wantedFrom?: number, storedTo?: number): void {

@@ -509,7 +509,7 @@ export class RaftLog implements ReplicatedLog {
   async discard(group: GroupId): Promise<void> {
     if (this.#multi.storedGroup(group)?.removed !== false) return;
     await this.#multi.removeGroup(group);
-    this.#deps.storage.dropKept();
+    await this.#deps.storage.shrink();
   }
 
   async #retire(group: GroupId): Promise<void> {

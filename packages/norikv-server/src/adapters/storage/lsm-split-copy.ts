@@ -1,4 +1,5 @@
-import type { Clock } from 'nori-io';
+import { baseFileSystem, type Clock, type FileSystem, nodeFileSystem } from 'nori-io';
+import { type TaskExecutor, workerExecutor } from 'nori-lsm';
 import { sleepUnref } from '../../core/time/waiting.js';
 import { GROUP_COUNT_MAX, type GroupId } from '../../domain/cluster/groups.js';
 import { ONLY_GROUP } from '../../domain/cluster/split-state.js';
@@ -14,8 +15,14 @@ import type { LsmStorage, StorageFollower } from './lsm-storage.js';
 const SLICE_BYTES = 256 * 1024;
 /** What a key costs in a slice besides its bytes. */
 const KEY_COST_BYTES = 256;
-/** The pause between two slices, which leaves most of the event loop to a node that has writes. */
-const PAUSE_MS = { busy: 12, idle: 1 };
+/**
+ * On a saturated event loop, the pause after a slice lasts so many times as long as the slice. It shrinks with the
+ * load. Flushing and compacting what a slice has written costs about as much again.
+ */
+const PAUSE_FACTOR = 32;
+const PAUSE_MS_MAX = 200;
+/** The clients wait for the copy's last flush, so a memtable of this size is flushed before. */
+const UNFLUSHED_BYTES_MAX = 2 * 1024 * 1024;
 /** A range ends after so many slices, or once the writes that wait for its end have so many bytes. */
 const RANGE_SLICES_MAX = 32;
 const WAITING_BYTES_MAX = 8 * 1024 * 1024;
@@ -28,6 +35,20 @@ export const COPY_HOOKS: StorageHooks = {
   durableGroupTimesMs: () => new Float64Array(GROUP_COUNT_MAX),
   collectAppliedStates: () => [],
   onDurable: () => {},
+};
+
+/**
+ * The clients wait for the second tree's last flush, so it must not queue behind a paced flush of the first tree.
+ * Undefined if the file system has no worker threads.
+ */
+export const copyExecutor = (fs: FileSystem): TaskExecutor | undefined => {
+  if (baseFileSystem(fs) !== nodeFileSystem) return undefined;
+  const threads = workerExecutor();
+  return {
+    run: (task) => threads.run(task.kind === 'flush' ? { ...task, isUrgent: true } : task),
+    acquire: () => threads.acquire(),
+    release: () => threads.release(),
+  };
 };
 
 interface Write {
@@ -53,12 +74,15 @@ export class LsmSplitCopy implements SplitCopy, StorageFollower {
   readonly #target: LsmStorage;
   readonly #groupOf: (key: Uint8Array) => GroupId;
   readonly #clock: Clock;
+  readonly #loopBusyMs: () => number;
   /** The last key of the finished ranges. No user key is empty. */
   #copiedTo: Uint8Array = new Uint8Array(0);
   /** The last write of each key beyond `copiedTo`, by `keyText`. Undefined while no cursor is open. */
   #waiting: Map<string, Write> | undefined;
   #waitingBytes = 0;
-  #hasSeenWrites = false;
+  /** The share of the event loop that other work has taken during recent pauses. */
+  #load = 0;
+  #flushing: Promise<void> | undefined;
   #failure: unknown;
   isComplete = false;
 
@@ -69,7 +93,15 @@ export class LsmSplitCopy implements SplitCopy, StorageFollower {
     commit: () => this.#target.commit(),
   };
 
-  constructor(source: LsmStorage, target: LsmStorage, groupOf: (key: Uint8Array) => GroupId, clock: Clock) {
+  /** @param loopBusyMs the total time in which the event loop was not waiting for events */
+  constructor(
+    source: LsmStorage,
+    target: LsmStorage,
+    groupOf: (key: Uint8Array) => GroupId,
+    clock: Clock,
+    loopBusyMs: () => number = () => 0,
+  ) {
+    this.#loopBusyMs = loopBusyMs;
     this.#source = source;
     this.#target = target;
     this.#groupOf = groupOf;
@@ -111,6 +143,7 @@ export class LsmSplitCopy implements SplitCopy, StorageFollower {
     cursor.seek(ONLY_GROUP, Buffer.concat([last, Uint8Array.of(0)]));
     const hasEnded = (): boolean => !cursor.valid && !cursor.isSuspended;
     for (let slices = 0; !hasEnded() && !this.#endsRange(slices, last !== this.#copiedTo); slices++) {
+      const busySinceMs = this.#loopBusyMs();
       for (let bytes = 0; bytes < SLICE_BYTES && !hasEnded(); bytes += KEY_COST_BYTES) {
         if (cursor.isSuspended) {
           // The writes of the first tree share the second one's batch.
@@ -126,14 +159,21 @@ export class LsmSplitCopy implements SplitCopy, StorageFollower {
         cursor.next();
       }
       this.#target.commit();
-      const pauseMs = this.#hasSeenWrites ? PAUSE_MS.busy : PAUSE_MS.idle;
-      this.#hasSeenWrites = false;
-      await sleepUnref(this.#clock, pauseMs);
+      await this.#pause(this.#loopBusyMs() - busySinceMs);
     }
     this.#copiedTo = last;
     this.isComplete = hasEnded();
     for (const write of waiting.values()) if (this.#hasCopied(write.key)) this.#stage(write);
     this.#target.commit();
+  }
+
+  async #pause(sliceMs: number): Promise<void> {
+    const sinceMs = this.#clock.monotonic();
+    const busySinceMs = this.#loopBusyMs();
+    // Its square, so that a light load hardly slows the copy.
+    await sleepUnref(this.#clock, Math.min(PAUSE_MS_MAX, 1 + sliceMs * PAUSE_FACTOR * this.#load ** 2));
+    const load = (this.#loopBusyMs() - busySinceMs) / Math.max(1, this.#clock.monotonic() - sinceMs);
+    this.#load = (this.#load + Math.min(1, load)) / 2;
   }
 
   /** A range that has found only deleted keys goes on, or the next one would begin with the same. */
@@ -162,7 +202,6 @@ export class LsmSplitCopy implements SplitCopy, StorageFollower {
   }
 
   onCommit(): void {
-    this.#hasSeenWrites = true;
     try {
       this.#target.commit();
     } catch (error) {
@@ -184,6 +223,14 @@ export class LsmSplitCopy implements SplitCopy, StorageFollower {
   }
 
   // --- The end
+
+  async prepareStore(): Promise<void> {
+    if (this.#target.stats().memtableBytes < UNFLUSHED_BYTES_MAX) return;
+    this.#flushing ??= this.#target.flush().finally(() => {
+      this.#flushing = undefined;
+    });
+    await this.#flushing;
+  }
 
   async store(appliedStates: readonly (readonly [GroupId, Uint8Array])[]): Promise<void> {
     this.check();

@@ -217,9 +217,10 @@ export class LsmStorage implements Storage {
   }
 
   /** Opens another tree with this one's keys and format, but with little memory and without metrics. */
-  openSecond(dir: string, snapshotsDir: string, hooks: StorageHooks): Promise<LsmStorage> {
+  openSecond(dir: string, snapshotsDir: string, hooks: StorageHooks, executor?: TaskExecutor): Promise<LsmStorage> {
     const { memtableBytes, blockCacheBytes, maxOpenFiles = SECOND_TREE.openFilesMax } = this.#options;
     const options = {
+      ...(executor === undefined ? {} : { executor }),
       ...this.#options,
       dir,
       snapshotsDir,

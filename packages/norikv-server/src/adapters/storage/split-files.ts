@@ -7,7 +7,7 @@ import { ONLY_GROUP } from '../../domain/cluster/split-state.js';
 import { dataCorrupt } from '../../domain/startup-error.js';
 import type { SplitFiles } from '../../ports/split.js';
 import { type DataDir, STORE_DIR, type StoreDirs } from './data-dir.js';
-import { COPY_HOOKS, LsmSplitCopy } from './lsm-split-copy.js';
+import { COPY_HOOKS, copyExecutor, LsmSplitCopy } from './lsm-split-copy.js';
 import type { LsmStorage } from './lsm-storage.js';
 import { removeTree } from './remove-tree.js';
 
@@ -32,7 +32,7 @@ export const removeSplitFiles = ({ fs, dir }: SplitDirectory): Promise<void> => 
 export const hasSplitFiles = async ({ fs, dir }: SplitDirectory): Promise<boolean> =>
   (await fs.stat(pathsOf(dir).root)) !== undefined;
 
-export const splitFiles = (node: SplitDirectory, storage: LsmStorage): SplitFiles => {
+export const splitFiles = (node: SplitDirectory, storage: LsmStorage, loopBusyMs?: () => number): SplitFiles => {
   const { fs, clock, dir, dataDir } = node;
   const { store, root, copy, snapshots } = pathsOf(dir);
   return {
@@ -40,7 +40,13 @@ export const splitFiles = (node: SplitDirectory, storage: LsmStorage): SplitFile
       await fs.mkdir(copy);
       await fs.syncDir(root);
       await fs.syncDir(store);
-      return new LsmSplitCopy(storage, await storage.openSecond(copy, snapshots, COPY_HOOKS), groupOf, clock);
+      return new LsmSplitCopy(
+        storage,
+        await storage.openSecond(copy, snapshots, COPY_HOOKS, copyExecutor(fs)),
+        groupOf,
+        clock,
+        loopBusyMs,
+      );
     },
     removeCopy: () => removeSplitFiles(node),
     freeBytes: () => fs.freeBytes(store),

@@ -6,7 +6,7 @@ import type { MemberId } from '../../domain/cluster/hosts.js';
 import { ONLY_GROUP } from '../../domain/cluster/split-state.js';
 import type { Version } from '../../domain/kv/version.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
-import { FAILOVER_MS, HEARTBEAT_ROUND_MS, SLOW_FAILOVER_MS } from '../../domain/timing.js';
+import { FAILOVER_MS, SLOW_FAILOVER_MS } from '../../domain/timing.js';
 import type { Logger } from '../../ports/logger.js';
 import type { PausedReplica, ReplicaRebuild } from '../../ports/replica-rebuild.js';
 import type { SplitFiles, SplitMember, SplitReadiness } from '../../ports/split.js';
@@ -19,6 +19,8 @@ import { commitDecidedParts, freezeTable, newAppliedStates } from './new-groups.
 import { ReplicaCopier } from './replica-copier.js';
 
 const RETRY_MS = 200;
+/** With a read barrier, it must stay below the timeout of a survey. */
+const FLUSH_WAIT_MS = 500;
 
 /** How long replicas stay sealed without a commit. Later attempts wait longer, because a disk may just be slow. */
 export const sealTimeoutMs = (failedAttempts: number): number => FAILOVER_MS * Math.min(1 + failedAttempts / 2, 4);
@@ -120,12 +122,14 @@ export class SplitParticipant implements SplitMember {
     if (tree?.isComplete !== true) {
       return { obstacle, copiedBytes: Math.min(totalBytes, tree?.copiedBytes ?? 0), totalBytes, isReady: false };
     }
+    // A slow flush does not hold up the split, but only makes its pause longer.
+    const flushed = within(clock, FLUSH_WAIT_MS, tree.prepareStore());
     // A replica that is far behind would keep the others sealed while it catches up.
-    const barrier = log.readBarrier(ONLY_GROUP).then(
+    const barrier = Promise.all([log.readBarrier(ONLY_GROUP), flushed]).then(
       () => true,
       () => false,
     );
-    const isReady = (await within(clock, HEARTBEAT_ROUND_MS, barrier)) === true && !store.storage.stalled;
+    const isReady = (await within(clock, FLUSH_WAIT_MS + RETRY_MS, barrier)) === true && !store.storage.stalled;
     return { obstacle, copiedBytes: totalBytes, totalBytes, isReady };
   }
 

@@ -432,3 +432,12 @@ test("the workers' memory error names the lines of both settings", async () => {
     'workers (n.yaml:1): 2 workers need at least 768 MiB, but memory-budget (n.yaml:2) is 512 MiB',
   );
 });
+
+test('compression takes a codec or a switch, and names the choices for anything else', async () => {
+  const chosen = async (given: Given) => (await load(given)).config.compression;
+  expect(await chosen({})).toBe('auto');
+  expect(await chosen({ env: { NORIKV_COMPRESSION: ' LZ4' } })).toBe('lz4');
+  expect(await chosen({ yaml: 'compression: true' })).toBe('lz4');
+  expect(await chosen({ flags: { compression: 'off' } })).toBe('none');
+  expect((await problemsOf({ flags: { compression: 'zstd' } })).join()).toMatch(/zstd.*lz4.*none/);
+});

@@ -16,7 +16,7 @@ let cluster: VirtualCluster;
 afterEach(() => cluster.close());
 
 const bootstrap = async (size = 3, options: Record<string, StartOptions> = {}): Promise<void> => {
-  cluster = new VirtualCluster(size, GROUPS, { leaderPlacement: 'spread' });
+  cluster = new VirtualCluster(size, GROUPS, { leaderPlacement: 'spread', compression: 'none' });
   await cluster.bootstrap(options);
   await cluster.put('n1', KEYS);
 };

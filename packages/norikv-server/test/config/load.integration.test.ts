@@ -110,6 +110,11 @@ describe('precedence', () => {
     const { config } = await load({ env: { NORIKV_NODE_ID: '', NORIKV_SERVICE_HOST: '10.0.0.1' } });
     expect(config.nodeId).toBe('n1');
   });
+
+  test('the compression is read from its variable, and an unknown one is refused with the choices', async () => {
+    expect((await load({ env: { NORIKV_COMPRESSION: 'none' } })).config.compression).toBe('none');
+    await expect(load({ env: { NORIKV_COMPRESSION: 'zip' } })).rejects.toThrow(/auto, lz4, none/);
+  });
 });
 
 describe('values', () => {

@@ -157,7 +157,8 @@ const underLoad = {
 /** @type {import('../runner/rows.mjs').Suite} */
 export const split = {
   about: 'The split of one Raft group under puts: the write gap, the rate during the copy, and memory',
-  full: { rounds: 3, nodes: 3, megabytes: 100, callers: 64, warmupMs: 2000, windowMs: 2000 },
+  // The window before the split is long enough to include flushes and compactions, as the copy does.
+  full: { rounds: 3, nodes: 3, megabytes: 100, callers: 64, warmupMs: 2000, windowMs: 10_000 },
   quick: { rounds: 1, megabytes: 5, warmupMs: 300, windowMs: 500 },
   workloads: [underLoad],
 };

@@ -9,8 +9,12 @@ const LIMITS: Readonly<Record<string, Readonly<Record<string, number>>>> = {
   'core/split/split-coordinator': { BACKOFF_MS: 50 },
 };
 
-export const SMALL_COPY_PATCHES: readonly Patch[] = Object.entries(LIMITS).flatMap(([path, limits]) =>
-  Object.entries(limits).map(([name, value]) =>
-    patch(path, `const ${name} = `, `const ${name} = ${value}; const ${name}_FULL = `),
+export const SMALL_COPY_PATCHES: readonly Patch[] = [
+  ...Object.entries(LIMITS).flatMap(([path, limits]) =>
+    Object.entries(limits).map(([name, value]) =>
+      patch(path, `const ${name} = `, `const ${name} = ${value}; const ${name}_FULL = `),
+    ),
   ),
-);
+  // A slice takes no virtual time, and writes must meet the open cursors.
+  patch('adapters/storage/lsm-split-copy', '1 + sliceMs *', '10 + sliceMs *'),
+];

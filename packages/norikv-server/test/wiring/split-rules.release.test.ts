@@ -154,7 +154,7 @@ describe('the new groups', () => {
   test.each([
     ['commit a part that is decided, but not resolved', 'propose', 'resolve', ['a', 'b']],
     ['drop a part that is not decided', 'write', 'decide', []],
-  ])('%s', async (_what, method, lostStep, expected) => {
+  ])('end transactions as a restore does: they %s', async (_what, method, lostStep, expected) => {
     const cluster = await TransactCluster.start(1, 1);
     onTestFinished(() => cluster.close());
     const { store } = cluster.nodes.n1.parts.opened;

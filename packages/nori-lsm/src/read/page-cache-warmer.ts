@@ -7,7 +7,7 @@ const REGION_BYTES = 256 * 1024;
 const SEQUENTIAL_BYTES = 32 * 1024;
 /** A region is not read again for this long. */
 const REPEAT_AFTER_MS = 30_000;
-/** Warming is under way for so long after it has started a read. */
+/** Warming counts as active for so long after it has started a read. */
 const ACTIVE_MS = 100;
 /** Four seconds at the higher rate. */
 const SOON_BYTES = 1024 * 1024 * 1024;
@@ -93,7 +93,7 @@ export class PageCacheWarmer {
     this.#queue.add(() => void this.#read(file, region));
   }
 
-  /** Whether warming is under way, has yet to read this offset, and needs only seconds for all tables. */
+  /** Whether warming is active, has yet to read this offset, and needs only seconds for all tables. */
   willSoonCover(file: BlockFile, offset: number, nowMs: number): boolean {
     if (nowMs - this.#lastStartMs > ACTIVE_MS || this.#tableBytes() > SOON_BYTES) return false;
     return nowMs >= (this.#repeatAtMs.get(file)?.[Math.floor(offset / REGION_BYTES)] ?? nowMs);

@@ -46,7 +46,7 @@ const ofPhase = (split: SplitStatus): Condition[] => {
   return warning('SPLIT_FAILED', '', message, `Remove the cause, and run norikv split. ${retry}${KEEP}`);
 };
 
-/** Only for a cluster whose operator has not decided, because these last until somebody does. */
+/** Only for a cluster whose operator has not decided, because these last until a decision. */
 const outgrown = ({ nodes, replication, split, measures }: HealthInput): Condition[] => {
   const { replicaBytes, roomBytes } = split!;
   const advise = (subject: string, message: string, purpose: string): Condition[] =>

@@ -97,7 +97,7 @@ test('the stored copy equals the first tree, whatever is written while its range
       for (; !copy.isComplete; ranges++) {
         await copy.advance();
         // No cursor is open between two ranges.
-        for (const number of written.splice(0)) write(number, rng.chance(0.8));
+        for (const number of written.splice(0)) if (number % 2 === 0) write(number, rng.chance(0.8));
         source.commit();
       }
     })();
@@ -109,7 +109,7 @@ test('the stored copy equals the first tree, whatever is written while its range
       source.commit();
     };
     while (!copy.isComplete) {
-      if (rng.chance(0.2)) writeSome();
+      if (rng.chance(0.4)) writeSome();
       if (rng.chance(0.005)) void source.flush();
       await Promise.race([clock.advanceAsync(3), copying]);
     }

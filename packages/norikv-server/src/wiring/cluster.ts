@@ -412,7 +412,7 @@ export class ClusterRuntime {
     return this.#directory.self(this.#meta.state);
   }
 
-  get metaClient(): Pick<MetaClient, 'propose'> {
+  get metaClient(): Pick<MetaClient, 'propose' | 'fetch'> {
     return this.#client;
   }
 

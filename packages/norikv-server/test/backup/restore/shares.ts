@@ -11,6 +11,8 @@ import { openScratchStorage } from '../../../src/backup/restore/scratch-storage.
 import { captureGroup } from '../../../src/core/integrity/check-hash.js';
 import { GroupStateMachine } from '../../../src/core/state-machine/group-state-machine.js';
 import { groupIdAt, META_GROUP } from '../../../src/domain/cluster/groups.js';
+import { InheritedTable } from '../../../src/domain/dedup/inherited-table.js';
+import { INHERITED_TABLE_ID } from '../../../src/ports/storage.js';
 
 /**
  * @param disks by node ID, each with its directory at `dataDir`
@@ -39,8 +41,10 @@ export const compareShares = async (
       add(META_GROUP, worker, (await new AtomicFile(fs, `${store}/meta`).load())!.join());
       const dirs = { tables: `${store}/tables`, incoming: `${store}/snapshots` };
       const storage = await openScratchStorage({ fs, clock }, dirs, new Map());
+      const table = storage.appliedStates().get(INHERITED_TABLE_ID);
       for (const [group, state] of storage.appliedStates()) {
-        const machine = GroupStateMachine.fromAppliedState(group, state);
+        if (group === INHERITED_TABLE_ID) continue;
+        const machine = GroupStateMachine.fromAppliedState(group, state, table && new InheritedTable(table));
         const hasher = createHash('sha256').update(state);
         const capture = captureGroup(machine, storage);
         const { signal } = new AbortController();

@@ -63,7 +63,9 @@ const faultSteps = ({ hours, quiet, nodes = quiet ? '1,3' : '3,5', groups, fault
   const env = { NORI_SOAK_MINUTES: Number(hours) * 60, NORI_SOAK_NODES: nodes };
   if (quiet && (groups ?? faults) !== undefined) wrong('--quiet uses default settings, without --groups or --faults');
   if (quiet) return [step(env, 'norikv-server/cluster/leaks/quiet')];
-  if (groups !== undefined && !COUNT.test(groups)) wrong('--groups must be a number of Raft groups, such as 1');
+  if (groups !== undefined && groups !== 'auto' && !COUNT.test(groups)) {
+    wrong('--groups must be a number of Raft groups, such as 1, or auto');
+  }
   if (groups !== undefined) env.NORI_SOAK_GROUPS = groups;
   if (faults !== undefined) env.NORI_SOAK_FAULTS = faults;
   return [step(env, 'norikv-server/cluster/nemesis')];

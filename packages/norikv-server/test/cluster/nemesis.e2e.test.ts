@@ -16,7 +16,7 @@ const SOAK_MINUTES = Number(process.env.NORI_SOAK_MINUTES ?? 0);
 /** The cluster sizes to test. A soak divides its time among them. */
 const NODES = (process.env.NORI_SOAK_NODES ?? (SOAK_MINUTES > 0 ? '3,5' : '3')).split(',').map(Number);
 const KINDS = process.env.NORI_SOAK_FAULTS === 'identity' ? IDENTITY_KINDS : SOAK_MINUTES > 0 ? SOAK_KINDS : undefined;
-/** Undefined: two for each worker. */
+/** A number, or `auto`. Undefined: two for each worker. */
 const GROUPS = process.env.NORI_SOAK_GROUPS;
 /** The `leader-placement` of all clusters. */
 const PLACEMENT = process.env.NORI_SOAK_PLACEMENT;
@@ -43,12 +43,13 @@ afterEach(async () => {
 const startCluster = async (
   nodes: number,
   workers: number,
+  groups: string | undefined,
   placement: string,
   released: Pick<ServerClusterOptions, 'binary' | 'binaryNodes'>,
 ): Promise<void> => {
   // A short replace-after-s keeps replicas moving all the time.
-  const args = ['--replace-after-s', '1', '--replication-groups', GROUPS ?? String(2 * nodes * workers)];
-  args.push('--leader-placement', placement);
+  const args = ['--replace-after-s', '1', '--leader-placement', placement];
+  args.push('--replication-groups', groups ?? String(2 * nodes * workers));
   cluster = await ServerCluster.start({ nodes, workers, tls: true, clientProxies: true, args, ...released });
   const leastShare = async (): Promise<number> => {
     const { replicas } = await cluster!.view(1);
@@ -59,7 +60,7 @@ const startCluster = async (
     return Math.min(...counts) / (replicas.length / counts.length);
   };
   // Fewer groups than workers cannot be shared evenly.
-  if (GROUPS === undefined) await expect.poll(leastShare, WAIT).toBeGreaterThan(0.75);
+  if (groups === undefined) await expect.poll(leastShare, WAIT).toBeGreaterThan(0.75);
 };
 
 /** Stale reads do not reach the replicas of every worker, so the command compares them. */
@@ -132,9 +133,12 @@ test.each(NODES)(
         const at = rounds / ROUNDS_PER_CLUSTER;
         // Every third cluster of a soak has no workers, or with one group has them. Every second has `spread`, with
         // which the long form begins.
-        const workers = binary === undefined ? (GROUPS === '1' ? [1, 1, 2] : [2, 2, 1])[at % 3] : 1;
+        // Every second one without workers has the default number of groups.
+        const groups = GROUPS ?? (at % 6 === 2 ? 'auto' : undefined);
+        const mayHaveWorkers = binary === undefined && groups !== 'auto';
+        const workers = mayHaveWorkers ? (groups === '1' ? [1, 1, 2] : [2, 2, 1])[at % 3] : 1;
         const placement = PLACEMENT ?? (at % 2 === (IS_LONG ? 0 : 1) ? 'spread' : 'auto');
-        await startCluster(nodes, workers, placement, { binary, binaryNodes: [1 + ((seed + at) % nodes)] });
+        await startCluster(nodes, workers, groups, placement, { binary, binaryNodes: [1 + ((seed + at) % nodes)] });
       }
       await recordedRound(cluster!, seed + rounds, `${nodes}-nodes-seed-${seed + rounds}`);
       rounds++;

@@ -527,7 +527,9 @@ export class ClusterRuntime {
   }
 
   async #whenFormed(): Promise<void> {
-    while (this.#meta.state.settings === undefined) {
+    // A node that has joined after a split can replay states from before it, by which it would route keys wrongly.
+    const hasManyGroups = this.#options.dataDir.identity!.groups !== 1;
+    while (this.#meta.state.settings === undefined || (hasManyGroups && this.#meta.state.groups.length === 1)) {
       let unsubscribe!: () => void;
       await new Promise<void>((resolve) => {
         unsubscribe = this.#meta.onChange(resolve);

@@ -1,6 +1,8 @@
 // The invariants of a split (docs/rules.md, 23), on real nodes in virtual time. Each has a mutant in split-mutants.ts.
 import { describe, expect, onTestFinished, test } from 'vitest';
+import { AtomicFile } from '../../src/adapters/storage/atomic-file.js';
 import { LsmStorage } from '../../src/adapters/storage/lsm-storage.js';
+import { encodeMetaFile } from '../../src/core/meta/meta-group.js';
 import { SplitParticipant } from '../../src/core/split/split-participant.js';
 import { META_GROUP } from '../../src/domain/cluster/groups.js';
 import { ONLY_GROUP } from '../../src/domain/cluster/split-state.js';
@@ -377,6 +379,19 @@ describe('the layouts', () => {
     await expectSplit(cluster);
     await cluster.until(() => machinesOn(node).length === NEW_GROUPS - 1);
     expect(await cluster.keys(id)).toEqual(KEYS);
+  });
+
+  test('a node with the new layout does not serve by a meta state from before the commit', async () => {
+    const cluster = await start(3);
+    const before = cluster.nodes.n3.parts.cluster.meta;
+    const bytes = encodeMetaFile(before.position(), before.state);
+    await cluster.split();
+    const disk = cluster.nodes.n3.kill();
+    await cluster.settle(new AtomicFile(disk, `${STORE}/meta`).save(bytes));
+    const node = cluster.start('n3', { disk });
+    await cluster.until(() => node.parts.router !== undefined);
+    expect(node.parts.router.groupCount).toBe(NEW_GROUPS);
+    expect(await cluster.keys('n3')).toEqual(KEYS);
   });
 
   test('a node that joins between the seal and the commit gets the new groups', async () => {

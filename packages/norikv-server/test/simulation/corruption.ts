@@ -43,7 +43,9 @@ const corrupt = async (
 ): Promise<Target[]> => {
   const { copies } = sim.selfRepair!;
   const { disk } = node;
-  const tables = await listTables(disk);
+  // A slow read never ends if its process does.
+  const listing = listTables(disk);
+  const tables = await (node.isUp ? Promise.race([listing, node.ended.then((): TableFile[] => [])]) : listing);
   const spare = tables
     .filter(({ groups }) => holds === undefined || (holds === 'effects' ? groups.length === 0 : groups.includes(holds)))
     .filter(({ groups }) => copies.canSpare(node, groups));

@@ -156,7 +156,6 @@ const REQUIRED = {
     common: SPLIT_STEPS.map((step) => `fault at ${step}` as const),
     rare: SPLIT_STEPS.flatMap((step) => STEP_FAULTS.map((fault) => `${fault} at ${step}` as const)),
   },
-  splitViews: { common: [], rare: ['part committed by the split', 'part dropped by the split'] },
   splitFullDisks: { common: [], rare: ['split given up'] },
 } as const satisfies Partial<Record<ProfileName | 'split*', Record<'common' | 'rare', readonly string[]>>>;
 

@@ -47,7 +47,8 @@ export interface SplitReadiness {
 
 /** A member as the coordinator of a split calls it. Each method may be repeated. @throws NodeError */
 export interface SplitMember {
-  survey(): Promise<SplitReadiness>;
+  /** @param isLast a seal follows, so the member flushes its copy first */
+  survey(isLast?: boolean): Promise<SplitReadiness>;
   /** Resolves once the replica has stopped applying entries. */
   seal(attempt: number): Promise<void>;
   /** Resolves with the position of the seal, once that and the copy are durable. */

@@ -26,8 +26,8 @@ const ANNOUNCE_INTERVAL_MS = 20;
 const remoteMember = (calls: PeerCalls, nodeId: MemberId): SplitMember => {
   const call = protobufCaller(PEER_CALLS.split, calls);
   return {
-    survey: async () => {
-      const { $typeName: _, ...readiness } = await call(nodeId, 'survey', {}, ELECTION_TIMEOUT_MS);
+    survey: async (isLast = false) => {
+      const { $typeName: _, ...readiness } = await call(nodeId, 'survey', { isLast }, ELECTION_TIMEOUT_MS);
       return readiness;
     },
     seal: async (attempt) => void (await call(nodeId, 'seal', { attempt }, ELECTION_TIMEOUT_MS)),
@@ -119,7 +119,7 @@ export const serveSplit = (node: JoinedNode, hasher: KeyHasher): Served<SplitCoo
   const handler = protobufHandler(
     PEER_CALLS.split,
     {
-      survey: () => own.survey(),
+      survey: ({ isLast }) => own.survey(isLast),
       seal: ({ attempt }) => own.seal(attempt).then(() => ({})),
       report: ({ attempt }) => own.report(attempt),
     },

@@ -54,8 +54,8 @@ const FITS_AGAIN_SHARE = 0.8;
 /** Slow reads show that the page cache does not hold the tables, whatever its size. It is not relied on for so long. */
 const COLD_MS = 600_000;
 const SIZE_CHECK_INTERVAL_MS = 1_000;
-/** A second tree is never read, and the clients wait for its last flush. */
-const SECOND_TREE = { memtableBytesMax: 16 * 1024 * 1024, blockCacheBytesMax: 1024 * 1024, openFilesMax: 64 };
+/** A second tree is never read. Its memtables have half the size of the first one's, unless those are small. */
+const SECOND_TREE = { memtableBytesMin: 16 * 1024 * 1024, blockCacheBytesMax: 1024 * 1024, openFilesMax: 64 };
 /** Writes are slowed at 12 runs. */
 const BACKLOG_L0_RUNS = 10;
 
@@ -225,7 +225,7 @@ export class LsmStorage implements Storage {
       dir,
       snapshotsDir,
       meter: noopMeter,
-      memtableBytes: Math.min(memtableBytes, SECOND_TREE.memtableBytesMax),
+      memtableBytes: Math.max(Math.ceil(memtableBytes / 2), Math.min(memtableBytes, SECOND_TREE.memtableBytesMin)),
       blockCacheBytes: Math.min(blockCacheBytes, SECOND_TREE.blockCacheBytesMax),
       maxOpenFiles: Math.min(maxOpenFiles, SECOND_TREE.openFilesMax),
       tableMemoryBytes: undefined,

@@ -70,13 +70,13 @@ export class SplitCoordinator {
   }
 
   /** Asks all members. One without a replica may be down: it changes its layout when it returns. */
-  survey(): Promise<SurveyedMember[]> {
+  survey(isLast = false): Promise<SurveyedMember[]> {
     const { state, member } = this.#deps;
     const { replicas } = state().descriptorOf(ONLY_GROUP)!;
     const ask = async (nodeId: MemberId): Promise<SurveyedMember> => {
       const hasReplica = replicas.some((replica) => replica.nodeId === nodeId);
       try {
-        return { ...(await member(nodeId).survey()), nodeId, hasReplica };
+        return { ...(await member(nodeId).survey(isLast)), nodeId, hasReplica };
       } catch (error) {
         const obstacle = hasReplica ? `${asNodeError(error).message} Start it, or replace it.` : '';
         return { nodeId, hasReplica, obstacle, copiedBytes: 0, totalBytes: 0, isReady: !hasReplica };
@@ -96,12 +96,16 @@ export class SplitCoordinator {
       log.awaitLeader(ONLY_GROUP)?.catch(() => {});
       if (!store.leads(ONLY_GROUP) || !this.#isCurrent(split.attempt)) continue;
       const { replicas } = state().descriptorOf(ONLY_GROUP)!;
-      const areReady = (await this.survey()).every(({ isReady, obstacle }) => isReady && obstacle === '');
+      const areReady = (await this.#areReady(false)) && (await this.#areReady(true));
       if (areReady && this.#areAllVoters(replicas) && store.leads(ONLY_GROUP) && this.#isCurrent(split.attempt)) {
         await this.#attempt(split.attempt, replicas);
       }
     }
     this.#isRunning = false;
+  }
+
+  async #areReady(isLast: boolean): Promise<boolean> {
+    return (await this.survey(isLast)).every(({ isReady, obstacle }) => isReady && obstacle === '');
   }
 
   #isCurrent(attempt: number): boolean {

@@ -110,7 +110,7 @@ export class SplitParticipant implements SplitMember {
     else if (attempt > this.#seal.attempt) this.#unsealing ??= this.#unseal(this.#seal);
   }
 
-  async survey(): Promise<SplitReadiness> {
+  async survey(isLast = false): Promise<SplitReadiness> {
     const { store, log, clock, meta, restartObstacle } = this.#deps;
     const blocked = restartObstacle();
     const cannotStart = blocked && `It could not start again: ${blocked}`;
@@ -123,7 +123,7 @@ export class SplitParticipant implements SplitMember {
       return { obstacle, copiedBytes: Math.min(totalBytes, tree?.copiedBytes ?? 0), totalBytes, isReady: false };
     }
     // A slow flush does not hold up the split, but only makes its pause longer.
-    const flushed = within(clock, FLUSH_WAIT_MS, tree.prepareStore());
+    const flushed = isLast && within(clock, FLUSH_WAIT_MS, tree.prepareStore());
     // A replica that is far behind would keep the others sealed while it catches up.
     const barrier = Promise.all([log.readBarrier(ONLY_GROUP), flushed]).then(
       () => true,

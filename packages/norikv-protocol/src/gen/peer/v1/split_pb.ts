@@ -10,12 +10,18 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file peer/v1/split.proto.
  */
 export const file_peer_v1_split: GenFile = /*@__PURE__*/
-  fileDesc("ChNwZWVyL3YxL3NwbGl0LnByb3RvEgdwZWVyLnYxIhQKElNwbGl0U3VydmV5UmVxdWVzdCJfCg5TcGxpdFJlYWRpbmVzcxIQCghvYnN0YWNsZRgBIAEoCRIUCgxjb3BpZWRfYnl0ZXMYAiABKAESEwoLdG90YWxfYnl0ZXMYAyABKAESEAoIaXNfcmVhZHkYBCABKAgiHwoMU3BsaXRBdHRlbXB0Eg8KB2F0dGVtcHQYASABKAEiLQoOU2VhbGVkUG9zaXRpb24SDAoEdGVybRgBIAEoARINCgVpbmRleBgCIAEoASIKCghTcGxpdEFjazKzAQoFU3BsaXQSPgoGU3VydmV5EhsucGVlci52MS5TcGxpdFN1cnZleVJlcXVlc3QaFy5wZWVyLnYxLlNwbGl0UmVhZGluZXNzEjAKBFNlYWwSFS5wZWVyLnYxLlNwbGl0QXR0ZW1wdBoRLnBlZXIudjEuU3BsaXRBY2sSOAoGUmVwb3J0EhUucGVlci52MS5TcGxpdEF0dGVtcHQaFy5wZWVyLnYxLlNlYWxlZFBvc2l0aW9uYgZwcm90bzM");
+  fileDesc("ChNwZWVyL3YxL3NwbGl0LnByb3RvEgdwZWVyLnYxIiUKElNwbGl0U3VydmV5UmVxdWVzdBIPCgdpc19sYXN0GAEgASgIIl8KDlNwbGl0UmVhZGluZXNzEhAKCG9ic3RhY2xlGAEgASgJEhQKDGNvcGllZF9ieXRlcxgCIAEoARITCgt0b3RhbF9ieXRlcxgDIAEoARIQCghpc19yZWFkeRgEIAEoCCIfCgxTcGxpdEF0dGVtcHQSDwoHYXR0ZW1wdBgBIAEoASItCg5TZWFsZWRQb3NpdGlvbhIMCgR0ZXJtGAEgASgBEg0KBWluZGV4GAIgASgBIgoKCFNwbGl0QWNrMrMBCgVTcGxpdBI+CgZTdXJ2ZXkSGy5wZWVyLnYxLlNwbGl0U3VydmV5UmVxdWVzdBoXLnBlZXIudjEuU3BsaXRSZWFkaW5lc3MSMAoEU2VhbBIVLnBlZXIudjEuU3BsaXRBdHRlbXB0GhEucGVlci52MS5TcGxpdEFjaxI4CgZSZXBvcnQSFS5wZWVyLnYxLlNwbGl0QXR0ZW1wdBoXLnBlZXIudjEuU2VhbGVkUG9zaXRpb25iBnByb3RvMw");
 
 /**
  * @generated from message peer.v1.SplitSurveyRequest
  */
 export type SplitSurveyRequest = Message<"peer.v1.SplitSurveyRequest"> & {
+  /**
+   * All members have been ready, so a seal follows. The member flushes its copy first, which shortens the seal.
+   *
+   * @generated from field: bool is_last = 1;
+   */
+  isLast: boolean;
 };
 
 /**

@@ -10,7 +10,10 @@ export const BUGS = {
     'return acked(voters[0]) === undefined ? 0 : Math.max(...voters.map((id) => acked(id) ?? 0));',
   ],
   /** A retry is applied as if it were new. */
-  'retries forgotten': ['const outcome = client.outcomes.get(sequence);', 'const outcome = undefined;'],
+  'retries forgotten': [
+    'const found = client?.outcomes.get(sequence) ?? this.inheritance',
+    'const found = this.inheritance',
+  ],
   /** All replicas acknowledge the puts of every 20th entry without applying them. */
   'writes dropped': [/storage\.stagePut\(group, operation\.key,/, 'if (index % 20 !== 0) $&'],
   /** A participant discards some parts of transactions that have committed. */

@@ -4,7 +4,11 @@ import { NoriClient } from 'norikv-client';
 import { JobQueue } from './queue.js';
 
 const FINISHED = Number(process.argv[2] ?? 100_000);
-const [CONSUMERS, IN_PROGRESS, CLAIMS, ROUNDS, BATCH] = [32, 1000, 1000, 5, 400];
+const CONSUMERS = 32;
+const IN_PROGRESS = 1000;
+const CLAIMS = 1000;
+const ROUNDS = 5;
+const BATCH = 400;
 const metrics = `${process.env.NORIKV_HTTP_URL ?? 'http://127.0.0.1:8080'}/metrics`;
 const db = await NoriClient.connect({ endpoints: process.env.NORIKV_ENDPOINTS ?? '127.0.0.1:7447' });
 const times = (count, make) => Array.from({ length: count }, (_, i) => make(i));
@@ -54,7 +58,8 @@ console.log(`runs per claim, ${CONSUMERS} consumers, ${IN_PROGRESS} jobs in prog
 
 // A finished job leaves two deleted keys, one for its wait and one for its lease. Writing those in batches takes
 // seconds, where claiming each job would take many minutes.
-const [fresh, old] = [newQueue(names[1]), newQueue(names[2])];
+const fresh = newQueue(names[1]);
+const old = newQueue(names[2]);
 const startMs = Date.now() - 2 * FINISHED - 60_000;
 for (let done = 0; done < 2 * FINISHED; done += BATCH) {
   const keys = times(BATCH, (i) => `${old.duePrefix}${String(startMs + done + i).padStart(14, '0')}:${randomUUID()}`);

@@ -51,7 +51,8 @@ const handle = async (request) => {
 };
 
 const server = createServer(async (request, response) => {
-  let [status, body] = [503, 'Try again later'];
+  let status = 503;
+  let body = 'Try again later';
   try {
     [status, body] = await handle(request);
   } catch (error) {

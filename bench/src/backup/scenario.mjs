@@ -103,7 +103,8 @@ export const findBestCallers = (records) =>
  */
 export const runScenario = ({ records, bestCallers, latencyRounds }, say) =>
   inEmptyDirectory('backup', async (dir) => {
-    const [repository, file] = [join(dir, 'repository'), join(dir, 'keys.jsonl')];
+    const repository = join(dir, 'repository');
+    const file = join(dir, 'keys.jsonl');
     const result = { records, commands: {} };
     const run = async (name, args, outputFile) => {
       result.commands[name] = await runCommand(args, outputFile);

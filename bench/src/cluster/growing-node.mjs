@@ -53,7 +53,17 @@ export const measureAt = async (node, plan, keys) => {
   const crashStartS = await node.restartUntilReady(0);
   const { p50Ms, p99Ms, p999Ms, maxMs } = puts;
   return {
-    ...{ keys, tableMib: tableBytes / MIB, pinnedMib: pinnedBytes / MIB, residentMib, startS, crashStartS },
-    ...{ getsPerS: gets.perSecond, p50Ms, p99Ms, p999Ms, maxMs, failed: gets.failed + puts.failed },
+    keys,
+    tableMib: tableBytes / MIB,
+    pinnedMib: pinnedBytes / MIB,
+    residentMib,
+    startS,
+    crashStartS,
+    getsPerS: gets.perSecond,
+    p50Ms,
+    p99Ms,
+    p999Ms,
+    maxMs,
+    failed: gets.failed + puts.failed,
   };
 };

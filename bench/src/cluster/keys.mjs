@@ -12,7 +12,8 @@ export const valuesOf = (count, bytes) => Array.from({ length: count }, () => ra
 
 /** @type {() => Promise<string[]>} One key for each of 24 Raft groups, which hold even ranges of shards. */
 export const keysOfAllGroups = async () => {
-  const [hasher, found] = [await loadKeyHasher(), new Map()];
+  const hasher = await loadKeyHasher();
+  const found = new Map();
   for (let index = 0; found.size < GROUPS; index++) {
     const shard = hasher.shardOf(Buffer.from(`bench:${index}`), SHARD_COUNT_DEFAULT);
     found.set(Math.floor((shard * GROUPS) / SHARD_COUNT_DEFAULT), `bench:${index}`);

@@ -43,8 +43,18 @@ const startNode = (at, gossip, { dir, root, execArgv, flags, env }) => {
     gossip.length,
   ];
   const args = [
-    ...['start', '--node-id', name, '--data-dir', join(dir, name), '--rpc-addr', any, '--http-addr', any],
-    ...['--log-level', 'warn', ...(gossip.length > 1 ? peers.map(String) : [])],
+    'start',
+    '--node-id',
+    name,
+    '--data-dir',
+    join(dir, name),
+    '--rpc-addr',
+    any,
+    '--http-addr',
+    any,
+    '--log-level',
+    'warn',
+    ...(gossip.length > 1 ? peers.map(String) : []),
     ...flags(name),
   ];
   const options = execArgv(name);

@@ -1,7 +1,12 @@
 // Draws ratios as horizontal bars on a logarithmic axis, as SVG.
 
-const [WIDTH, LABEL_WIDTH, MARGIN, ROW_HEIGHT, TOP] = [860, 340, 56, 22, 58];
-const [AHEAD, BEHIND] = ['#1f6feb', '#c2570c'];
+const WIDTH = 860;
+const LABEL_WIDTH = 340;
+const MARGIN = 56;
+const ROW_HEIGHT = 22;
+const TOP = 58;
+const AHEAD = '#1f6feb';
+const BEHIND = '#c2570c';
 
 /** @type {(text: string) => string} */
 const escaped = (text) => text.replaceAll('&', '&amp;').replaceAll('<', '&lt;');
@@ -13,8 +18,10 @@ const text = (x, y, anchor, content) =>
 /** @type {(title: string, bars: { label: string, ratio: number, ratioText: string }[]) => string} */
 export const ratioChart = (title, bars) => {
   const powers = bars.map(({ ratio }) => Math.log2(ratio));
-  const [low, high] = [Math.floor(Math.min(-1, ...powers)), Math.ceil(Math.max(1, ...powers))];
-  const [left, right] = [LABEL_WIDTH + MARGIN, WIDTH - MARGIN];
+  const low = Math.floor(Math.min(-1, ...powers));
+  const high = Math.ceil(Math.max(1, ...powers));
+  const left = LABEL_WIDTH + MARGIN;
+  const right = WIDTH - MARGIN;
   /** @type {(power: number) => number} */
   const xOf = (power) => Math.round(left + ((power - low) / (high - low)) * (right - left));
   const height = TOP + bars.length * ROW_HEIGHT + 8;
@@ -23,7 +30,10 @@ export const ratioChart = (title, bars) => {
     text(xOf(power), TOP - 12, 'middle', power < 0 ? `1/${2 ** -power}` : `${2 ** power}`),
   ]);
   const rows = bars.flatMap(({ label, ratio, ratioText }, at) => {
-    const [y, zero, end, isAhead] = [TOP + at * ROW_HEIGHT, xOf(0), xOf(powers[at]), ratio >= 1];
+    const y = TOP + at * ROW_HEIGHT;
+    const zero = xOf(0);
+    const end = xOf(powers[at]);
+    const isAhead = ratio >= 1;
     return [
       text(LABEL_WIDTH, y + 13, 'end', label),
       `<path d="M${zero} ${y + 2}H${end}v14H${zero}z" fill="${isAhead ? AHEAD : BEHIND}"/>`,

@@ -48,7 +48,8 @@ const commonOf = ({ machine: { processor, cores, memoryGiB }, versions }) => {
  */
 export const collect = (old, records) => {
   const published = structuredClone({ ...old, sources: old.sources ?? {} });
-  const [taken, refused] = [new Map(), {}];
+  const taken = new Map();
+  const refused = {};
   for (const row of ROWS) {
     const own = records.filter(({ suite, id }) => suite === row.suite && id === row.workload);
     const fit = own.findLast((record) => objectionTo(row, record, old) === undefined);

@@ -122,7 +122,8 @@ const projectionOf = (published) => {
 
 /** @type {(published: Published) => Record<string, string>} */
 const targetBlocks = (published) => {
-  const [measured, projected] = [[], []];
+  const measured = [];
+  const projected = [];
   for (const { id, what, perNodePerS, p95Ms } of TARGETS) {
     const rows = TARGET_ROWS.filter((row) => row.workload === id && row.id in published.samples);
     const { perSecond, cpuMicros, networkKib, offeredPerS, pacedP95Ms, othersP95Ms, nodeP95Ms } = Object.fromEntries(

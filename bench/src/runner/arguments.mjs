@@ -11,8 +11,18 @@ const RESULTS = fileURLToPath(new URL('../../results/results.jsonl', import.meta
 const TEXT = { type: 'string' };
 const LIST = { type: 'string', multiple: true, default: [] };
 const OPTIONS = {
-  ...{ quick: { type: 'boolean' }, help: { type: 'boolean', short: 'h' }, only: TEXT, peers: TEXT, out: TEXT },
-  ...{ against: LIST, node: LIST, own: LIST, root: TEXT, floor: TEXT, goal: TEXT, 'cpu-prof': TEXT },
+  quick: { type: 'boolean' },
+  help: { type: 'boolean', short: 'h' },
+  only: TEXT,
+  peers: TEXT,
+  out: TEXT,
+  against: LIST,
+  node: LIST,
+  own: LIST,
+  root: TEXT,
+  floor: TEXT,
+  goal: TEXT,
+  'cpu-prof': TEXT,
 };
 const ALIASES = { '--previous': '--against', '--stores': '--peers', '--repetitions': '--rounds' };
 const SETTING = /^([a-z][a-z\d-]*)=(.+)$/;

@@ -71,7 +71,8 @@ const targetsOf = (row, runs, { floor, goal }) => {
 export const judge = (row, runs, plan) => {
   const [subject] = Object.keys(runs);
   const own = samplesOf(row, runs[subject]);
-  const [figures, ratios] = [{}, {}];
+  const figures = {};
+  const ratios = {};
   for (const [variant, results] of Object.entries(runs)) {
     const samples = samplesOf(row, results);
     const hasRatio = !row.isCount && [...own, ...samples].every((sample) => sample > 0);

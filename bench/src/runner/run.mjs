@@ -31,7 +31,8 @@ export const prepare = async ({ args, workloads, plan }, print) => {
       print(`**${peer} cannot be measured: ${error.message}**\n`);
     }
   }
-  const [machine, baseline] = [describeMachine(plan.root ?? ROOT), await measureBaseline(plan.quick)];
+  const machine = describeMachine(plan.root ?? ROOT);
+  const baseline = await measureBaseline(plan.quick);
   const programs = Object.entries(versions).map((entry) => entry.join(' '));
   print(`\`npm run bench -- ${args.join(' ')}\`: ${machineLine(machine)}; ${programs.join(', ')}.`);
   print(`A synced 1 KiB append takes ${baseline.syncMs.toFixed(3)} ms. Rounds: ${plan.rounds}.\n`);

@@ -60,7 +60,9 @@ const fill = async (cluster, plan) => {
 /** @type {(cluster: any, generator: Generator, operation: string, ms: number, job?: object) => Promise<any>} */
 export const measureWindow = async (cluster, generator, operation, ms, job) => {
   const { pids } = cluster;
-  const [loops, all, from] = [pids.map(loopSecondsOf), sum(pids.map(cpuSecondsOf)), monotonicMicros()];
+  const loops = pids.map(loopSecondsOf);
+  const all = sum(pids.map(cpuSecondsOf));
+  const from = monotonicMicros();
   const bytes = loopbackBytes();
   const result = await generator.run(operation, ms, job);
   const figure = rateOf(result);

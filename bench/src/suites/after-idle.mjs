@@ -19,7 +19,8 @@ const run = async (plan) => {
   }
   const runs = { idle: [], warm: [] };
   for (let round = 0; round < plan.rounds; round++) {
-    const [idle, warm] = [{}, {}];
+    const idle = {};
+    const warm = {};
     for (const side of sides) {
       const { name, operation, cluster, generator } = side;
       await sleep(Math.max(0, side.usedMs + plan.idleMs - performance.now()));

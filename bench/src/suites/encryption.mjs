@@ -42,7 +42,8 @@ const backup = {
       return records / (await runCommand([...args, ...keys])).seconds;
     };
     return inEmptyDirectory('backup', async (dir) => {
-      const [dest, data] = [join(dir, 'backups'), join(dir, 'data')];
+      const dest = join(dir, 'backups');
+      const data = join(dir, 'data');
       return {
         backup: await rateOf(['backup', dest, '--max-mb-per-s=0', `--endpoints=${endpoints}`], 'encryption-key'),
         restore: await rateOf(['restore', dest, '--data-dir', data], 'encryption-key', 'data-encryption-key'),

@@ -24,7 +24,8 @@ const inject =
   ({ signal, workers }, hasOtherKinds) =>
   (variant, plan) =>
     withVariant(variant, { ...plan, workers }, async (cluster) => {
-      const [victim, leaders] = [await cluster.leader(), await cluster.leaderShares?.()];
+      const victim = await cluster.leader();
+      const leaders = await cluster.leaderShares?.();
       const isEtcd = variant === 'etcd';
       const generator = await startGo(cluster.endpoints, plan, isEtcd ? 'etcd-any' : 'sdk');
       const result = await generator

@@ -43,7 +43,8 @@ const fenced = {
       };
       try {
         while (performance.now() < endMs) {
-          const [lock, rejected] = [await db.lock('lock', { ttlMs: LOCK_TTL_MS }), result.rejected];
+          const lock = await db.lock('lock', { ttlMs: LOCK_TTL_MS });
+          const rejected = result.rejected;
           await Promise.all(Array.from({ length: plan.contenders }, () => write(lock)));
           if (lock.signal.aborted || result.rejected > rejected) result.lost++;
         }

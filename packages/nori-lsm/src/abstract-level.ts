@@ -285,10 +285,8 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
     if (settings === undefined || (key ?? undefined) === undefined || (value ?? undefined) === undefined)
       return undefined;
     try {
-      const [itsKey, itsValue] = [
-        this.keyEncoding().encode(key as KDefault),
-        this.valueEncoding().encode(value as VDefault),
-      ];
+      const itsKey = this.keyEncoding().encode(key as KDefault);
+      const itsValue = this.valueEncoding().encode(value as VDefault);
       return this.#writes.of(this.lsm.put(keyOf(itsKey), itsValue, writeOptions(settings)));
     } catch {
       return undefined;

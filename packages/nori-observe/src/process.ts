@@ -119,7 +119,8 @@ export function collectProcessMetrics(registry: MetricRegistry, readers: Partial
     heapUsed.set(memory.heapUsed);
     heapTotal.set(memory.heapTotal);
     external.set(memory.external);
-    const [open, openMax] = [read.openFiles?.(), read.openFilesMax?.()];
+    const open = read.openFiles?.();
+    const openMax = read.openFilesMax?.();
     if (open !== undefined) openFiles.set(open);
     if (openMax !== undefined) openFilesMax.set(openMax);
     const cpuNow = read.cpuSeconds();

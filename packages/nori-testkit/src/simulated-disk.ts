@@ -315,7 +315,8 @@ export class SimulatedDisk {
         this.stats.sectorsLost++;
         continue;
       }
-      let [from, to] = [start, end];
+      let from = start;
+      let to = end;
       if (fate < 0.65) {
         this.stats.sectorsTorn++;
         const cut = start + Math.floor(this.#random() * (end - start + 1));

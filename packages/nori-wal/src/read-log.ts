@@ -104,7 +104,8 @@ async function checkStillThere(fs: FileSystem, dir: string, { segments, unwritte
 
 function readingOf({ segments, records, bytes, cut }: Inspection): LogReading {
   const last = segments.at(-1);
-  const [start, end] = [segments[0]?.base ?? 0, last ? segmentEnd(last) : 0];
+  const start = segments[0]?.base ?? 0;
+  const end = last ? segmentEnd(last) : 0;
   return Object.freeze({ segments: segments.length, records, bytes, start, end, ...(cut && { cut }) });
 }
 

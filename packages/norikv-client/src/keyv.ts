@@ -171,7 +171,8 @@ export class KeyvNori extends EventEmitter {
       for (;;) {
         const { done, value: entry } = await this.#connection.run(() => entries.next());
         if (done) return;
-        const [name, value] = [utf8.decode(entry.key).slice(prefix.length), utf8.decode(entry.value)];
+        const name = utf8.decode(entry.key).slice(prefix.length);
+        const value = utf8.decode(entry.value);
         yield (name.startsWith(HASHED) ? splitValue(value) : [unescaped(name), value]) as [string, Awaited<Value>];
       }
     } finally {

@@ -96,7 +96,9 @@ async function readStat(pid: number): Promise<{ state: string; threads: number; 
   const stat = await read(() => fs.promises.readFile(`/proc/${pid}/stat`, 'utf8'));
   // Fields 3, 20 and 22. The command in field 2 may hold spaces and parentheses: count from its last ")".
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-  const [state, threads, startTime] = [fields[0], fields[17], fields[19]];
+  const state = fields[0];
+  const threads = fields[17];
+  const startTime = fields[19];
   if (state === undefined || threads === undefined || startTime === undefined) return undefined;
   return { state, threads: Number(threads), startTime };
 }

@@ -346,7 +346,8 @@ const spanWithin = ({ smallestKey, largestKey }: TableMeta, spans: readonly KeyS
   const parts = spans.filter(([from, to]) => compareKeys(from, largestKey) <= 0 && compareKeys(smallestKey, to) <= 0);
   if (parts.length === 0) return undefined;
   const keys = parts.flat().sort(compareKeys);
-  const [from, to] = [keys[0]!, keys.at(-1)!];
+  const from = keys[0]!;
+  const to = keys.at(-1)!;
   return [compareKeys(from, smallestKey) > 0 ? from : smallestKey, compareKeys(to, largestKey) < 0 ? to : largestKey];
 };
 

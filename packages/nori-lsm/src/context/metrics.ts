@@ -151,7 +151,8 @@ export class LsmMetrics {
     this.compactionWrittenBytes.inc(bytesWritten);
     this.compactionSeconds(pick.level, 'ok').observe(durationMs / 1000);
     if (!meter.wantsEvents) return;
-    const [fromLevel, toLevel] = [pick.level, pick.outputLevel];
+    const fromLevel = pick.level;
+    const toLevel = pick.outputLevel;
     meter.event({
       type: 'lsm.compacted',
       atMs,

@@ -434,7 +434,8 @@ const TABLE_ENTRY_BYTES = 16;
 const flushedBytesOf = ({ entries }: Memtable, keepsOlderVersions: boolean): number => {
   const source = new MemtableIterator(entries, true);
   let bytes = 0;
-  let [start, length] = [0, -1];
+  let start = 0;
+  let length = -1;
   for (source.first(); source.valid; source.next()) {
     const { keyBytes, keyStart, keyLength } = source;
     const isOlder =

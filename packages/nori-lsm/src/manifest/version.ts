@@ -179,7 +179,8 @@ export const sortLevel = (level: number, tables: Table[]): void => {
 /** Asserts that the tables of a level below L0 are disjoint. */
 const mustBeDisjoint = (level: number, tables: readonly Table[]): void => {
   for (let i = 1; level > 0 && i < tables.length; i++) {
-    const [before, table] = [tables[i - 1]!, tables[i]!];
+    const before = tables[i - 1]!;
+    const table = tables[i]!;
     const isDisjoint = compareKeys(before.largestKey, table.smallestKey) < 0;
     mustHold('tables of a level are disjoint', isDisjoint, level, before.meta.number, table.meta.number);
   }
@@ -191,7 +192,8 @@ interface LevelSize {
 }
 
 const sizeOf = (tables: readonly Table[]): LevelSize => {
-  let [fileBytes, savedBytes] = [0, 0];
+  let fileBytes = 0;
+  let savedBytes = 0;
   for (const table of tables) {
     fileBytes += table.meta.fileBytes;
     savedBytes += table.savedBytes;

@@ -166,7 +166,8 @@ const runExport = async (
     horizon,
     withTombstones,
   } = task;
-  const [from, to] = [keyCodecOf(task.fromKeys), keyCodecOf(task.toKeys)];
+  const from = keyCodecOf(task.fromKeys);
+  const to = keyCodecOf(task.toKeys);
   const output = new OutputWriter(fs, {
     ...outputSettings(task),
     dir,

@@ -137,7 +137,8 @@ export const storedBatch = (batch: WriteBatch, keys: KeyCodec): WriteBatch => {
   if (row === batch.count) return batch;
   const stored = new WriteBatch();
   for (let i = 0; i < batch.count; i++) {
-    const [key, value] = [batch.keys[i]!, batch.values[i]!];
+    const key = batch.keys[i]!;
+    const value = batch.values[i]!;
     if (batch.kinds[i] === KIND_PUT) stored.put(keys.toStored(key), value, batch.expiries[i]);
     else if (batch.kinds[i] === KIND_TOMBSTONE) stored.delete(keys.toStored(key));
     else {

@@ -129,7 +129,8 @@ const acceptsProtocol = (reader: VariableReader, name: string): boolean => {
 };
 
 const tlsOf = (reader: VariableReader, named: (setting: string) => string): CollectorTls => {
-  const [certName, keyName] = [named('CLIENT_CERTIFICATE'), named('CLIENT_KEY')];
+  const certName = named('CLIENT_CERTIFICATE');
+  const keyName = named('CLIENT_KEY');
   const [ca, cert, key] = [named('CERTIFICATE'), certName, keyName].map((name) => reader.pemFile(name));
   if ((cert === undefined) !== (key === undefined)) {
     reader.problems.add(`Mutual TLS needs both ${certName} and ${keyName}. No client certificate is sent.`);

@@ -19,7 +19,10 @@ export type ReadLog = (position: number, buffer: Uint8Array) => void;
  * time.
  */
 const ROW = 4;
-const [TERM, TOTAL, POSITION, CRC] = [0, 1, 2, 3];
+const TERM = 0;
+const TOTAL = 1;
+const POSITION = 2;
+const CRC = 3;
 /** Numbers per chunk. */
 const CHUNK = 32 * ROW;
 /** Reading across a gap of this size costs about as much as another system call. */

@@ -345,7 +345,8 @@ export class GroupMemory implements GroupLog {
    * @param bodyOffset as in {@link GroupMemory.write}
    */
   carry(carried: readonly Entry[], span: number, bodyOffset: number): Step {
-    const [stored, entries] = [this.#stored, this.#entries];
+    const stored = this.#stored;
+    const entries = this.#entries;
     for (let i = 0; i < entries.length; i++) {
       const { data } = entries[i]!;
       if (data.buffer.byteLength > 2 * data.length) entries[i] = { ...entries[i]!, data: data.slice() };

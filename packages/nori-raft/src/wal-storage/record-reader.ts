@@ -114,7 +114,8 @@ class RecordReader {
     const groupId = this.#varint();
     const replicaId = this.#varint();
     if (flags === CHECKPOINT_REMOVED) {
-      const [hardState, start] = [NO_HARD_STATE, NO_ENTRY];
+      const hardState = NO_HARD_STATE;
+      const start = NO_ENTRY;
       return { groupId, replicaId, removed: true, hardState, start, lastIndex: 0, carried: undefined };
     }
     const hardState = this.#hardState();

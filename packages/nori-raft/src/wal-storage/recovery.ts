@@ -229,7 +229,10 @@ class RecoveredGroup {
   finish(groupId: number, position: number): FoundGroup {
     const replicaId = this.#replicaId;
     if (this.#isRemoved) return { groupId, replicaId, content: undefined };
-    const [start, hardState, stored, spanStarts] = [this.#start, this.#hardState, this.#stored, this.#spanStarts];
+    const start = this.#start;
+    const hardState = this.#hardState;
+    const stored = this.#stored;
+    const spanStarts = this.#spanStarts;
     // Each group is in a checkpoint or was created after one, and both provide its full state.
     if (!start || !hardState || stored === undefined) throw corrupt(`group ${groupId} is in no checkpoint`, position);
     if (stored.first > start.index + 1) {
@@ -297,7 +300,8 @@ class RecoveredGroup {
   }
 
   #checkCommit(): string | undefined {
-    const [hardState, last] = [this.#hardState, this.#last];
+    const hardState = this.#hardState;
+    const last = this.#last;
     if (!hardState || last === undefined || hardState.commit <= last) return undefined;
     return `it is committed up to ${hardState.commit}, and ends at ${last}`;
   }

@@ -48,7 +48,8 @@ export function* dumpTable(table: TableFile): Generator<TableDumpItem, void, voi
       yield { type: 'block', number, offset: part.offset(i), size: part.size(i), separatorKey, separatorSeq };
       for (; cursor.valid && !isAfter(cursor, separatorKey, separatorSeq); cursor.next()) {
         const { seq, kind, expiresAtMs } = cursor;
-        const [key, value] = [cursor.key.slice(), cursor.value.slice()];
+        const key = cursor.key.slice();
+        const value = cursor.value.slice();
         yield { type: 'entry', block: number, key, seq, kind, expiresAtMs, value };
       }
     }

@@ -59,7 +59,8 @@ export class SwimCore {
     const { probeIntervalMs, pushPullIntervalMs, healIntervalMs } = options;
     this.#prober = new Prober(this.#c, this.#membership, nowMs + random() * probeIntervalMs);
     this.#indirectProber = new IndirectProber(this.#c);
-    const [syncMs, healMs] = [nowMs + random() * pushPullIntervalMs, nowMs + random() * healIntervalMs];
+    const syncMs = nowMs + random() * pushPullIntervalMs;
+    const healMs = nowMs + random() * healIntervalMs;
     this.#stateSync = new StateSync(this.#c, this.#membership, syncMs, healMs);
     for (const { alive } of known) if (alive.id !== self.id) this.#c.table.addForNextRound(alive, nowMs);
     this.#dueMs = this.#wakeMs();

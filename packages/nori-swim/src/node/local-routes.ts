@@ -16,7 +16,8 @@ export class LocalRoutes {
     // A socket that is bound to `::` also receives IPv4.
     const localHost = ANY_HOST.has(bindHost) ? '127.0.0.1' : bindHost;
     for (const [advertisedPort, boundPort] of ports) {
-      const [advertised, bound] = [formatHostPort(host, advertisedPort), formatHostPort(localHost, boundPort)];
+      const advertised = formatHostPort(host, advertisedPort);
+      const bound = formatHostPort(localHost, boundPort);
       this.#bound.set(advertised, bound);
       this.#advertised.set(bound, advertised);
     }

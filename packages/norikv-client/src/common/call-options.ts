@@ -52,7 +52,8 @@ const plain = (name: string): string => name.toLowerCase().replace(/[^a-z\d]/g, 
 
 /** Whether `name` is `option` in another case or with a typo. Short names allow fewer edits: `items` is not `ttlMs`. */
 const resembles = (name: string, option: string): boolean => {
-  const [given, wanted] = [plain(name), plain(option)];
+  const given = plain(name);
+  const wanted = plain(option);
   const allowsTwo = given[0] === wanted[0] && (wanted.length > 5 || name.endsWith('Ms'));
   return isWithin(given, wanted, wanted.length < 3 ? 0 : allowsTwo ? 2 : 1);
 };

@@ -144,7 +144,9 @@ export class ExpiryTracker {
 
   /** Gets the keys in order, until one has not expired yet. */
   async #confirm(sorted: readonly Expiry[]): Promise<'done' | 'early' | 'failed'> {
-    let [at, isEarly, hasFailed] = [0, false, false];
+    let at = 0;
+    let isEarly = false;
+    let hasFailed = false;
     const work = async (): Promise<void> => {
       while (at < sorted.length && !isEarly) {
         const outcome = await this.#check(sorted[at++]!);

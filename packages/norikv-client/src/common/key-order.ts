@@ -16,6 +16,7 @@ export const rangeTest = (range: ScanRange): ((key: string) => boolean) => {
 
 /** The same for the range that a page has examined. */
 export const coverTest = (covered: KeyRangeFields): ((key: string) => boolean) => {
-  const [start, end] = [binaryText(covered.start), binaryText(covered.end)];
+  const start = binaryText(covered.start);
+  const end = binaryText(covered.end);
   return (key) => key >= start && (end === '' || key < end);
 };

@@ -20,7 +20,8 @@ export interface Lease {
 
 /** Measures by both clocks: the monotonic one may stop during a suspend, and the wall clock may be set back. */
 export const stopwatch = (clock: Clock): (() => number) => {
-  const [monotonicMs, wallMs] = [clock.now(), clock.wallNow()];
+  const monotonicMs = clock.now();
+  const wallMs = clock.wallNow();
   return () => Math.max(clock.now() - monotonicMs, clock.wallNow() - wallMs);
 };
 

@@ -111,7 +111,10 @@ export class ReleaseWatch {
         this.wasFree ||= kind === 'delete';
         this.#expiresAtMs = expiresAtMs ?? Number.POSITIVE_INFINITY;
       }
-      if (isAbsent && cursor !== undefined) [this.wasFree, isAbsent] = [true, false];
+      if (isAbsent && cursor !== undefined) {
+        this.wasFree = true;
+        isAbsent = false;
+      }
       this.#wait.wake();
     }
   }

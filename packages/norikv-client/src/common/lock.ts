@@ -185,7 +185,9 @@ export class LockAcquisition {
 
   async #sendClaim(waitMs: number, leave: boolean): Promise<TxnResultFields> {
     const { scope, locks } = this.#client;
-    const [key, value, ttlMs] = [this.#key, this.#value, this.#ttlMs];
+    const key = this.#key;
+    const value = this.#value;
+    const ttlMs = this.#ttlMs;
     const lock = { waiter: this.#id, ticket: this.#place?.ticket ?? 0, waitMs, leave };
     const ageMs = stopwatch(scope.clock);
     try {
@@ -208,7 +210,8 @@ export class LockAcquisition {
 
   /** Leaves the queue, and releases a claim that the caller will not get. If that fails, both expire. */
   #abandon(): void {
-    const [lease, mustLeave] = [this.#lease, this.#mustLeave];
+    const lease = this.#lease;
+    const mustLeave = this.#mustLeave;
     this.#lease = undefined;
     this.#mustLeave = false;
     if (lease !== undefined) this.#client.locks.track(discard(this.#client, lease)).catch(() => {});

@@ -63,7 +63,10 @@ export const followFile = <Value>(source: string, path: string, parse: (text: st
     try {
       // A pipe can be read only once.
       const current = statSync(path).isFile() ? readText(source, path) : text;
-      if (current !== text) [value, text] = [parse(current), current];
+      if (current !== text) {
+        value = parse(current);
+        text = current;
+      }
     } catch {
       // The next connection tries again.
     }

@@ -68,7 +68,8 @@ const selectToken = ({ token, tokenFile }: CredentialOptions, env: Environment) 
   }
   if (token !== undefined) return tokenSource(token);
   if (tokenFile !== undefined) return tokenFileSource('tokenFile', tokenFile);
-  const [text, file] = [variable(env, 'NORIKV_TOKEN'), variable(env, 'NORIKV_TOKEN_FILE')];
+  const text = variable(env, 'NORIKV_TOKEN');
+  const file = variable(env, 'NORIKV_TOKEN_FILE');
   if (text !== undefined && file !== undefined) {
     throw invalidArgument('NORIKV_TOKEN and NORIKV_TOKEN_FILE are both set; unset one of them');
   }

@@ -59,8 +59,12 @@ export class Redirects {
     const term = this.#map.termOf(operation.shard);
     const report = { channel, connects: channel.connects, wasForwarded: channel.isProxy };
     operation.noQuorum ??= {
-      ...{ addresses: new Set(), sinceMs: nowMs, term },
-      ...{ replacement: 'untried', undecided: undefined, ...report },
+      addresses: new Set(),
+      sinceMs: nowMs,
+      term,
+      replacement: 'untried',
+      undecided: undefined,
+      ...report,
     };
     const { addresses, sinceMs } = operation.noQuorum;
     if (addresses.has(from) && nowMs - sinceMs >= UNDECIDED_MS) return false;

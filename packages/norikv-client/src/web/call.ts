@@ -32,7 +32,8 @@ const EARLIER_ATTEMPT_MS = 1_000;
 
 /** Returns a function that gives the milliseconds elapsed since this call, including time spent suspended. */
 const stopwatch = (): (() => number) => {
-  const [monotonicMs, wallMs] = [performance.now(), Date.now()];
+  const monotonicMs = performance.now();
+  const wallMs = Date.now();
   return () => Math.max(performance.now() - monotonicMs, Date.now() - wallMs);
 };
 

@@ -117,7 +117,8 @@ class ResponseReader extends FieldReader {
   }
 
   #version(message: Uint8Array): Version {
-    let [term, index] = [0, 0];
+    let term = 0;
+    let index = 0;
     this.#each(message, (field, wire) => {
       if (field === 1) term = this.integer(wire);
       else if (field === 2) index = this.integer(wire);
@@ -138,7 +139,9 @@ class ResponseReader extends FieldReader {
   }
 
   get(message: Uint8Array): GetResult<Uint8Array> | undefined {
-    let [isFound, value, expiresAtMs] = [0, NO_BYTES as Uint8Array, 0];
+    let isFound = 0;
+    let value = NO_BYTES as Uint8Array;
+    let expiresAtMs = 0;
     const of = this.#found(message, 3, (field, wire) => {
       if (field === 1) isFound = this.integer(wire);
       else if (field === 2) value = this.bytes(wire);
@@ -186,7 +189,9 @@ class ResponseReader extends FieldReader {
   }
 
   error(message: Uint8Array): ErrorFields {
-    let [code, text, retryAfterMs] = [0, NO_BYTES as Uint8Array, 0];
+    let code = 0;
+    let text = NO_BYTES as Uint8Array;
+    let retryAfterMs = 0;
     let current: Uint8Array | undefined;
     this.#each(message, (field, wire) => {
       if (field === 1) code = this.integer(wire);

@@ -163,7 +163,8 @@ export const noResponse = (url: string, error: unknown, wasReached: boolean): Fa
     return { code: 'UNAVAILABLE', message: `Cannot connect to ${url}. ${problem}`, isHandshake: true, isUnsent: true };
   }
   const message = `No response from ${url} (${errorText(error)})`;
-  const [page, target] = [pageUrl(), new URL(url)];
+  const page = pageUrl();
+  const target = new URL(url);
   let hint = '';
   if (!wasReached && page !== undefined && page.origin !== target.origin) {
     hint =

@@ -76,7 +76,8 @@ export class FetchWatchStream implements WatchStream {
   }
 
   async #open(request: WatchRequest): Promise<ReadableStreamDefaultReader<Uint8Array>> {
-    const [context, endpoint] = [this.#context, this.#endpoint];
+    const context = this.#context;
+    const endpoint = this.#endpoint;
     const token = await context.options.token?.();
     const exchange = new Exchange(context, endpoint, { token, bytes: 0, timeLeftMs: () => context.options.timeoutMs });
     this.#exchange = exchange;

@@ -95,8 +95,16 @@ const prepareWorker = async (options: PrepareOptions, isMain: boolean): Promise<
       await sleep(clock, HEAD_START_MS);
     }
     const log = await WalStorage.open({
-      ...{ dir: dirs.raft, nodeId, clusterId, fs, clock, random },
-      ...{ pinnedBytesMax: LOG_BYTES_MAX, historyBytes: Number.MAX_SAFE_INTEGER, durability: 'sync', lock: false },
+      dir: dirs.raft,
+      nodeId,
+      clusterId,
+      fs,
+      clock,
+      random,
+      pinnedBytesMax: LOG_BYTES_MAX,
+      historyBytes: Number.MAX_SAFE_INTEGER,
+      durability: 'sync',
+      lock: false,
     });
     try {
       const stored = log.storedGroups.flatMap(({ groupId, removed }) =>

@@ -26,7 +26,8 @@ export const parseEndpoints = (text: string): string[] => {
 
 /** The scheme of those endpoints that have one. */
 export const parseScheme = (text: string): 'http' | 'https' | undefined => {
-  const [isPlain, isTls] = [/http:\/\//i.test(text), /https:\/\//i.test(text)];
+  const isPlain = /http:\/\//i.test(text);
+  const isTls = /https:\/\//i.test(text);
   if (isPlain && isTls) throw usageFailure('--endpoints has both http:// and https://; use one scheme for all nodes');
   return isPlain ? 'http' : isTls ? 'https' : undefined;
 };

@@ -87,7 +87,8 @@ const isTypoOf = (word: string, name: string): boolean => {
   if (!/^[a-z]+$/.test(word)) return false;
   let at = 0;
   while (at < word.length && word[at] === name[at]) at++;
-  const [a, b] = [word.slice(at), name.slice(at)];
+  const a = word.slice(at);
+  const b = name.slice(at);
   return a.slice(1) === b.slice(1) || a.slice(1) === b || a === b.slice(1) || `${a[1]}${a[0]}${a.slice(2)}` === b;
 };
 

@@ -47,7 +47,8 @@ export const showCertificates = async (
     if (leftMs < 0 || leftMs > expiryNoticeMs(lifetimeMs(certificate))) continue;
     report.warnings.push(`${file} expires in ${Math.floor(leftMs / DAY_MS)} days`);
   }
-  const [problems, warnings] = [[...new Set(report.problems)], report.warnings];
+  const problems = [...new Set(report.problems)];
+  const warnings = report.warnings;
   if (output === 'json') await writeJson({ certificates: report.listed.map(objectOf), problems, warnings });
   else {
     await writeOut(formatTable([['FILE', 'SUBJECT', 'ISSUER', 'EXPIRES', 'NAMES'], ...report.listed.map(rowOf)]));

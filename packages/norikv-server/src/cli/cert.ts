@@ -48,7 +48,8 @@ const initCommand = (): Command =>
       const { dir, output } = optionsOf(command);
       const { initCaDirectory } = await import('../adapters/pki/ca-directory.js');
       await initCaDirectory(dir, { notAfterMs: endAfter(flags.days) });
-      const [caKey, rootToken] = [join(dir, 'ca.key'), join(dir, 'root.token')];
+      const caKey = join(dir, 'ca.key');
+      const rootToken = join(dir, 'root.token');
       await writeResult(output, {
         json: { dir, caKey, rootToken },
         table: { DIRECTORY: dir, 'CA KEY': caKey, 'ROOT TOKEN': rootToken },
@@ -67,7 +68,9 @@ const nodeCommand = (): Command =>
     .option('--new-key', 'also replace the private key')
     .action(async (id: string, given: string[], flags: { days: string; newKey?: true }, command: Command) => {
       const { dir, output } = optionsOf(command);
-      const [nodeId, named, notAfterMs] = [parseNodeId(id), parseHosts(given), endAfter(flags.days)];
+      const nodeId = parseNodeId(id);
+      const named = parseHosts(given);
+      const notAfterMs = endAfter(flags.days);
       const { LOOPBACK_HOSTS, describeNodeCertificate, writeNodeDirectory } = await import(
         '../adapters/pki/ca-directory.js'
       );
@@ -95,7 +98,8 @@ const rotateCommand = (): Command =>
     .argument('<step>', `${STEPS.join(', ')}; in this order`)
     .action(async (secretText: string, stepText: string, _: unknown, command: Command) => {
       const { dir, output } = optionsOf(command);
-      const [secret, step] = [parseChoice('secret', secretText, SECRETS), parseChoice('step', stepText, STEPS)];
+      const secret = parseChoice('secret', secretText, SECRETS);
+      const step = parseChoice('step', stepText, STEPS);
       const { rotate } = await import('../adapters/pki/rotation.js');
       const nodeIds = await rotate(dir, secret, step);
       await writeResult(output, {

@@ -120,7 +120,8 @@ const keyArgumentsOf = async (flags: ClusterFlags, dataDir: string): Promise<str
 
 /** Divides the machine among the nodes. */
 const sizeNodes = (flags: ClusterFlags, nodes: number): Pick<Layout, 'workers' | 'budgetBytes'> => {
-  const [size, machine] = [parseBudget(flags.memoryBudget), machineMemory()];
+  const size = parseBudget(flags.memoryBudget);
+  const machine = machineMemory();
   const workers =
     asWord(flags.workers) === AUTO
       ? autoWorkers({ expect: nodes, join: [] }, budgetBytesOf(size, machine, nodes), machineCores() / nodes)
@@ -206,23 +207,32 @@ const startMember = (at: number, layout: Layout): Member => {
   const hold = trimmed(process.env.NORIKV_HOLD_FEATURE_LEVEL ?? '');
   const placement = trimmed(process.env.NORIKV_LEADER_PLACEMENT ?? '');
   const args = [
-    ...['start', '--node-id', id, '--data-dir', join(dataDir, id)],
-    ...['--rpc-addr', address(at, 'rpc'), '--peer-addr', address(at, 'peer')],
-    ...['--gossip-addr', address(at, 'gossip'), '--http-addr', address(at, 'http')],
-    ...['--memory-budget', `${budgetBytes / 2 ** 20}MiB`],
+    'start',
+    '--node-id',
+    id,
+    '--data-dir',
+    join(dataDir, id),
+    '--rpc-addr',
+    address(at, 'rpc'),
+    '--peer-addr',
+    address(at, 'peer'),
+    '--gossip-addr',
+    address(at, 'gossip'),
+    '--http-addr',
+    address(at, 'http'),
+    '--memory-budget',
+    `${budgetBytes / 2 ** 20}MiB`,
     ...(workers === 1 && !hasWorkers ? [] : ['--workers', String(workers), '--worker-ports', workerPorts]),
     ...(certsDir === undefined ? [] : ['--certs-dir', join(certsDir, id)]),
     ...keyArguments,
     ...(hold === '' ? [] : ['--hold-feature-level', hold]),
     ...(placement === '' ? [] : ['--leader-placement', placement]),
-    ...[
-      '--join',
-      seeds,
-      '--expect',
-      String(nodes),
-      '--log-level',
-      trimmed(process.env.NORIKV_LOG_LEVEL ?? '') || 'warn',
-    ],
+    '--join',
+    seeds,
+    '--expect',
+    String(nodes),
+    '--log-level',
+    trimmed(process.env.NORIKV_LOG_LEVEL ?? '') || 'warn',
   ];
   // A separate process group keeps the terminal's Ctrl-C from reaching the node directly. The IPC channel closes when
   // this process dies, which stops the node.

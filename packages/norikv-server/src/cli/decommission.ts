@@ -12,7 +12,8 @@ import { type SessionOptions, sessionOptions, withClient } from './session.js';
 
 const POLL_INTERVAL_MS = 500;
 /** Numeric literals, so that commands which contact no node do not load the protocol package. */
-const [DEAD, LEFT]: readonly [NodeState.DEAD, NodeState.LEFT] = [3, 4];
+const DEAD: NodeState.DEAD = 3;
+const LEFT: NodeState.LEFT = 4;
 
 /** `replicas` counts shards. */
 type Removal = Pick<DecommissionResponse, 'replicas' | 'removed'>;

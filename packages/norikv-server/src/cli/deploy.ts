@@ -49,7 +49,8 @@ export const deployCommand = (): Command =>
     .addOption(new Option('--no-start', 'start no node').conflicts('restart'))
     .action(async (flags: DeployFlags) => {
       const request = { starts: flags.start, restarts: flags.restart === true, downgrades: flags.downgrade === true };
-      const [{ withFleet }, { deploy }] = [await import('./deploy/fleet.js'), await import('./deploy/deploy.js')];
+      const { withFleet } = await import('./deploy/fleet.js');
+      const { deploy } = await import('./deploy/deploy.js');
       await withFleet(fleetOptions(flags), (fleet) => deploy(fleet, request));
     });
 

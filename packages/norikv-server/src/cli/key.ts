@@ -76,7 +76,8 @@ const addCommand = (): Command =>
     .option('--from <FILE>', 'add the keys of this file instead, and take over its current one')
     .option('--plaintext', 'add the word plaintext instead, which turns encryption off')
     .action(async (given: string, flags: { readonly from?: string; readonly plaintext?: true }, command: Command) => {
-      const [output, file] = [outputFormatOf(command), parseKeyPath('file', given)];
+      const output = outputFormatOf(command);
+      const file = parseKeyPath('file', given);
       if (flags.plaintext && flags.from !== undefined) throw usageFailure('give either --from or --plaintext');
       const { generateEncryptionKey, Keyring, PLAINTEXT } = await import('nori-io');
       const { addKeys } = await import('../adapters/pki/key-file.js');
@@ -140,7 +141,8 @@ const dropCommand = (): Command =>
     .argument('<id>', 'the ID of the key, or its first eight digits')
     .option('--force', 'ask nothing; whatever still needs the key becomes unreadable')
     .action(async (given: string, id: string, flags: UserFlags & { readonly force?: true }, command: Command) => {
-      const [output, file] = [outputFormatOf(command), parseKeyPath('file', given)];
+      const output = outputFormatOf(command);
+      const file = parseKeyPath('file', given);
       const { dropKey, refuseCurrentKey } = await import('../adapters/pki/key-file.js');
       const { assertUnneeded } = await import('./key/needed-keys.js');
       const keys = await readKeys(file);
@@ -157,7 +159,8 @@ const checkCommand = (): Command =>
     .description('Check that an encryption key file has every key that a cluster or its backups need')
     .argument('<file>', 'the encryption key file, such as a stored copy')
     .action(async (given: string, flags: UserFlags, command: Command) => {
-      const [output, file] = [outputFormatOf(command), parseKeyPath('file', given)];
+      const output = outputFormatOf(command);
+      const file = parseKeyPath('file', given);
       const { assertComplete } = await import('./key/needed-keys.js');
       const { asked, keyIds } = await assertComplete(usersOf(command, flags), file, await readKeys(file));
       await writeResult(output, {

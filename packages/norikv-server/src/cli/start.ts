@@ -39,7 +39,8 @@ export const startCommand = (): Command =>
       if (flags.supervisedWorker !== undefined) return runWorker();
       const loaded = await loadStartConfig(flags);
       const { withReachableAddresses } = await import('../adapters/membership/listen-addresses.js');
-      const [config, file] = [await withReachableAddresses(loaded.config), loaded.file];
+      const config = await withReachableAddresses(loaded.config);
+      const file = loaded.file;
       await withLog(config, undefined, async (dependencies, problems) => {
         const { logger } = dependencies;
         const stopped = new StopSignal().received;

@@ -24,7 +24,11 @@ const HEADER = [
   'LEADS',
   'DISK FREE',
 ];
-const [RED, YELLOW, GREEN, BOLD, DIM] = [31, 33, 32, 1, 2];
+const RED = 31;
+const YELLOW = 33;
+const GREEN = 32;
+const BOLD = 1;
+const DIM = 2;
 
 const ms = (value: number): string => (value === 0 ? '-' : `${value >= 10 ? Math.round(value) : value.toFixed(1)} ms`);
 const clock = (atMs: number): string => new Date(atMs).toLocaleTimeString('en-GB');

@@ -14,7 +14,8 @@ const RETRY_MS = 1000;
 const ENDS: ReadonlySet<string> = new Set(['q', 'Q', '\u0003', '\u0004', '\u001B']);
 /** The screen size for a single printout. */
 const WIDE = { columns: 200, rows: 100, hasColors: false };
-const [HIDE, SHOW] = ['\u001B[?1049h\u001B[?25l', '\u001B[?25h\u001B[?1049l'];
+const HIDE = '\u001B[?1049h\u001B[?25l';
+const SHOW = '\u001B[?25h\u001B[?1049l';
 
 export const topCommand = (): Command =>
   new Command('top')

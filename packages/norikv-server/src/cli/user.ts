@@ -158,7 +158,9 @@ const addSaveOption = (command: Command): Command =>
 const addCommand = (): Command =>
   addSaveOption(addPermissionOptions(commandOnUser('add', 'Create a user and print its first token'))).action(
     async (name: string, flags: PermissionFlags & { readonly saveToken?: string }, command: Command) => {
-      const [session, permissions, file] = [sessionOptions(command), permissionsOf(flags), flags.saveToken];
+      const session = sessionOptions(command);
+      const permissions = permissionsOf(flags);
+      const file = flags.saveToken;
       if (file !== undefined && (await reportExisting(session, name, permissions, file))) return;
       await issueToken(session, name, file, (token) => ({ case: 'add', value: { permissions, tokens: [token] } }));
       if (!permissions.admin) note(...grantNotes(permissions.grants, []));

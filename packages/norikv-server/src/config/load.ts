@@ -165,10 +165,8 @@ interface Layer {
 }
 
 const readConfigFile = async (sources: ConfigSources): Promise<ConfigFile | undefined> => {
-  const [given, name] = [
-    sources.flags.config ?? sources.env.NORIKV_CONFIG,
-    sources.flags.config === undefined ? 'NORIKV_CONFIG' : '--config',
-  ];
+  const given = sources.flags.config ?? sources.env.NORIKV_CONFIG;
+  const name = sources.flags.config === undefined ? 'NORIKV_CONFIG' : '--config';
   if (typeof given !== 'string') return undefined;
   const path = trimmed(given);
   if (path === '' && sources.flags.config === undefined) return undefined;

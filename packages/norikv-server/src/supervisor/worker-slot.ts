@@ -103,7 +103,10 @@ export class WorkerSlot {
     const isSurplus = number >= wanted;
     const isExpected = !isSurplus && (isMember || !admission?.obstacle);
     return {
-      ...{ number, state, isSurplus, restarts },
+      number,
+      state,
+      isSurplus,
+      restarts,
       isNeeded: isExpected || (isMember && this.hasJoined),
       detail: state === 'waiting' ? admission!.obstacle : (this.lastExit?.message ?? ''),
       pid: process?.pid ?? 0,

@@ -32,7 +32,8 @@ const clusterFields = ({ dataDir: { identity } }: ClusterOptions): Pick<NodeDesc
  */
 export const certifiedAddress = (given: Address, bound: string, certificate: string | undefined): string => {
   if (certificate === undefined || isIpAddress(given.host)) return bound;
-  const [leaf, { host, port }] = [new X509Certificate(certificate), parseAddress(bound)!];
+  const leaf = new X509Certificate(certificate);
+  const { host, port } = parseAddress(bound)!;
   return coversHost(leaf, given.host) && !coversHost(leaf, host) ? formatAddress({ host: given.host, port }) : bound;
 };
 

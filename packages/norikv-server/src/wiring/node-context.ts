@@ -117,7 +117,15 @@ export const createContext = (host: NodeHost, config: NodeConfig, dependencies: 
   const basics = { host, config, version, clock, random, randomBytes, time, nowMs, workers };
   const node = {
     ...basics,
-    ...{ logger, meter, registry, events, monitor, telemetry, slow, service, parts },
+    logger,
+    meter,
+    registry,
+    events,
+    monitor,
+    telemetry,
+    slow,
+    service,
+    parts,
     subsystems: new Subsystems(),
     forwarder: new RequestForwarder(service, clock, meter),
     users: new UserService(clock, nowMs),

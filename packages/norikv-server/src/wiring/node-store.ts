@@ -23,7 +23,8 @@ const MIB = 1024 * 1024;
 const warnOfGrowth = async ({ fs, logger }: NodeWithFiles, dir: string, growthBytes: number): Promise<void> => {
   if (growthBytes === 0) return;
   const freeBytes = await fs.freeBytes(dir).catch(() => Number.POSITIVE_INFINITY);
-  const [growthMiB, freeMiB] = [Math.ceil(growthBytes / MIB), Math.floor(freeBytes / MIB)];
+  const growthMiB = Math.ceil(growthBytes / MIB);
+  const freeMiB = Math.floor(freeBytes / MIB);
   logger[growthBytes > freeBytes / 2 ? 'warn' : 'info'](
     { growthMiB, freeMiB },
     `Compression is off, so the compressed tables grow by ${growthMiB} MiB as they are rewritten. ` +

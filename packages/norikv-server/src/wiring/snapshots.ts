@@ -22,7 +22,11 @@ export const serveSnapshots = (node: JoinedNode, cuts: Cuts): Served<SnapshotSer
   const { config, opened, cluster, router, clock, nowMs, meter, logger } = node;
   const { peers, meta, calls = NO_PEERS } = cluster;
   const service = new SnapshotService({
-    ...{ router, clock, nowMs, meter, logger },
+    router,
+    clock,
+    nowMs,
+    meter,
+    logger,
     ...cuts,
     nodeId: peers.nodeId,
     store: opened.store,

@@ -28,8 +28,8 @@ export const CROSS_GROUP_MUTANTS: readonly WorldMutant[] = [
     'The home stores no outcome for a rejected decision, so a copy of the request can still commit.',
     patch(
       'core/state-machine/group-state-machine',
-      '[decision.whole, decision.own];',
-      '[decision.whole, decision.whole.verdict.ok ? decision.own : undefined];',
+      'fresh[i] = decision.own;',
+      'fresh[i] = decision.whole.verdict.ok ? decision.own : undefined;',
     ),
   ),
   mutant(

@@ -68,7 +68,8 @@ export class EvictedClients {
   rotate(timeMs: number): number {
     const { sinceMs, clients } = this.#generations[0]!;
     if (timeMs < sinceMs + GENERATION_MS && clients.length < this.#clientsMax) return 0;
-    const [oldest, next] = [this.#generations.at(-1)!, this.#generations.at(-2)!];
+    const oldest = this.#generations.at(-1)!;
+    const next = this.#generations.at(-2)!;
     this.#generations = [begin(timeMs), ...this.#generations.slice(0, -1)];
     return oldest.clients.length === 0 ? 0 : next.sinceMs;
   }

@@ -259,7 +259,8 @@ const loadParts = async (
   };
   return {
     certificate: await load('certificate', () => {
-      const [cert, key] = [files.required('cert'), files.required('key')];
+      const cert = files.required('cert');
+      const key = files.required('key');
       const ca = hasPeers ? files.required('ca') : files.optional('ca');
       return checkCertificate({ cert, key, ca }, options, clock.now());
     }),

@@ -34,7 +34,8 @@ export const runKeyCommand = async (command: string, name: string, options: KeyC
   // In a process group of its own, so that a script's children end with it.
   const child = spawn(program, args, { stdio: ['ignore', 'pipe', 'pipe'], detached: process.platform !== 'win32' });
   const chunks: Buffer[] = [];
-  let [bytes, stderr] = [0, ''];
+  let bytes = 0;
+  let stderr = '';
   const failure = (what: string): StartupError => {
     const excerpt = excerptOf(stderr, args);
     const why = excerpt === '' ? 'It printed no error' : `Its error output: ${excerpt}`;

@@ -83,7 +83,8 @@ export const parseStrictJson = (text: string, subject: string): unknown => {
   if (hasTooManyValues(text)) throw invalid(`${subject} has too many JSON values: the limit is ${VALUES_MAX}`);
   const value = parseJson(text, subject);
   const objects: Set<string>[] = [];
-  let [start, end] = [0, 0];
+  let start = 0;
+  let end = 0;
   for (let at = 0; at < text.length; at++) {
     const character = text[at];
     if (character === '"') {

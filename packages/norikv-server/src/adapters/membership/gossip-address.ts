@@ -93,7 +93,9 @@ const isUsable = async (
   { config, clock, logger, signal }: GossipAddressDependencies,
 ): Promise<boolean> => {
   const { join } = config;
-  let [joinedMs, loggedMs, endMs] = [Number.NEGATIVE_INFINITY, clock.monotonic(), Number.POSITIVE_INFINITY];
+  let joinedMs = Number.NEGATIVE_INFINITY;
+  let loggedMs = clock.monotonic();
+  let endMs = Number.POSITIVE_INFINITY;
   let failure: unknown;
   const fail = (error: unknown): void => {
     failure = error;

@@ -63,7 +63,8 @@ export const measureTls = (meter: Meter): ((event: PeerEvent) => void) => {
     gauge.set(0);
     return { gauge, open: new Set<string>() };
   };
-  const [tls, plaintext] = [connections('tls'), connections('plaintext')];
+  const tls = connections('tls');
+  const plaintext = connections('plaintext');
   const failures = (result: string) =>
     meter.counter('peer_tls_failures_total', { result }, { help: 'Peer connections that failed in TLS, by cause.' });
   for (const problem of Object.keys(MESSAGES)) failures(problem);

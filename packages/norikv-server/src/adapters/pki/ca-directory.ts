@@ -48,7 +48,8 @@ export interface CaDirectory {
 
 /** Creates a CA, a gossip key and a root token in `dir`. @throws PkiError `ALREADY_EXISTS` */
 export const initCaDirectory = async (dir: string, validity: Validity = {}): Promise<CaDirectory> => {
-  const [ca, rootToken] = [await createCa(validity), generateToken()];
+  const ca = await createCa(validity);
+  const rootToken = generateToken();
   const files: Files = [
     [join(dir, CA_FILES.key), ca.key],
     [join(dir, CA_FILES.rootToken), `${rootToken.text}\n`],
@@ -147,7 +148,8 @@ export const nodeFiles = async (
   nodeId: string,
   { newKey, hosts, ...options }: NodeDirectoryOptions,
 ): Promise<Files> => {
-  const [certPath, keyPath] = [join(dir, nodeId, NODE_FILES.cert), join(dir, nodeId, NODE_FILES.key)];
+  const certPath = join(dir, nodeId, NODE_FILES.cert);
+  const keyPath = join(dir, nodeId, NODE_FILES.key);
   const oldKey = await readCredentialFile(keyPath);
   const isKept = oldKey !== undefined && newKey !== true;
   const caEndMs = notAfterMs(new X509Certificate(ca.cert));

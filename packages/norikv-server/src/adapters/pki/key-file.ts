@@ -52,7 +52,8 @@ const edit = async (path: string, change: (bytes: Buffer) => Buffer): Promise<Ke
   await loadEncryptionKeys({ file: path });
   const target = await realpath(path);
   const replace = async (): Promise<KeyFileChange> => {
-    const [before, { mode, uid, gid, nlink }] = [await readFile(target), await stat(target)];
+    const before = await readFile(target);
+    const { mode, uid, gid, nlink } = await stat(target);
     const after = change(before);
     const keys = Keyring.from(after);
     if (after.equals(before)) return { keys, isChanged: false };

@@ -111,7 +111,8 @@ class Rotation {
 
   async add(): Promise<void> {
     const { shared, own, create } = this.#kind;
-    const [added, entries] = [await this.#next(), await this.#entries()];
+    const added = await this.#next();
+    const entries = await this.#entries();
     if (added !== undefined && entries.length > 1 && entries[0] === added.entry) {
       throw refusal(`${this.#command('promote')} was interrupted. Run it again.`);
     }
@@ -133,7 +134,8 @@ class Rotation {
   async promote(): Promise<void> {
     const { dir, secret } = this;
     const { shared, own } = this.#kind;
-    const [next, entries] = [await this.#next(), await this.#entries()];
+    const next = await this.#next();
+    const entries = await this.#entries();
     if (next === undefined || !entries.includes(next.entry)) {
       throw refusal(
         `There is nothing to promote. Start a rotation with ${this.#command('add')}, or finish one with ` +
@@ -173,7 +175,8 @@ class Rotation {
     }
     if (this.secret === 'ca') await this.#assertSignsAllNodes(kept);
     if (this.secret === 'gossip-key') await this.#assertAllEncryptWith(kept);
-    const [file, entries] = [await readRequired(dir, shared), await this.#entries()];
+    const file = await readRequired(dir, shared);
+    const entries = await this.#entries();
     await writeFiles([
       ...(entries.length > 1 ? [retiredCopy(dir, shared, file)] : []),
       ...this.#sharedFiles([kept]),
@@ -184,7 +187,8 @@ class Rotation {
   /** The entry that awaits `remove`. Undefined if there is none, or the operator's file now holds another secret. */
   async #promoted(): Promise<string | undefined> {
     const { own, matches } = this.#kind;
-    const [state, entries] = [await readCredentialFile(this.#statePath()), await this.#entries()];
+    const state = await readCredentialFile(this.#statePath());
+    const entries = await this.#entries();
     const ownFile = own === undefined ? undefined : await readCredentialFile(join(this.dir, own));
     const usable = entries.filter((entry) => ownFile === undefined || matches!(ownFile, entry));
     if (state !== undefined) return usable.find((entry) => digestOf(entry) === trimmed(state.text));

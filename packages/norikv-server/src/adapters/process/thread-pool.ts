@@ -58,7 +58,8 @@ export const nodePoolVariables = (env: Environment, isSupervisor: boolean, nodes
 
 /** The pool size of each worker, given the supervisor's environment. The user's size is not divided. */
 export const workerPoolSize = (env: Environment, workers: number, limit = threadLimit()): string => {
-  const [given, ofNode] = [givenSize(env), env[NODE_THREADS]];
+  const given = givenSize(env);
+  const ofNode = env[NODE_THREADS];
   if (given !== undefined && ofNode === undefined) return given;
   const share = Math.max(WORKER_THREADS_MIN, Math.floor((Number(ofNode) || THREADS) / workers));
   return String(Math.min(share, Number(threadPoolSize({}, workers, limit))));

@@ -307,7 +307,12 @@ export class RaftLog implements ReplicatedLog {
     const stateMachine = new RaftMachineAdapter(group, this.machineOf(group), this.#store, config);
     const created = this.#multi
       .createGroup({
-        ...{ groupId: group, replicaId, peers, bootstrap, preferredLeader, stateMachine },
+        groupId: group,
+        replicaId,
+        peers,
+        bootstrap,
+        preferredLeader,
+        stateMachine,
         ...(group === this.#sealedGroup && { pauseAtStart: (pause) => this.#keepSealed(pause) }),
         isCorruption: (error) => group !== META_GROUP && error instanceof NodeError && error.code === 'CORRUPTION',
         onHalt: (error) => {

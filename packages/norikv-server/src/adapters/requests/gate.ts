@@ -117,7 +117,10 @@ export class Gate {
     let busiest: Connection | undefined;
     let most = 0;
     for (const [connection, { requests }] of this.#anonymous) {
-      if (requests > most) [busiest, most] = [connection, requests];
+      if (requests > most) {
+        busiest = connection;
+        most = requests;
+      }
     }
     this.#forget(busiest!);
     // Deferred, because this may run inside the connection's own parser.

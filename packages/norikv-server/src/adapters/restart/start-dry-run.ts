@@ -99,7 +99,8 @@ export class StartDryRun {
     const usesFile = ({ resolved }: LoadedConfig): boolean => resolved.some(({ source }) => source.kind === 'file');
     if (usesFile(loaded) && !usesFile(next)) throw new Error(`${loaded.file} has lost all its settings`);
     this.#next = next.config;
-    const [{ tls: from }, { tls: to }] = [securityModesOf(loaded.config), securityModesOf(next.config)];
+    const { tls: from } = securityModesOf(loaded.config);
+    const { tls: to } = securityModesOf(next.config);
     if (loaded.config.join.length > 0 && from === 'require' && (to === 'off' || to === 'allow')) {
       throw new Error(
         `${loaded.file} changes tls from require to ${to}, so peers that require TLS would refuse this node; ` +

@@ -56,8 +56,12 @@ const toLogRecord = (line: string): LogRecord => {
     attributes[`exception.${name === 'stack' ? 'stacktrace' : name}`] = toAttribute(value);
   }
   return {
-    ...{ atMs: Date.parse(time), severity: level as LogSeverity, body: String(message), attributes },
-    ...{ traceId: trace_id, spanId: span_id },
+    atMs: Date.parse(time),
+    severity: level as LogSeverity,
+    body: String(message),
+    attributes,
+    traceId: trace_id,
+    spanId: span_id,
   };
 };
 

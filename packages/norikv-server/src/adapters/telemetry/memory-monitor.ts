@@ -11,7 +11,8 @@ const MIB = 1024 * 1024;
 export const cacheMetrics = (meter: Meter): ((stats: CacheStats) => void) => {
   const lookups = (result: 'hit' | 'miss') =>
     meter.counter('norikv_block_cache_lookups_total', { result }, { help: 'Block cache lookups: hit or miss.' });
-  const [hits, misses] = [lookups('hit'), lookups('miss')];
+  const hits = lookups('hit');
+  const misses = lookups('miss');
   const size = meter.gauge('norikv_block_cache_size_bytes', {}, { help: 'Memory used by the block cache.' });
   const keys = meter.gauge('norikv_block_cache_key_bytes', {}, { help: 'Block cache memory used by scan indexes.' });
   const help = 'Memory used by the indexes and filters of SSTables and scan indexes.';

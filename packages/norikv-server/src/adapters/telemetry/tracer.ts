@@ -155,8 +155,14 @@ class SampledTrace implements OperationTrace {
     const { traceId, spanId } = this.exemplar;
     const epochMs = clock.now() - clock.monotonic();
     add({
-      ...{ traceId, parentSpanId: spanId, spanId: newSpanId(), name, kind: 'internal' },
-      ...{ startMs: epochMs + startMs, endMs: epochMs + endMs, traceState: this.#beginning.traceState },
+      traceId,
+      parentSpanId: spanId,
+      spanId: newSpanId(),
+      name,
+      kind: 'internal',
+      startMs: epochMs + startMs,
+      endMs: epochMs + endMs,
+      traceState: this.#beginning.traceState,
       ...more,
     });
   }

@@ -167,7 +167,8 @@ export class SupervisorLink implements WorkerLink {
 
   #report(): void {
     const report = this.#local!.report();
-    const [atMs, isStarted] = [performance.now(), this.#isStarted];
+    const atMs = performance.now();
+    const isStarted = this.#isStarted;
     const essence = JSON.stringify([
       isStarted,
       report.status.ready,

@@ -184,11 +184,13 @@ const reserveAndCopyLogs = async (
   const snapshots: HeldSnapshot[] = [];
   for (const [at, first] of (await session.reserve(nodeId, requests)).entries()) {
     const { group } = requests[at]!;
-    let [sourceId, result] = [nodeId, first];
+    let sourceId = nodeId;
+    let result = first;
     // A damaged replica serves only its log. That log also continues the applied state of any other survivor.
     for (const other of survivors) {
       if (result.kind === 'snapshot' || other === nodeId) continue;
-      [sourceId, result] = [other, (await session.reserve(other, [requests[at]!]))[0]!];
+      result = (await session.reserve(other, [requests[at]!]))[0]!;
+      sourceId = other;
     }
     if (result.kind !== 'snapshot') return refusal(group, result.kind === 'refused' ? result.reason : result.kind);
     draft.restart(group, result.position, result.checksum);

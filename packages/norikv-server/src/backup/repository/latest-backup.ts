@@ -170,7 +170,9 @@ export class LatestBackup {
 
   async #verify(): Promise<void> {
     const { clock, keys, onVerifying } = this.#options;
-    const [state, generation, notes] = [this.#state, this.#generation, [...this.#notes]];
+    const state = this.#state;
+    const generation = this.#generation;
+    const notes = [...this.#notes];
     if (state === undefined) return;
     const began = this.#now();
     const onProgress = (readBytes: number): void => {

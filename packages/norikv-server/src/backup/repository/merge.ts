@@ -48,7 +48,8 @@ export const mergeLogs = async (context: MergeContext): Promise<Map<GroupId, Gro
     inputs.set(id, pieces);
   }
   for (const [id, merged] of await rewrite(context, inputs, plan.level)) {
-    const [chain, replaced] = [chains.get(id)!, inputs.get(id)!.length];
+    const chain = chains.get(id)!;
+    const replaced = inputs.get(id)!.length;
     const log = chain.log.slice(0, -replaced).concat(merged);
     groups.set(id, {
       ...state.groups.get(id)!,

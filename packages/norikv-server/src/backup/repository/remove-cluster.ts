@@ -44,7 +44,8 @@ export const removeCluster = async (
     }
     const [pinned] = (await listNotes(store, options.clock.now())).pinnedIds;
     if (pinned !== undefined) throw refusal('REPOSITORY_LOCKED', `A restore or export is reading backup ${pinned}`);
-    const [manifests, objects] = [await listBackups(store), await listObjects(store)];
+    const manifests = await listBackups(store);
+    const objects = await listObjects(store);
     if (lease !== undefined) {
       const erase = async (name: string): Promise<void> => {
         await lease.ensure();

@@ -104,7 +104,8 @@ const changesOf = async (
   for (const [id, chain] of await resolveChains(store, fresh)) changes.set(id, { ...chain, isFromStart: true });
   const rewritten = new Map<GroupId, GroupState>();
   for (const [id, group] of known) {
-    const [before, { isFromStart, damage }] = [previous!.groups.get(id)!, changes.get(id)!];
+    const before = previous!.groups.get(id)!;
+    const { isFromStart, damage } = changes.get(id)!;
     if (isFromStart && !damage && hasSameSnapshot(group, before) && group.logBytes >= before.logBytes) {
       rewritten.set(id, before);
     }

@@ -223,7 +223,8 @@ class Writer implements BackupWriter {
 
   async #publish(beganMs: number, ...[facts, content, isFull]: Parameters<DraftTarget['publish']>): Promise<Backup> {
     const { store, lease, key, onNotice, beforeCommit } = this.#dependencies;
-    const [parent, last] = [this.latest, this.#last];
+    const parent = this.latest;
+    const last = this.#last;
     if (!isFull && parent === undefined) throw buildsOnDamage();
     const timeMs = Math.floor(facts.timeMs);
     let manifest: Manifest = {

@@ -83,7 +83,8 @@ const decodeFields = (fields: Fields): RestorePlan => {
   if (members.some(({ id }, at) => at > 0 && id <= members[at - 1]!.id)) throw new RangeError('unordered members');
   const groups = asList(fields.groups).map((workers) => asText(workers, /./).split(' '));
   asCount(groups.length, 1, SHARD_COUNT);
-  const [known, replicas] = [new Set(members.flatMap(workersOf)), replicationFactorOf(members)];
+  const known = new Set(members.flatMap(workersOf));
+  const replicas = replicationFactorOf(members);
   if (
     groups.some((ids) => ids.length !== replicas || countHosts(ids) !== replicas || !ids.every((id) => known.has(id)))
   )

@@ -104,8 +104,13 @@ const digestOf = (backup: Backup): string => {
   const groups = [...backup.groups]
     .sort(([a], [b]) => a - b)
     .map(([group, { snapshotPosition: from, position: to, snapshotBytes, logBytes }]) => [
-      ...[group, from.term, from.index, to.term, to.index],
-      ...[snapshotBytes, logBytes],
+      group,
+      from.term,
+      from.index,
+      to.term,
+      to.index,
+      snapshotBytes,
+      logBytes,
     ]);
   const fields = [clusterId, id, timeMs, kind === 'recovery', featureLevel, [...groupOfShard], toHex(users), groups];
   return sha256(new TextEncoder().encode(JSON.stringify(fields)));

@@ -159,7 +159,8 @@ function* merged(inputs: readonly LiveKeys[]): Generator<LiveKeys, void> {
   for (let input = descending.pop(); input !== undefined; input = descending.pop()) {
     yield input;
     if (!input.next()) continue;
-    let [low, high] = [0, descending.length];
+    let low = 0;
+    let high = descending.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
       if (compareKeys(descending[middle]!.key(), input.key()) > 0) low = middle + 1;

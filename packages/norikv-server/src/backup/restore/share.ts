@@ -56,7 +56,8 @@ export class Share {
   /** An estimate of the most disk space that the restore takes. Regrouping assumes that a group's shards are even. */
   get neededBytes(): number {
     const backup = this.#backup;
-    let [dataBytes, logBytes] = [0, 0];
+    let dataBytes = 0;
+    let logBytes = 0;
     for (const [source, part] of this.#sources) {
       dataBytes += part * archivedBytes(backup, [source]);
       logBytes += part * backup.groups.get(source)!.logBytes;

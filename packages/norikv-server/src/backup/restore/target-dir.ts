@@ -50,7 +50,8 @@ export class TargetDir {
 
   /** @throws BackupError `RESTORE_REFUSED` */
   async open(): Promise<void> {
-    const [fs, dir] = [this.#fs, this.#dir];
+    const fs = this.#fs;
+    const dir = this.#dir;
     await this.#checkBlank();
     this.#created.push(...(await missingDirectories(fs, dir)));
     await fs.mkdir(dir, OWNER_ONLY);
@@ -85,7 +86,8 @@ export class TargetDir {
   }
 
   async begin(): Promise<StoreDirs> {
-    const [fs, dir] = [this.#fs, this.#dir];
+    const fs = this.#fs;
+    const dir = this.#dir;
     await this.#writeIdentity(this.#marker, this.#identity);
     await syncParents(fs, dir);
     // An existing directory, such as a mount point, may be readable by everyone.

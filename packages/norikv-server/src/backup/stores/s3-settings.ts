@@ -39,7 +39,8 @@ export const parseS3Settings = (url: string, variables: Variables): S3Settings =
     throw invalid(`${name} contains a line break or a character that is not ASCII. Copy it again.`);
   };
 
-  const [accessKeyId, secretAccessKey] = [secret('AWS_ACCESS_KEY_ID'), secret('AWS_SECRET_ACCESS_KEY')];
+  const accessKeyId = secret('AWS_ACCESS_KEY_ID');
+  const secretAccessKey = secret('AWS_SECRET_ACCESS_KEY');
   if (accessKeyId === undefined || secretAccessKey === undefined) {
     throw invalid(
       `${accessKeyId === undefined ? 'AWS_ACCESS_KEY_ID' : 'AWS_SECRET_ACCESS_KEY'} is not set. An s3:// ` +

@@ -125,7 +125,8 @@ class Follower {
       const cut = await run.copy();
       if (!isFirst && !run.hasSnapshots && isRedundant(cut, writer.latest)) await run.record(cut);
       else onEvent({ kind: 'backup', taken: await run.commit(cut) });
-      [obsolete, this.#latestRun] = [this.#latestRun, run];
+      obsolete = this.#latestRun;
+      this.#latestRun = run;
     } finally {
       await obsolete?.close();
     }

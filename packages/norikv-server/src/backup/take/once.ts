@@ -76,7 +76,9 @@ const takeAndCatchUp = async (options: OnceOptions): Promise<TakenBackup> => {
  */
 const catchUp = async (options: OnceOptions, first: BackupRun, firstStartedMs: number): Promise<void> => {
   const { clock, writer, onCatchUp } = options;
-  let [holding, startedMs, previousBytes] = [first, firstStartedMs, Number.POSITIVE_INFINITY];
+  let holding = first;
+  let startedMs = firstStartedMs;
+  let previousBytes = Number.POSITIVE_INFINITY;
   try {
     while (clock.monotonic() - startedMs >= CATCH_UP_AFTER_MS) {
       startedMs = clock.monotonic();
@@ -91,7 +93,8 @@ const catchUp = async (options: OnceOptions, first: BackupRun, firstStartedMs: n
         const cut = await run.copy();
         if (run.copiedBytes < CATCH_UP_BYTES_MIN) return;
         const { backup } = await run.commit(cut);
-        [obsolete, holding] = [holding, run];
+        obsolete = holding;
+        holding = run;
         onCatchUp?.({ status: 'fulfilled', value: backup });
       } finally {
         await obsolete.close();

@@ -57,7 +57,8 @@ export const planSnapshots = (
 
 /** More log than this after a backup would make the next one take snapshots. */
 export const usefulLogBytes = ({ groups }: Backup): number => {
-  let [snapshotBytes, logBytes] = [0, 0];
+  let snapshotBytes = 0;
+  let logBytes = 0;
   for (const group of groups.values()) {
     snapshotBytes += group.snapshotBytes;
     logBytes += group.logBytes;

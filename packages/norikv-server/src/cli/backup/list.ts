@@ -89,7 +89,8 @@ export const formatListing = (backups: readonly BackupSummary[], showsAll: boole
 };
 
 const rowOf = (run: readonly BackupSummary[]): string[] => {
-  const [first, last] = [run[0]!, run.at(-1)!];
+  const first = run[0]!;
+  const last = run.at(-1)!;
   const added = formatBytes(run.reduce((sum, { addedBytes }) => sum + addedBytes, 0));
   if (first === last) return [first.id, formatTime(first.timeMs), first.kind, added];
   const times = `${formatTime(first.timeMs)} to ${formatTime(last.timeMs)}`;

@@ -56,7 +56,8 @@ export const pruneCommand = (): Command =>
       const report = await (isDryRun ? plan : prune)(store, restore ? () => 0 : keepFor(keepMs, nowMs));
       for (const warning of report.warnings) writeError(`WARNING: ${warning}`);
       for (const note of await describeReplaced(opened)) writeError(note);
-      const [before, freed] = [formatTime(nowMs - keepMs), formatBytes(report.freedBytes)];
+      const before = formatTime(nowMs - keepMs);
+      const freed = formatBytes(report.freedBytes);
       const removed = `${countOf(report.removedBackups, 'backup')} from before ${before}`;
       await writeResult(format, {
         json: { ...report, before, dryRun: isDryRun, readBytes: store.readBytes },

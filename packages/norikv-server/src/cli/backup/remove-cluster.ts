@@ -15,7 +15,8 @@ export const runRemoveCluster = async (
 ): Promise<void> => {
   const destination = await Destination.open(await openDestination(location));
   const report = await removeCluster(destination, clusterId, { ...(await systemLeaseOptions()), isDryRun });
-  const [removed, freed] = [countOf(report.removedBackups, 'backup'), formatBytes(report.freedBytes)];
+  const removed = countOf(report.removedBackups, 'backup');
+  const freed = formatBytes(report.freedBytes);
   await writeResult(format, {
     json: { ...report, clusterId, dryRun: isDryRun, readBytes: destination.store.readBytes },
     table: { REMOVED: String(report.removedBackups), KEPT: String(report.keptBackups), FREED: freed },

@@ -154,7 +154,8 @@ export const selectBackup = async <T extends Selectable>(
 };
 
 const describeMissing = (backups: readonly BackupSummary[], selector: BackupSelector | undefined): string => {
-  const [first, last] = [backups[0], backups.at(-1)];
+  const first = backups[0];
+  const last = backups.at(-1);
   if (first === undefined || last === undefined || selector === undefined) {
     return 'The repository has no completed backup. Take one with `norikv backup`.';
   }

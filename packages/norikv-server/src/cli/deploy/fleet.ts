@@ -72,7 +72,9 @@ export const withFleet = async <T>(options: FleetOptions, work: (fleet: Fleet) =
   if (chosen.length === 0) throw usageFailure('--without leaves no node');
   const session = sessionOf(chosen);
   await session.credentials();
-  const [ssh, machines, problems] = [new Ssh(), [] as Machine[], [] as string[]];
+  const ssh = new Ssh();
+  const machines = [] as Machine[];
+  const problems = [] as string[];
   try {
     // One at a time, because ssh and sudo may ask questions.
     for (const folder of chosen) {

@@ -112,8 +112,13 @@ const checkSecrets = async (folders: readonly Folder[], cluster: SessionOptions)
 const readCopy = async (key: string | undefined): Promise<void> => {
   await initCaDirectory(CERTS);
   const flags = {
-    ...{ 'node-id': NODE_ID, 'data-dir': DATA, 'encryption-key-file': KEY, 'ballast-mb': '0' },
-    ...{ 'certs-dir': await writeNodeDirectory(CERTS, NODE_ID), 'rpc-addr': '127.0.0.1:0', 'http-addr': '127.0.0.1:0' },
+    'node-id': NODE_ID,
+    'data-dir': DATA,
+    'encryption-key-file': KEY,
+    'ballast-mb': '0',
+    'certs-dir': await writeNodeDirectory(CERTS, NODE_ID),
+    'rpc-addr': '127.0.0.1:0',
+    'http-addr': '127.0.0.1:0',
   };
   const { config } = await loadConfig({ flags, env: {}, readText: async () => '' });
   const node = await startNode(config, { logger: silentLogger });

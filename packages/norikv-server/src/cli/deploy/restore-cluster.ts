@@ -71,7 +71,9 @@ class ClusterRestore {
   }
 
   async run(): Promise<void> {
-    const [fleet, request, backups] = [this.#fleet, this.#request, this.#backups];
+    const fleet = this.#fleet;
+    const request = this.#request;
+    const backups = this.#backups;
     const { machines, options } = fleet;
     await this.#checkMachines();
     const listing = await fleet.one(backups.main, (main) => backups.run<Listing>(main, 'backup', 'list', this.#from));
@@ -220,7 +222,9 @@ class ClusterRestore {
   }
 
   async #plan(replaced: string | undefined): Promise<{ record: RestoreRecord; undone: Undone[] }> {
-    const [fleet, backups, { at }] = [this.#fleet, this.#backups, this.#request];
+    const fleet = this.#fleet;
+    const backups = this.#backups;
+    const { at } = this.#request;
     const { machines } = fleet;
     const members = await fleet.each(machines, async (machine) => {
       const { zone, workers, hasAutoWorkers } = machine.folder.config;
@@ -230,7 +234,11 @@ class ClusterRestore {
     });
     const groups = machines.find(({ folder }) => !folder.config.hasDefaultGroups)?.folder.config.replicationGroups;
     const words = [
-      ...['restore', this.#from, '--dry-run', '--replace', `--members=${members.join()}`],
+      'restore',
+      this.#from,
+      '--dry-run',
+      '--replace',
+      `--members=${members.join()}`,
       ...(at === undefined ? [] : [`--at=${at}`]),
       ...(replaced === undefined ? [] : [`--replace-cluster=${replaced}`]),
       ...(groups === undefined ? [] : [`--replication-groups=${groups}`]),

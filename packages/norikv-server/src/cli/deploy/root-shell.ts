@@ -7,9 +7,12 @@ import { CommandFailure } from '../failure.js';
 import { ask } from './terminal.js';
 
 const SSH_OPTIONS = ['-T', '-o', 'ConnectTimeout=15', '-o', 'ServerAliveInterval=15'];
-const [READY, PROMPT] = ['norikv-ready\n', 'norikv-password'];
-/** Exit codes: of a session that did not get the lock, and of ssh itself. */
-const [BUSY, SSH_FAILED] = [75, 255];
+const READY = 'norikv-ready\n';
+const PROMPT = 'norikv-password';
+/** The exit code of a session that did not get the lock. */
+const BUSY = 75;
+/** The exit code of ssh itself. */
+const SSH_FAILED = 255;
 
 /**
  * The lock belongs to the shell, which outlives a broken connection until its command has ended. Commands do not
@@ -38,7 +41,8 @@ interface Connection {
 const tryConnect = async (host: string, script: string, password?: string): Promise<Connection & { isUp: boolean }> => {
   const sudo = password === undefined ? 'sudo' : `sudo -S -p ${PROMPT}`;
   const child = spawn('ssh', [...SSH_OPTIONS, host, `${sudo} sh -c ${quote(`echo ${READY.trim()}; ${script}`)}`]);
-  let [stderr, prompts] = ['', 0];
+  let stderr = '';
+  let prompts = 0;
   child.stdin.on('error', () => {});
   child.stderr.setEncoding('utf8').on('data', (text: string) => {
     stderr = (stderr + text.replaceAll(PROMPT, '')).slice(-2000);

@@ -110,7 +110,8 @@ export const filesOf = async (
   const notes: string[] = [];
   const released = await shipped(RELEASED_UNITS);
   for (const name of units) {
-    const [own, current] = [await readText(join(dir, name)), await shipped(name)];
+    const own = await readText(join(dir, name));
+    const current = await shipped(name);
     history.record(`shipped/${name}`, current);
     const isEdited = own !== undefined && !released.includes(digestOf(own)) && !history.has(`shipped/${name}`, own);
     files[name] = isEdited ? own : current;

@@ -36,7 +36,8 @@ import {
 } from './folder.js';
 import { assertNotReverted, certify, deployDirectory, filesOf, readHistory } from './folder-files.js';
 
-const [NODES, CLIENT_ENV] = ['nodes', 'client.env'];
+const NODES = 'nodes';
+const CLIENT_ENV = 'client.env';
 const KEY_FILES = ['data.key', 'backup.key'];
 const PORTS = { rpc: 7447, peer: 7448, gossip: 7449, http: 8080 };
 /** The configuration is for another machine, so this one's size must not limit it. */

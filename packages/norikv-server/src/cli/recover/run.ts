@@ -117,7 +117,11 @@ const confirmingCommandOf = (
   { connectionFlags, keyFlags }: RecoverRequest,
 ): string =>
   [
-    ...['norikv recover', quoted(store.location), '--lost', quoted(nodeNames(plan).lost.join()), ...connectionFlags],
+    'norikv recover',
+    quoted(store.location),
+    '--lost',
+    quoted(nodeNames(plan).lost.join()),
+    ...connectionFlags,
     ...(groupsFrom(plan, 'missing').length > 0 ? ['--allow-empty'] : []),
     ...keyFlagsOf(keyFlags),
     ...(keyFlags.encryptionKeyOnce ? ['--encryption-key-once'] : []),

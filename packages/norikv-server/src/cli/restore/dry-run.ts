@@ -75,7 +75,8 @@ export const inspectDirectory = async (
     return { state: 'restored', existing: null, neededBytes, freeBytes, fitsBeside: true };
   }
   const others = names.filter((name) => !leftovers.includes(name));
-  const [bytes, roomBytes] = [bytesOf(others), freeBytes + bytesOf(leftovers)];
+  const bytes = bytesOf(others);
+  const roomBytes = freeBytes + bytesOf(leftovers);
   if (roomBytes + bytes < neededBytes) {
     const also = bytes === 0 ? '' : `, or ${formatBytes(roomBytes + bytes)} without the present data`;
     throw failure(`it needs ${formatBytes(neededBytes)}, and the disk has ${formatBytes(roomBytes)} free${also}`);
@@ -83,7 +84,9 @@ export const inspectDirectory = async (
   const existing = { clusterId: identity?.clusterId ?? null, nodeId: identity?.nodeId ?? null, bytes };
   return {
     ...(others.length === 0 ? { state: 'blank', existing: null } : { state: 'occupied', existing }),
-    ...{ neededBytes, freeBytes, fitsBeside: roomBytes >= neededBytes },
+    neededBytes,
+    freeBytes,
+    fitsBeside: roomBytes >= neededBytes,
   };
 };
 

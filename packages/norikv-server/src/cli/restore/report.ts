@@ -83,12 +83,21 @@ export const writePlanCheck = (
   { backups, selected }: BackupOrigin,
   replacement: Replacement | undefined,
 ): Promise<void> => {
-  const [time, at, replacesClusterId] = [formatTime(backup.timeMs), qualifiedId(selected), replacedBy(plan)];
+  const time = formatTime(backup.timeMs);
+  const at = qualifiedId(selected);
+  const replacesClusterId = replacedBy(plan);
   return writeResult(output, {
     json: {
-      ...{ dryRun: true, backup: backup.id, time, backupClusterId: backup.clusterId, at },
-      ...{ isLatest: selected === backups.at(-1), replacesClusterId, behind: replacement?.behind ?? [] },
-      ...{ clusterId: clusterIdOf(plan), plan: encodePlan(plan) },
+      dryRun: true,
+      backup: backup.id,
+      time,
+      backupClusterId: backup.clusterId,
+      at,
+      isLatest: selected === backups.at(-1),
+      replacesClusterId,
+      behind: replacement?.behind ?? [],
+      clusterId: clusterIdOf(plan),
+      plan: encodePlan(plan),
     },
     table: { BACKUP: backup.id, TIME: time, CLUSTER: backup.clusterId, REPLACES: replacesClusterId ?? '-' },
     plain:
@@ -103,7 +112,8 @@ type NodeCheck = DirectoryState & Pick<Restored, 'backup' | 'time' | 'nodeId' | 
 /** The result of `--dry-run` for one node. */
 export const writeNodeCheck = (output: OutputFormat, check: NodeCheck): Promise<void> => {
   const { backup, time, nodeId, dataDir, state, existing, fitsBeside } = check;
-  const [needed, free] = [formatBytes(check.neededBytes), formatBytes(check.freeBytes)];
+  const needed = formatBytes(check.neededBytes);
+  const free = formatBytes(check.freeBytes);
   const owner = existing?.clusterId ? `node ${existing.nodeId} of cluster ${existing.clusterId}` : 'other files';
   const remedy = fitsBeside ? 'must be moved away first' : 'must be deleted or moved to another disk first';
   const lines = [

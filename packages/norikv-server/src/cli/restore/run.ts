@@ -257,7 +257,12 @@ const restore = async (
   const startMs = clock.monotonic();
   const { bytes, replicas, users, doubtfulTxns } = await restoreBackup({
     ...options,
-    ...{ dataDir, nodeId, fs, clock, random: Math.random, signal: stop.signal },
+    dataDir,
+    nodeId,
+    fs,
+    clock,
+    random: Math.random,
+    signal: stop.signal,
     compression: tableCompressionOf(request.loaded.config.compression, fs),
     onProgress: ({ doneBytes, totalBytes }) =>
       line.update(() => `Restoring: ${describeTransfer(doneBytes, totalBytes, clock.monotonic() - startMs)}`),

@@ -104,7 +104,8 @@ const untilDone = async (
     else if (split.reason === '') reasonSinceMs = respondedMs;
     else if (split.reason !== noted && respondedMs - reasonSinceMs > LASTING_MS) {
       line.note(`Waiting: ${split.reason}`);
-      [noted, reasonSinceMs] = [split.reason, respondedMs];
+      noted = split.reason;
+      reasonSinceMs = respondedMs;
     }
     latest = split;
     const bar = split.copiedBytes < split.totalBytes ? line.bar(split.copiedBytes / split.totalBytes) : '';

@@ -90,7 +90,8 @@ export class IdentityGuard implements MembershipPolicy {
     const { nodeId, memberNumber } = this.#options;
     const registered = state.nodes.get(nodeId)?.incarnation;
     if (registered === undefined) return true;
-    const [listed, own] = [successorNumber(registered), memberNumber?.() ?? 0];
+    const listed = successorNumber(registered);
+    const own = memberNumber?.() ?? 0;
     if (listed > own) {
       this.#isReplaced = true;
       this.#node?.fail(this.#replaced('The meta group'));

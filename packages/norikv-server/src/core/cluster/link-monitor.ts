@@ -318,7 +318,8 @@ export class LinkMonitor {
   #sample(nodeId: string, nowMs: number): void {
     const { links } = this.#deps;
     const peer = this.#peer(nodeId);
-    const [last, state] = [peer.state, links.linkTo(nodeId)];
+    const last = peer.state;
+    const state = links.linkTo(nodeId);
     peer.state = state;
     if (state === undefined || (last?.isAwaited && last.framesReceived === state.framesReceived)) this.suspect(nodeId);
     const { outage } = peer;

@@ -80,7 +80,8 @@ export const relocate = async (deps: RelocationDependencies): Promise<Relocation
     hasSharedName: hasSharedName(settings),
     ignored: deps.ignored,
   };
-  const [isMoved, ignored] = [hasMoved(facts), addressesToIgnore(facts)];
+  const isMoved = hasMoved(facts);
+  const ignored = addressesToIgnore(facts);
   const ignoresNode = [...state.nodes.values()].some(({ id, gossip }) => isMainWorker(id) && ignored.includes(gossip));
   if (isMoved && ignoresNode && isMainWorker(nodeId)) {
     logger.warn(

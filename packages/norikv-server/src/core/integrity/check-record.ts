@@ -53,7 +53,8 @@ export class CheckRecord {
       if (from.u8() !== FORMAT) throw new RangeError('unknown format');
       this.#checkedAtMs = from.varint();
       while (from.remaining > 0) {
-        const [group, isMinority] = [asGroupId(from.varint()), from.u8() === 1];
+        const group = asGroupId(from.varint());
+        const isMinority = from.u8() === 1;
         if (hasReplica(group)) this.#set(group, isMinority);
         else isOutdated = true;
       }

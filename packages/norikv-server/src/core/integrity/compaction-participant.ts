@@ -135,7 +135,8 @@ export class CompactionParticipant implements CompactionMember, StoreListener {
       const { tableBytes, keyFiles } = store.storage.stats();
       return tableBytes + (keyFiles?.bytes ?? 0);
     };
-    let [bytesBefore, bytesAfter] = [0, 0];
+    let bytesBefore = 0;
+    let bytesAfter = 0;
     let result: Pick<CompactState, 'verdict' | 'code' | 'reason'>;
     try {
       bytesBefore = bytesAfter = diskBytes();

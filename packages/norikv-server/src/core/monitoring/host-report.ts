@@ -12,7 +12,9 @@ const HOT_SHARDS_MAX = 5;
 /** Figures that do not add up. A node shows those of its worst worker. */
 const HIGHEST: ReadonlySet<string> = new Set([
   ...SAMPLE_FIELDS.filter((field) => field.endsWith('Ms')),
-  ...['stalled', 'diskBytes', 'diskFreeBytes'],
+  'stalled',
+  'diskBytes',
+  'diskFreeBytes',
 ]);
 
 type Row = readonly number[];

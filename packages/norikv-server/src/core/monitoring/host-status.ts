@@ -132,7 +132,11 @@ export const workerSummaries = ({ workers = [] }: Pick<NodeStatus, 'workers'>): 
   workers.map((worker) => {
     const { number, pid, restarts, detail, state, isSurplus, report } = worker;
     return {
-      ...{ number, state, pid, restarts, detail },
+      number,
+      state,
+      pid,
+      restarts,
+      detail,
       ready: isWorkerReady(worker),
       surplus: isSurplus,
       address: report?.rpcAddress ?? '',

@@ -71,7 +71,13 @@ export class NodeMonitor {
     const { nodeId, uptimeMs, ready, reasons, problems, storage, log } = status;
     const others = hostMembers(nodes).filter((node) => node.nodeId !== hostOf(nodeId));
     return {
-      ...{ atMs, uptimeMs, ready, reasons, problems, storage, log },
+      atMs,
+      uptimeMs,
+      ready,
+      reasons,
+      problems,
+      storage,
+      log,
       sees: Object.fromEntries(others.map((node) => [node.nodeId, node.state])),
       hotShards: this.#hotShards,
       latest: this.#samples.latest,

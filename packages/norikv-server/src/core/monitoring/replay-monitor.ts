@@ -64,7 +64,8 @@ export class ReplayMonitor {
     }
     const remaining = this.#replay?.remainingEntries() ?? 0;
     if (remaining === 0) return undefined;
-    const [total, obstacle] = [this.#totalEntries, this.#replay!.obstacle()];
+    const total = this.#totalEntries;
+    const obstacle = this.#replay!.obstacle();
     const done = total - remaining;
     const percent = Math.floor((100 * done) / total);
     const text = `The node is replaying its Raft log: ${done} of ${total} entries (${percent}%)`;

@@ -59,7 +59,9 @@ export class SlowOperations {
     const shard = key === undefined || key.length === 0 ? undefined : shardOf(key);
     const { traceId, spanId } = trace?.exemplar ?? {};
     const fields = {
-      ...{ operation, status, durationMs: Math.round(durationMs) },
+      operation,
+      status,
+      durationMs: Math.round(durationMs),
       ...(shard !== undefined && { shard }),
       ...trace?.spent(durationMs),
       ...(this.#others > 0 && { others: this.#others }),

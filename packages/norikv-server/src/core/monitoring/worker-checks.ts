@@ -99,7 +99,9 @@ export const isSaturated = (now: HealthInput, before: HealthInput): boolean => {
 };
 
 const tooFewWorkers = (now: HealthInput, before: HealthInput): Condition[] => {
-  const [ms, { cpu }, earlier] = [now.monotonicMs - before.monotonicMs, now, before.cpu];
+  const ms = now.monotonicMs - before.monotonicMs;
+  const { cpu } = now;
+  const earlier = before.cpu;
   if (cpu === undefined || earlier === undefined || !isSaturated(now, before)) return [];
   const running = now.workers?.length ?? 1;
   // The machine's idle time says nothing about a container's quota.

@@ -17,7 +17,8 @@ export type LockedKeys = ReadonlyMap<string, { readonly group: GroupId; readonly
 
 /** Tests whether a `keyText` is in the range. Such texts sort as their keys do. */
 export const coverOf = ({ lower, lowerExclusive, upper, upperExclusive }: ScanRange): ((key: string) => boolean) => {
-  const [from, to] = [lower && keyText(lower), upper && keyText(upper)];
+  const from = lower && keyText(lower);
+  const to = upper && keyText(upper);
   return (key) =>
     (from === undefined || (lowerExclusive ? key > from : key >= from)) &&
     (to === undefined || (upperExclusive ? key < to : key <= to));

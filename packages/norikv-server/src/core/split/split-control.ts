@@ -177,7 +177,8 @@ export class SplitControl {
   }
 
   async #restartProgress(split: SplitStatus): Promise<SplitProgress> {
-    const [pending, downMembers] = [[] as MemberId[], [] as MemberId[]];
+    const pending = [] as MemberId[];
+    const downMembers = [] as MemberId[];
     for (const [nodeId, report] of await this.#reports()) {
       if (report === undefined && this.#deps.isGone(nodeId)) downMembers.push(nodeId);
       else if (report?.split?.phase !== 'done' || (!report.ready && report.uptimeMs < RESTART_MS)) pending.push(nodeId);

@@ -172,7 +172,10 @@ export class GroupStateMachine {
         else if (step.kind === 'decide') {
           const decision = steps.decide(step, txn!);
           if (decision === 'full' || decision instanceof NodeError) results[i] = decision;
-          else [results[i], fresh[i]] = [decision.whole, decision.own];
+          else {
+            results[i] = decision.whole;
+            fresh[i] = decision.own;
+          }
         } else steps.release(step);
         if (results[i] instanceof NodeError && this.hasOtherReplicas) throw results[i];
         continue;

@@ -136,7 +136,8 @@ export class PartialViews {
       trail.isRegistered = true;
       if (extended.length > trail.baselines.length) trail.baselines = extended;
     }
-    const [recorded, at] = [trail, trail.ranges?.length ?? 0];
+    const recorded = trail;
+    const at = trail.ranges?.length ?? 0;
     this.#record(trail, ranges);
     const narrow = (covered: KeyRange): void => void recorded.ranges?.splice(at, 1, copyOf(covered));
     return { baselines: trail.baselines, narrow };

@@ -62,7 +62,8 @@ export const isStartOf = (incarnation: string, start: NodeStart): boolean => {
 
 /** Whether `shown` has the log of `known` and the same start or a later one, or is the first log of a reservation. */
 export const mayFollow = (known: string, shown: string): boolean => {
-  const [before, after] = [parse(known), parse(shown)];
+  const before = parse(known);
+  const after = parse(shown);
   if (before.memberNumber !== after.memberNumber) return false;
   if (isApplicant(known)) return !isApplicant(shown);
   if (before.log !== after.log) return false;
@@ -74,7 +75,8 @@ export const mayFollow = (known: string, shown: string): boolean => {
  * Only handshakes check this. The meta state machine must decide as older releases do.
  */
 export const descendsFrom = (registered: string, shown: string): boolean => {
-  const [before, after] = [parse(registered), parse(shown)];
+  const before = parse(registered);
+  const after = parse(shown);
   return after.number !== before.number + 1 || after.parent === '' || after.parent === before.id;
 };
 

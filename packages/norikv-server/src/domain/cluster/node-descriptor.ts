@@ -149,7 +149,10 @@ export const decodeDescriptor = (bytes: Uint8Array): NodeDescriptor | undefined 
     }
     const phase = PHASES[from.u8()];
     if (phase === undefined) return undefined;
-    const [clusterId, members, version, http] = [readText(from), readText(from), readText(from), readText(from)];
+    const clusterId = readText(from);
+    const members = readText(from);
+    const version = readText(from);
+    const http = readText(from);
     const stores = readStores(from, STORES_MAX);
     const groups = from.remaining > 0 ? from.varint() : shardCount;
     const zone = from.remaining > 0 ? { zone: readText(from) } : {};

@@ -123,7 +123,8 @@ export const hasTouch = ({ writes }: Txn): boolean => writes.some(({ kind }) => 
 
 /** The put of a transaction that only checks that a key is absent, and puts it with a TTL. */
 export const claimOf = ({ checks, reads, writes }: Txn): Extract<TxnWrite, { kind: 'put' }> | undefined => {
-  const [check, write] = [checks[0], writes[0]];
+  const check = checks[0];
+  const write = writes[0];
   if (checks.length + reads.length + writes.length !== 2 || check?.kind !== 'absent') return undefined;
   return write?.kind === 'put' && write.ttlMs > 0 && keyText(write.key) === keyText(check.key) ? write : undefined;
 };

@@ -83,7 +83,10 @@ const writeIdentity = (identity: WriteIdentity | undefined, to: ByteWriter): voi
 };
 
 const readIdentity = (from: ByteReader): WriteIdentity | undefined => {
-  const [clientId, sequence, floor, ageMs] = [readText(from), from.varint(), from.varint(), from.varint()];
+  const clientId = readText(from);
+  const sequence = from.varint();
+  const floor = from.varint();
+  const ageMs = from.varint();
   return clientId === '' ? undefined : { clientId, sequence, floor, ageMs };
 };
 
@@ -156,7 +159,8 @@ const writeLock = ({ waiter, ticket, waitMs, leave, mayReturn }: LockWait, to: B
 
 const readLock = (from: ByteReader): LockWait => {
   const flags = from.u8();
-  const [leave, mayReturn] = [(flags & LOCK_FLAG.leave) !== 0, (flags & LOCK_FLAG.mayReturn) !== 0];
+  const leave = (flags & LOCK_FLAG.leave) !== 0;
+  const mayReturn = (flags & LOCK_FLAG.mayReturn) !== 0;
   return { waiter: from.blob(), ticket: from.varint(), waitMs: from.varint(), leave, mayReturn };
 };
 
@@ -263,7 +267,9 @@ const writeError = (error: NodeError, to: ByteWriter): void => {
 };
 
 const readLeader = (from: ByteReader): LeaderHint | undefined => {
-  const [id, address, term] = [readText(from), readText(from), from.varint()];
+  const id = readText(from);
+  const address = readText(from);
+  const term = from.varint();
   return id === '' ? undefined : { id, address, ...(term === 0 ? {} : { term }) };
 };
 
@@ -336,7 +342,8 @@ export const decodeResults = (bytes: Uint8Array): ForwardedResult[] => {
   for (let left = from.varint(); left > 0; left--) {
     const kind = from.u8();
     if (kind === RESULT.value) {
-      const [version, value] = [readVersion(from), from.blob()];
+      const version = readVersion(from);
+      const value = from.blob();
       const expiresAtMs = left === 1 && from.remaining > 0 ? from.varint() : 0;
       results.push({ kind: 'value', version, value, expiresAtMs });
     } else if (kind === RESULT.absent) results.push({ kind: 'absent' });

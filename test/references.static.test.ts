@@ -114,43 +114,25 @@ describe('files', () => {
 });
 
 describe('the design rules', () => {
-  const SERVER_TESTS = 'packages/norikv-server/test';
-  const text = readText('docs/rules.md');
-  /** The cells of the column "Tests", split at their semicolons. */
-  const citationsIn = (part: string): string[] =>
-    [...part.matchAll(/^\| Invariant \| Tests \|\n.*\n((?:\|.*\n)+)/gm)]
-      .flatMap(([, rows]) => rows.trim().split('\n'))
-      .flatMap((row) => row.split('|')[2].trim().split('; '));
-  const [ofMutants, ofFiles] = [true, false].map((isMutant) =>
-    citationsIn(text).filter((citation) => /^mutants? `/.test(citation) === isMutant),
-  );
-
-  test('each name their tests', () => {
-    const untested = text.split(/^## /m).filter((rule) => /^\d/.test(rule) && citationsIn(rule).length === 0);
-    expect(untested.map((rule) => rule.split('\n')[0])).toEqual([]);
-  });
-
-  test('name tests that exist', () => {
-    const absent = ofFiles.flatMap((citation) => {
-      const [, named, quoted] = /^`(.+\.test\.ts)` "(.+)"$/.exec(citation) ?? [];
-      const file = [`${SERVER_TESTS}/${named}`, `packages/${named}`].find((path) => files.includes(path));
-      if (file === undefined) return [citation];
-      // A title follows `test(`, or the table of `test.each`.
-      const titles = [...readText(file).matchAll(/(?:^ *test|\))\(\s*(['"`])(.+?)\1,/gm)].map((match) => match[2]);
-      return quoted
-        .split('", "')
-        .filter((name) => !titles.some((title) => title.includes(name)))
-        .map((name) => `${named}: ${name}`);
-    });
-    expect(absent).toEqual([]);
-  });
-
-  test('name mutants that a recorded seed finds', () => {
-    const seeds = [`${SERVER_TESTS}/simulation/mutant-seeds.json`, 'packages/nori-raft/test/mutants/seeds.json'].map(
-      (path) => JSON.parse(readText(path)),
+  const rules = Array.from(readText('docs/rules.md').matchAll(/^## (\d+)\. /gm), ([, rule]) => rule);
+  /** A tag ends the title of a test, or the description of a mutant, which becomes a title. */
+  const tags = files
+    .filter((path) => /(^|\/)test\/.*\.ts$/.test(path))
+    .flatMap((path) =>
+      Array.from(readText(path).matchAll(/\(rule (\d+)\)(?=(?: \(rule \d+\))*\.?['"`],)/g), ([, rule]) => ({
+        path,
+        rule,
+      })),
     );
-    const ids = ofMutants.flatMap((citation) => [...citation.matchAll(/`(.+?)`/g)].map(([, id]) => id));
-    expect(ids.filter((id) => !seeds.some((found) => Number.isInteger(found[id])))).toEqual([]);
+
+  test('each have a tagged test', () => {
+    const tested = tags.filter(({ path }) => path.endsWith('.test.ts')).map(({ rule }) => rule);
+    expect(rules).not.toEqual([]);
+    expect(rules.filter((rule) => !tested.includes(rule))).toEqual([]);
+  });
+
+  test('include every rule that a tag names', () => {
+    expect(tags.filter(({ rule }) => !rules.includes(rule))).toEqual([]);
   });
 });
 

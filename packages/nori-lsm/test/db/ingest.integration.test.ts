@@ -99,7 +99,7 @@ test('each table goes to the deepest possible level, or to the requested one', a
   await db.close();
 });
 
-test('replacing a range with marks is atomic across a crash', async () => {
+test('replacing a range with marks is atomic across a crash (rule 3)', async () => {
   const fs = await prepared();
   const options = { wal: false, collectMarks: () => [[1, utf8('old')]] as [number, Uint8Array][] };
   const db = await open(fs, options);

@@ -11,7 +11,7 @@ const LEASE_MS = 900 * 0.9;
 const cluster = (options: ConstructorParameters<typeof Cluster>[0] = {}) =>
   new Cluster({ ...options, core: { lease } });
 
-test('the lease runs from the start of the acknowledged round, not from its end', () => {
+test('the lease runs from the start of the acknowledged round, not from its end (rule 1)', () => {
   const c = cluster();
   const { core } = c.elect(1);
   expect(core.leaseExpiresAtMs).toBe(0);
@@ -94,7 +94,7 @@ test('a replica does not vote within the election timeout of hearing from the le
   expect(c.core(2).role).toBe('leader');
 });
 
-test('the heartbeats that a quiesced follower has acknowledged renew its lease promise', () => {
+test('the heartbeats that a quiesced follower has acknowledged renew its lease promise (rule 1)', () => {
   const c = cluster();
   c.elect(1);
   c.tick(1);

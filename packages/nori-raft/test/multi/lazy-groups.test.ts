@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { MultiCluster } from './cluster.js';
 
-test('a group created on its first vote request elects a leader without a second request', async () => {
+test('a group created on its first vote request elects a leader without a second request (rule 5)', async () => {
   const c = await MultiCluster.start({ size: 3, groups: 0 });
   for (const node of c.nodes) {
     Object.assign(node.multi.options, {

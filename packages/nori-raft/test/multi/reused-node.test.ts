@@ -43,7 +43,7 @@ test("the successor ignores the lost replica's heartbeats and vote requests in a
   expect(successor.group(0).status().dropped['wrong-address']).toBeGreaterThan(0);
 });
 
-test("the successor's responses count for neither a commit nor a lease of the lost replica", async () => {
+test("the successor's responses count for neither a commit nor a lease of the lost replica (rule 4)", async () => {
   const { match } = progressOf(LOST);
   await addSuccessor();
   await c.run(3000);

@@ -259,7 +259,7 @@ const READ_MUTANTS: readonly Mutant[] = [
   mutant(
     'lease-during-transfer',
     [9],
-    'The lease continues during a leadership transfer.',
+    'The lease continues during a leadership transfer (rule 1).',
     patch(
       'core/raft-core',
       ' || r.transferee !== 0 || !r.hasCommittedInTerm) return 0;',
@@ -557,7 +557,7 @@ const DURABILITY_MUTANTS: readonly Mutant[] = [
   mutant(
     'applies-what-is-not-durable',
     [20],
-    'Committed entries are emitted before they are locally durable.',
+    'Committed entries are emitted before they are locally durable (rule 2).',
     patch(
       'core/raft-core',
       'this.#appliesUnstable = this.#r.behaviour.appliesUnstable;',

@@ -31,7 +31,7 @@ const DISK_MUTANTS: readonly Mutant[] = [
   mutant(
     'wal-sync-retried',
     [18],
-    'A failed sync is retried, and the retry is trusted.',
+    'A failed sync is retried, and the retry is trusted (rule 12).',
     wal(
       'segment-store',
       'await file.datasync();\n    } catch (error) {\n      this.#syncFailure = { error };\n      throw error;',
@@ -326,7 +326,7 @@ const STATE_MUTANTS: readonly Mutant[] = [
   mutant(
     'log-restarted-before-the-install',
     [22],
-    'The log is reset before the snapshot is installed, so a crash in between leaves a gap.',
+    'The log is reset before the snapshot is installed, so a crash in between leaves a gap (rule 3).',
     multi(
       'snapshot/group-snapshots',
       'await staged.snapshot.install();',
@@ -336,7 +336,7 @@ const STATE_MUTANTS: readonly Mutant[] = [
   mutant(
     'mark-ahead-of-the-log-ignored',
     [22],
-    'After a crash between the install of a snapshot and the restart of the log, the log is not restarted.',
+    'After a crash between the install of a snapshot and the restart of the log, the log is not restarted (rule 3).',
     multi('multi-raft', 'if (mark.index > log.lastIndex() ||', 'if (mark.index < 0 && mark.index > log.lastIndex() ||'),
     multi('multi-raft', 'mark.index >= log.firstIndex() - 1 && log.term', 'mark.index < 0 && log.term'),
   ),
@@ -368,7 +368,7 @@ const CALL_MUTANTS: readonly Mutant[] = [
   mutant(
     'driver-lease-by-monotonic-time-alone',
     [8],
-    "The driver's lease clock stops while the machine is suspended.",
+    "The driver's lease clock stops while the machine is suspended (rule 1).",
     multi(
       'lease/lease-clock',
       'const aheadMs = this.#clock.now() - this.#wallStartMs - monotonicMs;',
@@ -417,7 +417,7 @@ const NODE_MUTANTS: readonly Mutant[] = [
   mutant(
     'removed-replica-comes-back',
     [23],
-    'A replica that was removed can be created again under its old id.',
+    'A replica that was removed can be created again under its old id (rule 4).',
     storage(
       'wal-storage',
       'if (tombstone !== undefined && replicaId <= tombstone) {',
@@ -484,7 +484,7 @@ const NODE_MUTANTS: readonly Mutant[] = [
   mutant(
     'stalled-disk-leads',
     [26],
-    'A node with a stalled disk keeps sending heartbeats and votes.',
+    'A node with a stalled disk keeps sending heartbeats and votes (rule 12).',
     multi('log/disk-state', 'this.#stalled === undefined && this.#noSpace', 'this.#noSpace'),
   ),
   mutant(
@@ -496,7 +496,7 @@ const NODE_MUTANTS: readonly Mutant[] = [
   mutant(
     'stalled-disk-replicates',
     [26],
-    'A leader with a stalled disk sends no heartbeats, but its appends keep it in office.',
+    'A leader with a stalled disk sends no heartbeats, but its appends keep it in office (rule 12).',
     multi(
       'group-driver',
       "const LIVENESS_MESSAGES: ReadonlySet<string> = new Set([\n  'append',",
@@ -632,7 +632,7 @@ const PROMISE_MUTANTS: readonly Mutant[] = [
   mutant(
     'hint-ends-the-promise',
     [8, 28],
-    'A closed connection counts as proof that the leader has crashed.',
+    'A closed connection counts as proof that the leader has crashed (rule 1).',
     multi('leadership/suspected-leaders', 'Math.max(peer.promisedUntilMs, nowMs + promiseMs)', 'nowMs'),
     patch('core/vote-guard', 'return !consented && nowMs <', 'return !consented && !this.isSuspected && nowMs <'),
     patch(
@@ -645,19 +645,19 @@ const PROMISE_MUTANTS: readonly Mutant[] = [
   mutant(
     'lease-outlasts-the-promise',
     [8, 28],
-    'The promises are short, but the lease keeps its full length.',
+    'The promises are short, but the lease keeps its full length (rule 1).',
     patch('core/vote-guard', 'this.#leaseEndMs = lease?.leaseEndMs;', ''),
   ),
   mutant(
     'lease-end-falls',
     [8, 28],
-    "A round's lease may end before that of an earlier round, for which its acknowledgement counts too.",
+    "A round's lease may end before that of an earlier round, for which its acknowledgement counts too (rule 1).",
     multi('lease/lease-horizon', 'Math.max(this.#endMs, startMs + this.#leaseMs)', 'startMs + this.#leaseMs'),
   ),
   mutant(
     'promise-ignores-drift',
     [8, 28],
-    'A promise is only as long as the lease, whatever the rates of the two clocks.',
+    'A promise is only as long as the lease, whatever the rates of the two clocks (rule 1).',
     multi('lease/lease-horizon', '/ this.#maxMs) * PROMISE_PARTS', '/ (this.#maxMs / 0.9)) * PROMISE_PARTS'),
   ),
   mutant(
@@ -669,13 +669,13 @@ const PROMISE_MUTANTS: readonly Mutant[] = [
   mutant(
     'older-frame-asks-for-little',
     [8, 28],
-    'The timestamp of an older release is read as if it stated a promise.',
+    'The timestamp of an older release is read as if it stated a promise (rule 1).',
     multi('lease/echo-clock', 'stamp < STAMP_MIN ? 1 : ', ''),
   ),
   mutant(
     'restart-forgets-promises',
     [8, 28],
-    'A restarted replica votes at once, as if short promises had all ended.',
+    'A restarted replica votes at once, as if short promises had all ended (rule 1).',
     patch('core/vote-guard', 'if (nowMs < this.#closedUntilMs) return true;', ''),
   ),
 ];

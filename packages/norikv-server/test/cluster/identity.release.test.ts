@@ -34,7 +34,7 @@ const writeThroughN3 = async (value: string): Promise<void> => {
   await expect.poll(() => cluster.isRegistered(2), POLL).toBe(true);
 };
 
-test('a member survives its clone and a foreign node on its addresses', OPTIONS, async () => {
+test('a member survives its clone and a foreign node on its addresses (rule 4)', OPTIONS, async () => {
   await expect.poll(() => isReady(3), POLL).toBe(true);
   await expect.poll(() => cluster.isRegistered(3), POLL).toBe(true);
   const [clone, foreign] = [await Outsider.clone(cluster, 3), await Outsider.blank(cluster, 3)];

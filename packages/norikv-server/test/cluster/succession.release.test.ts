@@ -63,7 +63,9 @@ const setUp = async () => {
 
 const stopAll = (nodes) => Promise.all(nodes.map((node) => node.stop('away')));
 
-test('a replaced cluster stops, but a successor with other keys does not stop it', { timeout: 600_000 }, async () => {
+test('a replaced cluster stops, but a successor with other keys does not stop it (rule 22)', {
+  timeout: 600_000,
+}, async () => {
   const { dir, start, envOf, run, json, connect } = await setUp();
   const former = await Promise.all([0, 1, 2].map((at) => start(at, `old${at}`)));
   const client = await connect([0, 1, 2]);

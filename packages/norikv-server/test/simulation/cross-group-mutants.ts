@@ -7,25 +7,25 @@ export const CROSS_GROUP_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'decided-in-any-term',
     'crossSteps',
-    'A decision counts in a later term, in which its participants have already been told to abort.',
+    'A decision counts in a later term, in which its participants have already been told to abort (rule 18).',
     patch('core/state-machine/group-state-machine', 'step.attempt.term !== entry.term', 'false'),
   ),
   mutant(
     'aborted-after-proposing',
     'crossWaits',
-    'The coordinator aborts when its proposed decision takes too long.',
+    'The coordinator aborts when its proposed decision takes too long (rule 18).',
     patch('core/txn/coordinator', PROPOSE, `clock.setTimer(200, () => this.#abort(attempt)); ${PROPOSE}`),
   ),
   mutant(
     'forgotten-early',
     'crossSteps',
-    'A commit record is forgotten before its participants have resolved.',
+    'A commit record is forgotten before its participants have resolved (rule 18).',
     patch('core/txn/resolver', "this.#states.set(record, 'resolving');", "this.#states.set(record, 'resolved');"),
   ),
   mutant(
     'failure-not-logged',
     'crossWaits',
-    'The home stores no outcome for a rejected decision, so a copy of the request can still commit.',
+    'The home stores no outcome for a rejected decision, so a copy of the request can still commit (rule 18).',
     patch(
       'core/state-machine/group-state-machine',
       'fresh[i] = decision.own;',
@@ -35,13 +35,13 @@ export const CROSS_GROUP_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'get-ignores-locks',
     'crossWaits',
-    'A get returns a locked key.',
+    'A get returns a locked key (rule 18).',
     patch('core/store/read-path', 'return this.#tableOf(group)?.isLocked(key) === true;', 'return false;'),
   ),
   mutant(
     'write-ignores-locks',
     'crossWaits',
-    'A put or delete is applied to a locked key.',
+    'A put or delete is applied to a locked key (rule 18).',
     patch(
       'core/state-machine/group-state-machine',
       'for (const { key } of operations) if (table.isLocked(key)) return true;',
@@ -51,19 +51,19 @@ export const CROSS_GROUP_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'txn-read-ignores-locks',
     'crossWaits',
-    'A transaction without writes reads locked keys of its home.',
+    'A transaction without writes reads locked keys of its home (rule 18).',
     patch('core/store/txn-read-path', 'this.#deps.tableOf(group)?.hasLocks !== true', 'true'),
   ),
   mutant(
     'scan-ignores-locks',
     'crossWaits',
-    'A scan does not wait for prepared transactions.',
+    'A scan does not wait for prepared transactions (rule 18).',
     patch('core/scan/scan-locks', 'if (this.#locked === undefined) return;', 'return;'),
   ),
   mutant(
     'locked-key-expires',
     'crossWaits',
-    'A locked key gets its expiry event, although its transaction may renew it.',
+    'A locked key gets its expiry event, although its transaction may renew it (rule 18).',
     patch(
       'core/state-machine/entry-expiries',
       'if (!this.#txns.isLocked(key)) this.#lookUp(key);',
@@ -73,19 +73,19 @@ export const CROSS_GROUP_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'write-ignores-shared-locks',
     'crossWaits',
-    'A request writes a key that prepared parts have checked or read.',
+    'A request writes a key that prepared parts have checked or read (rule 18).',
     patch('core/state-machine/group-state-machine', 'if (table.isShared(key)) return true;', '{}'),
   ),
   mutant(
     'shared-lock-ignores-the-expiry',
     'crossWaits',
-    'A key expires under shared locks, although their lockers may still commit.',
+    'A key expires under shared locks, although their lockers may still commit (rule 18).',
     patch('core/state-machine/group-state-machine', 'if (hasLocks) this.txns.advanceTo(timeMs);', ''),
   ),
   mutant(
     'restore-drops-prepared',
     'crossBackups',
-    'A restore aborts a prepared part whose home has committed.',
+    'A restore aborts a prepared part whose home has committed (rule 18).',
     patch(
       'backup/restore/prepared-txns',
       '.hasCommitted(attempt, group, index)) return true;',

@@ -18,7 +18,7 @@ export const CUT_MUTANTS: readonly WorldMutant[] = [
   ),
   cutMutant(
     'no-confirm',
-    'A leader confirms a cut although it has committed after its freeze ended.',
+    'A leader confirms a cut although it has committed after its freeze ended (rule 20).',
     freezes(CONFIRMATION, 'true'),
     patch('core/snapshots/snapshot-cuts', 'freezes.onExpired(cut, reject)', 'false'),
   ),
@@ -62,7 +62,7 @@ export const CUT_MUTANTS: readonly WorldMutant[] = [
   ),
   cutMutant(
     'pin-early',
-    'A leader pins before it has applied what it has committed.',
+    'A leader pins before it has applied what it has committed (rule 20).',
     freezes('store.position(group)?.index === history.commitIndex(group)', 'true'),
     freezes(
       'const prepared = parts.flatMap(',
@@ -75,7 +75,7 @@ export const CUT_MUTANTS: readonly WorldMutant[] = [
     placement: 'gather',
     ...cutMutant(
       'cut-no-lease',
-      'A deposed leader confirms the cut of a snapshot.',
+      'A deposed leader confirms the cut of a snapshot (rule 20).',
       freezes('participant.withoutNewerLeader(unchanged)', 'unchanged'),
     ),
   },
@@ -96,17 +96,17 @@ export const CUT_MUTANTS: readonly WorldMutant[] = [
   ),
   cutMutant(
     'cut-in-validation',
-    "A cut falls between the validation of a transaction's ranges and its decision.",
+    "A cut falls between the validation of a transaction's ranges and its decision (rule 20).",
     patch('core/store/validation-gate', 'return this.#inside === 0;', 'return true;'),
   ),
   cutMutant(
     'mirror-without-changes',
-    'A mirror shows what its replicas have applied since the cut.',
+    'A mirror shows what its replicas have applied since the cut (rule 20).',
     patch('core/snapshots/mirrors', 'await this.#changedKeys(positions, prefix)', 'new Set()'),
   ),
   cutMutant(
     'mirror-without-parts',
-    'A mirror lacks the committed parts that its replicas have not resolved yet.',
+    'A mirror lacks the committed parts that its replicas have not resolved yet (rule 20).',
     patch('core/snapshots/mirrors', 'lockedKeys.map(keyText)', '[]'),
   ),
   cutMutant(

@@ -5,13 +5,13 @@ export const EXPIRY_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'expiry-lost-by-a-put',
     'txnExpiries',
-    'A put overwrites a key that was written after the due keys were loaded, without the event of its expiry.',
+    'A put overwrites a key that was written after the due keys were loaded, without the event of its expiry (rule 16).',
     patch('core/expiry/expiries', 'dueKeys.onIndexed(key, expiresAtMs);', ''),
   ),
   mutant(
     'expiry-lost-in-a-tie',
     'txnExpiries',
-    'A full sweep raises the horizon to the expiry of the next key, instead of just below it.',
+    'A full sweep raises the horizon to the expiry of the next key, instead of just below it (rule 16).',
     patch('core/expiry/sweeper', 'next.expiresAtMs - 1', 'next.expiresAtMs'),
   ),
   mutant(
@@ -27,13 +27,13 @@ export const EXPIRY_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'expiry-repeated',
     'txnExpiries',
-    'A key stays pending after its event, so the next entry that names it repeats the event.',
+    'A key stays pending after its event, so the next entry that names it repeats the event (rule 16).',
     patch('core/state-machine/entry-expiries', 'if (expiresAtMs > this.horizonMs)', 'if (false)'),
   ),
   mutant(
     'expiry-reordered',
     'txnExpiries',
-    'The expiry of a key follows the put that has replaced it in the same entry.',
+    'The expiry of a key follows the put that has replaced it in the same entry (rule 16).',
     patch(
       'domain/watch/changes-of',
       'return changes;',
@@ -43,7 +43,7 @@ export const EXPIRY_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'renewed-key-expires',
     'txnExpiries',
-    'A replica trusts a sweep, although the key was renewed while that was in flight.',
+    'A replica trusts a sweep, although the key was renewed while that was in flight (rule 16).',
     patch('core/state-machine/entry-expiries', 'of sweep.keys) visit(key);', 'of sweep.keys) visit(key, true);'),
     patch(
       'core/state-machine/entry-expiries',
@@ -65,31 +65,31 @@ export const EXPIRY_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'compaction-ignores-the-horizon',
     'txnExpiries',
-    "Compaction drops the keys that have expired by the group's time, although they await their event.",
+    "Compaction drops the keys that have expired by the group's time, although they await their event (rule 16).",
     patch('core/store/durability-tracker', 'timeMs: machine.horizonMs', 'timeMs: machine.timeMs'),
   ),
   mutant(
     'horizon-passes-the-applied-time',
     'txnExpiries',
-    'A sweep raises the horizon past a key whose put was still in flight.',
+    'A sweep raises the horizon past a key whose put was still in flight (rule 16).',
     patch('core/expiry/sweeper', 'Math.min(resolvedToMs, ', 'Math.min(nowMs, '),
   ),
   mutant(
     'index-not-rebuilt',
     'txnExpiries',
-    'A replica keeps its former expiry index when it installs a snapshot.',
+    'A replica keeps its former expiry index when it installs a snapshot (rule 16).',
     patch('adapters/snapshot/group-snapshots', 'this.#expiryIndex.forget(group)', 'false'),
   ),
   mutant(
     'cursor-before-the-activation',
     'txnExpiries',
-    'A watch with expiries resumes from a cursor after which keys have expired without an event.',
+    'A watch with expiries resumes from a cursor after which keys have expired without an event (rule 16).',
     patch('core/watch/change-reader', 'after.index < firstIndex', 'false'),
   ),
   mutant(
     'synced-while-sweeps-are-late',
     'txnLag',
-    'A watch with expiries is synced, although its leader reports late sweeps.',
+    'A watch with expiries is synced, although its leader reports late sweeps (rule 16).',
     patch('core/watch/leader-progress', 'result.areExpiriesLate === true', 'false'),
   ),
   mutant(

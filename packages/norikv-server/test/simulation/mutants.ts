@@ -15,7 +15,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'expired-value-counts',
     'clockDrift',
-    'A condition is evaluated against an expired value.',
+    'A condition is evaluated against an expired value (rule 8).',
     patch(
       'core/state-machine/group-state-machine',
       'current = live(storage.get(group, operation.key), timeMs);',
@@ -25,7 +25,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'late-copy',
     'retries',
-    'A first attempt that arrives after its retry is applied again once its client has been evicted.',
+    'A first attempt that arrives after its retry is applied again once its client has been evicted (rule 9).',
     patch(
       'domain/dedup/dedup-table',
       'return this.#evicted === undefined ? 0 : this.#evicted.greatestOf(clientId);',
@@ -35,13 +35,13 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'below-the-floor',
     'retries',
-    'A duplicate below the floor of its client is applied again.',
+    'A duplicate below the floor of its client is applied again (rule 9).',
     patch('domain/dedup/dedup-table', "if (sequence < client.floor) return 'below_floor';", ''),
   ),
   mutant(
     'mark-ahead-of-its-tables',
     'crashes',
-    'An applied state collected while an entry is being stored already includes that entry.',
+    'An applied state collected while an entry is being stored already includes that entry (rule 2).',
     patch(
       'core/state-machine/group-state-machine',
       'storage.commit();',
@@ -51,7 +51,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'snapshot-without-outcomes',
     'membership',
-    'A replica restored from a snapshot has an empty deduplication table.',
+    'A replica restored from a snapshot has an empty deduplication table (rule 9).',
     patch(
       'core/store/replica-snapshots',
       'const machine = GroupStateMachine.fromAppliedState(group, appliedState, stored);\n        replicas.installing',
@@ -64,13 +64,13 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'log-applied-again',
     'crashes',
-    'After a restart a replica replays its whole log onto newer tables.',
+    'After a restart a replica replays its whole log onto newer tables (rule 2).',
     patch('core/store/store', 'return this.#replicas.get(group);', 'return this.#replicas.get(-1 - group);'),
   ),
   mutant(
     'marks-without-outcomes',
     'crashes',
-    'After a restart a group has lost the outcomes of its flushed writes.',
+    'After a restart a group has lost the outcomes of its flushed writes (rule 9).',
     patch(
       'core/state-machine/group-state-machine',
       'if (hasRuns) machine.#dedup = DedupTable.decode(from, true, limits);',
@@ -85,7 +85,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'lease-kept-in-a-pause',
     'failover',
-    'A leader that was paused serves reads under its old lease.',
+    'A leader that was paused serves reads under its old lease (rule 1).',
     raft(
       'multi/lease/lease-clock',
       'return expiresAtMs === Number.POSITIVE_INFINITY || this.leaseLatestMs() < expiresAtMs;',
@@ -101,7 +101,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'log-cut-too-early',
     'crashes',
-    'The log is truncated past entries that are not flushed yet.',
+    'The log is truncated past entries that are not flushed yet (rule 2).',
     patch(
       'core/store/durability-tracker',
       'const index = this.#durableIndexes[group]!;',
@@ -111,7 +111,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'expired-without-agreement',
     'clockDrift',
-    'A leader expires a key by its own clock alone, so the key reappears under the next leader.',
+    'A leader expires a key by its own clock alone, so the key reappears under the next leader (rule 8).',
     patch(
       'core/store/read-path',
       "else if (consistency === 'stale_ok') sink.absent(tag);",
@@ -121,7 +121,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'one-seal-for-all',
     'crashes',
-    'When one memtable is durable, newer ones count as durable too.',
+    'When one memtable is durable, newer ones count as durable too (rule 2).',
     patch('core/store/durability-tracker', 'if (number > seal) continue;', ''),
   ),
   mutant(
@@ -133,13 +133,13 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'one-key-twice-in-an-entry',
     'mixed',
-    'Two writes of one key share an entry, and each is decided without the other.',
+    'Two writes of one key share an entry, and each is decided without the other (rule 7).',
     patch('core/proposals/entry-packer', 'intersects(writes, written) || ', ''),
   ),
   mutant(
     'time-goes-back',
     'clockDrift',
-    'The time of a group goes back under a new leader whose clock is behind.',
+    'The time of a group goes back under a new leader whose clock is behind (rule 8).',
     patch(
       'core/state-machine/group-state-machine',
       'const timeMs = Math.max(entryTimeMs, this.timeMs);',
@@ -162,13 +162,13 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'stale-prefetch',
     'slowReads',
-    'A condition is evaluated against a prefetched version that an earlier entry has replaced.',
+    'A condition is evaluated against a prefetched version that an earlier entry has replaced (rule 2).',
     patch('core/store/apply-prefetcher', 'this.#versions.delete(keyText(key));', ''),
   ),
   mutant(
     'get-joins-an-earlier-read',
     'slowReads',
-    'A get shares a disk read of its key that is in flight, and so misses the writes since that read started.',
+    'A get shares a disk read of its key that is in flight, and so misses the writes since that read started (rule 1).',
     patch(
       'core/store/read-path',
       'return this.#waiting.hasFreeSlot ? this.#storage.read(group, key) :',
@@ -181,14 +181,14 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'clock-trusted-at-boot',
     'wrongClocks',
-    'A node uses its own clock, whatever the others say.',
+    'A node uses its own clock, whatever the others say (rule 8).',
     patch('core/time/cluster-clock', 'this.#trustsOwnClock = options.maxSkewMs === 0;', 'this.#trustsOwnClock = true;'),
     patch('core/time/cluster-clock', 'this.#trustsOwnClock = false;', ''),
   ),
   mutant(
     'jump-used-before-next-round',
     'wrongClocks',
-    'A clock that has jumped is used until the next comparison with the other nodes.',
+    'A clock that has jumped is used until the next comparison with the other nodes (rule 8).',
     patch(
       'core/time/cluster-clock',
       'if (this.#isNear(wallMs, heldMs)) return wallMs;',
@@ -198,7 +198,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'stamped-without-confirmed-time',
     'wrongClocks',
-    'A write with a TTL is stamped before the time is confirmed.',
+    'A write with a TTL is stamped before the time is confirmed (rule 8).',
     patch(
       'core/proposals/proposal-queue',
       '!this.#clocks.cluster.isConfirmed() && !this.#proceedWithoutTime()',
@@ -226,7 +226,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'no-pacing',
     'returningFollower',
-    'Leaders do not slow writes for a node that is catching up.',
+    'Leaders do not slow writes for a node that is catching up (rule 13).',
     patch('adapters/raft/write-pacer', 'if (this.#pacedGroups.size === 0) return bytes;', 'return bytes;'),
   ),
   mutant(
@@ -311,7 +311,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'user-change-applied-again',
     'users',
-    'A late copy of a change of users is applied again, which brings back a dropped token or a removed user.',
+    'A late copy of a change of users is applied again, which brings back a dropped token or a removed user (rule 14).',
     patch(
       'domain/users/user-table',
       'if (expectedRevision !== this.revision) return',
@@ -321,32 +321,32 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'users-confirmed-before-saved',
     'users',
-    'A node confirms a revision of the users that a crash can still undo.',
+    'A node confirms a revision of the users that a crash can still undo (rule 14).',
     patch('core/users/user-replica', '=> meta.savedUsersRevision;', '=> meta.users.revision;'),
   ),
   mutant(
     'users-refreshed-without-a-barrier',
     'users',
-    'A refresh of the users succeeds on a node that is behind.',
+    'A refresh of the users succeeds on a node that is behind (rule 14).',
     patch('core/users/user-replica', 'await log.readBarrier(META_GROUP);', ''),
   ),
   mutant(
     'cut-without-a-pause',
     'backups',
-    'The leaders keep proposing during a cut, so its positions are from different instants.',
+    'The leaders keep proposing during a cut, so its positions are from different instants (rule 19).',
     patch('core/cut/cut-participant', 'resume: this.#store.writes.pause()', 'resume: () => {}'),
     patch('core/cut/cut-participant', ' && end.index === index', ''),
   ),
   mutant(
     'cut-after-an-expired-pause',
     'backups',
-    'A leader confirms a cut although its pause has expired and its log has grown.',
+    'A leader confirms a cut although its pause has expired and its log has grown (rule 19).',
     patch('core/cut/cut-participant', ' && end.index === index', ''),
   ),
   mutant(
     'cut-by-a-deposed-leader',
     'backupsOfOneGroup',
-    'A leader confirms a cut without a lease or a quorum in its term.',
+    'A leader confirms a cut without a lease or a quorum in its term (rule 19).',
     patch('core/cut/cut-participant', 'if (!hasLease(end.group)) await this.#log.readBarrier(end.group);', ''),
   ),
   mutant(
@@ -359,13 +359,13 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'plan-repeats-its-terms',
     'restored',
-    'Every run of a restore plan starts in the same term, so a second run repeats versions.',
+    'Every run of a restore plan starts in the same term, so a second run repeats versions (rule 4).',
     patch('backup/restore/restore', 'Math.max(plan.term, Math.floor(clock.now() / 1000))', 'plan.term'),
   ),
   mutant(
     'second-copy-votes',
     'restored',
-    'A member that was restored twice votes before the peers that know its first log can refuse it.',
+    'A member that was restored twice votes before the peers that know its first log can refuse it (rule 4).',
     patch('wiring/cluster', '|| meta.state.awaitsFirstStart(directory.nodeId)', ''),
   ),
   mutant(

@@ -5,7 +5,7 @@ export const SCAN_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'scan-skips-key',
     'scans',
-    'A page ends behind a key that it has not returned, when two nodes serve the same group.',
+    'A page ends behind a key that it has not returned, when two nodes serve the same group (rule 10).',
     patch(
       'core/scan/scan-merge',
       'part.entries.filter(isWithin)',
@@ -16,19 +16,19 @@ export const SCAN_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'scan-before-read-index',
     'scans',
-    'A follower serves a scan before it has applied the read index.',
+    'A follower serves a scan before it has applied the read index (rule 10).',
     patch('core/scan/replica-catch-up', 'store.position(group)!.index >= index', 'index >= 0'),
   ),
   mutant(
     'sibling-before-read-index',
     'scanWorkers',
-    'A worker reads its part without having applied the read indexes that came with the request.',
+    'A worker reads its part without having applied the read indexes that came with the request (rule 10).',
     patch('core/scan/scan-gathering', 'wanted.has(group));', 'wanted.has(group)).map((it) => ({ ...it, index: 0 }));'),
   ),
   mutant(
     'scan-half-a-batch',
     'scans',
-    'A scan takes an expired key from the live state, and the other keys of its batch from the cursor.',
+    'A scan takes an expired key from the live state, and the other keys of its batch from the cursor (rule 10).',
     patch(
       'core/scan/local-scan-reader',
       'noteDue(): boolean {',
@@ -58,7 +58,7 @@ export const SCAN_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'bad-key-file-hides-its-table',
     'keyFiles',
-    'A scan that meets a bad key block passes over the table instead of reading it.',
+    'A scan that meets a bad key block passes over the table instead of reading it (rule 10).',
     lsm(
       'read/merged/merge-source',
       'table.discardScanIndex(keyFile);',
@@ -68,7 +68,7 @@ export const SCAN_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'bad-key-file-is-damage',
     'keyFiles',
-    'A bad scan index marks its table as damaged.',
+    'A bad scan index marks its table as damaged (rule 10).',
     lsm(
       'table/scan-index-set',
       'this.listener?.discarded(table);',
@@ -78,7 +78,7 @@ export const SCAN_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'scan-index-of-another-table',
     'keyFiles',
-    'A scan index is used without checking that it belongs to its table.',
+    'A scan index is used without checking that it belongs to its table (rule 10).',
     {
       file: '../nori-sstable/src/keys/scan-index-format.ts',
       find: "throw invalid('it belongs to another table');",

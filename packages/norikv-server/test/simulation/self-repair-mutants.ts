@@ -5,7 +5,7 @@ export const SELF_REPAIR_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'read-skips-corrupt-table',
     'corruption',
-    'A read treats an unreadable table as one that lacks the key, and finds an older value.',
+    'A read treats an unreadable table as one that lacks the key, and finds an older value (rule 12).',
     lsm(
       'table/table',
       '? this.reader.get(key, seq, hash, source)',
@@ -21,7 +21,7 @@ export const SELF_REPAIR_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'repair-from-an-older-state',
     'corruption',
-    'A repair installs a state from before the entries that the replica has applied.',
+    'A repair installs a state from before the entries that the replica has applied (rule 12).',
     patch(
       'core/integrity/repair-job',
       'this.#client.open(source, paused.appliedIndex)',
@@ -33,19 +33,19 @@ export const SELF_REPAIR_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'repair-drops-the-log',
     'corruption',
-    'A repair discards the entries after the installed state, although the replica has acknowledged them.',
+    'A repair discards the entries after the installed state, although the replica has acknowledged them (rule 12).',
     raft('core/raft-core', 'if (r.log.matches(snapshot.index, snapshot.term)) {', 'if (false) {'),
   ),
   mutant(
     'repair-forgets-the-vote',
     'corruption',
-    'A repair clears the vote of the current term.',
+    'A repair clears the vote of the current term (rule 12).',
     raft('core/raft-core', 'adoptConfig(this.#r, snapshot);', 'adoptConfig(this.#r, snapshot); this.#r.vote = 0;'),
   ),
   mutant(
     'successor-keeps-replica-id',
     'wipedDisks',
-    'An empty node takes over the replica IDs of the member that it replaces.',
+    'An empty node takes over the replica IDs of the member that it replaces (rule 4).',
     patch(
       'domain/cluster/meta-state',
       'if (others.length === replicas.length) return descriptor;',
@@ -55,7 +55,7 @@ export const SELF_REPAIR_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'successor-is-initial-replica',
     'wipedDisks',
-    'An empty node counts as a blank initial replica, and starts its groups again.',
+    'An empty node counts as a blank initial replica, and starts its groups again (rule 4).',
     patch(
       'core/cluster/meta-placement',
       'voters: descriptor.initialReplicas,',
@@ -70,7 +70,7 @@ export const SELF_REPAIR_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'twin-displaces-live-node',
     'wipedDisks',
-    'An empty node replaces a member that is running.',
+    'An empty node replaces a member that is running (rule 4).',
     patch(
       'core/cluster/replacement-gate',
       'if (nodeId === peers.nodeId ||',

@@ -7,7 +7,7 @@ export const TRANSACTION_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'rejection-not-stored',
     'txnRetries',
-    'The rejection of a transaction is not stored, so a retry evaluates it again.',
+    'The rejection of a transaction is not stored, so a retry evaluates it again (rule 9).',
     patch(
       'core/state-machine/group-state-machine',
       RECORD_OUTCOME,
@@ -17,7 +17,7 @@ export const TRANSACTION_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'txn-applied-twice',
     'txnRetries',
-    'The result of a committed transaction is not stored, so a retry applies it again.',
+    'The result of a committed transaction is not stored, so a retry applies it again (rule 9).',
     patch(
       'core/state-machine/group-state-machine',
       RECORD_OUTCOME,
@@ -27,13 +27,13 @@ export const TRANSACTION_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'reissue-not-noted',
     'txnPerShard',
-    'Replicas ignore the marker of a reissued write, so a retry is reissued again.',
+    'Replicas ignore the marker of a reissued write, so a retry is reissued again (rule 9).',
     patch('core/proposals/overtaken-writes', 'dedup.recent?.add(identity.clientId, identity.sequence, reissued);', ''),
   ),
   mutant(
     'checked-key-is-no-conflict',
     'txnRetries',
-    'A transaction shares an entry with a write of a key that it checks.',
+    'A transaction shares an entry with a write of a key that it checks (rule 7).',
     patch('core/proposals/entry-packer', '[...checks.map(textOfKey), ...reads.map(keyText)]', 'reads.map(keyText)'),
   ),
   mutant(
@@ -50,7 +50,7 @@ export const TRANSACTION_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'touch-changes-the-version',
     'txnRetries',
-    'A touch gives its key the version of its own entry.',
+    'A touch gives its key the version of its own entry (rule 7).',
     patch(
       'core/state-machine/txn-evaluation',
       '{ version: versionOf(current), deleted: false,',
@@ -60,7 +60,7 @@ export const TRANSACTION_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'effect-record-missing',
     'txnMixed',
-    'An entry with a rejected or repeated write stores no effect record, so the history shows that write.',
+    'An entry with a rejected or repeated write stores no effect record, so the history shows that write (rule 15).',
     patch(
       'core/history/replica-changes',
       'if (record !== undefined) this.#effects.stage(',
@@ -70,7 +70,7 @@ export const TRANSACTION_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'floor-ignored',
     'txnCorruption',
-    'A replica serves the entries of its log whose effect records it has deleted.',
+    'A replica serves the entries of its log whose effect records it has deleted (rule 15).',
     patch(
       'core/history/replica-changes',
       'after.index >= (this.#effects.floor(group) ?? Number.POSITIVE_INFINITY);',
@@ -80,7 +80,7 @@ export const TRANSACTION_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'progress-too-early',
     'txnMixed',
-    'The position of an idle watch advances over a change before the watch is woken for it.',
+    'The position of an idle watch advances over a change before the watch is woken for it (rule 15).',
     patch(
       'core/watch/live-tail',
       '        for (const { changes } of entries) {\n',
@@ -91,7 +91,7 @@ export const TRANSACTION_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'resume-off-by-one',
     'txnMixed',
-    'A watch resumes at the last entry of its cursor instead of after it.',
+    'A watch resumes at the last entry of its cursor instead of after it (rule 15).',
     patch(
       'core/watch/watch-plan',
       'positions: cursor?.positions };',
@@ -101,13 +101,13 @@ export const TRANSACTION_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'initial-scan-unfiltered',
     'txnMixed',
-    'The initial state has keys that are newer than the starting positions, so they return to older versions.',
+    'The initial state has keys that are newer than the starting positions, so they return to older versions (rule 15).',
     patch('core/watch/initial-state', '!isLater(version, this.#startOf(key))', 'true'),
   ),
   mutant(
     'synced-while-behind',
     'txnLag',
-    'A watch that has caught up once stays synced, however far it falls behind.',
+    'A watch that has caught up once stays synced, however far it falls behind (rule 15).',
     patch('core/watch/watch', 'this.#keepsUp(changes.length > 0)', 'true'),
   ),
   mutant(
@@ -137,7 +137,7 @@ export const TRANSACTION_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'token-given-twice',
     'txnLocks',
-    'The leader takes the first waiter for a holder that has missed its response, and gives it the same token.',
+    'The leader takes the first waiter for a holder that has missed its response, and gives it the same token (rule 17).',
     patch('core/locks/lock-queue', "this.#byId.get(this.key.holderOf(version) ?? '')", 'this.#first()'),
   ),
 ];

@@ -239,7 +239,7 @@ test('scans that wait for a lock do not delay other scans on a node without that
   await expectUnrelatedScansToPass();
 });
 
-test('an attempt that runs longer than any wait raises KEYS_LOCKED', async () => {
+test('an attempt that runs longer than any wait raises KEYS_LOCKED (rule 18)', async () => {
   await start('spread');
   await hold(keyIn(1, 'ticket:'));
   await pass(55_000);

@@ -166,23 +166,29 @@ test.each(['spread', 'gather'])(
   },
 );
 
-test.each(['n3', 'n4', 'n3~1'])('an encrypted cluster admits the empty %s only with a key source', async (id) => {
-  const cluster = await loadedCluster(3, [KEY_A]);
-  if (id === 'n3~1') await cluster.settle(cluster.nodes.n3.parts.cluster.features.requireWorkers());
-  cluster.nodes[id]?.kill();
-  const start = async (options) => {
-    const node = cluster.start(id, { host: id.replace('~', 'w'), ...options });
-    await cluster.until(() => isReady(node) || node.failure !== undefined);
-    return node;
-  };
-  const members = () => cluster.nodes.n1.parts.cluster.meta.state.nodes;
-  const before = members().get(id)?.number;
-  const refused = await start({});
-  expect(refused.failure).toMatchObject({ code: 'KEY_REQUIRED', message: expect.stringContaining('received no data') });
-  expect([members().get(id)?.number, await filesWith(refused.disk, '/data', MARKER)]).toEqual([before, []]);
-  const admitted = await start({ disk: refused.kill(), encryptionKeys: id === 'n4' ? ['plaintext'] : [KEY_B] });
-  expect(admitted.failure).toBeUndefined();
-});
+test.each(['n3', 'n4', 'n3~1'])(
+  'an encrypted cluster admits the empty %s only with a key source (rule 4)',
+  async (id) => {
+    const cluster = await loadedCluster(3, [KEY_A]);
+    if (id === 'n3~1') await cluster.settle(cluster.nodes.n3.parts.cluster.features.requireWorkers());
+    cluster.nodes[id]?.kill();
+    const start = async (options) => {
+      const node = cluster.start(id, { host: id.replace('~', 'w'), ...options });
+      await cluster.until(() => isReady(node) || node.failure !== undefined);
+      return node;
+    };
+    const members = () => cluster.nodes.n1.parts.cluster.meta.state.nodes;
+    const before = members().get(id)?.number;
+    const refused = await start({});
+    expect(refused.failure).toMatchObject({
+      code: 'KEY_REQUIRED',
+      message: expect.stringContaining('received no data'),
+    });
+    expect([members().get(id)?.number, await filesWith(refused.disk, '/data', MARKER)]).toEqual([before, []]);
+    const admitted = await start({ disk: refused.kill(), encryptionKeys: id === 'n4' ? ['plaintext'] : [KEY_B] });
+    expect(admitted.failure).toBeUndefined();
+  },
+);
 
 test('once a member has turned encryption off, a node without keys joins and reports the difference', async () => {
   const cluster = await loadedCluster(3, [KEY_A]);

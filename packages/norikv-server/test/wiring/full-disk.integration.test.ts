@@ -102,7 +102,7 @@ const expectWritesAfterFreeing = async (...ids) => {
 };
 
 describe.each(['spread', 'auto'])('with leader-placement %s', { timeout: 120_000 }, (leaderPlacement) => {
-  test('three full disks serve reads, also after a failover and a restart of all', async () => {
+  test('three full disks serve reads, also after a failover and a restart of all (rule 12)', async () => {
     await start(3, { leaderPlacement });
     await fill('n1', 'n2', 'n3');
     await orderUntilRefused('n1');
@@ -118,7 +118,7 @@ describe.each(['spread', 'auto'])('with leader-placement %s', { timeout: 120_000
     await expectWritesAfterFreeing('n1', 'n2', 'n3');
   });
 
-  test('writes outlast one full disk, and stop before a second one costs the quorum', async () => {
+  test('writes outlast one full disk, and stop before a second one costs the quorum (rule 12)', async () => {
     await start(3, { leaderPlacement });
     await fill('n1');
     while (!cluster.nodes.n1.parts.opened.log.isBlocked) {
@@ -225,7 +225,7 @@ describe('the fence of a recovery', { timeout: 120_000 }, () => {
     expect(proposed()).toEqual(before);
   });
 
-  test('aborts no attempt of an earlier term, whose decision the recovery may have copied', async () => {
+  test('aborts no attempt of an earlier term, whose decision the recovery may have copied (rule 12)', async () => {
     await start(1);
     await restart('n1');
     const term = storeOf('n1').log.leaderTerm(GROUPS);

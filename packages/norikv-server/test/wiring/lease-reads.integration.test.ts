@@ -18,7 +18,7 @@ const start = async () => {
   return { cluster, leads, leader: IDS.find(leads) };
 };
 
-test('a leader that is cut off serves reads only until its lease ends', async () => {
+test('a leader that is cut off serves reads only until its lease ends (rule 15)', async () => {
   const { cluster, leader, leads } = await start();
   const { service } = cluster.nodes[leader];
   await syncedWatcher(cluster, leader, { keys: ['k'] });
@@ -41,7 +41,7 @@ test('a leader that is cut off serves reads only until its lease ends', async ()
   expect([await served(), leads(leader)]).toEqual([[], true]);
 });
 
-test('a new leader serves no read before it has applied the acknowledged writes', async () => {
+test('a new leader serves no read before it has applied the acknowledged writes (rule 1)', async () => {
   const { cluster, leader, leads } = await start();
   const successor = IDS.find((id) => id !== leader);
   const { service, parts } = cluster.nodes[successor];

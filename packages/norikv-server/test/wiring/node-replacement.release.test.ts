@@ -203,7 +203,7 @@ describe('an empty node waits', OPTIONS, () => {
     expect(stateOf('n1').level).toBeLessThan(TOPOLOGY_LEVEL);
   });
 
-  test('while a data group has no quorum, and is admitted when it has one', async () => {
+  test('while a data group has no quorum, and is admitted when it has one (rule 4)', async () => {
     await bootstrap(5);
     const [, first, second] = stateOf('n1').groups[0]!.replicas.map(({ nodeId }) => nodeId) as [string, string, string];
     wipe(first);

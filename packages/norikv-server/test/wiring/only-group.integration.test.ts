@@ -46,7 +46,7 @@ const restart = async (id: string, options = {}): Promise<void> => {
   await cluster.until(() => isReady(node));
 };
 
-test('a default cluster raises its level and its limits when its table is half full, and evicts nothing', async () => {
+test('a default cluster raises its level and its limits when its table is half full, and evicts nothing (rule 9)', async () => {
   cluster = await SplitCluster.start(3, DEFAULT);
   await fill(17);
   await cluster.clock.advanceAsync(2000);

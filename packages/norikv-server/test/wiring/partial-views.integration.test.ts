@@ -66,7 +66,7 @@ describe('three leaders', () => {
     expect([await get(view, c), await get(view, c)]).toEqual(['CONFLICT', 'CONFLICT']);
   });
 
-  test('a further leader needs the reads of any node to be unchanged', async () => {
+  test('a further leader needs the reads of any node to be unchanged (rule 21)', async () => {
     const view = await open(a);
     await settle(nodeOf(b).service.scan(scanQuery({ prefix: utf8(`${a}x`), view })));
     await write(`${a}x`, c);
@@ -81,7 +81,7 @@ describe('three leaders', () => {
     expect(await get(view, c)).toEqual([undefined]);
   });
 
-  test('an earlier read is outdated by a transaction that is decided, but not resolved', async () => {
+  test('an earlier read is outdated by a transaction that is decided, but not resolved (rule 21)', async () => {
     const view = await open(a);
     const resolve = hold(Participant.prototype, 'resolve', 'before');
     await settle(send({ writes: [putOf(a, 'new'), putOf(c, 'new')] }));
@@ -90,7 +90,7 @@ describe('three leaders', () => {
     expect(result).toBe('CONFLICT');
   });
 
-  test('a scan in flight is rechecked too', async () => {
+  test('a scan in flight is rechecked too (rule 21)', async () => {
     const view = await open(`${a}first`);
     const respond = hold(nodeOf(a).forwarder, 'scan', 'after');
     const page = scan(view, `${a}x`).catch(({ code }) => code);
@@ -119,7 +119,7 @@ describe('three leaders', () => {
     expect(isRechecked).toHaveBeenCalledOnce();
   });
 
-  test('a member that has lost its trail fails the recheck, also if it has read again', async () => {
+  test('a member that has lost its trail fails the recheck, also if it has read again (rule 21)', async () => {
     const view = await open(a);
     const { mock } = vi.spyOn(PartialViews.prototype, 'admit');
     await get(view, b);
@@ -144,14 +144,14 @@ describe('three leaders', () => {
     expect(await commit()).toMatchObject({ reason: 'changed' });
   });
 
-  test('a commit takes no new baseline for a range that was not read', async () => {
+  test('a commit takes no new baseline for a range that was not read (rule 21)', async () => {
     const view = await open(a);
     await write(b);
     const unchanged = [{ start: utf8(b), end: utf8(`${b}z`) }];
     expect(await settle(send({ view, unchanged, writes: [putOf(c, 'new')] }))).toMatchObject({ reason: 'changed' });
   });
 
-  test('a spare serves only the views that were opened after it', async () => {
+  test('a spare serves only the views that were opened after it (rule 21)', async () => {
     vi.restoreAllMocks();
     const [early, failing] = [await open(a), await open(a)];
     await write(a, c);
@@ -161,7 +161,7 @@ describe('three leaders', () => {
     expect([await get(rerun, c), await get(rerun, b)]).toEqual([['new'], 'CONFLICT']);
   });
 
-  test('a release that keeps no trails finds no usable baseline in a partial view', async () => {
+  test('a release that keeps no trails finds no usable baseline in a partial view (rule 21)', async () => {
     const { baselines } = fromBinary(
       TransactionViewSchema,
       decodeView(await open(a), nodeOf(a).service.cluster().clusterId).state,

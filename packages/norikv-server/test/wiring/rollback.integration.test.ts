@@ -122,7 +122,7 @@ describe.each(MODES)('cursors and backups (%s)', (_, keys) => {
     ['the start of an idle log', [], ['truncate', 'restart']],
     ['the start of a log that has grown since', ['write'], ['truncate', 'write', 'restart']],
     ['a truncated election', ['restart'], ['truncate', 'write', 'restart']],
-  ])('at %s continue their own history and no other', async (_, before, after) => {
+  ])('at %s continue their own history and no other (rule 15)', async (_, before, after) => {
     await bootstrap(1);
     await set('initial');
     const copy = await restart();

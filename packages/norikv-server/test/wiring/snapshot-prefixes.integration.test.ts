@@ -66,7 +66,7 @@ test('one leader pins a hash tag, and any node serves it', async () => {
   expect(c.openCounts()).toEqual([0, 0, 0]);
 });
 
-test('a read outside the prefix is refused, also by the pinner behind an older node', async () => {
+test('a read outside the prefix is refused, also by the pinner behind an older node (rule 20)', async () => {
   await launch();
   const tagged = await c.openOf(prefix);
   const older = rewritten(tagged, { prefix: undefined });
@@ -111,7 +111,7 @@ test('a hash tag is pinned while the other groups are down', async () => {
   for (const via of c.running) expect(await c.get(await c.openOf(c.tagIn(own), via), [c.tagIn(own)])).toEqual(['old']);
 });
 
-test('it waits for a prepared write in the prefix, and for no other lock or validation', async () => {
+test('it waits for a prepared write in the prefix, and for no other lock or validation (rule 20)', async () => {
   await launch();
   const [home, beside] = [c.keyIn(3), `${c.tagIn(2)}b`];
   const decide = withhold(c.leaderOf(3), 'write', 'decide');
@@ -148,7 +148,7 @@ test('overlapping transactions in the prefix do not starve it', async () => {
   for (let i = 0; i < 5; i++) expect(await c.time(() => c.openingOf(prefix, leader))).toBeLessThan(100);
 });
 
-test('a leader that may have been replaced pins nothing', async () => {
+test('a leader that may have been replaced pins nothing (rule 20)', async () => {
   await launch();
   c.partition(leader, c.othersOf(leader));
   await c.pass(950);
@@ -166,7 +166,7 @@ test('a key that expired in an idle group is absent, and a later expiry is ignor
   expect(await c.get(early, [keys[0]])).toEqual(['x']);
 });
 
-test('a repeated request gets the same pin, and one after a restart does not pass for it', async () => {
+test('a repeated request gets the same pin, and one after a restart does not pass for it (rule 20)', async () => {
   await launch(1);
   const request = { handle: { id: 'h', user: '' }, prefix: utf8(prefix), timeoutMs: 5000 };
   const first = await c.settle(c.memberOf('n1').pin(request));

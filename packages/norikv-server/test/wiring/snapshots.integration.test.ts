@@ -84,7 +84,7 @@ describe('the cut', () => {
     return async () => (await c.settle(c.memberOf(id).release(request))).unconfirmed;
   };
 
-  test('freezes commits until its release, and is not confirmed after a commit', async () => {
+  test('freezes commits until its release, and is not confirmed after a commit (rule 20)', async () => {
     await launch('spread');
     const [id, key, done] = [c.leaderOf(2), c.keyIn(2), vi.fn()];
     const release = await freeze(id);
@@ -174,7 +174,7 @@ describe('the cut', () => {
 });
 
 describe.each(['spread', 'gather'])('with %s leaders', (placement) => {
-  test('a prepared part is visible exactly if its home has decided, and postpones an expiry until then', async () => {
+  test('a prepared part is visible exactly if its home has decided, and postpones an expiry until then (rule 20)', async () => {
     await launch(placement);
     const [added, deleted, touched, home] = [c.keyIn(1, 'ka'), c.keyIn(1, 'kd'), c.keyIn(1, 'kt'), c.keyIn(3, 'kz')];
     await c.write([putOf(deleted, 'old'), putOf(touched, 'old', 100)]);
@@ -307,7 +307,7 @@ test("a snapshot survives the replacement and the removal of its pinner's replic
   expect(await c.get(view, KEYS)).toEqual(KEYS.map(() => 'old'));
 });
 
-test('a key that expired in an idle group is absent, also after a restart, and a later expiry is ignored', async () => {
+test('a key that expired in an idle group is absent, also after a restart, and a later expiry is ignored (rule 20)', async () => {
   await launch('spread', 1);
   dropProposals(c.storeOf('n1'), 'sweep');
   await c.write([putOf('k1', 'x', 100), putOf('k2', 'x', 5000)]);
@@ -326,7 +326,7 @@ test('a key that expired in an idle group is absent, also after a restart, and a
 });
 
 describe('limits', () => {
-  test('each caller of a shared cut closes only its own snapshot, and each user has a limit', async () => {
+  test('each caller of a shared cut closes only its own snapshot, and each user has a limit (rule 20)', async () => {
     await launch('spread', 3, { maxSnapshotsPerUser: 2 });
     const via = c.leaderOf(1);
     const results = await c.settle(
@@ -436,7 +436,7 @@ describe('limits', () => {
   });
 
   test.each(['overwritten', 'deleted', 'expired'])(
-    '%s values stay readable, and their space returns on an idle node',
+    '%s values stay readable, and their space returns on an idle node (rule 20)',
     async (how) => {
       await launch('spread', 1);
       await fill(how === 'expired' ? 5000 : 0);

@@ -159,7 +159,7 @@ describe('backups', () => {
     expect((await restoredKeys()).at(-1)).toEqual([...A, ...B]);
   });
 
-  test('nothing is read from a member that still has the former group', async () => {
+  test('nothing is read from a member that still has the former group (rule 23)', async () => {
     await start();
     await splitWithoutN3();
     await cluster.put('n1', B);
@@ -235,7 +235,7 @@ describe('backups', () => {
     expect(await isDefault()).toBeUndefined();
   });
 
-  test('an older command is refused before it reads or fences, but only after a split', async () => {
+  test('an older command is refused before it reads or fences, but only after a split (rule 23)', async () => {
     await start(1);
     const target = { clusterId: cluster.nodes.n1.parts.cluster.clusterId, nodeId: 'n1' };
     const call = (method, fields = {}) => {
@@ -277,7 +277,7 @@ describe('a recovery', () => {
     expect(await restoredKeys()).toEqual([A, [...A, ...B]]);
   });
 
-  test('refuses survivors on both sides of the split, and prefers a later backup to those before it', async () => {
+  test('refuses survivors on both sides of the split, and prefers a later backup to those before it (rule 23)', async () => {
     await start();
     await splitWithoutN3();
     await backUp();

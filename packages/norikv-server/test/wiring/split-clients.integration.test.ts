@@ -36,7 +36,7 @@ describe.each(IS_LONG ? [1, 3] : [3])('on %i nodes', (size) => {
     await write(cluster, 'n1', ...KEYS.map((key) => put(key, 'v')));
   });
 
-  test('every cursor from before gets COMPACTED, and a watch with the initial state loads all keys', async () => {
+  test('every cursor from before gets COMPACTED, and a watch with the initial state loads all keys (rule 23)', async () => {
     const queries = [
       { prefixes: [''] },
       { prefixes: ['k'], expiries: true },
@@ -66,7 +66,7 @@ describe.each(IS_LONG ? [1, 3] : [3])('on %i nodes', (size) => {
     expect(state).toEqual(Object.fromEntries(KEYS.map((key) => [key, 'last'])));
   });
 
-  test('snapshots end with COMPACTED and can be closed, and scan tokens continue', async () => {
+  test('snapshots end with COMPACTED and can be closed, and scan tokens continue (rule 23)', async () => {
     const { view: whole } = await run({ openView: 'snapshot' });
     const { view: tagged } = await run({ openView: 'snapshot', snapshotPrefix: utf8('{tag}') });
     const implicit = await scan({ limit: 5, openSnapshot: true });
@@ -86,7 +86,7 @@ describe.each(IS_LONG ? [1, 3] : [3])('on %i nodes', (size) => {
     expect([...first.entries, ...rest.entries].map(({ key }) => text(key))).toEqual(KEYS);
   });
 
-  test('a view of a callback transaction conflicts, but the checks of its commit still count', async () => {
+  test('a view of a callback transaction conflicts, but the checks of its commit still count (rule 23)', async () => {
     const complete = await run({ openView: 'transaction' });
     const partial = await run({ openView: 'transaction', reads: KEYS.slice(0, 8) });
     await cluster.split();

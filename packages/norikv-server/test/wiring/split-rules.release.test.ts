@@ -73,7 +73,7 @@ const bulk = (count: number) =>
   });
 
 describe('the new groups', () => {
-  test('have the deletes, touches and expiries that follow the copy', async () => {
+  test('have the deletes, touches and expiries that follow the copy (rule 23)', async () => {
     const cluster = await start(1);
     const watcher = await syncedWatcher(cluster, 'n1', { prefixes: [''], expiries: true });
     await write(cluster, 'n1', putOf('touched', 'value', HOUR_MS), putOf('expiring', 'value', 3000));
@@ -86,7 +86,7 @@ describe('the new groups', () => {
     expect(await storedOn(cluster.nodes.n1)).toEqual(before);
   });
 
-  test('have the keys of a snapshot that a replica installs after its copy', async () => {
+  test('have the keys of a snapshot that a replica installs after its copy (rule 23)', async () => {
     const cluster = await start(3, { replaceAfterMs: 0, historyBytes: 0 });
     const { release } = await holdBeforeSeal(cluster);
     const [late] = othersOf(cluster, leaderOf(cluster));
@@ -106,7 +106,7 @@ describe('the new groups', () => {
     await expectOnAll(cluster, keys);
   });
 
-  test('return the results of earlier writes to their retries', async () => {
+  test('return the results of earlier writes to their retries (rule 23)', async () => {
     const cluster = await start(1);
     const increment = (key: string, at: number) => {
       const identity = { clientId: at.toString(16).padStart(32, '0'), sequence: 1, floor: 1, ageMs: 0 };
@@ -117,7 +117,7 @@ describe('the new groups', () => {
     expect(await cluster.settle(Promise.all(KEYS.map(increment)))).toEqual(results);
   });
 
-  test('keep the time and the expiry horizon', async () => {
+  test('keep the time and the expiry horizon (rule 23)', async () => {
     const cluster = await start(1);
     await syncedWatcher(cluster, 'n1', { prefixes: [''], expiries: true });
     await cluster.put('n1', [KEYS[0]]);
@@ -134,7 +134,7 @@ describe('the new groups', () => {
     expect([inherited.length, horizonMs > 0]).toEqual([NEW_GROUPS, true]);
   });
 
-  test('write in higher terms and at higher indexes, although the sealed group has elected further leaders', async () => {
+  test('write in higher terms and at higher indexes, although the sealed group has elected further leaders (rule 23)', async () => {
     const cluster = await start(3);
     for (const key of KEYS) await cluster.put('n1', [key]);
     const { commit } = await holdBeforeCommit(cluster);
@@ -156,7 +156,7 @@ describe('the new groups', () => {
   test.each([
     ['commit a part that is decided, but not resolved', 'propose', 'resolve', ['a', 'b']],
     ['drop a part that is not decided', 'write', 'decide', []],
-  ])('end transactions as a restore does: they %s', async (_what, method, lostStep, expected) => {
+  ])('end transactions as a restore does: they %s (rule 23)', async (_what, method, lostStep, expected) => {
     const cluster = await TransactCluster.start(1, 1);
     onTestFinished(() => cluster.close());
     const { store } = cluster.nodes.n1.parts.opened;
@@ -212,7 +212,7 @@ describe('the commit', () => {
   test.each([
     ['its copy', `${STORE}/split/`],
     ['its seal', '/data/NORIKV'],
-  ])('waits until every replica has stored %s', async (_what, prefix) => {
+  ])('waits until every replica has stored %s (rule 23)', async (_what, prefix) => {
     const cluster = await start(3);
     const { release } = await holdBeforeSeal(cluster);
     const resume = holdFiles(cluster.nodes.n3, ({ kind, path }) => kind === 'datasync' && path.startsWith(prefix));
@@ -231,7 +231,7 @@ describe('the commit', () => {
     await expectSplit(cluster);
   });
 
-  test('needs one position: a write between the seals ends the attempt', async () => {
+  test('needs one position: a write between the seals ends the attempt (rule 23)', async () => {
     const cluster = await start(3);
     const { release } = await holdBeforeSeal(cluster);
     const { forwarder, parts } = cluster.nodes[leaderOf(cluster)];
@@ -260,7 +260,7 @@ describe('the commit', () => {
 });
 
 describe('a sealed replica', () => {
-  test('has first applied all that was acknowledged', async () => {
+  test('has first applied all that was acknowledged (rule 23)', async () => {
     const cluster = await start(3);
     const { participants } = await holdBeforeSeal(cluster);
     const [slow] = othersOf(cluster, leaderOf(cluster));
@@ -283,7 +283,7 @@ describe('a sealed replica', () => {
     expect(isSealed(cluster.nodes.n1)).toBe(false);
   });
 
-  test('serves no cut, and no read but an unbounded stale one, although it leads and is cut off', async () => {
+  test('serves no cut, and no read but an unbounded stale one, although it leads and is cut off (rule 23)', async () => {
     const cluster = await start(3);
     await holdBeforeCommit(cluster);
     // A leader that pauses first tries to hand over, and has no lease meanwhile.
@@ -305,7 +305,7 @@ describe('a sealed replica', () => {
     expect([served, leaderOf(cluster)]).toEqual([['stale'], leader]);
   });
 
-  test('stays sealed after its timeout, until the meta group has decided', async () => {
+  test('stays sealed after its timeout, until the meta group has decided (rule 23)', async () => {
     const cluster = await start(3);
     const { commit } = await holdBeforeCommit(cluster);
     await cluster.clock.advanceAsync(4000);
@@ -314,7 +314,7 @@ describe('a sealed replica', () => {
     await expectSplit(cluster);
   });
 
-  test.each([1, 3])('stays sealed after a power loss of all nodes (%i)', async (size) => {
+  test.each([1, 3])('stays sealed after a power loss of all nodes (%i) (rule 23)', async (size) => {
     const cluster = await start(size);
     const { commit } = await holdBeforeCommit(cluster);
     for (const [id, node] of Object.entries(cluster.nodes)) cluster.start(id, { disk: node.kill() });
@@ -336,7 +336,7 @@ describe('a sealed replica', () => {
 });
 
 describe('the layouts', () => {
-  test('a node keeps its replica and starts no new one until its meta file has the commit', async () => {
+  test('a node keeps its replica and starts no new one until its meta file has the commit (rule 23)', async () => {
     const cluster = await start(3);
     const { commit } = await holdBeforeCommit(cluster);
     const { n3 } = cluster.nodes;
@@ -351,7 +351,7 @@ describe('the layouts', () => {
     await expectOnAll(cluster, KEYS);
   });
 
-  test('a member that has not learned of the commit gets no part of a scan from the new groups', async () => {
+  test('a member that has not learned of the commit gets no part of a scan from the new groups (rule 23)', async () => {
     const cluster = await start(4);
     const { replicas } = cluster.nodes.n1.parts.cluster.meta.state.descriptorOf(ONLY_GROUP);
     const [id] = Object.keys(cluster.nodes).filter((each) => !replicas.some(({ nodeId }) => nodeId === each));
@@ -381,7 +381,7 @@ describe('the layouts', () => {
     expect(await cluster.keys(id)).toEqual(KEYS);
   });
 
-  test('a node with the new layout does not serve by a meta state from before the commit', async () => {
+  test('a node with the new layout does not serve by a meta state from before the commit (rule 23)', async () => {
     const cluster = await start(3);
     const before = cluster.nodes.n3.parts.cluster.meta;
     const bytes = encodeMetaFile(before.position(), before.state);
@@ -462,7 +462,7 @@ describe('the layouts', () => {
 });
 
 describe('the copy', () => {
-  test('is encrypted like the first tree', async () => {
+  test('is encrypted like the first tree (rule 23)', async () => {
     const cluster = await start(1, {}, { encryptionKeys: [KEY_A] });
     const { commit } = await holdBeforeCommit(cluster);
     const { disk } = cluster.nodes.n1;

@@ -105,7 +105,7 @@ afterEach(() => {
   cluster.close();
 });
 
-test('a new leader of the home reports an acknowledged commit that it has not applied yet', async () => {
+test('a new leader of the home reports an acknowledged commit that it has not applied yet (rule 18)', async () => {
   const result = incrementBoth();
   const successor = await failOverAtNextApply(HOME);
   expect([(await result).ok, tableOf(HOME).records.size]).toEqual([true, 0]);
@@ -163,7 +163,7 @@ test.each([
   expect([await finalValues(), aborts()]).toEqual([['2', '2'], []]);
 });
 
-test('a transaction without writes starts over if its coordinator has lost and regained the home', async () => {
+test('a transaction without writes starts over if its coordinator has lost and regained the home (rule 18)', async () => {
   const deliver = delayVote();
   const read = coordinate({ reads: keys });
   await pass(100);

@@ -99,7 +99,7 @@ describe.each([
     expect(await run({ view: first.view, checks, writes: [deleteOf(c)] })).toMatchObject({ reason: 'check' });
   });
 
-  test('a changed range outranks a failed check, which may stem from the outdated read', async () => {
+  test('a changed range outranks a failed check, which may stem from the outdated read (rule 21)', async () => {
     // After the first conflict, the commits are contended.
     for (const key of [a, b, c]) {
       const view = await open();
@@ -117,7 +117,7 @@ describe.each([
     expect(await get(undefined, a, b, c)).toEqual(['1', '1', '1']);
   });
 
-  test('a key that came and went is a change, also after compaction', async () => {
+  test('a key that came and went is a change, also after compaction (rule 21)', async () => {
     const view = await open();
     await write(putOf(a, '1'));
     await write(deleteOf(a));
@@ -164,7 +164,7 @@ describe.each([
     expect(await count(await open())).toBe(0);
   });
 
-  test('a write with an older version is a change: a touch, or the resolve of an earlier prepare', async () => {
+  test('a write with an older version is a change: a touch, or the resolve of an earlier prepare (rule 21)', async () => {
     await write(putOf(b, '1'));
     const decide = hold(LeaderCalls.prototype, 'prepare', 'after');
     const transfer = send({ writes: [putOf(a, '1'), putOf(keyIn(3), '1')] });
@@ -178,7 +178,7 @@ describe.each([
     expect(await get(view, b)).toBe('CONFLICT');
   });
 
-  test('the pending resolve of an acknowledged transaction is no change, but the next write is', async () => {
+  test('the pending resolve of an acknowledged transaction is no change, but the next write is (rule 21)', async () => {
     const next = commit(await open(), a).then(() => send({ openView: 'transaction' }));
     const [{ view }, wasLocked] = await settle(next.then((opened) => [opened, storeOf(1).tableOf(1).hasLocks]));
     expect([wasLocked, await get(view, a), await count(view)]).toEqual([true, ['x'], 1]);
@@ -186,7 +186,7 @@ describe.each([
     await expectConflicts(view, a);
   });
 
-  test('a write that overtakes a read is a change', async () => {
+  test('a write that overtakes a read is a change (rule 21)', async () => {
     const view = await open();
     const { forwarder, service } = cluster.nodes[via];
     const releases = [hold(forwarder, 'scan', 'before'), hold(storeOf(1).reads.txns, 'evaluate', 'before')];
@@ -197,7 +197,7 @@ describe.each([
     expect(await settle(reads)).toEqual(['CONFLICT', 'CONFLICT']);
   });
 
-  test('of rivals that insert into the range which they have read, exactly one commits', async () => {
+  test('of rivals that insert into the range which they have read, exactly one commits (rule 21)', async () => {
     const view = await open();
     const results = await settle(Promise.all([a, b, c].map((key) => commit(view, key))));
     expect(results.map(({ reason }) => reason).sort()).toEqual(['changed', 'changed', undefined]);
@@ -216,7 +216,7 @@ describe.each([
     expect(GROUPS.every((group) => storeOf(group).validations.isEmpty)).toBe(true);
   });
 
-  test('a conflict is final, although its cause goes away', async () => {
+  test('a conflict is final, although its cause goes away (rule 21)', async () => {
     const view = await open();
     const decide = hold(LeaderCalls.prototype, 'prepare', 'after');
     const doomed = send({ checks: [check(keyIn(3), 'present')], writes: [putOf(a, '1')] });
@@ -241,23 +241,26 @@ describe.each([
 describe('on one node', () => {
   beforeEach(() => start(1, 'spread', { memtableBytes: 2 ** 24, logSegmentBytes: 2 ** 24 }));
 
-  test.each([false, true])('a page depends on its gaps, and on nothing beyond it (reverse: %s)', async (reverse) => {
-    await write(putOf('seat:3', ''), putOf('seat:5', ''), putOf('seat:7', ''));
-    const [gap, beyond] = reverse ? ['seat:8', 'seat:4'] : ['seat:2', 'seat:6'];
-    const view = await open();
-    await write(putOf(beyond, ''));
-    const { entries, covered } = await settle(scan(view, { limit: 2, reverse }));
-    expect(text(entries[1].key)).toBe('seat:5');
-    const unchanged = [{ start: SEATS.end, end: SEATS.start }, covered];
-    const parts = { view, unchanged, checks: [check('none', 'absent')], writes: [putOf('result', '')] };
-    expect(await run(parts)).toMatchObject({ ok: true });
-    await write(putOf(gap, ''));
-    await write(deleteOf(gap));
-    expect(await settle(scan(view, { limit: 2, reverse }))).toMatchObject({ code: 'CONFLICT' });
-    expect(await run(parts)).toMatchObject({ ...CHANGED, index: 1 });
-    expect(await run({ ...parts, writes: [] })).toMatchObject({ ...CHANGED, index: 1 });
-    expect(await run({ ...parts, writes: [touchOf('none')] })).toMatchObject({ ...CHANGED, index: 1 });
-  });
+  test.each([false, true])(
+    'a page depends on its gaps, and on nothing beyond it (reverse: %s) (rule 21)',
+    async (reverse) => {
+      await write(putOf('seat:3', ''), putOf('seat:5', ''), putOf('seat:7', ''));
+      const [gap, beyond] = reverse ? ['seat:8', 'seat:4'] : ['seat:2', 'seat:6'];
+      const view = await open();
+      await write(putOf(beyond, ''));
+      const { entries, covered } = await settle(scan(view, { limit: 2, reverse }));
+      expect(text(entries[1].key)).toBe('seat:5');
+      const unchanged = [{ start: SEATS.end, end: SEATS.start }, covered];
+      const parts = { view, unchanged, checks: [check('none', 'absent')], writes: [putOf('result', '')] };
+      expect(await run(parts)).toMatchObject({ ok: true });
+      await write(putOf(gap, ''));
+      await write(deleteOf(gap));
+      expect(await settle(scan(view, { limit: 2, reverse }))).toMatchObject({ code: 'CONFLICT' });
+      expect(await run(parts)).toMatchObject({ ...CHANGED, index: 1 });
+      expect(await run({ ...parts, writes: [] })).toMatchObject({ ...CHANGED, index: 1 });
+      expect(await run({ ...parts, writes: [touchOf('none')] })).toMatchObject({ ...CHANGED, index: 1 });
+    },
+  );
 
   test.each([
     ['a range', SEATS],
@@ -278,7 +281,7 @@ describe('on one node', () => {
     expect(await settle(commit(view, b))).toMatchObject({ ok: true });
   });
 
-  test('an expiry that a lock postpones is a change for the views opened meanwhile', async () => {
+  test('an expiry that a lock postpones is a change for the views opened meanwhile (rule 21)', async () => {
     await write(putOf(a, '1', 100));
     const decide = hold(LeaderCalls.prototype, 'prepare', 'after');
     const guarded = send({ checks: [check(a, 'present')], writes: [putOf(c, '1')] });
@@ -303,7 +306,7 @@ describe('on one node', () => {
     expect(valuesOf(await settle(first))).toEqual(['1', '1']);
   });
 
-  test('a get reads an unresolved part only if that had committed before the view', async () => {
+  test('a get reads an unresolved part only if that had committed before the view (rule 21)', async () => {
     const decide = hold(LeaderCalls.prototype, 'prepare', 'after');
     const resolve = hold(Participant.prototype, 'resolve', 'before');
     const transfer = send({ writes: [putOf(a, '1'), putOf(c, '1')] });
@@ -320,7 +323,7 @@ describe('on one node', () => {
     expect(await settle(Promise.all([undecided, decided]))).toEqual(['CONFLICT', 'CONFLICT']);
   });
 
-  test('a contended commit that has lost locks nothing, and its rejection is final', async () => {
+  test('a contended commit that has lost locks nothing, and its rejection is final (rule 21)', async () => {
     await run({ view: await open(), checks: [check(a, 'present')] });
     const checks = [check(b, 'absent'), check(a, 'absent')];
     const parts = { view: await open(), checks, writes: [putOf(a, '1'), incrementOf(b)] };
@@ -347,7 +350,7 @@ describe('on one node', () => {
     expect(Lsm.open.mock.settledResults[0].value.stats().oldestSnapshotMs).toBe(0);
   });
 
-  test('a view from before a restart conflicts', async () => {
+  test('a view from before a restart conflicts (rule 21)', async () => {
     const view = await open();
     const node = cluster.start('n1', { disk: cluster.nodes.n1.kill() });
     await cluster.until(() => node.service?.status().ready);
@@ -402,7 +405,7 @@ describe('on several nodes', () => {
     expect(await count(await open())).toBe(0);
   });
 
-  test('a view survives a transfer between leaders, and still sees changes', async () => {
+  test('a view survives a transfer between leaders, and still sees changes (rule 21)', async () => {
     await start(3, 'spread');
     const view = await open();
     await write(putOf(a, '1'));
@@ -411,7 +414,7 @@ describe('on several nodes', () => {
     await expectConflicts(view, a);
   });
 
-  test('a baseline from before a replaced state is not used', async () => {
+  test('a baseline from before a replaced state is not used (rule 21)', async () => {
     await start(3, 'spread');
     const view = await open();
     const { snapshots } = storeOf(1);
@@ -450,7 +453,7 @@ describe('on several nodes', () => {
     await expectConflicts(view, a);
   });
 
-  test('a deposed leader does not validate', async () => {
+  test('a deposed leader does not validate (rule 21)', async () => {
     await start(3, 'spread');
     const deposed = leaderOf(1);
     const { calls } = partsOf(deposed).txnViews;

@@ -45,7 +45,7 @@ test.each([
   expect(syncedCounts(watcher)).toEqual([0, 4]);
 });
 
-test('a slow link from the leader clears synced until the live tail has caught up', async () => {
+test('a slow link from the leader clears synced until the live tail has caught up (rule 15)', async () => {
   const tag = await start();
   const watcher = await syncedWatcher(cluster, 'n1', { prefixes: [tag] });
   for (const from of ['n2', 'n3']) cluster.wires.limit(from, 'n1', 200_000);

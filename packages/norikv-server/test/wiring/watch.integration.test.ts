@@ -112,7 +112,7 @@ describe('on a healthy cluster', () => {
     }
   });
 
-  test('an idle watch outlives the log of a busy group, and a stalled one fails instead of skipping', async () => {
+  test('an idle watch outlives the log of a busy group, and a stalled one fails instead of skipping (rule 15)', async () => {
     const keys = ['{idle}'];
     const nodeId = others(leaderOf('{idle}'))[0]!;
     const idle = await watch(nodeId, { keys, progressIntervalMs: 200 });

@@ -66,7 +66,7 @@ describe('on one node', () => {
   beforeAll(() => start(1, 'gather'));
   afterAll(() => cluster.close());
 
-  test('a transaction that always finds its next key locked commits, with few prepares per group', async () => {
+  test('a transaction that always finds its next key locked commits, with few prepares per group (rule 18)', async () => {
     const { prepare } = LeaderCalls.prototype;
     const isWide = ({ txn }) => txn.writes[0].value.length > 0;
     const others = [];

@@ -69,7 +69,7 @@ test('a proposal above entryBytesMax is rejected', async () => {
   await c.close();
 });
 
-test('followers that cannot apply stop acknowledging, and their leader applies backpressure', async () => {
+test('followers that cannot apply stop acknowledging, and their leader applies backpressure (rule 13)', async () => {
   const c = await MultiCluster.start({ unappliedBytesMax: 20_000, uncommittedBytesMax: 50_000 });
   await c.run(500);
   const release = holdMachines(c, [2, 3]);

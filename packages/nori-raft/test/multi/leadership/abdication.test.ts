@@ -102,7 +102,7 @@ test('a leader whose appends are lost gives way at once, and its uncommitted ent
   expect([proposal.code, leader.machine(0).list]).toEqual(['RAFT_PROPOSAL_LOST', ['kept']]);
 });
 
-test.each(['an awake', 'a quiesced'])('%s leader has no lease once it has abdicated', async (state) => {
+test.each(['an awake', 'a quiesced'])('%s leader has no lease once it has abdicated (rule 1)', async (state) => {
   const leader = await start();
   if (state === 'an awake') await stall(leader);
   expect([leader.group(0).quiescence.isQuiesced, leaseOf(leader)]).toEqual([state === 'a quiesced', 'read']);

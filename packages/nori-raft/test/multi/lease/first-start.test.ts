@@ -2,7 +2,7 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { ListMachine, MultiCluster, type TestNode } from '../cluster.js';
 
-test('replicas of a prepared state vote at once, but not after a restart', async () => {
+test('replicas of a prepared state vote at once, but not after a restart (rule 23)', async () => {
   const c = await MultiCluster.start({ groups: 0 });
   onTestFinished(() => c.close());
   const create = (node: TestNode) => {

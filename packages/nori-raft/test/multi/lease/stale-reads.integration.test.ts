@@ -62,7 +62,7 @@ test('a leader whose lease expired serves lease reads again only after a round',
   await c.close();
 });
 
-test('a lease read fails if the process is paused during it', async () => {
+test('a lease read fails if the process is paused during it (rule 1)', async () => {
   const c = await MultiCluster.start();
   const machine = new RestlessNode(c.clock, 1);
   await c.node(1).kill();

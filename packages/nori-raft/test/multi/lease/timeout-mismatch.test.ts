@@ -23,7 +23,7 @@ const start = async () => {
   expect(hasLease()).toBe(true);
 };
 
-test('a shorter timeout ends the lease at once, with a warning, and reads use a quorum', async () => {
+test('a shorter timeout ends the lease at once, with a warning, and reads use a quorum (rule 1)', async () => {
   await start();
   await restart(400);
   expect(hasLease()).toBe(false);
@@ -31,7 +31,7 @@ test('a shorter timeout ends the lease at once, with a warning, and reads use a 
   expect(await cluster.settled(group().read())).toBe(group().commitIndex);
 });
 
-test('an idle group has no lease until the timeouts agree again', async () => {
+test('an idle group has no lease until the timeouts agree again (rule 1)', async () => {
   await start();
   await restart(400);
   await cluster.run(2_000);

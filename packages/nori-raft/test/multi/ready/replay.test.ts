@@ -41,7 +41,7 @@ async function restartHeld(node: TestNode, groups: number): Promise<() => void> 
   return release;
 }
 
-test('many groups replay in turns, with few entries in memory', async () => {
+test('many groups replay in turns, with few entries in memory (rule 13)', async () => {
   await start({ size: 1, groups: 20 }, 200);
   const node = c.node(1);
   const release = await restartHeld(node, 20);

@@ -16,7 +16,7 @@ const start = () => {
   return { connect, sendsAfter };
 };
 
-test('a restarted node sends nothing until it has listened to every live peer for two heartbeats', async () => {
+test('a restarted node sends nothing until it has listened to every live peer for two heartbeats (rule 4)', async () => {
   const { connect, sendsAfter } = start();
   expect(await sendsAfter(60_000)).toBe(false);
   connect('n2');

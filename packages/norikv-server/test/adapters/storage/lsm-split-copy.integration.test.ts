@@ -79,7 +79,7 @@ const open = async (rng: Rng) => {
   return { fs, clock, source, model, files, write, settle, openTree, contentOf };
 };
 
-test('the stored copy equals the first tree, whatever is written while its ranges are read', async () => {
+test('the stored copy equals the first tree, whatever is written while its ranges are read (rule 23)', async () => {
   const first = seedFromEnv();
   let ranges = 0;
   for (let seed = first; seed < first + 4; seed++) {

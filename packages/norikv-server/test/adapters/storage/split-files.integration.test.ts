@@ -83,7 +83,7 @@ const interrupted = async (fs: MemoryFileSystem, interrupt): Promise<MemoryFileS
 };
 
 test.each(IS_LONG ? ['closed', 'saved'] : ['closed'])(
-  'repeated crashes and power losses at any operation leave the new layout (%s)',
+  'repeated crashes and power losses at any operation leave the new layout (%s) (rule 23)',
   async (at) => {
     const rng = new Rng(seed);
     const [kill, powerLoss] = [(fs) => fs.kill(), (fs) => fs.crash(rng)];
@@ -117,7 +117,7 @@ test('an operation that fails ends the start, and the next one completes the exc
   }
 });
 
-test('a full disk does not keep the node from its new layout', async () => {
+test('a full disk does not keep the node from its new layout (rule 23)', async () => {
   const fs = disks.closed.kill();
   await replaceFile(fs, `${DIR}/store-0/ballast`, [new Uint8Array(2 ** 20)]);
   fs.capacityBytes = Number.MAX_SAFE_INTEGER;
@@ -128,7 +128,7 @@ test('a full disk does not keep the node from its new layout', async () => {
   expect(await layoutOf(fs)).toEqual(await newLayoutOf(disks.closed));
 });
 
-test('an old identity file that is put back removes no table', async () => {
+test('an old identity file that is put back removes no table (rule 23)', async () => {
   for (const identity of identities) {
     const fs = disks.closed.kill();
     await exchange(fs);

@@ -60,7 +60,7 @@ describe('the shares of a plan', () => {
     { members: SIX, groupCount: 24 },
     { members: nodesOf('n1:2,n2:3,n3,n4'), groupCount: 72 },
     { members: nodesOf('n1:2,n2'), groupCount: 1 },
-  ])('are equal as $groupCount groups, with clocks an hour apart', async ({ members, groupCount }) => {
+  ])('are equal as $groupCount groups, with clocks an hour apart (rule 4)', async ({ members, groupCount }) => {
     // The cut lies in the future of some nodes, and keys expire between their clocks.
     const reader = source.reader({ timeMs: START_MS + 2 * HOUR_MS });
     const plan = await planOf(reader, { members, groupCount, nowMs: START_MS + HOUR_MS });
@@ -205,7 +205,7 @@ describe('a plan file', async () => {
     expect(clusterIdOf(found)).toBe(`${JSON.parse(golden).sha256.slice(0, 12)}aaad${'a'.repeat(16)}`);
   });
 
-  test('gives a cluster ID that no other plan has', () => {
+  test('gives a cluster ID that no other plan has (rule 4)', () => {
     const others = [{ nonce: '0'.repeat(32) }, { term: 5 }, { groups: plan.groups.toReversed() }, { replaces: false }];
     const ids = [plan, ...others.map((other) => ({ ...plan, ...other }))].map(clusterIdOf);
     expect(new Set(ids).size).toBe(5);

@@ -50,7 +50,7 @@ const oneByOne = (source: SourceGroups) =>
   });
 
 test.each([GROUPS, 1, 24].flatMap((groupCount) => [true, false].map((inSnapshots) => ({ groupCount, inSnapshots }))))(
-  'a restore into $groupCount groups has whole transactions and no locks (in snapshots: $inSnapshots)',
+  'a restore into $groupCount groups has whole transactions and no locks (in snapshots: $inSnapshots) (rule 18)',
   async ({ groupCount, inSnapshots }) => {
     await using source = await openSource();
     if (inSnapshots) for (const group of source.machines.keys()) await source.snapshot(group);

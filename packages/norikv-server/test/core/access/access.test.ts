@@ -67,7 +67,7 @@ describe('watch', () => {
   const watch = ({ node }: Caller, keys: readonly string[], prefixes: readonly string[], cursor = '') =>
     node.watch(queryOf({ keys, prefixes, cursor }));
 
-  test('needs a read grant for every key and prefix, with or without a cursor', () => {
+  test('needs a read grant for every key and prefix, with or without a cursor (rule 15)', () => {
     const { callerOf, shop } = setUp('require');
     const denied = expect.objectContaining({ code: 'PERMISSION_DENIED' });
     expect(() => watch(callerOf(shop), ['shared:1'], ['shop:', 'shared:a'])).not.toThrow();
@@ -205,7 +205,7 @@ describe('auth=require', () => {
     expect([await verdict(token, 'keys'), await verdict(token, 'keys')]).toEqual(['UNAVAILABLE', 'OK']);
   });
 
-  test('calls a token wrong only after confirming the users, and admits root without a quorum', async () => {
+  test('calls a token wrong only after confirming the users, and admits root without a quorum (rule 14)', async () => {
     const { verdict, users, shop } = setUp('require');
     const { text } = generateToken();
     expect(await verdict(text, 'keys')).toBe('UNAUTHENTICATED');
@@ -289,7 +289,7 @@ describe('auth=require', () => {
   });
 });
 
-test('a client ID differs between users, but not between the tokens of a user or the modes of nodes', () => {
+test('a client ID differs between users, but not between the tokens of a user or the modes of nodes (rule 9)', () => {
   const CLIENT_ID = '00'.repeat(16);
   const [first, ...others] = MODES.map((mode) => {
     const { callerOf, users, shop, node } = setUp(mode);

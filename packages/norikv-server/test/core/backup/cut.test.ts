@@ -178,7 +178,7 @@ test('an attempt is discarded if a log grows after its pause has expired', async
   expect(steps.filter((step) => step === 'pause b')).toHaveLength(2);
 });
 
-test('a duplicate of a pause neither extends it nor makes an old report valid', async () => {
+test('a duplicate of a pause neither extends it nor makes an old report valid (rule 19)', async () => {
   const participant = participants.get('a')!;
   const ends = await complete(participant.run({ kind: 'pause', attempt: 'x' }));
   const write = cluster.put(A, VALUE);
@@ -206,7 +206,7 @@ test.each([
   expect(await complete(participant.run({ kind: 'resume', attempt: 'x', ends }))).toEqual([]);
 });
 
-test('a leader does not confirm an entry that its successor has replaced', async () => {
+test('a leader does not confirm an entry that its successor has replaced (rule 19)', async () => {
   await cluster.pass(300);
   const clock = new NodeClock(cluster.clock, 0);
   const participant = new CutParticipant({ ...cluster.node('a'), clock });
@@ -225,7 +225,7 @@ test('a leader does not confirm an entry that its successor has replaced', async
   expect(await complete(confirmed)).toEqual([]);
 });
 
-test('the report of the highest term counts', () => {
+test('the report of the highest term counts (rule 19)', () => {
   const reports = new CutReports(2);
   for (const [nodeId, term] of Object.entries({ a: 2, b: 4, c: 3 }))
     reports.add(nodeId, [{ group: A, term, index: 9 }]);
@@ -237,7 +237,7 @@ test('a cut fails if a leader never gets its resume', async () => {
   await expect(complete(coordinatorOn('a').cut())).rejects.toThrow('did not confirm');
 });
 
-test('a cut has a confirmed time from within its pauses', async () => {
+test('a cut has a confirmed time from within its pauses (rule 19)', async () => {
   let resumedMs = 0;
   onStep = (_, { kind }) => {
     if (kind === 'resume') resumedMs = cluster.clock.now();
@@ -268,7 +268,7 @@ test.each<[string, () => Partial<CutCoordinatorDependencies>]>([
   await expect(complete(coordinatorOn('a', overrides()).cut())).rejects.toThrow(message);
 });
 
-test('a cut has the feature level that the meta group reached during its pauses', async () => {
+test('a cut has the feature level that the meta group reached during its pauses (rule 19)', async () => {
   let [committed, applied] = [3, 3];
   onStep = async (_, step) => {
     if (step.kind === 'resume') committed = 6;

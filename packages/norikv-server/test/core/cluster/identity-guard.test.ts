@@ -50,7 +50,7 @@ describe('a start of a peer', () => {
     expect(shown.filter((each) => guard.accepts('n2', each, undefined))).toEqual(['log.2.b', 'log.3.c.b', 'log.3.c']);
   });
 
-  test('waits while another start is connected', () => {
+  test('waits while another start is connected (rule 4)', () => {
     const { guard } = start();
     expect(guard.deferral('n2', 'log.3.c.b', 'log.2.b')).toMatch(/another process/);
     expect(guard.deferral('n2', 'log.2.b', 'log.2.b')).toBeUndefined();
@@ -96,7 +96,7 @@ describe('with a reused id', () => {
     expect(guard.accepts('n2', 'new.1.c..5', 'log.2.b')).toBe(true);
   });
 
-  test('a successor does not act on a meta state that lists its predecessor', () => {
+  test('a successor does not act on a meta state that lists its predecessor (rule 4)', () => {
     const guard = new IdentityGuard({
       nodeId: 'n1',
       clock: new VirtualClock(),

@@ -47,7 +47,7 @@ const placementOn = (nodeId: string, state: MetaState): MetaPlacement => {
 
 const expectedBy = (nodeId: string, state: MetaState) => placementOn(nodeId, state).expectedLeader(groupIdAt(0));
 
-test('a node has only the replica that it is assigned, and only an initial one may start the group', () => {
+test('a node has only the replica that it is assigned, and only an initial one may start the group (rule 5)', () => {
   const replicas = ['n1', 'n2', 'n4'].map((nodeId) => placementOn(nodeId, movedShard()).replicaOf(groupIdAt(0)));
   expect(replicas.map((replica) => replica?.bootstrap)).toEqual([undefined, true, false]);
 });

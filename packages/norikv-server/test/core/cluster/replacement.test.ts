@@ -70,28 +70,31 @@ test.each([
   ['a copy', 'c'.repeat(32), {}],
   ['another restore of the same cluster', successorClusterId(FORMER, '4'.repeat(32)), {}],
   ['a predecessor', FORMER, {}],
-])('is not stopped by %s', async (_, clusterId, more) => {
+])('is not stopped by %s (rule 22)', async (_, clusterId, more) => {
   const node = await start(await newDisk());
   node.meet(peerOf('n2', clusterId, more));
   expect([node.replacement.error, node.fence.isActive, node.announced]).toEqual([undefined, false, undefined]);
 });
 
-test.each([NEXT, LATER])('stays stopped after a restart, also for a release that knows only the fence', async (id) => {
-  const fs = await newDisk();
-  const node = await start(fs);
-  node.meet(peerOf('n2', id));
-  expect(node.fence.error).toMatchObject({ code: 'UNAVAILABLE', message: expect.stringContaining(id) });
-  await node.replacement.save();
-  const { replacement, fence, fenceFile, announced } = await start(fs.kill());
-  expect([replacement.replacedBy, fence.isRecovering, announced?.isReplaced]).toEqual([[id], false, true]);
-  // Neither a recovery nor its cancellation lifts it.
-  await fence.set({ lost: ['n2'] });
-  await fence.set(undefined);
-  expect(fence.error).toBe(replacement.error);
-  expect(Buffer.from(await fenceFile.load()).toString()).toBe('{"format":1,"lost":[],"replaced":true}');
-});
+test.each([NEXT, LATER])(
+  'stays stopped after a restart, also for a release that knows only the fence (rule 22)',
+  async (id) => {
+    const fs = await newDisk();
+    const node = await start(fs);
+    node.meet(peerOf('n2', id));
+    expect(node.fence.error).toMatchObject({ code: 'UNAVAILABLE', message: expect.stringContaining(id) });
+    await node.replacement.save();
+    const { replacement, fence, fenceFile, announced } = await start(fs.kill());
+    expect([replacement.replacedBy, fence.isRecovering, announced?.isReplaced]).toEqual([[id], false, true]);
+    // Neither a recovery nor its cancellation lifts it.
+    await fence.set({ lost: ['n2'] });
+    await fence.set(undefined);
+    expect(fence.error).toBe(replacement.error);
+    expect(Buffer.from(await fenceFile.load()).toString()).toBe('{"format":1,"lost":[],"replaced":true}');
+  },
+);
 
-test('stops although its disk fails, and stores that later', async () => {
+test('stops although its disk fails, and stores that later (rule 22)', async () => {
   const fs = new MemoryFileSystem();
   const node = await start(fs);
   node.meet(peerOf('n2', NEXT));
@@ -102,7 +105,7 @@ test('stops although its disk fails, and stores that later', async () => {
   expect((await start(fs.kill())).replacement.replacedBy).toEqual([NEXT]);
 });
 
-test('learns of a successor from a member, and gives no quorum to a member that still serves', async () => {
+test('learns of a successor from a member, and gives no quorum to a member that still serves (rule 22)', async () => {
   const node = await start(await newDisk());
   const older = peerOf('n3', OWN, { revision: 1 });
   node.see(older);
@@ -112,7 +115,7 @@ test('learns of a successor from a member, and gives no quorum to a member that 
   expect(['n2', 'n3'].map((id) => node.monitor.excludes(id))).toEqual([false, true]);
 });
 
-test('is reinstated for one successor, durably, whatever that one or a member says later', async () => {
+test('is reinstated for one successor, durably, whatever that one or a member says later (rule 22)', async () => {
   const fs = await newDisk();
   const first = await start(fs);
   first.meet(peerOf('n2', NEXT));

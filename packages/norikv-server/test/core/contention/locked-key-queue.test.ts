@@ -114,7 +114,7 @@ test.each([false, true])(
   },
 );
 
-test('any number of prepares that share a key follow the write that they waited for', () => {
+test('any number of prepares that share a key follow the write that they waited for (rule 18)', () => {
   add('locker', 'prepare', 'a', SHARES_A);
   add('renewal', 'write', 'a');
   addPrepares('a', 200, SHARES_A);

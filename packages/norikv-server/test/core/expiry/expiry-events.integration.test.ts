@@ -94,7 +94,7 @@ test.each([
   expect(await changes()).toEqual(['put k0=', 'expire k0', ...after]);
 });
 
-test('a put reports an expiry that lies beyond the loaded due keys', async () => {
+test('a put reports an expiry that lies beyond the loaded due keys (rule 16)', async () => {
   await open();
   const { timeMs } = await append(putsOf(1, DAY_MS));
   pauseSweeps();
@@ -123,7 +123,7 @@ test('a put that keeps the TTL has a new version and the old expiry', async () =
   ]);
 });
 
-test('activation covers the keys of older formats that have not expired yet', async () => {
+test('activation covers the keys of older formats that have not expired yet (rule 16)', async () => {
   group = await RecordedGroup.open();
   await group.append(
     [
@@ -177,7 +177,7 @@ test.each([
   for (const entry of await group.readAll(start)) expect(entry.changes.length).toBeLessThanOrEqual(perEntry);
 });
 
-test('a late or repeated sweep repeats no event, also after a restart', async () => {
+test('a late or repeated sweep repeats no event, also after a restart (rule 16)', async () => {
   await open();
   const { timeMs } = await append(putsOf(1, 1000));
   pauseSweeps();
@@ -212,7 +212,7 @@ test('sweeps count as late while the leader has no confirmed time', async () => 
   expect(group.history.areExpiriesLate(GROUP)).toBe(true);
 });
 
-test('an index that loses entries, also during its build, lets no sweep pass them', async () => {
+test('an index that loses entries, also during its build, lets no sweep pass them (rule 16)', async () => {
   await open();
   await append(putsOf(1, DAY_MS));
   const index = storage().expiryIndex;

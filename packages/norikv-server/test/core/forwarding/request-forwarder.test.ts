@@ -172,7 +172,7 @@ test('waits for an election and forwards to the new leader', async () => {
   expect(sim.asked).toEqual(['n2', 'n3']);
 });
 
-test('a write without an identity is retried with the key that the forwarding node assigned', async () => {
+test('a write without an identity is retried with the key that the forwarding node assigned (rule 9)', async () => {
   const leader = new FakeNode(['done']);
   const sim = makeSimulation(new FakeNode([notLeader('n2')]), { n2: leader }, [lostAnswer()]);
   expect([await write(sim), await write(sim)]).toEqual(['written 4, written 5', 'written 4, written 5']);

@@ -193,7 +193,7 @@ test('a waiter that missed its response gets the same token with a new TTL, and 
   expect(await holder()).toBeUndefined();
 });
 
-test('a handover behind a release that fails creates no second holder', async () => {
+test('a handover behind a release that fails creates no second holder (rule 17)', async () => {
   const { cluster, join, leader, done, holder } = await start();
   const poll = (await join('a'))();
   const ifVersion = await done(get(leader(), 'lock'));
@@ -215,7 +215,7 @@ test('a former holder can neither renew nor release the key of the next one', as
   expect(await holder()).toBe('other');
 });
 
-test("a waiter that leaves does not release the holder's lock", async () => {
+test("a waiter that leaves does not release the holder's lock (rule 17)", async () => {
   const { join, release, done, holder } = await start();
   (await join('a'))();
   await release();
@@ -223,7 +223,7 @@ test("a waiter that leaves does not release the holder's lock", async () => {
   expect(await holder()).toBe('a');
 });
 
-test('the retry of a poll that has renewed the lock gets its stored result', async () => {
+test('the retry of a poll that has renewed the lock gets its stored result (rule 17)', async () => {
   const { join, release, done } = await start();
   const poll = await join('a');
   poll();
@@ -236,7 +236,7 @@ test('the retry of a poll that has renewed the lock gets its stored result', asy
 test.each([
   ['leaves releases', undefined],
   ['disconnects keeps', 'a'],
-])('a waiter that %s the lock of a claim in flight', async (_, expected) => {
+])('a waiter that %s the lock of a claim in flight (rule 17)', async (_, expected) => {
   const { cluster, join, release, holder } = await start();
   const poll = await join('a', 1);
   await release();
@@ -251,7 +251,7 @@ test.each([
   expect(await holder()).toBe(expected);
 });
 
-test('a new leader hands no released lock to a newcomer before earlier waiters can return', async () => {
+test('a new leader hands no released lock to a newcomer before earlier waiters can return (rule 17)', async () => {
   const { cluster, join, release, done, holder } = await start();
   await join('gone');
   const earlier = await join('earlier');

@@ -124,7 +124,7 @@ test.each([
   },
 );
 
-test('a new replica joins as a learner, and replaces a voter only once it has caught up', async () => {
+test('a new replica joins as a learner, and replaces a voter only once it has caught up (rule 11)', async () => {
   const state = leavingLeader();
   const [leaving, own] = state.groups[0].replicas;
   const others = [...state.nodes.keys()].filter((id) => id !== own.nodeId);

@@ -43,17 +43,20 @@ describe.each([{ hasGroupPerShard: false }, { hasGroupPerShard: true }])('%o', (
   test.each([
     ['its own client', undefined],
     ['other clients', (i: number) => as(1, { client: i + 1 })],
-  ])('after evictions by %s, each write is applied once and all its attempts get its result', async (_, overtaker) => {
-    await open(overtaker);
-    expect(await order(as(2, { ageMs: 5 }))).toBe(1);
-    const attempts = await Promise.all([0, 5, 9].map((ageMs) => order(as(1, { ageMs }))));
-    expect([...attempts, await order(as(1))]).toEqual(new Array(4).fill(OVERTAKING + 1));
-    const create = () => put(fixture.node, '{t}new', 'v', { ifAbsent: true, ...as(3, { ageMs: 5 }) });
-    const [first, second] = await Promise.all([create(), create()]);
-    expect(second).toEqual(first);
-    expect(await order(as(100, { ageMs: 5 }))).toBe(OVERTAKING + 2);
-    expect(await order(as(100))).toBe(OVERTAKING + 2);
-  });
+  ])(
+    'after evictions by %s, each write is applied once and all its attempts get its result (rule 9)',
+    async (_, overtaker) => {
+      await open(overtaker);
+      expect(await order(as(2, { ageMs: 5 }))).toBe(1);
+      const attempts = await Promise.all([0, 5, 9].map((ageMs) => order(as(1, { ageMs }))));
+      expect([...attempts, await order(as(1))]).toEqual(new Array(4).fill(OVERTAKING + 1));
+      const create = () => put(fixture.node, '{t}new', 'v', { ifAbsent: true, ...as(3, { ageMs: 5 }) });
+      const [first, second] = await Promise.all([create(), create()]);
+      expect(second).toEqual(first);
+      expect(await order(as(100, { ageMs: 5 }))).toBe(OVERTAKING + 2);
+      expect(await order(as(100))).toBe(OVERTAKING + 2);
+    },
+  );
 
   test('a replica learns of a reissue from the log, and never repeats one that it has not seen', async () => {
     const { restart } = await open();

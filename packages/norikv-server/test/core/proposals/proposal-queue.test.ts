@@ -12,7 +12,7 @@ import { localTime } from '../local-time.js';
 const times = new GroupClocks(systemClock, localTime(systemClock));
 const screen = { refusalOf: () => undefined, stallRefusal: undefined };
 
-test('the queue of writes that wait for a leader is bounded', async () => {
+test('the queue of writes that wait for a leader is bounded (rule 13)', async () => {
   const log = {
     awaitLeader: () => new Promise<void>(() => {}),
     accepting: true,

@@ -62,7 +62,7 @@ test('a queued scan leaves the queue at its deadline or on cancellation', async 
   await Promise.all(running.map(({ done }) => done));
 });
 
-test('a scan is refused with a retryable error when the queue is full', async () => {
+test('a scan is refused with a retryable error when the queue is full (rule 13)', async () => {
   const admission = new ScanAdmission(systemClock);
   const { release, read } = held();
   const all = Array.from({ length: 4 + 1024 }, () => admission.run(FOREVER, read));

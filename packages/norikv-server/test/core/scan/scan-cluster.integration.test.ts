@@ -189,7 +189,7 @@ describe('a node with a replica of every group', () => {
     expect(calls.shippedEntries).toBe(1);
   });
 
-  test('shares a round among the scans that began before it, and only among those', async () => {
+  test('shares a round among the scans that began before it, and only among those (rule 10)', async () => {
     const { cluster, calls, hooks, complete, write, remoteKey, scanRemote } = await start(3);
     hooks.onIndexes = () => new Promise((resolve) => cluster.clock.setTimer(20, resolve));
     const first = scanRemote();
@@ -253,7 +253,7 @@ describe('a node with a replica of every group', () => {
     expect(await complete(scan({ limit: 50, deadlineMs }))).toEqual(rowsOf(KEYS.slice(0, 50)));
   });
 
-  test('leaves an expiry that is not committed to the leader', async () => {
+  test('leaves an expiry that is not committed to the leader (rule 10)', async () => {
     // At a higher level, a sweep would commit the expiry first.
     const { cluster, calls, complete, write, remoteKey, scanRemote } = await start(3, TRANSACTIONS_LEVEL);
     await write([remoteKey], 'brief', { ttlMs: 500 });
@@ -416,7 +416,7 @@ describe('a node with two workers', () => {
     expect(calls.parts).toBe(1 + 5);
   });
 
-  test("judges expiry by the leader's time, although the clock of the sibling is behind", async () => {
+  test("judges expiry by the leader's time, although the clock of the sibling is behind (rule 10)", async () => {
     const { cluster, complete, write, remoteKey, scanRemote } = await startWorkers(TRANSACTIONS_LEVEL);
     vi.spyOn(cluster.node('n1~1').store, 'hasReached').mockReturnValue(false);
     await write([remoteKey], 'brief', { ttlMs: 500 });

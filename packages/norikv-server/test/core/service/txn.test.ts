@@ -125,7 +125,7 @@ describe('limits on stored values', () => {
 });
 
 describe('stored results', () => {
-  test('a sequence that is reused for a different request is an error, and applies nothing', async () => {
+  test('a sequence that is reused for a different request is an error, and applies nothing (rule 9)', async () => {
     const { node } = await open();
     await put(node, 'k', '1', as(1));
     await transact(node, { writes: [incrementOf('k')] }, as(2));

@@ -6,7 +6,7 @@ import { asGroupId } from '../../../src/domain/cluster/groups.js';
 
 const CONFIG = votersOnly([1]);
 
-test('the durable index advances to the position at the seal once the seal is durable', () => {
+test('the durable index advances to the position at the seal once the seal is durable (rule 2)', () => {
   const shard = new GroupStateMachine(asGroupId(3));
   const durability = new DurabilityTracker([undefined, undefined, undefined, shard]);
   shard.moveTo(1, 5, CONFIG);
@@ -17,7 +17,7 @@ test('the durable index advances to the position at the seal once the seal is du
   expect(durability.durableIndex(asGroupId(3))).toBe(5);
 });
 
-test('compaction judges expiry by the durable time, not by the applied one', () => {
+test('compaction judges expiry by the durable time, not by the applied one (rule 8)', () => {
   const machine = new GroupStateMachine(asGroupId(1));
   const durability = new DurabilityTracker([undefined, machine]);
   machine.moveTo(1, 5, CONFIG);

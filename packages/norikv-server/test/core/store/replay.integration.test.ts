@@ -81,7 +81,7 @@ test('fewer entries are flushed only if the last flush is not recent', async () 
   await store.close({ flush: false });
 });
 
-test('a quiet store flushes after an hour, and an idle one does not flush again', async () => {
+test('a quiet store flushes after an hour, and an idle one does not flush again (rule 13)', async () => {
   const clock = new HeldClock();
   const { node, store, fs } = await openFixture({ ...SIZES, clock });
   const flush = vi.spyOn(store.storage, 'flush');
@@ -97,7 +97,7 @@ test('a quiet store flushes after an hour, and an idle one does not flush again'
   expect(await entriesToReplay(fs)).toBe(0);
 });
 
-test('a replay has no deadline, and reports its progress', async () => {
+test('a replay has no deadline, and reports its progress (rule 13)', async () => {
   const [fs, clock] = [await crashedAfter(10_000), new HeldClock()];
   const replayMonitor = new ReplayMonitor({ clock, meter: noopMeter, logger: silentLogger });
   const reports: string[] = [];
@@ -128,7 +128,7 @@ test('an aborted replay keeps its progress', async () => {
   expect(await entriesToReplay(fs)).toBeLessThan(4_100);
 });
 
-test('a replay that a crash interrupts keeps its progress', async () => {
+test('a replay that a crash interrupts keeps its progress (rule 13)', async () => {
   const [fs, clock] = [await crashedAfter(UNFLUSHED_ENTRIES_MAX + 5_000), new HeldClock()];
   const abort = new AbortController();
   const { held } = holdAfter(UNFLUSHED_ENTRIES_MAX);

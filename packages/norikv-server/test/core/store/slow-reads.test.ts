@@ -296,7 +296,7 @@ describe('writes that depend on uncached keys', () => {
 });
 
 describe('a transaction whose keys miss the cache', () => {
-  test('reads all of them at one instant, while writes go on and keys expire', async () => {
+  test('reads all of them at one instant, while writes go on and keys expire (rule 7)', async () => {
     const { node, clock } = await coldStore(['{0}a', '{0}b'], 100);
     await put(node, '{0}hot', 'old');
     const reads = ['{0}a', '{0}hot', '{0}b'];

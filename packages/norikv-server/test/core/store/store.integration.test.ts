@@ -57,7 +57,7 @@ describe('versions and conditions', () => {
     expect(lost.reason).toMatchObject({ code: 'ALREADY_EXISTS', current: { term: 2 } });
   });
 
-  test('ifVersion admits one of many writers and reports the current version', async () => {
+  test('ifVersion admits one of many writers and reports the current version (rule 7)', async () => {
     const { node } = await open();
     const version = await put(node, 'k', 'zero');
     const outcomes = await Promise.allSettled(
@@ -110,7 +110,7 @@ describe('versions and conditions', () => {
 });
 
 describe('exactly once', () => {
-  test('a retried write returns its first outcome and is not applied again', async () => {
+  test('a retried write returns its first outcome and is not applied again (rule 9)', async () => {
     const { node } = await open();
     const first = await put(node, 'k', 'first', { identity: identity(1) });
     await put(node, 'k', 'later', { identity: identity(2) });
@@ -171,7 +171,7 @@ describe('expiry', () => {
 });
 
 describe('write failures', () => {
-  test('a write that is past its deadline when it is packed is not applied', async () => {
+  test('a write that is past its deadline when it is packed is not applied (rule 13)', async () => {
     const { node } = await open();
     await expect(put(node, 'k', 'v', { deadlineMs: 0 })).rejects.toMatchObject({ code: 'DEADLINE_EXCEEDED' });
     expect(await get(node, 'k')).toBeUndefined();
@@ -207,7 +207,7 @@ describe('write failures', () => {
     expect((await get(node, 'k'))?.value).toBe('after');
   });
 
-  test('a failed fdatasync stops the log, leaves the write in doubt and refuses later writes', async () => {
+  test('a failed fdatasync stops the log, leaves the write in doubt and refuses later writes (rule 12)', async () => {
     const { node, fs, log } = await open();
     await put(node, 'k', 'before');
     fs.inject({ on: 'datasync', path: /\/data\/raft\//, code: 'IO_FAILED' });

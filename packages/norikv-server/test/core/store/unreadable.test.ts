@@ -43,7 +43,7 @@ const prepared = async (voters: readonly number[], isAtomic: boolean) => {
 };
 
 test.each([true, false])(
-  'a replica stops if it cannot read data that other replicas may (atomic: %s)',
+  'a replica stops if it cannot read data that other replicas may (atomic: %s) (rule 12)',
   async (isAtomic) => {
     const { fs, machine, storage, applyEntry } = await prepared([1, 2, 3], isAtomic);
     const fault = fs.inject({ on: 'read', path: /\.sst$/ });
@@ -59,7 +59,7 @@ test.each([true, false])(
   },
 );
 
-test('a sole replica refuses the request that needs unreadable data, and applies the others', async () => {
+test('a sole replica refuses the request that needs unreadable data, and applies the others (rule 12)', async () => {
   const { fs, machine, storage, applyEntry } = await prepared([1], false);
   const fault = fs.inject({ on: 'read', path: /\.sst$/ });
   expect(applyEntry()).toMatchObject([{ status: 'done' }, { name: 'NodeError' }]);

@@ -165,7 +165,7 @@ test('keys of one group take one entry, and need the feature level like any othe
   expect([[...store.activeGroups()], store.position(asGroupId(1))!.index]).toEqual([[1], index + 1]);
 });
 
-test('a retry gets the original result, also a rejection, and also beside the first attempt', async () => {
+test('a retry gets the original result, also a rejection, and also beside the first attempt (rule 18)', async () => {
   const { node } = await open();
   const transfer = { reads: [A], writes: [incrementOf(A, -1n), incrementOf(B), incrementOf(D)] };
   const results = await Promise.all([1, 2, 3].map(() => transact(node, transfer, { identity: IDENTITY })));
@@ -334,7 +334,7 @@ describe('a locked key', () => {
     expect((await later).vote.verdict).toMatchObject({ reads: [{ value: utf8('first') }] });
   });
 
-  test('keeps a waiting attempt from locking keys of higher groups', async () => {
+  test('keeps a waiting attempt from locking keys of higher groups (rule 18)', async () => {
     const { node, store, prepare, pass } = await open();
     const { end } = await prepare(A, { writes: [putOf(A, '')] });
     const result = transact(node, { writes: [A, B, D].map((key) => putOf(key, '')) });
@@ -362,16 +362,19 @@ describe('a locked key', () => {
   test.each([
     { first: A, second: B, locked: [A, B] },
     { first: B, second: A, locked: [A] },
-  ])('makes an attempt release all groups above it before it waits there (%#)', async ({ first, second, locked }) => {
-    const met = await meetTwoLocks(first, second);
-    expect(met.locked).toEqual(locked);
-    await met.end(false);
-    await met.pass(100);
-    expect((await met.result).ok).toBe(true);
-    expect(valuesOf(await transact(met.node, { reads: [A, B, C, D] }))).toEqual(['new', 'new', 'new', 'new']);
-  });
+  ])(
+    'makes an attempt release all groups above it before it waits there (%#) (rule 18)',
+    async ({ first, second, locked }) => {
+      const met = await meetTwoLocks(first, second);
+      expect(met.locked).toEqual(locked);
+      await met.end(false);
+      await met.pass(100);
+      expect((await met.result).ok).toBe(true);
+      expect(valuesOf(await transact(met.node, { reads: [A, B, C, D] }))).toEqual(['new', 'new', 'new', 'new']);
+    },
+  );
 
-  test('stays locked if a copy of its release arrives after the attempt has prepared it again', async () => {
+  test('stays locked if a copy of its release arrives after the attempt has prepared it again (rule 18)', async () => {
     const { node, txns, prepare, pass, result, end, resolves } = await meetTwoLocks(A, B);
     const release = resolves.mock.calls.find(([group]) => group === groupOf(C));
     const home = await prepare(D, { writes: [deleteOf(D)] });
@@ -425,7 +428,7 @@ describe('a locked key', () => {
     expect(await scanAll(node)).toEqual([]);
   });
 
-  test('serves its waiters in order, so that later prepares starve no write and no page of a hash tag', async () => {
+  test('serves its waiters in order, so that later prepares starve no write and no page of a hash tag (rule 18)', async () => {
     const { node, prepare, settle, isPending } = await open();
     const [one, two] = ['{k00}1', '{k00}2'];
     const { end } = await prepare(one, { writes: [putOf(one, 'first')] });
@@ -491,7 +494,7 @@ describe('a locked key', () => {
     expect(events).toEqual([`touch ${A}`]);
   });
 
-  test('gets the event of a TTL that has ended before its resolve, although other keys were swept', async () => {
+  test('gets the event of a TTL that has ended before its resolve, although other keys were swept (rule 18)', async () => {
     const { node, store, txns, prepare, pass } = await open();
     txns.close();
     const [locked, other] = keysIn(1) as [string, string];
@@ -582,7 +585,7 @@ describe('a shared lock', () => {
     await write;
   });
 
-  test('causes neither a deadlock nor write skew if each transaction reads what the other writes', async () => {
+  test('causes neither a deadlock nor write skew if each transaction reads what the other writes (rule 18)', async () => {
     const { node } = await open();
     for (const [at, groups] of [
       [1, 1],
@@ -692,7 +695,7 @@ describe('a shared lock', () => {
   });
 });
 
-test('a group refuses prepared state beyond its bound with a retryable error, and still resolves', async () => {
+test('a group refuses prepared state beyond its bound with a retryable error, and still resolves (rule 18)', async () => {
   const { node, prepare } = await open();
   const value = 'x'.repeat(LIMITS.valueBytesMax);
   const keys = keysIn(1);
@@ -719,7 +722,7 @@ test('large parts are resolved in separate entries, so that a watch can send eac
   expect(store.position(groupOf(A))!.index).toBe(index + 3);
 });
 
-test.each([true, false])('a restart finishes a decided transaction (flushed: %s)', async (flush) => {
+test.each([true, false])('a restart finishes a decided transaction (flushed: %s) (rule 18)', async (flush) => {
   const fs = new MemoryFileSystem();
   const before = await open({ fs });
   vi.spyOn(before.txns.calls, 'resolve').mockRejectedValue(new NodeError('UNAVAILABLE', 'The node has crashed.'));

@@ -75,7 +75,7 @@ test('a change notifies the listeners of users once, and not those of the cluste
   expect(notified).toEqual(['users 1']);
 });
 
-test('stamps tokens with the cluster time, and gives their hashes to neither admins nor peer calls', async () => {
+test('stamps tokens with the cluster time, and gives their hashes to neither admins nor peer calls (rule 14)', async () => {
   const { client, service, settle } = await start();
   await service.change(ADD_SHOP);
   const { users } = await settle(service.list());

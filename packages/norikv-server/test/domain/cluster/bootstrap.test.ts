@@ -170,7 +170,7 @@ const run = (seed: number): Simulation => {
   return sim;
 };
 
-test(`nodes bootstrap one cluster under random faults (${RUNS} runs)`, () => {
+test(`nodes bootstrap one cluster under random faults (${RUNS} runs) (rule 6)`, () => {
   const first = seedFromEnv();
   let formed = 0;
   for (let seed = first; seed < first + RUNS; seed++) {
@@ -187,7 +187,7 @@ test(`nodes bootstrap one cluster under random faults (${RUNS} runs)`, () => {
   expect(formed, 'most runs end in a cluster').toBeGreaterThan(RUNS * 0.8);
 });
 
-test('six nodes that each resolve any subset bootstrap only the named initial members', () => {
+test('six nodes that each resolve any subset bootstrap only the named initial members (rule 6)', () => {
   const ids = ['a', 'b', 'c', 'd', 'e', 'f'];
   const first = seedFromEnv();
   for (let seed = first; seed < first + RUNS / 10; seed++) {
@@ -284,11 +284,11 @@ describe('a node that has accepted a proposal', () => {
     expect(step(surveyOf([notice('a', 'y', AB)]))).toMatchObject({ type: 'refuse' });
   });
 
-  test('joins a cluster that appears in --join, although all have accepted', () => {
+  test('joins a cluster that appears in --join, although all have accepted (rule 6)', () => {
     expect(step(surveyOf([agreeing, member('c', 'y')]))).toEqual({ type: 'join', clusterId: 'y' });
   });
 
-  test('does not complete the bootstrap while another cluster may exist', () => {
+  test('does not complete the bootstrap while another cluster may exist (rule 6)', () => {
     expect(step(surveyOf([agreeing]))).toEqual({ type: 'form', proposal: accepted });
     expect(step(surveyOf([agreeing], [member('c', 'y')]))).toMatchObject(waiting('cluster y'));
     expect(step(surveyOf([agreeing], [], ['c:1']))).toMatchObject(waiting('c:1'));

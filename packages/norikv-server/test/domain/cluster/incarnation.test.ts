@@ -28,7 +28,7 @@ test('does not reuse a start from a backup of the identity file', () => {
   expect(nextStart({ number: 9, id: 'a' }, incarnationOf(LOG, known), () => 'c')).toEqual({ number: 9, id: 'a' });
 });
 
-test('accepts a later start, and refuses an earlier one, a sibling and another log', () => {
+test('accepts a later start, and refuses an earlier one, a sibling and another log (rule 4)', () => {
   const shown = (number: number, id: string, log = LOG) => incarnationOf(log, { number, id });
   expect(mayFollow(shown(5, 'a'), shown(5, 'a'))).toBe(true);
   expect(mayFollow(shown(5, 'a'), shown(6, 'b'))).toBe(true);

@@ -194,7 +194,7 @@ test('the replication factor rises when there are enough nodes, and never falls'
   expect([state.settings!.replicationFactor, state.epoch]).toEqual([3, 5]);
 });
 
-test('replica ids are never reused, and the last replica cannot be removed', () => {
+test('replica ids are never reused, and the last replica cannot be removed (rule 4)', () => {
   const state = formed();
   state.apply({ type: 'join', node: node('n4') }, 3);
   const given = new Set(state.groups[0]!.replicas.map(({ replicaId }) => replicaId));

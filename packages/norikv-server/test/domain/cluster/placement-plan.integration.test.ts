@@ -174,7 +174,7 @@ describe('the placement plan', () => {
     }
   });
 
-  test('waits while a node may return, two nodes are down, or too few are left', () => {
+  test('waits while a node may return, two nodes are down, or too few are left (rule 11)', () => {
     const away = new Simulation(5);
     away.availability.set('n1', 'down');
     expect(away.plan()).toEqual([]);

@@ -34,7 +34,7 @@ const stateAfter = (commands: readonly MetaCommand[]): MetaState => {
   return state;
 };
 
-test('a late or repeated command changes nothing', () => {
+test('a late or repeated command changes nothing (rule 23)', () => {
   for (let count = 1; count <= COMMANDS.length; count++) {
     const state = stateAfter(COMMANDS.slice(0, count));
     const before = toHex(state.encode());
@@ -71,7 +71,7 @@ test('a split needs one group, its feature level, and a possible number of group
     expect(splitAfter(NO_SPLIT, begin(0, count), 10)).toMatch('makes 2');
 });
 
-test('a change of the replicas ends the attempt, and a change of the preferred leader does not', () => {
+test('a change of the replicas ends the attempt, and a change of the preferred leader does not (rule 23)', () => {
   const [{ replicas }] = formed().groups;
   const changes: MetaCommand[] = [
     { type: 'add-replica', groupIndex: 0, nodeId: 'n4' },
@@ -83,7 +83,7 @@ test('a change of the replicas ends the attempt, and a change of the preferred l
   expect(commits).toEqual([false, false, false, true]);
 });
 
-test('the new replicas have the same nodes, and IDs that the old group has never had', () => {
+test('the new replicas have the same nodes, and IDs that the old group has never had (rule 23)', () => {
   const moves = [
     { type: 'add-replica', groupIndex: 0, nodeId: 'n4' },
     { type: 'remove-replica', groupIndex: 0, replicaId: 1 },

@@ -37,7 +37,7 @@ describe('the first placement', () => {
   });
 });
 
-test('random changes end in the best possible placement, and no move worsens a spread', () => {
+test('random changes end in the best possible placement, and no move worsens a spread (rule 11)', () => {
   const rng = new Rng(SEED);
   for (let round = 0; round < ROUNDS; round++) {
     const names = [...'abcde'].slice(0, rng.range(1, 5));
@@ -136,7 +136,7 @@ describe('a large cluster with absent nodes in different zones', () => {
     [21, 2, true],
     [30, 3, false],
     [31, 3, true],
-  ])('replaces them only if they are fewer than a tenth (%d nodes, %d gone)', (nodes, gone, moves) => {
+  ])('replaces them only if they are fewer than a tenth (%d nodes, %d gone) (rule 11)', (nodes, gone, moves) => {
     const cluster = clusterOf(nodes);
     for (let number = 1; number <= gone; number++) cluster.gone.add(`n${number}`);
     expect(cluster.plan().length > 0).toBe(moves);
@@ -158,7 +158,7 @@ describe('a large cluster with absent nodes in different zones', () => {
     expect(cluster.plan()).not.toEqual([]);
   });
 
-  test('moves every group except those without a quorum, also for a decommission and a new node', () => {
+  test('moves every group except those without a quorum, also for a decommission and a new node (rule 11)', () => {
     const cluster = clusterOf(30);
     const other = otherThanN1(cluster, true);
     const stuck = groupsOn(cluster, 'n1', other);

@@ -49,7 +49,7 @@ const overtake = (machine: GroupStateMachine, first: number, timeMs?: number): v
   for (let i = 0; i < 40; i++) apply(machine, [largeRead(identityOf(1, first + i))], timeMs);
 };
 
-test('a frozen table responds like the original, whatever that has evicted', () => {
+test('a frozen table responds like the original, whatever that has evicted (rule 9)', () => {
   const seed = seedFromEnv();
   const rng = new Rng(seed);
   const seen = new Set<string>();
@@ -103,7 +103,7 @@ test('a new group that evicts later results still returns an inherited one', () 
   expect(apply(machine, [put(identityOf(1, 10)), put(identityOf(1, 3))])).toMatchObject(['unknown', { index: 2 }]);
 });
 
-test('a write that the old group has evicted is not reissued as overtaken', () => {
+test('a write that the old group has evicted is not reissued as overtaken (rule 9)', () => {
   const sealed = sealedGroup();
   overtake(sealed, 10);
   const [machine] = split(sealed);
@@ -113,7 +113,7 @@ test('a write that the old group has evicted is not reissued as overtaken', () =
   expect(findings).toEqual(['unknown', 'overtaken']);
 });
 
-test('after the retention, the retry of an inherited write is refused, of known and unknown clients', () => {
+test('after the retention, the retry of an inherited write is refused, of known and unknown clients (rule 9)', () => {
   let [machine] = split(sealedGroup());
   apply(machine, [put(identityOf(1, 4))], START_MS + HALF_MS);
   apply(machine, [], END_MS - 1);
@@ -137,7 +137,7 @@ test('after the retention, a leader does not take an inherited write for one tha
   expect(findings).toEqual(['unknown', 'overtaken']);
 });
 
-test('a jump of the clock does not end the retention', () => {
+test('a jump of the clock does not end the retention (rule 9)', () => {
   const [machine] = split(sealedGroup());
   for (const stepMs of [0, 1, 60_000]) apply(machine, [], START_MS + 86_400_000 + stepMs);
   expect(apply(machine, [put(identityOf(1, 1))])).toMatchObject([{ index: 2 }]);

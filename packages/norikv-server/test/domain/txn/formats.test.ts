@@ -154,7 +154,7 @@ test('prepares of formats 5 and 6 exclude each other from a key that both only r
   expect(apply(sharing([older]), entryOf(SHARING, TIME_MS)).results).toEqual(['locked', 'locked']);
 });
 
-test('a duplicate of a prepare with only shared locks is void', () => {
+test('a duplicate of a prepare with only shared locks is void (rule 18)', () => {
   const commands = [commandOf(SHARING[0].step, { reads: ['none'] })];
   const machine = sharing(commands);
   expect(apply(machine, entryOf(commands, TIME_MS)).results).toEqual(['void']);

@@ -30,6 +30,7 @@ import { SuccessionMonitor } from '../core/cluster/succession-monitor.js';
 import { votesWhereNeeded } from '../core/cluster/successor-progress.js';
 import { WorkerReconciler } from '../core/cluster/worker-reconciler.js';
 import { LeaderLocator } from '../core/leaders/leader-locator.js';
+import { decodeLeaderships } from '../core/leaders/leader-messages.js';
 import { LevelRaiser } from '../core/meta/level-raiser.js';
 import { LevelReporter } from '../core/meta/level-reporter.js';
 import { MetaClient } from '../core/meta/meta-client.js';
@@ -45,7 +46,6 @@ import { isMainWorker } from '../domain/cluster/hosts.js';
 import { incarnationOf, nextStart, successorNumber, withSuccessorNumber } from '../domain/cluster/incarnation.js';
 import { DEFAULT_LEADER_PLACEMENT } from '../domain/cluster/leader-plan.js';
 import type { NodeVersion } from '../domain/cluster/level-gate.js';
-import { decodeLogEnds } from '../domain/peer-calls/cut-step.js';
 import { StartupError } from '../domain/startup-error.js';
 import type { FeatureLevelStatus } from '../ports/feature-gate.js';
 import type { GroupPeers } from '../ports/group-peers.js';
@@ -187,7 +187,7 @@ export class ClusterRuntime {
       membersOf: (group) => peers.membersOf(group),
     });
     this.serve(PEER_METHOD.announceLeader, async (body, from) => {
-      this.leaders.noteEnds(from, decodeLogEnds(body));
+      this.leaders.noteLeaderships(from, decodeLeaderships(body));
       return new Uint8Array(0);
     });
     const runtime = this;

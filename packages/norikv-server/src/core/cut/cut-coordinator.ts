@@ -166,7 +166,7 @@ export class CutCoordinator {
       const calls = nodeIds.map(async (nodeId) => {
         try {
           const ends = await report(nodeId);
-          this.#deps.leaders.noteEnds(nodeId, ends);
+          this.#deps.leaders.noteLeaderships(nodeId, ends);
           // A report from after the instant of the cut is no part of it.
           if (!reports.isComplete) reports.add(nodeId, ends);
         } catch (error) {

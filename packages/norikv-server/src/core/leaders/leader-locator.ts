@@ -2,9 +2,9 @@ import type { Clock, TimerHandle } from 'nori-io';
 import { type GroupId, META_GROUP } from '../../domain/cluster/groups.js';
 import type { MemberId } from '../../domain/cluster/hosts.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
-import { decodeLogEnds, encodeCutStep, encodeLogEnds, type LogEnd } from '../../domain/peer-calls/cut-step.js';
-import { PEER_METHOD, type PeerCalls } from '../../ports/peer-calls.js';
+import type { PeerCalls } from '../../ports/peer-calls.js';
 import type { KnownLeader, ReplicatedLog } from '../../ports/replicated-log.js';
+import { announceLeaderships, type Leadership, locateLeaders } from './leader-messages.js';
 
 /** Outdated redirects can form a cycle. */
 const REDIRECTS_MAX = 2;
@@ -12,7 +12,6 @@ const REDIRECTS_MAX = 2;
 const ABANDON_AFTER_MS = 50;
 /** How long a call may take before its group is searched for, and the least time between searches. */
 const SEARCH_INTERVAL_MS = 100;
-const CALL_TIMEOUT_MS = 1_000;
 
 export interface LeaderLocatorDependencies {
   readonly nodeId: MemberId;
@@ -199,9 +198,9 @@ export class LeaderLocator {
     for (const group of led) this.note(group, nodeId);
   }
 
-  /** Takes an announcement, or the response to a search. */
-  noteEnds(nodeId: MemberId, ends: readonly LogEnd[]): void {
-    for (const { group, term } of ends) this.note(group, nodeId, term);
+  /** A member has reported groups that it leads: in an announcement, or in response to a search or a cut. */
+  noteLeaderships(nodeId: MemberId, led: readonly Leadership[]): void {
+    for (const { group, term } of led) this.note(group, nodeId, term);
   }
 
   close(): void {
@@ -280,10 +279,8 @@ export class LeaderLocator {
     for (const member of this.#reachable()) {
       const groups = won.filter((group) => !membersOf(group).includes(member));
       if (groups.length === 0) continue;
-      const body = encodeLogEnds(groups.map((group) => ({ group, term: this.leaderOf(group)!.term, index: 0 })));
-      calls()!
-        .call(member, PEER_METHOD.announceLeader, body, CALL_TIMEOUT_MS)
-        .catch(() => {});
+      const led = groups.map((group) => ({ group, term: this.leaderOf(group)!.term }));
+      announceLeaderships(calls()!, member, led).catch(() => {});
     }
   }
 
@@ -303,12 +300,12 @@ export class LeaderLocator {
       log()
         ?.awaitLeader(group)
         ?.catch(() => {});
+    const peers = calls();
+    if (peers === undefined) return;
     for (const member of new Set(start.flatMap(membersOf))) {
       if (member === nodeId || this.#asked.has(member)) continue;
       this.#asked.add(member);
-      calls()
-        ?.call(member, PEER_METHOD.backupCut, encodeCutStep({ kind: 'locate', start }), CALL_TIMEOUT_MS)
-        .then((response) => this.noteEnds(member, decodeLogEnds(response)))
+      locateLeaders(peers, member, start, (led) => this.noteLeaderships(member, led))
         .catch(() => {})
         .finally(() => this.#asked.delete(member));
     }

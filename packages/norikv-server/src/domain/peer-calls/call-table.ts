@@ -48,7 +48,7 @@ export const PEER_CALLS = {
   awaitUsers: { method: 9 },
   /** A call of `BackupNode`, relayed for a backup command. */
   backupRelay: { method: 10, usesGroups: true, isRead: true, service: Backup },
-  /** A step of a consistent cut. Request and response: cut-step.ts. */
+  /** A step of a consistent cut (cut-step.ts), or a search for leaders (core/leaders/leader-messages.ts). */
   backupCut: { method: 11, usesGroups: true },
   /** A step of copying a replica's state for a repair. Request and response: repair-step.ts. */
   repair: { method: 12, usesGroups: true },
@@ -74,7 +74,7 @@ export const PEER_CALLS = {
   snapshots: { method: 24, usesGroups: true, isRead: true, service: SnapshotsService },
   /** The baselines and validations of callback transactions. */
   transactionViews: { method: 25, usesGroups: true, isRead: true, service: TransactionViewsService },
-  /** Request: the groups that the caller has begun to lead, as the log ends of cut-step.ts. Response: empty. */
+  /** Request: the groups that the caller has begun to lead (core/leaders/leader-messages.ts). Response: empty. */
   announceLeader: { method: 26, usesGroups: true },
   /** The reservations and the progress of a manual compaction. */
   compaction: { method: 27, usesGroups: true, isRead: true, service: CompactionService },

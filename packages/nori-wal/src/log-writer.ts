@@ -40,7 +40,14 @@ interface Waiting {
 }
 
 /**
- * The group commit pipeline. An append passes through these steps:
+ * The group commit pipeline.
+ *
+ * An append is durable only after a sync, and a sync takes about as long for a hundred records as for one. Syncing each
+ * append would limit the log to the disk's rate of syncs. Collecting appends on a timer would delay a lone caller for
+ * nothing. So the appends that arrive during one sync form the next group. For example, A finds the writer idle and is
+ * written alone. B, C and D arrive meanwhile, and share the next write and sync.
+ *
+ * An append passes through these steps:
  *
  * 1. Admit. It waits in `#waiting` if it would exceed `stagingBytesMax`, or behind an earlier waiter or an exclusive
  *    task.

@@ -1,4 +1,13 @@
-// Crash recovery, in two phases:
+// Crash recovery.
+//
+// An invalid record has two possible causes. A *torn tail* is a write that a crash interrupted: it was never
+// acknowledged as durable, and must be cut off. Corruption is damage to synced data: cutting there would silently lose
+// acknowledged records. A checksum cannot tell the two apart, and neither can valid records that follow, because a disk
+// may store unsynced blocks in any order. So the writer adds *markers*, which state how far the log was synced. For
+// example, record 8 is invalid. If a later marker says that it was synced, the log is corrupt. Otherwise the log ends
+// after record 7.
+//
+// Recovery has two phases:
 //
 // 1. `inspect` verifies every record of every segment without writing. It either throws or lists the repairs needed.
 // 2. `repair` applies them. A log that fails inspection is therefore never modified.

@@ -47,6 +47,14 @@ const TRANSIENT = { code: 'UNAVAILABLE', leaderAddress: '', retryAfterMs: 0 } as
 /**
  * Drives every operation of a client from submission to its result.
  *
+ * Connections break and leaders change, and a caller should notice neither. Retrying a read is harmless, but a write
+ * whose response was lost may have been applied, and sending it as a new request could apply it twice. So every write
+ * has a sequence number, under which the cluster stores its result. The client also sends its *floor*, the lowest
+ * sequence that it still awaits, so that the cluster can drop older results.
+ *
+ * For example, put 17 goes to n1, which commits it and crashes. The dispatcher sends put 17 again to the new leader,
+ * which returns the stored version. If no leader responds before the deadline, the caller gets `OUTCOME_UNKNOWN`.
+ *
  * 1. Admit. {@link submit} enforces the pending limits, gives a write its sequence number and starts the deadline.
  * 2. Route. {@link Routes} picks the channel to the leader of the key's Raft group, or a proxy connection if the leader
  *    is unreachable. {@link HedgedReads} may send a stale read to another replica.

@@ -19,6 +19,11 @@ const NO_HOLDER = '0';
 /**
  * Acquires the directory lock at the absolute `path`. `newNonce` returns a unique hexadecimal string.
  *
+ * Two processes must never write one directory, but the lock of a crashed process must not block its restart. Node has
+ * no `flock`, and a PID file fails in containers, where the old and the new process are both PID 1. So the holder
+ * listens on a Unix socket, which the kernel closes when it exits. A contender that can connect knows that the holder
+ * lives.
+ *
  *     LOCK                the holder's record (lock-record.ts)
  *     LOCK.<nonce>.sock   the socket on which that holder listens
  *     LOCK.<nonce>.tmp    a record that is not published yet

@@ -49,6 +49,11 @@ const SPLIT_PIECE_SHARE = 1 / 4;
 /**
  * Schedules compactions and runs them one at a time.
  *
+ * Each flush adds a sorted run that reads must search, and overwritten or deleted values keep their space until they
+ * meet their successors in a merge. Merging everything each time would rewrite the whole database for every flush. So
+ * the tables form levels of growing size, and a compaction merges a small piece into the level below. For example, a
+ * table with the keys `d` to `f` is merged with only those tables of the next level that overlap that range.
+ *
  * 1. Pick. Exclusive callers (manual compaction, ingestion) go first. Then come damaged tables whose unreadable
  *    keys were deleted (`DamageTracker`), level sizes (size-picker.ts), reclaimable space (garbage-picker.ts,
  *    hidden-picker.ts), entries that cursors skip (skip-picker.ts), L0 seeks (`pickForReads`), small tables

@@ -49,6 +49,12 @@ export interface EngineDependencies {
  * Owns the memtables and connects the subsystems: reader, flusher, compactor and write controller. It does not access
  * the WAL.
  *
+ * Updating sorted files in place would cost a random disk write per key. So writes collect in memory, in a *memtable*,
+ * and reach the disk as immutable sorted tables, which compaction merges later. A key can then have several versions,
+ * and sequence numbers order them. For example, a table has a put of `a` at sequence 5, and the memtable its delete at
+ * 9. A get finds the delete first, and reports the key absent. A snapshot at sequence 7 ignores it, and returns the
+ * value.
+ *
  * A write is inserted into the active memtable and becomes visible when `lastSeq` advances past it. A full memtable is
  * sealed and handed to the flusher. It stays readable until its L0 tables are installed.
  *

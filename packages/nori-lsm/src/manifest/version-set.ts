@@ -30,6 +30,11 @@ export interface VersionSetOptions {
 /**
  * The current `Version`, its open tables, and the manifest that makes changes to it durable.
  *
+ * A compaction replaces several files by several others, and no file system does that atomically. After a crash, a
+ * listing of the directory could not tell a complete output from half of one. So the manifest, a log of edits, says
+ * which tables count. For example, tables 4 and 5 are merged into 9. After a crash before the edit, recovery deletes
+ * table 9. After a later one, it deletes 4 and 5.
+ *
  * Flushes, compactions, ingestions and keyspace changes all go through `install`:
  *
  * 1. Open and validate the added tables and their scan indexes.

@@ -28,7 +28,10 @@ interface Waiter {
 }
 
 /**
- * Backpressure. As flushes or compactions fall behind, the controller takes these steps:
+ * Backpressure. A memtable takes writes faster than flushes and compactions can pass them on. Without a limit, memory
+ * and the number of L0 runs would grow, and reads would get ever slower. With only a hard limit, a bulk load would
+ * alternate between full speed and long stalls. So the controller takes these steps as the background work falls
+ * behind:
  *
  * 1. It raises their duty cycles to 100%, if they are paced. New tasks run at normal thread priority.
  * 2. It slows writes with short pauses (`WriteThrottle`). The delay per byte grows with the backlog, in proportion to

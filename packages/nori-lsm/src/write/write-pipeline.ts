@@ -80,6 +80,11 @@ class WriteGroup {
 /**
  * The write path of a database with a WAL: group commit, with the memtable insert overlapping the WAL write.
  *
+ * A write must not be visible before it is logged, or a reader could see a value that a crash then removes. Inserting
+ * it only afterwards would leave the CPU idle while the disk works, and the disk idle during the insert. So the insert
+ * comes early, and stays hidden. For example, readers see sequence 40 while entries 41 to 45 are in the memtable and on
+ * their way to the disk. When the WAL acknowledges them, the visible sequence number becomes 45.
+ *
  * 1. Group. A write is copied into the open group. Writes in the same tick with the same durability share a group, up
  *    to a size limit.
  * 2. Append. In a microtask, once writes are not stalled, the group gets its sequence numbers and is appended to the

@@ -66,6 +66,11 @@ const toPayload = (data: Uint8Array): Payload => ({ type: 'normal', data });
  * One replica of a Raft group, as a deterministic state machine without I/O or timers. The same calls and random
  * numbers always produce the same output. The design follows etcd/raft's `RawNode`.
  *
+ * Raft's bugs hide in rare orders of messages, disk writes and crashes, which a replica with its own sockets and timers
+ * cannot be made to repeat. So this class only says what must be done, in a *Ready*, and its caller, the *driver*, does
+ * it. For example, a follower steps an append. Its next Ready has the entries to store, and an acknowledgement that may
+ * be sent only once they are durable. A simulation can crash it between the two.
+ *
  * The driver repeats these steps:
  * 1. Input: `tick`, `step`, `propose` and `readIndex` change only the state in memory.
  * 2. `ready` returns the resulting work, once; see {@link Ready}.

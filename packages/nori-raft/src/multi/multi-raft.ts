@@ -55,6 +55,10 @@ export interface MultiRaftStats {
 /**
  * Runs many Raft groups on one node, sharing one timer, one log and one transport.
  *
+ * Independent groups would each sync their own log and send their own heartbeats, so the cost of a node would grow with
+ * its groups, even idle ones. Here they take each step together. For example, 20 groups each get a proposal in one
+ * event loop iteration. The node syncs its log once, and the appends for a peer share a frame.
+ *
  * A proposal takes these steps:
  * 1. `GroupDriver.propose` admits it, queues it and schedules the group.
  * 2. At the end of the event loop iteration, `ReadyScheduler` runs a Ready cycle over all scheduled groups. Each leader

@@ -55,6 +55,10 @@ export interface WalStorageVerification {
 /**
  * The durable logs of all groups of a node, in one nori-wal (docs/formats/raft-log.md).
  *
+ * A file per group would need a sync per group. In one shared log, though, a segment can be deleted only when no group
+ * needs anything in it. For example, an idle group's last vote is in the oldest segment, and would keep that and all
+ * later ones for ever. So a *checkpoint* writes the state of all groups again at the end of the log.
+ *
  * A write takes these steps:
  * 1. Each group's part is validated. An invalid write changes nothing.
  * 2. It is applied to each group's `GroupMemory`, where the core sees it at once. This yields undo steps.

@@ -51,7 +51,12 @@ export interface SSTableReaderStats {
 }
 
 /**
- * Reads one table. Opening it verifies and pins the footer, properties, filter and top-level index. A lookup then:
+ * Reads one table.
+ *
+ * A table can be far larger than the memory that it deserves, and most tables that a lookup visits lack its key. A
+ * binary search of the file would cost many disk reads in each. So opening a table verifies and pins its small parts:
+ * the footer, properties, Bloom filter and top-level index. A get of an absent key then usually reads nothing, and one
+ * of a present key reads one data block. A lookup:
  *
  * 1. checks the Bloom filter;
  * 2. searches the index for the data block, through an index partition in a large table;

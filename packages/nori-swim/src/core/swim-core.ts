@@ -16,6 +16,12 @@ import type { CoreAction, CoreInput, Random } from './step.js';
  * driver calls {@link step} with each input, performs the returned actions, and sends a `tick` at {@link nextWakeMs}.
  * Times are milliseconds of any monotonic clock.
  *
+ * If every member sent heartbeats to every other, the traffic would grow with the square of the cluster, and one bad
+ * link would make a healthy member look dead. In SWIM each member probes one other per period, and spreads what it
+ * learns as *rumours* on those messages. For example, A gets no ack from B, and asks others to probe B. If they fail
+ * too, A spreads that B is *suspect*. If B hears that in time, it refutes it with a higher *incarnation* number.
+ * Otherwise it is declared dead. Lifeguard makes a member that is slow itself wait longer before it accuses others.
+ *
  * Each step:
  * 1. Detects a local pause. If the step is much later than `nextWakeMs`, the current probe is discarded and suspicion
  *    timeouts restart, because this node could not have received acks.

@@ -96,7 +96,14 @@ const toFailure = (error: unknown): NoriError =>
 const DONE = Object.freeze({ done: true, value: undefined });
 
 /**
- * The batches of one watch, across any number of streams. Each `next()` does this until it has a batch:
+ * The batches of one watch, across any number of streams.
+ *
+ * A watch outlives connections. Reopening it at the present would lose the changes in between, and reading ahead into a
+ * buffer would let a slow consumer fill the memory. So the feed reads only on demand, and remembers the cursor of the
+ * last batch that it returned. For example, the stream breaks while batch 6 is on its way. The feed opens another with
+ * the cursor of batch 5, and the consumer gets those changes once.
+ *
+ * Each `next()` does this until it has a batch:
  *
  * 1. Open a stream unless there is one, from the cursor of the last batch that was returned.
  * 2. Read one response, and drop it if it says nothing new. If the consumer may be behind, look ahead: a response that

@@ -28,6 +28,10 @@ const refreshOnRead = (signal: AbortSignal, refresh: () => void): void => {
 /**
  * A lock from its acquisition until it is released or lost.
  *
+ * The holder must stop before the cluster gives the lock to another, even if it can no longer reach the cluster.
+ * Counting the TTL from a response would be too late. For example, a renewal with a TTL of 10 s is applied at once, but
+ * its response takes 4 s. The key expires 6 s after that response, not 10.
+ *
  * Invariants:
  *
  * - The lease counts from when a request was sent, so it ends before the key expires.

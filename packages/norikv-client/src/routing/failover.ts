@@ -26,7 +26,12 @@ export interface Resender {
 }
 
 /**
- * Moves operations away from a channel that will not serve them soon:
+ * Moves operations away from a channel that will not serve them soon.
+ *
+ * Waiting for the connection to fail is not enough. For example, the process of a leader is paused. Its sockets stay
+ * open, and a put would wait there until its deadline, long after the other nodes have elected a new leader. A short
+ * timeout would not help either, because it would repeat every slow commit. So operations leave a channel for these
+ * reasons:
  *
  * - It is not connected, and another channel is.
  * - A view shows that its node is no longer the leader.

@@ -47,6 +47,12 @@ export interface NodeAddresses {
 /**
  * Runs the workers of one node, each in its own process. It holds no data and takes no part in the cluster.
  *
+ * One event loop uses one core. Sharing a store between threads would need locks throughout the write path. Instead
+ * each worker is an ordinary cluster member with its own log and LSM tree, and rebalancing divides the groups among
+ * them. Operators and clients still want one node, with one address and one process to start and stop. The supervisor
+ * is that process. For example, worker 2 of four crashes. Its groups fail over to other nodes, new connections go to
+ * the other three workers, and the supervisor starts it again.
+ *
  * 1. It listens on the node's client and HTTP ports, and hands each connection to a worker (`Handover`).
  * 2. It starts the main worker, which locks the data directory and bootstraps or joins the cluster.
  * 3. It starts the workers that are members, and new ones once the main worker reports that the cluster admits them.

@@ -4,9 +4,13 @@ export const PROMISE_PARTS = 64;
 /**
  * The time at which the last lease of this node ends, on its lease clock (docs/rules.md, 1).
  *
- * Each heartbeat round of each group moves the horizon, and its lease ends there. Each frame asks its receiver not to
- * vote until the horizon. So whatever a follower has received after a round began, it keeps that round's lease safe,
- * however the length of leases changes and whichever frames are lost.
+ * A follower's promise not to vote must outlast every lease that rests on it. Asking for the length of the current
+ * lease would fail when leases get shorter: a round with a long lease may rest on a follower that lost its frame and
+ * acknowledged a later one, which asked for little.
+ *
+ * So each heartbeat round of each group moves this time forward, never back, and its lease ends there. Each frame asks
+ * its receiver not to vote until then. Whatever a follower has received after a round began, it therefore keeps that
+ * round's lease safe, however the length of leases changes and whichever frames are lost.
  */
 export class LeaseHorizon {
   readonly #maxMs: number;

@@ -119,7 +119,9 @@ interface CallFrame {
  * 3. The caller settles the call with the response, on timeout, or when a connection ends. A failure has `isLost` set
  *    if the request had been sent.
  *
- * A request and its response use different connections, and either node can restart between them. Therefore:
+ * A request and its response use different connections, and either node can restart between them. Matching by a counter
+ * alone would be wrong: n1 sends call 1 and restarts, sends another call 1, and takes the late response to the first
+ * for that of the second. Therefore:
  * - The caller starts its call ids at a random number, and matches a response by id, node and method.
  * - The callee responds only to the process that sent the request, and only if no connection involved has ended since.
  *   This protects callers of older releases, whose ids start at 1 in every process.

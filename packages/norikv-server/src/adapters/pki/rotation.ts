@@ -1,5 +1,6 @@
-// Replaces a secret that all nodes share. Nodes reload their directories at different times, so a rotation has three
-// steps, and each works with the one before it:
+// Replaces a secret that all nodes share. Nodes reload their directories at different times, so simply swapping the
+// file would split the cluster: n1 would present a certificate of the new CA to n2, which trusts only the old one. A
+// rotation therefore has three steps, and each works with the one before it:
 //
 //   add        nodes also accept the new secret, which waits in .next/
 //   promote    the new secret is used, and the old one is still accepted

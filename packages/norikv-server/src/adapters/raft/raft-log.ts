@@ -96,6 +96,11 @@ export interface RaftLogDependencies {
 /**
  * {@link ReplicatedLog} on nori-raft's `MultiRaft`.
  *
+ * Raft commits as fast as the quickest majority stores entries, and knows nothing about the placement of groups.
+ * Passing every write straight to it would let entries pile up in memory, and would leave a slow third replica ever
+ * further behind. For example, a follower returns from a restart under full load, and can only just keep up with new
+ * writes. This adapter slows the writes to its groups until it has caught up.
+ *
  * The life of a proposal:
  *
  *  1. The store asks for an `allowance`. {@link InFlightBudget} limits the bytes that are proposed but not applied, and

@@ -38,6 +38,11 @@ export interface GroupSnapshotsDependencies {
 /**
  * Transfers the keys of a group between nodes as SSTables (docs/formats/group-snapshot.md).
  *
+ * A replica needs this when the entries that it lacks have left the log. The sender's own tables cannot be sent,
+ * because they mix all its groups. Writing the keys one by one on the receiver would not be atomic: a crash halfway
+ * would leave half of the new state under the old applied index. So the sender writes tables with only that group's
+ * keys, and the receiver swaps them in with one manifest edit.
+ *
  *  1. The sender takes an LSM snapshot. {@link SnapshotExport} writes the group's keys to temporary tables and streams
  *     their bytes.
  *  2. The receiver checks its free space, writes the tables to a temporary directory, fsyncs them and verifies

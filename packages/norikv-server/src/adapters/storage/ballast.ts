@@ -26,8 +26,12 @@ export interface BallastOptions {
  * A file that reserves disk space. It is deleted when a write finds the disk full, so that the writes in flight can
  * complete and files can be closed. The node refuses new writes until there is space to recreate it, with a margin.
  *
- * Flushes, other workers and other programs compete for the released space. So a second file, the *remnant*, takes a
- * part of it back, and shrinks only for the log. It also tells a restarted node that the ballast is released.
+ * For example, a compaction fills the disk. Without reserved space, the node could not even store a vote, and its
+ * groups might have no leader to serve reads.
+ *
+ * Deleting the file is not enough, because flushes, other workers and other programs compete for the released space. So
+ * a second file, the *remnant*, takes a part of it back, and shrinks only for the log. It also tells a restarted node
+ * that the ballast is released.
  *
  *     absent → present ⇄ released      absent: the node has just started, or there was never enough space
  */

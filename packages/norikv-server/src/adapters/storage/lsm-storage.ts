@@ -106,6 +106,11 @@ interface Opened {
 /**
  * {@link Storage} on one nori-lsm tree whose own write-ahead log is disabled.
  *
+ * All groups of a worker share the tree, yet each must be copied, replaced and deleted by itself. With user keys as
+ * they are, the groups would be interleaved, and deleting one would take a tombstone per key. So each group has its own
+ * key range. For example, `greeting` in group 7 is stored under the bytes 0, 7 and `greeting`, and the whole group is
+ * the range from 0, 7 up to 0, 8.
+ *
  *  - A stored key is the group ID (2 bytes, big-endian) followed by the user key.
  *  - A stored value is the term and index of its write (two varints) followed by the user's bytes.
  *  - Expiry is nori-lsm's. Reads compare it with the group's time here, and compaction with the group's horizon.

@@ -1,5 +1,10 @@
 // Recovery from quorum loss: a backup from the survivors, without a cut.
 //
+// An ordinary backup needs a leader in every group for its cut, and a group that has lost two of three disks can never
+// elect one. Copying what the survivor has applied is not enough either. For example, the lost leader committed entry
+// 50 with the survivor's acknowledgement, and responded to its client. The survivor has stored that entry, but has not
+// heard that it is committed. So a recovery copies each log to its very end.
+//
 // 1. Find the newest whole backup, survey and plan. A refusal here changes nothing.
 // 2. Fence all survivors. From then on no write enters their logs.
 // 3. Survey and plan again. Only now do the logs contain every write that the survivors will ever acknowledge.

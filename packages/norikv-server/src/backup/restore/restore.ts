@@ -70,6 +70,11 @@ interface WorkerStore {
  * independently, and then start like a cluster that was stopped. The new cluster ID keeps a copy from disturbing its
  * original.
  *
+ * Writing the keys into a running cluster would be slow, and would give them new versions. Instead all nodes get the
+ * same *plan*, which names the backup and the new members, and so determines the replicas of each. For example, each of
+ * three nodes installs the snapshot of group 7 and replays its log up to the backup's cut. The three replicas are then
+ * identical, and Raft has nothing to copy when they start.
+ *
  *  1. Check the plan, claim the directory ({@link TargetDir}) and check the free space.
  *  2. Rebuild each worker's groups at the cut: in place ({@link GroupReplay}), or for another group count.
  *  3. Store each group's applied state without its configuration, so that the planned replicas become its voters, and

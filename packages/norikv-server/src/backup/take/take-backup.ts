@@ -67,7 +67,17 @@ interface Plan {
 }
 
 /**
- * One backup, from the first reservation to the manifest. `copy` repeats these steps until a round succeeds:
+ * One backup, from the first reservation to the manifest.
+ *
+ * A backup must show the whole cluster at one instant, but copying takes long, and each group has its own log.
+ * Snapshots of one group after the other could include a write and miss an earlier one. So the snapshots may be of any
+ * earlier moment, and the backup adds each group's log up to a *cut*: one position per group, at which all logs ended
+ * at one instant.
+ *
+ * For example, group 1 is copied at index 100 and group 2 at index 700, and the cut is at 130 and 705. A restore
+ * installs both snapshots, and replays 30 and 5 entries. The next backup needs only the entries after 130 and 705.
+ *
+ * The *draft* is the backup until its manifest is written. `copy` repeats these steps until a round succeeds:
  *
  * 1. Check the cluster ID, start the groups, and locate and survey the members.
  * 2. Reserve each group's log on one replica, after the draft's position. If none reaches back, open a snapshot

@@ -1,4 +1,7 @@
-// norikv deploy. It keeps no state: each run compares the machines with the folders, so a repeated one resumes.
+// norikv deploy. A run can be interrupted anywhere, and an operator can change a machine by hand, so a record of past
+// progress could be wrong. The command therefore keeps no state: each run compares the machines with the folders. For
+// example, if a run ends after the first of three machines, the next finds that one up to date and continues with the
+// second.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { usageFailure } from '../failure.js';
 import { writeError } from '../output.js';

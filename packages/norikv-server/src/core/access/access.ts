@@ -67,8 +67,17 @@ const LINE_ENDINGS = ['\n', '\r\n'];
 const NO_ORIGIN: Origin = { address: '', isTls: false };
 
 /**
- * The one place that authenticates and authorizes clients. The ports hold none of the node's {@link Services}. They
- * get them from {@link Access.authenticate}, for each request or stream:
+ * The one place that authenticates and authorizes clients.
+ *
+ * A client can reach a key through gRPC, Connect, REST or a watch. If each transport checked tokens itself, one
+ * forgotten check would open the data to everyone. So the client port and the HTTP port hold none of the node's
+ * {@link Services}. They get them from here, already wrapped in the checks for one caller.
+ *
+ * For example, a user may write only below `orders/`. Its stream is admitted once, by its token. A put of `orders/1` on
+ * that stream is executed, and a put of `prices/1` is denied. When this node learns that the grant was removed, the
+ * next put of `orders/1` on the same stream is denied too.
+ *
+ * The ports call {@link Access.authenticate} for each request or stream:
  *
  * 1. The transport passes the token and the endpoint before it reads a body. The token is hashed once at most.
  * 2. `Accounts` finds the hash among root's tokens and the users of the meta state.

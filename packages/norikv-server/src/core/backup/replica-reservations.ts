@@ -60,6 +60,14 @@ export interface ReplicaReservationsDependencies {
 /**
  * Serves the snapshots and logs of this node's replicas to backups. It needs no leader and no quorum.
  *
+ * A backup reads for minutes or hours, while the node goes on overwriting keys and truncating its log. Reading the
+ * current keys would mix many instants, and stopping writes for so long is not acceptable. So the backup first
+ * *reserves* what it will read: an LSM snapshot of a group, and the log entries that follow it.
+ *
+ * For example, a replica has applied index 900 when it is reserved, and the backup's cut later falls at index 950. The
+ * backup reads the snapshot at 900 and entries 901 to 950, although the replica has long passed both. The next backup
+ * reserves only the log after 950.
+ *
  *  1. `reserve` pins each group's log, and opens its snapshot if asked. An open snapshot only retains old versions.
  *  2. The first export flushes the memtables, which moves the data of all those snapshots into tables.
  *  3. `readSnapshot` exports a few megabytes of tables at a time, on nori-lsm's low-priority export thread.

@@ -16,8 +16,14 @@ export interface FencedStore {
 }
 
 /**
- * Keeps a survivor of a quorum loss from changing while `norikv recover` copies its data, and from acknowledging writes
- * that the restored cluster would lack. While the fence is active:
+ * Keeps a survivor of a quorum loss from changing while `norikv recover` copies its data.
+ *
+ * It may seem that a cluster without a quorum cannot change anyway. But some groups may still have one, and a node that
+ * was believed lost may return. For example, n2 and n3 are declared lost, and the recovery copies the log of n1. Then
+ * n2 comes back, and the two commit a put. Its client has an acknowledgement for a write that the restored cluster
+ * lacks.
+ *
+ * The fence prevents that. While it is active:
  *
  * - The store refuses all writes, and `MetaClient` refuses changes of users, members and placement.
  * - The node exchanges no Raft messages with the lost members, so one that returns gives it no quorum.

@@ -69,8 +69,15 @@ const hasAcceptedDefault = ({ takesDefaultGroup, groups }: NodeDescriptor): bool
   takesDefaultGroup === true && groups === 1;
 
 /**
- * Determines which cluster a starting node belongs to. It uses only gossip and the identity file, because Raft does not
- * run yet. The seeds are the entries of `--join`, which are resolved again at each poll.
+ * Determines which cluster a starting node belongs to.
+ *
+ * A node with an empty disk cannot tell by itself whether it is part of a new cluster or a latecomer to an old one.
+ * Creating a cluster whenever no member responds would be wrong: if n3 loses its disk and restarts while it cannot
+ * reach n1 and n2, there would be two clusters behind the same addresses. So n3 waits for its *seeds*, the entries of
+ * `--join`. It joins if one of them is a member, and bootstraps only together with all initial members.
+ *
+ * This class uses only gossip and the identity file, because Raft does not run yet. It resolves the seeds again at each
+ * poll. A *blank* node is one without any data.
  *
  * - Without gossip, a blank node bootstraps a cluster of one.
  * - A node that belongs to a cluster, or is joining one, contacts its seeds briefly. If it finds only another cluster,

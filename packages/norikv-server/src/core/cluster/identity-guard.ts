@@ -1,5 +1,13 @@
 // Decides which process is a member when two claim its id, and when refusals by peers make this process exit.
 //
+// Raft is safe only if a replica remembers its votes and its log. A node ID does not prove that: an operator can clone
+// a disk, or restore an old image. For example, n2 acknowledges a write, and is then started from yesterday's image. It
+// could now help to elect a leader that lacks the write. So each start of a node presents an *incarnation*, the
+// identity of its log and its start count, and peers refuse one that does not follow the last that they know.
+//
+// Letting the newest process win would let a clone displace a healthy member. Exiting at any refusal would let one
+// outdated peer stop it.
+//
 // The meta group's registration is the authority. A start that is connected keeps its place, the registered address
 // wins over any other, and a start that the meta group has confirmed never exits because of a single peer.
 // A successor, which the meta group has admitted under the id of a lost or removed member, wins over that member.

@@ -86,9 +86,15 @@ export interface LinkMonitorDependencies {
 }
 
 /**
- * Observes this node's links to the other members, and sends every call that tests one. `ContactMonitor` decides from
- * it whether the node is ready, `LeaderFitness` whether it should lead, and `PeerRoutes` where its calls go. Gossip
- * cannot tell: it has its own port, and probes through third nodes.
+ * Observes this node's links to the other members, and sends every call that tests one.
+ *
+ * When a peer stops responding, either the peer is down or only the path to it is, and the two need different remedies.
+ * Gossip cannot tell them apart: it has its own port, and counts a node as alive if any third node reaches it. For
+ * example, a firewall separates n1 from n2, and both reach n3. Gossip reports three live nodes, yet n1 cannot forward a
+ * request to a leader on n2. Here n1 asks n3 to probe n2. Since n3 succeeds, n1 knows that the link is at fault.
+ *
+ * From these observations `ContactMonitor` decides whether the node is ready, `LeaderFitness` whether it should lead,
+ * and `PeerRoutes` where its calls go.
  *
  * Each round samples the traffic of every link, so a healthy cluster sends nothing.
  *

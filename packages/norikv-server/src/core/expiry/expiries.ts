@@ -35,12 +35,22 @@ interface Replica {
 }
 
 /**
- * Gets the expiry events of a store's groups into their logs (docs/rules.md, 16). For each replica that reports
- * expiries, it has:
+ * Gets the expiry events of a store's groups into their logs (docs/rules.md, 16).
+ *
+ * Reads need no help to hide an expired key: they compare its expiry with the time. But a watch reads the log, and the
+ * passing of time writes nothing there. If each replica reported expiries by its own timer, they would report them at
+ * different log positions, and a watch that moves to another replica would miss or repeat an event. So the leader logs
+ * the keys that are due, in a command called a *sweep*.
+ *
+ * For example, `session/1` expires at 12:00:00. The leader finds it in its index, and proposes a sweep that names it.
+ * Each replica looks the key up when it applies that entry. If a client has renewed it meanwhile, nothing happens.
+ * Otherwise the replica removes it, and records an `expire` change.
+ *
+ * For each replica that reports expiries, this class has:
  *
  *  - an index by expiry time, which it builds when that is incomplete, one group at a time and leaders first;
  *  - a {@link Sweeper}, which proposes the due keys while the replica leads;
- *  - the {@link DueKeys}, which save applies their lookups.
+ *  - the {@link DueKeys}, the keys that expire soon, so that applying a plain put needs no lookup.
  *
  * None of them is replicated. They decide when an event is logged; the state machine decides whether.
  */

@@ -47,7 +47,10 @@ export interface SweeperContext {
 }
 
 /**
- * Proposes the due keys of one group while this node leads it (docs/rules.md, 16). One sweep runs at a time:
+ * Proposes the due keys of one group while this node leads it (docs/rules.md, 16). Each sweep also raises the group's
+ * *expiry horizon*: the time up to which every expired key has had its event, so that compaction may drop it.
+ *
+ * One sweep runs at a time:
  *
  *  1. Read the index from `#next` up to the present.
  *  2. Look up those keys, and leave out the ones that have another expiry by now.

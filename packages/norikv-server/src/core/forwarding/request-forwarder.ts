@@ -120,6 +120,14 @@ const noop = (): undefined => {};
 /**
  * The {@link KvOperations} for callers that do not route requests to leaders themselves.
  *
+ * Only a group's leader can serve a write or a linearizable read, but a load balancer sends a request to any node.
+ * Passing it on is easy until the leader fails: the forwarding node then cannot know whether the write was applied.
+ * Giving up would fail requests in every failover, and simply sending it again could apply it twice.
+ *
+ * For example, n1 forwards a REST put to n2, which commits it and crashes before it responds. n1 has given the put an
+ * idempotency key, and sends it with the same key to the new leader n3. That finds the key in the group's deduplication
+ * table, and returns the original version.
+ *
  * 1. Try the request on this node. Any result goes straight to the caller, except "not the leader" and "no leader yet".
  * 2. Reserve room in the forwarding budget, or fail with `RESOURCE_EXHAUSTED`.
  * 3. Forward the request to the leader, following redirects and failovers, and retry until the deadline

@@ -23,13 +23,18 @@ export interface GroupTimelinesDependencies {
 }
 
 /**
- * Finds a group's time at a position of the local replica's log. Watches and backups compare it with the time that they
- * have stored, to detect a rollback (domain/kv/timed-position.ts).
+ * Finds a group's time at a position of the local replica's log.
+ *
+ * A term and an index normally identify an entry for ever. That fails if an operator rolls all data directories back:
+ * the cluster then uses the same positions again, for other writes. For example, a watch stops at term 5, index 200.
+ * After a rollback, the group reaches that position again an hour later. Resuming there would silently continue another
+ * history. So watches and backups also store the group's time at their position, and compare it with the one found here
+ * (domain/kv/timed-position.ts).
  *
  * The applied state has the time at its own position, and entries have timestamps. That leaves two gaps: the entry may
- * be truncated, and a new leader's timestamps may be behind the group's time. *Anchors* close both. They hold the time
- * before and after the first timestamped entry of each term, and of each loaded or installed state. A rollback starts a
- * new term, so an anchor separates the two histories even after the log is truncated.
+ * be truncated, and a new leader's timestamps may be behind the group's time. *Time anchors* close both. They hold the
+ * time before and after the first timestamped entry of each term, and of each loaded or installed state. A rollback
+ * starts a new term, so a time anchor separates the two histories even after the log is truncated.
  *
  * Invariants:
  *

@@ -49,6 +49,16 @@ export interface ReplicaChangesDependencies {
 /**
  * {@link ChangeHistory} from the Raft log and the effect records (docs/formats/effect-record.md).
  *
+ * A watch needs the changes after some log position. The log has them almost, but an entry holds requests, not their
+ * results: a conditional put may have been rejected, and a retry may have been a duplicate. Storing every change a
+ * second time would double the cost of writes. So a replica stores an *effect record* only for an entry whose effect
+ * differs from its content.
+ *
+ * For example, entry 41 has two plain puts, and needs no record. Entry 42 has a put with `ifAbsent` of a key that
+ * exists. Its record says that the put had no effect, so a watch gets no change for it.
+ *
+ * A group's *history floor* is the index after which this replica has all records.
+ *
  *  1. From a group's first entry of format 3 on, its state machine passes each entry's record, if the entry needs one,
  *     to {@link ReplicaChanges.stage}. The record joins the entry's storage batch.
  *  2. {@link ReplicaChanges.onEntryApplied} gives the changes to the group's listener, if there is one.
@@ -56,7 +66,7 @@ export interface ReplicaChangesDependencies {
  *
  * Invariants:
  *
- *  - A missing record means that all writes of the entry took effect. That holds only after the group's floor, so
+ *  - A missing record means that all writes of the entry took effect. That holds only after the history floor, so
  *    nothing is read at or before the floor, even if the log still has it.
  *  - A settled replica that records effects has a floor. If the storage has none, it starts at the applied position.
  *  - A read is valid only if the state machine is the same, and the floor still low enough, after its last `await`.

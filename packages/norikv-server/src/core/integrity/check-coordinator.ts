@@ -51,6 +51,11 @@ type Steps<T> = AsyncGenerator<CheckEvent, T>;
 /**
  * Compares the replicas of each group by a hash at one log index, one group at a time and without pausing writes.
  *
+ * Hashing each replica on request would compare different states, because a busy group has moved on between two calls.
+ * Naming an index in advance fails too, as nobody knows how far the log will get. So the coordinator names a group time
+ * shortly ahead. For example, it names 12:00:00.050, and entry 731 is the first with that time or a later one. Every
+ * replica captures its state after entry 731, whenever it applies it, and hashes that at leisure.
+ *
  * An attempt has these steps, each a call to the {@link CheckParticipant} of every replica:
  *
  *  1. `arm` names a group time. Each replica captures its state once its applied time has reached that. Times come from

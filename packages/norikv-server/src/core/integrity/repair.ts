@@ -30,6 +30,15 @@ export interface ReplicaRepairDependencies
 /**
  * Rebuilds this node's damaged replicas from intact ones on other nodes.
  *
+ * One bad block should not cost a node. Discarding the whole replica would also discard its vote and its log, which are
+ * intact and count towards the quorum: with bad blocks on two nodes of three, the group would be lost. Skipping the
+ * block would bring back overwritten values. So a repair replaces only the replica's keys, while it keeps voting and
+ * storing entries.
+ *
+ * For example, a get on n1 fails a checksum in a table with keys of group 7, at applied index 500. n1 gives up the
+ * leadership of that group and redirects its requests. It installs a snapshot from n2 at index 520, and goes on
+ * applying its own log from 521.
+ *
  *  1. A replica is damaged if the storage has found corruption in its key range, if its apply has halted, or if
  *     {@link ReplicaRepair.rebuild} was called for it.
  *  2. It gets a {@link RepairJob}. From then on the store sends its requests elsewhere (`ReplicaDamage`), and Raft

@@ -47,6 +47,15 @@ const isRejected = (result: ApplyResult): boolean =>
 /**
  * The lock queues of the groups that this node leads (docs/rules.md, 17).
  *
+ * A lock is one key with a TTL, and a *claim* is a transaction that writes the key if it is absent. That alone ensures
+ * one holder. But if all waiters claimed at each release, all but one would log a rejected write, and the nearest
+ * client would win every time. So the leader queues the claims in memory, and proposes one at a time. A waiter's
+ * request stays open meanwhile, as a long *poll*, and its *ticket* records its place.
+ *
+ * For example, A holds a lock, and B and then C wait for it. When A's delete arrives, the leader proposes B's claim
+ * right behind it, and both commit together. C writes nothing. If the leader fails, the queue is lost, but C presents
+ * its ticket to the next one.
+ *
  * 1. {@link LockService.claim} reads the key, which also confirms the leadership. A retry whose result is in the
  *    deduplication table gets that result.
  * 2. Any other claim joins the key's {@link LockQueue}, which proposes it when it is the first and the key is free.

@@ -43,6 +43,14 @@ export class MetaProposal {
 /**
  * The state machine of Raft group 0, which replicates the {@link MetaState} to every node.
  *
+ * All nodes must agree on who is a member and where each group's replicas are. Gossip cannot provide that, because it
+ * converges only eventually: two nodes could each decide to move the same replica to a different place. So every such
+ * decision is a command in one Raft log. For example, `add-replica` for group 7 commits here first. Only then does the
+ * leader of group 7 see it, and change its Raft configuration.
+ *
+ * The state is small, and a node needs it before it opens its store. It is therefore kept in memory and saved as one
+ * file, not in the LSM tree:
+ *
  * 1. `apply` changes the state in memory, and notifies the listeners if the epoch or the users have changed.
  * 2. `advance` starts a save of the whole state and its log position. The file is replaced atomically.
  * 3. `durableIndex` reports the saved position, up to which the log may be truncated.

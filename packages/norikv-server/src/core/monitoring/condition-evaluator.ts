@@ -35,6 +35,10 @@ interface ActiveCondition {
 /**
  * Turns periodic samples into the list of problems that `/health`, `norikv status` and the dashboard show.
  *
+ * Listing whatever the latest sample shows would raise an alarm for every election, and would hide a fault that comes
+ * and goes between two polls of `/health`. For example, a group that has no leader in one sample is not reported. A
+ * disk that is slow every ten seconds is reported as one problem that lasts.
+ *
  * Each sample runs all checks. A condition is identified by its code and subject. It is reported once its first and
  * latest detections are `PENDING_MS` apart, and dropped `RESOLVE_MS` after the latest. This hysteresis hides one-off
  * spikes and keeps intermittent faults visible. All durations use the monotonic clock.

@@ -46,8 +46,12 @@ export interface LeaderFitnessDependencies extends QuorumProbationDependencies {
 }
 
 /**
- * Keeps a node from leading while another replica would lead better. It runs on every node, in each round of
- * the {@link LinkMonitor}.
+ * Keeps a node from leading while another replica would lead better. It runs on every node, in each round of the
+ * {@link LinkMonitor}.
+ *
+ * Raft replaces only a leader that loses its majority. A leader that is merely bad stays. For example, n1 leads and
+ * reaches n3, but has no link with n2. It commits with n3 for ever, while every request that arrives at n2 fails to
+ * reach it. Here n1 and n2 both take a penalty, and the leadership moves to n3, which all can reach.
  *
  * 1. That monitor, {@link DiskComparison}, {@link BulkLaneCheck} and {@link QuorumProbation} look for a symptom. Without
  *    one, the node sends nothing.

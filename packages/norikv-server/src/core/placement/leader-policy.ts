@@ -43,6 +43,11 @@ interface Tenure {
  * Decides on the meta leader whether the leaders of the data groups are spread or gathered, from the setting
  * `leader-placement` and the nodes' reports ({@link LoadReport}).
  *
+ * Spreading leaders evenly is the usual answer, but it is not always the faster one. With all leaders *gathered* on one
+ * node, all writes share frames and fsyncs, and scans and transactions need no calls between leaders. That node alone
+ * then serves the reads, however. For example, three nodes start gathered on n1. When gets saturate n1 while n2 is
+ * idle, the leaders are spread.
+ *
  * With `auto`:
  * - A new cluster starts gathered (`initialGathering`).
  * - It spreads as soon as gets overload a node while another has CPU time to spare, a node's tables exceed its page

@@ -68,6 +68,14 @@ export interface PlacementReconcilerDependencies
 /**
  * Moves replicas until each Raft configuration matches the placement in the meta state. It runs on every node.
  *
+ * A move changes two Raft groups, the meta group and the data group, and no write is atomic across both. It can also
+ * take hours, in which any node may restart. A coordinator that remembered its progress would leave moves half done
+ * when it failed. So the meta state only says where the replicas should be, and each group's leader keeps comparing
+ * that with its Raft configuration, and takes the next step.
+ *
+ * For example, group 7 moves from n3 to n4. The meta state lists n1 to n4 for it, and its leader n1 adds n4 as a
+ * learner. Then n1 crashes. The new leader n2 finds four planned replicas and a learner, and continues with step 3.
+ *
  * 1. The meta leader plans a move (`planChanges`) and commits `add-replica`, which gives a group one replica too many.
  * 2. The group's leader adds the new replica as a learner and waits for it to catch up.
  * 3. It promotes the learner and removes the surplus replica (`surplusReplicas`) in one configuration change. If the

@@ -76,6 +76,11 @@ export type Proposer = Pick<
 /**
  * Admission control and batching for writes on their way to the log.
  *
+ * Most of a write's cost is Raft's work per entry and per round of messages, so proposing each write by itself would
+ * waste the event loop. It would also remove the last safe moment to refuse one: after a write is proposed, a timeout
+ * leaves its client unsure whether it was applied. So writes wait here, in bounded queues. For example, a frame brings
+ * 100 puts of different keys in two groups. They become two log entries, which share one fsync.
+ *
  * A write first waits until its group has a known leader. It then joins the group's queue, unless this node is not the
  * leader, the replica is damaged, the disk is full, the queues are full, or pacing would delay it too long. Whenever
  * the log accepts proposals, a microtask packs the queued writes of all groups into one batch. Only the steps of

@@ -75,6 +75,16 @@ const LEADERS_ONLY: Replicas = { indexes: [], delegations: new Map() };
 /**
  * Reads one page of an ordered scan (docs/rules.md, 10).
  *
+ * Keys are hashed to groups, so neighbours in key order are anywhere: the next 50 keys after `user/a` can be in all 24
+ * groups, with leaders on every node. Reading one group after the other would not give them in order. Reading the local
+ * replicas as they are could miss acknowledged writes. So a page takes the next keys of every group, from a replica
+ * that is proven current, and merges them.
+ *
+ * For example, n1 of three nodes serves that page. It asks the two other nodes for the *read indexes* of the groups
+ * that they lead, which are their commit indexes, confirmed by a lease or a quorum. It waits until its own replicas
+ * have applied those, and then merges all 24 groups from its own disk. In a cluster of nine it lacks most replicas, so
+ * each other leader sends a *part*: the first keys of its groups. A *sibling* is another worker of the same node.
+ *
  * {@link planScan} chooses where the groups are read. A prefix with a whole hash tag needs one group. Otherwise the
  * keys are hashed over all groups, and this node coordinates:
  *

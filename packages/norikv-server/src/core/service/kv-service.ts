@@ -66,8 +66,13 @@ export interface KvBackend extends ViewBackend {
 }
 
 /**
- * Executes requests on this node: validates them, finds the key's Raft group and calls the store. A request for a
- * group that another node leads fails with `NOT_LEADER`, which `RequestForwarder` or the client acts on.
+ * Executes requests on this node: validates them, finds the key's Raft group and calls the store. A request for a group
+ * that another node leads fails with `NOT_LEADER`, which `RequestForwarder` or the client acts on.
+ *
+ * Every transport ends here, so that limits and errors are the same for all. This class does not forward a plain
+ * request itself: a client that routes by leader wants the redirect, to correct its map, and would otherwise pay for a
+ * second hop for ever. For example, a put of a key that n2 leads arrives at n1. The TypeScript SDK gets `NOT_LEADER`
+ * and turns to n2. For a REST call, `RequestForwarder` gets the same error and sends the put there.
  *
  * Only a transaction over several groups is always forwarded. A client may route it by any of its keys, and would take
  * a redirect to its home for news about that key's shard.

@@ -72,6 +72,12 @@ const DID_NOT_EXIST: readonly boolean[] = [false];
  * The replicated state machine of one Raft group. It holds the group's applied state: log position, time,
  * configuration, deduplication table and {@link TxnTable}. The keys themselves are in the storage.
  *
+ * A leader cannot decide a request when it proposes it, because earlier entries are still in flight and may or may not
+ * commit. Waiting for them would allow one write per round trip. So the log holds undecided requests, and every replica
+ * decides them here, in log order. For example, two clients put the same key with `ifAbsent`, and the leader proposes
+ * both at once, as entries 10 and 11. On every replica, entry 10 writes the key and entry 11 is rejected. Both results
+ * are stored, so a retry of the first put gets its success again, and not a rejection.
+ *
  * Applying an entry is synchronous and has these steps:
  *
  *  1. Advance the group's time to the entry's timestamp.

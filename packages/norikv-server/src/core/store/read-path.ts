@@ -32,6 +32,11 @@ export interface ReadPathDependencies {
 /**
  * Serves reads from applied state.
  *
+ * Being the leader is not enough to read locally, because a node may not know yet that it was replaced. For example, n1
+ * is cut off, n2 is elected and acknowledges a put, and n1 would still return the old value. A *read barrier* rules
+ * that out with a round of heartbeats. A *lease* does so without a message, because the followers have promised not to
+ * vote for a while (docs/rules.md, 1).
+ *
  *  - `stale_ok` reads storage at once.
  *  - `lease` reads storage at once if this node holds the group's leader lease. Otherwise it acts as `linearizable`.
  *  - `linearizable` first waits for a read barrier (ReadIndex).

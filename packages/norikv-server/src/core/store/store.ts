@@ -67,6 +67,12 @@ export interface StoreDependencies {
  * All data groups of a node, on one Raft log and one LSM tree. A node has one store. This class assembles the parts,
  * connects them to the log, and closes them.
  *
+ * A log and a storage engine for each group would be simpler, but each would need its own fsync and its own memtable.
+ * And an engine with its own write-ahead log would sync every write a second time. Sharing has a price: the store must
+ * know how much of each group's log the tables contain. For example, a flush records that group 7 is applied up to
+ * index 900. The node crashes at index 950, and loses its memtable. The restart replays entries 901 to 950 from the
+ * Raft log.
+ *
  * The write path:
  *
  *  1. {@link ProposalQueue} admits the write, or fails it without proposing it.

@@ -39,6 +39,12 @@ export interface ClusterClockOptions {
 /**
  * The time that a majority of the cluster's nodes has.
  *
+ * Each log entry carries a timestamp, by which keys expire, and a group's time never decreases. If leaders used their
+ * own wall clocks, one wrong clock would do lasting damage. For example, the clock of a leader jumps a day ahead. Its
+ * next entry would expire every key of the group that had less than a day left, on all replicas. With this class, the
+ * node notices that its wall clock has left its monotonic clock, and continues from the time that it last agreed with
+ * the others.
+ *
  * In each round the node reads the wall clocks of the reachable members, picks a time (clock-vote.ts), and holds it as
  * an offset from its monotonic clock. Rounds run every few seconds, and at once after a start or a jump.
  *

@@ -36,6 +36,11 @@ const decodeRevision = (bytes: Uint8Array): number => new ByteReader(bytes).vari
  * Finds out how current the users are in this node's replica of the meta group, and in those of other nodes. The users
  * themselves arrive only through the group's log and snapshots.
  *
+ * Asking the meta leader about every token would add a round trip to each request, so a node uses its local replica.
+ * But that may lag. For example, an admin creates a user through n1, and the new token reaches n2 before the log entry
+ * does. Calling it invalid would be a final error for the client. So n2 refreshes its replica before it refuses an
+ * unknown token.
+ *
  * A refresh is a ReadIndex read of the meta group, which followers can do too. Refreshes run one at a time. A caller
  * never joins one that has already started, because it could predate the change that the caller needs. All who arrive
  * meanwhile share the next one.

@@ -64,7 +64,18 @@ const unavailable = (why: string): NodeError =>
   new NodeError('UNAVAILABLE', `${why}. Resume the watch on another node.`, { retryAfterMs: RETRY_AFTER_MS });
 
 /**
- * The watches that this node serves, and what they share:
+ * The watches that this node serves.
+ *
+ * A watch must deliver every change once, in each group's order, also across failovers and to a slow consumer. A queue
+ * per watch would grow without bound, and would be lost with its node. So a watch has no queue. It has one position in
+ * the Raft log of each group, and reads on from there when its consumer asks for more. The *cursor* that the client
+ * gets is that list of positions.
+ *
+ * For example, a client watches `orders/` through n1, and has received group 7 up to index 300 when n1 fails. It sends
+ * its cursor to n2, which reads from 301 until it has caught up. From then on it reads the *live tail*, the recent
+ * changes that n2 fetches once for all its watches.
+ *
+ * The watches share these parts:
  *
  *   Watch ─▶ ChangeStream ─▶ LiveTail ─▶ ReplicaClient ─▶ ChangeServer of a leader ─▶ ChangeHistory
  *     │           └───── while it catches up ────▲

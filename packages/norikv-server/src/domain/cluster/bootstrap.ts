@@ -93,6 +93,11 @@ const EMPTY_ALL = 'Empty the data directories of all nodes that have not complet
 /**
  * The bootstrap protocol (docs/rules.md, 6) as a pure function: the next step of a node that has no cluster yet.
  *
+ * Raft needs an agreed set of members before it can agree on anything, so this first agreement cannot use it. Nor can
+ * the node with the lowest ID simply decide, because nodes may see different peers. For example, n1 proposes a cluster
+ * of n1, n2 and n3, while n2 does not see n1 and proposes one of n2, n3 and n4. Each proposal needs all its nodes, and
+ * n3 accepts only one, so at most one cluster results.
+ *
  * 1. A node that sees a member of a cluster at an address of `--join` joins that cluster.
  * 2. It waits while a cluster may exist: gossip has shown one, or an address of `--join` does not respond.
  * 3. It waits until it sees all initial members. The one with the lowest id then proposes a cluster id.

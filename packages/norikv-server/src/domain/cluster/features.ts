@@ -1,7 +1,11 @@
 // Feature levels. During a rolling upgrade older nodes keep applying the same logs, so they must never meet an entry,
-// applied state, snapshot or command that they cannot read. Each node therefore registers its level with its version,
-// and a format is written only once all members have its level. A replica's decisions depend only on the format of what
-// it applies, never on the level that its node currently knows. Every format stays readable with its own rules.
+// applied state, snapshot or command that they cannot read. A node cannot just write the newest format that it knows:
+// if an upgraded n1 logged a transaction, n2 with a release from before transactions could not apply that committed
+// entry, nor any after it.
+//
+// Each node therefore registers its level with its version, and a format is written only once all members have its
+// level. A replica's decisions depend only on the format of what it applies, never on the level that its node currently
+// knows. Every format stays readable with its own rules.
 //
 // - Level 1: entry format 1, applied state format 2, and the meta commands from `form` to `replicate`.
 // - Level 2: entry format 2 and applied state format 3, which track evicted client sessions.

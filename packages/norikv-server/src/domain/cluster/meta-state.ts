@@ -96,6 +96,11 @@ const refuse = (code: MetaRefusal, why: string): MetaResult => ({ ok: false, cod
 /**
  * The cluster's metadata: members, replica placement, settings and users. Only {@link MetaState.apply} changes it, and
  * it is deterministic: the same commands in the same order give the same state on every node.
+ *
+ * Commands come from nodes whose copy of this state may be outdated, and a retry can arrive twice. A check by the
+ * proposer alone would therefore prove nothing, so each command is checked again when it is applied. For example, an
+ * old release asks to join while the cluster raises its feature level. Whichever command comes first in the log
+ * succeeds, and the other is refused, on every node alike.
  */
 export class MetaState {
   /** The index of the last entry that changed anything but the users. 0 before the bootstrap. */

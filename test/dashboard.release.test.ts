@@ -73,6 +73,26 @@ describe.skipIf(lacksChromium())('the dashboard', () => {
     await page.close();
   });
 
+  test('counts the same leaderships in the Groups and Nodes views, although no group has had a write', async () => {
+    const page = await open('light', 1440);
+    const countsOf = async (view, pattern) => {
+      await page.getByRole('link', { name: view, exact: true }).click();
+      await page.getByText(pattern).first().waitFor();
+      return [...(await page.locator('main').innerText()).matchAll(new RegExp(pattern, 'g'))].map(([, n]) => Number(n));
+    };
+    await expect
+      .poll(
+        async () => {
+          const led = await countsOf('Groups', /leads (\d+)/);
+          const counted = await countsOf('Nodes', /(\d+) as leader/);
+          return { total: led.reduce((sum, count) => sum + count), agree: String(led) === String(counted) };
+        },
+        { timeout: 30_000 },
+      )
+      .toEqual({ total: 24, agree: true });
+    await page.close();
+  });
+
   test('finds keys by prefix, tells similar ones apart, and shows their values exactly', async () => {
     const json = '{"id":1234567890123456789,"id":10.10}';
     const values = { '.': '<b>\u202e\\u202e', '..': json, '.a\nb': '1', '.a  b': '2', '.a b': '3', '.a b ': '4' };
@@ -130,7 +150,7 @@ describe.skipIf(lacksChromium())('the dashboard', () => {
     await cluster.kill('n1');
     await page.getByText('Node n1 is unreachable.', { exact: true }).first().waitFor({ timeout: 30_000 });
     expect(new URL(page.url()).origin).not.toBe(cluster.httpEndpoints[0]);
-    expect(await page.locator('.incidents').textContent()).toMatch(/Became leader of \d+ Raft group/);
+    expect(await page.locator('.incidents').textContent()).toMatch(/Became leader of (\d+ Raft|the meta) group/);
     await expectTile(page, 'Safe to stop', /^0 of 3/);
     await page.keyboard.press('3');
     await page.locator('section', { hasText: 'Elections and snapshots' }).getByText('Became leader').first().waitFor();

@@ -1,5 +1,6 @@
 // The Groups view: leader distribution, hot shards, elections and snapshots.
 import { useState } from 'preact/hooks';
+import { leaderlessCount, rolesOf } from '../src/core/monitoring/group-summary.js';
 import { colorOf } from './colors.js';
 import { EventList, isRaftEvent } from './events.js';
 import { count, plural } from './format.js';
@@ -22,8 +23,7 @@ export const Groups = ({ model }: { readonly model: Model }) => {
   };
   const group = groups[chosen];
   const isNamed = groups.length <= NAMED_MAX;
-  const led = nodes.map((_, position) => groups.filter(({ leader }) => leader === position).length);
-  const lost = groups.filter(({ leader }) => leader < 0).length;
+  const lost = leaderlessCount(groups);
   const moves = model.incidents.filter(isRaftEvent).slice(0, 30);
   const hot = nodes.flatMap(({ nodeId, report }) =>
     (report?.hotShards ?? []).map(([shard, perSecond]) => ({ nodeId, shard, perSecond })),
@@ -36,7 +36,7 @@ export const Groups = ({ model }: { readonly model: Model }) => {
           {nodes.map(({ nodeId }, position) => (
             <li key={nodeId}>
               <i style={{ background: colorOf(position) }} />
-              {nodeId} leads <b>{led[position]}</b>
+              {nodeId} leads <b>{count(rolesOf(groups, position).leads)}</b>
             </li>
           ))}
           {lost > 0 && <li class="bad">{plural(lost, 'group has', 'groups have')} no leader</li>}

@@ -1,4 +1,5 @@
 // The health banner: the overall status, then each problem with its start time and advice.
+import { describeAvailability, leaderlessCount } from '../src/core/monitoring/group-summary.js';
 import { groupProblems, type ProblemGroup } from '../src/core/monitoring/merge.js';
 import type { ClusterReport } from '../src/ports/monitoring.js';
 import { duration, time } from './format.js';
@@ -23,10 +24,9 @@ const summaryOf = ({ problems, nodes }: ClusterReport): Summary => {
 };
 
 const serviceOf = ({ groups }: ClusterReport): string => {
-  const lost = groups.filter(({ leader }) => leader < 0).length;
-  return lost === 0
-    ? 'All Raft groups are available.'
-    : `${lost} of ${groups.length} Raft groups have no leader. Their keys cannot be read or written.`;
+  const lost = leaderlessCount(groups);
+  const effect = lost === 0 ? '' : ` ${lost === 1 ? 'Its' : 'Their'} keys cannot be read or written.`;
+  return `${describeAvailability(groups)}.${effect}`;
 };
 
 const Entry = ({ problem, nowMs }: { readonly problem: ProblemGroup; readonly nowMs: number }) => {

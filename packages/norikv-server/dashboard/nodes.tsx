@@ -1,4 +1,5 @@
 // The Nodes view: resource usage, security, problems, gossip state and membership events.
+import { rolesOf } from '../src/core/monitoring/group-summary.js';
 import type { ClusterNode, ClusterWorker, Problem } from '../src/ports/monitoring.js';
 import { colorOf } from './colors.js';
 import { EventList, isMembershipEvent } from './events.js';
@@ -8,7 +9,7 @@ import { certificateExpiry, type Indicator, nodeSafeToStop, securityMode } from 
 
 type State = readonly [mood: 'good' | 'warn' | 'bad', text: string];
 
-const stateOf = ({ state, leaving, report }: Omit<ClusterWorker, 'number'>): State => {
+const stateOf = ({ state, leaving, report }: Omit<ClusterWorker, 'number' | 'leads'>): State => {
   if (state === 'dead' || state === 'left') return ['bad', state === 'left' ? 'stopped' : 'unreachable'];
   if (state === 'suspect') return ['warn', 'suspect'];
   if (leaving) return ['warn', 'decommissioning'];
@@ -51,7 +52,7 @@ const Workers = ({ workers }: { readonly workers: readonly ClusterWorker[] }) =>
       {workers.map((worker) => {
         const [mood, text] = stateOf(worker);
         const latest = worker.report?.latest;
-        const load = latest && `, ${share(latest.cpu)} CPU, ${bytes(latest.memoryBytes)}, leads ${count(latest.leads)}`;
+        const load = latest && `, ${share(latest.cpu)} CPU, ${bytes(latest.memoryBytes)}, leads ${count(worker.leads)}`;
         return <Row key={worker.number} name={`Worker ${worker.number}`} value={text + (load ?? '')} mood={mood} />;
       })}
     </dl>
@@ -64,6 +65,7 @@ const Node = ({ model, position }: { readonly model: Model; readonly position: n
   const { nodeId, zone, version, httpAddress, report, workers } = node;
   const [mood, text] = stateOf(node);
   const latest = report?.latest;
+  const { leads, follows } = rolesOf(model.report.groups, position);
   return (
     <article class="card node">
       <h3>
@@ -91,7 +93,7 @@ const Node = ({ model, position }: { readonly model: Model; readonly position: n
             </dd>
             <dt>Raft groups</dt>
             <dd>
-              {count(latest.leads)} as leader, {count(latest.follows)} as follower
+              {count(leads)} as leader, {count(follows)} as follower
             </dd>
             <dt>WAL fsync latency</dt>
             <dd>{latest.syncMs === 0 ? 'no writes' : milliseconds(latest.syncMs)}</dd>

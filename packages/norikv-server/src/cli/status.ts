@@ -275,7 +275,7 @@ const workerText = (worker: WorkerStatus): string => {
   const { state, ready, surplus, detail, pid, restarts, address, activeGroups, ledGroups } = worker;
   const shown = `${state === 'running' ? (ready ? 'ready' : 'not ready') : state}${surplus ? ', leaving' : ''}`;
   if (pid === 0) return detail === '' ? shown : `${shown}: ${detail}`;
-  const groups = state === 'running' ? [`${activeGroups} groups with data, leads ${ledGroups}`, address] : [];
+  const groups = state === 'running' ? [`${activeGroups} groups with data, leads ${ledGroups} of them`, address] : [];
   return [shown, ...groups, `pid ${pid}`, ...(restarts > 0 ? [`restarts: ${restarts}`] : [])].join(', ');
 };
 

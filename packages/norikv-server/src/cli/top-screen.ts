@@ -1,4 +1,5 @@
 // Renders the screen of `norikv top`.
+import { describeAvailability, rolesOf } from '../core/monitoring/group-summary.js';
 import type { MergedEvent } from '../core/monitoring/merge.js';
 import type { ClusterNode, ClusterReport } from '../ports/monitoring.js';
 import { formatTable, singleLine } from './output.js';
@@ -40,7 +41,7 @@ const stateOf = ({ state, leaving, report, workers }: ClusterNode): string => {
   return `${report.ready ? 'ready' : 'not ready'}${leaving ? ', leaving' : ''}${count}`;
 };
 
-const rowOf = (node: ClusterNode): string[] => {
+const rowOf = (node: ClusterNode, leads: number): string[] => {
   const latest = node.report?.latest;
   if (latest === undefined) return [node.nodeId, stateOf(node), ...HEADER.slice(2).map(() => '-')];
   return [
@@ -54,7 +55,7 @@ const rowOf = (node: ClusterNode): string[] => {
     ms(latest.getP99Ms),
     ms(latest.putP99Ms),
     ms(latest.syncMs),
-    String(latest.leads),
+    String(leads),
     formatBytes(latest.diskFreeBytes),
   ];
 };
@@ -68,16 +69,14 @@ export const topScreen = (report: ClusterReport, incidents: readonly MergedEvent
     return line.length > screen.columns ? `${line.slice(0, screen.columns - 1)}…` : line;
   };
   const { problems, nodes, groups } = report;
-  const leaderless = groups.filter(({ leader }) => leader < 0).length;
   const isWell = problems.length === 0 && !nodes.some(({ report: own }) => own?.ready === false);
   const verdict = isWell ? 'healthy' : problems.some(({ isCritical }) => isCritical) ? 'critical' : 'degraded';
   const color = isWell ? GREEN : problems.some(({ isCritical }) => isCritical) ? RED : YELLOW;
-  const service =
-    leaderless === 0 ? 'All Raft groups are available' : `${leaderless} of ${groups.length} Raft groups have no leader`;
+  const service = describeAvailability(groups);
   const lines = [
     `${paint(`NoriKV: ${verdict}`, BOLD, color)}  ${cut(`${service}. ${clock(report.atMs)}, via ${report.nodeId}`)}`,
     '',
-    ...formatTable([HEADER, ...nodes.map(rowOf)])
+    ...formatTable([HEADER, ...nodes.map((node, position) => rowOf(node, rolesOf(groups, position).leads))])
       .trimEnd()
       .split('\n')
       .map((line, at) => (at === 0 ? paint(cut(line), DIM) : cut(line))),

@@ -197,6 +197,8 @@ export interface ClusterNode extends ClusterMember {
 /** One of several workers of a node. */
 export interface ClusterWorker extends Pick<ClusterMember, 'state' | 'leaving'> {
   readonly number: number;
+  /** How many of `ClusterReport.groups` it leads. */
+  readonly leads: number;
   /** Undefined if it does not respond. */
   readonly report: Pick<NodeReport, 'ready' | 'latest'> | undefined;
 }

@@ -12,6 +12,7 @@ import type {
 } from '../../ports/monitoring.js';
 import { PEER_METHOD, type PeerCalls } from '../../ports/peer-calls.js';
 import type { GroupContact } from './contact-map.js';
+import { rolesOf } from './group-summary.js';
 import { combineReports } from './host-report.js';
 import { hostMembers } from './host-status.js';
 import { mergeProblems } from './merge.js';
@@ -117,12 +118,15 @@ export class ClusterWatcher implements ClusterWatch {
       this.#poll(cluster);
     }
     const obstacles = this.#stopObstacles(cluster, nowMs);
+    const observed = this.groupsOf(cluster);
     const nodes = hostMembers(cluster.nodes).map((host): ClusterNode => {
-      const members = cluster.nodes.filter((member) => hostOf(member.nodeId) === host.nodeId);
+      const members = cluster.nodes.flatMap((member, position) =>
+        hostOf(member.nodeId) === host.nodeId ? { ...member, leads: rolesOf(observed, position).leads } : [],
+      );
       return { ...host, ...this.#hostReportOf(members, from, nowMs), stopObstacles: obstacles.get(host.nodeId) };
     });
     const hostAt = cluster.nodes.map((member) => nodes.findIndex((host) => host.nodeId === hostOf(member.nodeId)));
-    const groups = this.groupsOf(cluster).map(({ copies: _, ...group }) => ({
+    const groups = observed.map(({ copies: _, ...group }) => ({
       ...group,
       leader: hostAt[group.leader] ?? -1,
       // A node counts once while a replica moves between its workers.
@@ -227,15 +231,15 @@ export class ClusterWatcher implements ClusterWatch {
   }
 
   #hostReportOf(
-    members: readonly ClusterMember[],
+    members: readonly (ClusterMember & { readonly leads: number })[],
     from: number,
     nowMs: number,
   ): Pick<ClusterNode, 'report' | 'workers'> {
     if (members.length === 1) return { report: this.#reportOf(members[0]!.nodeId, from, nowMs) };
     const workers = members
-      .map(({ nodeId, state, leaving }) => {
+      .map(({ nodeId, state, leaving, leads }) => {
         const report = this.#cachedReportOf(nodeId, from, nowMs);
-        return { nodeId, number: workerNumberOf(nodeId), state, leaving, report };
+        return { nodeId, number: workerNumberOf(nodeId), state, leaving, leads, report };
       })
       .sort((a, b) => a.number - b.number);
     const responding = workers.flatMap(({ nodeId, number, report }) =>
@@ -245,8 +249,8 @@ export class ClusterWatcher implements ClusterWatch {
     const [first] = responding;
     return {
       report: first && this.#localized(first.nodeId, combineReports(responding, silent), nowMs),
-      workers: workers.map(({ number, state, leaving, report }) => {
-        return { number, state, leaving, report: report && { ready: report.ready, latest: report.latest } };
+      workers: workers.map(({ number, state, leaving, leads, report }) => {
+        return { number, state, leaving, leads, report: report && { ready: report.ready, latest: report.latest } };
       }),
     };
   }

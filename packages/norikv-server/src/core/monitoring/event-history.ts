@@ -1,4 +1,5 @@
 import type { VizEvent } from 'nori-observe';
+import { META_GROUP } from '../../domain/cluster/groups.js';
 import type { HistoryEntry, Problem } from '../../ports/monitoring.js';
 
 const KEPT_MS = 3_600_000;
@@ -25,11 +26,14 @@ interface EventRule {
   readonly ms?: number;
   /** The number of occurrences that the event stands for. Default: 1. */
   readonly times?: number;
+  /** The events of one Raft group count once. */
+  readonly group?: number;
   readonly message: (tally: Readonly<Tally>) => string;
 }
 
 interface Entry extends Tally {
   readonly kind: string;
+  groups?: Set<number>;
   incident: HistoryEntry;
 }
 
@@ -43,6 +47,12 @@ const RETURNS = {
   returned: 'is reachable again',
   refuted: 'is no longer suspected',
 } as const;
+
+/** The meta group has its own entry, so that a count never exceeds the number of groups that the dashboard shows. */
+const ofGroup = (action: string, group: number): EventRule =>
+  group === META_GROUP
+    ? { kind: `${action} meta`, isBad: false, message: () => `${action} the meta group.` }
+    : { kind: action, isBad: false, group, message: ({ count }) => `${action} ${groups(count)}.` };
 
 const ruleFor = (event: VizEvent): EventRule | undefined => {
   const once = (isBad: boolean, message: string): EventRule => ({
@@ -75,9 +85,9 @@ const ruleFor = (event: VizEvent): EventRule | undefined => {
     }
     case 'raft.role_changed':
       if (event.role !== 'leader') return undefined;
-      return { kind: 'leads', isBad: false, message: ({ count }) => `Became leader of ${groups(count)}.` };
+      return ofGroup('Became leader of', event.groupId);
     case 'raft.snapshot_installed':
-      return { kind: 'snapshot', isBad: false, message: ({ count }) => `Installed a snapshot of ${groups(count)}.` };
+      return ofGroup('Installed a snapshot of', event.groupId);
     case 'raft.snapshot_failed':
       return once(true, `Sending a snapshot to ${event.to} failed: ${event.message}`);
     case 'raft.group_failed':
@@ -128,11 +138,12 @@ export class EventHistory {
     const rule = ruleFor(event);
     if (rule === undefined) return;
     const { atMs, type: code } = event;
-    const { kind, withinMs = COUNTED_MS, isBad, ms = 0, times: more = 1, message } = rule;
+    const { kind, withinMs = COUNTED_MS, isBad, ms = 0, times: more = 1, group, message } = rule;
     const before = this.#kept.findLast((kept) => kept.kind === kind);
     const isRepeat = before !== undefined && atMs - before.incident.lastMs < withinMs;
     const kept = isRepeat ? before : this.#add(kind, { code, atMs, lastMs: atMs, isBad, message: '' });
-    kept.count += more;
+    if (group !== undefined) kept.groups = (kept.groups ?? new Set<number>()).add(group);
+    kept.count = kept.groups?.size ?? kept.count + more;
     kept.sumMs += ms;
     kept.maxMs = Math.max(kept.maxMs, ms);
     kept.incident = { ...kept.incident, lastMs: atMs, message: message(kept) };

@@ -75,7 +75,7 @@ const became = (atMs: number, groupId: number): VizEvent => ({
 
 test('merges repeated events and omits routine ones', () => {
   const events = new EventHistory();
-  for (let group = 0; group < 8; group++) events.record(became(1000 + group, group));
+  for (let group = 0; group < 8; group++) events.record(became(1000 + group, 1 + group));
   events.record({ type: 'lsm.flushed', atMs: 1500, table: 1, bytes: 1, durationMs: 1 });
   events.record({ type: 'wal.slow_sync', atMs: 2000, durationMs: 300 });
   events.record({ type: 'wal.slow_sync', atMs: 4000, durationMs: 1400 });
@@ -88,6 +88,15 @@ test('merges repeated events and omits routine ones', () => {
     [60_000, 'raft.role_changed', 'Became leader of 1 Raft group.'],
   ]);
   expect(events.since(4000)).toEqual(events.since(0).slice(2, 4));
+});
+
+test('counts each Raft group of an event once, and the meta group apart', () => {
+  const events = new EventHistory();
+  for (const [at, group] of [0, 1, 1].entries()) events.record(became(1000 + at, group));
+  expect(events.since(0).map(({ message }) => message)).toEqual([
+    'Became leader of the meta group.',
+    'Became leader of 1 Raft group.',
+  ]);
 });
 
 test('extends the entry of an ongoing problem and keeps it for an hour', () => {

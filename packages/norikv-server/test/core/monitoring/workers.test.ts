@@ -149,6 +149,11 @@ test("the dashboard's report has one entry for each node, with its workers as de
   });
   expect(n2.report.history.map((row) => row[SAMPLE_FIELDS.indexOf('puts')])).toEqual([20]);
   expect(n3).toMatchObject({ state: 'alive', report: { ready: false, reasons: ['Worker 1 does not respond'] } });
+  expect(report.nodes.map(({ workers }) => workers.map(({ leads }) => leads))).toEqual([
+    [1, 0],
+    [0, 1],
+    [0, 0],
+  ]);
   expect(n3.workers.map(({ state }) => state)).toEqual(['alive', 'dead']);
   expect(new MergedEvents().take(report, true).map(({ nodeIds }) => nodeIds)).toEqual([['n1', 'n2', 'n3']]);
 });

@@ -1,5 +1,5 @@
 // The public API. Methods validate their arguments and submit operations to the dispatcher.
-import { type KeyHasher, loadKeyHasher, type TxnResultFields } from 'norikv-protocol';
+import { Consistency, type KeyHasher, loadKeyHasher, type TxnResultFields } from 'norikv-protocol';
 import { ClusterWatch } from './cluster-watch.js';
 import { BaseClient } from './common/base-client.js';
 import { BATCH, DELETE, GET, NO_OPTIONS, PUT, WATCH_CLUSTER } from './common/call-options.js';
@@ -142,7 +142,7 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
     if (rows.length === 0) return [];
     if (atomic === false) return this.#batchSeparately(rows, options);
     const shard = checkAtomic(rows, (key) => this.#shardOf(key));
-    const operation = new Operation(rows[0]!, true, 0, rows);
+    const operation = new Operation(rows[0]!, Consistency.UNSPECIFIED, rows);
     return this.#scope.ownWrites.record(this.#submit(operation, shard, options), rows) as Promise<BatchResult[]>;
   }
 
@@ -205,7 +205,7 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
   ): Promise<GetResult | undefined> {
     if (this.#dispatcher.isFull) return this.#dispatcher.rejectOverload();
     try {
-      const operation = new Operation(getRow(key), false, toConsistency(checkCall(options, GET, extra).consistency));
+      const operation = new Operation(getRow(key), toConsistency(checkCall(options, GET, extra).consistency));
       operation.maxStalenessMs = toMaxStaleness(options);
       const shard = this.#shardOf(operation.key);
       return this.#submit(operation, shard, options, traceparent) as Promise<GetResult | undefined>;
@@ -220,7 +220,7 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
       const row = makeRow();
       const sent = row.keepTtl
         ? putKeepingTtl(row, (txn) => this.#sendTxn(row.key, txn, true, options, traceparent))
-        : this.#submit(new Operation(row, true, 0), this.#shardOf(row.key), options, traceparent);
+        : this.#submit(new Operation(row), this.#shardOf(row.key), options, traceparent);
       return this.#scope.ownWrites.record(sent, row);
     } catch (error) {
       return Promise.reject(asNoriError(error));
@@ -244,7 +244,7 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
     traceparent?: string,
     queuedMs = 0,
   ): Promise<TxnResultFields> {
-    const operation = new Operation(txnRow(key, request, isWrite), isWrite, 0);
+    const operation = new Operation(txnRow(key, request, isWrite));
     operation.queuedMs = queuedMs;
     const shard = key === NO_KEY ? ALL_SHARDS : key === FIRST_SHARD_KEY ? 0 : this.#shardOf(key);
     return this.#submit(operation, shard, options, traceparent) as Promise<TxnResultFields>;

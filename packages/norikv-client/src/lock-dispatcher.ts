@@ -56,7 +56,7 @@ export class LockDispatcher implements LockTransport {
     const { key } = checks[0]!;
     const isWrite = writes.length > 0;
     const isFirstClaim = lock?.ticket === 0 && !lock.leave;
-    const operation = new Operation(txnRow(key, request, isWrite), isWrite, 0);
+    const operation = new Operation(txnRow(key, request, isWrite));
     operation.shard = map.shardCount === 0 ? UNKNOWN_SHARD : this.#hasher.shardOf(key, map.shardCount);
     operation.queuedMs = lock?.waitMs ?? 0;
     operation.traceparent = options.traceparent();

@@ -1,5 +1,5 @@
-import { Consistency, type ErrorCodeName, OPERATION_KIND } from 'norikv-protocol';
-import { type Attempt, keepAttempt, type NoriError } from './common/errors.js';
+import { Consistency, type ErrorCodeName, type OperationKind, type OperationRule, RULE_OF_KIND } from 'norikv-protocol';
+import { type Attempt, invalidArgument, keepAttempt, type NoriError } from './common/errors.js';
 import type { BatchResult, Version } from './common/types.js';
 import type { DeadlineEntry } from './deadlines.js';
 
@@ -25,8 +25,7 @@ export interface OperationHolder {
 
 /** One row of a frame: a request for one key. */
 export interface OperationRow {
-  /** One of the protocol's `OPERATION_KIND`. */
-  readonly kind: number;
+  readonly kind: OperationKind;
   readonly key: Uint8Array;
   /** The value of a put, the encoded request of a scan or transaction, and otherwise empty. */
   readonly value: Uint8Array;
@@ -70,7 +69,7 @@ export class Operation implements DeadlineEntry, OperationRow {
   readonly #resolve: Resolve;
   readonly #reject: Reject;
   state: OperationState = STATE.fresh;
-  readonly kind: number;
+  readonly kind: OperationKind;
   readonly key: Uint8Array;
   readonly value: Uint8Array;
   readonly ttlMs: number;
@@ -80,7 +79,8 @@ export class Operation implements DeadlineEntry, OperationRow {
   readonly consistency: number;
   /** The rows of an atomic batch. Undefined if the operation is its own single row. */
   readonly rows: readonly OperationRow[] | undefined;
-  readonly write: boolean;
+  /** That of its kind. A batch has the kind of its first row. */
+  readonly rule: OperationRule;
   /** The approximate size in a frame. */
   readonly bytes: number;
   /** For `stale_ok` gets. 0 means no bound. */
@@ -126,7 +126,10 @@ export class Operation implements DeadlineEntry, OperationRow {
   results: BatchResult[] | undefined = undefined;
   #rowsLeft = 0;
 
-  constructor(row: OperationRow, write: boolean, consistency: number, rows?: readonly OperationRow[]) {
+  /** @throws NoriError `INVALID_ARGUMENT` if a row has an unknown kind */
+  constructor(row: OperationRow, consistency: number = Consistency.UNSPECIFIED, rows?: readonly OperationRow[]) {
+    this.rule = ruleOf(row);
+    rows?.forEach(ruleOf);
     this.promise = new Promise(capture);
     this.#resolve = resolveOfLast;
     this.#reject = rejectOfLast;
@@ -136,7 +139,6 @@ export class Operation implements DeadlineEntry, OperationRow {
     this.ttlMs = row.ttlMs;
     this.ifAbsent = row.ifAbsent;
     this.ifVersion = row.ifVersion;
-    this.write = write;
     this.consistency = consistency;
     this.rows = rows;
     this.bytes = rows === undefined ? row.key.length + row.value.length + ROW_BYTES : bytesOf(rows);
@@ -147,13 +149,13 @@ export class Operation implements DeadlineEntry, OperationRow {
     return this.consistency === Consistency.STALE_OK;
   }
 
-  get isTxn(): boolean {
-    return this.kind === OPERATION_KIND.txn || this.kind === OPERATION_KIND.readTxn;
+  get write(): boolean {
+    return this.rule.isWrite;
   }
 
   /** For the message of its error. A scan has none, and the sender of a transaction names its keys. */
   get keys(): Uint8Array[] {
-    return this.isTxn || this.kind === OPERATION_KIND.scan ? [] : (this.rows ?? [this]).map(({ key }) => key);
+    return this.rule.hasKey ? (this.rows ?? [this]).map(({ key }) => key) : [];
   }
 
   get rowCount(): number {
@@ -168,7 +170,7 @@ export class Operation implements DeadlineEntry, OperationRow {
 
   /** Returns an operation that takes over the attempt in flight, so that this one can be sent again meanwhile. */
   splitAttempt(holder: OperationHolder): Operation {
-    const attempt = new Operation(this, this.write, this.consistency, this.rows);
+    const attempt = new Operation(this, this.consistency, this.rows);
     attempt.original = this;
     attempt.channel = holder;
     attempt.state = STATE.sent;
@@ -217,6 +219,13 @@ export class Operation implements DeadlineEntry, OperationRow {
     this.#reject(error);
   }
 }
+
+/** A node would reject the whole frame of an unknown kind, and so fail the other operations of the stream. */
+const ruleOf = ({ kind }: OperationRow): OperationRule => {
+  const rule = RULE_OF_KIND[kind];
+  if (rule === undefined) throw invalidArgument(`Unknown operation kind ${kind}; nothing was sent`);
+  return rule;
+};
 
 const bytesOf = (rows: readonly OperationRow[]): number => {
   let bytes = 0;

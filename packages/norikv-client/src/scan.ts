@@ -58,7 +58,7 @@ export class Scanner implements ScanSource {
   page(token: Uint8Array, limit: number): Promise<ScanPage> {
     const value = encodeScanRequest(this.#range, token, limit);
     const row = { kind: OPERATION_KIND.scan, key: NO_BYTES, value, ttlMs: 0, ifAbsent: false, ifVersion: undefined };
-    const operation = new Operation(row, false, 0);
+    const operation = new Operation(row);
     if (this.#shard === UNKNOWN_SHARD) this.#shard = this.#shardOf(this.#routingKey!);
     operation.shard = this.#shard;
     operation.traceparent = this.#traceparent;

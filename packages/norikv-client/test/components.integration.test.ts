@@ -12,7 +12,7 @@ import { OperationQueue } from '../src/transport/operation-queue.js';
 
 const operation = (): Operation => {
   const row = { kind: 1, key: new Uint8Array(1), value: new Uint8Array(0), ttlMs: 0, ifAbsent: false };
-  const made = new Operation({ ...row, ifVersion: undefined }, false, 0);
+  const made = new Operation({ ...row, ifVersion: undefined });
   made.state = STATE.queued;
   return made;
 };
@@ -110,7 +110,7 @@ describe('the in-flight table', () => {
     const row = { kind: 1, key: new Uint8Array(1), value: new Uint8Array(0), ttlMs: 0, ifAbsent: false };
     const full = { ...row, ifVersion: undefined };
     const batch = rows === 1 ? undefined : Array.from({ length: rows }, () => full);
-    const made = new Operation(full, rows > 1, 0, batch);
+    const made = new Operation(full, 0, batch);
     made.state = STATE.sent;
     made.id = id;
     return made;

@@ -40,7 +40,18 @@ export {
 } from './gen/peer/v1/transactions_pb.js';
 export { hashTagOf, jumpHash, KEY_HASH_NAME, type KeyHasher, loadKeyHasher } from './key-hash.js';
 export { EXPIRY_REVISION, LIMITS, PORTS, PROTOCOL_REVISION, SHARD_COUNT_DEFAULT, VIEWS_REVISION } from './limits.js';
-export { OPERATION_KIND, type OperationColumns, OperationReader, validateOperationFrame } from './operation-frame.js';
+export { type OperationColumns, OperationReader, validateOperationFrame } from './operation-frame.js';
+export {
+  type AtomicKind,
+  LATEST_REVISION,
+  OPERATION_KIND,
+  OPERATIONS,
+  type OperationKind,
+  type OperationName,
+  type OperationRule,
+  RULE_OF_KIND,
+  type WriteOption,
+} from './operation-kinds.js';
 export { QUORUM_HEADER, QUORUM_LOST, QUORUM_NOTICES_HEADER, READY_HEADER } from './quorum.js';
 export { RESULT_STATUS, ResultFrameBuilder, ResultReader, validateResultFrame } from './result-frame.js';
 export { ResultFrameDecoder } from './result-frame-decoder.js';

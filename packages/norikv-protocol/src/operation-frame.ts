@@ -1,7 +1,9 @@
 // Validates and reads operation frames, without allocating for a valid one. Only the consistency of the columns is
 // checked here. The node checks keys, values and TTLs row by row, because those fail only their own row.
+import { ProtocolError } from './errors.js';
 import { Consistency } from './gen/norikv/v1/types_pb.js';
 import { LIMITS } from './limits.js';
+import { type OperationKind, type OperationRule, RULE_OF_KIND, type WriteOption } from './operation-kinds.js';
 
 /** The fields of `norikv.v1.OperationFrame`; the generated message has this shape too. */
 export interface OperationColumns {
@@ -33,33 +35,37 @@ export interface OperationColumns {
   txns?: Uint8Array[];
 }
 
-/** The values of the `kinds` column. `readTxn` is a transaction without writes. */
-export const OPERATION_KIND = Object.freeze({ get: 1, put: 2, delete: 3, scan: 4, txn: 5, readTxn: 6 } as const);
-
-const GET = OPERATION_KIND.get;
-const PUT = OPERATION_KIND.put;
-const DELETE = OPERATION_KIND.delete;
-const SCAN = OPERATION_KIND.scan;
-const TXN = OPERATION_KIND.txn;
-const READ_TXN = OPERATION_KIND.readTxn;
-
-const ANY_KIND = /* @__PURE__ */ [GET, PUT, DELETE, SCAN, TXN, READ_TXN].reduce((mask, kind) => mask | (1 << kind), 0);
-
-const KIND_VALUES = '1 (get), 2 (put), 3 (delete), 4 (scan), 5 (transaction), 6 (read-only transaction)';
 const CONSISTENCY_VALUES = '0 (default), 1 (lease), 2 (linearizable), 3 (stale_ok)';
 
-const isRead = (kind: number): boolean => kind === GET || kind === SCAN || kind === READ_TXN;
+const unknownKind = (row: number, kind: number): string => {
+  const known = RULE_OF_KIND.flatMap((rule, code) => (rule === undefined ? [] : `${code} (${rule.title})`));
+  return `kinds[${row}] is ${kind}: allowed are ${known.join(', ')}`;
+};
+
+/** Indexed by kind: whether its rows may have the option. */
+const kindsWith = (option: WriteOption): readonly boolean[] =>
+  RULE_OF_KIND.map((rule) => rule?.options.includes(option) ?? false);
+
+const TAKES_TTL = /* @__PURE__ */ kindsWith('ttl');
+const TAKES_IF_ABSENT = /* @__PURE__ */ kindsWith('ifAbsent');
+const TAKES_IF_VERSION = /* @__PURE__ */ kindsWith('ifVersion');
+const MAY_BE_ATOMIC = /* @__PURE__ */ kindsWith('atomic');
 
 const isCount = (n: number): boolean => Number.isSafeInteger(n) && n >= 0;
 
-/** Checks a sparse column of rows: strictly ascending, in range, each of a kind in `kindMask` (bit k: kind k). */
-const checkRows = (name: string, rows: readonly number[], kinds: Uint8Array, kindMask: number): string | undefined => {
+/** Checks a sparse column of rows: strictly ascending, in range, and each of an `allowed` kind (default: any). */
+const checkRows = (
+  name: string,
+  rows: readonly number[],
+  kinds: Uint8Array,
+  allowed?: readonly boolean[],
+): string | undefined => {
   let previous = -1;
   for (let i = 0; i < rows.length; i++) {
     const row = rows[i]!;
     if (row <= previous) return `${name}[${i}] is ${row}: rows must be strictly ascending`;
     if (row >= kinds.length) return `${name}[${i}] is ${row}: the frame has ${kinds.length} rows`;
-    if (((kindMask >>> kinds[row]!) & 1) === 0)
+    if (allowed !== undefined && !allowed[kinds[row]!])
       return `${name}[${i}] is ${row}: not allowed for a row of kind ${kinds[row]}`;
     previous = row;
   }
@@ -107,11 +113,14 @@ const checkAtomicGroups = (frame: OperationColumns): string | undefined => {
     if (start + count > kinds.length) {
       return `atomic_counts[${g}] is ${count} from row ${start}: the frame has ${kinds.length} rows`;
     }
-    for (; row < start; row++) if (!isRead(kinds[row]!)) write++;
+    for (; row < start; row++) if (RULE_OF_KIND[kinds[row]!]!.isWrite) write++;
     const sequence = sequences[write];
     for (; row < start + count; row++, write++) {
-      if (isRead(kinds[row]!)) return `atomic_starts[${g}]: row ${row} is a read, groups hold writes only`;
-      if (kinds[row] === TXN) return `atomic_starts[${g}]: row ${row} is a transaction, which cannot be in a group`;
+      if (!MAY_BE_ATOMIC[kinds[row]!]) {
+        const { isWrite, title } = RULE_OF_KIND[kinds[row]!]!;
+        const why = isWrite ? `is a ${title}, which cannot be in a group` : 'is a read, groups hold writes only';
+        return `atomic_starts[${g}]: row ${row} ${why}`;
+      }
       if (sequences[write] !== sequence)
         return `sequences[${write}] differs from that of the first row of its atomic group`;
     }
@@ -133,24 +142,28 @@ export const validateOperationFrame = (frame: OperationColumns): string | undefi
   if (kinds.length !== rows) return checkLength('kinds', kinds.length, rows, 'key');
   if (frame.firstId + rows > 0x1_0000_0000)
     return `first_id is ${frame.firstId}: ids of ${rows} rows must stay below 2^32`;
-  let gets = 0;
-  let puts = 0;
+  // The number of elements that the kinds require in each column.
+  let values = 0;
   let scans = 0;
   let txns = 0;
-  let readTxns = 0;
+  let gets = 0;
+  let writes = 0;
   for (let i = 0; i < rows; i++) {
-    const kind = kinds[i]!;
-    if (kind === GET) gets++;
-    else if (kind === PUT) puts++;
-    else if (kind === SCAN) scans++;
-    else if (kind === TXN) txns++;
-    else if (kind === READ_TXN) readTxns++;
-    else if (kind !== DELETE) return `kinds[${i}] is ${kind}: allowed are ${KIND_VALUES}`;
+    const rule = RULE_OF_KIND[kinds[i]!];
+    if (rule === undefined) return unknownKind(i, kinds[i]!);
+    if (rule.hasConsistency) gets++;
+    if (rule.isWrite) writes++;
+    const { column } = rule;
+    if (column === 'none') continue;
+    if (column === 'values') values++;
+    else if (column === 'txns') txns++;
+    else if (column === 'scans') scans++;
+    else column satisfies never;
   }
-  if (frame.values.length !== puts) return checkLength('values', frame.values.length, puts, 'put row');
+  if (frame.values.length !== values) return checkLength('values', frame.values.length, values, 'put row');
   if (frame.scans.length !== scans) return checkLength('scans', frame.scans.length, scans, 'scan row');
   const txnCount = frame.txns?.length ?? 0;
-  if (txnCount !== txns + readTxns) return checkLength('txns', txnCount, txns + readTxns, 'transaction row');
+  if (txnCount !== txns) return checkLength('txns', txnCount, txns, 'transaction row');
   if (consistencies.length !== 0) {
     if (consistencies.length !== gets) return checkLength('consistencies', consistencies.length, gets, 'get row');
     for (let i = 0; i < gets; i++) {
@@ -165,17 +178,17 @@ export const validateOperationFrame = (frame: OperationColumns): string | undefi
   if (timeoutsMs.length > 1 && timeoutsMs.length !== rows) {
     return `timeouts_ms has ${timeoutsMs.length} elements: expected none, one for all, or ${rows}`;
   }
-  const identity = checkIdentity(frame, rows - gets - scans - readTxns);
+  const identity = checkIdentity(frame, writes);
   if (identity !== undefined) return identity;
   if (frame.ttlRows.length + frame.ttlsMs.length > 0) {
     const wrong =
       checkLength('ttls_ms', frame.ttlsMs.length, frame.ttlRows.length, 'ttl_rows') ??
-      checkRows('ttl_rows', frame.ttlRows, kinds, 1 << PUT) ??
+      checkRows('ttl_rows', frame.ttlRows, kinds, TAKES_TTL) ??
       checkCounts('ttls_ms', frame.ttlsMs, 0);
     if (wrong !== undefined) return wrong;
   }
   if (frame.ifAbsentRows.length > 0) {
-    const wrong = checkRows('if_absent_rows', frame.ifAbsentRows, kinds, 1 << PUT);
+    const wrong = checkRows('if_absent_rows', frame.ifAbsentRows, kinds, TAKES_IF_ABSENT);
     if (wrong !== undefined) return wrong;
   }
   if (frame.ifVersionRows.length + frame.ifVersionTerms.length + frame.ifVersionIndexes.length > 0) {
@@ -183,7 +196,7 @@ export const validateOperationFrame = (frame: OperationColumns): string | undefi
     const wrong =
       checkLength('if_version_terms', frame.ifVersionTerms.length, versions, 'if_version_rows') ??
       checkLength('if_version_indexes', frame.ifVersionIndexes.length, versions, 'if_version_rows') ??
-      checkRows('if_version_rows', frame.ifVersionRows, kinds, (1 << PUT) | (1 << DELETE)) ??
+      checkRows('if_version_rows', frame.ifVersionRows, kinds, TAKES_IF_VERSION) ??
       checkCounts('if_version_terms', frame.ifVersionTerms, 0) ??
       checkCounts('if_version_indexes', frame.ifVersionIndexes, 0);
     if (wrong !== undefined) return wrong;
@@ -191,7 +204,7 @@ export const validateOperationFrame = (frame: OperationColumns): string | undefi
   if (frame.traceRows !== undefined && frame.traceRows.length > 0) {
     const wrong =
       checkLength('traceparents', frame.traceparents?.length ?? 0, frame.traceRows.length, 'trace_rows') ??
-      checkRows('trace_rows', frame.traceRows, kinds, ANY_KIND);
+      checkRows('trace_rows', frame.traceRows, kinds);
     if (wrong !== undefined) return wrong;
   }
   return frame.atomicStarts.length + frame.atomicCounts.length === 0 ? undefined : checkAtomicGroups(frame);
@@ -207,7 +220,7 @@ export class OperationReader {
   #frame: OperationColumns | undefined;
   #rows = 0;
   #get = 0;
-  #put = 0;
+  #value = 0;
   #scan = 0;
   #txn = 0;
   #write = 0;
@@ -221,8 +234,8 @@ export class OperationReader {
   row = -1;
   /** The operation's ID: the frame's `first_id` plus the row. */
   id = 0;
-  /** One of {@link OPERATION_KIND}. */
-  kind = 0;
+  /** One of `OPERATION_KIND`; 0 before the first {@link next}. */
+  kind = 0 as OperationKind;
   key: Uint8Array = NO_BYTES;
   /** Empty unless the row is a put. */
   value: Uint8Array = NO_BYTES;
@@ -256,12 +269,16 @@ export class OperationReader {
     this.#frame = frame;
     this.#rows = frame.keys.length;
     this.row = -1;
-    this.#get = this.#put = this.#scan = this.#write = this.#ttl = this.#ifAbsent = this.#ifVersion = 0;
+    this.#get = this.#value = this.#scan = this.#write = this.#ttl = this.#ifAbsent = this.#ifVersion = 0;
     this.#group = this.#trace = this.#txn = 0;
     this.traceparent = '';
   }
 
-  /** Advances to the next row. After the last, releases the frame and returns false. */
+  /**
+   * Advances to the next row. After the last, releases the frame and returns false.
+   *
+   * @throws ProtocolError `PROTOCOL_MALFORMED` for an unknown kind, which a valid frame does not have
+   */
   next(): boolean {
     const frame = this.#frame;
     const row = ++this.row;
@@ -269,7 +286,9 @@ export class OperationReader {
       this.#frame = undefined;
       return false;
     }
-    const kind = frame.kinds[row]!;
+    const kind = frame.kinds[row] as OperationKind;
+    const rule = RULE_OF_KIND[kind];
+    if (rule === undefined) throw new ProtocolError('PROTOCOL_MALFORMED', unknownKind(row, kind));
     this.id = frame.firstId + row;
     this.kind = kind;
     this.key = frame.keys[row]!;
@@ -277,37 +296,35 @@ export class OperationReader {
     this.timeoutMs = timeouts.length === 0 ? 0 : timeouts.length === 1 ? timeouts[0]! : timeouts[row]!;
     const traces = frame.traceRows;
     if (traces !== undefined) this.traceparent = traces[this.#trace] === row ? frame.traceparents![this.#trace++]! : '';
-    this.txn = kind >= TXN ? frame.txns![this.#txn++]! : NO_BYTES;
-    if (kind === GET) this.#readGet(frame);
-    else if (kind === SCAN || kind === READ_TXN) this.#readMessage(frame, kind);
-    else this.#readWrite(frame, row, kind);
+    this.#readRequest(frame, rule.column);
+    if (rule.hasConsistency) this.#readConsistency(frame);
+    else this.consistency = this.maxStalenessMs = 0;
+    if (rule.isWrite) this.#readWriteFields(frame, row);
+    else this.#clearWriteFields();
     return true;
   }
 
-  #readGet(frame: OperationColumns): void {
-    this.#clearWriteFields();
+  #readRequest(frame: OperationColumns, column: OperationRule['column']): void {
+    this.value = this.scan = this.txn = NO_BYTES;
+    if (column === 'none') return;
+    if (column === 'values') this.value = frame.values[this.#value++]!;
+    else if (column === 'txns') this.txn = frame.txns![this.#txn++]!;
+    else if (column === 'scans') this.scan = frame.scans[this.#scan++]!;
+    else column satisfies never;
+  }
+
+  #readConsistency(frame: OperationColumns): void {
     this.consistency = frame.consistencies.length === 0 ? 0 : frame.consistencies[this.#get]!;
     this.maxStalenessMs = frame.maxStalenessesMs.length === 0 ? 0 : frame.maxStalenessesMs[this.#get]!;
     this.#get++;
-    this.scan = NO_BYTES;
-  }
-
-  #readMessage(frame: OperationColumns, kind: number): void {
-    this.#clearWriteFields();
-    this.consistency = this.maxStalenessMs = 0;
-    this.scan = kind === SCAN ? frame.scans[this.#scan++]! : NO_BYTES;
   }
 
   #clearWriteFields(): void {
-    this.value = NO_BYTES;
     this.sequence = this.ageMs = this.ttlMs = this.atomicCount = 0;
     this.ifAbsent = this.ifVersion = false;
   }
 
-  #readWrite(frame: OperationColumns, row: number, kind: number): void {
-    this.consistency = this.maxStalenessMs = 0;
-    this.scan = NO_BYTES;
-    this.value = kind === PUT ? frame.values[this.#put++]! : NO_BYTES;
+  #readWriteFields(frame: OperationColumns, row: number): void {
     this.sequence = frame.sequences.length === 0 ? 0 : frame.sequences[this.#write]!;
     this.ageMs = frame.agesMs.length === 0 ? 0 : frame.agesMs[this.#write]!;
     this.#write++;

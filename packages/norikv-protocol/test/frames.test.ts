@@ -289,7 +289,7 @@ describe('operation frames', () => {
     expect(wrong(put)).toBeUndefined();
     expect(wrong({ ...put, ...id })).toBeUndefined();
     expect(wrong({ keys: [key] })).toMatch(/^kinds has 0/);
-    expect(wrong({ kinds: Uint8Array.of(7), keys: [key] })).toMatch(/^kinds\[0\] is 7/);
+    expect(wrong({ kinds: Uint8Array.of(200), keys: [key] })).toMatch(/^kinds\[0\] is 200/);
     const txn = { kinds: Uint8Array.of(5), keys: [key], txns: [key] };
     expect(wrong({ ...txn, txns: [] })).toMatch(/^txns has 0/);
     expect(wrong({ ...txn, ...id, kinds: Uint8Array.of(6) })).toMatch(/^sequences has 1/);

@@ -1,4 +1,4 @@
-import { OPERATION_KIND, type ClusterView as ViewMessage } from 'norikv-protocol';
+import { LATEST_REVISION, OPERATION_KIND, type ClusterView as ViewMessage } from 'norikv-protocol';
 import { type ClientClock, type ClientTimer, nextTick, UNREF } from '../clock.js';
 import { errorText, NoriError } from '../common/errors.js';
 import { backoffMs } from '../common/retry.js';
@@ -128,8 +128,8 @@ export class Channel implements OperationHolder, ReplacerHost {
   #isReceiving = false;
   #lastError: Error | undefined;
   #nodeId = '';
-  /** The connected node would reject a whole frame that contains a transaction. */
-  #lacksTxns = false;
+  /** That of the connected node, which would reject a whole frame that contains an operation of a later one. */
+  #protocolRevision = 0;
 
   readonly #owner: ConnectionOwner = {
     onView: (view) => this.onView(view),
@@ -285,8 +285,8 @@ export class Channel implements OperationHolder, ReplacerHost {
 
   /** Queues an operation for the next flush, or for the next connection. */
   enqueue(operation: Operation): void {
-    if (this.#lacksTxns && operation.isTxn && this.#pipeline !== undefined && !this.#draining) {
-      this.#refuseTxn(operation);
+    if (operation.rule.revision > this.#protocolRevision && this.#pipeline !== undefined && !this.#draining) {
+      this.#refuseTooNew(operation);
       return;
     }
     operation.state = STATE.queued;
@@ -462,23 +462,28 @@ export class Channel implements OperationHolder, ReplacerHost {
     }
   }
 
-  #use({ connection, pipeline, handshakeMs, lacksTxns, lacksQuorum }: PipelineConnection): void {
+  #use({ connection, pipeline, handshakeMs, protocolRevision, lacksQuorum }: PipelineConnection): void {
     this.#connects++;
     this.#state = 'ready';
     this.#isUnresponsive = false;
     this.#isReceiving = false;
-    this.#lacksTxns = lacksTxns;
+    this.#protocolRevision = protocolRevision;
     this.#pipeline = pipeline;
     this.health.attach(connection, handshakeMs);
     this.health.lacksQuorum = lacksQuorum;
-    if (lacksTxns) for (const txn of this.takeWhere(({ isTxn }) => isTxn)) this.#refuseTxn(txn);
+    if (protocolRevision < LATEST_REVISION) {
+      for (const operation of this.takeWhere(({ rule }) => rule.revision > protocolRevision))
+        this.#refuseTooNew(operation);
+    }
     this.#schedule();
     this.#listener.onReady(this);
     if (!this.isProxy && !this.#listener.isAdvertised(this.address)) void this.#identify();
   }
 
-  #refuseTxn(operation: Operation): void {
-    const message = `The node at ${this.address} is too old for transactions, so nothing was sent. Upgrade all nodes`;
+  #refuseTooNew(operation: Operation): void {
+    const { label } = operation.rule;
+    const what = label === 'txn' ? 'transactions' : `${label} operations`;
+    const message = `The node at ${this.address} is too old for ${what}, so nothing was sent. Upgrade all nodes`;
     const failure = { message, current: undefined, leaderAddress: '', leaderTerm: 0, retryAfterMs: 0 };
     operation.attemptMs = this.now();
     this.#host.failed(operation, this, { ...failure, code: 'UNIMPLEMENTED' });

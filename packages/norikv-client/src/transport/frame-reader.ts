@@ -1,4 +1,5 @@
 import {
+  type AtomicKind,
   decodeTxnResponse,
   type ErrorDetail,
   errorCodeName,
@@ -16,6 +17,8 @@ import { toEntry } from '../common/values.js';
 import { type AttemptFailure, type Operation, STATE } from '../operation.js';
 import type { InFlight } from './in-flight.js';
 
+const NO_BYTES = new Uint8Array(0);
+
 /** Receives the outcome of each attempt. */
 export interface ResultListener {
   succeeded(operation: Operation, result: unknown, nowMs: number): void;
@@ -31,6 +34,9 @@ const readFailure = (error: ErrorDetail): AttemptFailure => ({
   leaderTerm: Number(error.leaderTerm),
   retryAfterMs: error.retryAfterMs,
 });
+
+const unreadableResult = (kind: number): ProtocolError =>
+  new ProtocolError('PROTOCOL_MALFORMED', `Cannot decode the result of an operation of kind ${kind}`);
 
 /** Decodes the result frames of one stream and delivers each result to its operation. */
 export class FrameReader {
@@ -63,10 +69,7 @@ export class FrameReader {
         throw new ProtocolError('PROTOCOL_MALFORMED', `Received a result for unknown operation ${rows.id}`);
       }
       if (rows.status === RESULT_STATUS.failed) this.#readFailed(operation);
-      else if (operation.kind === OPERATION_KIND.get) this.#readGet(operation, nowMs);
-      else if (operation.kind === OPERATION_KIND.scan) this.#readScan(operation, nowMs);
-      else if (operation.isTxn) this.#readTxn(operation, nowMs);
-      else if (operation.state === STATE.sent) this.#readWritten(operation, nowMs);
+      else this.#readSucceeded(operation, nowMs);
     }
     const { noQuorum } = frame;
     this.#decoder.clear();
@@ -81,49 +84,59 @@ export class FrameReader {
     this.#listener.failed(operation, readFailure(error));
   }
 
-  #readGet(operation: Operation, nowMs: number): void {
-    const rows = this.#rows;
-    if (rows.status === RESULT_STATUS.notFound) {
-      if (operation.state === STATE.sent) this.#listener.succeeded(operation, undefined, nowMs);
+  #readSucceeded(operation: Operation, nowMs: number): void {
+    const { rule } = operation;
+    const isAbsent = rule.hasKey && this.#rows.status === RESULT_STATUS.notFound;
+    // Take the value even if nobody waits for it, or the next row would receive it.
+    const value = rule.returnsValue && !isAbsent ? this.#takeValue() : NO_BYTES;
+    if (operation.state !== STATE.sent) return;
+    if (operation.rows === undefined) {
+      this.#listener.succeeded(operation, this.#resultOf(operation, value, isAbsent), nowMs);
       return;
     }
-    const value = this.#takeValue();
-    if (operation.state !== STATE.sent) return;
-    // Copy into its own buffer: the caller may transfer it, which would detach the other results too.
-    this.#listener.succeeded(operation, toEntry(new Uint8Array(value), this.#version(), rows.expiresAtMs), nowMs);
+    const row = this.#rows.id - operation.id;
+    const result = this.#writeResultOf(operation.rows[row]!.kind as AtomicKind);
+    if (operation.takeRow(row, result)) this.#listener.succeeded(operation, operation.results, nowMs);
   }
 
-  #readScan(operation: Operation, nowMs: number): void {
-    const value = this.#takeValue();
-    if (operation.state !== STATE.sent) return;
-    this.#listener.succeeded(operation, this.#scanDecoder.decode(value), nowMs);
+  /**
+   * What the promise of an operation resolves to.
+   * @param value valid only until this returns
+   * @param isAbsent the operation's key does not exist, so there is no value
+   */
+  #resultOf({ kind }: Operation, value: Uint8Array, isAbsent: boolean): unknown {
+    switch (kind) {
+      case OPERATION_KIND.get:
+        // Copy into its own buffer: the caller may transfer it, which would detach the other results too.
+        return isAbsent ? undefined : toEntry(new Uint8Array(value), this.#version(), this.#rows.expiresAtMs);
+      case OPERATION_KIND.put:
+      case OPERATION_KIND.delete:
+        return this.#writeResultOf(kind);
+      case OPERATION_KIND.txn:
+      case OPERATION_KIND.readTxn:
+        return withOwnValues(decodeTxnResponse(value));
+      case OPERATION_KIND.scan:
+        return this.#scanDecoder.decode(value);
+      default:
+        throw unreadableResult(kind satisfies never);
+    }
   }
 
-  #readTxn(operation: Operation, nowMs: number): void {
-    const value = this.#takeValue();
-    if (operation.state !== STATE.sent) return;
-    this.#listener.succeeded(operation, withOwnValues(decodeTxnResponse(value)), nowMs);
+  #writeResultOf(kind: AtomicKind): BatchResult {
+    switch (kind) {
+      case OPERATION_KIND.put:
+        return { version: this.#version() };
+      case OPERATION_KIND.delete:
+        return { deleted: this.#rows.status === RESULT_STATUS.done, version: this.#version() };
+      default:
+        throw unreadableResult(kind satisfies never);
+    }
   }
 
   #takeValue(): Uint8Array {
     const value = this.#rows.takeValue();
     if (value === undefined) throw new ProtocolError('PROTOCOL_MALFORMED', 'A result frame lacks a value');
     return value;
-  }
-
-  #readWritten(operation: Operation, nowMs: number): void {
-    const rows = this.#rows;
-    const version = this.#version();
-    const found = rows.status === RESULT_STATUS.done;
-    if (operation.rows === undefined) {
-      const result = operation.kind === OPERATION_KIND.put ? { version } : { deleted: found, version };
-      this.#listener.succeeded(operation, result, nowMs);
-      return;
-    }
-    const row = rows.id - operation.id;
-    const put = operation.rows[row]!.kind === OPERATION_KIND.put;
-    const result: BatchResult = put ? { version } : { deleted: found, version };
-    if (operation.takeRow(row, result)) this.#listener.succeeded(operation, operation.results, nowMs);
   }
 
   #version(): Version {

@@ -1,8 +1,7 @@
-import { encodeOperationFrame, OPERATION_KIND, type OperationColumns } from 'norikv-protocol';
+import { encodeOperationFrame, type OperationColumns, RULE_OF_KIND } from 'norikv-protocol';
 import type { WriteIdentity } from '../common/write-identity.js';
 import type { Operation, OperationRow } from '../operation.js';
 
-const { get: GET, put: PUT, scan: SCAN, txn: TXN, readTxn: READ_TXN } = OPERATION_KIND;
 const INITIAL_ROWS = 1024;
 const NO_BYTES = new Uint8Array(0);
 const NO_IDS: number[] = [];
@@ -88,20 +87,18 @@ export class FrameWriter {
     columns.timeoutsMs.push(timeoutMs);
     if (at === 0 || timeoutMs < this.#timeoutMin) this.#timeoutMin = timeoutMs;
     if (at === 0 || timeoutMs > this.#timeoutMax) this.#timeoutMax = timeoutMs;
-    if (row.kind === GET) {
+    const { column, hasConsistency, isWrite } = RULE_OF_KIND[row.kind]!;
+    if (column === 'values') columns.values.push(row.value);
+    else if (column === 'txns') columns.txns!.push(row.value);
+    else if (column === 'scans') columns.scans.push(row.value);
+    else column satisfies 'none';
+    if (hasConsistency) {
       this.#consistencies[this.#gets++] = operation.consistency;
       if (operation.consistency !== 0) this.#consistencyNamed = true;
       columns.maxStalenessesMs.push(operation.maxStalenessMs);
       if (operation.maxStalenessMs !== 0) this.#stalenessBound = true;
-      return;
     }
-    if (row.kind === SCAN) {
-      columns.scans.push(row.value);
-      return;
-    }
-    if (row.kind === PUT) columns.values.push(row.value);
-    else if (row.kind === TXN || row.kind === READ_TXN) columns.txns!.push(row.value);
-    if (row.kind === READ_TXN) return;
+    if (!isWrite) return;
     columns.sequences.push(operation.sequence);
     columns.agesMs.push(ageMs);
     if (ageMs > 0) this.#aged = true;

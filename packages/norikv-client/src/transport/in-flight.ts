@@ -1,12 +1,12 @@
-import { OPERATION_KIND } from 'norikv-protocol';
+import { OPERATION_KIND, type OperationKind } from 'norikv-protocol';
 import { Operation, STATE } from '../operation.js';
 
 const INITIAL_SLOTS = 256;
 
-const marker = (kind: number): Operation => {
+const marker = (kind: OperationKind): Operation => {
   const bytes = new Uint8Array(0);
   const row = { kind, key: bytes, value: bytes, ttlMs: 0, ifAbsent: false, ifVersion: undefined };
-  const operation = new Operation(row, kind !== OPERATION_KIND.get, 0);
+  const operation = new Operation(row);
   operation.state = STATE.done;
   return operation;
 };
@@ -72,8 +72,8 @@ export class InFlight {
 
   /** Replaces an operation with markers under its remaining IDs. */
   abandon(operation: Operation): void {
-    // The result of a transaction has a value, which the reader must skip like that of a get.
-    const mark = operation.write && !operation.isTxn ? InFlight.#abandonedWrite : InFlight.#abandonedGet;
+    // The reader must skip the value of the result, if it has one.
+    const mark = operation.rule.returnsValue ? InFlight.#abandonedGet : InFlight.#abandonedWrite;
     const { id, rowCount } = operation;
     for (let row = 0; row < rowCount; row++) {
       if (this.#get(id + row) !== operation) continue;

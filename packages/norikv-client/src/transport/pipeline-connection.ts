@@ -40,8 +40,8 @@ export class PipelineConnection implements OperationHolder, PipelineEvents {
   pipeline: Pipeline | undefined;
   /** How long that took. */
   handshakeMs = 0;
-  /** The node would reject a whole frame that contains a transaction. */
-  lacksTxns = false;
+  /** The node's `protocol_revision`. Known once the first view has arrived. */
+  protocolRevision = 0;
   /** The node's latest notice says that it cannot reach a quorum. */
   lacksQuorum = false;
 
@@ -55,7 +55,7 @@ export class PipelineConnection implements OperationHolder, PipelineEvents {
       host.options,
       {
         onView: (view) => {
-          this.lacksTxns = view.protocolRevision === 0;
+          this.protocolRevision = view.protocolRevision;
           this.owner.onView?.(view);
         },
         onReady: (session, headers) => {

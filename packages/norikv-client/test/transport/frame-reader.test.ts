@@ -8,8 +8,8 @@ import { InFlight } from '../../src/transport/in-flight.js';
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 
 test.each([true, false])('a get does not receive the result of an abandoned transaction (writes: %s)', (isWrite) => {
-  const abandoned = new Operation(txnRow(bytes('a'), bytes('request'), isWrite), isWrite, 0);
-  const get = new Operation(getRow('b'), false, 0);
+  const abandoned = new Operation(txnRow(bytes('a'), bytes('request'), isWrite));
+  const get = new Operation(getRow('b'));
   const inFlight = new InFlight();
   for (const [at, operation] of [abandoned, get].entries()) {
     inFlight.add(Object.assign(operation, { id: at + 1, state: STATE.sent }));

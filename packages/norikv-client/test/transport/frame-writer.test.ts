@@ -1,5 +1,5 @@
 import { fromBinary } from '@bufbuild/protobuf';
-import { Consistency, OPERATION_KIND, OperationFrameSchema } from 'norikv-protocol';
+import { OPERATION_KIND, OperationFrameSchema } from 'norikv-protocol';
 import { expect, test } from 'vitest';
 import { WriteIdentity } from '../../src/common/write-identity.js';
 import { Operation } from '../../src/operation.js';
@@ -10,7 +10,7 @@ const PREFIX_BYTES = 5;
 /** The encoded age of a write that was first sent at 1000 ms of the client's clock. */
 const encodedAges = (nowMs: number, wallAdvancedMs: number): readonly number[] => {
   const row = { kind: OPERATION_KIND.put, key: Uint8Array.of(1), value: Uint8Array.of(2), ttlMs: 0, ifAbsent: false };
-  const operation = new Operation({ ...row, ifVersion: undefined }, true, Consistency.UNSPECIFIED);
+  const operation = new Operation({ ...row, ifVersion: undefined });
   operation.sequence = 1;
   operation.deadlineMs = nowMs + 10_000;
   operation.firstSentMs = 1000;

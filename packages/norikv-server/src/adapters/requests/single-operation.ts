@@ -1,6 +1,6 @@
 // Promise-based operations for the transports that handle one request at a time: unary RPCs and REST.
 import type { Clock } from 'nori-io';
-import { OPERATION_KIND } from 'norikv-protocol';
+import { OPERATION_KIND, type OperationKind } from 'norikv-protocol';
 import { keyProblem, operationProblem, viewFreshnessProblem } from '../../core/requests/validation.js';
 import { isLongPoll, type Txn, type TxnCheck, type TxnResult } from '../../domain/kv/txn.js';
 import type { Version } from '../../domain/kv/version.js';
@@ -110,7 +110,7 @@ export class SingleOperations {
 
   /** Runs an operation and records its duration and status. `found` distinguishes OK from NOT_FOUND. */
   async measure<T>(
-    operation: number,
+    operation: OperationKind,
     run: (trace: Trace | undefined) => Promise<T>,
     found: (result: T) => boolean,
     key?: Uint8Array,

@@ -1,48 +1,72 @@
-// What each RPC method requires of its caller. A method that is missing here is denied.
+// What each RPC method requires of its caller. A method of a service that is missing here is a type error, and any
+// other path is denied.
+import type { DescService } from '@bufbuild/protobuf';
+import {
+  Admin,
+  Backup,
+  Health,
+  Kv,
+  Meta,
+  OPERATIONS,
+  type OperationName,
+  ServerReflection,
+  ServerReflectionV1Alpha,
+  Users,
+} from 'norikv-protocol';
 import type { Endpoint, Need } from '../../core/access/access.js';
 
-const NEEDS: Readonly<Record<string, Need>> = {
-  '/norikv.v1.Kv/Get': 'keys',
-  '/norikv.v1.Kv/Put': 'keys',
-  '/norikv.v1.Kv/Delete': 'keys',
-  '/norikv.v1.Kv/Scan': 'keys',
-  '/norikv.v1.Kv/Txn': 'keys',
-  '/norikv.v1.Kv/Watch': 'keys',
-  '/norikv.v1.Kv/Batch': 'keys',
-  '/norikv.v1.Kv/Pipeline': 'keys',
-  '/norikv.v1.Kv/OpenView': 'keys',
-  '/norikv.v1.Kv/CloseView': 'keys',
-  '/norikv.v1.Meta/WatchCluster': 'user',
-  '/norikv.v1.Admin/Status': 'user',
-  '/norikv.v1.Admin/Flush': 'admin',
-  '/norikv.v1.Admin/Decommission': 'admin',
-  '/norikv.v1.Admin/Check': 'admin',
-  '/norikv.v1.Admin/Compact': 'admin',
-  '/norikv.v1.Admin/Split': 'admin',
-  '/norikv.v1.Admin/GetSplit': 'admin',
-  '/norikv.v1.Users/ListUsers': 'user-admin',
-  '/norikv.v1.Users/ChangeUser': 'user-admin',
-  '/norikv.v1.Users/AwaitUsers': 'user-admin',
-  '/norikv.v1.Backup/GetLayout': 'backup',
-  '/norikv.v1.Backup/StartGroups': 'backup',
-  '/norikv.v1.Backup/TakeCut': 'backup',
-  '/norikv.v1.Backup/RecordBackup': 'backup',
-  '/norikv.v1.Backup/SurveyNode': 'backup',
-  '/norikv.v1.Backup/SetFence': 'backup',
-  '/norikv.v1.Backup/Reinstate': 'backup',
-  '/norikv.v1.Backup/HoldReplicas': 'backup',
-  '/norikv.v1.Backup/ReadLogs': 'backup',
-  '/norikv.v1.Backup/ReadSnapshot': 'backup',
-  '/norikv.v1.Backup/CloseSnapshots': 'backup',
-  '/norikv.v1.Backup/RenewSession': 'backup',
-  '/norikv.v1.Backup/ReleaseSession': 'backup',
+/** Returns the path and the need of each method of a service. */
+const needsOf = <Service extends DescService>(
+  service: Service,
+  needs: Readonly<Record<keyof Service['method'], Need>>,
+): [path: string, need: Need | undefined][] =>
+  service.methods.map(({ name, localName }) => [`/${service.typeName}/${name}`, needs[localName]]);
+
+/** The unary form of an operation needs the same as its row in a frame. `GuardedNode` checks the keys of both. */
+const OPERATION_NEEDS = Object.fromEntries(Object.values(OPERATIONS).map(({ method }) => [method, 'keys'])) as Readonly<
+  Record<(typeof OPERATIONS)[OperationName]['method'], Need>
+>;
+
+const NEEDS: ReadonlyMap<string, Need | undefined> = new Map([
+  ...needsOf(Kv, {
+    ...OPERATION_NEEDS,
+    watch: 'keys',
+    batch: 'keys',
+    pipeline: 'keys',
+    openView: 'keys',
+    closeView: 'keys',
+  }),
+  ...needsOf(Meta, { watchCluster: 'user' }),
+  ...needsOf(Admin, {
+    status: 'user',
+    flush: 'admin',
+    decommission: 'admin',
+    check: 'admin',
+    compact: 'admin',
+    split: 'admin',
+    getSplit: 'admin',
+  }),
+  ...needsOf(Users, { listUsers: 'user-admin', changeUser: 'user-admin', awaitUsers: 'user-admin' }),
+  ...needsOf(Backup, {
+    getLayout: 'backup',
+    startGroups: 'backup',
+    takeCut: 'backup',
+    recordBackup: 'backup',
+    surveyNode: 'backup',
+    setFence: 'backup',
+    reinstate: 'backup',
+    holdReplicas: 'backup',
+    readLogs: 'backup',
+    readSnapshot: 'backup',
+    closeSnapshots: 'backup',
+    renewSession: 'backup',
+    releaseSession: 'backup',
+  }),
   // The gRPC probes of Kubernetes cannot use TLS.
-  '/grpc.health.v1.Health/Check': 'probe',
-  '/grpc.health.v1.Health/List': 'public',
-  '/grpc.health.v1.Health/Watch': 'public',
-  '/grpc.reflection.v1.ServerReflection/ServerReflectionInfo': 'public',
-  '/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo': 'public',
-};
+  ...needsOf(Health, { check: 'probe', list: 'public', watch: 'public' }),
+  ...needsOf(ServerReflection, { serverReflectionInfo: 'public' }),
+  ...needsOf(ServerReflectionV1Alpha, { serverReflectionInfo: 'public' }),
+]);
 
 /** @param path of a method that the port serves */
-export const methodEndpoint = (path: string): Endpoint => ({ name: path, need: NEEDS[path] });
+export const methodEndpoint = (path: string): Endpoint => ({ name: path, need: NEEDS.get(path) });

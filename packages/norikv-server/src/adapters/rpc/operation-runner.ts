@@ -1,10 +1,12 @@
 import type { Clock } from 'nori-io';
 import {
+  type AtomicKind,
   encodeTxnResponse,
   LIMITS,
   OPERATION_KIND,
   type OperationColumns,
   OperationReader,
+  RULE_OF_KIND,
   scanResponseSize,
   validateOperationFrame,
 } from 'norikv-protocol';
@@ -88,6 +90,23 @@ const GETS_PER_SLICE = 64;
 const SCANS_PER_SLICE = 4;
 
 const CONSISTENCIES: readonly ReadConsistency[] = ['lease', 'lease', 'linearizable', 'stale_ok'];
+
+/** Indexed by kind: whether its result counts towards {@link AWAITED_BYTES_MAX}. */
+const IS_AWAITED: readonly boolean[] = RULE_OF_KIND.map(
+  (rule) => rule?.returnsValue === true && rule.column !== 'scans',
+);
+
+const writeKindOf = (kind: AtomicKind): WriteOperation['kind'] => {
+  switch (kind) {
+    case OPERATION_KIND.put:
+      return 'put';
+    case OPERATION_KIND.delete:
+      return 'delete';
+    default:
+      // The node's validation refuses it.
+      return kind satisfies never;
+  }
+};
 
 class RunningWrite implements WriteRequest, Cancellable {
   cancelled = false;
@@ -259,8 +278,7 @@ export class OperationRunner implements ResultSink {
   }
 
   #complete(tag: number, status: number, valueBytes = 0): void {
-    const kind = this.#slots.kindOf(tag);
-    if (kind === OPERATION_KIND.get || kind === OPERATION_KIND.txn) {
+    if (IS_AWAITED[this.#slots.kindOf(tag)]) {
       this.#readsInFlight--;
       // Whole numbers, because an average that decays towards 0 would become a denormal number, which is slow.
       this.#meanValueBytes += Math.floor((valueBytes - this.#meanValueBytes) * VALUE_SIZE_WEIGHT);
@@ -321,24 +339,48 @@ export class OperationRunner implements ResultSink {
       }
       if (!this.#reading) reader.reset(columns);
       this.#reading = reader.next();
-      if (!this.#reading) this.#frames.shift();
-      else if (reader.kind === OPERATION_KIND.get) {
-        gets++;
-        this.#startGet(arrivedMs);
-      } else if (reader.kind === OPERATION_KIND.scan) {
-        gets += GETS_PER_SLICE / SCANS_PER_SLICE;
-        void this.#startScan(arrivedMs);
-      } else if (reader.kind >= OPERATION_KIND.txn) gets += this.#startTxn(columns, clientId, arrivedMs);
-      else this.#startWrite(columns, clientId, arrivedMs);
+      if (this.#reading) gets += this.#startRow(columns, clientId, arrivedMs);
+      else this.#frames.shift();
     }
     if (this.#frames.length === 0) this.#cancelledIds.clear();
     this.#running = false;
   }
 
-  #startGet(arrivedMs: number): void {
+  /** Starts the reader's row. @returns its share of {@link GETS_PER_SLICE} */
+  #startRow(columns: OperationColumns, clientId: string, arrivedMs: number): number {
+    const { kind } = this.#reader;
+    switch (kind) {
+      case OPERATION_KIND.get:
+        this.#startGet(arrivedMs, this);
+        return 1;
+      case OPERATION_KIND.put:
+      case OPERATION_KIND.delete:
+        this.#startWrite(kind, columns, clientId, arrivedMs);
+        return 0;
+      case OPERATION_KIND.txn:
+      case OPERATION_KIND.readTxn:
+        return this.#startTxn(columns, clientId, arrivedMs);
+      case OPERATION_KIND.scan:
+        void this.#startScan(arrivedMs);
+        return GETS_PER_SLICE / SCANS_PER_SLICE;
+      default: {
+        const message = `This node cannot execute operations of kind ${kind satisfies never}. Nothing was done.`;
+        this.failed(this.#open(arrivedMs), new NodeError('UNIMPLEMENTED', message));
+        return 0;
+      }
+    }
+  }
+
+  /** Takes a slot for the reader's row. @returns its tag */
+  #open(arrivedMs: number): number {
+    if (IS_AWAITED[this.#reader.kind]) this.#readsInFlight++;
+    return this.#slots.open(this.#reader, arrivedMs);
+  }
+
+  /** @param sink this runner, or a sink that converts the result and passes it on to this runner */
+  #startGet(arrivedMs: number, sink: ResultSink): void {
     const reader = this.#reader;
-    const tag = this.#slots.open(reader, arrivedMs);
-    this.#readsInFlight++;
+    const tag = this.#open(arrivedMs);
     if (this.#cancelledIds.size > 0 && this.#wasCancelled(tag)) return;
     const consistency = CONSISTENCIES[reader.consistency]!;
     const trace = this.#tracing && this.#beginTrace(tag, arrivedMs);
@@ -347,7 +389,7 @@ export class OperationRunner implements ResultSink {
         reader.key,
         consistency,
         this.#deadline(arrivedMs, reader.timeoutMs),
-        this,
+        sink,
         tag,
         reader.maxStalenessMs,
         trace,
@@ -359,7 +401,7 @@ export class OperationRunner implements ResultSink {
 
   async #startScan(arrivedMs: number): Promise<void> {
     const reader = this.#reader;
-    const tag = this.#slots.open(reader, arrivedMs);
+    const tag = this.#open(arrivedMs);
     if (this.#cancelledIds.size > 0 && this.#wasCancelled(tag)) return;
     const trace = this.#tracing && this.#beginTrace(tag, arrivedMs);
     const cancellation = new ScanCancellation();
@@ -376,8 +418,7 @@ export class OperationRunner implements ResultSink {
   /** @returns the number of keys that the transaction reads */
   #startTxn(columns: OperationColumns, clientId: string, arrivedMs: number): number {
     const reader = this.#reader;
-    const tag = this.#slots.open(reader, arrivedMs);
-    this.#readsInFlight++;
+    const tag = this.#open(arrivedMs);
     if (this.#cancelledIds.size > 0 && this.#wasCancelled(tag)) return 0;
     const trace = this.#tracing && this.#beginTrace(tag, arrivedMs);
     const txn = txnOfRow(reader);
@@ -406,14 +447,16 @@ export class OperationRunner implements ResultSink {
   }
 
   /** Starts a write row, or the atomic batch that begins with it. */
-  #startWrite(columns: OperationColumns, clientId: string, arrivedMs: number): void {
+  #startWrite(kind: AtomicKind, columns: OperationColumns, clientId: string, arrivedMs: number): void {
     const reader = this.#reader;
     const { sequence, ageMs } = reader;
     const deadlineMs = this.#deadline(arrivedMs, reader.timeoutMs);
-    const operations = [this.#operation(arrivedMs)];
+    const operations = [this.#operation(kind, arrivedMs)];
     const trace = this.#tracing && this.#beginTrace(operations[0]!.tag, arrivedMs);
-    for (let rest = reader.atomicCount - 1; rest > 0 && reader.next(); rest--)
-      operations.push(this.#operation(arrivedMs));
+    for (let rest = reader.atomicCount - 1; rest > 0 && reader.next(); rest--) {
+      // The frame's validation has admitted no other kind to the batch.
+      operations.push(this.#operation(reader.kind as AtomicKind, arrivedMs));
+    }
     const identity = sequence === 0 ? undefined : { clientId, sequence, floor: columns.floor, ageMs };
     const write = new RunningWrite(operations, identity, deadlineMs, this, trace);
     if (this.#cancelledIds.size > 0) {
@@ -439,16 +482,16 @@ export class OperationRunner implements ResultSink {
     return toNodeError(reason);
   }
 
-  #operation(arrivedMs: number): WriteOperation {
+  #operation(kind: AtomicKind, arrivedMs: number): WriteOperation {
     const reader = this.#reader;
     return {
-      kind: reader.kind === OPERATION_KIND.put ? 'put' : 'delete',
+      kind: writeKindOf(kind),
       key: reader.key,
       value: reader.value,
       ttlMs: reader.ttlMs,
       ifAbsent: reader.ifAbsent,
       ifVersion: reader.ifVersion ? { term: reader.ifVersionTerm, index: reader.ifVersionIndex } : undefined,
-      tag: this.#slots.open(reader, arrivedMs),
+      tag: this.#open(arrivedMs),
     };
   }
 

@@ -1,4 +1,4 @@
-import { OPERATION_KIND, type OperationReader } from 'norikv-protocol';
+import type { OperationKind, OperationReader } from 'norikv-protocol';
 import type { OperationTrace } from '../../ports/trace.js';
 import { type RequestMetrics, statusName } from '../telemetry/request-metrics.js';
 
@@ -44,7 +44,7 @@ export class OperationSlots {
     if (this.#freeCount === 0) this.#grow();
     const tag = this.#free[--this.#freeCount]!;
     this.#ids[tag] = id;
-    this.#kinds[tag] = kind === OPERATION_KIND.readTxn ? OPERATION_KIND.txn : kind;
+    this.#kinds[tag] = kind;
     this.#statuses[tag] = IN_FLIGHT;
     this.#startedMs[tag] = arrivedMs;
     this.#keys[tag] = key;
@@ -55,9 +55,8 @@ export class OperationSlots {
     return this.#ids[tag]!;
   }
 
-  /** One of `OPERATION_KIND`. All transactions are `txn`. */
-  kindOf(tag: number): number {
-    return this.#kinds[tag]!;
+  kindOf(tag: number): OperationKind {
+    return this.#kinds[tag] as OperationKind;
   }
 
   isInFlight(tag: number): boolean {
@@ -91,7 +90,7 @@ export class OperationSlots {
       const trace = this.#traces.size === 0 ? undefined : this.#traces.get(tag);
       const status = this.#statuses[tag]!;
       const seconds = (nowMs - this.#startedMs[tag]!) / 1000;
-      metrics.tally(this.#kinds[tag]!, status, seconds, trace, this.#keys[tag]);
+      metrics.tally(this.kindOf(tag), status, seconds, trace, this.#keys[tag]);
       if (trace !== undefined) {
         this.#traces.delete(tag);
         trace.end(nowMs, statusName(status));

@@ -5,6 +5,7 @@ import { type CpuTimes, type HealthCounters, isFailure } from '../../core/monito
 import type { Durations, Totals } from '../../core/monitoring/sample-history.js';
 import type { LoadCounters, SyncCounters } from '../../ports/load-reports.js';
 import type { ReportedLevel } from '../../ports/monitoring.js';
+import type { OperationLabel } from './request-metrics.js';
 
 /** @param writes cumulative writes per shard @param lateMs the current event loop lag */
 export const readHealthCounters = (
@@ -49,10 +50,21 @@ export const readFeatureLevel = (registry: MetricRegistry): ReportedLevel | unde
   };
 };
 
+/** The field of the samples that counts each operation. Older nodes read the samples too, so these are all fields. */
+const COUNTED_AS: Readonly<Record<OperationLabel, 'gets' | 'puts' | 'deletes' | 'scans'>> = {
+  get: 'gets',
+  put: 'puts',
+  delete: 'deletes',
+  scan: 'scans',
+  txn: 'puts',
+};
+
+const countedAs = (series: Labelled): string => COUNTED_AS[labelOf(series, 'operation') as OperationLabel];
+
 export const readLoadCounters = (registry: MetricRegistry): Pick<LoadCounters, 'gets' | 'scans' | 'confirmedReads'> => {
-  const requests = (operation: string): number =>
-    totalOf(registry, 'kv_request_duration_seconds', (series) => labelOf(series, 'operation') === operation).count;
-  return { gets: requests('get'), scans: requests('scan'), confirmedReads: sumOf(registry, 'raft_reads_total') };
+  const requests = (field: string): number =>
+    totalOf(registry, 'kv_request_duration_seconds', (series) => countedAs(series) === field).count;
+  return { gets: requests('gets'), scans: requests('scans'), confirmedReads: sumOf(registry, 'raft_reads_total') };
 };
 
 export const readSyncCounters = (registry: MetricRegistry): SyncCounters => {
@@ -112,10 +124,10 @@ export interface ProcessSample {
   readonly connections?: ConnectionHealth;
 }
 
-const durationsOf = ({ bounds, series }: HistogramSnapshot, operations: readonly string[]): Durations => {
+const durationsOf = ({ bounds, series }: HistogramSnapshot, fields: readonly string[]): Durations => {
   const counts = new Array<number>(bounds.length + 1).fill(0);
   for (const each of series) {
-    if (!operations.includes(labelOf(each, 'operation'))) continue;
+    if (!fields.includes(countedAs(each))) continue;
     for (let bucket = 0; bucket < counts.length; bucket++) counts[bucket]! += each.bucketCounts[bucket]!;
   }
   return { bounds, counts };
@@ -129,27 +141,26 @@ export const readTotals = (
   atMs: number,
 ): Totals => {
   const value = (name: string): number => sumOf(registry, name);
-  const completed = (operation: string): number =>
-    sumOf(registry, 'kv_requests_total', (series) => labelOf(series, 'operation') === operation);
+  const completed = (field: string): number =>
+    sumOf(registry, 'kv_requests_total', (series) => countedAs(series) === field);
   const replicas = (role: string): number =>
     sumOf(registry, 'raft_groups', (series) => labelOf(series, 'role') === role);
   const lookups = (result: string): number =>
     sumOf(registry, 'norikv_block_cache_lookups_total', (series) => labelOf(series, 'result') === result);
   const requestDurations = registry.read('kv_request_duration_seconds');
-  const durations = (...operations: string[]): Durations =>
-    requestDurations?.type === 'histogram' ? durationsOf(requestDurations, operations) : NO_DURATIONS;
+  const durations = (...fields: string[]): Durations =>
+    requestDurations?.type === 'histogram' ? durationsOf(requestDurations, fields) : NO_DURATIONS;
   return {
     atMs,
     cpuSeconds: process.cpuSeconds,
-    gets: durations('get'),
-    puts: durations('put', 'delete', 'txn'),
-    scans: durations('scan'),
+    gets: durations('gets'),
+    puts: durations('puts', 'deletes'),
+    scans: durations('scans'),
     completed: {
-      gets: completed('get'),
-      // The samples, which older nodes also read, have no field for transactions.
-      puts: completed('put') + completed('txn'),
-      deletes: completed('delete'),
-      scans: completed('scan'),
+      gets: completed('gets'),
+      puts: completed('puts'),
+      deletes: completed('deletes'),
+      scans: completed('scans'),
     },
     failures: [...measures.responses].reduce((sum, [status, count]) => (isFailure(status) ? sum + count : sum), 0),
     syncs: measures.syncs,

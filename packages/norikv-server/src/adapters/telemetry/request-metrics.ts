@@ -1,10 +1,19 @@
 import type { Counter, Histogram, Meter } from 'nori-observe';
-import { ERROR_TABLE, type ErrorCodeName } from 'norikv-protocol';
+import {
+  ERROR_TABLE,
+  type ErrorCodeName,
+  OPERATIONS,
+  type OperationKind,
+  type OperationName,
+  RULE_OF_KIND,
+} from 'norikv-protocol';
 import type { SlowOperations } from '../../core/monitoring/slow-operations.js';
 import type { OperationTrace } from '../../ports/trace.js';
 
-/** The values of the `operation` label, indexed by operation kind. A read-only transaction counts as `txn`. */
-const OPERATIONS: readonly string[] = ['', 'get', 'put', 'delete', 'scan', 'txn'];
+/** A value of the `operation` label. */
+export type OperationLabel = (typeof OPERATIONS)[OperationName]['label'];
+
+const OPERATION_LABELS: readonly OperationLabel[] = [...new Set(Object.values(OPERATIONS).map(({ label }) => label))];
 
 /** The status of a successful operation. */
 export const STATUS_OK = 0;
@@ -13,13 +22,19 @@ export const STATUS_NOT_FOUND = 1;
 
 export const statusName = (status: number): string => STATUSES[status]!;
 
-export const operationName = (kind: number): string => OPERATIONS[kind]!;
+export const operationName = (kind: OperationKind): string => RULE_OF_KIND[kind]!.label;
 
 const STATUSES: readonly string[] = (() => {
   const names = ['OK', 'NOT_FOUND'];
   for (const [name, row] of Object.entries(ERROR_TABLE)) names[row.number + 1] = name;
   return names;
 })();
+
+/** Indexed by kind: the first series of its label. A label has one series for each status. */
+const FIRST_SERIES = Int32Array.from(
+  RULE_OF_KIND,
+  (rule) => OPERATION_LABELS.indexOf(rule?.label as OperationLabel) * STATUSES.length,
+);
 
 /** Status of an operation that failed. */
 export const statusOfError = (code: ErrorCodeName): number => ERROR_TABLE[code].number + 1;
@@ -36,7 +51,7 @@ export class RequestMetrics {
   readonly #slowSeconds: number;
   readonly #counters: Counter[] = [];
   readonly #durations: Histogram[] = [];
-  readonly #tallies = new Float64Array(OPERATIONS.length * STATUSES.length);
+  readonly #tallies = new Float64Array(OPERATION_LABELS.length * STATUSES.length);
   /** The series with a non-zero tally, so that a flush visits only those. */
   readonly #tallied: number[] = [];
 
@@ -44,35 +59,31 @@ export class RequestMetrics {
     this.#meter = meter;
     this.#slow = slow;
     this.#slowSeconds = (slow?.slowMs ?? Number.POSITIVE_INFINITY) / 1000;
-    for (let operation = 1; operation < OPERATIONS.length; operation++) {
-      for (let status = 0; status < STATUSES.length; status++) {
-        const series = operation * STATUSES.length + status;
-        this.#counters[series] = meter.counter('kv_requests_total', labelsOf(series), {
-          help: 'Completed operations, by operation and status.',
-        });
-      }
+    for (let series = 0; series < this.#tallies.length; series++) {
+      this.#counters[series] = meter.counter('kv_requests_total', labelsOf(series), {
+        help: 'Completed operations, by operation and status.',
+      });
     }
   }
 
   /**
    * Records one operation.
-   * @param operation one of `OPERATION_KIND`, except `readTxn`
    * @param key for the slow log, if the operation has a single key
    */
-  record(operation: number, status: number, seconds: number, trace?: OperationTrace, key?: Uint8Array): void {
+  record(operation: OperationKind, status: number, seconds: number, trace?: OperationTrace, key?: Uint8Array): void {
     this.tally(operation, status, seconds, trace, key);
     this.flush();
   }
 
   /** Records one operation; it is counted at the next {@link flush}. */
-  tally(operation: number, status: number, seconds: number, trace?: OperationTrace, key?: Uint8Array): void {
-    const series = operation * STATUSES.length + status;
+  tally(operation: OperationKind, status: number, seconds: number, trace?: OperationTrace, key?: Uint8Array): void {
+    const series = FIRST_SERIES[operation]! + status;
     if (this.#tallies[series]!++ === 0) this.#tallied.push(series);
     (this.#durations[series] ?? this.#bind(series)).observe(seconds, trace?.exemplar);
     if (seconds >= this.#slowSeconds) this.#reportSlow(operation, status, seconds, trace, key);
   }
 
-  #reportSlow(kind: number, status: number, seconds: number, trace?: OperationTrace, key?: Uint8Array): void {
+  #reportSlow(kind: OperationKind, status: number, seconds: number, trace?: OperationTrace, key?: Uint8Array): void {
     const names = { operation: operationName(kind), status: statusName(status) };
     this.#slow!.add({ ...names, durationMs: seconds * 1000, key, trace });
   }
@@ -96,6 +107,6 @@ export class RequestMetrics {
 }
 
 const labelsOf = (series: number) => ({
-  operation: OPERATIONS[Math.floor(series / STATUSES.length)]!,
+  operation: OPERATION_LABELS[Math.floor(series / STATUSES.length)]!,
   status: STATUSES[series % STATUSES.length]!,
 });

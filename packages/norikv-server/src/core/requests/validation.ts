@@ -45,7 +45,9 @@ export const versionProblem = (version: Version | undefined): NodeError | undefi
 };
 
 export const operationProblem = (operation: WriteOperation): NodeError | undefined => {
-  const { key, value, ttlMs, ifVersion } = operation;
+  const { kind, key, value, ttlMs, ifVersion } = operation;
+  // The log's entries would store any other kind as a delete.
+  if (kind !== 'put' && kind !== 'delete') return invalid(`A write is a put or a delete, not ${kind satisfies never}.`);
   const problem = keyProblem(key) ?? valueProblem(value) ?? ttlProblem(ttlMs) ?? versionProblem(ifVersion);
   if (problem !== undefined) return problem;
   if (operation.ifAbsent && ifVersion !== undefined) {

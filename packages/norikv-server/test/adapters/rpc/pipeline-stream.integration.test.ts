@@ -218,7 +218,7 @@ describe('a pipeline stream', () => {
 
   test.each([
     ['a frame whose columns disagree', { kinds: kinds(GET) }, /kinds has 1 elements/],
-    ['an unknown kind', { kinds: kinds(9), keys: [utf8('a')] }, /kinds\[0\] is 9/],
+    ['an unknown kind', { kinds: kinds(200), keys: [utf8('a')] }, /kinds\[0\] is 200/],
     ['an unknown consistency', { kinds: kinds(GET), keys: [utf8('a')], consistencies: kinds(7) }, /consistencies\[0\]/],
   ])(
     'ends with INVALID_ARGUMENT naming the field on %s, without affecting other streams',

@@ -7,10 +7,10 @@ import {
   ErrorCode,
   encodeTxnRequest,
   Kv,
+  LATEST_REVISION,
   Meta,
   OPERATION_KIND,
   type TxnFields,
-  VIEWS_REVISION,
 } from 'norikv-protocol';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { NodeError } from '../../../src/domain/node-error.js';
@@ -142,6 +142,6 @@ describe.each([
 
   test('the cluster map has the protocol revision', async () => {
     const views = createClient(Meta, transport()).watchCluster({})[Symbol.asyncIterator]();
-    expect((await views.next()).value.view.protocolRevision).toBe(VIEWS_REVISION);
+    expect((await views.next()).value.view.protocolRevision).toBe(LATEST_REVISION);
   });
 });

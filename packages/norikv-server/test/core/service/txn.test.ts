@@ -185,3 +185,15 @@ describe('a transaction without writes', () => {
     await clock.advanceAsync(1000);
   });
 });
+
+test('a write of an unknown kind is refused, and not taken for a delete', async () => {
+  const { node } = await open();
+  await put(node, 'k', 'v');
+  const key = new TextEncoder().encode('k');
+  const operations = [{ kind: 'append', key, value: key, ttlMs: 0, ifAbsent: false, ifVersion: undefined, tag: 0 }];
+  const result = await new Promise((resolve) => {
+    const sink = { written: () => resolve('written'), failed: (_tag, error) => resolve(error) };
+    node.write({ operations, identity: undefined, deadlineMs: Number.POSITIVE_INFINITY, sink, cancelled: false });
+  });
+  expect(result).toMatchObject(failure('INVALID_ARGUMENT', 'a put or a delete, not append'));
+});

@@ -131,7 +131,7 @@ function commandsOf(tree) {
     return tree
       .get('docs/cli.md')
       .split('\n## ')
-      .map((section) => [/^norikv .*/.exec(section)?.[0] ?? '', all(section, /^\| `(-[^`]*)`/gm)]);
+      .map((section) => [/^norikv .*/.exec(section)?.[0] ?? '', all(section, /^\| (`-.*?) \| /gm)]);
   }
   const NESTED = { config: '', print: 'norikv config print', debug: '', bundle: 'norikv debug bundle', norikv: '' };
   return below(tree, `${SERVER}/cli/`)
@@ -145,7 +145,7 @@ function commandsOf(tree) {
 function* commandNames(tree) {
   for (const [command, options] of commandsOf(tree)) {
     if (command !== '') yield `command ${command}`;
-    for (const flag of options.flatMap((text) => all(text, /(?:^|, )(--?[\w-]+)/g))) {
+    for (const flag of options.flatMap((text) => all(text, /(?:^|, )`?(--?[\w-]+)/g))) {
       yield `flag ${flag}`;
       if (command !== '') yield `flag ${flag} of ${command}`;
     }

@@ -1,7 +1,7 @@
 // Generates the tables of docs/cli.md from the program's commands. `npm run docs` writes them.
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import type { Command } from 'commander';
+import type { Command, Option } from 'commander';
 import { expect, test } from 'vitest';
 import { buildProgram } from '../../src/cli/program.js';
 import { flagOf, SETTINGS } from '../../src/config/settings.js';
@@ -19,28 +19,48 @@ const runnableOf = (command: Command, name: string): [string, Command][] => {
 };
 const commands = runnableOf(program, 'norikv');
 
-const rowsOf = (command: Command): string[] => {
+const row = (name: string, description: string): string =>
+  `| ${name.replaceAll('|', '\\|')} | ${description.replaceAll('<', '\\<')} |`;
+
+const optionsOf = (command: Command): Option[] => {
   const takesSettings = command.options.some(({ long }) => long === '--node-id');
-  const row = (name: string, description: string, initial: unknown): string =>
-    `| \`${name.replaceAll('|', '\\|')}\` | ${description.replaceAll('<', '\\<')} | ` +
-    `${initial === undefined ? '' : `\`${initial}\` `}|`;
+  return command.options.filter(({ long, hidden }) => !hidden && !(takesSettings && SETTING_FLAGS.has(long!)));
+};
+
+const optionRow = ({ flags, description, defaultValue }: Option): string =>
+  row(`\`${flags}\``, defaultValue === undefined ? description : `${description} (default: \`${defaultValue}\`)`);
+
+/** The first command that has the same option, with the same description and default. */
+const firstWith = (option: Option): string | undefined =>
+  commands.find(([, command]) => optionsOf(command).map(optionRow).includes(optionRow(option)))?.[0];
+
+/** Several options that an earlier command has too share one row, which links to that command. */
+const rowsOf = (name: string, command: Command): string[] => {
+  const options = optionsOf(command);
+  const shared = [...new Set(options.map(firstWith))]
+    .filter((first) => first !== undefined && first !== name)
+    .map((first) => ({ first: first!, same: options.filter((option) => firstWith(option) === first) }))
+    .filter(({ same }) => same.length > 1);
   return [
     ...command.registeredArguments.map((argument) =>
-      row(argument.required ? `<${argument.name()}>` : `[${argument.name()}]`, argument.description, undefined),
+      row(argument.required ? `\`<${argument.name()}>\`` : `\`[${argument.name()}]\``, argument.description),
     ),
-    ...command.options
-      .filter(({ long, hidden }) => !hidden && !(takesSettings && SETTING_FLAGS.has(long!)))
-      .map(({ flags, description, defaultValue }) => row(flags, description, defaultValue)),
+    ...options.filter((option) => !shared.some(({ same }) => same.includes(option))).map(optionRow),
+    ...shared.map(({ first, same }) =>
+      row(
+        same.map(({ long }) => `\`${long}\``).join(', '),
+        `as for [\`${first.replace('norikv ', '')}\`](#${first.replaceAll(' ', '-')})`,
+      ),
+    ),
   ];
 };
 
 /** Replaces the section's table of options, or appends one. */
-const withTable = (section: string, command: Command): string => {
-  const rows = rowsOf(command);
-  const names = command.registeredArguments.length === 0 ? 'Option' : 'Argument or option';
-  const header = [`| ${names} | Description | Default |`, '|---|---|---|'];
+const withTable = (section: string, name: string, command: Command): string => {
+  const rows = rowsOf(name, command);
+  const header = [row(command.registeredArguments.length === 0 ? 'Option' : 'Argument', 'Description'), '|---|---|'];
   const table = rows.length === 0 ? '' : `\n${[...header, ...rows].join('\n')}\n`;
-  const old = /\n\| .* \| Description \| Default \|\n(?:\|.*\n)+/;
+  const old = /\n\| (?:Option|Argument) \| Description \|\n(?:\|.*\n)+/;
   return old.test(section) ? section.replace(old, () => table) : section + table;
 };
 
@@ -52,8 +72,9 @@ test('docs/cli.md has a section for every command, and no others', () => {
 test('the tables of docs/cli.md are those that `npm run docs` writes', async () => {
   const byHeading = new Map([['Global options', program], ...commands]);
   const sections = MANUAL.split('\n## ').map((section) => {
-    const command = byHeading.get(section.slice(0, section.indexOf('\n')));
-    return command === undefined ? section : withTable(section, command);
+    const heading = section.slice(0, section.indexOf('\n'));
+    const command = byHeading.get(heading);
+    return command === undefined ? section : withTable(section, heading, command);
   });
   await expect(sections.join('\n## ')).toMatchFileSnapshot(FILE);
 });

@@ -82,7 +82,7 @@ const metricsOf = async (extraFlags) => {
   const rows = [...page.matchAll(/^# HELP (\S+) (.*)$/gm)].map(([, name, help]) => {
     const [, series = ''] = new RegExp(`^${name}(?:_bucket)?\\{(.*)\\}`, 'm').exec(page) ?? [];
     const labels = [...series.matchAll(/(\w+)="/g)].map(([, label]) => label).filter((label) => label !== 'le');
-    return [code(name), help, labels.map(code).join(', ')];
+    return [code(name), labels.length === 0 ? help : `${help} Labels: ${labels.map(code).join(', ')}`];
   });
   return rows.sort(([a], [b]) => (a < b ? -1 : 1));
 };
@@ -96,7 +96,7 @@ test('docs/metrics.md has the metrics of a node', { timeout: 60_000 }, async () 
     auth: 'permissive',
   });
   const isOfEncryption = ([name]) => name.includes('norikv_encryption_');
-  const header = ['Metric', 'Description', 'Labels'];
+  const header = ['Metric', 'Description'];
   await expectBlocks('docs/metrics.md', {
     metrics: table(
       header,

@@ -5,13 +5,15 @@ import { expect, test } from 'vitest';
 import { runInShell, shellBlocks, untilReady } from './manual-shell.js';
 
 const security = (text: string) => shellBlocks('docs/operations/security.md').find((block) => block.includes(text))!;
+/** The restore of the checklist's machines, which production-page.release.test.ts runs. */
+const OVER_SSH = /norikv (prepare|restore-cluster) /;
 const START = untilReady(security('norikv start').replace(/&$/m, '& echo $! > db$i.pid'));
 const kill = (...nodes: string[]) =>
   nodes.map((node) => `kill -9 $(cat ${node}.pid); wait $(cat ${node}.pid) || true\n`).join('');
 const read = (label: string, key: string) => `echo "${label}: $(norikv --token-file shop.token get ${key})"\n`;
 
 test.skipIf(platform() !== 'linux')('the backup page survives three disasters', { timeout: 300_000 }, async () => {
-  const blocks = shellBlocks('docs/operations/backup.md');
+  const blocks = shellBlocks('docs/operations/backup.md').filter((block) => !OVER_SSH.test(block));
   const page = (text: string) => blocks.find((block) => block.includes(text))!;
   const steps = blocks.map((block) => {
     if (block.includes('--if-absent')) return `norikv get shop:1 # exit code 3\n${block}${read('imported', 'shop:1')}`;

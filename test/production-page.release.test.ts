@@ -9,7 +9,10 @@ import { SSH_MACHINES_CHECK, startSshMachines } from './ssh-machines.js';
 import { readText, root } from './workspace.js';
 
 const PAGE = 'docs/operations/production.md';
-const [PREPARE, START, USERS, BACKUPS, REHEARSAL, GROW, RESTORE, LOCAL_START] = shellBlocks(PAGE);
+const [PREPARE, START, USERS, BACKUPS, REHEARSAL, LOCAL_START] = shellBlocks(PAGE);
+const [GROW, RESTORE] = shellBlocks('docs/operations/backup.md').filter((block) =>
+  /norikv (prepare|restore-cluster) /.test(block),
+);
 const [ROLLING_RESTART] = shellBlocks('docs/operations/upgrade.md');
 const ARCHIVE = /norikv-\S+\.tgz/.exec(START)![0];
 const PACK = `mkdir ~/package; cp /srv/checkout/package.json ~/package; tar -C ~ -czf ${ARCHIVE} package\n`;

@@ -268,7 +268,7 @@ describe.skipIf(isSkipped)('a Kubernetes API server', { timeout: TIMEOUT_MS }, (
         /has chosen the backup c1.b7.*to resume.*exit 1$/s,
       );
       const image = output('get job switch-norikv-2 --output jsonpath={..image}');
-      expect(image).toBe('registry.example/norikv:0.4.0');
+      expect(image).toBe('registry.example/norikv:0.5.0');
       expect(await run('restore.sh b5')).toMatch(/is unfinished.*exit 1$/s);
       kubelet.failingJob = undefined;
       expect(await run('restore.sh latest')).toMatch(/Resuming.*OK restored b7.*exit 0$/s);

@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url';
 import { assertAlive, freePorts, startProcess, until } from './servers.mjs';
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
-/** The memory options that `norikv` sets itself (docs/operations/sizing.md). Runs with Node options need them. */
+/** The memory options that `norikv` sets itself (docs/operations/tuning.md). Runs with Node options need them. */
 const MEMORY = { GLIBC_TUNABLES: 'glibc.malloc.hugetlb=1' };
 const YOUNG_GENERATION = ['--min-semi-space-size=8', '--max-semi-space-size=32'];
 /** The leaders have settled once none has moved for this long. */

@@ -3,7 +3,7 @@
 //   budget = runtime + 3 memtables + block cache with its overhead + pinned indexes and filters
 //
 // Scan indexes need no part of their own: their blocks are in the block cache, and their own indexes are pinned.
-// The runtime's part is measured, not enforced: see docs/operations/sizing.md.
+// The runtime's part is measured, not enforced: see docs/operations/tuning.md.
 import type { MachineMemory } from './machine-memory.js';
 import { MEMORY_SIZE_BYTES_MIN, type MemorySize } from './memory-size.js';
 

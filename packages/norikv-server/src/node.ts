@@ -12,7 +12,6 @@ import { linkedController } from './core/time/waiting.js';
 import { toHex } from './domain/codec/hex.js';
 import { encodeClockReading } from './domain/peer-calls/clock-reading.js';
 import { PEER_METHOD } from './ports/peer-calls.js';
-import { ClusterRuntime } from './wiring/cluster.js';
 import { withinFileLimit } from './wiring/file-limit.js';
 import { reportFullDisks } from './wiring/full-disks.js';
 import { loadSource } from './wiring/leader-placement.js';
@@ -20,6 +19,7 @@ import { createContext, type NodeContext, type NodeDependencies } from './wiring
 import { monitorKeys, openFiles } from './wiring/node-files.js';
 import type { NodeHost, NodeListeners } from './wiring/node-host.js';
 import { openNodeStore } from './wiring/node-store.js';
+import { openCluster } from './wiring/open-cluster.js';
 import { servePacing } from './wiring/pacing.js';
 import { type NodeSecurity, serveSecurity } from './wiring/security.js';
 import { type StartedParts, startServices } from './wiring/services.js';
@@ -161,7 +161,7 @@ const withBoundPort = (given: Address, bound: string): Address =>
  * 1. Load the credentials, if the node uses TLS, and its encryption keys. Check and lock the data directory, and
  *    complete a split that has been committed.
  * 2. Open the listeners. They serve liveness probes from now on, but no data until step 7.
- * 3. Start gossip, and bootstrap, find or rejoin the cluster (`ClusterRuntime.open`).
+ * 3. Start gossip, and bootstrap, find or rejoin the cluster (`openCluster`).
  * 4. Open the store and replay its log, however long that takes. Groups with other voters replay in the background.
  * 5. Join the meta group if the node is new, and wait for the meta state (`ClusterRuntime.start`).
  * 6. Compare the clock with those of the other members.
@@ -200,7 +200,7 @@ const start = async (context: NodeContext, options: StartOptions): Promise<Start
 
   subsystems.add({ close: { tasks: () => time.close(), directory: () => waits.abort() } });
   const cluster = await health.join.during(
-    ClusterRuntime.open({
+    openCluster({
       ...node,
       credentials: security?.credentials,
       rpcAddress,

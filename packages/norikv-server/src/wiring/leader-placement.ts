@@ -10,7 +10,7 @@ import { DEFAULT_LEADER_PLACEMENT } from '../domain/cluster/leader-plan.js';
 import { PEER_CALLS } from '../domain/peer-calls/call-table.js';
 import type { LoadReport, LoadSource } from '../ports/load-reports.js';
 import type { CallHandler, PeerCalls } from '../ports/peer-calls.js';
-import type { ClusterOptions } from './cluster-options.js';
+import type { ClusterOptions } from './cluster-context.js';
 import type { NodeHost } from './node-host.js';
 import type { OpenedStore } from './store.js';
 

@@ -15,7 +15,7 @@ import {
   PEER_REVISION,
   PROTOCOL_VERSION,
 } from '../domain/cluster/node-descriptor.js';
-import type { ClusterOptions } from './cluster-options.js';
+import type { ClusterOptions } from './cluster-context.js';
 
 const formedMembers = ({ dataDir: { identity } }: ClusterOptions): string =>
   identity?.phase === 'formed' && identity.members !== undefined ? membersKey(identity.members) : '';

@@ -14,7 +14,7 @@ import { hostOf } from '../domain/cluster/hosts.js';
 import { encodeDescriptor, type NodeDescriptor } from '../domain/cluster/node-descriptor.js';
 import type { MembershipPolicy } from '../ports/membership.js';
 import type { PeerHandler } from '../ports/peer-calls.js';
-import type { ClusterOptions } from './cluster-options.js';
+import type { ClusterOptions } from './cluster-context.js';
 
 /** The address to dial for each peer. The workers of one node bypass the NAT in front of it. */
 export const validAddresses = (directory: ClusterDirectory, config: NodeConfig): ReadonlyMap<string, string> => {

@@ -7,7 +7,7 @@ import { MetaClient } from '../core/meta/meta-client.js';
 import { MetaGroup } from '../core/meta/meta-group.js';
 import { SHARD_COUNT } from '../domain/cluster/groups.js';
 import { applicantIncarnation } from '../domain/cluster/incarnation.js';
-import type { ClusterOptions } from './cluster-options.js';
+import type { ClusterOptions } from './cluster-context.js';
 import { resolveWildcard } from './local-descriptor.js';
 import { makeTransport, validAddresses } from './peer-links.js';
 

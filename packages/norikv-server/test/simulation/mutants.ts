@@ -366,7 +366,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
     'second-copy-votes',
     'restored',
     'A member that was restored twice votes before the peers that know its first log can refuse it (rule 4).',
-    patch('wiring/cluster', '|| meta.state.awaitsFirstStart(directory.nodeId)', ''),
+    patch('wiring/peer-network', '|| state().awaitsFirstStart(nodeId)', ''),
   ),
   mutant(
     'recovered-without-the-tail',

@@ -14,7 +14,8 @@ import { MetaGroup } from '../../src/core/meta/meta-group.js';
 import { META_GROUP } from '../../src/domain/cluster/groups.js';
 import { encodeMetaCommand } from '../../src/domain/cluster/meta-command.js';
 import { type Logger, silentLogger } from '../../src/ports/logger.js';
-import { ClusterRuntime } from '../../src/wiring/cluster.js';
+import type { ClusterRuntime } from '../../src/wiring/cluster.js';
+import { openCluster } from '../../src/wiring/open-cluster.js';
 import { systemHost } from '../../src/wiring/system-host.js';
 
 const CLUSTER_ID = '00112233445566778899aabbccddeeff';
@@ -28,7 +29,7 @@ const open = async (
   logger: Logger = silentLogger,
 ): Promise<ClusterRuntime> => {
   const { config } = await loadConfig({ flags, env: {}, readText: async () => '' });
-  return ClusterRuntime.open({
+  return openCluster({
     host: systemHost,
     config,
     fs,

@@ -14,7 +14,7 @@ import type { TlsMode } from '../../src/config/node-config.js';
 import type { CredentialSet, Credentials } from '../../src/ports/credentials.js';
 import { silentLogger } from '../../src/ports/logger.js';
 import { PEER_METHOD } from '../../src/ports/peer-calls.js';
-import type { ClusterOptions } from '../../src/wiring/cluster-options.js';
+import type { ClusterOptions } from '../../src/wiring/cluster-context.js';
 import { gossipSecurity, makeTransport } from '../../src/wiring/peer-links.js';
 import { systemHost } from '../../src/wiring/system-host.js';
 

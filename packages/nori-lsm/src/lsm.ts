@@ -207,7 +207,7 @@ export class Lsm extends KeyedStore {
 
   /**
    * Frees memory that an idle database does not need: flushes the memtable if its arena has grown to full size,
-   * releases spare arenas and stops idle threads. The block cache is kept. Fails as {@link flush} does.
+   * releases pooled arenas and stops idle threads. The block cache is kept. Fails as {@link flush} does.
    */
   releaseMemory(): Promise<void> {
     return this.#database.releaseMemory();

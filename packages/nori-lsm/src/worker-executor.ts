@@ -168,20 +168,20 @@ class WorkerExecutor implements TaskExecutor {
   }
 
   async run(task: Task): Promise<TaskResult> {
-    return this.#lane(task.kind, task.isUrgent ?? false).run(task);
+    return this.#lane(task.kind, { isUrgent: task.isUrgent ?? false }).run(task);
   }
 
   /** Builds are short and rare, so they share the thread of exports. */
   async buildKeyFile(task: KeyFileTask): Promise<TaskResult> {
-    return this.#lane('export', false).run(task);
+    return this.#lane('export', { isUrgent: false }).run(task);
   }
 
   async buildKeyDirectory(task: KeyDirectoryTask): Promise<TaskResult> {
-    return this.#lane('export', false).run(task);
+    return this.#lane('export', { isUrgent: false }).run(task);
   }
 
   prepare(): void {
-    if (this.#users > 0) this.#lane('flush', false).prepare();
+    if (this.#users > 0) this.#lane('flush', { isUrgent: false }).prepare();
   }
 
   releaseMemory(): void {
@@ -197,7 +197,7 @@ class WorkerExecutor implements TaskExecutor {
     for (const lane of this.#lanes.values()) lane.stop();
   }
 
-  #lane(kind: Task['kind'], isUrgent: boolean): Lane {
+  #lane(kind: Task['kind'], { isUrgent }: { readonly isUrgent: boolean }): Lane {
     const name = isUrgent ? `urgent ${kind}` : kind;
     const lane = this.#lanes.get(name) ?? new Lane(this.#entry, isUrgent);
     this.#lanes.set(name, lane);

@@ -129,7 +129,7 @@ export class LogWriter {
     if (this.#failure) return Promise.reject(this.#poisoned());
     const bytes = recordBytes(record);
     if (!(bytes <= this.#options.recordBytesMax)) return Promise.reject(this.#invalidRecord('record', bytes));
-    if (this.#isFull(bytes)) return this.#wait(bytes, false, () => this.#appendNow(record, bytes, durability));
+    if (this.#isFull(bytes)) return this.#wait(bytes, 'shared', () => this.#appendNow(record, bytes, durability));
     return this.#appendNow(record, bytes, durability);
   }
 
@@ -140,7 +140,7 @@ export class LogWriter {
     let bytes = 0;
     for (const record of records) bytes += recordBytes(record);
     if (!(bytes <= this.#options.recordBytesMax)) return Promise.reject(this.#invalidRecord('batch', bytes));
-    if (this.#isFull(bytes)) return this.#wait(bytes, false, () => this.#appendBatchNow(records, bytes, durability));
+    if (this.#isFull(bytes)) return this.#wait(bytes, 'shared', () => this.#appendBatchNow(records, bytes, durability));
     return this.#appendBatchNow(records, bytes, durability);
   }
 
@@ -148,7 +148,7 @@ export class LogWriter {
   sync(): Promise<void> {
     if (this.#failure) return Promise.reject(this.#poisoned());
     const mustWait = this.#waiting.length > 0 || this.#exclusive;
-    return mustWait ? this.#wait(0, false, () => this.#syncNow()) : this.#syncNow();
+    return mustWait ? this.#wait(0, 'shared', () => this.#syncNow()) : this.#syncNow();
   }
 
   /**
@@ -157,7 +157,7 @@ export class LogWriter {
    */
   exclusive<T>(task: () => Promise<T>): Promise<T> {
     if (this.#failure) return Promise.reject(this.#poisoned());
-    const done = this.#wait(0, true, () => this.#runExclusive(task));
+    const done = this.#wait(0, 'exclusive', () => this.#runExclusive(task));
     this.#admit();
     return done;
   }
@@ -416,9 +416,14 @@ export class LogWriter {
   }
 
   /** Queues `start` until `#admit` reaches it. */
-  #wait<T>(bytes: number, exclusive: boolean, start: () => Promise<T>): Promise<T> {
+  #wait<T>(bytes: number, access: 'exclusive' | 'shared', start: () => Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
-      this.#waiting.push({ bytes, exclusive, start: () => void start().then(resolve, reject), reject });
+      this.#waiting.push({
+        bytes,
+        exclusive: access === 'exclusive',
+        start: () => void start().then(resolve, reject),
+        reject,
+      });
     });
   }
 

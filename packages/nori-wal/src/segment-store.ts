@@ -323,7 +323,7 @@ export class SegmentStore {
     const base = last ? segmentEnd(last) : 0;
     const previousEnd = cut ? before!.base + cut.offset : base;
     const header = { id, base, previousEnd, createdMs, previousId: before?.id ?? id - 1, recycled: false };
-    const { file, recycled } = await this.#create(header, cut !== undefined);
+    const { file, recycled } = await this.#create(header, { atCut: cut !== undefined });
     const old = this.#file;
     // Otherwise, each attempt on a full disk would leave an empty segment.
     file.allocatesFirst = old !== undefined && this.#complete;
@@ -356,7 +356,10 @@ export class SegmentStore {
   }
 
   /** Creates a segment file with a durable header and name. @throws WalError if the disk is full or creation fails */
-  async #create(header: SegmentHeader, atCut: boolean): Promise<{ file: ActiveSegment; recycled: boolean }> {
+  async #create(
+    header: SegmentHeader,
+    { atCut }: { readonly atCut: boolean },
+  ): Promise<{ file: ActiveSegment; recycled: boolean }> {
     const path = segmentPath(this.#dir, header.id);
     const spare = this.#spares.take();
     const recycled = spare && (await this.#recycle(spare.path, encodeHeader({ ...header, recycled: true })));

@@ -95,7 +95,7 @@ export class SegmentVerifier {
         { file: path, offset: sizeBytes, remedy: 'Restore it from a backup' },
       );
     }
-    if (!(await this.#walk(endOffset, cutThere))) throw corruptRecord(path, this.#badOffset, this.#problem);
+    if (!(await this.#walk(endOffset, { cutThere }))) throw corruptRecord(path, this.#badOffset, this.#problem);
     this.endOffset = endOffset;
     this.hasTail = sizeBytes > endOffset;
   }
@@ -107,11 +107,11 @@ export class SegmentVerifier {
   async tail(): Promise<void> {
     const { hasConcurrentWriter = false } = this.#options;
     const { path } = this.#file;
-    let isValid = await this.#walkToEnd(hasConcurrentWriter);
+    let isValid = await this.#walkToEnd({ hasConcurrentWriter });
     const rest = isValid ? NO_REST : await this.#searchRest(this.#file.sizeSync());
     const isProven = (): boolean => this.syncedOffset > this.endOffset || rest.synced > this.#base + this.#badOffset;
     // Data is written before the marker that declares it synced. If it was only incomplete, it is valid by now.
-    if (!isValid && hasConcurrentWriter && isProven()) isValid = await this.#walkToEnd(true);
+    if (!isValid && hasConcurrentWriter && isProven()) isValid = await this.#walkToEnd({ hasConcurrentWriter: true });
     if (isValid) {
       // The next group overwrites a closing marker.
       if (this.#endsWithClosingMarker) this.endOffset -= MARKER_BYTES;
@@ -124,11 +124,11 @@ export class SegmentVerifier {
   }
 
   /** Scans from `endOffset` to the end of the file, and retries if a concurrent writer trims the file. */
-  async #walkToEnd(hasConcurrentWriter: boolean): Promise<boolean> {
+  async #walkToEnd({ hasConcurrentWriter }: { readonly hasConcurrentWriter: boolean }): Promise<boolean> {
     for (let attempt = 1; ; attempt++) {
       const sizeBytes = this.#file.sizeSync();
       try {
-        return await this.#walk(sizeBytes, false);
+        return await this.#walk(sizeBytes, { cutThere: false });
       } catch (error) {
         const isShorter = hasConcurrentWriter && error instanceof WalError && this.#file.sizeSync() < sizeBytes;
         if (!isShorter || attempt === TRIMS_MAX) throw error;
@@ -137,7 +137,7 @@ export class SegmentVerifier {
   }
 
   /** Returns true if the range from `endOffset` to `to` holds only valid records and complete batches. */
-  async #walk(to: number, cutThere: boolean): Promise<boolean> {
+  async #walk(to: number, { cutThere }: { readonly cutThere: boolean }): Promise<boolean> {
     const { sink, recordBytesMax } = this.#options;
     this.#batch = [];
     this.#complete = 0;

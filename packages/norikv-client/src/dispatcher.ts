@@ -97,7 +97,7 @@ export class Dispatcher implements LinkHost {
   /** The wall-clock time of `#originMs`. */
   readonly #originEpochMs: number;
   #closed = false;
-  #isSparing = false;
+  #hasExempt = false;
   #isBatching = false;
   #pending = 0;
   #pendingBytes = 0;
@@ -231,15 +231,15 @@ export class Dispatcher implements LinkHost {
     return () => this.#abortListeners.remove(signal, listener);
   }
 
-  /** Rejects all pending operations, then closes all connections. Those in `spared` continue until the next call. */
-  close(spared?: ReadonlySet<Operation>): void {
-    if (this.#closed && !this.#isSparing) return;
-    this.#isSparing = spared !== undefined && spared.size > 0;
+  /** Rejects all pending operations, then closes all connections. Those in `exempt` continue until the next call. */
+  close(exempt?: ReadonlySet<Operation>): void {
+    if (this.#closed && !this.#hasExempt) return;
+    this.#hasExempt = exempt !== undefined && exempt.size > 0;
     this.#closed = true;
     for (const operation of this.#deadlines.entries()) {
-      if (!spared?.has(operation)) this.#fail(operation, 'CLIENT_CLOSED', 'The client was closed', {}, undefined);
+      if (!exempt?.has(operation)) this.#fail(operation, 'CLIENT_CLOSED', 'The client was closed', {}, undefined);
     }
-    if (this.#isSparing) return;
+    if (this.#hasExempt) return;
     this.#deadlines.clear();
     this.#hedgedReads.close();
     this.link.close();

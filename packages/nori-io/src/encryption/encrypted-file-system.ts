@@ -24,7 +24,7 @@ let zeros: Uint8Array | undefined;
  * If `fs` is encrypted already, `keys` replace its keys. Without `keys`, the result is `fs`.
  */
 export function encryptedFileSystem(fs: FileSystem, keys: EncryptionKeys | undefined): FileSystem {
-  return keys === undefined ? fs : layerOver(baseFileSystem(fs), Keyring.from(keys), false);
+  return keys === undefined ? fs : layerOver(baseFileSystem(fs), Keyring.from(keys), { corrects: false });
 }
 
 /**
@@ -32,10 +32,10 @@ export function encryptedFileSystem(fs: FileSystem, keys: EncryptionKeys | undef
  * reconstructed. Such a file has `encryption.isCorrected`, and stays damaged on disk. Without keys, the result is `fs`.
  */
 export function withCorrectedHeaders(fs: FileSystem): FileSystem {
-  return fs.encryption === undefined ? fs : layerOver(fs.encryption.base, fs.encryption.keys, true);
+  return fs.encryption === undefined ? fs : layerOver(fs.encryption.base, fs.encryption.keys, { corrects: true });
 }
 
-function layerOver(base: FileSystem, keys: Keyring, corrects: boolean): FileSystem {
+function layerOver(base: FileSystem, keys: Keyring, { corrects }: { readonly corrects: boolean }): FileSystem {
   const layer: Layer = { keys, writable: new Map() };
   const encrypts = layer.keys.current !== undefined;
 

@@ -68,7 +68,7 @@ async function attemptLock(path: string, nonce: string, probes: LivenessProbes):
   if (last) {
     const verdict = await holderLiveness(last, probes);
     if (verdict === 'changed') return undefined;
-    if (verdict !== 'dead') throw lockedBy(path, last.record, verdict === 'alive', probes.own);
+    if (verdict !== 'dead') throw lockedBy(path, last.record, { alive: verdict === 'alive' }, probes.own);
   }
   const own = await OwnLock.prepare(path, nonce, probes.own);
   let taken = false;
@@ -249,7 +249,7 @@ async function exists(path: string): Promise<boolean> {
   }
 }
 
-function lockedBy(path: string, record: LockRecord, alive: boolean, own: OwnProcess): IoError {
+function lockedBy(path: string, record: LockRecord, { alive }: { readonly alive: boolean }, own: OwnProcess): IoError {
   const { pid, hostname, command, sinceMs } = record;
   const holder = `process ${pid} on ${hostname}`;
   const since = new Date(sinceMs).toISOString();

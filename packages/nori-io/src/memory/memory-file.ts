@@ -55,7 +55,7 @@ export class MemoryFile implements File {
   }
 
   async write(buffers: readonly Uint8Array[], position: number): Promise<void> {
-    this.#check('write', true);
+    this.#check('write', 'writing');
     checkBuffers(buffers, 'write', this.path);
     checkOffset(position, 'write', this.path);
     let length = 0;
@@ -70,7 +70,7 @@ export class MemoryFile implements File {
   }
 
   writeSync(buffer: Uint8Array, position: number): void {
-    this.#check('write', true);
+    this.#check('write', 'writing');
     checkBuffer(buffer, 'write', this.path);
     checkOffset(position, 'write', this.path);
     this.#host.begin('write', this.#key, position, buffer.length);
@@ -94,7 +94,7 @@ export class MemoryFile implements File {
   }
 
   async truncate(sizeBytes: number): Promise<void> {
-    this.#check('truncate', true);
+    this.#check('truncate', 'writing');
     checkOffset(sizeBytes, 'truncate', this.path);
     const held = this.#host.begin('truncate', this.#key, sizeBytes);
     if (held) await held;
@@ -156,9 +156,9 @@ export class MemoryFile implements File {
     if (rule) throw injected(rule.code, action, this.path);
   }
 
-  #check(action: string, writing = false): void {
+  #check(action: string, access: 'writing' | 'reading' = 'reading'): void {
     if (this.#closed) throw ioError('IO_CLOSED', action, this.path);
-    if (writing && this.#mode === 'read') {
+    if (access === 'writing' && this.#mode === 'read') {
       throw ioError('IO_FAILED', action, this.path, new Error('the file was opened for reading only'));
     }
   }

@@ -319,7 +319,7 @@ export class Compactor {
     const inputs = [...pick.upper, ...pick.lower];
     const failed = (error: LsmError): void => {
       metrics.compactionSeconds(pick.level, 'failed').observe((clock.monotonic() - startedMs) / 1000);
-      background.compactionFailed(error, true);
+      background.compactionFailed(error, { isStuck: true });
       for (const listener of this.#failureListeners) listener(error);
       this.#failureListeners.clear();
     };
@@ -360,7 +360,7 @@ export class Compactor {
         const [first] = inputs;
         if (pick.reason === 'damage' && background.damage.isRemovable(first!)) this.#failedRemovals.add(first!);
         this.#blocked.add(inputs, error, clock.monotonic());
-        background.compactionFailed(error, options.autoCompact && this.#pick() === undefined);
+        background.compactionFailed(error, { isStuck: options.autoCompact && this.#pick() === undefined });
       }
       throw error;
     } finally {

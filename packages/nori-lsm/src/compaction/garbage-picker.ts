@@ -180,8 +180,11 @@ const isWorthwhile = (view: GarbageView, level: number, upper: readonly Table[],
   // A tombstone drops the entry that it covers, here or further down, and is itself dropped at the bottom.
   let tombstones = 0;
   for (const { meta } of upper) tombstones += meta.tombstones;
-  dropped += Math.min(tombstones, entriesBelow(version, next, smallest, largest, level === LAST_LEVEL));
-  if (entriesBelow(version, next, smallest, largest, true) === 0) dropped += tombstones;
+  dropped += Math.min(
+    tombstones,
+    entriesBelow(version, next, smallest, largest, { isExclusive: level === LAST_LEVEL }),
+  );
+  if (entriesBelow(version, next, smallest, largest, { isExclusive: true }) === 0) dropped += tombstones;
   return (dropped > 0 && dropped >= payoffMin * rewritten) || droppedBytes >= payoffMin * rewrittenBytes;
 };
 
@@ -191,7 +194,7 @@ const entriesBelow = (
   first: number,
   smallest: Uint8Array,
   largest: Uint8Array,
-  isExclusive: boolean,
+  { isExclusive }: { readonly isExclusive: boolean },
 ): number => {
   let entries = 0;
   for (let level = isExclusive ? first + 1 : first; level < LEVELS; level++) {

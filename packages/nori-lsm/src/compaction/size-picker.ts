@@ -24,7 +24,8 @@ export const pickBySize = (view: PickerView): Compaction | undefined => {
   const due = scores.flatMap((score, level) => (score >= 1 && level < LAST_LEVEL ? [level] : []));
   due.sort((a, b) => scores[b]! - scores[a]!);
   for (const level of due) {
-    const pick = level === 0 ? pickL0(view, targets.base) : pickFrom(view, level, targets.bytes[level] === 0);
+    const pick =
+      level === 0 ? pickL0(view, targets.base) : pickFrom(view, level, { isDraining: targets.bytes[level] === 0 });
     if (pick !== undefined) return pick;
   }
   return undefined;
@@ -65,7 +66,11 @@ export const lookupsWorth = ({ upper, lower }: Compaction): number =>
   (bytesOf(upper) + bytesOf(lower)) / BYTES_PER_LOOKUP;
 
 /** Picks the table of a level that is cheapest to compact into the next level. */
-const pickFrom = (view: PickerView, level: number, isDraining: boolean): Compaction | undefined => {
+const pickFrom = (
+  view: PickerView,
+  level: number,
+  { isDraining }: { readonly isDraining: boolean },
+): Compaction | undefined => {
   const { version, isBlocked } = view;
   const below = isDraining ? nextLevelWith(version, level, version.tablesIn(level)) : level + 1;
   for (const table of byOverlap(version, level, below)) {

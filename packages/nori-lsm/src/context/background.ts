@@ -217,9 +217,9 @@ export class BackgroundContext {
 
   /**
    * Records a failed compaction attempt.
-   * @param isStuck no other compaction can make progress either
+   * @param options.isStuck no other compaction can make progress either
    */
-  compactionFailed(error: LsmError, isStuck: boolean): void {
+  compactionFailed(error: LsmError, { isStuck }: { readonly isStuck: boolean }): void {
     this.compactionError = error;
     this.isCompactionStuck = isStuck;
     this.metrics.compactionFailures.inc();

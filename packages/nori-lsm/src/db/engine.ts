@@ -290,7 +290,8 @@ export class Engine {
         0,
       );
     const memoryBytes = (): number => sum(({ entries }) => entries.usedBytes);
-    const tableBytes = (): number => sum((memtable) => flushedBytesOf(memtable, this.#snapshots.size > 0));
+    const tableBytes = (): number =>
+      sum((memtable) => flushedBytesOf(memtable, { keepsOlderVersions: this.#snapshots.size > 0 }));
     return this.compactor.compactAll({ memoryBytes, tableBytes, flush }, options);
   }
 
@@ -437,8 +438,11 @@ export class Engine {
 const TABLE_ENTRY_BYTES = 16;
 
 /** Estimates the uncompressed size of a memtable's flush. */
-const flushedBytesOf = ({ entries }: Memtable, keepsOlderVersions: boolean): number => {
-  const source = new MemtableIterator(entries, true);
+const flushedBytesOf = (
+  { entries }: Memtable,
+  { keepsOlderVersions }: { readonly keepsOlderVersions: boolean },
+): number => {
+  const source = new MemtableIterator(entries, 'full-scan');
   let bytes = 0;
   let start = 0;
   let length = -1;

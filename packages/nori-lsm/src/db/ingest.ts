@@ -91,11 +91,11 @@ interface IngestStep {
 /** Runs `work` with writes paused. */
 const withoutWrites = async ({ pipeline, engine }: IngestTarget, work: () => Promise<void>): Promise<void> => {
   if (pipeline !== undefined) return pipeline.exclusive(work);
-  engine.writeController.hold(true);
+  engine.writeController.setHeld(true);
   try {
     await work();
   } finally {
-    engine.writeController.hold(false);
+    engine.writeController.setHeld(false);
   }
 };
 

@@ -3,7 +3,7 @@ import { isRealFileSystem } from './encryption.js';
 
 const POOL_THREADS_DEFAULT = 4;
 const POOL_THREADS_MAX = 1024;
-const SPARE_THREADS_MAX = 4;
+const RESERVED_THREADS_MAX = 4;
 
 interface Waiter {
   readonly start: () => void;
@@ -29,7 +29,7 @@ export class ReadQueue {
   }
 
   /** Whether an optional read could start now, and still leave a slot for one that is needed. */
-  get hasSpareSlot(): boolean {
+  get hasFreeSlot(): boolean {
     return this.#free > 1;
   }
 
@@ -85,5 +85,5 @@ export const defaultReadLimit = (poolSize: string | undefined): number => {
   // libuv starts one thread if the value is 0 or not a number.
   const asked = poolSize === undefined ? POOL_THREADS_DEFAULT : Number.parseInt(poolSize, 10) || 1;
   const threads = Math.min(asked, POOL_THREADS_MAX);
-  return Math.max(1, threads - Math.min(SPARE_THREADS_MAX, Math.ceil(threads / 4)));
+  return Math.max(1, threads - Math.min(RESERVED_THREADS_MAX, Math.ceil(threads / 4)));
 };

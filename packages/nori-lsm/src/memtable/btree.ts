@@ -127,7 +127,7 @@ export class BTree extends BTreeNodes {
   /** Finds the insert position of a key. */
   #findPlace(key: Uint8Array, keyStart: number, keyLength: number, seq: number): void {
     if (this.#isAscending && this.#findEnd(key, keyStart, keyLength)) return;
-    this.#descend(key, keyStart, keyLength, seq, true);
+    this.#descend(key, keyStart, keyLength, seq, 'insert');
   }
 
   /** Inserts an entry where the last descent ended. */
@@ -273,7 +273,13 @@ export class BTree extends BTreeNodes {
   /**
    * Finds the leaf and slot of the first entry at or after (`key`, `seq`). The slot may be one past the leaf's last.
    */
-  #descend(key: Uint8Array, keyStart: number, keyLength: number, seq: number, isInsert = false): void {
+  #descend(
+    key: Uint8Array,
+    keyStart: number,
+    keyLength: number,
+    seq: number,
+    purpose: 'insert' | 'lookup' = 'lookup',
+  ): void {
     const { words } = this;
     let node = words[ROOT]!;
     // matched: key bytes known to be shared by all keys below the node. taken: the offset of `high` and `low`.
@@ -285,7 +291,7 @@ export class BTree extends BTreeNodes {
       const columns = node + (level > 0 ? INNER_COLUMNS : LEAF_COLUMNS);
       const count = words[node]!;
       const skip = words[node + SKIP]!;
-      if (isInsert) prefetchLines(words, columns);
+      if (purpose === 'insert') prefetchLines(words, columns);
       this.common = -1;
       let order = 0;
       if (skip > matched) {

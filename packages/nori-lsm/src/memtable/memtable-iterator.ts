@@ -20,10 +20,10 @@ export class MemtableIterator implements InternalIterator {
   /** The tree's change count when the position was found. */
   #changes = 0;
 
-  /** @param readsAhead prefetch each leaf's entries into the CPU cache, for a full scan */
-  constructor(entries: BTree, readsAhead = false) {
+  /** @param access `full-scan` prefetches each leaf's entries into the CPU cache */
+  constructor(entries: BTree, access: 'full-scan' | 'seeks' = 'seeks') {
     this.#entries = entries;
-    this.#readsAhead = readsAhead;
+    this.#readsAhead = access === 'full-scan';
   }
 
   /** Unbounded, because the memtable may receive writes. */

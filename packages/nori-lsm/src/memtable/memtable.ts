@@ -4,7 +4,7 @@ import type { ArenaPool } from './arena-pool.js';
 import { BTree, EMPTY_BYTES, ENTRY_OVERHEAD } from './btree.js';
 
 /** Maximum headroom kept free in a memtable, because the memory for a batch's node splits is only estimated. */
-const SPARE_BYTES_MAX = 64 * 1024;
+const HEADROOM_BYTES_MAX = 64 * 1024;
 
 /**
  * A memtable is sealed after this multiple of its size was written to it. With overwrites in place it might never fill,
@@ -51,7 +51,7 @@ export class Memtable {
   #rangeBytes = 0;
   readonly #pool: ArenaPool;
   readonly #fullBytes: number;
-  readonly #spareBytes: number;
+  readonly #headroomBytes: number;
   #references = 1;
   /** Total footprint of all writes, as if none had been overwritten in place. */
   #writtenBytes = 0;
@@ -60,7 +60,7 @@ export class Memtable {
     this.number = number;
     this.#pool = pool;
     this.#fullBytes = fullBytes;
-    this.#spareBytes = Math.min(SPARE_BYTES_MAX, fullBytes >>> 3);
+    this.#headroomBytes = Math.min(HEADROOM_BYTES_MAX, fullBytes >>> 3);
     this.entries = BTree.create(pool.take(EMPTY_BYTES), (needBytes) => this.#larger(needBytes));
   }
 
@@ -82,12 +82,12 @@ export class Memtable {
   hasRoom(footprint: number): boolean {
     if (this.isUnused) return true;
     if (this.#writtenBytes + footprint > WRITTEN_SIZES_MAX * this.#fullBytes) return false;
-    return this.entries.usedBytes + this.#rangeBytes + footprint + this.#spareBytes <= this.#fullBytes;
+    return this.entries.usedBytes + this.#rangeBytes + footprint + this.#headroomBytes <= this.#fullBytes;
   }
 
   /** The fill ratio; 1 when full. */
   get filled(): number {
-    const used = (this.entries.usedBytes + this.#rangeBytes) / (this.#fullBytes - this.#spareBytes);
+    const used = (this.entries.usedBytes + this.#rangeBytes) / (this.#fullBytes - this.#headroomBytes);
     return Math.max(used, this.#writtenBytes / (WRITTEN_SIZES_MAX * this.#fullBytes));
   }
 
@@ -106,7 +106,7 @@ export class Memtable {
   /** Grows the arena if needed to fit `footprint` more bytes. Returns whether it grew. */
   reserve(footprint: number): boolean {
     // Include room for splits, so that an allocation failure happens before the first entry is overwritten.
-    const splitsBytes = Math.min(this.#spareBytes, SPLITS_BYTES + SPLITS_SHARE * footprint);
+    const splitsBytes = Math.min(this.#headroomBytes, SPLITS_BYTES + SPLITS_SHARE * footprint);
     const need = this.entries.usedBytes + footprint + splitsBytes;
     const isMoved = need > this.entries.memory.byteLength;
     if (isMoved) this.entries.moveTo(this.#larger(need));
@@ -125,8 +125,8 @@ export class Memtable {
 
   #larger(needBytes: number): SharedArrayBuffer {
     // Only one oversized batch exceeds the full size. Add slack, so that its splits do not each grow the arena.
-    const spare = needBytes <= this.#fullBytes ? 0 : needBytes >>> 3;
-    return this.#pool.grow(this.entries.memory.byteLength, needBytes + spare);
+    const margin = needBytes <= this.#fullBytes ? 0 : needBytes >>> 3;
+    return this.#pool.grow(this.entries.memory.byteLength, needBytes + margin);
   }
 }
 

@@ -3,9 +3,9 @@ import type { BlockFile } from 'nori-sstable';
 
 /** Reads up to this size borrow a buffer. A new one would cost the event loop more than the lookup. */
 const BUFFER_BYTES = 16 * 1024;
-const SPARE_BUFFERS_MAX = 128;
+const POOLED_BUFFERS_MAX = 128;
 
-const spareBuffers: Uint8Array[] = [];
+const bufferPool: Uint8Array[] = [];
 
 /**
  * An asynchronous read, shared by all operations that missed the same bytes while it was in flight.
@@ -42,7 +42,7 @@ export class AsyncRead {
   /** Starts the file read. Pass its outcome to {@link AsyncRead.keep}. */
   load(threads: ReadThreads | undefined): Promise<Uint8Array> {
     const { file, offset, length } = this;
-    if (length <= BUFFER_BYTES) this.#borrowed = spareBuffers.pop() ?? new Uint8Array(BUFFER_BYTES);
+    if (length <= BUFFER_BYTES) this.#borrowed = bufferPool.pop() ?? new Uint8Array(BUFFER_BYTES);
     return file.load(offset, length, this.#borrowed?.subarray(0, length), threads);
   }
 
@@ -79,7 +79,7 @@ export class AsyncRead {
 
   release(): void {
     if (--this.#holders > 0 || this.#borrowed === undefined) return;
-    if (spareBuffers.length < SPARE_BUFFERS_MAX) spareBuffers.push(this.#borrowed);
+    if (bufferPool.length < POOLED_BUFFERS_MAX) bufferPool.push(this.#borrowed);
     this.#borrowed = this.#bytes = undefined;
   }
 }

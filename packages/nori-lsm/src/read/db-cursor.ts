@@ -239,7 +239,7 @@ export class DbCursor implements Cursor {
     const { lower } = this.#range;
     if (lower.length === 0) this.#merge.first();
     else this.#merge.seek(lower, NEWEST, this.#bounds.upper);
-    this.#findNextVisible(false);
+    this.#findNextVisible('current-entry');
   }
 
   #toUpperEnd(): void {
@@ -251,7 +251,7 @@ export class DbCursor implements Cursor {
 
   #toAtOrAfter(key: Uint8Array): void {
     this.#merge.seek(key, NEWEST, this.#bounds.upper);
-    this.#findNextVisible(false);
+    this.#findNextVisible('current-entry');
   }
 
   #toAtOrBefore(key: Uint8Array): void {
@@ -277,11 +277,11 @@ export class DbCursor implements Cursor {
   #stepForward(): void {
     if (this.#isForward) {
       this.#merge.advance();
-      this.#findNextVisible(true);
+      this.#findNextVisible('after-saved-key');
     } else {
       // No entry has sequence number 0, so this seeks past every version of the key.
       this.#merge.seek(this.#key.subarray(0, this.#keyLength), 0, this.#bounds.upper);
-      this.#findNextVisible(false);
+      this.#findNextVisible('current-entry');
     }
   }
 
@@ -298,7 +298,7 @@ export class DbCursor implements Cursor {
 
   #resumeForward(): void {
     this.#resumeMerge();
-    this.#findNextVisible(this.#isAtKey);
+    this.#findNextVisible(this.#isAtKey ? 'after-saved-key' : 'current-entry');
   }
 
   #resumeBackward(): void {
@@ -306,21 +306,21 @@ export class DbCursor implements Cursor {
     this.#continueBackward(this.#isAtKey, this.#isAtLive);
   }
 
-  #suspend(isAtKey: boolean, isAtLive: boolean): void {
+  #suspend(isAtKey: boolean, isAtLive = false): void {
     this.#isSuspended = true;
     this.#isAtKey = isAtKey;
     this.#isAtLive = isAtLive;
   }
 
-  /** Moves forward to the next visible entry. With `skip`, first passes the remaining versions of the saved key. */
-  #findNextVisible(skip: boolean): void {
+  /** Moves forward to the next visible entry. `after-saved-key` first passes that key's remaining versions. */
+  #findNextVisible(from: 'after-saved-key' | 'current-entry'): void {
     this.#isForward = true;
     const merge = this.#merge;
     const upper = this.#bounds.upper;
-    let skipping = skip;
+    let skipping = from === 'after-saved-key';
     for (; merge.valid; this.#advance()) {
       if (this.#stepsLeft-- === 0) {
-        this.#suspend(skipping, false);
+        this.#suspend(skipping);
         return;
       }
       const top = merge.top;
@@ -348,16 +348,16 @@ export class DbCursor implements Cursor {
       }
       this.#count(top);
     }
-    if (merge.isDeferred) this.#suspend(skipping, false);
+    if (merge.isDeferred) this.#suspend(skipping);
   }
 
   /** Moves backward to the next visible entry and saves it. The iterator ends up before all its versions. */
   #findPreviousVisible(): void {
     this.#passedLength = -1;
-    this.#continueBackward(false, false);
+    this.#continueBackward();
   }
 
-  #continueBackward(isAtKey: boolean, isAtLive: boolean): void {
+  #continueBackward(isAtKey = false, isAtLive = false): void {
     this.#isForward = false;
     const merge = this.#merge;
     const lower = this.#bounds.lower;

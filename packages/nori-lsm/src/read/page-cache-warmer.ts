@@ -100,7 +100,7 @@ export class PageCacheWarmer {
   }
 
   get #hasSlot(): boolean {
-    return this.#queue.hasSpareSlot || this.#inFlight + 1 <= this.#queue.concurrentMax * SLOT_SHARE;
+    return this.#queue.hasFreeSlot || this.#inFlight + 1 <= this.#queue.concurrentMax * SLOT_SHARE;
   }
 
   async #read(file: BlockFile, region: number): Promise<void> {

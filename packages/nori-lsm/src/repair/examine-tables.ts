@@ -113,7 +113,7 @@ const dryRun = async (fs: FileSystem, path: string, first: LsmError) => {
       }
     }
   } catch (error) {
-    problems.push(damageOf(error, path, true));
+    problems.push(damageOf(error, path, { isSalvage: true }));
   }
   // Verification also finds inconsistencies between parts that are each valid.
   if (problems.length === 0) problems.push(first);
@@ -124,7 +124,11 @@ const dryRun = async (fs: FileSystem, path: string, first: LsmError) => {
  * Converts an error to a corruption finding. Rethrows other errors, such as denied access. An unsupported version is
  * rethrown only from a salvage, which can distinguish it from corruption.
  */
-const damageOf = (error: unknown, path: string, isSalvage = false): LsmError => {
+const damageOf = (
+  error: unknown,
+  path: string,
+  { isSalvage = false }: { readonly isSalvage?: boolean } = {},
+): LsmError => {
   const code = codeOf(error);
   const isUnsupported = code.startsWith('SSTABLE_UNSUPPORTED');
   const isDamage = code.startsWith('SSTABLE_') || code === 'IO_FAILED';

@@ -75,7 +75,7 @@ const affordableScanIndexes = async (
   keyFiles !== undefined && (await fs.freeBytes(dir).catch(() => 0)) >= keyFiles.freeBytesMin ? keyFiles : undefined;
 
 const runFlush = async (fs: FileSystem, task: FlushTask, host: TaskHost): Promise<TaskResult> => {
-  const source = new MemtableIterator(BTree.attach(task.arena), true);
+  const source = new MemtableIterator(BTree.attach(task.arena), 'full-scan');
   const merge = new MergingIterator([source]);
   const boundaries = task.split === undefined ? [] : flushBoundaries(source, task.split);
   const settings = {

@@ -80,7 +80,7 @@ export class WriteController {
   }
 
   /** Starts or ends the stall for an ingestion. */
-  hold(isHeld: boolean): void {
+  setHeld(isHeld: boolean): void {
     this.#isHeld = isHeld;
     this.update();
   }

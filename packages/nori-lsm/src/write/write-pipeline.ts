@@ -5,8 +5,8 @@ import { type Condition, ConditionEvaluator, type ConditionSource } from './cond
 import { LogRecord, operationBytes } from './log-record.js';
 
 const GROUP_BYTES_FIRST = 512;
-const SPARE_RECORDS_MAX = 4;
-const SPARE_BYTES_MAX = 256 * 1024;
+const POOLED_RECORDS_MAX = 4;
+const POOLED_BYTES_MAX = 256 * 1024;
 const NO_CONDITIONS: readonly Condition[] = [];
 /** Maximum number of calls in a conditional group. */
 const CONDITIONAL_CALLS_MAX = 1000;
@@ -113,7 +113,7 @@ export class WritePipeline {
   readonly #unsent: WriteGroup[] = [];
   /** Appended groups that have not settled, in WAL order. */
   readonly #inFlight: WriteGroup[] = [];
-  readonly #spares: LogRecord[] = [];
+  readonly #pool: LogRecord[] = [];
   #isScheduled = false;
   #isInsertScheduled = false;
   /** Appending is paused while this is above zero. */
@@ -153,7 +153,7 @@ export class WritePipeline {
    * Returns an empty record for a batch. Pass it to {@link addRecord}, {@link addConditional} or {@link dropRecord}.
    */
   takeRecord(): LogRecord {
-    return this.#spares.pop() ?? new LogRecord(GROUP_BYTES_FIRST);
+    return this.#pool.pop() ?? new LogRecord(GROUP_BYTES_FIRST);
   }
 
   /** As {@link add}, for all operations of a record from {@link takeRecord}. */
@@ -197,9 +197,9 @@ export class WritePipeline {
 
   /** Recycles a record that is no longer needed. */
   dropRecord(record: LogRecord): void {
-    if (record.capacity > SPARE_BYTES_MAX || this.#spares.length >= SPARE_RECORDS_MAX) return;
+    if (record.capacity > POOLED_BYTES_MAX || this.#pool.length >= POOLED_RECORDS_MAX) return;
     record.clear();
-    this.#spares.push(record);
+    this.#pool.push(record);
   }
 
   /** Resolves once all earlier writes have succeeded or failed. */

@@ -43,7 +43,7 @@ function completeReads(r: Replica, { index, tokens, remote }: ReadBatch): void {
     m.context = token;
     r.send(m);
     const pr = r.progressOf(from);
-    if (r.options.commitsWithHeartbeats && pr?.canBumpCommit(index)) sendAppend(r, pr, true);
+    if (r.options.commitsWithHeartbeats && pr?.canBumpCommit(index)) sendAppend(r, pr, 'even-if-empty');
   }
 }
 
@@ -113,7 +113,7 @@ function handleAppendResponse(r: Replica, pr: Progress, m: Message): DropReason 
     if (m.logTerm > 0) hint = log.findConflictByTerm(Math.min(hint, log.lastIndex), m.logTerm).index;
     if (pr.maybeDecrementTo(m.index, hint)) {
       if (pr.state === 'replicate') pr.becomeProbe();
-      sendAppend(r, pr, true);
+      sendAppend(r, pr, 'even-if-empty');
     }
     return undefined;
   }
@@ -129,11 +129,11 @@ function handleAppendResponse(r: Replica, pr: Progress, m: Message): DropReason 
   const isNew = r.maybeCommit();
   if (broadcastsCommits(r)) {
     if (isNew) broadcastAppend(r);
-    else if (pr.id !== r.id && pr.canBumpCommit(log.committed)) sendAppend(r, pr, true);
+    else if (pr.id !== r.id && pr.canBumpCommit(log.committed)) sendAppend(r, pr, 'even-if-empty');
   }
   if (pr.id === r.id) return undefined;
   // The acknowledgement may have made room for several appends.
-  while (sendAppend(r, pr, false)) {}
+  while (sendAppend(r, pr, 'if-entries')) {}
   if (pr.id === r.transferee && pr.match === log.lastIndex) sendTimeoutNow(r, pr.id);
   return undefined;
 }
@@ -160,7 +160,7 @@ function handleHeartbeatResponse(r: Replica, pr: Progress, m: Message): DropReas
   const isBehind = pr.match < r.log.lastIndex;
   const isStuck = !r.options.commitsWithHeartbeats || pr.match === pr.matchAtHeartbeat;
   pr.matchAtHeartbeat = pr.match;
-  if ((isBehind && isStuck) || pr.state === 'probe') sendAppend(r, pr, true);
+  if ((isBehind && isStuck) || pr.state === 'probe') sendAppend(r, pr, 'even-if-empty');
   if (m.context > pr.ackedRound) {
     pr.ackedRound = m.context;
     confirmRounds(r);
@@ -200,7 +200,7 @@ export function transferLeader(r: Replica, to: number): void {
   r.electionElapsed = 0;
   r.transferee = to;
   if (pr.match === r.log.lastIndex) sendTimeoutNow(r, to);
-  else sendAppend(r, pr, true);
+  else sendAppend(r, pr, 'even-if-empty');
 }
 
 /**

@@ -60,7 +60,7 @@ export function changeSimple(
   for (const id of m.config.voters) if (!draft.voters.has(id)) changed++;
   for (const id of draft.voters) if (!m.config.voters.includes(id)) changed++;
   if (changed > 1) throw refused('more than one voter changed without entering joint config');
-  return finish(draft, false);
+  return finish(draft, { autoLeave: false });
 }
 
 /**
@@ -78,7 +78,7 @@ export function enterJoint(
   if (m.config.voters.length === 0) throw refused("can't make a zero-voter config joint");
   const draft = draftOf(m, m.config.voters, lastIndex, limits);
   applySteps(draft, steps);
-  return finish(draft, autoLeave);
+  return finish(draft, { autoLeave });
 }
 
 /**
@@ -128,7 +128,7 @@ export function restoreMembership(config: ConfState, lastIndex: number, limits: 
   const ids = new Set([...config.voters, ...config.votersOutgoing, ...config.learners]);
   const progress = [...ids]
     .sort(ascending)
-    .map((id) => newProgress(id, lastIndex, config.learners.includes(id), limits));
+    .map((id) => newProgress(id, lastIndex, config.learners.includes(id) ? 'learner' : 'voter', limits));
   const { voters, votersOutgoing, learners, learnersNext, autoLeave } = config;
   return { config: { voters, votersOutgoing, learners, learnersNext, autoLeave }, progress };
 }
@@ -175,7 +175,7 @@ function draftOf(m: Membership, votersOutgoing: readonly number[], lastIndex: nu
   };
 }
 
-function finish(draft: Draft, autoLeave: boolean): Membership {
+function finish(draft: Draft, { autoLeave }: { readonly autoLeave: boolean }): Membership {
   return {
     config: {
       voters: [...draft.voters].sort(ascending),
@@ -201,7 +201,7 @@ function applySteps(draft: Draft, steps: readonly ConfChangeStep[]): void {
 
 function makeVoter(draft: Draft, id: number): void {
   const replica = draft.progress.get(id);
-  if (replica === undefined) draft.progress.set(id, newProgress(id, draft.lastIndex, false, draft.limits));
+  if (replica === undefined) draft.progress.set(id, newProgress(id, draft.lastIndex, 'voter', draft.limits));
   else replica.learner = false;
   draft.learners.delete(id);
   draft.learnersNext.delete(id);
@@ -217,7 +217,7 @@ function makeLearner(draft: Draft, id: number): void {
     return;
   }
   draft.learners.add(id);
-  if (replica === undefined) draft.progress.set(id, newProgress(id, draft.lastIndex, true, draft.limits));
+  if (replica === undefined) draft.progress.set(id, newProgress(id, draft.lastIndex, 'learner', draft.limits));
   else replica.learner = true;
 }
 
@@ -229,8 +229,8 @@ function remove(draft: Draft, id: number): void {
   if (!draft.votersOutgoing.has(id)) draft.progress.delete(id);
 }
 
-function newProgress(id: number, lastIndex: number, learner: boolean, limits: InflightLimits): Progress {
-  const replica = new Progress(id, 0, Math.max(lastIndex, 1), learner, limits);
+function newProgress(id: number, lastIndex: number, role: 'learner' | 'voter', limits: InflightLimits): Progress {
+  const replica = new Progress(id, 0, Math.max(lastIndex, 1), role === 'learner', limits);
   // It has had no chance to respond yet. If it counted as inactive, the next quorum check might depose the leader.
   replica.recentActive = true;
   return replica;

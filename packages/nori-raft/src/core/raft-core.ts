@@ -534,7 +534,7 @@ export class RaftCore {
   resumeAppends(id: number): void {
     const r = this.#r;
     const pr = r.role === 'leader' && id !== r.id ? r.progressOf(id) : undefined;
-    if (pr?.state === 'replicate') while (sendAppend(r, pr, false)) {}
+    if (pr?.state === 'replicate') while (sendAppend(r, pr, 'if-entries')) {}
   }
 
   /** Reports that a snapshot transfer to `id` has succeeded or failed. */

@@ -28,20 +28,26 @@ const PROBE_BYTES_MAX = 16 * 1024;
 export function broadcastAppend(r: Replica): void {
   const shared: SharedEntries = { from: 0, entries: NO_ENTRIES };
   const { progress } = r;
-  for (let i = 0; i < progress.length; i++) if (progress[i]!.id !== r.id) sendAppend(r, progress[i]!, true, shared);
+  for (let i = 0; i < progress.length; i++)
+    if (progress[i]!.id !== r.id) sendAppend(r, progress[i]!, 'even-if-empty', shared);
 }
 
 /** Sends entries to the followers that lack any. */
 export function sendNewEntries(r: Replica): void {
-  for (const pr of r.progress) if (pr.id !== r.id) sendAppend(r, pr, false);
+  for (const pr of r.progress) if (pr.id !== r.id) sendAppend(r, pr, 'if-entries');
 }
 
 /**
  * Sends one append, or a snapshot if the entries are compacted. Sends nothing while the follower is paused.
- * @param evenIfEmpty send the commit index even if there are no entries
+ * @param when `even-if-empty` sends the commit index although there are no entries
  * @returns whether a message was sent
  */
-export function sendAppend(r: Replica, pr: Progress, evenIfEmpty: boolean, shared?: SharedEntries): boolean {
+export function sendAppend(
+  r: Replica,
+  pr: Progress,
+  when: 'even-if-empty' | 'if-entries',
+  shared?: SharedEntries,
+): boolean {
   if (pr.isPaused) return false;
   const { log } = r;
   const from = pr.next;
@@ -69,7 +75,7 @@ export function sendAppend(r: Replica, pr: Progress, evenIfEmpty: boolean, share
   if (entries === undefined) return sendSnapshot(r, pr);
   const isProbe = pr.state === 'probe' && r.behaviour.limitsProbes && from <= log.lastIndex;
   if (isProbe && payloadBytes(entries) > PROBE_BYTES_MAX) entries = NO_ENTRIES;
-  if (entries.length === 0 && !evenIfEmpty && !isProbe) return false;
+  if (entries.length === 0 && when === 'if-entries' && !isProbe) return false;
   const m = blankMessage('append', r.id, pr.id, r.term);
   m.index = from - 1;
   m.logTerm = previousTerm;

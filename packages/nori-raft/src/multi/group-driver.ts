@@ -102,7 +102,7 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     this.#reader = new GroupLogReader(log, mark, this.#snapshots, host.catchUpLimiter, o.clock);
     this.followers = new Followers(host, this, log);
     this.#core = new RaftCore({
-      ...coreOptions(o, clock.nowMs(), host.horizon.extend, isFirstStart),
+      ...coreOptions(o, clock.nowMs(), host.latestLeaseEnd.extend, isFirstStart),
       id: options.replicaId,
       storage: this.#reader,
       appliedIndex: mark.index,

@@ -7,7 +7,7 @@ import type { SendWindows } from './flow-control/send-windows.js';
 import type { NodeCandidacy } from './leadership/group-candidacy.js';
 import type { HeartbeatPace } from './lease/heartbeat-pace.js';
 import type { LeaseClock } from './lease/lease-clock.js';
-import type { LeaseHorizon } from './lease/lease-horizon.js';
+import type { LatestLeaseEnd } from './lease/lease-end.js';
 import type { AbsentNodes } from './log/absent-nodes.js';
 import type { DiskState } from './log/disk-state.js';
 import type { LogQueue } from './log/log-queue.js';
@@ -26,7 +26,7 @@ import type { Outbox } from './wire/outbox.js';
 export interface GroupHost<Group> {
   readonly options: ResolvedMultiOptions;
   readonly clock: LeaseClock;
-  readonly horizon: LeaseHorizon;
+  readonly latestLeaseEnd: LatestLeaseEnd;
   readonly pace: HeartbeatPace;
   /** The peers whose election timeout is shorter than this node's, and with it their promises. */
   readonly shortTimeoutPeers: ReadonlySet<NodeId>;

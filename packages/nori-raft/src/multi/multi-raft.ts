@@ -14,7 +14,7 @@ import { SuspectedLeaders } from './leadership/suspected-leaders.js';
 import { EchoClock } from './lease/echo-clock.js';
 import { HeartbeatPace } from './lease/heartbeat-pace.js';
 import { LeaseClock } from './lease/lease-clock.js';
-import { LeaseHorizon } from './lease/lease-horizon.js';
+import { LatestLeaseEnd } from './lease/lease-end.js';
 import { AbsentNodes } from './log/absent-nodes.js';
 import { DiskState } from './log/disk-state.js';
 import { LogQueue } from './log/log-queue.js';
@@ -128,9 +128,9 @@ export class MultiRaft {
     this.#balance = new LeaderBalance(options, this.#transfers);
     this.#evacuation = new ReplicaEvacuation(options.clock, this.#transfers);
     const clock = new LeaseClock(options.clock);
-    const horizon = new LeaseHorizon(options.leaseMsMax);
-    const echoClock = new EchoClock(clock, horizon, options.random);
-    this.#host = this.#makeHost(clock, horizon, new Outbox(options.transport, echoClock));
+    const latestLeaseEnd = new LatestLeaseEnd(options.leaseMsMax);
+    const echoClock = new EchoClock(clock, latestLeaseEnd, options.random);
+    this.#host = this.#makeHost(clock, latestLeaseEnd, new Outbox(options.transport, echoClock));
     this.#abdications = new Abdications(options, this.#groups, this.#host.outbox, this.#transfers);
     this.#sender = new SnapshotSender(options);
     this.#receiver = new SnapshotReceiver(options, (groupId) => this.#groups.get(groupId));
@@ -146,7 +146,7 @@ export class MultiRaft {
     });
   }
 
-  #makeHost(clock: LeaseClock, horizon: LeaseHorizon, outbox: Outbox): GroupHost<GroupDriver> {
+  #makeHost(clock: LeaseClock, latestLeaseEnd: LatestLeaseEnd, outbox: Outbox): GroupHost<GroupDriver> {
     const multi = this;
     const { options } = this;
     const log: LogQueue = new LogQueue({
@@ -171,7 +171,7 @@ export class MultiRaft {
     return {
       options,
       clock,
-      horizon,
+      latestLeaseEnd,
       pace: new HeartbeatPace(options),
       shortTimeoutPeers: this.#shortTimeoutPeers,
       get tick() {
@@ -555,16 +555,16 @@ export class MultiRaft {
 
   #tick(): void {
     if (this.#hasEnded) return;
-    const { clock, disk, deferredAcks, horizon, outbox, pace, quiescenceTable, scheduler } = this.#host;
+    const { clock, disk, deferredAcks, latestLeaseEnd, outbox, pace, quiescenceTable, scheduler } = this.#host;
     const nowMs = clock.nowMs();
     pace.tick(this.#groups.size, nowMs - this.#nextTickMs);
     this.#scheduleTick();
     const tick = ++this.#ticks;
     const leaseNowMs = clock.leaseNowMs();
     disk.poll();
-    horizon.setLease(pace.leaseMs);
+    latestLeaseEnd.setLease(pace.leaseMs);
     if (pace.isRoundDue || quiescenceTable.roundTickFrom(tick) === tick) {
-      quiescenceTable.startRounds(tick, leaseNowMs, horizon.extend(leaseNowMs), disk.isAlive);
+      quiescenceTable.startRounds(tick, leaseNowMs, latestLeaseEnd.extend(leaseNowMs), disk.isAlive);
     }
     if (pace.isRoundDue) for (const group of this.#groups.values()) group.heartbeat(tick, nowMs, leaseNowMs);
     scheduler.tick(tick, nowMs, leaseNowMs);
@@ -594,7 +594,7 @@ export class MultiRaft {
     scheduler.compact(this.#groups.values());
     let stalenessMs = 0;
     for (const group of this.#groups.values()) stalenessMs = Math.max(stalenessMs, group.behindMs(leaseNowMs));
-    this.#metrics.update({ ...this.stats(), stalenessMs, leaseMs: this.#host.horizon.leaseMs });
+    this.#metrics.update({ ...this.stats(), stalenessMs, leaseMs: this.#host.latestLeaseEnd.leaseMs });
   }
 
   #checkOpen(): void {

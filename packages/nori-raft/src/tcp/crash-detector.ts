@@ -40,7 +40,7 @@ export class CrashDetector {
         this.#peers.set(event.peer, { incarnation, isClosed: false, probedMs: peer?.probedMs ?? -Infinity });
       }
       // Another incarnation is another process.
-      if (peer?.isClosed) this.#report(event.peer, incarnation !== peer.incarnation);
+      if (peer?.isClosed) this.#report(event.peer, { isSuspected: incarnation !== peer.incarnation });
       return;
     }
     if (peer === undefined) return;
@@ -49,13 +49,14 @@ export class CrashDetector {
     }
     const link = this.#controlLink(event.peer);
     if (!peer.isClosed || link === undefined || link.isAccepted) return;
-    this.#report(event.peer, true);
+    this.#report(event.peer, { isSuspected: true });
     if (event.type === 'disconnected') this.#probe(peer, link);
   }
 
   /** The peer's host has accepted a connection. */
   onAccepted(nodeId: NodeId): void {
-    if (this.#peers.get(nodeId)?.isClosed && this.#controlLink(nodeId)?.isAccepted) this.#report(nodeId, false);
+    if (this.#peers.get(nodeId)?.isClosed && this.#controlLink(nodeId)?.isAccepted)
+      this.#report(nodeId, { isSuspected: false });
   }
 
   /** Skips the link's backoff, but not so often that connections which always break could cause a busy loop. */
@@ -67,7 +68,7 @@ export class CrashDetector {
     link.dial();
   }
 
-  #report(nodeId: NodeId, isSuspected: boolean): void {
+  #report(nodeId: NodeId, { isSuspected }: { readonly isSuspected: boolean }): void {
     if (!this.#context.closing) this.#context.receiver?.onSuspect?.(nodeId, isSuspected);
   }
 }

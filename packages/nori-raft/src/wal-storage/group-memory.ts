@@ -73,7 +73,7 @@ export class GroupMemory implements GroupLog {
   /** Entries up to here are durable in the state machine, and are retained only for other replicas and readers. */
   #storedTo = 0;
   /** Entries up to here may be dropped when the log needs space. */
-  #spareTo = 0;
+  #droppableTo = 0;
   /** Number of checkpoints in flight that carry these entries. Their positions are unknown meanwhile. */
   #carrying = 0;
   /** The current entries are durable up to here. */
@@ -281,7 +281,7 @@ export class GroupMemory implements GroupLog {
 
   /** See {@link RaftStorage.compact}. Returns whether anything was dropped. */
   compact(index: number, wantedFrom: number, storedTo: number): boolean {
-    if (index > this.#spareTo) this.#spareTo = index;
+    if (index > this.#droppableTo) this.#droppableTo = index;
     if (storedTo > this.#storedTo) this.#storedTo = storedTo;
     return this.#drop(Math.min(index, wantedFrom - 1));
   }
@@ -289,7 +289,7 @@ export class GroupMemory implements GroupLog {
   /** Drops the entries through `span` that are neither needed nor reserved. Returns whether any were dropped. */
   makeRoom(span: number): boolean {
     const lastInSpan = this.firstIndexFrom(span + 1) - 1;
-    return this.#drop(Math.min(lastInSpan, this.#spareTo, this.pinReservedFrom - 1, this.reservedFrom - 1));
+    return this.#drop(Math.min(lastInSpan, this.#droppableTo, this.pinReservedFrom - 1, this.reservedFrom - 1));
   }
 
   /**

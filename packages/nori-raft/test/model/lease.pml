@@ -42,7 +42,7 @@
 
 /* -DFAULT=NAME removes one rule or assumption, after which Spin must find a violation. */
 #define LEASE_FROM_ACKNOWLEDGEMENT 1
-#define HORIZON_FALLS 2
+#define LEASE_END_FALLS 2
 #define PROMISE_IGNORES_DRIFT 3
 #define LAST_PROMISE_WINS 4
 #define OWN_VOTE_IS_FREE 5
@@ -98,8 +98,8 @@ byte heardAborts[REPLICAS];
 byte lastIndex[REPLICAS];
 byte commitIndex[REPLICAS];
 
-/* The leader (src/core/heartbeat-rounds.ts, src/multi/lease/lease-horizon.ts). */
-byte horizon;
+/* The leader (src/core/heartbeat-rounds.ts, src/multi/lease/lease-end.ts). */
+byte latestLeaseEnd;
 byte lease;
 byte rounds; /* sent so far, numbered from 1 */
 byte acknowledgedRound[REPLICAS];
@@ -155,13 +155,13 @@ byte i; /* for loops, which reset it so that it adds no states */
    (!isTransferring || FAULT == LEASE_DURING_TRANSFER) && \
    (confirmedRound > roundsAtAbort || FAULT == LEASE_FROM_ROUND_BEFORE_ABORT))
 
-/* Each frame asks for a promise up to the horizon, lengthened by the drift. */
-#define ASKED_PROMISE (FAULT == PROMISE_IGNORES_DRIFT -> horizon : DRIFT * horizon)
+/* Each frame asks for a promise up to the latest lease end, lengthened by the drift. */
+#define ASKED_PROMISE (FAULT == PROMISE_IGNORES_DRIFT -> latestLeaseEnd : DRIFT * latestLeaseEnd)
 
 inline sendRound(length) {
   rounds++;
-  horizon = (FAULT == HORIZON_FALLS -> length : MAX(horizon, length));
-  roundEnd[rounds] = horizon;
+  latestLeaseEnd = (FAULT == LEASE_END_FALLS -> length : MAX(latestLeaseEnd, length));
+  roundEnd[rounds] = latestLeaseEnd;
   heartbeatPromise[rounds] = ASKED_PROMISE;
   heartbeatAborts[rounds] = aborts
 }
@@ -185,7 +185,7 @@ inline confirm(round, endRound) {
 inline abdicate(successor) {
   hasAbdicated = true;
   isTransferring = false;
-  horizon = 0;
+  latestLeaseEnd = 0;
   if
   :: FAULT == ABDICATION_KEEPS_LEASE
   :: FAULT == LEASE_RENEWED_AFTER_ABDICATION -> lease = 0
@@ -202,7 +202,7 @@ inline abdicate(successor) {
 #define HAS_LOG(replica) ((lastIndex[replica] == lastIndex[LEADER]) << replica)
 
 inline tickLeader() {
-  COUNT_DOWN(horizon, 1);
+  COUNT_DOWN(latestLeaseEnd, 1);
   COUNT_DOWN(lease, 1);
   for (i : 1 .. ROUNDS_MAX) { COUNT_DOWN(roundEnd[i], 1) };
   i = 0

@@ -14,8 +14,8 @@ const CLUSTERS = {
 
 const FAULTS = [
   ['LEASE_FROM_ACKNOWLEDGEMENT', 'three replicas'],
-  ['HORIZON_FALLS', 'three replicas'],
-  ['HORIZON_FALLS', 'five replicas'],
+  ['LEASE_END_FALLS', 'three replicas'],
+  ['LEASE_END_FALLS', 'five replicas'],
   ['PROMISE_IGNORES_DRIFT', 'three replicas'],
   ['LAST_PROMISE_WINS', 'three replicas'],
   ['OWN_VOTE_IS_FREE', 'three replicas'],

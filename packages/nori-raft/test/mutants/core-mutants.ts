@@ -645,7 +645,7 @@ const TERM_MUTANTS: readonly Mutant[] = [
     'heartbeat-does-not-wake',
     [27],
     'Lost appends are resent only when something new is proposed.',
-    patch('core/leader', "if ((isBehind && isStuck) || pr.state === 'probe') sendAppend(r, pr, true);", ''),
+    patch('core/leader', "if ((isBehind && isStuck) || pr.state === 'probe') sendAppend(r, pr, 'even-if-empty');", ''),
   ),
   mutant(
     'paused-for-good',

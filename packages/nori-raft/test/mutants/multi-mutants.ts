@@ -138,8 +138,8 @@ const DISK_MUTANTS: readonly Mutant[] = [
     'A damaged record in the middle of the log is dropped with the rest of its segment.',
     wal(
       'segment-verifier',
-      'if (!(await this.#walk(endOffset, cutThere))) throw corruptRecord(path, this.#badOffset, this.#problem);',
-      'await this.#walk(endOffset, cutThere);',
+      'if (!(await this.#walk(endOffset, { cutThere }))) throw corruptRecord(path, this.#badOffset, this.#problem);',
+      'await this.#walk(endOffset, { cutThere });',
     ),
   ),
   mutant(
@@ -652,13 +652,13 @@ const PROMISE_MUTANTS: readonly Mutant[] = [
     'lease-end-falls',
     [8, 28],
     "A round's lease may end before that of an earlier round, for which its acknowledgement counts too (rule 1).",
-    multi('lease/lease-horizon', 'Math.max(this.#endMs, startMs + this.#leaseMs)', 'startMs + this.#leaseMs'),
+    multi('lease/lease-end', 'Math.max(this.#endMs, startMs + this.#leaseMs)', 'startMs + this.#leaseMs'),
   ),
   mutant(
     'promise-ignores-drift',
     [8, 28],
     'A promise is only as long as the lease, whatever the rates of the two clocks (rule 1).',
-    multi('lease/lease-horizon', '/ this.#maxMs) * PROMISE_PARTS', '/ (this.#maxMs / 0.9)) * PROMISE_PARTS'),
+    multi('lease/lease-end', '/ this.#maxMs) * PROMISE_PARTS', '/ (this.#maxMs / 0.9)) * PROMISE_PARTS'),
   ),
   mutant(
     'quiesced-follower-promises-nothing',

@@ -276,7 +276,7 @@ export class TableCursor {
     const source = this.#source;
     this.#source = BLOCKING_SOURCE;
     try {
-      this.#loadBlock(this.#loadPart(this.#blockPart), this.#blockPart, this.#blockIndex, true);
+      this.#loadBlock(this.#loadPart(this.#blockPart), this.#blockPart, this.#blockIndex, 'forward');
     } finally {
       this.#source = source;
     }
@@ -309,7 +309,7 @@ export class TableCursor {
     }
     const i = part.find(key, seq);
     if (i >= part.count) return;
-    const block = this.#blockOrSkip(part, p, i, true, key);
+    const block = this.#blockOrSkip(part, p, i, 'forward', key);
     const offset = block === undefined ? -1 : findEntry(block, key, seq, this.#entry);
     if (offset < 0) this.#enterFront(p, i + 1);
     else this.#enterFound(key, offset);
@@ -325,7 +325,7 @@ export class TableCursor {
       return;
     }
     const i = part.find(key, seq);
-    const block = i < part.count ? this.#blockOrSkip(part, p, i, false, undefined, key) : undefined;
+    const block = i < part.count ? this.#blockOrSkip(part, p, i, 'backward', undefined, key) : undefined;
     const offset = block === undefined ? -1 : findEntry(block, key, seq, this.#entry);
     if (offset < 0) {
       this.#enterBack(p, block === undefined ? i - 1 : i);
@@ -352,7 +352,7 @@ export class TableCursor {
     for (let p = fromPart, i = fromBlock; p < this.#table.partCount; p++, i = 0) {
       const part = this.#partOrSkip(p);
       for (; part !== undefined && i < part.count; i++) {
-        const block = this.#blockOrSkip(part, p, i, true);
+        const block = this.#blockOrSkip(part, p, i, 'forward');
         if (block === undefined) continue;
         this.#keyLength = 0;
         this.#loadEntry(block.start);
@@ -367,7 +367,7 @@ export class TableCursor {
     this.#valid = false;
     const offset = this.#entry.end;
     if (offset >= block.entriesEnd) {
-      this.#leaveBlock(true);
+      this.#leaveBlock('forward');
       return;
     }
     this.#loadEntry(offset);
@@ -375,10 +375,10 @@ export class TableCursor {
   }
 
   // Steps into the next or the previous block. If its read is deferred, the cursor stays on its entry.
-  #leaveBlock(isForward: boolean): void {
+  #leaveBlock(direction: 'forward' | 'backward'): void {
     this.#hasStepped = true;
     try {
-      if (isForward) this.#enterFront(this.#blockPart, this.#blockIndex + 1);
+      if (direction === 'forward') this.#enterFront(this.#blockPart, this.#blockIndex + 1);
       else this.#enterBack(this.#blockPart, this.#blockIndex - 1);
     } catch (error) {
       this.#valid = error === READ_DEFERRED;
@@ -410,7 +410,7 @@ export class TableCursor {
       const part = last < 0 ? undefined : this.#partOrSkip(p);
       if (part === undefined) continue;
       for (let i = Math.min(last, part.count - 1); i >= 0; i--) {
-        const block = this.#blockOrSkip(part, p, i, false);
+        const block = this.#blockOrSkip(part, p, i, 'backward');
         if (block === undefined) continue;
         this.#scanRun(block, block.restartBefore(block.entriesEnd), block.entriesEnd);
         this.#loadFromRun(0);
@@ -423,7 +423,7 @@ export class TableCursor {
     const block = this.#block!;
     this.#valid = false;
     if (this.#offset === block.start) {
-      this.#leaveBlock(false);
+      this.#leaveBlock('backward');
       return;
     }
     const known = this.#entry.shared;
@@ -516,13 +516,13 @@ export class TableCursor {
     part: IndexBlock,
     p: number,
     i: number,
-    isForward: boolean,
+    direction: 'forward' | 'backward',
     from?: Uint8Array,
     before?: Uint8Array,
   ): DataBlock | undefined {
     if (this.#skips(part.offset(i), from, before)) return undefined;
     try {
-      return this.#loadBlock(part, p, i, isForward);
+      return this.#loadBlock(part, p, i, direction);
     } catch (error) {
       if (this.#skips(part.offset(i), from, before)) return undefined;
       throw error;
@@ -548,17 +548,17 @@ export class TableCursor {
     return this.#part;
   }
 
-  #loadBlock(part: IndexBlock, p: number, i: number, isForward: boolean): DataBlock {
+  #loadBlock(part: IndexBlock, p: number, i: number, direction: 'forward' | 'backward'): DataBlock {
     this.#attemptedEnd = 0;
     try {
-      this.#block = this.#readBlock(part, p, i, isForward);
+      this.#block = this.#readBlock(part, p, i, direction === 'forward');
     } catch (error) {
       if (!isDeviceError(error) || this.#attemptedEnd <= part.offset(i + 1)) {
         throw this.#table.diagnose(error, { p, part, i });
       }
       // The bad sector may belong to a later block, which the cursor might never enter.
       this.#readAheadBytes = this.#adaptiveBytesMax = 0;
-      return this.#loadBlock(part, p, i, isForward);
+      return this.#loadBlock(part, p, i, direction);
     }
     this.#blockPart = p;
     this.#blockIndex = i;

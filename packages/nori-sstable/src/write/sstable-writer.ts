@@ -81,7 +81,12 @@ export class SSTableWriter {
   #earliestExpiryMs = Number.MAX_SAFE_INTEGER;
   #latestExpiryMs = 0;
 
-  private constructor(options: SSTableWriterOptions, settings: WriterSettings, file: File, isSync: boolean) {
+  private constructor(
+    options: SSTableWriterOptions,
+    settings: WriterSettings,
+    file: File,
+    { isSync }: { readonly isSync: boolean },
+  ) {
     this.#fs = options.fs;
     this.#path = options.path;
     this.#settings = settings;
@@ -101,13 +106,13 @@ export class SSTableWriter {
    */
   static async create(options: SSTableWriterOptions): Promise<SSTableWriter> {
     const settings = resolveWriterOptions(options);
-    return new SSTableWriter(options, settings, await options.fs.open(options.path, 'create'), false);
+    return new SSTableWriter(options, settings, await options.fs.open(options.path, 'create'), { isSync: false });
   }
 
   /** Synchronous {@link SSTableWriter.create}, for worker threads. `add` then also writes synchronously. */
   static createSync(options: SSTableWriterOptions): SSTableWriter {
     const settings = resolveWriterOptions(options);
-    return new SSTableWriter(options, settings, options.fs.openSync(options.path, 'create'), true);
+    return new SSTableWriter(options, settings, options.fs.openSync(options.path, 'create'), { isSync: true });
   }
 
   /**

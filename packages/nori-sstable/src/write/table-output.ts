@@ -2,7 +2,7 @@ import type { File } from 'nori-io';
 
 const CHUNK_BYTES = 128 * 1024;
 const INITIAL_BYTES = 64 * 1024;
-const SPARE_BUFFERS_MAX = 2;
+const POOLED_BUFFERS_MAX = 2;
 /** Backlog at which an asynchronous writer asks its caller to drain. */
 const BACKLOG_BYTES_MAX = 4 * 1024 * 1024;
 
@@ -19,7 +19,7 @@ export class TableOutput {
   fileOffset = 0;
   readonly #file: File;
   readonly #isSync: boolean;
-  readonly #spares: Uint8Array[] = [];
+  readonly #pool: Uint8Array[] = [];
   #writes: Promise<void> = Promise.resolve();
   #backlogBytes = 0;
   #failure: { readonly error: unknown } | undefined;
@@ -91,7 +91,7 @@ export class TableOutput {
     const { buffer, length, fileOffset } = this;
     this.#backlogBytes += length;
     this.#writes = this.#writes.then(() => this.#writeChunk(buffer, length, fileOffset));
-    this.#use(this.#spares.pop() ?? new Uint8Array(Math.min(buffer.length, 2 * CHUNK_BYTES)));
+    this.#use(this.#pool.pop() ?? new Uint8Array(Math.min(buffer.length, 2 * CHUNK_BYTES)));
     this.#advance();
   }
 
@@ -102,7 +102,7 @@ export class TableOutput {
       this.#failure = { error };
     }
     this.#backlogBytes -= length;
-    if (buffer.length <= 2 * CHUNK_BYTES && this.#spares.length < SPARE_BUFFERS_MAX) this.#spares.push(buffer);
+    if (buffer.length <= 2 * CHUNK_BYTES && this.#pool.length < POOLED_BUFFERS_MAX) this.#pool.push(buffer);
   }
 
   #advance(): void {

@@ -87,7 +87,7 @@ export class StateSync {
   }
 
   #join(ticket: number, to: Address): void {
-    this.#request(to, true, { purpose: 'join', ticket, wasAlone: this.#c.table.size === 0 });
+    this.#request(to, { join: true }, { purpose: 'join', ticket, wasAlone: this.#c.table.size === 0 });
   }
 
   /** Syncs with an unknown node that has pinged this one, at most once per probe interval. */
@@ -207,10 +207,10 @@ export class StateSync {
   }
 
   #sync(to: Address, peer: MemberEntry | undefined): void {
-    this.#request(to, false, { purpose: 'sync', peer });
+    this.#request(to, { join: false }, { purpose: 'sync', peer });
   }
 
-  #request(to: Address, join: boolean, exchange: Exchange): void {
+  #request(to: Address, { join }: { readonly join: boolean }, exchange: Exchange): void {
     this.#send(to, { type: 'push-pull', join, records: this.#c.records() }, exchange);
   }
 

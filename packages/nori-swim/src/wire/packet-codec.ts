@@ -33,7 +33,7 @@ export class PacketCodec {
 
   /** As {@link PacketCodec.decodePacket}, but also accepts a datagram that is tagged with a realm. */
   decodeTaggedPacket(bytes: Uint8Array): { readonly messages: Message[]; readonly realm: string } {
-    return this.#decode(bytes, readMessage, true);
+    return this.#decode(bytes, readMessage, 'tag-allowed');
   }
 
   /** @throws SwimError, see {@link unwrap} */
@@ -49,13 +49,13 @@ export class PacketCodec {
   #decode<T>(
     bytes: Uint8Array,
     read: (reader: MsgpackReader) => T,
-    allowsTag = false,
+    tag: 'tag-allowed' | 'no-tag' = 'no-tag',
   ): { messages: T[]; realm: string } {
     const reader = new MsgpackReader(unwrap(bytes, this.#sealer));
     const count = reader.array(MESSAGES_PER_PACKET_MAX + 1) - 1;
     if (count < 1) throw reader.bad('a message');
     const cluster = reader.text(CLUSTER_BYTES_MAX);
-    const isTagged = allowsTag && cluster.startsWith(`${this.#cluster}/`);
+    const isTagged = tag === 'tag-allowed' && cluster.startsWith(`${this.#cluster}/`);
     if (cluster !== this.#cluster && !isTagged) {
       throw new SwimError('SWIM_OTHER_CLUSTER', `The packet belongs to cluster ${JSON.stringify(cluster)}.`);
     }

@@ -17,7 +17,7 @@ const compare = (a: Version, b: Version): number => a.term - b.term || a.index -
 const watchKey = (
   client: RecipeClient,
   key: Uint8Array,
-  expiries: boolean,
+  { expiries }: { readonly expiries: boolean },
   signal: AbortSignal,
 ): Watch<ChangeOrExpiry> =>
   client.watch(
@@ -30,7 +30,7 @@ const watchForLoss = async (client: RecipeClient, { key, token }: Lease, signal:
   client.locks.watches++;
   try {
     let isPresent = false;
-    for await (const { changes, cursor, reset } of watchKey(client, key, true, signal)) {
+    for await (const { changes, cursor, reset } of watchKey(client, key, { expiries: true }, signal)) {
       if (reset) isPresent = false;
       for (const { kind, version } of changes) {
         const order = compare(version, token);
@@ -103,7 +103,12 @@ export class ReleaseWatch {
 
   async #watch(): Promise<void> {
     let isAbsent = false;
-    for await (const { changes, cursor, reset } of watchKey(this.#client, this.#key, false, this.#closed.signal)) {
+    for await (const { changes, cursor, reset } of watchKey(
+      this.#client,
+      this.#key,
+      { expiries: false },
+      this.#closed.signal,
+    )) {
       if (reset) isAbsent = true;
       for (const { kind, expiresAtMs } of changes) {
         isAbsent = false;

@@ -92,7 +92,7 @@ export class LockAcquisition {
 
   tryLock({ timeoutMs = this.#client.scope.timeoutMs, signal }: LockOptions): Promise<Lock | undefined> {
     return this.#bounded(timeoutMs, signal, async () => {
-      await this.#wait.for(this.#claim(0, false));
+      await this.#wait.for(this.#claim(0, { leave: false }));
       return this.#take();
     });
   }
@@ -142,7 +142,7 @@ export class LockAcquisition {
     const place = this.#place;
     const waitMs = place && locks.mustPoll(place) ? Math.min(locks.pollMs, Math.floor(this.#ttlMs * POLL_PART)) : 0;
     if (this.#watch !== undefined) this.#watch.wasFree = false;
-    const result = await this.#wait.for(this.#claim(waitMs, false));
+    const result = await this.#wait.for(this.#claim(waitMs, { leave: false }));
     this.#failure = undefined;
     this.#setTicket(result.ok ? 0 : (result.ticket ?? 0));
     if (result.ok) return;
@@ -179,7 +179,7 @@ export class LockAcquisition {
     return lease && (new HeldLock(this.#client, lease, this.#checkKey) as unknown as Lock);
   }
 
-  #claim(waitMs: number, leave: boolean): Promise<TxnResultFields> {
+  #claim(waitMs: number, { leave }: { readonly leave: boolean }): Promise<TxnResultFields> {
     return this.#client.locks.track(this.#sendClaim(waitMs, leave));
   }
 
@@ -215,6 +215,6 @@ export class LockAcquisition {
     this.#lease = undefined;
     this.#mustLeave = false;
     if (lease !== undefined) this.#client.locks.track(discard(this.#client, lease)).catch(() => {});
-    else if (mustLeave) this.#claim(0, true).catch(() => {});
+    else if (mustLeave) this.#claim(0, { leave: true }).catch(() => {});
   }
 }

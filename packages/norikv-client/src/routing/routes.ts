@@ -195,7 +195,7 @@ export class Routes {
     // Choose at random, so that clients spread over the nodes.
     const direct = candidates[Math.floor(this.#host.options.random() * candidates.length)];
     if (direct === undefined) return avoided;
-    const proxy = new Channel(direct.address, this.#host, this.#listener, true);
+    const proxy = new Channel(direct.address, this.#host, this.#listener, { isProxy: true });
     if (direct.health.isAvoided) proxy.health.avoid();
     this.#proxies.set(direct.address, proxy);
     return proxy;

@@ -158,8 +158,13 @@ export class Channel implements OperationHolder, ReplacerHost {
     },
   };
 
-  /** @param isProxy the node is asked to forward operations to their leaders */
-  constructor(address: string, host: ChannelHost, listener: ChannelListener, isProxy = false) {
+  /** @param options.isProxy the node is asked to forward operations to their leaders */
+  constructor(
+    address: string,
+    host: ChannelHost,
+    listener: ChannelListener,
+    { isProxy = false }: { readonly isProxy?: boolean } = {},
+  ) {
     this.address = address;
     this.isProxy = isProxy;
     this.clock = host.options.clock;

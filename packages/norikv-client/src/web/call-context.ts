@@ -77,11 +77,11 @@ export class CallContext {
     return true;
   }
 
-  /** @param spared the values of the calls that continue */
-  close(spared?: WeakSet<Uint8Array>): void {
+  /** @param exempt the values of the calls that continue */
+  close(exempt?: WeakSet<Uint8Array>): void {
     this.isClosed = true;
     for (const call of [...this.pending]) {
-      if (!(call.value && spared?.has(call.value))) call.fail('CLIENT_CLOSED', 'The client was closed');
+      if (!(call.value && exempt?.has(call.value))) call.fail('CLIENT_CLOSED', 'The client was closed');
     }
   }
 

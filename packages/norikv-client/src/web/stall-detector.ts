@@ -61,7 +61,7 @@ export class StallDetector {
     this.#slowMs = Math.max(slowMs, queuedMs);
     this.#uploadMsMax = leftMs / 2;
     this.#onStall = onStall;
-    this.#check(false);
+    this.#check({ isLate: false });
   }
 
   /** Stops watching. A silent endpoint is demoted, or callers that cancel early would never leave a frozen node. */
@@ -87,7 +87,7 @@ export class StallDetector {
     return endpoint.noQuorumMs > progressMs + QUIET_MS - 1 && context.endpoints.all.length > 1;
   }
 
-  #check(isLate: boolean): void {
+  #check({ isLate }: { readonly isLate: boolean }): void {
     const nowMs = performance.now();
     const { endpoint, progressMs } = this.#exchange;
     const patienceMs = this.#isIsolated ? 0 : this.#slowMs + endpoint.attemptBytes / UPLOAD_BYTES_PER_MS;
@@ -96,13 +96,13 @@ export class StallDetector {
     let waitMs = Math.floor(Math.min(slowAtMs - nowMs, frozenAtMs - nowMs, QUIET_MS));
     if (waitMs <= 0) {
       if (!isLate || this.#wasLate) {
-        this.#report(frozenAtMs <= slowAtMs, Math.round(nowMs - progressMs));
+        this.#report({ isFrozen: frozenAtMs <= slowAtMs }, Math.round(nowMs - progressMs));
         return;
       }
       this.#wasLate = true;
       waitMs = QUIET_MS;
     }
-    this.#timer = setTimeout(() => this.#check(performance.now() > nowMs + waitMs + LATE_MS), waitMs);
+    this.#timer = setTimeout(() => this.#check({ isLate: performance.now() > nowMs + waitMs + LATE_MS }), waitMs);
   }
 
   /** Returns when the endpoint will count as frozen if it stays silent. Sends a health check if one is due. */
@@ -126,10 +126,10 @@ export class StallDetector {
     await this.#exchange.checkHealth();
     if (this.#timer === undefined || !this.#isIsolated) return;
     clearTimeout(this.#timer);
-    this.#check(false);
+    this.#check({ isLate: false });
   }
 
-  #report(isFrozen: boolean, waitedMs: number): void {
+  #report({ isFrozen }: { readonly isFrozen: boolean }, waitedMs: number): void {
     const { endpoint, sender, context, progressMs } = this.#exchange;
     const isHeld = !isFrozen && (endpoint.heardMs > progressMs || context.endpoints.all.length === 1);
     this.#timer = undefined;

@@ -53,20 +53,23 @@ export interface PreparedCopy {
  */
 export const prepareCopy = async (options: PrepareOptions): Promise<PreparedCopy> => {
   const { dir, fs } = options;
-  const main = await prepareWorker(options, true);
+  const main = await prepareWorker(options, { isMain: true });
   let { groups, term } = main;
   for (const worker of await storedWorkers(fs, dir)) {
     const own = { ...options, dir: workerDir(dir, worker) };
     // A worker that has not joined has no replica.
     if ((await readIdentity(fs, own.dir))?.phase !== 'formed') continue;
-    const prepared = await prepareWorker(own, false);
+    const prepared = await prepareWorker(own, { isMain: false });
     groups += prepared.groups;
     term = Math.min(term, prepared.term);
   }
   return { ...main, groups, term };
 };
 
-const prepareWorker = async (options: PrepareOptions, isMain: boolean): Promise<PreparedCopy> => {
+const prepareWorker = async (
+  options: PrepareOptions,
+  { isMain }: { readonly isMain: boolean },
+): Promise<PreparedCopy> => {
   const { dir, fs, clock, random } = options;
   const identity = await readIdentity(fs, dir);
   if (identity === undefined) {

@@ -77,11 +77,11 @@ export const benchCommand = (): Command =>
 const checkTargets = async (flags: BenchFlags, command: Command): Promise<void> => {
   const session = sessionOptions(command);
   const plan = readPlan(flags);
-  const spareCores = Math.min(DEFAULT_THREADS_MAX, Math.max(1, availableParallelism() - 1));
+  const defaultThreads = Math.min(DEFAULT_THREADS_MAX, Math.max(1, availableParallelism() - 1));
   const options = {
     plan,
     scale: parseNumber('--scale', flags.scale ?? '1', 0.001, 100),
-    threads: flags.threads === undefined ? spareCores : parseInteger('--threads', flags.threads, 1, 256),
+    threads: flags.threads === undefined ? defaultThreads : parseInteger('--threads', flags.threads, 1, 256),
     flags: command.optsWithGlobals(),
     onProgress: flags.quiet ? () => undefined : writeError,
   };

@@ -87,7 +87,7 @@ const checkNode = async (report: Report, dir: string, given: string | undefined)
   report.listed.push(...certificates.map((certificate) => ({ file, certificate })));
   const nodeId = given ?? /(?:^|, )DNS:([\w.-]+)(?=,|$)/.exec(certificates[0]?.subjectAltName ?? '')?.[1] ?? 'NODE-ID';
   const logger = { ...silentLogger, warn: (_: object, message: string) => void report.warnings.push(message) };
-  const problemOf = (hasPeers: boolean): Promise<string | undefined> =>
+  const problemOf = ({ hasPeers }: { readonly hasPeers: boolean }): Promise<string | undefined> =>
     CredentialsDirectory.open({
       dir,
       nodeId,
@@ -97,9 +97,9 @@ const checkNode = async (report: Report, dir: string, given: string | undefined)
       meter: noopMeter,
       logger,
     }).then((directory) => void directory.close(), messageOf);
-  const problem = await problemOf(true);
+  const problem = await problemOf({ hasPeers: true });
   if (problem === undefined) return;
-  const suitsSingleNode = (await problemOf(false)) === undefined;
+  const suitsSingleNode = (await problemOf({ hasPeers: false })) === undefined;
   report.problems.push(suitsSingleNode ? `${problem}. Only a single node can use ${dir} as it is` : problem);
 };
 

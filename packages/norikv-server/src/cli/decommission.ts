@@ -27,7 +27,7 @@ export const decommissionCommand = (): Command =>
       const session = sessionOptions(command);
       const isCancelled = flags.cancel === true;
       const { replicas, removed } = isCancelled
-        ? await requestRemoval(session, nodeId, true)
+        ? await requestRemoval(session, nodeId, { cancel: true })
         : await untilRemoved(await withAllNodes(session), nodeId);
       const groups = removed ? 0 : await readGroupsOn(session, nodeId);
       await writeResult(session.output, {
@@ -37,7 +37,11 @@ export const decommissionCommand = (): Command =>
       });
     });
 
-const requestRemoval = (session: SessionOptions, nodeId: string, cancel: boolean): Promise<Removal> => {
+const requestRemoval = (
+  session: SessionOptions,
+  nodeId: string,
+  { cancel }: { readonly cancel: boolean },
+): Promise<Removal> => {
   const { timeoutMs } = session;
   return callAnyEndpoint(session, (endpoint) =>
     callAdmin(session, endpoint, (admin) => admin.decommission({ nodeId, cancel }, { timeoutMs })),
@@ -59,7 +63,7 @@ const withAllNodes = (session: SessionOptions): Promise<SessionOptions> =>
  * repeated while the node is leaving, because that would undo a concurrent `--cancel`.
  */
 const untilRemoved = async (session: SessionOptions, nodeId: string): Promise<Removal> => {
-  let response = await requestRemoval(session, nodeId, false);
+  let response = await requestRemoval(session, nodeId, { cancel: false });
   const groupCount = response.removed ? 0 : await readGroupCount(session);
   let printed = '';
   /** Epoch of the newest view in which the node is leaving. */
@@ -77,7 +81,7 @@ const untilRemoved = async (session: SessionOptions, nodeId: string): Promise<Re
           : `${nodeId} still holds ${describeReplicas(view, nodeId, groupCount)}${obstacle}`;
       if (progress !== printed) writeError(progress);
       printed = progress;
-    } else if (leavingEpoch === undefined) response = await requestRemoval(session, nodeId, false);
+    } else if (leavingEpoch === undefined) response = await requestRemoval(session, nodeId, { cancel: false });
     else if (view.epoch > leavingEpoch) {
       // Another request could remove an empty node that has taken the ID meanwhile.
       if (node === undefined) return { replicas: 0, removed: true };

@@ -33,9 +33,9 @@ export interface Membership {
   /** All other nodes, including those that are dead or have left but are still remembered. */
   peers(): readonly Peer[];
   /** Nodes of other clusters that were contacted directly, the latest one of each address. They are not members. */
-  foreigners(): readonly Peer[];
+  foreignNodes(): readonly Peer[];
   /** Calls `listener` at each contact with a node of another cluster. */
-  onForeigner(listener: (peer: Peer) => void): void;
+  onForeignNode(listener: (peer: Peer) => void): void;
   /**
    * Reads the descriptor of the node at a gossip address (IP:port), without joining it. If that node's cluster has the
    * lineage of this one, it gets this node's descriptor in turn, as it does after a join.

@@ -112,6 +112,9 @@ export const NOT_CACHED: unique symbol = Symbol('not cached');
 /** What applying an entry needs. */
 export type ApplyStorage = Pick<Storage, 'get' | 'stagePut' | 'stageDelete' | 'commit'>;
 
+/** The argument `showsExpired` of the reads of {@link Storage}. */
+export const SHOW_EXPIRED = true;
+
 /** The key-value storage of a node. */
 export interface Storage {
   /** The durable applied states, as found when the storage was opened. */

@@ -5,14 +5,14 @@ import type { AcceptedConnection } from '../adapters/workers/supervisor-host.js'
 import type { Logger } from '../ports/logger.js';
 import type { WorkerProcess } from './worker-process.js';
 
-/** Waits are counted in sweeps, so that a pause of the whole machine counts as one. */
-const SWEEP_MS = 50;
-/** After this many sweeps without a response, a worker's connections go to workers that are as ready. */
-const LATE_SWEEPS = 2;
+/** Waits are counted in ticks, so that a pause of the whole machine counts as one. */
+const TICK_MS = 50;
+/** After this many ticks without a response, a worker's connections go to workers that are as ready. */
+const LATE_TICKS = 2;
 /** After this many, also to less ready ones. */
-const STUCK_SWEEPS = 15;
+const STUCK_TICKS = 15;
 /** After this many, they are closed if no other worker takes them. */
-const OVERDUE_SWEEPS = 100;
+const OVERDUE_TICKS = 100;
 /** The most connections that are sent for one response, and so the most that a hang can strand. */
 const BATCH_MAX = 16;
 const LOG_INTERVAL_MS = 60_000;
@@ -31,7 +31,7 @@ interface Exchange {
   /** Sent before the request. They stay open here, because Node.js may still have them in its queue. */
   readonly sent: Held[];
   waiting: Held[];
-  sweeps: number;
+  ticks: number;
 }
 
 export interface HandoverOptions {
@@ -120,10 +120,10 @@ export class Handover {
 
   #candidates(): WorkerProcess[] {
     const tiers = this.#options.tiers();
-    const within = (workers: readonly WorkerProcess[], sweeps: number): WorkerProcess[] =>
-      workers.filter((worker) => (this.#exchanges.get(worker)?.sweeps ?? 0) < sweeps);
-    const choices = tiers.flatMap((tier) => [within(tier, LATE_SWEEPS), within(tier, STUCK_SWEEPS)]);
-    return choices.find(({ length }) => length > 0) ?? within(tiers.flat(), OVERDUE_SWEEPS);
+    const within = (workers: readonly WorkerProcess[], ticks: number): WorkerProcess[] =>
+      workers.filter((worker) => (this.#exchanges.get(worker)?.ticks ?? 0) < ticks);
+    const choices = tiers.flatMap((tier) => [within(tier, LATE_TICKS), within(tier, STUCK_TICKS)]);
+    return choices.find(({ length }) => length > 0) ?? within(tiers.flat(), OVERDUE_TICKS);
   }
 
   /** @returns false if there is no candidate */
@@ -141,25 +141,25 @@ export class Handover {
   }
 
   #ask(worker: WorkerProcess, sent: Held[], waiting: Held[]): void {
-    this.#exchanges.set(worker, { sent, waiting, sweeps: 0 });
+    this.#exchanges.set(worker, { sent, waiting, ticks: 0 });
     worker.send({ type: 'ask-room' });
-    this.#scheduleSweep();
+    this.#scheduleTick();
   }
 
-  #scheduleSweep(): void {
-    this.#timer ??= this.#options.clock.setTimer(SWEEP_MS, () => this.#sweep(), { unref: true });
+  #scheduleTick(): void {
+    this.#timer ??= this.#options.clock.setTimer(TICK_MS, () => this.#tick(), { unref: true });
   }
 
-  #sweep(): void {
+  #tick(): void {
     this.#timer = undefined;
-    for (const exchange of this.#exchanges.values()) exchange.sweeps++;
+    for (const exchange of this.#exchanges.values()) exchange.ticks++;
     const candidates = this.#candidates();
-    for (const [worker, { sent, waiting, sweeps }] of this.#exchanges) {
-      if (sweeps >= LATE_SWEEPS && !candidates.includes(worker)) {
+    for (const [worker, { sent, waiting, ticks }] of this.#exchanges) {
+      if (ticks >= LATE_TICKS && !candidates.includes(worker)) {
         for (const { late } of waiting) late.push(worker);
         this.#reassign(waiting.splice(0), candidates);
       }
-      if (sweeps < OVERDUE_SWEEPS) this.#scheduleSweep();
+      if (ticks < OVERDUE_TICKS) this.#scheduleTick();
       else for (const held of sent.splice(0)) this.#close(held);
     }
   }

@@ -84,7 +84,7 @@ export class Supervisor {
   #admission: WorkerAdmission | undefined;
   /** The last that the main worker has reported. */
   #mainGossipAddress = '';
-  #broadcastEssence = '';
+  #broadcastFingerprint = '';
   #isStopping = false;
   #onChange: () => void = () => {};
   #fail!: (failure: CommandFailure) => void;
@@ -209,11 +209,11 @@ export class Supervisor {
       const message = `Worker ${slot.number} has not responded for ${silentMs / 1000} s. Killing it`;
       this.#options.logger.error({ worker: slot.number }, message);
     }
-    this.#reconcile(true);
+    this.#reconcile({ isPeriodic: true });
   }
 
   /** Starts and clears the workers that are due, and tells all workers of a change. */
-  #reconcile(isPeriodic = false): void {
+  #reconcile({ isPeriodic = false }: { readonly isPeriodic?: boolean } = {}): void {
     const { report, isStarted } = this.#main.process ?? {};
     if (isStarted) this.#mainStartedMs ??= this.#host.clock.monotonic();
     this.#admission = report?.admission ?? this.#admission;
@@ -222,15 +222,15 @@ export class Supervisor {
     // Only a main worker that belongs to a cluster is known to hold the directory's lock.
     if (!this.#isStopping && report?.gossipAddress) this.#reconcileFurther(report.gossipAddress, report.admission);
     const workers = this.#describe();
-    const essence = JSON.stringify(
+    const fingerprint = JSON.stringify(
       workers.map((worker) => [worker.state, worker.isNeeded, isWorkerReady(worker), worker.report?.sending]),
     );
-    if (isPeriodic || essence !== this.#broadcastEssence) {
+    if (isPeriodic || fingerprint !== this.#broadcastFingerprint) {
       // Messages for a frozen worker would pile up.
       const message = { type: 'workers', workers, restart: this.#options.restartCheck.report } as const;
       for (const process of this.#processes) if (!process.isSilent) process.send(message);
     }
-    this.#broadcastEssence = essence;
+    this.#broadcastFingerprint = fingerprint;
     this.#onChange();
   }
 

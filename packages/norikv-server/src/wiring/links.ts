@@ -17,7 +17,7 @@ export const monitorLinks = (
   const placement = protobufCaller(PEER_CALLS.placement, transport);
   const contact = protobufCaller(PEER_CALLS.contact, transport);
   const relay = relayCaller(transport);
-  /** An older release may relay without probing. Its links count as new, so it is a detour but confirms nothing. */
+  /** An older release may relay without probing. Its links count as new, so it is used but confirms nothing. */
   const reachThrough = (via: string, nodeId: string, timeoutMs: number): Promise<ReachedNode[]> =>
     relay.call(via, { target: nodeId, method: PEER_METHOD.readClock, body: new Uint8Array(0), timeoutMs }).then(
       () => [{ nodeId, connectedMs: 0, hostsMissing: 0 }],

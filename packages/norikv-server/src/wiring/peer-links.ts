@@ -40,7 +40,10 @@ const securityOf = ({ config, credentials }: ClusterOptions): PeerSecurity | und
 
 export const gossipSecurity = (options: ClusterOptions): Pick<MembershipOptions, 'security' | 'onKeyMismatch'> => {
   const security = securityOf(options);
-  return { security, onKeyMismatch: logKeyMismatches(options.clock, options.logger, security !== undefined) };
+  return {
+    security,
+    onKeyMismatch: logKeyMismatches(options.clock, options.logger, { hasKeys: security !== undefined }),
+  };
 };
 
 /** @param others the other members in the stored meta state @throws StartupError */

@@ -49,7 +49,7 @@ export const ENCRYPTION_MUTANTS: readonly DirectedMutant[] = [
     'key-dropped-before-sync',
     nodes('a rotation'),
     'A power loss brings back a file of a key that has left the identity file.',
-    patch(SURVEY, 'store, true)', 'store)'),
+    patch(SURVEY, 'store, { sync: true })', 'store)'),
   ),
   directed('rekeyed-before-sync', nodes('a rotation'), 'The copy of a file replaces it before it is durable.', {
     file: '../nori-io/src/encryption/key-usage.ts',

@@ -58,7 +58,7 @@ export const startGossip = (
 ): Membership => {
   const known = new Map<string, Heartbeat>();
   const listeners = new Set<() => void>();
-  const foreigners = new Map<string, Peer>();
+  const foreignNodes = new Map<string, Peer>();
   const foreignListeners = new Set<(peer: Peer) => void>();
   let descriptor = initialDescriptor;
   let isOpen = true;
@@ -123,7 +123,7 @@ export const startGossip = (
     meet: (sender) => {
       if (!isOpen || !isForeign(sender)) return false;
       const peer = { ...sender, state: 'alive' } as const;
-      foreigners.set(sender.address, peer);
+      foreignNodes.set(sender.address, peer);
       for (const listener of foreignListeners) listener(peer);
       return true;
     },
@@ -182,8 +182,8 @@ export const startGossip = (
       descriptor = changed;
       broadcast();
     },
-    foreigners: () => [...foreigners.values()],
-    onForeigner: (listener) => void foreignListeners.add(listener),
+    foreignNodes: () => [...foreignNodes.values()],
+    onForeignNode: (listener) => void foreignListeners.add(listener),
     inspect: (peerAddress) => void exchange(peerAddress, false),
     join: async (seeds) =>
       (await Promise.all(seeds.filter((seed) => seed !== address).map((seed) => exchange(seed)))).includes(true),

@@ -114,7 +114,7 @@ export const TRANSACTION_MUTANTS: readonly WorldMutant[] = [
     'watch-without-a-relay',
     'txnBrokenLink',
     'A node reads changes only over its own link to the leader.',
-    patch('core/watch/peer-routes', 'return this.#links.detourTo(nodeId);', 'return undefined;'),
+    patch('core/watch/peer-routes', 'return this.#links.relayTo(nodeId);', 'return undefined;'),
   ),
   mutant(
     'ready-without-a-leader',

@@ -282,15 +282,15 @@ export const TWO_PHASE_COMMIT_MUTANTS: readonly DirectedMutant[] = [
     'Pacing holds back a resolve.',
     patch(
       'core/proposals/entry-packer',
-      'bytes >= bytesMax && !isUpkeep(request)',
-      'bytes >= bytesMax && (request.step || !isUpkeep(request))',
+      'bytes >= bytesMax && !isInternal(request)',
+      'bytes >= bytesMax && (request.step || !isInternal(request))',
     ),
   ),
   directed(
     'resolve-behind-paced-writes',
     oneStore('paced writes fill the queue'),
     'A resolve waits behind the paced writes of its group.',
-    patch('core/proposals/group-queues', 'if (isUpkeep(request))', 'if (isUpkeep(request) && !request.step)'),
+    patch('core/proposals/group-queues', 'if (isInternal(request))', 'if (isInternal(request) && !request.step)'),
   ),
   directed(
     'resolve-refused-by-pacing',
@@ -298,15 +298,19 @@ export const TWO_PHASE_COMMIT_MUTANTS: readonly DirectedMutant[] = [
     'A resolve is refused while paced writes wait.',
     patch(
       'core/proposals/proposal-queue',
-      'if (isUpkeep(request)) return undefined;',
-      'if (isUpkeep(request) && !request.step) return undefined;',
+      'if (isInternal(request)) return undefined;',
+      'if (isInternal(request) && !request.step) return undefined;',
     ),
   ),
   directed(
     'resolve-refused-by-a-full-queue',
     oneStore('paced writes fill the queue'),
     'A resolve is refused while the queue is full of large writes.',
-    patch('core/proposals/proposal-queue', 'isUpkeep(request) ? queues', 'isUpkeep(request) && !request.step ? queues'),
+    patch(
+      'core/proposals/proposal-queue',
+      'isInternal(request) ? queues',
+      'isInternal(request) && !request.step ? queues',
+    ),
   ),
   directed(
     'resolve-not-deferred',

@@ -1,4 +1,4 @@
-// Detours, on real nodes in virtual time. Readiness, leader fitness and watches have files of their own.
+// Relays, on real nodes in virtual time. Readiness, leader fitness and watches have files of their own.
 import { afterEach, expect, test, vi } from 'vitest';
 import { PEER_METHOD } from '../../src/ports/peer-calls.js';
 import { refuseProbes } from '../simulation/broken-link.js';
@@ -32,7 +32,7 @@ const linkCallsIn = async (ms) => {
   return spies.flatMap((spy) => spy.mock.calls).filter(([, method]) => LINK_METHODS.includes(method)).length;
 };
 
-test.each([['a current'], ['an older']])('a slow call finds a detour through %s node at once', async (release) => {
+test.each([['a current'], ['an older']])('a slow call finds a relay through %s node at once', async (release) => {
   await start();
   if (release === 'an older') refuseProbes(cluster.nodes.n1.parts);
   expect(await linkCallsIn(3_000)).toBe(0);

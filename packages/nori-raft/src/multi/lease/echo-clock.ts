@@ -1,5 +1,5 @@
 import type { LeaseClock } from './lease-clock.js';
-import { type LeaseHorizon, PROMISE_PARTS } from './lease-horizon.js';
+import { type LatestLeaseEnd, PROMISE_PARTS } from './lease-end.js';
 
 /** Timestamps from here on state a promise. Those of older releases are lower. */
 export const STAMP_MIN = 2 ** 52;
@@ -20,13 +20,13 @@ export const promiseOf = (stamp: number): number =>
  */
 export class EchoClock {
   readonly #clock: LeaseClock;
-  readonly #horizon: LeaseHorizon;
+  readonly #latestLeaseEnd: LatestLeaseEnd;
   /** Random, so that a process does not mistake another's timestamps for its own. */
   readonly #origin: number;
 
-  constructor(clock: LeaseClock, horizon: LeaseHorizon, random: () => number) {
+  constructor(clock: LeaseClock, latestLeaseEnd: LatestLeaseEnd, random: () => number) {
     this.#clock = clock;
-    this.#horizon = horizon;
+    this.#latestLeaseEnd = latestLeaseEnd;
     this.#origin = Math.floor(random() * TIME_END);
   }
 
@@ -34,7 +34,7 @@ export class EchoClock {
   now(): number {
     const leaseNowMs = this.#clock.leaseNowMs();
     const time = (this.#origin + Math.floor(leaseNowMs)) % TIME_END;
-    return STAMP_MIN + time * PROMISE_PARTS + (this.#horizon.promiseParts(leaseNowMs) - 1);
+    return STAMP_MIN + time * PROMISE_PARTS + (this.#latestLeaseEnd.promiseParts(leaseNowMs) - 1);
   }
 
   /** Converts an echo to the lease clock. Undefined if there is no echo or it belongs to another process. */

@@ -18,7 +18,7 @@ const DELAY_FACTOR = 2;
  * round trips to the followers and with this node's own stalls. A node whose leaders serve requests starts a round on
  * every tick; an idle one keeps `heartbeatMs`.
  *
- * No choice here affects safety; see `LeaseHorizon`. A lease that lapses costs a ReadIndex round, never an election.
+ * No choice here affects safety; see `LatestLeaseEnd`. A lease that lapses costs a ReadIndex round, never an election.
  */
 export class HeartbeatPace {
   /** Set when a leader on this node gets a request. */

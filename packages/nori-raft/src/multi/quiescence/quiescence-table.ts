@@ -119,7 +119,7 @@ export class QuiescenceTable {
   #roundTick = 0;
   readonly #leaseEndsMax: number;
   /** A reusable heartbeat. It is taken out while in use, because a synchronous transport may re-enter. */
-  #spare: HeartbeatNumbers | undefined;
+  #scratch: HeartbeatNumbers | undefined;
 
   /** @param electionTicks the interval of quorum checks, which no lease exceeds */
   constructor(outbox: Outbox, heartbeatTicks: number, electionTicks: number) {
@@ -342,7 +342,7 @@ export class QuiescenceTable {
   #sendRound(slot: number, isCurrent: boolean): void {
     const rows = this.#rows;
     const row = slot * COLUMNS;
-    const sent = this.#takeSpare();
+    const sent = this.#takeScratch();
     sent.isResponse = false;
     sent.isCurrent = isCurrent;
     sent.groupId = rows[row + GROUP]!;
@@ -356,7 +356,7 @@ export class QuiescenceTable {
       sent.to = this.#followers[at + REPLICA]!;
       this.#outbox.addHeartbeat(this.#nodes[this.#followers[at + FOLLOWER_NODE]!]!, sent);
     }
-    this.#spare = sent;
+    this.#scratch = sent;
   }
 
   /**
@@ -391,7 +391,7 @@ export class QuiescenceTable {
   }
 
   #respond(node: NodeId, m: Readonly<HeartbeatNumbers>): void {
-    const sent = this.#takeSpare();
+    const sent = this.#takeScratch();
     sent.isResponse = true;
     sent.isCurrent = false;
     sent.groupId = m.groupId;
@@ -402,13 +402,13 @@ export class QuiescenceTable {
     sent.context = m.context;
     sent.transfer = 0;
     this.#outbox.addHeartbeat(node, sent);
-    this.#spare = sent;
+    this.#scratch = sent;
   }
 
-  #takeSpare(): HeartbeatNumbers {
-    const spare = this.#spare ?? emptyHeartbeat();
-    this.#spare = undefined;
-    return spare;
+  #takeScratch(): HeartbeatNumbers {
+    const scratch = this.#scratch ?? emptyHeartbeat();
+    this.#scratch = undefined;
+    return scratch;
   }
 
   #takeResponse(slot: number, node: NodeId, m: Readonly<HeartbeatNumbers>): boolean {

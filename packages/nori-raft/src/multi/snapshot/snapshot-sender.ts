@@ -172,11 +172,11 @@ export class SnapshotSender {
           const chunk = bytes.subarray(at, at + this.#chunkBytes);
           await this.#untilMaySend(stream, chunk.length, isActive);
           if (!isActive()) return;
-          this.#sendChunk(stream, chunk, false);
+          this.#sendChunk(stream, chunk, { last: false });
           at += chunk.length;
         }
       }
-      if (isActive()) this.#sendChunk(stream, new Uint8Array(0), true);
+      if (isActive()) this.#sendChunk(stream, new Uint8Array(0), { last: true });
     } catch (error) {
       if (isActive()) this.#end(stream, 'failed', (error as Error).message);
     }
@@ -215,7 +215,7 @@ export class SnapshotSender {
     return this.#budgetBytes > 0 ? 0 : Math.max(1, -this.#budgetBytes / bytesPerMs);
   }
 
-  #sendChunk(stream: Stream, bytes: Uint8Array, last: boolean): void {
+  #sendChunk(stream: Stream, bytes: Uint8Array, { last }: { readonly last: boolean }): void {
     const { id: streamId, group, to, term, head: snapshot, sent: offset } = stream;
     stream.sent += bytes.length;
     stream.isWhole = last;

@@ -142,7 +142,10 @@ const sliceOf = ({ entries, refused }: Response<'readLogs'>['slices'][number]): 
 /** Serves the messages from `source`. The addressed member validates sessions, groups and ranges. */
 export const backupHandlers = (source: BackupSource): BackupHandlers => {
   // A long-running command must not continue on a restored cluster that has taken over the addresses.
-  const cluster = async (target: BackupTarget | undefined, usesGroups = false): Promise<BackupSource> => {
+  const cluster = async (
+    target: BackupTarget | undefined,
+    { usesGroups = false }: { readonly usesGroups?: boolean } = {},
+  ): Promise<BackupSource> => {
     if (!target?.clusterId) return source;
     const { nodeId, clusterId, isSplit } = await source.layout();
     if (clusterId !== target.clusterId) {
@@ -159,8 +162,10 @@ export const backupHandlers = (source: BackupSource): BackupHandlers => {
     }
     return source;
   };
-  const member = async (target: BackupTarget | undefined, usesGroups = false): Promise<BackupNode> =>
-    (await cluster(target, usesGroups)).node(target?.nodeId ?? '');
+  const member = async (
+    target: BackupTarget | undefined,
+    { usesGroups = false }: { readonly usesGroups?: boolean } = {},
+  ): Promise<BackupNode> => (await cluster(target, { usesGroups })).node(target?.nodeId ?? '');
   return {
     async getLayout({ target }) {
       const { lastBackupMs, isSplit: _, ...layout } = await (await cluster(target)).layout();
@@ -172,11 +177,11 @@ export const backupHandlers = (source: BackupSource): BackupHandlers => {
       };
     },
     async startGroups({ target }) {
-      await (await cluster(target, true)).startGroups();
+      await (await cluster(target, { usesGroups: true })).startGroups();
       return {};
     },
     async takeCut({ target }) {
-      const { timeMs, positions, users, featureLevel } = await (await cluster(target, true)).cut();
+      const { timeMs, positions, users, featureLevel } = await (await cluster(target, { usesGroups: true })).cut();
       const byGroup = Object.fromEntries(Array.from(positions, ([group, position]) => [group, toPosition(position)]));
       return { timeMs: toUint64(timeMs), positions: byGroup, users, featureLevel };
     },
@@ -211,7 +216,7 @@ export const backupHandlers = (source: BackupSource): BackupHandlers => {
       };
     },
     async setFence({ target, fence }) {
-      await (await member(target, fence !== undefined)).setFence(fence && { lost: fence.lost });
+      await (await member(target, { usesGroups: fence !== undefined })).setFence(fence && { lost: fence.lost });
       return {};
     },
     async reinstate({ target, successorId }) {
@@ -223,7 +228,7 @@ export const backupHandlers = (source: BackupSource): BackupHandlers => {
         after: after && positionOf(after),
         ...(time && { time: { minMs: numberOf(time.minMs), maxMs: numberOf(time.maxMs) } }),
       }));
-      const results = await (await member(request.target, true)).reserve(request.session, reservations);
+      const results = await (await member(request.target, { usesGroups: true })).reserve(request.session, reservations);
       return { results: results.map((result) => ({ result: toReservationResult(result) })) };
     },
     async readLogs(request) {

@@ -124,7 +124,7 @@ export class CredentialsDirectory implements Credentials {
   }
 
   requirePeers(): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#serialize(async () => {
       if (this.#options.hasPeers) return;
       const options = { ...this.#options, hasPeers: true };
       const parts = await loadParts(this.#files, options);
@@ -135,7 +135,7 @@ export class CredentialsDirectory implements Credentials {
 
   /** Polls now. Resolves once any change has been applied or rejected. */
   reload(): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#serialize(async () => {
       const files = await read(this.#options);
       if (!files.equals(this.#files)) {
         await sleep(this.#options.clock, SETTLE_MS);
@@ -150,7 +150,7 @@ export class CredentialsDirectory implements Credentials {
     this.#timer?.cancel();
   }
 
-  #inTurn(step: () => Promise<void>): Promise<void> {
+  #serialize(step: () => Promise<void>): Promise<void> {
     const result = this.#reloading.then(step);
     this.#reloading = result.catch(() => {});
     return result;

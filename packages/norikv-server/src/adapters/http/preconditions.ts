@@ -22,11 +22,11 @@ export const parseTags = (header: string): Tags | undefined => {
   return Array.from(text.matchAll(TAG), ([, weak, tag]) => ({ isWeak: weak !== undefined, text: tag! }));
 };
 
-const names = (tags: Tags, version: Version | undefined, isWeakEnough: boolean): boolean => {
+const names = (tags: Tags, version: Version | undefined, comparison: 'weak' | 'strong'): boolean => {
   if (version === undefined) return false;
   if (tags === '*') return true;
   const text = formatVersion(version);
-  return tags.some((tag) => tag.text === text && (isWeakEnough || !tag.isWeak));
+  return tags.some((tag) => tag.text === text && (comparison === 'weak' || !tag.isWeak));
 };
 
 export interface Preconditions {
@@ -39,8 +39,8 @@ export const failedHeader = (
   { ifMatch, ifNoneMatch }: Preconditions,
   version: Version | undefined,
 ): 'If-Match' | 'If-None-Match' | undefined => {
-  if (ifMatch !== undefined && !names(ifMatch, version, false)) return 'If-Match';
-  return ifNoneMatch !== undefined && names(ifNoneMatch, version, true) ? 'If-None-Match' : undefined;
+  if (ifMatch !== undefined && !names(ifMatch, version, 'strong')) return 'If-Match';
+  return ifNoneMatch !== undefined && names(ifNoneMatch, version, 'weak') ? 'If-None-Match' : undefined;
 };
 
 /** Returns the version if `tags` is a single strong tag that holds one. */

@@ -23,7 +23,11 @@ const NO_KEYS =
   `Start this node with --certs-dir and its directory from \`norikv cert node\`. ${MIGRATE}`;
 
 /** Returns a listener that logs each problem of each host once. */
-export const logKeyMismatches = (clock: Clock, logger: Logger, hasKeys: boolean): ((mismatch: KeyMismatch) => void) => {
+export const logKeyMismatches = (
+  clock: Clock,
+  logger: Logger,
+  { hasKeys }: { readonly hasKeys: boolean },
+): ((mismatch: KeyMismatch) => void) => {
   const episodes = new EpisodeFilter(clock);
   return ({ address, problem }) => {
     if (!episodes.begins(`${parseAddress(address)?.host} ${problem}`)) return;

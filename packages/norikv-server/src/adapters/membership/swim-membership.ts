@@ -53,7 +53,7 @@ export interface MembershipOptions {
 }
 
 /** Contacts with nodes of other clusters. */
-class Foreigners {
+class ForeignNodes {
   readonly byAddress = new Map<string, Peer>();
   readonly listeners = new Set<(peer: Peer) => void>();
   readonly #logged = new Set<string>();
@@ -80,7 +80,7 @@ class Foreigners {
   }
 }
 
-const admission = (policy: MembershipPolicy | undefined, foreigners: Foreigners): AdmissionPolicy => {
+const admission = (policy: MembershipPolicy | undefined, foreignNodes: ForeignNodes): AdmissionPolicy => {
   const ownsId = ({ id, address }: Announcement): boolean => policy?.isRegisteredAt(id, address) ?? false;
   return {
     realmOf: (metadata) => clusterOf(decodeDescriptor(metadata)),
@@ -88,7 +88,7 @@ const admission = (policy: MembershipPolicy | undefined, foreigners: Foreigners)
     mayReplace: ({ id }, candidate) => policy === undefined || ownsId(candidate) || !policy.isConnected(id),
     yieldsId: () => policy?.isNewcomer() ?? true,
     greets: isSameLineage,
-    onForeign: (clusterId, address, member) => foreigners.add(clusterId, address, member),
+    onForeign: (clusterId, address, member) => foreignNodes.add(clusterId, address, member),
   };
 };
 
@@ -119,7 +119,7 @@ const followKeys = (swim: Swim, { credentials }: PeerSecurity, logger: Logger | 
 export class SwimMembership implements Membership {
   readonly failed: Promise<Error>;
   readonly #swim: Swim;
-  readonly #foreigners: Foreigners;
+  readonly #foreignNodes: ForeignNodes;
   readonly #listeners = new Set<() => void>();
   readonly #ended: Promise<void>;
   /** The addresses at which a node listens that advertises another one. */
@@ -128,8 +128,8 @@ export class SwimMembership implements Membership {
   #unreachedTimer: ReturnType<typeof setTimeout> | undefined;
   #stopFollowingKeys: (() => void) | undefined;
 
-  private constructor(swim: Swim, foreigners: Foreigners) {
-    this.#foreigners = foreigners;
+  private constructor(swim: Swim, foreignNodes: ForeignNodes) {
+    this.#foreignNodes = foreignNodes;
     this.#swim = swim;
     let fail!: (error: Error) => void;
     this.failed = new Promise((resolve) => {
@@ -143,7 +143,7 @@ export class SwimMembership implements Membership {
     const { nodeId, bind, descriptor, meter, logger, policy, security, onKeyMismatch = () => {} } = given;
     // Gossip is the first thing that a node with peers opens.
     await security?.credentials.requirePeers();
-    const foreigners = new Foreigners(logger);
+    const foreignNodes = new ForeignNodes(logger);
     const options = { id: nodeId, bind: formatAddress(bind), metadata: descriptor, cluster: GOSSIP_NAME, meter };
     const { advertise, localPorts, connectionsMax } = given;
     const inside = advertise === undefined ? [] : await listenAddresses(bind);
@@ -152,10 +152,10 @@ export class SwimMembership implements Membership {
       if (membership !== undefined) membership.#isReached ||= hostOf(from) !== hostOf(nodeId);
     };
     try {
-      const hooks = { admission: admission(policy, foreigners), onKeyMismatch, onProbe };
+      const hooks = { admission: admission(policy, foreignNodes), onKeyMismatch, onProbe };
       const location = { zone: given.zone ?? '', localPorts, ...(advertise === undefined ? {} : { advertise }) };
       const swim = await Swim.start({ ...options, ...location, ...encryption(security), ...hooks, connectionsMax });
-      membership = new SwimMembership(swim, foreigners);
+      membership = new SwimMembership(swim, foreignNodes);
       membership.#inside = inside;
       membership.#warnUntilReached(given);
       membership.#stopFollowingKeys = security && followKeys(swim, security, logger);
@@ -206,12 +206,12 @@ export class SwimMembership implements Membership {
     }));
   }
 
-  foreigners(): readonly Peer[] {
-    return [...this.#foreigners.byAddress.values()];
+  foreignNodes(): readonly Peer[] {
+    return [...this.#foreignNodes.byAddress.values()];
   }
 
-  onForeigner(listener: (peer: Peer) => void): void {
-    this.#foreigners.listeners.add(listener);
+  onForeignNode(listener: (peer: Peer) => void): void {
+    this.#foreignNodes.listeners.add(listener);
   }
 
   inspect(address: string): void {
@@ -262,7 +262,7 @@ export class SwimMembership implements Membership {
 
   async close(): Promise<void> {
     clearTimeout(this.#unreachedTimer);
-    this.#foreigners.listeners.clear();
+    this.#foreignNodes.listeners.clear();
     this.#stopFollowingKeys?.();
     await this.#swim.close();
     await this.#ended;

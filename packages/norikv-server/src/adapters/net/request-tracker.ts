@@ -11,7 +11,7 @@ const WAITING_MAX = 1000;
  * 3,000 small requests for 1 MiB values took 900 MiB.
  *
  * A drain closes idle connections at once and busy ones after their response. Node.js's `closeIdleConnections` is not
- * enough, because it spares connections that have sent nothing yet.
+ * enough, because it skips connections that have sent nothing yet.
  */
 export class RequestTracker {
   /** Connections with a request in flight, and their queued requests. */

@@ -37,7 +37,9 @@ const writeTemporary = async (...[path, content, access]: Files[number]): Promis
   await rm(temporaryOf(path), { force: true });
   // When root renews a certificate in place, the node's user must still be able to read it.
   const mode = path.endsWith('.crt') ? 0o644 : 0o600;
-  await writeNew(temporaryOf(path), content, access ?? { mode, ...(await ownerForRoot(path)) }, access !== undefined);
+  await writeNew(temporaryOf(path), content, access ?? { mode, ...(await ownerForRoot(path)) }, {
+    ignoresUmask: access !== undefined,
+  });
 };
 
 const ownerForRoot = async (path: string): Promise<Pick<Stats, 'uid' | 'gid'> | undefined> => {
@@ -50,7 +52,7 @@ const writeNew = async (
   path: string,
   content: string | Uint8Array,
   access: Access,
-  ignoresUmask = false,
+  { ignoresUmask = false }: { readonly ignoresUmask?: boolean } = {},
 ): Promise<void> => {
   const file = await open(path, 'wx', ignoresUmask ? 0o600 : access.mode);
   try {

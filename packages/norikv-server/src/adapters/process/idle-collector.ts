@@ -2,7 +2,7 @@
 // so an idle node would keep its garbage for minutes. A collection can pause the node for more than 100 ms, so these
 // steps wait until the node is idle:
 //
-// 1. The storage engine frees its spare buffers and threads. Its next flush has to start a thread.
+// 1. The storage engine frees its pooled buffers and threads. Its next flush has to start a thread.
 // 2. An incremental, compacting collection frees the garbage. Node.js 20 returns the free pages to the system, but
 //    later versions keep them.
 // 3. After minutes without any request, a last-resort collection returns those pages.
@@ -50,7 +50,7 @@ export const collectIncrementally = (collect: Collect): void => {
 };
 
 export interface IdleNode {
-  /** Frees spare buffers. Garbage is collected afterwards. */
+  /** Frees pooled buffers. Garbage is collected afterwards. */
   releaseMemory(): Promise<void>;
   /** A number that grows whenever the node serves a request or applies a write. */
   workDone(): number;

@@ -6,7 +6,7 @@
 import { access, readdirSync } from 'node:fs';
 import { cgroupDirs, lowestLimit, type ReadText, readOrEmpty } from '../../config/cgroup.js';
 
-/** 64 reads in flight, and spare threads for the log. An idle thread costs about 10 KiB. */
+/** 64 reads in flight, and further threads for the log. An idle thread costs about 10 KiB. */
 const THREADS = 72;
 /** libuv's default. */
 const THREADS_MIN = 4;

@@ -45,7 +45,7 @@ const UNKNOWN_ORIGIN: Origin = { address: '', isTls: false };
  *
  * If tokens are required, it also bounds the connections that have not presented a valid one. Each is closed after a
  * fixed time, however busy it is. If they have too many requests in flight together, the one with the most is
- * destroyed, which spares probes.
+ * destroyed, so that probes survive.
  */
 export class Gate {
   readonly #access: Access;

@@ -31,11 +31,11 @@ export class RestartWatcher implements RestartCheck {
   start(hasPeers: boolean): void {
     this.#hasPeers = hasPeers;
     this.#isWatching = true;
-    void this.#run(false);
+    void this.#run({ isFresh: false });
   }
 
   refresh(): Promise<RestartReport> {
-    this.#queued ??= this.#run(true);
+    this.#queued ??= this.#run({ isFresh: true });
     return this.#queued;
   }
 
@@ -44,7 +44,7 @@ export class RestartWatcher implements RestartCheck {
     this.#timer?.cancel();
   }
 
-  #run(isFresh: boolean): Promise<RestartReport> {
+  #run({ isFresh }: { readonly isFresh: boolean }): Promise<RestartReport> {
     const run = this.#last.then(async () => {
       if (isFresh) this.#queued = undefined;
       this.#timer?.cancel();
@@ -58,7 +58,8 @@ export class RestartWatcher implements RestartCheck {
         this.#logger.warn({}, `The node could not start again: ${adminMessage}`);
       }
       const delayMs = this.report.obstacles.length > 0 ? INTERVAL_MS.blocked : INTERVAL_MS.clear;
-      if (this.#isWatching) this.#timer = this.#clock.setTimer(delayMs, () => void this.#run(false), { unref: true });
+      if (this.#isWatching)
+        this.#timer = this.#clock.setTimer(delayMs, () => void this.#run({ isFresh: false }), { unref: true });
       return this.report;
     });
     this.#last = run;

@@ -59,7 +59,7 @@ export class StartDryRun {
   /** The inputs that were pipes at the start. */
   readonly #pipes: Promise<readonly string[]>;
   readonly #probe: Promise<KeyCommandProbe>;
-  /** Spares a TLS handshake for each run. */
+  /** Saves a TLS handshake for each run. */
   #validCredentials: { readonly files: NodeFiles; readonly needs: string; readonly untilMs: number } | undefined;
 
   constructor(options: StartDryRunOptions) {

@@ -20,7 +20,7 @@ import { type Directories, SnapshotExport } from './snapshot-export.js';
 /** How often a full disk is tried again. */
 const RETRY_AFTER_MS = 200;
 /** Space that must stay free beside a large incoming snapshot, for the log and for flushes. */
-const SPARE_BYTES_MAX = 128 * 2 ** 20;
+const HEADROOM_BYTES_MAX = 128 * 2 ** 20;
 
 export interface GroupSnapshotsDependencies {
   readonly lsm: Lsm;
@@ -155,7 +155,7 @@ export class GroupSnapshots implements StorageSnapshots, Directories {
   /** Fails before gigabytes are written in vain. The sender retries later. */
   async #assertRoom(dir: string, bytes: number): Promise<void> {
     const freeBytes = await this.#fs.freeBytes(dir);
-    const neededBytes = bytes + Math.min(bytes, SPARE_BYTES_MAX);
+    const neededBytes = bytes + Math.min(bytes, HEADROOM_BYTES_MAX);
     if (freeBytes < neededBytes) throw noSpace(`it needs ${mib(neededBytes)} free, and the disk has ${mib(freeBytes)}`);
   }
 

@@ -103,7 +103,7 @@ export class Ballast {
     if (this.#state !== 'present') return false;
     this.#state = 'released';
     const { fs, path } = this.#options;
-    await this.#inTurn(async () => {
+    await this.#serialize(async () => {
       await fs.unlink(path).catch(() => {});
       await this.#resizeRemnant(this.#bytes * REMNANT_SHARE);
     });
@@ -113,7 +113,7 @@ export class Ballast {
 
   /** Halves the remnant. Resolves with whether that has freed any space. */
   releaseMore(): Promise<boolean> {
-    return this.#inTurn(async () => {
+    return this.#serialize(async () => {
       if (this.#remnantBytes === 0) return false;
       await this.#resizeRemnant(this.#remnantBytes / 2);
       return true;
@@ -130,7 +130,7 @@ export class Ballast {
   }
 
   /** Runs one change of the files at a time. `work` must not reject. */
-  #inTurn<T>(work: () => Promise<T>): Promise<T> {
+  #serialize<T>(work: () => Promise<T>): Promise<T> {
     const done = this.#work.then(work);
     this.#work = done;
     return done;
@@ -139,7 +139,7 @@ export class Ballast {
   #schedule(): void {
     if (this.#closed || this.#options.bytes === 0) return;
     this.#timer?.cancel();
-    this.#timer = this.#options.clock.setTimer(RETRY_MS, () => void this.#inTurn(() => this.#create()), {
+    this.#timer = this.#options.clock.setTimer(RETRY_MS, () => void this.#serialize(() => this.#create()), {
       unref: true,
     });
   }

@@ -33,10 +33,13 @@ export const requireKeyIds = (fs: FileSystem, dir: string, needed: readonly stri
 
 /**
  * The bytes of a store by key ID, and under `plaintext`.
- * @param sync makes the absence of the other files durable
+ * @param options.sync makes the absence of the other files durable
  */
-export const storeBytesByKey = (fs: FileSystem, store: string, sync = false): Promise<Record<string, number>> =>
-  bytesByKey(fs, store, { skip: (name) => ALWAYS_PLAINTEXT.test(name), sync });
+export const storeBytesByKey = (
+  fs: FileSystem,
+  store: string,
+  { sync = false }: { readonly sync?: boolean } = {},
+): Promise<Record<string, number>> => bytesByKey(fs, store, { skip: (name) => ALWAYS_PLAINTEXT.test(name), sync });
 
 /** Moves the files of `AtomicFile` to the current key. The libraries move their own. */
 export const rekeySmallFiles = async (fs: FileSystem, paths: readonly string[]): Promise<void> => {

@@ -79,7 +79,7 @@ export class KeySurvey {
     const isUsed = (id: string): boolean => id === fs.encryption!.keys.currentId || id in bytes;
     const before = listed();
     if (!before.every(isUsed)) {
-      bytes = await storeBytesByKey(fs, store, true);
+      bytes = await storeBytesByKey(fs, store, { sync: true });
       await dataDir.keepKeys(before.filter(isUsed));
       for (const keyId of before.filter((id) => !listed().includes(id))) {
         logger.info({ keyId }, 'Rewrote the last file of an old encryption key. `norikv status` covers all nodes');

@@ -50,7 +50,7 @@ export class SupervisorLink implements WorkerLink {
   #local: LocalWorker | undefined;
   #workers: readonly WorkerInfo[] = [];
   #heardMs = 0;
-  #reported = { atMs: Number.NEGATIVE_INFINITY, essence: '' };
+  #reported = { atMs: Number.NEGATIVE_INFINITY, fingerprint: '' };
   #nextId = 0;
   #isStarted = false;
   #isNodeStopping = false;
@@ -169,15 +169,15 @@ export class SupervisorLink implements WorkerLink {
     const report = this.#local!.report();
     const atMs = performance.now();
     const isStarted = this.#isStarted;
-    const essence = JSON.stringify([
+    const fingerprint = JSON.stringify([
       isStarted,
       report.status.ready,
       report.gossipAddress,
       report.admission,
       report.sending,
     ]);
-    if (essence === this.#reported.essence && atMs - this.#reported.atMs < REPORT_INTERVAL_MS) return;
-    this.#reported = { atMs, essence };
+    if (fingerprint === this.#reported.fingerprint && atMs - this.#reported.atMs < REPORT_INTERVAL_MS) return;
+    this.#reported = { atMs, fingerprint };
     void send({ type: 'report', report, isStarted });
   }
 }

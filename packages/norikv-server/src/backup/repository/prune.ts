@@ -6,7 +6,7 @@
 // 4. Delete the old manifests, each before its parent.
 // 5. Delete the objects that no kept backup needs. This includes those of drafts and of interrupted prunes.
 //
-// The writer may take backups meanwhile. They build on the latest one, which is kept, and `Sweep` spares their objects.
+// The writer may take backups meanwhile. They build on the latest one, which is kept, and `Sweep` keeps their objects.
 import type { Clock } from 'nori-io';
 import { BackupError } from '../backup-error.js';
 import type { ObjectStore } from '../stores/object-store.js';

@@ -9,7 +9,7 @@ import type { ObjectStore } from '../stores/object-store.js';
  */
 export class Sweep {
   readonly #store: ObjectStore;
-  readonly #spared = new Set<string>();
+  readonly #kept = new Set<string>();
   readonly #deletions = new Map<string, Promise<void>>();
 
   constructor(store: ObjectStore) {
@@ -17,13 +17,13 @@ export class Sweep {
   }
 
   /** Resolves when the object can be stored without being deleted afterwards. */
-  async spare(name: string): Promise<void> {
-    this.#spared.add(name);
+  async keep(name: string): Promise<void> {
+    this.#kept.add(name);
     await this.#deletions.get(name)?.catch(() => undefined);
   }
 
   async delete(name: string): Promise<void> {
-    if (this.#spared.has(name)) return;
+    if (this.#kept.has(name)) return;
     const deletion = this.#store.delete(name).finally(() => this.#deletions.delete(name));
     this.#deletions.set(name, deletion);
     await deletion;

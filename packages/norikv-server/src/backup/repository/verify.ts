@@ -175,7 +175,7 @@ class Verifier {
       const damage =
         change.damage ?? checkDigest(this.#store, state, group, merge?.whole ?? change, merge ? '' : check.digest);
       check.digest = state.groups.get(group)!.digest;
-      if (damage !== undefined) this.#breakGroup(group, listed, damage, !change.isFromStart);
+      if (damage !== undefined) this.#breakGroup(group, listed, damage, { isReplaceable: !change.isFromStart });
     }
   }
 
@@ -188,7 +188,8 @@ class Verifier {
 
   async check({ listed, object, pieces }: ObjectStep, found: Uint8Array | DamageError | undefined): Promise<void> {
     if (found instanceof DamageError) {
-      for (const { group, stream } of pieces) this.#breakGroup(group, listed, found, stream === 'log');
+      for (const { group, stream } of pieces)
+        this.#breakGroup(group, listed, found, { isReplaceable: stream === 'log' });
       return;
     }
     const objectDamage = checkObject(this.#store, object, found);
@@ -197,7 +198,7 @@ class Verifier {
       const stored = found?.subarray(piece.offset, piece.offset + piece.bytes);
       const check = this.#groups.get(group)!;
       const bytes = openPiece(this.#store, piece, stored, check.key);
-      if (bytes instanceof DamageError) this.#breakGroup(group, listed, bytes, stream === 'log');
+      if (bytes instanceof DamageError) this.#breakGroup(group, listed, bytes, { isReplaceable: stream === 'log' });
       else await this.#decode(group, listed, stream, (streams) => streams[stream].push(bytes));
       if (stream === 'log' && check.damage === undefined) check.logPieces++;
     }
@@ -247,11 +248,16 @@ class Verifier {
     } catch (error) {
       if (!(error instanceof RangeError)) throw error;
       const problem = `has a broken ${stream} for group ${group} (${error.message})`;
-      this.#breakGroup(group, listed, new DamageError(this.#store, listed.name, problem), false);
+      this.#breakGroup(group, listed, new DamageError(this.#store, listed.name, problem), { isReplaceable: false });
     }
   }
 
-  #breakGroup(group: GroupId, listed: ListedBackup, error: DamageError, isReplaceable: boolean): void {
+  #breakGroup(
+    group: GroupId,
+    listed: ListedBackup,
+    error: DamageError,
+    { isReplaceable }: { readonly isReplaceable: boolean },
+  ): void {
     const check = this.#groups.get(group)!;
     check.damage = isReplaceable && check.damage !== 'lasting' ? 'replaceable' : 'lasting';
     this.#break(check, listed, error);

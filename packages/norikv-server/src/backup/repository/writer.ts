@@ -144,7 +144,7 @@ class Writer implements BackupWriter {
     this.#assertIdle();
     this.#abandonDraft();
     const put = async (name: string, bytes: Uint8Array): Promise<void> => {
-      for (const sweep of this.#sweeps) await sweep.spare(name);
+      for (const sweep of this.#sweeps) await sweep.keep(name);
       lease.assertHeld();
       await store.put(name, bytes);
     };

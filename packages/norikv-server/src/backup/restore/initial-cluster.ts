@@ -60,7 +60,9 @@ export const metaConfigOf = (state: MetaState): GroupConfig => {
     if (change === undefined) break;
     voters = change.to === 'voter' ? [...voters, change.nodeId] : voters.filter((id) => id !== change.nodeId);
   }
-  const numbersOf = (isVoter: boolean): number[] =>
-    [...state.nodes.values()].filter(({ id }) => voters.includes(id) === isVoter).map(({ number }) => number);
-  return { ...votersOnly(numbersOf(true)), learners: numbersOf(false) };
+  const numbersOf = (role: 'voters' | 'learners'): number[] =>
+    [...state.nodes.values()]
+      .filter(({ id }) => voters.includes(id) === (role === 'voters'))
+      .map(({ number }) => number);
+  return { ...votersOnly(numbersOf('voters')), learners: numbersOf('learners') };
 };

@@ -60,13 +60,13 @@ export const assessReplacement = async (
 
 /**
  * Refuses to undo an earlier restore by accident. Starting over from the same backup needs no confirmation.
- * @param isChosen whether the operator has selected the backup, instead of taking the latest
+ * @param options.isChosen whether the operator has selected the backup, instead of taking the latest
  * @throws BackupError `RESTORE_REFUSED`
  */
 export const checkConfirmed = (
   { behind, lastRestoredId }: Replacement,
   { id, clusterId }: ClusterBackup,
-  isChosen: boolean,
+  { isChosen }: { readonly isChosen: boolean },
   named: string | undefined,
 ): void => {
   if (!isChosen && lastRestoredId !== undefined && lastRestoredId !== id) {

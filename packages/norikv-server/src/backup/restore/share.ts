@@ -7,7 +7,7 @@ import type { RestorePlan } from './plan.js';
 import { Regrouping } from './regroup.js';
 
 /** Space that must be free beside the data, for compactions and for the node's log. Less for a small share. */
-const SPARE_BYTES_MAX = 128 * 1024 * 1024;
+const HEADROOM_BYTES_MAX = 128 * 1024 * 1024;
 
 /** The groups of a plan that one node restores, and what that takes. */
 export class Share {
@@ -67,6 +67,6 @@ export class Share {
     const mayHaveHomes = backup.featureLevel >= CROSS_SHARD_LEVEL || backup.kind === 'recovery';
     const others = mayHaveHomes ? [...backup.groups.keys()].filter((group) => !this.#sources.has(group)) : [];
     const homeBytes = Math.max(0, ...others.map((group) => archivedBytes(backup, [group])));
-    return Math.ceil(dataBytes + roundBytes + homeBytes + Math.min(SPARE_BYTES_MAX, logBytes + dataBytes / 4));
+    return Math.ceil(dataBytes + roundBytes + homeBytes + Math.min(HEADROOM_BYTES_MAX, logBytes + dataBytes / 4));
   }
 }

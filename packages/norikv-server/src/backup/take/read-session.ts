@@ -27,7 +27,7 @@ const PROBE_TIMEOUT_MS = 8000;
 /** A node that responds to probes, but has not completed a call in this time, is stalled. Its disk may hang. */
 const STALLED_MS = 120_000;
 /** How long to wait for a call whose failure does no harm. */
-export const COURTESY_MS = 2000;
+export const BEST_EFFORT_TIMEOUT_MS = 2000;
 /** Frequent enough to be smooth. A read costs both sides as much CPU as copying several hundred KiB. */
 const READS_PER_SECOND = 32;
 const READ_BYTES_MIN = 16 * 1024;
@@ -194,7 +194,7 @@ export class ReadSession {
 
   async #notify(nodeId: string, call: (node: BackupNode) => Promise<void>): Promise<void> {
     const { source, clock } = this.#options;
-    await within(clock, COURTESY_MS, call(source.node(nodeId))).catch(() => undefined);
+    await within(clock, BEST_EFFORT_TIMEOUT_MS, call(source.node(nodeId))).catch(() => undefined);
   }
 
   #scheduleRenewal(): void {

@@ -9,12 +9,12 @@ import type { Backup, BackupDraft, BackupWriter } from '../repository/backup.js'
 import { plaintextBackupRefused, sourceEncryptionOf } from '../source-encryption.js';
 import { copyLogs, copySnapshot } from './copy.js';
 import { GroupReservations } from './group-reservations.js';
-import { COURTESY_MS, isTransient, ReadSession, type ReadSessionOptions } from './read-session.js';
+import { BEST_EFFORT_TIMEOUT_MS, isTransient, ReadSession, type ReadSessionOptions } from './read-session.js';
 import { replicasOf, surveyMembers } from './replicas.js';
 import { planSnapshots, type SnapshotReason } from './snapshot-policy.js';
 
 /** A backup fails after it has waited this long for the cluster without completing another snapshot. */
-const PATIENCE_MS = 60_000;
+const STALL_TIMEOUT_MS = 60_000;
 const PAUSE_MIN_MS = 250;
 const PAUSE_MAX_MS = 5000;
 /** Members that are read at the same time. It bounds the memory of the command, at up to 12 MiB for each. */
@@ -126,7 +126,7 @@ export class BackupRun {
   /** Fills the draft, and returns the cut that it ends at. */
   async copy(): Promise<Cut> {
     const { clock, signal, onRetry, writer } = this.#options;
-    // Time spent copying does not count as waiting, or one long transfer would use up the patience.
+    // Time spent copying does not count as waiting, or one long transfer would use up the timeout.
     const waitedMs = (): number => clock.monotonic() - this.#copyingMs;
     let progressMs = waitedMs();
     let fewestMissing = Number.POSITIVE_INFINITY;
@@ -147,7 +147,7 @@ export class BackupRun {
           progressMs = waitedMs();
         }
         const stalledMs = waitedMs() - progressMs;
-        if (stalledMs >= PATIENCE_MS) throw gaveUp(error);
+        if (stalledMs >= STALL_TIMEOUT_MS) throw gaveUp(error);
         onRetry?.(error);
         await sleep(clock, Math.min(PAUSE_MAX_MS, Math.max(PAUSE_MIN_MS, stalledMs / 2)), signal);
       }
@@ -168,7 +168,7 @@ export class BackupRun {
   /** Tells the cluster that the repository has its state as of `cut`. Only monitoring depends on it. */
   async record({ timeMs }: Cut): Promise<void> {
     const { source, clock } = this.#options;
-    await within(clock, COURTESY_MS, source.recordBackup(timeMs)).catch(() => undefined);
+    await within(clock, BEST_EFFORT_TIMEOUT_MS, source.recordBackup(timeMs)).catch(() => undefined);
   }
 
   /** Releases the reservations. Until then, the replicas retain their logs from the cut on. */
@@ -300,7 +300,7 @@ const needsSnapshots = (): BackupError =>
 const gaveUp = (cause: NodeError): BackupError =>
   new BackupError(
     'BACKUP_FAILED',
-    `The backup made no progress for ${PATIENCE_MS / 1000} s: ${asSentence(cause.message)} ` +
+    `The backup made no progress for ${STALL_TIMEOUT_MS / 1000} s: ${asSentence(cause.message)} ` +
       'No backup was added, and earlier ones are unchanged. Check `norikv status`, and try again.',
     { cause },
   );

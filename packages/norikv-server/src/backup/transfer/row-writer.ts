@@ -33,7 +33,7 @@ export interface RowWriterOptions {
   readonly clock: Clock;
   readonly ifAbsent: boolean;
   /** How long to retry while no write succeeds. */
-  readonly patienceMs: number;
+  readonly retryForMs: number;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -191,11 +191,11 @@ export class RowWriter {
         this.#wake = resolve;
       });
     }
-    const { clock, patienceMs, signal } = this.#options;
+    const { clock, retryForMs, signal } = this.#options;
     signal?.throwIfAborted();
     this.#stall ??= { sinceMs: clock.monotonic(), pauseMs: PAUSE_MIN_MS };
     const stall = this.#stall;
-    if (this.#isRefused || clock.monotonic() - stall.sinceMs >= patienceMs) throw this.#lastFailure;
+    if (this.#isRefused || clock.monotonic() - stall.sinceMs >= retryForMs) throw this.#lastFailure;
     await sleep(clock, stall.pauseMs);
     stall.pauseMs = Math.min(2 * stall.pauseMs, PAUSE_MAX_MS);
     for (const write of this.#deferred.splice(0)) this.#start(write);

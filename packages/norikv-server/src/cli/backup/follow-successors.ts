@@ -30,7 +30,7 @@ export const followSuccessors = async (
     };
     const use = (source: BackupSource) => follow({ ...source, layout: () => source.layout().then(unlessReplaced) });
     try {
-      return await withBackupSource(session, use, true);
+      return await withBackupSource(session, use, { skipsReplaced: true });
     } catch (error) {
       if (followed === undefined || !mayBeSwitch(error)) throw error;
       const next = await nextCluster(session, signal);
@@ -52,9 +52,9 @@ const nextCluster = async (session: SessionOptions, signal: AbortSignal): Promis
     clock.monotonic() < untilMs;
     await sleep(clock, POLL_MS, signal)
   ) {
-    const layout = await withBackupSource(session, (source) => abortable(source.layout(), signal), true).catch(
-      (error: unknown) => (error instanceof NodeError ? undefined : Promise.reject(error)),
-    );
+    const layout = await withBackupSource(session, (source) => abortable(source.layout(), signal), {
+      skipsReplaced: true,
+    }).catch((error: unknown) => (error instanceof NodeError ? undefined : Promise.reject(error)));
     if (layout !== undefined && !layout.isReplaced) return layout.clusterId;
   }
   return undefined;

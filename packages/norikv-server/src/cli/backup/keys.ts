@@ -67,15 +67,15 @@ export const loadBackupKeys = async (flags: BackupKeyFlags, store: ObjectStore):
 /**
  * Keeps a forgotten option from ending the encryption, and a key that nobody could fetch again from being used. It
  * precedes every write and every prune of the command.
- * @param mayReplaceKey only warn if the previous backup's key is absent. Otherwise an overwritten key file would go
- *   unnoticed until the backups that its stored copy can read have been pruned.
+ * @param options.mayReplaceKey only warn if the previous backup's key is absent. Otherwise an overwritten key file
+ *   would go unnoticed until the backups that its stored copy can read have been pruned.
  */
 export const checkKeysToWrite = async (
   given: BackupKeys,
   store: ObjectStore,
   source: BackupSource,
   layout: ClusterLayout,
-  mayReplaceKey = false,
+  { mayReplaceKey = false }: { readonly mayReplaceKey?: boolean } = {},
 ): Promise<void> => {
   const { current, keys, allowsPlaintext } = given;
   if (allowsPlaintext && current !== undefined) {

@@ -45,12 +45,13 @@ class EndpointError extends NodeError {}
 
 /**
  * Runs `use` with the cluster behind `--endpoints`, then closes the connections and aborts the calls in flight.
- * @param skipsReplaced if the endpoints lead to a replaced cluster and to another, use the other instead of failing
+ * @param options.skipsReplaced if the endpoints lead to a replaced cluster and to another, use the other instead of
+ *   failing
  */
 export const withBackupSource = async <T>(
   session: SessionOptions,
   use: (source: BackupSource) => Promise<T>,
-  skipsReplaced = false,
+  { skipsReplaced = false }: { readonly skipsReplaced?: boolean } = {},
 ): Promise<T> => {
   const { tls } = await session.credentials();
   const router = new EndpointRouter(

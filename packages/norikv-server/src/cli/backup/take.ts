@@ -76,7 +76,7 @@ export const runBackup = async (session: SessionOptions, dest: string, request: 
       signal,
     );
     const unsaved = isReplaced ? await destination.unsavedRestores(await destination.list()) : [];
-    await abortable(checkKeysToWrite(keys, target.previous, source, layout, isFull), signal);
+    await abortable(checkKeysToWrite(keys, target.previous, source, layout, { mayReplaceKey: isFull }), signal);
     const writer = await openSystemWriter(target.store, clusterId, signal, {
       ...target.writerOptions,
       key: keys.current,
@@ -124,7 +124,7 @@ export const runBackup = async (session: SessionOptions, dest: string, request: 
   const onChange = (text: string): void => line.note(`${formatTime(clock.now())} ${text}`);
   const work =
     intervalMs === undefined
-      ? withBackupSource(session, backUp, true)
+      ? withBackupSource(session, backUp, { skipsReplaced: true })
       : followSuccessors(session, backUp, signal, onChange);
   try {
     await Promise.race([work, timedOut]);

@@ -53,7 +53,8 @@ export const deploy = async (fleet: Fleet, request: DeployRequest): Promise<void
     ];
     await say(`${machine.id} (${machine.host}): ${steps.join('; ') || 'nothing to change'}.`);
   }
-  if (restarting.length > 0 && !hasSpare(fleet)) writeError('WARNING: Each restart makes the cluster unavailable.');
+  if (restarting.length > 0 && !survivesRestart(fleet))
+    writeError('WARNING: Each restart makes the cluster unavailable.');
   if (options.isDryRun) return say('OK This was a dry run. No machine was changed.');
 
   fleet.outcome = 'Correct that, and repeat the command to continue.';
@@ -82,7 +83,7 @@ export const deploy = async (fleet: Fleet, request: DeployRequest): Promise<void
   if (changes.flat().length > 0) await say('Store a new copy of this directory.');
 };
 
-const hasSpare = ({ folders }: Fleet): boolean => folders.length >= 3;
+const survivesRestart = ({ folders }: Fleet): boolean => folders.length >= 3;
 
 /** A node that missed a restore would start as a member of the replaced cluster. */
 const assertOneCluster = (fleet: Fleet): void => {
@@ -96,18 +97,18 @@ const assertOneCluster = (fleet: Fleet): void => {
 
 const restart = async (fleet: Fleet, machine: Machine, isUpgrading: boolean): Promise<void> => {
   const isServing = machine.state.service === 'serving';
-  const untilSafe = async (checksRestart: boolean): Promise<void> => {
-    if (isServing && hasSpare(fleet)) await fleet.untilSafeToStop(machine, checksRestart);
+  const untilSafe = async ({ checksRestart }: { readonly checksRestart: boolean }): Promise<void> => {
+    if (isServing && survivesRestart(fleet)) await fleet.untilSafeToStop(machine, checksRestart);
   };
   await say(`${machine.id}: ${isUpgrading ? 'upgrading' : 'restarting'}.`);
   // The running node judges the new files, unless they are meant for another release.
   if (isUpgrading) {
-    await untilSafe(false);
+    await untilSafe({ checksRestart: false });
     await fleet.one(machine, () => machine.installArchive(fleet.archive!));
   }
   const flags = [...fleet.installFlags, ...(isUpgrading ? [] : ['--no-program'])];
   await fleet.one(machine, () => machine.run('install_folder', ...flags));
-  await untilSafe(!isUpgrading && fleet.archive === undefined);
+  await untilSafe({ checksRestart: !isUpgrading && fleet.archive === undefined });
   await fleet.one(machine, () => machine.run('restart_node'));
   if (isServing) await fleet.untilReady([machine]);
 };

@@ -169,8 +169,14 @@ export class Fleet {
     return typeof view === 'string' ? [] : distinctHosts(view.nodes.map(({ nodeId }) => nodeId));
   }
 
-  /** Waits until the nodes are ready, and returns their cluster's ID. @param mustBeReady false: until they respond */
-  async untilReady(machines: readonly Machine[], mustBeReady = true): Promise<string> {
+  /**
+   * Waits until the nodes are ready, and returns their cluster's ID.
+   * @param options.mustBeReady if false, waits only until they respond
+   */
+  async untilReady(
+    machines: readonly Machine[],
+    { mustBeReady = true }: { readonly mustBeReady?: boolean } = {},
+  ): Promise<string> {
     let clusterId = '';
     await this.#until(async () => {
       const reasons = await this.each(machines, async (machine) => {

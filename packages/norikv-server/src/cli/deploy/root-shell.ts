@@ -81,7 +81,8 @@ export class Ssh {
     for (let asked = 0; !connection.isUp; asked++) {
       const { code, stderr } = await connection.ended;
       const needsPassword = code !== SSH_FAILED && /^sudo/m.test(stderr) && /passw|askpass|-S\b/i.test(stderr);
-      const password = needsPassword && asked < 3 ? await ask(`Password for sudo on ${host}: `, true) : undefined;
+      const password =
+        needsPassword && asked < 3 ? await ask(`Password for sudo on ${host}: `, { isSecret: true }) : undefined;
       if (password === undefined) {
         const why = `ssh or sudo failed: ${stderr || `exit code ${code}`}`;
         throw new CommandFailure(code === SSH_FAILED ? 'UNAVAILABLE' : 'FAILED_PRECONDITION', why);

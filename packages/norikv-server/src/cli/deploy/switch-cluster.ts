@@ -86,7 +86,7 @@ export const switchCluster = async (fleet: Fleet, wanted: string, request: Switc
   const successors = ids.filter((id) => isSuccessorClusterId(id, target));
   await fleet.untilReady(
     machines.filter((machine) => !empty.includes(machine)),
-    false,
+    { mustBeReady: false },
   );
   await fleet.reinstate(successors);
   await fleet.untilReady(machines);

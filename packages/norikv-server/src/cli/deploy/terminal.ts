@@ -4,7 +4,10 @@ import { Writable } from 'node:stream';
 import { singleLine, writeError, writePrompt } from '../output.js';
 
 /** Undefined without a terminal, and after Ctrl-D. */
-export const ask = async (question: string, isSecret = false): Promise<string | undefined> => {
+export const ask = async (
+  question: string,
+  { isSecret = false }: { readonly isSecret?: boolean } = {},
+): Promise<string | undefined> => {
   if (!process.stdin.isTTY) return undefined;
   const output = isSecret ? new Writable({ write: (_chunk, _encoding, done) => done() }) : process.stderr;
   const lines = createInterface({ input: process.stdin, output, terminal: true });

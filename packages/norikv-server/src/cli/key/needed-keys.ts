@@ -22,7 +22,7 @@ export interface Needs {
   /** By key ID: a node, backup or directory that needs it. */
   readonly needed: ReadonlyMap<string, string>;
   /** The keys that it has but does not need. */
-  readonly spare: readonly string[];
+  readonly unneeded: readonly string[];
 }
 
 const unknown = (reason: string): CommandFailure =>
@@ -40,17 +40,17 @@ type NodeKeys = {
 /** A running node has every key that it needs, and releases one only when all members and workers agree. */
 export const needsOfNodes = (nodes: readonly NodeKeys[]): Needs => {
   const needed = new Map<string, string>();
-  const spare: string[] = [];
+  const unneeded: string[] = [];
   for (const { nodeId, ready, encryption } of nodes) {
     if (!ready) throw unknown(`node ${nodeId} is not ready`);
     if (encryption === undefined) throw unknown(`node ${nodeId} runs an older release`);
     for (const { keyId } of encryption.keys.filter((key) => key.keyId !== PLAINTEXT)) {
       const old = encryption.oldKeys.find((key) => key.keyId === keyId);
-      if (old?.released) spare.push(keyId);
+      if (old?.released) unneeded.push(keyId);
       else if (!needed.has(keyId)) needed.set(keyId, `node ${old?.neededBy[0] ?? old?.unknown[0] ?? nodeId}`);
     }
   }
-  return { name: `the cluster of ${nodes.map(({ nodeId }) => nodeId).join(', ')}`, needed, spare };
+  return { name: `the cluster of ${nodes.map(({ nodeId }) => nodeId).join(', ')}`, needed, unneeded };
 };
 
 const needsOfCluster = async (session: SessionOptions): Promise<Needs> => {
@@ -75,7 +75,7 @@ const needsOfBackups = async (destination: string): Promise<Needs> => {
     // The last backup of a key tells how long the key must stay.
     if (keyId !== undefined) needed.set(keyId, `backup ${id} in ${store.location}`);
   }
-  return { name, needed, spare: [] };
+  return { name, needed, unneeded: [] };
 };
 
 const needsOfDirectory = async (dir: string): Promise<Needs> => {
@@ -85,7 +85,7 @@ const needsOfDirectory = async (dir: string): Promise<Needs> => {
   const others = await Promise.all(workers.map((worker) => readIdentity(nodeFileSystem, workerDir(dir, worker))));
   const name = `the data directory ${dir}`;
   const ids = [own, ...others].flatMap((identity) => identity?.encryptionKeyIds ?? []);
-  return { name, needed: new Map(ids.map((id) => [id, name])), spare: [] };
+  return { name, needed: new Map(ids.map((id) => [id, name])), unneeded: [] };
 };
 
 const ask = ({ cluster, backups, dataDirs }: KeyUsers): Promise<Needs[]> =>
@@ -103,7 +103,7 @@ export const assertUnneeded = async (
   keyId: string,
 ): Promise<string[]> => {
   const all = await ask(users);
-  for (const { name, needed, spare } of all) {
+  for (const { name, needed, unneeded } of all) {
     if (needed.has(keyId)) {
       throw new CommandFailure(
         'KEY_IN_USE',
@@ -112,7 +112,7 @@ export const assertUnneeded = async (
       );
     }
     // Otherwise a backup key would pass as unneeded by the cluster, and any key as unneeded by another cluster.
-    const isOwn = [...needed.keys(), ...spare].some((id) => keys.find(id) !== undefined);
+    const isOwn = [...needed.keys(), ...unneeded].some((id) => keys.find(id) !== undefined);
     if (!isOwn)
       throw unknown(`no key of ${file} is in use by ${name}. Name the cluster or the backups that use this file`);
   }

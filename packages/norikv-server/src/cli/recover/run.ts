@@ -56,7 +56,7 @@ export const runRecover = async (session: SessionOptions, request: RecoverReques
     const { clusterId } = layout;
     const target = await (await Destination.read(store)).targetFor(clusterId, 'recover');
     // Any other key than the latest backup's is refused below.
-    await checkKeysToWrite(keys, target.previous, source, layout, true);
+    await checkKeysToWrite(keys, target.previous, source, layout, { mayReplaceKey: true });
     const latest = await readLatest(target.store, clusterId, keys);
     if (latest !== undefined && latest.keyId !== keys.current?.id) throw otherKey(latest);
     // Opening a writer creates the repository, so every refusal comes first. A plan shows missing groups instead.

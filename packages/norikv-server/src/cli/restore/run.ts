@@ -169,7 +169,8 @@ const planFor = async (
   const { backup } = reader;
   const replaces = flags.replace === true || named !== undefined;
   const replacement = replaces ? await assessReplacement(destination, backups, selected, named) : undefined;
-  if (replacement && !flags.dryRun) checkConfirmed(replacement, selected, parseAt(flags.at) !== undefined, named);
+  if (replacement && !flags.dryRun)
+    checkConfirmed(replacement, selected, { isChosen: parseAt(flags.at) !== undefined }, named);
   for (const undone of replacement?.behind ?? []) writeError(warningOf(undone));
   if (flags.dryRun) await verifyBackup(store, backup.id, keys);
   // A node that is restored alone adds its further workers when it starts.
@@ -289,7 +290,7 @@ const restore = async (
     backupGroups: backup.groupCount,
     bytes,
     users,
-    startCommand: startCommandOf(request, plan, users > 0),
+    startCommand: startCommandOf(request, plan, { hasUsers: users > 0 }),
     ...(doubtfulTxns && { doubtfulTransactions: doubtfulTxns.map(doubtOf) }),
   };
   const isDefaultId = flags.plan === undefined && sourceOf(loaded, 'node-id').kind === 'default';
@@ -312,7 +313,11 @@ const loadDataKeys = async ({ flags, loaded: { config } }: Request, backup: Back
 };
 
 /** Repeats the flags that the node needs to find the directory, and adds those that the plan expects. */
-const startCommandOf = ({ flags, loaded }: Request, { members }: RestorePlan, hasUsers: boolean): string => {
+const startCommandOf = (
+  { flags, loaded }: Request,
+  { members }: RestorePlan,
+  { hasUsers }: { readonly hasUsers: boolean },
+): string => {
   const { dataDir, nodeId, join } = loaded.config;
   const { zone, workers } = members.find(({ id }) => id === nodeId)!;
   const kindOf = (key: string): string => sourceOf(loaded, key).kind;

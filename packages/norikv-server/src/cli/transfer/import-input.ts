@@ -76,14 +76,14 @@ export class ImportInput {
   readonly #isRegular: boolean;
   #spool: Spool | undefined;
 
-  private constructor(file: FileHandle | undefined, isRegular: boolean) {
+  private constructor(file: FileHandle | undefined, { isRegular }: { readonly isRegular: boolean }) {
     this.#file = file;
     this.#isRegular = isRegular;
   }
 
   /** @param path `-` for stdin @throws CommandFailure, InputError */
   static async open(path: string): Promise<ImportInput> {
-    if (path === '-') return new ImportInput(undefined, false);
+    if (path === '-') return new ImportInput(undefined, { isRegular: false });
     const notFile = (what: string): InputError =>
       new InputError(
         `this is ${what}, not a file. For the keys of a backup, use ` +
@@ -94,7 +94,7 @@ export class ImportInput {
       throw new CommandFailure('INPUT_UNREADABLE', `Cannot open the input (${error.message}).`);
     });
     const stats = await file.stat();
-    if (!stats.isDirectory()) return new ImportInput(file, stats.isFile());
+    if (!stats.isDirectory()) return new ImportInput(file, { isRegular: stats.isFile() });
     await file.close();
     throw notFile('a directory');
   }

@@ -12,7 +12,7 @@ import { ImportInput } from './import-input.js';
 import { withOutcome } from './outcome.js';
 
 /** Transient errors end an import when no write has succeeded for so many times `--timeout-ms`. */
-const PATIENCE_TIMEOUTS = 6;
+const RETRY_FOR_TIMEOUTS = 6;
 
 export interface ImportOptions {
   /** `-` for stdin. */
@@ -118,8 +118,8 @@ class Import {
 
   async #write(input: ImportInput, planned: ImportCounts, target: PutTarget): Promise<ImportCounts> {
     const { prefix, ifAbsent } = this.#options;
-    const patienceMs = PATIENCE_TIMEOUTS * this.#session.timeoutMs;
-    const writer = new RowWriter({ target, clock: systemClock, ifAbsent, patienceMs, signal: abortOnStopSignal() });
+    const retryForMs = RETRY_FOR_TIMEOUTS * this.#session.timeoutMs;
+    const writer = new RowWriter({ target, clock: systemClock, ifAbsent, retryForMs, signal: abortOnStopSignal() });
     const filter = new RowFilter(prefix);
     const written = (): string => `${writer.counts.written} of ${planned.written} rows`;
     this.#written = written;

@@ -25,14 +25,14 @@ const pause = (): Promise<void> => sleep(randomInt(RETRY_DELAY_MS_MAX));
 
 /**
  * Tries the endpoints in order, and again until the timeout while a node reports that it is unavailable.
- * @param retriesLostCalls also retry a call that got no response, to learn its outcome
+ * @param options.retriesLostCalls also retry a call that got no response, to learn its outcome
  * @returns the response, or a node's final refusal
  * @throws CommandFailure if there is neither
  */
 const callUsers = async <T>(
   session: SessionOptions,
   call: Call<T>,
-  retriesLostCalls = false,
+  { retriesLostCalls = false }: { readonly retriesLostCalls?: boolean } = {},
 ): Promise<T | CommandFailure> => {
   const [{ ConnectError }, { ErrorDetailSchema, errorCodeName, Users }] = await Promise.all([
     import('@connectrpc/connect'),
@@ -97,9 +97,9 @@ export const commitChange = async (
     const before = change.case === 'add' ? undefined : findUser(listing, name);
     const changeId = BigInt(randomInt(1, CHANGE_ID_LIMIT));
     const request = { expectedRevision: listing.revision, changeId, name, change };
-    const response = await callUsers(session, (users, options) => users.changeUser(request, options), true).catch(
-      inDoubt,
-    );
+    const response = await callUsers(session, (users, options) => users.changeUser(request, options), {
+      retriesLostCalls: true,
+    }).catch(inDoubt);
     if (!(response instanceof CommandFailure)) return { revision: Number(response.revision), before };
     if (response.code !== 'VERSION_MISMATCH' || performance.now() > deadlineMs) throw response;
     await pause();

@@ -96,7 +96,7 @@ export class WriteFence {
 
   /** See `BackupNode.setFence`. Calls take effect in order. One that cannot be stored changes nothing. */
   set(fence: { readonly lost: readonly string[] } | undefined): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#serialize(async () => {
       await this.#write(fence?.lost);
       this.#apply(fence?.lost);
       await this.#store?.whenAppended();
@@ -111,12 +111,12 @@ export class WriteFence {
   }
 
   save(): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#serialize(async () => {
       if (this.#hasFile !== this.isActive) await this.#write(this.#lost);
     });
   }
 
-  #inTurn(step: () => Promise<void>): Promise<void> {
+  #serialize(step: () => Promise<void>): Promise<void> {
     const change = this.#lastChange.then(step);
     this.#lastChange = change.catch(() => {});
     return change;

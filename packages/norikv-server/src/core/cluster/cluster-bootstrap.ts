@@ -172,7 +172,7 @@ export class ClusterBootstrap {
     const { addresses } = await this.#resolveSeeds();
     const named = [
       ...this.#aliveAt(addresses),
-      ...directory.foreigners.filter(({ address }) => addresses.has(address)),
+      ...directory.foreignNodes.filter(({ address }) => addresses.has(address)),
     ];
     const foundOwn = (): boolean =>
       [...directory.seen.values()].some(

@@ -137,8 +137,8 @@ export class ClusterDirectory {
   }
 
   /** The nodes of other clusters that this one has contacted. */
-  get foreigners(): readonly SeenNode[] {
-    return (this.membership?.foreigners() ?? []).map(seenNode);
+  get foreignNodes(): readonly SeenNode[] {
+    return (this.membership?.foreignNodes() ?? []).map(seenNode);
   }
 
   /** Stops using the stored addresses of the members that are registered at these gossip addresses. */

@@ -16,7 +16,7 @@ export const SLOW_CALL_MS = 400;
 /** How long the usual route has to respond to a check, before other routes compete with it. */
 const HEAD_START_MS = 100;
 /** A link that works slowly gets its calls back after this long, so that probing ends. */
-const DETOUR_MS = 10_000;
+const RELAY_MAX_MS = 10_000;
 const CALL_TIMEOUT_MS = 3_000;
 /** Shorter, so that a frozen target does not hold back the results for the others. */
 const INDIRECT_TIMEOUT_MS = 1_000;
@@ -57,7 +57,7 @@ interface Peer {
   state?: LinkState | undefined;
   outage?: Outage | undefined;
   /** The third node through which calls reach the peer. */
-  detour?: { readonly via: string; readonly sinceMs: number } | undefined;
+  relay?: { readonly via: string; readonly sinceMs: number } | undefined;
   /** What the peer observes itself. */
   reported?: { readonly report: ContactReport; readonly round: number } | undefined;
   /** The rounds since the link last worked, by the account of both ends. */
@@ -73,7 +73,7 @@ export interface LinkListener {
    */
   onRound?(lateMs: number, survey: () => void): void;
   onProbed?(nodeId: string, response: ProbeResponse): void;
-  /** The route to a peer has been given up for a detour. */
+  /** The route to a peer has been given up for a relay. */
   onRerouted?(nodeId: string): void;
 }
 
@@ -101,7 +101,7 @@ export interface LinkMonitorDependencies {
  * 1. A link is *suspected* if it lacks a connection, if the peer has ignored this node for a round, or if the peer
  *    suspects it. The response to a probe ends the suspicion, at this and every later step.
  * 2. After another round it is *missing*, and third nodes are asked to probe the peer. The first to reach it becomes
- *    the *detour*. A caller that cannot wait for this gets a detour earlier, from {@link LinkMonitor.check}.
+ *    the *relay*. A caller that cannot wait for this gets a relay earlier, from {@link LinkMonitor.check}.
  * 3. Once they have reached the peer repeatedly, the link is *broken*, and not the peer.
  */
 export class LinkMonitor {
@@ -192,8 +192,8 @@ export class LinkMonitor {
   }
 
   /** Undefined: the node is called directly. */
-  detourTo(nodeId: string): string | undefined {
-    return this.#peers.get(nodeId)?.detour?.via;
+  relayTo(nodeId: string): string | undefined {
+    return this.#peers.get(nodeId)?.relay?.via;
   }
 
   /** The current reports of the linked peers. */
@@ -225,25 +225,25 @@ export class LinkMonitor {
   }
 
   /**
-   * Tests the route to a peer at once, and takes a detour that responds first. It neither suspects nor confirms
+   * Tests the route to a peer at once, and takes a relay that responds first. It neither suspects nor confirms
    * anything, so that callers cannot make a short stall move the leaders.
    */
   async check(nodeId: string): Promise<void> {
     const { clock } = this.#deps;
     const peer = this.#peer(nodeId);
-    const { detour, checkedMs = Number.NEGATIVE_INFINITY } = peer;
+    const { relay, checkedMs = Number.NEGATIVE_INFINITY } = peer;
     if (clock.monotonic() - checkedMs < SLOW_CALL_MS / 2) return;
     peer.checkedMs = clock.monotonic();
     const reach = async (via: string): Promise<unknown> => (await this.#ask(via, [nodeId], ''))[0];
     let works = false;
-    const usual = (detour === undefined ? this.#probe(nodeId) : reach(detour.via)).then((response) => {
+    const usual = (relay === undefined ? this.#probe(nodeId) : reach(relay.via)).then((response) => {
       works = response !== undefined;
     });
     await within(clock, HEAD_START_MS, usual);
     if (works) return;
-    for (const via of this.#thirdNodes((id) => id !== nodeId && id !== detour?.via && !this.#isUnlinked(id))) {
+    for (const via of this.#thirdNodes((id) => id !== nodeId && id !== relay?.via && !this.#isUnlinked(id))) {
       void reach(via).then((reached) => {
-        if (reached !== undefined && !works && peer.detour === detour) this.#reroute(nodeId, via);
+        if (reached !== undefined && !works && peer.relay === relay) this.#reroute(nodeId, via);
       });
     }
   }
@@ -257,8 +257,8 @@ export class LinkMonitor {
     return this.#deps.links.bulkBytesFrom(nodeId);
   }
 
-  /** Whether packets of full size reach a peer on the bulk lane. @param bothWays and return from it */
-  probeFullSize(nodeId: string, bothWays: boolean): Promise<boolean> {
+  /** Whether packets of full size reach a peer on the bulk lane and, with `bothWays`, also return from it. */
+  probeFullSize(nodeId: string, { bothWays }: { readonly bothWays: boolean }): Promise<boolean> {
     const request = { ...this.standing, requestedBy: '', padding: PADDING, echoesPadding: bothWays };
     return this.#deps.probes.probe(nodeId, request, PADDED_TIMEOUT_MS).then(
       () => true,
@@ -309,7 +309,7 @@ export class LinkMonitor {
     }
     this.round++;
     for (const id of others) this.#sample(id, nowMs);
-    let probed = others.filter((id) => this.#peer(id).outage ?? this.#peer(id).detour);
+    let probed = others.filter((id) => this.#peer(id).outage ?? this.#peer(id).relay);
     for (const listener of this.#listeners) listener.onRound?.(lateMs, () => (probed = others));
     for (const id of probed) void this.#probe(id);
     const targets = others.filter((id) => this.#isMissing(id) && this.isPresent(id));
@@ -352,7 +352,7 @@ export class LinkMonitor {
     this.#clear(nodeId);
     const peer = this.#peers.get(nodeId);
     const isPrompt = clock.monotonic() - sentMs < SLOW_CALL_MS;
-    if (peer?.detour && (isPrompt || sentMs - peer.detour.sinceMs > DETOUR_MS)) peer.detour = undefined;
+    if (peer?.relay && (isPrompt || sentMs - peer.relay.sinceMs > RELAY_MAX_MS)) peer.relay = undefined;
     for (const listener of this.#listeners) listener.onProbed?.(nodeId, response);
     return response;
   }
@@ -373,21 +373,21 @@ export class LinkMonitor {
   /** Node `via` has reached a peer. @param askedMs when the round began that asked it to */
   #confirm(via: string, { nodeId, connectedMs, hostsMissing }: ReachedNode, askedMs: number): void {
     const { clock, links } = this.#deps;
-    const { outage, detour } = this.#peers.get(nodeId) ?? {};
+    const { outage, relay } = this.#peers.get(nodeId) ?? {};
     if (outage === undefined || askedMs <= outage.confirmedMs) return;
-    if (detour === undefined) this.#reroute(nodeId, via);
+    if (relay === undefined) this.#reroute(nodeId, via);
     // The workers of a host reach each other even if it is closed to all others.
     if (hostOf(via) === hostOf(nodeId)) return;
-    // A detour that is younger than the outage may only have reconnected first.
-    const detourMs = Math.min(connectedMs, links.linkTo(via)?.connectedMs ?? 0);
-    if (detourMs < Math.min(RECONNECT_MS, clock.monotonic() - outage.sinceMs + NOTICE_MS)) return;
+    // If the relay's links are younger than the outage, they may only have reconnected first.
+    const relayMs = Math.min(connectedMs, links.linkTo(via)?.connectedMs ?? 0);
+    if (relayMs < Math.min(RECONNECT_MS, clock.monotonic() - outage.sinceMs + NOTICE_MS)) return;
     outage.confirmedMs = askedMs;
     outage.hostsMissing = hostsMissing;
     if (++outage.confirmations === CONFIRMATIONS) links.setBroken(nodeId, true);
   }
 
   #reroute(nodeId: string, via: string): void {
-    this.#peer(nodeId).detour = { via, sinceMs: this.#deps.clock.monotonic() };
+    this.#peer(nodeId).relay = { via, sinceMs: this.#deps.clock.monotonic() };
     for (const listener of this.#listeners) listener.onRerouted?.(nodeId);
   }
 

@@ -8,14 +8,14 @@ import type { ClusterDirectory } from './cluster-directory.js';
  * clusters as in its own. It would otherwise wait for them forever.
  */
 export const mixedRestoreError = (
-  { nodeId, descriptor, seen, foreigners }: Pick<ClusterDirectory, 'nodeId' | 'descriptor' | 'seen' | 'foreigners'>,
+  { nodeId, descriptor, seen, foreignNodes }: Pick<ClusterDirectory, 'nodeId' | 'descriptor' | 'seen' | 'foreignNodes'>,
   state: MetaState,
 ): StartupError | undefined => {
   if (!state.awaitsFirstStart(nodeId)) return undefined;
   const isOwn = (id: MemberId): boolean => id === nodeId || seen.get(id)?.presence === 'alive';
   const planned = [...state.nodes.keys()].filter(isMainWorker);
   const strangers = planned.flatMap((id) => {
-    const clusterId = isOwn(id) ? undefined : foreigners.find((each) => each.nodeId === id)?.descriptor?.clusterId;
+    const clusterId = isOwn(id) ? undefined : foreignNodes.find((each) => each.nodeId === id)?.descriptor?.clusterId;
     return clusterId ? `${id} to ${clusterId}` : [];
   });
   if (strangers.length === 0 || strangers.length < planned.filter(isOwn).length) return undefined;

@@ -61,8 +61,8 @@ export class SuccessionMonitor extends PeriodicTask {
     const { directory, membership, replacement } = deps;
     replacement.onChange(() => this.#announce());
     this.#announce();
-    membership.onForeigner((peer) => this.#meet(peer));
-    for (const peer of membership.foreigners()) this.#meet(peer);
+    membership.onForeignNode((peer) => this.#meet(peer));
+    for (const peer of membership.foreignNodes()) this.#meet(peer);
     directory.onChange(() => this.#learnFromMembers());
     this.#learnFromMembers();
   }

@@ -8,7 +8,7 @@ import { PeriodicTask, type PeriodicTaskDependencies } from './periodic-task.js'
 
 const INTERVAL_MS = 2_000;
 /** Members register just after they start, so for this long a level that is not available yet is no obstacle. */
-const PATIENCE_MS = 10_000;
+const REGISTRATION_WAIT_MS = 10_000;
 
 export interface WorkerReconcilerDependencies extends PeriodicTaskDependencies {
   /** Of the main worker. */
@@ -84,7 +84,7 @@ export class WorkerReconciler extends PeriodicTask {
       this.#levelObstacle = '';
     } catch (error) {
       const { code, message } = asNodeError(error);
-      const isLasting = code === 'UNIMPLEMENTED' || clock.monotonic() - this.#firstAttemptMs >= PATIENCE_MS;
+      const isLasting = code === 'UNIMPLEMENTED' || clock.monotonic() - this.#firstAttemptMs >= REGISTRATION_WAIT_MS;
       if (isLasting) this.#levelObstacle = message;
     }
   }

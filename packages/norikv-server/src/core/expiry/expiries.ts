@@ -14,7 +14,7 @@ const LATE_MS = 1_000;
 /** Per second. A few renewals do not slow a backlog. */
 const BUSY_WRITES_MIN = 20;
 const SWEPT_POLL_MS = 5;
-const TIDY_INTERVAL_MS = 60_000;
+const TRIM_INTERVAL_MS = 60_000;
 /** A shrunken index keeps the entries of this time, so that sweeps continue during its build. */
 const SHRINK_MARGIN_MS = 600_000;
 const BUILD_RETRY_MS = 10_000;
@@ -31,7 +31,7 @@ interface Replica {
   readonly closed: AbortController;
   /** On the monotonic clock. */
   nextBuildMs: number;
-  nextTidyMs: number;
+  nextTrimMs: number;
 }
 
 /**
@@ -80,8 +80,8 @@ export class Expiries {
     const { index, clock } = this.#context;
     const sweeper = new Sweeper(machine, this.#context);
     const dueKeys = new DueKeys(machine.group, this.#context);
-    const nextTidyMs = clock.monotonic() + TIDY_INTERVAL_MS;
-    const replica = { machine, sweeper, dueKeys, closed: new AbortController(), nextBuildMs: 0, nextTidyMs };
+    const nextTrimMs = clock.monotonic() + TRIM_INTERVAL_MS;
+    const replica = { machine, sweeper, dueKeys, closed: new AbortController(), nextBuildMs: 0, nextTrimMs };
     this.#replicas.set(machine.group, replica);
     index.open(machine.group, (key, expiresAtMs) => {
       dueKeys.onIndexed(key, expiresAtMs);
@@ -149,7 +149,7 @@ export class Expiries {
       this.#refresh(replica);
       // The storage reports its own failures, and a later round retries.
       replica.sweeper.retryUnreadable().catch(() => {});
-      if (clock.monotonic() >= replica.nextTidyMs) this.#tidy(replica).catch(() => {});
+      if (clock.monotonic() >= replica.nextTrimMs) this.#trimIndex(replica).catch(() => {});
       if (maySweep(group)) lagMs = Math.max(lagMs, this.#lagMs(group));
     }
     backlog.hasWrites = writes >= BUSY_WRITES_MIN;
@@ -163,12 +163,12 @@ export class Expiries {
     sweeper.schedule();
   }
 
-  async #tidy(replica: Replica): Promise<void> {
+  async #trimIndex(replica: Replica): Promise<void> {
     const { index, clock, clocks } = this.#context;
     const { group, horizonMs } = replica.machine;
     // The margin has to cover only the group's own build.
     if (this.#isBuilding) return;
-    replica.nextTidyMs = clock.monotonic() + TIDY_INTERVAL_MS;
+    replica.nextTrimMs = clock.monotonic() + TRIM_INTERVAL_MS;
     index.shrink(group, Math.floor(clocks.nowMs(group)) + SHRINK_MARGIN_MS);
     if (this.#needsBuild(replica)) void this.#buildAll();
     await index.trim(group, horizonMs);

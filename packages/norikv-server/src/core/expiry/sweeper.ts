@@ -3,7 +3,7 @@ import type { GroupId } from '../../domain/cluster/groups.js';
 import type { Sweep } from '../../domain/kv/command.js';
 import { asNodeError } from '../../domain/node-error.js';
 import { type ExpiryIndex, type IndexEntry, type IndexPage, startOf } from '../../ports/expiry-index.js';
-import type { Storage } from '../../ports/storage.js';
+import { SHOW_EXPIRED, type Storage } from '../../ports/storage.js';
 import type { StoredValue } from '../../ports/stored-value.js';
 import type { GroupClocks } from '../state-machine/group-clocks.js';
 import type { GroupStateMachine } from '../state-machine/group-state-machine.js';
@@ -109,7 +109,7 @@ export class Sweeper {
   async retryUnreadable(): Promise<void> {
     const entry = this.#unreadable;
     if (entry === undefined) return;
-    await this.#context.storage.read(this.#machine.group, entry.key, true);
+    await this.#context.storage.read(this.#machine.group, entry.key, SHOW_EXPIRED);
     // A running sweep must not raise the horizon past the entry.
     if (this.#isSweeping || this.#unreadable !== entry) return;
     this.#unreadable = undefined;
@@ -212,7 +212,7 @@ export class Sweeper {
 
   async #read(entry: IndexEntry): Promise<StoredValue | undefined> {
     try {
-      const stored = this.#context.storage.read(this.#machine.group, entry.key, true);
+      const stored = this.#context.storage.read(this.#machine.group, entry.key, SHOW_EXPIRED);
       return stored instanceof Promise ? await stored : stored;
     } catch (error) {
       if (asNodeError(error).code !== 'CORRUPTION') throw error;

@@ -6,14 +6,14 @@ import type { LogHistory } from '../../ports/log-history.js';
 import type { Logger } from '../../ports/logger.js';
 import type { MetaFile } from '../../ports/meta-file.js';
 import type { GroupStateMachine } from '../state-machine/group-state-machine.js';
-import { type Anchor, decodeAnchors, encodeAnchors } from './time-anchors.js';
+import { decodeAnchors, encodeAnchors, type TimeAnchor } from './time-anchors.js';
 
 /** Per group. Each term with writes takes two. */
 const ANCHORS_MAX = 64;
 /** A search passes at most so many of Raft's own entries in a row. */
 const EMPTY_ENTRIES_MAX = 1024;
 /** Only a lower bound: a restored group can start with a later time. */
-const LOG_START: Anchor = { term: 1, index: 1, timeMs: 0 };
+const LOG_START: TimeAnchor = { term: 1, index: 1, timeMs: 0 };
 
 export interface GroupTimelinesDependencies {
   readonly groups: { settledMachine(group: GroupId): GroupStateMachine | undefined };
@@ -45,7 +45,7 @@ export interface GroupTimelinesDependencies {
 export class GroupTimelines {
   readonly #deps: GroupTimelinesDependencies;
   /** Ascending, and never beyond the applied position. */
-  #anchors = new Map<GroupId, Anchor[]>();
+  #anchors = new Map<GroupId, TimeAnchor[]>();
   /** The term that each group's present state has been anchored in. */
   readonly #anchoredTerms = new Map<GroupId, number>();
   #isDirty = false;
@@ -86,7 +86,7 @@ export class GroupTimelines {
     this.#keepUpTo(group, index);
   }
 
-  #keepUpTo(group: GroupId, index: number): Anchor[] {
+  #keepUpTo(group: GroupId, index: number): TimeAnchor[] {
     const kept = (this.#anchors.get(group) ?? []).filter((anchor) => anchor.index <= index);
     this.#anchors.set(group, kept);
     return kept;

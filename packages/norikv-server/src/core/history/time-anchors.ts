@@ -8,11 +8,11 @@ import { readDataGroup } from '../../domain/peer-calls/group-id.js';
 const FORMAT = 1;
 
 /** A committed position, and the group's time there. */
-export interface Anchor extends Version {
+export interface TimeAnchor extends Version {
   readonly timeMs: number;
 }
 
-export const encodeAnchors = (byGroup: ReadonlyMap<GroupId, readonly Anchor[]>): Uint8Array => {
+export const encodeAnchors = (byGroup: ReadonlyMap<GroupId, readonly TimeAnchor[]>): Uint8Array => {
   const to = new ByteWriter(1024);
   to.u8(FORMAT);
   for (const [group, anchors] of byGroup) {
@@ -24,12 +24,12 @@ export const encodeAnchors = (byGroup: ReadonlyMap<GroupId, readonly Anchor[]>):
 };
 
 /** @throws RangeError */
-export const decodeAnchors = (bytes: Uint8Array): Map<GroupId, Anchor[]> => {
+export const decodeAnchors = (bytes: Uint8Array): Map<GroupId, TimeAnchor[]> => {
   const from = new ByteReader(bytes);
   if (from.u8() !== FORMAT) throw new RangeError('unknown format of time anchors');
-  const byGroup = new Map<GroupId, Anchor[]>();
+  const byGroup = new Map<GroupId, TimeAnchor[]>();
   while (from.remaining > 0) {
-    const anchors: Anchor[] = [];
+    const anchors: TimeAnchor[] = [];
     byGroup.set(readDataGroup(from), anchors);
     for (let count = from.varint(); count > 0; count--) {
       anchors.push({ term: from.varint(), index: from.varint(), timeMs: from.varint() });

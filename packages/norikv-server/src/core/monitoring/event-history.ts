@@ -55,33 +55,33 @@ const ofGroup = (action: string, group: number): EventRule =>
     : { kind: action, isBad: false, group, message: ({ count }) => `${action} ${groups(count)}.` };
 
 const ruleFor = (event: VizEvent): EventRule | undefined => {
-  const once = (isBad: boolean, message: string): EventRule => ({
+  const once = (kind: 'bad' | 'neutral', message: string): EventRule => ({
     kind: message,
     withinMs: REPEATED_MS,
-    isBad,
+    isBad: kind === 'bad',
     message: () => message,
   });
   switch (event.type) {
     case 'node.ready':
-      return once(false, 'Ready to serve requests.');
+      return once('neutral', 'Ready to serve requests.');
     case 'node.draining':
-      return once(false, 'Shutting down.');
+      return once('neutral', 'Shutting down.');
     case 'node.writes_refused':
-      return once(true, `Rejecting writes: ${event.reason}`);
+      return once('bad', `Rejecting writes: ${event.reason}`);
     case 'node.writes_resumed':
-      return once(false, 'Accepting writes again.');
+      return once('neutral', 'Accepting writes again.');
     case 'swim.alive':
-      return once(false, `Node ${event.memberId} ${RETURNS[event.reason]}.`);
+      return once('neutral', `Node ${event.memberId} ${RETURNS[event.reason]}.`);
     case 'swim.leave':
-      return once(false, `Node ${event.memberId} left.`);
+      return once('neutral', `Node ${event.memberId} left.`);
     case 'swim.suspect': {
       const { memberId, by, helpers, nacks } = event;
       const indirect = helpers === 0 ? '' : ` ${nacks} of ${helpers} indirect probes also reported a failure.`;
-      return once(true, `Node ${memberId} is suspected: it did not respond to a probe from ${by}.${indirect}`);
+      return once('bad', `Node ${memberId} is suspected: it did not respond to a probe from ${by}.${indirect}`);
     }
     case 'swim.confirm': {
       const by = event.suspectedBy.length === 0 ? '' : ` (suspected by ${event.suspectedBy.join(', ')})`;
-      return once(true, `Node ${event.memberId} was declared dead${by}.`);
+      return once('bad', `Node ${event.memberId} was declared dead${by}.`);
     }
     case 'raft.role_changed':
       if (event.role !== 'leader') return undefined;
@@ -89,12 +89,12 @@ const ruleFor = (event: VizEvent): EventRule | undefined => {
     case 'raft.snapshot_installed':
       return ofGroup('Installed a snapshot of', event.groupId);
     case 'raft.snapshot_failed':
-      return once(true, `Sending a snapshot to ${event.to} failed: ${event.message}`);
+      return once('bad', `Sending a snapshot to ${event.to} failed: ${event.message}`);
     case 'raft.group_failed':
     case 'raft.storage_failed':
     case 'lsm.background_error':
     case 'wal.poisoned':
-      return once(true, event.message);
+      return once('bad', event.message);
     case 'lsm.stall_ended':
       return {
         kind: 'stalled',

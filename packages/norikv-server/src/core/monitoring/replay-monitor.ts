@@ -44,7 +44,7 @@ export class ReplayMonitor {
   start(onReport?: (message: string) => void): void {
     this.#onReport = onReport;
     this.#readBytes = 0;
-    this.#schedule(REPORT_MS.first, false);
+    this.#schedule(REPORT_MS.first, { hasReported: false });
   }
 
   onLogRead(readBytes: number): void {
@@ -76,7 +76,7 @@ export class ReplayMonitor {
     this.#timer?.cancel();
   }
 
-  #schedule(delayMs: number, hasReported: boolean): void {
+  #schedule(delayMs: number, { hasReported }: { readonly hasReported: boolean }): void {
     this.#timer = this.#deps.clock.setTimer(delayMs, () => this.#report(hasReported), { unref: true });
   }
 
@@ -88,6 +88,6 @@ export class ReplayMonitor {
     const message = progress ?? 'The node has replayed its Raft log';
     this.#deps.logger.info({ remainingEntries }, message);
     this.#onReport?.(message);
-    if (progress !== undefined) this.#schedule(REPORT_MS.next, true);
+    if (progress !== undefined) this.#schedule(REPORT_MS.next, { hasReported: true });
   }
 }

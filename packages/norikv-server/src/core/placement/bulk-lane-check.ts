@@ -77,7 +77,7 @@ export class BulkLaneCheck {
   async #probe(nodeId: string, lane: Lane): Promise<void> {
     if (lane.isProbing) return;
     lane.isProbing = true;
-    const hasPassed = await this.#links.probeFullSize(nodeId, false);
+    const hasPassed = await this.#links.probeFullSize(nodeId, { bothWays: false });
     lane.isProbing = false;
     if (hasPassed && this.#lanes.get(nodeId) === lane) this.#lanes.delete(nodeId);
   }

@@ -10,7 +10,7 @@ export const REPORT_INTERVAL_MS = 5_000;
 /** A node is overloaded once this many samples in a row have this load. */
 const OVERLOAD = { load: 0.7, samples: 3 };
 /** A machine can relieve another node once as many samples in a row have had this many idle cores. */
-const SPARE_CORES = 0.7;
+const IDLE_CORES = 0.7;
 /** Roughly what requests cost a leader's event loop, in gets. */
 const COST = { write: 4, writtenByte: 1 / 1024, scan: 30 };
 /** Spread leaders share the scans, but each scan then needs a round of read indexes. */
@@ -38,10 +38,10 @@ export const loadBetween = (before: LoadCounters, now: LoadCounters, elapsedMs: 
   return (weight * Math.min(elapsedMs, since('busyMs'), leaderGets * GET_MS_MAX)) / elapsedMs;
 };
 
-const hadSpareCpu = (before: LoadCounters, now: LoadCounters, elapsedMs: number): boolean =>
+const hadIdleCpu = (before: LoadCounters, now: LoadCounters, elapsedMs: number): boolean =>
   before.machineIdleMs === undefined ||
   now.machineIdleMs === undefined ||
-  now.machineIdleMs - before.machineIdleMs >= SPARE_CORES * elapsedMs;
+  now.machineIdleMs - before.machineIdleMs >= IDLE_CORES * elapsedMs;
 
 const isLagging = ({ isPaced, isAbandoned, isStalled, isDisconnected }: PeerLag): boolean =>
   isPaced || isAbandoned || isStalled || isDisconnected === true;
@@ -61,7 +61,7 @@ export class LoadReporter {
   readonly #gauge: Gauge;
   #last: { readonly atMs: number; readonly counters: LoadCounters } | undefined;
   #highSamples = 0;
-  #spareSamples = OVERLOAD.samples;
+  #idleCpuSamples = OVERLOAD.samples;
   /** The samples since the last report. */
   #loads: number[] = [];
   #reported = { atMs: Number.NEGATIVE_INFINITY, fingerprint: '' };
@@ -83,14 +83,16 @@ export class LoadReporter {
     const load = loadBetween(last.counters, this.#last.counters, atMs - last.atMs);
     this.#gauge.set(load);
     this.#highSamples = load >= OVERLOAD.load ? this.#highSamples + 1 : 0;
-    this.#spareSamples = hadSpareCpu(last.counters, this.#last.counters, atMs - last.atMs) ? this.#spareSamples + 1 : 0;
+    this.#idleCpuSamples = hadIdleCpu(last.counters, this.#last.counters, atMs - last.atMs)
+      ? this.#idleCpuSamples + 1
+      : 0;
     this.#loads.push(load);
     const lagging = lags.filter(isLagging).map((lag) => lag.nodeId);
     const status = {
       ...source.condition(),
       lagging,
       isOverloaded: this.#highSamples >= OVERLOAD.samples,
-      lacksCpu: this.#spareSamples < OVERLOAD.samples,
+      lacksCpu: this.#idleCpuSamples < OVERLOAD.samples,
     };
     const fingerprint = JSON.stringify([metaLeader, status]);
     if (fingerprint === this.#reported.fingerprint && atMs - this.#reported.atMs < REPORT_INTERVAL_MS) return;

@@ -57,7 +57,7 @@ export class QuorumProbation {
   async #probe(nodeId: string, probes: Map<string, 'pending' | 'passed'>): Promise<void> {
     const { links } = this.#deps;
     probes.set(nodeId, 'pending');
-    if (await links.probeFullSize(nodeId, true)) probes.set(nodeId, 'passed');
+    if (await links.probeFullSize(nodeId, { bothWays: true })) probes.set(nodeId, 'passed');
     else probes.delete(nodeId);
     const passed = [...probes].flatMap(([id, state]) => (state === 'passed' ? id : []));
     if (this.#probes === probes && links.isMajority(passed)) this.#probes = undefined;

@@ -16,7 +16,7 @@ import { type AttemptId, type DecideStep, nameOf, takesSharedLocks } from '../..
 import { partBytes } from '../../domain/txn/txn-table.js';
 import type { ProposedEntry } from '../../ports/replicated-log.js';
 import type { EntryTimeline } from '../../ports/trace.js';
-import { isUpkeep, isWithdrawn, isWrite, type Proposal, proposalBytes } from './proposal.js';
+import { isInternal, isWithdrawn, isWrite, type Proposal, proposalBytes } from './proposal.js';
 import { failRequest } from './respond.js';
 
 /** Bytes of entries in one proposal batch. Further writes wait for the next batch. */
@@ -108,8 +108,8 @@ const timelineOf = (requests: readonly Proposal[], sinceMs: number): EntryTimeli
 };
 
 /**
- * Measures the requests at the head of a queue, until they reach `bytesMax`. Upkeep, and requests that will only
- * be failed, do not need an allowance.
+ * Measures the requests at the head of a queue, until they reach `bytesMax`. Internal proposals, and requests that
+ * will only be failed, do not need an allowance.
  */
 const headOf = (
   requests: readonly Proposal[],
@@ -120,7 +120,7 @@ const headOf = (
   let bytes = 0;
   for (; count < requests.length; count++) {
     const request = requests[count]!;
-    if (bytes >= bytesMax && !isUpkeep(request) && !isLate(request, monotonicMs)) break;
+    if (bytes >= bytesMax && !isInternal(request) && !isLate(request, monotonicMs)) break;
     bytes += proposalBytes(request);
   }
   return { count, bytes };

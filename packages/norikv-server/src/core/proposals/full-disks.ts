@@ -39,14 +39,14 @@ export class FullDisks {
 
   /** Sets the state of this node's disk. */
   setFull(isFull: boolean): void {
-    if (isFull !== (this.#nextReport !== undefined)) this.#report(isFull);
+    if (isFull !== (this.#nextReport !== undefined)) this.#report({ isFull });
   }
 
-  #report(isFull: boolean): void {
+  #report({ isFull }: { readonly isFull: boolean }): void {
     const { clock, reachable, send } = this.#deps;
     this.#nextReport?.cancel();
     this.#nextReport = isFull
-      ? clock.setTimer(REPORT_INTERVAL_MS, () => this.#report(true), { unref: true })
+      ? clock.setTimer(REPORT_INTERVAL_MS, () => this.#report({ isFull: true }), { unref: true })
       : undefined;
     for (const nodeId of reachable()) send(nodeId, isFull);
   }

@@ -1,7 +1,7 @@
 import { mustAscend } from 'nori-observe/invariants';
 import { GROUP_COUNT_MAX, type GroupId } from '../../domain/cluster/groups.js';
 import type { PendingWrites } from './entry-packer.js';
-import { isUpkeep, type Proposal, proposalBytes } from './proposal.js';
+import { isInternal, type Proposal, proposalBytes } from './proposal.js';
 
 /** Bytes of keys and values in all queues. */
 const BYTES_MAX = 64 * 1024 * 1024;
@@ -45,11 +45,11 @@ export class GroupQueues {
     return Math.min(this.#bytes, this.#bytesOf[group]! * this.#byGroup.size);
   }
 
-  /** Upkeep goes first: reads wait for it, and it is not held back with the writes of its group. */
+  /** Internal proposals go first: reads wait for them, and they are not held back with the writes of their group. */
   add(group: GroupId, request: Proposal): void {
     const queue = this.#byGroup.get(group);
     if (queue === undefined) this.#byGroup.set(group, [request]);
-    else if (isUpkeep(request)) queue.unshift(request);
+    else if (isInternal(request)) queue.unshift(request);
     else queue.push(request);
     const bytes = proposalBytes(request);
     this.#requests++;

@@ -4,7 +4,14 @@ import { NodeError } from '../../domain/node-error.js';
 import type { WriteIdentity } from '../../ports/kv.js';
 import type { ReplicatedLog } from '../../ports/replicated-log.js';
 import type { ApplyResult, GroupStateMachine } from '../state-machine/group-state-machine.js';
-import { type ClientProposal, isUpkeep, isWithdrawn, isWrite, type Proposal, type UpkeepProposal } from './proposal.js';
+import {
+  type ClientProposal,
+  type InternalProposal,
+  isInternal,
+  isWithdrawn,
+  isWrite,
+  type Proposal,
+} from './proposal.js';
 import type { ProposalQueue } from './proposal-queue.js';
 import { failRequest, respond } from './respond.js';
 
@@ -73,7 +80,7 @@ export class OvertakenWrites {
   /** Responds, now or later, to a request whose result among `results` is `unknown`. */
   complete(request: Proposal, results: readonly ApplyResult[]): void {
     const refusal = this.#refusals.get(results);
-    if (refusal === undefined || isUpkeep(request)) respond(request, 'unknown');
+    if (refusal === undefined || isInternal(request)) respond(request, 'unknown');
     else this.#resolve(request, request.identity!, refusal);
   }
 
@@ -113,7 +120,7 @@ export class OvertakenWrites {
   }
 }
 
-const markerOf = (identity: WriteIdentity): UpkeepProposal => ({
+const markerOf = (identity: WriteIdentity): InternalProposal => ({
   kind: 'marker',
   operations: [],
   identity: { ...identity, ageMs: MARKER_AGE_MS },

@@ -12,11 +12,11 @@ import type { FullDisks } from './full-disks.js';
 import { GroupQueues } from './group-queues.js';
 import {
   type ClientProposal,
-  isUpkeep,
+  type InternalCommand,
+  type InternalProposal,
+  isInternal,
   type Proposal,
   type Settled,
-  type Upkeep,
-  type UpkeepProposal,
   unblocksReads,
 } from './proposal.js';
 import { failRequest } from './respond.js';
@@ -108,8 +108,8 @@ export class ProposalQueue {
   readonly #groupsAwaitingLeader = new Set<GroupId>();
   readonly #clocks: GroupClocks;
   readonly #rounds: SharedRounds;
-  /** Upkeep that is queued or in flight. */
-  readonly #upkeep = new Set<UpkeepProposal>();
+  /** The internal proposals that are queued or in flight. */
+  readonly #internal = new Set<InternalProposal>();
   #isBatchScheduled = false;
   #waitingForStorage = false;
   #waitingForTime = false;
@@ -196,18 +196,23 @@ export class ProposalQueue {
   }
 
   /** Queues a command of the leader's own, ahead of the clients' writes. */
-  propose(group: GroupId, upkeep: Upkeep, settled: Settled, deadlineMs: number = Number.POSITIVE_INFINITY): void {
-    if ('timeMs' in upkeep) this.#clocks.advanceTo(group, upkeep.timeMs);
-    const proposal: UpkeepProposal = {
+  propose(
+    group: GroupId,
+    command: InternalCommand,
+    settled: Settled,
+    deadlineMs: number = Number.POSITIVE_INFINITY,
+  ): void {
+    if ('timeMs' in command) this.#clocks.advanceTo(group, command.timeMs);
+    const proposal: InternalProposal = {
       operations: NO_OPERATIONS,
       identity: undefined,
       deadlineMs,
       settled: (error) => {
-        if (this.#upkeep.delete(proposal)) settled(error);
+        if (this.#internal.delete(proposal)) settled(error);
       },
-      ...upkeep,
+      ...command,
     };
-    this.#upkeep.add(proposal);
+    this.#internal.add(proposal);
     this.#admit(group, proposal);
   }
 
@@ -218,7 +223,7 @@ export class ProposalQueue {
     if (refusal === undefined) return;
     this.#failPending(refusal, isRefusable);
     // The reads behind the time entries in flight must not wait for disk space.
-    if (isBlocked) for (const request of this.#upkeep) request.settled(refusal);
+    if (isBlocked) for (const request of this.#internal) request.settled(refusal);
   }
 
   #admit(group: GroupId, request: Proposal): void {
@@ -279,8 +284,8 @@ export class ProposalQueue {
       `Too many writes are waiting for ${awaited} (${queues.requests} requests, ${queues.bytes} bytes). ` +
       'The write was not applied. Retry later.';
     const refused = queues.evictFor(group);
-    // Upkeep has no bytes, so a queue that is full of large writes has room for it.
-    if (isUpkeep(request) ? queues.hasTooManyRequests : queues.isFull) refused.push(request);
+    // An internal proposal has no bytes, so a queue that is full of large writes has room for it.
+    if (isInternal(request) ? queues.hasTooManyRequests : queues.isFull) refused.push(request);
     else queues.add(group, request);
     const error = new NodeError('RESOURCE_EXHAUSTED', message, { retryAfterMs: RETRY_AFTER_MS });
     for (const each of refused) failRequest(each, error);
@@ -295,7 +300,7 @@ export class ProposalQueue {
 
   /** A write that timed out in the queue would leave its client unsure whether it was applied. A refusal does not. */
   #pacingRefusalOf(group: GroupId, request: Proposal): NodeError | undefined {
-    if (isUpkeep(request)) return undefined;
+    if (isInternal(request)) return undefined;
     const rate = this.#log.pacedRate(group);
     if (rate === Number.POSITIVE_INFINITY) return undefined;
     const waitMs = (1000 * this.#pending.bytesAhead(group)) / rate;

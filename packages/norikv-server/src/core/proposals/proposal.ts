@@ -1,7 +1,7 @@
 // Everything that a leader can propose to a data group. Each proposal becomes one `Command` of a log entry.
 //
-// To add a kind, add a member to `ClientProposal` or `Upkeep`. The compiler then asks for its row in `IS_UPKEEP`, and
-// for its case in `unblocksReads` and in the packer's `footprintOf`.
+// To add a kind, add a member to `ClientProposal` or `InternalCommand`. The compiler then asks for its row in
+// `IS_INTERNAL`, and for its case in `unblocksReads` and in the packer's `footprintOf`.
 import type { Outcome } from '../../domain/dedup/outcome.js';
 import { type Command, NO_OPERATIONS, type Sweep } from '../../domain/kv/command.js';
 import { type Txn, type TxnResult, txnBytes } from '../../domain/kv/txn.js';
@@ -24,7 +24,7 @@ interface Queued extends Command {
    */
   readonly precondition?: () => boolean;
   /** Directly precedes a reissued write in its entry (overtaken-writes.ts). */
-  readonly marker?: UpkeepProposal;
+  readonly marker?: InternalProposal;
 }
 
 /** Puts and deletes. The transport's request is the proposal, so that queueing allocates nothing, and has no tag. */
@@ -62,7 +62,7 @@ export interface DecideProposal extends WithTxn {
 export type ClientProposal = WriteProposal | TxnProposal | PrepareProposal | DecideProposal;
 
 /** What a leader proposes for itself. It goes to the front of the queue, and is exempt from those limits. */
-export type Upkeep =
+export type InternalCommand =
   /** An empty command. Once it is applied, so is every entry that was in the log before it. */
   | { readonly kind: 'barrier' }
   /** An empty command in an entry of at least this time. */
@@ -77,32 +77,33 @@ export type Upkeep =
 /** Called once, without an error if the command was applied. */
 export type Settled = (error: NodeError | undefined) => void;
 
-export type UpkeepProposal = Queued & (Upkeep | { readonly kind: 'marker' }) & { readonly settled: Settled };
+export type InternalProposal = Queued & (InternalCommand | { readonly kind: 'marker' }) & { readonly settled: Settled };
 
-export type Proposal = ClientProposal | UpkeepProposal;
+export type Proposal = ClientProposal | InternalProposal;
 
-const IS_UPKEEP: { readonly [Kind in Proposal['kind'] & string]: Kind extends UpkeepProposal['kind'] ? true : false } =
-  {
-    txn: false,
-    prepare: false,
-    decide: false,
-    barrier: true,
-    time: true,
-    'raise-limits': true,
-    sweep: true,
-    resolve: true,
-    forget: true,
-    marker: true,
-  };
+const IS_INTERNAL: {
+  readonly [Kind in Proposal['kind'] & string]: Kind extends InternalProposal['kind'] ? true : false;
+} = {
+  txn: false,
+  prepare: false,
+  decide: false,
+  barrier: true,
+  time: true,
+  'raise-limits': true,
+  sweep: true,
+  resolve: true,
+  forget: true,
+  marker: true,
+};
 
 export const isWrite = (proposal: Proposal): proposal is WriteProposal => proposal.kind === undefined;
 
-export const isUpkeep = (proposal: Proposal): proposal is UpkeepProposal =>
-  !isWrite(proposal) && IS_UPKEEP[proposal.kind];
+export const isInternal = (proposal: Proposal): proposal is InternalProposal =>
+  !isWrite(proposal) && IS_INTERNAL[proposal.kind];
 
 /** Whether reads may wait for a proposal, so that it must pass even while the node refuses writes. */
 export const unblocksReads = (proposal: Proposal): boolean => {
-  if (!isUpkeep(proposal)) return false;
+  if (!isInternal(proposal)) return false;
   switch (proposal.kind) {
     case 'barrier':
     case 'time':
@@ -123,7 +124,7 @@ export const isWithdrawn = (proposal: Proposal): boolean =>
   proposal.caller?.cancelled === true ||
   proposal.precondition?.() === false;
 
-/** The total size of a proposal's keys and values. Upkeep has none. */
+/** The total size of a proposal's keys and values. An internal one has none. */
 export const proposalBytes = ({ txn, operations }: Proposal): number => {
   if (txn !== undefined) return txnBytes(txn);
   let bytes = 0;

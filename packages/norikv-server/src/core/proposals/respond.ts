@@ -2,7 +2,7 @@
 import type { Outcome } from '../../domain/dedup/outcome.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { ApplyResult } from '../state-machine/group-state-machine.js';
-import { isUpkeep, isWrite, type Proposal, type WriteProposal } from './proposal.js';
+import { isInternal, isWrite, type Proposal, type WriteProposal } from './proposal.js';
 import { sequenceReused } from './txn-result.js';
 
 const RETRY_AFTER_MS = 50;
@@ -10,14 +10,14 @@ const RETRY_AFTER_MS = 50;
 /** Fails a proposal. Every operation of a write gets the same error. */
 export const failRequest = (proposal: Proposal, error: NodeError): void => {
   if (isWrite(proposal)) for (const { tag } of proposal.operations) proposal.sink.failed(tag, error);
-  else if (isUpkeep(proposal)) proposal.settled(error);
+  else if (isInternal(proposal)) proposal.settled(error);
   else proposal.fail(error);
 };
 
 /** Reports the result of an applied proposal. */
 export const respond = (proposal: Proposal, result: Exclude<ApplyResult, 'locked'>): void => {
   if (result instanceof NodeError) failRequest(proposal, result);
-  else if (isUpkeep(proposal)) proposal.settled(undefined);
+  else if (isInternal(proposal)) proposal.settled(undefined);
   else if (typeof result === 'string') failRequest(proposal, REFUSALS[result]());
   else if (isWrite(proposal)) respondToWrite(proposal, result);
   else proposal.onOutcome(result);

@@ -7,7 +7,7 @@ import { asNodeError, type NodeError } from '../../domain/node-error.js';
 import type { TxnTable } from '../../domain/txn/txn-table.js';
 import type { ExpiredKey } from '../../domain/watch/effect-record.js';
 import { keyBytes } from '../../domain/watch/key-ranges.js';
-import type { ApplyStorage } from '../../ports/storage.js';
+import { type ApplyStorage, SHOW_EXPIRED } from '../../ports/storage.js';
 
 /** Saves the lookups of keys that are certainly not pending. */
 export interface PendingFilter {
@@ -86,7 +86,7 @@ export class EntryExpiries {
 
   readonly #lookUp = (key: Uint8Array): void => {
     try {
-      const stored = this.#storage.get(this.#group, key, true);
+      const stored = this.#storage.get(this.#group, key, SHOW_EXPIRED);
       if (stored === undefined) return;
       const { term, index, expiresAtMs } = stored;
       if (expiresAtMs <= this.#horizonBeforeMs || expiresAtMs > this.#timeMs) return;

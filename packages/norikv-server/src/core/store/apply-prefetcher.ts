@@ -2,7 +2,7 @@ import type { GroupId } from '../../domain/cluster/groups.js';
 import { keyText } from '../../domain/codec/byte-text.js';
 import { readsKey } from '../../domain/kv/operation.js';
 import { forEachLookup } from '../../domain/kv/txn.js';
-import { type ApplyStorage, NOT_CACHED, type Storage } from '../../ports/storage.js';
+import { type ApplyStorage, NOT_CACHED, SHOW_EXPIRED, type Storage } from '../../ports/storage.js';
 import type { StoredValue } from '../../ports/stored-value.js';
 import type { DecodedEntry } from '../state-machine/decoded-entry.js';
 import { forEachCandidate, type PendingFilter } from '../state-machine/entry-expiries.js';
@@ -47,7 +47,7 @@ class PrefetchedStorage implements ApplyStorage {
 
   get(group: GroupId, key: Uint8Array): StoredValue | undefined {
     const kept = this.#versions.get(keyText(key));
-    return kept === undefined ? this.#storage.get(group, key, true) : (kept ?? undefined);
+    return kept === undefined ? this.#storage.get(group, key, SHOW_EXPIRED) : (kept ?? undefined);
   }
 
   stagePut(group: GroupId, key: Uint8Array, value: Uint8Array, term: number, index: number, expiresAtMs: number): void {
@@ -120,7 +120,7 @@ export class ApplyPrefetcher {
     const misses: Prefetch['keys'] = [];
     for (const lookup of keys.values()) {
       try {
-        const stored = this.#storage.getCached(group, lookup.key, true);
+        const stored = this.#storage.getCached(group, lookup.key, SHOW_EXPIRED);
         if (stored === NOT_CACHED) misses.push(lookup);
         else into.keep(lookup, stored);
       } catch {}
@@ -144,7 +144,8 @@ export class ApplyPrefetcher {
   async #read(prefetch: Prefetch, lookup: Lookup): Promise<void> {
     this.#readsInFlight++;
     // Also awaits an error that is thrown at once, so that `#startReads` does not recurse.
-    const read = async () => prefetch.into.keep(lookup, await this.#storage.read(prefetch.group, lookup.key, true));
+    const read = async () =>
+      prefetch.into.keep(lookup, await this.#storage.read(prefetch.group, lookup.key, SHOW_EXPIRED));
     await read().catch(() => {});
     this.#readsInFlight--;
     if (--prefetch.unfinished === 0) prefetch.resolve(prefetch.into);
@@ -158,7 +159,7 @@ const keysReadBy = (
   pending: PendingFilter | undefined,
 ): Map<string, Lookup> | undefined => {
   let keys: Map<string, Lookup> | undefined;
-  const add = (key: Uint8Array, needsValue: boolean): void => {
+  const add = (key: Uint8Array, needsValue = false): void => {
     const text = keyText(key);
     keys ??= new Map();
     if (needsValue || !keys.has(text)) keys.set(text, { text, key, needsValue });
@@ -166,8 +167,8 @@ const keysReadBy = (
   for (const { commands, timeMs } of entries) {
     for (const command of commands) {
       const { operations, txn } = command;
-      if (pending !== undefined) forEachCandidate(command, timeMs, pending, (key) => add(key, false));
-      for (const operation of operations) if (readsKey(operation)) add(operation.key, false);
+      if (pending !== undefined) forEachCandidate(command, timeMs, pending, (key) => add(key));
+      for (const operation of operations) if (readsKey(operation)) add(operation.key);
       if (txn !== undefined) forEachLookup(txn, add);
     }
   }

@@ -104,18 +104,18 @@ export class TxnReadPath {
     const refusal = this.#deps.damage.leaderRefusal(group);
     if (refusal !== undefined) throw refusal;
     if (!this.#reads.leases()(group)) await this.#reads.barrier(group);
-    let snapshot = await this.#lookUp(group, txn, deadlineMs, true);
+    let snapshot = await this.#lookUp(group, txn, deadlineMs, 'by-clock');
     if (snapshot.expiredMs > 0) {
       const isCommitted = await this.#reads.commitExpiry(group, snapshot.expiredMs, deadlineMs);
-      if (isCommitted) snapshot = await this.#lookUp(group, txn, deadlineMs, false);
+      if (isCommitted) snapshot = await this.#lookUp(group, txn, deadlineMs, 'by-group-time');
     }
     return snapshot.evaluate(txn);
   }
 
-  #lookUp(group: GroupId, txn: Txn, deadlineMs: number, usesClock: boolean): Promise<KeySnapshot> {
+  #lookUp(group: GroupId, txn: Txn, deadlineMs: number, time: 'by-clock' | 'by-group-time'): Promise<KeySnapshot> {
     return new Promise((resolve, reject) => {
       const sink = { failed: (_tag: number, error: NodeError) => reject(error) };
-      this.#start({ group, deadlineMs, sink, tag: 0, txn, usesClock, resolve });
+      this.#start({ group, deadlineMs, sink, tag: 0, txn, usesClock: time === 'by-clock', resolve });
     });
   }
 

@@ -22,8 +22,8 @@ const RETRY_DELAY_MS = 100;
  */
 const BUSY_ENTRIES = 3;
 const BUSY_PAUSE_MS = 10;
-/** After subscribers have left, the filter is narrowed within so many sweeps. */
-const NARROW_SWEEPS = 10;
+/** After subscribers have left, the filter is narrowed within so many seconds. */
+const NARROW_SECONDS = 10;
 
 export interface Subscriber {
   readonly ranges: KeyRanges;
@@ -89,7 +89,7 @@ export class LiveTail {
   #filter: ChangeFilter = { ranges: NO_RANGES };
   /** Since the filter was last computed from all subscribers. */
   #departures = 0;
-  #sweeps = 0;
+  #seconds = 0;
   #isPollScheduled = false;
 
   constructor(client: ReplicaClient, locator: LeaderLocator, clock: Clock) {
@@ -172,12 +172,12 @@ export class LiveTail {
   }
 
   /** Call about once a second. */
-  sweep(): void {
+  everySecond(): void {
     this.#recent.age();
     if (this.#departures === 0) return;
-    if (4 * this.#departures < this.#subscribers.size && ++this.#sweeps < NARROW_SWEEPS) return;
+    if (4 * this.#departures < this.#subscribers.size && ++this.#seconds < NARROW_SECONDS) return;
     this.#departures = 0;
-    this.#sweeps = 0;
+    this.#seconds = 0;
     this.#setFilter([...this.#subscribers]);
   }
 

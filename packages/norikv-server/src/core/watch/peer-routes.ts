@@ -5,7 +5,7 @@ import type { PeerRelay } from '../../ports/peer-relay.js';
 import { type LinkMonitor, SLOW_CALL_MS } from '../cluster/link-monitor.js';
 
 /**
- * Calls each peer directly, or through the detour that {@link LinkMonitor} has found. A call that is slow or fails has
+ * Calls each peer directly, or through the relay that {@link LinkMonitor} has found. A call that is slow or fails has
  * its route checked. When a route is given up, its calls in flight fail, so that their callers retry at once.
  *
  * A relay only copies bytes, so the target may run an older release.
@@ -31,7 +31,7 @@ export class PeerRoutes implements PeerCalls {
 
   /** Undefined: the node is called directly. */
   relayOf(nodeId: string): string | undefined {
-    return this.#links.detourTo(nodeId);
+    return this.#links.relayTo(nodeId);
   }
 
   async call(target: string, method: PeerMethod, body: Uint8Array, timeoutMs: number): Promise<Uint8Array> {

@@ -25,9 +25,9 @@ const WATCHES_MAX = 100_000;
 const RANGE_BYTES_MAX = 256 * 1024 * 1024;
 /** What a key or prefix counts besides its length. */
 const RANGE_OVERHEAD_BYTES = 128;
-const TICKS_PER_SWEEP = 10;
-/** A node that is not ready for so many sweeps ends its watches. An election in the meta group takes less. */
-const UNREADY_SWEEPS_MAX = FAILOVER_MS / (TICK_MS * TICKS_PER_SWEEP);
+const TICKS_PER_SECOND = 1000 / TICK_MS;
+/** A node that is not ready for so many seconds ends its watches. An election in the meta group takes less. */
+const UNREADY_SECONDS_MAX = FAILOVER_MS / 1000;
 const RETRY_AFTER_MS = 500;
 
 export interface WatchServiceDependencies {
@@ -44,7 +44,7 @@ export interface WatchServiceDependencies {
   /** Why this node is cut off from its cluster. Undefined if it is not. */
   readonly refusal: () => string | undefined;
   readonly quorum: QuorumSignal;
-  /** Asked once per sweep while it is cut off: whether it still has the current users. */
+  /** Asked once a second while it is cut off: whether it still has the current users. */
   readonly confirmUsers: () => boolean;
   /** Whether it knows that it lacks a change of the users, which may have revoked a grant. */
   readonly hasOutdatedUsers: () => boolean;
@@ -94,7 +94,7 @@ export class WatchService {
   #rangeBytes = 0;
   #timer: TimerHandle | undefined;
   #ticks = 0;
-  #unreadySweeps = 0;
+  #unreadySeconds = 0;
   #pinnedNodes: readonly string[] = [];
   #hasNewPins = false;
   #closedError: NodeError | undefined;
@@ -194,24 +194,24 @@ export class WatchService {
     this.#timer = undefined;
     const { tail } = this.#context;
     const isActive = tail.tick() || this.#watches.size > 0;
-    if (++this.#ticks % TICKS_PER_SWEEP === 0 || !isActive) this.#sweep();
+    if (++this.#ticks % TICKS_PER_SECOND === 0 || !isActive) this.#everySecond();
     else if (this.#hasNewPins) this.#renewPins();
     if (isActive) this.#scheduleTick();
-    else this.#unreadySweeps = 0;
+    else this.#unreadySeconds = 0;
   }
 
-  #sweep(): void {
+  #everySecond(): void {
     const refusal = this.#deps.refusal();
     // A node that has only lost its link to the meta group's leader can continue.
     const canServe = refusal === undefined || (this.#deps.confirmUsers() && this.#context.tail.leaders.reachesAll);
-    this.#unreadySweeps = canServe ? 0 : this.#unreadySweeps + 1;
-    if (refusal !== undefined && this.#unreadySweeps >= UNREADY_SWEEPS_MAX) {
+    this.#unreadySeconds = canServe ? 0 : this.#unreadySeconds + 1;
+    if (refusal !== undefined && this.#unreadySeconds >= UNREADY_SECONDS_MAX) {
       const error = unavailable(refusal);
       for (const watch of this.#watches) watch.close(error);
     }
     const nowMs = this.#deps.clock.monotonic();
-    for (const watch of this.#watches) watch.sweep(nowMs);
-    this.#context.tail.sweep();
+    for (const watch of this.#watches) watch.everySecond(nowMs);
+    this.#context.tail.everySecond();
     this.#renewPins();
   }
 

@@ -245,7 +245,7 @@ export class Watch implements ChangeFeed, ProgressListener {
   }
 
   /** Call about once a second. */
-  sweep(nowMs: number): void {
+  everySecond(nowMs: number): void {
     if (this.#resolve === undefined) {
       if (this.#isSuspended || nowMs - this.#sentMs <= STALLED_MS) return;
       this.#isSuspended = true;

@@ -17,13 +17,13 @@ const compare = (key: Uint8Array, length: number, text: string): number => {
 };
 
 /** A binary search for the key itself, or for one of its prefixes. */
-const search = (sorted: readonly string[], key: Uint8Array, asPrefix: boolean): boolean => {
+const search = (sorted: readonly string[], key: Uint8Array, match: 'as-prefix' | 'exact'): boolean => {
   let low = 0;
   let high = sorted.length;
   while (low < high) {
     const middle = (low + high) >>> 1;
     const text = sorted[middle]!;
-    const order = compare(key, asPrefix ? Math.min(key.length, text.length) : key.length, text);
+    const order = compare(key, match === 'as-prefix' ? Math.min(key.length, text.length) : key.length, text);
     if (order === 0) return true;
     if (order < 0) high = middle;
     else low = middle + 1;
@@ -50,7 +50,7 @@ export class KeyRanges {
     for (const prefix of prefixes.toSorted()) {
       if (outermost.length === 0 || !prefix.startsWith(outermost.at(-1)!)) outermost.push(prefix);
     }
-    const uncovered = [...new Set(keys)].filter((key) => !search(outermost, keyBytes(key), true));
+    const uncovered = [...new Set(keys)].filter((key) => !search(outermost, keyBytes(key), 'as-prefix'));
     // The copies have no spare capacity.
     this.keys = uncovered.length === 0 ? NONE : uncovered.toSorted();
     this.prefixes = outermost.length === 0 ? NONE : outermost.slice();
@@ -64,14 +64,14 @@ export class KeyRanges {
   }
 
   has(key: Uint8Array): boolean {
-    return search(this.prefixes, key, true) || search(this.keys, key, false);
+    return search(this.prefixes, key, 'as-prefix') || search(this.keys, key, 'exact');
   }
 
   /** Whether this has every key that `other` has. */
   covers(other: KeyRanges): boolean {
     return (
       other.keys.every((key) => this.has(keyBytes(key))) &&
-      other.prefixes.every((prefix) => search(this.prefixes, keyBytes(prefix), true))
+      other.prefixes.every((prefix) => search(this.prefixes, keyBytes(prefix), 'as-prefix'))
     );
   }
 

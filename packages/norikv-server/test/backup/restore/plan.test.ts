@@ -281,8 +281,8 @@ test('a restored node gives up only before its first start, and unless most runn
   const state = stateOf(nodesOf('n1,n2,n3'), 3);
   const errorWith = (own: string[], foreign: string[]) => {
     const seen = new Map(own.map((id) => [id, { presence: 'alive' }]));
-    const foreigners = foreign.map((nodeId) => ({ nodeId, descriptor: { clusterId: 'bb' } }));
-    return mixedRestoreError({ nodeId: 'n1', descriptor: { clusterId: 'aa' }, seen, foreigners }, state)?.message;
+    const foreignNodes = foreign.map((nodeId) => ({ nodeId, descriptor: { clusterId: 'bb' } }));
+    return mixedRestoreError({ nodeId: 'n1', descriptor: { clusterId: 'aa' }, seen, foreignNodes }, state)?.message;
   };
   expect(errorWith([], ['n2', 'n3'])).toContain('into cluster aa, but other members of its plan belong to another: n2');
   expect(errorWith([], ['n2'])).toContain('n2 to bb');

@@ -61,7 +61,10 @@ class Site {
     const destination = await this.destination();
     const selected = await this.select(at);
     const replacement = await assessReplacement(destination, await destination.list(), selected, named);
-    return { ...replacement, confirm: () => checkConfirmed(replacement, selected, at !== undefined, named) };
+    return {
+      ...replacement,
+      confirm: () => checkConfirmed(replacement, selected, { isChosen: at !== undefined }, named),
+    };
   }
 
   async remove(clusterId, isDryRun = false) {

@@ -18,7 +18,7 @@ const run = async (
   target: PutTarget,
   options: Partial<RowWriterOptions> = {},
 ): Promise<unknown> => {
-  const writer = new RowWriter({ target, clock, ifAbsent: false, patienceMs: 60_000, ...options });
+  const writer = new RowWriter({ target, clock, ifAbsent: false, retryForMs: 60_000, ...options });
   const result = writer
     .write(rows)
     .then(() => writer.finish())
@@ -85,7 +85,7 @@ test.each([
     target: { put: (key) => new Promise(() => sent.push(key)) },
     clock,
     ifAbsent: false,
-    patienceMs: 1,
+    retryForMs: 1,
   });
   void writer.write(rowsOf(count, String, value));
   await clock.runUntilIdleAsync();

@@ -50,10 +50,10 @@ const start = async (fs) => {
   const node = { fence, fenceFile, replacement, clock: new VirtualClock(), members: [], inspected: [] };
   const membership = {
     peers: () => node.members,
-    foreigners: () => [],
+    foreignNodes: () => [],
     announce: (bytes) => (node.announced = decodeDescriptor(bytes)),
     inspect: (address) => node.inspected.push(address),
-    onForeigner: (listener) => (node.meet = listener),
+    onForeignNode: (listener) => (node.meet = listener),
     onChange: (listener) => {
       node.see = (...members) => listener(Object.assign(node, { members }));
     },

@@ -12,7 +12,7 @@ export const PROMISE_PARTS = 64;
  * its receiver not to vote until then. Whatever a follower has received after a round began, it therefore keeps that
  * round's lease safe, however the length of leases changes and whichever frames are lost.
  */
-export class LeaseHorizon {
+export class LatestLeaseEnd {
   readonly #maxMs: number;
   #leaseMs: number;
   #endMs = 0;

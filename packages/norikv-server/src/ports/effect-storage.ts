@@ -2,8 +2,8 @@
 import type { GroupId } from '../domain/cluster/groups.js';
 
 /**
- * Stores at most one record per log entry, and a *floor* per group: every applied entry after the floor that needs a
- * record has it. Records, floors, keys and applied states become durable together.
+ * Stores at most one record per log entry, and a *history floor* per group: every applied entry after the floor that
+ * needs a record has it. Records, floors, keys and applied states become durable together.
  *
  * The storage raises a floor when it finds records corrupt. It removes the floor and the records when it installs a
  * snapshot of the group or drops it.

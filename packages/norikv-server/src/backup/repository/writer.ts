@@ -84,7 +84,14 @@ interface WriterDependencies
 }
 
 /**
- * The only command that changes a repository. Invariants:
+ * Changes a repository, as the only command that does.
+ *
+ * An object store has no transactions, and a command can be killed at any point. Updating a backup in place would leave
+ * a damaged one behind. So data goes into objects that are named by their contents, and a backup exists only once its
+ * manifest is written. For example, a command dies after storing 40 of 50 objects. Every earlier backup is unchanged,
+ * and a later prune deletes the objects that nothing refers to.
+ *
+ * Invariants:
  *
  * - A manifest is written after all its objects are durable, and only while the lease is confirmed.
  * - A sequence number is used once, even if writing its manifest fails, because that write may have taken effect.

@@ -37,7 +37,8 @@ export const joinCluster = async (deps: JoinClusterDependencies, signal: AbortSi
       const node = directory.describe(incarnation);
       const { result, state } = await client.propose({ type: 'join', node }, SLOW_FAILOVER_MS);
       if (!result.ok) throw refusedStart(result);
-      // In this order, so that a directory in the phase `joining` has no replicas and may apply again.
+      // Leave the phase `joining` before using the state, which creates replicas. A directory that is still in that
+      // phase after a crash then has none, and may ask to join again.
       await identityStore.saveIdentity({ clusterId, phase: 'formed' });
       meta.borrow(state);
       directory.announce({ phase: 'formed' });

@@ -37,7 +37,7 @@ export class MetaPlacement implements Placement {
   replicaOf(group: GroupId): ReplicaDescriptor | undefined {
     if (group === META_GROUP)
       return this.#initialMembers === undefined ? this.#metaOfJoined() : this.#metaOfInitialMember();
-    // A new group would start empty here.
+    // Until this process has switched to the groups of a split, a replica of one would be created without its data.
     if (this.#isLayoutOutdated()) return undefined;
     const descriptor = this.#state().descriptorOf(group);
     const own = descriptor?.replicas.find(({ nodeId }) => nodeId === this.#nodeId);
@@ -98,7 +98,10 @@ export class MetaPlacement implements Placement {
     return (initial ?? present[0])?.nodeId;
   }
 
-  /** One host succeeds to all gathered leaderships. Spread ones go to each group's next replica. */
+  /**
+   * This replica's rank in an election. With gathered leaders a host has the same rank in all groups, so that they stay
+   * together after a failover. With spread leaders the rank follows the order of each group's replicas.
+   */
   readonly electionRank = (group: GroupId): number => {
     const state = this.#state();
     if (this.#gathering.epoch !== state.epoch) {

@@ -100,7 +100,10 @@ export class ReplacementGate {
     return [...this.#deps.state().groupIds()].filter((group) => this.#deps.peers.membersOf(group).includes(nodeId));
   }
 
-  /** A leader would have needed the vote of one of these replicas, and they can start the group by themselves. */
+  /**
+   * Whether the group has never had a leader: a majority of its initial replicas were never created, and an election
+   * needs the vote of one of them. They can start the group without the lost member.
+   */
   #isUnstarted(group: GroupId, surveys: ReadonlyMap<string, AbsenceSurvey>): boolean {
     const hosts = this.#deps.peers.initialMembersOf(group);
     return 2 * hosts.filter((host) => surveys.get(host)?.blank.includes(group)).length > hosts.length;

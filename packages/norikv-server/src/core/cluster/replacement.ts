@@ -7,7 +7,7 @@ import type { Logger } from '../../ports/logger.js';
 import type { MetaFile } from '../../ports/meta-file.js';
 
 const FORMAT = 1;
-/** A lineage has no more generations. Without TLS, anyone can claim further ones. */
+/** Bounds the successors that a node remembers. Without TLS, anyone can claim to be a further one. */
 const SUCCESSORS_MAX = 1024;
 
 export interface ReplacementDependencies {
@@ -24,8 +24,14 @@ interface Stored {
 }
 
 /**
- * Whether a restore has replaced this node's cluster (docs/rules.md, 22). The node keeps the successors that it knows
- * of, and is replaced while there is one that no operator has overruled with `norikv reinstate`.
+ * Whether a restore has replaced this node's cluster (docs/rules.md, 22).
+ *
+ * A restore with `--replace` creates a *successor cluster*. If the old nodes come back, clients that still know their
+ * addresses would write to data that nobody else reads. For example, a site is believed lost, is restored elsewhere,
+ * and regains power a day later. Once its nodes learn of the successor, they refuse clients.
+ *
+ * The node keeps the successors that it knows of, and is replaced while there is one that no operator has overruled
+ * with `norikv reinstate`.
  *
  * Both facts only grow: a successor is never forgotten, and one that was overruled stays so. Members can therefore
  * merge what they know in any order, and a node that was down cannot bring back a state that the others have left.
@@ -55,7 +61,7 @@ export class Replacement {
     return replacement;
   }
 
-  /** Those that stop the node come first, and newer ones before older ones. */
+  /** All known successors: first those that are not overruled, and newer ones before older ones. */
   get successors(): KnownSuccessor[] {
     return Array.from(this.#known, ([clusterId, isOverruled]) => ({ clusterId, isOverruled })).sort(
       (a, b) =>
@@ -63,7 +69,7 @@ export class Replacement {
     );
   }
 
-  /** The successors that stop the node. */
+  /** The successors that are not overruled. While there is one, the node refuses clients. */
   get replacedBy(): string[] {
     return [...this.#known].flatMap(([clusterId, isOverruled]) => (isOverruled ? [] : clusterId));
   }

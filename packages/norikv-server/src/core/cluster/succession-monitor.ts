@@ -36,7 +36,8 @@ interface Contact {
 }
 
 /**
- * Lets the clusters of one lineage find out about each other through gossip (docs/rules.md, 22).
+ * Lets the clusters of one lineage find out about each other through gossip (docs/rules.md, 22). A *lineage* is a
+ * cluster and all that descend from it through restores with `--replace`.
  *
  * 1. A node meets another cluster when it joins a seed, or inspects a member whose address now refuses it. Both sides
  *    learn the other's descriptor, so it is enough that one of them can dial.

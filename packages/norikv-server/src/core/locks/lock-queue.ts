@@ -9,9 +9,12 @@ import type { KeyState, LockKey } from './lock-key.js';
 const POLL_MAX_MS = 1_500;
 /** How long a waiter without an open poll keeps its place. */
 const ABSENCE_MAX_MS = 1_000;
-/** How long the key stays free when it is the turn of the waiters that do not queue. */
+/** How long the key stays free when it is the turn of older SDKs, whose waiters do not queue. */
 const UNQUEUED_TURN_MS = 250;
-/** Those claim only when they see the key free. After this many handovers and this much time, it briefly stays so. */
+/**
+ * Older SDKs claim only when they see the key free, which it never is while the queue hands it on. So after this many
+ * handovers and this much time, the queue leaves it free for a moment: a *gap*.
+ */
 const GAP_AFTER_HANDOVERS = 4;
 const GAP_AFTER_MS = 2_000;
 const GAP_MS = 20;

@@ -1,6 +1,9 @@
 import type { LinkMonitor } from '../cluster/link-monitor.js';
 
-/** Less is not progress: keepalives, and the small frames that pass on a new connection until a large one blocks it. */
+/**
+ * The bytes that must arrive to count as progress. Keepalives pass a blocked lane too, and so do the small frames on a
+ * new connection, until a large one blocks it.
+ */
 const PROGRESS_BYTES = 4096;
 /** A lane is blocked after so many samples without progress, at most one per round. */
 const STILL_SAMPLES = 4;

@@ -160,14 +160,16 @@ export class LeaderFitness {
 
   #applyStandings(nowMs: number): void {
     const { standing: own } = this.#links;
-    // A node on probation has no leadership left, unless an outage of the whole network has just ended. It keeps those.
+    // The impairment `quorum` makes a node give up no leadership. It normally has none left, and if it has, the whole
+    // network was down and it is no worse than the others.
     const isImpaired = this.status.impairments.some(({ reason }) => reason !== 'quorum');
     const standings = isImpaired ? [own] : [];
     for (const [id, { standing, atMs }] of this.#impairedPeers) {
       if (nowMs - atMs > STANDING_LIFETIME_MS) this.#impairedPeers.delete(id);
       else standings.push(standing);
     }
-    // Their penalties may not arrive, and a transfer that gets no response blocks its group for an election timeout.
+    // Treat peers without a link as impaired. Their own reports may not arrive, and a leadership transfer that gets no
+    // response blocks its group for an election timeout.
     for (const nodeId of this.#links.unlinked.filter((id) => !this.#impairedPeers.has(id))) {
       standings.push({ nodeId, penalty: PENALTIES.link, waivesPacing: false });
     }

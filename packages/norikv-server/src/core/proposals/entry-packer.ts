@@ -238,7 +238,7 @@ const FINGERPRINTS_MAX = 128;
 const FINGERPRINT_KEY_BYTES_MAX = 256;
 const fingerprints = new Int32Array(FINGERPRINTS_MAX);
 
-/** Proves without allocating that a few single puts and deletes can share one entry. False proves nothing. */
+/** A test, without allocation, that a few single puts and deletes can share one entry. After false, they still may. */
 const fitOneEntry = (requests: readonly Proposal[]): boolean => {
   if (requests.length > Math.min(FINGERPRINTS_MAX, ENTRY_OPERATIONS_MAX)) return false;
   let bytes = 0;

@@ -16,7 +16,7 @@ import type { ProposalQueue } from './proposal-queue.js';
 import { failRequest, respond } from './respond.js';
 
 const RETRY_AFTER_MS = 50;
-/** So old that the table refuses a marker even after it has forgotten the client. */
+/** The age that a marker claims: so high that the deduplication table refuses it even after evicting its client. */
 const MARKER_AGE_MS = 2 ** 31 - 1;
 
 export interface OvertakenWritesDependencies {

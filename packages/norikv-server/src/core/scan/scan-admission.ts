@@ -4,7 +4,7 @@ import type { ScanQuery } from '../../ports/kv.js';
 
 const RUNNING_MAX = 4;
 const WAITING_MAX = 1024;
-/** Of the scans that have given up their slot. Each may hold a cursor, and a part on every other member. */
+/** The most scans that may wait without a slot. Each may hold a cursor, and a part on every other member. */
 const BLOCKED_MAX = 100;
 const RETRY_AFTER_MS = 100;
 

@@ -164,7 +164,7 @@ export class ScanGathering {
       (part) => {
         this.#inFlight.delete(nodeId);
         if (!this.#done) this.#accept(nodeId, part);
-        // The plan took this worker for their leader.
+        // The plan may have taken this member for the leader of the groups that it did not serve. Forget that hint.
         if (this.#hasDelegated && part.served.size < groups.size) {
           for (const group of groups) if (!part.served.has(group)) this.#context.leaders.forget(group, nodeId);
         }
@@ -255,7 +255,7 @@ export class ScanGathering {
       };
       const timer = clock.setTimer(Math.max(1, Math.min(ms, this.#untilMs - clock.monotonic())), done);
       signal?.addEventListener('abort', done);
-      // Every page has the first, short wait.
+      // Every page passes through the first, short wait, so only longer waits subscribe to changes of leader.
       const unsubscribe = ms > ROUND_MIN_MS ? leaders.onChange(done) : undefined;
       this.#wake = done;
     });

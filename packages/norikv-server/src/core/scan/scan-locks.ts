@@ -7,9 +7,9 @@ import { LEADER_WAIT_MS } from '../../domain/timing.js';
 import type { PreparedPart } from '../../domain/txn/txn-table.js';
 import type { Store } from '../store/store.js';
 
-/** A scan gives up as soon as one that waits for a group without a leader. */
+/** A scan waits for a lock as long as it would wait for a leader. */
 const WAIT_MS_MAX = LEADER_WAIT_MS;
-/** Most parts that meet no lock take less. */
+/** A remote part that takes longer than this is probably waiting for a lock. */
 const LATE_PART_MS = 50;
 
 /** By `keyText`. */

@@ -131,7 +131,7 @@ export class Store {
         hasOtherReplicas: (group) => replicas.get(group)?.hasOtherReplicas === true,
         hasExpiryEvents: (group) => replicas.get(group)?.expiriesSince !== undefined,
       }),
-      // An activated group proves the level, also to a node whose replica of the meta group is cut off.
+      // A group with expiry events proves that the cluster has their level, even if the local meta state is outdated.
       level: (): number => Math.max(deps.level(), expiries.isActive ? EXPIRY_LEVEL : 0),
       onWrite: (group, proposal): void => overtaken.onWrite(group, proposal),
     });

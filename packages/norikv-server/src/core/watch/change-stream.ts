@@ -206,7 +206,7 @@ export class ChangeStream implements Subscriber, QueuedReader {
     for (let at = 0; at < this.groups.length; at++) {
       if (this.#catchUps?.has(at)) continue;
       const { end } = tail.windows.get(this.groups[at]!)!;
-      // Also if they are equal, so that idle streams share one object.
+      // Replace an equal position too, so that idle streams share one object.
       if (end.index >= this.positions[at]!.index) this.positions[at] = end;
     }
   }

@@ -266,14 +266,14 @@ export class LiveTail {
           }
         }
         this.#recent.append(group, entries, position);
-        // A poll that has replaced this one now starts too early.
+        // The window has moved, so a newer poll in flight starts before its end, and must be sent again.
         this.#schedulePolls();
       } else if (status === 'missing') {
         // The subscribers ask the other replicas, and open the window again when they have caught up.
         this.#wakeAll();
         this.#close(group);
       } else if (window.end.timeMs === undefined && position.timeMs !== undefined) {
-        // An idle group's position came from an older release.
+        // The window's end came from an older release, without a time. No entry will add one while the group is idle.
         this.#recent.append(group, [], position);
       }
     }

@@ -88,7 +88,8 @@ export class WatchPlanner {
       throw invalid('The cursor belongs to other keys and prefixes. Pass those of its watch, or omit the cursor.');
     }
     if (Buffer.compare(clusterId, this.#clusterId) !== 0) throw compacted('The cursor is from another cluster.');
-    // With as many positions, as for one key, a cursor from before a split lies before the start of the new log.
+    // A cursor from before a split usually has too few positions. If it has as many, as for a single key, it fails
+    // later, because it lies before the start of the new log.
     if (positions.length !== plan.groups.length)
       throw compacted('The cursor is from other Raft groups, as before a split.');
   }

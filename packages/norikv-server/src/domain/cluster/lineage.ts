@@ -1,7 +1,7 @@
 // Relations between the IDs of clusters that restores have derived from each other (norikv-protocol, cluster-id.ts).
 import { isSuccessorClusterId } from 'norikv-protocol';
 
-/** The digits before this differ within a lineage, and the others do not. */
+/** The IDs of one lineage have the same digits from this offset on, and differ only before it. */
 export const LINEAGE_AT = 16;
 
 /** Whether both clusters descend from the same one through restores with `--replace`. */

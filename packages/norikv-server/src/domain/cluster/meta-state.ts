@@ -227,7 +227,7 @@ export class MetaState {
     const result = this.#apply(command, index);
     if (!result.ok) this.#epoch = epoch;
     if (this.#split.phase === 'copying' && !hasSameReplicas(before!, this.#groups[0]!)) {
-      // The reports of the attempt would be those of other replicas.
+      // Start a new attempt, because the replicas that have reported in this one may no longer be those of the group.
       this.#split = { ...this.#split, attempt: index, reason: 'A replica has moved.' };
     }
     return result;

@@ -34,8 +34,8 @@ export interface TestClusterOptions {
    */
   readonly zones?: readonly string[];
   /**
-   * The number of Raft groups, 1 to 1,024. Default: 1,024, one per shard. Clusters of `norikv start` have 24 by
-   * default, and need far fewer elections to fail over.
+   * The number of Raft groups, 1 to 1,024. Default: 1,024, one per shard. Clusters of `norikv start` have one, or
+   * 24 once they have grown, and need far fewer elections to fail over.
    */
   readonly replicationGroups?: number;
   /**

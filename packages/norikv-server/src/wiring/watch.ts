@@ -6,7 +6,7 @@ import { ChangeServer } from '../core/watch/change-server.js';
 import { RelayedMeta } from '../core/watch/relayed-meta.js';
 import { ReplicaClient } from '../core/watch/replica-client.js';
 import { WatchService } from '../core/watch/watch-service.js';
-import { levelOf, TIMED_CURSORS_LEVEL } from '../domain/cluster/features.js';
+import { TIMED_CURSORS_LEVEL } from '../domain/cluster/features.js';
 import { hexToBytes } from '../domain/codec/hex.js';
 import { PEER_METHOD } from '../ports/peer-calls.js';
 import type { ClusterRuntime } from './cluster.js';
@@ -19,7 +19,7 @@ const allMembersHave = ({ meta }: ClusterRuntime, level: number): (() => boolean
   return () => {
     const { epoch, nodes } = meta.state;
     if (epoch !== known.epoch) {
-      known = { epoch, haveIt: [...nodes.values()].every(({ version }) => levelOf(version) >= level) };
+      known = { epoch, haveIt: [...nodes.values()].every(({ capabilities }) => capabilities.level >= level) };
     }
     return known.haveIt;
   };

@@ -2,13 +2,8 @@ import { version as VERSION } from '../../../package.json';
 import { sha256 } from '../../adapters/process/sha256.js';
 import { GroupStateMachine } from '../../core/state-machine/group-state-machine.js';
 import { splitSnapshot } from '../../core/store/snapshot-format.js';
-import {
-  EXPIRY_LEVEL,
-  registeredVersion,
-  SPLIT_LEVEL,
-  TRANSACTIONS_LEVEL,
-  WORKERS_LEVEL,
-} from '../../domain/cluster/features.js';
+import { capabilitiesOf } from '../../domain/cluster/capabilities.js';
+import { EXPIRY_LEVEL, SPLIT_LEVEL, TRANSACTIONS_LEVEL, WORKERS_LEVEL } from '../../domain/cluster/features.js';
 import type { MemberId } from '../../domain/cluster/hosts.js';
 import { ByteReader } from '../../domain/codec/byte-reader.js';
 import { toHex } from '../../domain/codec/hex.js';
@@ -84,7 +79,7 @@ export const makePlan = async (request: PlanRequest): Promise<RestorePlan> => {
     throw asRestoreError(error, `Cannot read backup ${backup.id}`, undefined, 'Nothing was written.');
   });
   return {
-    release: registeredVersion(VERSION),
+    release: capabilitiesOf(VERSION).encoded,
     createdAtMs: Math.floor(nowMs),
     nonce: toHex(randomBytes(16)),
     backup: { id: backup.id, clusterId: backup.clusterId, digest: digestOf(backup) },
@@ -171,8 +166,8 @@ export const NEW_PLAN_ADVICE = 'write a new plan with --members, and restore eve
 /** The node's entry in a plan that it may run now. @throws BackupError `RESTORE_REFUSED` */
 export const checkPlan = (plan: RestorePlan, nodeId: string, nowMs: number): PlannedNode => {
   const { release, createdAtMs, members } = plan;
-  if (release !== registeredVersion(VERSION)) {
-    const why = `The plan was written by norikv ${release}, and this is ${registeredVersion(VERSION)}`;
+  if (release !== capabilitiesOf(VERSION).encoded) {
+    const why = `The plan was written by norikv ${release}, and this is ${capabilitiesOf(VERSION).encoded}`;
     throw planRefusal(why, 'Write the plan and restore all nodes with the same version');
   }
   const member = members.find(({ id }) => id === nodeId);

@@ -8,6 +8,7 @@ import { removeTree } from '../../adapters/storage/remove-tree.js';
 import { encodeLastBackup } from '../../core/backup/last-backup.js';
 import { encodeMetaFile } from '../../core/meta/meta-group.js';
 import type { GroupStateMachine } from '../../core/state-machine/group-state-machine.js';
+import { decodeCapabilities } from '../../domain/cluster/capabilities.js';
 import { type GroupId, groupIndexOf, META_GROUP, SHARD_COUNT } from '../../domain/cluster/groups.js';
 import { isMainWorker, type MemberId } from '../../domain/cluster/hosts.js';
 import { MetaState } from '../../domain/cluster/meta-state.js';
@@ -147,7 +148,12 @@ const metaStateOf = (plan: RestorePlan, users: UserTable): MetaState => {
     replicationFactor: replicationFactorOf(members),
     protocolVersion: PROTOCOL_VERSION,
   };
-  const cluster = { members: members.flatMap(workersOf), zoneOf: zonesOf(members), layout: groups, version: release };
+  const cluster = {
+    members: members.flatMap(workersOf),
+    zoneOf: zonesOf(members),
+    layout: groups,
+    capabilities: decodeCapabilities(release),
+  };
   return MetaState.restored(settings, cluster, { users, level, hasDefaultGroup }, META_POSITION.index);
 };
 

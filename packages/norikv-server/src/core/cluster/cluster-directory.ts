@@ -1,4 +1,4 @@
-import { type KeyUse, plainVersion, registeredVersion } from '../../domain/cluster/features.js';
+import { capabilitiesOf, type KeyUse } from '../../domain/cluster/capabilities.js';
 import type { MemberId } from '../../domain/cluster/hosts.js';
 import { effectiveHold, type NodeVersion } from '../../domain/cluster/level-gate.js';
 import type { NodeDescription } from '../../domain/cluster/meta-command.js';
@@ -102,12 +102,16 @@ export class ClusterDirectory {
     this.#notify();
   }
 
-  /** This node's version as it registers it. @param state default: the local one */
+  /** This node with the capabilities that it registers. @param state default: the local one */
   self(state: MetaState | undefined = this.#state?.()): NodeVersion {
     const hold = this.#holdFeatureLevel > 0 ? effectiveHold(this.#holdFeatureLevel, state) : undefined;
     return {
       id: this.nodeId,
-      version: registeredVersion(this.#descriptor.version, this.#featureLevel, hold, this.#keyUse),
+      capabilities: capabilitiesOf(this.#descriptor.version, {
+        buildLevel: this.#featureLevel,
+        hold,
+        keyUse: this.#keyUse,
+      }),
     };
   }
 
@@ -216,7 +220,7 @@ export class ClusterDirectory {
   }
 
   versionOf(nodeId: MemberId): string {
-    return this.#descriptorOf(nodeId)?.version ?? plainVersion(this.#state?.().nodes.get(nodeId)?.version ?? '');
+    return this.#descriptorOf(nodeId)?.version ?? this.#state?.().nodes.get(nodeId)?.capabilities.version ?? '';
   }
 
   /** The peer addresses of the other members and of the nodes that are joining, by node id. */

@@ -1,5 +1,5 @@
 import type { Clock } from 'nori-io';
-import { levelOf, plainVersion, TOPOLOGY_LEVEL } from '../../domain/cluster/features.js';
+import { TOPOLOGY_LEVEL } from '../../domain/cluster/features.js';
 import type { MemberId } from '../../domain/cluster/hosts.js';
 import { isStartOf, logOf, type NodeStart, successorNumber } from '../../domain/cluster/incarnation.js';
 import { describeHolds, membersWith } from '../../domain/cluster/level-gate.js';
@@ -121,10 +121,10 @@ export class JoinRequest {
           `${holds} To keep the hold, start this node with its own data directory, or with another --node-id.`,
       );
     }
-    for (const { id, version } of state.nodes.values()) {
-      // A member without a version has not registered yet, and the meta leader waits for it.
-      if (id === directory.nodeId || version === '' || levelOf(version) >= TOPOLOGY_LEVEL) continue;
-      throw cannotReuseId(directory.nodeId, clusterId, `node ${id} (version ${plainVersion(version)})`);
+    for (const { id, capabilities } of state.nodes.values()) {
+      // The meta leader waits for a member that has not registered yet.
+      if (id === directory.nodeId || !capabilities.isKnown || capabilities.level >= TOPOLOGY_LEVEL) continue;
+      throw cannotReuseId(directory.nodeId, clusterId, `node ${id} (version ${capabilities.version})`);
     }
   }
 

@@ -86,7 +86,7 @@ export class MetaReconciler extends PeriodicTask {
     const zones = initialMembers.map(zoneOf);
     // A zone also proves that its node can read this variant of the command.
     const zoned =
-      zones.includes('') || holdsBelow(directory.self().version, TOPOLOGY_LEVEL)
+      zones.includes('') || holdsBelow(directory.self().capabilities, TOPOLOGY_LEVEL)
         ? {}
         : { zoned: { zones, layout: zonedLayout(initialMembers, groupCount, settings.replicationFactor, zoneOf) } };
     const first = { ...form, ...zoned, ...(hasDefaultGroup && { hasDefaultGroup }) };

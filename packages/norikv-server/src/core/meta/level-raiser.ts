@@ -24,7 +24,7 @@ export interface LevelRaiserDependencies {
   readonly clock: Clock;
   readonly meta: Pick<MetaGroup, 'state' | 'onChange'>;
   readonly client: Pick<MetaClient, 'propose'>;
-  /** This node's version as it registers it. */
+  /** This node with the capabilities that it registers. */
   readonly self: () => NodeVersion;
 }
 

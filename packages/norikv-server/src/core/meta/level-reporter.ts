@@ -1,5 +1,5 @@
 import type { Gauge, Meter } from 'nori-observe';
-import { buildLevelOf, holdOf, levelOf, TOPOLOGY_LEVEL } from '../../domain/cluster/features.js';
+import { TOPOLOGY_LEVEL } from '../../domain/cluster/features.js';
 import { describeHolds } from '../../domain/cluster/level-gate.js';
 import type { NodeDescription } from '../../domain/cluster/meta-command.js';
 import type { MetaState } from '../../domain/cluster/meta-state.js';
@@ -55,13 +55,13 @@ export class LevelReporter {
     const { level, nodes } = state();
     const members = [...nodes.values()];
     const known = this.#isRegistered ? members.filter(({ id }) => hasMetaLeader() || id === self().id) : [];
-    const withHold = known.filter(({ version }) => holdOf(version) !== undefined);
-    const heldAt = lowest(withHold.map(({ version }) => levelOf(version)));
+    const withHold = known.filter(({ capabilities }) => capabilities.isHeld);
+    const heldAt = lowest(withHold.map(({ capabilities }) => capabilities.level));
     return {
       current: level,
-      supported: Math.max(level, lowest(members.map(({ version }) => buildLevelOf(version)))),
+      supported: Math.max(level, lowest(members.map(({ capabilities }) => capabilities.buildLevel))),
       heldAt,
-      heldBy: withHold.flatMap(({ id, version }) => (levelOf(version) === heldAt ? [id] : [])).sort(),
+      heldBy: withHold.flatMap(({ id, capabilities }) => (capabilities.level === heldAt ? [id] : [])).sort(),
       configuredHold: config.holdFeatureLevel ?? 0,
     };
   }
@@ -74,9 +74,9 @@ export class LevelReporter {
   }
 
   get #isRegistered(): boolean {
-    const { id, incarnation, version } = this.#deps.self();
+    const { id, incarnation, capabilities } = this.#deps.self();
     const known = this.#deps.state().nodes.get(id);
-    return known?.incarnation === incarnation && known.version === version;
+    return known?.incarnation === incarnation && known.capabilities.encoded === capabilities.encoded;
   }
 
   #log({ current, heldAt, heldBy, configuredHold }: FeatureLevelStatus): void {

@@ -1,12 +1,6 @@
 import type { Clock } from 'nori-io';
-import {
-  buildLevelOf,
-  COMMAND_LEVELS,
-  keyUseOf,
-  levelOf,
-  plainVersion,
-  registeredVersion,
-} from '../../domain/cluster/features.js';
+import { capabilitiesOf } from '../../domain/cluster/capabilities.js';
+import { COMMAND_LEVELS } from '../../domain/cluster/features.js';
 import { META_GROUP } from '../../domain/cluster/groups.js';
 import type { MemberId } from '../../domain/cluster/hosts.js';
 import { holdsBelow, levelRefusal, membersWith, type NodeVersion } from '../../domain/cluster/level-gate.js';
@@ -36,7 +30,7 @@ export interface MetaClientDependencies {
   readonly log: () => ReplicatedLog | undefined;
   /** Undefined: there are no other nodes. */
   readonly calls: PeerCalls | undefined;
-  /** This node's version as it registers it. Absent while the node is not a member. */
+  /** This node with the capabilities that it registers. Absent while the node is not a member. */
   readonly self?: () => NodeVersion;
   /** The error of the node's `WriteFence`, while that is active. */
   readonly fenceError?: () => NodeError | undefined;
@@ -68,7 +62,8 @@ export class MetaClient {
     if (fenced !== undefined) throw fenced;
     const { clock, leaders, self } = this.#deps;
     // The leader may not know of this node's hold yet.
-    if (self !== undefined && holdsBelow(self().version, levelNeededBy(command))) throw this.#levelRefusalOf(command);
+    if (self !== undefined && holdsBelow(self().capabilities, levelNeededBy(command)))
+      throw this.#levelRefusalOf(command);
     const deadlineMs = clock.monotonic() + timeoutMs;
     for (;;) {
       const { revision } = leaders;
@@ -174,15 +169,10 @@ const withHigherHold = (command: MetaCommand, result: MetaResult): MetaCommand |
   if (result.ok || result.code !== 'TOO_OLD') return undefined;
   if (command.type !== 'register' && command.type !== 'join') return undefined;
   const { node } = command;
-  const buildLevel = buildLevelOf(node.version);
-  if (!holdsBelow(node.version, buildLevel)) return undefined;
-  const version = registeredVersion(
-    plainVersion(node.version),
-    buildLevel,
-    levelOf(node.version) + 1,
-    keyUseOf(node.version),
-  );
-  return { ...command, node: { ...node, version } };
+  const { version, level, buildLevel, keyUse } = node.capabilities;
+  if (!holdsBelow(node.capabilities, buildLevel)) return undefined;
+  const capabilities = capabilitiesOf(version, { buildLevel, hold: level + 1, keyUse });
+  return { ...command, node: { ...node, capabilities } };
 };
 
 const encodeResponse = ({ result, state }: MetaResponse): Uint8Array => {

@@ -1,6 +1,6 @@
 import type { Clock } from 'nori-io';
 import type { Meter } from 'nori-observe';
-import { keyUseOf } from '../../domain/cluster/features.js';
+import type { NodeCapabilities } from '../../domain/cluster/capabilities.js';
 import { distinctHosts } from '../../domain/cluster/hosts.js';
 import { type EncryptionStatus, type KeyUsage, NO_KEY } from '../../ports/encryption.js';
 import type { ClusterMember } from '../../ports/monitoring.js';
@@ -116,8 +116,13 @@ const encryptionDiffers = (plain: string[]): Condition => ({
 });
 
 /** The conditions of a node that was started without keys, and so polls no peers. */
-export const keylessConditions = (nodeId: string, members: Iterable<{ readonly version: string }>): Condition[] => {
-  for (const { version } of members) if (keyUseOf(version) === 'encrypted') return [encryptionDiffers([nodeId])];
+export const keylessConditions = (
+  nodeId: string,
+  members: Iterable<{ readonly capabilities: NodeCapabilities }>,
+): Condition[] => {
+  for (const { capabilities } of members) {
+    if (capabilities.keyUse === 'encrypted') return [encryptionDiffers([nodeId])];
+  }
   return [];
 };
 

@@ -119,7 +119,7 @@ export class LeaderPolicy {
   /** Only leaders that are spread although they could be gathered show an earlier decision to spread them. */
   #beginTenure(state: MetaState, nowMs: number): Tenure {
     // Members register after the bootstrap, whose last commands may not be applied yet.
-    const isNew = [...state.nodes.values()].every(({ version }) => version === '');
+    const isNew = [...state.nodes.values()].every(({ capabilities }) => !capabilities.isKnown);
     const wasSpread = !isNew && this.#layout!.canGather && this.#layout!.hosts.length === 0;
     const gatheredAtMs = wasSpread ? undefined : nowMs;
     return { gatheredAtMs, urgentUntilMs: Number.NEGATIVE_INFINITY, unfitSinceMs: new Map() };

@@ -1,5 +1,5 @@
 import { AUTOMATIC_SPLIT_MEMBERS, manyGroupsFor } from '../../domain/cluster/default-groups.js';
-import { buildLevelOf, holdOf, plainVersion, SPLIT_LEVEL } from '../../domain/cluster/features.js';
+import { SPLIT_LEVEL } from '../../domain/cluster/features.js';
 import { distinctHosts, type MemberId } from '../../domain/cluster/hosts.js';
 import { levelRefusal, membersWith, type NodeVersion } from '../../domain/cluster/level-gate.js';
 import type { MetaState } from '../../domain/cluster/meta-state.js';
@@ -81,9 +81,9 @@ export class SplitScheduler extends PeriodicTask {
   #blocked(): string {
     const { state, self } = this.#deps;
     const members = membersWith(state(), self());
-    const holders = distinctHosts(members.flatMap(({ id, version }) => (holdOf(version) === undefined ? [] : id)));
+    const holders = distinctHosts(members.flatMap(({ id, capabilities }) => (capabilities.isHeld ? id : [])));
     if (holders.length > 0) return `The feature level is held by ${holders.sort().join(', ')}.`;
-    const builds = new Set(members.map(({ version }) => `${plainVersion(version)} ${buildLevelOf(version)}`));
+    const builds = new Set(members.map(({ capabilities }) => `${capabilities.version} ${capabilities.buildLevel}`));
     if (builds.size > 1) return 'The nodes run different versions.';
     return levelRefusal(SPLIT_LEVEL, state(), self())?.message ?? describeDecommission(state());
   }

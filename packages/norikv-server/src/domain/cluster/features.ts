@@ -3,7 +3,7 @@
 // if an upgraded n1 logged a transaction, n2 with a release from before transactions could not apply that committed
 // entry, nor any after it.
 //
-// Each node therefore registers its level with its version, and a format is written only once all members have its
+// Each node therefore registers its level (capabilities.ts), and a format is written only once all members have its
 // level. A replica's decisions depend only on the format of what it applies, never on the level that its node currently
 // knows. Every format stays readable with its own rules.
 //
@@ -86,49 +86,3 @@ export const COMMAND_LEVELS: Readonly<Record<MetaCommand['type'], number>> = {
   'commit-split': SPLIT_LEVEL,
   'cancel-split': SPLIT_LEVEL,
 };
-
-/** What a node with an encryption key source does with it. `plaintext` is an explicit choice. */
-export type KeyUse = 'encrypted' | 'plaintext';
-
-const SUFFIX = /[+.](?:keys\.(?:encrypted|plaintext)\.)?(?:held\.from\.(\d+)\.)?(?:supports\.(\d+)\.)?level\.(\d+)$/;
-
-/**
- * A version with the level appended as semver build metadata, as nodes register it. Older releases read only `level.N`,
- * and refuse a node below the lowest such number. They must decide as this release does, so a higher level is written
- * where they do not look: `0.1.0+supports.4.level.3`.
- *
- * @param hold registered as the level, after that of the build: `0.1.0+held.from.6.level.3`
- * @param keyUse written first, where older releases take it for part of the version: `0.4.0+keys.encrypted.level.3`
- */
-export const registeredVersion = (
-  version: string,
-  buildLevel = FEATURE_LEVEL,
-  hold?: number,
-  keyUse?: KeyUse,
-): string => {
-  const level = Math.min(buildLevel, hold ?? buildLevel);
-  const held = hold === undefined ? '' : `held.from.${buildLevel}.`;
-  const suffix = level > AUTOMATIC_LEVEL_MAX ? `supports.${level}.level.${AUTOMATIC_LEVEL_MAX}` : `level.${level}`;
-  const keys = keyUse === undefined ? '' : `keys.${keyUse}.`;
-  return `${version}${version.includes('+') ? '.' : '+'}${keys}${held}${suffix}`;
-};
-
-/** Undefined for a node without a key source, and for any node of a release up to 0.3.0. */
-export const keyUseOf = (registered: string): KeyUse | undefined =>
-  /^.keys\.(\w+)/.exec(SUFFIX.exec(registered)?.[0] ?? '')?.[1] as KeyUse | undefined;
-
-/** A registered version without its level. */
-export const plainVersion = (registered: string): string => registered.replace(SUFFIX, '');
-
-/** The level in a registered version, or 1 if it has none. */
-export const levelOf = (registered: string): number => {
-  const [, , supported, automatic] = SUFFIX.exec(registered) ?? [];
-  return Number(supported ?? automatic ?? 1);
-};
-
-/** The level that a registered version holds. Undefined without a hold. */
-export const holdOf = (registered: string): number | undefined =>
-  SUFFIX.exec(registered)?.[1] === undefined ? undefined : levelOf(registered);
-
-/** The level of the node's build, whatever it holds. */
-export const buildLevelOf = (registered: string): number => Number(SUFFIX.exec(registered)?.[1] ?? levelOf(registered));

@@ -1,12 +1,13 @@
 // Decides whether the cluster may use a feature level, and explains why not: a member is too old, or holds the level.
 import { NodeError } from '../node-error.js';
-import { holdOf, levelOf, plainVersion, SHARED_GROUPS_LEVEL } from './features.js';
+import type { NodeCapabilities } from './capabilities.js';
+import { SHARED_GROUPS_LEVEL } from './features.js';
 import { distinctHosts } from './hosts.js';
 import type { NodeDescription } from './meta-command.js';
 import type { MetaState } from './meta-state.js';
 
-/** A node, with its version in the registered form. */
-export type NodeVersion = Pick<NodeDescription, 'id' | 'version'>;
+/** A member, as far as feature levels concern it. */
+export type NodeVersion = Pick<NodeDescription, 'id' | 'capabilities'>;
 
 /** The level that a node with this setting holds. It cannot be below the formats that the cluster already has. */
 export const effectiveHold = (configured: number, state: MetaState | undefined): number => {
@@ -14,8 +15,8 @@ export const effectiveHold = (configured: number, state: MetaState | undefined):
   return Math.max(configured, state?.level ?? 0, hasSharedGroups ? SHARED_GROUPS_LEVEL : 0);
 };
 
-/** Whether a registered version keeps the cluster below a level by a hold. */
-export const holdsBelow = (version: string, level: number): boolean => (holdOf(version) ?? level) < level;
+/** Whether a node keeps the cluster below a level by a hold. */
+export const holdsBelow = ({ isHeld, level }: NodeCapabilities, needed: number): boolean => isHeld && level < needed;
 
 /** The members, with `self` as it runs now. Its setting applies before the meta group has registered it. */
 export const membersWith = ({ nodes }: MetaState, self: NodeVersion | undefined): NodeVersion[] => {
@@ -25,9 +26,9 @@ export const membersWith = ({ nodes }: MetaState, self: NodeVersion | undefined)
 
 /** Describes the holds that keep the cluster below a level, and their release. Undefined if there is none. */
 export const describeHolds = (needed: number, members: readonly NodeVersion[]): string | undefined => {
-  const withHold = members.filter(({ version }) => holdsBelow(version, needed));
+  const withHold = members.filter(({ capabilities }) => holdsBelow(capabilities, needed));
   if (withHold.length === 0) return undefined;
-  const level = Math.min(...withHold.map(({ version }) => levelOf(version)));
+  const level = Math.min(...withHold.map(({ capabilities }) => capabilities.level));
   const ids = distinctHosts(withHold.map(({ id }) => id)).sort();
   return (
     `This needs feature level ${needed}, but the feature level is held at ${level} so that an upgrade can be rolled ` +
@@ -51,14 +52,15 @@ export const levelRefusal = (
   if (holds !== undefined) return new NodeError('UNIMPLEMENTED', holds);
   if (needed <= state.supportedLevel) return undefined;
   if (state.nodes.size === 0) return new NodeError('UNAVAILABLE', 'This node has no meta state yet.');
-  const old = [...state.nodes.values()].filter(counts).find(({ version }) => levelOf(version) < needed);
+  const old = [...state.nodes.values()].filter(counts).find(({ capabilities }) => capabilities.level < needed);
   if (old === undefined) return undefined;
+  const { isKnown, isHeld, version } = old.capabilities;
   // A hold that remains here is that of this node's previous start.
-  if (old.version === '' || holdOf(old.version) !== undefined) {
+  if (!isKnown || isHeld) {
     return new NodeError('UNAVAILABLE', `Node ${old.id} has not registered its version yet.`);
   }
   return new NodeError(
     'UNIMPLEMENTED',
-    `Node ${old.id} runs version ${plainVersion(old.version)}, which does not support this command. Upgrade it first.`,
+    `Node ${old.id} runs version ${version}, which does not support this command. Upgrade it first.`,
   );
 };

@@ -4,6 +4,7 @@ import { readText, writeText } from '../codec/byte-text.js';
 import { ByteWriter } from '../codec/byte-writer.js';
 import type { UserCommand } from '../users/user.js';
 import { readUserCommand, writeUserCommand } from '../users/user-codec.js';
+import { decodeCapabilities, type NodeCapabilities } from './capabilities.js';
 import type { MemberId } from './hosts.js';
 import type { SplitCommand } from './split-state.js';
 
@@ -18,8 +19,7 @@ export interface NodeDescription {
   readonly id: MemberId;
   /** Identifies the node's log and start (incarnation.ts). */
   readonly incarnation: string;
-  /** The software version, with its feature level. */
-  readonly version: string;
+  readonly capabilities: NodeCapabilities;
   readonly gossip: string;
   readonly http: string;
   readonly stores: readonly StoreAddresses[];
@@ -28,7 +28,7 @@ export interface NodeDescription {
 /** Compares everything except the ids. */
 export const isSameNode = (a: NodeDescription, b: NodeDescription): boolean =>
   a.incarnation === b.incarnation &&
-  a.version === b.version &&
+  a.capabilities.encoded === b.capabilities.encoded &&
   a.gossip === b.gossip &&
   a.http === b.http &&
   a.stores.length === b.stores.length &&
@@ -141,7 +141,8 @@ export const readStores = (from: ByteReader, countMax: number): StoreAddresses[]
 };
 
 export const encodeNode = (node: NodeDescription, to: ByteWriter): void => {
-  for (const text of [node.id, node.incarnation, node.version, node.gossip, node.http]) writeText(text, to);
+  for (const text of [node.id, node.incarnation, node.capabilities.encoded, node.gossip, node.http])
+    writeText(text, to);
   writeStores(node.stores, to);
 };
 
@@ -149,7 +150,7 @@ export const encodeNode = (node: NodeDescription, to: ByteWriter): void => {
 export const decodeNode = (from: ByteReader): NodeDescription => ({
   id: readText(from),
   incarnation: readText(from),
-  version: readText(from),
+  capabilities: decodeCapabilities(readText(from)),
   gossip: readText(from),
   http: readText(from),
   stores: readStores(from, STORES_MAX),

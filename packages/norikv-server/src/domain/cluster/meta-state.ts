@@ -3,7 +3,8 @@ import { readText, writeText } from '../codec/byte-text.js';
 import { ByteWriter } from '../codec/byte-writer.js';
 import type { UserCommand } from '../users/user.js';
 import { type UserRefusal, UserTable } from '../users/user-table.js';
-import { AUTOMATIC_LEVEL_MAX, levelOf, plainVersion, SPLIT_LEVEL, TOPOLOGY_LEVEL, USERS_LEVEL } from './features.js';
+import { type NodeCapabilities, UNKNOWN_CAPABILITIES } from './capabilities.js';
+import { AUTOMATIC_LEVEL_MAX, SPLIT_LEVEL, TOPOLOGY_LEVEL, USERS_LEVEL } from './features.js';
 import { evenRanges, type GroupId, groupIdAt, groupIndexOf } from './groups.js';
 import {
   canHold,
@@ -55,8 +56,8 @@ export interface RestoredCluster {
   readonly members: readonly MemberId[];
   readonly zoneOf: (nodeId: MemberId) => string;
   readonly layout: ZonedBootstrap['layout'];
-  /** As the members register it. */
-  readonly version: string;
+  /** Those of the release that restores. */
+  readonly capabilities: NodeCapabilities;
 }
 
 /** The result of a command. */
@@ -153,10 +154,10 @@ export class MetaState {
     return countHosts([...this.#nodes.keys()].filter((id) => !this.#leaving.has(id) && !without.includes(id)));
   }
 
-  /** Whether a member was restored, and has not registered a start. Only a restore sets the version before that. */
+  /** Whether a member was restored, and has not registered a start. Only a restore sets the capabilities before that. */
   awaitsFirstStart(nodeId: MemberId): boolean {
     const node = this.#nodes.get(nodeId);
-    return node?.incarnation === '' && node.version !== '';
+    return node?.incarnation === '' && node.capabilities.isKnown;
   }
 
   /** Whether a restore wrote this state, and no member has registered since. Registering needs a quorum. */
@@ -292,7 +293,7 @@ export class MetaState {
         id,
         number: this.#nextNumber++,
         incarnation: '',
-        version: '',
+        capabilities: UNKNOWN_CAPABILITIES,
         gossip: '',
         http: '',
         stores: [],
@@ -313,7 +314,7 @@ export class MetaState {
     if (known === undefined) return this.#unknownNode(node.id);
     if (known.incarnation !== '' && !mayFollow(known.incarnation, node.incarnation)) return otherLog(node.id);
     if (isSameNode(known, node)) return DONE;
-    if (levelOf(node.version) < this.level) return tooOld(node);
+    if (node.capabilities.level < this.level) return tooOld(node);
     this.#setNode({ ...node, number: known.number });
     this.#epoch = index;
     return DONE;
@@ -323,7 +324,7 @@ export class MetaState {
     const known = this.#nodes.get(node.id);
     if (known !== undefined) return known.incarnation === '' ? otherLog(node.id) : this.#register(node, index);
     if (this.#removed.has(node.id)) return this.#unknownNode(node.id);
-    if (levelOf(node.version) < this.level) return tooOld(node);
+    if (node.capabilities.level < this.level) return tooOld(node);
     const orphan = this.#orphanRefusal(node.id);
     if (orphan !== undefined) return orphan;
     this.#setNode({ ...node, number: this.#nextNumber++ });
@@ -351,7 +352,7 @@ export class MetaState {
     if ((known?.number ?? this.#removed.get(id)) !== formerNumber) {
       return refuse('NODE_EXISTS', `Another node has replaced node ${id} meanwhile.`);
     }
-    if (levelOf(node.version) < Math.max(this.level, TOPOLOGY_LEVEL)) return tooOld(node);
+    if (node.capabilities.level < Math.max(this.level, TOPOLOGY_LEVEL)) return tooOld(node);
     if ([...this.#nodes.values()].some((other) => other.id !== id && levelOfNode(other) < TOPOLOGY_LEVEL)) {
       return refuse('TOO_OLD', 'A node does not support reused node IDs. Upgrade it first.');
     }
@@ -602,13 +603,13 @@ export class MetaState {
 
   /**
    * The state of a restored cluster, as if its main workers had bootstrapped it and the others had joined, all in the
-   * entry at `index`. The members' version sets the feature level at once, which keeps out nodes that cannot read the
+   * entry at `index`. The members' capabilities set the feature level at once, which keeps out nodes that cannot read the
    * restored formats. Each member registers its other fields when it starts.
    * @param source what the cluster takes over from the backup
    */
   static restored(
     settings: ClusterSettings,
-    { members, zoneOf, layout, version }: RestoredCluster,
+    { members, zoneOf, layout, capabilities }: RestoredCluster,
     source: { readonly users: UserTable; readonly level: number; readonly hasDefaultGroup?: boolean },
     index: number,
   ): MetaState {
@@ -617,7 +618,7 @@ export class MetaState {
     state.#tookDefaultGroup = source.hasDefaultGroup ?? false;
     for (const id of members) {
       const number = state.#nodes.get(id)?.number ?? state.#nextNumber++;
-      state.#setNode({ id, number, incarnation: '', version, gossip: '', http: '', stores: [] });
+      state.#setNode({ id, number, incarnation: '', capabilities, gossip: '', http: '', stores: [] });
     }
     state.#zones = members.some((id) => zoneOf(id) !== '') ? new Map(members.map((id) => [id, zoneOf(id)])) : undefined;
     state.#users = source.users;
@@ -706,7 +707,7 @@ const decodeGroups = (from: ByteReader, shardCount: number, groupCount: number):
   return groups;
 };
 
-const levelOfNode = ({ version }: MetaNode): number => levelOf(version);
+const levelOfNode = ({ capabilities }: MetaNode): number => capabilities.level;
 
 const bounded = (from: ByteReader): number => {
   const count = from.varint();
@@ -722,10 +723,10 @@ const otherLog = (id: MemberId): MetaResult =>
   );
 
 /** A node below the cluster's feature level would exit on the first entry that it cannot read. */
-const tooOld = ({ id, version }: NodeDescription): MetaResult =>
+const tooOld = ({ id, capabilities }: NodeDescription): MetaResult =>
   refuse(
     'TOO_OLD',
-    `Node ${id} runs version ${plainVersion(version)}, ` +
+    `Node ${id} runs version ${capabilities.version}, ` +
       'which cannot read the formats that the upgraded cluster writes. ' +
       'Start it with the version that the other nodes run.',
   );

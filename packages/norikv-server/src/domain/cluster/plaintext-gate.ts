@@ -1,9 +1,8 @@
 // Keeps a node without encryption keys out of a cluster whose members all encrypt (docs/rules.md).
 //
 // The meta leader decides before it proposes `join` or `replace-node`, so the rule also binds older releases. It reads
-// the registered versions, which include the members that are down. The state machine does not know the rule, because
+// the registered capabilities, also of the members that are down. The state machine does not know the rule, because
 // older members must apply every entry with the same result.
-import { keyUseOf } from './features.js';
 import { hostOf } from './hosts.js';
 import type { NodeVersion } from './level-gate.js';
 
@@ -13,8 +12,8 @@ export const plaintextRefusal = (
   members: readonly (NodeVersion & { readonly incarnation?: string })[],
 ): string | undefined => {
   // An initial or restored member says nothing about its keys until it registers its first start.
-  const uses = members.flatMap(({ version, incarnation }) => (incarnation === '' ? [] : [keyUseOf(version)]));
-  if (keyUseOf(newcomer.version) !== undefined || uses.length === 0) return undefined;
+  const uses = members.flatMap(({ capabilities, incarnation }) => (incarnation === '' ? [] : [capabilities.keyUse]));
+  if (newcomer.capabilities.keyUse !== undefined || uses.length === 0) return undefined;
   if (!uses.every((use) => use === 'encrypted')) return undefined;
   return (
     `All members of the cluster encrypt their data, but node ${hostOf(newcomer.id)} has no encryption key, or runs ` +

@@ -14,6 +14,7 @@ import { loadConfig } from '../../../src/config/load.js';
 import { IdentityGuard } from '../../../src/core/cluster/identity-guard.js';
 import { mixedRestoreError } from '../../../src/core/cluster/mixed-restore.js';
 import { MetaGroup } from '../../../src/core/meta/meta-group.js';
+import { decodeCapabilities } from '../../../src/domain/cluster/capabilities.js';
 import { TRANSACTIONS_LEVEL, WORKERS_LEVEL } from '../../../src/domain/cluster/features.js';
 import { MetaState } from '../../../src/domain/cluster/meta-state.js';
 import { planChanges } from '../../../src/domain/cluster/placement-plan.js';
@@ -50,7 +51,11 @@ const metaOf = async (fs: MemoryFileSystem): Promise<MetaState> =>
   (await MetaGroup.open(new AtomicFile(fs, `${DATA_DIR}/store-0/meta`), systemClock)).state;
 const stateOf = (nodes: ReturnType<typeof nodesOf>, groupCount: number): MetaState => {
   const settings = { shardCount: 1024, groupCount, replicationFactor: Math.min(3, nodes.length), protocolVersion: 1 };
-  const cluster = { members: nodes.flatMap(workersOf), zoneOf: zonesOf(nodes), version: '1+supports.11.level.3' };
+  const cluster = {
+    members: nodes.flatMap(workersOf),
+    zoneOf: zonesOf(nodes),
+    capabilities: decodeCapabilities('1+supports.11.level.3'),
+  };
   const layout = placeReplicas(nodes, groupCount);
   return MetaState.restored(settings, { ...cluster, layout }, { users: UserTable.EMPTY, level: 3 }, 3);
 };

@@ -5,6 +5,7 @@ import { AtomicFile } from '../../../src/adapters/storage/atomic-file.js';
 import { WriteFence } from '../../../src/core/backup/write-fence.js';
 import { MetaClient } from '../../../src/core/meta/meta-client.js';
 import { MetaGroup, type MetaProposal } from '../../../src/core/meta/meta-group.js';
+import { decodeCapabilities } from '../../../src/domain/cluster/capabilities.js';
 import { encodeMetaCommand, type MetaCommand } from '../../../src/domain/cluster/meta-command.js';
 import type { NodeError } from '../../../src/domain/node-error.js';
 import type { GroupControl } from '../../../src/ports/group-control.js';
@@ -84,6 +85,13 @@ test('a fenced meta leader refuses changes of users, also from other nodes, but 
   await expect(client.propose(command, 60_000)).rejects.toBe(fence.error);
   await expect(client.handleProposal(encodeMetaCommand(command))).rejects.toBe(fence.error);
   expect(proposed).toEqual([]);
-  const node = { id: 'db1', incarnation: 'a', version: '0.1.0', gossip: '', http: '', stores: [] };
+  const node = {
+    id: 'db1',
+    incarnation: 'a',
+    capabilities: decodeCapabilities('0.1.0'),
+    gossip: '',
+    http: '',
+    stores: [],
+  };
   expect((await client.propose({ type: 'register', node }, 60_000)).result).toEqual({ ok: true });
 });

@@ -3,7 +3,7 @@ import { VirtualClock } from 'nori-testkit';
 import { describe, expect, test } from 'vitest';
 import { IdentityGuard } from '../../../src/core/cluster/identity-guard.js';
 import { addressesToIgnore } from '../../../src/core/cluster/relocation.js';
-import { registeredVersion } from '../../../src/domain/cluster/features.js';
+import { capabilitiesOf, decodeCapabilities } from '../../../src/domain/cluster/capabilities.js';
 import { incarnationOf } from '../../../src/domain/cluster/incarnation.js';
 import { MetaState } from '../../../src/domain/cluster/meta-state.js';
 import { StartupError } from '../../../src/domain/startup-error.js';
@@ -16,7 +16,14 @@ const state = new MetaState();
 const settings = { shardCount: 1, groupCount: 1, replicationFactor: 3, protocolVersion: 1 };
 state.apply({ type: 'form', settings, members: MEMBERS }, 1);
 for (const [i, id] of MEMBERS.entries()) {
-  const node = { id, incarnation: 'log.2.b', version: '1', gossip: `${id}:1`, http: '', stores: [] };
+  const node = {
+    id,
+    incarnation: 'log.2.b',
+    capabilities: decodeCapabilities('1'),
+    gossip: `${id}:1`,
+    http: '',
+    stores: [],
+  };
   state.apply({ type: 'register', node }, i + 2);
 }
 
@@ -71,7 +78,7 @@ describe('with a reused id', () => {
   /** n1 and n2 have been replaced by the members 4 and 5. */
   const replaced = MetaState.decode(state.encode());
   for (const [i, id] of MEMBERS.entries()) {
-    const node = { ...state.nodes.get(id)!, version: registeredVersion('1') };
+    const node = { ...state.nodes.get(id)!, capabilities: capabilitiesOf('1') };
     replaced.apply({ type: 'register', node }, 10 + i);
   }
   for (const [i, id] of ['n1', 'n2'].entries()) {
@@ -175,7 +182,14 @@ test('a moved node ignores the stored addresses while its shared name does not r
 
 test('the workers of a copy contact neither the original nor its workers', () => {
   const withWorkers = MetaState.decode(state.encode());
-  const node = { id: 'n1~1', incarnation: 'log.2.b', version: '1', gossip: 'n1:2', http: '', stores: [] };
+  const node = {
+    id: 'n1~1',
+    incarnation: 'log.2.b',
+    capabilities: decodeCapabilities('1'),
+    gossip: 'n1:2',
+    http: '',
+    stores: [],
+  };
   withWorkers.apply({ type: 'join', node }, 9);
   const ignoredBy = (nodeId, address, named) =>
     addressesToIgnore({ nodeId, state: withWorkers, address, named, hasSharedName: false, ignored: [] });

@@ -2,13 +2,14 @@
 import { expect, test } from 'vitest';
 import { ClusterDirectory } from '../../../src/core/cluster/cluster-directory.js';
 import { MetaPlacement } from '../../../src/core/cluster/meta-placement.js';
+import { decodeCapabilities } from '../../../src/domain/cluster/capabilities.js';
 import { groupIdAt } from '../../../src/domain/cluster/groups.js';
 import type { MetaCommand, NodeDescription } from '../../../src/domain/cluster/meta-command.js';
 import { MetaState } from '../../../src/domain/cluster/meta-state.js';
 import type { NodeDescriptor } from '../../../src/domain/cluster/node-descriptor.js';
 
 const describeNode = (id: string): NodeDescription => ({
-  ...{ id, incarnation: `log of ${id}`, version: '1', gossip: '', http: '', stores: [] },
+  ...{ id, incarnation: `log of ${id}`, capabilities: decodeCapabilities('1'), gossip: '', http: '', stores: [] },
 });
 
 /** Three nodes host a group. Then n4 replaces n1 and becomes the preferred leader. */

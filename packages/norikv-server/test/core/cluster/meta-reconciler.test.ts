@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { ClusterDirectory } from '../../../src/core/cluster/cluster-directory.js';
 import { MetaReconciler } from '../../../src/core/cluster/meta-reconciler.js';
 import type { MetaClient } from '../../../src/core/meta/meta-client.js';
-import { registeredVersion } from '../../../src/domain/cluster/features.js';
+import { capabilitiesOf } from '../../../src/domain/cluster/capabilities.js';
 import { votersOnly } from '../../../src/domain/cluster/group-config.js';
 import { MetaState } from '../../../src/domain/cluster/meta-state.js';
 import type { NodeDescriptor } from '../../../src/domain/cluster/node-descriptor.js';
@@ -136,7 +136,7 @@ test('replaces no voter while the node is fenced', async () => {
 
 test('removes the former voter of a reused node ID without waiting for a successor', async () => {
   const { reconciler, control, look, setState, state } = start();
-  const node = { incarnation: '', version: registeredVersion('1.0.0'), gossip: '', http: '', stores: [] };
+  const node = { incarnation: '', capabilities: capabilitiesOf('1.0.0'), gossip: '', http: '', stores: [] };
   for (const id of MEMBERS) state.apply({ type: 'register', node: { ...node, id } }, 2);
   state.apply({ type: 'replace-node', node: { ...node, id: 'n2', incarnation: 'blank-7f' }, formerNumber: 2 }, 3);
   setState('alive');

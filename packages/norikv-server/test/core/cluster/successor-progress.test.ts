@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { votesWhereNeeded } from '../../../src/core/cluster/successor-progress.js';
-import { registeredVersion, TOPOLOGY_LEVEL } from '../../../src/domain/cluster/features.js';
+import { capabilitiesOf } from '../../../src/domain/cluster/capabilities.js';
+import { TOPOLOGY_LEVEL } from '../../../src/domain/cluster/features.js';
 import { votersOnly } from '../../../src/domain/cluster/group-config.js';
 import { META_GROUP } from '../../../src/domain/cluster/groups.js';
 import type { MetaCommand } from '../../../src/domain/cluster/meta-command.js';
@@ -11,8 +12,15 @@ const afterReplacing = (successor: string) => {
   const state = new MetaState();
   let index = 0;
   const apply = (command: MetaCommand): void => expect(state.apply(command, ++index)).toEqual({ ok: true });
-  const version = registeredVersion('1.0.0', TOPOLOGY_LEVEL);
-  const node = (id: string, incarnation: string) => ({ id, incarnation, version, gossip: '', http: '', stores: [] });
+  const capabilities = capabilitiesOf('1.0.0', { buildLevel: TOPOLOGY_LEVEL });
+  const node = (id: string, incarnation: string) => ({
+    id,
+    incarnation,
+    capabilities,
+    gossip: '',
+    http: '',
+    stores: [],
+  });
   const members = ['n1', 'n2', 'n3', 'n4'];
   apply({
     type: 'form',

@@ -3,7 +3,7 @@ import { VirtualClock } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { captureMeta } from '../../../src/core/integrity/check-hash.js';
 import { encodeMetaFile, MetaGroup } from '../../../src/core/meta/meta-group.js';
-import { registeredVersion } from '../../../src/domain/cluster/features.js';
+import { capabilitiesOf } from '../../../src/domain/cluster/capabilities.js';
 import { votersOnly } from '../../../src/domain/cluster/group-config.js';
 import { decodeMetaCommand, encodeMetaCommand } from '../../../src/domain/cluster/meta-command.js';
 import { MetaState } from '../../../src/domain/cluster/meta-state.js';
@@ -15,7 +15,7 @@ const POSITION = { term: 1, index: 2, config: votersOnly([1]) };
 const formed = (form) => {
   const state = new MetaState();
   state.apply(decodeMetaCommand(encodeMetaCommand(form)), 1);
-  const node = { id: 'n1', incarnation: 'a', version: registeredVersion('1.0.0'), gossip: '', http: '', stores: [] };
+  const node = { id: 'n1', incarnation: 'a', capabilities: capabilitiesOf('1.0.0'), gossip: '', http: '', stores: [] };
   state.apply({ type: 'register', node }, 2);
   return state;
 };

@@ -4,6 +4,7 @@ import { systemClock } from 'nori-io';
 import { expect, test, vi } from 'vitest';
 import { MetaClient } from '../../../src/core/meta/meta-client.js';
 import { MetaGroup, type MetaProposal } from '../../../src/core/meta/meta-group.js';
+import { decodeCapabilities } from '../../../src/domain/cluster/capabilities.js';
 import { META_GROUP } from '../../../src/domain/cluster/groups.js';
 import { encodeMetaCommand, type MetaCommand } from '../../../src/domain/cluster/meta-command.js';
 import type { GroupControl } from '../../../src/ports/group-control.js';
@@ -45,14 +46,14 @@ test('refuses a command at once while a member is too old for it', async () => {
   expect((await client.propose(FORM, 1000)).result).toEqual({ ok: true });
   apply(FORM);
   const described = { id: 'n1', incarnation: 'a', gossip: '', http: '', stores: [] };
-  apply({ type: 'register', node: { ...described, version: '0.0.9' } });
+  apply({ type: 'register', node: { ...described, capabilities: decodeCapabilities('0.0.9') } });
   const refused = client.propose({ type: 'decommission', id: 'n1', isLeaving: true }, 60_000);
   await expect(refused).rejects.toMatchObject({
     code: 'UNIMPLEMENTED',
     message: 'Node n1 runs version 0.0.9, which does not support this command. Upgrade it first.',
   });
   expect(proposed).toHaveLength(1);
-  apply({ type: 'register', node: { ...described, version: '0.1.0+level.2' } });
+  apply({ type: 'register', node: { ...described, capabilities: decodeCapabilities('0.1.0+level.2') } });
   expect((await client.propose({ type: 'decommission', id: 'n1', isLeaving: true }, 60_000)).result).toEqual({
     ok: true,
   });

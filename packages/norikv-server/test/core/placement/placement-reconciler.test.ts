@@ -5,6 +5,7 @@ import { ClusterDirectory } from '../../../src/core/cluster/cluster-directory.js
 import { MetaPlacement } from '../../../src/core/cluster/meta-placement.js';
 import type { MetaClient } from '../../../src/core/meta/meta-client.js';
 import { type ControllableLog, PlacementReconciler } from '../../../src/core/placement/placement-reconciler.js';
+import { decodeCapabilities } from '../../../src/domain/cluster/capabilities.js';
 import { votersOnly } from '../../../src/domain/cluster/group-config.js';
 import { asGroupId, type GroupId, META_GROUP } from '../../../src/domain/cluster/groups.js';
 import type { MetaCommand } from '../../../src/domain/cluster/meta-command.js';
@@ -18,7 +19,14 @@ import { describeNode, ZonedCluster } from '../../domain/cluster/zoned-cluster.j
 const leavingLeader = (): MetaState => {
   const state = new MetaState();
   const settings = { shardCount: 1, groupCount: 1, replicationFactor: 3, protocolVersion: 1 };
-  const n4 = { id: 'n4', incarnation: 'log of n4', version: '1', gossip: '', http: '', stores: [] };
+  const n4 = {
+    id: 'n4',
+    incarnation: 'log of n4',
+    capabilities: decodeCapabilities('1'),
+    gossip: '',
+    http: '',
+    stores: [],
+  };
   const commands: MetaCommand[] = [
     { type: 'form', settings, members: ['n1', 'n2', 'n3'] },
     { type: 'join', node: n4 },
@@ -176,7 +184,14 @@ test('soon stops expecting a node to lead that gossips but is not connected', as
 test('removes a replica from the configuration that the meta state has already removed', async () => {
   const state = new MetaState();
   const settings = { shardCount: 1, groupCount: 1, replicationFactor: 3, protocolVersion: 1 };
-  const n4 = { id: 'n4', incarnation: 'log of n4', version: '1', gossip: '', http: '', stores: [] };
+  const n4 = {
+    id: 'n4',
+    incarnation: 'log of n4',
+    capabilities: decodeCapabilities('1'),
+    gossip: '',
+    http: '',
+    stores: [],
+  };
   state.apply({ type: 'form', settings, members: ['n1', 'n2', 'n3'] }, 1);
   state.apply({ type: 'join', node: n4 }, 2);
   state.apply({ type: 'add-replica', groupIndex: 0, nodeId: 'n4' }, 3);

@@ -5,6 +5,7 @@ import { ClusterDirectory } from '../../../src/core/cluster/cluster-directory.js
 import { MetaPlacement } from '../../../src/core/cluster/meta-placement.js';
 import type { MetaClient } from '../../../src/core/meta/meta-client.js';
 import { type ControllableLog, PlacementReconciler } from '../../../src/core/placement/placement-reconciler.js';
+import { decodeCapabilities } from '../../../src/domain/cluster/capabilities.js';
 import { type GroupConfig, votersOnly } from '../../../src/domain/cluster/group-config.js';
 import { META_GROUP } from '../../../src/domain/cluster/groups.js';
 import type { MetaCommand } from '../../../src/domain/cluster/meta-command.js';
@@ -27,7 +28,10 @@ const startCluster = (count: number) => {
   const settings = { shardCount: 1, groupCount: 1, replicationFactor: 3, protocolVersion: 1 };
   apply({ type: 'form', settings, members: ids.slice(0, 3) });
   for (const id of ids.slice(3)) {
-    apply({ type: 'join', node: { id, incarnation: id, version: '1', gossip: '', http: '', stores: [] } });
+    apply({
+      type: 'join',
+      node: { id, incarnation: id, capabilities: decodeCapabilities('1'), gossip: '', http: '', stores: [] },
+    });
   }
   const hosts = (): string[] => state.groups[0]!.replicas.map(({ nodeId }) => nodeId);
   const [leader, other, slow] = hosts() as [string, string, string];

@@ -3,12 +3,12 @@ import { VirtualClock } from 'nori-testkit';
 import { afterEach, expect, test } from 'vitest';
 import { SplitControl } from '../../../src/core/split/split-control.js';
 import { SplitScheduler } from '../../../src/core/split/split-scheduler.js';
-import { registeredVersion } from '../../../src/domain/cluster/features.js';
+import { capabilitiesOf } from '../../../src/domain/cluster/capabilities.js';
 import { MetaState } from '../../../src/domain/cluster/meta-state.js';
 import { silentLogger } from '../../../src/ports/logger.js';
 
 const MINUTE_MS = 60_000;
-const VERSION = registeredVersion('1.0.0');
+const VERSION = capabilitiesOf('1.0.0');
 
 let scheduler: SplitScheduler;
 afterEach(() => scheduler.close());
@@ -18,8 +18,8 @@ const setUp = (size: number, hasDefaultGroup = true) => {
   const [down, unready, obstacles] = [new Set(), new Set(), new Map()];
   let index = 0;
   const apply = (command) => state.apply(command, ++index);
-  const register = (id, version = VERSION, start = 1) => {
-    const node = { id, version, incarnation: `${'0'.repeat(32)}.${start}.a`, gossip: '', http: '', stores: [] };
+  const register = (id, capabilities = VERSION, start = 1) => {
+    const node = { id, capabilities, incarnation: `${'0'.repeat(32)}.${start}.a`, gossip: '', http: '', stores: [] };
     expect(apply({ type: state.nodes.has(id) ? 'register' : 'join', node })).toEqual({ ok: true });
   };
   const settings = { shardCount: 1024, groupCount: 1, replicationFactor: 3, protocolVersion: 1 };
@@ -73,8 +73,12 @@ test('never begins after a cancel, also if a later split gives up', async () => 
 test.each([
   ['is down', ({ down }, isSo) => down[isSo ? 'add' : 'delete']('n5'), 'Fewer than 5'],
   ['is not ready', ({ unready }, isSo) => unready[isSo ? 'add' : 'delete']('n5'), 'Fewer than 5'],
-  ['is newer', ({ register }, isSo) => register('n5', isSo ? registeredVersion('1.1.0') : VERSION), 'versions'],
-  ['holds', ({ register }, isSo) => register('n5', registeredVersion('1.0.0', 12, isSo ? 12 : undefined)), 'held'],
+  ['is newer', ({ register }, isSo) => register('n5', isSo ? capabilitiesOf('1.1.0') : VERSION), 'versions'],
+  [
+    'holds',
+    ({ register }, isSo) => register('n5', capabilitiesOf('1.0.0', { buildLevel: 12, hold: isSo ? 12 : undefined })),
+    'held',
+  ],
 ])('starts the hour over if one of five members %s', async (_, change, reason) => {
   const cluster = setUp(5);
   await cluster.after(58);

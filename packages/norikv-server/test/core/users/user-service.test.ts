@@ -5,7 +5,7 @@ import { expect, test } from 'vitest';
 import { MetaClient } from '../../../src/core/meta/meta-client.js';
 import { MetaGroup } from '../../../src/core/meta/meta-group.js';
 import { UserService } from '../../../src/core/users/user-service.js';
-import { registeredVersion } from '../../../src/domain/cluster/features.js';
+import { capabilitiesOf } from '../../../src/domain/cluster/capabilities.js';
 import { votersOnly } from '../../../src/domain/cluster/group-config.js';
 import { META_GROUP } from '../../../src/domain/cluster/groups.js';
 import { encodeMetaCommand } from '../../../src/domain/cluster/meta-command.js';
@@ -16,10 +16,10 @@ import type { ProposedEntry, ReplicatedLog } from '../../../src/ports/replicated
 import { add, bootstrapCommands, token } from '../../domain/users/samples.js';
 import { ALONE, locatorOf } from '../fixture.js';
 
-const NEW = registeredVersion('0.1.0');
+const NEW = capabilitiesOf('0.1.0');
 const ADD_SHOP = { expectedRevision: 0, changeId: 1, change: add('shop', [token(1, 0)]) };
 
-const start = async (versions: readonly string[] = [NEW], stored?: Uint8Array) => {
+const start = async (members = [NEW], stored?: Uint8Array) => {
   const clock = new VirtualClock();
   const node = { stored, isDiskFull: false, barriers: 0, entries: 0, barrier: async (): Promise<void> => {} };
   const save = async (bytes: Uint8Array) => {
@@ -33,7 +33,7 @@ const start = async (versions: readonly string[] = [NEW], stored?: Uint8Array) =
     meta.advance(META_GROUP, { ...position, config: votersOnly([1]) });
     return result;
   };
-  if (stored === undefined) for (const command of bootstrapCommands(...versions)) apply(encodeMetaCommand(command));
+  if (stored === undefined) for (const command of bootstrapCommands(...members)) apply(encodeMetaCommand(command));
   const log = {
     propose: ([proposal]: readonly ProposedEntry[]) => {
       node.entries++;
@@ -95,7 +95,7 @@ test('neither a refused change nor a retry enters the log', async () => {
 });
 
 test('names the member that is too old for users, and proposes nothing', async () => {
-  const { node, service } = await start([NEW, registeredVersion('0.1.0', 3)]);
+  const { node, service } = await start([NEW, capabilitiesOf('0.1.0', { buildLevel: 3 })]);
   const refusal = { code: 'UNIMPLEMENTED', message: expect.stringMatching(/^Node n2 .* Upgrade it first/) };
   await expect(service.change(ADD_SHOP)).rejects.toMatchObject(refusal);
   expect(node.entries).toBe(0);

@@ -2,7 +2,7 @@
 import fc from 'fast-check';
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { describe, expect, test } from 'vitest';
-import { levelOf, plainVersion, registeredVersion } from '../../../src/domain/cluster/features.js';
+import { capabilitiesOf, decodeCapabilities } from '../../../src/domain/cluster/capabilities.js';
 import {
   decodeMetaCommand,
   encodeMetaCommand,
@@ -17,7 +17,7 @@ const MEMBERS = ['n1', 'n2', 'n3'];
 const node = (id: string, incarnation = `log-${id}`, client = `${id}:7447`): NodeDescription => ({
   id,
   incarnation,
-  version: '1.0.0',
+  capabilities: decodeCapabilities('1.0.0'),
   gossip: `${id}:7449`,
   http: `${id}:8080`,
   stores: [{ client, peer: `${id}:7448` }],
@@ -73,7 +73,7 @@ test('refuses commands before the bootstrap', () => {
 describe('the feature level', () => {
   const at = (id: string, level: number, version = '1.0.0') => ({
     ...node(id),
-    version: level === 1 ? version : registeredVersion(version, level),
+    capabilities: level === 1 ? decodeCapabilities(version) : capabilitiesOf(version, { buildLevel: level }),
   });
 
   test('is the lowest level of all members, including those that have not registered', () => {
@@ -104,15 +104,6 @@ describe('the feature level', () => {
     expect(state.level).toBe(2);
     expect(state.apply({ type: 'join', node: at('n5', 3) }, 11)).toEqual({ ok: true });
   });
-
-  test.each(['1.0.0', '1.0.0-beta.1', '1.0.0+build.7', ''])(
-    'is registered with the version %j, which round-trips unchanged',
-    (version) => {
-      const registered = registeredVersion(version, 12);
-      expect([levelOf(registered), plainVersion(registered)]).toEqual([12, version]);
-      expect([levelOf(version), plainVersion(version)]).toEqual([1, version]);
-    },
-  );
 });
 
 describe('a node', () => {

@@ -1,6 +1,7 @@
 // Clusters of any size lose or gain nodes, and end with every group fully replicated and evenly placed.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import { decodeCapabilities } from '../../../src/domain/cluster/capabilities.js';
 import type { MetaCommand, NodeDescription } from '../../../src/domain/cluster/meta-command.js';
 import { MetaState } from '../../../src/domain/cluster/meta-state.js';
 import {
@@ -16,7 +17,7 @@ const ROUNDS_MAX = 1000;
 
 const names = (count: number, from = 1): string[] => Array.from({ length: count }, (_, i) => `n${from + i}`);
 const describeNode = (id: string): NodeDescription => ({
-  ...{ id, incarnation: `log of ${id}`, version: '1', gossip: '', http: '', stores: [] },
+  ...{ id, incarnation: `log of ${id}`, capabilities: decodeCapabilities('1'), gossip: '', http: '', stores: [] },
 });
 
 class Simulation {

@@ -1,6 +1,7 @@
 // The meta state's side of a reused node ID, including commands that arrive late or twice.
 import { describe, expect, test } from 'vitest';
-import { registeredVersion, TOPOLOGY_LEVEL, USERS_LEVEL } from '../../../src/domain/cluster/features.js';
+import { capabilitiesOf } from '../../../src/domain/cluster/capabilities.js';
+import { TOPOLOGY_LEVEL, USERS_LEVEL } from '../../../src/domain/cluster/features.js';
 import {
   decodeMetaCommand,
   encodeMetaCommand,
@@ -12,7 +13,7 @@ import { MetaState } from '../../../src/domain/cluster/meta-state.js';
 const node = (id: string, incarnation: string, level = TOPOLOGY_LEVEL): NodeDescription => ({
   id,
   incarnation,
-  version: registeredVersion('1.0.0', level),
+  capabilities: capabilitiesOf('1.0.0', { buildLevel: level }),
   gossip: `${id}:7449`,
   http: '',
   stores: [],

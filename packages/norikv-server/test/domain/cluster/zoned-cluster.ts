@@ -1,6 +1,6 @@
 // A meta state with zones that follows the placement plan, and independent checks of the result.
 import type { Rng } from 'nori-testkit';
-import { registeredVersion } from '../../../src/domain/cluster/features.js';
+import { capabilitiesOf } from '../../../src/domain/cluster/capabilities.js';
 import { zonedLayout } from '../../../src/domain/cluster/layout.js';
 import type { MetaCommand, NodeDescription } from '../../../src/domain/cluster/meta-command.js';
 import { MetaState } from '../../../src/domain/cluster/meta-state.js';
@@ -12,7 +12,14 @@ import {
 } from '../../../src/domain/cluster/placement-plan.js';
 
 export const describeNode = (id: string, level?: number): NodeDescription => ({
-  ...{ id, incarnation: '', version: registeredVersion('0.1.0', level), gossip: '', http: '', stores: [] },
+  ...{
+    id,
+    incarnation: '',
+    capabilities: capabilitiesOf('0.1.0', { buildLevel: level }),
+    gossip: '',
+    http: '',
+    stores: [],
+  },
 });
 
 /** The bootstrap of the nodes n1, n2, … in `zones`, as the meta leader proposes it. */

@@ -1,4 +1,6 @@
 // Builders of users and commands for tests.
+
+import type { NodeCapabilities } from '../../../src/domain/cluster/capabilities.js';
 import type { MetaCommand, NodeDescription } from '../../../src/domain/cluster/meta-command.js';
 import type { Grant, StoredToken, UserChange } from '../../../src/domain/users/user.js';
 
@@ -19,21 +21,21 @@ export const add = (name: string, tokens: readonly StoredToken[] = [], grants: r
   tokens,
 });
 
-export const describeNode = (id: string, version: string): NodeDescription => ({
+export const describeNode = (id: string, capabilities: NodeCapabilities): NodeDescription => ({
   id,
   incarnation: `log-${id}`,
-  version,
+  capabilities,
   gossip: '',
   http: '',
   stores: [],
 });
 
-/** Bootstraps a cluster whose nodes n1, n2, … have these versions. */
-export const bootstrapCommands = (...versions: readonly string[]): MetaCommand[] => [
+/** Bootstraps a cluster whose nodes n1, n2, … have these capabilities. */
+export const bootstrapCommands = (...members: readonly NodeCapabilities[]): MetaCommand[] => [
   {
     type: 'form',
     settings: { shardCount: 4, groupCount: 2, replicationFactor: 1, protocolVersion: 1 },
-    members: versions.map((_, i) => `n${i + 1}`),
+    members: members.map((_, i) => `n${i + 1}`),
   },
-  ...versions.map((version, i) => ({ type: 'register', node: describeNode(`n${i + 1}`, version) }) as const),
+  ...members.map((capabilities, i) => ({ type: 'register', node: describeNode(`n${i + 1}`, capabilities) }) as const),
 ];

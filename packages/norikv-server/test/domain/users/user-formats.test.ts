@@ -3,15 +3,15 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { describe, expect, test } from 'vitest';
-import { registeredVersion } from '../../../src/domain/cluster/features.js';
+import { capabilitiesOf } from '../../../src/domain/cluster/capabilities.js';
 import { decodeMetaCommand, encodeMetaCommand, type MetaCommand } from '../../../src/domain/cluster/meta-command.js';
 import { MetaState } from '../../../src/domain/cluster/meta-state.js';
 import { hexToBytes, toHex } from '../../../src/domain/codec/hex.js';
 import type { UserChange } from '../../../src/domain/users/user.js';
 import { add, bootstrapCommands, describeNode, read, token, write } from './samples.js';
 
-const NEW = registeredVersion('0.1.0', 4);
-const OLD = registeredVersion('0.1.0', 3);
+const NEW = capabilitiesOf('0.1.0', { buildLevel: 4 });
+const OLD = capabilitiesOf('0.1.0', { buildLevel: 3 });
 const BINARY = { prefix: Uint8Array.of(0, 0xff), canWrite: true };
 const CHANGES: readonly UserChange[] = [
   add('shop', [token(1)], [write('shop:'), read('ü')]),
@@ -36,7 +36,7 @@ const stateAfter = (commands: readonly MetaCommand[]): MetaState => {
 describe('a cluster without users', () => {
   test('registers a version that older releases read as level 3', () => {
     const suffixOfOlderReleases = /[+.]level\.(\d+)$/;
-    expect(suffixOfOlderReleases.exec(NEW)?.[1]).toBe('3');
+    expect(suffixOfOlderReleases.exec(NEW.encoded)?.[1]).toBe('3');
   });
 
   test('keeps its level and its format, and admits nodes of level 3', () => {
@@ -44,7 +44,7 @@ describe('a cluster without users', () => {
     expect([state.level, state.supportedLevel, state.encode()[0]]).toEqual([3, 4, 3]);
     expect(state.apply({ type: 'register', node: describeNode('n1', OLD) }, 8)).toEqual({ ok: true });
     expect(state.apply({ type: 'join', node: describeNode('n3', OLD) }, 9)).toEqual({ ok: true });
-    const older = describeNode('n4', registeredVersion('0.1.0', 2));
+    const older = describeNode('n4', capabilitiesOf('0.1.0', { buildLevel: 2 }));
     expect(state.apply({ type: 'join', node: older }, 10)).toMatchObject({ code: 'TOO_OLD' });
   });
 

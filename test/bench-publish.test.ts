@@ -85,6 +85,18 @@ test('the README names a workload once a peer wins it', () => {
   expect(lossesWith({ nori: [101], etcd: [100] })).not.toContain(what);
 });
 
+test('24 groups fill their own table, are no peer of the default, and are named where etcd beats them', () => {
+  const withMany = (perSecond) => {
+    const all = { ...runs, '24-groups': new Array(3).fill({ perSecond }) };
+    return collect(published, [{ ...record, variants: Object.keys(all), runs: all }]).published;
+  };
+  const { cluster, groups } = benchmarkBlocks(withMany(600));
+  expect(cluster).toContain('| puts, 16 callers | 900/s | 300/s | 3.00 ± 0.00 |');
+  expect(groups).toContain('| puts, 16 callers | 900/s | 600/s | 300/s | 2.00 ± 0.00 |');
+  expect(readmeBlocks(withMany(600)).losses).not.toContain('puts, 16 callers');
+  expect(readmeBlocks(withMany(150)).losses).toContain('| 24 Raft groups: puts, 16 callers | 150/s | etcd: 300/s |');
+});
+
 test('a comparison with NoriKV itself fills its own table, and is no loss in the README', () => {
   const runs = { encrypted: [{ perSecond: 800 }], plaintext: [{ perSecond: 900 }] };
   const encrypted = { ...record, suite: 'encryption', id: 'put-512', variants: Object.keys(runs), runs };

@@ -77,6 +77,7 @@ test.each([
 
 test('the runs of publish measure every published row', () => {
   const measured = Object.values(RUNS)
+    .flat()
     .map(parse)
     .flatMap(({ name, workloads }) =>
       workloads.flatMap(({ id, rows }) => rows.map(({ figure }) => `${name} ${id} ${figure}`)),

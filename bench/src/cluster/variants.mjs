@@ -5,6 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { freePorts } from 'nori-testkit';
 import { childrenOf, cpuSecondsOf } from '../process-stats.mjs';
 import { sum } from '../runner/compare.mjs';
+import { MANY_GROUPS } from '../runner/peers.mjs';
 import { removeDirectory, syncDisks, temporaryPath } from '../storage/children.mjs';
 import { openNori } from './nori-cluster.mjs';
 import { openEtcd, openRedis } from './peers.mjs';
@@ -27,6 +28,7 @@ const PRESETS = {
   compressed: { compression: 'lz4' },
   uncompressed: { compression: 'none' },
   one: { workers: 1 },
+  [MANY_GROUPS]: { 'replication-groups': 24 },
 };
 const IDLE = { cores: 0.15, coresPerProcess: 0.03, sampleMs: 200 };
 

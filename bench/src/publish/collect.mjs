@@ -1,5 +1,6 @@
 // Replaces published rows with saved results, and refuses those that cannot stand on the page.
 import { BUSY_PERCENT_MAX } from '../runner/baseline.mjs';
+import { MANY_GROUPS } from '../runner/peers.mjs';
 import { samplesOf } from '../runner/rows.mjs';
 import { ROWS, TABLES } from './rows.mjs';
 
@@ -9,12 +10,13 @@ import { ROWS, TABLES } from './rows.mjs';
  * @property {number} syncMs
  * @property {Record<string, string>} versions by program
  * @property {Record<string, import('./rows.mjs').Samples>} samples by row
- * @property {Record<string, Record<string, string | number>>} [sources] by row, what overrides `machine` and `syncMs`
+ * @property {Record<string, Record<string, string | number>>} [sources] by row, what overrides `machine` and `syncMs`.
+ *   `settings` describes defaults of that commit which have changed since.
  */
 
 /** Options that change how long a workload is measured, but not what is measured. */
-const TIMING = ['rounds', 'windowMs', 'warmupMs', 'durationS', 'warmupS', 'settleS'];
-const PEERS = Object.values(TABLES).flatMap(({ peers }) => peers);
+const TIMING = ['rounds', 'loads', 'windowMs', 'warmupMs', 'durationS', 'warmupS', 'settleS'];
+const PEERS = [...Object.values(TABLES).flatMap(({ peers }) => peers), MANY_GROUPS];
 
 /** @type {(record: any) => string[]} The first is saved as `nori`. */
 const storesOf = ({ variants }) => variants.filter((variant, at) => at === 0 || PEERS.includes(variant));

@@ -2,6 +2,7 @@
 import { kibibytes, microseconds, milliseconds, rate } from '../figures.mjs';
 import { median } from '../median.mjs';
 import { geometricMean, pairedRatio } from '../runner/compare.mjs';
+import { MANY_GROUPS } from '../runner/peers.mjs';
 import { grid } from '../runner/report.mjs';
 import { NODES, TARGETS } from '../suites/targets.mjs';
 import { ratioChart } from './chart.mjs';
@@ -51,13 +52,13 @@ const gridOf = (published, head, rows) => {
   return grid(head, withoutCommit);
 };
 
-/** @type {(row: Row, published: Published) => Result} Above 1, `ratio` favours NoriKV. */
-export const resultOf = (row, { samples: { [row.id]: samples } }) => {
-  const { nori, ...peers } = samples;
+/** @type {(row: Row, published: Published, own?: string) => Result} Above 1, `ratio` favours the variant `own`. */
+export const resultOf = (row, { samples: { [row.id]: samples } }, own = 'nori') => {
+  const { nori: _, [MANY_GROUPS]: __, ...peers } = samples;
   const [best] = Object.entries(peers)
     .map(([peer, theirs]) => ({
       peer,
-      ...(row.smallerIsBetter ? pairedRatio(nori, theirs) : pairedRatio(theirs, nori)),
+      ...(row.smallerIsBetter ? pairedRatio(samples[own], theirs) : pairedRatio(theirs, samples[own])),
     }))
     .toSorted((a, b) => a.ratio - b.ratio);
   const figures = Object.fromEntries(Object.entries(samples).map(([store, all]) => [store, geometricMean(all)]));
@@ -78,22 +79,38 @@ const resultsOf = (published, ...tables) =>
     .flatMap((name) => TABLES[name].rows)
     .flatMap((row) => (row.id in published.samples ? resultOf(row, published) : []));
 
-/** @type {(published: Published, name: string) => string} */
-const tableOf = (published, name) => {
-  const { peers } = TABLES[name];
-  const rows = resultsOf(published, name).map((result) => {
+/** @type {(published: Published) => Result[]} The rows that were also measured with 24 groups, judged by those. */
+const manyGroupsResults = (published) =>
+  resultsOf(published, ...Object.keys(TABLES))
+    .filter(({ figures }) => MANY_GROUPS in figures)
+    .map((row) => resultOf(row, published, MANY_GROUPS));
+
+/** @type {(published: Published, results: Result[], columns: Record<string, string>, name: string) => string} */
+const comparisonOf = (published, results, columns, name) => {
+  const rows = results.map((result) => {
     const { what, ratio, error } = result;
     const advantage = `${digits(ratio)}${error === undefined ? '' : ` ± ${digits(error, ratio)}`}`;
     return [
       what,
-      ...['nori', ...peers].map((store) => cell(result, store)),
+      ...Object.keys(columns).map((store) => cell(result, store)),
       ratio < 1 ? `**${advantage}**` : advantage,
       sourceOf(published, result).commit,
     ];
   });
   if (rows.length === 0) return `No result is published. \`npm run bench -- publish ${name}\` measures this table.`;
-  const stores = [OWN_NAMES[name] ?? 'NoriKV', ...peers.map((peer) => NAMES[peer])];
-  return gridOf(published, ['Workload', ...stores, 'Advantage'], rows);
+  return gridOf(published, ['Workload', ...Object.values(columns), 'Advantage'], rows);
+};
+
+/** @type {(published: Published, name: string) => string} */
+const tableOf = (published, name) => {
+  const peers = Object.fromEntries(TABLES[name].peers.map((peer) => [peer, NAMES[peer]]));
+  return comparisonOf(published, resultsOf(published, name), { nori: OWN_NAMES[name] ?? 'NoriKV', ...peers }, name);
+};
+
+/** @type {(published: Published) => string} */
+const manyGroupsOf = (published) => {
+  const columns = { nori: 'One group', [MANY_GROUPS]: '24 groups', etcd: 'etcd' };
+  return comparisonOf(published, manyGroupsResults(published), columns, 'cluster transactions ycsb');
 };
 
 /** @type {(published: Published) => string} */
@@ -101,15 +118,16 @@ const setupOf = (published) => {
   const { machine, versions } = published;
   const runs = new Map();
   for (const row of measuredRows(published)) {
-    const { commit, date, kernel, node, syncMs } = sourceOf(published, row);
-    const run = [commit, date, kernel, node.slice(1)].join('\n');
+    const { commit, date, kernel, node, syncMs, settings = 'default' } = sourceOf(published, row);
+    const run = [commit, settings, date, kernel, node.slice(1)].join('\n');
     runs.set(run, [...(runs.get(run) ?? []), syncMs]);
   }
   const rows = [...runs].map(([run, syncs]) => [...run.split('\n'), `${median(syncs).toPrecision(2)} ms`]);
   const text =
     `The machine had ${machine.cores} cores (${machine.processor}) and ${machine.memoryGiB} GiB. The peers were ` +
     `${PROGRAMS.map((name) => `${name} ${versions[name]}`).join(', ')}.`;
-  return `${wrapped(text)}\n\n${grid(['Commit', 'Date', 'Kernel', 'Node.js', 'Synced 1 KiB append'], rows)}`;
+  const head = ['Commit', "NoriKV's settings", 'Date', 'Kernel', 'Node.js', 'Synced 1 KiB append'];
+  return `${wrapped(text)}\n\n${grid(head, rows)}`;
 };
 
 /** @type {(published: Published) => string} */
@@ -163,6 +181,7 @@ const targetBlocks = (published) => {
 export const benchmarkBlocks = (published) => ({
   setup: setupOf(published),
   ...Object.fromEntries(Object.keys(TABLES).map((name) => [name, tableOf(published, name)])),
+  groups: manyGroupsOf(published),
   projection: projectionOf(published),
   ...targetBlocks(published),
 });
@@ -179,16 +198,19 @@ export const readmeBlocks = (published) => {
       `${NAMES[result.peer]} ${versions[result.peer]}: ${cell(result, result.peer)}`,
       sourceOf(published, result).commit,
     ]);
-  const losses = results
-    .filter(({ peer, ratio }) => ratio < 1 && peer in STORES)
-    .map((result) => [
-      (TABLES.storage.peers.includes(result.peer) ? 'nori-lsm: ' : '') +
-        result.what +
-        (result.rounds === 1 ? ' (measured once)' : ''),
-      cell(result, 'nori'),
-      `${NAMES[result.peer]}: ${cell(result, result.peer)}`,
-      sourceOf(published, result).commit,
-    ]);
+  /** @type {(result: Result, own: string, prefix: string) => string[][]} Empty unless another store wins. */
+  const lossOf = (result, own, prefix) => {
+    const { what, peer, ratio, rounds } = result;
+    if (ratio >= 1 || !(peer in STORES)) return [];
+    const label = `${prefix}${what}${rounds === 1 ? ' (measured once)' : ''}`;
+    return [[label, cell(result, own), `${NAMES[peer]}: ${cell(result, peer)}`, sourceOf(published, result).commit]];
+  };
+  const losses = [
+    ...results.flatMap((result) =>
+      lossOf(result, 'nori', TABLES.storage.peers.includes(result.peer) ? 'nori-lsm: ' : ''),
+    ),
+    ...manyGroupsResults(published).flatMap((result) => lossOf(result, MANY_GROUPS, '24 Raft groups: ')),
+  ];
   return {
     headline: gridOf(published, ['Workload', 'NoriKV', 'Peer'], headline),
     losses: gridOf(published, ['Where a peer wins', 'NoriKV', 'Peer'], losses),

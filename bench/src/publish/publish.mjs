@@ -7,10 +7,10 @@ const FILE = new URL('../../published.json', import.meta.url);
 
 /** @type {import('../runner/rows.mjs').Suite} Describes the command to the argument parser. */
 export const PUBLISH = {
-  about: 'Measures the rows of bench/README.md and updates published.json; --saved only takes saved results',
+  about: 'Measures the tables of bench/README.md and updates published.json; --saved only takes saved results',
   full: { saved: false },
   quick: {},
-  workloads: Object.entries(RUNS).map(([id, what]) => ({ id, rows: [{ what }] })),
+  workloads: Object.entries(RUNS).map(([id, commands]) => ({ id, rows: [{ what: commands.join('; ') }] })),
 };
 
 /**
@@ -19,7 +19,8 @@ export const PUBLISH = {
  */
 export const publish = async ({ workloads, plan }, run, print) => {
   if (plan.quick || plan.isProfiled) throw new Error('results of --quick and --cpu-prof cannot be published');
-  if (!plan.saved) for (const { id } of workloads) await run([...RUNS[id].split(' '), '--out', plan.out]);
+  const commands = plan.saved ? [] : workloads.flatMap(({ id }) => RUNS[id]);
+  for (const command of commands) await run([...command.split(' '), '--out', plan.out]);
   if (!existsSync(plan.out)) throw new Error(`there are no saved results in ${plan.out}`);
   const records = readFileSync(plan.out, 'utf8')
     .split('\n')

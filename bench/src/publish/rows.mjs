@@ -48,6 +48,8 @@ export const TABLES = {
       row('transfer-512', 'transfers between any keys, 512 callers', from('everyday', 'transfer-512')),
       row('transact', 'callback transfers, 64 callers', from('transact', 'transfer')),
       row('transact-hot', 'callback transfers among 5 keys, 16 callers', from('transact', 'hot-transfer')),
+      row('record', 'a record with five index keys, 64 callers', from('transact', 'record')),
+      row('counter', 'a record and a shared counter, 64 callers', from('everyday', 'counter')),
       row('increment', 'increments of one key, 64 callers', from('everyday', 'increment')),
       row('key-event', 'watch of a key: latency', from('everyday', 'key-latency', 'p50Ms'), cost(fineMilliseconds)),
       row('event', 'watch of a prefix: latency', from('everyday', 'prefix-latency', 'p50Ms'), cost(fineMilliseconds)),
@@ -76,14 +78,6 @@ export const TABLES = {
       row('ssd-get-1', 'get at 100 µs, one caller', from('disk-reads', 'ssd-get-1', 'p50Ms'), cost(fineMilliseconds)),
       row('ssd-scan', 'scans of 50 keys at 100 µs', from('disk-reads', 'ssd-scan')),
       row('volume-get', 'gets at 1 ms, 256 callers', from('disk-reads', 'volume-get')),
-    ],
-  },
-  'one-group': {
-    peers: ['etcd'],
-    rows: [
-      row('group-put-16', 'one Raft group: puts, 16 callers', from('one-group', 'put-16')),
-      row('group-put-512', 'one Raft group: puts, 512 callers', from('one-group', 'put-512')),
-      row('group-transact', 'one Raft group: callback transfers, 64 callers', from('one-group', 'transfer')),
     ],
   },
   'after-idle': {

@@ -10,11 +10,14 @@ const git = (cwd, ...args) => {
   }
 };
 
+/** Leaves out what a publication writes, so that its tables can be committed one by one and still name one commit. */
+const CODE = ['--', '.', ':!*.md', ':!bench/published.json', ':!bench/charts'];
+
 /** Processor, memory, kernel, Node version and commit. A `+` after the commit marks uncommitted changes. */
 export const describeMachine = (checkout) => {
   const processors = os.cpus();
-  const commit = git(checkout, 'rev-parse', '--short', 'HEAD');
-  const isChanged = git(checkout, 'status', '--porcelain', '--untracked-files=no') !== '';
+  const commit = git(checkout, 'log', '-1', '--format=%h', ...CODE);
+  const isChanged = git(checkout, 'status', '--porcelain', '--untracked-files=no', ...CODE) !== '';
   return {
     processor: processors[0]?.model.trim() ?? 'unknown',
     cores: processors.length,

@@ -13,6 +13,9 @@ const embedded = (store) => async () => {
   return versionsOf([store]);
 };
 
+/** NoriKV with 24 Raft groups instead of its default of one. */
+export const MANY_GROUPS = '24-groups';
+
 /** @type {Record<string, Probe>} */
 export const PROBES = {
   etcd: async () => ({ etcd: await etcdVersion() }),
@@ -22,6 +25,7 @@ export const PROBES = {
   },
   'classic-level': embedded('classic-level'),
   lmdb: embedded('lmdb'),
+  [MANY_GROUPS]: async () => ({}),
 };
 
 export const PEERS = Object.keys(PROBES);

@@ -11,7 +11,6 @@ import { encryption } from './encryption.mjs';
 import { everyday } from './everyday.mjs';
 import { failover } from './failover.mjs';
 import { grpc } from './grpc.mjs';
-import { oneGroup } from './one-group.mjs';
 import { placement } from './placement.mjs';
 import { restore } from './restore.mjs';
 import { sdks } from './sdks.mjs';
@@ -32,7 +31,6 @@ export const SUITES = {
   cluster,
   failover,
   'after-idle': afterIdle,
-  'one-group': oneGroup,
   split,
   start,
   targets,

@@ -1,5 +1,5 @@
 import { fineMilliseconds } from '../figures.mjs';
-import { costRow, rateRow, versus } from '../runner/rows.mjs';
+import { costRow, rateRow, versus, withManyGroups } from '../runner/rows.mjs';
 import { goLoad } from '../sdks/rounds.mjs';
 
 /** @typedef {import('../runner/rows.mjs').Plan} Plan */
@@ -36,14 +36,15 @@ export const everyday = {
   full: { rounds: 6, nodes: 3, keys: 20_000, readKeys: 100_000, valueBytes: 1024, windowMs: 1500, warmupMs: 10_000 },
   quick: { rounds: 2, keys: 1000, readKeys: 2000, windowMs: 300, warmupMs: 300 },
   workloads: [
-    latency('put-1', "one caller's put", 'put-latency', 'put', [0.9, 0.5]),
-    throughput('put-16', 'puts', 'put', 16, [2.3, 4]),
+    withManyGroups(latency('put-1', "one caller's put", 'put-latency', 'put', [0.9, 0.5])),
+    withManyGroups(throughput('put-16', 'puts', 'put', 16, [2.3, 4])),
     throughput('put-64', 'puts', 'put', 64, [2.5, 5]),
-    throughput('put-512', 'puts', 'put', 512, [3.5, 8]),
-    throughput('txn-64', 'two-key transactions', 'txn', 64, [2, 5], small),
+    withManyGroups(throughput('put-512', 'puts', 'put', 512, [3.5, 8])),
+    withManyGroups(throughput('txn-64', 'two-key transactions', 'txn', 64, [2, 5], small)),
     throughput('txn-512', 'two-key transactions', 'txn', 512, [2, 5], small),
     throughput('increment', 'increments of one key', 'increment', 64, [10, 50], small),
-    throughput('transfer-64', 'transfers between any keys', 'transfer', 64, [1.2, 3], small),
+    withManyGroups(throughput('counter', 'a record and a shared counter', 'put-and-count', 64, [10, 50], small)),
+    withManyGroups(throughput('transfer-64', 'transfers between any keys', 'transfer', 64, [1.2, 3], small)),
     throughput('transfer-512', 'transfers between any keys', 'transfer', 512, [1, 3], small),
     throughput('transfer-hot', 'transfers among 10 keys', 'hot-transfer', 64, [1, 5], small),
     latency('key-latency', 'put to event, watching a key', 'key-latency', 'fan-out', [1.1, 0.5], small),

@@ -1,4 +1,4 @@
-import { rateRow, versus, zeroRow } from '../runner/rows.mjs';
+import { rateRow, versus, withManyGroups, zeroRow } from '../runner/rows.mjs';
 import { goAlternatives, goLoad } from '../sdks/rounds.mjs';
 
 const HOT = { operation: 'transact-hot', callers: 16 };
@@ -23,11 +23,16 @@ export const transact = {
         GIVEN_UP,
       ],
     },
-    {
+    withManyGroups({
       id: 'transfer',
       ...goLoad({ operation: 'transact-transfer', callers: 64 }),
       rows: [rateRow('transfers among all keys, 64 callers', versus('etcd', 1, 3)), GIVEN_UP],
-    },
+    }),
+    withManyGroups({
+      id: 'record',
+      ...goLoad({ operation: 'transact-record', callers: 64 }),
+      rows: [rateRow('a record with five index keys, 64 callers', versus('etcd', 1, 3)), GIVEN_UP],
+    }),
     {
       id: 'starvation',
       variants: ['nori', 'other'],

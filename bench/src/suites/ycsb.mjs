@@ -1,7 +1,8 @@
 import { discardShared, sharedCluster, untilIdle } from '../cluster/variants.mjs';
 import { fineMilliseconds, milliseconds } from '../figures.mjs';
 import { inRounds } from '../runner/compare.mjs';
-import { costRow, rateRow, versus, zeroRow } from '../runner/rows.mjs';
+import { MANY_GROUPS } from '../runner/peers.mjs';
+import { costRow, rateRow, versus, withManyGroups, zeroRow } from '../runner/rows.mjs';
 import { syncDisks } from '../storage/children.mjs';
 import { Session } from '../ycsb/session.mjs';
 import { WORKLOADS } from '../ycsb/workloads.mjs';
@@ -61,20 +62,30 @@ const mixed = (id, what, floor, goal) => ({
 /** @type {(state: string) => (result: any) => number} A figure of `load`. */
 export const scanRateWhen = (state) => (result) => result[state].perSecond;
 
-/** @type {Workload} Each round loads a new cluster, and scans before and after its compactions. */
+/** @type {(variant: string, plan: Plan, round: number) => Promise<object>} Scans before and after the compactions. */
+const loadOnce = async (variant, plan, round) => {
+  if (round > 0) await discardShared(variant);
+  // The first tenth is not timed. It lets the code of puts and scans warm up.
+  const { [variant]: session } = await sessionsWith(plan, smallCount(plan), [variant]);
+  await warmUp({ session }, WORKLOADS.scan);
+  await session.tune('put');
+  const loaded = await session.load(plan.records);
+  const fresh = await session.mix(WORKLOADS.scan);
+  const hasSettled = await settle(plan);
+  return { ...loaded, fresh, hasSettled, settled: await session.mix(WORKLOADS.scan) };
+};
+
+/** @type {Workload} It has `--loads` rounds, because etcd's load takes longer than all other workloads together. */
 const load = {
   id: 'load',
   ...SHARED,
-  measure: async (variant, plan) => {
-    await discardShared(variant);
-    // The first tenth is not timed. It lets the code of puts and scans warm up.
-    const { [variant]: session } = await sessionsWith(plan, smallCount(plan), [variant]);
-    await warmUp({ session }, WORKLOADS.scan);
-    await session.tune('put');
-    const loaded = await session.load(plan.records);
-    const fresh = await session.mix(WORKLOADS.scan);
-    const hasSettled = await settle(plan);
-    return { ...loaded, fresh, hasSettled, settled: await session.mix(WORKLOADS.scan) };
+  run: async (plan) => {
+    const loadAll = (variants) =>
+      inRounds({ variants, rounds: plan.loads }, (variant, round) => loadOnce(variant, plan, round));
+    // No later workload uses this cluster, so it loads first, and leaves the page cache to the others.
+    const many = await loadAll(plan.variants.filter((variant) => variant === MANY_GROUPS));
+    await discardShared(MANY_GROUPS);
+    return { ...(await loadAll(plan.variants.filter((variant) => variant !== MANY_GROUPS))), ...many };
   },
   rows: [
     rateRow('load of all records', versus('etcd', 4, 8)),
@@ -115,6 +126,7 @@ export const ycsb = {
   about: 'YCSB A to F and scans on data that is larger than the cache; needs 30 GiB',
   full: {
     rounds: 3,
+    loads: 1,
     nodes: 3,
     records: 2_000_000,
     durationS: 5,
@@ -130,11 +142,11 @@ export const ycsb = {
     settings: { 'block-cache-mb': 12, 'memtable-mb': 12 },
   },
   workloads: [
-    {
+    withManyGroups({
       ...mixed('scan-small', '50-key scans in a tenth of the records', 1, 2),
       run: (plan) => compare(plan, WORKLOADS.scan, smallCount(plan)),
-    },
-    load,
+    }),
+    withManyGroups(load),
     mixed('scan', '50-key scans in all records', 0.8, 1.5),
     scanRate,
     mixed('e', 'E: 95 % scans of 1 to 100 keys, 5 % inserts', 1, 2),

@@ -54,6 +54,9 @@ func connectEtcd(endpoints []string, failsOver bool, value func() string, count,
 		"increment": func(ctx context.Context, caller int, _ string) error {
 			return compareAndSwap(ctx, clients[caller%count], "counter")
 		},
+		"put-and-count": func(ctx context.Context, caller int, key string) error {
+			return compareAndSwap(ctx, clients[caller%count], "stock", clientv3.OpPut(key, value()))
+		},
 	}
 	transfers(operations, keys, func(ctx context.Context, caller int, from, to string) error {
 		return swapBoth(ctx, clients[caller%count], from, to)
@@ -104,8 +107,9 @@ func etcdRecords(clients []*clientv3.Client) records {
 	}
 }
 
-// compareAndSwap increments a key. A failed attempt returns the current value, so a retry needs only one request.
-func compareAndSwap(ctx context.Context, client *clientv3.Client, key string) error {
+// compareAndSwap increments a key, atomically with the other writes. A failed attempt returns the current value, so a
+// retry needs only one request.
+func compareAndSwap(ctx context.Context, client *clientv3.Client, key string, others ...clientv3.Op) error {
 	read, err := client.Get(ctx, key)
 	if err != nil {
 		return err
@@ -115,8 +119,9 @@ func compareAndSwap(ctx context.Context, client *clientv3.Client, key string) er
 		if len(current) > 0 {
 			count, revision = must(strconv.Atoi(string(current[0].Value))), current[0].ModRevision
 		}
+		writes := append([]clientv3.Op{clientv3.OpPut(key, strconv.Itoa(count+1))}, others...)
 		result, err := client.Txn(ctx).If(clientv3.Compare(clientv3.ModRevision(key), "=", revision)).
-			Then(clientv3.OpPut(key, strconv.Itoa(count+1))).Else(clientv3.OpGet(key)).Commit()
+			Then(writes...).Else(clientv3.OpGet(key)).Commit()
 		if err != nil || result.Succeeded {
 			return err
 		}

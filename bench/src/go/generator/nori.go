@@ -62,6 +62,13 @@ func connectNori(endpoints []string, valueBytes, callers, keys int) store {
 			_, err := client.Increment(ctx, "counter", 1)
 			return err
 		},
+		"put-and-count": func(ctx context.Context, _ int, key string) error {
+			result, err := client.Txn(ctx).Then(norikv.Put(key, value()), norikv.Increment("stock", 1)).Commit()
+			if err == nil && !result.Succeeded {
+				return errors.New("a transaction was rejected")
+			}
+			return err
+		},
 	}
 	transfers(operations, keys, func(ctx context.Context, _ int, from, to string) error {
 		result, err := client.Txn(ctx).Then(norikv.Increment(from, -1), norikv.Increment(to, 1)).Commit()

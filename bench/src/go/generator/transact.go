@@ -18,6 +18,7 @@ import (
 
 const (
 	contendedKeys = 5
+	indexCount    = 5
 	slowRivals    = 8
 	rivalDelay    = 100 * time.Millisecond
 )
@@ -51,6 +52,9 @@ func credited(value []byte, amount int) []byte {
 	return value
 }
 
+// indexKey is the entry of a record in one of its indexes. It has no hash tag.
+func indexKey(index int, record string) string { return "index" + strconv.Itoa(index) + ":" + record }
+
 func etcdTransactWorkloads(clients []*clientv3.Client, callers, keys int) map[string]workload {
 	transfer := func(count int) workload {
 		return transactions(callers, func(ctx context.Context, caller int, attempts *atomic.Int64) error {
@@ -66,7 +70,23 @@ func etcdTransactWorkloads(clients []*clientv3.Client, callers, keys int) map[st
 			return err
 		})
 	}
-	return map[string]workload{"transact-transfer": transfer(keys), "transact-hot": transfer(contendedKeys)}
+	record := transactions(callers, func(ctx context.Context, caller int, attempts *atomic.Int64) error {
+		key := keyAt(rand.IntN(keys))
+		_, err := concurrency.NewSTM(clients[caller%len(clients)], func(stm concurrency.STM) error {
+			attempts.Add(1)
+			stm.Put(key, string(credited([]byte(stm.Get(key)), 1)))
+			for index := range indexCount {
+				stm.Put(indexKey(index, key), key)
+			}
+			return nil
+		}, concurrency.WithIsolation(concurrency.Serializable), concurrency.WithAbortContext(ctx))
+		return err
+	})
+	return map[string]workload{
+		"transact-transfer": transfer(keys),
+		"transact-hot":      transfer(contendedKeys),
+		"transact-record":   record,
+	}
 }
 
 func noriTransactWorkloads(client *norikv.Client, callers, keys int) map[string]workload {
@@ -106,7 +126,22 @@ func noriTransactWorkloads(client *norikv.Client, callers, keys int) map[string]
 			return transactions(callers, update(0, func(own int) int { return 3 + own }, 0))(duration)
 		}
 	}
+	record := transactions(callers, func(ctx context.Context, _ int, attempts *atomic.Int64) error {
+		key := keyAt(rand.IntN(keys))
+		return client.Transact(ctx, func(tx *norikv.Tx) error {
+			attempts.Add(1)
+			entry, err := tx.Get(key)
+			if err == nil {
+				err = tx.Put(key, credited(entry.Value, 1))
+			}
+			for index := 0; index < indexCount && err == nil; index++ {
+				err = tx.Put(indexKey(index, key), []byte(key))
+			}
+			return err
+		})
+	})
 	return map[string]workload{
+		"transact-record":   record,
 		"transact-shared":   besideRivals(0),
 		"transact-apart":    besideRivals(1),
 		"transact-transfer": modify(2, func(int) []string { return twoKeys(keys) }),

@@ -21,6 +21,44 @@ const CODE = `${PLACEHOLDERS} [a](b) <!-- c --> &amp;`;
 const DIAGRAMS = filesBelow('docs')
   .map((path) => [path.replace(/\.md$/, '.html'), readText(path).split('```mermaid').length - 1])
   .filter(([, count]) => count > 0);
+/** Queries as users of Redis, etcd and Deno KV type them, and the pages below docs/ of which each must find one. */
+const QUERIES = {
+  pagination: 'concepts',
+  'compare and swap': 'transactions',
+  timeout: 'sdks/failures',
+  'expire key': 'concepts',
+  setnx: 'transactions|recipes',
+  incr: 'transactions',
+  'list keys by prefix': 'concepts',
+  'pub sub': 'watch',
+  'distributed lock': 'locks',
+  'leader election': 'locks',
+  atomic: 'transactions',
+  'secondary index': 'recipes',
+  'rate limiting': 'recipes',
+  queue: 'recipes',
+  'max value size': 'limits',
+  password: 'operations/security',
+  docker: 'operations/install',
+  'add member': 'operations/nodes',
+  'snapshot save': 'operations/backup',
+  defrag: 'operations/compaction',
+  maxmemory: 'operations/sizing',
+  'port already in use': 'getting-started|operations/troubleshooting',
+  grafana: 'operations/monitoring',
+  'load balancer': 'operations/network',
+  mget: 'concepts',
+};
+
+const saveScreenshot = async (page: Page, name: string): Promise<void> => {
+  const folder = process.env.NORI_SITE_SCREENSHOTS;
+  if (folder) await page.screenshot({ path: join(folder, `${name.replace(/\W/g, '-')}.png`), animations: 'disabled' });
+};
+
+const clippedCode = (page: Page): Promise<string[]> =>
+  page
+    .locator('main pre')
+    .evaluateAll((all) => all.filter((pre) => pre.scrollWidth > pre.clientWidth).map((pre) => pre.textContent));
 
 describe.skipIf(skipping(!IS_CI, 'set CI=true (needs the npm registry)') || lacksChromium())('the website', () => {
   let clone: string;
@@ -76,6 +114,72 @@ describe.skipIf(skipping(!IS_CI, 'set CI=true (needs the npm registry)') || lack
     expect(readdirSync(built('files/examples/job-queue'))).not.toContain('private.log');
   });
 
+  describe('the search', () => {
+    let page: Page;
+    const resultsOf = async (query) => {
+      await page.getByRole('searchbox').fill('');
+      await page.locator('.result').first().waitFor({ state: 'detached' });
+      await page.getByRole('searchbox').fill(query);
+      await page.locator('.result').first().waitFor();
+      const links = await page.locator('a.result').evaluateAll((all) => all.map(({ href }) => href));
+      return links.map((href) => href.slice(url.length));
+    };
+
+    beforeAll(async () => {
+      page = await browser.newPage();
+      // Excerpts would load the page of every result.
+      await page.addInitScript("localStorage.setItem('vitepress:local-search-detailed-list', 'false')");
+      await page.goto(url);
+      await page.waitForFunction('document.querySelector("#app").__vue_app__ !== undefined');
+      await page.getByRole('button', { name: 'Search' }).click();
+    });
+    afterAll(() => page?.close());
+
+    test.each([
+      ...Object.entries(QUERIES),
+      // A question, a word that no page has, a typing mistake, and an unfinished word.
+      ['how do I rotate the certificates', 'operations/security'],
+      ['fencing xylophone', 'locks'],
+      ['transacton', 'transactions'],
+      ['kuberne', 'operations/kubernetes'],
+    ])('has the right page among the first three for "%s"', async (query, expected) => {
+      const first = (await resultsOf(query)).slice(0, 3);
+      expect(first).toContainEqual(expect.stringMatching(`^docs/(${expected})\\.html`));
+    });
+
+    test.each(['snapshot', 'checksum', 'lease', 'compaction', 'timeout'])(
+      'lists the guides for "%s", then the internals, and last the formats, the API and the changelogs',
+      async (query) => {
+        const results = await resultsOf(query);
+        const kindOf = (path) => {
+          if (/^api\/|^docs\/formats\/|CHANGELOG/.test(path)) return 'last';
+          if (/^docs\/(architecture|multi-raft|membership|rules|decisions|glossary)\./.test(path)) return 'internals';
+          return /^docs\/(?!release)/.test(path) ? 'guides' : [];
+        };
+        expect(results.flatMap(kindOf).join(' ')).toMatch(/^(guides )+(internals )*last( last)*$/);
+      },
+    );
+
+    test("finds a method's reference below the guides that use it", async () => {
+      expect(await resultsOf('NoriClient getMany')).toContainEqual(
+        expect.stringMatching(/\/NoriClient\.html#getmany$/),
+      );
+    });
+  });
+
+  test.each([1280, 1366, 1440, 1920])('fits the code of the first pages into %i pixels, unwrapped', async (width) => {
+    const page = await browser.newPage({ viewport: { width, height: 900 } });
+    for (const path of ['', 'docs/getting-started.html']) {
+      await page.goto(url + path);
+      // The padding stands for a scroll bar.
+      await page.addStyleTag({ content: 'pre * { white-space: pre !important } body { padding-right: 17px }' });
+      expect(await page.locator('main pre').count()).toBeGreaterThan(0);
+      await saveScreenshot(page, `${width}-${path}`);
+      expect(await clippedCode(page), path).toEqual([]);
+    }
+    await page.close();
+  });
+
   describe.each([
     ['desktop', { width: 1440, height: 900 }],
     ['phone', { width: 375, height: 740 }],
@@ -88,14 +192,7 @@ describe.skipIf(skipping(!IS_CI, 'set CI=true (needs the npm registry)') || lack
     };
     const click = (name) => page.locator('main').getByRole('link', { name, exact: true }).first().click();
     const expectTitle = (title) => expect.poll(() => page.title(), POLL).toBe(`${title} | NoriKV`);
-    const screenshot = async (name) => {
-      const folder = process.env.NORI_SITE_SCREENSHOTS;
-      if (!folder) return;
-      await page.screenshot({
-        path: join(folder, `${device}-${name.replace(/\W/g, '-')}.png`),
-        animations: 'disabled',
-      });
-    };
+    const screenshot = (name) => saveScreenshot(page, `${device}-${name}`);
 
     beforeAll(async () => {
       page = await browser.newPage({ viewport });
@@ -126,6 +223,7 @@ describe.skipIf(skipping(!IS_CI, 'set CI=true (needs the npm registry)') || lack
       for (const path of pages.filter((each, index) => !isGenerated(each) || index % 40 === 0)) {
         await open(path);
         if ((await page.evaluate('document.documentElement.scrollWidth')) > viewport.width) tooWide.push(path);
+        if (device === 'desktop' && (await clippedCode(page)).length > 0) tooWide.push(`code of ${path}`);
       }
       expect(tooWide).toEqual([]);
     });
@@ -135,7 +233,6 @@ describe.skipIf(skipping(!IS_CI, 'set CI=true (needs the npm registry)') || lack
       ['restore', /^docs\/operations\/backup\.html/],
       ['KEY_MISSING', /^docs\/errors\.html/],
       ['watch', /^docs\/watch\.html/],
-      ['NoriClient getMany', /^api\/norikv\/(web\/)?classes\/NoriClient\.html#getmany/],
     ])('ranks the right page first for "%s"', async (query, expected) => {
       await open('');
       await page.getByRole('button', { name: 'Search' }).click();

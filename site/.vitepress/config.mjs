@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { defineConfig } from 'vitepress';
 import { markdown } from '../src/markdown.mjs';
-import { search } from '../src/search.mjs';
+import { search, searchEngine } from '../src/search/config.mjs';
 
 // Written by src/build.mjs.
 const { base, nav, sidebar } = JSON.parse(readFileSync(new URL('../gen/settings.json', import.meta.url), 'utf8'));
@@ -22,5 +22,5 @@ export default defineConfig({
   markdown: markdown(base),
   themeConfig: { nav, sidebar, search, outline: [2, 3], docFooter: { prev: false, next: false } },
   // The search index is one chunk, which loads with the first search.
-  vite: { build: { chunkSizeWarningLimit: 4096, reportCompressedSize: false } },
+  vite: { plugins: [searchEngine], build: { chunkSizeWarningLimit: 4096, reportCompressedSize: false } },
 });

@@ -1,5 +1,14 @@
-// The search runs in the browser, on an index with one entry per section. VitePress sends the functions of `miniSearch`
-// there as source text, so they cannot use anything else in this module.
+// Makes VitePress index the pages, and query that index through engine.mjs.
+import { join } from 'node:path';
+import { INDEX } from './terms.mjs';
+
+/** @type {import('vite').Plugin} The search box has no hook for its queries, so its import is redirected. */
+export const searchEngine = {
+  name: 'search-engine',
+  enforce: 'pre',
+  resolveId: (source, importer) =>
+    source === 'minisearch' && importer?.includes('VPLocalSearchBox') ? join(import.meta.dirname, 'engine.mjs') : null,
+};
 
 /** @type {import('vitepress').DefaultTheme.Config['search']} */
 export const search = {
@@ -18,23 +27,9 @@ export const search = {
     },
     miniSearch: {
       options: {
-        fields: ['title', 'titles', 'text', 'definitions'],
+        ...INDEX,
         extractField: (section, field) =>
           field === 'definitions' ? section.text.match(/⟦\w+⟧/g)?.join(' ') : section[field],
-        // Underscores do not split, so an error code or a metric is one term.
-        tokenize: (text) => text.split(/[^\p{L}\p{N}_]+/u),
-        // A plural matches its singular.
-        processTerm: (term) => term.toLowerCase().replace(/(?<=..[^s])s$/, ''),
-      },
-      searchOptions: {
-        combineWith: 'AND',
-        boost: { title: 4, definitions: 4, text: 2, titles: 1 },
-        boostDocument: (id, _term, section) => {
-          // Most readers want the guides, not the history, the byte layouts or a field of the same name.
-          if (/CHANGELOG|\/api\/norikv\/|\/docs\/formats\/|\/test\//.test(id)) return 0.4;
-          // A page about a topic comes before a section about it.
-          return section?.titles.length === 0 ? 1.5 : 1;
-        },
       },
     },
   },

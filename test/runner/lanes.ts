@@ -58,7 +58,7 @@ const LONGEST: readonly string[] = [
   ...['encrypted-storage/crashes.', '/directed.mutants.', 'test/site.', 'test/publish.', 'test/install.'],
   ...['/encryption.mutants.', '/kubernetes-schemas.', 'test/examples.', 'test/surroundings.', 'test/keyv-page.'],
   ...['test/first-start.', 'test/getting-started.', '/cluster/golden.', '/cluster/sigkill.', '/readiness.'],
-  ...['/access-table.', '/simulation/seeds.', '/failover-gaps.', '/transact-turns.'],
+  ...['/access-table.', '/simulation/seeds.', '/failover-gaps.', '/transact-contention.'],
   ...['/deploy/kubernetes.', 'test/production-page.', '/restore-many.', '/cluster-grows.', '/cluster-placement.'],
   ...['/impaired-nodes.', '/cluster/repair.', '/cluster/recover.', '/cluster/identity.', '/cluster/partitions.'],
 ];

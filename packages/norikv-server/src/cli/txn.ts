@@ -8,7 +8,8 @@ import { readBounded, readBoundedFile } from '../adapters/process/bounded-input.
 import { InputDecoder } from '../backup/transfer/input-decoder.js';
 import { InputError } from '../backup/transfer/input-error.js';
 import { displayKey } from '../domain/display-text.js';
-import { type Txn, type TxnCheck, type TxnFailure, type TxnWrite, usesView } from '../domain/kv/txn.js';
+import type { Txn, TxnCheck, TxnFailure, TxnWrite } from '../domain/kv/txn.js';
+import { type TxnMessage, usesView } from '../domain/kv/txn-message.js';
 import { callAnyEndpoint, callService, viewOf } from './admin.js';
 import { parsePath, takeText } from './arguments.js';
 import { CommandFailure } from './failure.js';
@@ -56,7 +57,7 @@ const run = async (session: SessionOptions, txn: Txn): Promise<Result> => {
 };
 
 /** The SDK uses only views that it has opened. So this is one plain call, to the first endpoint that responds. */
-const runInView = async (session: SessionOptions, txn: Txn): Promise<Result> => {
+const runInView = async (session: SessionOptions, txn: TxnMessage): Promise<Result> => {
   const [protocol, { fromBinary, toBinary }, { ConnectError }] = await Promise.all([
     import('norikv-protocol'),
     import('@bufbuild/protobuf'),

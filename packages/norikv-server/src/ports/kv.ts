@@ -5,6 +5,7 @@ import type { MemberId } from '../domain/cluster/hosts.js';
 import type { WriteIdentity, WriteOperation } from '../domain/kv/operation.js';
 import type { ReadConsistency, ScanPage, ScanSelection } from '../domain/kv/read.js';
 import type { Txn, TxnResult } from '../domain/kv/txn.js';
+import type { TxnMessage } from '../domain/kv/txn-message.js';
 import type { NodeError } from '../domain/node-error.js';
 import type { ChangeFeed, WatchQuery } from './change-feed.js';
 import type { CheckEvent, CheckRequest } from './check.js';
@@ -45,9 +46,10 @@ export interface WriteRequest {
   readonly trace?: Trace | undefined;
 }
 
-/** A transaction. The identity of a read-only one is ignored. */
-export interface TxnRequest extends Pick<WriteRequest, 'identity' | 'deadlineMs' | 'cancelled' | 'trace'> {
-  readonly txn: Txn;
+/** A transaction, or on its way to `KvService` a {@link TxnMessage}. The identity of a read-only one is ignored. */
+export interface TxnRequest<Body extends Txn = Txn>
+  extends Pick<WriteRequest, 'identity' | 'deadlineMs' | 'cancelled' | 'trace'> {
+  readonly txn: Body;
   /** The node may set this. The transport calls it after it has set `cancelled`. */
   onCancel?: (() => void) | undefined;
   /** Set by forwarding, which acts on `NOT_LEADER` for any of the transaction's groups. */
@@ -183,7 +185,7 @@ export interface KvOperations {
    * Resolves once the transaction is applied, or rejected by one of its conditions.
    * @throws NodeError
    */
-  txn(request: TxnRequest): Promise<TxnResult>;
+  txn(request: TxnRequest<TxnMessage>): Promise<TxnResult>;
 }
 
 /** The node as the transports see it. */

@@ -42,16 +42,16 @@ export interface ExtendRequest {
   readonly view: Uint8Array;
   /** Those whose baselines are needed. */
   readonly members: readonly MemberId[];
-  /** The caller with the ID of its trail, and its current baseline if that is needed. Undefined for a commit. */
+  /** The caller, the ID of its read set, and its current baseline if that is needed. Undefined for a commit. */
   readonly reader:
-    | { readonly member: MemberId; readonly trail: Uint8Array; readonly baseline?: Baseline | undefined }
+    | { readonly member: MemberId; readonly readSet: Uint8Array; readonly baseline?: Baseline | undefined }
     | undefined;
   readonly timeoutMs: number;
 }
 
 export interface RecheckRequest {
   readonly view: Uint8Array;
-  readonly trail: Uint8Array;
+  readonly readSet: Uint8Array;
   readonly timeoutMs: number;
 }
 
@@ -85,10 +85,10 @@ export interface ViewCalls extends QueueCalls {
   /** Fails unless the callee leads all the groups. */
   validate(request: ValidateRequest): Promise<Validation>;
   /**
-   * For the opener. Returns all baselines of the view, which lack those of silent members, or none if it has forgotten
-   * the view. Undefined: an earlier read may have changed.
+   * For the member that has opened the view. Returns all its baselines, which lack those of unresponsive members, or
+   * none if the callee has forgotten the view. Undefined: an earlier read may have changed.
    */
   extend(request: ExtendRequest): Promise<readonly Baseline[] | undefined>;
-  /** Whether the callee still has that trail, and none of its reads has changed or has a prepared write. */
+  /** Whether the callee still has that read set, and none of its reads has changed or has a prepared write. */
   recheck(request: RecheckRequest): Promise<boolean>;
 }

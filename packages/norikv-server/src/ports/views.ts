@@ -1,12 +1,14 @@
 // The two kinds of views, to which core/service/view-dispatcher.ts hands requests. By then the grants, the feature
 // level, the envelope and the combination of fields are checked. Every method rejects with a `NodeError`. Any node
 // serves a read, so only `commit` may fail with `NOT_LEADER`.
+
 import type { TxnResult, TxnSuccess } from '../domain/kv/txn.js';
+import type { OpenTransactionView } from '../domain/kv/txn-message.js';
 import type { View } from '../domain/kv/view.js';
 import type { ScanPage, ScanQuery, TxnRequest } from './kv.js';
 
 interface ViewReader {
-  /** Gets `request.txn.reads`, which may be empty. The transaction has no checks, writes or `view`. */
+  /** Gets `request.txn.reads`, which may be empty. The transaction has no checks or writes. */
   read(view: View, request: TxnRequest): Promise<TxnSuccess>;
   /** Reads a page. The query has no `view`, and the dispatcher adds `covered` to the page. */
   scan(view: View, query: ScanQuery): Promise<ScanPage>;
@@ -33,7 +35,7 @@ export interface SnapshotViews extends ViewReader {
 /** Reads of current data, which fail with `CONFLICT` if it has changed since the view was opened. */
 export interface TransactionViews extends ViewReader {
   /** Opens a view and gets the reads, if any, in it. The result's `view` is the {@link View.state}. */
-  openAndRead(request: TxnRequest): Promise<TxnSuccess & { readonly view: Uint8Array }>;
+  openAndRead(open: OpenTransactionView, request: TxnRequest): Promise<TxnSuccess & { readonly view: Uint8Array }>;
   /**
    * Runs a transaction that has at least one check or write, and no reads. After `NOT_LEADER` it is forwarded
    * to the leader of its home, which is the highest group of its keys.

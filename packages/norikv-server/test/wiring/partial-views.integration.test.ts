@@ -47,8 +47,8 @@ describe('three leaders', () => {
     [a, b, c] = [1, 2, 3].map((group) => names.find((key) => cluster.groupOf(utf8(key)) === group));
     expect(new Set([a, b, c].map(nodeOf)).size).toBe(3);
     cluster.roundTripMs = () => 0.5;
-    // Spares would let a view read at its first instant.
-    vi.spyOn(PartialViews.prototype, 'spares', 'get').mockReturnValue(new Map());
+    // Cached baselines would let a view read at its first instant.
+    vi.spyOn(PartialViews.prototype, 'cachedBaselines', 'get').mockReturnValue(new Map());
   });
 
   test('a read on a further leader shows later writes, if the earlier reads still hold', async () => {
@@ -119,7 +119,7 @@ describe('three leaders', () => {
     expect(isRechecked).toHaveBeenCalledOnce();
   });
 
-  test('a member that has lost its trail fails the recheck, also if it has read again (rule 21)', async () => {
+  test('a member that has lost its read set fails the recheck, also if it has read again (rule 21)', async () => {
     const view = await open(a);
     const { mock } = vi.spyOn(PartialViews.prototype, 'admit');
     await get(view, b);
@@ -128,7 +128,7 @@ describe('three leaders', () => {
     expect([await get(view, `${b}2`), await get(view, c)]).toEqual([[undefined], 'CONFLICT']);
   });
 
-  test('a trail that is too long fails the recheck', async () => {
+  test('a read set that is too long fails the recheck', async () => {
     const view = await open(a);
     for (const part of ['x', 'y']) await get(view, ...Array.from({ length: 1_000 }, (_, i) => a + part + i));
     await write(`${a}y999`, c);
@@ -151,7 +151,7 @@ describe('three leaders', () => {
     expect(await settle(send({ view, unchanged, writes: [putOf(c, 'new')] }))).toMatchObject({ reason: 'changed' });
   });
 
-  test('a spare serves only the views that were opened after it (rule 21)', async () => {
+  test('a cached baseline serves only the views that were opened after it (rule 21)', async () => {
     vi.restoreAllMocks();
     const [early, failing] = [await open(a), await open(a)];
     await write(a, c);
@@ -161,7 +161,7 @@ describe('three leaders', () => {
     expect([await get(rerun, c), await get(rerun, b)]).toEqual([['new'], 'CONFLICT']);
   });
 
-  test('a release that keeps no trails finds no usable baseline in a partial view (rule 21)', async () => {
+  test('a release that keeps no read sets finds no usable baseline in a partial view (rule 21)', async () => {
     const { baselines } = fromBinary(
       TransactionViewSchema,
       decodeView(await open(a), nodeOf(a).service.cluster().clusterId).state,
@@ -229,7 +229,7 @@ describe('three leaders', () => {
     expect(Math.round(tookMs / ROUND_TRIP_MS)).toBe(roundTrips);
   });
 
-  test('a view whose opener has dropped its trail gets no further leader', async () => {
+  test('a view whose opening member has dropped its read set gets no further leader', async () => {
     const view = await open(a);
     await cluster.clock.advanceAsync(LIMITS.txnViewMsMax + 1_100);
     await write(a, c);

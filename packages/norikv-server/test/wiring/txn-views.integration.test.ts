@@ -197,7 +197,7 @@ describe.each([
     expect(await settle(reads)).toEqual(['CONFLICT', 'CONFLICT']);
   });
 
-  test('of rivals that insert into the range which they have read, exactly one commits (rule 21)', async () => {
+  test('of transactions that insert into the range which they have read, exactly one commits (rule 21)', async () => {
     const view = await open();
     const results = await settle(Promise.all([a, b, c].map((key) => commit(view, key))));
     expect(results.map(({ reason }) => reason).sort()).toEqual(['changed', 'changed', undefined]);
@@ -512,7 +512,7 @@ describe('on several nodes', () => {
     expect(await settle(commit(await open(), b))).toMatchObject({ ok: true });
   });
 
-  test('rivals take turns, so that few runs are wasted', async () => {
+  test('conflicting transactions queue, so that few runs are wasted', async () => {
     await start(3, 'spread');
     let runs = 0;
     const counts = [];

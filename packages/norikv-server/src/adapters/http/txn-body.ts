@@ -3,10 +3,12 @@
 //   {"checks":[{"key":"a","version":"2.1"}],"reads":["a"],"writes":[{"type":"increment","key":"a","by":"-1"}]}
 //
 // The node checks the sizes of keys and values, and the rules that involve several fields.
+
 import { LIMITS } from 'norikv-protocol';
 import { prefixEnd } from '../../core/scan/scan-range.js';
 import type { KeyRange } from '../../domain/kv/scan-range.js';
-import type { Txn, TxnCheck, TxnWrite } from '../../domain/kv/txn.js';
+import type { TxnCheck, TxnWrite } from '../../domain/kv/txn.js';
+import type { TxnMessage } from '../../domain/kv/txn-message.js';
 import type { Version } from '../../domain/kv/version.js';
 import { NodeError } from '../../domain/node-error.js';
 import { INT64_RANGE, parseInt64 } from './int64-text.js';
@@ -119,7 +121,7 @@ const toRange = (given: unknown): KeyRange => {
 };
 
 /** @throws NodeError `INVALID_ARGUMENT`, which names the field */
-export const parseTxn = (text: string): Txn => {
+export const parseTxn = (text: string): TxnMessage => {
   const names = ['checks', 'reads', 'writes', 'view', 'unchanged'];
   const fields = knownFields(parseStrictJson(text, 'The transaction'), names);
   const view = parseView(fields.get('view'));

@@ -1,8 +1,10 @@
 // `POST /txn`, `/view`, and the transactions with a single write: `POST /increment/{key}` and `POST /touch/{key}`.
+
 import type { ServerResponse } from 'node:http';
 import { keyProblem } from '../../core/requests/validation.js';
 import { excerpt } from '../../domain/excerpt.js';
-import type { Txn, TxnResult, TxnSuccess } from '../../domain/kv/txn.js';
+import type { TxnResult, TxnSuccess } from '../../domain/kv/txn.js';
+import type { TxnMessage } from '../../domain/kv/txn-message.js';
 import { NodeError } from '../../domain/node-error.js';
 import { expiryField } from './bytes-field.js';
 import { INT64_RANGE, parseInt64 } from './int64-text.js';
@@ -48,7 +50,7 @@ export const txnRouteOf = (path: string): TxnTarget | undefined => {
   return { route: name === 'touch' ? '/touch/{key}' : '/increment/{key}', keyPath: path.slice(prefix.length) };
 };
 
-const run = (txn: Txn, response: ServerResponse, { operations }: RouteContext): Promise<TxnResult> =>
+const run = (txn: TxnMessage, response: ServerResponse, { operations }: RouteContext): Promise<TxnResult> =>
   operations.txn(txn, undefined, operations.deadline(TIMEOUT_MS), disconnectSignal(response));
 
 const sendTxn = async (response: ServerResponse, context: RouteContext): Promise<void> => {

@@ -40,7 +40,10 @@ export const txnViewCodec: TxnViewCodec = {
   },
 };
 
-/** Returns the calls of each other member. */
+/**
+ * Returns the calls of each other member. The protocol keeps its released names: `ticket` is a permit, `trail` the ID
+ * of a read set, and `is_bystander` the end `unrelated`.
+ */
 export const viewCaller = (peers: PeerCalls): ((member: string) => ViewCalls) => {
   const call = protobufCaller(PEER_CALLS.transactionViews, peers);
   return (member) => ({
@@ -69,12 +72,13 @@ export const viewCaller = (peers: PeerCalls): ((member: string) => ViewCalls) =>
       await call(member, 'finish', { queue, ticket: permit, openedMs, ...ends }, TIMEOUT_MS);
     },
     async extend({ view, members, reader, timeoutMs }) {
-      const request = { view, members: [...members], reader, timeoutMs };
+      const caller = reader && { member: reader.member, trail: reader.readSet, baseline: reader.baseline };
+      const request = { view, members: [...members], reader: caller, timeoutMs };
       const { isExtended, baselines } = await call(member, 'extend', request, timeoutMs + RESPONSE_SLACK_MS);
       return isExtended ? baselines : undefined;
     },
-    recheck: async (request) =>
-      (await call(member, 'recheck', request, request.timeoutMs + RESPONSE_SLACK_MS)).isUnchanged,
+    recheck: async ({ view, readSet, timeoutMs }) =>
+      (await call(member, 'recheck', { view, trail: readSet, timeoutMs }, timeoutMs + RESPONSE_SLACK_MS)).isUnchanged,
     async enter({ queue, run = 0, pool, timeoutMs }) {
       const request = { queue, run, pool: POOLS.indexOf(pool), timeoutMs };
       const { ticket, retryAfterMs } = await call(member, 'enter', request, timeoutMs + RESPONSE_SLACK_MS);
@@ -115,10 +119,13 @@ export const viewHandler = (calls: ViewCalls): CallHandler =>
         return {};
       },
       async extend({ view, members, reader, timeoutMs }) {
-        const baselines = await calls.extend({ view, members, reader, timeoutMs });
+        const caller = reader && { member: reader.member, readSet: reader.trail, baseline: reader.baseline };
+        const baselines = await calls.extend({ view, members, reader: caller, timeoutMs });
         return { isExtended: baselines !== undefined, baselines: [...(baselines ?? [])] };
       },
-      recheck: async (request) => ({ isUnchanged: await calls.recheck(request) }),
+      recheck: async ({ view, trail, timeoutMs }) => ({
+        isUnchanged: await calls.recheck({ view, readSet: trail, timeoutMs }),
+      }),
       async enter({ queue, run, pool, timeoutMs }) {
         try {
           return { ticket: await calls.enter({ queue, run, pool: POOLS[pool], timeoutMs }) };

@@ -1,8 +1,10 @@
 // Promise-based operations for the transports that handle one request at a time: unary RPCs and REST.
+
 import type { Clock } from 'nori-io';
 import { OPERATION_KIND, type OperationKind } from 'norikv-protocol';
 import { keyProblem, operationProblem, viewFreshnessProblem } from '../../core/requests/validation.js';
 import { isLongPoll, type Txn, type TxnCheck, type TxnResult } from '../../domain/kv/txn.js';
+import type { TxnMessage } from '../../domain/kv/txn-message.js';
 import type { Version } from '../../domain/kv/version.js';
 import type { ViewKind } from '../../domain/kv/view.js';
 import { NodeError, NotYetAdmitted } from '../../domain/node-error.js';
@@ -207,13 +209,13 @@ export class SingleOperations {
    * @throws NodeError
    */
   txn(
-    txn: Txn,
+    txn: TxnMessage,
     identity: WriteIdentity | undefined,
     deadlineMs: number,
     disconnect: DisconnectSignal,
   ): Promise<TxnResult> {
     const run = (trace: Trace | undefined): Promise<TxnResult> => {
-      const request: TxnRequest = { txn, identity, deadlineMs, trace, cancelled: disconnect.aborted };
+      const request: TxnRequest<TxnMessage> = { txn, identity, deadlineMs, trace, cancelled: disconnect.aborted };
       const cancel = (): void => {
         request.cancelled = true;
         request.onCancel?.();
@@ -230,7 +232,7 @@ export class SingleOperations {
     kind: ViewKind,
     deadlineMs: number,
     disconnect: DisconnectSignal,
-    { prefix, ...hints }: Pick<Txn, 'implicit' | 'pool'> & { readonly prefix?: Uint8Array | undefined } = {},
+    { prefix, ...hints }: Pick<TxnMessage, 'implicit' | 'pool'> & { readonly prefix?: Uint8Array | undefined } = {},
   ): Promise<Uint8Array> {
     const scope = kind === 'snapshot' ? { snapshotPrefix: prefix } : { scanPrefix: prefix };
     const result = await this.txn(

@@ -1,6 +1,6 @@
 // The transaction rows of an operation frame.
 import { decodeTxnRequest, OPERATION_KIND, type OperationReader } from 'norikv-protocol';
-import type { Txn } from '../../domain/kv/txn.js';
+import type { TxnMessage } from '../../domain/kv/txn-message.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { TxnRequest, WriteIdentity } from '../../ports/kv.js';
 import type { Trace } from '../../ports/trace.js';
@@ -8,8 +8,8 @@ import { toNodeError } from './error-details.js';
 import type { Cancellable } from './operation-slots.js';
 
 /** Returns the transaction of the reader's row, or the error that fails only this row. */
-export const txnOfRow = ({ kind, txn: message }: OperationReader): Txn | NodeError => {
-  let txn: Txn;
+export const txnOfRow = ({ kind, txn: message }: OperationReader): TxnMessage | NodeError => {
+  let txn: TxnMessage;
   try {
     txn = decodeTxnRequest(message);
   } catch (error) {
@@ -30,12 +30,12 @@ export const undeliverableResult = (): NodeError =>
       'Retry it with the same sequence in a smaller batch to receive the result',
   );
 
-export class RunningTxn implements TxnRequest, Cancellable {
+export class RunningTxn implements TxnRequest<TxnMessage>, Cancellable {
   cancelled = false;
   onCancel: (() => void) | undefined;
 
   constructor(
-    readonly txn: Txn,
+    readonly txn: TxnMessage,
     readonly identity: WriteIdentity | undefined,
     readonly deadlineMs: number,
     readonly trace: Trace | undefined,

@@ -1,4 +1,5 @@
 // The unary `Kv` calls, independent of the wire protocol. kv-handlers.ts and unary-methods.ts both use them.
+
 import { Code, ConnectError } from '@connectrpc/connect';
 import {
   type CloseViewRequest,
@@ -7,7 +8,8 @@ import {
   type OpenViewRequest,
   type WriteIdentity,
 } from 'norikv-protocol';
-import type { PooledCaller, Txn, TxnResult } from '../../domain/kv/txn.js';
+import type { PooledCaller, TxnResult } from '../../domain/kv/txn.js';
+import type { TxnMessage } from '../../domain/kv/txn-message.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { ScanPage, ScanSignal } from '../../ports/kv.js';
 import { type DisconnectSignal, type Found, SingleOperations, type Written } from '../requests/single-operation.js';
@@ -74,7 +76,7 @@ export class UnaryCalls {
     return this.#operations.write(write, deadlineMs, disconnect);
   }
 
-  async txn(txn: Txn, identity: WriteIdentity | undefined, call: CallContext): Promise<TxnResult> {
+  async txn(txn: TxnMessage, identity: WriteIdentity | undefined, call: CallContext): Promise<TxnResult> {
     return this.#operations.txn(txn, toIdentity(identity), call.deadlineMs, call.disconnect);
   }
 

@@ -1,6 +1,8 @@
 // The services behind a `Guard`. Each wrapper implements its interface method by method, so a method that is added to
 // an interface does not compile until it has a rule here.
-import { type Txn, type TxnResult, usesView } from '../../domain/kv/txn.js';
+
+import type { TxnResult } from '../../domain/kv/txn.js';
+import { type TxnMessage, usesView } from '../../domain/kv/txn-message.js';
 import type { NodeError } from '../../domain/node-error.js';
 import type { UserCommand } from '../../domain/users/user.js';
 import { commandProblem } from '../../domain/users/user-validation.js';
@@ -86,14 +88,14 @@ class GuardedNode implements KvNode {
     return undefined;
   }
 
-  txn(request: TxnRequest): Promise<TxnResult> {
+  txn(request: TxnRequest<TxnMessage>): Promise<TxnResult> {
     const { txn, identity } = request;
     const error = this.#txnError(txn) ?? (txn.writes.length > 0 ? this.#scope(identity) : undefined);
     if (usesView(txn)) request.user = this.#user;
     return error === undefined ? this.#operations.txn(request) : Promise.reject(error);
   }
 
-  #txnError({ checks, reads, writes, unchanged, openView }: Txn): NodeError | undefined {
+  #txnError({ checks, reads, writes, unchanged, openView }: TxnMessage): NodeError | undefined {
     const grants = this.#guard.account?.grants;
     for (const { key } of writes) if (!grants?.canWrite(key)) return this.#guard.denyKeys('write', 'txn', key);
     for (const { key } of checks) if (!grants?.canRead(key)) return this.#guard.denyKeys('read', 'txn', key);

@@ -1,5 +1,6 @@
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { type Txn, type TxnResult, txnBytes } from '../../domain/kv/txn.js';
+import type { TxnMessage } from '../../domain/kv/txn-message.js';
 import { asNodeError, type NodeError } from '../../domain/node-error.js';
 import { encodeForwarded, type ForwardedResult } from '../../domain/peer-calls/forwarded-operation.js';
 import type { KvOperations, TxnRequest } from '../../ports/kv.js';
@@ -16,7 +17,7 @@ export const homeKeyOf = ({ checks, reads, writes }: Txn, groupOf: (key: Uint8Ar
     groupOf(key) > groupOf(home) ? key : home,
   );
 
-const viewBytes = ({ view, unchanged }: Txn): number =>
+const viewBytes = ({ view, unchanged }: TxnMessage): number =>
   (view?.length ?? 0) + (unchanged?.reduce((bytes, { start, end }) => bytes + start.length + end.length, 0) ?? 0);
 
 /** A transaction that this node has refused, on its way to the leader. */
@@ -26,14 +27,14 @@ export class ForwardedTxn implements ForwardedRequest {
   readonly deadlineMs: number;
   /** The caller's response. */
   readonly result: Promise<TxnResult>;
-  readonly #request: TxnRequest;
+  readonly #request: TxnRequest<TxnMessage>;
   readonly #node: KvOperations;
   readonly #attempts: Attempts | undefined;
   #resolve!: (result: TxnResult) => void;
   #reject!: (error: NodeError) => void;
 
   /** @param attempts undefined for a transaction without writes, which can be repeated freely */
-  constructor(request: TxnRequest, group: GroupId, node: KvOperations, attempts: Attempts | undefined) {
+  constructor(request: TxnRequest<TxnMessage>, group: GroupId, node: KvOperations, attempts: Attempts | undefined) {
     this.group = group;
     this.bytes = txnBytes(request.txn) + viewBytes(request.txn);
     this.deadlineMs = request.deadlineMs;
@@ -53,7 +54,7 @@ export class ForwardedTxn implements ForwardedRequest {
   async tryLocally(): Promise<NodeError | undefined> {
     const request = this.#request;
     const { txn, deadlineMs, trace } = request;
-    const attempt: TxnRequest = {
+    const attempt: TxnRequest<TxnMessage> = {
       txn,
       identity: this.#attempts?.nextIdentity(),
       deadlineMs,

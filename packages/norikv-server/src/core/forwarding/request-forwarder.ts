@@ -2,7 +2,8 @@ import type { Clock } from 'nori-io';
 import type { Counter, Meter } from 'nori-observe';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { expiryUnsupported, haveExpiry, withoutValue } from '../../domain/kv/read.js';
-import { isLongPoll, isViewRead, type TxnResult } from '../../domain/kv/txn.js';
+import { isLongPoll, type TxnResult } from '../../domain/kv/txn.js';
+import { isViewRead, type TxnMessage } from '../../domain/kv/txn-message.js';
 import { asNodeError, type NodeError } from '../../domain/node-error.js';
 import { encodeForwarded, type ForwardedResult } from '../../domain/peer-calls/forwarded-operation.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
@@ -242,7 +243,7 @@ export class RequestForwarder implements KvOperations {
     };
   }
 
-  txn(request: TxnRequest): Promise<TxnResult> {
+  txn(request: TxnRequest<TxnMessage>): Promise<TxnResult> {
     const forwarding = this.#forwarding;
     request.followsRedirects = true;
     if (forwarding === undefined || isViewRead(request.txn)) return this.#node.txn(request);

@@ -12,8 +12,8 @@ export class PlainTxn implements TxnRequest {
   readonly #request: TxnRequest;
 
   constructor(request: TxnRequest) {
-    const { checks, reads, writes, scanPrefix, run, contended, pool } = request.txn;
-    this.txn = { checks, reads, writes, scanPrefix, run, contended, pool };
+    const { checks, reads, writes } = request.txn;
+    this.txn = { checks, reads, writes };
     this.identity = request.identity;
     this.deadlineMs = request.deadlineMs;
     this.trace = request.trace;

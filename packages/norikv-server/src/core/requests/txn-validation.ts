@@ -2,15 +2,12 @@ import { LIMITS } from 'norikv-protocol';
 import type { ShardId } from '../../domain/cluster/groups.js';
 import { keyText } from '../../domain/codec/byte-text.js';
 import { isInt64 } from '../../domain/kv/counter.js';
-import type { KeyRange } from '../../domain/kv/scan-range.js';
-import { claimOf, keepsTtl, type Txn, type TxnCheck, type TxnWrite, txnBytes, usesView } from '../../domain/kv/txn.js';
+import { claimOf, keepsTtl, type Txn, type TxnCheck, type TxnWrite, txnBytes } from '../../domain/kv/txn.js';
 import type { NodeError } from '../../domain/node-error.js';
 import type { Router } from './router.js';
 import { invalid, keyProblem, ttlProblem, valueProblem, versionProblem } from './validation.js';
 
 const WAITER_BYTES = 16;
-/** The bound after a key is that key and a zero byte. */
-const BOUND_BYTES_MAX = LIMITS.keyBytesMax + 1;
 
 const checkProblem = (check: TxnCheck): NodeError | undefined =>
   keyProblem(check.key) ?? (check.kind === 'version' ? versionProblem(check.version) : undefined);
@@ -30,7 +27,7 @@ const writeProblem = (write: TxnWrite): NodeError | undefined => {
 };
 
 /** The first problem in a list, with its position. */
-const listProblem = <T>(
+export const listProblem = <T>(
   name: string,
   items: readonly T[],
   problemOf: (item: T) => NodeError | undefined,
@@ -66,36 +63,6 @@ const lockProblem = (txn: Txn): NodeError | undefined => {
   return invalid(`lock.waiter has ${waiter.length} bytes; it must have ${WAITER_BYTES}.`);
 };
 
-const rangeProblem = ({ start, end }: KeyRange): NodeError | undefined => {
-  const bytes = Math.max(start.length, end.length);
-  return bytes > BOUND_BYTES_MAX ? invalid(`A bound has ${bytes} bytes; the limit is ${BOUND_BYTES_MAX}.`) : undefined;
-};
-
-const viewProblem = (txn: Txn): NodeError | undefined => {
-  const { checks, reads, writes, lock, view, unchanged, openView, closeView, scanPrefix } = txn;
-  const isCommit = checks.length + writes.length > 0;
-  if (lock !== undefined) return invalid('A transaction with lock cannot use a view.');
-  if (openView && (isCommit || view !== undefined || unchanged !== undefined)) {
-    return invalid('A transaction that opens a view may have only reads. Send the rest with the view that it returns.');
-  }
-  if (closeView && (isCommit || view === undefined || reads.length > 0)) {
-    return invalid('A request that closes a view must have that view and nothing else.');
-  }
-  if (scanPrefix !== undefined && scanPrefix.length > LIMITS.keyBytesMax) return keyProblem(scanPrefix);
-  if (txn.snapshotPrefix !== undefined) {
-    if (openView === 'transaction')
-      return invalid('Only a snapshot can have a prefix. Omit it for a transaction view.');
-    if (txn.snapshotPrefix.length > LIMITS.keyBytesMax) return keyProblem(txn.snapshotPrefix);
-  }
-  if (isCommit && reads.length > 0) {
-    return invalid('A transaction in a view cannot have reads beside checks or writes. Read first, and then commit.');
-  }
-  if (unchanged === undefined) return undefined;
-  if (view === undefined) return invalid('Unchanged ranges need the transaction view in which they were read.');
-  if (!isCommit) return invalid('A transaction with unchanged ranges needs at least one check or write.');
-  return listProblem('Range', unchanged, rangeProblem);
-};
-
 /** Returns an `INVALID_ARGUMENT` error, or undefined if the transaction is valid. */
 export const txnProblem = (txn: Txn): NodeError | undefined => {
   const { checks, reads, writes } = txn;
@@ -109,8 +76,7 @@ export const txnProblem = (txn: Txn): NodeError | undefined => {
     listProblem('Read', reads, keyProblem) ??
     listProblem('Write', writes, writeProblem) ??
     duplicateProblem(writes) ??
-    lockProblem(txn) ??
-    (usesView(txn) ? viewProblem(txn) : undefined);
+    lockProblem(txn);
   if (problem !== undefined) return problem;
   const bytes = txnBytes(txn);
   if (bytes <= LIMITS.requestBytesMax) return undefined;

@@ -1,7 +1,8 @@
 import type { Clock } from 'nori-io';
 import { LIMITS } from 'norikv-protocol';
 import { type GroupId, SHARD_COUNT, type ShardId } from '../../domain/cluster/groups.js';
-import { keepsTtl, type Txn, type TxnResult, usesView } from '../../domain/kv/txn.js';
+import { keepsTtl, type Txn, type TxnResult } from '../../domain/kv/txn.js';
+import { type TxnMessage, usesView } from '../../domain/kv/txn-message.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import { splitTxn } from '../../domain/txn/parts.js';
 import type { ChangeFeed, WatchQuery } from '../../ports/change-feed.js';
@@ -193,7 +194,7 @@ export class KvService implements KvNode {
     return router.groupOfShard(shard);
   }
 
-  txn(request: TxnRequest): Promise<TxnResult> {
+  txn(request: TxnRequest<TxnMessage>): Promise<TxnResult> {
     const backend = this.#serving;
     if (backend === undefined) return Promise.reject(this.#refusal ?? starting());
     const { txn, identity } = request;

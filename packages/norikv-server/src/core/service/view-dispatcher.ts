@@ -1,4 +1,5 @@
-import { isViewRead, type TxnResult, type TxnSuccess } from '../../domain/kv/txn.js';
+import type { TxnResult, TxnSuccess } from '../../domain/kv/txn.js';
+import type { OpenSnapshot, OpenTransactionView, TxnMessage } from '../../domain/kv/txn-message.js';
 import type { View, ViewKind } from '../../domain/kv/view.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import type { FeatureGate } from '../../ports/feature-gate.js';
@@ -7,6 +8,7 @@ import type { SnapshotOptions, SnapshotViews, TransactionViews } from '../../por
 import { PlainTxn } from '../requests/plain-txn.js';
 import { invalid, viewFreshnessProblem } from '../requests/validation.js';
 import { decodeView, encodeView } from '../requests/view-envelope.js';
+import { decodeViewOperation } from '../requests/view-operation.js';
 import { coveredRange } from '../scan/covered-range.js';
 import { rangeOf } from '../scan/scan-range.js';
 
@@ -15,7 +17,7 @@ export interface ViewBackend {
   readonly snapshots: SnapshotViews;
   readonly transactionViews: TransactionViews;
   /** Takes a transaction over several groups to the leader of its home, which may be this node. */
-  readonly forwardTxn: (request: TxnRequest) => Promise<TxnResult>;
+  readonly forwardTxn: (request: TxnRequest<TxnMessage>) => Promise<TxnResult>;
 }
 
 /** For a request that a client does not route by its key. It would take a redirect for news about that key's shard. */
@@ -23,6 +25,9 @@ export const withoutRedirect = (cause: unknown): never => {
   const error = asNodeError(cause);
   throw error.code === 'NOT_LEADER' ? new NodeError('UNAVAILABLE', error.message, { cause }) : error;
 };
+
+const readOnlySnapshot = (): NodeError =>
+  invalid('A snapshot allows only reads, so nothing was written. Use a transaction view to check or write.');
 
 /**
  * Hands each request that uses a view to the subsystem of its kind. It wraps new views in their envelope, and refuses
@@ -75,32 +80,37 @@ export class ViewDispatcher {
     }
   }
 
-  /** The transaction must be valid, and use a view. */
-  async txn(request: TxnRequest): Promise<TxnResult> {
-    const { txn, user } = request;
-    if (txn.openView !== undefined) return this.#open(txn.openView, request);
-    const view = await this.#admit(txn.view!, user);
-    if (txn.closeView) {
-      if (view.kind === 'snapshot')
-        await this.#backend.snapshots.close(view, request.deadlineMs).catch(withoutRedirect);
-      return { ok: true, reads: [], writes: [] };
+  /** The message must use a view, and its checks, reads and writes must be valid. */
+  async txn(request: TxnRequest<TxnMessage>): Promise<TxnResult> {
+    const operation = decodeViewOperation(request.txn);
+    if (operation.kind === 'openSnapshot' || operation.kind === 'openTransactionView') {
+      return this.#open(operation, request);
     }
-    if (isViewRead(txn)) return this.#readerOf(view.kind).read(view, new PlainTxn(request)).catch(withoutRedirect);
-    if (view.kind === 'snapshot') {
-      throw invalid('A snapshot allows only reads, so nothing was written. Use a transaction view to check or write.');
+    const { snapshots, transactionViews } = this.#backend;
+    const view = await this.#admit(operation.view, request.user);
+    switch (operation.kind) {
+      case 'read':
+        return this.#readerOf(view.kind).read(view, new PlainTxn(request)).catch(withoutRedirect);
+      case 'commit':
+        if (view.kind === 'snapshot') throw readOnlySnapshot();
+        if (!request.followsRedirects) return this.#backend.forwardTxn(request).catch(withoutRedirect);
+        return transactionViews.commit(view, request);
+      case 'close':
+        // A transaction view ends by itself.
+        if (view.kind === 'snapshot') await snapshots.close(view, request.deadlineMs).catch(withoutRedirect);
+        return { ok: true, reads: [], writes: [] };
     }
-    if (!request.followsRedirects) return this.#backend.forwardTxn(request).catch(withoutRedirect);
-    return this.#backend.transactionViews.commit(view, request);
   }
 
-  async #open(kind: ViewKind, request: TxnRequest): Promise<TxnResult> {
+  async #open(operation: OpenSnapshot | OpenTransactionView, request: TxnRequest): Promise<TxnResult> {
     await this.#backend.features.requireViews();
     const { user = '' } = request;
     const plain = new PlainTxn(request);
+    const kind = operation.kind === 'openSnapshot' ? 'snapshot' : 'transaction';
     const opening =
-      kind === 'snapshot'
-        ? this.#openSnapshot(user, plain, { implicit: request.txn.implicit, prefix: request.txn.snapshotPrefix })
-        : this.#backend.transactionViews.openAndRead(plain);
+      operation.kind === 'openSnapshot'
+        ? this.#openSnapshot(user, plain, operation)
+        : this.#backend.transactionViews.openAndRead(operation, plain);
     const { reads, view: state } = await opening.catch(withoutRedirect);
     return { ok: true, reads, writes: [], view: encodeView({ kind, user, state }, this.#clusterId) };
   }

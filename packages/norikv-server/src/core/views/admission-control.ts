@@ -5,8 +5,9 @@ import type { MemberId } from '../../domain/cluster/hosts.js';
 import { NO_VALUE } from '../../domain/kv/read.js';
 import type { KeyRange } from '../../domain/kv/scan-range.js';
 import type { Txn } from '../../domain/kv/txn.js';
+import type { OpenTransactionView } from '../../domain/kv/txn-message.js';
 import { NotYetAdmitted } from '../../domain/node-error.js';
-import type { Admission, RunEnd, RunReport, TxnView } from '../../domain/txn/view.js';
+import { type Admission, openingMemberOf, type RunEnd, type RunReport, type TxnView } from '../../domain/txn/view.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
 import type { EnterRequest, QueueCalls } from '../../ports/view-calls.js';
 import type { LeaderLocator } from '../leaders/leader-locator.js';
@@ -48,27 +49,32 @@ const writtenKeysOf = (txn: Txn): Uint8Array[] => {
   return txn.unchanged === undefined ? keys : keys.concat(writtenRangesOf(txn));
 };
 
-const writesOwnQueue = (txn: Txn, { queue, prefixBytes }: Admission): boolean =>
-  txn.writes.some(({ key }) => hashOf(prefixBytes > 0 ? key.subarray(0, prefixBytes) : key) === queue) ||
-  writtenRangesOf(txn).some((start) => hashOf(start) === queue);
-
-const openerOf = ({ baselines }: TxnView): MemberId => baselines[0]!.member;
+const writesQueueKey = (txn: Txn, { queue }: Admission): boolean =>
+  txn.writes.some(({ key }) => hashOf(key) === queue) || writtenRangesOf(txn).some((start) => hashOf(start) === queue);
 
 /**
- * Admission control for callback transactions (docs/rules.md, 21). They are optimistic, so of ten that update one
- * counter at once, one commits and nine run again, and the fastest client can win every time. This class makes them
+ * Admission control for callback transactions (docs/rules.md, 21).
+ *
+ * They are optimistic: a conflict is found only after the work is done, and the client then runs its function again.
+ * Of ten runs that update one counter at once, one commits and nine are wasted. Backing off in the clients is the
+ * obvious answer, but it starves the oldest calls, while the fastest client wins every time. This class makes the runs
  * wait in the counter's {@link ContentionQueues | contention queue} instead.
  *
- * Those ten may open their views on different members and commit on others, depending on their further keys. They must
- * still meet in one queue, so its *owner* is the leader of the contended key. The steps are:
+ * Those ten may open their views on different members and commit on yet others, depending on their further keys. They
+ * must still meet in one queue, so the queue's *owner* is the leader of the contended key. The steps are:
  *
- *  1. The member that finds a conflict reports it to the owner, which creates the queue and announces it to all.
- *  2. The rerun names that key. The member that opens its view first asks the owner for a *permit*.
- *  3. A commit that writes the key without a permit *gives way*: it lets the admitted run commit first.
+ *  1. The member that finds a conflict reports it to the owner, which creates the queue and announces it to all members
+ *     ({@link QueueAnnouncements}).
+ *  2. The client's rerun names the key of the conflict. The member that opens its view first gets a *permit* from the
+ *     owner, which may mean waiting.
+ *  3. A commit that writes the key without a permit *gives way*: it waits briefly, so that the run with the permit can
+ *     commit first.
  *  4. The member that commits reports the result to the owner, which admits the next run.
  *
  * A transaction whose keys have no queue causes no call. Safety depends on none of this: if a call fails, the
- * transaction proceeds, and an unreported permit expires. Beside release 0.4.0, the opener of a view owns its queues.
+ * transaction proceeds, and a permit that is not returned expires.
+ *
+ * Release 0.4.0 serves no queues to its peers. While one of its nodes runs, the member that opens a view is the owner.
  */
 export class AdmissionControl {
   /** What this member serves to its peers. */
@@ -76,7 +82,10 @@ export class AdmissionControl {
   readonly #deps: AdmissionControlDependencies;
   readonly #queues: ContentionQueues;
   readonly #announcements: QueueAnnouncements;
-  /** When this member last committed a write of each key, by queue name. A new queue has not heard of those. */
+  /**
+   * When this member last committed a transaction's write of each key, by the key's hash. Commits are reported only to
+   * queues that exist, so this tells a new queue whether its first conflicts were with transactions or plain writes.
+   */
   readonly #recentWrites = new Map<number, number>();
   readonly #queued: Counter;
 
@@ -98,23 +107,24 @@ export class AdmissionControl {
   /**
    * Returns once a run may open its view. Rejects with {@link NotYetAdmitted}.
    *
-   *  - A rerun joins the queue of its conflict. If that does not limit, it prefers one of its first read that does,
-   *    because a client names the read that has failed, which may not be the one that has changed.
-   *  - A first run joins a queue only if its client has just had a conflict, and it begins by reading a contended key.
-   *    Each call on a busy key would otherwise waste a run.
-   *  - A client that does not count its runs joins the queue of its first read. If it opens its view without a read, as
-   *    over REST, it joins one queue on this member, so that strangers on other members cost it no call.
+   *  - A rerun joins the queue of the key that its client names as the conflict.
+   *  - A first run joins a queue only if its client has just had a conflict, and it begins by reading a key whose queue
+   *    is limiting. Each call on a busy key would otherwise waste a run.
+   *  - Older SDKs and REST clients neither count their runs nor name conflicts, so `run` is 0. Such a run joins the
+   *    queue of its first read, if that is limiting or is on this member. All views that are opened without a read
+   *    share the queue of the empty key. Each member has its own, so that unrelated clients elsewhere cause no calls.
    */
-  admit(txn: Txn, deadlineMs: number): Admission | Promise<Admission> {
+  admit(open: OpenTransactionView, deadlineMs: number): Admission | Promise<Admission> {
     const { clock, peers } = this.#deps;
-    const { reads, scanPrefix = NO_VALUE, run = 0, contended, pool } = txn;
-    const keys = reads.length > 0 ? reads.slice(0, KEYS_MAX) : [scanPrefix];
-    if (run > 1) keys.unshift(contended?.subarray(0, LIMITS.keyBytesMax) ?? NO_VALUE);
+    const { reads, scanPrefix = NO_VALUE, run = 0, contended, pool } = open;
+    const firstKeys = reads.length > 0 ? reads.slice(0, KEYS_MAX) : [scanPrefix];
+    const conflictKey = run > 1 ? (contended?.subarray(0, LIMITS.keyBytesMax) ?? NO_VALUE) : undefined;
     const mayJoin = run !== 1 || contended !== undefined;
-    const limited = mayJoin ? keys.find((key) => this.#isLimiting(hashOf(key))) : undefined;
-    const key = limited ?? keys[0]!;
+    const contendedKey = conflictKey ?? (mayJoin ? firstKeys.find((key) => this.#isLimiting(hashOf(key))) : undefined);
+    const key = contendedKey ?? firstKeys[0]!;
     const queue = hashOf(key);
-    const joins = run > 1 || limited !== undefined || (run === 0 && this.#queues.has(queue));
+    const joins = contendedKey !== undefined || (run === 0 && this.#queues.has(queue));
+    // A run that does not name conflicts reports its end to this queue even without a permit.
     const needsOwner = run === 0 ? key.length > 0 : joins;
     const owner = needsOwner ? this.#ownerOf(key, peers.nodeId) : peers.nodeId;
     const admitted = (permit: number): Admission => ({
@@ -136,9 +146,10 @@ export class AdmissionControl {
   /** Resolves when a commit may begin. Undefined: it may begin now. */
   giveWay(view: TxnView, txn: Txn): Promise<unknown> | undefined {
     const { admission } = view;
+    if (admission.permit > 0) return undefined;
     const keys = writtenKeysOf(txn).filter((key) => admission.givesWay || this.#isLimiting(hashOf(key)));
-    if (keys.length === 0 || (admission.permit > 0 && writesOwnQueue(txn, admission))) return undefined;
-    const owners = keys.map((key) => this.#ownerOf(key, openerOf(view)));
+    if (keys.length === 0) return undefined;
+    const owners = keys.map((key) => this.#ownerOf(key, openingMemberOf(view)));
     const waits = [...new Set(owners)].flatMap((owner) => {
       const owned = keys.filter((_, at) => owners[at] === owner);
       return this.#giveWayAt(owner, owned, admission.openedMs) ?? [];
@@ -146,6 +157,7 @@ export class AdmissionControl {
     return waits.length > 0 ? Promise.all(waits) : undefined;
   }
 
+  /** Reports the commit to the run's own queue, and to the queues of the other contended keys that it writes. */
   onCommit(view: TxnView, txn: Txn): void {
     const { admission } = view;
     const { queue, permit, openedMs, namesConflicts } = admission;
@@ -157,11 +169,11 @@ export class AdmissionControl {
       this.#recentWrites.set(name, this.#deps.clock.now());
       if ((isInQueue && name === queue) || !this.#exists(name)) continue;
       writesContendedKey = true;
-      this.#report(this.#ownerOf(key, openerOf(view)), { queue: name, permit: 0, openedMs }, 'write');
+      this.#report(this.#ownerOf(key, openingMemberOf(view)), { queue: name, permit: 0, openedMs }, 'write');
     }
     if (!isInQueue) return;
     const otherEnd = writesContendedKey || writtenRangesOf(txn).length > 0 ? 'commit' : 'unrelated';
-    this.#report(admission.owner, admission, writesOwnQueue(txn, admission) ? 'write' : otherEnd);
+    this.#report(admission.owner, admission, writesQueueKey(txn, admission) ? 'write' : otherEnd);
   }
 
   /** A commit has failed a condition that no rerun would repair, such as the bounds of a counter. */
@@ -169,7 +181,10 @@ export class AdmissionControl {
     if (admission.permit > 0) this.#report(admission.owner, admission, 'commit');
   }
 
-  /** @param key the key or prefix of the conflict, if it is known */
+  /**
+   * Reports the conflict to the run's own queue, and to that of the key, which creates it.
+   * @param key the key or prefix of the conflict, if it is known
+   */
   onConflict(view: TxnView, key: Uint8Array | undefined): void {
     const { admission } = view;
     const { openedMs } = admission;
@@ -179,10 +194,10 @@ export class AdmissionControl {
     if (isInQueue) this.#report(admission.owner, admission, endFor(admission.queue));
     if (key === undefined) return;
     const name = hashOf(key);
-    // The opener may be of release 0.4.0, which would not announce the queue.
+    // The owner may run release 0.4.0, which would not announce the queue.
     if (!this.#deps.allowsLeaderQueues()) this.#announcements.receive([{ name, isLimiting: true }]);
     if (isInQueue && name === admission.queue) return;
-    this.#report(this.#ownerOf(key, openerOf(view)), { queue: name, permit: 0, openedMs }, endFor(name));
+    this.#report(this.#ownerOf(key, openingMemberOf(view)), { queue: name, permit: 0, openedMs }, endFor(name));
   }
 
   close(): void {
@@ -197,11 +212,14 @@ export class AdmissionControl {
     return this.#queues.isLimiting(name) || this.#announcements.statusOf(name)?.isLimiting === true;
   }
 
-  /** A prefix without a hash tag has keys in all groups. It is hashed like a key, so that all members agree. */
-  #ownerOf(key: Uint8Array, opener: MemberId): MemberId {
+  /**
+   * A prefix without a hash tag has keys in all groups. It is routed like a key, so that all members agree.
+   * @param fallback the member that has opened the view
+   */
+  #ownerOf(key: Uint8Array, fallback: MemberId): MemberId {
     const { leaders, router, allowsLeaderQueues } = this.#deps;
-    if (!allowsLeaderQueues()) return opener;
-    return leaders.leaderOf(router.groupOf(key))?.nodeId ?? opener;
+    if (!allowsLeaderQueues()) return fallback;
+    return leaders.leaderOf(router.groupOf(key))?.nodeId ?? fallback;
   }
 
   #enterHere({ queue, run, pool, timeoutMs }: EnterRequest): number | Promise<number> {
@@ -225,7 +243,7 @@ export class AdmissionControl {
     return this.#call(owner, keys[0]!, (calls) => calls.giveWay(names, openedMs))?.catch(() => {});
   }
 
-  /** The call fails once the key has another leader, because the owner may be frozen. Undefined: it is unreachable. */
+  /** The call fails once the key has another leader, because the owner may hang. Undefined: it is unreachable. */
   #call<T>(owner: MemberId, key: Uint8Array, send: (calls: QueueCalls) => Promise<T>): Promise<T> | undefined {
     const { leaders, router, peers, remote } = this.#deps;
     if (!peers.reachable().includes(owner)) return undefined;

@@ -1,4 +1,5 @@
 import type { Clock, TimerHandle } from 'nori-io';
+import { mustHold } from 'nori-observe/invariants';
 import { LIMITS } from 'norikv-protocol';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import type { MemberId } from '../../domain/cluster/hosts.js';
@@ -15,14 +16,14 @@ const ANCHOR_ID_BYTES = 6;
 const SAMPLE_EVERY_MS = 50;
 /** Beyond so many samples of an anchor, a conflict no longer brings the next one forward. */
 const EARLY_SAMPLES_MAX = 500;
-/** For each of the two generations of backdated writes. A forgotten one only costs a rerun. */
+/** Backdated writes are kept in two maps of this size, and the older map is dropped. A lost one costs only a rerun. */
 const BACKDATED_BYTES_MAX = 1024 * 1024;
 const BACKDATED_ITEM_BYTES = 128;
 
 interface TimeSample {
-  /** The first baseline that uses it. */
+  /** The serial number of the first baseline that uses it. */
   readonly serial: number;
-  /** `resolvedToMs` by group. */
+  /** By group: its time, or that of its oldest prepared part, because a lock postpones an expiry. */
   readonly timesMs: Float64Array;
 }
 
@@ -34,11 +35,11 @@ interface Anchor {
   readonly timer: TimerHandle;
 }
 
-/** The write of a resolve. */
+/** A write that was applied by the resolve of a prepared part. */
 interface Backdated {
   /** The storage's sequence number right after the resolve. */
   readonly seq: number;
-  /** The last baseline before this member learned of the commit. */
+  /** The serial number of the last baseline before this member learned of the commit. */
   readonly serial: number;
 }
 
@@ -51,13 +52,25 @@ export interface BaselinesDependencies {
 }
 
 /**
- * Issues this member's baselines, and keeps what is needed to detect the changes since each. Nothing is stored per
- * transaction, and nothing at all once no view has been opened for 15 s.
+ * Issues this member's baselines, and keeps what is needed to detect the changes since each.
  *
- *  - An *anchor* keeps compaction from dropping later deletes, and keys that expire later.
- *  - A *sample* has each group's time. An expiry after it is a change.
- *  - A resolve writes keys whose transaction has committed earlier. That write is *backdated*: it is no change for the
- *    baselines issued after this member learned of the commit. The key was locked in between, so it has no other write.
+ * A transaction asks whether a range has changed since it began. Comparing versions would not answer that: they miss a
+ * key that was inserted and deleted again, and a touch keeps the version. A log of recent writes would cost every write
+ * something. The LSM tree already stamps each write with a sequence number, so a *baseline* is in essence the last such
+ * number. For example, after a baseline at 100, a key or tombstone with the number 103 is a change.
+ *
+ * Three things would make that comparison wrong:
+ *
+ *  - Compaction drops tombstones and expired keys. An *anchor* prevents that: it is an LSM snapshot, together with a
+ *    pin of each group's expiry horizon. The baselines of a few seconds share one.
+ *  - An expiry writes nothing. So a baseline also refers to a *sample* of each group's time, and a key that has expired
+ *    after that time is a change.
+ *  - A transaction over several groups commits first, and writes its keys later, when its prepared parts are resolved.
+ *    The client's next transaction would conflict with that write. So the write is *backdated*: it is no change for the
+ *    baselines that were issued after this member learned of the commit. The key was locked in between, so nobody can
+ *    have read its old value or written it.
+ *
+ * Nothing is stored per transaction, and nothing at all once no view has been opened for 15 s.
  *
  * An older state or time only adds conflicts. A baseline therefore needs no lease, and also covers the groups that
  * this member follows and may lead later.
@@ -66,9 +79,9 @@ export class Baselines {
   readonly #deps: BaselinesDependencies;
   /** Oldest first. */
   readonly #anchors: Anchor[] = [];
-  /** By group: the last baseline before its state was replaced. */
+  /** By group: the serial number of the last baseline before a Raft snapshot or a repair replaced its state. */
   readonly #replacedAfter = new Map<GroupId, number>();
-  /** By group: the parts that wait only for their resolve, each with the last baseline before that was known. */
+  /** By group: the committed parts that await their resolve, each with the last serial number before the commit. */
   readonly #committed = new Map<GroupId, Map<PreparedPart, number>>();
   #backdated = new Map<string, Backdated>();
   #olderBackdated = new Map<string, Backdated>();
@@ -110,6 +123,8 @@ export class Baselines {
       if (isReplaced || this.#deps.store.settledMachine(group) === undefined) return undefined;
     }
     const samples = this.#anchors.find(({ id }) => id === anchor)?.samples;
+    globalThis.NORI_CHECKS &&
+      mustHold('a baseline is used only by the process that issued it', !samples || serial <= this.#serial, serial);
     return samples?.findLast((sample) => sample.serial <= serial)?.timesMs;
   }
 
@@ -142,6 +157,7 @@ export class Baselines {
     while (this.#anchors.length > 0) this.#closeOldest();
   }
 
+  /** Records the writes of the committed parts that the last entry has resolved. */
   #backdate(group: GroupId): void {
     const { store } = this.#deps;
     const parts = this.#committed.get(group);
@@ -176,7 +192,7 @@ export class Baselines {
       timer: clock.setTimer(ANCHOR_EVERY_MS + LIMITS.txnViewMsMax, () => this.#closeOldest(), { unref: true }),
     };
     this.#anchors.push(anchor);
-    // Until a group has a leader, every view asks all its members.
+    // Start the groups that were never used. Until a group has a leader, a view needs baselines of all its members.
     for (const group of groups) if (!store.isActive(group)) store.awaitLeadership(group).catch(() => {});
     return anchor;
   }

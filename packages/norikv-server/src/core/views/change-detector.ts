@@ -12,8 +12,8 @@ import type { Store } from '../store/store.js';
 import type { Baselines } from './baselines.js';
 import { hashOf, isOneKey, scanRangeOf } from './ranges.js';
 
-/** How long a validation waits for a rival. That may itself be waiting for a key which the caller has locked. */
-const RIVAL_WAIT_MS = 250;
+/** How long a validation waits for another attempt's prepared write. That may be waiting for the caller's locks. */
+const RESOLVE_WAIT_MS = 250;
 
 export interface ChangeDetectorDependencies {
   readonly store: Store;
@@ -22,7 +22,7 @@ export interface ChangeDetectorDependencies {
 }
 
 /** A prepared write of another attempt within a range. */
-interface Rival {
+interface PreparedWrite {
   readonly index: number;
   readonly group: GroupId;
   readonly key: string;
@@ -37,12 +37,17 @@ interface Walk {
   keyCount: number;
 }
 
-/** A hash, so that no home always wins. */
+/** Breaks the tie between attempts that write into each other's ranges. It is a hash, so that no group always wins. */
 const rankOf = ({ home, term, counter }: AttemptId): number => hashOf([counter, term, home]);
 
 /**
  * Decides whether keys have changed since a baseline of this member. Every put, touch, delete and expiry is a change,
- * even if a later one undoes it.
+ * even if a later one undoes it. A validation first proves that this member still leads the groups, and then walks the
+ * ranges, tombstones included, in search of a later sequence number or an expiry (see {@link Baselines}).
+ *
+ * For a commit, the applied state is not enough. Two transactions may each find a range empty, and each prepare an
+ * insert into it. Neither insert is applied yet, so both would pass. A commit's validation therefore also looks for the
+ * prepared writes of other attempts.
  */
 export class ChangeDetector {
   readonly #deps: ChangeDetectorDependencies;
@@ -60,8 +65,8 @@ export class ChangeDetector {
     const needsBarrier = (group: GroupId): boolean => !hasLease(group) || store.damage.of(group) !== undefined;
     const unconfirmed = [...new Set(ranges.flatMap(({ groups }) => groups))].filter(needsBarrier);
     if (unconfirmed.length > 0) await Promise.all(unconfirmed.map((group) => store.reads.barrier(group)));
-    const rivals = attempt ? this.#rivalsOf(ranges, attempt) : [];
-    let conflict = rivals.length > 0 ? await this.#outlast(rivals, attempt!, deadlineMs) : undefined;
+    const prepared = attempt ? this.#preparedWritesIn(ranges, attempt) : [];
+    let conflict = prepared.length > 0 ? await this.#awaitOrYield(prepared, attempt!, deadlineMs) : undefined;
     const keysMax = attempt ? LIMITS.txnRangeKeysMax : Number.POSITIVE_INFINITY;
     const walk = { baseline, slicer: new ScanSlicer({ deadlineMs, signal: undefined }, clock), keysMax, keyCount: 0 };
     for (let index = 0; index < ranges.length && conflict === undefined; index++) {
@@ -78,7 +83,7 @@ export class ChangeDetector {
     if (baseline === undefined || timesMs === undefined) return 'unknown';
     const write = store.storage.changes.lastWriteOf(group, key);
     if (write === undefined || write === 'not_cached') return write;
-    return this.#judge(group, () => key, write, baseline, timesMs);
+    return this.#causeOf(group, () => key, write, baseline, timesMs);
   }
 
   async #changeIn(range: GroupsRange, walk: Walk): Promise<ConflictCause | undefined> {
@@ -98,7 +103,7 @@ export class ChangeDetector {
         cursor.advance();
         if (cursor.valid) {
           const group = groups[cursor.groupAt]!;
-          const cause = this.#judge(group, key, cursor, baseline, timesMs);
+          const cause = this.#causeOf(group, key, cursor, baseline, timesMs);
           if (cause !== undefined) return cause;
           if (cursor.expiresAtMs === 0 || cursor.expiresAtMs > timesMs[group]!) walk.keyCount++;
         }
@@ -111,7 +116,7 @@ export class ChangeDetector {
     }
   }
 
-  #judge(
+  #causeOf(
     group: GroupId,
     key: () => Uint8Array,
     { seq, expiresAtMs }: LastWrite,
@@ -121,16 +126,16 @@ export class ChangeDetector {
     const { store, baselines } = this.#deps;
     if (seq > baseline.seq && !baselines.isBackdated(key(), seq, baseline)) return 'written';
     if (expiresAtMs <= timesMs[group]! || !store.hasReached(group, expiresAtMs)) return undefined;
-    // In an idle group, later views would otherwise meet the same expiry.
+    // Give later baselines a time after this expiry. In an idle group, every rerun would otherwise meet it again.
     if (expiresAtMs <= store.groupTimeMs(group)) baselines.resample();
     else store.writes.advanceTime(group, expiresAtMs, Number.POSITIVE_INFINITY, () => baselines.resample());
     return 'expired';
   }
 
-  /** Keys that are locked only for a check or a read do not count. */
-  #rivalsOf(ranges: readonly GroupsRange[], own: AttemptId): Rival[] {
+  /** One write for each prepared part of another attempt. Keys that are locked for a check or a read do not count. */
+  #preparedWritesIn(ranges: readonly GroupsRange[], own: AttemptId): PreparedWrite[] {
     const ownName = nameOf(own);
-    const rivals: Rival[] = [];
+    const prepared: PreparedWrite[] = [];
     const covers = ranges.map((range) => coverOf(scanRangeOf(range)));
     for (const group of new Set(ranges.flatMap(({ groups }) => groups))) {
       for (const [name, { attempt, writes }] of this.#deps.store.tableOf(group)?.parts ?? []) {
@@ -139,29 +144,34 @@ export class ChangeDetector {
           const key = keyText(write.key);
           const index = covers.findIndex((isCovered) => isCovered(key));
           if (index < 0) continue;
-          rivals.push({ index, group, key, attempt });
+          prepared.push({ index, group, key, attempt });
           break;
         }
       }
     }
-    return rivals;
+    return prepared;
   }
 
   /**
-   * Yields to a rival of higher rank, and waits for the resolves of the others. Of attempts that are each other's
-   * rivals, one therefore commits. A part that is prepared later takes effect after the caller's transaction.
+   * Reports a conflict at once if one of the writes belongs to an undecided attempt of higher rank. Otherwise it waits
+   * until they are resolved, after which those that committed show as changes. Of attempts that write into each other's
+   * ranges, one therefore commits. A part that is prepared later takes effect after the caller's transaction.
    */
-  async #outlast(rivals: readonly Rival[], own: AttemptId, deadlineMs: number): Promise<Conflict | undefined> {
+  async #awaitOrYield(
+    prepared: readonly PreparedWrite[],
+    own: AttemptId,
+    deadlineMs: number,
+  ): Promise<Conflict | undefined> {
     const { store, baselines } = this.#deps;
-    const partOf = ({ group, attempt }: Rival) => store.tableOf(group)?.parts.get(nameOf(attempt));
-    const isUndecided = (rival: Rival): boolean => !baselines.isCommitted(rival.group, partOf(rival)!);
-    let winner = rivals.find((rival) => rankOf(rival.attempt) > rankOf(own) && isUndecided(rival));
+    const partOf = ({ group, attempt }: PreparedWrite) => store.tableOf(group)?.parts.get(nameOf(attempt));
+    const isUndecided = (write: PreparedWrite): boolean => !baselines.isCommitted(write.group, partOf(write)!);
+    let winner = prepared.find((write) => rankOf(write.attempt) > rankOf(own) && isUndecided(write));
     if (winner === undefined) {
-      const limits = { deadlineMs, waitMsMax: RIVAL_WAIT_MS };
+      const limits = { deadlineMs, waitMsMax: RESOLVE_WAIT_MS };
       await Promise.allSettled(
-        rivals.map(({ group, key }) => store.waits.read({ group, keys: [key], ...limits }, () => {})),
+        prepared.map(({ group, key }) => store.waits.read({ group, keys: [key], ...limits }, () => {})),
       );
-      winner = rivals.find(partOf);
+      winner = prepared.find(partOf);
     }
     return winner && { index: winner.index, cause: 'prepared' };
   }

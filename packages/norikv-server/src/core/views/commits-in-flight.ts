@@ -4,8 +4,11 @@ import type { TxnWrite } from '../../domain/kv/txn.js';
 import { within } from '../time/waiting.js';
 
 /**
- * The keys that this member's contended commits are about to write. A rival waits for their results, because it would
- * otherwise read a value that is about to change, or lock its keys only to be rejected. Safety does not depend on it.
+ * The keys that this member's commits under contention are about to write.
+ *
+ * A commit takes a round of replication. A run that reads one of its keys meanwhile gets a value that is about to
+ * change, and is wasted. A commit that checks one locks its other keys only to be rejected, and holds up the next run.
+ * Both therefore wait here for the result of the earlier commit. Safety does not depend on it.
  */
 export class CommitsInFlight {
   readonly #clock: Clock;

@@ -4,9 +4,11 @@ import { NotYetAdmitted } from '../../domain/node-error.js';
 import type { QueueStatus, RunEnd, RunReport } from '../../domain/txn/view.js';
 import { within } from '../time/waiting.js';
 
-/** The window of a queue before its first conflict. */
+// The window: how many runs a queue admits at once.
+
+/** A new queue starts wide, because a single conflict is no reason to make anybody wait. */
 const WINDOW_AT_START = 48;
-/** A wider window does not limit. */
+/** A queue with a wider window only counts conflicts and commits, and admits every run. */
 const WINDOW_LIMITING_MAX = 32;
 /** A queue whose window grows beyond this is dropped. */
 const WINDOW_MAX = 96;
@@ -15,38 +17,55 @@ const WINDOW_MAX = 96;
  * `unavoidable` if no transaction of the queue has committed during the run, as when a plain write has caused it.
  */
 const STEPS = { conflict: -1, unavoidable: 0, commit: 0.1, unrelated: 0.1, expiry: 1 } as const;
-/** A permit expires after a few times the usual duration of the queue's runs, within these bounds. */
+
+// How long a permit lasts.
+
+/** A permit expires after this multiple of the average duration of the queue's runs, within the following bounds. */
 const PERMIT_FACTOR = 3;
 const PERMIT_MS_MIN = 20;
 const PERMIT_MS_MAX = 1_000;
 const PERMIT_MS_AT_START = 250;
-/** A waiter that is admitted beyond the window mostly conflicts, so it first waits for this share of its time. */
+
+// How long a run waits for a permit.
+
+/** After this share of the time until its deadline, a waiter gets a permit beyond the window. It then has one try. */
 const WAIT_SHARE = 0.8;
+/** The SDKs rely on this bound (clients/views.md). */
 const WAIT_MS_MAX = 10_000;
-/** A transaction that has not conflicted waits only for runs up to this duration. */
+/** A transaction that has not conflicted itself waits only in a queue whose runs take at most this long. */
 const QUICK_RUN_MS = 80;
-/** Behind runs from this duration on, a transaction waits for a limited time, which doubles with each conflict. */
+/** In a queue whose runs take at least this long, a waiter gives up early and runs without a permit. */
 const SLOW_RUN_MS = 500;
+/** When it gives up. The time doubles with each further conflict of its transaction. */
 const SLOW_WAIT_MS = 2_000;
-/** The longest wait of a first run. */
-const FIRST_WAIT_MS = 1_000;
-/** After so long a queue is dropped if nobody has used it, and does not limit if none of its runs has committed. */
+/** How often a waiter then checks whether the queue's runs have become slow. */
+const SLOW_CHECK_MS = 1_000;
+
+// The life of a queue, and the bounds on memory.
+
+/** After so long a queue is dropped if nobody has used it, and stops limiting if none of its runs has committed. */
 export const IDLE_MS = 2_000;
 export const ANNOUNCE_EVERY_MS = 1_000;
 const QUEUES_MAX = 1_024;
 const EXPIRED_MAX = 64;
 const WAITERS_MAX = 10_000;
-/** For so long after the last sign that held requests block their own pool, a queue holds almost none. */
+
+// Callers with a small pool of connections.
+
+/** How long a queue stays congested after the last sign that its waiters block their own pool. */
 const CONGESTED_MS = 10_000;
-/** So many expired permits in a row are such a sign. After a false alarm, plain callers run without permits. */
+/**
+ * So many expired permits in a row are that sign. A false alarm costs `plain` callers more, because they then run
+ * without permits, so they need more evidence.
+ */
 const EXPIRIES_WHEN_CONGESTED = { retrying: 1, plain: 3 } as const;
-/** Callers that are turned away return at this multiple of the rate at which permits become free. */
-const RETURNS_PER_PERMIT = 2;
-const RETURN_GAP_MS_MIN = 2;
-const RETURN_MS_MAX = 1_000;
-/** A caller is told to wait for at most this share of its time, and with less than the minimum it is admitted. */
-const RETURN_SHARE = 0.25;
-const RETURN_LEFT_MS_MIN = 400;
+/** Refused callers are told to retry one after another, at this multiple of the rate at which permits become free. */
+const RETRIES_PER_PERMIT = 2;
+const RETRY_MS_MAX = 1_000;
+/** The delay is at most this share of the caller's remaining time. */
+const RETRY_SHARE = 0.25;
+/** A caller with less time left is not refused, but runs without a permit. */
+const RETRY_LEFT_MS_MIN = 400;
 
 interface Permit {
   readonly sinceMs: number;
@@ -67,6 +86,7 @@ interface Waiter extends Caller {
 }
 
 interface Queue {
+  /** The hash of its key or prefix. */
   readonly name: number;
   /** How many transactions may run at once. */
   window: number;
@@ -75,44 +95,52 @@ interface Queue {
   usedMs: number;
   /** The last commit of a transaction of this queue, or of one that wrote its key. */
   committedMs: number;
-  /** The last commit of a transaction that shares only its first read with the others. */
+  /** The last commit of a run that had joined this queue, but wrote nothing that its transactions compete for. */
   unrelatedMs: number;
   announcedMs: number;
   wasLimiting: boolean;
-  /** By number. */
+  /** The permits in use, by number. */
   readonly permits: Map<number, Permit>;
-  /** The latest permits that have expired without a report. */
+  /** The latest expired permits, in case their runs still report an end. */
   readonly expired: Map<number, Permit>;
   /** Oldest first. */
   readonly waiters: Set<Waiter>;
   /** The waiters that have conflicted more than once. They go first. */
   readonly priorityWaiters: Set<Waiter>;
-  /** Ends the waits of the commits that give way. */
+  /** Resumes the commits that wait in `giveWay`. */
   readonly onPermitEnd: (() => void)[];
-  /** The permits of pooled callers that have expired since one was reported in time. */
+  /** How many permits of pooled callers have expired since one of them was returned in time. */
   expiriesInARow: number;
   congestedUntilMs: number;
-  /** The only pooled waiter of a congested queue. It goes first, because its pool has waited outside. */
-  next: Waiter | undefined;
-  /** When the last caller that was turned away returns. */
-  returnMs: number;
+  /** The only pooled waiter of a congested queue. It goes first, to make up for the refusals of its pool. */
+  pooledWaiter: Waiter | undefined;
+  /** When the last refused caller will retry. */
+  lastRetryMs: number;
 }
 
 /**
  * The contention queues that this member owns. admission-control.ts decides which run joins which queue.
  *
- * A key or prefix has a queue only after a conflict. The queue gives out *permits* in order of arrival, and at most a
- * *window* of them at a time. As in TCP's congestion control, commits widen the window and conflicts narrow it: to one
- * for a counter that every run updates, but hardly at all for a prefix in which few runs collide. A conflict counts
- * only if another transaction has committed meanwhile, because no order of runs prevents one with a plain write.
+ * A queue must decide how many transactions on its key or prefix may run at once. A mutex would be the obvious answer,
+ * but it fails twice. First, the right number is not always one: 64 transactions that increment one counter should run
+ * one at a time, whereas 64 that read one settings key and seldom collide should all run together. Second, the server
+ * is not told when a function throws, only reads, or stalls in its client, so such a run would never unlock.
  *
- * A permit is no lock, and safety does not depend on it. A run that only reads, throws or stalls reports no end: its
- * permit soon expires, which widens the window. A waiter is admitted regardless before its deadline.
+ * A queue is therefore a semaphore with an adaptive limit, whose permits expire:
  *
- * A *pooled* caller may have few connections, as a browser has six. If its waiters occupy them all, the commit that
- * they wait for cannot be sent. So when pooled permits expire beside pooled waiters, the queue becomes *congested* and
- * turns them away. It then holds only one of them, and only while none has a permit. Only the web client, which names
- * its cluster in a header, is known to ask again: it gets `RESOURCE_EXHAUSTED` with a delay. Others run without one.
+ *  - A key or prefix gets a queue at its first conflict. The queue gives out *permits* in order of arrival, and at most
+ *    a *window* of them at a time.
+ *  - As in TCP's congestion control, commits widen the window and conflicts narrow it. For the counter it falls to one,
+ *    and for the settings key it stays wide. A conflict counts only if another transaction has committed meanwhile,
+ *    because no order of runs prevents a conflict with a plain write.
+ *  - A permit whose run reports no end soon expires, which widens the window. A waiter is admitted regardless before
+ *    its deadline. So a permit is no lock, and safety does not depend on it.
+ *
+ * Waiting can deadlock a *pooled* caller, which has few connections. A browser has six: if six of its requests wait
+ * here, it cannot send the commit that they are waiting for. The queue notices that from the expiry of pooled callers'
+ * permits, and becomes *congested*. It then keeps at most one pooled waiter, and only while no pooled caller has a
+ * permit. The web client gets `RESOURCE_EXHAUSTED` with a delay, after which it asks again. Other pooled callers are
+ * not known to retry, so they run without a permit.
  */
 export class ContentionQueues {
   readonly #clock: Clock;
@@ -142,21 +170,25 @@ export class ContentionQueues {
 
   /** Returns a permit, or 0 if the run begins without one. Rejects with {@link NotYetAdmitted}. */
   enter(name: number, { deadlineMs, pool, run = 0 }: Caller): number | Promise<number> {
+    // The conflict of a scan may have been reported under the start of a page, while its rerun names the prefix.
     const queue = this.#find(name) ?? (run > 1 ? this.#create(name) : undefined);
     if (queue === undefined) return 0;
     const nowMs = this.#clock.monotonic();
-    // A permit would let it overtake the waiters again and again.
+    // A first run does not wait in a slow queue. It gets no permit either, or it would overtake the waiters every time.
     if (run === 1 && queue.durationMs > QUICK_RUN_MS) return 0;
     if (hasRoom(queue, nowMs) || this.#waiterCount >= WAITERS_MAX) return this.#grant(queue, pool);
     const isCongested = pool !== undefined && nowMs < queue.congestedUntilMs;
-    if (isCongested && (queue.next !== undefined || [...queue.permits.values()].some((permit) => permit.pool))) {
-      const outcome = this.#turnAway(queue, { deadlineMs, pool });
+    if (
+      isCongested &&
+      (queue.pooledWaiter !== undefined || [...queue.permits.values()].some((permit) => permit.pool))
+    ) {
+      const outcome = this.#refuse(queue, { deadlineMs, pool });
       return typeof outcome === 'number' ? outcome : Promise.reject(outcome);
     }
     return new Promise((resolve, reject) => {
       const release: Waiter['release'] = (outcome) => {
         timer.cancel();
-        if (queue.next === waiter) queue.next = undefined;
+        if (queue.pooledWaiter === waiter) queue.pooledWaiter = undefined;
         queue.waiters.delete(waiter);
         queue.priorityWaiters.delete(waiter);
         this.#waiterCount--;
@@ -165,34 +197,36 @@ export class ContentionQueues {
       };
       const waiter: Waiter = { deadlineMs, pool, release };
       const waitMs = Math.max(0, Math.min(WAIT_MS_MAX, (deadlineMs - nowMs) * WAIT_SHARE));
-      const firstCheckMs = run === 1 ? FIRST_WAIT_MS : SLOW_WAIT_MS * 2 ** Math.max(0, run - 2);
+      const firstCheckMs = SLOW_WAIT_MS * 2 ** Math.max(0, run - 2);
       const check = (waitedMs: number): void => {
         if (waitedMs >= waitMs) release(this.#grant(queue, pool));
-        else if (run === 1 || queue.durationMs >= SLOW_RUN_MS) release(0);
-        else timer = checkAfter(waitedMs, FIRST_WAIT_MS);
+        else if (queue.durationMs >= SLOW_RUN_MS) release(0);
+        else timer = checkAfter(waitedMs, SLOW_CHECK_MS);
       };
       const checkAfter = (waitedMs: number, delayMs: number): TimerHandle =>
         this.#clock.setTimer(Math.min(delayMs, waitMs - waitedMs), () => check(waitedMs + delayMs));
       let timer = checkAfter(0, firstCheckMs);
       if (run > 2) queue.priorityWaiters.add(waiter);
-      if (isCongested) queue.next = waiter;
+      if (isCongested) queue.pooledWaiter = waiter;
       queue.waiters.add(waiter);
       this.#waiterCount++;
     });
   }
 
   /**
-   * Holds a commit without a permit until an admitted run of one of these queues ends, for at most as long as its own
-   * run has taken. A client that is a little faster than the others would otherwise always win, and so never queue.
+   * Delays the commit of a run without a permit until a run with one ends, if one of these queues is full. The delay is
+   * at most as long as the delayed run has taken. Without it, a client that is a little faster than the others would
+   * win every time, never join the queue, and starve those in it.
    */
   giveWay(names: readonly number[], openedMs: number): Promise<void> | undefined {
     const nowMs = this.#clock.monotonic();
     const queue = names.map((name) => this.#find(name)).find((each) => each?.permits.size && !hasRoom(each, nowMs));
     if (queue === undefined) return undefined;
-    const waitMs = Math.max(PERMIT_MS_MIN, Math.min(PERMIT_MS_MAX, this.#ageOf(openedMs)));
+    const waitMs = Math.min(PERMIT_MS_MAX, this.#ageOf(openedMs));
     return within(this.#clock, waitMs, new Promise<void>((resolve) => queue.onPermitEnd.push(resolve)));
   }
 
+  /** Records how a run has ended. The run need not have a permit. */
   finish({ queue: name, permit, openedMs }: RunReport, end: RunEnd): void {
     const isConflict = end === 'conflict' || end === 'overtaken';
     const queue = this.#find(name) ?? (isConflict ? this.#create(name) : undefined);
@@ -202,12 +236,12 @@ export class ContentionQueues {
     else if (end !== 'conflict') queue.committedMs = nowMs;
     if (!isConflict) this.#end(queue, permit, end === 'unrelated' ? end : 'commit');
     else {
-      const beganMs = queue.permits.get(permit)?.sinceMs ?? nowMs - this.#ageOf(openedMs);
+      const beganMs = nowMs - this.#ageOf(openedMs);
       this.#end(queue, permit, queue.committedMs < beganMs ? 'unavoidable' : 'conflict');
     }
   }
 
-  /** The duration of a run so far. If the opener's clock is clearly ahead of this one, the run counts as long. */
+  /** The duration of a run so far. If the clock that dated its start is ahead of this one, the run counts as long. */
   #ageOf(openedMs: number): number {
     const ageMs = this.#clock.now() - openedMs;
     return ageMs >= 0 ? ageMs : PERMIT_MS_MAX;
@@ -239,27 +273,29 @@ export class ContentionQueues {
       onPermitEnd: [],
       expiriesInARow: 0,
       congestedUntilMs: Number.NEGATIVE_INFINITY,
-      next: undefined,
-      returnMs: Number.NEGATIVE_INFINITY,
+      pooledWaiter: undefined,
+      lastRetryMs: Number.NEGATIVE_INFINITY,
     };
     this.#queues.set(name, queue);
     return queue;
   }
 
-  /** A caller that would not retry, or has no time for that, runs without a permit. */
-  #turnAway(queue: Queue, { deadlineMs, pool }: Caller): 0 | NotYetAdmitted {
+  /** Tells a pooled caller when to retry. One that would not, or has no time for that, runs without a permit. */
+  #refuse(queue: Queue, { deadlineMs, pool }: Caller): 0 | NotYetAdmitted {
     const nowMs = this.#clock.monotonic();
-    if (pool !== 'retrying' || deadlineMs - nowMs < RETURN_LEFT_MS_MIN) return 0;
-    const gapMs = Math.max(RETURN_GAP_MS_MIN, queue.durationMs / queue.window / RETURNS_PER_PERMIT);
-    queue.returnMs = Math.min(Math.max(queue.returnMs, nowMs) + gapMs, nowMs + RETURN_MS_MAX);
-    return new NotYetAdmitted(Math.ceil(Math.min(queue.returnMs - nowMs, (deadlineMs - nowMs) * RETURN_SHARE)));
+    if (pool !== 'retrying' || deadlineMs - nowMs < RETRY_LEFT_MS_MIN) return 0;
+    const gapMs = queue.durationMs / queue.window / RETRIES_PER_PERMIT;
+    queue.lastRetryMs = Math.min(Math.max(queue.lastRetryMs, nowMs) + gapMs, nowMs + RETRY_MS_MAX);
+    const delayMs = Math.min(queue.lastRetryMs - nowMs, (deadlineMs - nowMs) * RETRY_SHARE);
+    // Between members, a delay of 0 would mean that the run is admitted.
+    return new NotYetAdmitted(Math.max(1, Math.ceil(delayMs)));
   }
 
   #releasePooled(queue: Queue): void {
     for (const waiter of queue.waiters) {
       if (waiter.pool === undefined) continue;
       queue.congestedUntilMs = this.#clock.monotonic() + CONGESTED_MS;
-      waiter.release(this.#turnAway(queue, waiter));
+      waiter.release(this.#refuse(queue, waiter));
     }
   }
 
@@ -284,10 +320,12 @@ export class ContentionQueues {
     queue.expired.delete(number);
     if (end === 'expiry') queue.expired.set(number, permit!);
     if (queue.expired.size > EXPIRED_MAX) queue.expired.delete(queue.expired.keys().next().value!);
+    // Only runs that compete count towards the average duration, including those that have outlasted their permits.
     const timed = end === 'unrelated' ? undefined : (late ?? (end === 'commit' ? permit : undefined));
     if (timed) queue.durationMs += (Math.min(nowMs - timed.sinceMs, PERMIT_MS_MAX) - queue.durationMs) / 8;
-    // A run that was only slow takes back the step of its expiry.
+    // A report after the expiry shows that the run was only slow, so the widening by its expiry is undone.
     const step = STEPS[end] - (late ? STEPS.expiry : 0);
+    // Steps grow with the window, so that a wide one narrows after few conflicts and a narrow one moves gently.
     queue.window = Math.max(1, queue.window + step * (0.5 + queue.window / 10));
     if (permit?.pool !== undefined) {
       queue.expiriesInARow = end === 'expiry' ? queue.expiriesInARow + 1 : 0;
@@ -295,7 +333,7 @@ export class ContentionQueues {
     }
     while (hasRoom(queue, nowMs) && queue.waiters.size > 0) {
       const candidates = queue.priorityWaiters.size > 0 ? queue.priorityWaiters : queue.waiters;
-      const waiter = queue.next ?? candidates.values().next().value!;
+      const waiter = queue.pooledWaiter ?? candidates.values().next().value!;
       waiter.release(this.#grant(queue, waiter.pool));
     }
     if (this.#queues.get(queue.name) !== queue) return;
@@ -315,7 +353,11 @@ export class ContentionQueues {
 const isLimiting = ({ window, committedMs }: Queue, nowMs: number): boolean =>
   window <= WINDOW_LIMITING_MAX && nowMs - committedMs < IDLE_MS;
 
-/** Clients that do not count runs bring unrelated transactions into a queue, which must not wait for slow ones. */
+/**
+ * Whether the queue admits another run now. The last case is for clients that do not name their conflicts, and so queue
+ * by their first read. Transactions that merely begin with the same read then share a queue, and must not wait for each
+ * other's slow runs.
+ */
 const hasRoom = (queue: Queue, nowMs: number): boolean =>
   !isLimiting(queue, nowMs) ||
   queue.permits.size + 1 <= queue.window ||

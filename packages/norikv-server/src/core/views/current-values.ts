@@ -13,8 +13,12 @@ import type { Store } from '../store/store.js';
 import type { Baselines } from './baselines.js';
 
 /**
- * Linearizable lookups that never wait. They take a locked key's value from its prepared part if that has committed,
- * which saves a busy key the round of replication for the resolve. They give up without a lease, or on an expiry.
+ * Linearizable lookups that never wait, as a shortcut for busy keys.
+ *
+ * After a transaction over several groups has committed, its keys stay locked for another round of replication, until
+ * its prepared parts are resolved. An ordinary read waits for that. But the new value is already known, so these
+ * lookups take it from the prepared part. They give up without a leader lease, or if the key has an expiry, and the
+ * caller then takes the ordinary path.
  */
 export class CurrentValues {
   readonly #store: Store;

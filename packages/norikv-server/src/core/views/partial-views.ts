@@ -1,11 +1,12 @@
 import type { Clock, TimerHandle } from 'nori-io';
+import { mustHold } from 'nori-observe/invariants';
 import { LIMITS } from 'norikv-protocol';
 import { groupIdAt } from '../../domain/cluster/groups.js';
 import type { MemberId } from '../../domain/cluster/hosts.js';
 import { keyText } from '../../domain/codec/byte-text.js';
 import type { KeyRange } from '../../domain/kv/scan-range.js';
 import type { AttemptId } from '../../domain/txn/step.js';
-import type { Baseline, TxnView } from '../../domain/txn/view.js';
+import { type Baseline, openingMemberOf, type TxnView } from '../../domain/txn/view.js';
 import type { ExtendRequest, RecheckRequest, ViewCalls } from '../../ports/view-calls.js';
 import type { Baselines } from './baselines.js';
 import type { ViewLeaders } from './view-leaders.js';
@@ -13,43 +14,48 @@ import type { ViewLeaders } from './view-leaders.js';
 const ID_BYTES = 12;
 const SWEEP_EVERY_MS = 1_000;
 const EXTEND_MS_MAX = 5_000;
-/** An older spare would mostly conflict, or lose its anchor during the run. */
-const SPARE_MS_MAX = 5_000;
-/** Beyond this, the oldest trails are dropped. */
+/** An older cached baseline is not used: keys have probably changed since, and its anchor may close during the run. */
+const CACHED_MS_MAX = 5_000;
+/** The memory for all read sets. Beyond it, the oldest are dropped. */
 const BYTES_MAX = 32 * 1024 * 1024;
-/** A longer trail forgets its reads. */
-const TRAIL_BYTES_MAX = 512 * 1024;
-const TRAIL_BYTES = 512;
+/** A larger read set forgets its ranges, and so fails every recheck. */
+const READ_SET_BYTES_MAX = 512 * 1024;
+/** The estimated overheads in memory. */
+const READ_SET_BYTES = 512;
 const RANGE_BYTES = 320;
-/** No real attempt has this name. With it, a validation counts prepared writes, also on an older release. */
+/** No real attempt has this ID. A validation counts prepared writes only if it names an attempt. */
 const NO_ATTEMPT: AttemptId = { home: groupIdAt(0), term: 0, counter: 0 };
 
-/** The baseline of another member that arrived before some view was opened. */
-type Spares = ReadonlyMap<MemberId, { readonly baseline: Baseline; readonly sinceMs: number }>;
+/** Baselines of other members, with the time at which each arrived here. */
+type CachedBaselines = ReadonlyMap<MemberId, { readonly baseline: Baseline; readonly sinceMs: number }>;
 
-/** What one member knows of a partial view. */
-interface Trail {
+/** What one member has read for a partial view, and what else it knows of that view. */
+interface ReadSet {
   readonly sinceMs: number;
-  /** Tells this trail from an earlier one of the same view, which was lost with its reads. */
+  /** Distinguishes this read set from an earlier one of the same view, which was lost with its ranges. */
   readonly id: Uint8Array;
-  /** Those of the view, as far as they are known here. They are only ever added to. */
+  /** The view's baselines, as far as they are known here. They are only ever added to. */
   baselines: readonly Baseline[];
-  /** What this member has read for the view, or is reading. Undefined: it was too much. */
+  /** What this member has read for the view, or is reading. Undefined: it was too much, or was dropped. */
   ranges: KeyRange[] | undefined;
   bytes: number;
-  /** The opener knows this trail. */
+  /** The opening member knows this read set, and so will include it in a recheck. */
   isRegistered: boolean;
-  /** The remaining fields are the opener's. The other members' trails, by their IDs. */
-  readers: Map<string, { readonly member: MemberId; readonly trail: Uint8Array }> | undefined;
-  readonly spares: Spares;
-  /** The last extension. They run one at a time. */
+
+  // Only the opening member uses the remaining fields.
+
+  /** The read sets that other members have registered, by their IDs. */
+  readers: Map<string, { readonly member: MemberId; readonly readSet: Uint8Array }> | undefined;
+  /** The cache as it was before the view was opened. */
+  readonly cached: CachedBaselines;
+  /** The latest extension. The next one waits for it. */
   extension: Promise<unknown> | undefined;
 }
 
 /** A read that may begin. */
 export interface AdmittedRead {
   readonly baselines: readonly Baseline[];
-  /** For a scan: it has covered only this part of its range. */
+  /** A scan is recorded with its whole range. This replaces that by the part which its page has covered. */
   readonly narrow?: (covered: KeyRange) => void;
 }
 
@@ -62,35 +68,63 @@ export interface PartialViewsDependencies {
   readonly callsOf: (member: MemberId) => ViewCalls;
 }
 
+/** The members that have none of the baselines. */
 const lacking = (baselines: readonly Baseline[], members: readonly MemberId[]): MemberId[] =>
   members.filter((member) => !baselines.some((baseline) => baseline.member === member));
 
-/** A request's bytes may be part of a large buffer. */
+/** A request's bytes may be part of a large buffer, which a read set must not retain. */
 const copyOf = ({ start, end }: KeyRange): KeyRange => ({ start: new Uint8Array(start), end: new Uint8Array(end) });
 
+/** Of two lists of one view's baselines, the shorter is the start of the longer. */
+const mustAgree = (known: readonly Baseline[], received: readonly Baseline[]): void => {
+  const isKept = ({ member, serial }: Baseline, at: number): boolean =>
+    at >= received.length || (received[at]!.member === member && received[at]!.serial === serial);
+  mustHold("a view's baselines are never replaced", known.every(isKept), known.length, received.length);
+  const members = new Set(received.map(({ member }) => member));
+  mustHold('a view has one baseline per member', members.size === received.length, members.size, received.length);
+};
+
 /**
- * Adds baselines to the views that have begun without those of all leaders (docs/rules.md, 21). A client never replaces
- * its view, so the members keep *trails*: each remembers the reads that it has served, and the *opener* also has the
- * baselines and knows the other trails.
+ * Adds baselines to a view while its transaction runs (docs/rules.md, 21). txn-views.ts explains views and baselines.
  *
- * A member asks the opener before its first read of a view, and before one that needs a further leader. The opener:
+ * A view needs a baseline of every leader that it reads from, but nobody knows in advance which keys the function will
+ * read. Asking all leaders at the start would make every transaction wait for the farthest node. So a *partial* view
+ * begins with only the baselines for its first read.
  *
- *  1. Takes the missing baselines.
- *  2. *Rechecks*: has every trail validate its reads again.
- *  3. Adds the baselines if nothing has changed. Otherwise it adds *spares*, which predate the view, or fails the read.
+ * It is not enough to take a further baseline when it is needed. Suppose that a transaction reads `a` on member 1.
+ * Another one then moves money from `a` to `b`, which member 2 leads. The first now takes a baseline of member 2 and
+ * reads `b`. That has not changed since its baseline, yet the transaction has seen the old `a` with the new `b`. So
+ * after taking a baseline, all earlier reads must be validated again, which is called a *recheck*. If they still hold,
+ * everything that the transaction has read was current at the moment of the new baseline.
+ *
+ * The client does not resend its earlier reads, and keeps the view as it first received it. Each member therefore
+ * remembers the ranges that it has read for the view, in a *read set*. The *opening member*, which served the first
+ * read, also keeps the view's baselines and a list of the other members' read sets.
+ *
+ * A member calls the opening member before its first read in a view, to register its read set, and before a read that
+ * needs a further leader. The opening member then *extends* the view:
+ *
+ *  1. It takes the missing baselines.
+ *  2. It has every registered read set rechecked.
+ *  3. If nothing has changed, it adds the baselines. Otherwise the read conflicts, and the client starts over.
+ *
+ * If `a` changes all the time, every rerun would fail in step 3 too. So the opening member *caches* the baselines that
+ * it could not add. A view that is opened later may use them without a recheck: they are older than its first read, and
+ * an older baseline can only add conflicts.
  *
  * Invariants:
  *
- *  - A read is in a registered trail before it begins. So it is either rechecked for a baseline, or begins after that.
+ *  - A read is in a registered read set before it begins. So it is either rechecked for a new baseline, or begins after
+ *    that baseline was taken.
  *  - A recheck counts prepared writes, because their transactions may have committed before the new baseline.
- *  - A lost trail fails every later recheck. It never costs more than a rerun, so trails may be dropped at any time.
+ *  - A lost read set fails every later recheck. That costs only a rerun, so read sets may be dropped at any time.
  */
 export class PartialViews {
   readonly #deps: PartialViewsDependencies;
   /** By the view's ID, oldest first. */
-  readonly #trails = new Map<string, Trail>();
-  /** It is replaced and never changed, so a view keeps the one from its opening. */
-  #spares: Spares = new Map();
+  readonly #readSets = new Map<string, ReadSet>();
+  /** The map is replaced and never modified, so each view can keep the one from before its opening. */
+  #cached: CachedBaselines = new Map();
   #bytes = 0;
   #timer: TimerHandle | undefined;
 
@@ -98,49 +132,51 @@ export class PartialViews {
     this.#deps = deps;
   }
 
-  /** Call it before the view's own baseline is issued. */
-  get spares(): Spares {
-    return this.#spares;
+  /** For `open`. Read it before this member issues the view's baseline, so that all of them are older than that. */
+  get cachedBaselines(): CachedBaselines {
+    return this.#cached;
   }
 
   /** Returns the ID of a view that this member has just opened. */
-  open(baselines: readonly Baseline[], ranges: readonly KeyRange[], spares: Spares): Uint8Array {
+  open(baselines: readonly Baseline[], ranges: readonly KeyRange[], cached: CachedBaselines): Uint8Array {
     const id = this.#deps.randomBytes(ID_BYTES);
-    const trail = this.#create(id, id, baselines, spares);
-    trail.isRegistered = true;
-    this.#record(trail, ranges);
+    const readSet = this.#create(id, id, baselines, cached);
+    readSet.isRegistered = true;
+    this.#record(readSet, ranges);
     return id;
   }
 
-  /** Call it before each read. Undefined: the view cannot be extended to the read's leaders. */
+  /** Records a read before it begins. Undefined: the view cannot be extended to the read's leaders. */
   async admit(
     { id, baselines }: Required<TxnView>,
     ranges: readonly KeyRange[],
     deadlineMs: number,
   ): Promise<AdmittedRead | undefined> {
     const { member, leaders, randomBytes } = this.#deps;
-    const opener = baselines[0]!.member;
-    let trail = this.#trails.get(keyText(id));
-    // Without the opener's trail, the view has no further extension.
-    if (trail === undefined && opener === member) return { baselines };
-    trail ??= this.#create(id, randomBytes(ID_BYTES), baselines, this.#spares);
-    const members = lacking(trail.baselines, leaders.membersFor(leaders.groupsOf(ranges)));
-    if (!trail.isRegistered || members.length > 0) {
+    const openingMember = openingMemberOf({ baselines });
+    let readSet = this.#readSets.get(keyText(id));
+    // The opening member has dropped the view. It can never be extended again, so reads need not be recorded.
+    if (readSet === undefined && openingMember === member) return { baselines };
+    readSet ??= this.#create(id, randomBytes(ID_BYTES), baselines, this.#cached);
+    const members = lacking(readSet.baselines, leaders.membersFor(leaders.groupsOf(ranges)));
+    if (!readSet.isRegistered || members.length > 0) {
       const reader = {
         member,
-        trail: trail.id,
+        readSet: readSet.id,
         baseline: members.includes(member) ? this.#deps.baselines.issue() : undefined,
       };
-      const extended = await this.#ask(opener, { view: id, members, reader }, deadlineMs);
+      const extended = await this.#ask(openingMember, { view: id, members, reader }, deadlineMs);
       if (extended === undefined) return undefined;
-      trail.isRegistered = true;
-      if (extended.length > trail.baselines.length) trail.baselines = extended;
+      globalThis.NORI_CHECKS && mustAgree(readSet.baselines, extended);
+      readSet.isRegistered = true;
+      if (extended.length > readSet.baselines.length) readSet.baselines = extended;
     }
-    const recorded = trail;
-    const at = trail.ranges?.length ?? 0;
-    this.#record(trail, ranges);
+    globalThis.NORI_CHECKS && mustHold('a read begins only in a registered read set', readSet.isRegistered);
+    const recorded = readSet;
+    const at = readSet.ranges?.length ?? 0;
+    this.#record(readSet, ranges);
     const narrow = (covered: KeyRange): void => void recorded.ranges?.splice(at, 1, copyOf(covered));
-    return { baselines: trail.baselines, narrow };
+    return { baselines: readSet.baselines, narrow };
   }
 
   /** The baselines for a commit's ranges. One that is missing makes the commit conflict. */
@@ -149,11 +185,12 @@ export class PartialViews {
     ranges: readonly KeyRange[],
     deadlineMs: number,
   ): Promise<readonly Baseline[]> {
-    const known = this.#trails.get(keyText(id))?.baselines ?? baselines;
+    const known = this.#readSets.get(keyText(id))?.baselines ?? baselines;
     const { leaders } = this.#deps;
     const members = lacking(known, leaders.membersFor(leaders.groupsOf(ranges)));
     if (members.length === 0) return known;
-    const extended = await this.#ask(baselines[0]!.member, { view: id, members, reader: undefined }, deadlineMs);
+    const request = { view: id, members, reader: undefined };
+    const extended = await this.#ask(openingMemberOf({ baselines }), request, deadlineMs);
     return extended !== undefined && extended.length > known.length ? extended : known;
   }
 
@@ -164,22 +201,23 @@ export class PartialViews {
 
   /** See `ViewCalls.extend`. */
   async extend(request: ExtendRequest): Promise<readonly Baseline[] | undefined> {
-    const trail = this.#trails.get(keyText(request.view));
-    if (trail === undefined) return [];
+    const readSet = this.#readSets.get(keyText(request.view));
+    if (readSet === undefined) return [];
     const deadlineMs = this.#deps.clock.monotonic() + request.timeoutMs;
-    const extend = (): Promise<readonly Baseline[] | undefined> => this.#extend(trail, request, deadlineMs);
-    const extension = trail.extension?.then(extend, extend) ?? extend();
-    trail.extension = extension;
+    const extend = (): Promise<readonly Baseline[] | undefined> => this.#extend(readSet, request, deadlineMs);
+    const extension = readSet.extension?.then(extend, extend) ?? extend();
+    readSet.extension = extension;
     return extension;
   }
 
   /** See `ViewCalls.recheck`. */
-  async recheck({ view, trail: id, timeoutMs }: RecheckRequest): Promise<boolean> {
+  async recheck({ view, readSet: id, timeoutMs }: RecheckRequest): Promise<boolean> {
     const { leaders, clock } = this.#deps;
-    const trail = this.#trails.get(keyText(view));
-    if (trail?.ranges === undefined || keyText(trail.id) !== keyText(id)) return false;
+    const readSet = this.#readSets.get(keyText(view));
+    if (readSet?.ranges === undefined || keyText(readSet.id) !== keyText(id)) return false;
     return (
-      (await leaders.validate(trail.baselines, trail.ranges, NO_ATTEMPT, clock.monotonic() + timeoutMs)) === undefined
+      (await leaders.validate(readSet.baselines, readSet.ranges, NO_ATTEMPT, clock.monotonic() + timeoutMs)) ===
+      undefined
     );
   }
 
@@ -188,118 +226,120 @@ export class PartialViews {
   }
 
   #ask(
-    opener: MemberId,
+    openingMember: MemberId,
     request: Omit<ExtendRequest, 'timeoutMs'>,
     deadlineMs: number,
   ): Promise<readonly Baseline[] | undefined> {
-    const call = this.#deps.callsOf(opener).extend({ ...request, timeoutMs: this.#timeLeft(deadlineMs) });
-    return this.#deps.leaders.unlessDeposed(opener, call).catch(() => undefined);
+    const call = this.#deps.callsOf(openingMember).extend({ ...request, timeoutMs: this.#timeLeft(deadlineMs) });
+    return this.#deps.leaders.unlessDeposed(openingMember, call).catch(() => undefined);
   }
 
   async #extend(
-    trail: Trail,
+    readSet: ReadSet,
     { view, members, reader }: ExtendRequest,
     deadlineMs: number,
   ): Promise<readonly Baseline[] | undefined> {
     const { member, leaders } = this.#deps;
-    const missing = lacking(trail.baselines, members);
+    const missing = lacking(readSet.baselines, members);
     const offered = reader?.baseline;
     const taken = await Promise.all(
       missing.map((each) => (each === offered?.member ? offered : leaders.baselineOf(each))),
     );
     let added = taken.filter((baseline) => baseline !== undefined);
-    // A commit reads nothing more, so a baseline that is taken now says nothing about its ranges.
-    if (added.length > 0 && (reader === undefined || !(await this.#recheckAll(view, trail, deadlineMs)))) {
-      this.#keepAsSpares(added);
-      const spares = added.map((baseline) => trail.spares.get(baseline.member));
-      if (spares.some((spare) => spare === undefined || trail.sinceMs - spare.sinceMs > SPARE_MS_MAX)) {
-        // Each further leader would otherwise cost the transaction another rerun.
-        void leaders.baselinesFor()?.then((all) => this.#keepAsSpares(all));
+    // A request without a reader is a commit's. Its ranges were read earlier, so a baseline that is taken now would
+    // miss their changes. It can use only cached ones, like a read whose recheck has failed.
+    if (added.length > 0 && (reader === undefined || !(await this.#recheckAll(view, readSet, deadlineMs)))) {
+      this.#cache(added);
+      const cached = added.map((baseline) => readSet.cached.get(baseline.member));
+      if (cached.some((each) => each === undefined || readSet.sinceMs - each.sinceMs > CACHED_MS_MAX)) {
+        // Cache the baselines of all leaders. Each further one would otherwise cost the transaction another rerun.
+        void leaders.baselinesFor()?.then((all) => this.#cache(all));
         return undefined;
       }
-      added = spares.map((spare) => spare!.baseline);
+      added = cached.map((each) => each!.baseline);
     }
-    if (added.length > 0) trail.baselines = [...trail.baselines, ...added];
+    if (added.length > 0) readSet.baselines = [...readSet.baselines, ...added];
     if (reader !== undefined && reader.member !== member) {
-      (trail.readers ??= new Map()).set(keyText(reader.trail), {
+      (readSet.readers ??= new Map()).set(keyText(reader.readSet), {
         member: reader.member,
-        trail: new Uint8Array(reader.trail),
+        readSet: new Uint8Array(reader.readSet),
       });
     }
-    return trail.baselines;
+    return readSet.baselines;
   }
 
-  async #recheckAll(view: Uint8Array, { id, readers }: Trail, deadlineMs: number): Promise<boolean> {
+  async #recheckAll(view: Uint8Array, { id, readers }: ReadSet, deadlineMs: number): Promise<boolean> {
     const { member, leaders, callsOf } = this.#deps;
     const timeoutMs = this.#timeLeft(deadlineMs);
-    const calls = [{ member, trail: id }, ...(readers?.values() ?? [])].map((each) =>
+    const calls = [{ member, readSet: id }, ...(readers?.values() ?? [])].map((each) =>
       leaders
-        .unlessDeposed(each.member, callsOf(each.member).recheck({ view, trail: each.trail, timeoutMs }))
+        .unlessDeposed(each.member, callsOf(each.member).recheck({ view, readSet: each.readSet, timeoutMs }))
         .catch(() => false),
     );
     return !(await Promise.all(calls)).includes(false);
   }
 
-  #keepAsSpares(baselines: readonly Baseline[]): void {
+  #cache(baselines: readonly Baseline[]): void {
     const sinceMs = this.#deps.clock.monotonic();
-    const spares = new Map([...this.#spares].filter(([, spare]) => sinceMs - spare.sinceMs <= SPARE_MS_MAX));
-    for (const baseline of baselines) spares.set(baseline.member, { baseline, sinceMs });
-    this.#spares = spares;
+    const cached = new Map([...this.#cached].filter(([, each]) => sinceMs - each.sinceMs <= CACHED_MS_MAX));
+    for (const baseline of baselines) cached.set(baseline.member, { baseline, sinceMs });
+    this.#cached = cached;
   }
 
   #timeLeft(deadlineMs: number): number {
     return Math.max(1, Math.ceil(Math.min(EXTEND_MS_MAX, deadlineMs - this.#deps.clock.monotonic())));
   }
 
-  #create(view: Uint8Array, id: Uint8Array, baselines: readonly Baseline[], spares: Spares): Trail {
+  #create(view: Uint8Array, id: Uint8Array, baselines: readonly Baseline[], cached: CachedBaselines): ReadSet {
     const sinceMs = this.#deps.clock.monotonic();
-    const trail: Trail = {
+    const readSet: ReadSet = {
       sinceMs,
       id,
       baselines,
       ranges: [],
-      bytes: TRAIL_BYTES,
+      bytes: READ_SET_BYTES,
       isRegistered: false,
       readers: undefined,
-      spares,
+      cached,
       extension: undefined,
     };
-    this.#trails.set(keyText(view), trail);
-    this.#bytes += TRAIL_BYTES;
+    this.#readSets.set(keyText(view), readSet);
+    this.#bytes += READ_SET_BYTES;
     this.#sweep();
-    return trail;
+    return readSet;
   }
 
-  #record(trail: Trail, ranges: readonly KeyRange[]): void {
-    if (trail.ranges === undefined) return;
+  #record(readSet: ReadSet, ranges: readonly KeyRange[]): void {
+    if (readSet.ranges === undefined) return;
     const bytes = ranges.reduce((sum, { start, end }) => sum + RANGE_BYTES + start.length + end.length, 0);
-    if (trail.bytes + bytes > TRAIL_BYTES_MAX) {
-      trail.ranges = undefined;
+    if (readSet.bytes + bytes > READ_SET_BYTES_MAX) {
+      readSet.ranges = undefined;
       return;
     }
-    for (const range of ranges) trail.ranges.push(copyOf(range));
-    trail.bytes += bytes;
+    for (const range of ranges) readSet.ranges.push(copyOf(range));
+    readSet.bytes += bytes;
     this.#bytes += bytes;
     this.#sweep();
   }
 
   #drop(key: string): void {
-    const trail = this.#trails.get(key);
-    if (trail === undefined) return;
-    this.#trails.delete(key);
-    this.#bytes -= trail.bytes;
-    trail.ranges = undefined;
+    const readSet = this.#readSets.get(key);
+    if (readSet === undefined) return;
+    this.#readSets.delete(key);
+    this.#bytes -= readSet.bytes;
+    readSet.ranges = undefined;
   }
 
+  /** Drops the read sets that have outlived their views, and the oldest ones while there are too many. */
   #sweep(): void {
     const { clock } = this.#deps;
     if (this.#timer !== undefined && this.#bytes <= BYTES_MAX) return;
     const dueMs = clock.monotonic() - LIMITS.txnViewMsMax;
-    for (const [key, { sinceMs }] of this.#trails) {
-      if (sinceMs > dueMs && this.#bytes <= BYTES_MAX - TRAIL_BYTES_MAX) break;
+    for (const [key, { sinceMs }] of this.#readSets) {
+      if (sinceMs > dueMs && this.#bytes <= BYTES_MAX - READ_SET_BYTES_MAX) break;
       this.#drop(key);
     }
-    if (this.#trails.size === 0) return;
+    if (this.#readSets.size === 0) return;
     const again = (): void => {
       this.#timer = undefined;
       this.#sweep();

@@ -1,10 +1,12 @@
 import type { Counter, Meter } from 'nori-observe';
+import { mustHold } from 'nori-observe/invariants';
 import { LIMITS } from 'norikv-protocol';
 import { type GroupId, groupIdAt } from '../../domain/cluster/groups.js';
 import type { MemberId } from '../../domain/cluster/hosts.js';
 import { NO_VALUE } from '../../domain/kv/read.js';
 import type { KeyRange } from '../../domain/kv/scan-range.js';
 import type { Txn, TxnResult, TxnSuccess, TxnVerdict } from '../../domain/kv/txn.js';
+import type { OpenTransactionView } from '../../domain/kv/txn-message.js';
 import type { View } from '../../domain/kv/view.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import { mergeResults, type SplitTxn, splitTxn, type TxnPart } from '../../domain/txn/parts.js';
@@ -26,7 +28,7 @@ import { type AdmittedRead, PartialViews } from './partial-views.js';
 import { isOneKey, taggedPrefixOf } from './ranges.js';
 import { ViewLeaders, type ViewLeadersDependencies } from './view-leaders.js';
 
-/** How often the first read gets a new view before its caller learns of a conflict. */
+/** The function has seen nothing before its first read, so after a conflict that read is repeated in a new view. */
 const REOPENS_MAX = 4;
 /** How long a request waits for the commits in flight that write its keys. */
 const IN_FLIGHT_WAIT_MS = 250;
@@ -49,13 +51,13 @@ export interface TxnViewsDependencies extends Omit<ViewLeadersDependencies, 'gro
   readonly meter: Meter;
   readonly randomBytes: (length: number) => Uint8Array;
   readonly codec: TxnViewCodec;
-  /** False while a member may be too old for them. Only progress depends on it. */
+  /** False while a member may be too old for partial views. Such a member would report a conflict for each read. */
   readonly allowsPartialViews: () => boolean;
   /** False while a member may be too old for contention queues on the keys' leaders. */
   readonly allowsLeaderQueues: () => boolean;
   /** Executes requests on this member. */
   readonly node: KvOperations;
-  /** Takes requests to their leaders. */
+  /** Forwards requests to their leaders. */
   readonly forwarder: KvOperations;
   readonly txns: Pick<CrossGroupTxns, 'run' | 'onCommitted'>;
   /** The calls of another member. */
@@ -63,17 +65,35 @@ export interface TxnViewsDependencies extends Omit<ViewLeadersDependencies, 'gro
 }
 
 /**
- * The server's side of callback transactions (docs/rules.md, 21). They are optimistic, so a client holds no lock.
+ * The server's side of callback transactions (docs/rules.md, 21). Read this file first.
  *
- *  1. Open: under contention, wait for a permit ({@link AdmissionControl}). Then take a baseline of each leader of
- *     the first read ({@link ViewLeaders}, {@link Baselines}). These are the view, which the client stores.
+ * A client runs a function that reads keys and buffers writes, and then commits. One execution of the function is a
+ * *run*, and after a conflict the client starts another. The commit must be serializable, and each run must see one
+ * consistent state, even a run that will not commit.
+ *
+ * Locking what is read would let a stalled client block others. Checking versions at the commit alone would show the
+ * function mixed states, and miss a key that is inserted into a scanned range. A snapshot for each run would stop the
+ * commits of all leaders each time. So a run reads current data, and the leaders prove after each read that the data
+ * has not changed since the run began.
+ *
+ * For example, a function gets `show:7`, counts the keys under `seat:7:`, and puts `seat:7:ann`. With the get, the
+ * leader notes its storage's last sequence number, say 100. That is its *baseline*. The count is an ordinary scan,
+ * after which the leader looks for anything newer than its baseline in the range. If somebody has booked a seat at 103,
+ * the count fails with `CONFLICT`. Otherwise the commit locks `seat:7:ann` and `show:7`, checks the version of the
+ * latter, looks through the range once more, and writes.
+ *
+ * The baselines of a run are its *view*. The client stores it as opaque bytes, and sends it with each request.
+ *
+ *  1. Open: if the keys are contended, wait for a permit ({@link AdmissionControl}). Then take a baseline of each
+ *     leader of the first read ({@link ViewLeaders}, {@link Baselines}).
  *  2. Read: add the baselines of further leaders ({@link PartialViews}), and do an ordinary get or scan. *Then* let the
  *     leaders confirm that what it covered has not changed since their baselines ({@link ChangeDetector}). All results
- *     were therefore current at the moment of the last baseline.
- *  3. Commit: an ordinary transaction, whose checks stand for the gets. With ranges, the coordinator locks all its keys
- *     and validates the ranges again before it decides.
+ *     of a run were therefore current at the moment of its last baseline.
+ *  3. Commit: an ordinary transaction, with a version check for each get. If the run has scanned, the coordinator of
+ *     the two-phase commit locks all its keys, and has the ranges validated again before it decides.
  *
- * A member that leads all keys of a transaction makes no call to another.
+ * {@link CommitsInFlight} and {@link CurrentValues} only make busy keys faster. A member that leads all keys of a
+ * transaction makes no call to another.
  */
 export class TxnViews implements TransactionViews {
   /** What this member serves to itself and to its peers. */
@@ -118,25 +138,33 @@ export class TxnViews implements TransactionViews {
     this.#conflicts = { read: conflicts('read'), check: conflicts('check'), range: conflicts('range') };
   }
 
-  async openAndRead(request: TxnRequest): Promise<TxnSuccess & { readonly view: Uint8Array }> {
+  async openAndRead(
+    open: OpenTransactionView,
+    request: TxnRequest,
+  ): Promise<TxnSuccess & { readonly view: Uint8Array }> {
     const { txn, deadlineMs } = request;
-    const admitting = this.#admission.admit(txn, deadlineMs);
+    const admitting = this.#admission.admit(open, deadlineMs);
     this.#opened.inc();
     const admission = admitting instanceof Promise ? await admitting : admitting;
-    const groups = this.#firstGroupsOf(txn);
+    const groups = this.#firstGroupsOf(open);
     for (let reopens = 0; ; reopens++) {
       if (admission.permit > 0) await this.#inFlight.after(txn.reads, IN_FLIGHT_WAIT_MS, async () => {});
       const round = this.#leaders.baselinesFor(groups);
       const remote = round === undefined ? [] : await round;
-      const { spares } = this.#partial;
+      const { cachedBaselines } = this.#partial;
       // The local baseline is taken last, so that no write falls between it and a local read.
       const baselines = [this.#baselines.issue(), ...remote];
+      globalThis.NORI_CHECKS &&
+        mustHold(
+          'a view has one baseline per member',
+          new Set(baselines.map(({ member }) => member)).size > remote.length,
+        );
       const result = await this.#get(baselines, request);
       if (typeof result !== 'string') {
         const view: TxnView =
           groups === undefined || this.#leaders.areComplete(baselines)
             ? { baselines, admission }
-            : { baselines, id: this.#partial.open(baselines, txn.reads.map(rangeOfKey), spares), admission };
+            : { baselines, id: this.#partial.open(baselines, txn.reads.map(rangeOfKey), cachedBaselines), admission };
         return { ...result, view: this.#deps.codec.encode(view) };
       }
       if (reopens === REOPENS_MAX || request.cancelled) {
@@ -201,7 +229,7 @@ export class TxnViews implements TransactionViews {
   }
 
   /** The groups of a view's first read. Undefined: it may need any, so the view gets the baselines of all leaders. */
-  #firstGroupsOf({ reads, scanPrefix }: Txn): readonly GroupId[] | undefined {
+  #firstGroupsOf({ reads, scanPrefix }: OpenTransactionView): readonly GroupId[] | undefined {
     const { router, allowsPartialViews } = this.#deps;
     if (!allowsPartialViews()) return undefined;
     if (reads.length > 0) return reads.map((key) => router.groupOf(key));
@@ -228,12 +256,12 @@ export class TxnViews implements TransactionViews {
     return { entries: read ? [{ key, ...read }] : [], nextToken: NO_VALUE };
   }
 
-  /** Rejects a commit that has already lost without preparing it, because its locks would hold up the next winner. */
+  /** If a check already fails, the commit is rejected without locking its keys, which would hold up the next run. */
   #commitContended(view: TxnView, request: TxnRequest): Promise<TxnResult> {
     const { checks, writes, unchanged } = request.txn;
     const keys = checks.map(({ key }) => key);
     return this.#inFlight.after(keys, IN_FLIGHT_WAIT_MS, () => {
-      // A changed range outranks a failed check, and only a validation finds it.
+      // A changed range must be reported before a failed check, and only a validation finds it.
       const failure = unchanged === undefined ? this.#current.failureOf(checks) : undefined;
       if (failure !== undefined) return this.#deps.txns.run(request, this.#split(request), { failure });
       const commit = this.#commit(view, request);
@@ -268,7 +296,7 @@ export class TxnViews implements TransactionViews {
     if (cause !== undefined) return cause;
     const results = (verdicts as TxnVerdict[]).map((verdict) => ({ verdict, bytes: 0 }));
     const result = this.#resultOf(request.txn, mergeResults(layout, results));
-    // A touch keeps the version, so the commit's check could not protect an expiry.
+    // A get returns no expiry. A touch changes it but keeps the version, so the commit's check would not notice.
     return { ...result, reads: result.reads.map((read) => (read?.expiresAtMs ? { ...read, expiresAtMs: 0 } : read)) };
   }
 
@@ -278,6 +306,7 @@ export class TxnViews implements TransactionViews {
     return result;
   }
 
+  /** Gets keys of one group, and then validates them. A string is the cause of a conflict. */
   async #getPart(
     baselines: readonly Baseline[],
     { group, txn }: TxnPart,

@@ -15,9 +15,9 @@ import type { Store } from '../store/store.js';
 import { within } from '../time/waiting.js';
 import { groupsOf, withoutOverlaps } from './ranges.js';
 
-/** How long views wait for a member, once. After that it is silent until it responds. */
-const SILENT_AFTER_MS = 500;
-/** A commit holds its locks meanwhile. */
+/** How long views wait for a member's baseline. After one such timeout, none waits for it until it responds again. */
+const BASELINE_TIMEOUT_MS = 500;
+/** The timeout of a validation, during which a commit holds its locks. */
 const VALIDATE_MS_MAX = SLOW_FAILOVER_MS;
 const REROUTES_MAX = 2;
 const RETRY_AFTER_MS = 50;
@@ -34,11 +34,13 @@ export interface ViewLeadersDependencies {
 }
 
 interface Peer {
-  /** The last one that it has sent. */
+  /** The last baseline that it has sent. */
   baseline?: Baseline | undefined;
-  isAsked: boolean;
-  isSilent: boolean;
+  hasCallInFlight: boolean;
+  isUnresponsive: boolean;
+  /** The wait for the call in flight, or the last one. */
   round: Promise<unknown>;
+  /** The wait for the call that follows it, which new callers share. */
   nextRound?: Promise<Baseline | undefined> | undefined;
 }
 
@@ -51,7 +53,13 @@ const notValidated = (cause: NodeError): NodeError =>
     retryAfterMs: cause instanceof LeaderReplaced ? cause.retryAfterMs : RETRY_AFTER_MS,
   });
 
-/** Collects baselines from the other leaders, and takes each validation to the leaders of its groups. */
+/**
+ * The calls of a view to the leaders of its groups: it collects their baselines, and splits each validation among them.
+ *
+ * Leaders move and fail while a transaction runs. Neither can make a result wrong, because a leader for which the view
+ * has no baseline reports a conflict. So this class only has to keep such conflicts rare, and to avoid waiting for a
+ * member that hangs.
+ */
 export class ViewLeaders {
   readonly #deps: ViewLeadersDependencies;
   readonly #peers = new Map<MemberId, Peer>();
@@ -87,31 +95,34 @@ export class ViewLeaders {
     );
   }
 
-  /** Those of the groups' leaders, except this member. Undefined: it leads all the groups. */
+  /** The baselines of the groups' leaders, except this member's. Undefined: it leads all the groups. */
   baselinesFor(groups: readonly GroupId[] = this.#deps.groups): Promise<readonly Baseline[]> | undefined {
     return groups.every((group) => this.#deps.store.log.mayLead(group)) ? undefined : this.#collect(groups);
   }
 
-  /** Callers that arrive during a call share the next one. A silent member yields its last baseline, if any. */
+  /**
+   * Callers that arrive during a call share the next one, so that their baseline is not older than they are. For an
+   * unresponsive member it returns the last baseline, if any. That is safe, because an older one only adds conflicts.
+   */
   baselineOf(member: MemberId): Promise<Baseline | undefined> {
     const { clock, leaders } = this.#deps;
-    const peer = this.#peers.get(member) ?? { isAsked: false, isSilent: false, round: Promise.resolve() };
+    const peer = this.#peers.get(member) ?? { hasCallInFlight: false, isUnresponsive: false, round: Promise.resolve() };
     this.#peers.set(member, peer);
     peer.nextRound ??= peer.round.then(async () => {
       peer.round = peer.nextRound!;
       peer.nextRound = undefined;
-      const response = peer.isAsked ? undefined : this.#ask(member, peer);
-      if (response !== undefined && !peer.isSilent) {
-        await within(clock, SILENT_AFTER_MS, this.unlessDeposed(member, response)).catch(() => {});
+      const response = peer.hasCallInFlight ? undefined : this.#ask(member, peer);
+      if (response !== undefined && !peer.isUnresponsive) {
+        await within(clock, BASELINE_TIMEOUT_MS, this.unlessDeposed(member, response)).catch(() => {});
       }
-      peer.isSilent ||= peer.isAsked;
-      if (peer.isSilent) leaders.noteLed(member, []);
+      peer.isUnresponsive ||= peer.hasCallInFlight;
+      if (peer.isUnresponsive) leaders.noteLed(member, []);
       return peer.baseline;
     });
     return peer.nextRound;
   }
 
-  /** Fails once a group that the member leads has another leader, because the member may be frozen. */
+  /** Fails once a group that the member leads has another leader, because the member may hang. */
   unlessDeposed<T>(member: MemberId, call: Promise<T>): Promise<T> {
     const { groups, peers, leaders } = this.#deps;
     if (member === peers.nodeId) return call;
@@ -133,13 +144,13 @@ export class ViewLeaders {
   }
 
   async #ask(member: MemberId, peer: Peer): Promise<void> {
-    peer.isAsked = true;
+    peer.hasCallInFlight = true;
     const response = await this.#deps
       .callsOf(member)
       .baseline()
       .catch(() => undefined);
-    peer.isAsked = false;
-    peer.isSilent = response === undefined;
+    peer.hasCallInFlight = false;
+    peer.isUnresponsive = response === undefined;
     peer.baseline = response?.baseline;
     this.#deps.leaders.noteLed(member, response?.led ?? []);
   }

@@ -3,7 +3,6 @@ import type { LockWaitFields, TxnCheckFields, TxnWriteFields } from 'norikv-prot
 import { keyText } from '../codec/byte-text.js';
 import type { KeyRange } from './scan-range.js';
 import type { Version } from './version.js';
-import type { ViewKind } from './view.js';
 
 export type TxnCheck = TxnCheckFields;
 
@@ -29,19 +28,11 @@ export interface Txn {
   readonly writes: readonly TxnWrite[];
   /** It never enters the log. */
   readonly lock?: LockWait | undefined;
-  /** An encoded view (view.ts). It and the following fields are as in the protocol, and never enter the log. */
-  readonly view?: Uint8Array | undefined;
-  /** Undefined rather than empty. */
+  /**
+   * Only in the commit of a callback transaction: the ranges that must not have changed in its view. Undefined rather
+   * than empty. They never enter the log.
+   */
   readonly unchanged?: readonly KeyRange[] | undefined;
-  readonly openView?: ViewKind | undefined;
-  readonly closeView?: boolean | undefined;
-  readonly scanPrefix?: Uint8Array | undefined;
-  readonly implicit?: boolean | undefined;
-  readonly run?: number | undefined;
-  readonly contended?: Uint8Array | undefined;
-  readonly snapshotPrefix?: Uint8Array | undefined;
-  /** With `openView`. The transport sets it. */
-  readonly pool?: PooledCaller | undefined;
 }
 
 export interface TxnRead {
@@ -67,7 +58,7 @@ export interface TxnSuccess {
   /** Undefined for an absent key. */
   readonly reads: readonly (TxnRead | undefined)[];
   readonly writes: readonly TxnWriteResult[];
-  /** The view that `openView` has opened. */
+  /** Only for a request that opens a view. */
   readonly view?: Uint8Array;
 }
 
@@ -108,12 +99,6 @@ export const isTxnError = (verdict: TxnVerdict): verdict is TxnError =>
   verdict.reason !== 'bounds' &&
   verdict.reason !== 'absent' &&
   verdict.reason !== 'changed';
-
-export const usesView = ({ view, unchanged, openView, closeView }: Txn): boolean =>
-  view !== undefined || unchanged !== undefined || openView !== undefined || closeView === true;
-
-/** Whether a transaction only opens, reads or closes a view. The receiving node serves it. */
-export const isViewRead = (txn: Txn): boolean => usesView(txn) && txn.checks.length + txn.writes.length === 0;
 
 /** Whether a write is a put that keeps the key's expiry. It needs entry format 4. */
 export const keepsTtl = (write: { readonly kind: string; readonly keepTtl?: boolean }): boolean =>

@@ -6,8 +6,9 @@ import { readText, writeText } from '../codec/byte-text.js';
 import { ByteWriter } from '../codec/byte-writer.js';
 import type { WriteIdentity, WriteOperation } from '../kv/operation.js';
 import { CONSISTENCIES, type ReadFreshness, type ScanPage, type ScanSelection } from '../kv/read.js';
-import { isTxnError, type LockWait, type Txn, type TxnResult, txnBytes, usesView } from '../kv/txn.js';
+import { isTxnError, type LockWait, type TxnResult, txnBytes } from '../kv/txn.js';
 import { decodeTxn, decodeVerdict, encodeTxn, encodeVerdict } from '../kv/txn-codec.js';
+import { type TxnMessage, usesView } from '../kv/txn-message.js';
 import type { Version } from '../kv/version.js';
 import { type LeaderHint, NodeError } from '../node-error.js';
 import { readEntries, readExpiries, writeEntries, writeExpiries } from './scan-entries.js';
@@ -49,7 +50,7 @@ export interface ForwardedScan extends ScanSelection {
 /** Sent only at the feature level of transactions. One without writes has no identity. */
 interface ForwardedTransaction {
   readonly kind: 'txn';
-  readonly txn: Txn;
+  readonly txn: TxnMessage;
   readonly identity: WriteIdentity | undefined;
 }
 
@@ -164,7 +165,7 @@ const readLock = (from: ByteReader): LockWait => {
   return { waiter: from.blob(), ticket: from.varint(), waitMs: from.varint(), leave, mayReturn };
 };
 
-const readTxnRequest = (from: ByteReader): Txn => {
+const readTxnRequest = (from: ByteReader): TxnMessage => {
   try {
     return decodeTxnRequest(from.blob());
   } catch (cause) {

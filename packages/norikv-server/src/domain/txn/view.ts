@@ -1,10 +1,13 @@
 // The view in which a callback transaction reads (docs/rules.md, 21).
 import type { MemberId } from '../cluster/hosts.js';
 
-/** A moment in the applied state of one member. Only the process that has issued it can interpret it. */
+/**
+ * A moment in the applied state of one member, which can tell what has changed since (core/views/baselines.ts). Only
+ * the process that has issued it can interpret it.
+ */
 export interface Baseline {
   readonly member: MemberId;
-  /** Names the anchor that keeps later changes detectable. */
+  /** The ID of the anchor, which keeps compaction from erasing the evidence of later changes. */
   readonly anchor: number;
   /** The storage's last sequence number. */
   readonly seq: number;
@@ -16,17 +19,17 @@ export interface Baseline {
 export interface Admission {
   /** The name of its contention queue: a hash of a key or prefix. */
   readonly queue: number;
-  /** The length of that prefix. 0: it is a key. */
+  /** The length of that prefix. 0: it is a key. Only release 0.4.0 uses it. */
   readonly prefixBytes: number;
   /** The member that has the queue. */
   readonly owner: MemberId;
   /** 0: the run has none. */
   readonly permit: number;
-  /** When the view was opened, on the opener's wall clock. Release 0.4.0 uses its monotonic clock. */
+  /** When the view was opened, on the opening member's wall clock. Release 0.4.0 uses its monotonic clock. */
   readonly openedMs: number;
   /** The client names the key of a conflict in its rerun. Other clients queue by their first read. */
   readonly namesConflicts: boolean;
-  /** Only beside release 0.4.0, which announces no queues: the commit must first give way on the opener. */
+  /** Only beside release 0.4.0, which announces no queues: runs were waiting, so the commit must give way to them. */
   readonly givesWay: boolean;
 }
 
@@ -35,7 +38,7 @@ export interface Admission {
  *
  *  - `conflict`: it must run again.
  *  - `overtaken`: the same, and the reporting member has seen another transaction write the queue's key during the run.
- *  - `write`: it has committed a write of the queue's key, or of a key with its prefix.
+ *  - `write`: it has committed a write of the queue's key, or into the range that the queue stands for.
  *  - `commit`: it has committed a write of another contended key, or into a range that it has read.
  *  - `unrelated`: it has committed, and written nothing that transactions compete for.
  */
@@ -49,6 +52,7 @@ export interface QueueStatus {
   readonly isLimiting: boolean;
 }
 
+/** What the client keeps for one run of a transaction, and sends with each read and with the commit. */
 export interface TxnView {
   /** Of the member that has opened the view, and then of other leaders. */
   readonly baselines: readonly Baseline[];
@@ -56,3 +60,6 @@ export interface TxnView {
   readonly id?: Uint8Array;
   readonly admission: Admission;
 }
+
+/** The member that has served the first read. */
+export const openingMemberOf = ({ baselines }: Pick<TxnView, 'baselines'>): MemberId => baselines[0]!.member;

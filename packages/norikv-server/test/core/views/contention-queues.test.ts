@@ -24,7 +24,7 @@ const contended = async (count, deadlineMs = Number.POSITIVE_INFINITY) => {
   return { clock, queues, permits };
 };
 
-test('admits rivals one by one in order of arrival, and others at once', async () => {
+test('admits contending runs one by one in order of arrival, and others at once', async () => {
   const { clock, queues, permits } = await contended(3);
   expect([permits, queues.enter(NAME + 1, PATIENT)]).toEqual([[1], 0]);
   finish(queues, 1, 'write');
@@ -46,6 +46,16 @@ test('a waiter is admitted before its deadline', async () => {
   expect(permits).toHaveLength(10);
 });
 
+test('a waiter without a deadline is admitted after 10 s', async () => {
+  const { clock, queues, permits } = await contended(200);
+  for (let i = 0; i < 100; i++) {
+    expect(permits.length).toBeLessThan(200);
+    finish(queues, permits.at(-1), 'overtaken');
+    await clock.advanceAsync(100);
+  }
+  expect(permits).toHaveLength(200);
+});
+
 test('rare conflicts hold nobody back', () => {
   const queues = new ContentionQueues(new VirtualClock(), () => {});
   const permits = [];
@@ -56,13 +66,24 @@ test('rare conflicts hold nobody back', () => {
   expect(permits.filter((permit) => typeof permit !== 'number')).toEqual([]);
 });
 
+test('a rerun creates the queue that it names, which the report of its conflict may not have done', () => {
+  const queues = new ContentionQueues(new VirtualClock(), () => {});
+  expect([1, 2].map((run) => queues.enter(NAME, { ...PATIENT, run }))).toEqual([0, 1]);
+});
+
+test('forgets a busy queue once its conflicts have ended', async () => {
+  const { queues } = await contended(0);
+  for (let i = 0; i < 400; i++) finish(queues, 0, 'write');
+  expect(queues.has(NAME)).toBe(false);
+});
+
 test('forgets an idle queue', async () => {
   const { clock, queues } = await contended(0);
   await clock.advanceAsync(2_000);
   expect(queues.enter(NAME, PATIENT)).toBe(0);
 });
 
-test('rivals that are slower than their permits do not widen the window', async () => {
+test('runs that are slower than their permits do not widen the window', async () => {
   const { clock, queues, permits } = await contended(100);
   await clock.advanceAsync(800);
   const slow = [...permits];
@@ -96,8 +117,8 @@ test('announces a queue at its first conflict, when it begins to limit, and each
 });
 
 describe('whom a queue holds back', () => {
-  /** A queue whose window is one, whose turns take so long, and whose permit is taken. */
-  const busy = async (turnMs) => {
+  /** A queue whose window is one, whose runs take so long, and whose permit is taken. */
+  const busy = async (runMs, runs = 12) => {
     const { clock, queues } = await contended(0);
     const enter = (run?) => {
       const caller = { permit: 'held' };
@@ -109,9 +130,9 @@ describe('whom a queue holds back', () => {
       finish(queues, permit, 'write');
       for (let i = 0; i < 3; i++) finish(queues, 0, 'conflict');
     };
-    for (let i = 0; i < 12; i++) {
+    for (let i = 0; i < runs; i++) {
       const caller = enter(2);
-      await clock.advanceAsync(turnMs);
+      await clock.advanceAsync(runMs);
       commit(caller.permit);
     }
     const first = enter(2);
@@ -119,14 +140,51 @@ describe('whom a queue holds back', () => {
     return { clock, queues, enter, commit, first };
   };
 
-  test('a first run waits only for quick turns, and takes no permit from slow ones', async () => {
+  test('a first run waits only for quick runs, and takes no permit from slow ones', async () => {
     const [quick, slow] = [await busy(5), await busy(300)];
     const callers = [quick.enter(1), slow.enter(1), slow.enter(2)];
     await slow.clock.advanceAsync(1);
     expect(callers).toEqual([{ permit: 'held' }, { permit: 0 }, { permit: 'held' }]);
   });
 
-  test('a transaction that has lost a turn gets the next one', async () => {
+  test.each([
+    { runMs: 0, permitMs: 20 },
+    { runMs: 900, permitMs: 1_000 },
+  ])('a permit outlasts a short pause, and a stalled run loses it within a second: %o', async ({ runMs, permitMs }) => {
+    const { clock, enter } = await busy(runMs, 30);
+    const caller = enter(2);
+    await clock.advanceAsync(permitMs - 2);
+    expect(caller.permit).toBe('held');
+    await clock.advanceAsync(2);
+    expect(caller.permit).toBeGreaterThan(0);
+  });
+
+  test('a waiter stops waiting when the runs before it become slow', async () => {
+    const { clock, enter, commit, first } = await busy(300);
+    const earlier = [first, ...Array.from({ length: 20 }, () => enter(5))];
+    const caller = enter(2);
+    for (let at = 0; at < 13; at++) {
+      await clock.advanceAsync(at < 7 ? 300 : 700);
+      commit(earlier[at].permit);
+      await clock.advanceAsync(0);
+    }
+    await clock.advanceAsync(900);
+    expect(caller.permit).toBe(0);
+  });
+
+  test('quick unrelated runs do not make a slow queue count as quick', async () => {
+    const { queues, enter, clock } = await busy(300);
+    finish(queues, 0, 'unrelated');
+    for (let i = 0; i < 20; i++) {
+      finish(queues, queues.enter(NAME, PATIENT), 'unrelated');
+      finish(queues, 0, 'conflict');
+    }
+    const caller = enter();
+    await clock.advanceAsync(1);
+    expect(caller.permit).toBeGreaterThan(0);
+  });
+
+  test('a transaction that has conflicted twice gets the next permit', async () => {
     const { clock, enter, commit, first } = await busy(300);
     const [second, third] = [enter(2), enter(3)];
     commit(first.permit);
@@ -134,19 +192,19 @@ describe('whom a queue holds back', () => {
     expect([second.permit, third.permit]).toEqual(['held', first.permit + 1]);
   });
 
-  test.each([0, 2])('the waits for slow turns do not add up (run %i)', async (run) => {
+  test.each([0, 2])('the waits for slow runs do not add up (run %i)', async (run) => {
     const { clock, enter, commit, first } = await busy(900);
-    const rivals = [first, ...Array.from({ length: 8 }, () => enter(4))];
+    const earlier = [first, ...Array.from({ length: 8 }, () => enter(4))];
     const caller = enter(run);
-    for (const rival of rivals.slice(0, 3)) {
+    for (const each of earlier.slice(0, 3)) {
       expect(caller.permit).toBe('held');
       await clock.advanceAsync(900);
-      commit(rival.permit);
+      commit(each.permit);
     }
-    expect([caller.permit, rivals.at(-1).permit]).toEqual([0, 'held']);
+    expect([caller.permit, earlier.at(-1).permit]).toEqual([0, 'held']);
   });
 
-  test('a conflict narrows the window only if a rival has committed during the run', async () => {
+  test('a conflict narrows the window only if another transaction has committed during the run', async () => {
     const clock = new VirtualClock();
     const queues = new ContentionQueues(clock, () => {});
     finish(queues, 0, 'overtaken');
@@ -155,7 +213,7 @@ describe('whom a queue holds back', () => {
     expect([1, 2, 3].map(() => queues.enter(NAME, PATIENT))).toEqual([1, 2, 3]);
   });
 
-  test('a narrow window holds nobody back once no rival commits', async () => {
+  test('a narrow window holds nobody back once no transaction commits', async () => {
     const { clock, queues } = await contended(0);
     for (let i = 0; i < 4; i++) {
       await clock.advanceAsync(500);
@@ -164,7 +222,7 @@ describe('whom a queue holds back', () => {
     expect([1, 2, 3].map(() => queues.enter(NAME, PATIENT))).toEqual([1, 2, 3]);
   });
 
-  test('slow turns hold nobody back in a queue with unrelated transactions', async () => {
+  test('slow runs hold nobody back in a queue with unrelated transactions', async () => {
     const { clock, queues, enter } = await busy(300);
     const callers = [enter(), enter()];
     finish(queues, 0, 'unrelated');
@@ -198,18 +256,18 @@ describe('callers with few connections', () => {
     { connections: 1, roundTripMs: 2 },
     { connections: 6, roundTripMs: 2, countsRuns: true },
     { connections: 6, roundTripMs: 60, countsRuns: true },
-  ])('commit 40 rivals in about two runs each, and let other requests pass: %o', async (link) => {
+  ])('commit 40 contending calls in about two runs each, and let other requests pass: %o', async (link) => {
     const { committed, runs, otherWaitMs } = await contend({ ...link, calls: 40, pool: 'retrying' });
     expect([committed, runs < 100, otherWaitMs < 500]).toEqual([40, true, true]);
   });
 
-  test('commit 40 rivals without retries too, whereas holding them all would starve most', async () => {
+  test('commit 40 contending calls without retries too, whereas holding them all would starve most', async () => {
     const load = { calls: 40, connections: 6, roundTripMs: 2 };
     expect((await contend({ ...load, pool: 'plain' })).committed).toBe(40);
     expect((await contend({ ...load, pool: undefined })).committed).toBeLessThan(10);
   });
 
-  test('are told to return one after another once they have blocked a commit', async () => {
+  test('are told to retry one after another once they have blocked a commit', async () => {
     const { outcomes } = await congested('retrying', 60);
     expect(outcomes).toMatchObject(outcomes.map(() => ({ code: 'RESOURCE_EXHAUSTED' })));
     const delays = outcomes.map(({ retryAfterMs }) => retryAfterMs);
@@ -227,11 +285,18 @@ describe('callers with few connections', () => {
     expect(callers).toEqual([{ outcome: 2 }, { outcome: 0 }]);
   });
 
+  test('are told to retry well before their deadline', async () => {
+    const { clock, enter } = await congested('retrying', 60);
+    const [, caller] = [enter(), enter('retrying', 600)];
+    await clock.advanceAsync(1);
+    expect(caller.outcome.retryAfterMs).toBe(150);
+  });
+
   test("keep waiting if another kind of caller's permit expires", async () => {
     expect((await congested('retrying', 3, null)).outcomes).toEqual([2, 'held', 'held']);
   });
 
-  test('are held only one at a time and never beside their own permit, but get every other turn', async () => {
+  test('are held only one at a time and never beside their own permit, but get every other permit', async () => {
     const { clock, queues, enter } = await congested('retrying', 1);
     const [, other, first, second] = [enter(null), enter(null), enter(), enter()];
     finish(queues, 2, 'conflict');

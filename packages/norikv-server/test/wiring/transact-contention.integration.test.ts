@@ -27,28 +27,28 @@ const nothing = () => {};
 const getSettings = (tx) => tx.get('settings');
 const countSettings = (tx) => tx.count({ prefix: 'settings:' });
 
-/** The longest call of one caller while eight rivals repeat theirs, in units of its duration without them. */
-const slowdown = async (rival, call, forMs = 3_000) => {
+/** The longest call of one caller while eight others repeat theirs, in units of its duration without them. */
+const slowdown = async (contender, call, forMs = 3_000) => {
   const aloneMs = await cluster.timed(call);
-  const rivals = cluster.repeat(8, forMs, rival);
+  const contenders = cluster.repeat(8, forMs, contender);
   await cluster.clock.advanceAsync(forMs / 2);
   let longestMs = 0;
   for (let i = 0; i < 5; i++) {
     longestMs = Math.max(longestMs, await cluster.timed(call));
     await cluster.clock.advanceAsync(forMs / 20);
   }
-  return { ratio: longestMs / aloneMs, ...(await cluster.settle(rivals)) };
+  return { ratio: longestMs / aloneMs, ...(await cluster.settle(contenders)) };
 };
 
 describe.each(['current', 'released', 'rest'])('a %s client', (kind) => {
   test.each([getSettings, countSettings].slice(0, kind === 'rest' ? 1 : 2))(
-    'is not delayed by slow rivals with which it only shares its first read (%#)',
+    'is not delayed by slow transactions with which it only shares its first read (%#)',
     async (first) => {
       const transact = cluster.client(kind);
-      const rivals = cluster.repeat(8, 2_500, () => transact(change(first, 'order', 300)));
+      const contenders = cluster.repeat(8, 2_500, () => transact(change(first, 'order', 300)));
       const others = () => cluster.repeat(1, 2_400, () => transact(change(first, 'cart', 50)));
       const beside = (await cluster.settle(others())).tookMs.length;
-      expect((await cluster.settle(rivals)).failures).toEqual([]);
+      expect((await cluster.settle(contenders)).failures).toEqual([]);
       expect(beside / (2_400 / (await cluster.timed(() => transact(change(first, 'cart', 50)))))).toBeGreaterThan(0.95);
     },
   );
@@ -78,21 +78,21 @@ describe.each(['current', 'released', 'rest'])('a %s client', (kind) => {
   });
 });
 
-test('a first run does not wait for slow rivals on its own key', async () => {
+test('a first run does not wait for slow transactions on its own key', async () => {
   const transact = cluster.client();
-  const rival = () => transact(change(nothing, 'order', 300));
-  const { ratio, failures } = await slowdown(rival, () => transact((tx) => tx.get('order')), 4_000);
+  const contender = () => transact(change(nothing, 'order', 300));
+  const { ratio, failures } = await slowdown(contender, () => transact((tx) => tx.get('order')), 4_000);
   expect([ratio < 1.1, failures]).toEqual([true, []]);
 });
 
-test('a client without conflicts does not wait for quick rivals on its key', async () => {
-  const [rivals, reader] = [cluster.client(), cluster.client()];
-  const rival = () => rivals(change(nothing, 'order', 20));
-  const { ratio } = await slowdown(rival, () => reader((tx) => tx.get('order')), 1_000);
+test('a client without conflicts does not wait for quick transactions on its key', async () => {
+  const [contenders, reader] = [cluster.client(), cluster.client()];
+  const contender = () => contenders(change(nothing, 'order', 20));
+  const { ratio } = await slowdown(contender, () => reader((tx) => tx.get('order')), 1_000);
   expect(ratio).toBeLessThan(1.1);
 });
 
-test('slow rivals take turns by the key that conflicts, whatever they read first', async () => {
+test('slow transactions queue by the key that conflicts, whatever they read first', async () => {
   const transact = cluster.client();
   const call = (caller) => transact(change((tx) => tx.get(`user:${caller}`), 'order', 100));
   cluster.runs = 0;
@@ -102,7 +102,7 @@ test('slow rivals take turns by the key that conflicts, whatever they read first
   expect(cluster.runs / tookMs.length).toBeLessThan(3.5);
 });
 
-test.each([1, 3])('a slightly faster client does not starve its rivals (nodes: %i)', async (size) => {
+test.each([1, 3])('a slightly faster client does not starve the others (nodes: %i)', async (size) => {
   const nodes = size === 1 ? cluster : await TransactCluster.start(size, 3);
   const [low, high] = [1, 3].map((group) => [...'abcdefghijklmnop'].find((key) => nodes.groupOf(utf8(key)) === group));
   const clients = Array.from({ length: 8 }, () => nodes.client());
@@ -118,7 +118,7 @@ test.each([1, 3])('a slightly faster client does not starve its rivals (nodes: %
   expect(tookMs.at(-1)).toBeLessThan(3_000);
 });
 
-describe('rivals that first read a key of another leader', () => {
+describe('contending transactions that first read a key of another leader', () => {
   let nodes: TransactCluster;
   let [settings, order, cart] = ['', '', ''];
   beforeAll(async () => {
@@ -134,7 +134,7 @@ describe('rivals that first read a key of another leader', () => {
     await nodes.clock.advanceAsync(3_100);
   });
 
-  /** The first caller is a little faster. Without turns, it would win for as long as it runs. */
+  /** The first caller is a little faster. Without a queue, it would win for as long as it runs. */
   const compete = (callers, key, pauseMs, read = (tx) => tx.get(key)) => {
     const transact = nodes.client();
     return nodes.repeat(callers, 5_000, (caller) =>
@@ -150,7 +150,7 @@ describe('rivals that first read a key of another leader', () => {
   test.each([
     ['key', (tx) => tx.get(order)],
     ['range', (tx) => tx.count({ prefix: order })],
-  ])('take turns at the %s that conflicts', async (_, read) => {
+  ])('queue at the %s that conflicts', async (_, read) => {
     const { tookMs } = await nodes.settle(compete(8, `${order}${_ === 'range' ? ':1' : ''}`, 120, read));
     expect(tookMs.at(-1)).toBeLessThan(3_000);
   });
@@ -206,7 +206,7 @@ describe('rivals that first read a key of another leader', () => {
     expect(calls.flat()).toEqual([]);
   });
 
-  test('queue on their opener beside a release that has no queues for its peers', async () => {
+  test('queue on their opening member beside a release that has no queues for its peers', async () => {
     vi.spyOn(ClusterDirectory.prototype, 'allHaveRevision').mockImplementation((it) => it < LEADER_QUEUES_REVISION);
     const enters = Object.values(nodes.nodes).map(({ parts }) => vi.spyOn(parts.txnViews.calls, 'enter'));
     const announcements = Object.values(nodes.nodes).map(({ parts }) => vi.spyOn(parts.txnViews.calls, 'announce'));
@@ -223,7 +223,7 @@ describe('rivals that first read a key of another leader', () => {
   });
 
   // This comes last, because it moves a leader.
-  test('stop waiting for a silent member when their key has a new leader', async () => {
+  test('stop waiting for a hanging member when their key has a new leader', async () => {
     const enter = vi.spyOn(nodes.nodes.n2.parts.txnViews.calls, 'enter').mockReturnValue(new Promise(() => {}));
     const transact = nodes.client();
     const updating = nodes.repeat(2, 1, () => transact((tx) => getBoth(tx, settings).then(() => tx.put(order, ''))));

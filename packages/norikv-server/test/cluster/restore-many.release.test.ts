@@ -5,7 +5,7 @@ import { cpSync, mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from 
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { nodeFileSystem, systemClock } from 'nori-io';
-import { eventually } from 'nori-testkit';
+import { eventually, IS_SOAK } from 'nori-testkit';
 import { NoriClient } from 'norikv-client';
 import { expect, onTestFinished, test } from 'vitest';
 import { runs, skipping } from '../../../../test/prerequisites.js';
@@ -236,7 +236,12 @@ test('a recovery from quorum loss is restored into three nodes', LONG, async () 
   expect(await cluster.rows()).toEqual(rows);
 });
 
-test.each(readdirSync(GOLDEN))('the golden %s is restored into four nodes', LONG, async (name) => {
+/** The oldest repository, and the latest plain and encrypted ones. golden.integration.test.ts restores them all. */
+const RESTORED = IS_SOAK
+  ? readdirSync(GOLDEN)
+  : ['backups-1.br', 'backups-1-level-12-split.br', 'backups-2-level-11-8e544579.br'];
+
+test.each(RESTORED)('the golden %s is restored into four nodes', LONG, async (name) => {
   const cluster = await newCluster('db1,db2,db3,db4', keyVariables(keyOfGolden(name)));
   const backups = join(cluster.dir, 'backups');
   const golden = await unpackGolden(join(GOLDEN, name), backups);

@@ -16,7 +16,7 @@ import {
 } from './transport/channel.js';
 import { warn } from './warn.js';
 
-/** How long `connect` waits after the first view for endpoints that may belong to another cluster. */
+/** How long `connect` waits after the first cluster map for endpoints that may belong to another cluster. */
 const OTHER_ENDPOINTS_MS = 250;
 
 /** The dispatcher, as seen by the {@link ClusterLink}. */
@@ -28,12 +28,12 @@ export interface LinkHost extends ChannelHost, Resender {
 }
 
 /**
- * Keeps a client connected to one cluster. It makes the first connection, and reacts to views and to channels that
+ * Keeps a client connected to one cluster. It makes the first connection, and reacts to maps and to channels that
  * become ready or go down.
  *
  * Invariants:
  *
- * - Nothing is sent to a node of another cluster. Once a successor has sent a view, that includes the former cluster.
+ * - Nothing is sent to a node of another cluster. Once a successor has sent a map, that includes the former cluster.
  * - When the last connection is lost, every known node is tried, not only the configured endpoints.
  * - A refused token or an invalid certificate fails queued operations only if no other node can take them. Channels
  *   keep reconnecting, so the client recovers when the token, the CA file or the certificate is replaced.
@@ -82,7 +82,7 @@ export class ClusterLink implements ChannelListener {
   }
 
   /**
-   * Connects to the endpoints. Resolves when one of them has sent a view, and no other has contradicted it.
+   * Connects to the endpoints. Resolves when one of them has sent a cluster map, and no other has contradicted it.
    *
    * @param skipsForeign a node of another cluster is no reason to fail
    */
@@ -96,14 +96,14 @@ export class ClusterLink implements ChannelListener {
     if (this.map.view === undefined) {
       throw this.blockingError ?? unreachable(routes.all(), Math.round(this.#host.now()), this.#options.clock.now());
     }
-    // An endpoint that the view does not list may belong to another cluster.
+    // An endpoint that the cluster map does not list may belong to another cluster.
     const isVerified = ({ address, isOpening }: Channel): boolean => !isOpening || this.map.has(address);
     if (clusterId === undefined) await this.until(() => routes.all().every(isVerified), OTHER_ENDPOINTS_MS);
     if (this.#conflict !== undefined && !skipsForeign) throw this.#conflict;
     this.#isStarted = true;
   }
 
-  /** Connects to every node of the view, and waits briefly for the connections that are new. */
+  /** Connects to every node of the cluster map, and waits briefly for the connections that are new. */
   async openAll(): Promise<void> {
     this.routes.openAdvertised();
     const isSettled = (): boolean => !this.routes.all().some(({ isInGracePeriod }) => isInGracePeriod);
@@ -202,7 +202,7 @@ export class ClusterLink implements ChannelListener {
   }
 
   /**
-   * Called for the first view of a successor, when all ready connections still lead to the former cluster. A write that
+   * Called for the first map of a successor, when all ready connections still lead to the former cluster. A write that
    * the former cluster may have applied is not resent: the backup may contain its effect without its outcome.
    */
   #leaveFormerCluster(formerId: string): void {

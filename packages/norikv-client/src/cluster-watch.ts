@@ -3,7 +3,7 @@ import type { ClusterView } from './common/types.js';
 import type { Dispatcher } from './dispatcher.js';
 
 /**
- * Yields the current cluster map and each newer one. A slow consumer skips intermediate views, never the newest. It
+ * Yields the current cluster map and each newer one. A slow consumer skips intermediate maps, never the newest. It
  * ends when the client closes, and throws `CANCELLED` when the signal is aborted. It also throws when a token or
  * certificate keeps the client from every node.
  *

@@ -144,7 +144,7 @@ export class Dispatcher implements LinkHost {
     this.#isBatching = false;
   };
 
-  /** Connects to the endpoints. Resolves when one of them has sent a view. */
+  /** Connects to the endpoints. Resolves when one of them has sent a cluster map. */
   start(): Promise<void> {
     return this.link.start();
   }
@@ -476,7 +476,9 @@ export class Dispatcher implements LinkHost {
     }
     const timeoutMs = operation.deadlineMs - Math.floor(operation.startedMs);
     const where = describeState(operation, this.#routes);
-    this.#fail(operation, 'DEADLINE_EXCEEDED', `Timed out after ${timeoutMs} ms: ${where}`, {}, undefined, false);
+    this.#fail(operation, 'DEADLINE_EXCEEDED', `Timed out after ${timeoutMs} ms: ${where}`, {}, undefined, {
+      cancel: false,
+    });
   }
 
   #abort(operation: Operation, reason: unknown): void {
@@ -492,7 +494,7 @@ export class Dispatcher implements LinkHost {
     message: string,
     details: Partial<NoriErrorDetails>,
     cause: unknown,
-    cancel = true,
+    { cancel = true }: { readonly cancel?: boolean } = {},
   ): void {
     // Releasing another operation may have ended the connection and already failed this one.
     if (operation.state === STATE.done) return;

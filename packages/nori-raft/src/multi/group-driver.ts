@@ -460,8 +460,8 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     }
   }
 
-  /** See `RaftCore.abdicate`. @param avoidsElections until another leader is known */
-  abdicate(to: number, avoidsElections: boolean): void {
+  /** See `RaftCore.abdicate`. With `avoidsElections`, it stays out of elections until another leader is known. */
+  abdicate(to: number, { avoidsElections }: { readonly avoidsElections: boolean }): void {
     this.hasGivenWay = avoidsElections;
     this.quiescence.wakeAndAdvance(this.#host.tick).abdicate(to);
     this.#host.scheduler.wake(this);

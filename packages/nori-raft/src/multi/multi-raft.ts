@@ -209,7 +209,9 @@ export class MultiRaft {
         for (const group of multi.#groups.values()) group.unreachable(peer);
       },
       onSuspect: (peer, isSuspected) => {
-        if (!multi.#hasEnded) multi.#suspected.set(peer, isSuspected);
+        if (multi.#hasEnded) return;
+        if (isSuspected) multi.#suspected.suspect(peer);
+        else multi.#suspected.clearSuspicion(peer);
       },
       electionTimeoutMs: multi.options.electionTimeoutMs,
       onPeerTimeout: (peer, timeoutMs) => multi.#notePeerTimeout(peer, timeoutMs),

@@ -57,12 +57,12 @@ interface Replicas {
 /**
  * The client's routing table: the newest cluster map, and the leader and replicas for each shard.
  *
- * Every connection watches the view, and a higher epoch replaces a lower one. Leaders also change within an epoch, and
- * nodes learn of that at different times. So views and `NOT_LEADER` hints are merged per shard by Raft term, which
+ * Every connection watches the map, and a higher epoch replaces a lower one. Leaders also change within an epoch, and
+ * nodes learn of that at different times. So maps and `NOT_LEADER` hints are merged per shard by Raft term, which
  * keeps a lagging node from reinstating an old leader.
  *
- * The first view fixes the cluster ID and shard count. Nothing may be sent to a node that later reports others. The
- * exception is a successor, which `norikv restore --replace` creates: its first view replaces the whole table.
+ * The first map fixes the cluster ID and shard count. Nothing may be sent to a node that later reports others. The
+ * exception is a successor, which `norikv restore --replace` creates: its first map replaces the whole table.
  */
 export class ClusterMap {
   readonly #expectedId: string | undefined;
@@ -72,11 +72,11 @@ export class ClusterMap {
   #revision = 0;
   /** Indexed by shard. Undefined if the leader is unknown. */
   #leaders: (Leader | undefined)[] = [];
-  /** Replica addresses, indexed by shard: all of them, and those that the last view did not report as dead. */
+  /** Replica addresses, indexed by shard: all of them, and those that the last map did not report as dead. */
   #replicas: Replicas[] = [];
   #leadingNode: readonly string[] = [];
   #nodeOf = new Map<string, string>();
-  /** In a single-store cluster, the address that works, whatever the view advertises. */
+  /** In a single-store cluster, the address that works, whatever the map advertises. */
   #single: string | undefined;
 
   /**
@@ -89,17 +89,17 @@ export class ClusterMap {
     this.#expectedId = expectedId;
   }
 
-  /** The newest view, or undefined before the first. */
+  /** The newest map, or undefined before the first. */
   get view(): ClusterView | undefined {
     return this.#view;
   }
 
-  /** Increments whenever the view changes. */
+  /** Increments whenever the map changes. */
   get revision(): number {
     return this.#revision;
   }
 
-  /** The epoch of the newest view, or 0 before the first. */
+  /** The epoch of the newest map, or 0 before the first. */
   get epoch(): number {
     return this.#view?.epoch ?? 0;
   }
@@ -149,12 +149,12 @@ export class ClusterMap {
     return stores.length === 1 ? stores[0]!.address : undefined;
   }
 
-  /** The addresses of all stores in the view. */
+  /** The addresses of all stores in the map. */
   addresses(): IterableIterator<string> {
     return this.#nodeOf.keys();
   }
 
-  /** Whether `address` is in the view, or is the working address of the only store. */
+  /** Whether `address` is in the map, or is the working address of the only store. */
   has(address: string): boolean {
     return this.#single === undefined ? this.#nodeOf.has(address) : this.#single === address;
   }
@@ -180,14 +180,14 @@ export class ClusterMap {
     this.#leaders[shard] = { address: known.replaces, term: known.term, isSuccessor: false };
   }
 
-  /** Calls `listener` after each change of the view. Returns a function that unsubscribes. */
+  /** Calls `listener` after each change of the map. Returns a function that unsubscribes. */
   onChange(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
   }
 
   /**
-   * Merges a view received from `address`. Returns whether routes may have changed.
+   * Merges a map received from `address`. Returns whether routes may have changed.
    *
    * @throws NoriError `CLUSTER_MISMATCH`
    */
@@ -214,7 +214,7 @@ export class ClusterMap {
     return true;
   }
 
-  /** @param base the view with the highest epoch, which defines the set of stores */
+  /** @param base the map with the highest epoch, which defines the set of stores */
   #mergeLeaders(message: ViewMessage, base: ClusterView, isOlder: boolean): void {
     const gone = new Set(
       base.nodes.filter(({ state }) => state === 'dead' || state === 'left').map((node) => node.nodeId),
@@ -249,7 +249,7 @@ export class ClusterMap {
       }
       replica += replicaCount;
       const isMinority = this.#leaders[shard] !== undefined && replicaCount > 0 && 2 * live.length <= replicaCount;
-      // Ignore the preferred leader if the view is outdated, or if its sender is partitioned from most replicas and so
+      // Ignore the preferred leader if the map is outdated, or if its sender is partitioned from most replicas and so
       // cannot name a node that could win an election.
       if (term === 0 && (isOlder || isMinority)) address = undefined;
       leaders.push(newerLeader(this.#leaders[shard], address, term, running));
@@ -307,7 +307,7 @@ const leadingNodeOf = ({ stores, shardLeaders }: ClusterView): string[] => {
 };
 
 /**
- * Whether a view gives `shard` the same leader, term and replicas as the shard before it.
+ * Whether a map gives `shard` the same leader, term and replicas as the shard before it.
  *
  * @param first the index of the shard's first replica in `shardReplicas`
  */
@@ -321,7 +321,7 @@ const repeatsPrevious = (message: ViewMessage, shard: number, first: number): bo
 };
 
 /**
- * Chooses between the known leader and the one that a view reports.
+ * Chooses between the known leader and the one that a map reports.
  *
  * @param present addresses of the nodes that respond to the client, or are neither dead nor removed
  */

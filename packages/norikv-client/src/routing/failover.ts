@@ -11,7 +11,7 @@ import type { Routes } from './routes.js';
 const DEPOSED_DELAY_MS = 100;
 /** How long a responsive node may hold an operation. It doubles with each attempt. */
 const OVERDUE_MS = 2_000;
-/** After so long, the client connects to the other nodes. Only their views show that an isolated leader is deposed. */
+/** After so long, the client connects to the other nodes. Only their maps show that an isolated leader is deposed. */
 const SLOW_MS = 500;
 const OVERDUE_CHECK_TICKS = 5;
 /** How long a node without a quorum may hold an operation. It still serves some reads. */
@@ -34,8 +34,8 @@ export interface Resender {
  * reasons:
  *
  * - It is not connected, and another channel is.
- * - A view shows that its node is no longer the leader.
- * - Its node is frozen (`ChannelHealth`). The client then connects to the other nodes, which provide views and forward
+ * - A cluster map shows that its node is no longer the leader.
+ * - Its node is frozen (`ChannelHealth`). The client then connects to the other nodes, which provide maps and forward
  *   the operations. This also works if only the client has lost contact with the node, so that no election follows.
  * - Its node responds to health checks but not to an operation, or says that it is not ready or has no quorum. A node
  *   that is ready then forwards a copy of that operation.
@@ -81,7 +81,7 @@ export class Failover {
     }
   }
 
-  /** Called when a view or a new connection may have changed the route to a leader. */
+  /** Called when a cluster map or a new connection may have changed the route to a leader. */
   onRoutesChanged(): void {
     this.#routes.prune();
     this.reroute();

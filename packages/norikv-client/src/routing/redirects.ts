@@ -75,7 +75,7 @@ export class Redirects {
 
   /**
    * Looks for a node that has a quorum. The one that reported none may be isolated, and also be the client's only
-   * source of views, so the client connects to the group's other replicas.
+   * source of cluster maps, so the client connects to the group's other replicas.
    *
    * It sends them health checks first. A node without a leader holds an operation for seconds before it refuses it, so
    * asking each with the operation itself would use up the deadline when the quorum is really lost.

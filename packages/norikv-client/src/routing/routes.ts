@@ -45,7 +45,7 @@ export class Routes {
     for (const address of this.#endpoints) this.open(address);
   }
 
-  /** Opens a channel to each node of the view that has none. */
+  /** Opens a channel to each node of the cluster map that has none. */
   openAdvertised(): void {
     for (const address of this.#map.addresses()) if (this.#map.has(address)) this.open(address);
   }
@@ -219,7 +219,7 @@ export class Routes {
   }
 
   /**
-   * Closes idle channels to addresses that are not in the view, provided that the advertised addresses work. A first
+   * Closes idle channels to addresses that are not in the map, provided that the advertised addresses work. A first
    * connection attempt is left to finish, because it reveals an endpoint of another cluster.
    */
   prune(): void {

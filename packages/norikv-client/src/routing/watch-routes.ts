@@ -16,7 +16,7 @@ const isHealthy = ({ isUsable, isDraining, health }: Channel): boolean => isUsab
  * shard's leader, which saves a hop; the others take turns among the nodes that the client's channels find healthy.
  *
  * A stream leaves a node that is found frozen, and an address whose connection for operations is replaced. An idle
- * client sends no health checks, so each new cluster view causes one for the nodes that serve its watches.
+ * client sends no health checks, so each new cluster map causes one for the nodes that serve its watches.
  */
 export class WatchRoutes {
   readonly #link: ClusterLink;

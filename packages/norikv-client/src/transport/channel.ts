@@ -61,9 +61,9 @@ export interface ChannelHost {
   framesSent(rows: number): void;
 }
 
-/** Receives a channel's views and changes of state. */
+/** Receives a channel's cluster maps and changes of state. */
 export interface ChannelListener {
-  /** The ID of the client's cluster, in hex. Known once a view has been accepted. */
+  /** The ID of the client's cluster, in hex. Known once a cluster map has been accepted. */
   readonly clusterId: string;
   /** @throws NoriError to reject the node */
   onView(channel: Channel, view: ViewMessage): void;
@@ -72,7 +72,7 @@ export interface ChannelListener {
   onReplaced(channel: Channel): void;
   /** Whether the cluster map lists this address. */
   isAdvertised(address: string): boolean;
-  /** A node at an address that is not in the view has reported its node ID. */
+  /** A node at an address that is not in the cluster map has reported its node ID. */
   onIdentified(channel: Channel): void;
   /** The first connection was not ready within the grace period. */
   onSlowConnect(): void;
@@ -248,7 +248,7 @@ export class Channel implements OperationHolder, ReplacerHost {
     return error.code === 'UNAUTHENTICATED' || error.code === 'UNAVAILABLE' ? error : undefined;
   }
 
-  /** The ID of the connected node if its address is not in the view. Otherwise, or while unknown, it is empty. */
+  /** The ID of the connected node if its address is not in the map. Otherwise, or while unknown, it is empty. */
   get nodeId(): string {
     return this.#nodeId;
   }

@@ -30,9 +30,9 @@ const TLS_TIMEOUTS = 10;
 
 /** Callbacks of a {@link Connection}. */
 export interface ConnectionEvents {
-  /** A view arrived. Throwing rejects the node and closes the connection. */
+  /** A cluster map arrived. Throwing rejects the node and closes the connection. */
   onView(view: ClusterView): void;
-  /** The first view was accepted. Every stream must send `headers`, which carry the token. */
+  /** The first cluster map was accepted. Every stream must send `headers`, which carry the token. */
   onReady(session: ClientHttp2Session, headers: Readonly<Record<string, string>>): void;
   /** The node sent GOAWAY. No new operations may be sent. */
   onDraining(): void;
@@ -41,7 +41,7 @@ export interface ConnectionEvents {
 }
 
 /**
- * One HTTP/2 session with one node, kept alive by pings. Nothing but the cluster watch is sent until the first view has
+ * One HTTP/2 session with one node, kept alive by pings. Nothing but the cluster watch is sent until the first map has
  * been accepted, because the address may now belong to another cluster.
  *
  * All streams of a connection use the token with which its watch was accepted. When that token is dropped, the node
@@ -62,10 +62,10 @@ export class Connection {
   readonly #address: string;
   #headers: Readonly<Record<string, string>> = {};
   #awaitsToken = false;
-  /** The limit on the time until the first view, in multiples of `connectTimeoutMs`. */
+  /** The limit on the time until the first cluster map, in multiples of `connectTimeoutMs`. */
   #timeoutsMax = 1;
   #ready = false;
-  /** True while the view callbacks run. If they throw, the connection ends instead of only the watch. */
+  /** True while the cluster map callbacks run. If they throw, the connection ends instead of only the watch. */
   #refused = false;
   #ended = false;
   #isDraining = false;
@@ -239,7 +239,7 @@ export class Connection {
           if (this.#ended) return;
           if (refusal !== undefined && !hasChanged) throw refusal;
         }
-        // Epoch 0 requests the current view even if its epoch is known, because leaders change within an epoch.
+        // Epoch 0 requests the current cluster map even if its epoch is known, because leaders change within an epoch.
         const views = meta.watchCluster({ knownEpoch: 0n }, { signal: this.#aborted.signal });
         for await (const { view } of views) {
           this.noteReceived();
@@ -277,7 +277,7 @@ export class Connection {
     if (this.#ended) return;
     this.#refused = true;
     this.#events.onView(view);
-    // The view may have removed this node from the cluster, which closes the connection.
+    // The cluster map may have removed this node from the cluster, which closes the connection.
     if (this.#ended) return;
     if (!this.#ready) {
       this.#ready = true;

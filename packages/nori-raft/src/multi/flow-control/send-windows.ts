@@ -79,7 +79,7 @@ export class SendWindows {
     const queue = isCatchUp ? window.catchUp : window.live;
     const isGranted = window.granted === queue;
     window.granted = undefined;
-    if (isGranted || (queue.size === 0 && this.#hasRoom(window, isCatchUp))) return true;
+    if (isGranted || (queue.size === 0 && this.#hasRoom(window, isCatchUp ? 'catch-up' : 'live'))) return true;
     queue.set(user, replicaId);
     this.#hasWaiters = true;
     return false;
@@ -156,9 +156,9 @@ export class SendWindows {
   }
 
   #nextQueue(window: Window): Map<WindowUser, number> | undefined {
-    const mayCatchUp = window.catchUp.size > 0 && this.#hasRoom(window, true);
+    const mayCatchUp = window.catchUp.size > 0 && this.#hasRoom(window, 'catch-up');
     if (mayCatchUp && this.#isStarving(window)) return window.catchUp;
-    if (window.live.size > 0 && this.#hasRoom(window, false)) return window.live;
+    if (window.live.size > 0 && this.#hasRoom(window, 'live')) return window.live;
     return mayCatchUp ? window.catchUp : undefined;
   }
 
@@ -166,9 +166,9 @@ export class SendWindows {
     return window.liveRunBytes >= this.#bytesMax * LIVE_RUN_SHARE;
   }
 
-  #hasRoom(window: Window, isCatchUp: boolean): boolean {
-    const bytesMax = isCatchUp && !this.#isStarving(window) ? window.catchUpBytesMax : this.#bytesMax;
-    return window.inflightBytes < bytesMax && (!isCatchUp || this.#mayRead());
+  #hasRoom(window: Window, traffic: 'catch-up' | 'live'): boolean {
+    const bytesMax = traffic === 'catch-up' && !this.#isStarving(window) ? window.catchUpBytesMax : this.#bytesMax;
+    return window.inflightBytes < bytesMax && (traffic === 'live' || this.#mayRead());
   }
 
   #mayRead(): boolean {

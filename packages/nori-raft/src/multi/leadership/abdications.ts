@@ -80,7 +80,7 @@ export class Abdications {
       const mayBeUp: Test = (voter) =>
         silentTicks(voter) < 2 * electionTicks && reachable?.has(group.nodeOf(voter.id)!) !== false;
       const [successor] = this.#successors(group, mayBeUp);
-      if (successor !== undefined) group.abdicate(successor.id, false);
+      if (successor !== undefined) group.abdicate(successor.id, { avoidsElections: false });
     }
   }
 
@@ -126,7 +126,7 @@ export class Abdications {
       if (isRepeat && tick - last.tick < last.waitTicks) continue;
       const waitTicks = isRepeat ? 2 * last.waitTicks : REPEAT_TIMEOUTS * electionTicks;
       this.#attempts.set(group, { situation, tick, waitTicks });
-      group.abdicate(successors[0]!.id, true);
+      group.abdicate(successors[0]!.id, { avoidsElections: true });
     }
   }
 

@@ -32,15 +32,25 @@ export class SuspectedLeaders {
   heard(node: NodeId, lane: Lane, nowMs: number, promiseMs: number): void {
     const peer = this.#peer(node);
     peer.promisedUntilMs = Math.max(peer.promisedUntilMs, nowMs + promiseMs);
-    // Entries of a crashed leader may be read long after its control connection has closed.
-    if (peer.isSuspected) this.set(node, lane === 'bulk');
+    if (!peer.isSuspected) return;
+    // Only the control lane proves that the node runs. Entries of a crashed leader may be read from the bulk lane long
+    // after its control connection has closed, so they only extend the wait.
+    if (lane === 'bulk') this.suspect(node);
+    else this.clearSuspicion(node);
   }
 
-  set(node: NodeId, isSuspected: boolean): void {
+  /** Starts or restarts the wait for the end of the promise to this node. */
+  suspect(node: NodeId): void {
     const peer = this.#peer(node);
-    peer.isSuspected = isSuspected;
+    peer.isSuspected = true;
     peer.timer?.cancel();
-    if (isSuspected) this.#awaitPromise(node, peer);
+    this.#awaitPromise(node, peer);
+  }
+
+  clearSuspicion(node: NodeId): void {
+    const peer = this.#peer(node);
+    peer.isSuspected = false;
+    peer.timer?.cancel();
   }
 
   #awaitPromise(node: NodeId, peer: Peer): void {

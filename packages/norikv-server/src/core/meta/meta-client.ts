@@ -1,9 +1,14 @@
 import type { Clock } from 'nori-io';
 import { capabilitiesOf } from '../../domain/cluster/capabilities.js';
-import { COMMAND_LEVELS } from '../../domain/cluster/features.js';
 import { META_GROUP } from '../../domain/cluster/groups.js';
 import type { MemberId } from '../../domain/cluster/hosts.js';
-import { holdsBelow, levelRefusal, membersWith, type NodeVersion } from '../../domain/cluster/level-gate.js';
+import {
+  COMMAND_LEVELS,
+  holdsBelow,
+  levelRefusal,
+  membersWith,
+  type NodeVersion,
+} from '../../domain/cluster/level-gate.js';
 import { decodeMetaCommand, encodeMetaCommand, type MetaCommand } from '../../domain/cluster/meta-command.js';
 import { type MetaRefusal, type MetaResult, MetaState } from '../../domain/cluster/meta-state.js';
 import { plaintextRefusal } from '../../domain/cluster/plaintext-gate.js';

@@ -35,7 +35,6 @@
 // release it is an older node. Whatever protects older nodes from a level therefore enforces the hold too, and the hold
 // needs no format of its own. The entry that records a node's upgrade is also the one that records its hold. The hold
 // is a setting because an older release could not read a new command, so releasing it takes a rolling restart.
-import type { MetaCommand } from './meta-command.js';
 
 /** The level of this build. */
 export const FEATURE_LEVEL = 12;
@@ -65,24 +64,3 @@ export const CROSS_SHARD_LEVEL = 10;
 export const VIEWS_LEVEL = 11;
 /** The level that allows a split, and raised limits for the only group. */
 export const SPLIT_LEVEL = 12;
-
-/** The level that each command requires. */
-export const COMMAND_LEVELS: Readonly<Record<MetaCommand['type'], number>> = {
-  form: 1,
-  register: 1,
-  join: 1,
-  'remove-node': 1,
-  'add-replica': 1,
-  'remove-replica': 1,
-  prefer: 1,
-  decommission: 1,
-  replicate: 1,
-  'change-user': USERS_LEVEL,
-  'set-zone': TOPOLOGY_LEVEL,
-  'replace-node': TOPOLOGY_LEVEL,
-  'raise-level': TRANSACTIONS_LEVEL,
-  'begin-split': SPLIT_LEVEL,
-  'abort-split': SPLIT_LEVEL,
-  'commit-split': SPLIT_LEVEL,
-  'cancel-split': SPLIT_LEVEL,
-};

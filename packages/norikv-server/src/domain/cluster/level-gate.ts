@@ -1,13 +1,34 @@
 // Decides whether the cluster may use a feature level, and explains why not: a member is too old, or holds the level.
 import { NodeError } from '../node-error.js';
 import type { NodeCapabilities } from './capabilities.js';
-import { SHARED_GROUPS_LEVEL } from './features.js';
+import { SHARED_GROUPS_LEVEL, SPLIT_LEVEL, TOPOLOGY_LEVEL, TRANSACTIONS_LEVEL, USERS_LEVEL } from './features.js';
 import { distinctHosts } from './hosts.js';
-import type { NodeDescription } from './meta-command.js';
+import type { MetaCommand, NodeDescription } from './meta-command.js';
 import type { MetaState } from './meta-state.js';
 
 /** A member, as far as feature levels concern it. */
 export type NodeVersion = Pick<NodeDescription, 'id' | 'capabilities'>;
+
+/** The level that each command requires. */
+export const COMMAND_LEVELS: Readonly<Record<MetaCommand['type'], number>> = {
+  form: 1,
+  register: 1,
+  join: 1,
+  'remove-node': 1,
+  'add-replica': 1,
+  'remove-replica': 1,
+  prefer: 1,
+  decommission: 1,
+  replicate: 1,
+  'change-user': USERS_LEVEL,
+  'set-zone': TOPOLOGY_LEVEL,
+  'replace-node': TOPOLOGY_LEVEL,
+  'raise-level': TRANSACTIONS_LEVEL,
+  'begin-split': SPLIT_LEVEL,
+  'abort-split': SPLIT_LEVEL,
+  'commit-split': SPLIT_LEVEL,
+  'cancel-split': SPLIT_LEVEL,
+};
 
 /** The level that a node with this setting holds. It cannot be below the formats that the cluster already has. */
 export const effectiveHold = (configured: number, state: MetaState | undefined): number => {

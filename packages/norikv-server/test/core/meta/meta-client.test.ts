@@ -12,9 +12,9 @@ import type { ReplicatedLog } from '../../../src/ports/replicated-log.js';
 import { ALONE, locatorOf } from '../fixture.js';
 
 // Pretend that a command needs a higher feature level than the nodes have.
-vi.mock('../../../src/domain/cluster/features.js', async (original) => {
-  const features = await original<typeof import('../../../src/domain/cluster/features.js')>();
-  return { ...features, COMMAND_LEVELS: { ...features.COMMAND_LEVELS, decommission: 2 } };
+vi.mock('../../../src/domain/cluster/level-gate.js', async (original) => {
+  const gate = await original<typeof import('../../../src/domain/cluster/level-gate.js')>();
+  return { ...gate, COMMAND_LEVELS: { ...gate.COMMAND_LEVELS, decommission: 2 } };
 });
 
 const FORM: MetaCommand = {

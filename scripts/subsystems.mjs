@@ -65,7 +65,7 @@ export const SUBSYSTEMS = {
     'encrypted-storage/crashes',
   ],
   tooling: ['check-languages', 'bench-ycsb'],
-  transactions: ['/transfers.', '/snapshots.', 'lock', 'watch', 'views', 'coordination'],
+  transactions: ['/snapshots.', 'lock', 'watch', 'views', 'coordination'],
   upgrade: ['upgrade', 'level-hold', 'prepare-copy', '/cluster/workers.'],
   workers: ['/workers'],
 };

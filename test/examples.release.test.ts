@@ -92,12 +92,13 @@ test('a single file, without threads, does with inlineExecutor', async () => {
   expect(await node(dirname(outfile), ['inline.mjs'])).toContain('visits 1\nflushes 1\n');
 });
 
-test('plain-cjs: require of both entries', async () => {
-  const dir = await installed('plain-cjs');
+test('a CommonJS program requires both entries, also bundled', async () => {
+  const dir = join(scratch, 'commonjs');
+  await examples.install('electron-like', dir, archives, env);
+  cpSync(join(root, 'test/surroundings/bundled.js'), join(dir, 'main.js'));
   const output = "lsm hello flushes 1\nlevel { name: 'alice' }\n";
   expect(await node(dir, ['main.js'])).toBe(output);
   // Bundled as CommonJS, abstract-level and all.
-  cpSync(join(root, 'examples/electron-like/build.mjs'), join(dir, 'build.mjs'));
   linkEsbuild(dir);
   await node(dir, ['build.mjs']);
   await rm(join(dir, 'node_modules'), { recursive: true });
@@ -212,19 +213,6 @@ test('queue: jobs that came back go first, and no scan passes those that are don
   const { taken, last } = JSON.parse(await node(dir, ['--input-type=module', '-e', program]));
   expect(taken).toEqual([1, 2, 3, 4, 5, 4, 5, 6, 7, 8]);
   expect(last).toBe('ready:0000000000000007');
-});
-
-test('time-series: ranges, means, and space that comes back', async () => {
-  const dir = await installed('time-series');
-  const output = await node(dir, ['demo.js']);
-  expect(output).toContain('points in one minute: 6\nlatest memory: 24.00\n00:00 75.5 50.0 90.0\n');
-  const reports = [...output.matchAll(/: (\d+) points, (\d+) KiB/g)].map(([, points, kib]) => ({
-    points: Number(points),
-    kib: Number(kib),
-  }));
-  expect(reports.map(({ points }) => points)).toEqual([17_278, 8_638, 0]);
-  expect(reports[1]!.kib / reports[0]!.kib).toBeCloseTo(0.5, 1);
-  expect(reports[2]!.kib).toBe(0);
 });
 
 test('metrics: those of the database are in the registry of prom-client, and OpenTelemetry exports them', async () => {

@@ -1,5 +1,6 @@
 import { readFileSync, statSync } from 'node:fs';
 import { ConfigError } from '../../config/config-error.js';
+import { strayKeyVariables } from '../../config/near-misses.js';
 
 /**
  * For a command that has no key source. Other unknown variables are ignored, but this kind would leave data in
@@ -11,10 +12,7 @@ export const refuseStrayKeyVariable = (
   prefix: 'NORIKV_' | 'NORIKV_BACKUP_',
 ): void => {
   const known = `${prefix}ENCRYPTION_KEY`;
-  // Kubernetes sets the names with _PORT and _SERVICE_ for each Service.
-  const meant = '(DATA_)?(ENC.*KEY|KEY_?(COMMAND|(CMD|FILE|PATH)$))|DATA_KEY$';
-  const stray = new RegExp(`^(?!${known}_(FILE|COMMAND|ONCE)$|.*_(PORT|SERVICE_))${prefix}(${meant})`);
-  const name = Object.keys(env).find((each) => stray.test(each) && env[each]?.trim() && !isPemFile(env[each]));
+  const name = strayKeyVariables(env, prefix).find((each) => !isPemFile(env[each]!));
   if (name === undefined) return;
   throw new ConfigError('INVALID_CONFIG', [
     `${name}: unknown variable, so no encryption key is set; name a file with ${known}_FILE, or a command with ` +

@@ -6,11 +6,20 @@
 declare global {
   /** Enables invariant checks. Test it with `&&`, because esbuild leaves the dead branch of an `if` in the output. */
   var NORI_CHECKS: boolean | undefined;
+  /**
+   * The first violation since a simulation or a test cleared this. The code around an assertion may catch its error,
+   * for example to stop one Raft group or to fail one call, and the run would then fail later for another reason, or
+   * pass.
+   */
+  var NORI_VIOLATION: Error | undefined;
 }
 
 /** @param figures values to include in the error */
 export function mustHold(what: string, holds: boolean, ...figures: readonly number[]): void {
-  if (!holds) throw new Error(`Invariant violated: ${what} (${figures.join(', ')}).`);
+  if (holds) return;
+  const error = new Error(`Invariant violated: ${what}${figures.length > 0 ? ` (${figures.join(', ')})` : ''}.`);
+  globalThis.NORI_VIOLATION ??= error;
+  throw error;
 }
 
 /** Asserts `first <= second <= third`. */

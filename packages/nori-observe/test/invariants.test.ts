@@ -1,5 +1,9 @@
-import { expect, test } from 'vitest';
+import { afterEach, expect, test } from 'vitest';
 import { mustAscend, mustHold } from '../src/invariants.js';
+
+afterEach(() => {
+  globalThis.NORI_VIOLATION = undefined;
+});
 
 test('invariants are checked in tests', () => {
   expect(globalThis.NORI_CHECKS).toBe(true);
@@ -18,4 +22,10 @@ test('NaN violates an ordering invariant', () => {
 test('a satisfied invariant passes', () => {
   mustHold('one vote a term', true);
   mustAscend('applied <= committed <= last', 3, 3, 4);
+});
+
+test('the first violation is kept although its error is caught', () => {
+  globalThis.NORI_VIOLATION = undefined;
+  for (const what of ['the cause', 'a consequence']) expect(() => mustHold(what, false)).toThrow(what);
+  expect(globalThis.NORI_VIOLATION.message).toBe('Invariant violated: the cause.');
 });

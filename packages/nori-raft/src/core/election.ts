@@ -1,4 +1,5 @@
 // Starting an election. candidate.ts counts the votes.
+import { mustHold } from 'nori-observe/invariants';
 import type { Message } from '../types.js';
 import { blankMessage } from './message.js';
 import type { Replica } from './replica.js';
@@ -35,6 +36,13 @@ function isUnwilling(r: Replica, transfer: number): boolean {
 
 /** Starts a pre-vote or an election. */
 export function requestVotes(r: Replica, type: 'pre-vote' | 'vote', transfer: number): void {
+  globalThis.NORI_CHECKS &&
+    type === 'vote' &&
+    mustHold(
+      'a vote for itself breaks no promise',
+      !r.guard.forbids(r.guard.isConsented(r.term + 1, transfer), r.nowMs),
+      r.term,
+    );
   if (type === 'pre-vote') r.becomePreCandidate();
   else r.becomeCandidate();
   const term = type === 'pre-vote' ? r.term + 1 : r.term;

@@ -1,5 +1,6 @@
 // Message handling of a follower. A candidate uses the same handlers after it steps down.
 
+import { mustAscend, mustHold } from 'nori-observe/invariants';
 import { withLast } from '../short-list.js';
 import type { ConfState, DropReason, Message, Snapshot } from '../types.js';
 import { campaign } from './election.js';
@@ -44,6 +45,13 @@ export function stepFollower(r: Replica, m: Message): DropReason | undefined {
 
 /** Appends the leader's entries, or rejects them with a hint of where the logs may match. */
 export function handleAppend(r: Replica, m: Message): DropReason | undefined {
+  globalThis.NORI_CHECKS &&
+    mustHold(
+      'entries come from the leader of the present term',
+      m.term === r.term && m.from === r.leader,
+      m.term,
+      r.term,
+    );
   r.guard.heard(m.term, m.transfer, r.nowMs, r.promiseMs);
   const response = blankMessage('append-response', r.id, m.from, r.term);
   const { log } = r;
@@ -51,6 +59,8 @@ export function handleAppend(r: Replica, m: Message): DropReason | undefined {
     response.index = log.committed;
   } else if (log.maybeAppend(m.index, m.logTerm, m.entries, m.commit)) {
     response.index = m.index + m.entries.length;
+    globalThis.NORI_CHECKS &&
+      mustAscend('a follower acknowledges only entries that it has', response.index, log.lastIndex);
   } else {
     // The leader's entries up to `index` have terms up to `logTerm`, so local entries of later terms cannot match.
     const hint = log.findConflictByTerm(Math.min(m.index, log.lastIndex), m.logTerm);
@@ -75,6 +85,13 @@ export function handleHeartbeat(r: Replica, m: Message): DropReason | undefined 
 }
 
 export function handleSnapshot(r: Replica, m: Message): DropReason | undefined {
+  globalThis.NORI_CHECKS &&
+    mustHold(
+      'a snapshot comes from the leader of the present term',
+      m.term === r.term && m.from === r.leader,
+      m.term,
+      r.term,
+    );
   r.guard.heard(m.term, m.transfer, r.nowMs, r.promiseMs);
   const response = blankMessage('append-response', r.id, m.from, r.term);
   response.index = restore(r, m.snapshot!) ? r.log.lastIndex : r.log.committed;

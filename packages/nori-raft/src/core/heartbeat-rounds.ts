@@ -1,3 +1,4 @@
+import { mustAscend } from 'nori-observe/invariants';
 import { none, withLast, withoutFirst } from '../short-list.js';
 
 /** Reads requested before a round started. They complete when a quorum acknowledges it. */
@@ -36,6 +37,7 @@ export class HeartbeatRounds {
   #batches: readonly ReadBatch[] = none();
 
   begin(leaseEndMs: number): number {
+    globalThis.NORI_CHECKS && this.last > 0 && mustAscend('lease ends never fall', this.lastEndMs, leaseEndMs);
     this.last++;
     this.lastEndMs = leaseEndMs;
     if (this.last % this.#stride === 0) {
@@ -60,6 +62,7 @@ export class HeartbeatRounds {
 
   /** Queues reads until their round is confirmed. */
   wait(batch: ReadBatch): void {
+    globalThis.NORI_CHECKS && mustAscend('a read waits for a round that begins after it', this.last + 1, batch.round);
     this.#batches = withLast(this.#batches, batch);
   }
 
@@ -74,6 +77,7 @@ export class HeartbeatRounds {
    */
   confirm(round: number): readonly ReadBatch[] {
     if (round <= this.confirmed) return none();
+    globalThis.NORI_CHECKS && mustAscend('only a round that has begun is confirmed', round, this.last);
     this.confirmed = round;
     const ends = this.#ends;
     let known = 0;

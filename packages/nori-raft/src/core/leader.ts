@@ -1,18 +1,19 @@
 // The leader's role: replicate, commit, confirm its leadership, and transfer it.
-import { mustAscend } from 'nori-observe/invariants';
+import { mustAscend, mustHold } from 'nori-observe/invariants';
 import { none, withLast } from '../short-list.js';
 import type { DropReason, Message } from '../types.js';
 import type { ReadBatch } from './heartbeat-rounds.js';
 import { blankMessage } from './message.js';
 import type { Progress } from './progress.js';
 import { stepProposal } from './proposals.js';
-import { jointVote } from './quorum.js';
+import { isQuorum, jointVote } from './quorum.js';
 import { abortTransfer } from './reconfigure.js';
 import type { Replica } from './replica.js';
 import { broadcastAppend, sendAppend } from './replicate.js';
 
 /** Starts a heartbeat round. */
 export function broadcastHeartbeat(r: Replica): void {
+  globalThis.NORI_CHECKS && mustHold('only a leader sends heartbeats', r.role === 'leader', r.term);
   const round = r.rounds.begin(r.guard.leaseEndMs(r.leaseNowMs));
   for (const pr of r.progress) {
     if (pr.id === r.id) {
@@ -22,6 +23,8 @@ export function broadcastHeartbeat(r: Replica): void {
     const m = blankMessage('heartbeat', r.id, pr.id, r.term);
     // At most the match index, because the rest of the follower's log may differ.
     m.commit = Math.min(pr.match, r.log.committed);
+    globalThis.NORI_CHECKS &&
+      mustAscend('a heartbeat commits only what the follower is known to have', m.commit, pr.match);
     m.context = round;
     m.transfer = r.transfersGivenUp;
     r.sendHeartbeat(m);
@@ -54,6 +57,8 @@ export function canStartReads(r: Replica): boolean {
 
 /** Starts one round for all new reads. */
 export function startReads(r: Replica): void {
+  globalThis.NORI_CHECKS &&
+    mustHold("a read index is an entry of the leader's term", r.hasCommittedInTerm, r.log.committed, r.term);
   const index = r.log.committed;
   const batch = { round: r.rounds.last + 1, index, tokens: r.newReads, remote: r.newRemoteReads };
   r.newReads = none();
@@ -105,6 +110,8 @@ export function stepLeader(r: Replica, m: Message): DropReason | undefined {
 }
 
 function handleAppendResponse(r: Replica, pr: Progress, m: Message): DropReason | undefined {
+  globalThis.NORI_CHECKS &&
+    mustHold('only acknowledgements of the present term count', m.term === r.term, m.term, r.term);
   pr.recentActive = true;
   const { log } = r;
   if (m.reject) {
@@ -127,6 +134,7 @@ function handleAppendResponse(r: Replica, pr: Progress, m: Message): DropReason 
     pr.becomeReplicate();
   }
   const isNew = r.maybeCommit();
+  globalThis.NORI_CHECKS && isNew && mustBeReplicated(r);
   if (broadcastsCommits(r)) {
     if (isNew) broadcastAppend(r);
     else if (pr.id !== r.id && pr.canBumpCommit(log.committed)) sendAppend(r, pr, 'even-if-empty');
@@ -153,6 +161,8 @@ function releaseInflights(r: Replica, pr: Progress, index: number): void {
 
 function handleHeartbeatResponse(r: Replica, pr: Progress, m: Message): DropReason | undefined {
   if (m.context > r.rounds.last) return 'far-future';
+  globalThis.NORI_CHECKS &&
+    mustHold('only responses of the present term confirm a round', m.term === r.term, m.term, r.term);
   pr.recentActive = true;
   pr.paused = false;
   // Recovers from lost appends when nothing new is proposed. Under steady writes something is always in flight, so with
@@ -214,6 +224,8 @@ export function abdicate(r: Replica, to: number): void {
 }
 
 function sendTimeoutNow(r: Replica, to: number): void {
+  globalThis.NORI_CHECKS &&
+    mustHold('the target of a transfer has all entries', r.progressOf(to)?.match === r.log.lastIndex, to);
   r.send(timeoutNow(r, to));
 }
 
@@ -221,4 +233,11 @@ function timeoutNow(r: Replica, to: number): Message {
   const m = blankMessage('timeout-now', r.id, to, r.term);
   m.transfer = r.transfersGivenUp + 1;
   return m;
+}
+
+function mustBeReplicated(r: Replica): void {
+  const { committed } = r.log;
+  mustHold('a leader commits by counting only an entry of its term', r.hasCommittedInTerm, committed, r.term);
+  const hasEntry = (id: number): boolean => r.progressOf(id)!.match >= committed;
+  mustHold('a majority of each half has a committed entry', isQuorum(r.config, hasEntry), committed);
 }

@@ -1,4 +1,4 @@
-import { mustAscend } from 'nori-observe/invariants';
+import { mustAscend, mustHold } from 'nori-observe/invariants';
 import { RaftError } from '../errors.js';
 import type { ProgressState, ProgressStatus } from '../types.js';
 
@@ -207,6 +207,8 @@ export class Progress {
       this.#start = (this.#start + 2) & mask;
       this.#count--;
     }
+    globalThis.NORI_CHECKS &&
+      mustHold('an empty window has no bytes', this.#count > 0 || this.#bytes === 0, this.#bytes);
     if (this.#count === 0 && ring.length > 2 * RING_SLOTS_KEPT_MAX) {
       // Shrink after a burst, so that an idle group holds little memory.
       this.#ring = undefined;

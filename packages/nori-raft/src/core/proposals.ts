@@ -1,5 +1,6 @@
 // Proposing entries and configuration changes.
 
+import { mustHold } from 'nori-observe/invariants';
 import { RaftError } from '../errors.js';
 import type { ConfChange, DropReason, EntryId, Message } from '../types.js';
 import { decodeConfChange, encodeConfChange } from './conf-change-codec.js';
@@ -61,6 +62,8 @@ export function proposeConfChange(r: Replica, change: ConfChange): EntryId {
         `${r.pendingConfIndex} or before, applied is ${r.log.applied}). Wait, then propose again.`,
     );
   } else {
+    globalThis.NORI_CHECKS &&
+      mustHold("a configuration change follows a committed entry of the leader's term", r.hasCommittedInTerm, r.term);
     // A dry run, which throws if the change is invalid. No other change can be applied before this one.
     applyChange(r, r.log.lastIndex, r.options.inflight, decodeConfChange(payload.data));
   }

@@ -72,3 +72,12 @@ export function jointVote(
   if (incoming === outgoing) return incoming;
   return incoming === 'lost' || outgoing === 'lost' ? 'lost' : 'pending';
 }
+
+/** For assertions: counts without the arithmetic above, which they check. */
+export function isQuorum(
+  { voters, votersOutgoing }: { readonly voters: readonly number[]; readonly votersOutgoing: readonly number[] },
+  agrees: (id: number) => boolean,
+): boolean {
+  const isMajority = (ids: readonly number[]): boolean => 2 * ids.filter(agrees).length > ids.length;
+  return isMajority(voters) && (votersOutgoing.length === 0 || isMajority(votersOutgoing));
+}

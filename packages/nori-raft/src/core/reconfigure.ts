@@ -1,7 +1,7 @@
 // Applying a new configuration, and leaving a joint one. A leadership transfer postpones the latter.
-import { mustAscend } from 'nori-observe/invariants';
+import { mustAscend, mustHold } from 'nori-observe/invariants';
 import type { ConfChange, ConfState, Snapshot } from '../types.js';
-import { applyChange, type Membership, restoreMembership } from './membership.js';
+import { applyChange, configProblem, type Membership, restoreMembership } from './membership.js';
 import type { Replica } from './replica.js';
 import { broadcastAppend, sendNewEntries } from './replicate.js';
 
@@ -11,12 +11,15 @@ const NO_DATA = new Uint8Array(0);
 export function applyConfChange(r: Replica, index: number, change: ConfChange): ConfState {
   // A snapshot installed meanwhile may already include this change and later ones.
   if (index <= r.configIndex) return r.config;
+  globalThis.NORI_CHECKS &&
+    mustAscend('a configuration takes effect only once it is committed', index, r.log.committed);
   r.configIndex = index;
   return switchTo(r, applyChange(r, r.log.lastIndex, r.options.inflight, change));
 }
 
 /** Applies the configuration of a snapshot. */
 export function restoreConfig(r: Replica, { index, config }: Snapshot): void {
+  globalThis.NORI_CHECKS && mustAscend('a snapshot brings back no older configuration', r.configIndex, index);
   r.configIndex = index;
   switchTo(r, restoreMembership(config, r.log.lastIndex, r.options.inflight));
 }
@@ -39,6 +42,8 @@ function isSameConfig(a: ConfState, b: ConfState): boolean {
 
 function switchTo(r: Replica, { config, progress }: Membership): ConfState {
   globalThis.NORI_CHECKS && mustAscend('1 <= voters', 1, config.voters.length);
+  globalThis.NORI_CHECKS &&
+    mustHold('a configuration is consistent', configProblem(config) === undefined, r.configIndex);
   r.config = config;
   r.progress = progress;
   if (r.role !== 'leader') return config;

@@ -120,6 +120,10 @@ export class ReplicaLog {
     const first = entries[0]!.index;
     if (first <= this.committed) throw corrupt(`entry ${first} is committed (commit ${this.committed})`);
     if (first > this.#last + 1) throw corrupt(`entry ${first} leaves a gap after ${this.#last}`);
+    globalThis.NORI_CHECKS &&
+      mustHold('appended entries are consecutive', entries.at(-1)!.index === first + entries.length - 1, first);
+    globalThis.NORI_CHECKS &&
+      mustAscend('the terms of a log never fall', this.term(first - 1) ?? 0, entries[0]!.term, entries.at(-1)!.term);
     if (first <= this.#offset) {
       // The entries replace durable ones, or directly follow them.
       if (first < this.#offset) this.#termBefore = undefined;
@@ -244,6 +248,9 @@ export class ReplicaLog {
     globalThis.NORI_CHECKS &&
       mustHold('handed out without a gap', entries[0]!.index === this.applying + 1, this.applying);
     this.applying = entries[entries.length - 1]!.index;
+    globalThis.NORI_CHECKS && mustAscend('only committed entries are applied', this.applying, this.committed);
+    globalThis.NORI_CHECKS &&
+      mustHold('no entry is applied while a snapshot waits', this.#snapshot === undefined, this.applying);
     this.#applyingBytes += entriesBytes(entries);
     // Entries that did not fit wait until others have been applied.
     this.#applyingPaused =

@@ -1,4 +1,4 @@
-import { mustAscend } from 'nori-observe/invariants';
+import { mustAscend, mustHold } from 'nori-observe/invariants';
 import { payloadBytes } from '../entry-size.js';
 import { corruptState, RaftError, REPLACE_REPLICA } from '../errors.js';
 import { none, withLast } from '../short-list.js';
@@ -9,7 +9,7 @@ import { type Membership, restoreMembership } from './membership.js';
 import { blankMessage } from './message.js';
 import type { Candidacy, FlowControl, ResolvedOptions, Settings } from './options.js';
 import type { Progress } from './progress.js';
-import { committedIndex } from './quorum.js';
+import { committedIndex, isQuorum } from './quorum.js';
 import { ReplicaLog } from './replica-log.js';
 import { VoteGuard } from './vote-guard.js';
 
@@ -194,6 +194,8 @@ export class Replica implements Membership {
 
   /** Commits the quorum's match index if that entry is from this term. Returns whether the commit index advanced. */
   maybeCommit(): boolean {
+    globalThis.NORI_CHECKS &&
+      mustHold('only a leader commits by counting acknowledgements', this.role === 'leader', this.term);
     const { voters, votersOutgoing } = this.config;
     if (this.commitHolds > 0) {
       const index = committedIndex(voters, votersOutgoing, this.#matchOf);
@@ -286,6 +288,7 @@ export class Replica implements Membership {
   }
 
   becomeCandidate(): void {
+    globalThis.NORI_CHECKS && mustHold('a leader does not campaign', this.role !== 'leader', this.term);
     this.#reset(this.term + 1);
     this.votes = new Map();
     this.vote = this.id;
@@ -293,6 +296,7 @@ export class Replica implements Membership {
   }
 
   becomeLeader(): void {
+    globalThis.NORI_CHECKS && mustBeElected(this);
     this.#reset(this.term);
     this.setLeader(this.id);
     this.role = 'leader';
@@ -310,6 +314,7 @@ export class Replica implements Membership {
 
   /** Queues a message that does not depend on local durability. */
   send(message: Message): void {
+    globalThis.NORI_CHECKS && mustNeedNoWrite(this, message);
     this.messages = withLast(this.messages, message);
   }
 
@@ -344,6 +349,7 @@ export class Replica implements Membership {
    * @returns the entries; undefined if over the limit
    */
   appendEntries(payloads: readonly Payload[]): readonly Entry[] | undefined {
+    globalThis.NORI_CHECKS && mustHold('only a leader creates entries', this.role === 'leader', this.term);
     const bytes = payloadBytes(payloads);
     // The limit does not apply when nothing is uncommitted, or to empty entries: a term's first entry and the exit from
     // a joint configuration.
@@ -377,4 +383,24 @@ export class Replica implements Membership {
     this.electionElapsed += count;
     if (this.role === 'leader') this.heartbeatElapsed += count;
   }
+}
+
+function mustBeElected(r: Replica): void {
+  const { id, term, durableTerm, votes, config, log, behaviour } = r;
+  mustHold('a leader was a candidate and voted for itself', r.role === 'candidate' && r.vote === id, term, r.vote);
+  mustHold('a leader is a voter with no snapshot to install', r.isPromotable, term);
+  mustHold("a leader's term is durable", durableTerm === term || !behaviour.waitsForOwnVote, durableTerm, term);
+  mustHold('a new leader has no entry of its term', log.lastTerm < term || !behaviour.checksStoredTerm, term);
+  mustHold(
+    'a majority of each half elects a leader',
+    isQuorum(config, (voter) => votes?.get(voter) === true),
+    term,
+  );
+}
+
+function mustNeedNoWrite(r: Replica, { type, to }: Message): void {
+  const vouches = type === 'vote-response' || type === 'append-response';
+  mustHold('a vote or an acknowledgement waits until it is durable', !vouches, r.term, to);
+  const mayHaveLease = r.role === 'leader' && r.transferee === 0;
+  mustHold('a leader gives up its lease before it releases the promises', type !== 'timeout-now' || !mayHaveLease, to);
 }

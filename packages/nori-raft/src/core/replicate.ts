@@ -1,4 +1,5 @@
 // Sending entries and snapshots from the leader to its followers.
+import { mustAscend, mustHold } from 'nori-observe/invariants';
 import { payloadBytes } from '../entry-size.js';
 import { RaftError } from '../errors.js';
 import type { Entry } from '../types.js';
@@ -49,6 +50,7 @@ export function sendAppend(
   shared?: SharedEntries,
 ): boolean {
   if (pr.isPaused) return false;
+  globalThis.NORI_CHECKS && mustHold('only a leader sends entries', r.role === 'leader', r.term, pr.id);
   const { log } = r;
   const from = pr.next;
   const previousTerm = log.term(from - 1);
@@ -77,6 +79,8 @@ export function sendAppend(
   if (isProbe && payloadBytes(entries) > PROBE_BYTES_MAX) entries = NO_ENTRIES;
   if (entries.length === 0 && when === 'if-entries' && !isProbe) return false;
   const m = blankMessage('append', r.id, pr.id, r.term);
+  globalThis.NORI_CHECKS &&
+    mustHold('an append begins at the next index', (entries[0]?.index ?? from) === from, from, pr.id);
   m.index = from - 1;
   m.logTerm = previousTerm;
   m.commit = log.committed;
@@ -133,6 +137,7 @@ function sendSnapshot(r: Replica, pr: Progress): boolean {
   if (r.behaviour.snapshotWaitsForHeartbeat && pr.ackedRound === 0) return false;
   const snapshot = r.log.pendingSnapshot ?? r.log.storage.snapshot(pr.id);
   if (snapshot === undefined) return false;
+  globalThis.NORI_CHECKS && mustAscend('a snapshot has only committed entries', snapshot.index, r.log.committed);
   pr.becomeSnapshot(snapshot.index);
   const m = blankMessage('snapshot', r.id, pr.id, r.term);
   m.snapshot = snapshot;

@@ -1,3 +1,4 @@
+import { mustAscend } from 'nori-observe/invariants';
 import type { LeaseOptions } from './options.js';
 
 /**
@@ -41,6 +42,7 @@ export class VoteGuard {
   /** Records a message from the leader of `term`. */
   heard(term: number, transfers: number, nowMs: number, promiseMs: number | undefined): void {
     this.promise(nowMs, promiseMs);
+    globalThis.NORI_CHECKS && mustAscend('no promise goes to the leader of an earlier term', this.#heardTerm, term);
     if (term !== this.#heardTerm) {
       this.#heardTerm = term;
       this.#heardTransfers = transfers;

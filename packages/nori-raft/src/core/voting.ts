@@ -35,6 +35,7 @@ export function stepVote(r: Replica, m: Message): void {
   }
   // Learners vote too: one may have been promoted without knowing it yet, and be needed for a quorum.
   if (canVote && !wouldBreakPromise(r, m) && r.log.isUpToDate(m.index, m.logTerm)) {
+    globalThis.NORI_CHECKS && mustDeserveVote(r, m);
     // Respond with the requested term. A response with an older term would be ignored.
     r.sendAfterAppend(blankMessage(responseType, r.id, m.from, m.term));
     if (m.type === 'vote') {
@@ -79,4 +80,10 @@ export function rejectVote(r: Replica, type: 'vote-response' | 'pre-vote-respons
     response.logTerm = r.log.term(response.index) ?? 0;
   }
   r.sendAfterAppend(response);
+}
+
+function mustDeserveVote({ log, term }: Replica, { type, term: asked, index, logTerm }: Message): void {
+  const isComplete = logTerm === log.lastTerm ? index >= log.lastIndex : logTerm > log.lastTerm;
+  mustHold('a candidate with an older log gets no vote', isComplete, logTerm, index, log.lastTerm, log.lastIndex);
+  mustHold('a vote is cast in the present term', type === 'pre-vote' || asked === term, asked, term);
 }

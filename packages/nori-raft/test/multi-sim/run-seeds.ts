@@ -28,10 +28,14 @@ export async function runMultiSeed(seed: number, options: MultiRunOptions = {}):
   const { stackTraceLimit } = Error;
   // Thousands of requests are rejected, and capturing their stacks would dominate the run time.
   if (options.recording !== true) Error.stackTraceLimit = 0;
+  globalThis.NORI_VIOLATION = undefined;
   try {
     await simulation.run();
+    // The driver may have caught the error of an assertion.
+    if (globalThis.NORI_VIOLATION !== undefined) throw globalThis.NORI_VIOLATION;
     checkHistories(simulation);
-  } catch (error) {
+  } catch (symptom) {
+    const error = globalThis.NORI_VIOLATION ?? symptom;
     const { message, stack } = error as Error;
     const kind = error instanceof SimViolation ? error.kind : 'exception';
     violation = { kind, message, atMs: simulation.nowMs, stack: stack ?? '' };

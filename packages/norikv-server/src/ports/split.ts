@@ -35,6 +35,11 @@ export interface SplitFiles {
   saveSeal(attempt: number | undefined): Promise<void>;
 }
 
+export interface SurveyOptions {
+  /** The seal follows this survey, so the member flushes its copy first, while the clients are still served. */
+  readonly isLast: boolean;
+}
+
 export interface SplitReadiness {
   /** Why the member cannot take part now, as a sentence with its remedy. Empty if it can. */
   readonly obstacle: string;
@@ -47,10 +52,10 @@ export interface SplitReadiness {
 
 /** A member as the coordinator of a split calls it. Each method may be repeated. @throws NodeError */
 export interface SplitMember {
-  /** @param isLast a seal follows, so the member flushes its copy first */
-  survey(isLast?: boolean): Promise<SplitReadiness>;
+  /** Reports whether the member is ready to be sealed. */
+  survey(options?: SurveyOptions): Promise<SplitReadiness>;
   /** Resolves once the replica has stopped applying entries. */
   seal(attempt: number): Promise<void>;
-  /** Resolves with the position of the seal, once that and the copy are durable. */
+  /** Resolves with the term and index of the last applied entry, once the seal and the copy are durable. */
   report(attempt: number): Promise<Version>;
 }

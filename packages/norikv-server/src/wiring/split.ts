@@ -1,4 +1,4 @@
-// Assembles a node's side of the split of the cluster's only Raft group (docs/rules.md, 23).
+// Assembles a node's side of the split of the cluster's only Raft group (core/split/split-coordinator.ts).
 import type { KeyHasher } from 'norikv-protocol';
 import { protobufCaller, protobufHandler } from '../adapters/peer/protobuf-call.js';
 import { AtomicFile } from '../adapters/storage/atomic-file.js';
@@ -26,12 +26,12 @@ const ANNOUNCE_INTERVAL_MS = 20;
 const remoteMember = (calls: PeerCalls, nodeId: MemberId): SplitMember => {
   const call = protobufCaller(PEER_CALLS.split, calls);
   return {
-    survey: async (isLast = false) => {
+    survey: async ({ isLast } = { isLast: false }) => {
       const { $typeName: _, ...readiness } = await call(nodeId, 'survey', { isLast }, ELECTION_TIMEOUT_MS);
       return readiness;
     },
     seal: async (attempt) => void (await call(nodeId, 'seal', { attempt }, ELECTION_TIMEOUT_MS)),
-    // The sealed replicas have the timeout that counts.
+    // Long enough for any attempt. The sealed replicas end a slow one themselves.
     report: (attempt) => call(nodeId, 'report', { attempt }, sealTimeoutMs(ATTEMPTS_MAX)),
   };
 };
@@ -93,7 +93,7 @@ export const whenSplit = async (node: Omit<JoinedNode, 'router'>, signal: AbortS
   await within(clock, ELECTION_TIMEOUT_MS, opened.log.discard(ONLY_GROUP)).catch(() => {});
 };
 
-/** A cluster with several groups has no part, and only deletes what its split has left. */
+/** A node with several groups needs no coordinator, and only deletes the files that its split has left. */
 export const serveSplit = (node: JoinedNode, hasher: KeyHasher): Served<SplitCoordinator | undefined> => {
   const { cluster, opened, router, dataDir, clock, logger } = node;
   if (router.groupCount > 1) return cleanUp(node);
@@ -119,7 +119,7 @@ export const serveSplit = (node: JoinedNode, hasher: KeyHasher): Served<SplitCoo
   const handler = protobufHandler(
     PEER_CALLS.split,
     {
-      survey: ({ isLast }) => own.survey(isLast),
+      survey: ({ isLast }) => own.survey({ isLast }),
       seal: ({ attempt }) => own.seal(attempt).then(() => ({})),
       report: ({ attempt }) => own.report(attempt),
     },

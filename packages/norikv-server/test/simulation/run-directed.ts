@@ -45,7 +45,7 @@ const batchesOf = (runs: readonly DirectedRun[]): Batch[] =>
   });
 
 const loaderOf = (bundle: string, { runs }: Batch): string => `
-  import { aroundAll, aroundEach, describe } from 'vitest';
+  import { afterEach, aroundAll, aroundEach, describe } from 'vitest';
   import { declareTests } from './${bundle}';
   for (const [mutant, at] of ${JSON.stringify(runs)}.entries()) {
     if (at === null) continue;
@@ -59,7 +59,11 @@ const loaderOf = (bundle: string, { runs }: Batch): string => `
       aroundEach((run, { task, skip }) => {
         if (last?.result.state === 'fail') skip();
         last = task;
+        globalThis.NORI_VIOLATION = undefined;
         return run();
+      });
+      afterEach(() => {
+        if (globalThis.NORI_VIOLATION) throw globalThis.NORI_VIOLATION;
       });
       return declareTests();
     });
@@ -72,9 +76,12 @@ const resultOf = (at: number, files: JsonTestResults['testResults']): DirectedRe
   if (tests.length === 0)
     throw new Error(`A bundled test file did not load: ${files.map(({ message }) => message).join(' ')}`);
   const failed = tests.find(({ status }) => status === 'failed');
+  const messages = failed?.failureMessages ?? [];
+  // An assertion names the cause, also if a node has caught its error and the test has failed in another way.
+  const message = messages.find((each) => each.startsWith('Error: Invariant violated')) ?? messages[0]!;
   return {
     passed: tests.filter(({ status }) => status === 'passed').map(({ fullName }) => fullName),
-    failed: failed && { name: failed.title, message: failed.failureMessages![0]! },
+    failed: failed && { name: failed.title, message },
   };
 };
 

@@ -538,19 +538,27 @@ export const runSimulation = async (
   Math.random = () => mathRandom.next();
   let isDone = false;
   let violation: string | undefined;
-  const fail = (error: Error) => {
+  globalThis.NORI_VIOLATION = undefined;
+  const fail = (symptom: Error) => {
     if (isDone) return;
     isDone = true;
+    // An assertion names the cause, also if a node has caught its error.
+    const error = globalThis.NORI_VIOLATION ?? symptom;
     violation = brief(error.message);
     logKeyHistory(error, sim.history, log);
     sim.log(String(error.stack));
   };
+  const checkAssertions = () => globalThis.NORI_VIOLATION && fail(globalThis.NORI_VIOLATION);
   sim.run().then(() => {
+    checkAssertions();
     isDone = true;
   }, fail);
   const stepsMax = STEPS_MAX * (sim.profile.ages ? Math.ceil(plan.forMs / SHORT_MS) : 1);
   // An exception in a timer callback would end a node's process.
-  for (let step = 0; !isDone && step < stepsMax; step++) await sim.clock.advanceAsync(STEP_MS).catch(fail);
+  for (let step = 0; !isDone && step < stepsMax; step++) {
+    await sim.clock.advanceAsync(STEP_MS).catch(fail);
+    checkAssertions();
+  }
   if (!isDone) fail(new Error('The run does not end'));
   Math.random = random;
   recordAppliesIn(undefined);

@@ -190,15 +190,15 @@ const AGREEMENT: readonly DirectedMutant[] = [
     'A replica resumes before the meta group has ended the attempt.',
     patch(
       PARTICIPANT,
-      'await this.#abort(attempt, reason, false);',
-      '(await this.#seal.paused)?.resume(); await this.#abort(attempt, reason, false);',
+      'await this.#abort(attempt, reason, { isFinal: false });',
+      '(await this.#seal.paused)?.resume(); await this.#abort(attempt, reason, { isFinal: false });',
     ),
   ),
   directed(
     'split-waits-for-the-coordinator',
     rules('ends the attempt itself'),
     'Only a coordinator ends an attempt.',
-    patch(PARTICIPANT, 'await this.#abort(attempt, reason, false);', ''),
+    patch(PARTICIPANT, 'await this.#abort(attempt, reason, { isFinal: false });', ''),
   ),
   directed(
     'split-starts-unsealed',

@@ -79,7 +79,11 @@ export const TWO_PHASE_COMMIT_MUTANTS: readonly DirectedMutant[] = [
     'waits-in-any-order',
     oneStore('keys of higher groups'),
     'An attempt waits for the locks of all its participants at once, which can deadlock.',
-    patch('core/txn/coordinator', 'this.#prepare(attempt, part, false)', 'this.#prepare(attempt, part, true)'),
+    patch(
+      'core/txn/coordinator',
+      'this.#prepare(attempt, part, { mayWait: false })',
+      'this.#prepare(attempt, part, { mayWait: true })',
+    ),
   ),
   directed(
     'waits-below-its-locks',

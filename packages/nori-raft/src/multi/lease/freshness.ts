@@ -1,3 +1,5 @@
+import { mustAscend, mustHold } from 'nori-observe/invariants';
+import type { RaftCore } from '../../core/raft-core.js';
 import type { QuiescibleCore } from '../quiescence/quiescible-core.js';
 import type { LeaseClock } from './lease-clock.js';
 
@@ -84,6 +86,7 @@ export class Freshness {
   leaseRead<T>(read: () => T): { readonly value: T } | undefined {
     const expiresAtMs = this.#quiescence.leaseExpiresAtMs;
     if (!this.#quiescence.hasAppliedAll || !this.#clock.holds(expiresAtMs)) return undefined;
+    globalThis.NORI_CHECKS && mustBeCurrent(this.#quiescence.peek);
     const value = read();
     // The process may have been paused during the read.
     return this.#clock.holds(expiresAtMs) ? { value } : undefined;
@@ -94,4 +97,11 @@ export class Freshness {
     this.#quiescence.setAsOf(this.#dueMs);
     this.#dueIndex = 0;
   }
+}
+
+function mustBeCurrent(core: RaftCore): void {
+  const { role, term, appliedIndex, commitIndex } = core;
+  mustHold('only a leader reads by its lease', role === 'leader', term);
+  mustAscend('a lease read sees all committed entries', commitIndex, appliedIndex);
+  mustHold('a lease read follows an entry of its term', core.termAt(appliedIndex) === term, appliedIndex, term);
 }

@@ -1,3 +1,4 @@
+import { mustAscend, mustHold } from 'nori-observe/invariants';
 import { NO_ENTRIES } from '../../core/message.js';
 import type { RaftCore } from '../../core/raft-core.js';
 import { none, withLast, withoutFirst } from '../../short-list.js';
@@ -81,6 +82,8 @@ export class GroupWrites {
   storeCommit(index: number): Promise<void> | undefined {
     if (index <= this.#storedCommit) return undefined;
     const hardState = this.#core.lastHardState;
+    globalThis.NORI_CHECKS &&
+      mustAscend('the stored commit index covers a configuration change', index, hardState.commit);
     this.#hasLazyHardState = false;
     const write = { groupId: this.#group.groupId, hardState, entries: NO_ENTRIES, snapshot: undefined };
     const stored = this.#host.log.store(this.#group, write).then(
@@ -105,6 +108,12 @@ export class GroupWrites {
   /** The oldest write in flight is durable. */
   stored(): void {
     const first = this.#take();
+    globalThis.NORI_CHECKS &&
+      mustHold(
+        'a completed write belongs to the oldest Ready that waits',
+        first?.written !== false,
+        this.#group.groupId,
+      );
     if (first?.ready !== undefined) this.done(first.ready);
     else if (first !== undefined) this.#storedAlone(first.term, first.index);
     while (this.#unstored.length > 0 && !this.#unstored[0]!.written) this.done(this.#take()!.ready!);

@@ -1,7 +1,7 @@
-import { mustAscend } from 'nori-observe/invariants';
+import { mustAscend, mustHold } from 'nori-observe/invariants';
 import { payloadBytes } from '../../entry-size.js';
 import { RaftError } from '../../errors.js';
-import type { Entry } from '../../types.js';
+import type { Entry, HardState } from '../../types.js';
 import type { GroupWrite, RaftStorage } from '../ports.js';
 
 /** Limit for merging several cycles into one write. A lot may queue up while the disk is stalled. */
@@ -155,6 +155,10 @@ function dataBytes(writes: readonly GroupWrite[]): number {
 
 function mergePair(earlier: GroupWrite, later: GroupWrite): GroupWrite {
   const { groupId } = later;
+  globalThis.NORI_CHECKS &&
+    earlier.hardState &&
+    later.hardState &&
+    mustKeepTermAndVote(earlier.hardState, later.hardState);
   const hardState = later.hardState ?? earlier.hardState;
   // A snapshot resets the log, which supersedes the earlier entries.
   if (later.snapshot !== undefined) return { ...later, hardState };
@@ -167,5 +171,11 @@ function joined(earlier: readonly Entry[], later: readonly Entry[]): readonly En
   // Later entries replace earlier ones from their first index on.
   const kept = later[0]!.index - earlier[0]!.index;
   if (kept <= 0) return later;
+  globalThis.NORI_CHECKS && mustAscend('merged writes leave no gap', kept, earlier.length);
   return [...(kept < earlier.length ? earlier.slice(0, kept) : earlier), ...later];
+}
+
+function mustKeepTermAndVote({ term, vote }: HardState, later: HardState): void {
+  mustAscend('the stored term never goes back', term, later.term);
+  mustHold('a stored vote lasts for its term', later.term > term || vote === 0 || later.vote === vote, term, vote);
 }

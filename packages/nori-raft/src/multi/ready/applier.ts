@@ -158,6 +158,9 @@ export class Applier {
     const slice = this.#takeSlice();
     globalThis.NORI_CHECKS &&
       mustHold('applied without a gap', first.index === this.#core.appliedIndex + 1, first.index);
+    globalThis.NORI_CHECKS &&
+      mustAscend('an entry is durable here before it is applied', slice.at(-1)!.index, this.#core.stableIndex);
+    globalThis.NORI_CHECKS && mustHold('one slice is applied at a time', !this.isApplying, first.index);
     if (first.type === 'conf-change') {
       this.#applied(slice, this.#core.applyConfChange(first));
       return undefined;

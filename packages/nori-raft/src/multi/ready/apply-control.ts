@@ -1,3 +1,4 @@
+import { mustAscend, mustHold } from 'nori-observe/invariants';
 import { RaftError } from '../../errors.js';
 import type { GroupHost } from '../group-host.js';
 import type { GroupLog, Mark, StagedSnapshot } from '../ports.js';
@@ -125,6 +126,8 @@ export class ApplyControl implements ReplayingGroup {
     this.#suspend();
     await group.applier.settled();
     if (group.failure !== undefined) throw group.failure;
+    globalThis.NORI_CHECKS &&
+      mustHold('a paused replica has no apply in progress', !group.applier.isApplying, group.groupId);
     group.requests.fail(applySuspended(group.groupId, this.state));
     return this.#newPause();
   }
@@ -140,6 +143,7 @@ export class ApplyControl implements ReplayingGroup {
     let isSpent = false;
     const end = (): void => {
       this.#pauses--;
+      globalThis.NORI_CHECKS && mustAscend('each pause ends once', 0, this.#pauses);
       this.#resumeUnlessSuspended();
     };
     return {

@@ -1,3 +1,4 @@
+import { mustAscend, mustHold } from 'nori-observe/invariants';
 import { RaftError } from '../../errors.js';
 import type { Message, Ready, Snapshot } from '../../types.js';
 import type { Followers } from '../flow-control/followers.js';
@@ -89,6 +90,8 @@ export class GroupSnapshots implements SlotWaiter {
     }
     const node = this.#group.nodeOf(to);
     if (node === undefined || this.#group.followers.defersSnapshot(to, node)) return undefined;
+    globalThis.NORI_CHECKS &&
+      mustHold('a snapshot is opened only between applies', !applier.isApplying, this.#group.groupId);
     const slot = this.#host.snapshotSlots.take(node, this, machine.snapshotBytes?.());
     if (slot === undefined) return undefined;
     this.#group.followers.snapshotStarted(to, node);
@@ -180,6 +183,9 @@ export class GroupSnapshots implements SlotWaiter {
         `Cannot replace the state of group ${groupId}: its committed entry ${index} is not from term ${term}.`,
       );
     }
+    globalThis.NORI_CHECKS &&
+      mustHold('the state is replaced only while applying is suspended', group.applyControl.isSuspended, groupId);
+    globalThis.NORI_CHECKS && mustAscend('a repair never takes the state back', quiescence.peek.appliedIndex, index);
     try {
       await staged.install();
     } catch (error) {
@@ -226,6 +232,7 @@ export class GroupSnapshots implements SlotWaiter {
   }
 
   install(ready: Ready, snapshot: Snapshot): void {
+    globalThis.NORI_CHECKS && mustHold('one snapshot is installed at a time', !this.isInstalling, snapshot.index);
     this.isInstalling = true;
     this.installed = this.#install(ready, snapshot);
   }
@@ -246,13 +253,20 @@ export class GroupSnapshots implements SlotWaiter {
         await staged.snapshot.discard();
         return;
       }
+      globalThis.NORI_CHECKS && mustHold('a snapshot is installed only between applies', !applier.isApplying, index);
+      globalThis.NORI_CHECKS &&
+        mustAscend('a snapshot never takes the state back', quiescence.peek.appliedIndex, index);
       // State first, then the log: on restart, a mark beyond the log resets the log at the mark.
       await staged.snapshot.install();
       if (group.failure !== undefined) return;
+      globalThis.NORI_CHECKS &&
+        mustHold('the log restarts only after the state is installed', group.machine.mark.index === index, index);
       await writes.restart(ready, snapshot);
       if (group.failure !== undefined) return;
       requests.skippedTo(index);
       writes.done(ready);
+      globalThis.NORI_CHECKS &&
+        mustHold('applying continues after the snapshot', quiescence.peek.appliedIndex === index, index);
       requests.reads?.applied(quiescence.woken.appliedIndex);
       this.#stateReplaced(index);
     } catch (error) {

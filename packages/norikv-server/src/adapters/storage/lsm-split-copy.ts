@@ -1,5 +1,6 @@
 import { baseFileSystem, type Clock, type FileSystem, nodeFileSystem } from 'nori-io';
 import { type TaskExecutor, workerExecutor } from 'nori-lsm';
+import { mustHold } from 'nori-observe/invariants';
 import { sleepUnref } from '../../core/time/waiting.js';
 import { GROUP_COUNT_MAX, type GroupId } from '../../domain/cluster/groups.js';
 import { ONLY_GROUP } from '../../domain/cluster/split-state.js';
@@ -58,7 +59,8 @@ interface Write {
 }
 
 /**
- * {@link SplitCopy} from one `LsmStorage` to another.
+ * Copies the replica's LSM tree (the *first* tree) into another (the *second*), under each key's new group. It is the
+ * copy of a split (core/split/split-coordinator.ts).
  *
  * The first tree changes while it is copied. One snapshot with a list of the keys that have changed since would hold
  * disk space and memory for as long as the copy takes. So the copy goes through the keys in short ranges, each read
@@ -68,6 +70,9 @@ interface Write {
  *  - Beyond that, while a cursor is open: the cursor does not show it, so it waits for the end of the range. If the
  *    range has reached its key by then, it is written over what the cursor showed.
  *  - Otherwise it is ignored, because a later cursor shows it.
+ *
+ * For example, the keys up to `f` are copied, and a cursor reads on from there. A put of `c` goes to both trees. Puts
+ * of `h` and `x` wait. The range ends at `m`, so `h` is written to the second tree, and `x` is left to a later cursor.
  */
 export class LsmSplitCopy implements SplitCopy, StorageFollower {
   readonly #source: LsmStorage;
@@ -106,6 +111,7 @@ export class LsmSplitCopy implements SplitCopy, StorageFollower {
     this.#target = target;
     this.#groupOf = groupOf;
     this.#clock = clock;
+    globalThis.NORI_CHECKS && mustHold('a tree has one copy at a time', source.follower === undefined);
     source.follower = this;
   }
 
@@ -123,6 +129,7 @@ export class LsmSplitCopy implements SplitCopy, StorageFollower {
     this.check();
     // The stall of a backlog would hold up the clients' writes too.
     if (this.#target.hasBacklog) return sleepUnref(this.#clock, BACKLOG_PAUSE_MS);
+    globalThis.NORI_CHECKS && mustHold('one range is copied at a time', this.#waiting === undefined);
     const cursor = this.#source.cursor({ fillCache: false });
     const waiting = new Map<string, Write>();
     this.#waiting = waiting;
@@ -161,6 +168,7 @@ export class LsmSplitCopy implements SplitCopy, StorageFollower {
       this.#target.commit();
       await this.#pause(this.#loopBusyMs() - busySinceMs);
     }
+    globalThis.NORI_CHECKS && mustHold('the copied keys only grow', Buffer.compare(this.#copiedTo, last) <= 0);
     this.#copiedTo = last;
     this.isComplete = hasEnded();
     for (const write of waiting.values()) if (this.#hasCopied(write.key)) this.#stage(write);
@@ -234,6 +242,8 @@ export class LsmSplitCopy implements SplitCopy, StorageFollower {
 
   async store(appliedStates: readonly (readonly [GroupId, Uint8Array])[]): Promise<void> {
     this.check();
+    globalThis.NORI_CHECKS && mustHold('only a complete copy is stored', this.isComplete);
+    globalThis.NORI_CHECKS && mustHold('a stored copy has followed every write', this.#source.follower === this);
     await this.#target.ingest([], appliedStates);
   }
 

@@ -1,5 +1,7 @@
 // The files of a split: the copy while it is built, and its exchange for the tables (docs/formats/data-directory.md).
+
 import type { Clock, FileSystem } from 'nori-io';
+import { mustHold } from 'nori-observe/invariants';
 import { WalStorage } from 'nori-raft/wal-storage';
 import { groupIdAt } from '../../domain/cluster/groups.js';
 import type { MetaState } from '../../domain/cluster/meta-state.js';
@@ -55,8 +57,12 @@ export const splitFiles = (node: SplitDirectory, storage: LsmStorage, loopBusyMs
 };
 
 /**
- * Changes a directory with one group to the layout of a committed split. Call it before the store is opened. Each step
- * is durable before the next, and a start after a crash goes on from the right one:
+ * Changes a directory with one group to the layout of a committed split. Call it before the store is opened.
+ *
+ * The tables, the Raft log and the identity file must all change, and no rename covers the three. So each start runs
+ * this function until the identity file has changed, and the log shows how far an interrupted run has come. For
+ * example, after a crash in step 3 some files of the copy are among the tables. The log has a new replica by then, so
+ * the next run skips step 1, which would take them for old ones. Each step is durable before the next:
  *
  *  1. Move the old tables away, unless the log has a new replica. Deleting them would take too long.
  *  2. Replace the old replica in the log by the new ones.
@@ -86,13 +92,17 @@ const exchange = async (node: SplitDirectory, state: MetaState, dirs: StoreDirs)
   const { fs, clock, random, dir, dataDir } = node;
   const { nodeId, clusterId, sealedAttempt } = dataDir.identity!;
   const { groupCount, replicaIdOffset } = state.split;
+  globalThis.NORI_CHECKS &&
+    mustHold('the layout changes only after the commit', state.split.phase === 'done', state.split.attempt);
   const paths = pathsOf(dir);
   const log = await WalStorage.open({ dir: dirs.raft, nodeId, clusterId, fs, clock, random, lock: false });
   try {
     const stored = new Map(log.storedGroups.map((each) => [each.groupId, each]));
     const first = stored.get(ONLY_GROUP);
+    // Group 1 exists in both layouts, and only the replica's ID tells them apart. Group 0 is the meta group.
     const hasNewReplica = log.storedGroups.some(({ groupId, replicaId }) => groupId > 0 && replicaId > replicaIdOffset);
     const replicaId = hasNewReplica ? (first?.replicaId ?? 0) : (first?.replicaId ?? 0) + replicaIdOffset;
+    // The new groups' initial replicas are those of the old group at the commit, and all of those were sealed.
     const wasSealed = state.descriptorOf(ONLY_GROUP)!.initialReplicas.includes(replicaId);
     if (!hasNewReplica) {
       if (wasSealed && (sealedAttempt === undefined || (await fs.stat(`${paths.copy}/CURRENT`)) === undefined)) {

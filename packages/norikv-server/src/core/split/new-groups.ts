@@ -1,4 +1,6 @@
-// The state with which the groups of a split begin.
+// The state with which the groups of a split begin (split-coordinator.ts). The keys alone are not enough. Clients also
+// rely on versions that only rise, on retries that are not applied twice, and on transactions that are atomic. So the
+// new groups take over the old one's position, time and deduplication table, and its transactions are ended.
 import { type GroupId, groupIdAt } from '../../domain/cluster/groups.js';
 import { ByteWriter } from '../../domain/codec/byte-writer.js';
 import type { SplitCopy } from '../../ports/split.js';
@@ -7,21 +9,22 @@ import { stageChanges } from '../state-machine/entry-steps.js';
 import type { GroupStateMachine } from '../state-machine/group-state-machine.js';
 
 /**
- * The sealed group may still elect leaders, and clients and nodes prefer the leader with the higher term. The new
- * groups therefore begin far above it.
+ * How far the new groups' first term is above the old group's. While some nodes have not restarted yet, the old group
+ * may still elect leaders, and clients and nodes believe the leader with the higher term.
  */
 const TERM_STEP = { min: 8, max: 1_000 };
 
 /**
- * A restore and `prepare-copy` take the seconds since 1970 as their term, which must exceed every earlier one. So the
- * step of a group that has such a term does not go far beyond the group's time.
+ * A restore and `prepare-copy` take the seconds since 1970 as their term, and rely on that exceeding every earlier
+ * term. So a group that was itself restored moments ago takes a small step, which the clock soon passes.
  */
 const termAfter = ({ term, timeMs }: GroupStateMachine): number =>
   Math.max(term + TERM_STEP.min, Math.min(term + TERM_STEP.max, Math.floor(timeMs / 1000)));
 
 /**
- * Writes the prepared parts that have a commit record to the copy. The others never get one, because no further entry
- * is applied. If the attempt is aborted, the resolves of these parts store the same values again.
+ * Ends the two-phase commits that the seal has interrupted (core/txn/coordinator.ts). A prepared part with a commit
+ * record is written to the copy. The others never get a record, because no further entry is applied, and are dropped.
+ * If the attempt to split is aborted, the written parts are resolved as usual, which stores the same values again.
  */
 export const commitDecidedParts = ({ group, txns }: GroupStateMachine, { writer }: SplitCopy): void => {
   for (const { attempt, index, writes } of txns.parts.values()) {
@@ -31,8 +34,9 @@ export const commitDecidedParts = ({ group, txns }: GroupStateMachine, { writer 
 };
 
 /**
- * Encodes the table that the new groups inherit. A full one takes about a second, in which the node must go on
- * responding to heartbeats and to the coordinator.
+ * Encodes the old group's deduplication table, which the new groups consult for retries of earlier writes. A full one
+ * takes about a second, so it pauses between slices: the node must go on responding to heartbeats and to the
+ * coordinator.
  */
 export const freezeTable = async (sealed: GroupStateMachine, pause: () => Promise<void>): Promise<Uint8Array> => {
   for (const slices = sealed.dedup.freeze(); ; await pause()) {

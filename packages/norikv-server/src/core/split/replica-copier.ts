@@ -1,4 +1,5 @@
 import type { Clock } from 'nori-io';
+import { mustHold } from 'nori-observe/invariants';
 import type { KeyHasher } from 'norikv-protocol';
 import { evenRanges, SHARD_COUNT } from '../../domain/cluster/groups.js';
 import { ONLY_GROUP } from '../../domain/cluster/split-state.js';
@@ -14,13 +15,13 @@ const MIB = 2 ** 20;
 /** Compactions of the second tree need more room than its keys do. */
 const ROOM_FACTOR = 1.25;
 /** What must stay free beside a large copy, for the log and for flushes. */
-const SPARE_BYTES_MAX = 256 * MIB;
+const HEADROOM_BYTES_MAX = 256 * MIB;
 /** How often a complete copy is checked, and a failed one begun again. */
 const CHECK_INTERVAL_MS = 250;
 
 /** The free space that the copy of a replica needs. */
 export const roomForCopy = (replicaBytes: number): number =>
-  Math.ceil(replicaBytes * ROOM_FACTOR + Math.min(replicaBytes, SPARE_BYTES_MAX));
+  Math.ceil(replicaBytes * ROOM_FACTOR + Math.min(replicaBytes, HEADROOM_BYTES_MAX));
 
 export interface ReplicaCopierDependencies {
   readonly store: Pick<Store, 'settledMachine' | 'snapshots' | 'storage'>;
@@ -43,7 +44,14 @@ export interface ReplicaCopy {
   readonly machine: GroupStateMachine;
 }
 
-/** Keeps a copy of the local replica for as long as a split wants one. After any failure it starts over. */
+/**
+ * Keeps a copy of the local replica for as long as a split is in progress (split-coordinator.ts). `SplitCopy` copies
+ * the keys; this class decides when a copy begins, and when it is discarded.
+ *
+ * Until the replica is sealed, nothing depends on the copy, and nothing records how far it has come. So after a
+ * restart, a failed write or an installed snapshot, the copier deletes it and starts over. Once the replica is sealed,
+ * the split may commit at any moment, and the copy must stay.
+ */
 export class ReplicaCopier {
   readonly #deps: ReplicaCopierDependencies;
   readonly #closed = new AbortController();
@@ -71,11 +79,11 @@ export class ReplicaCopier {
   async lackOfRoom(): Promise<string | undefined> {
     const { replicaBytes } = this;
     const copiedBytes = this.copy?.tree.isComplete ? replicaBytes : (this.copy?.tree.copiedBytes ?? 0);
-    // A copy that has begun may use its margin, but not the spare space.
+    // The estimate is generous only before the copy begins. Afterwards, only a nearly full disk discards the work.
     const neededBytes =
       this.copy === undefined
         ? roomForCopy(replicaBytes)
-        : Math.min(replicaBytes - copiedBytes / 2, SPARE_BYTES_MAX / 2);
+        : Math.min(replicaBytes - copiedBytes / 2, HEADROOM_BYTES_MAX / 2);
     const freeBytes = await this.#deps.files.freeBytes();
     if (freeBytes >= neededBytes) return undefined;
     return (
@@ -127,6 +135,7 @@ export class ReplicaCopier {
     try {
       const machine = store.settledMachine(ONLY_GROUP);
       if (machine === undefined) return;
+      globalThis.NORI_CHECKS && mustHold('no copy begins while the replica is sealed', !isSealed(), machine.index);
       this.#copy = { tree, groupCount, machine };
       while (!this.#closed.signal.aborted) {
         if (!isSealed()) {

@@ -35,7 +35,7 @@ export interface SplitControlDependencies {
   readonly isGone: (nodeId: MemberId) => boolean;
 }
 
-/** What the members have just said about themselves. */
+/** The members' present readiness for a split, and their health reports. */
 export interface Inspection {
   readonly surveys: readonly SurveyedMember[];
   readonly reports: ReadonlyMap<MemberId, NodeReport | undefined>;
@@ -127,7 +127,11 @@ export class SplitControl {
     return this.propose({ type: 'begin-split', attempt, groupCount });
   }
 
-  /** The entry raises the feature level, which ends a rollback. So it is left out if it is known to change nothing. */
+  /**
+   * A cancel raises the feature level like any command about a split, after which the nodes cannot be rolled back to
+   * an older release. So it is not proposed if it is known to change nothing.
+   * @param isCurrent whether a read barrier has confirmed this node's meta state
+   */
   async #cancel(isCurrent: boolean): Promise<SplitStatus> {
     const status = this.recorded!;
     if (isCurrent && status.phase === 'none' && !status.automatic) {

@@ -1,4 +1,38 @@
+// The split of a cluster's only Raft group into many (docs/rules.md, 23). Read this file first.
+//
+// A small cluster keeps all keys in one Raft group, whose one leader limits the throughput once the cluster has grown.
+// The split divides the keys among several groups while clients go on writing. It must lose no acknowledged write and
+// apply none twice, whichever node crashes at whichever moment.
+//
+// Other stores append a "split" entry to the log, and cut the key range in two when they apply it. That does not work
+// here: a stored key begins with its group's ID, and its new group depends on its hash, so every key must be rewritten.
+// Rewriting them at that entry would stop all writes for minutes. So each replica rewrites its keys beforehand, into a
+// second LSM tree: the *copy*. What remains is to stop all replicas at the same entry, and to agree that they have.
+// The meta group, which is the Raft group that stores the members and the placement, records that agreement.
+//
+// For example, n1, n2 and n3 split group 1 into 24 groups. Each builds its copy, and repeats new writes there. The
+// leader, n1, then holds back new writes. All three stop applying entries after index 100, make their copies durable,
+// and report "100". The meta group commits the split. Each node closes its store, moves the copy into the place of its
+// tables, and reopens with replicas of the 24 groups. Had n3 reported 101, or nothing, the meta group would have
+// aborted the attempt, and group 1 would have gone on as before.
+//
+// The steps are a two-phase commit, in which the meta group's log has the decision:
+//
+//  1. Begin. An operator (split-control.ts) or the cluster itself (split-scheduler.ts) records the wanted number of
+//     groups in the meta group (domain/cluster/split-state.ts). One try at steps 3 and 4 is an *attempt*.
+//  2. Copy. Each replica builds its copy while the group serves (replica-copier.ts, and lsm-split-copy.ts in
+//     adapters/storage).
+//  3. Seal. Each replica stops applying entries, adds the new groups' initial state to its copy (new-groups.ts), makes
+//     that durable, and reports its last applied entry (split-participant.ts). This is the vote. Clients wait from here
+//     until step 5 ends, or until the attempt is aborted.
+//  4. Commit, if every replica has reported the same entry. Otherwise abort: the replicas apply entries again, and the
+//     next attempt uses the same copies.
+//  5. Exchange. A node that learns of the commit restarts inside its process (wiring/split.ts), and changes its files
+//     to the new *layout*, the set of groups that it serves (adapters/storage/split-files.ts). The new groups are on
+//     the old one's nodes, so no data crosses the network. They are rebalanced later like any others.
+
 import type { Clock } from 'nori-io';
+import { mustHold } from 'nori-observe/invariants';
 import { META_GROUP } from '../../domain/cluster/groups.js';
 import type { MemberId } from '../../domain/cluster/hosts.js';
 import type { GroupReplica, MetaState } from '../../domain/cluster/meta-state.js';
@@ -8,7 +42,7 @@ import { asNodeError, NodeError } from '../../domain/node-error.js';
 import { ELECTION_TIMEOUT_MS, SLOW_FAILOVER_MS } from '../../domain/timing.js';
 import type { LogHistory } from '../../ports/log-history.js';
 import type { Logger } from '../../ports/logger.js';
-import type { SplitMember, SplitReadiness } from '../../ports/split.js';
+import type { SplitMember, SplitReadiness, SurveyOptions } from '../../ports/split.js';
 import type { MetaClient } from '../meta/meta-client.js';
 import type { ControllableLog } from '../placement/placement-reconciler.js';
 import type { Store } from '../store/store.js';
@@ -32,21 +66,21 @@ export interface SplitCoordinatorDependencies {
   readonly logger: Logger;
 }
 
-/** What a member has said about itself, or why it has not. */
+/** A member's response to a survey. If it has not responded, `obstacle` says why. */
 export interface SurveyedMember extends SplitReadiness {
   readonly nodeId: MemberId;
   readonly hasReplica: boolean;
 }
 
 /**
- * Leads the split of the cluster's only Raft group to its commit (docs/rules.md, 23). Every node has one, and that of
- * the group's leader acts. It keeps no state, so a new leader simply goes on. Two of them do no harm, because a replica
- * has one seal per attempt, and the meta group decides each attempt once.
+ * Drives a split from its copies to its commit. Every node has a coordinator, but only that of the group's leader acts.
+ * It stores nothing, so a new leader's simply goes on. Two at once do no harm, because a replica is sealed at most once
+ * per attempt, and the meta group decides each attempt once.
  *
- *  1. Survey the members until every replica has a complete copy.
+ *  1. Poll (*survey*) the members until every replica has a complete copy. Then have them flush it.
  *  2. Hold new writes, and wait until those in the log are applied, so that all replicas can stop at the same entry.
- *  3. Seal the followers, and then the leader, whose read barriers they need.
- *  4. Collect the reports. Propose the commit if all have one position, and otherwise the abort.
+ *  3. Seal the followers first: each needs a read barrier from the leader, which a sealed leader does not serve.
+ *  4. Collect the reports. Propose the commit if all name the same entry, and otherwise the abort.
  */
 export class SplitCoordinator {
   readonly #deps: SplitCoordinatorDependencies;
@@ -70,13 +104,13 @@ export class SplitCoordinator {
   }
 
   /** Asks all members. One without a replica may be down: it changes its layout when it returns. */
-  survey(isLast = false): Promise<SurveyedMember[]> {
+  survey(options?: SurveyOptions): Promise<SurveyedMember[]> {
     const { state, member } = this.#deps;
     const { replicas } = state().descriptorOf(ONLY_GROUP)!;
     const ask = async (nodeId: MemberId): Promise<SurveyedMember> => {
       const hasReplica = replicas.some((replica) => replica.nodeId === nodeId);
       try {
-        return { ...(await member(nodeId).survey(isLast)), nodeId, hasReplica };
+        return { ...(await member(nodeId).survey(options)), nodeId, hasReplica };
       } catch (error) {
         const obstacle = hasReplica ? `${asNodeError(error).message} Start it, or replace it.` : '';
         return { nodeId, hasReplica, obstacle, copiedBytes: 0, totalBytes: 0, isReady: !hasReplica };
@@ -92,11 +126,11 @@ export class SplitCoordinator {
       const hasFailed = split.failedAttempts > failures;
       failures = split.failedAttempts;
       await sleep(clock, hasFailed ? BACKOFF_MS * 2 ** (failures - 1) : SURVEY_INTERVAL_MS, this.#closed.signal);
-      // A group that was never written to has no replicas to copy yet.
+      // Replicas are created on first use. This creates them if the group was never written to.
       log.awaitLeader(ONLY_GROUP)?.catch(() => {});
       if (!store.leads(ONLY_GROUP) || !this.#isCurrent(split.attempt)) continue;
       const { replicas } = state().descriptorOf(ONLY_GROUP)!;
-      const areReady = (await this.#areReady(false)) && (await this.#areReady(true));
+      const areReady = (await this.#areReady({ isLast: false })) && (await this.#areReady({ isLast: true }));
       if (areReady && this.#areAllVoters(replicas) && store.leads(ONLY_GROUP) && this.#isCurrent(split.attempt)) {
         await this.#attempt(split.attempt, replicas);
       }
@@ -104,15 +138,18 @@ export class SplitCoordinator {
     this.#isRunning = false;
   }
 
-  async #areReady(isLast: boolean): Promise<boolean> {
-    return (await this.survey(isLast)).every(({ isReady, obstacle }) => isReady && obstacle === '');
+  async #areReady(options: SurveyOptions): Promise<boolean> {
+    return (await this.survey(options)).every(({ isReady, obstacle }) => isReady && obstacle === '');
   }
 
   #isCurrent(attempt: number): boolean {
     return this.#deps.state().split.attempt === attempt && !this.#closed.signal.aborted;
   }
 
-  /** A further member of the Raft configuration could apply entries, and would not be sealed. */
+  /**
+   * Whether the Raft configuration consists of exactly the replicas that the meta state lists. Only those are sealed,
+   * so any other, such as the learner of a move, could go on applying entries.
+   */
   #areAllVoters(replicas: readonly GroupReplica[]): boolean {
     const config = this.#deps.log.control(ONLY_GROUP)?.config;
     if (config === undefined || config.learners.length + config.votersOutgoing.length > 0) return false;
@@ -131,7 +168,7 @@ export class SplitCoordinator {
       );
       if (reason === undefined) await client.propose({ type: 'commit-split', attempt }, SLOW_FAILOVER_MS);
       else await client.propose({ type: 'abort-split', attempt, reason, isFinal: false }, SLOW_FAILOVER_MS);
-      // Its heartbeats tell all members the outcome at once.
+      // A read barrier makes the meta leader send heartbeats now, which tell all members the outcome.
       await log.readBarrier(META_GROUP);
     } catch (err) {
       logger.debug({ err }, 'The outcome of an attempt to split is not known yet');
@@ -155,6 +192,8 @@ export class SplitCoordinator {
     const reports = await Promise.all(
       replicas.map((replica) => call(replica.nodeId, (callee) => callee.report(attempt))),
     );
+    globalThis.NORI_CHECKS &&
+      mustHold('a commit needs a report of every replica', reports.length === replicas.length, reports.length);
     const isSame = ({ term, index }: Version): boolean => term === reports[0]!.term && index === reports[0]!.index;
     if (!reports.every(isSame))
       throw new NodeError('UNAVAILABLE', 'The leader changed while the replicas were sealed.');

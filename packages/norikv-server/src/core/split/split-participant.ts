@@ -1,5 +1,5 @@
 import type { Clock } from 'nori-io';
-import { mustHold } from 'nori-observe/invariants';
+import { mustAscend, mustHold } from 'nori-observe/invariants';
 import type { KeyHasher } from 'norikv-protocol';
 import { META_GROUP } from '../../domain/cluster/groups.js';
 import type { MemberId } from '../../domain/cluster/hosts.js';
@@ -9,7 +9,7 @@ import { asNodeError, NodeError } from '../../domain/node-error.js';
 import { FAILOVER_MS, SLOW_FAILOVER_MS } from '../../domain/timing.js';
 import type { Logger } from '../../ports/logger.js';
 import type { PausedReplica, ReplicaRebuild } from '../../ports/replica-rebuild.js';
-import type { SplitFiles, SplitMember, SplitReadiness } from '../../ports/split.js';
+import type { SplitFiles, SplitMember, SplitReadiness, SurveyOptions } from '../../ports/split.js';
 import type { MetaClient } from '../meta/meta-client.js';
 import type { MetaGroup } from '../meta/meta-group.js';
 import type { ControllableLog } from '../placement/placement-reconciler.js';
@@ -19,7 +19,7 @@ import { commitDecidedParts, freezeTable, newAppliedStates } from './new-groups.
 import { ReplicaCopier } from './replica-copier.js';
 
 const RETRY_MS = 200;
-/** With a read barrier, it must stay below the timeout of a survey. */
+/** How long the last survey waits for the copy's flush. With `RETRY_MS`, it must stay below the survey's timeout. */
 const FLUSH_WAIT_MS = 500;
 
 /** How long replicas stay sealed without a commit. Later attempts wait longer, because a disk may just be slow. */
@@ -38,7 +38,7 @@ export interface SplitParticipantDependencies {
   readonly logger: Logger;
   /** Why the node could not start again. Undefined if it could. */
   readonly restartObstacle: () => string | undefined;
-  /** The seal of an earlier process, with the pause in which the replica has been opened. */
+  /** Set if the node was sealed when it last stopped. Its replica has then been opened paused. */
   readonly storedSeal: { readonly attempt: number; readonly pause: Pick<PausedReplica, 'resume'> } | undefined;
 }
 
@@ -52,25 +52,35 @@ interface Seal {
   readonly stored: Promise<Version>;
 }
 
+/** After the commit: whether the member had a replica of the old group. Those became the new groups' initial ones. */
+const hadReplica = ({ meta, nodeId }: SplitParticipantDependencies): boolean => {
+  const { replicas, initialReplicas } = meta.state.descriptorOf(ONLY_GROUP)!;
+  return replicas.some((replica) => replica.nodeId === nodeId && initialReplicas.includes(replica.replicaId));
+};
+
 const notNow = (message: string): NodeError => new NodeError('UNAVAILABLE', message);
 
 /**
- * A member's part in the split of the cluster's only Raft group (docs/rules.md, 23).
+ * One member's side of a split. split-coordinator.ts has the overview.
  *
  * Every replica builds the new groups from its own keys, so all must stop at the same entry. It is not enough that the
  * leader stops proposing: it may be replaced, and a write that its successor acknowledged would be missing from the
  * copies. So each replica *seals* itself: it stops applying entries, also across a crash, until the meta group has
- * decided the attempt.
+ * decided the attempt. It still votes and stores entries, so the group continues at once after an abort.
  *
  * For example, three replicas seal at index 100, and report that. A leader may still commit entry 101, but nobody
- * applies it, so no client sees it. If one replica had applied it first, it would report 101, and the attempt would be
- * aborted.
+ * applies it, so it is neither acknowledged nor read, and its client retries it in the new groups. If one replica had
+ * applied it first, that one would report 101, and the attempt would be aborted.
  *
- *  1. While the meta state has a split, the {@link ReplicaCopier} keeps a copy of the replica.
- *  2. `seal` passes a read barrier, so that the replica has all that was ever acknowledged, and pauses it.
- *  3. It stores the copy with the new groups' applied states, and records the seal. Only then does `report` respond.
- *  4. After a timeout it proposes to abort the attempt.
- *  5. It resumes when the meta state has a later attempt. After a commit it stays sealed, and the node restarts.
+ *  1. While the meta state has a split in progress, the {@link ReplicaCopier} keeps a copy of the replica.
+ *  2. `seal` passes a read barrier, and then stops applying. Without the barrier, replicas that have restarted could
+ *     agree on an entry below one that they had applied and acknowledged before.
+ *  3. It makes the copy durable, with the new groups' initial state. It then records the seal in the node's identity
+ *     file, so that a restart finds the replica sealed. Only then does `report` respond.
+ *  4. After a timeout it proposes to abort the attempt. It never resumes by itself: the commit may be in the meta
+ *     group's log already.
+ *  5. It resumes when the meta state shows that the attempt has ended. After a commit it stays sealed, and the node
+ *     restarts.
  */
 export class SplitParticipant implements SplitMember {
   readonly #deps: SplitParticipantDependencies;
@@ -88,10 +98,12 @@ export class SplitParticipant implements SplitMember {
         return phase === 'copying' && this.#hasReplica ? groupCount : undefined;
       },
       isSealed: () => this.#seal !== undefined,
-      onNoRoom: (reason) => void this.#abort(deps.meta.state.split.attempt, `Node ${deps.nodeId}: ${reason}`, true),
+      onNoRoom: (reason) =>
+        void this.#abort(deps.meta.state.split.attempt, `Node ${deps.nodeId}: ${reason}`, { isFinal: true }),
     });
     const { storedSeal } = deps;
     if (storedSeal === undefined) return;
+    // The copy is not reopened, so this process cannot report. It proposes an abort, in case nothing is decided.
     const stored = Promise.reject(notNow('The node has restarted.'));
     const paused = Promise.resolve(storedSeal.pause);
     this.#keepSealed({ attempt: storedSeal.attempt, ended: new AbortController(), paused, stored });
@@ -105,12 +117,19 @@ export class SplitParticipant implements SplitMember {
   /** Call it at the start, and after each change of the meta state. */
   onMetaChange(): void {
     const { phase, attempt } = this.#deps.meta.state.split;
+    globalThis.NORI_CHECKS &&
+      phase === 'done' &&
+      mustHold(
+        'a split commits only while every replica is sealed',
+        this.#seal !== undefined || !hadReplica(this.#deps),
+        attempt,
+      );
     if (phase === 'done' || this.#closed.signal.aborted) return;
     if (this.#seal === undefined) this.#copier.wake();
     else if (attempt > this.#seal.attempt) this.#unsealing ??= this.#unseal(this.#seal);
   }
 
-  async survey(isLast = false): Promise<SplitReadiness> {
+  async survey(options?: SurveyOptions): Promise<SplitReadiness> {
     const { store, log, clock, meta, restartObstacle } = this.#deps;
     const blocked = restartObstacle();
     const cannotStart = blocked && `It could not start again: ${blocked}`;
@@ -123,7 +142,7 @@ export class SplitParticipant implements SplitMember {
       return { obstacle, copiedBytes: Math.min(totalBytes, tree?.copiedBytes ?? 0), totalBytes, isReady: false };
     }
     // A slow flush does not hold up the split, but only makes its pause longer.
-    const flushed = isLast && within(clock, FLUSH_WAIT_MS, tree.prepareStore());
+    const flushed = options?.isLast && within(clock, FLUSH_WAIT_MS, tree.prepareStore());
     // A replica that is far behind would keep the others sealed while it catches up.
     const barrier = Promise.all([log.readBarrier(ONLY_GROUP), flushed]).then(
       () => true,
@@ -177,7 +196,8 @@ export class SplitParticipant implements SplitMember {
     commitDecidedParts(machine, tree);
     const table = await freezeTable(machine, () => sleep(clock, 0, signal));
     await tree.store(newAppliedStates(machine, groupCount, table));
-    // An older release ignores the seal, but refuses a meta file that has a split.
+    // After a rollback, an older release would ignore the seal and apply entries. It refuses to start with a meta file
+    // that has a split, so that file is saved first.
     await meta.whenSaved(attempt, signal);
     await files.saveSeal(attempt);
     globalThis.NORI_CHECKS &&
@@ -186,6 +206,7 @@ export class SplitParticipant implements SplitMember {
   }
 
   #keepSealed(seal: Seal): void {
+    globalThis.NORI_CHECKS && mustHold('a replica has one seal at a time', this.#seal === undefined, seal.attempt);
     this.#seal = seal;
     void this.#abortWhenDue(seal);
   }
@@ -201,18 +222,19 @@ export class SplitParticipant implements SplitMember {
         (error: unknown) => `Node ${nodeId}: ${asNodeError(error).message}`,
       );
       for (const reason = await Promise.race([due, failed]); ; await sleep(clock, RETRY_MS, signal)) {
-        await this.#abort(attempt, reason, false);
+        await this.#abort(attempt, reason, { isFinal: false });
       }
     } catch {
       // The attempt has ended.
     }
   }
 
-  async #abort(attempt: number, reason: string, isFinal: boolean): Promise<void> {
+  /** With `isFinal`, the split stops instead of beginning another attempt. */
+  async #abort(attempt: number, reason: string, { isFinal }: { readonly isFinal: boolean }): Promise<void> {
     const { client, log } = this.#deps;
     try {
       await client.propose({ type: 'abort-split', attempt, reason, isFinal }, SLOW_FAILOVER_MS);
-      // Its heartbeats tell all members the outcome at once.
+      // A read barrier makes the meta leader send heartbeats now, which tell all members the outcome.
       await log.readBarrier(META_GROUP);
     } catch {
       // The caller tries again.
@@ -221,8 +243,10 @@ export class SplitParticipant implements SplitMember {
 
   async #unseal({ ended, paused, stored }: Seal): Promise<void> {
     const { files, meta, logger } = this.#deps;
+    globalThis.NORI_CHECKS &&
+      mustAscend('only the meta group unseals a replica', this.#seal!.attempt + 1, meta.state.split.attempt);
     ended.abort();
-    // The copy cannot follow the replica while it is being stored.
+    // The replica must not write to the copy while that is being made durable.
     await stored.catch(() => {});
     (await paused.catch(() => undefined))?.resume();
     logger.warn({}, `An attempt to split has ended, and the Raft group serves again. ${meta.state.split.reason}`);

@@ -1,5 +1,6 @@
 // Applies the steps of transactions over several groups (docs/rules.md, 18). Replicas must decide alike, so a change to
 // these rules needs a new entry format.
+import { mustHold } from 'nori-observe/invariants';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { keyText } from '../../domain/codec/byte-text.js';
 import { type Outcome, txnOutcome } from '../../domain/dedup/outcome.js';
@@ -74,6 +75,7 @@ export class EntrySteps {
     const { term, index } = txns.version;
     const writes = outcome.verdict!.ok ? txns.changesOf(txn, outcome.verdict!).map(copyOfChange) : [];
     const part = { attempt, term, index, timeMs: txns.timeMs, keys: keysOf(txn), shared, writes };
+    globalThis.NORI_CHECKS && mustLockItsWrites(part);
     const bytes = partBytes(part);
     if (this.#partBytes + bytes > this.#bytesMax) return 'full';
     this.#partBytes += bytes;
@@ -84,11 +86,24 @@ export class EntrySteps {
   /** @returns the outcome of the whole transaction, and the one by which the home's part is staged */
   decide(step: DecideStep, txn: Txn): { readonly whole: Outcome; readonly own: Outcome } | NodeError | 'full' {
     const txns = this.#txns;
+    globalThis.NORI_CHECKS &&
+      mustHold(
+        "a decision is applied only in its attempt's term",
+        step.attempt.term === txns.version.term,
+        step.attempt.term,
+        txns.version.term,
+      );
     const own = txns.decide(txn);
     if (own instanceof NodeError) return own;
     const verdict = mergeResults(step.layout, [...step.votes, { verdict: own.verdict!, bytes: txns.bytesOf(txn) }]);
     const whole = txnOutcome(verdict, txns.timeMs);
     if (!verdict.ok) return { whole, own: whole };
+    globalThis.NORI_CHECKS &&
+      mustHold(
+        'a transaction commits only if every part has succeeded',
+        own.verdict!.ok && step.votes.every((vote) => vote.verdict.ok),
+        txns.version.index,
+      );
     // A part without writes ends alike whether it commits or aborts, so it needs no record.
     const writers = step.votes.filter((vote) => vote.verdict.ok && vote.verdict.writes.length > 0);
     if (writers.length === 0) return { whole, own };
@@ -110,6 +125,10 @@ export class EntrySteps {
     const part = this.#table.parts.get(nameOf(attempt));
     if (part === undefined || this.#resolved.has(part)) return;
     if (index === part.index || (index === 0 && !commits)) this.#resolved.set(part, commits);
+    globalThis.NORI_CHECKS &&
+      commits &&
+      this.#resolved.has(part) &&
+      mustHold('a commit applies only the prepare that it names', index === part.index, index, part.index);
   }
 
   /** The keys that the entry unlocks without writing them, as `keyText`. They may have expired meanwhile. */
@@ -150,3 +169,14 @@ export class EntrySteps {
     for (const record of this.#records) table.addRecord(record);
   }
 }
+
+const mustLockItsWrites = ({ keys, shared, writes, index }: PreparedPart): void => {
+  const locked = new Set(keys);
+  mustHold('a part locks each key once', locked.size === keys.length, index);
+  const isExclusive = (key: string): boolean => locked.has(key) && shared?.has(key) !== true;
+  mustHold(
+    'a part locks what it writes exclusively',
+    writes.every(({ key }) => isExclusive(keyText(key))),
+    index,
+  );
+};

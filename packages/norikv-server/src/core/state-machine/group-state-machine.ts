@@ -1,3 +1,4 @@
+import { mustAscend, mustHold } from 'nori-observe/invariants';
 import { decodeGroupConfig, encodeGroupConfig, type GroupConfig } from '../../domain/cluster/group-config.js';
 import { type GroupId, ONLY_GROUP_SHARES } from '../../domain/cluster/groups.js';
 import { ByteReader } from '../../domain/codec/byte-reader.js';
@@ -138,6 +139,7 @@ export class GroupStateMachine {
     pending?: PendingFilter,
   ): ApplyResult[] {
     const timeMs = Math.max(entryTimeMs, this.timeMs);
+    globalThis.NORI_CHECKS && mustFollow(this, entry, timeMs);
     if (format > 1) this.#dedup.trackEvicted(timeMs);
     /** Shared by all commands that succeed and found their keys. */
     const done: Outcome = {
@@ -197,6 +199,10 @@ export class GroupStateMachine {
     const expired = expiries?.stage();
     for (let i = 0; i < commands.length; i++) {
       const outcome = fresh[i];
+      globalThis.NORI_CHECKS &&
+        hasLocks &&
+        (outcome?.status === 'done' || outcome?.verdict?.ok) &&
+        mustWriteFreeKeys(commands[i]!, this.txns);
       if (outcome?.status === 'done') stage(commands[i]!.operations, outcome, entry.group, storage);
       else if (outcome?.verdict?.ok) txns!.stage(commands[i]!.txn!, outcome.verdict);
     }
@@ -210,6 +216,14 @@ export class GroupStateMachine {
       const outcome = fresh[i] && (results[i] as Outcome);
       const { identity } = commands[i]!;
       if (outcome !== undefined && identity !== undefined) this.#dedup.record(identity, outcome);
+      globalThis.NORI_CHECKS &&
+        outcome &&
+        identity &&
+        mustHold(
+          'every decided write is in the deduplication table',
+          this.#dedup.admit(identity, timeMs) !== 'new',
+          entry.index,
+        );
     }
     steps?.finish();
     this.#dedup.ageInheritance(timeMs);
@@ -219,6 +233,13 @@ export class GroupStateMachine {
     if (format > 2) this.recordsEffects = true;
     this.#horizonMs = expiries?.horizonMs ?? this.horizonMs;
     if (format > 3) this.expiriesSince ??= entry.index;
+    globalThis.NORI_CHECKS &&
+      mustAscend(
+        "the expiry horizon passes neither the group's time nor a prepare",
+        this.horizonMs,
+        this.resolvedToMs,
+        timeMs,
+      );
     this.dirty = true;
     return results;
   }
@@ -346,6 +367,8 @@ export class GroupStateMachine {
   /** Only a cluster's only group has raised limits, and only the groups of a split inherit, so none has both. */
   #encodePrefix(to: ByteWriter): void {
     const { inheritance } = this.#dedup;
+    globalThis.NORI_CHECKS &&
+      mustHold('no group has raised limits and an inherited table', !(inheritance && this.hasRaisedLimits), this.group);
     if (inheritance !== undefined) encodeInheritance(inheritance, to);
     else if (this.hasRaisedLimits) to.bytes(Uint8Array.of(FORMAT_WITH_PREFIX, PREFIX.raisedLimits));
   }
@@ -379,6 +402,7 @@ export class GroupStateMachine {
     successor.recordsEffects = this.recordsEffects;
     successor.expiriesSince = this.expiriesSince;
     successor.#horizonMs = this.#horizonMs;
+    globalThis.NORI_CHECKS && mustContinue(this, successor);
     encodeInheritance({ sinceMs: this.timeMs, isSecondHalf: false }, to);
     successor.encodeAppliedState(to);
   }
@@ -425,6 +449,24 @@ export class GroupStateMachine {
     return machine;
   }
 }
+
+const mustFollow = (before: GroupStateMachine, { index }: EntryPosition, timeMs: number): void => {
+  mustAscend('each entry is applied once, in log order', before.index + 1, index);
+  mustAscend("a group's time never decreases", before.timeMs, timeMs);
+};
+
+const mustWriteFreeKeys = ({ operations, txn }: Command, table: TxnTable): void => {
+  for (const { key } of txn?.writes ?? operations) {
+    mustHold('only its resolve writes a locked key', !table.isLocked(key) && !table.isShared(key));
+  }
+};
+
+const mustContinue = (old: GroupStateMachine, { term, index, timeMs, horizonMs }: GroupStateMachine): void => {
+  mustAscend('the groups of a split begin in a later term', old.term + 1, term);
+  mustAscend('the groups of a split begin at a later index', old.index + 1, index);
+  mustHold('the groups of a split inherit the time', timeMs === old.timeMs, timeMs, old.timeMs);
+  mustHold('the groups of a split inherit the expiry horizon', horizonMs === old.horizonMs, horizonMs, old.horizonMs);
+};
 
 const namesLockedKey = ({ operations, txn }: Command, table: TxnTable): boolean => {
   for (const { key } of operations) if (table.isLocked(key)) return true;

@@ -1,4 +1,5 @@
 import type { Clock } from 'nori-io';
+import { mustAscend, mustHold } from 'nori-observe/invariants';
 import type { ErrorCodeName } from 'norikv-protocol';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import type { Outcome } from '../../domain/dedup/outcome.js';
@@ -8,7 +9,7 @@ import { asNodeError, NodeError } from '../../domain/node-error.js';
 import { mergeResults, type SplitTxn, type TxnPart, withinReadLimit } from '../../domain/txn/parts.js';
 import { type AttemptId, nameOf, type TxnLayout, type Vote } from '../../domain/txn/step.js';
 import type { TxnRequest, WriteIdentity } from '../../ports/kv.js';
-import type { Decision, Decisions, Inquiry, TxnCalls } from '../../ports/txn-calls.js';
+import type { Decision, Decisions, Inquiry, PrepareRequest, TxnCalls } from '../../ports/txn-calls.js';
 import { leaderChanged } from '../contention/locked-key-queue.js';
 import type { DecideProposal } from '../proposals/proposal.js';
 import { tooManyPrepared } from '../proposals/respond.js';
@@ -65,6 +66,9 @@ interface Attempt extends CommitInView {
   busyAt: number | undefined;
 }
 
+/** Whether a prepare waits for locked keys. Otherwise it responds `busy`. */
+type Waiting = Pick<PrepareRequest, 'mayWait'>;
+
 /** A retry grows older while its votes are collected. */
 const agedBy = (identity: WriteIdentity | undefined, elapsedMs: number): WriteIdentity | undefined =>
   identity?.ageMs ? { ...identity, ageMs: identity.ageMs + Math.round(elapsedMs) } : identity;
@@ -94,14 +98,42 @@ const layoutOfOneVote = (checkCount: number, { writes }: TxnLayout): TxnLayout =
   writes: writes.map(() => 0),
 });
 
+/** A vote without a prepare rejects the transaction by itself. */
+const mustHaveAllVotes = ({ parts, asked }: Attempt, votes: readonly Vote[]): void => {
+  if (votes.at(-1)?.index === 0) return;
+  mustHold('every participant votes before the decision', votes.length === parts.length - 1, votes.length);
+  mustHold(
+    'votes are in the order of their parts',
+    votes.every(({ group }, at) => group === parts[at]!.group),
+  );
+  mustHold(
+    'no vote of a decision has been released',
+    votes.every(({ group }) => asked.has(group)),
+  );
+};
+
 const orThrow = (result: TxnResult | NodeError): TxnResult => {
   if (result instanceof NodeError) throw result;
   return result;
 };
 
 /**
- * Runs the transactions over several Raft groups whose *home*, the highest of those groups, this node leads. The
- * protocol is two-phase commit with presumed abort (docs/rules.md, 18). An *attempt* has these steps:
+ * Coordinates transactions whose keys are in several Raft groups (docs/rules.md, 18).
+ *
+ * Such a transaction must take effect in all its groups or in none, but each group has its own log. Writing to the
+ * logs one after the other is not enough: a check may fail in the second group when the first has applied its writes,
+ * a reader may see one half, and a crash may leave it so. Two-phase commit prevents that, but a coordinator that keeps
+ * its decision in memory leaves the keys locked when it dies. So the decision is an entry in the log of one of the
+ * groups, the *home*, whose leader coordinates. The home is the group with the highest ID. The others are
+ * *participants*, and a *part* is what the transaction checks, reads and writes in one group.
+ *
+ * For example, a transfer debits `a` in group 3 and credits `b` in group 7. The leader of 7 asks 3 to prepare. Group 3
+ * locks `a`, computes its new value without storing it there, and votes yes. One entry in 7 then writes `b` and a
+ * *commit record*, and the client gets its response. Group 3 is told to *resolve* its part: it writes `a` and unlocks
+ * it. Until then, reads of `a` wait. If the leader of 7 dies, group 3 asks the next one. That responds "commit" if it
+ * has the record, and otherwise "abort" (presumed abort).
+ *
+ * An *attempt* is one try at locking all keys and deciding. It has these steps:
  *
  *  1. Prepare the other groups' parts. Each locks its keys, and votes with the result of its evaluation.
  *  2. Propose the decision to the home's log, with the votes and the home's own part. Applying it is the commit point.
@@ -173,6 +205,8 @@ export class Coordinator {
         const attempt: Attempt = { id, request, parts, layout, validate, failure, arrivedMs, asked: new Set(), busyAt };
         const result = await this.#attempt(attempt);
         if (result !== 'busy') return orThrow(result);
+        globalThis.NORI_CHECKS &&
+          mustAscend('each further attempt begins at a lower group', attempt.busyAt! + 1, busyAt ?? parts.length);
         busyAt = attempt.busyAt;
       }
     } finally {
@@ -182,6 +216,8 @@ export class Coordinator {
   }
 
   async #attempt(attempt: Attempt): Promise<TxnResult | NodeError | 'busy'> {
+    globalThis.NORI_CHECKS &&
+      mustHold('no two attempts have one name', !this.#running.has(nameOf(attempt.id)), attempt.id.counter);
     this.#running.add(nameOf(attempt.id));
     let votes: Vote[] | 'busy';
     let isDeciding = false;
@@ -218,26 +254,36 @@ export class Coordinator {
 
   /** Prepares all participants without waiting for locks. */
   async #prepareAtOnce(attempt: Attempt): Promise<Vote[] | 'busy'> {
-    const votes = await Promise.all(attempt.parts.slice(0, -1).map((part) => this.#prepare(attempt, part, false)));
+    const votes = await Promise.all(
+      attempt.parts.slice(0, -1).map((part) => this.#prepare(attempt, part, { mayWait: false })),
+    );
     if (!votes.includes('busy')) return votes as Vote[];
     attempt.busyAt = votes.indexOf('busy');
     return 'busy';
   }
 
+  /** Waits for the participant at `firstAt`, and then prepares the others. `busy`: one below it was locked. */
   async #prepareFrom(attempt: Attempt, firstAt: number): Promise<Vote[] | 'busy'> {
     const { parts } = attempt;
     // A participant counts as busy until it has voted.
     const votes = new Array<Vote | 'busy'>(parts.length - 1).fill('busy');
-    const prepare = async (at: number, mayWait: boolean): Promise<void> => {
-      votes[at] = await this.#prepare(attempt, parts[at]!, mayWait);
+    const prepare = async (at: number, { mayWait }: Waiting): Promise<void> => {
+      globalThis.NORI_CHECKS &&
+        mayWait &&
+        mustHold(
+          'an attempt waits only in groups above those whose locks it keeps',
+          votes.slice(at).every((vote) => vote === 'busy'),
+          at,
+        );
+      votes[at] = await this.#prepare(attempt, parts[at]!, { mayWait });
     };
     let waitAt = firstAt;
     for (let round = 0; waitAt >= firstAt; round++) {
-      await Promise.all([this.#releaseAbove(attempt, votes, waitAt), prepare(waitAt, true)]);
+      await Promise.all([this.#releaseAbove(attempt, votes, waitAt), prepare(waitAt, { mayWait: true })]);
       const missing = [...votes.keys()].filter((at) => votes[at] === 'busy');
       if (missing.length === 0) return votes as Vote[];
       const waitsForNext = round >= PARALLEL_ROUNDS_MAX || (missing.length === 1 && missing[0]! > waitAt);
-      if (!waitsForNext) await Promise.all(missing.map((at) => prepare(at, false)));
+      if (!waitsForNext) await Promise.all(missing.map((at) => prepare(at, { mayWait: false })));
       waitAt = votes.indexOf('busy');
       if (waitAt < 0) return votes as Vote[];
     }
@@ -260,12 +306,14 @@ export class Coordinator {
     await Promise.all(held.map(release));
   }
 
-  async #prepare(attempt: Attempt, { group, txn }: TxnPart, mayWait: boolean): Promise<Vote | 'busy'> {
+  async #prepare(attempt: Attempt, { group, txn }: TxnPart, { mayWait }: Waiting): Promise<Vote | 'busy'> {
     const { participants, clock } = this.#deps;
     const { id, request, arrivedMs, asked } = attempt;
     this.#checkWanted(attempt);
     const timeoutMs = Math.max(1, Math.ceil(Math.min(request.deadlineMs, arrivedMs + TIMEOUT_MS) - clock.monotonic()));
     const holdsLocks = mayWait && asked.size > 0;
+    globalThis.NORI_CHECKS && mustHold('a group is prepared again only after its release', !asked.has(group), group);
+    globalThis.NORI_CHECKS && mustAscend('the home is the highest group of a transaction', group, id.home);
     asked.add(group);
     try {
       const vote = await participants.prepare({ group, attempt: id, txn, mayWait, holdsLocks, timeoutMs });
@@ -295,6 +343,8 @@ export class Coordinator {
   /** Only a later leader releases the locks of a running attempt, so a read within the term is one under all locks. */
   async #read({ id, request, parts, layout }: Attempt, votes: readonly Vote[]): Promise<TxnResult | NodeError> {
     const own = parts.at(-1)!.txn;
+    globalThis.NORI_CHECKS &&
+      mustHold('only a transaction without writes logs no decision', request.txn.writes.length === 0);
     const verdict = await this.#deps.store.reads.txns.evaluate(id.home, own, request.deadlineMs);
     if (!this.#isInTerm(id)) throw leaderChanged(id.home);
     return resultOfVerdict(request.txn, mergeResults(layout, [...votes, { verdict, bytes: txnBytes(own) }]));
@@ -304,6 +354,9 @@ export class Coordinator {
   #decide(attempt: Attempt, votes: readonly Vote[]): Promise<TxnResult | NodeError> {
     const { store, clock } = this.#deps;
     const { id, request, parts, layout, arrivedMs } = attempt;
+    globalThis.NORI_CHECKS &&
+      mustHold('a decision is proposed while its attempt runs', this.#running.has(nameOf(id)), id.counter);
+    globalThis.NORI_CHECKS && mustHaveAllVotes(attempt, votes);
     let hasFailed = false;
     return new Promise((respond) => {
       const applied = (outcome: Outcome): void => {
@@ -358,6 +411,16 @@ export class Coordinator {
   }
 
   #abort({ id, asked, leaveGate }: Attempt): void {
+    globalThis.NORI_CHECKS &&
+      mustHold(
+        'no part is aborted that a commit record names',
+        !this.#deps.store
+          .tableOf(id.home)
+          ?.records.get(nameOf(id))
+          ?.prepares.some(({ group }) => asked.has(group)),
+        id.term,
+        id.counter,
+      );
     leaveGate?.();
     this.#running.delete(nameOf(id));
     for (const group of asked) this.#deps.resolver.abort(group, id);
@@ -371,6 +434,8 @@ export class Coordinator {
     const table = store.settledMachine(home)?.txns;
     if (table === undefined || store.log.leaderTerm(home) !== term) throw leaderChanged(home);
     const decisionOf = ({ attempt, group, index }: Inquiry): Decision => {
+      globalThis.NORI_CHECKS &&
+        mustAscend('a leader that responds to an inquiry knows every term of an attempt', attempt.term, term);
       if (table.hasCommitted(attempt, group, index)) return 'commit';
       // A recovery may have copied this attempt's decision from a log whose tail a later leader has dropped.
       if (store.isFenced && attempt.term !== term) return 'running';

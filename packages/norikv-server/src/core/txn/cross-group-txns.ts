@@ -1,5 +1,6 @@
 import type { Clock, TimerHandle } from 'nori-io';
 import type { Gauge, Meter } from 'nori-observe';
+import { mustAscend } from 'nori-observe/invariants';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import type { TxnResult } from '../../domain/kv/txn.js';
 import type { SplitTxn } from '../../domain/txn/parts.js';
@@ -134,6 +135,7 @@ export class CrossGroupTxns {
     const bytes = this.#store.tableOf(group)?.partBytes ?? 0;
     this.#preparedBytes += bytes - (this.#groups.get(group) ?? 0);
     this.#groups.set(group, bytes);
+    globalThis.NORI_CHECKS && mustAscend("a node's prepared bytes include each group's", bytes, this.#preparedBytes);
     if (this.#isClosed || this.#timer !== undefined) return;
     const delayMs = this.#clock.monotonic() < this.#failoverUntilMs ? FAILOVER_TICK_MS : TICK_MS;
     this.#timer = this.#clock.setTimer(delayMs, () => this.#tick(), { unref: true });

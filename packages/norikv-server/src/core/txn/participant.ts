@@ -1,4 +1,5 @@
 import type { Clock } from 'nori-io';
+import { mustHold } from 'nori-observe/invariants';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import type { Outcome } from '../../domain/dedup/outcome.js';
 import { NO_OPERATIONS } from '../../domain/kv/command.js';
@@ -177,6 +178,8 @@ export class Participant implements Pick<TxnCalls, 'prepare' | 'resolve'> {
     const inquiries = parts.map(({ attempt, index }): Inquiry => ({ attempt, group, index }));
     try {
       const { decisions, term } = await homes.inquire(home, inquiries);
+      globalThis.NORI_CHECKS &&
+        mustHold('a home responds about each lock', decisions.length === parts.length, decisions.length, parts.length);
       this.#noteTerm(home, term);
       const nowMs = store.reads.groupNowMs(group);
       for (const [at, part] of parts.entries()) {

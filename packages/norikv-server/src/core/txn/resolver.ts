@@ -1,3 +1,4 @@
+import { mustHold } from 'nori-observe/invariants';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import type { AttemptId, Vote } from '../../domain/txn/step.js';
 import type { CommitRecord } from '../../domain/txn/txn-table.js';
@@ -44,6 +45,7 @@ export class Resolver {
    * part that the attempt prepares in that group later. @throws NodeError
    */
   release(attempt: AttemptId, { group, index }: Vote): Promise<void> {
+    globalThis.NORI_CHECKS && mustHold('a release names its prepare', index > 0, group);
     return this.#send(group, { attempt, index, commits: false });
   }
 

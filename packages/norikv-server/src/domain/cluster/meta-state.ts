@@ -1,3 +1,4 @@
+import { mustAscend } from 'nori-observe/invariants';
 import { ByteReader } from '../codec/byte-reader.js';
 import { readText, writeText } from '../codec/byte-text.js';
 import { ByteWriter } from '../codec/byte-writer.js';
@@ -401,6 +402,8 @@ export class MetaState {
     if (split === this.#split) return DONE;
     const raised = this.#raiseLevel(SPLIT_LEVEL, index);
     if (!raised.ok) return raised;
+    globalThis.NORI_CHECKS &&
+      mustAscend('each attempt to split has a later name', this.#split.attempt + 1, split.attempt);
     this.#split = split;
     this.#epoch = index;
     if (split.phase === 'done') this.#replaceOnlyGroup();
@@ -414,6 +417,12 @@ export class MetaState {
     const replicaIdOffset = old.nextReplicaId - 1;
     const replicas = old.replicas.map(({ replicaId, nodeId }) => ({ replicaId: replicaId + replicaIdOffset, nodeId }));
     const initialReplicas = replicas.map(({ replicaId }) => replicaId).sort((a, b) => a - b);
+    globalThis.NORI_CHECKS &&
+      mustAscend(
+        'the replicas of a split have IDs that the old group never had',
+        old.nextReplicaId,
+        initialReplicas[0]!,
+      );
     const nextReplicaId = old.nextReplicaId + replicaIdOffset;
     this.#groups = Array.from({ length: groupCount }, () => ({ replicas, initialReplicas, nextReplicaId }));
     this.#settings = { ...this.#settings!, groupCount };

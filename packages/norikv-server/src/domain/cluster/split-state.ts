@@ -1,4 +1,12 @@
-// The meta group's record of the split of its only data group (docs/rules.md, 23).
+// The meta group's record of the split of the only data group. core/split/split-coordinator.ts has the overview.
+//
+//   stopped --begin--> copying --commit--> done
+//      ^                | |  ^
+//      +----------------+ +--+ abort: the next attempt
+//   cancel, or the last abort
+//
+// Seals are not recorded here: the phase is `copying` until the commit. A commit and an abort of one attempt may race.
+// The first in the log changes `attempt`, so the second is refused.
 import type { ByteReader } from '../codec/byte-reader.js';
 import { readText, writeText } from '../codec/byte-text.js';
 import type { ByteWriter } from '../codec/byte-writer.js';
@@ -11,7 +19,7 @@ export const ONLY_GROUP: GroupId = asGroupId(1);
 /** With more groups than a cluster can have workers, no further one would be used. */
 export const SPLIT_GROUPS_MAX: number = MEMBERS_MAX;
 
-/** Each failed attempt pauses the cluster for seconds, so a split gives up after so many. */
+/** Each failed attempt pauses the cluster for seconds, so a split gives up after this many. */
 export const ATTEMPTS_MAX = 8;
 
 /** The positions are stored, so only append. */

@@ -1,3 +1,4 @@
+import { mustAscend, mustHold } from 'nori-observe/invariants';
 import type { ByteReader } from '../codec/byte-reader.js';
 import type { ByteWriter } from '../codec/byte-writer.js';
 import { toHex } from '../codec/hex.js';
@@ -50,6 +51,12 @@ interface ClientRecord {
 /**
  * The deduplication table of one group, which makes retried writes apply exactly once (docs/rules.md, 9). Only applying
  * entries changes it, so it is the same on all replicas.
+ *
+ * A client that gets no response cannot tell whether its write was applied, and must retry. Applying it again is wrong
+ * even for a plain put, which could overwrite a later write. Remembering every write would fill the memory. So a client
+ * numbers its writes (their *sequences*), and sends its *floor* with each: the lowest sequence that still awaits a
+ * response. For example, a client sends increments 5 and 6 with floor 5, and the response to 5 is lost. Its retry gets
+ * the stored result (*outcome*). Write 7 then arrives with floor 7, and the outcomes of 5 and 6 are dropped.
  *
  * For each client it stores the outcomes of the sequences at or above the client's floor:
  *
@@ -188,6 +195,7 @@ export class DedupTable {
         this.#unlink(client);
         this.#append(client);
       }
+      globalThis.NORI_CHECKS && mustAscend("a client's last use never goes back", client.lastTimeMs, outcome.timeMs);
       client.lastTimeMs = outcome.timeMs;
       if (floor > client.floor) this.#raiseFloor(client, floor);
     }
@@ -199,6 +207,16 @@ export class DedupTable {
       if (outcome.status === 'txn') this.#size += verdictBytes(outcome) * verdictByteSize;
     }
     this.#enforceLimits(clientId, client, outcome.timeMs);
+    globalThis.NORI_CHECKS &&
+      mustHold('a write does not evict its own client', this.#clients.get(clientId) === client, sequence);
+    globalThis.NORI_CHECKS &&
+      mustHold(
+        'an applied write is never admitted again',
+        this.admit(identity, outcome.timeMs) !== 'new',
+        sequence,
+        client.floor,
+      );
+    globalThis.NORI_CHECKS && mustFit(this);
     if (this.#evicted?.isDue(outcome.timeMs, this.#limits.generationClientsMax) === true) {
       const evictedMs = this.#evicted.rotate(outcome.timeMs);
       if (evictedMs > 0) this.forgetUntil(evictedMs);
@@ -220,10 +238,13 @@ export class DedupTable {
     const watermarkMs = sinceMs + CLOCK_MARGIN_MS;
     for (const client of this.#clients.values()) client.watermarkMs = Math.max(client.watermarkMs, watermarkMs);
     this.recent?.raiseWatermark(watermarkMs);
+    globalThis.NORI_CHECKS &&
+      mustAscend('an inherited table leaves a watermark after the split', sinceMs + 1, this.#watermarkMs);
   }
 
   /** Encodes all that the table knows as an {@link InheritedTable}. It needs rules 2, and must not change meanwhile. */
   freeze(): Generator<void, Uint8Array> {
+    globalThis.NORI_CHECKS && mustHold('a table that is frozen has inherited none', this.inheritance === undefined);
     const count = this.#evicted!.generations.reduce((sum, { size }) => sum + size, this.#clients.size);
     return InheritedTable.encode(this.#watermarkMs, count, this.#frozenClients());
   }
@@ -300,6 +321,7 @@ export class DedupTable {
     this.#size -= this.#sizeOf(outcomes);
     outcomes.dropBelow(floor, client.floor);
     this.#size += this.#sizeOf(outcomes);
+    globalThis.NORI_CHECKS && mustAscend("a client's floor never falls", client.floor, floor);
     client.floor = floor;
   }
 
@@ -417,6 +439,12 @@ export class DedupTable {
     return all;
   }
 }
+
+const mustFit = ({ clientCount, size, limits }: DedupTable): void => {
+  mustAscend('a table keeps within its number of clients', clientCount, limits.clientsMax);
+  mustHold('only a sole client exceeds the size of a table', size <= limits.totalSizeMax || clientCount === 1, size);
+  mustAscend("a table's size counts every client", clientCount * limits.clientSize, size);
+};
 
 const greatestSequence = ({ floor, evictedSequence, outcomes }: ClientRecord): number =>
   Math.max(floor - 1, evictedSequence, outcomes.greatest);

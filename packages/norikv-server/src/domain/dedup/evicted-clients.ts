@@ -1,3 +1,4 @@
+import { mustAscend } from 'nori-observe/invariants';
 import type { ByteReader } from '../codec/byte-reader.js';
 import type { ByteWriter } from '../codec/byte-writer.js';
 import { toHex } from '../codec/hex.js';
@@ -49,6 +50,8 @@ export class EvictedClientHistory {
   }
 
   add(clientId: string, greatestSequence: number): void {
+    globalThis.NORI_CHECKS &&
+      mustAscend("an evicted client's greatest sequence never falls", this.greatestOf(clientId), greatestSequence);
     this.#generations[0]!.sequences.set(clientId, greatestSequence);
   }
 
@@ -63,6 +66,7 @@ export class EvictedClientHistory {
    * @returns the group time before which its clients were evicted; 0 if it had none
    */
   rotate(timeMs: number): number {
+    globalThis.NORI_CHECKS && mustAscend('generations begin in order of time', this.#generations[0]!.sinceMs, timeMs);
     const oldest = this.#generations.pop()!;
     const endedMs = this.#generations.at(-1)!.sinceMs;
     this.#generations.unshift(generation(timeMs));

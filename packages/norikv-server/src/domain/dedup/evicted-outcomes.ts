@@ -1,3 +1,4 @@
+import { mustAscend } from 'nori-observe/invariants';
 import type { WriteIdentity } from '../kv/operation.js';
 import { memoryBytes, type Outcome } from './outcome.js';
 
@@ -122,5 +123,12 @@ export class EvictedOutcomes {
   #charge(client: ClientRecord, bytes: number): void {
     client.bytes += bytes;
     this.#usage.bytes += bytes;
+    globalThis.NORI_CHECKS &&
+      mustAscend(
+        "a client's evicted outcomes count in the node's usage",
+        CLIENT_BYTES,
+        client.bytes,
+        this.#usage.bytes,
+      );
   }
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/norikv/norikv/clients/go/norikvpb"
 )
 
-// The nodes let rivals take turns, so a long backoff would only starve the calls that have waited longest.
+// The nodes queue conflicting runs, so a long backoff would only starve the calls that have waited longest.
 const (
 	immediateReruns = 3
 	rerunDelayMax   = 20 * time.Millisecond
@@ -22,7 +22,7 @@ const (
 // conflictNamedFor is how long after a conflict the first runs of a client's calls name it.
 const conflictNamedFor = 2 * time.Second
 
-// contention is the key or range on which a run has conflicted. The nodes let rivals take turns by it.
+// contention is the key or range on which a run has conflicted. The nodes queue the rerun by it.
 type contention struct {
 	hint string
 	at   time.Time
@@ -135,7 +135,7 @@ func (c *Client) TransactWithOptions(ctx context.Context, work func(tx *Tx) erro
 			return errClosed
 		}
 		tx := &Tx{client: c, ctx: ctx, functionCtx: functionCtx, runs: call.reruns, opening: make(chan struct{}, 1)}
-		tx.number, tx.rival = uint32(call.conflicts+1), contended
+		tx.number, tx.queueKey = uint32(call.conflicts+1), contended
 		err := tx.run(work)
 		failure := tx.failure
 		var written []WriteResult
@@ -206,9 +206,9 @@ type Tx struct {
 	// opening holds a token while a request may open the view. It guards view, which never changes once it is set.
 	opening chan struct{}
 	view    []byte
-	// number counts the runs from 1, and rival names the latest conflict. The request that opens the view has both.
-	number uint32
-	rival  string
+	// number counts the runs from 1, and queueKey names the latest conflict. The request that opens the view has both.
+	number   uint32
+	queueKey string
 
 	// mu guards the other fields. Once hasEnded is set, only the commit changes any.
 	mu       sync.Mutex

@@ -175,7 +175,7 @@ func (tx *Tx) sendUnlessOpen(request *norikvpb.TxnRequest, onlyToOpen bool) (*no
 	defer func() { <-tx.opening }()
 	tx.runs.startReading()
 	request.OpenView = norikvpb.ViewKind_VIEW_KIND_TRANSACTION
-	request.Run, request.Contended = tx.number, bytesOf(tx.rival)
+	request.Run, request.Contended = tx.number, bytesOf(tx.queueKey)
 	response, err := tx.client.sendToView(tx.ctx, request)
 	tx.view = response.GetView()
 	return response, err

@@ -23,7 +23,7 @@ func (c *Client) sendToView(ctx context.Context, request *norikvpb.TxnRequest) (
 		d.scan = &norikvpb.ScanRequest{Prefix: request.SnapshotPrefix}
 	}
 	if opens {
-		// Rivals wait for their turn, and snapshots for the next cut.
+		// Contended transactions wait in a queue, and snapshots for the next cut.
 		d.wait = attemptMax
 	}
 	response := new(norikvpb.TxnResponse)

@@ -29,7 +29,7 @@ from ._types import Committed, Entry, KeyEntry, Seconds, Version, Versions, quot
 from ._views import ViewTxn, opened_view, read_in_parts
 from ._write_buffer import UNCOMMITTED, Overlay, WriteBuffer, is_covered, is_in_scan
 
-# The nodes let rivals take turns, so a long backoff would only starve the calls that have waited longest.
+# The nodes queue conflicting runs, so a long backoff would only starve the calls that have waited longest.
 _IMMEDIATE_RERUNS = 3
 _BACKOFF_MAX_MS = 20
 _OPEN_HOLD_MAX = 10.0
@@ -181,7 +181,7 @@ class Run(Notifier):
         """Called by each thread or task that uses the run."""
         self._scope = scope
         self._slips = slips
-        self._rivalry: dict[str, Any] = {"run": reruns.conflicts + 1, "contended": latest_conflict}
+        self._hints: dict[str, Any] = {"run": reruns.conflicts + 1, "contended": latest_conflict}
         self._pid = os.getpid()
         self._view = b""
         self._adding = threading.RLock()
@@ -407,9 +407,9 @@ class Run(Notifier):
         if self._view:
             return (yield from send(ViewTxn(reads=keys, view=self._view), self._scope))
         self.reruns.start_reading()
-        row = ViewTxn(reads=keys, open_view="VIEW_KIND_TRANSACTION", scan_prefix=scan_prefix, **self._rivalry)
+        row = ViewTxn(reads=keys, open_view="VIEW_KIND_TRANSACTION", scan_prefix=scan_prefix, **self._hints)
         call = Call((row,), self._scope)
-        # Rivals that open their views on one node take turns there. That wait must not be mistaken for a stall.
+        # The node may queue the request behind conflicting runs. That wait must not be mistaken for a stall.
         call.affinity, call.operations[0].hold = row.key, min(_OPEN_HOLD_MAX, self._scope.timeout / 2)
         yield call
         response = call.result()

@@ -1,5 +1,29 @@
-// Finds the writes and reads that the function of a `transact` or an update makes through its own client.
-// clients/views.md has the rules.
+// Finds the writes and reads that the function of a `transact` or an update makes through its own client, instead of
+// through `tx`. clients/views.md has the rules.
+//
+// That mistake is easy to make, as by calling a helper that uses `db`:
+//
+//   await db.transact(async (tx) => {
+//     const stock = await tx.getJson('stock');
+//     await db.putJson('stock', stock - 1); // should be tx.putJson
+//     tx.putJson('order', { stock });
+//   });
+//
+// The put through `db` is applied at once, and changes a key that the transaction has read. So the commit conflicts,
+// the function runs again, and the stock falls with every run until the timeout. In the opposite mistake, a get through
+// `db` is followed by a put through `tx`. The commit would not check that read, and could lose an update.
+//
+// Refusing `db` while a transaction runs is no answer: the other callers of the process share that client, and a
+// function may write a log entry through it on purpose. So the client finds out which call each operation belongs to:
+//
+//  1. `Reruns` stands for one call of `transact` or an update. It runs the function in an `AsyncLocalStorage` context.
+//  2. The client passes each write and read to `OwnWrites`, which finds the call by that context. If calls are nested,
+//     the operation counts for the outer ones too.
+//  3. After a conflict, `Reruns` checks whether the function itself has written a key that it had read. The second
+//     such conflict ends the call with an error that names the key. The first may be a coincidence, or a one-time
+//     initialization.
+//  4. A read is reported to the current run (transact-buffer.ts), which adds a check to the commit if `tx` then writes
+//     that key.
 import { OPERATION_KIND } from 'norikv-protocol';
 import { checkInteger } from './checks.js';
 import { invalidArgument, NoriError } from './errors.js';
@@ -18,7 +42,7 @@ interface Runtime {
   readonly process?: { getBuiltinModule?(name: string): { AsyncLocalStorage: new () => Storage } | undefined };
 }
 
-/** A row of an operation or a write of a transaction. */
+/** A single put or delete, whose kind is a code of the protocol, or a write of a transaction, whose kind is a name. */
 interface Write {
   readonly key: Uint8Array;
   readonly kind: string | number;
@@ -31,7 +55,9 @@ interface Outcome {
   readonly writes?: readonly Outcome[];
 }
 
+/** A write that a call's function has made through the client. */
 interface OwnWrite extends Write {
+  /** Its response has not arrived yet. */
   isPending: boolean;
 }
 
@@ -43,13 +69,14 @@ interface Run {
   onClientWrite(id: string, endedAt: number): void;
 }
 
-/** Advances when a function's write through a client has ended. */
+/** A logical clock that orders reads and writes. It advances when a function's write through a client has ended. */
 let writeClock = 0;
 
+/** Reports the version that a read has found. Undefined: the key is absent. */
 export type ReadRecorder = (key: Uint8Array, version: Version | undefined) => void;
 
-/** Whether a write of this key, as {@link binaryText}, changes what a run has read. */
-export type ReadTest = (id: string, isTouch: boolean) => boolean;
+/** Whether a write of this key, as {@link binaryText}, changes what a run has read. A touch keeps the version. */
+export type ReadTest = (id: string, kind: Write['kind']) => boolean;
 
 /**
  * Attributes the writes and reads of one client to the calls whose functions make them, by their asynchronous context.
@@ -90,7 +117,10 @@ export class OwnWrites {
     return innermost && recorderOf(innermost);
   }
 
-  /** Returns a promise that settles like `sent`. */
+  /**
+   * Notes a write for the calls whose function is making it. It counts from now on, and is forgotten again if its
+   * result shows that it has changed nothing. Returns a promise that settles like `sent`.
+   */
   record<Result>(sent: Promise<Result>, given: Write | readonly Write[]): Promise<Result> {
     const innermost = this.#callCount > 0 ? this.#storage?.getStore() : undefined;
     if (innermost === undefined) return sent;
@@ -133,14 +163,15 @@ const recorderOf = (innermost: Reruns): ReadRecorder | undefined => {
 
 const isDelete = (kind: Write['kind']): boolean => kind === 'delete' || kind === OPERATION_KIND.delete;
 
-/** Decides whether one call may run its function again after a conflict. */
+/** One call of `transact` or an update. It decides whether the function may run again after a conflict. */
 export class Reruns {
   /** The call whose function has made this one. */
   readonly outer: Reruns | undefined;
   /** The function's writes through the client that the current run may have missed. */
   readonly writes = new Set<OwnWrite>();
-  /** Undefined for an update. */
+  /** The run that receives the function's reads. Undefined for an update, which reads only its own key. */
   current: Run | undefined;
+  /** Whether any run has written through the client, or may have. */
   hasWritten = false;
   hasEnded = false;
   conflicts = 0;
@@ -156,13 +187,13 @@ export class Reruns {
     this.#maxAttempts = maxAttempts;
   }
 
-  /** For the end of a message which says that the call wrote nothing. */
+  /** A sentence to append to an error which says that the call wrote nothing. Empty if its function has not either. */
   get caveat(): string {
     const mayHaveWritten = this.#storage ? this.hasWritten || this.writes.size > 0 : this.conflicts > 0;
     return mayHaveWritten ? '. Any writes that its function made through the client were applied in each run' : '';
   }
 
-  /** What a call that has failed has written, to follow "so". */
+  /** The end of an error message such as "The check does not hold, so …". */
   get outcome(): string {
     const { caveat } = this;
     return caveat ? `the call was not applied${caveat}` : 'nothing was written';
@@ -178,7 +209,7 @@ export class Reruns {
     if (kind !== 'touch') this.current?.onClientWrite(binaryText(key), ++writeClock);
   }
 
-  /** A run begins to read, and will see the writes that have ended. */
+  /** A run begins to read. It will see the writes that have ended, so those cannot cause its conflict. */
   onFirstRead(): void {
     for (const write of this.writes) if (!write.isPending) this.writes.delete(write);
   }
@@ -190,7 +221,7 @@ export class Reruns {
    */
   onConflict(conflict: string, hasRead: ReadTest, subject: string, remedy: string): void {
     this.conflicts++;
-    const own = [...this.writes].find(({ key, kind }) => hasRead(binaryText(key), kind === 'touch'));
+    const own = [...this.writes].find(({ key, kind }) => hasRead(binaryText(key), kind));
     if (own !== undefined) {
       if (this.#hasOwnConflict) {
         throw invalidArgument(
@@ -199,7 +230,7 @@ export class Reruns {
         );
       }
       this.#hasOwnConflict = this.hasWritten = true;
-      // A slow write must not count again for the next run.
+      // A write that is still in flight must not count again for the next run.
       this.writes.clear();
     }
     if (this.conflicts === this.#maxAttempts) {

@@ -23,7 +23,7 @@ const hasPrefix = (key: Uint8Array | undefined, prefix: Uint8Array): boolean =>
 export class SnapshotView {
   readonly #host: ViewHost;
   readonly #view: Uint8Array;
-  /** An older node ignores it, so the client checks the reads too. */
+  /** A node of an older release ignores the prefix, so the client checks the reads too. */
   readonly #prefix: Uint8Array;
   #leave: (() => void) | undefined;
   #error: NoriError | undefined;
@@ -31,9 +31,10 @@ export class SnapshotView {
 
   /**
    * An abort does not cancel the request, so that the snapshot can be closed when it arrives.
-   * @param implicit it serves only one scan or count
+   * @param purpose a snapshot for one scan or count is implicit: a node may end it early to make room for another
    */
-  static async open(host: ViewHost, options: SnapshotOptions, implicit?: true): Promise<SnapshotView> {
+  static async open(host: ViewHost, options: SnapshotOptions, purpose?: 'scan'): Promise<SnapshotView> {
+    const implicit = purpose === 'scan' || undefined;
     const { prefix = '', timeoutMs, signal } = options;
     // The caller may reuse its bytes.
     const snapshotPrefix = new Uint8Array(toBound(host.rows.toBytes, 'prefix', prefix));
@@ -93,7 +94,7 @@ export class SnapshotView {
     return found.map((read) => read && toEntry(read.value, read.version, read.expiresAtMs));
   }
 
-  /** The next read reports a lost snapshot. */
+  /** Keeps the snapshot from ending as idle. A failure is ignored, because the next read reports a lost snapshot. */
   renew(): void {
     this.#send({}, RENEW_MS).catch(ignore);
   }
@@ -108,7 +109,7 @@ export class SnapshotView {
     return this.#closing;
   }
 
-  /** The prefix routes the request. */
+  /** The prefix is sent only to route the request to the node that holds the snapshot. */
   #send(fields: { readonly closeView?: true }, timeoutMs: number): Promise<unknown> {
     return this.#host.send({ ...EMPTY_TXN, ...fields, view: this.#view, snapshotPrefix: this.#prefix }, { timeoutMs });
   }
@@ -145,7 +146,7 @@ export class SnapshotPages implements ScanSource {
       if (first !== undefined) return first;
     }
     const options = { prefix, timeoutMs: this.#timeoutMs, signal: this.#signal };
-    this.#view ??= await SnapshotView.open(this.#host, options, true);
+    this.#view ??= await SnapshotView.open(this.#host, options, 'scan');
     this.#pages ??= this.#start(this.#view);
     // After an abort, the page fails with CANCELLED instead.
     if (!this.#signal?.aborted) this.#view.bytes();

@@ -12,13 +12,13 @@ const SAFE_MAX = /* @__PURE__ */ BigInt(Number.MAX_SAFE_INTEGER);
 
 const isInt64 = (value: bigint): boolean => BigInt.asIntN(64, value) === value;
 
-/** The default bounds of a number are not the caller's conditions. */
+/** The bounds that the caller has set. The safe integers, which bound every `number` by default, do not count. */
 const boundsOf = ({ min, max }: Increment): (bigint | undefined)[] => [
   min === -SAFE_MAX ? undefined : min,
   max === SAFE_MAX ? undefined : max,
 ];
 
-/** The first's bounds apply before the second amount is added, so they move by it. */
+/** Merges two increments. The bounds of the first apply before the second amount is added, so they move by it. */
 const sum = (first: Increment, second: Increment): Increment | undefined => {
   const [low, high] = boundsOf(first).map((bound) => (bound === undefined ? bound : bound + second.by));
   const min = low === undefined || (second.min ?? low) > low ? second.min : low;

@@ -23,19 +23,19 @@ type Read = TxnReadFields | undefined;
 type Entry = { readonly value: Uint8Array; readonly version: Version | undefined } | undefined;
 type Rejection = Extract<TxnResultFields, { ok: false }>;
 
-/** The gets of one tick. */
+/** The gets that the function starts together. They share a request. */
 interface Batch {
   readonly keys: Uint8Array[];
   readonly found: Promise<Read[]>;
 }
 
-/** What a run tells the node that opens its view, which lets rivals take turns by it. */
-export type Rivalry = Pick<TxnFields, 'run' | 'contended'>;
+/** What a run tells the node that opens its view, so that the node can queue it behind conflicting transactions. */
+export type QueueHints = Pick<TxnFields, 'run' | 'contended'>;
 
 const KEYS_NAMED_MAX = 5;
 const ALL_KEYS = new Uint8Array(0);
 
-/** The bytes by which the nodes know the rivals for a range. */
+/** The bytes that name a range's contention queue on the nodes. */
 const hintOf = ({ prefix, start }: ScanRange): Uint8Array => (prefix.length > 0 ? prefix : (start ?? ALL_KEYS));
 
 const versionIn = (check: TxnCheckFields | undefined): string | undefined =>
@@ -55,13 +55,14 @@ const refuseUnawaited = (): never => {
   throw invalidArgument('The promise of a read of tx was used as its result. Add await');
 };
 
-/** Spreading an object also reads its symbols, which other enumerations skip. */
+/** A getter under this key detects a spread, which reads an object's symbols. Other enumerations skip them. */
 const SPREAD = Symbol('await');
 
 /**
- * Notes whether any code awaits or catches it, also at the end of a chain of `then`. It is a subclass, because `await`
- * does not call the `then` of a plain promise. It throws if it is compared, converted or spread, which would otherwise
- * commit a wrong value.
+ * The promise that a read of `tx` returns. It guards against a forgotten `await`, which would commit a wrong value.
+ *
+ * It throws if it is compared, converted or spread. It also notes whether any code awaits or catches it, even at the
+ * end of a chain of `then`. It is a subclass, because `await` does not call the `then` of a plain promise.
  */
 class WatchedRead<Result> extends Promise<Result> {
   usage = { isHandled: false };
@@ -109,7 +110,7 @@ export class TransactRun {
   readonly #host: ViewHost;
   readonly #limits: () => OperationOptions;
   readonly #reruns: Reruns;
-  readonly #rivalry: Rivalry;
+  readonly #queueHints: QueueHints;
   readonly #refused: { readonly error: NoriError; readonly usage: WatchedRead<unknown>['usage'] }[] = [];
   readonly #reads = new Map<string, Promise<Read>>();
   readonly #readChecks = new Map<string, TxnCheckFields>();
@@ -120,15 +121,15 @@ export class TransactRun {
   #view: Uint8Array | undefined;
 
   /** @param limits returns the time left and the signal for a request */
-  constructor(host: ViewHost, limits: () => OperationOptions, reruns: Reruns, rivalry: Rivalry) {
+  constructor(host: ViewHost, limits: () => OperationOptions, reruns: Reruns, queueHints: QueueHints) {
     this.buffer = reruns.current = new TransactBuffer(host.scope);
     this.#host = host;
     this.#limits = limits;
     this.#reruns = reruns;
-    this.#rivalry = rivalry;
+    this.#queueHints = queueHints;
   }
 
-  /** Use after the end also prevents a commit that has not been sent, which would lack the late writes. */
+  /** Throws if `tx` is used after the function has returned. A commit that is not sent yet then fails too. */
   checkUsable(): void {
     if (this.hasEnded) {
       const error = invalidArgument(
@@ -141,7 +142,7 @@ export class TransactRun {
     if (this.failure !== undefined) throw this.failure;
   }
 
-  /** A conflict must not become an unhandled rejection while the function awaits another read. */
+  /** Wraps a read for the function. Its conflict must not become an unhandled rejection while another is awaited. */
   track<Result>(read: Promise<Result>): Promise<Result> {
     const watched = new WatchedRead<Result>((resolve, reject) => void read.then(resolve, reject));
     Object.defineProperty(watched, SPREAD, { enumerable: true, get: refuseUnawaited });
@@ -186,8 +187,8 @@ export class TransactRun {
   }
 
   /** Whether a write of this key since the first read makes the run conflict. A touch keeps the version. */
-  readonly hasRead: ReadTest = (id, isTouch) =>
-    (!isTouch && this.#reads.has(id)) ||
+  readonly hasRead: ReadTest = (id, kind) =>
+    (kind !== 'touch' && this.#reads.has(id)) ||
     this.#isInFailedRead?.(id) === true ||
     this.#ranges.some(({ covered }) => coverTest(covered)(id));
 
@@ -207,21 +208,21 @@ export class TransactRun {
     }
   }
 
-  /** A get of the key tells the node that the range needs only one leader. */
+  /** Opens the view for a scan. For a range of one key it gets that key, so that the node asks only one leader. */
   #open(range: ScanRange): Promise<unknown> {
     const key = onlyKeyOf(range);
     const hint = hintOf(range);
     return key ? this.#send([key]) : this.#send([], hint.length > 0 ? hint : undefined);
   }
 
-  /** Reports the keys that the run has got and not written to the function that has made this call. */
+  /** For a nested `transact`: tells the outer call which keys this run has read and not written. */
   reportReads(record: ReadRecorder): void {
     for (const [id, check] of this.#readChecks) {
       if (!this.buffer.writes.has(id)) record(check.key, check.kind === 'version' ? check.version : undefined);
     }
   }
 
-  /** Resolves to the error, unless the run has taken effect. */
+  /** Resolves to undefined if the run has taken effect, and otherwise to the error. */
   async commit(): Promise<NoriError | undefined> {
     const { checks, writes, clientChecks, rejection } = this.buffer;
     const checkCount = this.#readChecks.size + checks.length;
@@ -233,7 +234,7 @@ export class TransactRun {
       );
     }
     if (clientChecks === undefined && rejection === undefined) return await this.#submit([], [...writes.values()]);
-    // A write through the client that is still in flight may overtake the commit.
+    // The function's own write through the client may overtake the commit, and must not fail the check of a read.
     for (const { key, kind, isPending } of this.#reruns.writes)
       if (isPending && kind !== 'touch') clientChecks?.delete(binaryText(key));
     const added: TxnCheckFields[] = [];
@@ -248,7 +249,10 @@ export class TransactRun {
     return error?.code === 'INVALID_ARGUMENT' && room * added.length > 0 ? this.#commitWith(added, 0) : error;
   }
 
-  /** The checks of the client's reads that exceed `room` get a request of their own, just before the commit. */
+  /**
+   * @param added the checks for what the function has read through the client
+   * @param room how many of them fit into the commit. The others get a request of their own, just before it
+   */
   async #commitWith(added: readonly TxnCheckFields[], room: number): Promise<NoriError | undefined> {
     const writes = [...this.buffer.writes.values()];
     if (added.length <= room) return this.#submit(added, writes);
@@ -349,7 +353,7 @@ export class TransactRun {
     if (view === undefined) this.#reruns.onFirstRead();
     const fields: TxnFields = view
       ? { ...EMPTY_TXN, reads, view }
-      : { ...EMPTY_TXN, reads, openView: 'transaction', scanPrefix, ...this.#rivalry };
+      : { ...EMPTY_TXN, reads, openView: 'transaction', scanPrefix, ...this.#queueHints };
     const response = await this.#host.send(fields, this.#limits());
     this.#view ??= openedView(response);
     return response;

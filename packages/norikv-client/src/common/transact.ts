@@ -10,12 +10,12 @@ import { ignore, type ViewHost } from './view-reader.js';
 import type { Committed, Transaction } from './view-types.js';
 import { Wait } from './wait.js';
 
-/** The nodes let rivals take turns, so a long backoff would only starve the calls that have waited longest. */
+/** The nodes queue conflicting runs, so a long backoff would only starve the calls that have waited longest. */
 const IMMEDIATE_RERUNS = 3;
 const BACKOFF_MAX_MS = 20;
 /** A read in flight has the same deadline as the call, and needs a moment to report why it failed. */
 const READ_GRACE_MS = 50;
-/** For so long after a conflict, the first runs of a client's calls name it. */
+/** For so long after a conflict, the client's new calls mention it, so that a node may queue their first runs too. */
 const CONFLICT_NAMED_MS = 2_000;
 
 const REMEDY = 'Write through tx, and pass tx to helpers instead of nesting transact';
@@ -29,9 +29,16 @@ const unfinishedIn = (result: unknown): unknown[] => {
 };
 
 /**
- * Runs `work` and commits its writes, and starts over after a conflict. A conflict proves that nothing was written, so
- * the call commits at most once. Runs never overlap. The deadline, the signal and `close` end any wait, except that a
- * commit reports them itself, because only it knows whether the outcome is certain.
+ * Runs `work` and commits its writes, and starts over after a conflict.
+ *
+ * A client that held locks while its function ran could block all others by stalling. So the transaction is optimistic:
+ * each *run* of the function ({@link TransactRun}) reads current data, buffers its writes, and sends them in one commit
+ * together with what it has read. If two calls both read a balance of 10 and write 9, the first commits. The second
+ * gets a conflict, runs again, and writes 8.
+ *
+ * A conflict proves that nothing was written, so the call commits at most once. Runs never overlap. The deadline, the
+ * signal and `close` end any wait, except that a commit reports them itself, because only it knows whether the outcome
+ * is certain.
  */
 export const runTransact = async <Result>(
   host: ViewHost,

@@ -96,7 +96,7 @@ const homeKeyOf = ({ checks, reads, writes }: TxnFields, shardOf: ShardOf): Uint
   return keys[shards.indexOf(Math.max(...shards))]!;
 };
 
-/** Undefined if there is nothing to send. Rivals that open their views on one node take turns there. */
+/** Undefined if there is nothing to send. Views with the same first key are opened on the same node. */
 const routingKeyOf = (fields: TxnFields, shardOf: ShardOf | undefined): Uint8Array | undefined => {
   const { checks, reads, writes, view, openView, scanPrefix } = fields;
   const { snapshotPrefix } = fields;

@@ -59,7 +59,7 @@ export const runUpdate = async (
   toKeepTtl(keepTtl, ttlMs);
   checkSignal(signal);
   const deadlineMs = clock.now() + checkTimeout(timeoutMs);
-  const hasRead: ReadTest = (id, isTouch) => !isTouch && id === binaryText(key);
+  const hasRead: ReadTest = (id, kind) => kind !== 'touch' && id === binaryText(key);
 
   const timedOut = (): NoriError =>
     new NoriError(

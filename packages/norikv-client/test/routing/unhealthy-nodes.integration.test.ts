@@ -162,7 +162,7 @@ test('operations that a responsive node holds are forwarded by another, within t
   expect(others.flatMap(({ rows }) => rows)).toMatchObject([{ sequence: 1, isProxy: true }]);
 });
 
-test('a transaction that may be queued behind its rivals stays on its node for half of its timeout', async () => {
+test('a transaction that may be queued behind conflicting ones stays on its node for half of its timeout', async () => {
   const [leader, ...others] = await cluster();
   for (const node of [leader, ...others]) node.publish({ protocolRevision: 1 });
   const client = await connect([leader, ...others]);

@@ -2,13 +2,14 @@
 import type { GroupId } from '../domain/cluster/groups.js';
 import type { StoredValue } from './stored-value.js';
 
+/** One caller's reference to a cut, which several callers may share. */
 export interface Handle {
   readonly id: string;
   readonly user: string;
   readonly implicit?: boolean;
 }
 
-/** One caller's snapshot. */
+/** Names one caller's snapshot to a pinner. */
 export interface Claim {
   readonly cut: string;
   readonly handle: Handle;
@@ -56,6 +57,7 @@ export interface ReleaseRequest {
 
 export interface ReleaseReport {
   readonly unconfirmed: readonly GroupId[];
+  /** The cooldown that the leader asks for before its next freeze. An older release omits it. */
   readonly restMs?: number | undefined;
 }
 

@@ -19,8 +19,8 @@ export const CONTENTION_MUTANTS: readonly DirectedMutant[] = [
   directed(
     'writes-starve-a-prepare',
     queue('does not yield to'),
-    'A prepare yields to reads and writes that arrive after its turn began.',
-    patch('core/contention/group-waiters', 'if (!this.#turnNumbers.has(next)) ', ''),
+    'A prepare yields to reads and writes that arrive after it became eligible.',
+    patch('core/contention/group-waiters', 'if (!this.#order.has(next)) ', ''),
   ),
   directed(
     'lockers-starve-the-backlog',

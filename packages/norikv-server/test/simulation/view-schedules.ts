@@ -357,7 +357,7 @@ const viewsScheduled = async (sim: Simulation, rng: Rng): Promise<void> => {
   if (caller === undefined || sim.coverage['schedule completed']) return;
   for (const [name, schedule] of Object.entries(SCHEDULES)) {
     const stage = new Stage(sim, rng, caller, name.startsWith('a prefix'));
-    // This waits out the coordinator's rest after a slow cut, and wakes the groups.
+    // This waits out the coordinator's cooldown after a slow cut, and wakes the groups.
     await stage.snapshot();
     await stage.after(200, () => Promise.all(stage.history.keys.map((key) => stage.delete(key))));
     sim.log(`${stage.history.prefix} ${name}`);

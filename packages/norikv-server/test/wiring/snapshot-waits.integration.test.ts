@@ -71,7 +71,7 @@ test('under puts, snapshots follow each other within 11 round trips, and delay c
   expect(Math.max(...shares)).toBeGreaterThan(0.08);
 });
 
-test('a rest is proportional to the wait of a commit or a range validation, and not to the freeze', async () => {
+test('a cooldown is proportional to the wait of a commit or a range validation, and not to the freeze', async () => {
   c = await SnapshotCluster.launch('spread');
   const id = c.leaderOf(2);
   const restAfter = async (cut, wait) => {
@@ -90,7 +90,7 @@ test('a rest is proportional to the wait of a commit or a range validation, and 
   expect(await restAfter('validation', validate)).toEqual(proportional);
 });
 
-test('a leader allows one expired freeze without a rest, and refuses a coordinator that ignores its rests', async () => {
+test('one expired freeze is free, but a leader refuses a coordinator that ignores its cooldowns', async () => {
   c = await SnapshotCluster.launch('spread');
   const member = c.memberOf(c.leaderOf(2));
   const expire = async (cut) => {
@@ -105,7 +105,7 @@ test('a leader allows one expired freeze without a rest, and refuses a coordinat
   await expire('rested');
 });
 
-test('the coordinator waits out the rest of an older leader, which does not report it', async () => {
+test('the coordinator waits out the cooldown of an older leader, which does not report it', async () => {
   await launch();
   const { release } = CommitFreezes.prototype;
   vi.spyOn(CommitFreezes.prototype, 'release').mockImplementation(async function (request) {

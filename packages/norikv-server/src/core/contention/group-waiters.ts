@@ -52,6 +52,9 @@ interface KeyQueue {
 
 type Need = Pick<KeyWaiter, 'keys' | 'shared'> & Partial<Pick<KeyWaiter, 'mode'>>;
 
+/** A shared use of a key conflicts only with an exclusive lock. */
+type Use = 'shared' | 'exclusive';
+
 const shares = ({ mode, shared }: Need, key: string): boolean => mode === 'read' || shared?.has(key) === true;
 
 const firstOf = (waiters: ReadonlySet<KeyWaiter>): KeyWaiter | undefined => waiters.values().next().value;
@@ -85,16 +88,23 @@ const mustCoexist = (reserving: ReadonlySet<KeyWaiter>, newest: KeyWaiter, key: 
 };
 
 /**
- * Decides in which order the requests of one group get its locked keys (docs/rules.md, 18). A waiter is in the queues
- * of all its keys.
+ * Decides in which order the requests of one group get its locked keys (docs/rules.md, 18).
+ *
+ * A transaction over several groups locks its keys with a *prepare*, and unlocks them with a *resolve*. In between, its
+ * prepared part is the *locker* of those keys, and other requests for them wait. One queue in order of arrival would
+ * not do: if a thousand transfers wait for one account, a get of it or a lock's renewal would wait for all of them.
+ * Letting reads and writes always go first would starve the transfers instead. So the two kinds alternate, as in a
+ * phase-fair lock, and the get waits for about one transfer.
+ *
+ * A waiter is in the queues of all its keys.
  *
  *  - A *read* runs as soon as none of its keys is locked: right after the entry that unlocks the last one, and before
  *    the next entry is applied.
  *  - A *write*, which includes a decision, takes no lock. It runs as soon as no prepare is ahead of it in the log.
- *  - A *prepare* has its *turn* when it is the first for all its keys, and they are free. It lets the reads and writes
- *    go first that wait at that moment, but no later ones. The two kinds thus alternate, as in a phase-fair lock.
- *  - Prepares that hold no lock elsewhere enter that order one at a time per key. One that does hold locks therefore
- *    passes their backlog, and does not pass the wait on to the users of its other keys.
+ *  - A *prepare* becomes *eligible* when it is the first for all its keys, and they are free. It lets the reads and
+ *    writes go first that wait at that moment, but no later ones.
+ *  - A prepare that holds no lock in another group first waits in a *backlog*, from which one at a time per key joins
+ *    the prepares. One that does hold locks skips the backlog, because others are waiting for those locks meanwhile.
  *  - Requests that only check or read a key *share* it: they ignore each other's locks and places in its queue. A
  *    prepare still queues behind a waiting writer, so the lockers drain. All that share the key then run together.
  *
@@ -102,7 +112,7 @@ const mustCoexist = (reserving: ReadonlySet<KeyWaiter>, newest: KeyWaiter, key: 
  *
  * Invariants:
  *
- *  - For each of its keys, a read or write waits for the lockers, and for the prepares whose turn has already begun.
+ *  - For each of its keys, a read or write waits for the lockers, and for the prepares that were eligible first.
  *  - No waiter starves. A prepare joins the queues of all its keys at once, so they have no cycle.
  */
 export class GroupWaiters {
@@ -111,9 +121,9 @@ export class GroupWaiters {
   readonly #ranges = new Set<KeyWaiter>();
   /** The keys of the prepares that are on their way through the log. */
   readonly #reserved = new Map<string, Set<KeyWaiter>>();
-  /** Orders the arrivals of reads and writes, and the turns of prepares. */
-  readonly #turnNumbers = new Map<KeyWaiter, number>();
-  #lastTurnNumber = 0;
+  /** Numbers the reads and writes as they arrive, and the prepares as they become eligible. */
+  readonly #order = new Map<KeyWaiter, number>();
+  #lastOrder = 0;
   /** The keys whose waiters must be looked at. */
   readonly #changed = new Set<string>();
   #isWaking = false;
@@ -151,7 +161,7 @@ export class GroupWaiters {
       const length = longest?.waiters.length ?? 0;
       if (plain.size + prepares.size + backlog.size <= length || !test(key)) continue;
       // Waiters that all share a key are waiting for other keys.
-      if (exclusive.size === 0 && !this.#isTaken(key, true)) continue;
+      if (exclusive.size === 0 && !this.#isTaken(key, 'shared')) continue;
       const waiters = [...new Set([...plain, ...prepares, ...backlog])];
       if (waiters.length > length) longest = { key, waiters };
     }
@@ -193,12 +203,12 @@ export class GroupWaiters {
       (mode !== 'prepare' ? plain : holdsLocks ? prepares : backlog).add(waiter);
     }
     if (mode === 'prepare') this.wake(keys);
-    else this.#turnNumbers.set(waiter, ++this.#lastTurnNumber);
+    else this.#order.set(waiter, ++this.#lastOrder);
   }
 
   /** Takes a waiter out of its queues. Call {@link GroupWaiters.wake} afterwards. */
   remove(waiter: KeyWaiter): void {
-    this.#turnNumbers.delete(waiter);
+    this.#order.delete(waiter);
     if (this.#ranges.delete(waiter)) for (const key of this.#queues.keys()) this.#changed.add(key);
     for (const key of waiter.keys) {
       const { plain, prepares, backlog, exclusive } = this.#queues.get(key)!;
@@ -207,7 +217,10 @@ export class GroupWaiters {
       else this.#changed.add(key);
     }
     globalThis.NORI_CHECKS &&
-      mustHold('turns end with their waiters', this.#queues.size + this.#ranges.size > 0 || !this.#turnNumbers.size);
+      mustHold(
+        'only waiters have a place in the order',
+        this.#queues.size + this.#ranges.size > 0 || !this.#order.size,
+      );
   }
 
   /** A prepare has its result. */
@@ -249,11 +262,11 @@ export class GroupWaiters {
         for (const each of oldest.keys) this.#queues.get(each)!.prepares.add(oldest);
       }
     }
-    if (this.#isHeld(key, true)) return;
+    if (this.#isHeld(key, 'shared')) return;
     for (const waiter of plain) if (this.#isReady(waiter)) this.#run(waiter);
     for (const next of frontOf(prepares, key)) {
       if (!prepares.has(next) || this.#areTaken(next) || !this.#isFirst(next, 'prepares')) continue;
-      if (!this.#turnNumbers.has(next)) this.#turnNumbers.set(next, ++this.#lastTurnNumber);
+      if (!this.#order.has(next)) this.#order.set(next, ++this.#lastOrder);
       if (this.#mustYield(next)) continue;
       globalThis.NORI_CHECKS && mustBeQueuedEverywhere(next, this.#queues);
       this.#reserve(next);
@@ -270,9 +283,9 @@ export class GroupWaiters {
     });
   }
 
-  /** Whether a read or write from before the prepare's turn still waits, for shared locks or for another key. */
+  /** Whether a read or write from before the prepare became eligible still waits, for a shared lock or another key. */
   #mustYield(prepare: KeyWaiter): boolean {
-    const isEarlier = (waiter: KeyWaiter): boolean => this.#turnNumbers.get(waiter)! < this.#turnNumbers.get(prepare)!;
+    const isEarlier = (waiter: KeyWaiter): boolean => this.#order.get(waiter)! < this.#order.get(prepare)!;
     for (const key of prepare.keys) {
       const canShare = shares(prepare, key);
       if (!canShare) for (const range of this.#ranges) if (isEarlier(range) && range.covers!(key)) return true;
@@ -291,24 +304,24 @@ export class GroupWaiters {
   }
 
   /** Whether the key has a conflicting lock whose resolve is not on its way yet. */
-  #isHeld(key: string, canShare: boolean): boolean {
+  #isHeld(key: string, use: Use): boolean {
     const { releasing } = this.#deps;
     const table = this.#deps.table();
-    const locker = canShare ? table?.locks.get(key) : table?.lockerOf(key);
+    const locker = use === 'shared' ? table?.locks.get(key) : table?.lockerOf(key);
     if (locker === undefined) return false;
     for (const part of table!.sharers.get(key) ?? [locker]) if (!releasing.has(part)) return true;
     return false;
   }
 
   /** Whether a command that is proposed now would meet a lock on the key. */
-  #isTaken(key: string, canShare: boolean): boolean {
+  #isTaken(key: string, use: Use): boolean {
     const reserving = this.#reserved.get(key);
-    if (reserving !== undefined && !(canShare && shares(firstOf(reserving)!, key))) return true;
-    return this.#isHeld(key, canShare);
+    if (reserving !== undefined && !(use === 'shared' && shares(firstOf(reserving)!, key))) return true;
+    return this.#isHeld(key, use);
   }
 
   #areTaken(need: Need): boolean {
-    for (const key of need.keys) if (this.#isTaken(key, shares(need, key))) return true;
+    for (const key of need.keys) if (this.#isTaken(key, shares(need, key) ? 'shared' : 'exclusive')) return true;
     return false;
   }
 

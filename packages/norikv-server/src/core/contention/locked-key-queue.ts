@@ -20,6 +20,7 @@ const WAITERS_MAX = 100_000;
 const BYTES_MAX = 64 * 1024 * 1024;
 const RETRY_AFTER_MS = 50;
 
+/** What this class knows about one waiter. */
 interface Place {
   readonly sinceMs: number;
   /** The term in which this node led the group at the arrival, if it did. */
@@ -133,7 +134,7 @@ export class LockedKeyQueue {
     );
   }
 
-  /** The longest queue of each group, apart from those behind an overdue locker. */
+  /** The longest queue of each group. One behind an overdue locker is left out: its cause is a failure. */
   longestQueues(groupNowMs: (group: GroupId) => number): ContendedKey[] {
     const { clock, tableOf } = this.#deps;
     return [...this.#groups].flatMap(([group, waiters]) => {

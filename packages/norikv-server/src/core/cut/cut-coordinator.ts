@@ -1,4 +1,5 @@
 import type { Clock } from 'nori-io';
+import { mustHold } from 'nori-observe/invariants';
 import { type GroupId, groupIdAt } from '../../domain/cluster/groups.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import { type CutStep, decodeLogEnds, encodeCutStep, type LogEnd } from '../../domain/peer-calls/cut-step.js';
@@ -24,7 +25,7 @@ const RETRY_MS_MAX = 500;
 type Resume = (nodeId: string, ends: readonly LogEnd[]) => Promise<readonly LogEnd[]>;
 
 export interface CutCoordinatorDependencies {
-  /** This node's own. */
+  /** The participant on this node. */
   readonly participant: CutParticipant;
   readonly peers: Pick<GroupPeers, 'nodeId' | 'reachable' | 'membersOf'>;
   readonly leaders: LeaderLocator;
@@ -41,6 +42,11 @@ export interface CutCoordinatorDependencies {
 
 /**
  * Takes consistent cuts: one committed log position per group, which together describe the cluster at one instant.
+ *
+ * A backup copies each group's data up to its position. It is not enough to ask each leader for the end of its log,
+ * because the responses are from different moments. If a client writes an order in group 1 and then its invoice in
+ * group 2, an early response for group 1 and a late one for group 2 give an invoice without its order. Timestamps would
+ * need clocks that agree. So each leader keeps its logs from growing until all have responded.
  *
  * An attempt has three steps, each one round trip to the nodes' {@link CutParticipant}s:
  *
@@ -130,6 +136,11 @@ export class CutCoordinator {
     );
     if (!isUsable) throw paused.isComplete ? timeUnconfirmed() : leaderLost(paused.missing()[0]!);
     const ends = [...reported.values()].flat().sort((a, b) => a.group - b.group);
+    globalThis.NORI_CHECKS &&
+      mustHold(
+        'a cut has one position for each group',
+        ends.every(({ group }, at) => group === groupIdAt(at)),
+      );
     return { timeMs, positions: new Map(ends.map(({ group, term, index }) => [group, { term, index }])) };
   }
 

@@ -35,7 +35,7 @@ export interface CommitFreezesDependencies {
 interface Pin {
   readonly state: PinnedState;
   readonly parts: readonly { readonly group: GroupId; readonly part: PreparedPart }[];
-  /** The gate's entries at the pin. */
+  /** How many range validations had begun by the pin. */
   readonly validations: number;
 }
 
@@ -43,18 +43,18 @@ interface Attempt {
   readonly expiry: TimerHandle;
   /** The groups that this member led at the first step. */
   readonly groups: readonly GroupId[];
-  /** By group: a time that a sole voter with a full disk could not commit. */
+  /** By group: the time by which to judge expiry, if a group's only voter had no disk space to commit it. */
   readonly uncommittedMs: Map<GroupId, number>;
-  /** These end its freeze and open the gate. */
+  /** These end its freeze, and let range validations begin again. */
   readonly undo: (() => void)[];
   isOver: boolean;
   /** Resolves with whether there was something to prepare. */
   prepared?: Promise<boolean>;
   report?: Promise<FreezeReport>;
   pin?: Pin;
-  /** Since when a range validation has waited at the gate. */
+  /** Since when a range validation has waited for this attempt. */
   gatedSinceMs?: number;
-  /** For how long it had waited by the freeze. */
+  /** For how long it had waited when the freeze began. */
   gatedMs?: number;
   /** For how long a commit or a validation has waited for the freeze. */
   delayMs?: number;
@@ -63,6 +63,11 @@ interface Attempt {
 
 /**
  * A leader's steps in the cut of a snapshot. `SnapshotCuts` describes the protocol.
+ *
+ * During a *freeze*, the leader still appends and replicates entries, but does not advance its commit indexes. It must
+ * also keep out *range validations*, the step of a callback transaction between locking its keys and its decision. Such
+ * a transaction takes effect before the writes that follow its validation, so a cut must not have those without it.
+ * The leader therefore shuts the store's `ValidationGate`, and waits for the validations that are running.
  *
  * Invariants:
  *
@@ -135,7 +140,7 @@ export class CommitFreezes {
     return true;
   }
 
-  /** A new leader knows it only once it has committed an entry of its own term. */
+  /** A new leader knows what is committed only once it has committed an entry of its own term. */
   #knowsCommitIndex(group: GroupId): boolean {
     const { store } = this.#deps;
     return store.settledMachine(group)?.term === store.log.leaderTerm(group);
@@ -150,7 +155,7 @@ export class CommitFreezes {
     const groups = attempt.groups.filter(isServed);
     const hasAppliedAll = (): boolean =>
       groups.every((group) => store.position(group)?.index === history.commitIndex(group));
-    // The pin of a member that leads all groups is one instant by itself.
+    // A member that leads all groups pins them all at one instant, so it freezes only to let its applies catch up.
     if (groups.length < groupCount || !hasAppliedAll()) {
       this.#freezeCommits(attempt, groups);
       if (!hasAppliedAll()) await this.#until(attempt, clock.monotonic() + PAUSE_MS_MAX, hasAppliedAll);
@@ -193,6 +198,7 @@ export class CommitFreezes {
     const { store } = this.#deps;
     globalThis.NORI_CHECKS && mustHold('a running attempt pins once', !attempt.isOver && attempt.pin === undefined);
     const machines = groups.map((group) => store.settledMachine(group)!);
+    globalThis.NORI_CHECKS && this.#mustBePinnable(groups);
     const positions = machines.map(({ group, term, index, timeMs }) => ({
       group,
       term,
@@ -214,14 +220,24 @@ export class CommitFreezes {
     return { positions, prepared, committed };
   }
 
-  /** Keeps the pin if it confirms all positions. */
+  #mustBePinnable(groups: readonly GroupId[]): void {
+    const { store, history } = this.#deps;
+    mustHold('no range validation is undecided at a pin', store.validations.isEmpty);
+    for (const group of groups) {
+      const { term, index } = store.settledMachine(group)!;
+      mustHold('a pin has all that its group has committed', index === history.commitIndex(group), group, index);
+      mustHold("a pin has an entry of its leader's term", term === store.log.leaderTerm(group), group, term);
+    }
+  }
+
+  /** Ends the freeze, and keeps the pin if it confirms all positions. Without positions, it aborts the attempt. */
   async release({ cut, positions, committed, handles }: ReleaseRequest): Promise<ReleaseReport> {
     const { participant, held, groupCount, clock } = this.#deps;
     if (positions.length === 0) {
       this.#end(cut)?.state.close();
       this.#confirming.delete(cut);
       held.discard(cut);
-      return { unconfirmed: [], restMs: this.#budget.restMs(clock.monotonic(), 0) };
+      return { unconfirmed: [], restMs: this.#budget.cooldownMs(clock.monotonic(), 0) };
     }
     const attempt = this.#attempts.get(cut);
     if (attempt?.pin === undefined) return { unconfirmed: positions.map(({ group }) => group) };
@@ -230,14 +246,14 @@ export class CommitFreezes {
     // A lease counts only while all that is committed is applied, so it is tested before the freeze ends.
     const leading = participant.withoutNewerLeader(unchanged);
     this.#end(cut);
-    // Range validations get at least as much time as they have waited for others to end.
-    const restMs = Math.max(gatedMs, this.#budget.restMs(clock.monotonic(), attempt.delayMs ?? 0));
+    // The cooldown is also at least as long as new range validations had to wait for the running ones to end.
+    const restMs = Math.max(gatedMs, this.#budget.cooldownMs(clock.monotonic(), attempt.delayMs ?? 0));
     this.#confirming.add(cut);
     const confirmed = new Set(await leading);
     const isWanted = this.#confirming.delete(cut) && !participant.isClosed;
     const unconfirmed = positions.filter((position) => !isWanted || !confirmed.has(position));
     if (unconfirmed.length > 0) pin.state.close();
-    else held.add(cut, settle(pin, positions, new Set(committed)), handles);
+    else held.add(cut, completePin(pin, positions, new Set(committed)), handles);
     return { unconfirmed: unconfirmed.map(({ group }) => group), restMs };
   }
 
@@ -268,7 +284,7 @@ export class CommitFreezes {
     while (!isMet() && !attempt.isOver && clock.monotonic() < untilMs) await sleep(clock, POLL_MS);
   }
 
-  /** The caller takes over the pin. */
+  /** Ends the attempt. The caller must keep or close the returned pin. */
   #end(cut: string): Pin | undefined {
     const attempt = this.#attempts.get(cut);
     if (attempt === undefined) return undefined;
@@ -285,8 +301,9 @@ export class CommitFreezes {
 }
 
 /**
- * A snapshot judges expiry by the applied time, which in an idle group is old. Undefined: no key can be due.
- * @param uncommittedMs receives the time if a sole voter with a full disk cannot commit it
+ * Commits the current time to a group if a key may have expired since its last entry. A snapshot judges expiry by the
+ * applied time, so in an idle group it would otherwise show such keys. Undefined: no key can have expired.
+ * @param uncommittedMs receives the time if the group's only voter cannot commit it for lack of disk space
  */
 export const commitDueExpiries = (
   { store, clock }: Pick<CommitFreezesDependencies, 'store' | 'clock'>,
@@ -307,8 +324,11 @@ export const commitDueExpiries = (
 
 const partName = (attempt: AttemptId, group: GroupId, index: number): string => `${nameOf(attempt)}/${group}/${index}`;
 
-/** Overlays the committed parts. The others keep their keys from expiring, because they may still renew them. */
-const settle = (
+/**
+ * Completes a confirmed pin. The writes of its committed parts become the overlay. An undecided part stays invisible,
+ * but keeps its keys from expiring, because it may still renew them.
+ */
+const completePin = (
   { state, parts }: Pin,
   positions: readonly CutPosition[],
   committed: ReadonlySet<string>,

@@ -1,17 +1,20 @@
 import { PAUSE_MS_MAX } from '../cut/cut-participant.js';
 
-/** A delay of commits is paid for by a rest that is so many times as long. 9 would give a share of exactly a tenth. */
-const REST_FACTOR = 9.5;
-/** Longer rests pay off a debt. */
-const REST_FACTOR_MAX = 11;
-/** The rest that may be owed. It covers one freeze of full length, as when a leader has fallen silent. */
-const CREDIT_MS = REST_FACTOR * PAUSE_MS_MAX;
+/** After commits have waited, this multiple of that time must pass. 9 would give a share of exactly a tenth. */
+const COOLDOWN_FACTOR = 9.5;
+/** While earlier cooldowns are still owed, each one is up to this long, which pays off that debt. */
+const COOLDOWN_FACTOR_MAX = 11;
+/** The cooldown that may be owed. It covers one freeze of full length, as when a leader has stopped responding. */
+const CREDIT_MS = COOLDOWN_FACTOR * PAUSE_MS_MAX;
 /** A freeze may arrive a little earlier than advised. */
 const TOLERANCE_MS = 100;
 
 /**
- * Keeps the time for which one member's commits wait for snapshots below a tenth. A freeze during which nothing was to
- * be committed is free. The rest after a failed attempt is deferred, because its callers are still waiting.
+ * Keeps the time for which one member's commits wait for snapshots below a tenth, however many snapshots are opened.
+ *
+ * Each wait must be paid for by a *cooldown* without a freeze: if a commit has waited for 4 ms, the next freeze begins
+ * 38 ms later. A freeze during which nothing was to be committed is free. The cooldown after a failed attempt is owed
+ * instead, and spread over later cuts, because the callers of that attempt are still waiting for their snapshot.
  */
 export class FreezeBudget {
   /** When all delays so far will have been paid for. */
@@ -21,16 +24,19 @@ export class FreezeBudget {
   charge(sinceMs: number, untilMs: number): void {
     // A stall of the process is not the freeze's doing.
     const delayMs = Math.min(PAUSE_MS_MAX, untilMs - sinceMs);
-    this.#paidMs = Math.max(this.#paidMs, untilMs - delayMs) + (1 + REST_FACTOR) * delayMs;
+    this.#paidMs = Math.max(this.#paidMs, untilMs - delayMs) + (1 + COOLDOWN_FACTOR) * delayMs;
   }
 
   allowsFreeze(nowMs: number): boolean {
     return this.#paidMs - nowMs <= CREDIT_MS + TOLERANCE_MS;
   }
 
-  /** The rest that should follow now. @param delayMs for how long commits have waited for a cut that has succeeded */
-  restMs(nowMs: number, delayMs: number): number {
+  /**
+   * The cooldown that should follow now.
+   * @param delayMs for how long commits have waited for a cut that has succeeded
+   */
+  cooldownMs(nowMs: number, delayMs: number): number {
     const owedMs = this.#paidMs - nowMs;
-    return Math.max(0, owedMs - CREDIT_MS, Math.min(owedMs, REST_FACTOR_MAX * delayMs));
+    return Math.max(0, owedMs - CREDIT_MS, Math.min(owedMs, COOLDOWN_FACTOR_MAX * delayMs));
   }
 }

@@ -1,5 +1,6 @@
 import type { Clock } from 'nori-io';
 import type { Counter, Gauge, Meter } from 'nori-observe';
+import { mustHold } from 'nori-observe/invariants';
 import { LIMITS } from 'norikv-protocol';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { NO_VALUE } from '../../domain/kv/read.js';
@@ -15,29 +16,33 @@ import type { PinnedPage, PinnedState } from './pinned-state.js';
 import { checkKeysIn, checkRangeIn } from './prefix-checks.js';
 
 const IDLE_MS = LIMITS.snapshotIdleMsMax;
-/** Short reads keep working on a low disk. */
-const SPARED_MS = 1_000;
-/** A read reaches the pinners that it does not need only this often. */
+/** Low disk space does not end a snapshot younger than this, so that short reads keep working. */
+const LOW_DISK_GRACE_MS = 1_000;
+/** How often reads renew a snapshot on the pinners whose keys they do not need. */
 export const RENEW_MS = 2_000;
-/** Of all users together. Each cut slows compaction a little. */
+/** The limit for all users together. Each cut slows compaction a little. */
 const CUTS_MAX = 4096;
 const OVERLAY_BYTES_MAX = 64 * 1024 * 1024;
 const OVERRIDE_BYTES = 128;
 const ENDINGS_MAX = 4096;
 /** How long health reports that a snapshot was ended or refused. */
 const REPORTED_MS = 60_000;
-/** The estimate of pinned space falls only with compaction. So long after it has ended a cut, the limit is doubled. */
+/**
+ * For so long after a cut was evicted, the limit on pinned space is doubled. The estimate of that space falls only with
+ * compaction, so all younger cuts would otherwise be evicted too.
+ */
 const RECLAIM_MS = 10_000;
 const CONCURRENT_GETS = 16;
 const RETRY_AFTER_MS = 1_000;
 /**
- * For so long after its last use, a scan's own snapshot does not have to make room for another. Most abandoned ones
- * have served only their first page, so a flood of those displaces its own snapshots before those of running scans.
+ * For so long after its last read, an implicit snapshot that has served only a first page is not displaced. Most
+ * abandoned ones are of this kind, so a flood of them displaces each other, and not the snapshots of running scans.
  */
-export const FIRST_PAGE_SPARED_MS = 500;
-/** A running scan's reads may reach this pinner only as renewals. */
-const RUNNING_SPARED_MS = RENEW_MS + 1_000;
-const UNREAD_SPARED_MS = 5_000;
+export const FIRST_PAGE_GRACE_MS = 500;
+/** The same for a scan that has gone on. This pinner may hear of its reads only through renewals. */
+const RUNNING_GRACE_MS = RENEW_MS + 1_000;
+/** The same before the first read. */
+const UNREAD_GRACE_MS = 5_000;
 const ABSENT: StoredValue = { value: NO_VALUE, term: 0, index: 0, expiresAtMs: 0 };
 
 const REASONS = {
@@ -68,8 +73,8 @@ interface HeldHandle {
   readonly user: string;
   readMs: number;
   firstReadMs: number | undefined;
-  /** When it may be displaced. Infinity unless it is implicit. */
-  sparedUntilMs: number;
+  /** Until when it may not be displaced. Infinity unless it is implicit. */
+  protectedUntilMs: number;
 }
 
 interface HeldCut {
@@ -81,15 +86,23 @@ interface HeldCut {
 }
 
 /**
- * The cuts that this member holds, and their reads. Each caller has its own handle, and a cut stays pinned while it has
- * one. A read either comes from the pin or fails with `COMPACTED`.
+ * The pins that this member holds for open snapshots, by the ID of their cut, and the reads from them. Each caller has
+ * its own handle, and a cut stays pinned while it has one. A read either comes from the pin or fails with `COMPACTED`.
+ *
+ * A pin keeps compaction from reclaiming space, and a client may vanish without closing its snapshot. So this class
+ * also ends snapshots: those that are idle, and the oldest ones when they keep too much disk space or memory. An
+ * *implicit* snapshot, which an SDK opens for a single scan, is often abandoned, as by a caller who wanted only the
+ * first page. When a user has too many snapshots, an idle implicit one is therefore *displaced* by the new one.
  */
 export class HeldCuts {
   readonly #deps: HeldCutsDependencies;
   /** Oldest first. */
   readonly #cuts = new Map<string, HeldCut>();
   readonly #handlesByUser = new Map<string, number>();
-  /** By handle: the error messages of the latest ones. Callers that close in a loop must not displace the others. */
+  /**
+   * Why the latest handles have ended, for the error of a later read. The ordinary closes are kept apart, because they
+   * would soon push out the others.
+   */
   readonly #endings = { closed: new Map<string, string>(), forced: new Map<string, string>() };
   readonly #gauges: Readonly<Record<'open' | 'pinned' | 'oldest', Gauge>>;
   readonly #ended: ReadonlyMap<string, Counter>;
@@ -133,7 +146,7 @@ export class HeldCuts {
       const hasTooMany = (this.#handlesByUser.get(user) ?? 0) + pending >= this.#deps.perUserMax;
       if (!hasTooMany && this.#cuts.size < CUTS_MAX) return undefined;
       const next = this.#nextToDisplace(hasTooMany ? user : undefined);
-      const waitMs = (next?.handle.sparedUntilMs ?? Number.POSITIVE_INFINITY) - this.#deps.clock.monotonic();
+      const waitMs = (next?.handle.protectedUntilMs ?? Number.POSITIVE_INFINITY) - this.#deps.clock.monotonic();
       if (next === undefined || waitMs > 0) return this.#refuse(hasTooMany, waitMs);
       const { cut, id, handle } = next;
       this.#end(cut, id, 'displaced');
@@ -145,7 +158,7 @@ export class HeldCuts {
     let next: { cut: HeldCut; id: string; handle: HeldHandle } | undefined;
     for (const cut of this.#cuts.values()) {
       for (const [id, handle] of cut.handles) {
-        const isSooner = handle.sparedUntilMs < (next?.handle.sparedUntilMs ?? Number.POSITIVE_INFINITY);
+        const isSooner = handle.protectedUntilMs < (next?.handle.protectedUntilMs ?? Number.POSITIVE_INFINITY);
         if (isSooner && (user ?? handle.user) === handle.user) next = { cut, id, handle };
       }
     }
@@ -154,8 +167,8 @@ export class HeldCuts {
 
   #refuse(hasTooMany: boolean, waitMs: number): NodeError {
     const { perUserMax, clock } = this.#deps;
-    // The member that asks waits out a shorter time itself.
-    if (waitMs > FIRST_PAGE_SPARED_MS) {
+    // After a shorter wait the calling member retries by itself, so the client sees no refusal.
+    if (waitMs > FIRST_PAGE_GRACE_MS) {
       this.#refused.inc();
       this.#refusedMs = clock.monotonic();
     }
@@ -166,7 +179,7 @@ export class HeldCuts {
     return new NodeError('RESOURCE_EXHAUSTED', message, { retryAfterMs: Math.min(RETRY_AFTER_MS, Math.ceil(waitMs)) });
   }
 
-  /** Takes over the state. */
+  /** This class closes the state in the end. */
   add(id: string, state: PinnedState, handles: readonly Handle[]): void {
     if (this.#cuts.has(id)) {
       state.close();
@@ -184,8 +197,8 @@ export class HeldCuts {
     }
     const byId = new Map<string, HeldHandle>();
     for (const { id: handleId, user, implicit } of handles) {
-      const sparedUntilMs = implicit ? openedMs + UNREAD_SPARED_MS : Number.POSITIVE_INFINITY;
-      byId.set(handleId, { user, readMs: openedMs, firstReadMs: undefined, sparedUntilMs });
+      const protectedUntilMs = implicit ? openedMs + UNREAD_GRACE_MS : Number.POSITIVE_INFINITY;
+      byId.set(handleId, { user, readMs: openedMs, firstReadMs: undefined, protectedUntilMs });
     }
     this.#cuts.set(id, { id, state, overlayBytes, openedMs, handles: byId });
     for (const { user } of byId.values()) this.#count(user, 1);
@@ -196,6 +209,7 @@ export class HeldCuts {
     if (count === 0) this.#handlesByUser.delete(user);
     else this.#handlesByUser.set(user, count);
     this.#open += change;
+    globalThis.NORI_CHECKS && mustHold('a handle ends once', count >= 0, count);
     this.#gauges.open.set(this.#open);
   }
 
@@ -211,9 +225,9 @@ export class HeldCuts {
     if (!groups.every((group) => held.state.positions.has(group))) throw invalidView();
     known.readMs = this.#deps.clock.monotonic();
     known.firstReadMs ??= known.readMs;
-    if (Number.isFinite(known.sparedUntilMs)) {
-      const isRunning = known.readMs - known.firstReadMs > FIRST_PAGE_SPARED_MS / 2;
-      known.sparedUntilMs = known.readMs + (isRunning ? RUNNING_SPARED_MS : FIRST_PAGE_SPARED_MS);
+    if (Number.isFinite(known.protectedUntilMs)) {
+      const isRunning = known.readMs - known.firstReadMs > FIRST_PAGE_GRACE_MS / 2;
+      known.protectedUntilMs = known.readMs + (isRunning ? RUNNING_GRACE_MS : FIRST_PAGE_GRACE_MS);
     }
     return held.state;
   }
@@ -248,12 +262,12 @@ export class HeldCuts {
   ): Promise<Merged> {
     const pinned = this.#cuts.get(claim.cut)?.state;
     checkRangeIn(pinned?.prefix, page.range);
-    // An older member asks for all groups if only the bounds have the prefix.
+    // A member of an older release asks for all groups if the scan has the hash tag only in its bounds.
     const own = pinned?.prefix === undefined ? groups : [...pinned.positions.keys()];
     return this.#unlessDamaged(claim, this.stateOf(claim, own).scan(own, page, others));
   }
 
-  /** A repair replaces the replica, but not the pin. */
+  /** Corruption ends the snapshot, because a repair replaces the replica's data, but not the pin's. */
   #unlessDamaged<T>({ cut }: Claim, read: Promise<T>): Promise<T> {
     return read.catch((cause: unknown) => {
       if (!(cause instanceof NodeError) || cause.code !== 'CORRUPTION') throw cause;
@@ -307,9 +321,10 @@ export class HeldCuts {
     }
     for (const cut of this.#cuts.values()) {
       const reason = this.excessOf(cut.state, disk);
-      if (reason === undefined || (reason === 'disk' && atMs - cut.openedMs < SPARED_MS)) break;
+      if (reason === undefined || (reason === 'disk' && atMs - cut.openedMs < LOW_DISK_GRACE_MS)) break;
       this.#evict(cut, reason);
     }
+    globalThis.NORI_CHECKS && this.#mustMatchHandles();
     const [oldest] = this.#cuts.values();
     const pinnedBytes = oldest?.state.retainedBytes(nowMs()) ?? 0;
     const oldestMs = atMs - (oldest?.openedMs ?? atMs);
@@ -319,7 +334,19 @@ export class HeldCuts {
     return { oldestMs, pinnedBytes, pinnedBytesMax, endedBecause, hasRefused: atMs - this.#refusedMs < REPORTED_MS };
   }
 
-  /** The limit that a pin exceeds. One after which nothing was written costs no space, so it outlasts a low disk. */
+  /** A count that has drifted would refuse snapshots for good. */
+  #mustMatchHandles(): void {
+    const counts = Array.from(this.#cuts.values(), ({ handles }) => handles.size);
+    const handleCount = counts.reduce((sum, count) => sum + count, 0);
+    mustHold(
+      'the open snapshots are the handles of the held cuts',
+      handleCount === this.#open,
+      handleCount,
+      this.#open,
+    );
+  }
+
+  /** The limit that a pin exceeds. If nothing was written since the pin, it costs no space and survives a low disk. */
   excessOf(state: PinnedState, { isLow, freeBytes }: DiskSpace): 'space' | 'disk' | undefined {
     const { clock, nowMs, pinnedBytesMax } = this.#deps;
     const bytes = state.retainedBytes(nowMs());

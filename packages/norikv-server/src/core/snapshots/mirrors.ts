@@ -36,8 +36,14 @@ interface Mirror {
 /**
  * Lets a long scan read a snapshot from this member's own replicas, so that no values cross the network.
  *
- * A *mirror* pins the replicas that have applied the cut's positions. The log tells which keys with the scan's prefix
- * have changed since. Those keys, and the ones that were locked at the cut, are fetched from the pinners and overlaid.
+ * Only the leaders have pinned at the cut, and this member's replicas have moved on since. But few keys differ: of a
+ * million keys that an export reads, perhaps a hundred were written after the cut. A *mirror* is the snapshot rebuilt
+ * from that difference:
+ *
+ *  1. Wait until the replicas have applied the cut's positions, and pin them.
+ *  2. Read their logs from the cut on, to find the keys with the scan's prefix that have changed.
+ *  3. Fetch those keys from the pinners, and the ones that were locked at the cut, and overlay them on the pin.
+ *
  * A mirror is only a cache: the pinners still confirm each page's handle, and serve the pages when there is none.
  */
 export class Mirrors {
@@ -82,8 +88,10 @@ export class Mirrors {
       ({ group, index, timeMs }) =>
         (store.settledMachine(group)?.index ?? 0) >= index &&
         store.damage.of(group) === undefined &&
+        // Compaction must not have dropped a key that was still alive at the cut.
         store.snapshots.droppedToMs(group) <= timeMs &&
-        // Without expiry events, the log omits a batch's delete of an expired key. A group without a time had no keys.
+        // The log must show every change since the cut. Before a group logs expiry events, it omits a batch's delete of
+        // an expired key. That does not matter if the group had no time at the cut, and so no keys.
         (timeMs === 0 || (store.history.expiriesSince(group) ?? Number.POSITIVE_INFINITY) <= index),
     );
     if (positions.length === 0) return undefined;
@@ -101,7 +109,7 @@ export class Mirrors {
     }
   }
 
-  /** As `keyText`, from the positions up to at least what is applied at the call. Undefined: too many, or unknown. */
+  /** The keys, as `keyText`, that have changed between the positions and now. Undefined: too many, or unknown. */
   async #changedKeys(positions: readonly PinnedPosition[], prefix: string): Promise<Set<string> | undefined> {
     const { store, clock } = this.#deps;
     const applied = new Map<GroupId, number>(positions.map(({ group }) => [group, store.position(group)!.index]));

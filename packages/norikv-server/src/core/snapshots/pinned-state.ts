@@ -1,3 +1,4 @@
+import { mustHold } from 'nori-observe/invariants';
 import { LIMITS } from 'norikv-protocol';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { keyText } from '../../domain/codec/byte-text.js';
@@ -14,7 +15,7 @@ import type { ScanSlicer } from '../scan/scan-slicer.js';
 import { live } from '../state-machine/txn-evaluation.js';
 import type { Store } from '../store/store.js';
 
-/** What a key is in a snapshot, whatever the pinned storage has. */
+/** The value of a key in a snapshot, which replaces what the pinned storage has. */
 export interface Override {
   readonly key: Uint8Array;
   /** Undefined: absent. */
@@ -31,7 +32,11 @@ export interface PinnedPage {
   readonly skipMs: number;
 }
 
-/** The state of some groups at a cut: pinned storage, and an overlay of the keys that differ from it. */
+/**
+ * The state of some groups at a cut: pinned storage, and an *overlay* of the keys that differ from it. On a pinner, the
+ * overlay has the writes of transactions that had committed, but were not resolved yet. In a mirror, it also has the
+ * old values of the keys that were written after the cut.
+ */
 export class PinnedState {
   readonly positions: Map<GroupId, PinnedPosition>;
   /** By `keyText`: the earlier time by which the expiry of a key is judged, because a lock postpones it. */
@@ -42,6 +47,7 @@ export class PinnedState {
   readonly #unpins: readonly (() => void)[];
   /** Ascending. */
   #overlay: readonly Override[] = [];
+  #isClosed = false;
 
   /** Pins the store as it is now. */
   constructor(store: Store, positions: readonly PinnedPosition[], prefix?: Uint8Array) {
@@ -63,9 +69,18 @@ export class PinnedState {
 
   /** @throws NodeError `CORRUPTION` */
   async get(group: GroupId, key: Uint8Array): Promise<StoredValue | undefined> {
-    const override = this.#overlay[this.#countBelow(key, false)];
+    globalThis.NORI_CHECKS && this.#mustServe([group]);
+    const override = this.#overlay[this.#countBelow(key, { orEqual: false })];
     if (override !== undefined && compareKeys(override.key, key) === 0) return override.stored;
     return live(await this.#storage.read(group, key), this.#timeMsOf(group, key));
+  }
+
+  #mustServe(groups: readonly GroupId[]): void {
+    mustHold('a released pin serves no read', !this.#isClosed);
+    mustHold(
+      'a pin serves only the groups of its cut',
+      groups.every((group) => this.positions.has(group)),
+    );
   }
 
   #timeMsOf(group: GroupId, key: Uint8Array): number {
@@ -82,6 +97,7 @@ export class PinnedState {
     { range, shape, slicer, skipMs }: PinnedPage,
     others?: Promise<readonly Part[]>,
   ): Promise<Merged> {
+    globalThis.NORI_CHECKS && this.#mustServe(groups);
     const cursor = this.#storage.scanCursor(groups, range);
     try {
       const overrides = this.#overridesIn(range, new Set(groups));
@@ -118,13 +134,13 @@ export class PinnedState {
     { lower, lowerExclusive, upper, upperExclusive, reverse }: ScanRange,
     groups: ReadonlySet<GroupId>,
   ): Override[] {
-    const from = lower && this.#countBelow(lower, lowerExclusive);
-    const to = upper && this.#countBelow(upper, !upperExclusive);
+    const from = lower && this.#countBelow(lower, { orEqual: lowerExclusive });
+    const to = upper && this.#countBelow(upper, { orEqual: !upperExclusive });
     const overrides = this.#overlay.slice(from, to).filter(({ group }) => groups.has(group));
     return reverse ? overrides.reverse() : overrides;
   }
 
-  #countBelow(key: Uint8Array, orEqual: boolean): number {
+  #countBelow(key: Uint8Array, { orEqual }: { readonly orEqual: boolean }): number {
     let low = 0;
     for (let high = this.#overlay.length; low < high; ) {
       const middle = (low + high) >>> 1;
@@ -146,6 +162,7 @@ export class PinnedState {
   }
 
   close(): void {
+    this.#isClosed = true;
     // Closing the storage's pin resumes compaction, which must see the released expiry horizons.
     for (const unpin of this.#unpins) unpin();
     this.#storage.close();

@@ -11,7 +11,7 @@ const CALL_MS_MAX = 4_000;
 /** A pinner that cannot be reached is tried for so long, which covers a reconnection. */
 const RETRY_FOR_MS = 1_000;
 const RETRY_MS = 100;
-/** Of the time until a deadline. The rest lets the caller receive an error that names the cause. */
+/** A call may take this share of the time until the deadline, so that the caller still gets an error with the cause. */
 export const DEADLINE_SHARE = 0.9;
 
 export interface PinnerCallsDependencies {
@@ -124,7 +124,7 @@ export class PinnerCalls {
     ).catch(() => {});
   }
 
-  /** Does not wait: a pinner that misses the call ends the snapshot as an abandoned one. */
+  /** Does not wait: a pinner that misses the call ends the snapshot once it has been idle. */
   close({ cut, handle, pinners }: SnapshotView, message: string): void {
     for (const id of pinners)
       this.call(id, Number.POSITIVE_INFINITY, (member) => member.close({ cut, handle, message })).catch(() => {});

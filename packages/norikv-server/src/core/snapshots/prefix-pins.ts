@@ -1,4 +1,5 @@
 import type { Clock } from 'nori-io';
+import { mustHold } from 'nori-observe/invariants';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { keyText } from '../../domain/codec/byte-text.js';
 import { NodeError } from '../../domain/node-error.js';
@@ -37,7 +38,7 @@ export interface PrefixPinDependencies {
 export const pinPrefix = async (deps: PrefixPinDependencies, request: PinRequest): Promise<SnapshotView> => {
   const { nodeId, store, router, held, cuts, participant, clock, newId } = deps;
   const { handle, timeoutMs } = request;
-  // The request refers to a larger buffer.
+  // The request's bytes are part of a larger buffer, which the pin must not retain.
   const prefix = new Uint8Array(request.prefix);
   const group = router.groupOfPrefix(prefix);
   if (group === undefined) throw new NodeError('INVALID_ARGUMENT', 'The prefix has no whole hash tag.');
@@ -51,6 +52,8 @@ export const pinPrefix = async (deps: PrefixPinDependencies, request: PinRequest
     const machine = store.settledMachine(group);
     const refusal = store.damage.leaderRefusal(group);
     if (machine === undefined || participant.isClosed || refusal !== undefined) throw refusal ?? leaderChanged(group);
+    globalThis.NORI_CHECKS &&
+      mustHold('no key of the prefix has an exclusive lock at its pin', ![...machine.txns.locks.keys()].some(covers));
     const timeMs = Math.max(machine.timeMs, uncommittedMs.get(group) ?? 0);
     return new PinnedState(store, [{ group, term: machine.term, index: machine.index, timeMs }], prefix);
   });
@@ -59,7 +62,7 @@ export const pinPrefix = async (deps: PrefixPinDependencies, request: PinRequest
     state.close();
     throw refusal;
   }
-  // A late duplicate of the request pins another instant, which must not pass for this one.
+  // A late duplicate of the request pins another instant. A new ID keeps it from serving this snapshot's reads.
   const cut = newId();
   held.add(cut, state, [handle]);
   return { cut, handle, pinners: [nodeId], pinnerOfGroup: new Array<number>(router.groupCount).fill(0) };

@@ -1,4 +1,5 @@
 import type { Clock } from 'nori-io';
+import { mustAscend, mustHold } from 'nori-observe/invariants';
 import { type GroupId, groupIdAt, groupIndexOf } from '../../domain/cluster/groups.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
@@ -21,9 +22,12 @@ import type { HeldCuts } from './held-cuts.js';
 
 /** Its leader takes the cuts of all snapshots. */
 export const COORDINATING_GROUP: GroupId = groupIdAt(0);
-/** An older member rests so many times as long as it has frozen, whether or not a commit has waited. */
-const OLDER_REST_FACTOR = 9;
-/** Short reads of snapshots all go to the leaders. Under writes, each caller therefore delays the next cut so long. */
+/** A member of an older release reports no cooldown. It needs this multiple of its freeze, even if nothing waited. */
+const OLDER_COOLDOWN_FACTOR = 9;
+/**
+ * While there are writes, each caller of a cut delays the next cut by this much. Short reads of snapshots all go to the
+ * leaders, so callers that open snapshots in a loop would otherwise take the leaders' time from the writes.
+ */
 const PACE_MS = 1;
 
 export interface SnapshotCutsDependencies {
@@ -52,28 +56,40 @@ type Pinners = Pick<SnapshotView, 'pinners' | 'pinnerOfGroup'>;
 type Plan = ReadonlyMap<string, readonly GroupId[]>;
 
 /**
- * Takes the cuts of snapshots through the {@link CutCoordinator}, one at a time. The callers that arrive during a cut
- * or the rest after it share the next one. Each leader runs these steps ({@link CommitFreezes}):
+ * Coordinates the cuts of snapshots, one at a time. snapshot-service.ts explains why a snapshot needs one.
  *
- *  1. `prepare` commits the time of the groups that may have expired keys, and lets range validations end. It has its
- *     own round only if the last cut had something to prepare, so that no leader freezes while another one waits.
- *  2. `freeze` stops committing, pins the state, and reports positions, prepared parts and commit records.
- *  3. `release` ends the freeze, confirms the positions, and overlays the parts whose home had a commit record.
+ * A backup's cut ({@link CutCoordinator}) would not do. It stops proposals and reports the ends of the logs, which may
+ * commit only later. A snapshot could then show a write that a later get still misses. So here the leaders stop
+ * *committing*. Each runs these steps ({@link CommitFreezes}):
  *
- * At the last pin, every pin had exactly what its groups had committed. A backup's pause would not do: it ends before
- * its positions commit, so a snapshot could have a write that a later get still misses.
+ *  1. `prepare` does whatever takes a round of replication: it commits the time of the groups that may have expired
+ *     keys, and waits for the range validations of transactions to end. It is a call of its own only if the last cut
+ *     had something to prepare, so that no leader is frozen while another one waits. Otherwise `freeze` begins with it.
+ *  2. `freeze` stops committing and pins the state. It reports the log positions, and for transactions over several
+ *     groups the prepared parts and the commit records.
+ *  3. `release` ends the freeze, and confirms that nothing was committed meanwhile.
  *
- * The next cut waits for the longest rest that a leader asks for. An attempt ends as soon as a call fails, a leader
- * that has not responded is replaced, or the coordinator's own freeze expires under writes. The next one then begins by
- * locating the leaders, so that nobody freezes again for a silent member.
+ * At the moment of the last pin, every pin therefore had exactly what its groups had committed.
+ *
+ * A transaction over several groups may be caught half applied: one group has its commit record, while another still
+ * has only its prepared part. The coordinator matches the two reports, and `release` tells the second leader to show
+ * that part's writes in the snapshot.
+ *
+ * A freeze delays writes, so each leader asks for a *cooldown* after it (freeze-budget.ts), and the next cut waits for
+ * the longest one. The callers that arrive during a cut or its cooldown share the next cut.
+ *
+ * An attempt ends as soon as a call fails, a leader that has not responded is replaced, or the coordinator's own freeze
+ * expires under writes. The next one then begins by locating the leaders, so that nobody freezes again for a member
+ * that does not respond.
  */
 export class SnapshotCuts {
   readonly #deps: SnapshotCutsDependencies;
   readonly #waiting: Caller[] = [];
   #isRunning = false;
-  #restUntilMs = Number.NEGATIVE_INFINITY;
-  /** The sum of the last cut's indexes. */
+  #cooldownEndMs = Number.NEGATIVE_INFINITY;
+  /** The sum of the last cut's indexes, which shows whether anything was written since. */
   #lastIndexSum = 0;
+  /** Whether the next cut has a separate round of `prepare`. */
   #preparesFirst = false;
   #hasFailed = false;
 
@@ -95,7 +111,7 @@ export class SnapshotCuts {
     while (this.#waiting.length > 0) {
       // The callers of one event loop iteration share a cut, and what it has committed is mostly applied by then.
       await new Promise<void>((resolve) => clock.nextTurn(resolve));
-      await this.#rest();
+      await this.#awaitCooldown();
       const callers = this.#admit(this.#waiting.splice(0));
       if (callers.length === 0) continue;
       const cut = newId();
@@ -112,14 +128,14 @@ export class SnapshotCuts {
     this.#isRunning = false;
   }
 
-  async #rest(): Promise<void> {
+  async #awaitCooldown(): Promise<void> {
     const { clock } = this.#deps;
-    while (this.#restUntilMs > clock.monotonic())
-      await sleepUnref(clock, Math.ceil(this.#restUntilMs - clock.monotonic()));
+    while (this.#cooldownEndMs > clock.monotonic())
+      await sleepUnref(clock, Math.ceil(this.#cooldownEndMs - clock.monotonic()));
   }
 
-  #restUntil(untilMs: number): void {
-    this.#restUntilMs = Math.max(this.#restUntilMs, untilMs);
+  #coolDownUntil(untilMs: number): void {
+    this.#cooldownEndMs = Math.max(this.#cooldownEndMs, untilMs);
   }
 
   #admit(callers: readonly Caller[]): Caller[] {
@@ -143,7 +159,7 @@ export class SnapshotCuts {
     return this.#deps.held.makeRoom(user, pending, (claim, message) => this.#closeOnOthers(claim, message));
   }
 
-  /** The current leaders are nearly always the pinners. Any other one ends the snapshot as an abandoned one. */
+  /** The current leaders are nearly always the pinners. Any other pinner ends the snapshot once it has been idle. */
   #closeOnOthers(claim: Claim, message: string): void {
     for (const id of this.#knownLeaders()?.keys() ?? this.#deps.peers.reachable()) {
       this.#member(id)
@@ -172,8 +188,8 @@ export class SnapshotCuts {
     const known = this.#hasFailed ? undefined : this.#knownLeaders();
     if (known !== undefined) return known;
     const located = await coordinator.leaders();
-    // The responses to the last abort have arrived by now.
-    await this.#rest();
+    // The leaders' responses to the failed attempt have arrived by now, and may have asked for a cooldown.
+    await this.#awaitCooldown();
     return new Map(Array.from(located, ([id, ends]) => [id, ends.map(({ group }) => group)]));
   }
 
@@ -190,10 +206,11 @@ export class SnapshotCuts {
       this.#hasFailed = true;
       this.#preparesFirst = true;
       const frozenMs = clock.monotonic() - startMs;
+      // A release without positions aborts the attempt.
       for (const id of plan.keys()) {
         this.#member(id)
           .release({ cut, positions: [], committed: [], handles: [] })
-          .then((report) => this.#restUntil(this.#restEndOf(report, clock.monotonic(), frozenMs)))
+          .then((report) => this.#coolDownUntil(this.#cooldownEndOf(report, clock.monotonic(), frozenMs)))
           .catch(() => {});
       }
       throw error;
@@ -206,10 +223,10 @@ export class SnapshotCuts {
     return Promise.all(Array.from(plan, ([id, groups]) => leaders.unlessReplaced(groups, id, step(this.#member(id)))));
   }
 
-  /** Call it when the report arrives. A member that refused the next cut would have the others freeze in vain. */
-  #restEndOf({ restMs }: ReleaseReport, sinceMs: number, frozenMs: number): number {
+  /** When the member will allow its next freeze. If it refused one, the other leaders would have frozen in vain. */
+  #cooldownEndOf({ restMs }: ReleaseReport, sinceMs: number, frozenMs: number): number {
     if (restMs !== undefined) return sinceMs + restMs;
-    return this.#deps.clock.monotonic() + OLDER_REST_FACTOR * Math.min(PAUSE_MS_MAX, frozenMs);
+    return this.#deps.clock.monotonic() + OLDER_COOLDOWN_FACTOR * Math.min(PAUSE_MS_MAX, frozenMs);
   }
 
   async #freeze(cut: string, plan: Plan, handles: readonly Handle[]): Promise<Pinners> {
@@ -232,19 +249,21 @@ export class SnapshotCuts {
     const reportOf = (id: string) => reports[members.indexOf(id)]!;
     const recorded = new Set(pinners.flatMap((id) => reportOf(id).committed));
     this.#preparesFirst = pinners.some((id) => reportOf(id).hasPrepared);
-    // The next freeze travels as long as the release, so a rest counts from here.
+    // The next freeze travels as long as the release, so a cooldown counts from here.
     const releaseMs = clock.monotonic();
-    let restEndMs = releaseMs;
+    let cooldownEndMs = releaseMs;
     await coordinator.confirm(members, byLeader, async (id, positions) => {
       const committed = reportOf(id).prepared.filter((name) => recorded.has(name));
       const release = this.#member(id).release({ cut, positions, committed, handles });
       const report = await leaders.unlessReplaced(plan.get(id)!, id, release);
-      restEndMs = Math.max(restEndMs, this.#restEndOf(report, releaseMs, clock.monotonic() - startMs));
+      cooldownEndMs = Math.max(cooldownEndMs, this.#cooldownEndOf(report, releaseMs, clock.monotonic() - startMs));
       return positions.filter(({ group }) => !report.unconfirmed.includes(group));
     });
-    this.#restUntil(restEndMs);
+    this.#coolDownUntil(cooldownEndMs);
     const indexSum = ends.reduce((sum, { index }) => sum + index, 0);
-    if (indexSum !== this.#lastIndexSum) this.#restUntil(clock.monotonic() + PACE_MS * handles.length);
+    globalThis.NORI_CHECKS && mustAscend('a cut has all that an earlier cut had', this.#lastIndexSum, indexSum);
+    globalThis.NORI_CHECKS && mustHold('a cut has one pinner for each group', ends.length === groupCount, ends.length);
+    if (indexSum !== this.#lastIndexSum) this.#coolDownUntil(clock.monotonic() + PACE_MS * handles.length);
     this.#lastIndexSum = indexSum;
     const pinnerOfGroup = new Array<number>(groupCount);
     pinners.forEach((id, at) => {

@@ -27,7 +27,7 @@ import type { PinnedPage, PinnedState } from './pinned-state.js';
 import { byPinner, type PinnerCalls, pinnerOf } from './pinner-calls.js';
 import { checkRangeIn } from './prefix-checks.js';
 
-/** A page that waits longer for a pinner leaves its admission slot to the scans of other snapshots. */
+/** Few pages are read at once (`ScanAdmission`). One that waits longer for a pinner lets another begin meanwhile. */
 const LATE_PART_MS = 100;
 const NO_GROUPS = GroupSet.ofSize(0);
 
@@ -40,6 +40,9 @@ export interface SnapshotScansDependencies {
   readonly mirrors: Mirrors;
   readonly clock: Clock;
 }
+
+/** How many keys each pinner is asked for: its expected share of the page, or a whole page. */
+type PartSize = 'share' | 'page';
 
 interface PageRequest extends PinnedPage {
   readonly view: SnapshotView;
@@ -67,39 +70,39 @@ export class SnapshotScans {
     const page = { view, deadlineMs, shape: shapeOf(query), range: rangeOf(query), slicer, skipMs };
     checkRangeIn(view.prefix, page.range);
     const pinnedGroup = view.prefix && router.groupOfPrefix(view.prefix);
-    const only = pinnedGroup ?? router.groupOfPrefix(prefix);
-    const groups = only === undefined ? this.#allGroups : [only];
-    const read = (asksWhole: boolean): Promise<Merged> =>
-      this.#read(groups, page, mirrors.find(view, prefix), asksWhole).catch((error: unknown) => {
+    const onlyGroup = pinnedGroup ?? router.groupOfPrefix(prefix);
+    const groups = onlyGroup === undefined ? this.#allGroups : [onlyGroup];
+    const read = (partSize: PartSize): Promise<Merged> =>
+      this.#read(groups, page, mirrors.find(view, prefix), partSize).catch((error: unknown) => {
         if (asNodeError(error).code !== 'CORRUPTION') throw error;
         mirrors.drop();
-        return this.#read(groups, page, undefined, asksWhole);
+        return this.#read(groups, page, undefined, partSize);
       });
     slicer.check();
     const merged = await this.#admission.run(query, async () => {
-      const first = await read(false);
+      const first = await read('share');
       const { keysMax } = page.shape;
+      // If the keys are spread unevenly, the shares do not fill the page. A small page is worth a second try.
       const isShort = keysMax <= SMALL_PAGE_MAX && first.count < keysMax && first.resume !== undefined;
-      return isShort && view.pinners.length > 1 ? read(true) : first;
+      return isShort && view.pinners.length > 1 ? read('page') : first;
     });
     const isLong = merged.resume !== undefined && (query.token.length > 0 || merged.count > SMALL_PAGE_MAX);
     if (isLong && pinnedGroup === undefined && this.#gainsFromMirror(groups, page)) mirrors.request(view, prefix);
     return pageOf(merged, page.shape);
   }
 
-  /** As for ordinary scans, a member reads its followers only if it can cache them. */
+  /** As for ordinary scans, reading the local followers pays only if their data fits into the cache. */
   #gainsFromMirror(groups: readonly GroupId[], { view, shape }: PageRequest): boolean {
     const { store, nodeId } = this.#deps;
     const canCache = !store.storage.exceedsCache || (shape.content !== 'values' && store.storage.cachesKeys);
     return canCache && groups.some((group) => store.isActive(group) && pinnerOf(view, group) !== nodeId);
   }
 
-  /** @param asksWhole whether each pinner is asked for a whole page instead of its share */
   async #read(
     groups: readonly GroupId[],
     page: PageRequest,
     mirror: PinnedState | undefined,
-    asksWhole: boolean,
+    partSize: PartSize,
   ): Promise<Merged> {
     const { nodeId, held, pinners } = this.#deps;
     const { view, shape, range, deadlineMs } = page;
@@ -122,9 +125,9 @@ export class SnapshotScans {
     const content = shape.content === 'values' ? 'values' : 'keys';
     const bytesMax = partBytesMax(remote.length + Math.min(1, local.length));
     const parts = Promise.all(
-      remote.map(([pinner, its]) => {
-        const keysMax = asksWhole ? limit : shareOf(limit, its.length / groups.length);
-        return this.#ask(pinner, its, page, { ...shape, content, keysMax, bytesMax });
+      remote.map(([pinner, ownGroups]) => {
+        const keysMax = partSize === 'page' ? limit : shareOf(limit, ownGroups.length / groups.length);
+        return this.#ask(pinner, ownGroups, page, { ...shape, content, keysMax, bytesMax });
       }),
     );
     const confirmed = mirror && pinners.renew(view, [...needed.keys()], deadlineMs);
@@ -137,7 +140,7 @@ export class SnapshotScans {
       return { entries: built.entries, count: built.count, resume: fits ? resume : built.last };
     };
     const merged = merge();
-    // The page must have its admission slot back before it ends.
+    // `ScanAdmission` must count the page as running again before it ends.
     await Promise.allSettled([responses, merged]);
     await responses;
     return merged;
@@ -145,14 +148,14 @@ export class SnapshotScans {
 
   #ask(
     pinner: string,
-    its: readonly GroupId[],
+    ownGroups: readonly GroupId[],
     { view, range, deadlineMs }: PageRequest,
     shape: PageShape,
   ): Promise<Merged> {
     const { pinners, router } = this.#deps;
     const { content, withExpiry, keysMax, bytesMax } = shape;
     const groups = GroupSet.ofSize(router.groupCount);
-    for (const group of its) groups.add(group);
+    for (const group of ownGroups) groups.add(group);
     const wanted = {
       groups,
       limit: Number.isFinite(keysMax) ? keysMax : 0,

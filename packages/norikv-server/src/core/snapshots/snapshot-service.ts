@@ -26,7 +26,7 @@ import { evaluateTxn } from '../state-machine/txn-evaluation.js';
 import type { Store } from '../store/store.js';
 import { within } from '../time/waiting.js';
 import { CommitFreezes, STEP_MS_MAX } from './commit-freezes.js';
-import { FIRST_PAGE_SPARED_MS, HeldCuts, type HeldCutsDependencies, invalidView } from './held-cuts.js';
+import { FIRST_PAGE_GRACE_MS, HeldCuts, type HeldCutsDependencies, invalidView } from './held-cuts.js';
 import { Mirrors } from './mirrors.js';
 import { DEADLINE_SHARE, PinnerCalls } from './pinner-calls.js';
 import { checkKeysIn } from './prefix-checks.js';
@@ -42,7 +42,7 @@ const OPENED_MAX = 1024;
 /** A disk is low if its free space is below both. */
 const LOW_DISK_SHARE = 0.1;
 const LOW_DISK_BYTES = 2 * 1024 ** 3;
-/** Of the IDs in a view, which comes from a client. */
+/** A view comes from a client, so the length of its IDs is limited. */
 const ID_LENGTH_MAX = 64;
 
 /** @throws NodeError unless the snapshot has this node's Raft groups */
@@ -71,11 +71,27 @@ export interface SnapshotServiceDependencies extends HeldCutsDependencies {
 }
 
 /**
- * Clients' snapshots on one member (docs/rules.md, "Snapshots").
+ * Clients' snapshots on one member (docs/rules.md, 20). Read this file first.
  *
- * {@link SnapshotCuts} has each leader pin its groups at one instant. For a prefix with a whole hash tag, only the
- * leader of that group pins ({@link pinPrefix}). Those members are the snapshot's *pinners* from then on ({@link
- * HeldCuts}). The view names them, so any member can serve a read without state of its own.
+ * A snapshot shows all keys as they were at one instant, for as long as the client reads it. Within one member that is
+ * easy: a *pin*, which is a snapshot of the LSM tree, keeps the old versions. But the Raft groups have different
+ * leaders, and share neither a log nor a trustworthy clock.
+ *
+ * It is not enough to let each leader pin when the request reaches it. Suppose that a client writes an order on member
+ * 1, and once that is acknowledged, its invoice on member 2. If member 1 pins before both writes and member 2 after
+ * them, the snapshot has an invoice without its order. The pins must form a *cut*: positions in all logs that were the
+ * latest committed ones at the same instant. So each leader briefly stops committing, from its own pin until all have
+ * pinned.
+ *
+ *  1. Open: one member coordinates the cut ({@link SnapshotCuts}), and each leader freezes its commits and pins
+ *     ({@link CommitFreezes}). A prefix with a whole hash tag lies in one group, and needs no cut ({@link pinPrefix}).
+ *  2. Hold: those leaders are the snapshot's *pinners* from then on, whoever leads later. Each keeps its pin
+ *     ({@link HeldCuts}). Callers that arrive together share a cut, and each gets its own *handle* to it.
+ *  3. Read: the client's *view* names the cut, the handle and the pinners. So any member can serve a read, without
+ *     state of its own, by calling them ({@link PinnerCalls}, {@link SnapshotScans}). For a long scan it may build a
+ *     local copy ({@link Mirrors}).
+ *  4. Close: a pin is released with its last handle. A pinner also ends a snapshot that is idle or keeps too much disk
+ *     space, and loses it in a restart. Reads then fail with `COMPACTED`.
  */
 export class SnapshotService implements SnapshotViews {
   /** Serves the calls of all members, including this one. */
@@ -117,7 +133,7 @@ export class SnapshotService implements SnapshotViews {
       scan: (request) => this.#scans.servePart(request, request.part, request.countOnly),
       describe: async (claim) => {
         const { positions, overlay, lockedSinceMs, prefix } = held.stateOf(claim);
-        // The mirror of an older member could serve keys outside the prefix.
+        // A member of an older release would build a mirror that serves keys outside the prefix.
         if (prefix !== undefined) throw new NodeError('INVALID_ARGUMENT', 'The snapshot of a hash tag has no mirrors.');
         const lockedKeys = [...overlay.map(({ key }) => key), ...Array.from(lockedSinceMs.keys(), keyBytes)];
         return { positions: [...positions.values()], lockedKeys };
@@ -141,7 +157,8 @@ export class SnapshotService implements SnapshotViews {
 
   async open(user: string, deadlineMs: number, { implicit = false, prefix }: SnapshotOptions): Promise<Uint8Array> {
     const { clock, codec, participant, leaders, router, newId } = this.#deps;
-    let only = prefix && router.groupOfPrefix(prefix);
+    // The group of the prefix's hash tag. Undefined: the snapshot needs a cut of all groups.
+    let onlyGroup = prefix && router.groupOfPrefix(prefix);
     const untilMs = clock.monotonic() + Math.min(OPEN_MS_MAX, DEADLINE_SHARE * (deadlineMs - clock.monotonic()));
     let cause = new NodeError('UNAVAILABLE', 'The leaders of the Raft groups did not respond in time. Retry.');
     let handle = { id: newId(), user, implicit };
@@ -149,30 +166,35 @@ export class SnapshotService implements SnapshotViews {
       if (participant.isClosed) throw new NodeError('UNAVAILABLE', 'The node is shutting down. Retry on another node.');
       const { revision } = leaders;
       try {
-        const view = await this.#attempt(only ?? COORDINATING_GROUP, untilMs, (member, timeoutMs) =>
-          only === undefined ? member.open({ handle, timeoutMs }) : member.pin({ handle, timeoutMs, prefix: prefix! }),
+        const view = await this.#attempt(onlyGroup ?? COORDINATING_GROUP, untilMs, (member, timeoutMs) =>
+          onlyGroup === undefined
+            ? member.open({ handle, timeoutMs })
+            : member.pin({ handle, timeoutMs, prefix: prefix! }),
         );
         if (view !== undefined) return codec.encode({ ...view, prefix });
         handle = { ...handle, id: newId() };
       } catch (error) {
         cause = asNodeError(error);
         // A short delay means that an abandoned scan's snapshot is about to make room.
-        if (cause.code === 'RESOURCE_EXHAUSTED' && !(cause.retryAfterMs! <= FIRST_PAGE_SPARED_MS)) throw cause;
-        // An older leader takes part only in the cuts of all groups.
-        if (cause.code === 'UNIMPLEMENTED' && only !== undefined) {
-          only = undefined;
+        if (cause.code === 'RESOURCE_EXHAUSTED' && !(cause.retryAfterMs! <= FIRST_PAGE_GRACE_MS)) throw cause;
+        // A leader of an older release takes part only in the cuts of all groups.
+        if (cause.code === 'UNIMPLEMENTED' && onlyGroup !== undefined) {
+          onlyGroup = undefined;
           continue;
         }
       }
       const pauseMs = Math.min(RETRY_MS_MIN * 2 ** round, RETRY_MS_MAX, untilMs - clock.monotonic());
-      await leaders.awaitChange(only ?? this.#allGroups, revision, Math.max(1, pauseMs));
+      await leaders.awaitChange(onlyGroup ?? this.#allGroups, revision, Math.max(1, pauseMs));
     }
     if (cause.code === 'RESOURCE_EXHAUSTED') throw cause;
     const code = cause.code === 'QUORUM_UNAVAILABLE' ? cause.code : 'UNAVAILABLE';
     throw new NodeError(code, `Cannot open a snapshot. ${cause.message}`, { cause });
   }
 
-  /** Undefined: the time is up, or the leader has been replaced without responding. The handle is then spent. */
+  /**
+   * Undefined: the time is up, or the leader has been replaced without responding. A snapshot that still arrives is
+   * closed, so the next attempt needs a new handle.
+   */
   async #attempt(
     group: GroupId,
     untilMs: number,
@@ -212,7 +234,7 @@ export class SnapshotService implements SnapshotViews {
         stored?.index ? stored : undefined,
       );
       let next = 0;
-      // This rejects the read if a pinner has left values out.
+      // A pinner omits the values beyond the size limit of a read. The evaluation then reports that limit.
       const result = resultOfVerdict(
         txn,
         evaluateTxn(txn, { version: NO_VERSION, timeMs: 0, get: () => found[next++] }),

@@ -215,16 +215,16 @@ export class PartialViews {
     const { leaders, clock } = this.#deps;
     const readSet = this.#readSets.get(keyText(view));
     if (readSet?.ranges === undefined || keyText(readSet.id) !== keyText(id)) return false;
-    return (
-      (await leaders.validate(readSet.baselines, readSet.ranges, NO_ATTEMPT, clock.monotonic() + timeoutMs)) ===
-      undefined
-    );
+    const deadlineMs = clock.monotonic() + timeoutMs;
+    const conflict = await leaders.validate(readSet.baselines, readSet.ranges, NO_ATTEMPT, deadlineMs);
+    return conflict === undefined;
   }
 
   close(): void {
     this.#timer?.cancel();
   }
 
+  /** Calls `extend` on the opening member, which may be this one. A failed call counts as a failed recheck. */
   #ask(
     openingMember: MemberId,
     request: Omit<ExtendRequest, 'timeoutMs'>,
@@ -241,6 +241,7 @@ export class PartialViews {
   ): Promise<readonly Baseline[] | undefined> {
     const { member, leaders } = this.#deps;
     const missing = lacking(readSet.baselines, members);
+    // The caller sends its own baseline along if that is missing, which saves a call back to it.
     const offered = reader?.baseline;
     const taken = await Promise.all(
       missing.map((each) => (each === offered?.member ? offered : leaders.baselineOf(each))),

@@ -70,14 +70,17 @@ test.each(['read', 'write', 'range'])('a %s of two busy keys waits only for thei
   expect(release('b').toSorted()).toEqual(['a1', 'b1', 'plain']);
 });
 
-test.each(['read', 'write', 'range'])('a prepare does not yield to a %s that arrives after its turn began', (kind) => {
-  for (const key of 'bc') addPrepares(key, 1);
-  add('early', kind, 'ab');
-  addPrepares('a', 2);
-  add('late', kind, 'ac');
-  expect(release('b')).toEqual(['early', 'a0']);
-  expect([release('a'), release('c')]).toEqual([[], ['late', 'a1']]);
-});
+test.each(['read', 'write', 'range'])(
+  'a prepare does not yield to a %s that arrives after it became eligible',
+  (kind) => {
+    for (const key of 'bc') addPrepares(key, 1);
+    add('early', kind, 'ab');
+    addPrepares('a', 2);
+    add('late', kind, 'ac');
+    expect(release('b')).toEqual(['early', 'a0']);
+    expect([release('a'), release('c')]).toEqual([[], ['late', 'a1']]);
+  },
+);
 
 test('prepares that hold locks pass the backlog, and do not starve it', () => {
   addPrepares('a', 5);

@@ -39,7 +39,7 @@ final class Attempt {
     timeout = hold + (TIMEOUT << Math.min(operation.stalls, 16)) + Health.uploadTime(unansweredBytes);
   }
 
-  /** How long a healthy node may keep the request waiting for a lock, or for its turn among rivals. */
+  /** How long a healthy node may keep the request waiting for a lock, or in a contention queue. */
   private long holdOf(TxnRequest request) {
     if (request.getOpenView() != ViewKind.VIEW_KIND_TRANSACTION) return request.getLock().getWaitMs() * Time.MS;
     return Math.min(QUEUED_MAX, (operation.deadline - Time.now()) / 2);

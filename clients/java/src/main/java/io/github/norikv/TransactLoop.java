@@ -27,7 +27,7 @@ final class TransactLoop implements TransactRun.Sender {
 
   /** For so long after a conflict, the first runs of a client's calls name it. */
   private static final long CONFLICT_NAMED = 2000 * Time.MS;
-  /** The nodes let rivals take turns, so a long backoff would only starve the calls that have waited longest. */
+  /** The nodes queue conflicting runs, so a long backoff would only starve the calls that have waited longest. */
   private static final int IMMEDIATE_RERUNS = 3;
   private static final long BACKOFF_MAX_MS = 20;
   private static final int THREADS_MAX = 256;

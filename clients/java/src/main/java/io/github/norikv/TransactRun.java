@@ -51,8 +51,8 @@ final class TransactRun {
 
   private final Sender sender;
   private final OwnWrites ownWrites;
-  /** Has the fields by which the nodes let rivals take turns. */
-  private final TxnRequest rivalry;
+  /** Has the fields by which the nodes queue conflicting runs. */
+  private final TxnRequest queueHints;
   private final Thread functionThread = Thread.currentThread();
   private final AtomicInteger callsRunning = new AtomicInteger();
   private final ReentrantLock lock = new ReentrantLock();
@@ -76,7 +76,7 @@ final class TransactRun {
     this.ownWrites = ownWrites;
     this.slips = slips;
     writes = new WriteBuffer(slips, ownWrites.beginRun());
-    rivalry = TxnRequest.newBuilder().setRun(number).setContended(latestConflict).build();
+    queueHints = TxnRequest.newBuilder().setRun(number).setContended(latestConflict).build();
   }
 
   /** The key or range of a {@code CONFLICT}. */
@@ -213,7 +213,7 @@ final class TransactRun {
   private TxnResponse sendInView(TxnRequest.Builder request) {
     if (!view.isEmpty()) return sender.send(TxnCodec.raw(request.setView(view)));
     ownWrites.beginReads();
-    request.mergeFrom(rivalry);
+    request.mergeFrom(queueHints);
     TxnResponse response = sender.send(TxnCodec.raw(request.setOpenView(ViewKind.VIEW_KIND_TRANSACTION)));
     view = ViewRequests.opened(response);
     return response;

@@ -1235,7 +1235,7 @@ type TxnRequest struct {
 	// limit of open snapshots, an idle one of these is ended to make room. An older node ignores this field.
 	Implicit bool `protobuf:"varint,11,opt,name=implicit,proto3" json:"implicit,omitempty"`
 	// With `open_view` of a transaction: which run of its function this is, from 1. 0: the caller does not say. This
-	// field and the next are hints, by which the node lets rivals take turns. An older node ignores them.
+	// field and the next are hints, by which the node queues conflicting runs. An older node ignores them.
 	Run uint32 `protobuf:"varint,12,opt,name=run,proto3" json:"run,omitempty"`
 	// The key, or the prefix or else the start of the range, on which the previous run has conflicted. In a first run:
 	// that of the client's latest conflict, if it had one in the last 2 seconds.

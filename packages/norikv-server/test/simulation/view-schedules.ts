@@ -308,7 +308,7 @@ const SCHEDULES: Readonly<Record<string, (stage: Stage, keys: readonly string[])
       await reader.get(c);
     });
   },
-  'rivals insert into an empty range': (stage, keys) =>
+  'callbacks insert into an empty range': (stage, keys) =>
     Promise.all(
       keys.map((key) =>
         stage.transact(async ({ reader, write }) => {

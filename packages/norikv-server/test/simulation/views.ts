@@ -299,7 +299,7 @@ export class Views {
     if (write !== undefined) throw new Error(`${write} was applied, although its run of the callback was aborted`);
   }
 
-  /** For a healed cluster. @throws Error unless snapshots and rival callbacks succeed together */
+  /** For a healed cluster. @throws Error unless snapshots and conflicting callbacks succeed together */
   async checkProgress(rng: Rng): Promise<void> {
     const sim = this.#sim;
     const caller = sim.callers.find(({ kind }) => kind === 'sdk');
@@ -313,7 +313,7 @@ export class Views {
         });
       const calls = [...history.keys.map(insert), sim.pause(rng.int(40)).then(() => this.snapshot(caller, history))];
       if (!(await Promise.all(calls)).includes(false)) break;
-      if (round === ROUNDS_MAX) throw new Error('Snapshots or rival callbacks keep failing after healing');
+      if (round === ROUNDS_MAX) throw new Error('Snapshots or conflicting callbacks keep failing after healing');
       await sim.pause(2000);
     }
     if (rng.chance(ALONE_SHARE)) await this.#checkAlone(caller, rng);

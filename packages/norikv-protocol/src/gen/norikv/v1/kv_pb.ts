@@ -608,7 +608,7 @@ export type TxnRequest = Message<"norikv.v1.TxnRequest"> & {
 
   /**
    * With `open_view` of a transaction: which run of its function this is, from 1. 0: the caller does not say. This
-   * field and the next are hints, by which the node lets rivals take turns. An older node ignores them.
+   * field and the next are hints, by which the node queues conflicting runs. An older node ignores them.
    *
    * @generated from field: uint32 run = 12;
    */

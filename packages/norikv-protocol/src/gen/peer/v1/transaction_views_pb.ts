@@ -43,7 +43,7 @@ export type TransactionView = Message<"peer.v1.TransactionView"> & {
   ticket: number;
 
   /**
-   * When it was opened, on the opener's wall clock. Release 0.4.0 uses its monotonic clock.
+   * When it was opened, on the opening member's wall clock. Release 0.4.0 uses its monotonic clock.
    *
    * @generated from field: double opened_ms = 4;
    */
@@ -69,14 +69,14 @@ export type TransactionView = Message<"peer.v1.TransactionView"> & {
   firstBaselines: Baseline[];
 
   /**
-   * Only beside release 0.4.0, which announces no queues: the commit first calls GiveWay on the opener.
+   * Only beside release 0.4.0, which announces no queues: the commit first calls GiveWay on the opening member.
    *
    * @generated from field: bool gives_way = 8;
    */
   givesWay: boolean;
 
   /**
-   * The member that has the queue. Empty: the opener.
+   * The member that has the queue. Empty: the opening member.
    *
    * @generated from field: string queue_owner = 9;
    */

@@ -139,8 +139,8 @@ export class OwnWrites {
     };
     return sent.then(
       (result) => {
-        const { ok = true, writes: each = [result].flat() as Outcome[] } = result as Outcome;
-        end(({ kind }, at) => ok && (!isDelete(kind) || each[at]!.deleted));
+        const { ok = true, writes: each = [result].flat() as Outcome[] } = (result ?? {}) as Outcome;
+        end(({ kind }, at) => ok && (!isDelete(kind) || each[at]?.deleted));
         return result;
       },
       (error: NoriError) => {

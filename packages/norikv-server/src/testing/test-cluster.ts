@@ -159,7 +159,7 @@ export class TestCluster {
    * change when a node restarts.
    */
   readonly httpEndpoints: readonly string[];
-  /** In a secure cluster, the directory with `ca.crt` and `root.token`, for `NORIKV_CERTS_DIR`. */
+  /** In a secure cluster, the directory with `ca.crt`, for `NORIKV_CERTS_DIR`. Commands also need {@link rootToken}. */
   readonly certsDir: string | undefined;
   readonly #directory: ClusterDirectory;
   readonly #settings: NodeSettings;

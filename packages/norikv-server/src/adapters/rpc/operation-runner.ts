@@ -12,6 +12,7 @@ import {
 } from 'norikv-protocol';
 import { toHex } from '../../domain/codec/hex.js';
 import { isLongPoll } from '../../domain/kv/txn.js';
+import type { TxnMessage } from '../../domain/kv/txn-message.js';
 import { NodeError } from '../../domain/node-error.js';
 import type {
   KvOperations,
@@ -359,7 +360,7 @@ export class OperationRunner implements ResultSink {
         return 0;
       case OPERATION_KIND.txn:
       case OPERATION_KIND.readTxn:
-        return this.#startTxn(columns, clientId, arrivedMs);
+        return this.#startTxn(txnOfRow(this.#reader), columns, clientId, arrivedMs);
       case OPERATION_KIND.scan:
         void this.#startScan(arrivedMs);
         return GETS_PER_SLICE / SCANS_PER_SLICE;
@@ -415,13 +416,15 @@ export class OperationRunner implements ResultSink {
     }
   }
 
-  /** @returns the number of keys that the transaction reads */
-  #startTxn(columns: OperationColumns, clientId: string, arrivedMs: number): number {
+  /**
+   * Runs a transaction under the identity of the reader's row. The row's result is the encoded `TxnResponse`.
+   * @returns the number of keys that the transaction reads
+   */
+  #startTxn(txn: TxnMessage | NodeError, columns: OperationColumns, clientId: string, arrivedMs: number): number {
     const reader = this.#reader;
     const tag = this.#open(arrivedMs);
     if (this.#cancelledIds.size > 0 && this.#wasCancelled(tag)) return 0;
     const trace = this.#tracing && this.#beginTrace(tag, arrivedMs);
-    const txn = txnOfRow(reader);
     if (txn instanceof NodeError) {
       this.failed(tag, txn);
       return 0;

@@ -73,7 +73,7 @@ export class Rng {
     const out = [...elements];
     for (let i = out.length - 1; i > 0; i--) {
       const j = this.int(i + 1);
-      [out[i], out[j]] = [out[j] as T, out[i] as T];
+      [out[i], out[j]] = [out[j]!, out[i]!];
     }
     return out;
   }

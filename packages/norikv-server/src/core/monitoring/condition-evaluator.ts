@@ -15,8 +15,13 @@ const PENDING_MS = FAILOVER_MS;
 const RESOLVE_MS = 15_000;
 /** These describe which nodes are up, or the phase of a split, so they are listed only while they are true. */
 const CURRENT_ONLY: readonly ProblemCode[] = [
-  ...(['NODE_AWAY', 'WORKER_AWAY', 'NO_LEADER', 'FEW_COPIES'] as const),
-  ...(['SPLIT_PLANNED', 'SPLIT_RUNNING', 'SPLIT_FAILED'] as const),
+  'NODE_AWAY',
+  'WORKER_AWAY',
+  'NO_LEADER',
+  'FEW_COPIES',
+  'SPLIT_PLANNED',
+  'SPLIT_RUNNING',
+  'SPLIT_FAILED',
 ];
 /** A node is flapping if it became unreachable this many times within `FLAPS_MS`. */
 const FLAPS = 3;

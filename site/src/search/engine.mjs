@@ -17,7 +17,9 @@ const SYNONYM_WEIGHT = 0.6;
 /** A section may lack some topics of a query, if it has this share of what the most complete one has. */
 const COVERAGE_MIN = 0.6;
 
-const [GUIDES, INTERNALS, LAST] = [0, 1, 2];
+const GUIDES = 0;
+const INTERNALS = 1;
+const LAST = 2;
 /** By the first pattern that its address matches, the tier of a page and its weight within that tier. */
 const RANKS = [
   [/\/api\/norikv\/|\/docs\/formats\/|CHANGELOG/, LAST, 1],

@@ -1,5 +1,6 @@
-// Finds the writes and reads that the function of a `transact` or an update makes through its own client, instead of
-// through `tx`. clients/views.md has the rules.
+// Finds the writes and reads that the function of `transact`, `update` or `updateJson` makes through its own client,
+// instead of through `tx`. Those are its *own writes* here; what `tx` has buffered is in transact-buffer.ts.
+// clients/views.md has the rules.
 //
 // That mistake is easy to make, as by calling a helper that uses `db`:
 //
@@ -10,8 +11,9 @@
 //   });
 //
 // The put through `db` is applied at once, and changes a key that the transaction has read. So the commit conflicts,
-// the function runs again, and the stock falls with every run until the timeout. In the opposite mistake, a get through
-// `db` is followed by a put through `tx`. The commit would not check that read, and could lose an update.
+// and the function runs again. Without this file, as in a browser, the stock would fall with every run until the
+// timeout. In the opposite mistake, a get through `db` is followed by a put through `tx`. The commit would not check
+// that read, and could lose an update.
 //
 // Refusing `db` while a transaction runs is no answer: the other callers of the process share that client, and a
 // function may write a log entry through it on purpose. So the client finds out which call each operation belongs to:
@@ -22,8 +24,8 @@
 //  3. After a conflict, `Reruns` checks whether the function itself has written a key that it had read. The second
 //     such conflict ends the call with an error that names the key. The first may be a coincidence, or a one-time
 //     initialization.
-//  4. A read is reported to the current run (transact-buffer.ts), which adds a check to the commit if `tx` then writes
-//     that key.
+//  4. A read is reported to the current run (transact-buffer.ts), which adds a check to the commit if `tx` then puts or
+//     deletes that key.
 import { OPERATION_KIND } from 'norikv-protocol';
 import { checkInteger } from './checks.js';
 import { invalidArgument, NoriError } from './errors.js';
@@ -187,7 +189,10 @@ export class Reruns {
     this.#maxAttempts = maxAttempts;
   }
 
-  /** A sentence to append to an error which says that the call wrote nothing. Empty if its function has not either. */
+  /**
+   * A sentence to append to an error which says that the call wrote nothing. Empty if the function has written nothing
+   * through the client.
+   */
   get caveat(): string {
     const mayHaveWritten = this.#storage ? this.hasWritten || this.writes.size > 0 : this.conflicts > 0;
     return mayHaveWritten ? '. Any writes that its function made through the client were applied in each run' : '';

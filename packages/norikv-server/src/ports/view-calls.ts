@@ -15,7 +15,10 @@ export interface ValidateRequest {
   /** The callee's baseline in the view. */
   readonly baseline: Baseline | undefined;
   readonly ranges: readonly GroupsRange[];
-  /** The attempt that is committing. With it, the prepared writes of others count, and so does the limit on keys. */
+  /**
+   * The attempt that is committing, or a placeholder in a recheck. With it, the prepared writes of others count, and so
+   * does the limit on keys.
+   */
   readonly attempt: AttemptId | undefined;
   readonly timeoutMs: number;
 }
@@ -79,7 +82,10 @@ export interface QueueCalls {
   announce(queues: readonly QueueStatus[]): Promise<void>;
 }
 
-/** What one member serves. Each call is safe to repeat, and throws a `NodeError`. */
+/**
+ * What one member serves. Each call throws a `NodeError`. Repeating one cannot cause a wrong result, although a
+ * repeated `enter` takes a second permit, and a repeated `finish` moves the window twice.
+ */
 export interface ViewCalls extends QueueCalls {
   baseline(): Promise<{ readonly baseline: Baseline; readonly led: readonly GroupId[] }>;
   /** Fails unless the callee leads all the groups. */

@@ -139,7 +139,8 @@ export const serveSplit = (node: JoinedNode, hasher: KeyHasher): Served<SplitCoo
       monitors: () => coordinator.close(),
       background: ({ isRestart }) => {
         closing = own.close();
-        // The clients wait for a restart, and a sealed copy no longer reads the store. So both close at once.
+        // A sealed copy no longer reads the store. So in a restart the copy and the store close in parallel, which
+        // shortens the outage.
         return isRestart ? undefined : closing;
       },
       tasks: () => Promise.all([closing, own.settled()]),

@@ -39,7 +39,7 @@ const PARTIAL_VIEW_MUTANTS: readonly DirectedMutant[] = [
     'recheck-ignores-locks',
     partial('decided, but not resolved'),
     'A recheck ignores prepared writes.',
-    patch(PARTIAL, 'readSet.ranges, NO_ATTEMPT', 'readSet.ranges, undefined'),
+    patch(PARTIAL, 'readSet.ranges, PLACEHOLDER_ATTEMPT', 'readSet.ranges, undefined'),
   ),
   directed(
     'scan-recorded-afterwards',

@@ -17,20 +17,20 @@ const SLICE_BYTES = 256 * 1024;
 /** What a key costs in a slice besides its bytes. */
 const KEY_COST_BYTES = 256;
 /**
- * On a saturated event loop, the pause after a slice lasts so many times as long as the slice. It shrinks with the
+ * On a saturated event loop, the pause after a slice lasts this many times as long as the slice. It shrinks with the
  * load. Flushing and compacting what a slice has written costs about as much again.
  */
 const PAUSE_FACTOR = 32;
 const PAUSE_MS_MAX = 200;
 /** The clients wait for the copy's last flush, so a memtable of this size is flushed before. */
 const UNFLUSHED_BYTES_MAX = 2 * 1024 * 1024;
-/** A range ends after so many slices, or once the writes that wait for its end have so many bytes. */
+/** A range ends after this many slices, or once the writes that wait for its end have this many bytes. */
 const RANGE_SLICES_MAX = 32;
 const WAITING_BYTES_MAX = 8 * 1024 * 1024;
 /** How often the copy looks whether the second tree's flushes and compactions have caught up. */
 const BACKLOG_PAUSE_MS = 20;
 
-/** The second tree drops no expired key, because the new groups may still owe its event. Only `store` sets marks. */
+/** The copy keeps expired keys, whose watch events may still be due. Only `store` writes the groups' applied states. */
 export const COPY_HOOKS: StorageHooks = {
   groupTimeMs: () => 0,
   durableGroupTimesMs: () => new Float64Array(GROUP_COUNT_MAX),
@@ -153,7 +153,7 @@ export class LsmSplitCopy implements SplitCopy, StorageFollower {
       const busySinceMs = this.#loopBusyMs();
       for (let bytes = 0; bytes < SLICE_BYTES && !hasEnded(); bytes += KEY_COST_BYTES) {
         if (cursor.isSuspended) {
-          // The writes of the first tree share the second one's batch.
+          // Commit before waiting, because the writes that are repeated from the source tree use the same batch.
           this.#target.commit();
           if (cursor.pendingRead !== undefined) await cursor.pendingRead;
           cursor.resume();
@@ -178,13 +178,13 @@ export class LsmSplitCopy implements SplitCopy, StorageFollower {
   async #pause(sliceMs: number): Promise<void> {
     const sinceMs = this.#clock.monotonic();
     const busySinceMs = this.#loopBusyMs();
-    // Its square, so that a light load hardly slows the copy.
+    // The load is squared, so that a light load hardly slows the copy.
     await sleepUnref(this.#clock, Math.min(PAUSE_MS_MAX, 1 + sliceMs * PAUSE_FACTOR * this.#load ** 2));
     const load = (this.#loopBusyMs() - busySinceMs) / Math.max(1, this.#clock.monotonic() - sinceMs);
     this.#load = (this.#load + Math.min(1, load)) / 2;
   }
 
-  /** A range that has found only deleted keys goes on, or the next one would begin with the same. */
+  /** A range that has found only deleted keys goes on, or the next one would scan the same tombstones again. */
   #endsRange(slices: number, hasKeys: boolean): boolean {
     return hasKeys && (slices >= RANGE_SLICES_MAX || this.#waitingBytes >= WAITING_BYTES_MAX);
   }

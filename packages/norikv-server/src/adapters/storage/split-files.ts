@@ -14,7 +14,7 @@ import type { LsmStorage } from './lsm-storage.js';
 import { removeTree } from './remove-tree.js';
 
 export interface SplitDirectory {
-  /** With the node's keys. */
+  /** Encrypts with the node's encryption keys, if it has any. */
   readonly fs: FileSystem;
   readonly clock: Clock;
   readonly random: () => number;
@@ -59,7 +59,7 @@ export const splitFiles = (node: SplitDirectory, storage: LsmStorage, loopBusyMs
 /**
  * Changes a directory with one group to the layout of a committed split. Call it before the store is opened.
  *
- * The tables, the Raft log and the identity file must all change, and no rename covers the three. So each start runs
+ * The tables, the Raft log and the identity file must all change, which cannot be done atomically. So each start runs
  * this function until the identity file has changed, and the log shows how far an interrupted run has come. For
  * example, after a crash in step 3 some files of the copy are among the tables. The log has a new replica by then, so
  * the next run skips step 1, which would take them for old ones. Each step is durable before the next:
@@ -70,7 +70,7 @@ export const splitFiles = (node: SplitDirectory, storage: LsmStorage, loopBusyMs
  *  4. Record the number of groups in the identity file.
  *
  * A member without a replica has no copy. It only drops what it may have kept of an earlier replica. If the disk is
- * full, the old tables and the ballast are deleted at once.
+ * full, the old tables and the ballast, a file that reserves disk space, are deleted at once.
  * @param state from the meta file
  * @throws StartupError if the copy is missing
  */
@@ -98,10 +98,11 @@ const exchange = async (node: SplitDirectory, state: MetaState, dirs: StoreDirs)
   const log = await WalStorage.open({ dir: dirs.raft, nodeId, clusterId, fs, clock, random, lock: false });
   try {
     const stored = new Map(log.storedGroups.map((each) => [each.groupId, each]));
-    const first = stored.get(ONLY_GROUP);
+    // `storedGroups` includes removed replicas, so the old replica's ID survives a crash in step 2.
+    const groupOne = stored.get(ONLY_GROUP);
     // Group 1 exists in both layouts, and only the replica's ID tells them apart. Group 0 is the meta group.
     const hasNewReplica = log.storedGroups.some(({ groupId, replicaId }) => groupId > 0 && replicaId > replicaIdOffset);
-    const replicaId = hasNewReplica ? (first?.replicaId ?? 0) : (first?.replicaId ?? 0) + replicaIdOffset;
+    const replicaId = hasNewReplica ? (groupOne?.replicaId ?? 0) : (groupOne?.replicaId ?? 0) + replicaIdOffset;
     // The new groups' initial replicas are those of the old group at the commit, and all of those were sealed.
     const wasSealed = state.descriptorOf(ONLY_GROUP)!.initialReplicas.includes(replicaId);
     if (!hasNewReplica) {
@@ -111,9 +112,10 @@ const exchange = async (node: SplitDirectory, state: MetaState, dirs: StoreDirs)
       await moveFiles(fs, dirs.tables, paths.former);
       for (const path of [dirs.timeAnchors, dirs.lastCheck]) await removeTree(fs, path);
       for (const parent of [paths.root, paths.store]) await fs.syncDir(parent);
-      if (first !== undefined) await log.removeGroup(ONLY_GROUP);
+      if (groupOne !== undefined) await log.removeGroup(ONLY_GROUP);
     }
-    // Without the seal, the identity file is an old one that was put back, and the exchange ended long ago.
+    // Without the seal, an operator has restored an identity file from before the split into a directory that already
+    // has the new layout.
     if (wasSealed && sealedAttempt !== undefined) {
       const groups = Array.from({ length: groupCount }, (_, groupIndex) => groupIdAt(groupIndex));
       const missing = groups.filter((group) => !hasNewReplica || !stored.has(group));

@@ -15,16 +15,18 @@ import type { GroupStateMachine } from '../state-machine/group-state-machine.js'
 const TERM_STEP = { min: 8, max: 1_000 };
 
 /**
- * A restore and `prepare-copy` take the seconds since 1970 as their term, and rely on that exceeding every earlier
- * term. So a group that was itself restored moments ago takes a small step, which the clock soon passes.
+ * The term jumps by the largest step, but not beyond the Unix time in seconds: a later restore takes that time as its
+ * term, and relies on it exceeding every earlier one. A group that was restored moments ago is already at that bound.
+ * It jumps by the smallest step, which the clock passes within seconds.
  */
 const termAfter = ({ term, timeMs }: GroupStateMachine): number =>
   Math.max(term + TERM_STEP.min, Math.min(term + TERM_STEP.max, Math.floor(timeMs / 1000)));
 
 /**
- * Ends the two-phase commits that the seal has interrupted (core/txn/coordinator.ts). A prepared part with a commit
- * record is written to the copy. The others never get a record, because no further entry is applied, and are dropped.
- * If the attempt to split is aborted, the written parts are resolved as usual, which stores the same values again.
+ * Ends the two-phase commits that the seal has interrupted (core/txn/coordinator.ts). Even a single group has those,
+ * for transactions that have scanned. A prepared part with a commit record is written to the copy. The others never get
+ * a record, because no further entry is applied, and are dropped. If the attempt to split is aborted, the written parts
+ * are resolved as usual, which stores the same values again.
  */
 export const commitDecidedParts = ({ group, txns }: GroupStateMachine, { writer }: SplitCopy): void => {
   for (const { attempt, index, writes } of txns.parts.values()) {
@@ -38,7 +40,7 @@ export const commitDecidedParts = ({ group, txns }: GroupStateMachine, { writer 
  * takes about a second, so it pauses between slices: the node must go on responding to heartbeats and to the
  * coordinator.
  */
-export const freezeTable = async (sealed: GroupStateMachine, pause: () => Promise<void>): Promise<Uint8Array> => {
+export const encodeDedupTable = async (sealed: GroupStateMachine, pause: () => Promise<void>): Promise<Uint8Array> => {
   for (const slices = sealed.dedup.freeze(); ; await pause()) {
     const slice = slices.next();
     if (slice.done) return slice.value;

@@ -33,7 +33,7 @@ export interface ReplicaCopierDependencies {
   readonly wantedGroups: () => number | undefined;
   /** While it is true, the files of the copy may be the only tree of the new groups, and must stay. */
   readonly isSealed: () => boolean;
-  /** The disk cannot hold the copy, which has been discarded. */
+  /** The disk cannot hold the copy, which is about to be discarded. */
   readonly onNoRoom: (reason: string) => void;
 }
 
@@ -79,7 +79,8 @@ export class ReplicaCopier {
   async lackOfRoom(): Promise<string | undefined> {
     const { replicaBytes } = this;
     const copiedBytes = this.copy?.tree.isComplete ? replicaBytes : (this.copy?.tree.copiedBytes ?? 0);
-    // The estimate is generous only before the copy begins. Afterwards, only a nearly full disk discards the work.
+    // Before the copy begins, require room for all of it. Afterwards, discard the work only on a nearly full disk: half
+    // of the largest headroom is enough, and a small replica needs less.
     const neededBytes =
       this.copy === undefined
         ? roomForCopy(replicaBytes)

@@ -25,7 +25,7 @@ export interface SplitControlDependencies {
   readonly self: () => NodeVersion;
   readonly client: Pick<MetaClient, 'propose'>;
   readonly log: Pick<ReplicatedLog, 'readBarrier'>;
-  /** Whether this process serves the one group. That outlasts the commit by a moment. */
+  /** Whether this process serves the one group. After the commit, it stays true until the node has restarted. */
   readonly hasOneGroup: boolean;
   /** Empty without {@link hasOneGroup}. */
   readonly survey: () => Promise<readonly SurveyedMember[]>;
@@ -89,7 +89,10 @@ export class SplitControl {
     };
   }
 
-  /** @throws NodeError `INVALID_ARGUMENT`, `UNAVAILABLE`, or `UNIMPLEMENTED` for an old member or a hold */
+  /**
+   * With 0 `groups`, the number follows from that of the members.
+   * @throws NodeError `INVALID_ARGUMENT`, `UNAVAILABLE`, or `UNIMPLEMENTED` for an old member or a held feature level
+   */
   async request({ groups, force, cancel }: SplitRequest): Promise<SplitStatus> {
     const { clock, log, state } = this.#deps;
     if (groups === 1 || groups > SPLIT_GROUPS_MAX) throw invalid(`A split makes 2 to ${SPLIT_GROUPS_MAX} Raft groups.`);
@@ -128,14 +131,15 @@ export class SplitControl {
   }
 
   /**
-   * A cancel raises the feature level like any command about a split, after which the nodes cannot be rolled back to
-   * an older release. So it is not proposed if it is known to change nothing.
+   * A cancel raises the feature level (domain/cluster/features.ts) like any command about a split, after which the
+   * nodes cannot be rolled back to an older release. So it is not proposed if it is known to change nothing.
    * @param isCurrent whether a read barrier has confirmed this node's meta state
    */
   async #cancel(isCurrent: boolean): Promise<SplitStatus> {
     const status = this.recorded!;
     if (isCurrent && status.phase === 'none' && !status.automatic) {
-      // Replicas of the meta group may differ in whether the cluster took the default.
+      // A node that has run release 0.4.0 may have lost the flag that the cluster took the default, so all members are
+      // asked.
       const reports = [...(await this.#reports()).values()];
       if (reports.every((report) => report !== undefined && !report.split?.automatic)) return status;
     }
@@ -169,7 +173,7 @@ export class SplitControl {
     if (split?.phase !== 'copying') return { split, downMembers: [] };
     const { reason } = this.#deps.state().split;
     const { surveys, obstacle } = await this.inspect();
-    // The members restart after a commit, which is no obstacle.
+    // If the record has changed meanwhile, discard the survey: it may show members that restart after the commit.
     if (this.recorded?.revision !== split.revision) return { split: this.recorded, downMembers: [] };
     const [slowest] = surveys
       .filter(({ hasReplica }) => hasReplica)

@@ -1,8 +1,9 @@
 // The split of a cluster's only Raft group into many (docs/rules.md, 23). Read this file first.
 //
 // A small cluster keeps all keys in one Raft group, whose one leader limits the throughput once the cluster has grown.
-// The split divides the keys among several groups while clients go on writing. It must lose no acknowledged write and
-// apply none twice, whichever node crashes at whichever moment.
+// The split divides the keys among several groups while clients go on writing. A key hashes to one of the fixed shards,
+// and each new group gets a share of those. It must lose no acknowledged write and apply none twice, whichever node
+// crashes at whichever moment.
 //
 // Other stores append a "split" entry to the log, and cut the key range in two when they apply it. That does not work
 // here: a stored key begins with its group's ID, and its new group depends on its hash, so every key must be rewritten.
@@ -22,14 +23,25 @@
 //     groups in the meta group (domain/cluster/split-state.ts). One try at steps 3 and 4 is an *attempt*.
 //  2. Copy. Each replica builds its copy while the group serves (replica-copier.ts, and lsm-split-copy.ts in
 //     adapters/storage).
-//  3. Seal. Each replica stops applying entries, adds the new groups' initial state to its copy (new-groups.ts), makes
-//     that durable, and reports its last applied entry (split-participant.ts). This is the vote. Clients wait from here
-//     until step 5 ends, or until the attempt is aborted.
+//  3. Seal. Each replica stops applying entries and serving reads, adds the new groups' initial state to its copy
+//     (new-groups.ts), makes that durable, and reports its last applied entry (split-participant.ts). This is the vote.
+//     Requests wait, or are refused and retried by their clients, until step 5 ends or the attempt is aborted.
 //  4. Commit, if every replica has reported the same entry. Otherwise abort: the replicas apply entries again, and the
-//     next attempt uses the same copies.
+//     next attempt uses the same copies. Only a replica that has restarted builds its copy again.
 //  5. Exchange. A node that learns of the commit restarts inside its process (wiring/split.ts), and changes its files
 //     to the new *layout*, the set of groups that it serves (adapters/storage/split-files.ts). The new groups are on
 //     the old one's nodes, so no data crosses the network. They are rebalanced later like any others.
+//
+// No write is lost, because a write is acknowledged only once it is applied, and no replica applies an entry beyond the
+// reported one. None is applied twice, because the new groups inherit the deduplication table: a retry gets the result
+// of its first try. A fault has these effects:
+//
+//  - A replica that is down before step 3 delays the split until it returns or is replaced. The group serves meanwhile.
+//  - One that crashes before its report makes the attempt abort. Eight aborted attempts end the split.
+//  - One that crashes after its report restarts sealed, and proposes an abort. The meta group's log orders that against
+//    the commit. If the commit is first, the node does step 5.
+//  - A crash in step 5 is continued at the next start.
+//  - While the meta group has no quorum, sealed replicas stay sealed, and the data is unavailable.
 
 import type { Clock } from 'nori-io';
 import { mustHold } from 'nori-observe/invariants';
@@ -74,13 +86,14 @@ export interface SurveyedMember extends SplitReadiness {
 
 /**
  * Drives a split from its copies to its commit. Every node has a coordinator, but only that of the group's leader acts.
- * It stores nothing, so a new leader's simply goes on. Two at once do no harm, because a replica is sealed at most once
- * per attempt, and the meta group decides each attempt once.
+ * It stores nothing, so the coordinator of a new leader simply takes over. Two at once do no harm, because a replica is
+ * sealed at most once per attempt, and the meta group decides each attempt once.
  *
- *  1. Poll (*survey*) the members until every replica has a complete copy. Then have them flush it.
- *  2. Hold new writes, and wait until those in the log are applied, so that all replicas can stop at the same entry.
- *  3. Seal the followers first: each needs a read barrier from the leader, which a sealed leader does not serve.
- *  4. Collect the reports. Propose the commit if all name the same entry, and otherwise the abort.
+ *  a. Poll (*survey*) the members until every replica has a complete copy. Then have them flush it.
+ *  b. Hold back new writes, and wait until those in the log are applied, so that all replicas can stop at the same
+ *     entry.
+ *  c. Seal the followers first: each needs a read barrier from the leader, which a sealed leader does not serve.
+ *  d. Collect the reports. Propose the commit if all name the same entry, and otherwise the abort.
  */
 export class SplitCoordinator {
   readonly #deps: SplitCoordinatorDependencies;
@@ -95,7 +108,7 @@ export class SplitCoordinator {
   onMetaChange(): void {
     if (this.#isRunning || this.#deps.state().split.phase !== 'copying') return;
     this.#isRunning = true;
-    // Only the close ends it with an error.
+    // It rejects only after `close()`, which aborts its sleep.
     this.#run().catch(() => {});
   }
 
@@ -148,7 +161,7 @@ export class SplitCoordinator {
 
   /**
    * Whether the Raft configuration consists of exactly the replicas that the meta state lists. Only those are sealed,
-   * so any other, such as the learner of a move, could go on applying entries.
+   * so any other, such as a learner that rebalancing has added, could go on applying entries.
    */
   #areAllVoters(replicas: readonly GroupReplica[]): boolean {
     const config = this.#deps.log.control(ONLY_GROUP)?.config;
@@ -196,7 +209,7 @@ export class SplitCoordinator {
       mustHold('a commit needs a report of every replica', reports.length === replicas.length, reports.length);
     const isSame = ({ term, index }: Version): boolean => term === reports[0]!.term && index === reports[0]!.index;
     if (!reports.every(isSame))
-      throw new NodeError('UNAVAILABLE', 'The leader changed while the replicas were sealed.');
+      throw new NodeError('UNAVAILABLE', 'The replicas stopped at different entries, as after a change of leader.');
   }
 
   async #untilApplied(): Promise<void> {

@@ -15,7 +15,7 @@ import type { MetaGroup } from '../meta/meta-group.js';
 import type { ControllableLog } from '../placement/placement-reconciler.js';
 import type { Store } from '../store/store.js';
 import { sleep, within } from '../time/waiting.js';
-import { commitDecidedParts, freezeTable, newAppliedStates } from './new-groups.js';
+import { commitDecidedParts, encodeDedupTable, newAppliedStates } from './new-groups.js';
 import { ReplicaCopier } from './replica-copier.js';
 
 const RETRY_MS = 200;
@@ -46,13 +46,16 @@ interface Seal {
   readonly attempt: number;
   /** Aborted when the attempt has ended, or the node closes. */
   readonly ended: AbortController;
-  /** Resolves once the replica applies no entries. Undefined: it has none to pause. */
+  /** Resolves once the replica applies no entries. Undefined: the node has no replica. */
   readonly paused: Promise<Pick<PausedReplica, 'resume'> | undefined>;
   /** Resolves once the copy and the seal are durable. */
   readonly stored: Promise<Version>;
 }
 
-/** After the commit: whether the member had a replica of the old group. Those became the new groups' initial ones. */
+/**
+ * After the commit: whether the member had a replica of the old group. The nodes of the old replicas have the first
+ * replicas of the new groups.
+ */
 const hadReplica = ({ meta, nodeId }: SplitParticipantDependencies): boolean => {
   const { replicas, initialReplicas } = meta.state.descriptorOf(ONLY_GROUP)!;
   return replicas.some((replica) => replica.nodeId === nodeId && initialReplicas.includes(replica.replicaId));
@@ -65,8 +68,8 @@ const notNow = (message: string): NodeError => new NodeError('UNAVAILABLE', mess
  *
  * Every replica builds the new groups from its own keys, so all must stop at the same entry. It is not enough that the
  * leader stops proposing: it may be replaced, and a write that its successor acknowledged would be missing from the
- * copies. So each replica *seals* itself: it stops applying entries, also across a crash, until the meta group has
- * decided the attempt. It still votes and stores entries, so the group continues at once after an abort.
+ * copies. So each replica *seals* itself: it applies no entries and serves no reads, also after a crash, until the meta
+ * group has decided the attempt. It still votes and stores entries, so the group continues at once after an abort.
  *
  * For example, three replicas seal at index 100, and report that. A leader may still commit entry 101, but nobody
  * applies it, so it is neither acknowledged nor read, and its client retries it in the new groups. If one replica had
@@ -141,7 +144,8 @@ export class SplitParticipant implements SplitMember {
     if (tree?.isComplete !== true) {
       return { obstacle, copiedBytes: Math.min(totalBytes, tree?.copiedBytes ?? 0), totalBytes, isReady: false };
     }
-    // A slow flush does not hold up the split, but only makes its pause longer.
+    // If the flush is slow, the attempt begins anyway. The rest is flushed while the replica is sealed, which lengthens
+    // the pause.
     const flushed = options?.isLast && within(clock, FLUSH_WAIT_MS, tree.prepareStore());
     // A replica that is far behind would keep the others sealed while it catches up.
     const barrier = Promise.all([log.readBarrier(ONLY_GROUP), flushed]).then(
@@ -184,20 +188,20 @@ export class SplitParticipant implements SplitMember {
     const paused = log.readBarrier(ONLY_GROUP).then(() => rebuild.pause(ONLY_GROUP));
     const stored = paused.then((pause) => {
       if (pause === undefined || this.#copier.copy !== copy) throw notNow('The replica has been replaced.');
-      return this.#store(attempt, ended.signal);
+      return this.#persist(attempt, ended.signal);
     });
     this.#keepSealed({ attempt, ended, paused, stored });
   }
 
-  async #store(attempt: number, signal: AbortSignal): Promise<Version> {
+  async #persist(attempt: number, signal: AbortSignal): Promise<Version> {
     const { meta, files, clock } = this.#deps;
     const { tree, machine, groupCount } = this.#copier.copy!;
     const { term, index } = machine;
     commitDecidedParts(machine, tree);
-    const table = await freezeTable(machine, () => sleep(clock, 0, signal));
+    const table = await encodeDedupTable(machine, () => sleep(clock, 0, signal));
     await tree.store(newAppliedStates(machine, groupCount, table));
-    // After a rollback, an older release would ignore the seal and apply entries. It refuses to start with a meta file
-    // that has a split, so that file is saved first.
+    // An older release ignores seals, but refuses to start if the saved meta state contains a split. So that state is
+    // saved first, and a downgrade cannot unseal the replica.
     await meta.whenSaved(attempt, signal);
     await files.saveSeal(attempt);
     globalThis.NORI_CHECKS &&
@@ -221,8 +225,11 @@ export class SplitParticipant implements SplitMember {
         () => due,
         (error: unknown) => `Node ${nodeId}: ${asNodeError(error).message}`,
       );
-      for (const reason = await Promise.race([due, failed]); ; await sleep(clock, RETRY_MS, signal)) {
+      const reason = await Promise.race([due, failed]);
+      // The end of the attempt aborts the sleep.
+      for (;;) {
         await this.#abort(attempt, reason, { isFinal: false });
+        await sleep(clock, RETRY_MS, signal);
       }
     } catch {
       // The attempt has ended.
@@ -250,7 +257,7 @@ export class SplitParticipant implements SplitMember {
     await stored.catch(() => {});
     (await paused.catch(() => undefined))?.resume();
     logger.warn({}, `An attempt to split has ended, and the Raft group serves again. ${meta.state.split.reason}`);
-    // A seal that stays on disk only delays the next start, until that has learned the outcome too.
+    // If this fails, the leftover seal only pauses the replica after a restart, until the node sees the abort again.
     await files.saveSeal(undefined).catch(() => {});
     this.#seal = undefined;
     this.#unsealing = undefined;

@@ -9,9 +9,9 @@ import { describeDecommission, type SplitControl, stayingMembers } from './split
 
 const AUTOMATIC_SPLIT_MS = 3_600_000;
 const INTERVAL_MS = 2_000;
-/** How often the members are asked during the wait. Gossip knows only whether they run. */
-const INSPECTIONS = 120;
-/** After so long without a sample, this process was paused, and cannot vouch for that time. */
+/** How many times the members are inspected during the wait. Gossip knows only whether they run. */
+const INSPECTIONS_PER_WAIT = 120;
+/** After this long without a sample, this process was paused, and cannot vouch for that time. */
 const GAP_MS = 60_000;
 
 export interface SplitSchedulerDependencies extends PeriodicTaskDependencies {
@@ -27,15 +27,16 @@ export interface SplitSchedulerDependencies extends PeriodicTaskDependencies {
 }
 
 /**
- * Begins the split of a cluster that has its one Raft group by default, once five members have each been healthy for
- * an hour. It also keeps the node's {@link SplitStatus} current.
+ * Begins the split of a cluster whose number of Raft groups was never configured, once five members have each been
+ * healthy for an hour. It also keeps the node's {@link SplitStatus} current.
  *
  * Every member measures that hour itself, on its monotonic clock, and whichever is first proposes the split. So no
- * time is stored, and leaders play no part: a node that restarts loses only its own measurement. Proposals that meet
- * have one effect, and one that meets a cancel has none, because each names the record that its proposer saw.
+ * time is stored, and leaders play no part: a node that restarts loses only its own measurement. Concurrent proposals
+ * begin one split, and a proposal that follows a cancel is refused, because each names the revision that its proposer
+ * saw.
  *
- * A member's hour starts over when it is down, restarts or is not ready. That of all starts over after a decommission,
- * an upgrade, a hold, or a split that gave up.
+ * A member's hour starts over when it is down, restarts or is not ready. Every member's hour starts over after a
+ * decommission, an upgrade, a hold on the feature level, or a split that gave up.
  */
 export class SplitScheduler extends PeriodicTask {
   readonly #deps: SplitSchedulerDependencies;
@@ -47,7 +48,7 @@ export class SplitScheduler extends PeriodicTask {
   #obstacle = '';
   #inspectedMs = Number.NEGATIVE_INFINITY;
   #sampledMs = Number.NEGATIVE_INFINITY;
-  /** Of the record that the samples belong to. */
+  /** The revision of the split's record that the samples belong to. */
   #revision = 0;
   #progress: SplitStatus | undefined;
 
@@ -77,7 +78,7 @@ export class SplitScheduler extends PeriodicTask {
     return isStopped && automatic && stayingMembers(this.#deps.state()).length >= AUTOMATIC_SPLIT_MEMBERS;
   }
 
-  /** Why no time counts now. Empty if it does. */
+  /** Why the countdown is suspended. Empty if it runs. */
   #blocked(): string {
     const { state, self } = this.#deps;
     const members = membersWith(state(), self());
@@ -109,8 +110,8 @@ export class SplitScheduler extends PeriodicTask {
     const { control, clock, state, logger } = this.#deps;
     if (control.recorded?.phase === 'copying') this.#progress = (await control.progress()).split;
     if (!this.#sample()) return;
-    const isFirstTry = this.#isDue && this.#obstacle === '';
-    if (!isFirstTry && clock.monotonic() - this.#inspectedMs < this.#waitMs / INSPECTIONS) return;
+    const mayBeginNow = this.#isDue && this.#obstacle === '';
+    if (!mayBeginNow && clock.monotonic() - this.#inspectedMs < this.#waitMs / INSPECTIONS_PER_WAIT) return;
     const { obstacle, reports } = await control.inspect();
     this.#inspectedMs = clock.monotonic();
     this.#obstacle = obstacle;
@@ -121,7 +122,7 @@ export class SplitScheduler extends PeriodicTask {
     logger.info({ groups: groupCount }, 'The cluster has grown, and has begun to split its Raft group');
   }
 
-  /** Updates since when each member has been healthy, or down. @returns whether the time counts */
+  /** Updates since when each member has been healthy, or down. @returns whether the countdown runs */
   #sample(): boolean {
     const { control, clock, state, isUp } = this.#deps;
     const status = control.recorded;

@@ -17,7 +17,7 @@ import { ContentionQueues } from './contention-queues.js';
 import { QueueAnnouncements } from './queue-announcements.js';
 import { hashOf } from './ranges.js';
 
-/** Of a request's keys, only so many are considered. */
+/** Of a request's keys, only this many are considered. */
 const KEYS_MAX = 16;
 const RECENT_WRITES_MAX = 8_192;
 /** Longer than any queue holds a run. */
@@ -36,7 +36,7 @@ export interface AdmissionControlDependencies {
 const contains = ({ start, end }: KeyRange, key: Uint8Array): boolean =>
   compareKeys(key, start) >= 0 && (end.length === 0 || compareKeys(key, end) < 0);
 
-/** The starts of the ranges that a commit has read and writes into. A start is mostly the scan's prefix. */
+/** The starts of the ranges that a commit has read and writes into. A start is usually the scan's prefix. */
 const writtenRangesOf = ({ writes, unchanged = [] }: Txn): Uint8Array[] =>
   unchanged
     .filter((range) => writes.some(({ key }, at) => at < KEYS_MAX && contains(range, key)))
@@ -60,8 +60,9 @@ const writesQueueKey = (txn: Txn, { queue }: Admission): boolean =>
  * obvious answer, but it starves the oldest calls, while the fastest client wins every time. This class makes the runs
  * wait in the counter's {@link ContentionQueues | contention queue} instead.
  *
- * Those ten may open their views on different members and commit on yet others, depending on their further keys. They
- * must still meet in one queue, so the queue's *owner* is the leader of the contended key. The steps are:
+ * Those ten may open their views on different members and commit on yet others, because the other keys of a transaction
+ * decide which leader serves it. They must still meet in one queue, so the queue's *owner* is the leader of the
+ * contended key. The steps are:
  *
  *  1. The member that finds a conflict reports it to the owner, which creates the queue and announces it to all members
  *     ({@link QueueAnnouncements}).
@@ -71,10 +72,11 @@ const writesQueueKey = (txn: Txn, { queue }: Admission): boolean =>
  *     commit first.
  *  4. The member that commits reports the result to the owner, which admits the next run.
  *
- * A transaction whose keys have no queue causes no call. Safety depends on none of this: if a call fails, the
+ * A transaction whose keys have no queue causes no RPC. Safety depends on none of this: if an RPC fails, the
  * transaction proceeds, and a permit that is not returned expires.
  *
- * Release 0.4.0 serves no queues to its peers. While one of its nodes runs, the member that opens a view is the owner.
+ * Release 0.4.0 serves no queues to its peers. While any node is on that release, the member that opens a view is the
+ * owner.
  */
 export class AdmissionControl {
   /** What this member serves to its peers. */
@@ -111,20 +113,21 @@ export class AdmissionControl {
    *  - A first run joins a queue only if its client has just had a conflict, and it begins by reading a key whose queue
    *    is limiting. Each call on a busy key would otherwise waste a run.
    *  - Older SDKs and REST clients neither count their runs nor name conflicts, so `run` is 0. Such a run joins the
-   *    queue of its first read, if that is limiting or is on this member. All views that are opened without a read
-   *    share the queue of the empty key. Each member has its own, so that unrelated clients elsewhere cause no calls.
+   *    queue of its first read, if that is limiting or is on this member. A view that is opened with neither a key nor
+   *    a prefix uses this member's queue for the empty key, so that unrelated clients elsewhere cause no RPCs.
    */
   admit(open: OpenTransactionView, deadlineMs: number): Admission | Promise<Admission> {
     const { clock, peers } = this.#deps;
     const { reads, scanPrefix = NO_VALUE, run = 0, contended, pool } = open;
     const firstKeys = reads.length > 0 ? reads.slice(0, KEYS_MAX) : [scanPrefix];
     const conflictKey = run > 1 ? (contended?.subarray(0, LIMITS.keyBytesMax) ?? NO_VALUE) : undefined;
+    // In a first run, `contended` only says that the client has just had a conflict.
     const mayJoin = run !== 1 || contended !== undefined;
     const contendedKey = conflictKey ?? (mayJoin ? firstKeys.find((key) => this.#isLimiting(hashOf(key))) : undefined);
     const key = contendedKey ?? firstKeys[0]!;
     const queue = hashOf(key);
     const joins = contendedKey !== undefined || (run === 0 && this.#queues.has(queue));
-    // A run that does not name conflicts reports its end to this queue even without a permit.
+    // The run of an older SDK reports its end to this queue even without a permit, so it always needs the owner.
     const needsOwner = run === 0 ? key.length > 0 : joins;
     const owner = needsOwner ? this.#ownerOf(key, peers.nodeId) : peers.nodeId;
     const admitted = (permit: number): Admission => ({
@@ -134,6 +137,7 @@ export class AdmissionControl {
       permit,
       openedMs: clock.now(),
       namesConflicts: run > 0,
+      // Release 0.4.0 announces no queues, so the view itself tells the committing member to give way.
       givesWay: this.#queues.hasWaiters && !this.#deps.allowsLeaderQueues(),
     });
     if (!joins) return admitted(0);
@@ -176,13 +180,16 @@ export class AdmissionControl {
     this.#report(admission.owner, admission, writesQueueKey(txn, admission) ? 'write' : otherEnd);
   }
 
-  /** A commit has failed a condition that no rerun would repair, such as the bounds of a counter. */
+  /**
+   * A commit has failed a condition that no rerun would repair, such as the bounds of a counter. For the queue, that
+   * run has ended like one that committed.
+   */
   onRejected({ admission }: TxnView): void {
     if (admission.permit > 0) this.#report(admission.owner, admission, 'commit');
   }
 
   /**
-   * Reports the conflict to the run's own queue, and to that of the key, which creates it.
+   * Reports the conflict to the run's own queue and to the key's queue. The report creates a queue that does not exist.
    * @param key the key or prefix of the conflict, if it is known
    */
   onConflict(view: TxnView, key: Uint8Array | undefined): void {

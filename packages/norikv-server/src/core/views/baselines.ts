@@ -14,7 +14,7 @@ const ANCHOR_EVERY_MS = 5_000;
 const ANCHOR_ID_BYTES = 6;
 /** How long new baselines share a sample of the groups' times. */
 const SAMPLE_EVERY_MS = 50;
-/** Beyond so many samples of an anchor, a conflict no longer brings the next one forward. */
+/** After this many samples of an anchor, a conflict with an expiry no longer forces an early sample. */
 const EARLY_SAMPLES_MAX = 500;
 /** Backdated writes are kept in two maps of this size, and the older map is dropped. A lost one costs only a rerun. */
 const BACKDATED_BYTES_MAX = 1024 * 1024;
@@ -23,7 +23,10 @@ const BACKDATED_ITEM_BYTES = 128;
 interface TimeSample {
   /** The serial number of the first baseline that uses it. */
   readonly serial: number;
-  /** By group: its time, or that of its oldest prepared part, because a lock postpones an expiry. */
+  /**
+   * By group: the timestamp of its last applied entry. If it has prepared parts, that of the oldest instead, because a
+   * locked key does not expire until it is unlocked.
+   */
   readonly timesMs: Float64Array;
 }
 
@@ -62,7 +65,8 @@ export interface BaselinesDependencies {
  * Three things would make that comparison wrong:
  *
  *  - Compaction drops tombstones and expired keys. An *anchor* prevents that: it is an LSM snapshot, together with a
- *    pin of each group's expiry horizon. The baselines of a few seconds share one.
+ *    pin of each group's expiry horizon, the time up to which compaction may drop expired keys. The baselines of a few
+ *    seconds share one.
  *  - An expiry writes nothing. So a baseline also refers to a *sample* of each group's time, and a key that has expired
  *    after that time is a change.
  *  - A transaction over several groups commits first, and writes its keys later, when its prepared parts are resolved.
@@ -70,10 +74,11 @@ export interface BaselinesDependencies {
  *    baselines that were issued after this member learned of the commit. The key was locked in between, so nobody can
  *    have read its old value or written it.
  *
- * Nothing is stored per transaction, and nothing at all once no view has been opened for 15 s.
+ * Nothing is stored per view, and nothing at all once no view has been opened for 15 s.
  *
- * An older state or time only adds conflicts. A baseline therefore needs no lease, and also covers the groups that
- * this member follows and may lead later.
+ * An older baseline lengthens the interval that is checked, which can add conflicts but hide none. So a member need not
+ * prove its leadership to issue one, and the baseline also covers the groups that this member follows and may lead
+ * later.
  */
 export class Baselines {
   readonly #deps: BaselinesDependencies;
@@ -95,7 +100,8 @@ export class Baselines {
       onTxnState: (group) => this.#backdate(group),
       onStateReplaced: (group) => {
         this.#replacedAfter.set(group, this.#serial);
-        // These parts have gone without a resolve. The next step would otherwise backdate all writes up to itself.
+        // These parts have gone without a resolve. The next prepare or resolve would otherwise take them for just
+        // resolved, and hide later writes of their keys.
         this.#committed.delete(group);
       },
     });
@@ -119,6 +125,7 @@ export class Baselines {
   /** The time of each group at the baseline. Undefined: the changes of these groups since then are not known. */
   timesAt({ anchor, serial }: Baseline, groups: readonly GroupId[]): Float64Array | undefined {
     for (const group of groups) {
+      // A group has no settled state machine while a Raft snapshot or a repair replaces its state.
       const isReplaced = serial <= (this.#replacedAfter.get(group) ?? 0);
       if (isReplaced || this.#deps.store.settledMachine(group) === undefined) return undefined;
     }
@@ -141,7 +148,7 @@ export class Baselines {
     if (!parts.has(part)) parts.set(part, this.#serial);
   }
 
-  /** @param serial a baseline before which this member must have learned of the commit */
+  /** Whether this member learned of the part's commit before it issued the baseline `serial`. Default: by now. */
   isCommitted(group: GroupId, part: PreparedPart, serial = Number.POSITIVE_INFINITY): boolean {
     return (this.#committed.get(group)?.get(part) ?? serial) < serial;
   }
@@ -165,6 +172,7 @@ export class Baselines {
     for (const [part, serial] of parts) {
       if (store.tableOf(group)?.parts.get(nameOf(part.attempt)) === part) continue;
       parts.delete(part);
+      // No baseline was issued between the commit and the resolve.
       if (serial === this.#serial) continue;
       if (this.#backdatedBytes > BACKDATED_BYTES_MAX) this.#ageBackdated();
       const write = { seq: store.storage.changes.lastSeq(), serial };

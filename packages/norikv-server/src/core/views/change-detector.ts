@@ -12,7 +12,10 @@ import type { Store } from '../store/store.js';
 import type { Baselines } from './baselines.js';
 import { hashOf, isOneKey, scanRangeOf } from './ranges.js';
 
-/** How long a validation waits for another attempt's prepared write. That may be waiting for the caller's locks. */
+/**
+ * How long a validation waits for another attempt's prepared write. The wait is bounded, because that attempt may be
+ * waiting for the caller's locks.
+ */
 const RESOLVE_WAIT_MS = 250;
 
 export interface ChangeDetectorDependencies {
@@ -66,7 +69,7 @@ export class ChangeDetector {
     const unconfirmed = [...new Set(ranges.flatMap(({ groups }) => groups))].filter(needsBarrier);
     if (unconfirmed.length > 0) await Promise.all(unconfirmed.map((group) => store.reads.barrier(group)));
     const prepared = attempt ? this.#preparedWritesIn(ranges, attempt) : [];
-    let conflict = prepared.length > 0 ? await this.#awaitOrYield(prepared, attempt!, deadlineMs) : undefined;
+    let conflict = prepared.length > 0 ? await this.#waitOrConflict(prepared, attempt!, deadlineMs) : undefined;
     const keysMax = attempt ? LIMITS.txnRangeKeysMax : Number.POSITIVE_INFINITY;
     const walk = { baseline, slicer: new ScanSlicer({ deadlineMs, signal: undefined }, clock), keysMax, keyCount: 0 };
     for (let index = 0; index < ranges.length && conflict === undefined; index++) {
@@ -155,9 +158,10 @@ export class ChangeDetector {
   /**
    * Reports a conflict at once if one of the writes belongs to an undecided attempt of higher rank. Otherwise it waits
    * until they are resolved, after which those that committed show as changes. Of attempts that write into each other's
-   * ranges, one therefore commits. A part that is prepared later takes effect after the caller's transaction.
+   * ranges, one therefore commits, unless its wait times out. The caller already holds all its locks, so it is ordered
+   * before any part that is prepared from now on.
    */
-  async #awaitOrYield(
+  async #waitOrConflict(
     prepared: readonly PreparedWrite[],
     own: AttemptId,
     deadlineMs: number,
@@ -165,14 +169,14 @@ export class ChangeDetector {
     const { store, baselines } = this.#deps;
     const partOf = ({ group, attempt }: PreparedWrite) => store.tableOf(group)?.parts.get(nameOf(attempt));
     const isUndecided = (write: PreparedWrite): boolean => !baselines.isCommitted(write.group, partOf(write)!);
-    let winner = prepared.find((write) => rankOf(write.attempt) > rankOf(own) && isUndecided(write));
-    if (winner === undefined) {
+    let blocker = prepared.find((write) => rankOf(write.attempt) > rankOf(own) && isUndecided(write));
+    if (blocker === undefined) {
       const limits = { deadlineMs, waitMsMax: RESOLVE_WAIT_MS };
       await Promise.allSettled(
         prepared.map(({ group, key }) => store.waits.read({ group, keys: [key], ...limits }, () => {})),
       );
-      winner = prepared.find(partOf);
+      blocker = prepared.find(partOf);
     }
-    return winner && { index: winner.index, cause: 'prepared' };
+    return blocker && { index: blocker.index, cause: 'prepared' };
   }
 }

@@ -25,25 +25,30 @@ const PERMIT_FACTOR = 3;
 const PERMIT_MS_MIN = 20;
 const PERMIT_MS_MAX = 1_000;
 const PERMIT_MS_AT_START = 250;
+/** The weight of the latest run in the average duration. */
+const DURATION_WEIGHT = 1 / 8;
 
 // How long a run waits for a permit.
 
-/** After this share of the time until its deadline, a waiter gets a permit beyond the window. It then has one try. */
+/**
+ * After this share of the time until its deadline, a waiter gets a permit beyond the window. That leaves time for about
+ * one run.
+ */
 const WAIT_SHARE = 0.8;
-/** The SDKs rely on this bound (clients/views.md). */
+/** The longest wait. The SDKs are told to allow for it when they open a view (clients/views.md). */
 const WAIT_MS_MAX = 10_000;
 /** A transaction that has not conflicted itself waits only in a queue whose runs take at most this long. */
 const QUICK_RUN_MS = 80;
 /** In a queue whose runs take at least this long, a waiter gives up early and runs without a permit. */
 const SLOW_RUN_MS = 500;
-/** When it gives up. The time doubles with each further conflict of its transaction. */
+/** How long a waiter in a slow queue waits. The time doubles with each further conflict of its transaction. */
 const SLOW_WAIT_MS = 2_000;
 /** How often a waiter then checks whether the queue's runs have become slow. */
 const SLOW_CHECK_MS = 1_000;
 
 // The life of a queue, and the bounds on memory.
 
-/** After so long a queue is dropped if nobody has used it, and stops limiting if none of its runs has committed. */
+/** After this long a queue is dropped if nobody has used it, and stops limiting if none of its runs has committed. */
 export const IDLE_MS = 2_000;
 export const ANNOUNCE_EVERY_MS = 1_000;
 const QUEUES_MAX = 1_024;
@@ -55,8 +60,8 @@ const WAITERS_MAX = 10_000;
 /** How long a queue stays congested after the last sign that its waiters block their own pool. */
 const CONGESTED_MS = 10_000;
 /**
- * So many expired permits in a row are that sign. A false alarm costs `plain` callers more, because they then run
- * without permits, so they need more evidence.
+ * This many consecutive expired permits mark a queue as congested. A false alarm costs `plain` callers more, which do
+ * not retry and so run without permits. They therefore need more evidence.
  */
 const EXPIRIES_WHEN_CONGESTED = { retrying: 1, plain: 3 } as const;
 /** Refused callers are told to retry one after another, at this multiple of the rate at which permits become free. */
@@ -112,7 +117,10 @@ interface Queue {
   /** How many permits of pooled callers have expired since one of them was returned in time. */
   expiriesInARow: number;
   congestedUntilMs: number;
-  /** The only pooled waiter of a congested queue. It goes first, to make up for the refusals of its pool. */
+  /**
+   * The only pooled waiter of a congested queue. It goes first, because the other requests of its pool were turned
+   * away.
+   */
   pooledWaiter: Waiter | undefined;
   /** When the last refused caller will retry. */
   lastRetryMs: number;
@@ -128,13 +136,13 @@ interface Queue {
  *
  * A queue is therefore a semaphore with an adaptive limit, whose permits expire:
  *
- *  - A key or prefix gets a queue at its first conflict. The queue gives out *permits* in order of arrival, and at most
- *    a *window* of them at a time.
+ *  - A key or prefix gets a queue at its first conflict. The queue gives out *permits*, at most a *window* of them at a
+ *    time. Waiters get them in order of arrival, but those that have conflicted repeatedly go first.
  *  - As in TCP's congestion control, commits widen the window and conflicts narrow it. For the counter it falls to one,
  *    and for the settings key it stays wide. A conflict counts only if another transaction has committed meanwhile,
  *    because no order of runs prevents a conflict with a plain write.
- *  - A permit whose run reports no end soon expires, which widens the window. A waiter is admitted regardless before
- *    its deadline. So a permit is no lock, and safety does not depend on it.
+ *  - If a run does not report its end in time, its permit expires, which widens the window. Near its deadline, a waiter
+ *    is admitted even if the window is full. So a permit is no lock, and safety does not depend on it.
  *
  * Waiting can deadlock a *pooled* caller, which has few connections. A browser has six: if six of its requests wait
  * here, it cannot send the commit that they are waiting for. The queue notices that from the expiry of pooled callers'
@@ -233,6 +241,7 @@ export class ContentionQueues {
     if (queue === undefined) return;
     const nowMs = this.#clock.monotonic();
     if (end === 'unrelated') queue.unrelatedMs = nowMs;
+    // A run that was `overtaken` has lost to another transaction, so it proves a commit too.
     else if (end !== 'conflict') queue.committedMs = nowMs;
     if (!isConflict) this.#end(queue, permit, end === 'unrelated' ? end : 'commit');
     else {
@@ -316,15 +325,16 @@ export class ContentionQueues {
     permit?.timer.cancel();
     if (permit !== undefined) for (const resume of queue.onPermitEnd.splice(0)) resume();
     queue.usedMs = nowMs;
-    const late = queue.expired.get(number);
+    const expiredPermit = queue.expired.get(number);
     queue.expired.delete(number);
     if (end === 'expiry') queue.expired.set(number, permit!);
     if (queue.expired.size > EXPIRED_MAX) queue.expired.delete(queue.expired.keys().next().value!);
     // Only runs that compete count towards the average duration, including those that have outlasted their permits.
-    const timed = end === 'unrelated' ? undefined : (late ?? (end === 'commit' ? permit : undefined));
-    if (timed) queue.durationMs += (Math.min(nowMs - timed.sinceMs, PERMIT_MS_MAX) - queue.durationMs) / 8;
+    const measured = end === 'unrelated' ? undefined : (expiredPermit ?? (end === 'commit' ? permit : undefined));
+    if (measured)
+      queue.durationMs += (Math.min(nowMs - measured.sinceMs, PERMIT_MS_MAX) - queue.durationMs) * DURATION_WEIGHT;
     // A report after the expiry shows that the run was only slow, so the widening by its expiry is undone.
-    const step = STEPS[end] - (late ? STEPS.expiry : 0);
+    const step = STEPS[end] - (expiredPermit ? STEPS.expiry : 0);
     // Steps grow with the window, so that a wide one narrows after few conflicts and a narrow one moves gently.
     queue.window = Math.max(1, queue.window + step * (0.5 + queue.window / 10));
     if (permit?.pool !== undefined) {

@@ -23,8 +23,11 @@ const READ_SET_BYTES_MAX = 512 * 1024;
 /** The estimated overheads in memory. */
 const READ_SET_BYTES = 512;
 const RANGE_BYTES = 320;
-/** No real attempt has this ID. A validation counts prepared writes only if it names an attempt. */
-const NO_ATTEMPT: AttemptId = { home: groupIdAt(0), term: 0, counter: 0 };
+/**
+ * A recheck must count prepared writes, which the peer protocol does only for a validation that names a committing
+ * attempt. So a recheck names this ID, which no real attempt has. It thereby also gets a commit's limit on keys.
+ */
+const PLACEHOLDER_ATTEMPT: AttemptId = { home: groupIdAt(0), term: 0, counter: 0 };
 
 /** Baselines of other members, with the time at which each arrived here. */
 type CachedBaselines = ReadonlyMap<MemberId, { readonly baseline: Baseline; readonly sinceMs: number }>;
@@ -53,9 +56,9 @@ interface ReadSet {
 }
 
 /** A read that may begin. */
-export interface AdmittedRead {
+export interface RegisteredRead {
   readonly baselines: readonly Baseline[];
-  /** A scan is recorded with its whole range. This replaces that by the part which its page has covered. */
+  /** A scan is first recorded with its whole range. This shrinks the recorded range to what the page has covered. */
   readonly narrow?: (covered: KeyRange) => void;
 }
 
@@ -109,8 +112,9 @@ const mustAgree = (known: readonly Baseline[], received: readonly Baseline[]): v
  *  3. If nothing has changed, it adds the baselines. Otherwise the read conflicts, and the client starts over.
  *
  * If `a` changes all the time, every rerun would fail in step 3 too. So the opening member *caches* the baselines that
- * it could not add. A view that is opened later may use them without a recheck: they are older than its first read, and
- * an older baseline can only add conflicts.
+ * it could not add. A view that is opened later may use them without a recheck: they predate all its reads, so they do
+ * not move the moment at which those reads hold. They only lengthen the interval that is checked for changes, which can
+ * add conflicts but hide none.
  *
  * Invariants:
  *
@@ -140,6 +144,7 @@ export class PartialViews {
   /** Returns the ID of a view that this member has just opened. */
   open(baselines: readonly Baseline[], ranges: readonly KeyRange[], cached: CachedBaselines): Uint8Array {
     const id = this.#deps.randomBytes(ID_BYTES);
+    // The opening member's read set has the ID of the view.
     const readSet = this.#create(id, id, baselines, cached);
     readSet.isRegistered = true;
     this.#record(readSet, ranges);
@@ -147,15 +152,16 @@ export class PartialViews {
   }
 
   /** Records a read before it begins. Undefined: the view cannot be extended to the read's leaders. */
-  async admit(
+  async registerRead(
     { id, baselines }: Required<TxnView>,
     ranges: readonly KeyRange[],
     deadlineMs: number,
-  ): Promise<AdmittedRead | undefined> {
+  ): Promise<RegisteredRead | undefined> {
     const { member, leaders, randomBytes } = this.#deps;
     const openingMember = openingMemberOf({ baselines });
     let readSet = this.#readSets.get(keyText(id));
-    // The opening member has dropped the view. It can never be extended again, so reads need not be recorded.
+    // The opening member has dropped the view. It can never be extended again, so reads need not be recorded. A read
+    // that needs a further leader then conflicts.
     if (readSet === undefined && openingMember === member) return { baselines };
     readSet ??= this.#create(id, randomBytes(ID_BYTES), baselines, this.#cached);
     const members = lacking(readSet.baselines, leaders.membersFor(leaders.groupsOf(ranges)));
@@ -216,7 +222,7 @@ export class PartialViews {
     const readSet = this.#readSets.get(keyText(view));
     if (readSet?.ranges === undefined || keyText(readSet.id) !== keyText(id)) return false;
     const deadlineMs = clock.monotonic() + timeoutMs;
-    const conflict = await leaders.validate(readSet.baselines, readSet.ranges, NO_ATTEMPT, deadlineMs);
+    const conflict = await leaders.validate(readSet.baselines, readSet.ranges, PLACEHOLDER_ATTEMPT, deadlineMs);
     return conflict === undefined;
   }
 
@@ -253,7 +259,7 @@ export class PartialViews {
       this.#cache(added);
       const cached = added.map((baseline) => readSet.cached.get(baseline.member));
       if (cached.some((each) => each === undefined || readSet.sinceMs - each.sinceMs > CACHED_MS_MAX)) {
-        // Cache the baselines of all leaders. Each further one would otherwise cost the transaction another rerun.
+        // Cache the baselines of all leaders. Each further leader would otherwise cost the transaction another rerun.
         void leaders.baselinesFor()?.then((all) => this.#cache(all));
         return undefined;
       }

@@ -5,9 +5,11 @@ import type { GroupPeers } from '../../ports/group-peers.js';
 import type { QueueCalls } from '../../ports/view-calls.js';
 import { ANNOUNCE_EVERY_MS, IDLE_MS } from './contention-queues.js';
 
-/** After announcing, a member pauses so long for each peer. That bounds its calls in a cluster of any size. */
+/** After announcing, a member pauses this long for each peer. That bounds its calls in a cluster of any size. */
 const PAUSE_MS_PER_PEER = 10;
-/** As long as the owner keeps a queue that is last used just before its next announcement. */
+/**
+ * How long a received status counts: the interval between announcements, plus the time until an idle queue is dropped.
+ */
 const VALID_MS = ANNOUNCE_EVERY_MS + IDLE_MS;
 const RECEIVED_MAX = 8_192;
 

@@ -20,10 +20,14 @@ export const scanRangeOf = ({ start, end }: KeyRange): ScanRange => ({
   reverse: false,
 });
 
-/** The shortest prefix with a whole hash tag that all keys of the range have. Undefined also if it is empty. */
+/**
+ * The shortest prefix with a whole hash tag that all keys of the range have. Undefined if there is none, or if the
+ * range is empty.
+ */
 export const taggedPrefixOf = (range: KeyRange): Uint8Array | undefined => {
   const { start, end } = range;
   const tagged = start.subarray(0, start.indexOf(TAG_END, start.indexOf(TAG_START) + 1) + 1);
+  // `hashTagOf` returns its argument if that has no tag.
   if (hashTagOf(tagged) === tagged || end.length === 0 || isEmptyRange(range)) return undefined;
   return compareKeys(end, prefixEnd(tagged)!) <= 0 ? tagged : undefined;
 };
@@ -39,8 +43,8 @@ export const groupsOf = (range: KeyRange, router: Router, all: readonly GroupId[
 };
 
 /**
- * The same keys without overlaps, so that each is visited and counted once. A range loses what an earlier one in key
- * order has, and keeps its position.
+ * The same keys without overlaps, so that each is visited and counted once. Where two ranges overlap, the one that
+ * starts later is trimmed. Each range keeps its index in the array.
  */
 export const withoutOverlaps = (ranges: readonly KeyRange[]): readonly KeyRange[] => {
   if (ranges.length < 2) return ranges;

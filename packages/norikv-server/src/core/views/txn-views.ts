@@ -24,15 +24,19 @@ import { Baselines } from './baselines.js';
 import { ChangeDetector } from './change-detector.js';
 import { CommitsInFlight } from './commits-in-flight.js';
 import { CurrentValues } from './current-values.js';
-import { type AdmittedRead, PartialViews } from './partial-views.js';
+import { PartialViews, type RegisteredRead } from './partial-views.js';
 import { isOneKey, taggedPrefixOf } from './ranges.js';
 import { ViewLeaders, type ViewLeadersDependencies } from './view-leaders.js';
 
-/** The function has seen nothing before its first read, so after a conflict that read is repeated in a new view. */
+/**
+ * How often a conflicting first read is repeated in a new view. The function has seen nothing yet, so it need not
+ * rerun.
+ */
 const REOPENS_MAX = 4;
 /** How long a request waits for the commits in flight that write its keys. */
 const IN_FLIGHT_WAIT_MS = 250;
 
+/** The messages of a read's conflict. `outdated`: the recheck of earlier reads for a further leader has failed. */
 const CAUSES: Readonly<Record<ConflictCause | 'outdated', string>> = {
   unknown:
     `The transaction has run for more than ${LIMITS.txnViewMsMax / 1000} s, which is the limit, ` +
@@ -72,28 +76,32 @@ export interface TxnViewsDependencies extends Omit<ViewLeadersDependencies, 'gro
  * consistent state, even a run that will not commit.
  *
  * Locking what is read would let a stalled client block others. Checking versions at the commit alone would show the
- * function mixed states, and miss a key that is inserted into a scanned range. A snapshot for each run would stop the
- * commits of all leaders each time. So a run reads current data, and the leaders prove after each read that the data
- * has not changed since the run began.
+ * function mixed states, and miss a key that is inserted into a scanned range. A cluster-wide snapshot for each run
+ * would stop the commits of all leaders each time. So a run reads current data, and the leaders prove after each read
+ * that the data has not changed since the run began.
  *
  * For example, a function gets `show:7`, counts the keys under `seat:7:`, and puts `seat:7:ann`. With the get, the
  * leader notes its storage's last sequence number, say 100. That is its *baseline*. The count is an ordinary scan,
- * after which the leader looks for anything newer than its baseline in the range. If somebody has booked a seat at 103,
- * the count fails with `CONFLICT`. Otherwise the commit locks `seat:7:ann` and `show:7`, checks the version of the
- * latter, looks through the range once more, and writes.
+ * after which the leader looks for anything newer than its baseline in the range. If another client has booked a seat
+ * at 103, the count fails with `CONFLICT`. Otherwise the commit locks `seat:7:ann` and `show:7`, checks the version of
+ * `show:7`, looks through the range once more, and writes.
  *
- * The baselines of a run are its *view*. The client stores it as opaque bytes, and sends it with each request.
+ * The baselines of a run are its *view*, with one for each *member* (a node, or one of its workers) that leads a key of
+ * it. The client stores it as opaque bytes, and sends it with each request.
  *
  *  1. Open: if the keys are contended, wait for a permit ({@link AdmissionControl}). Then take a baseline of each
  *     leader of the first read ({@link ViewLeaders}, {@link Baselines}).
  *  2. Read: add the baselines of further leaders ({@link PartialViews}), and do an ordinary get or scan. *Then* let the
- *     leaders confirm that what it covered has not changed since their baselines ({@link ChangeDetector}). All results
- *     of a run were therefore current at the moment of its last baseline.
- *  3. Commit: an ordinary transaction, with a version check for each get. If the run has scanned, the coordinator of
- *     the two-phase commit locks all its keys, and has the ranges validated again before it decides.
+ *     leaders confirm that what it covered has not changed since their baselines ({@link ChangeDetector}). A read waits
+ *     for prepared writes, so each result held from its leader's baseline until it was read. All those intervals
+ *     include the moment of the newest baseline, so the results form one state.
+ *  3. Commit: an ordinary transaction, with a version check for each get. If the run has scanned, it takes a two-phase
+ *     commit. That locks the keys which the run got or wrote, but not its ranges, and has the ranges validated again
+ *     before it decides. A run without writes or explicit checks sends no commit.
  *
- * {@link CommitsInFlight} and {@link CurrentValues} only make busy keys faster. A member that leads all keys of a
- * transaction makes no call to another.
+ * {@link CommitsInFlight} and {@link CurrentValues} only make busy keys faster. If one member leads all keys of a
+ * transaction, it sends no RPC, unless the view was opened without a get or a tagged prefix. Such a view asks all
+ * leaders.
  */
 export class TxnViews implements TransactionViews {
   /** What this member serves to itself and to its peers. */
@@ -177,7 +185,10 @@ export class TxnViews implements TransactionViews {
     const view = this.#deps.codec.decode(state);
     const { reads } = request.txn;
     const get = async (): Promise<TxnSuccess | ConflictCause> =>
-      this.#get((isPartial(view) ? await this.#admit(view, reads.map(rangeOfKey), request) : view).baselines, request);
+      this.#get(
+        (isPartial(view) ? await this.#registerRead(view, reads.map(rangeOfKey), request) : view).baselines,
+        request,
+      );
     const result = await (view.admission.permit > 0 ? this.#inFlight.after(reads, IN_FLIGHT_WAIT_MS, get) : get());
     if (typeof result === 'string') throw this.#readConflict(view, result, reads[0]);
     return result;
@@ -186,10 +197,13 @@ export class TxnViews implements TransactionViews {
   async scan({ state }: View, given: ScanQuery): Promise<ScanPage> {
     const view = this.#deps.codec.decode(state);
     const range = coveredRange(given, NO_VALUE);
-    // A scan reads all groups unless its prefix has the hash tag.
+    // Keys that share a hash tag, as in `{user7}:`, are in one group. With the tag in its prefix, the scan reads only
+    // that group.
     const prefix = taggedPrefixOf(range);
     const query = prefix !== undefined && prefix.length > given.prefix.length ? { ...given, prefix } : given;
-    const { baselines, narrow }: AdmittedRead = isPartial(view) ? await this.#admit(view, [range], query) : view;
+    const { baselines, narrow }: RegisteredRead = isPartial(view)
+      ? await this.#registerRead(view, [range], query)
+      : view;
     if (query.withExpiry && !query.keysOnly && !query.countOnly && isOneKey(range)) {
       return this.#getAsPage({ ...view, baselines }, range.start, query);
     }
@@ -237,14 +251,14 @@ export class TxnViews implements TransactionViews {
     return group === undefined ? undefined : [group];
   }
 
-  async #admit(
+  async #registerRead(
     view: Required<TxnView>,
     ranges: readonly KeyRange[],
     { deadlineMs }: { readonly deadlineMs: number },
-  ): Promise<AdmittedRead> {
-    const admitted = await this.#partial.admit(view, ranges, deadlineMs);
-    if (admitted === undefined) throw this.#readConflict(view, 'outdated');
-    return admitted;
+  ): Promise<RegisteredRead> {
+    const read = await this.#partial.registerRead(view, ranges, deadlineMs);
+    if (read === undefined) throw this.#readConflict(view, 'outdated');
+    return read;
   }
 
   /** The SDKs read an expiry by a scan of one key, which should need only that key's leader. */
@@ -261,9 +275,10 @@ export class TxnViews implements TransactionViews {
     const { checks, writes, unchanged } = request.txn;
     const keys = checks.map(({ key }) => key);
     return this.#inFlight.after(keys, IN_FLIGHT_WAIT_MS, () => {
-      // A changed range must be reported before a failed check, and only a validation finds it.
+      // A failed check may come from an outdated scan, so a changed range is reported first. Only a validation finds
+      // one.
       const failure = unchanged === undefined ? this.#current.failureOf(checks) : undefined;
-      if (failure !== undefined) return this.#deps.txns.run(request, this.#split(request), { failure });
+      if (failure !== undefined) return this.#deps.txns.run(request, this.#partsOf(request), { failure });
       const commit = this.#commit(view, request);
       this.#inFlight.add(writes, commit);
       return commit;
@@ -279,24 +294,25 @@ export class TxnViews implements TransactionViews {
   async #commitRanges(view: TxnView, ranges: readonly KeyRange[], request: TxnRequest): Promise<TxnResult> {
     const { deadlineMs } = request;
     const baselines = isPartial(view) ? await this.#partial.baselinesOf(view, ranges, deadlineMs) : view.baselines;
-    return this.#deps.txns.run(request, this.#split(request), {
+    return this.#deps.txns.run(request, this.#partsOf(request), {
       validate: async (attempt) => (await this.#leaders.validate(baselines, ranges, attempt, deadlineMs))?.index,
     });
   }
 
-  #split({ txn }: TxnRequest): SplitTxn {
+  #partsOf({ txn }: TxnRequest): SplitTxn {
     return splitTxn(txn, (key) => this.#deps.router.groupOf(key));
   }
 
   async #get(baselines: readonly Baseline[], request: TxnRequest): Promise<TxnSuccess | ConflictCause> {
-    const { parts, layout } = this.#split(request);
+    const { parts, layout } = this.#partsOf(request);
     const gets = parts.map((part) => this.#getPart(baselines, part, request));
     const verdicts = gets.length === 1 ? [await gets[0]!] : await Promise.all(gets);
     const cause = verdicts.find((verdict) => typeof verdict === 'string');
     if (cause !== undefined) return cause;
     const results = (verdicts as TxnVerdict[]).map((verdict) => ({ verdict, bytes: 0 }));
     const result = this.#resultOf(request.txn, mergeResults(layout, results));
-    // A get returns no expiry. A touch changes it but keeps the version, so the commit's check would not notice.
+    // Hide the expiry. A touch, which only renews a TTL, changes it but keeps the version, so the commit's check would
+    // not notice.
     return { ...result, reads: result.reads.map((read) => (read?.expiresAtMs ? { ...read, expiresAtMs: 0 } : read)) };
   }
 
@@ -323,7 +339,7 @@ export class TxnViews implements TransactionViews {
       if (!isRetryableRefusal(asNodeError(error))) throw error;
     }
     if (verdict !== undefined) {
-      // The applied state is at least the one that was read, so it needs no second proof of leadership.
+      // The read has proved the leadership, and the state has only advanced since. So no second proof is needed.
       let cause: ConflictCause | undefined | 'not_cached';
       for (const key of txn.reads) cause ??= this.#detector.changeOf(group, key, own);
       if (cause !== 'not_cached') return cause ?? verdict;
@@ -336,7 +352,7 @@ export class TxnViews implements TransactionViews {
   /** @param key the first key or the prefix of the read, which the client's rerun will name */
   #readConflict(view: TxnView, cause: keyof typeof CAUSES, key?: Uint8Array): NodeError {
     this.#conflicts.read.inc();
-    // No order of transactions prevents an expiry or a change of leader.
+    // A contention queue would not prevent an expiry or a change of leader.
     if (cause === 'written' || cause === 'outdated') this.#admission.onConflict(view, key);
     return new NodeError('CONFLICT', `${CAUSES[cause]} Nothing was written. Run it again.`);
   }

@@ -34,7 +34,7 @@ export interface ViewLeadersDependencies {
 }
 
 interface Peer {
-  /** The last baseline that it has sent. */
+  /** The last baseline that it has sent. Undefined after a failed call. */
   baseline?: Baseline | undefined;
   hasCallInFlight: boolean;
   isUnresponsive: boolean;
@@ -101,14 +101,16 @@ export class ViewLeaders {
   }
 
   /**
-   * Callers that arrive during a call share the next one, so that their baseline is not older than they are. For an
-   * unresponsive member it returns the last baseline, if any. That is safe, because an older one only adds conflicts.
+   * Callers that arrive during a call share the next one, so that their baseline is taken after they asked. While a
+   * call to the member hangs, it returns the last baseline, if any. That is safe, because an older one only lengthens
+   * the interval that is checked.
    */
   baselineOf(member: MemberId): Promise<Baseline | undefined> {
     const { clock, leaders } = this.#deps;
     const peer = this.#peers.get(member) ?? { hasCallInFlight: false, isUnresponsive: false, round: Promise.resolve() };
     this.#peers.set(member, peer);
     peer.nextRound ??= peer.round.then(async () => {
+      // The queued round becomes the current one, so later callers queue another behind it.
       peer.round = peer.nextRound!;
       peer.nextRound = undefined;
       const response = peer.hasCallInFlight ? undefined : this.#ask(member, peer);
@@ -116,6 +118,7 @@ export class ViewLeaders {
         await within(clock, BASELINE_TIMEOUT_MS, this.unlessDeposed(member, response)).catch(() => {});
       }
       peer.isUnresponsive ||= peer.hasCallInFlight;
+      // Forget which groups it leads, so that their leaders are searched again.
       if (peer.isUnresponsive) leaders.noteLed(member, []);
       return peer.baseline;
     });

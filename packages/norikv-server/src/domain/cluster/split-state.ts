@@ -6,7 +6,8 @@
 //   cancel, or the last abort
 //
 // Seals are not recorded here: the phase is `copying` until the commit. A commit and an abort of one attempt may race.
-// The first in the log changes `attempt`, so the second is refused.
+// The first in the log changes `attempt`, so the second is refused. A change of the group's replicas also begins a new
+// attempt (`MetaState.apply`), so a commit always concerns the replicas that were sealed.
 import type { ByteReader } from '../codec/byte-reader.js';
 import { readText, writeText } from '../codec/byte-text.js';
 import type { ByteWriter } from '../codec/byte-writer.js';
@@ -16,23 +17,26 @@ import { MEMBERS_MAX } from './hosts.js';
 /** The data group of a cluster that has only one. */
 export const ONLY_GROUP: GroupId = asGroupId(1);
 
-/** With more groups than a cluster can have workers, no further one would be used. */
+/** More groups than a cluster can have members would not help. */
 export const SPLIT_GROUPS_MAX: number = MEMBERS_MAX;
 
 /** Each failed attempt pauses the cluster for seconds, so a split gives up after this many. */
 export const ATTEMPTS_MAX = 8;
 
-/** The positions are stored, so only append. */
+/** The indexes of this array are stored, so only append. */
 const PHASES = ['copying', 'stopped', 'done'] as const;
 
 export interface SplitState {
-  /** `stopped`: the split was cancelled or has given up, and another may begin. */
+  /** `stopped`: no split has begun, or the last was cancelled or has given up. One may begin. */
   readonly phase: (typeof PHASES)[number];
   /** The number of new groups. */
   readonly groupCount: number;
-  /** The index of the entry that last changed this record. While copying, it names the current attempt. */
+  /**
+   * The revision of this record: the index of the meta group's entry that last changed it. While copying, it identifies
+   * the current attempt.
+   */
   readonly attempt: number;
-  /** A cancel resets it, so a stopped split that has some has given up. */
+  /** A cancel resets it, so a stopped split with failed attempts has given up. */
   readonly failedAttempts: number;
   /** Why the last attempt ended. Empty if none has. */
   readonly reason: string;
@@ -52,7 +56,10 @@ export const NO_SPLIT: SplitState = {
   replicaIdOffset: 0,
 };
 
-/** Each command names the record that its proposer saw, so that a late copy changes nothing. */
+/**
+ * Each command but the cancel names the revision that its proposer saw, so that a delayed duplicate changes nothing. A
+ * delayed cancel can stop a later split, which is safe.
+ */
 export type SplitCommand =
   /** Starts the copy. `attempt` is that of the stopped split before, or 0. */
   | { readonly type: 'begin-split'; readonly attempt: number; readonly groupCount: number }

@@ -5,7 +5,7 @@ import { Rng, roundsFromEnv, seedFromEnv } from 'nori-testkit';
 import { expect, test, vi } from 'vitest';
 import { captureGroup } from '../../../src/core/integrity/check-hash.js';
 import { EntryPacker } from '../../../src/core/proposals/entry-packer.js';
-import { freezeTable } from '../../../src/core/split/new-groups.js';
+import { encodeDedupTable } from '../../../src/core/split/new-groups.js';
 import { decodeEntry } from '../../../src/core/state-machine/decoded-entry.js';
 import { GroupStateMachine } from '../../../src/core/state-machine/group-state-machine.js';
 import { DurabilityTracker } from '../../../src/core/store/durability-tracker.js';
@@ -77,13 +77,13 @@ test('a frozen table responds like the original, whatever that has evicted (rule
 test('a large table is frozen in slices, and a small one at once', async () => {
   const sealed = sealedGroup(true);
   const pause = vi.fn(async () => {});
-  await freezeTable(sealed, pause);
+  await encodeDedupTable(sealed, pause);
   expect(pause).not.toHaveBeenCalled();
   apply(
     sealed,
     Array.from({ length: 34_000 }, (_, i) => put(identityOf(10 + (i % 100), i + 1))),
   );
-  const table = new InheritedTable(await freezeTable(sealed, pause));
+  const table = new InheritedTable(await encodeDedupTable(sealed, pause));
   expect([pause.mock.calls.length, table.outcomeOf(identityOf(109, 34_000))]).toMatchObject([1, { index: 3 }]);
 });
 

@@ -24,7 +24,7 @@ const LAST = 2;
 const RANKS = [
   [/\/api\/norikv\/|\/docs\/formats\/|CHANGELOG/, LAST, 1],
   [/\/docs\/(architecture|multi-raft|membership|rules|decisions|glossary|release)\.html/, INTERNALS, 1],
-  [/\/(test|bench|packages\/nori-\w+|norikv-protocol)\/|\/clients\/(#|conformance)|CONTRIBUTING|AGENTS/, INTERNALS, 1],
+  [/\/(test|bench|packages\/nori-\w+|norikv-protocol)\/|\/clients\/(#|\w+\.html)|CONTRIBUTING|AGENTS/, INTERNALS, 1],
   [/\/(packages|clients|examples|deploy)\/|\/docs\/#|\/older-builds\.html/, GUIDES, 0.5],
   [/\/docs\/(cli|configuration|errors|metrics|telemetry|rest-api|sdks\/(?!failures)\w+)\.html/, GUIDES, 0.7],
   [/./, GUIDES, 1],

@@ -48,6 +48,9 @@ const QUERIES = {
   grafana: 'operations/monitoring',
   'load balancer': 'operations/network',
   mget: 'concepts',
+  'enable TLS': 'operations/security',
+  'redis-cli compatible': 'comparison',
+  'grow one node into cluster': 'operations/nodes',
 };
 
 const saveScreenshot = async (page: Page, name: string): Promise<void> => {

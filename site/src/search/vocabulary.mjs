@@ -1,8 +1,8 @@
 // The words of readers that the manual does not use.
 
 /** Words of a question that say nothing about its subject. */
-export const STOP_WORDS = `a an and are be by can do does for from how i if in is it me my norikv of on or should the
-  there to use using what when where which why with you your`;
+export const STOP_WORDS = `a an and are be by can do does enable for from how i if in into is it me my norikv of on or
+  should the there to use using what when where which why with you your`;
 
 /**
  * On the left, what users of Redis, etcd and Deno KV call something. On the right, the manual's words for it, which a
@@ -16,6 +16,7 @@ export const SYNONYMS = {
   'mget, multi get, batch get, get many, multiple keys': 'getMany',
   'flushall, flushdb, truncate': 'delete prefix',
   'isolation level': 'serializable',
+  rollback: 'roll back',
   'mset, multi, exec, atomic, stm': 'transaction',
   'pipeline, bulk': 'batch, import',
   'setnx, nx, if not exists': 'ifAbsent, absent',

@@ -30,6 +30,7 @@ export { Snapshots as SnapshotsService } from './gen/peer/v1/snapshots_pb.js';
 export { Space as SpaceService } from './gen/peer/v1/space_pb.js';
 export { Split as SplitService } from './gen/peer/v1/split_pb.js';
 export {
+  type EnterRequest_Pool as TransactionCallerPool,
   TransactionViewSchema,
   TransactionViews as TransactionViewsService,
   type ValidateResponse_Cause as TransactionConflictCause,

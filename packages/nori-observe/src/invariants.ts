@@ -2,7 +2,8 @@
 //
 //   globalThis.NORI_CHECKS && mustAscend('applied <= committed', applied, committed);
 //
-// Builds define NORI_CHECKS as `false`, which removes these statements. This file is not a package entry point.
+// Builds define NORI_CHECKS as `false`, which removes these statements. Put longer checks in a function of the module,
+// because a method stays in the build. This file is not a package entry point.
 declare global {
   /** Enables invariant checks. Test it with `&&`, because esbuild leaves the dead branch of an `if` in the output. */
   var NORI_CHECKS: boolean | undefined;

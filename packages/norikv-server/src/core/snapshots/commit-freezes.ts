@@ -198,7 +198,7 @@ export class CommitFreezes {
     const { store } = this.#deps;
     globalThis.NORI_CHECKS && mustHold('a running attempt pins once', !attempt.isOver && attempt.pin === undefined);
     const machines = groups.map((group) => store.settledMachine(group)!);
-    globalThis.NORI_CHECKS && this.#mustBePinnable(groups);
+    globalThis.NORI_CHECKS && mustBePinnable(this.#deps, groups);
     const positions = machines.map(({ group, term, index, timeMs }) => ({
       group,
       term,
@@ -218,16 +218,6 @@ export class CommitFreezes {
       part.writes.length > 0 ? partName(part.attempt, group, part.index) : [],
     );
     return { positions, prepared, committed };
-  }
-
-  #mustBePinnable(groups: readonly GroupId[]): void {
-    const { store, history } = this.#deps;
-    mustHold('no range validation is undecided at a pin', store.validations.isEmpty);
-    for (const group of groups) {
-      const { term, index } = store.settledMachine(group)!;
-      mustHold('a pin has all that its group has committed', index === history.commitIndex(group), group, index);
-      mustHold("a pin has an entry of its leader's term", term === store.log.leaderTerm(group), group, term);
-    }
   }
 
   /** Ends the freeze, and keeps the pin if it confirms all positions. Without positions, it aborts the attempt. */
@@ -354,3 +344,12 @@ const completePin = (
 const unavailable = (message: string): NodeError => new NodeError('UNAVAILABLE', message);
 const attemptOver = (): NodeError => unavailable('The attempt to take the cut has ended.');
 const stillValidating = (): NodeError => unavailable('A transaction is still validating its ranges.');
+
+const mustBePinnable = ({ store, history }: CommitFreezesDependencies, groups: readonly GroupId[]): void => {
+  mustHold('no range validation is undecided at a pin', store.validations.isEmpty);
+  for (const group of groups) {
+    const { term, index } = store.settledMachine(group)!;
+    mustHold('a pin has all that its group has committed', index === history.commitIndex(group), group, index);
+    mustHold("a pin has an entry of its leader's term", term === store.log.leaderTerm(group), group, term);
+  }
+};

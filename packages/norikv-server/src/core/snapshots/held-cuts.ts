@@ -324,7 +324,13 @@ export class HeldCuts {
       if (reason === undefined || (reason === 'disk' && atMs - cut.openedMs < LOW_DISK_GRACE_MS)) break;
       this.#evict(cut, reason);
     }
-    globalThis.NORI_CHECKS && this.#mustMatchHandles();
+    // A count that has drifted would refuse snapshots permanently.
+    globalThis.NORI_CHECKS &&
+      mustHold(
+        'the open snapshots are the handles of the held cuts',
+        [...this.#cuts.values()].reduce((sum, { handles }) => sum + handles.size, 0) === this.#open,
+        this.#open,
+      );
     const [oldest] = this.#cuts.values();
     const pinnedBytes = oldest?.state.retainedBytes(nowMs()) ?? 0;
     const oldestMs = atMs - (oldest?.openedMs ?? atMs);
@@ -332,18 +338,6 @@ export class HeldCuts {
     this.#gauges.oldest.set(oldestMs / 1000);
     const endedBecause = this.#eviction && atMs - this.#eviction.atMs < REPORTED_MS ? this.#eviction.cause : undefined;
     return { oldestMs, pinnedBytes, pinnedBytesMax, endedBecause, hasRefused: atMs - this.#refusedMs < REPORTED_MS };
-  }
-
-  /** A count that has drifted would refuse snapshots for good. */
-  #mustMatchHandles(): void {
-    const counts = Array.from(this.#cuts.values(), ({ handles }) => handles.size);
-    const handleCount = counts.reduce((sum, count) => sum + count, 0);
-    mustHold(
-      'the open snapshots are the handles of the held cuts',
-      handleCount === this.#open,
-      handleCount,
-      this.#open,
-    );
   }
 
   /** The limit that a pin exceeds. If nothing was written since the pin, it costs no space and survives a low disk. */

@@ -69,18 +69,11 @@ export class PinnedState {
 
   /** @throws NodeError `CORRUPTION` */
   async get(group: GroupId, key: Uint8Array): Promise<StoredValue | undefined> {
-    globalThis.NORI_CHECKS && this.#mustServe([group]);
+    globalThis.NORI_CHECKS && mustHold('a released pin serves no read', !this.#isClosed);
+    globalThis.NORI_CHECKS && mustHold('a pin serves only the groups of its cut', this.positions.has(group));
     const override = this.#overlay[this.#countBelow(key, { orEqual: false })];
     if (override !== undefined && compareKeys(override.key, key) === 0) return override.stored;
     return live(await this.#storage.read(group, key), this.#timeMsOf(group, key));
-  }
-
-  #mustServe(groups: readonly GroupId[]): void {
-    mustHold('a released pin serves no read', !this.#isClosed);
-    mustHold(
-      'a pin serves only the groups of its cut',
-      groups.every((group) => this.positions.has(group)),
-    );
   }
 
   #timeMsOf(group: GroupId, key: Uint8Array): number {
@@ -97,7 +90,12 @@ export class PinnedState {
     { range, shape, slicer, skipMs }: PinnedPage,
     others?: Promise<readonly Part[]>,
   ): Promise<Merged> {
-    globalThis.NORI_CHECKS && this.#mustServe(groups);
+    globalThis.NORI_CHECKS && mustHold('a released pin serves no read', !this.#isClosed);
+    globalThis.NORI_CHECKS &&
+      mustHold(
+        'a pin serves only the groups of its cut',
+        groups.every((group) => this.positions.has(group)),
+      );
     const cursor = this.#storage.scanCursor(groups, range);
     try {
       const overrides = this.#overridesIn(range, new Set(groups));

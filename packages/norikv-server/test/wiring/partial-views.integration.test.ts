@@ -121,7 +121,7 @@ describe('three leaders', () => {
 
   test('a member that has lost its read set fails the recheck, also if it has read again (rule 21)', async () => {
     const view = await open(a);
-    const { mock } = vi.spyOn(PartialViews.prototype, 'admit');
+    const { mock } = vi.spyOn(PartialViews.prototype, 'registerRead');
     await get(view, b);
     mock.contexts[0].forget(mock.calls[0][0].id);
     await write(b, c);

@@ -44,12 +44,12 @@ const batchesOf = (runs: readonly DirectedRun[]): Batch[] =>
     return [{ file, patches, runs: own.map((at, i) => (isSwitched[i] ? at : undefined)) }, ...apart];
   });
 
-const loaderOf = (bundle: string, { runs }: Batch): string => `
-  import { afterEach, aroundAll, aroundEach, describe } from 'vitest';
+const loaderOf = (bundle: string, { runs }: Batch, names: readonly string[]): string => `
+  import { afterEach, aroundAll, aroundEach, describe, test } from 'vitest';
   import { declareTests } from './${bundle}';
   for (const [mutant, at] of ${JSON.stringify(runs)}.entries()) {
     if (at === null) continue;
-    describe(String(at), () => {
+    describe(String(at), async () => {
       let last;
       globalThis.NORI_MUTANT = mutant;
       aroundAll((run) => {
@@ -65,7 +65,15 @@ const loaderOf = (bundle: string, { runs }: Batch): string => `
       afterEach(() => {
         if (globalThis.NORI_VIOLATION) throw globalThis.NORI_VIOLATION;
       });
-      return declareTests();
+      try {
+        await declareTests();
+      } catch (error) {
+        // A file that builds its samples while it loads can violate an invariant before any test runs.
+        if (!error.message.startsWith('Invariant violated')) throw error;
+        test(${JSON.stringify(names)}[mutant], () => {
+          throw error;
+        });
+      }
     });
   }`;
 
@@ -92,7 +100,8 @@ export const runDirected = async (runs: readonly DirectedRun[], timeoutMs: numbe
   try {
     for (const [at, batch] of batchesOf(runs).entries()) {
       await buildTest(join(dir, `${at}.mjs`), batch.patches, join(TESTS, batch.file));
-      writeFileSync(join(dir, `${at}.test.mjs`), loaderOf(`${at}.mjs`, batch));
+      const names = batch.runs.map((run) => runs[run]?.names[0]);
+      writeFileSync(join(dir, `${at}.test.mjs`), loaderOf(`${at}.mjs`, batch, names));
     }
     const outputFile = join(dir, 'report.json');
     const test = {

@@ -1,5 +1,6 @@
 // A model of the device below the tables: blocking reads advance the clock instead of waiting.
 import type { Clock, File, FileSystem } from 'nori-io';
+import { belowEncryption } from '../src/fs/encryption.js';
 import { withOpening } from '../src/fs/with-opening.js';
 
 export const [HIT_MS, SSD_MS, SLOW_MS] = [0.003, 0.1, 1];
@@ -34,6 +35,7 @@ export class Device {
   }
 
   below(fs: FileSystem): FileSystem {
+    if (fs.encryption) return belowEncryption(fs, (base) => this.below(base));
     return withOpening(fs, {
       open: async (path, mode) => {
         const file = await fs.open(path, mode);

@@ -109,7 +109,8 @@ test(
     const cluster = await ServerCluster.start({ nodes: 1, args: NO_BALLAST });
     onTestFinished(() => cluster.close());
     let connections = 0;
-    const proxy = await FaultProxy.open({ senderOf: () => (connections++ === 0 ? 'application' : 'other') });
+    // The second and third connections are the lock's. Later ones replace the first, and are blocked too.
+    const proxy = await FaultProxy.open({ senderOf: () => ([2, 3].includes(++connections) ? 'lock' : 'application') });
     onTestFinished(() => proxy.close());
     proxy.target = cluster.rpc(1);
     const db = await cluster.client({
@@ -119,6 +120,7 @@ test(
       timeoutMs: TEST_MS,
     });
     const lock = await db.lock(KEY, { ttlMs: 6_000 });
+    await expect.poll(() => connections, WAIT).toBe(3);
     proxy.link('application').delayMs = TEST_MS;
     db.put('blocked', new Uint8Array(1_000_000)).catch(() => {});
     await sleep(6_000);

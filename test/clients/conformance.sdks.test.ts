@@ -148,11 +148,16 @@ describe.concurrent.each(LAYOUTS)('one node with %s', (layout, flags) => {
   // In CI, only the split below coordinates in the default group.
   if (flags.length === 0 && !IS_LONG) return;
 
-  testEach(
-    'reports faulty and rotated certificates',
-    { timeout: FAULTS_TIMEOUT_MS, needs: 'certificate faults' },
-    (client, driver) => runCertificateFaults(driver, node.rpc, join(scratch, `${client.name} ${flags.length}`)),
-  );
+  // The layouts share the drivers. These tests concern only the SDK, and cannot run twice in one process: they name their
+  // clients, or expect warnings that a process logs once.
+  const isFirstLayout = layout === LAYOUTS[0][0];
+  if (isFirstLayout) {
+    testEach(
+      'reports faulty and rotated certificates',
+      { timeout: FAULTS_TIMEOUT_MS, needs: 'certificate faults' },
+      (client, driver) => runCertificateFaults(driver, node.rpc, join(scratch, client.name)),
+    );
+  }
 
   // The locks are first, because they wait longest.
   for (const each of [
@@ -163,7 +168,7 @@ describe.concurrent.each(LAYOUTS)('one node with %s', (layout, flags) => {
     ...RANGES,
     ...VIEWS,
     ...COMPOSITION,
-    ...SLIPS,
+    ...(isFirstLayout ? SLIPS : []),
     ...JSON_VALUES,
   ]) {
     testEach(each.name, { timeout: SCENARIO_TIMEOUT_MS, needs: each.needs }, (client, driver) =>

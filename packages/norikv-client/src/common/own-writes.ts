@@ -191,10 +191,10 @@ export class Reruns {
 
   /**
    * A sentence to append to an error which says that the call wrote nothing. Empty if the function has written nothing
-   * through the client.
+   * through the client, which a browser cannot know.
    */
   get caveat(): string {
-    const mayHaveWritten = this.#storage ? this.hasWritten || this.writes.size > 0 : this.conflicts > 0;
+    const mayHaveWritten = !this.#storage || this.hasWritten || this.writes.size > 0;
     return mayHaveWritten ? '. Any writes that its function made through the client were applied in each run' : '';
   }
 

@@ -343,6 +343,24 @@ describe('transact', () => {
     });
   });
 
+  test.each([
+    ['deadline', never, never],
+    ['rejection', () => {}, async () => ({ ok: false, reason: 'bounds', index: 0 })],
+    ['refusal', () => {}, () => Promise.reject(new NoriError('NOT_A_NUMBER', 'Nothing was written.'))],
+  ])('nor does the %s of a first run in a browser', async (_, finish, commit) => {
+    const builtins = vi.spyOn(process, 'getBuiltinModule').mockReturnValue(undefined);
+    const { db, txn, settled } = start();
+    builtins.mockRestore();
+    txn.mockResolvedValueOnce({ ok: true, reads: [], writes: [{ value: 1n }] }).mockImplementation(commit);
+    const run = async (tx: Transaction) => {
+      await db.increment('a');
+      tx.increment('b');
+      await finish();
+    };
+    const { message } = await settled(db.transact(run, { timeoutMs: 100 }), 100);
+    expect(message).toMatch(/through the client were applied/);
+  });
+
   test('any use of the result of an increment as a value commits nothing, even if the error is caught', async () => {
     const { db, commits } = start();
     for (const misuse of [

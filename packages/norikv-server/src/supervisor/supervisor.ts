@@ -1,4 +1,5 @@
 import type { Keyring, TimerHandle } from 'nori-io';
+import { listenOnBoth } from '../adapters/net/listener.js';
 import { workerDir } from '../adapters/storage/worker-dirs.js';
 import { REPORT_INTERVAL_MS, type Task, type TaskResult } from '../adapters/workers/messages.js';
 import type { SupervisorHost } from '../adapters/workers/supervisor-host.js';
@@ -111,9 +112,8 @@ export class Supervisor {
   /** Opens the ports and starts the main worker. @throws ListenError, CommandFailure */
   async open(): Promise<NodeAddresses> {
     const { config } = this.#options.loaded;
-    const rpc = await this.#host.ports.listen('rpc', config.rpcAddr, (socket) => this.#handover.accept('rpc', socket));
-    const http = await this.#host.ports.listen('http', config.httpAddr, (socket) =>
-      this.#handover.accept('http', socket),
+    const { rpc, http } = await listenOnBoth((port) =>
+      this.#host.ports.listen(port, config[`${port}Addr`], (socket) => this.#handover.accept(port, socket)),
     );
     this.#httpAddress = http;
     await this.#host.checkWorkerPorts(

@@ -5,6 +5,7 @@ import { HttpPort } from '../adapters/http/http-port.js';
 import { metricsPage } from '../adapters/http/metrics-page.js';
 import { defaultBufferBudget } from '../adapters/net/buffer-budget.js';
 import type { ConnectionLimits } from '../adapters/net/connection-limits.js';
+import { listenOnBoth } from '../adapters/net/listener.js';
 import type { TlsFrontEnd } from '../adapters/net/tls-front-end.js';
 import type { PortName } from '../adapters/net/tls-reporter.js';
 import type { WorkerLink } from '../adapters/process/worker-link.js';
@@ -136,9 +137,13 @@ export class Listeners {
 
   /** @throws ListenError */
   async listen(): Promise<void> {
-    this.rpcAddress = formatAddress(await this.#clientPort.listen());
     const shared = this.#link?.httpAddress;
-    this.httpAddress = formatAddress(shared ? this.#httpPort.serveAt(shared) : await this.#httpPort.listen());
+    const { rpc, http } = await listenOnBoth(async (port) => {
+      if (port === 'rpc') return this.#clientPort.listen();
+      return shared ? this.#httpPort.serveAt(shared) : this.#httpPort.listen();
+    });
+    this.rpcAddress = formatAddress(rpc);
+    this.httpAddress = formatAddress(http);
   }
 
   /** Serves a connection that the supervisor has accepted. */

@@ -354,6 +354,17 @@ describe('start', () => {
       });
     });
 
+    test.each(['1', '2'])('names both ports if both are in use, with --workers %s', async (workers) => {
+      const other = createServer();
+      await new Promise<void>((resolve) => other.listen(0, '127.0.0.1', resolve));
+      const otherPort = (other.address() as { port: number }).port;
+      const flags = ['--rpc-addr', `127.0.0.1:${port}`, '--http-addr', `127.0.0.1:${otherPort}`, '--workers', workers];
+      await withDirectory(async (dir) => {
+        const { stderr } = await startFailure(dir, flags);
+        expect(stderr).toMatch(new RegExp(`PORT_IN_USE: Port ${port} .*--rpc-addr. Port ${otherPort} .*--http-addr`));
+      }).finally(() => other.close());
+    });
+
     for (const flag of ['--rpc-addr', '--http-addr']) {
       test(`names the port and ${flag}`, async () => {
         await withDirectory(async (dir) => {

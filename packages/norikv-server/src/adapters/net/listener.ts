@@ -202,3 +202,16 @@ export const listenOn = (server: Server, address: ListenAddress, flag: string): 
       resolve(typeof bound === 'object' && bound !== null ? { host: bound.address, port: bound.port } : address);
     });
   });
+
+/** Opens the client port, then the HTTP port. @throws ListenError, which names both if neither can be opened */
+export const listenOnBoth = async (
+  listen: (port: PortName) => Promise<ListenAddress>,
+): Promise<Record<PortName, ListenAddress>> => {
+  const rpc = await listen('rpc').catch(async (first: ListenError) => {
+    await listen('http').catch((second: ListenError) => {
+      throw new ListenError(first.code, `${first.message}. ${second.message}`, { cause: first.cause });
+    });
+    throw first;
+  });
+  return { rpc, http: await listen('http') };
+};

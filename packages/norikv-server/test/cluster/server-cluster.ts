@@ -134,6 +134,8 @@ export class ServerCluster {
   readonly broken: Promise<never>;
   /** How often each node was started, by number. */
   readonly starts: number[] = [];
+  /** The nodes that were ever started with a `join` of their own. */
+  readonly joined = new Set<number>();
   /** Extra variables for the processes that start from now on. */
   env: Variables;
   readonly #options: ServerClusterOptions;
@@ -351,6 +353,7 @@ export class ServerCluster {
     this.#nodes.set(number, node);
     this.#processes.add(node);
     this.starts[number] = (this.starts[number] ?? 0) + 1;
+    if (options.join !== undefined) this.joined.add(number);
     const blocked = this.#blocked.get(number);
     if (blocked !== undefined) void node.inject({ block: [...blocked] });
     const exited = (who: string, details: string): void => {

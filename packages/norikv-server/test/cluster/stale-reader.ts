@@ -1,5 +1,6 @@
 // Sends stale reads to random nodes over REST and checks them. A read returns a value that was written. Versions never
-// go backwards within one process of a node. A bounded read includes every write acknowledged before the bound.
+// go backwards within one process of an initial member. A bounded read includes every write acknowledged before the
+// bound.
 import { type Rng, sleep } from 'nori-testkit';
 import type { ServerCluster } from './server-cluster.js';
 import { isNewer, type Observations, textOfVersion } from './store-client.js';
@@ -62,6 +63,8 @@ export class StaleReader {
     }
     // Any worker may have received the request, and one without a replica forwards it to the leader.
     if (this.#cluster.workers > 1) return value;
+    // So does a node that has joined, until it installs a snapshot, which is older than the leader's last response.
+    if (this.#cluster.joined.has(number)) return value;
     const at = `${number}/${key}`;
     const before = this.#seen.get(at);
     if (before !== undefined && before.start === start && (before.term - term || before.index - index) > 0) {

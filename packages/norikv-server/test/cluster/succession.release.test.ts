@@ -94,8 +94,11 @@ test('a replaced cluster stops, but a successor with other keys does not stop it
   const returned = await Promise.all([1, 2].map((at) => start(at, `old${at}`)));
   const stale = await connect([1, 2]);
   await stale.put('key', 'only in the former cluster');
+  // A watch that has no cursor yet could start on the successor, and would never end.
+  const feed = stale.watch({ keys: ['key'] });
+  while (!(await feed.next()).value.synced);
   const watching = (async () => {
-    for await (const _ of stale.watch({ keys: ['key'] }));
+    for await (const _ of feed);
   })().catch(() => {});
   // Both replaced nodes have tried the stranger's address when they started.
   expect(await stale.getString('key')).toBe('only in the former cluster');

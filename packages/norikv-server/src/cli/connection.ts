@@ -7,6 +7,8 @@ import type { SessionOptions } from './session.js';
 /** A node's certificate cannot be verified, or the node has none. */
 class HandshakeFailure extends CommandFailure {}
 
+export const isHandshakeFailure = (error: unknown): error is CommandFailure => error instanceof HandshakeFailure;
+
 /** Whether the cause is a token or a certificate, so that waiting would not help. */
 export const isCredentialFailure = (error: unknown): error is CommandFailure =>
   error instanceof HandshakeFailure ||

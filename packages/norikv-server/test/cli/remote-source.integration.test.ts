@@ -14,12 +14,14 @@ import { Credentials } from 'norikv-client';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { initCaDirectory, writeNodeDirectory } from '../../src/adapters/pki/ca-directory.js';
 import { callAdmin } from '../../src/cli/admin.js';
+import { followSuccessors } from '../../src/cli/backup/follow-successors.js';
 import { withBackupSource } from '../../src/cli/backup/remote-source.js';
 import { fetchText } from '../../src/cli/connection.js';
 import { describeFailure, EXIT } from '../../src/cli/failure.js';
 import { type SessionOptions, withClient } from '../../src/cli/session.js';
 import type { NodeConfig } from '../../src/config/node-config.js';
 import { asGroupId } from '../../src/domain/cluster/groups.js';
+import { NodeError } from '../../src/domain/node-error.js';
 import { type RunningNode, startNode } from '../../src/node.js';
 import type { BackupNode, BackupSource, LogEntry, LogPosition } from '../../src/ports/backup.js';
 import { silentLogger } from '../../src/ports/logger.js';
@@ -238,6 +240,55 @@ test('refuses endpoints of two clusters, and another cluster at the same address
       message: expect.stringMatching(/belongs to cluster/),
     });
   });
+});
+
+/** A single node, which can be restarted with the certificate of another CA and with its own. */
+const nodeWithTwoCas = async () => {
+  const otherCa = await mkdtemp(join(dir, 'ca-'));
+  await initCaDirectory(otherCa);
+  const certsDirs = { trusted: join(dir, 'n1'), untrusted: await writeNodeDirectory(otherCa, 'n1') };
+  const [config] = await configsOf(['n1'], [certsDirs.trusted]);
+  const fs = new MemoryFileSystem();
+  let node = await start(config, fs);
+  onTestFinished(() => node.stop('test'));
+  const session = sessionAt([node.rpcAddress], { tls: { caFile: join(dir, 'n1/ca.crt') }, token: rootToken });
+  await expect.poll(() => layoutFailure(session), WAIT).toBeUndefined();
+  const restart = async (kind) => {
+    await node.stop('test');
+    node = await start({ ...config, certsDir: certsDirs[kind] }, fs);
+  };
+  return { session, restart };
+};
+
+test('reports an untrusted certificate as an outage once the cluster has responded', SLOW, async () => {
+  const { session, restart } = await nodeWithTwoCas();
+  await withBackupSource(session, async (source) => {
+    const { clusterId } = await source.layout();
+    await restart('untrusted');
+    for (const call of [() => source.layout(), () => source.node('n1').survey()]) {
+      const failure = await call().catch((error) => error);
+      expect(failure).toBeInstanceOf(NodeError);
+      expect(failure).toMatchObject({ code: 'UNAVAILABLE', message: expect.stringContaining('not issued by a CA') });
+    }
+    await restart('trusted');
+    await expect.poll(() => source.layout(), WAIT).toMatchObject({ clusterId });
+  });
+});
+
+test('keeps looking for a successor while the certificate is untrusted', SLOW, async () => {
+  const { session, restart } = await nodeWithTwoCas();
+  const handshakes = vi.spyOn(await session.credentials(), 'handshakeError');
+  const refusal = new NodeError('INVALID_ARGUMENT', 'The node belongs to another cluster.');
+  const follow = async (source) => {
+    await source.layout();
+    await restart('untrusted');
+    throw refusal;
+  };
+  const ended = followSuccessors(session, follow, new AbortController().signal, () => {}).catch((error) => error);
+  await vi.waitFor(() => expect(handshakes).toHaveReturnedWith(expect.any(Error)), WAIT);
+  await restart('trusted');
+  // The search has found the same cluster, so the refusal stands.
+  expect(await ended).toBe(refusal);
 });
 
 test('fails over to another endpoint, and names a member that is down', SLOW, async () => {

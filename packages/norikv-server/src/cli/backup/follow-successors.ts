@@ -5,6 +5,7 @@ import { abortable, sleep } from '../../core/time/waiting.js';
 import { isSameLineage } from '../../domain/cluster/lineage.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { BackupSource, ClusterLayout } from '../../ports/backup.js';
+import { isHandshakeFailure } from '../connection.js';
 import type { SessionOptions } from '../session.js';
 import { withBackupSource } from './remote-source.js';
 
@@ -54,7 +55,9 @@ const nextCluster = async (session: SessionOptions, signal: AbortSignal): Promis
   ) {
     const layout = await withBackupSource(session, (source) => abortable(source.layout(), signal), {
       skipsReplaced: true,
-    }).catch((error: unknown) => (error instanceof NodeError ? undefined : Promise.reject(error)));
+    }).catch((error: unknown) =>
+      error instanceof NodeError || isHandshakeFailure(error) ? undefined : Promise.reject(error),
+    );
     if (layout !== undefined && !layout.isReplaced) return layout.clusterId;
   }
   return undefined;

@@ -16,8 +16,7 @@ import { hostOf } from '../../domain/cluster/hosts.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { BackupSource } from '../../ports/backup.js';
 import { callService } from '../admin.js';
-import { isCredentialFailure } from '../connection.js';
-import { type CommandFailure, EXIT } from '../failure.js';
+import { isCredentialFailure, isHandshakeFailure } from '../connection.js';
 import type { SessionOptions } from '../session.js';
 
 /** How long the first contact waits for the other endpoints once one has responded. */
@@ -80,7 +79,8 @@ export const withBackupSource = async <T>(
  * 4. After `locateMembers`, a member's advertised address comes first, if that member of this cluster has responded
  *    there. The operator did not choose these addresses, so one that fails is dropped, and the call goes to a relay.
  *
- * Calls fail with a `NodeError`, or with a `CommandFailure` if the cause is a token or a certificate.
+ * Calls fail with a `NodeError`, or with a `CommandFailure` if the cause is a token, or a certificate at the first
+ * contact. Later, the settings are known to work, so a certificate that cannot be verified is an outage.
  */
 class EndpointRouter {
   readonly #session: SessionOptions;
@@ -135,6 +135,7 @@ class EndpointRouter {
       }
     }
     const failure = mostTelling(failures);
+    if (isHandshakeFailure(failure)) throw new NodeError('UNAVAILABLE', failure.message, { cause: failure });
     if (nodeId === undefined || !(failure instanceof EndpointError)) throw failure;
     throw new NodeError('UNAVAILABLE', `Node ${nodeId} cannot be reached. ${failure.message}`, { cause: failure });
   }
@@ -274,9 +275,6 @@ const isReset = (error: unknown): boolean => {
   const { code } = (ConnectError.from(error).cause ?? {}) as NodeJS.ErrnoException;
   return code === 'ECONNRESET' || code === 'EPIPE';
 };
-
-const isHandshakeFailure = (error: unknown): error is CommandFailure =>
-  isCredentialFailure(error) && error.exitCode === EXIT.failed;
 
 const isUnavailable = (error: unknown): boolean =>
   error instanceof NodeError && (error.code === 'UNAVAILABLE' || error.code === 'QUORUM_UNAVAILABLE');

@@ -39,7 +39,7 @@ final class FailoverTest {
   }
 
   private static Row awaitRetry(NoriClient db, ScriptedNode one) {
-    HealthClock.runUntil(db, "the attempt is overdue", () -> !one.rows.isEmpty());
+    HealthClock.runUntilRetry(db, true);
     return one.next();
   }
 
@@ -63,7 +63,7 @@ final class FailoverTest {
       var put = db.putAsync("key", "value");
       Row first = one.next();
       first.node().answersProbes = false;
-      HealthClock.runDespiteProbesUntil(db, "the write is retried", () -> !one.rows.isEmpty());
+      HealthClock.runUntilRetry(db, false);
       Row second = one.next();
       check(first.node() != second.node(), "the other node gets the retry");
       check(first.sequence() == second.sequence() && second.ageMs() > 0, "it is the same write");

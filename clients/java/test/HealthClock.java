@@ -20,24 +20,27 @@ final class HealthClock implements LongSupplier {
     return CompletableFuture.supplyAsync(task::getAsBoolean, db.session.dispatcher.loop).join();
   }
 
-  /** Advances the clock, unless a handshake or a health check that should succeed would time out. */
+  /** Event loop only. Advances the clock, unless a handshake or a health check that should succeed would time out. */
   private static boolean step(NoriClient db, long ms, boolean waitsForProbes) {
     Dispatcher dispatcher = db.session.dispatcher;
-    return onLoop(db, () -> {
-      for (Connection connection : dispatcher.nodes.connections) {
-        boolean isOpen = connection.isReady() || connection.isReplaced();
-        if (!isOpen || waitsForProbes && connection.health.isProbing()) return false;
-      }
-      ((HealthClock) dispatcher.detection.clock()).now += ms * Time.MS;
-      // An idle client has stopped its timer.
-      dispatcher.wake();
-      return true;
-    });
+    for (Connection connection : dispatcher.nodes.connections) {
+      boolean isOpen = connection.isReady() || connection.isReplaced();
+      if (!isOpen || waitsForProbes && connection.health.isProbing()) return false;
+    }
+    ((HealthClock) dispatcher.detection.clock()).now += ms * Time.MS;
+    // An idle client has stopped its timer.
+    dispatcher.wake();
+    return true;
+  }
+
+  /** Short steps let a health check time out before an attempt is overdue. */
+  private static boolean step(NoriClient db, boolean waitsForProbes) {
+    return step(db, waitsForProbes ? 2_500 : 250, waitsForProbes);
   }
 
   /** Advances the clock once, and waits until the client's timer has run at the new time. */
   static void pass(NoriClient db, long ms) {
-    Checks.eventually("the nodes respond", () -> step(db, ms, true));
+    Checks.eventually("the nodes respond", () -> onLoop(db, () -> step(db, ms, true)));
     var ticked = new CompletableFuture<Void>();
     // The event loop runs its timers in order, and the next tick is due before this one.
     db.session.dispatcher.loop.schedule(() -> ticked.complete(null), 30 * Time.MS);
@@ -57,10 +60,19 @@ final class HealthClock implements LongSupplier {
   private static void run(NoriClient db, String what, BooleanSupplier condition, boolean waitsForProbes) {
     Checks.eventually(what, () -> {
       if (condition.getAsBoolean()) return true;
-      // Short steps let a health check time out before an attempt is overdue.
-      step(db, waitsForProbes ? 2_500 : 250, waitsForProbes);
+      onLoop(db, () -> step(db, waitsForProbes));
       return false;
     });
+  }
+
+  /** Lets time pass until two connections owe results. Any longer, and the retry could become overdue on its way. */
+  static void runUntilRetry(NoriClient db, boolean waitsForProbes) {
+    var connections = db.session.dispatcher.nodes.connections;
+    Checks.eventually("the client sends a retry", () -> onLoop(db, () -> {
+      if (connections.stream().filter(each -> !each.pipeline.isIdle()).count() > 1) return true;
+      step(db, waitsForProbes);
+      return false;
+    }));
   }
 
   /** Whether the client sees all connected nodes in this state. */

@@ -69,7 +69,9 @@ class WatchesTest(unittest.TestCase):
             self.assertEqual(next(other).cursor, str(number))
         eventually(lambda: flooded.sent >= 20)
         self.assertLess(flooded.sent, 50)
-        self.assertEqual([next(stalled).cursor for _ in range(80)], [str(number) for number in range(80)])
+        # A stall of half a second adds empty batches, which clear and restore `synced`.
+        cursors = (batch.cursor for batch in stalled if batch.changes)
+        self.assertEqual([next(cursors) for _ in range(80)], [str(number) for number in range(80)])
 
     def test_a_full_connection_is_joined_by_another(self) -> None:
         with mock.patch.multiple("norikv._watch_streams", _WIDE_STREAMS_MAX=1, _STREAMS_MAX=2):

@@ -1,5 +1,6 @@
 // The split of a cluster's only Raft group (docs/rules.md, 23), on real nodes in virtual time.
 import { afterEach, expect, test } from 'vitest';
+import { ATTEMPTS_MAX } from '../../src/domain/cluster/split-state.js';
 import { SplitCluster } from './split-cluster.js';
 import { isReady } from './virtual-cluster.js';
 
@@ -42,4 +43,38 @@ test('the new groups take writes before a restarted replica could vote', async (
   await cluster.until(() => cluster.nodes.n1.parts.router?.groupCount > 1 && cluster.nodes.n1.service.isOpen, 5);
   await cluster.put('n1', keysOf('key', 50));
   expect(cluster.clock.monotonic() - committedMs).toBeLessThan(1500);
+});
+
+/** Begins a split, and aborts so many attempts that the next is two minutes away. */
+const backOff = async () => {
+  cluster = await SplitCluster.start(3);
+  await cluster.put('n1', ['first']);
+  const disk = cluster.nodes.n3.kill();
+  await cluster.begin();
+  await cluster.until(() => cluster.splitOf().phase === 'copying');
+  for (let failed = 1; failed < ATTEMPTS_MAX; failed++) {
+    await cluster.propose({ type: 'abort-split', attempt: cluster.splitOf().attempt, reason: 'test', isFinal: false });
+    await cluster.until(() => cluster.splitOf().failedAttempts === failed);
+  }
+  cluster.start('n3', { disk });
+  await cluster.clock.advanceAsync(20_000);
+  expect(cluster.splitOf().phase).toBe('copying');
+};
+
+test('a split tries again after its backoff', async () => {
+  await backOff();
+  await cluster.clock.advanceAsync(110_000);
+  await cluster.untilSplit();
+  expect(await cluster.keys('n3')).toEqual(['first']);
+});
+
+test('a new split does not wait for the backoff of a cancelled one', async () => {
+  await backOff();
+  await cluster.propose({ type: 'cancel-split' });
+  await cluster.until(() => cluster.splitOf().phase === 'stopped');
+  await cluster.begin();
+  await cluster.clock.advanceAsync(5000);
+  expect(cluster.splitOf().phase).toBe('done');
+  await cluster.untilSplit();
+  expect(await cluster.keys('n3')).toEqual(['first']);
 });

@@ -138,7 +138,7 @@ export class SplitCoordinator {
     for (let { split } = state(); split.phase === 'copying'; { split } = state()) {
       const hasFailed = split.failedAttempts > failures;
       failures = split.failedAttempts;
-      await sleep(clock, hasFailed ? BACKOFF_MS * 2 ** (failures - 1) : SURVEY_INTERVAL_MS, this.#closed.signal);
+      await (hasFailed ? this.#backOff(failures) : sleep(clock, SURVEY_INTERVAL_MS, this.#closed.signal));
       // Replicas are created on first use. This creates them if the group was never written to.
       log.awaitLeader(ONLY_GROUP)?.catch(() => {});
       if (!store.leads(ONLY_GROUP) || !this.#isCurrent(split.attempt)) continue;
@@ -149,6 +149,16 @@ export class SplitCoordinator {
       }
     }
     this.#isRunning = false;
+  }
+
+  /** Ends early if the count of failures changes, so that a new split does not wait for a cancelled one. */
+  async #backOff(failures: number): Promise<void> {
+    const { state, clock } = this.#deps;
+    let leftMs = BACKOFF_MS * 2 ** (failures - 1);
+    while (leftMs > 0 && state().split.failedAttempts === failures) {
+      await sleep(clock, Math.min(leftMs, SURVEY_INTERVAL_MS), this.#closed.signal);
+      leftMs -= SURVEY_INTERVAL_MS;
+    }
   }
 
   async #areReady(options: SurveyOptions): Promise<boolean> {

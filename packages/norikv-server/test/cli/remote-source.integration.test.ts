@@ -13,6 +13,7 @@ import { freePorts } from 'nori-testkit';
 import { Credentials } from 'norikv-client';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { initCaDirectory, writeNodeDirectory } from '../../src/adapters/pki/ca-directory.js';
+import { checkLost, surveyCluster } from '../../src/backup/recover/survey.js';
 import { callAdmin } from '../../src/cli/admin.js';
 import { followSuccessors } from '../../src/cli/backup/follow-successors.js';
 import { withBackupSource } from '../../src/cli/backup/remote-source.js';
@@ -321,4 +322,14 @@ test('serves a recovery from a lone survivor that has restarted without a quorum
   });
   const status = await callAdmin(sessionOf(['n3']), survivor.node.rpcAddress, (admin) => admin.status({}));
   expect(status).toMatchObject({ ready: false, lastBackupMs: 1_700_000_000_500n });
+});
+
+test('a recovery names the untrusted certificate of a member that is running', SLOW, async () => {
+  const otherCa = await mkdtemp(join(dir, 'ca-'));
+  await initCaDirectory(otherCa);
+  const member = members.get('n2');
+  member.node = await start({ ...member.config, certsDir: await writeNodeDirectory(otherCa, 'n2') }, member.fs);
+  const survey = await through(IDS, surveyCluster);
+  expect([...survey.survivors.keys()]).toEqual(['n3']);
+  expect(() => checkLost(survey, ['n1'])).toThrow(new RegExp(`${member.node.rpcAddress}: .*not issued by a CA`));
 });

@@ -14,6 +14,7 @@ import {
 } from '../../adapters/backup/messages.js';
 import { hostOf } from '../../domain/cluster/hosts.js';
 import { NodeError } from '../../domain/node-error.js';
+import { asSentence } from '../../domain/punctuation.js';
 import type { BackupSource } from '../../ports/backup.js';
 import { callService } from '../admin.js';
 import { isCredentialFailure, isHandshakeFailure } from '../connection.js';
@@ -115,6 +116,7 @@ class EndpointRouter {
     const target = { clusterId: await this.#identifyOnce(), nodeId, supportsSplit: true };
     if (this.#locating !== undefined && performance.now() >= this.#locatedMs + LOCATE_INTERVAL_MS) void this.#locate();
     const failures: unknown[] = [];
+    const unverified: string[] = [];
     for (const endpoint of this.#byPreference(nodeId)) {
       try {
         const response = await this.#send(endpoint, method, { ...request, target });
@@ -131,11 +133,17 @@ class EndpointRouter {
         if (!isOfEndpoint && (isFromMember || !isUnavailable(error))) throw error;
         // A relay that cannot reach one member is still good for everything else.
         if (isOfEndpoint || nodeId === undefined) endpoint.avoidUntilMs = performance.now() + AVOID_MS;
+        if (isHandshakeFailure(error)) unverified.push(`Endpoint ${endpoint.address}: ${asSentence(error.message)}`);
         failures.push(error);
       }
     }
     const failure = mostTelling(failures);
     if (isHandshakeFailure(failure)) throw new NodeError('UNAVAILABLE', failure.message, { cause: failure });
+    // A relay cannot tell a member with a bad certificate from a lost one, whose data a recovery would give up.
+    if (unverified.length > 0 && failure instanceof NodeError && failure.code === 'UNAVAILABLE') {
+      const message = [asSentence(failure.message), ...unverified].join(' ');
+      throw new NodeError('UNAVAILABLE', message, { cause: failure, retryAfterMs: failure.retryAfterMs });
+    }
     if (nodeId === undefined || !(failure instanceof EndpointError)) throw failure;
     throw new NodeError('UNAVAILABLE', `Node ${nodeId} cannot be reached. ${failure.message}`, { cause: failure });
   }

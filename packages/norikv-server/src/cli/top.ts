@@ -3,8 +3,8 @@ import { Command } from 'commander';
 import { MergedEvents } from '../core/monitoring/merge.js';
 import { callAnyEndpoint, viewOf } from './admin.js';
 import { framesOf, wholeFrame } from './cluster-frames.js';
-import { isCredentialFailure } from './connection.js';
-import { CommandFailure, EXIT } from './failure.js';
+import { isHandshakeFailure } from './connection.js';
+import { CommandFailure } from './failure.js';
 import { singleLine, writeJson, writeOut } from './output.js';
 import { type SessionOptions, sessionOptions } from './session.js';
 import { topScreen } from './top-screen.js';
@@ -83,7 +83,7 @@ const watch = async (nodes: string[], session: SessionOptions): Promise<void> =>
         }
       } catch (error) {
         // Another node may have a valid certificate, but it would refuse the token too.
-        if (!isCredentialFailure(error) || error.exitCode !== EXIT.failed) throw error;
+        if (!isHandshakeFailure(error)) throw error;
         cause = ` ${error.message}.`;
       }
       const notice = `${nodes[at]} is unreachable.${cause} Trying ${nodes[(at + 1) % nodes.length]}`;

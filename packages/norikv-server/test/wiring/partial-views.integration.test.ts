@@ -135,6 +135,20 @@ describe('three leaders', () => {
     expect(await get(view, c)).toBe('CONFLICT');
   });
 
+  test('a recheck fails if it ends at the limit on keys, before a changed one', async () => {
+    const keys = Array.from({ length: LIMITS.txnRangeKeysMax + 10 }, (_, i) => `${a}x${i}`);
+    for (let at = 0; at < keys.length; at += 500) {
+      await cluster.settle(send({ writes: keys.slice(at, at + 500).map((key) => putOf(key, 'new')) }));
+    }
+    const view = await open(a);
+    let token = new Uint8Array();
+    do {
+      token = (await cluster.settle(scan(view, `${a}x`, { countOnly: true, token }))).nextToken;
+    } while (token.length > 0);
+    await write(`${a}xz`, c);
+    expect(await get(view, c)).toBe('CONFLICT');
+  });
+
   test('a commit validates a range against the baseline of its read', async () => {
     const view = await open(a);
     const { covered } = await settle(scan(view, b));

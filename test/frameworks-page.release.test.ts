@@ -1,14 +1,14 @@
 // Runs the programs of docs/frameworks.md in Next.js, unstorage and Django, which it installs from their registries.
-import { execFile, spawn } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { promisify } from 'node:util';
 import { freePorts } from 'nori-testkit';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { launchNode } from '../packages/norikv-server/test/cluster/launch.js';
 import type { NodeProcess } from '../packages/norikv-server/test/node-process.js';
 import { CLIENTS } from './clients/clients.js';
+import { commandRunner } from './command-runner.js';
 import { namedPrograms } from './manual-shell.js';
 import { IS_CI, skipping } from './prerequisites.js';
 import { root } from './workspace.js';
@@ -81,10 +81,9 @@ describe.skipIf(skipping(!IS_CI, 'set CI=true (needs the npm registry and PyPI)'
     let env: NodeJS.ProcessEnv;
     let node: NodeProcess;
     let ports: number[];
+    const execute = commandRunner();
     const run = (command, ...args) =>
-      promisify(execFile)(command, args, { cwd: dir, env }).catch(({ message, stdout }) =>
-        expect.fail(message + stdout),
-      );
+      execute(command, args, { cwd: dir, env }).catch(({ message, stdout }) => expect.fail(message + stdout));
 
     /** Starts a web server, and returns a function that makes a request. */
     const serve = async (port, ready, command, ...args) => {

@@ -1,18 +1,18 @@
 // Installs NoriKV from its git URL and from its archive into empty folders. Needs the npm registry.
-import { execFile, execFileSync } from 'node:child_process';
+import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { promisify } from 'node:util';
 import { build } from 'esbuild';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { NodeProcess } from '../packages/norikv-server/test/node-process.js';
+import { commandRunner } from './command-runner.js';
 import { IS_CI, skipping } from './prerequisites.js';
 import { copyWorkingTree } from './working-tree.js';
 import { root } from './workspace.js';
 
-const run = promisify(execFile);
+const run = commandRunner();
 const TIMEOUT_MS = 600_000;
 const isSkipped = skipping(!IS_CI, 'set CI=true (needs the npm registry, and takes minutes)');
 

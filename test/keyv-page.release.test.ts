@@ -1,17 +1,17 @@
 // Follows docs/sdks/keyv.md in an empty project: its install commands, against the npm registry, and its programs.
-import { execFile, spawn } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { promisify } from 'node:util';
 import { freePort } from 'nori-testkit';
 import { NoriClient } from 'norikv-client';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { launchNode } from '../packages/norikv-server/test/cluster/launch.js';
 import type { NodeProcess } from '../packages/norikv-server/test/node-process.js';
+import { commandRunner } from './command-runner.js';
 import { namedPrograms, shellBlocks } from './manual-shell.js';
 import { IS_CI, skipping } from './prerequisites.js';
 import { root } from './workspace.js';
@@ -61,8 +61,9 @@ describe.skipIf(isSkipped)(PAGE, { timeout: 120_000 }, () => {
     response.setHeader('cache-control', 'max-age=600').end('x'.repeat(Number(url.slice(1)))),
   );
   const env = { ...process.env, npm_config_audit: 'false', npm_config_fund: 'false', NO_COLOR: '1', FORCE_COLOR: '0' };
+  const execute = commandRunner();
   const run = (command, ...args) =>
-    promisify(execFile)(command, args, { cwd: dir, env }).catch(({ message, stdout }) => expect.fail(message + stdout));
+    execute(command, args, { cwd: dir, env }).catch(({ message, stdout }) => expect.fail(message + stdout));
   const startNode = () => launchNode(join(dir, 'data'), ['--rpc-addr', rpc]);
 
   const startApp = async (...args) => {

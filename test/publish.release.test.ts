@@ -1,18 +1,18 @@
 // Follows docs/release.md against a registry on loopback, installs each package from it into an empty folder, and runs
 // the first example of its README. Needs the npm registry for third-party packages.
-import { type ChildProcess, execFile, spawn } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { promisify } from 'node:util';
 import { build } from 'esbuild';
 import { freePort } from 'nori-testkit';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { NodeProcess } from '../packages/norikv-server/test/node-process.js';
+import { commandRunner } from './command-runner.js';
 import { IS_CI, skipping } from './prerequisites.js';
 import { readText, root, workspacePackages } from './workspace.js';
 
-const run = promisify(execFile);
+const run = commandRunner();
 const TIMEOUT_MS = 300_000;
 const packages = workspacePackages().filter(({ manifest }) => manifest.private !== true);
 const isSkipped = skipping(!IS_CI, 'set CI=true (needs the npm registry, and takes minutes)');

@@ -23,10 +23,17 @@ def in_child(work: Callable[[], object]) -> None:
     assert child.exitcode == 0, child.exitcode
 
 
-def use_greenlets(db: norikv.Client) -> None:
+def patch():
     import gevent.monkey
 
     gevent.monkey.patch_all()
+    # gevent handles SIGCHLD only after its first fork, and would wait forever for a child that had exited by then.
+    gevent.get_hub().loop.install_sigchld()
+    return gevent
+
+
+def use_greenlets(db: norikv.Client) -> None:
+    gevent = patch()
     gevent.joinall([gevent.spawn(db.put, f"green {number}", "1") for number in range(20)], raise_error=True)
     with db.watch("a") as watch:
         assert next(watch).synced
@@ -86,9 +93,7 @@ def patch_late() -> None:
 
 def fork_beside_a_slow_thread() -> None:
     """The native thread that waits for gRPC's callbacks is slow to finish, as on a busy machine."""
-    import gevent.monkey
-
-    gevent.monkey.patch_all()
+    gevent = patch()
     pools, sleep, waiting = type(gevent.get_hub().threadpool), gevent.monkey.get_original("time", "sleep"), []
     apply = pools.apply
 

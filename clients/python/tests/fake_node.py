@@ -37,7 +37,9 @@ class FakeWatch:
         self.sent = 0
         self._context = context
         self._responses: queue.Queue[Any] = queue.Queue()
-        context.add_callback(lambda: self._responses.put(None))
+        if not context.add_callback(lambda: self._responses.put(None)):
+            # The call has already ended.
+            self._responses.put(None)
         if not self.request.cursor:
             self._responses.put(WatchResponse(cursor="start", synced=True))
 

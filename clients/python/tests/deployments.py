@@ -112,6 +112,47 @@ def fork_beside_a_slow_thread() -> None:
         in_child(lambda: sys.exit(len(waiting)))
 
 
+def fork_beside_busy_greenlets() -> None:
+    """If the parent yields inside ``fork``, the child exits before gevent watches it."""
+    gevent = patch()
+    block = gevent.monkey.get_original("time", "sleep")
+
+    def compute() -> None:
+        while True:
+            block(0.0002)
+            gevent.sleep(0)
+
+    with connect() as db, db.watch("parent") as watch:
+        next(watch)
+        busy = [gevent.spawn(compute) for _ in range(200)]
+        child = os.fork() or os._exit(0)
+        gevent.killall(busy)
+        assert os.waitpid(child, 0) == (child, 0)
+        db.put("after", "1")
+
+
+def fork_twice() -> None:
+    """The second child inherits the greenlet that is about to reconnect its parent."""
+    gevent = patch()
+    failures = []
+    gevent.get_hub().print_exception = sys.unraisablehook = lambda *failure: failures.append(failure)
+    with connect() as db, db.watch("parent") as watch:
+        next(watch)
+
+        def child() -> None:
+            db.put("child", "1")
+            assert [thread.name for thread in threading.enumerate()].count("norikv tasks") == 1
+            assert not failures, failures
+
+        for yields in range(3):
+            first = os.fork() or os._exit(0)
+            for _ in range(yields):
+                gevent.sleep(0)
+            in_child(child)
+            os.waitpid(first, 0)
+        assert not next(watch).synced
+
+
 if __name__ == "__main__":
     # If threads or gRPC do not stop before a fork, exceed the test's timeout instead of carrying on.
     norikv._process._WAIT_MAX = 1000

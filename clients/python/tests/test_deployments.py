@@ -39,6 +39,12 @@ class DeploymentsTest(unittest.TestCase):
     def test_a_fork_under_gevent_waits_for_the_thread_that_may_hold_a_mutex_of_grpcio(self) -> None:
         self.assertIn(b"parent", self.run_program("fork_beside_a_slow_thread").keys())
 
+    def test_a_parent_with_a_watch_sees_its_child_exit_under_gevent(self) -> None:
+        self.assertIn(b"after", self.run_program("fork_beside_busy_greenlets").keys())
+
+    def test_a_child_does_not_resume_the_watch_of_its_parent_under_gevent(self) -> None:
+        self.assertIn(b"child", self.run_program("fork_twice").keys())
+
 
 if __name__ == "__main__":
     unittest.main()

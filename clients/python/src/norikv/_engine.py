@@ -1,6 +1,7 @@
 """The threads that drive a client's dispatcher and scheduler in one process."""
 
 import contextlib
+import sys
 import threading
 from collections.abc import Iterable
 from typing import NamedTuple, Optional, Union
@@ -11,7 +12,7 @@ from ._dispatcher import Dispatcher
 from ._nodes import Nodes
 from ._operations import Call
 from ._polls import Polls
-from ._process import Process, Signal, wait_until
+from ._process import Process, Signal, is_gevent_patched, wait_until
 from ._scheduler import Scheduler, Steps, Task
 from ._transport import Transport
 from ._watch_streams import WatchStreams
@@ -77,7 +78,12 @@ class Engine:
                 self.dispatcher.wake_timer = timer.signal.set
                 self.has_started = True
                 self.process.started(timer.is_finished)
-            timer.start()
+            if is_gevent_patched():
+                # Starting a thread yields. Inside a fork, gevent could then reap the child before it watches it,
+                # and the program would wait for that child forever.
+                sys.modules["gevent"].spawn(timer.run)
+            else:
+                timer.start()
         except BaseException:
             # Interrupted, or out of threads. The next call starts again.
             if timer is not None:

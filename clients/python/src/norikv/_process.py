@@ -68,6 +68,10 @@ def wait_until(condition: Callable[[], bool]) -> bool:
     return True
 
 
+def is_gevent_patched() -> bool:
+    return bool((monkey := sys.modules.get("gevent.monkey")) and monkey.is_module_patched("threading"))
+
+
 class Suspendable(Protocol):
     @property
     def connection_count(self) -> int: ...
@@ -134,7 +138,7 @@ class Process:
         if (eventlet := sys.modules.get("eventlet.patcher")) and eventlet.is_monkey_patched("thread"):
             message = "eventlet has patched this process, and grpcio would block it. Use gevent or native threads"
             raise error("UNAVAILABLE", message)
-        if (monkey := sys.modules.get("gevent.monkey")) and monkey.is_module_patched("threading"):
+        if is_gevent_patched():
             from grpc.experimental.gevent import init_gevent
 
             try:

@@ -35,7 +35,7 @@ const handOver = async (one: ServerCluster, binary: string, level: number): Prom
     expect((await released('export', '--from', backups)).trim().split('\n')).toHaveLength(KEYS.length);
   }
 
-  // New nodes of the release get Raft snapshots. Their tables are compressed, which the release never does itself.
+  // New nodes of the release get Raft snapshots. Their tables are compressed, which releases up to 0.4.0 never do.
   for (const number of [2, 3]) await one.startNode(number, { binary });
   for (const number of [2, 3]) {
     const dir = join(one.dir, `n${number}/store-0/tables`);

@@ -5,8 +5,10 @@ import { lacking } from '../../../../test/prerequisites.js';
 import {
   AUTOMATIC_LEVEL_MAX,
   CROSS_SHARD_LEVEL,
+  SPLIT_LEVEL,
   TRANSACTIONS_LEVEL,
   USERS_LEVEL,
+  VIEWS_LEVEL,
 } from '../../src/domain/cluster/features.js';
 import { startNodeOn } from '../../src/node.js';
 import { silentLogger } from '../../src/ports/logger.js';
@@ -14,11 +16,12 @@ import type { UserAdmin } from '../../src/ports/users.js';
 import { testConfig } from '../../src/testing/test-config.js';
 import type { NodeHost } from '../../src/wiring/node-host.js';
 import { systemHost } from '../../src/wiring/system-host.js';
+import { norikv } from '../cli/norikv.js';
 import { add } from '../domain/users/samples.js';
 import { NodeProcess } from '../node-process.js';
 import { Load } from './load.js';
 import { buildReleased, connectReleased, hasReleased, type Release, type ReleasedClient } from './released-build.js';
-import { ServerCluster, textOf } from './server-cluster.js';
+import { DEFAULT_GROUPS, ServerCluster, textOf } from './server-cluster.js';
 import { UpgradeFeatures } from './upgrade-features.js';
 
 const LEVEL = 'cluster_feature_level';
@@ -49,7 +52,7 @@ export const testRollback = ({ commit, level }: Release): void =>
     `a cluster of ${commit} is upgraded with a hold, and rolled back`,
     { timeout: 300_000 },
     async () => {
-      const cluster = await startReleased(commit);
+      const cluster = await startReleased(commit, level >= SPLIT_LEVEL ? DEFAULT_GROUPS : []);
       await Promise.race([holdAndRollBack(cluster, level), cluster.one.broken]);
     },
   );
@@ -61,9 +64,9 @@ export interface ReleasedCluster {
   readonly features: UpgradeFeatures;
 }
 
-export const startReleased = async (commit: string): Promise<ReleasedCluster> => {
+export const startReleased = async (commit: string, args: readonly string[] = []): Promise<ReleasedCluster> => {
   const binary = await buildReleased(commit);
-  const one = await ServerCluster.start({ nodes: 3, clientProxies: true, binary });
+  const one = await ServerCluster.start({ nodes: 3, clientProxies: true, binary, args });
   onTestFinished(() => one.close());
   const released = await connectReleased(
     binary,
@@ -72,6 +75,12 @@ export const startReleased = async (commit: string): Promise<ReleasedCluster> =>
   onTestFinished(() => released.close());
   const features = new UpgradeFeatures(one, await one.client({ timeoutMs: 60_000 }), released);
   return { binary, one, released, features };
+};
+
+/** The command refuses until the restarted nodes are healthy. */
+const split = async (one: ServerCluster): Promise<void> => {
+  await expect.poll(() => norikv(['split'], { env: one.commandEnv }), { timeout: 60_000 }).toMatchObject({ code: 0 });
+  for (const number of one.numbers) await untilReady(one, number);
 };
 
 const holdAndRollBack = async ({ one, released, features }: ReleasedCluster, level: number): Promise<void> => {
@@ -98,6 +107,7 @@ const holdAndRollBack = async ({ one, released, features }: ReleasedCluster, lev
     await write(client);
   }
   for (const number of one.numbers) await expect.poll(() => one.metric(number, HOLD), { timeout: 60_000 }).toBe(level);
+  if (level >= SPLIT_LEVEL) await split(one);
   if (level >= TRANSACTIONS_LEVEL) await features.count(0);
   else await features.expectUnimplemented();
   if (level >= CROSS_SHARD_LEVEL) await features.transferAndExpire();
@@ -126,8 +136,11 @@ const holdAndRollBack = async ({ one, released, features }: ReleasedCluster, lev
   if (level >= CROSS_SHARD_LEVEL) await features.transferAndExpire();
 };
 
-const upgradeUnderLoad = async (commit: string, level: number): Promise<void> => {
-  const { binary, one, features } = await startReleased(commit);
+const upgradeUnderLoad = async (commit: string, releaseLevel: number): Promise<void> => {
+  // Only with many groups do both builds lead at once. Such a cluster never needs the level of a split.
+  const args = releaseLevel >= SPLIT_LEVEL ? ['--replication-groups', '24'] : [];
+  const level = releaseLevel === SPLIT_LEVEL ? VIEWS_LEVEL : releaseLevel;
+  const { binary, one, features } = await startReleased(commit, args);
   const hasTransactions = level >= TRANSACTIONS_LEVEL;
   const hasNewFormats = level < AUTOMATIC_LEVEL_MAX;
   let round = 0;

@@ -12,6 +12,13 @@
 #   sh scripts/golden.sh 8e544579 packages/norikv-server/test/cluster level-11-8e544579
 #   sh scripts/golden.sh 8e544579 packages/norikv-server/test/backup/repository backups-2-level-11-8e544579
 #   sh scripts/golden.sh 8e544579 packages/norikv-server/test/cli prepared-8e544579
+#   sh scripts/golden.sh 305757dd packages/norikv-server/test/cluster level-12
+#   sh scripts/golden.sh 305757dd packages/norikv-server/test/wiring level-12-305757dd
+#   sh scripts/golden.sh 305757dd packages/norikv-server/test/backup/repository backups-1-level-12-305757dd-split
+#   sh scripts/golden.sh 305757dd packages/norikv-server/test/backup/repository \
+#     backups-2-level-12-305757dd-split-successor
+#   sh scripts/golden.sh 305757dd packages/norikv-server/test/cli prepared-305757dd
+#   sh scripts/golden.sh 305757dd packages/nori-raft/test/wal-storage map-305757dd
 #
 # Existing golden data is never overwritten: remove it first.
 set -eu
@@ -38,7 +45,7 @@ case "$tests" in "$server"/*)
 esac
 . scripts/setup.sh
 for name in "$@"; do
-  NORI_UPDATE_GOLDEN=$name vitest run "$tests"/golden.*test.ts -t "^${name}[ /.]"
+  NORI_UPDATE_GOLDEN=$name vitest run "$tests"/*golden.*test.ts -t "^${name}[ /.]"
   [ -e "$tests/golden/$name" ] || name=$name.br
   cp -R "$tests/golden/$name" "$here/$tests/golden/"
 done

@@ -35,8 +35,9 @@ if (set?.startsWith('prepared-') === true && !existsSync(join(FOLDER, `${set}.br
     await prepare(dir, 'db1.internal', 'db2.internal', 'db3=127.0.0.3');
     writeFileSync(join(dir, 'backup.token'), generateToken().text, { mode: 0o600 });
     const { nodes } = await prepare(dir, '--bootstrap', 'never', '--backup-to', '/mnt/backups/norikv');
+    const files = filesOf(dir).map((file) => ({ ...file, text: file.text.replaceAll(dir, '/prepared') }));
     mkdirSync(FOLDER, { recursive: true });
-    writeFileSync(join(FOLDER, `${set}.br`), brotliCompressSync(JSON.stringify({ nodes, files: filesOf(dir) })));
+    writeFileSync(join(FOLDER, `${set}.br`), brotliCompressSync(JSON.stringify({ nodes, files })));
   });
 }
 

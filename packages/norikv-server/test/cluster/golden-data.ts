@@ -5,6 +5,8 @@ import { mkdir, readdir, readFile, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { brotliCompressSync, brotliDecompressSync } from 'node:zlib';
 import { freePorts } from 'nori-testkit';
+import { expect } from 'vitest';
+import { norikv } from '../cli/norikv.js';
 import type { NodeProcess } from '../node-process.js';
 import { writeExpiries } from './golden-expiries.js';
 import { writeSideFiles } from './golden-side-files.js';
@@ -17,7 +19,7 @@ import {
   writeTransfers,
 } from './golden-workers.js';
 import { launchNode } from './launch.js';
-import { NO_BALLAST, ServerCluster } from './server-cluster.js';
+import { DEFAULT_GROUPS, NO_BALLAST, ServerCluster } from './server-cluster.js';
 
 /** One operation of a write. */
 export interface Row {
@@ -155,18 +157,39 @@ const writeAll = async (
   return written;
 };
 
+/** Writes to a new cluster that has the default group, splits that group, and stops the cluster. */
+const writeAndSplit = async (dir: string, count: number, rows: readonly (readonly Row[])[]): Promise<GoldenWrite[]> => {
+  const dataDirs = Array.from({ length: count }, (_, i) => join(dir, `n${i + 1}`));
+  const args = [...NO_BALLAST, ...DEFAULT_GROUPS];
+  const nodes =
+    count === 1
+      ? [await launchNode(dataDirs[0]!, args)]
+      : (await ServerCluster.start({ nodes: count, plain: true, dataDirs, args })).running;
+  try {
+    const writes = await writeAll(nodes, 1, rows);
+    expect(await norikv(['split', '--endpoints', nodes.map(({ rpc }) => rpc).join()])).toMatchObject({ code: 0 });
+    return writes;
+  } finally {
+    await Promise.all(nodes.map((node) => node.stop()));
+  }
+};
+
 /**
- * Creates the directories of a cluster of `count` nodes in `dir`, and packs them into the file `path`. From level 11 on
- * they are encrypted, unless the set's name ends in `-plain`.
+ * Creates the directories of a cluster of `count` nodes in `dir`, and packs them into the file `path`. Those of level 11
+ * are encrypted, unless the set's name ends in `-plain`. From level 12 on, a split follows the first writes. Only a
+ * single node uses the features of levels 6 to 11.
  */
 export const makeGolden = async (dir: string, count: number, path: string, level: number): Promise<void> => {
-  const [withTxns, withSideFiles, withExpiries] = [level >= 6, level >= 7, level >= 8];
-  const workers = level >= 9 ? 2 : 1;
-  const key = level >= 11 && !dirname(path).endsWith('-plain') ? randomBytes(32).toString('base64') : undefined;
+  const uses = (feature: number): boolean => count === 1 && level >= feature;
+  const [withTxns, withSideFiles, withExpiries] = [uses(6), uses(7), uses(8)];
+  const workers = uses(9) ? 2 : 1;
+  const key = level === 11 && !dirname(path).endsWith('-plain') ? randomBytes(32).toString('base64') : undefined;
+  const writes = level >= 12 ? await writeAndSplit(dir, count, FIRST) : [];
   let nodes = await launchAll(dir, count, workers, key);
   if (workers > 1) await untilWorkersLead(nodes[0]);
-  const writes = await writeAll(nodes, 1, withSideFiles ? [...FIRST, ...LARGE] : FIRST);
-  const transfers = level >= 10 ? await writeTransfers(nodes[0], level) : undefined;
+  const first = withSideFiles ? [...FIRST, ...LARGE] : FIRST;
+  writes.push(...(await writeAll(nodes, level >= 12 ? 4 : 1, first.slice(writes.length))));
+  const transfers = uses(10) ? await writeTransfers(nodes[0], level) : undefined;
   const sideFiles = withSideFiles ? await writeSideFiles(nodes[0]) : undefined;
   let txns = withTxns ? await writeTxns(nodes[0]!) : undefined;
   const expiries = withExpiries ? await writeExpiries(nodes[0]) : undefined;

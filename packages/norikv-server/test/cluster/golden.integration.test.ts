@@ -5,7 +5,7 @@ import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Lsm } from 'nori-lsm';
-import { IS_LONG } from 'nori-testkit';
+import { IS_LONG, IS_SOAK } from 'nori-testkit';
 import { NoriClient } from 'norikv-client';
 import { expect, test } from 'vitest';
 import { RELEASES } from '../../../../scripts/releases.mjs';
@@ -21,9 +21,9 @@ const FOLDER = fileURLToPath(new URL('./golden', import.meta.url));
 
 const level = process.env.NORI_UPDATE_GOLDEN;
 if (level?.startsWith('level-') === true) {
-  // The levels from 6 on change nothing that depends on the number of nodes.
+  // The levels 6 to 11 change nothing that depends on the number of nodes.
   const number = Number.parseInt(level.slice('level-'.length), 10);
-  for (const count of number >= 6 ? [1] : [1, 3]) {
+  for (const count of number >= 6 && number <= 11 ? [1] : [1, 3]) {
     const path = join(FOLDER, level, `${count === 1 ? 'one-node' : 'three-nodes'}.br`);
     if (existsSync(path)) continue;
     const dir = await temporaryDir();
@@ -33,10 +33,10 @@ if (level?.startsWith('level-') === true) {
 }
 /** The clusters take four times as long as the single nodes. */
 const ENDING = IS_LONG || level !== undefined ? '.br' : 'one-node.br';
-/** Another directory has the features of these: that of level 10, or the encrypted one that 0.3.0 wrote. */
+/** Only the soak opens these. The directory of level 10, or the encrypted one of 0.3.0, has their features. */
 const COVERED = /^level-(7|8-5b7106a6|9|11|11-bb1a62d2-plain)\//;
 const golden = readdirSync(FOLDER, { recursive: true, encoding: 'utf8' }).filter(
-  (name) => name.endsWith(ENDING) && (ENDING === '.br' || !COVERED.test(name)),
+  (name) => name.endsWith(ENDING) && (IS_SOAK || level !== undefined || !COVERED.test(name)),
 );
 
 const isPlain = (key: string): boolean =>

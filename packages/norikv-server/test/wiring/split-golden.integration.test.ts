@@ -1,6 +1,6 @@
-// Data directories of level 12, from three moments of a split. NORI_UPDATE_GOLDEN=level-12 writes the file if it is
-// missing.
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+// Data directories of level 12, from three moments of a split. NORI_UPDATE_GOLDEN=level-12-NAME writes a missing file;
+// existing files are never changed.
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { brotliCompressSync, brotliDecompressSync } from 'node:zlib';
 import { parentOf } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
@@ -13,7 +13,7 @@ import { filesBelow } from '../encryption-keys.js';
 import { NEW_GROUPS, SplitCluster } from './split-cluster.js';
 import { isReady } from './virtual-cluster.js';
 
-const FILE = new URL('./golden/level-12.br', import.meta.url);
+const FOLDER = new URL('./golden/', import.meta.url);
 const KEYS = Array.from({ length: 20 }, (_, i) => `counter ${i}`);
 /** After the last write of any of the directories. */
 const WRITTEN_MS = 60_000;
@@ -25,7 +25,7 @@ const increment = async (cluster, client, ageMs = 0) => {
   return (await cluster.settle(transact(cluster.nodes.n1.forwarder, { writes }, { identity }))).writes[0].value;
 };
 
-const makeGolden = async () => {
+const makeGolden = async (file) => {
   const cluster = await SplitCluster.start(1, { hasDefaultGroups: true });
   const node = cluster.nodes.n1;
   const disks = {};
@@ -50,32 +50,44 @@ const makeGolden = async () => {
   for (const [moment, disk] of Object.entries(disks)) {
     golden[moment] = Array.from(await filesBelow(disk, '/data'), ([path, bytes]) => [path, bytes.toString('base64')]);
   }
-  writeFileSync(FILE, brotliCompressSync(JSON.stringify(golden)));
+  writeFileSync(file, brotliCompressSync(JSON.stringify(golden)));
 };
 
-if (process.env.NORI_UPDATE_GOLDEN === 'level-12' && !existsSync(FILE)) await makeGolden();
+const set = process.env.NORI_UPDATE_GOLDEN;
+if (set?.startsWith('level-12') === true && !existsSync(new URL(`${set}.br`, FOLDER))) {
+  await makeGolden(new URL(`${set}.br`, FOLDER));
+}
 
-test.each([
+const MOMENTS = [
   ['sealed', { groups: 1, sealedAttempt: expect.any(Number) }, 1],
   ['committed', { groups: 1, sealedAttempt: expect.any(Number) }, 1],
   ['split', { groups: NEW_GROUPS }, 2],
-])('%s: ends in the new groups, keeps all data and deduplicates retries', async (moment, identity, clients) => {
-  const disk = new MemoryFileSystem();
-  for (const [path, content] of JSON.parse(brotliDecompressSync(readFileSync(FILE)).toString())[moment]) {
-    await disk.mkdir(parentOf(path));
-    await replaceFile(disk, path, [Buffer.from(content, 'base64')]);
-  }
-  expect(await readIdentity(disk, '/data')).toMatchObject(identity);
-  const cluster = new SplitCluster(1, 1, { hasDefaultGroups: true });
-  onTestFinished(() => cluster.close());
-  await cluster.clock.advanceAsync(WRITTEN_MS);
-  const node = cluster.start('n1', { disk });
-  await cluster.until(() => isReady(node));
-  await cluster.untilSplit();
-  for (let client = 1; client <= clients; client++) {
-    expect(await increment(cluster, client, WRITTEN_MS)).toBe(BigInt(client));
-  }
-  await increment(cluster, 9);
-  const read = await cluster.settle(transact(node.forwarder, { reads: KEYS }));
-  expect(valuesOf(read)).toEqual(KEYS.map(() => String(clients + 1)));
-});
+];
+const cases = readdirSync(FOLDER)
+  .filter((name) => name.startsWith('level-12'))
+  .flatMap((name) => MOMENTS.map((moment) => [name, ...moment]));
+
+test.each(cases)(
+  '%s, %s: ends in the new groups, keeps all data and deduplicates retries',
+  async (name, moment, identity, clients) => {
+    const file = new URL(name, FOLDER);
+    const disk = new MemoryFileSystem();
+    for (const [path, content] of JSON.parse(brotliDecompressSync(readFileSync(file)).toString())[moment]) {
+      await disk.mkdir(parentOf(path));
+      await replaceFile(disk, path, [Buffer.from(content, 'base64')]);
+    }
+    expect(await readIdentity(disk, '/data')).toMatchObject(identity);
+    const cluster = new SplitCluster(1, 1, { hasDefaultGroups: true });
+    onTestFinished(() => cluster.close());
+    await cluster.clock.advanceAsync(WRITTEN_MS);
+    const node = cluster.start('n1', { disk });
+    await cluster.until(() => isReady(node));
+    await cluster.untilSplit();
+    for (let client = 1; client <= clients; client++) {
+      expect(await increment(cluster, client, WRITTEN_MS)).toBe(BigInt(client));
+    }
+    await increment(cluster, 9);
+    const read = await cluster.settle(transact(node.forwarder, { reads: KEYS }));
+    expect(valuesOf(read)).toEqual(KEYS.map(() => String(clients + 1)));
+  },
+);

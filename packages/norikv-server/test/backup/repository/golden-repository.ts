@@ -1,14 +1,15 @@
 // Creates, packs and unpacks golden repositories. `norikv backup` wrote each from a secured cluster of three nodes.
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
-import { dirname } from 'node:path';
+import { dirname, join } from 'node:path';
 import { brotliCompressSync, brotliDecompressSync } from 'node:zlib';
 import { Keyring, nodeFileSystem } from 'nori-io';
-import type { NoriClient } from 'norikv-client';
+import { NoriClient } from 'norikv-client';
 import { expect } from 'vitest';
 import { hashToken } from '../../../src/adapters/users/tokens.js';
 import { DirectoryStore } from '../../../src/backup/stores/directory-store.js';
 import { openSystemWriter } from '../../../src/cli/backup/writer.js';
 import { norikv, withDirectory } from '../../cli/norikv.js';
+import { launchNode } from '../../cluster/launch.js';
 import { NO_BALLAST, ServerCluster } from '../../cluster/server-cluster.js';
 import { KEY_A } from '../../encryption-keys.js';
 import { collect } from './archive.js';
@@ -18,8 +19,11 @@ const YEARS_100_MS = 100 * 365 * 86_400_000;
 /** Those of format 2 are encrypted. */
 export const keyOfGolden = (path) => (path.includes('backups-2') ? KEY_A : 'plaintext');
 
-/** The cluster of such a repository had the default group, and split it before the last backup. */
-export const hasSplit = (path) => path.endsWith('-split.br');
+/** The cluster of such a repository had the default group, and split it before its last backup. */
+export const hasSplit = (path) => /-split(-successor)?\.br$/.test(path);
+
+/** A single node then replaced that cluster, and added a full and an incremental backup. */
+export const hasSuccessor = (path) => path.endsWith('-successor.br');
 
 export const keyVariables = (key) => ({ GOLDEN_KEY: key, NORIKV_BACKUP_ENCRYPTION_KEY_COMMAND: 'printenv GOLDEN_KEY' });
 
@@ -69,6 +73,30 @@ const fillBlock = async (store: DirectoryStore, { current: key, keys }): Promise
   await writer.close();
 };
 
+/** Replaces the cluster with a single node, and backs that up to the same destination. Returns its rows by backup ID. */
+const addSuccessor = (destination: string, key: string): Promise<Golden['rows']> =>
+  withDirectory(async (dir) => {
+    const [dataDir, env] = [join(dir, 'data'), keyVariables(key)];
+    const restore = ['restore', destination, '--replace', '--data-dir', dataDir, '--node-id', 'n1'];
+    expect(await norikv(restore, { env })).toMatchObject({ code: 0 });
+    const node = await launchNode(dataDir, ['--node-id', 'n1']);
+    try {
+      await using client = await NoriClient.connect({ endpoints: node.rpc, timeoutMs: 60_000 });
+      const rows: Record<string, string[]> = {};
+      for (const round of [3, 4]) {
+        await writeRound(client, round);
+        const { code, text, stderr } = await norikv(['backup', destination, '--endpoints', node.rpc, '-o', 'json'], {
+          env,
+        });
+        expect(code, stderr).toBe(0);
+        rows[JSON.parse(text).id] = await exported(['--endpoints', node.rpc]);
+      }
+      return rows;
+    } finally {
+      await node.kill();
+    }
+  });
+
 export const makeGolden = (path: string): Promise<void> =>
   withDirectory(async (dir) => {
     const args = [...NO_BALLAST, '--replication-groups', hasSplit(path) ? 'auto' : '24'];
@@ -90,6 +118,7 @@ export const makeGolden = (path: string): Promise<void> =>
       await fillBlock(store, Keyring.from(keyOfGolden(path)));
       if (hasSplit(path)) expect(await norikv(['split'], { env })).toMatchObject({ code: 0 });
       await backUp('b128', 2);
+      if (hasSuccessor(path)) Object.assign(rows, await addSuccessor(dir, keyOfGolden(path)));
       const files: Record<string, string> = {};
       for (const { name } of await collect(store.list(''))) {
         const sequence = /^backups\/0*(\d+)/.exec(name)?.[1];

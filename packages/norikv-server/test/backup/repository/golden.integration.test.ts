@@ -6,6 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { Keyring, nodeFileSystem, systemClock } from 'nori-io';
 import { IS_LONG } from 'nori-testkit';
 import { expect, test } from 'vitest';
+import { Destination } from '../../../src/backup/repository/destination.js';
 import { Repository } from '../../../src/backup/repository/repository.js';
 import { verifyRepository } from '../../../src/backup/repository/verify.js';
 import { readKeys } from '../../../src/backup/restore/read-keys.js';
@@ -14,7 +15,15 @@ import { UserTable } from '../../../src/domain/users/user-table.js';
 import { norikv, withDirectory } from '../../cli/norikv.js';
 import { launchNode } from '../../cluster/launch.js';
 import { collect } from './archive.js';
-import { exported, hasSplit, keyOfGolden, keyVariables, makeGolden, unpackGolden } from './golden-repository.js';
+import {
+  exported,
+  hasSplit,
+  hasSuccessor,
+  keyOfGolden,
+  keyVariables,
+  makeGolden,
+  unpackGolden,
+} from './golden-repository.js';
 
 const FOLDER = fileURLToPath(new URL('./golden', import.meta.url));
 
@@ -33,19 +42,25 @@ const decodeRow = (line: string): unknown[] => {
 };
 
 /** Starting a node takes most of the time, so the short form does it for the oldest and the newest repository. */
-const STARTED = ['backups-1.br', 'backups-2-level-11-8e544579.br'];
+const STARTED = ['backups-1.br', 'backups-2-level-12-305757dd-split-successor.br'];
 
 test.each(readdirSync(FOLDER))('%s: is whole, and restores every key and user', (name) =>
   withDirectory(async (dir) => {
     const store = new DirectoryStore(nodeFileSystem, join(dir, 'backups'));
     const golden = await unpackGolden(join(FOLDER, name), store.location);
     const { keys } = Keyring.from(keyOfGolden(name));
-    const kinds = ['full', 'incremental', hasSplit(name) ? 'full' : 'incremental'];
-    const backups = kinds.map((kind) => ({ kind, isWhole: true }));
-    expect(await verifyRepository(store, { keys })).toMatchObject({ backups, damage: [] });
+    const destination = await Destination.open(store);
+    const kindsByCluster = [['full', 'incremental', hasSplit(name) ? 'full' : 'incremental']];
+    if (hasSuccessor(name)) kindsByCluster.push(['full', 'incremental']);
+    const reports = destination.succession.map((id) => verifyRepository(destination.storeOf(id), { keys }));
+    expect(await Promise.all(reports)).toMatchObject(
+      kindsByCluster.map((kinds) => ({ backups: kinds.map((kind) => ({ kind, isWhole: true })), damage: [] })),
+    );
 
-    const repository = await Repository.open(store);
-    for (const [id, lines] of Object.entries(golden.rows)) {
+    const backups = await destination.list();
+    expect(backups.map(({ id }) => id)).toEqual(Object.keys(golden.rows));
+    for (const { id, clusterId } of backups) {
+      const repository = await Repository.open(destination.storeOf(clusterId));
       const reader = await repository.read(id, keys);
       const batches = readKeys({ reader, prefix: undefined, tempDir: dir, fs: nodeFileSystem, clock: systemClock });
       const rows = (await collect(batches))
@@ -57,8 +72,8 @@ test.each(readdirSync(FOLDER))('%s: is whole, and restores every key and user', 
           version.index,
           expiresAtMs,
         ]);
-      expect(rows.sort(), id).toEqual(lines.map(decodeRow).sort());
-      expect(reader.backup.hasDefaultGroup ?? false, id).toBe(hasSplit(name) && id !== 'b128');
+      expect(rows.sort(), id).toEqual(golden.rows[id]!.map(decodeRow).sort());
+      expect(reader.backup.hasDefaultGroup ?? false, id).toBe(hasSplit(name) && ['b1', 'b2'].includes(id));
       const user = UserTable.decode(reader.backup.users).userOfToken(golden.tokenHash);
       expect(user?.name).toBe(id === 'b1' ? undefined : 'shop');
     }

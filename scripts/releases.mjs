@@ -16,6 +16,7 @@ export const RELEASES = [
   { commit: '5b7106a6', version: '0.2.0', level: 10 },
   { commit: 'bb1a62d2', version: '0.3.0', level: 11 },
   { commit: '8e544579', version: '0.4.0', level: 11 },
+  { commit: '305757dd', version: '0.5.0', level: 12 },
 ];
 
 /** @type {(commit: string, root?: string) => boolean} False in a shallow clone or a source archive, and without git. */

@@ -57,6 +57,10 @@ export type RaftErrorCode =
   | 'RAFT_GROUP_EXISTS'
   /** A replica with this ID or a higher one was removed from this node. */
   | 'RAFT_REPLICA_REMOVED'
+  /** A command would not survive its encoding. It was not proposed. */
+  | 'RAFT_INVALID_COMMAND'
+  /** The state machine of a `RaftNode` rejected the command by throwing `CommandRejected`. */
+  | 'RAFT_COMMAND_REJECTED'
   /** Used after `close`. */
   | 'RAFT_CLOSED';
 

@@ -124,7 +124,7 @@ export class TcpTransport implements PeerTransport {
       for (const lane of LANES) links[lane].remove();
     }
     for (const connection of this.#incoming) {
-      if (!this.#addresses.has(connection.peer)) connection.end('removed', 'it is not a peer any more');
+      if (!this.#isPeer(connection.peer)) connection.end('removed', 'it is not a peer any more');
     }
     for (const [peer, address] of this.#addresses) {
       if (peer === this.nodeId || this.#peers.has(peer)) continue;
@@ -204,6 +204,10 @@ export class TcpTransport implements PeerTransport {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close();
+  }
+
+  #isPeer(nodeId: NodeId): boolean {
+    return this.#context.options.acceptsUnknownPeers || this.#addresses.has(nodeId);
   }
 
   #links(): OutgoingLink[] {
@@ -289,7 +293,7 @@ export class TcpTransport implements PeerTransport {
     new IncomingConnection(
       this.#context,
       {
-        isPeer: (nodeId) => this.#addresses.has(nodeId),
+        isPeer: (nodeId) => this.#isPeer(nodeId),
         isReadingPaused: (lane) => this.#paused.has(lane),
         opened: (connection) => this.#opened(connection),
         ended: (connection) => this.#incoming.delete(connection),

@@ -537,6 +537,13 @@ export class RaftCore {
     if (pr?.state === 'replicate') while (sendAppend(r, pr, 'if-entries')) {}
   }
 
+  /** As the leader, sends a follower the commit index now, instead of with its next append or heartbeat. */
+  sendCommit(id: number): void {
+    const r = this.#r;
+    const follower = r.role === 'leader' && id !== r.id ? r.progressOf(id) : undefined;
+    if (follower?.canBumpCommit(r.log.committed)) sendAppend(r, follower, 'even-if-empty');
+  }
+
   /** Reports that a snapshot transfer to `id` has succeeded or failed. */
   reportSnapshot(id: number, ok: boolean): void {
     reportSnapshot(this.#r, id, ok);

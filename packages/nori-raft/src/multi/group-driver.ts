@@ -674,6 +674,17 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     if (this.#core.hasReady()) this.#host.scheduler.wake(this);
   }
 
+  /** See `RaftCore.sendCommit`. For a follower that waits to apply an entry which it has forwarded. */
+  sendCommit(replicaId: number): void {
+    if (this.failure !== undefined) return;
+    try {
+      this.core.sendCommit(replicaId);
+      this.#host.scheduler.wake(this);
+    } catch (error) {
+      this.fail(error);
+    }
+  }
+
   snapshotSent(to: number, ok: boolean, isRefused: boolean): void {
     this.followers.snapshotEnded(to, isRefused);
     if (ok) this.#retention.snapshotArrived(to, this.core.heldBy(to));

@@ -64,6 +64,11 @@ export interface TcpTransportOptions {
    * undefined. `connected` is the incarnation at the other end of this node's open control connection to that id.
    */
   readonly deferIncarnation?: (peer: NodeId, incarnation: string, connected: string | undefined) => string | undefined;
+  /**
+   * Also accepts connections from nodes that `setPeers` does not list, for applications that learn their peers from
+   * them. Sending to a node still needs its address. Default false.
+   */
+  readonly acceptsUnknownPeers?: boolean;
   /** Receives connection events, refusals and dropped frames. Must not throw. */
   readonly onEvent?: (event: PeerEvent) => void;
   /** Maximum frame size, which must be the same on all nodes. Default 8 MiB, which MultiRaft requires. */
@@ -106,6 +111,7 @@ export function resolveTcpOptions(options: TcpTransportOptions): ResolvedTcpOpti
     acceptIncarnation:
       acceptIncarnation ?? ((_peer, incarnation, known) => known === undefined || known === incarnation),
     deferIncarnation: options.deferIncarnation ?? (() => undefined),
+    acceptsUnknownPeers: options.acceptsUnknownPeers ?? false,
     frameBytesMax,
     controlQueueBytesMax: options.controlQueueBytesMax ?? 16 * MIB,
     bulkQueueBytesMax: options.bulkQueueBytesMax ?? 64 * MIB,

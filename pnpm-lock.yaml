@@ -216,6 +216,9 @@ importers:
 
   packages/nori-raft:
     dependencies:
+      '@msgpack/msgpack':
+        specifier: 3.1.3
+        version: 3.1.3
       nori-io:
         specifier: workspace:*
         version: link:../nori-io

@@ -32,7 +32,7 @@ const PACKAGE_IMPORTS: Readonly<Record<string, readonly string[]>> = {
 
 /** Files that may import more than the rest of their package. */
 const FILE_IMPORTS: readonly { readonly path: RegExp; readonly adds: readonly string[] }[] = [
-  { path: /^packages\/nori-raft\/src\/wal-storage(\.ts$|\/)/, adds: ['nori-wal', 'nori-io'] },
+  { path: /^packages\/nori-raft\/src\/(wal-storage|node)(\.ts$|\/)/, adds: ['nori-wal', 'nori-io'] },
   { path: /^packages\/norikv-server\/src\/(cli|testing)\//, adds: ['norikv-client'] },
   // The build inlines this private package.
   { path: /^packages\/norikv-server\/src\/testing\//, adds: ['nori-testkit'] },

@@ -1,0 +1,48 @@
+// Compares a peer's announcement with this member, to notice what Raft alone would not.
+import { corruptState, RaftError } from '../../errors.js';
+import type { RaftGroup } from '../../multi/raft-group.js';
+import { memberById } from '../members.js';
+import type { ReplicaProgress } from '../messages.js';
+import type { NodeSettings } from '../options.js';
+import { REPLACE_MEMBER } from '../storage/checked-file.js';
+import type { PeerNetwork, PeerReport } from './peer-network.js';
+
+/** An error stops this node, and a text is a warning. */
+export type Finding = RaftError | string | undefined;
+
+export function checkOtherCluster({ id, address }: NodeSettings, network: PeerNetwork, report: PeerReport): Finding {
+  // Only a cluster that has never had a second member gives way, so that a stray node cannot stop a real one.
+  if (network.table.nextReplicaId === 2 && memberById(report.table, id)?.address === address) {
+    return new RaftError('RAFT_WRONG_NODE', {
+      diagnosis:
+        `This node started a cluster of its own in an empty directory, but ${id} is a member of the cluster of ` +
+        `${report.id}, which lacks the commands that were applied here.`,
+      remedy: `List all members in peers. ${REPLACE_MEMBER}`,
+    });
+  }
+  return (
+    `${report.id} at ${report.address} belongs to another cluster, with other data, and is ignored. To add a node, ` +
+    'start it with an empty directory and a member among its peers, and call addMember.'
+  );
+}
+
+export function checkSameCluster(group: RaftGroup, own: ReplicaProgress, { id, progress }: PeerReport): Finding {
+  const ownTerm = progress.commitIndex <= own.commitIndex ? group.history.termAt(progress.commitIndex) : undefined;
+  // Committed entries never change, and their terms never decrease.
+  const isBehind = progress.commitIndex <= own.commitIndex && progress.commitTerm > (ownTerm ?? own.commitTerm);
+  const isAhead = progress.commitTerm < (progress.commitIndex > own.commitIndex ? own.commitTerm : (ownTerm ?? 0));
+  if (isBehind || isAhead) {
+    const diagnosis =
+      `${id} and this node have committed different commands: a member has run on an older copy of its directory, or ` +
+      'its disk has lost writes.';
+    const holder = isBehind ? 'this node' : id;
+    const remedy = `Only ${holder} has the overwritten commands. Continue from it with RaftNode.recover, or replace it.`;
+    return isBehind ? corruptState(diagnosis, remedy) : `${diagnosis} ${remedy}`;
+  }
+  if (progress.snapshotIndex !== own.snapshotIndex || progress.snapshotChecksum === own.snapshotChecksum)
+    return undefined;
+  return (
+    `${id} and this node have different states after the same commands. apply() must be deterministic, nothing else ` +
+    'may change the state, and snapshots must hold all of it. Fix the code, then replace the members that are wrong.'
+  );
+}

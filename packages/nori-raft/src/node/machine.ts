@@ -1,0 +1,55 @@
+// What an application gives to `RaftNode`.
+import { RaftError } from '../errors.js';
+
+/**
+ * The state that a `RaftNode` replicates. Each method may be asynchronous, and the node awaits one before it calls the
+ * next. Change the state only in `apply` and `restore`.
+ */
+export interface Machine<Command = unknown, Result = unknown, State = unknown> {
+  /**
+   * Applies a command, on every member and in the same order. It must be deterministic: its effect may depend only on
+   * the state and the command. To refuse a command, throw {@link CommandRejected} before changing anything. Any other
+   * exception stops the node.
+   * @param index numbers the cluster's commands from 1
+   * @returns the result of `propose`. It is not copied, so return nothing that later commands modify
+   */
+  apply(command: Command, index: number): Result | Promise<Result>;
+  /**
+   * Returns the whole state: a value of the types that commands may have, or an async iterable of bytes, such as a
+   * stream. No command is applied until the value is encoded or the stream has ended.
+   * @param resume lets commands continue earlier. Call it once they can no longer change what the stream yields
+   */
+  snapshot(resume: () => void): State | Promise<State>;
+  /**
+   * Replaces the whole state with a snapshot, possibly from another member. A stream arrives as an async iterable of
+   * its bytes, in chunks of other sizes.
+   * @param index of the last command in the snapshot
+   */
+  restore(state: State extends AsyncIterable<unknown> ? AsyncIterable<Uint8Array> : State, index: number): unknown;
+  /**
+   * For a machine with its own disk: the `index` that it has stored in the same transaction as its last command, or 0.
+   * A start then continues after that command. Without it, each start restores a snapshot and applies the rest again.
+   */
+  appliedIndex?(): number | Promise<number>;
+}
+
+/** Converts commands to bytes and back. All members need the same one, for as long as their logs hold its commands. */
+export interface CommandCodec<Command> {
+  encode(command: Command): Uint8Array;
+  decode(bytes: Uint8Array): Command;
+  /** Whether a command has survived its encoding. `propose` refuses it otherwise. Default: deep, strict equality. */
+  equals?(proposed: Command, decoded: Command): boolean;
+}
+
+/** Throw this, or a subclass, from `apply` to refuse a command. `propose` rejects with it, and the node continues. */
+export class CommandRejected extends RaftError {
+  constructor(message: string, options?: { readonly cause?: unknown }) {
+    super('RAFT_COMMAND_REJECTED', String(message), 0, options?.cause);
+  }
+}
+
+/** The message of anything that the application may throw. */
+export function messageOf(error: unknown): string {
+  const message = (error as { readonly message?: unknown } | null | undefined)?.message;
+  return (typeof message === 'string' ? message : String(error)).replace(/\.$/, '');
+}

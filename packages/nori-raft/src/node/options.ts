@@ -1,0 +1,172 @@
+// Options of RaftNode, their defaults and their validation.
+import { type Clock, type FileSystem, nodeFileSystem, systemClock } from 'nori-io';
+import { type Meter, noopMeter } from 'nori-observe';
+import { RaftError } from '../errors.js';
+import type { CallOptions } from '../multi/requests/waiter.js';
+import { type Net, systemNet } from '../tcp/net.js';
+import type { PeerTlsOptions } from '../tcp/options.js';
+import { parsePeerAddress } from '../tcp/peer-address.js';
+import type { CommandCodec, Machine } from './machine.js';
+
+/** Options of `RaftNode.recover`, which also accepts and ignores the other options of `RaftNode.open`. */
+export interface RecoverOptions {
+  /** This node's name: 1 to 255 printable ASCII characters, without spaces. */
+  readonly id: string;
+  /** The directory for this node's log and snapshots. Created if missing. It may also hold the machine's own files. */
+  readonly dir: string;
+  /**
+   * The address of each node by its ID, including this one: `host:port`, with IPv6 in brackets. If all are new, they
+   * form a cluster. From then on this only says where to find them; `addMember` and `removeMember` change the members.
+   */
+  readonly peers: Readonly<Record<string, string>> | ReadonlyMap<string, string>;
+  /** The address to listen on, such as `0.0.0.0:7001`. Default: this node's address in `peers`. */
+  readonly listen?: string | undefined;
+  /** Mutual TLS, in which each certificate names its node's ID. Default: plaintext, without authentication. */
+  readonly tls?: PeerTlsOptions | undefined;
+  /** Default timeout of calls. Default 10,000. */
+  readonly timeoutMs?: number | undefined;
+  /** Followers replace a leader that has been silent for this long. Use one value on all nodes. Default 1,000. */
+  readonly electionTimeoutMs?: number | undefined;
+  /**
+   * Bytes of log between two snapshots, rounded down to a power of two. A new cluster takes them more often, and one
+   * whose state is larger than this less often. Default 16 MiB, at least 1 KiB.
+   */
+  readonly snapshotEveryBytes?: number | undefined;
+  /** Receives metrics. Default: none. */
+  readonly meter?: Meter | undefined;
+  /** Default: the real file system. */
+  readonly fs?: FileSystem | undefined;
+  /** Default: the system clock. */
+  readonly clock?: Clock | undefined;
+  /** Source of randomness in [0, 1), which must not repeat after a restart. Default `Math.random`. */
+  readonly random?: (() => number) | undefined;
+  /** Replaces `node:net` when `tls` is not set. For simulations. */
+  readonly net?: Net | undefined;
+}
+
+/** Options of `RaftNode.open`. Unknown names are refused. */
+export interface RaftNodeOptions<Command = unknown, Result = unknown, State = unknown> extends RecoverOptions {
+  readonly machine: Machine<Command, Result, State>;
+  /** Default: MessagePack. */
+  readonly codec?: CommandCodec<Command> | undefined;
+}
+
+/** Options with every default filled in. */
+export type NodeSettings = {
+  readonly [Name in Exclude<keyof RecoverOptions, 'peers' | 'tls'>]-?: NonNullable<RecoverOptions[Name]>;
+} & {
+  readonly peers: ReadonlyMap<string, string>;
+  readonly address: string;
+  readonly tls: PeerTlsOptions | undefined;
+};
+
+const NAMES = (
+  'id dir peers machine codec listen tls timeoutMs electionTimeoutMs snapshotEveryBytes meter fs clock random net' as const
+).split(' ');
+const CALL_NAMES = ['timeoutMs', 'signal'];
+const PRINTABLE = /^[!-~]{1,255}$/;
+
+/** @throws RaftError RAFT_INVALID_OPTION */
+export function resolveSettings(options: RecoverOptions): NodeSettings {
+  checkNames(options, NAMES);
+  const { id, dir, tls } = options;
+  checkId(id);
+  if (typeof dir !== 'string' || dir === '') refuse('dir must be the path of a directory');
+  const peers = resolvePeers(options.peers);
+  const address =
+    peers.get(id) ?? refuse(`peers must include this node, ${id}; it has ${[...peers.keys()].join(', ')}`);
+  if (tls !== undefined && !(tls?.ca && tls.cert && tls.key)) refuse('tls needs ca, cert and key, each as PEM');
+  return {
+    id,
+    dir,
+    peers,
+    address,
+    tls,
+    listen: options.listen ?? address,
+    timeoutMs: atLeast('timeoutMs', options.timeoutMs ?? 10_000, 1),
+    electionTimeoutMs: atLeast('electionTimeoutMs', options.electionTimeoutMs ?? 1000, 20),
+    snapshotEveryBytes: atLeast('snapshotEveryBytes', options.snapshotEveryBytes ?? 16 * 1024 * 1024, 1024),
+    meter: options.meter ?? noopMeter,
+    fs: options.fs ?? nodeFileSystem,
+    clock: options.clock ?? systemClock,
+    // biome-ignore lint/plugin: the default of the injected source
+    random: options.random ?? Math.random,
+    net: options.net ?? systemNet,
+  };
+}
+
+function resolvePeers(given: RecoverOptions['peers']): ReadonlyMap<string, string> {
+  if (typeof given !== 'object' || given === null || Array.isArray(given)) {
+    refuse("peers must map IDs to addresses, such as { n1: '127.0.0.1:7001' }");
+  }
+  const peers = new Map<string, string>(Symbol.iterator in given ? given : Object.entries(given));
+  const owners = new Map<string, string>();
+  for (const [id, address] of peers) {
+    checkId(id);
+    checkAddress(id, address);
+    if (owners.has(address)) refuse(`peers gives ${owners.get(address)} and ${id} the same address, ${address}`);
+    owners.set(address, id);
+  }
+  return peers;
+}
+
+/** @throws RaftError RAFT_INVALID_OPTION */
+export function checkMachine({ machine, codec }: RaftNodeOptions): void {
+  for (const name of ['apply', 'snapshot', 'restore'] as const) {
+    if (typeof machine?.[name] !== 'function') refuse(`machine.${name} must be a function`);
+  }
+  if (machine.appliedIndex !== undefined && typeof machine.appliedIndex !== 'function') {
+    refuse('machine.appliedIndex must be a function');
+  }
+  if (codec !== undefined && (typeof codec?.encode !== 'function' || typeof codec.decode !== 'function')) {
+    refuse('codec needs the functions encode and decode');
+  }
+}
+
+export const isId = (id: unknown): id is string => typeof id === 'string' && PRINTABLE.test(id);
+
+/** @throws RaftError RAFT_INVALID_OPTION */
+export function checkId(id: string): void {
+  if (!isId(id)) refuse(`A node's ID must be a string of printable ASCII without spaces, not ${shown(id)}`);
+}
+
+/** @throws RaftError RAFT_INVALID_OPTION unless other nodes could dial the address */
+export function checkAddress(id: string, address: string): void {
+  if (!isId(address)) refuse(`The address of ${id} must be host:port without spaces, not ${shown(address)}`);
+  const { host, port } = parsePeerAddress(address);
+  if (port === 0 || host === '0.0.0.0' || host === '::') {
+    refuse(`Other nodes cannot dial ${id} at ${address}. Give its real host and port; the option listen may differ`);
+  }
+}
+
+/** @throws RaftError RAFT_INVALID_OPTION; the signal's reason if it is aborted */
+export function checkCall(options: CallOptions): void {
+  checkNames(options, CALL_NAMES);
+  const { timeoutMs, signal } = options;
+  if (timeoutMs !== undefined && timeoutMs !== Number.POSITIVE_INFINITY) atLeast('timeoutMs', timeoutMs, 0);
+  if (signal !== undefined && typeof signal?.addEventListener !== 'function') refuse('signal must be an AbortSignal');
+  if (signal?.aborted) throw signal.reason;
+}
+
+function checkNames(options: object, names: readonly string[]): void {
+  if (typeof options !== 'object' || options === null) refuse(`The options must be an object, not ${shown(options)}`);
+  for (const name in options) {
+    if (!names.includes(name)) refuse(`There is no option ${shown(name)}. The options are ${names.join(', ')}`);
+  }
+}
+
+function atLeast(name: string, value: number, min: number): number {
+  if (Number.isFinite(value) && value >= min) return value;
+  return refuse(`${name} must be a number of at least ${min}, not ${shown(value)}`);
+}
+
+const shown = (value: unknown): string => (typeof value === 'string' ? JSON.stringify(value) : String(value));
+
+function refuse(what: string): never {
+  throw new RaftError('RAFT_INVALID_OPTION', `${what}.`);
+}
+
+/** A positive integer of 48 bits. */
+export function randomId({ random }: NodeSettings): number {
+  return Math.floor(random() * 2 ** 24) * 2 ** 24 + Math.floor(random() * 2 ** 24) || 1;
+}

@@ -1,0 +1,107 @@
+import type { FileSystem } from 'nori-io';
+import type { Mark, SnapshotSource } from '../../multi/ports.js';
+import type { StoredState } from '../replicated-state.js';
+import {
+  type Chunks,
+  discard,
+  readRange,
+  readTrailer,
+  renameDurably,
+  scanRange,
+  type Trailer,
+  verifyFile,
+  writeFile,
+} from './checked-file.js';
+
+export interface SnapshotMeta {
+  readonly mark: Mark;
+  readonly state: StoredState;
+  /** The content is the machine's own bytes, not an encoded value. */
+  readonly isStream: boolean;
+}
+
+export interface SnapshotFile extends Trailer<SnapshotMeta> {
+  readonly path: string;
+}
+
+const COMPLETE = /^raft-snapshot-(\d+)$/;
+const INCOMPLETE = /^raft-snapshot-\d+\.tmp$/;
+
+/** The snapshot files of a node. It keeps the newest one, and older ones while they are being sent. */
+export class SnapshotStore {
+  /** Durable. Undefined until a joining node has received one. */
+  latest: SnapshotFile | undefined;
+  readonly #fs: FileSystem;
+  readonly #dir: string;
+  readonly #transfers = new Set<{ readonly path: string }>();
+  #written = 0;
+
+  private constructor(fs: FileSystem, dir: string) {
+    this.#fs = fs;
+    this.#dir = dir;
+  }
+
+  /** @param names the directory's entries, which must be durable */
+  static async open(fs: FileSystem, dir: string, names: readonly string[]): Promise<SnapshotStore> {
+    const store = new SnapshotStore(fs, dir);
+    const indexOf = (name: string): number => Number(COMPLETE.exec(name)![1]);
+    const [newest, ...older] = names.filter((name) => COMPLETE.test(name)).sort((a, b) => indexOf(b) - indexOf(a));
+    if (newest !== undefined) {
+      const path = `${dir}/${newest}`;
+      store.latest = { ...(await readTrailer<SnapshotMeta>(fs, path)), path };
+    }
+    for (const name of [...older, ...names.filter((each) => INCOMPLETE.test(each))]) await fs.unlink(`${dir}/${name}`);
+    return store;
+  }
+
+  /** Writes a whole file, with its trailer, under a temporary name, and reads it back. */
+  async stage(bytes: Chunks): Promise<SnapshotFile> {
+    const path = `${this.#dir}/raft-snapshot-${++this.#written}.tmp`;
+    await writeFile(this.#fs, path, bytes);
+    try {
+      return { ...(await verifyFile<SnapshotMeta>(this.#fs, path)), path };
+    } catch (error) {
+      await discard(this.#fs, path);
+      throw error;
+    }
+  }
+
+  /** Makes a staged file the latest one. */
+  async commit(staged: SnapshotFile): Promise<void> {
+    const path = `${this.#dir}/raft-snapshot-${staged.meta.mark.index}`;
+    await renameDurably(this.#fs, staged.path, path);
+    const previous = this.latest;
+    this.latest = { ...staged, path };
+    if (previous !== undefined) await this.release(previous);
+  }
+
+  /** Deletes a file, unless it is the latest one or is being sent. */
+  async release({ path }: { readonly path: string }): Promise<void> {
+    if (path === this.latest?.path || [...this.#transfers].some((transfer) => transfer.path === path)) return;
+    await discard(this.#fs, path);
+  }
+
+  /** @throws RaftError RAFT_CORRUPT_STATE */
+  async verify({ path }: SnapshotFile): Promise<void> {
+    await verifyFile(this.#fs, path);
+  }
+
+  content({ path, contentBytes }: SnapshotFile): AsyncGenerator<Uint8Array> {
+    return readRange(this.#fs, path, 0, contentBytes);
+  }
+
+  /** The latest file, to be sent as it is. Its receiver checks it. */
+  source(): SnapshotSource {
+    const { path, meta } = this.latest!;
+    const transfer = { path };
+    this.#transfers.add(transfer);
+    return {
+      ...meta.mark,
+      read: (offset) => scanRange(this.#fs, path, offset, Number.POSITIVE_INFINITY),
+      release: () => {
+        this.#transfers.delete(transfer);
+        void this.release(transfer);
+      },
+    };
+  }
+}

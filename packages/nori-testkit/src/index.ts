@@ -45,4 +45,6 @@ export {
   splitLinks,
 } from './simulated-network.js';
 export { VirtualClock, type VirtualClockOptions } from './virtual-clock.js';
+export { type Process, VirtualNet } from './virtual-net.js';
 export { eventually, sleep, type UntilOptions, until, type WaitOptions } from './waiting.js';
+export { DELAY_MAX_MS, HELD_MS_MAX, Wires } from './wires.js';

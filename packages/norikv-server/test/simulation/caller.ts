@@ -1,4 +1,6 @@
 // A simulated client: issues operations, records its history, and checks versions and expiry.
+
+import type { Process } from 'nori-testkit';
 import { FAILED, type Operation, type RegisterInput, type RegisterOutput, type Rng, UNKNOWN } from 'nori-testkit';
 import type { NoriClient } from '../../../norikv-client/src/index.js';
 import type { GroupId } from '../../src/domain/cluster/groups.js';
@@ -16,7 +18,6 @@ import {
 } from './requesters.js';
 import type { SharedState } from './simulated-node.js';
 import { TXN_PREFIX } from './txn-requests.js';
-import type { Process } from './virtual-net.js';
 import type { WatchRequest, WatchStream } from './watch-streams.js';
 
 const PADDING_MAX = 16 * 1024;

@@ -1,5 +1,6 @@
 // The faults that the simulation injects. Each draws its parameters from its own seed.
 import type { Rng } from 'nori-testkit';
+import { DELAY_MAX_MS, HELD_MS_MAX } from 'nori-testkit';
 import { cutsAtDeposedLeader, linksStutter } from './backups.js';
 import { linkBroken } from './broken-link.js';
 import type { Caller } from './caller.js';
@@ -18,7 +19,6 @@ import { nodeJoined } from './splits.js';
 import { txnsAtDeposedLeader, txnsContended } from './transactions.js';
 import { VIEW_FAULTS } from './view-schedules.js';
 import { WIPE_FAULTS } from './wiped-disks.js';
-import { DELAY_MAX_MS, HELD_MS_MAX } from './wires.js';
 import { WORKER_FAULTS } from './workers.js';
 import { bootedWithoutAgreement, clockWrong } from './wrong-clocks.js';
 import { twoNodesDead, zoneLost } from './zones.js';

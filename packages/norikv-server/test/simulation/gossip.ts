@@ -2,11 +2,10 @@
 // that it knows of each node. A node without a recent heartbeat becomes suspect, then dead. Nodes of different clusters
 // never merge, and learn each other's descriptors only from a join or an inspection.
 import type { Clock } from 'nori-io';
+import type { Process, Wires } from 'nori-testkit';
 import { isSameLineage } from '../../src/domain/cluster/lineage.js';
 import { clusterOf, decodeDescriptor } from '../../src/domain/cluster/node-descriptor.js';
 import type { Membership, MembershipPolicy, Peer } from '../../src/ports/membership.js';
-import type { Process } from './virtual-net.js';
-import type { Wires } from './wires.js';
 
 const INTERVAL_MS = 500;
 const SUSPECT_MS = 1_500;

@@ -1,7 +1,7 @@
 // The two ways in which a simulated caller sends requests: through norikv-client, or as single calls, like a client
 // without an SDK.
 
-import type { Rng } from 'nori-testkit';
+import type { Process, Rng } from 'nori-testkit';
 import { Dispatcher } from '../../../norikv-client/src/dispatcher.js';
 import { NoriClient, type NoriClientOptions, NoriError } from '../../../norikv-client/src/index.js';
 import { resolveOptions } from '../../../norikv-client/src/options.js';
@@ -16,7 +16,6 @@ import type {
 } from '../../src/ports/kv.js';
 import { clientAddress, type SharedState } from './simulated-node.js';
 import { nodeTxnOf, sendSdkTxn, type TextTxn, type TextTxnResult, textResultOf } from './txn-requests.js';
-import type { Process } from './virtual-net.js';
 import { plainWatch, sdkWatch, type WatchRequest, type WatchStream } from './watch-streams.js';
 
 export type Request =

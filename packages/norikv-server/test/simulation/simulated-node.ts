@@ -5,7 +5,7 @@ import { MemoryFileSystem } from 'nori-io/memory';
 import { inlineExecutor, type TaskExecutor } from 'nori-lsm';
 import type { MetricRegistry } from 'nori-observe';
 import { TcpTransport } from 'nori-raft/tcp-transport';
-import type { Rng, VirtualClock } from 'nori-testkit';
+import type { Process, Rng, VirtualClock, VirtualNet, Wires } from 'nori-testkit';
 import type { KeyHasher } from 'norikv-protocol';
 import { Readiness } from '../../src/adapters/requests/readiness.js';
 import { ClientPort } from '../../src/adapters/rpc/client-port.js';
@@ -31,8 +31,6 @@ import type { Profile } from './profiles.js';
 import type { Version } from './requesters.js';
 import { DISK_BYTES } from './slow-follower.js';
 import type { Splits } from './splits.js';
-import type { Process, VirtualNet } from './virtual-net.js';
-import type { Wires } from './wires.js';
 
 /** The longest duration of a sync without faults. */
 const SYNC_MS_MAX = 2;

@@ -1,6 +1,6 @@
 // One run of the cluster simulation: real nodes, callers and injected faults in virtual time. A plan determines the
 // whole run.
-import { checkLinearizability, Rng, registerMap, VirtualClock } from 'nori-testkit';
+import { checkLinearizability, Rng, registerMap, VirtualClock, VirtualNet, Wires } from 'nori-testkit';
 import type { KeyHasher } from 'norikv-protocol';
 import { Router } from '../../src/core/requests/router.js';
 import { evenRanges, SHARD_COUNT } from '../../src/domain/cluster/groups.js';
@@ -34,9 +34,7 @@ import { useSmallTables } from './small-tables.js';
 import { Splits } from './splits.js';
 import { Transactions } from './transactions.js';
 import { UserChanges } from './user-changes.js';
-import { VirtualNet } from './virtual-net.js';
 import { useClock } from './virtual-time.js';
-import { Wires } from './wires.js';
 import { checkWorkers, startWorkers } from './workers.js';
 import { checkWrongClocksAreIsolated, setMinorityWrong, writeLongLivedKeys } from './wrong-clocks.js';
 import { addZones, checkZones, setInitialZones } from './zones.js';

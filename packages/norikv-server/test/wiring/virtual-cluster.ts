@@ -4,7 +4,7 @@ import { type KeyStreamRecorder, MemoryFileSystem } from 'nori-io/memory';
 import { inlineExecutor } from 'nori-lsm';
 import type { MetricRegistry } from 'nori-observe';
 import { TcpTransport } from 'nori-raft/tcp-transport';
-import { Rng, VirtualClock } from 'nori-testkit';
+import { Rng, VirtualClock, VirtualNet, Wires } from 'nori-testkit';
 import { formatAddress } from '../../src/config/address.js';
 import type { NodeConfig } from '../../src/config/node-config.js';
 import type { QuorumSignal } from '../../src/core/cluster/quorum-signal.js';
@@ -19,8 +19,6 @@ import type { NodeUsers } from '../../src/ports/users.js';
 import type { StartedParts } from '../../src/wiring/services.js';
 import { type GossipEndpoints, startGossip } from '../simulation/gossip.js';
 import { NodeClock } from '../simulation/node-clock.js';
-import { VirtualNet } from '../simulation/virtual-net.js';
-import { Wires } from '../simulation/wires.js';
 
 const GOSSIP_PORT = 7946;
 const HEALTH_INTERVAL_MS = 500;

@@ -1,6 +1,7 @@
 // Simulated links with TCP semantics: a connection delivers bytes in order or not at all. A stalled connection may
 // deliver its bytes after the sender has timed out and opened another one. A reset drops the bytes in flight.
-import type { Rng, VirtualClock } from 'nori-testkit';
+import type { Rng } from './rng.js';
+import type { VirtualClock } from './virtual-clock.js';
 
 /** The longest stall of a connection, and so the greatest age of delivered bytes. */
 export const HELD_MS_MAX = 40_000;

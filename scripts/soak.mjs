@@ -76,6 +76,7 @@ const simulationSteps = (seeds) => {
   const raft = ['nori-raft/multi-simulation', 'nori-raft/simulation', 'nori-raft/simulation-2'];
   return [
     step({ NORI_SEEDS: seeds, NORI_SEED_FROM: first }, ...raft),
+    step({ NORI_SEEDS: seeds, NORI_FIRST_SEED: first }, 'nori-raft/node/simulation'),
     step({ NORI_WORLD_SEEDS: seeds, NORI_SEED: first }, 'norikv-server/simulation/seeds'),
   ];
 };

@@ -23,7 +23,7 @@ const TICKS_PER_TIMEOUT = 20;
 /** Election timeouts for which a problem lasts before it becomes a warning. An election after a start takes up to 4. */
 const WARN_AFTER_TIMEOUTS = { joining: 2, member: 6 };
 /** Members that return within this time catch up from the log, as far as its size limit allows. */
-const KEEP_LOG_MS = 60_000;
+const KEEP_LOG_MS = 30_000;
 
 export interface DriverListener {
   /** The leader, or whether this node leads, may have changed. */

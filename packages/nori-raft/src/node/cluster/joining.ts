@@ -25,6 +25,8 @@ export function nextJoinStep(
 ): JoinStep {
   const { id, address, dir, peers, electionTimeoutMs } = settings;
   const members = network.reports.filter(({ clusterId }) => clusterId !== '');
+  // Nothing else would keep a node that lists only itself from bootstrapping when that member goes down.
+  if (peers.size === 1 && network.lastMemberReport !== undefined) members.push(network.lastMemberReport);
   const inviter = members.find(({ table }) => memberById(table, id)?.incarnation === incarnation);
   if (inviter !== undefined) return { type: 'join', table: inviter.table, clusterId: inviter.clusterId };
   const add = `addMember('${id}', '${address}')`;

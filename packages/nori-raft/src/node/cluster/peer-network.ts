@@ -66,6 +66,8 @@ export class PeerNetwork implements PeerTransport {
   clusterId = '';
   /** The newest table that this node has applied or heard of. All are committed. */
   table = NO_MEMBERS;
+  /** The last announcement from a member of any cluster, however old. */
+  lastMemberReport: PeerReport | undefined;
   /** Further nodes to dial, because they are about to be added. */
   readonly candidates = new Set<Pick<Member, 'id' | 'address'>>();
   readonly #settings: NodeSettings;
@@ -243,6 +245,7 @@ export class PeerNetwork implements PeerTransport {
     const hasMoved = peer.processes.out === undefined && !this.#addressesOf(from).includes(report.address);
     if (hasMoved && (this.clusterId !== '' || !this.#settings.peers.has(from))) peer.address = report.address;
     peer.report = report;
+    if (report.clusterId !== '') this.lastMemberReport = report;
     peer.heardMs = this.#settings.clock.monotonic();
     if (isRemoved(this.table, report.incarnation)) return;
     if (report.clusterId === this.clusterId) this.learn(report.table);

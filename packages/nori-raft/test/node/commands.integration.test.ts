@@ -1,0 +1,196 @@
+import { MetricRegistry } from 'nori-observe';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { CommandRejected, RaftNode } from '../../src/node.js';
+import { Cluster, errorOf, listMachine } from './cluster.js';
+
+const numbers = (count) => Array.from({ length: count }, (_, i) => i);
+
+test('a follower gets its result without waiting for a heartbeat', async () => {
+  const [cluster, n1, n2] = await Cluster.start(3);
+  for (const i of numbers(10)) {
+    const startMs = cluster.clock.monotonic();
+    expect(await n2.propose(i)).toBe(i + 1);
+    expect(cluster.clock.monotonic() - startMs).toBeLessThan(20);
+  }
+  expect(await n1.read()).toEqual(numbers(10));
+});
+
+test('commands are applied once and in order across lost, late and repeated frames', async () => {
+  const [cluster, n1, n2, n3] = await Cluster.start(3);
+  const calls = [];
+  for (const i of numbers(60)) {
+    if (i === 10) cluster.net.reset('n2', 'n1');
+    if (i === 25) cluster.wires.hold('n1', 'n2', 700);
+    if (i === 50) n1.kill();
+    calls.push(n2.node.propose(i));
+    await cluster.advance(i % 10 === 9 ? 0 : 30);
+  }
+  expect(await cluster.run(Promise.all(calls))).toEqual(numbers(60).map((i) => i + 1));
+  expect(await n3.read()).toEqual(numbers(60));
+});
+
+test('a restarted node does not take an old result for a new command', async () => {
+  const [, , n2] = await Cluster.start(3);
+  await n2.propose('a');
+  await n2.kill().start();
+  expect(await n2.propose('b')).toBe(2);
+});
+
+test('an asynchronous apply runs in order, and a query never sees half of it', async () => {
+  const apply = (host) => async (command) => {
+    host.list.push(command);
+    await host.sleep(10 - (command % 10));
+    host.list.push(command);
+  };
+  const [cluster, n1, n2] = await Cluster.start(3, { machine: (host) => listMachine(host, { apply: apply(host) }) });
+  for (const i of numbers(30)) {
+    n1.node.propose(i);
+    expect((await n1.read()).length % 2).toBe(0);
+    await cluster.advance(i % 4);
+  }
+  await cluster.advance(100);
+  expect(await n2.read()).toEqual(numbers(30).flatMap((i) => [i, i]));
+});
+
+test('a slow synchronous apply costs no election', async () => {
+  const apply = (host) => () => host.cluster.clock.skip(host.id === 'n1' ? 10 : 0);
+  const [cluster, n1] = await Cluster.start(3, { machine: (host) => listMachine(host, { apply: apply(host) }) });
+  let isUp = true;
+  const watch = () => cluster.clock.setTimer(10, () => (isUp &&= n1.node.status().members[1].isUp) && watch());
+  watch();
+  await cluster.run(Promise.all(numbers(400).map((i) => n1.node.propose(i))));
+  await cluster.advance(20);
+  expect([isUp, n1.node.status().term]).toEqual([true, 2]);
+});
+
+test('a rejected command stops nothing', async () => {
+  const [, , n2] = await Cluster.start(3);
+  await expect(n2.propose('reject')).rejects.toBeInstanceOf(CommandRejected);
+  expect(await n2.propose('a')).toBe(1);
+});
+
+test('errors tell unknown from not applied, and name the missing members', async () => {
+  const [cluster, n1, n2, n3] = await Cluster.start(3);
+  cluster.isolate(n1);
+  const controller = new AbortController();
+  const aborted = errorOf(n1.node.propose('aborted', { signal: controller.signal }));
+  const stale = errorOf(n1.node.read({ timeoutMs: 1000 }));
+  expect(await errorOf(n1.propose('sent', { timeoutMs: 3000 }))).toMatch(/^RAFT_OUTCOME_UNKNOWN/);
+  const unsent = n1.node.propose('unsent', { signal: controller.signal });
+  const read = n1.node.read({ signal: controller.signal });
+  controller.abort('reason');
+  expect((await Promise.allSettled([unsent, read])).map(({ reason }) => reason)).toEqual(['reason', 'reason']);
+  expect(await aborted).toMatch(/^RAFT_OUTCOME_UNKNOWN/);
+  expect(await stale).toMatch(/^RAFT_TIMEOUT/);
+  expect(await errorOf(n1.propose('late', { timeoutMs: 100 }))).toMatch(/^RAFT_TIMEOUT.*misses n2 at n2:7000.*n3/);
+  expect(n1.node.status()).toMatchObject({
+    leader: undefined,
+    members: [{ isUp: true }, { isUp: false }, { isUp: false }],
+  });
+  await n2.propose('a');
+  cluster.net.unblock();
+  await n1.propose('b');
+  expect(await n3.read()).toEqual(['a', 'b']);
+  expect(n1.node.status().problem).toBeUndefined();
+});
+
+test('a command that is aborted before its batch is sent is left out', async () => {
+  const [, n1] = await Cluster.start(1);
+  const controller = new AbortController();
+  const aborted = errorOf(n1.node.propose('a', { signal: controller.signal }));
+  controller.abort();
+  await n1.propose('b');
+  expect([await aborted, await n1.read()]).toEqual([expect.stringMatching(/aborted/), ['b']]);
+});
+
+test('a throwing apply stops the node, which continues once its code is fixed', async () => {
+  const bug = new TypeError('the bug');
+  const apply = (host) => (command) => (command === 'bad' ? Promise.reject(bug) : host.list.push(command));
+  const [cluster, n1, n2] = await Cluster.start(3, { machine: (host) => listMachine(host, { apply: apply(host) }) });
+  const events = [];
+  n1.node.on('leadership', (isLeader) => events.push(isLeader));
+  await n1.propose('a');
+  expect(await errorOf(n1.propose('bad'))).toMatch(/^RAFT_OUTCOME_UNKNOWN.*command 2: the bug.*CommandRejected/);
+  expect(await cluster.run(n1.node.failed)).toMatchObject({ code: 'RAFT_GROUP_FAILED', cause: bug });
+  expect([n1.node.isLeader, n1.node.status().role, events]).toEqual([false, 'failed', [false]]);
+  expect(await errorOf(n1.read())).toMatch(/^RAFT_GROUP_FAILED/);
+  // It has released its lock and port.
+  await n1.start({ machine: listMachine });
+  await n2.kill().start({ machine: listMachine });
+  expect(await n2.read()).toEqual(['a', 'bad']);
+});
+
+test('a failure that nobody awaits is printed', async () => {
+  const printed = vi.spyOn(console, 'warn').mockImplementation(() => {});
+  onTestFinished(() => printed.mockRestore());
+  const cluster = new Cluster(1);
+  const [n1] = cluster.hosts;
+  const node = await cluster.run(RaftNode.open(n1.spawn()));
+  await cluster.run(node.read());
+  n1.fs.inject({ on: ['write', 'datasync'], times: Number.POSITIVE_INFINITY });
+  expect(await errorOf(cluster.run(node.propose('a')))).toMatch(/^RAFT_OUTCOME_UNKNOWN/);
+  expect(printed.mock.calls).toEqual([
+    [expect.stringMatching(/n1: The node has stopped. Writing the Raft log failed/)],
+  ]);
+});
+
+test('close completes pending calls, and transfers the leadership without an election timeout', async () => {
+  const [cluster, n1, n2] = await Cluster.start(3);
+  const leaders = [];
+  n2.node.on('leader', (leader) => leaders.push(leader));
+  const pending = n1.node.propose('a');
+  const closed = n1.node.close();
+  expect(await errorOf(n1.node.propose('b'))).toMatch(/^RAFT_CLOSED/);
+  await cluster.run(Promise.all([closed, n1.node.close()]));
+  expect([await pending, await n2.propose('c', { timeoutMs: 50 })]).toEqual([1, 2]);
+  expect([leaders.at(-1), n1.node.status().role, n1.failure]).toEqual([
+    expect.stringMatching(/n[23]/),
+    'closed',
+    undefined,
+  ]);
+});
+
+test('close waits for a lone read and for a running apply', async () => {
+  const apply = (host) => (command) => host.sleep(3000).then(() => host.list.push(command));
+  const [cluster, n1, , n3] = await Cluster.start(3, { machine: (host) => listMachine(host, { apply: apply(host) }) });
+  await cluster.run(Promise.all([n3.node.read(), n3.node.close()]));
+  Promise.allSettled([n1.node.propose('a'), n1.node.propose('b')]);
+  await cluster.run(n1.node.close());
+  expect(n1.list).toEqual(['a']);
+  await cluster.advance(4000);
+  expect(n1.list).toEqual(['a']);
+});
+
+test('records metrics', async () => {
+  const meter = new MetricRegistry();
+  const [, n1] = await Cluster.start(1, { meter });
+  await n1.propose('a');
+  expect(meter.snapshot().find(({ name }) => name === 'raft_commit_duration_seconds').series[0].count).toBe(1);
+});
+
+test.each([
+  [{ ssl: {} }, /no option "ssl"/],
+  [{ tls: true }, /tls needs ca, cert and key/],
+  [{ id: undefined }, /ID must be a string/],
+  [{ id: 'n1\r' }, /not "n1\\r"/],
+  [{ id: 'N1' }, /must include this node, N1; it has n1/],
+  [{ peers: ['n1:7000'] }, /must map IDs to addresses/],
+  [{ peers: { n1: 'http://n1:7000' } }, /not a valid address/],
+  [{ peers: { n1: '0.0.0.0:7000' } }, /cannot dial/],
+  [{ peers: { n1: 'n1:7000', n2: 'n1:7000' } }, /same address/],
+  [{ machine: { apply() {}, snapshot() {} } }, /machine.restore must be a function/],
+  [{ timeoutMs: '5000' }, /must be a number/],
+])('open refuses %j before it creates anything', async (options, message) => {
+  const [n1] = new Cluster(1).hosts;
+  expect(await errorOf(RaftNode.open({ ...n1.spawn(), ...options }))).toMatch(message);
+  expect(await n1.fs.readdir('/')).toEqual([]);
+});
+
+test('calls refuse mistaken arguments', async () => {
+  const [, n1] = await Cluster.start(1);
+  expect(await errorOf(n1.propose('key', 'value'))).toMatch(/options must be an object/);
+  expect(await errorOf(n1.propose('a', { timeout: 1 }))).toMatch(/no option "timeout"/);
+  expect(await errorOf(n1.node.read('key'))).toMatch(/options must be an object/);
+  expect(await errorOf(n1.propose({ f() {} }))).toMatch(/^RAFT_INVALID_COMMAND/);
+  expect(() => n1.node.on('error', () => {})).toThrow(/no event "error"/);
+});

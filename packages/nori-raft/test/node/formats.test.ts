@@ -1,0 +1,128 @@
+import assert from 'node:assert/strict';
+import { runInNewContext } from 'node:vm';
+import fc from 'fast-check';
+import { MemoryFileSystem } from 'nori-io/memory';
+import { Rng, seedFromEnv } from 'nori-testkit';
+import { describe, expect, test } from 'vitest';
+import { changeMembers, NO_MEMBERS } from '../../src/node/members.js';
+import { decodeEntry, decodeMessage, encodeMessage, NO_PROGRESS } from '../../src/node/messages.js';
+import { EMPTY_STATE, ReplicatedState } from '../../src/node/replicated-state.js';
+import { verifyFile, withTrailer, writeFile } from '../../src/node/storage/checked-file.js';
+import { commandCodec } from '../../src/node/values.js';
+import { flipByte } from './cluster.js';
+
+const add = { type: 'add', id: 'n1', address: 'n1:7000', incarnation: 'aa' };
+const table = changeMembers(NO_MEMBERS, add);
+const batch = {
+  kind: 'batch',
+  replicaId: 1,
+  session: 7,
+  replaces: 0,
+  sequence: 1,
+  after: 0,
+  items: [Uint8Array.of(1), add],
+};
+
+describe('the default codec', () => {
+  const { encode, decode } = commandCodec(undefined);
+  const survives = (value) => assert.deepEqual(decode(encode([value])), [value]);
+
+  test('returns any plain value unchanged', () => {
+    const kinds = { withBigInt: true, withMap: true, withSet: true, withNullPrototype: true, maxDepth: 4 };
+    fc.assert(fc.property(fc.anything(kinds), survives));
+    const long = 'x'.repeat(300);
+    const awkward = [
+      -0,
+      undefined,
+      `\uFEFF${long}`,
+      `${long}\uD800`,
+      { [`${long}\uDC00`]: 1 },
+      JSON.parse('{"__proto__":1}'),
+    ];
+    for (const value of [...awkward, new Date(-1), Buffer.from('a'), Uint8Array.of(1), { constructor: 1 }])
+      survives(value);
+    expect(decode(encode(runInNewContext('({ a: new Map([[1, new Date(5)]]) })')))).toEqual({
+      a: new Map([[1, new Date(5)]]),
+    });
+  });
+
+  test('does not let a machine modify the entry', () => {
+    const bytes = encode([Uint8Array.of(1), Buffer.of(1)]);
+    for (const array of decode(bytes)) array.fill(2);
+    expect(decode(bytes).map(([byte]) => byte)).toEqual([1, 1]);
+  });
+
+  const circular = {};
+  circular.self = circular;
+  test.each([
+    [{ a: [1, () => {}] }, 'command["a"][1] is a function'],
+    [new Map([['k', new (class Account {})()]]), 'command["k"] is not plain data: it is an instance of Account'],
+    [Promise.resolve(), 'Promise'],
+    [new Float32Array(1), 'Float32Array'],
+    [new Date(Number.NaN), 'invalid Date'],
+    [circular, 'circular'],
+    [undefined, 'undefined'],
+    ['x'.repeat(2 ** 22), 'exceeds the limit of 4 MiB'],
+  ])('refuses case %#', (command, message) => {
+    expect(() => encode(command)).toThrow(message);
+  });
+});
+
+test("a user's codec must return each command, by its own equality if it has one", () => {
+  const json = { encode: (command) => Buffer.from(JSON.stringify(command)), decode: JSON.parse };
+  expect(commandCodec(json).decode(commandCodec(json).encode({ a: 1 }))).toEqual({ a: 1 });
+  expect(() => commandCodec(json).encode({ at: new Date(0) })).toThrow('returns another value');
+  expect(commandCodec({ ...json, equals: () => true }).encode({ a: undefined })).toEqual(Buffer.from('{}'));
+  expect(() => commandCodec({ ...json, encode: JSON.stringify }).encode(1)).toThrow('must return a Uint8Array');
+});
+
+test('a damaged message is refused, or decodes to a well-formed one', () => {
+  const rng = new Rng(seedFromEnv());
+  const announcement = {
+    kind: 'announcement',
+    address: 'n1:1',
+    peers: ['n1'],
+    clusterId: 'c',
+    table,
+    progress: NO_PROGRESS,
+  };
+  for (const message of [batch, { kind: 'recovery', table }, announcement]) {
+    const bytes = encodeMessage(message);
+    expect(decodeMessage(bytes)).toEqual(message);
+    for (let i = 0; i < 500; i++) {
+      expect(decodeMessage(bytes.subarray(0, rng.int(bytes.length)))).toBeUndefined();
+      const decoded = decodeMessage(bytes.with(rng.int(bytes.length), rng.int(256)));
+      if (decoded !== undefined) expect(decodeMessage(encodeMessage(decoded))).toEqual(decoded);
+    }
+  }
+  expect(() => decodeEntry(Uint8Array.of(0x91, 9))).toThrow('newer version');
+});
+
+test('a change to any byte of a file is detected', async () => {
+  const fs = new MemoryFileSystem();
+  await writeFile(fs, '/file', withTrailer([Buffer.from('content')], { a: 1 }));
+  for (let at = 0; at < (await fs.stat('/file')).sizeBytes; at++) {
+    flipByte(fs, '/file', at);
+    await expect(verifyFile(fs, '/file')).rejects.toMatchObject({ code: 'RAFT_CORRUPT_STATE' });
+    flipByte(fs, '/file', at);
+  }
+  expect((await verifyFile(fs, '/file')).meta).toEqual({ a: 1 });
+});
+
+test('a batch is admitted once, after its predecessor, and only in the current session', () => {
+  let state = new ReplicatedState({ ...EMPTY_STATE, table });
+  for (const [fields, isAdmitted] of [
+    [{ sequence: 2, after: 1 }, false],
+    [{ sequence: 1 }, true],
+    [{ sequence: 1 }, false],
+    [{ sequence: 3, after: 1 }, true],
+    [{ sequence: 2, after: 1 }, false],
+    [{ session: 8, replaces: 0 }, false],
+    [{ session: 8, replaces: 7 }, true],
+    [{ session: 7, sequence: 1 }, false],
+    [{ replicaId: 2 }, false],
+  ]) {
+    expect(state.admit({ ...batch, ...fields }) !== undefined, JSON.stringify(fields)).toBe(isAdmitted);
+    state = new ReplicatedState(state.stored);
+  }
+});

@@ -1,0 +1,227 @@
+import { Readable } from 'node:stream';
+import { text } from 'node:stream/consumers';
+import { describe, expect, test } from 'vitest';
+import { Cluster, DIR, errorOf, flipByte, listMachine } from './cluster.js';
+
+const using = (overrides) => ({ machine: (host) => ({ ...listMachine(host), ...overrides(host) }) });
+const restoreLines = (host) => async (chunks) => void (host.list = (await text(chunks)).split('\n').slice(0, -1));
+
+async function diskBytes(fs, path = DIR) {
+  const { kind, sizeBytes } = await fs.stat(path);
+  if (kind === 'file') return sizeBytes;
+  let bytes = 0;
+  for (const name of await fs.readdir(path)) bytes += await diskBytes(fs, `${path}/${name}`);
+  return bytes;
+}
+
+test('the directory does not grow with the commands on a constant state, even while a member is down', async () => {
+  const [cluster, n1, , n3] = await Cluster.start(
+    3,
+    using((host) => ({ apply: (command) => (host.list = [command]) })),
+  );
+  n3.kill();
+  await cluster.fill(n1);
+  const bytes = await diskBytes(n1.fs);
+  for (let i = 0; i < 9; i++) await cluster.fill(n1);
+  expect(await diskBytes(n1.fs)).toBeLessThan(1.3 * bytes);
+  expect(await (await n3.start()).read()).toEqual(n1.list);
+});
+
+test('a lazy stream is consistent, because commands wait for it', async () => {
+  const streaming = (host) => ({
+    async *snapshot() {
+      await host.sleep(30);
+      for (const command of host.list) yield `${command}\n`;
+    },
+    restore: restoreLines(host),
+  });
+  const [cluster, n1] = await Cluster.start(1, using(streaming));
+  await cluster.fill(n1);
+  const n2 = await cluster.host('n2').start();
+  await n1.add(n2);
+  expect(await n2.read()).toEqual(n1.list);
+  expect(await (await n2.kill().start()).read()).toEqual(n1.list);
+});
+
+test('resume lets commands continue during a snapshot', async () => {
+  const slow = (host) => ({
+    async snapshot(resume) {
+      const lines = host.list.map((command) => `${command}\n`);
+      resume();
+      await host.sleep(3000);
+      return Readable.from(lines);
+    },
+    restore: restoreLines(host),
+  });
+  const [cluster, n1] = await Cluster.start(1, using(slow));
+  for (let i = 0; i < 5; i++) await n1.propose('x'.repeat(1000), { timeoutMs: 100 });
+  await cluster.advance(4000);
+  expect(await (await n1.kill().start()).read()).toHaveLength(5);
+});
+
+test('a command that a snapshot overtakes is not reported as unapplied', async () => {
+  const [cluster, n1, n2] = await Cluster.start(3);
+  cluster.net.block('n1', 'n2', 'refused');
+  const outcome = errorOf(n2.node.propose('a', { timeoutMs: 60_000 }));
+  await cluster.fill(n1, 100);
+  cluster.net.unblock();
+  expect(await cluster.run(outcome)).toMatch(/^RAFT_OUTCOME_UNKNOWN: The command was committed/);
+  expect(await n2.propose('b')).toBe(112);
+});
+
+describe('a faulty machine', () => {
+  test('whose snapshot returns nothing forms no cluster', async () => {
+    const [n1] = new Cluster(
+      1,
+      using(() => ({ snapshot() {} })),
+    ).hosts;
+    expect(await errorOf((await n1.start()).propose('a'))).toMatch(/snapshot\(\) returned undefined/);
+  });
+
+  test('whose state cannot be encoded warns, and keeps its log', async () => {
+    const [cluster, n1] = await Cluster.start(
+      1,
+      using((host) => ({ snapshot: () => host.list.map(() => /x/) })),
+    );
+    await cluster.fill(n1);
+    expect(n1.warnings).toEqual([expect.stringMatching(/state\[0\] is not plain data.*RegExp/)]);
+    expect(n1.node.status().problem).toBe(n1.warnings[0]);
+    expect(await (await n1.kill().start()).read()).toHaveLength(50);
+  });
+
+  test('that is not deterministic is reported', async () => {
+    const [cluster, n1] = await Cluster.start(
+      2,
+      using((host) => ({ apply: () => host.list.push(host.id) })),
+    );
+    for (let i = 0; i < 30; i++) await n1.propose('a');
+    await cluster.advance(500);
+    expect(n1.warnings).toEqual([expect.stringMatching(/n2 and this node have different states/)]);
+    expect(n1.node.status().problem).toBe(n1.warnings[0]);
+  });
+
+  test('whose restore keeps old state is reported', async () => {
+    const [cluster, n1, n2] = await Cluster.start(
+      3,
+      using((host) => ({ restore: (list) => host.list.push(...list) })),
+    );
+    await n2.propose('a');
+    cluster.isolate(n2);
+    await cluster.fill(n1, 100);
+    cluster.net.unblock();
+    await cluster.until(() => /restore\(\) must replace all/.test(n2.warnings));
+  });
+
+  test('whose restore does not await its stream does not start', async () => {
+    const [, n1] = await Cluster.start(
+      1,
+      using(() => ({ snapshot: () => Readable.from(['a']), restore() {} })),
+    );
+    expect(await errorOf(n1.kill().start())).toMatch(/before it had read the whole stream/);
+  });
+});
+
+describe('damage', () => {
+  test.each([
+    ['the content of a snapshot', async (n) => flipByte(n.fs, await n.snapshotPath(), 100), /snapshot-\d+ is damaged/],
+    ['the identity', (n) => flipByte(n.fs, `${DIR}/raft-identity`, -20), /identity is damaged at or after offset 0/],
+    ['a deleted snapshot', async (n) => n.fs.unlink(await n.snapshotPath()), /snapshot file is missing/],
+    ['a deleted identity', (n) => n.fs.unlink(`${DIR}/raft-identity`), /identity is missing/],
+    [
+      'an emptied log',
+      async ({ fs }) =>
+        Promise.all((await fs.readdir(`${DIR}/raft-log`)).map((name) => fs.unlink(`${DIR}/raft-log/${name}`))),
+      /raft-log was emptied/,
+    ],
+  ])('refuses each start: %s', async (_, damage, message) => {
+    const [cluster, n1] = await Cluster.start(1);
+    await cluster.fill(n1);
+    await damage(n1.kill());
+    for (let i = 0; i < 2; i++) expect(await errorOf(n1.start())).toMatch(message);
+  });
+
+  test("of the leader's snapshot reaches no follower, and is repaired", async () => {
+    const [cluster, n1] = await Cluster.start(1);
+    await cluster.fill(n1);
+    flipByte(n1.fs, await n1.snapshotPath(), 100);
+    const n2 = await cluster.host('n2').start();
+    await n1.add(n2);
+    expect(await n2.read()).toEqual(n1.list);
+    expect(n1.warnings.join()).toMatch(/is damaged.*writes a new snapshot/);
+  });
+
+  test('by a power cut at any file operation loses no acknowledged command', async () => {
+    const cluster = new Cluster(1, { electionTimeoutMs: 100, snapshotEveryBytes: 1024 });
+    const [n1] = cluster.hosts;
+    const disks = [];
+    let acknowledged = 0;
+    n1.onOperation = () => disks.push([n1.fs.crash(cluster.rng), acknowledged]);
+    await n1.start();
+    while (acknowledged < 10) {
+      acknowledged = await n1.propose('x'.repeat(1000));
+      await cluster.advance(60);
+    }
+    n1.onOperation = undefined;
+    for (const [fs, count] of disks) {
+      n1.kill().fs = fs;
+      expect((await (await n1.start()).read()).length).toBeOneOf([count, count + 1]);
+    }
+  });
+});
+
+describe('a machine with its own disk', () => {
+  const stored = using((host) => {
+    const { disk } = host;
+    host.list = disk.list ??= [];
+    host.calls = [];
+    return {
+      appliedIndex: () => disk.index,
+      apply(command, index) {
+        host.calls.push(index);
+        disk.index = index;
+        return disk.list.push(command);
+      },
+      async restore(list, index) {
+        host.calls.push('restore');
+        disk.index = index;
+        await host.sleep(100);
+        host.list = disk.list = list;
+      },
+    };
+  });
+
+  test('resumes from its stored index', async () => {
+    const [cluster, n1] = await Cluster.start(1, stored);
+    await cluster.fill(n1);
+    await n1.kill().start();
+    expect([await n1.propose('a'), n1.calls]).toEqual([51, [51]]);
+  });
+
+  test('takes no snapshot while it is ahead of the replay', async () => {
+    const [cluster, n1] = await Cluster.start(1, stored);
+    n1.fs.inject({ on: 'write', path: 'snapshot', code: 'IO_NO_SPACE', times: Number.POSITIVE_INFINITY });
+    await cluster.fill(n1);
+    await (await n1.kill().start()).read();
+    await cluster.advance(100);
+    n1.kill().disk = {};
+    expect(await (await n1.start()).read()).toHaveLength(50);
+  });
+
+  test('is rebuilt if its files are old, also after a crash during the restore', async () => {
+    const [cluster, n1] = await Cluster.start(1, stored);
+    await cluster.fill(n1);
+    n1.kill().disk = { index: 1, list: ['0'] };
+    n1.open();
+    await cluster.until(() => n1.calls.includes('restore'));
+    expect(await (await n1.kill().start()).read()).toHaveLength(50);
+  });
+
+  test('is refused with files that are ahead of the directory', async () => {
+    const [, n1] = await Cluster.start(1, stored);
+    await n1.propose('a');
+    n1.kill().disk.index = 5;
+    expect(await errorOf((await n1.start()).propose('b'))).toMatch(/is 5, but \/data has only 1 commands/);
+    n1.wipe().disk.index = 5;
+    expect(await errorOf(n1.start())).toMatch(/^RAFT_CORRUPT_STATE.*has only 0 commands/);
+  });
+});

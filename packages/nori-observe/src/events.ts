@@ -140,6 +140,8 @@ export type RaftEvent = EventBase &
         /** The `RAFT_…` code of the cause, or `RAFT_GROUP_FAILED` if it has none. */
         readonly code: string;
         readonly message: string;
+        /** `message` with the entries that could not be applied, if any, and what to do. */
+        readonly detail?: string;
       }
   );
 

@@ -142,7 +142,10 @@ export class Replica implements Membership {
         throw corruptState(
           `The state machine has applied up to ${appliedIndex}, but the log's committed entries are ` +
             `(${this.log.applied}, ${this.log.committed}].`,
-          'Restore whichever is behind from a snapshot.',
+          appliedIndex < this.log.applied
+            ? 'The state machine has lost state that the log no longer has. It must install snapshots durably, and ' +
+                `report only stored state as its durableIndex. ${REPLACE_REPLICA}`
+            : 'Restore whichever is behind from a snapshot.',
         );
       }
       this.log.appliedTo(appliedIndex, 0);

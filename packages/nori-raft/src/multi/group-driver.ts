@@ -1,6 +1,8 @@
 import { RaftCore } from '../core/raft-core.js';
 import { RaftError } from '../errors.js';
 import type { ConfChange, ConfState, DropReason, Entry, EntryId, Message, RaftStatus, Role } from '../types.js';
+import { warn } from '../warn.js';
+import { FailureNotice } from './failure-notice.js';
 import { Followers } from './flow-control/followers.js';
 import type { GroupHost } from './group-host.js';
 import { GroupCandidacy } from './leadership/group-candidacy.js';
@@ -22,6 +24,7 @@ import {
   busy,
   checkCallOptions,
   checkProposalData,
+  groupFailed,
   notLeader,
   outcomeUnknown,
 } from './requests/request-errors.js';
@@ -81,6 +84,10 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
   hasGivenWay = false;
   #areLeasesSuspended = false;
   failure: RaftError | undefined;
+  /** Created on first use. */
+  #notice: FailureNotice | undefined;
+  /** The last `raft.role_changed` named a leader, or another role than follower. */
+  #hasReportedRole = false;
 
   constructor(host: GroupHost<GroupDriver>, log: GroupLog, options: GroupOptions<unknown>, isFirstStart: boolean) {
     this.#host = host;
@@ -119,8 +126,12 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
 
   // The RaftGroup interface.
 
+  get failed(): Promise<RaftError> {
+    return this.notice.promise;
+  }
+
   get role(): Role {
-    return this.#core.role;
+    return this.failure === undefined ? this.#core.role : 'follower';
   }
 
   get term(): number {
@@ -133,11 +144,11 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
   }
 
   get leader(): number {
-    return this.#core.leader;
+    return this.failure === undefined ? this.#core.leader : 0;
   }
 
   get leaderNode(): NodeId | undefined {
-    return this.#peers.get(this.#core.leader);
+    return this.#peers.get(this.leader);
   }
 
   get commitIndex(): number {
@@ -309,10 +320,18 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
   }
 
   status(): RaftStatus {
-    return this.core.status();
+    const status = this.core.status();
+    return this.failure === undefined
+      ? status
+      : { ...status, role: 'follower', leader: 0, transferee: 0, progress: [] };
   }
 
   // Called by MultiRaft and the scheduler.
+
+  get notice(): FailureNotice {
+    this.#notice ??= new FailureNotice();
+    return this.#notice;
+  }
 
   get peers(): ReadonlyMap<number, NodeId> {
     return this.#peers;
@@ -597,9 +616,9 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     this.#host.candidacyChanged(this);
   }
 
-  applyFailed(error: unknown): void {
+  applyFailed(error: unknown, entries?: readonly Entry[]): void {
     if (this.isCorruption(error)) this.halt(error);
-    else this.fail(error);
+    else this.fail(error, entries);
   }
 
   halt(cause: unknown): void {
@@ -702,26 +721,30 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
 
   // Shutdown.
 
-  /** Stops this replica after an unrecoverable error. */
-  fail(cause: unknown): void {
+  /**
+   * Stops this replica after an unrecoverable error.
+   * @param entries those on which `apply` threw, if that is the cause
+   */
+  fail(cause: unknown, entries?: readonly Entry[]): void {
     if (this.failure !== undefined) return;
-    const message = cause instanceof Error ? cause.message : String(cause);
-    this.end(
-      new RaftError(
-        'RAFT_GROUP_FAILED',
-        `Group ${this.groupId} failed on this node: ${message} ` +
-          'Its other replicas are unaffected. Restart the node, or replace this replica.',
-        0,
-        cause,
-      ),
-    );
+    const error = groupFailed(this.groupId, cause, entries);
+    this.#stop(error);
+    if (!this.notice.resolve(error) && !this.#host.hasListener) warn(error.message);
     const code = cause instanceof RaftError ? cause.code : 'RAFT_GROUP_FAILED';
-    this.#host.options.onEvent({ type: 'raft.group_failed', groupId: this.groupId, code, message });
+    const message = cause instanceof Error ? cause.message : String(cause);
+    const { groupId } = this;
+    this.#host.options.onEvent({ type: 'raft.group_failed', groupId, code, message, detail: error.message });
+    if (this.#hasReportedRole) this.#emitRole();
   }
 
   /** Stops the group and rejects all pending requests. */
   end(error: RaftError): void {
     if (this.failure !== undefined) return;
+    this.#stop(error);
+    if (this.#hasReportedRole) this.#emitRole();
+  }
+
+  #stop(error: RaftError): void {
     this.failure = error;
     this.quiescence.end();
     this.requests.fail(error);
@@ -741,11 +764,16 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
   }
 
   #reportRole(): void {
-    const { role, term, leader } = this.#core;
     this.preferredSinceMs = undefined;
-    if (leader !== 0) this.hasGivenWay = false;
+    if (this.leader !== 0) this.hasGivenWay = false;
     this.checkPeerTimeouts();
     this.#host.roleChanged(this);
+    this.#emitRole();
+  }
+
+  #emitRole(): void {
+    const { role, term, leader } = this;
+    this.#hasReportedRole = role !== 'follower' || leader !== 0;
     this.#host.options.onEvent({ type: 'raft.role_changed', groupId: this.groupId, role, term, leader });
   }
 }

@@ -25,6 +25,8 @@ import type { Outbox } from './wire/outbox.js';
  */
 export interface GroupHost<Group> {
   readonly options: ResolvedMultiOptions;
+  /** Whether the program has passed `onEvent`. */
+  readonly hasListener: boolean;
   readonly clock: LeaseClock;
   readonly latestLeaseEnd: LatestLeaseEnd;
   readonly pace: HeartbeatPace;

@@ -105,8 +105,10 @@ export class RaftMetrics {
 
   /** Updates the metrics for an event, and forwards it to the meter. */
   event(event: RaftEvent): void {
-    if (event.type === 'raft.role_changed') this.#roleChanged(event.groupId, event.role, event.term, event.leader);
-    else if (event.type === 'raft.group_created') this.#roleChanged(event.groupId, 'follower', 0, 0);
+    if (event.type === 'raft.role_changed') {
+      // A replica's last change of role follows its failure.
+      if (this.#groups.has(event.groupId)) this.#roleChanged(event.groupId, event.role, event.term, event.leader);
+    } else if (event.type === 'raft.group_created') this.#roleChanged(event.groupId, 'follower', 0, 0);
     else if (event.type === 'raft.group_removed' || event.type === 'raft.group_failed') this.#forget(event.groupId);
     else if (event.type === 'raft.snapshot_sent') this.#snapshots.sent.inc();
     else if (event.type === 'raft.snapshot_installed') this.#snapshots.installed.inc();
@@ -140,6 +142,11 @@ export class RaftMetrics {
     if (leader === 0 || term === known.ledTerm) return;
     known.ledTerm = term;
     this.#leaderChanges.inc();
+  }
+
+  /** All replicas have stopped. */
+  end(): void {
+    for (const groupId of this.#groups.keys()) this.#forget(groupId);
   }
 
   #forget(groupId: number): void {

@@ -100,7 +100,7 @@ export interface MultiRaftOptions {
    * when this returns, the message is buffered and delivered afterwards.
    */
   readonly onUnknownGroup?: (groupId: number, from: NodeId) => void;
-  /** Receives events. Must not throw. */
+  /** Receives events. Must not throw. Without it, failures and refused replicas are printed as warnings. */
   readonly onEvent?: (event: RaftEvent) => void;
   /** Receives metrics and events. Default: none. */
   readonly meter?: Meter;

@@ -1,4 +1,6 @@
 import { RaftError } from '../errors.js';
+import { warn } from '../warn.js';
+import { FailureNotice } from './failure-notice.js';
 import { Backlog } from './flow-control/backlog.js';
 import { CatchUpLimiter } from './flow-control/catch-up-limiter.js';
 import { DeferredAcks } from './flow-control/deferred-acks.js';
@@ -80,8 +82,8 @@ export interface MultiRaftStats {
  */
 export class MultiRaft {
   readonly options: ResolvedMultiOptions;
-  /** Resolves with the reason if the log can no longer be written. The process should then exit. */
-  readonly failed: Promise<RaftError>;
+  readonly #notice = new FailureNotice();
+  readonly #hasListener: boolean;
   readonly #groups = new Map<number, GroupDriver>();
   /** The groups in the log, including those created or removed since it was opened. */
   readonly #stored = new Map<number, StoredGroup>();
@@ -108,9 +110,8 @@ export class MultiRaft {
   #closed = false;
   #closing: Promise<void> | undefined;
   #failure: RaftError | undefined;
-  #resolveFailed!: (error: RaftError) => void;
 
-  private constructor(given: ResolvedMultiOptions) {
+  private constructor(given: ResolvedMultiOptions, hasListener: boolean) {
     this.#metrics = new RaftMetrics(given.meter, () => given.clock.now());
     const options = {
       ...given,
@@ -120,9 +121,7 @@ export class MultiRaft {
       },
     };
     this.options = options;
-    this.failed = new Promise((resolve) => {
-      this.#resolveFailed = resolve;
-    });
+    this.#hasListener = hasListener;
     for (const group of options.storage.storedGroups) this.#stored.set(group.groupId, group);
     this.#transfers = new LeaderTransfers(options.clock, this.#lags);
     this.#balance = new LeaderBalance(options, this.#transfers);
@@ -170,6 +169,7 @@ export class MultiRaft {
     const catchUpLimiter = new CatchUpLimiter();
     return {
       options,
+      hasListener: this.#hasListener,
       clock,
       latestLeaseEnd,
       pace: new HeartbeatPace(options),
@@ -200,7 +200,7 @@ export class MultiRaft {
 
   /** Starts the transport and the timer. Add groups with {@link MultiRaft.createGroup}. */
   static async open(options: MultiRaftOptions): Promise<MultiRaft> {
-    const multi = new MultiRaft(resolveMultiOptions(options));
+    const multi = new MultiRaft(resolveMultiOptions(options), options.onEvent !== undefined);
     await multi.options.transport.start({
       onFrame: (from, lane, frame) => {
         if (!multi.#hasEnded) multi.#inbox.receive(from, lane, frame);
@@ -219,6 +219,14 @@ export class MultiRaft {
     multi.#nextTickMs = multi.#host.clock.nowMs();
     multi.#scheduleTick();
     return multi;
+  }
+
+  /**
+   * Resolves with the reason if the log can no longer be written. The process should then exit. The reason is printed
+   * as a warning if the program uses neither this, nor a replica's `failed`, nor `onEvent`.
+   */
+  get failed(): Promise<RaftError> {
+    return this.#notice.promise;
   }
 
   #notePeerTimeout(peer: NodeId, timeoutMs: number | undefined): void {
@@ -526,9 +534,11 @@ export class MultiRaft {
       cause,
     );
     this.#failure = failure;
+    const running = [...this.#groups.values()].filter((group) => group.failure === undefined);
     this.#endAll(failure);
     this.options.onEvent({ type: 'raft.storage_failed', message });
-    this.#resolveFailed(failure);
+    const heard = [this.#notice, ...running.map((group) => group.notice)].map((notice) => notice.resolve(failure));
+    if (!this.#hasListener && !heard.includes(true)) warn(failure.message);
   }
 
   #endAll(error: RaftError): void {
@@ -537,6 +547,7 @@ export class MultiRaft {
     this.#host.scheduler.end();
     for (const group of this.#groups.values()) group.end(error);
     this.#groups.clear();
+    this.#metrics.end();
     this.#sender.close();
     this.#receiver.close();
     this.#host.log.end(error);

@@ -182,6 +182,13 @@ export interface Mark extends EntryId {
   readonly attachment?: (() => Uint8Array) | undefined;
 }
 
+/** The mark that a state machine reaches with the entries of one `apply`. */
+export interface ApplyMark extends EntryId {
+  readonly config: ConfState;
+  /** As {@link Mark.attachment}. It depends on the results, so pass those that `apply` is about to return. */
+  readonly attachment?: ((results: readonly unknown[]) => Uint8Array) | undefined;
+}
+
 /** A snapshot that can be read while the state machine continues to apply entries. */
 export interface SnapshotSource extends Mark {
   /** The serialized state from `offset` on, in chunks of any size. Each call must yield the same bytes. */
@@ -213,10 +220,16 @@ export interface StateMachine<Result = unknown> {
   backpressure?(): Promise<void> | undefined;
   /**
    * Applies committed entries of type `normal`, in order. Empty entries, such as a new leader's first, are omitted.
-   * @returns one result per entry
+   * It must be deterministic. An exception stops the replica, so return the rejection of a command as its result.
+   * @param mark the applied state after these entries, to be stored in one transaction with their changes. MultiRaft
+   * always passes it, and a wrapper should pass it on
+   * @returns one result per entry. Promises among them are not awaited
    */
-  apply(entries: readonly Entry[]): readonly Result[] | Promise<readonly Result[]>;
-  /** All entries up to `mark` are applied. Store the mark atomically with the state. */
+  apply(entries: readonly Entry[], mark?: ApplyMark): readonly Result[] | Promise<readonly Result[]>;
+  /**
+   * All entries up to `mark` are applied. Called after each `apply`, and for the entries that it omits. Store the mark
+   * atomically with the state, unless `apply` has.
+   */
   applied(mark: Mark): void;
   /** The index up to which the state is durable. The log may be compacted up to it. */
   durableIndex(): number;

@@ -1,4 +1,5 @@
 // The public interface of one group.
+import type { RaftError } from '../errors.js';
 import type { ConfChange, ConfState, Entry, EntryId, RaftStatus, Role } from '../types.js';
 import type { Mark, NodeId, StagedSnapshot, StateMachine } from './ports.js';
 import type { ProposalTimeline } from './requests/timelines.js';
@@ -102,6 +103,12 @@ export interface GroupHistory {
 export interface RaftGroup<Result = unknown> {
   readonly groupId: number;
   readonly replicaId: number;
+  /**
+   * Resolves with the reason if this replica or its node's log fails, but not if it is closed or removed. A failure is
+   * printed as a warning if the program has neither read this property nor passed `onEvent`.
+   */
+  readonly failed: Promise<RaftError>;
+  /** A replica that has failed, or was closed or removed, is a follower without a leader. */
   readonly role: Role;
   readonly term: number;
   /** The leader's replica ID; 0 if unknown. */

@@ -1,7 +1,8 @@
 import { corruptState, RaftError } from '../../errors.js';
 import { isPromise } from '../../realms.js';
 import type { Entry } from '../../types.js';
-import type { Mark, SnapshotSource, StagedSnapshot, StateMachine } from '../ports.js';
+import type { ApplyMark, Mark, SnapshotSource, StagedSnapshot, StateMachine } from '../ports.js';
+import { warnOfPromises } from '../ready/promised-results.js';
 import { decodeOutcomes, encodeOutcomes } from './outcome-codec.js';
 import {
   EMPTY_OUTCOME_STATE,
@@ -45,6 +46,7 @@ export interface ExactlyOnceOptions<Result> {
  * - A durable machine must store it with its applied state. Each `mark` passed to `applied` or `stage` has an
  *   `attachment()`: write these bytes atomically with the mark, and return them from `machine.mark`. A machine that
  *   replays the whole log from index 1 after each restart can ignore it.
+ * - To store it inside `apply`, call `mark.attachment(results)` on that call's mark, with the results to be returned.
  */
 export function exactlyOnce<Result>(
   machine: StateMachine<Result>,
@@ -69,6 +71,7 @@ export class ExactlyOnceMachine<Result> implements StateMachine<Outcome<Result>>
   #table: OutcomeTable;
   /** Index of the last mark, which is the index of the table's settled state. */
   #markIndex: number;
+  #hasWarned = false;
 
   constructor(machine: StateMachine<Result>, options: ExactlyOnceOptions<Result>, limits = OUTCOME_LIMITS) {
     this.#machine = machine;
@@ -108,7 +111,7 @@ export class ExactlyOnceMachine<Result> implements StateMachine<Outcome<Result>>
     return this.#machine.backpressure?.();
   }
 
-  apply(entries: readonly Entry[]): readonly Outcome<Result>[] | Promise<readonly Outcome<Result>[]> {
+  apply(entries: readonly Entry[], mark?: ApplyMark): readonly Outcome<Result>[] | Promise<readonly Outcome<Result>[]> {
     const fresh: Entry[] = [];
     const freshSlots: (OutcomeSlot | undefined)[] = [];
     const pending: Pending<Result>[] = [];
@@ -127,16 +130,27 @@ export class ExactlyOnceMachine<Result> implements StateMachine<Outcome<Result>>
       } else pending.push(admission === 'unknown' ? UNKNOWN : admission === 'below-floor' ? BELOW_FLOOR : admission);
     }
     if (fresh.length === 0) return this.#finish(pending, freshSlots, []);
-    const results = this.#machine.apply(fresh);
+    const results = this.#machine.apply(fresh, mark && this.#withTable(mark, freshSlots));
     if (isPromise(results)) return results.then((values) => this.#finish(pending, freshSlots, values));
     return this.#finish(pending, freshSlots, results);
   }
 
-  #finish(
-    pending: readonly Pending<Result>[],
-    slots: readonly (OutcomeSlot | undefined)[],
-    results: readonly Result[],
-  ): readonly Outcome<Result>[] {
+  /** Adds the table as it will be after the `apply` in progress. */
+  #withTable(mark: ApplyMark, slots: readonly (OutcomeSlot | undefined)[]): ApplyMark {
+    const { index } = mark;
+    const attachment = (results: readonly unknown[]) => {
+      if (index <= this.#markIndex) return this.#attachment(index);
+      if (!Array.isArray(results)) {
+        throw new RaftError('RAFT_MISUSE', 'Inside apply, call mark.attachment(results) with the results to return.');
+      }
+      this.#fill(slots, results);
+      return encodeOutcomes({ index, state: this.#table.current });
+    };
+    return { ...mark, attachment };
+  }
+
+  #fill(slots: readonly (OutcomeSlot | undefined)[], results: readonly Result[]): void {
+    this.#hasWarned ||= warnOfPromises(results);
     if (results.length !== slots.length) {
       throw new RaftError(
         'RAFT_MISUSE',
@@ -150,6 +164,14 @@ export class ExactlyOnceMachine<Result> implements StateMachine<Outcome<Result>>
       // Copy: the bytes may be reused, or be part of a larger buffer.
       if (bytes.length <= this.#limits.resultBytesMax) slot.result = Uint8Array.from(bytes);
     }
+  }
+
+  #finish(
+    pending: readonly Pending<Result>[],
+    slots: readonly (OutcomeSlot | undefined)[],
+    results: readonly Result[],
+  ): readonly Outcome<Result>[] {
+    this.#fill(slots, results);
     let next = 0;
     return pending.map((outcome) => {
       if (outcome === undefined) return { status: 'applied', result: results[next++]! };

@@ -213,6 +213,16 @@ export class OutcomeTable {
     };
   }
 
+  /** A view of the state that {@link OutcomeTable.settle} would make the settled one. */
+  get current(): OutcomeState {
+    return {
+      timeMs: this.#timeMs,
+      watermarkMs: this.#watermarkMs,
+      clients: this.#clients,
+      evicted: this.#evicted?.state,
+    };
+  }
+
   #settledClients(): ReadonlyMap<string, ClientRecord> {
     if (this.#before.size === 0) return this.#clients;
     const clients = [...this.#clients].filter(([client]) => !this.#before.has(client));

@@ -5,7 +5,8 @@ import { isPromise } from '../../realms.js';
 import { none, withLast } from '../../short-list.js';
 import type { ConfState, Entry } from '../../types.js';
 import type { GroupHost } from '../group-host.js';
-import type { StateMachine } from '../ports.js';
+import type { Mark, StateMachine } from '../ports.js';
+import { warnOfPromises } from './promised-results.js';
 
 /** Limits of one slice. The clock is checked between slices, because one entry may hold hundreds of operations. */
 const SLICE_ENTRIES = 64;
@@ -23,7 +24,7 @@ export interface ApplyListener {
   /** No committed entries remain to be applied. */
   appliedAll(): void;
   /** The state machine has failed to apply entries. Its state may be ahead of its mark. */
-  applyFailed(error: unknown): void;
+  applyFailed(error: unknown, entries?: readonly Entry[]): void;
   fail(error: unknown): void;
 }
 
@@ -43,6 +44,9 @@ export class Applier {
   #ended = false;
   /** `StateMachine.apply` has been called and `StateMachine.applied` has not: the state is ahead of its mark. */
   isApplying = false;
+  /** The entries of the `apply` in progress. */
+  #entries: readonly Entry[] | undefined;
+  #hasWarned = false;
   /** Waiting for `StateMachine.backpressure`. */
   #isHeldBack = false;
   /** Callers of {@link Applier.settled}. */
@@ -122,7 +126,7 @@ export class Applier {
     if (this.isApplying) {
       this.isApplying = false;
       this.#release();
-      this.#listener.applyFailed(error);
+      this.#listener.applyFailed(error, this.#entries);
     } else this.#listener.fail(error);
     this.#stop();
   }
@@ -162,19 +166,22 @@ export class Applier {
       mustAscend('an entry is durable here before it is applied', slice.at(-1)!.index, this.#core.stableIndex);
     globalThis.NORI_CHECKS && mustHold('one slice is applied at a time', !this.isApplying, first.index);
     if (first.type === 'conf-change') {
-      this.#applied(slice, this.#core.applyConfChange(first));
+      const config = this.#core.applyConfChange(first);
+      this.#applied(markAfter(slice, config), config);
       return undefined;
     }
     const normal = slice.every(hasData) ? slice : slice.filter(hasData);
+    const mark = markAfter(slice, this.#core.config);
     if (normal.length === 0) {
-      this.#applied(slice, undefined);
+      this.#applied(mark, undefined);
       return undefined;
     }
     if (this.#holdsBack(slice)) return undefined;
+    this.#entries = normal;
     this.isApplying = true;
-    const results = this.#machine.apply(normal);
-    if (isPromise(results)) return results.then((values) => this.#complete(slice, normal, values));
-    this.#complete(slice, normal, results);
+    const results = this.#machine.apply(normal, mark);
+    if (isPromise(results)) return results.then((values) => this.#complete(mark, normal, values));
+    this.#complete(mark, normal, results);
     return undefined;
   }
 
@@ -210,20 +217,27 @@ export class Applier {
     return slice;
   }
 
-  #complete(slice: readonly Entry[], normal: readonly Entry[], results: readonly unknown[]): void {
+  #complete(mark: Mark, normal: readonly Entry[], results: readonly unknown[]): void {
     if (this.#ended) return;
-    this.#applied(slice, undefined);
+    this.#applied(mark, undefined);
+    this.#hasWarned ||= warnOfPromises(results);
     for (let i = 0; i < normal.length; i++) this.#listener.onResult(normal[i]!, results[i]);
   }
 
-  #applied(slice: readonly Entry[], config: ConfState | undefined): void {
+  #applied(mark: Mark, config: ConfState | undefined): void {
     this.#release();
-    const { term, index } = slice[slice.length - 1]!;
-    this.#machine.applied({ term, index, config: config ?? this.#core.config });
+    const { term, index } = mark;
+    this.#machine.applied(mark);
+    this.#entries = undefined;
     this.isApplying = false;
     this.#core.applyDone(index);
     this.#listener.appliedTo(term, index, config);
   }
+}
+
+function markAfter(slice: readonly Entry[], config: ConfState): Mark {
+  const { term, index } = slice[slice.length - 1]!;
+  return { term, index, config };
 }
 
 function hasData({ data }: Entry): boolean {

@@ -1,6 +1,7 @@
 // Validation of requests to a group, and the errors with which they are rejected.
 import { RaftError } from '../../errors.js';
 import { isBytes } from '../../realms.js';
+import type { Entry } from '../../types.js';
 import type { ResolvedMultiOptions } from '../multi-options.js';
 import type { ApplyState, RaftGroup } from '../raft-group.js';
 import type { CallOptions } from './waiter.js';
@@ -40,6 +41,24 @@ export function checkCallOptions({ signal, timeoutMs }: CallOptions): Error | un
   if (signal?.aborted === true) return signal.reason as Error;
   if (timeoutMs === undefined || timeoutMs >= 0) return undefined;
   return new RaftError('RAFT_MISUSE', `timeoutMs must be at least 0, not ${timeoutMs}.`);
+}
+
+/** @param entries those on which `apply` threw, if that is the cause */
+export function groupFailed(groupId: number, cause: unknown, entries: readonly Entry[] | undefined): RaftError {
+  const text = cause instanceof Error ? cause.message : String(cause);
+  const reason = text.endsWith('.') ? text : `${text}.`;
+  const failed = (rest: string) =>
+    new RaftError('RAFT_GROUP_FAILED', `Group ${groupId} failed on this node${rest}`, 0, cause);
+  if (entries !== undefined) {
+    const first = entries[0]!.index;
+    const which = entries.length === 1 ? `entry ${first}` : `entries ${first} to ${entries.at(-1)!.index}`;
+    return failed(
+      ` while applying ${which}: ${reason} A committed entry is never skipped, so every replica on which apply ` +
+        'throws stops there until the cause is fixed. A rejected command must be returned as a result, not thrown.',
+    );
+  }
+  const hasAdvice = cause instanceof RaftError && (cause.remedy !== undefined || cause.code === 'RAFT_ENTRIES_LOST');
+  return failed(hasAdvice ? `: ${reason}` : `: ${reason} Restart the node, or replace this replica.`);
 }
 
 export function busy(): RaftError {

@@ -128,6 +128,13 @@ export type RaftEvent = EventBase &
     | { readonly type: 'raft.bad_frame'; readonly from: string; readonly message: string }
     /** A peer's election timeout is shorter than this node's, which costs their common groups their leases. */
     | { readonly type: 'raft.timeout_mismatch'; readonly peer: string; readonly message: string }
+    /** A replica here and one on `peer` do not work together: one has lost its log, or began with other members. */
+    | {
+        readonly type: 'raft.replica_refused';
+        readonly groupId: number;
+        readonly peer: string;
+        readonly message: string;
+      }
     | { readonly type: 'raft.snapshot_sent'; readonly groupId: number; readonly to: string; readonly bytes: number }
     | { readonly type: 'raft.snapshot_failed'; readonly groupId: number; readonly to: string; readonly message: string }
     | { readonly type: 'raft.snapshot_installed'; readonly groupId: number; readonly index: number }

@@ -34,6 +34,8 @@ export type RaftErrorCode =
   | 'RAFT_APPLY_SUSPENDED'
   /** The log lacks entries that this replica has acknowledged. */
   | 'RAFT_ENTRIES_LOST'
+  /** The replica has lost its log, or its member list was edited. The message says what to do. */
+  | 'RAFT_REPLICA_REFUSED'
   /** The caller violated an API contract. */
   | 'RAFT_MISUSE'
   /**
@@ -75,7 +77,7 @@ export class RaftError extends Error {
   readonly leader: number;
   /** The message without `remedy`. */
   declare readonly diagnosis: string;
-  /** What the message advises for corrupt state. Undefined for other errors. */
+  /** What the message advises for corrupt state or a refused replica. Undefined for other errors. */
   declare readonly remedy: string | undefined;
 
   constructor(code: RaftErrorCode, text: string | ErrorText, leader = 0, cause?: unknown) {

@@ -2,6 +2,7 @@
 // the reasons for using plain sockets.
 import type { AddressInfo } from 'node:net';
 import { RaftError } from './errors.js';
+import { IDENTITY_LINKS, type IdentityLinks } from './multi/identity/identity-ports.js';
 import type { Lane, NodeId, PeerReceiver, PeerTransport } from './multi/ports.js';
 import { ConnectionRenewer } from './tcp/connection-renewer.js';
 import { CrashDetector } from './tcp/crash-detector.js';
@@ -50,6 +51,7 @@ interface Peer {
  */
 export class TcpTransport implements PeerTransport {
   readonly #context: TransportContext;
+  readonly #hasOwnRule: boolean;
   readonly #gate: TlsGate;
   readonly #renewer: ConnectionRenewer;
   readonly #incoming = new Set<IncomingConnection>();
@@ -68,6 +70,7 @@ export class TcpTransport implements PeerTransport {
   constructor(options: TcpTransportOptions) {
     const context = new TransportContext(resolveTcpOptions(options));
     this.#context = context;
+    this.#hasOwnRule = options.acceptIncarnation !== undefined;
     this.#gate = new TlsGate(context, (socket, tls) => this.#greet(socket, tls));
     this.#renewer = new ConnectionRenewer(context, () => [...this.#links(), ...this.#incoming]);
     const crashes = new CrashDetector(context, (peer) => this.#peers.get(peer)?.links.control);
@@ -122,6 +125,7 @@ export class TcpTransport implements PeerTransport {
       if (addresses.get(peer) === address) continue;
       this.#peers.delete(peer);
       for (const lane of LANES) links[lane].remove();
+      this.#context.guard?.onObjection(peer, undefined);
     }
     for (const connection of this.#incoming) {
       if (!this.#isPeer(connection.peer)) connection.end('removed', 'it is not a peer any more');
@@ -204,6 +208,25 @@ export class TcpTransport implements PeerTransport {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close();
+  }
+
+  /** @internal */
+  [IDENTITY_LINKS](): IdentityLinks | undefined {
+    if (this.#hasOwnRule) return undefined;
+    const context = this.#context;
+    return {
+      incarnation: context.options.incarnation,
+      listen: (listener) => {
+        context.guard = listener;
+      },
+      isOpen: (peer) => this.#peers.get(peer)?.links.control.isOpen === true,
+      refused: (peer, by, detail) => {
+        const direction = by === 'us' ? 'in' : 'out';
+        const address = this.#addresses.get(peer) ?? '';
+        context.counters.refusals++;
+        context.options.onEvent?.({ type: 'refused', by, direction, peer, reason: 'incarnation', address, detail });
+      },
+    };
   }
 
   #isPeer(nodeId: NodeId): boolean {
@@ -306,7 +329,10 @@ export class TcpTransport implements PeerTransport {
   #opened(connection: IncomingConnection): void {
     const { peer, lane } = connection;
     for (const other of this.#incoming) {
-      if (other.peer === peer && other.lane === lane) other.end('replaced', 'the node has made a new connection');
+      // A guard attributes all frames of a node to one log.
+      const isOtherLog = this.#context.guard !== undefined && other.incarnation !== connection.incarnation;
+      if (other.peer === peer && (other.lane === lane || isOtherLog))
+        other.end('replaced', 'the node has made a new connection');
     }
     this.#incoming.add(connection);
     // The peer is up, so skip the remaining backoff and dial it.

@@ -5,7 +5,7 @@ import { type Behaviour, type EtcdOptions, resolveBehaviour } from './behaviour.
 import type { FollowerProgress, InflightLimits } from './progress.js';
 
 /**
- * Leader leases (README, "Leases"). A lease lasts `electionTimeoutMinMs * (1 - maxClockDrift)` from the start of a
+ * Leader leases (MULTI-RAFT.md). A lease lasts `electionTimeoutMinMs * (1 - maxClockDrift)` from the start of a
  * heartbeat round that a quorum acknowledged.
  */
 export interface LeaseOptions {

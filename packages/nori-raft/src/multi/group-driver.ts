@@ -12,7 +12,7 @@ import { GroupWrites } from './log/group-writes.js';
 import { LogRetention, RetentionWindow } from './log/log-retention.js';
 import { ReplicaHistory } from './log/replica-history.js';
 import { coreOptions } from './multi-options.js';
-import type { GroupLog, NodeId, StagedSnapshot, StateMachine } from './ports.js';
+import type { GroupLog, Mark, NodeId, StagedSnapshot, StateMachine } from './ports.js';
 import { QuiescibleCore, type QuiescibleGroup } from './quiescence/quiescible-core.js';
 import type { Applied, ApplyPause, ApplyState, GroupOptions, ProposalOutcome, RaftGroup } from './raft-group.js';
 import { Applier, type ApplyListener } from './ready/applier.js';
@@ -89,7 +89,13 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
   /** The last `raft.role_changed` named a leader, or another role than follower. */
   #hasReportedRole = false;
 
-  constructor(host: GroupHost<GroupDriver>, log: GroupLog, options: GroupOptions<unknown>, isFirstStart: boolean) {
+  constructor(
+    host: GroupHost<GroupDriver>,
+    log: GroupLog,
+    options: GroupOptions<unknown>,
+    mark: Mark,
+    isFirstStart: boolean,
+  ) {
     this.#host = host;
     this.#log = log;
     this.groupId = options.groupId;
@@ -99,7 +105,6 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     this.#peers = new Map(options.peers);
     this.isCorruption = options.isCorruption ?? never;
     this.#onHalt = options.onHalt;
-    const { mark } = this.machine;
     const { clock, options: o } = host;
     if (o.keepLogMs > 0) this.#retentionWindow = new RetentionWindow(log.firstIndex(), clock.nowMs());
     this.#retention = new LogRetention(host, this);
@@ -199,7 +204,7 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     const refusal = this.failure ?? this.#host.disk.refusal;
     if (refusal !== undefined) return refusal;
     // Reject now rather than in the next cycle, so that the caller can go to the leader at once.
-    if (this.#core.role !== 'leader') return notLeader(this);
+    if (this.#core.role !== 'leader') return this.#notLeader();
     this.#host.pace.hasRequest = true;
     const refused = this.#suspension ?? checkProposalData(data, this.#host.options) ?? this.machine.refuses?.(data);
     if (refused !== undefined) return refused;
@@ -209,11 +214,15 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
   read(options: CallOptions = {}): Promise<number> {
     const refusal = this.failure ?? this.#suspension ?? checkCallOptions(options);
     if (refusal !== undefined) return Promise.reject(refusal);
-    if (this.#core.leader === 0) return Promise.reject(notLeader(this));
+    if (this.#core.leader === 0) return Promise.reject(this.#notLeader());
     if ((this.requests.reads?.size ?? 0) >= this.#host.options.pendingReadsMax) return Promise.reject(busy());
     this.#noteRead();
     this.#host.scheduler.addRequest(this);
     return this.requests.read(options);
+  }
+
+  #notLeader(): RaftError {
+    return notLeader(this, this.leader === 0 ? this.#host.explain(this.groupId) : undefined);
   }
 
   #noteRead(): void {
@@ -251,6 +260,7 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
   changeConfig(change: ConfChange, options: CallOptions = {}): Promise<ConfState> {
     const refusal = this.failure ?? this.#host.disk.refusal ?? this.#suspension ?? checkCallOptions(options);
     if (refusal !== undefined) return Promise.reject(refusal);
+    if (this.leader === 0 && this.#host.explain(this.groupId) !== undefined) return Promise.reject(this.#notLeader());
     let id: EntryId;
     try {
       id = this.#append((core) => core.proposeConfChange(change));
@@ -331,6 +341,11 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
   get notice(): FailureNotice {
     this.#notice ??= new FailureNotice();
     return this.#notice;
+  }
+
+  /** Whether the replica has no entry of any leader. */
+  get isBlank(): boolean {
+    return this.#core.lastIndex <= 1;
   }
 
   get peers(): ReadonlyMap<number, NodeId> {

@@ -48,6 +48,8 @@ export interface GroupHost<Group> {
   readonly candidacy: NodeCandidacy;
   readonly catchUpLimiter: CatchUpLimiter;
   readonly snapshotSlots: SnapshotSlots;
+  /** See `IdentityGuard.explain`. */
+  explain(groupId: number): string | undefined;
   /** Starts sending a snapshot that has a slot. */
   sendSnapshot(group: Group, message: Message, opened: OpenedSnapshot): void;
   /** Called when the group's role, leader or preferred leader changes. */

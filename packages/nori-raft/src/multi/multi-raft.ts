@@ -8,6 +8,7 @@ import { type PeerLag, PeerLags } from './flow-control/peer-lag.js';
 import { SendWindows } from './flow-control/send-windows.js';
 import { GroupDriver } from './group-driver.js';
 import type { GroupHost } from './group-host.js';
+import { IdentityGuard } from './identity/identity-guard.js';
 import { Abdications } from './leadership/abdications.js';
 import { LeaderBalance } from './leadership/leader-balance.js';
 import { handOver, LeaderTransfers, transferLeaderships } from './leadership/leader-transfers.js';
@@ -90,6 +91,7 @@ export class MultiRaft {
   /** Groups whose removal is not durable yet. */
   readonly #removing = new Map<number, Promise<void>>();
   readonly #host: GroupHost<GroupDriver>;
+  readonly #guard: IdentityGuard | undefined;
   readonly #inbox: Inbox;
   readonly #sender: SnapshotSender;
   readonly #receiver: SnapshotReceiver;
@@ -136,7 +138,9 @@ export class MultiRaft {
     this.#suspected = new SuspectedLeaders(options.clock, clock, (node) => {
       for (const group of this.#groups.values()) group.suspect(node);
     });
+    this.#guard = IdentityGuard.of(this.#host, (cause) => this.#fail(cause));
     this.#inbox = new Inbox(this.#host, {
+      guard: this.#guard,
       groups: this.#groups,
       echoClock,
       suspected: this.#suspected,
@@ -192,7 +196,11 @@ export class MultiRaft {
       windows: new SendWindows(options, catchUpLimiter, this.#groups),
       snapshotSlots: new SnapshotSlots(options),
       sendSnapshot: (group, message, opened) => this.#sender.send(group, message, opened),
-      roleChanged: (group) => this.#balance.note(group),
+      explain: (groupId) => this.#guard?.explain(groupId),
+      roleChanged: (group) => {
+        this.#balance.note(group);
+        this.#guard?.update(group.groupId);
+      },
       candidacyChanged: (group) => this.#evacuation.note(group),
       proposalApplied: (sinceMs) => this.#metrics.commitDuration.observe((clock.nowMs() - sinceMs) / 1000),
     };
@@ -201,6 +209,13 @@ export class MultiRaft {
   /** Starts the transport and the timer. Add groups with {@link MultiRaft.createGroup}. */
   static async open(options: MultiRaftOptions): Promise<MultiRaft> {
     const multi = new MultiRaft(resolveMultiOptions(options), options.onEvent !== undefined);
+    if (multi.#guard !== undefined) {
+      await multi.#guard.records.load(({ groupId, replicaId }) => {
+        const stored = multi.#stored.get(groupId);
+        return stored?.replicaId === replicaId && !stored.removed;
+      });
+      multi.#checkOpen();
+    }
     await multi.options.transport.start({
       onFrame: (from, lane, frame) => {
         if (!multi.#hasEnded) multi.#inbox.receive(from, lane, frame);
@@ -246,7 +261,7 @@ export class MultiRaft {
   /**
    * Creates a replica, or reopens one that is in the log. To reopen, pass the state machine as recovered from its own
    * storage. The replica then replays its committed entries in the background, in small batches.
-   * @throws RaftError RAFT_GROUP_EXISTS, RAFT_CORRUPT_STATE, RAFT_CLOSED
+   * @throws RaftError RAFT_GROUP_EXISTS, RAFT_CORRUPT_STATE, RAFT_REPLICA_REFUSED, RAFT_CLOSED
    */
   async createGroup<Result>(options: GroupOptions<Result>): Promise<RaftGroup<Result>> {
     const { groupId } = options;
@@ -290,8 +305,11 @@ export class MultiRaft {
         snapshot: { term: mark.term, index: mark.index },
       });
     }
+    const start = this.#guard?.checkStart(groupId, replicaId, mark, log);
+    // A sole voter commits without any message, so the guard cannot hold it back until its record is durable.
+    if (start?.mark.config.voters.length === 1) await this.#guard?.records.written;
     this.#checkOpen();
-    const group = new GroupDriver(this.#host, log, options, isFirstStart);
+    const group = new GroupDriver(this.#host, log, options, start?.mark ?? options.stateMachine.mark, isFirstStart);
     this.#groups.set(groupId, group);
     this.#host.scheduler.dueEarlier(group, 0);
     if (options.pauseAtStart === undefined) group.applyControl.startReplay();
@@ -300,6 +318,7 @@ export class MultiRaft {
     const fresh = stored === undefined || stored.removed;
     if (group.isSoleVoter || (fresh && bootstrap && options.preferredLeader === replicaId)) group.campaign();
     this.#host.scheduler.wake(group);
+    this.#guard?.add(group, start?.warning);
     return group as RaftGroup as RaftGroup<Result>;
   }
 
@@ -335,6 +354,7 @@ export class MultiRaft {
       this.#receiver.drop(groupId);
     }
     await this.#writeTombstone(groupId);
+    this.#guard?.remove(groupId);
     await group?.settled();
     this.#stored.set(groupId, { groupId, replicaId, removed: true });
     this.options.onEvent({ type: 'raft.group_removed', groupId, replicaId });
@@ -509,6 +529,7 @@ export class MultiRaft {
     try {
       await this.options.transport.close();
     } finally {
+      if (this.#guard !== undefined) await this.#guard.records.written;
       await this.options.storage.close();
     }
   }
@@ -543,6 +564,7 @@ export class MultiRaft {
 
   #endAll(error: RaftError): void {
     this.#timer?.cancel();
+    this.#guard?.end();
     this.#suspected.end();
     this.#host.scheduler.end();
     for (const group of this.#groups.values()) group.end(error);
@@ -582,6 +604,7 @@ export class MultiRaft {
     if (pace.isRoundDue) for (const group of this.#groups.values()) group.heartbeat(tick, nowMs, leaseNowMs);
     scheduler.tick(tick, nowMs, leaseNowMs);
     this.#abdications.tick(tick);
+    this.#guard?.tick();
     deferredAcks.tick();
     this.#host.windows.tick();
     if (tick % HOUSEKEEPING_TICKS === 0) this.#runHousekeeping(leaseNowMs);

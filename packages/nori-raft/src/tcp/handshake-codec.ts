@@ -81,6 +81,11 @@ export function encodeTimeout(electionTimeoutMs: number | undefined): string {
   return electionTimeoutMs === undefined ? '' : `election-timeout-ms=${electionTimeoutMs}`;
 }
 
+/** Words in the `detail` of an accepting response or confirmation, which older releases ignore. */
+export const WORD = { introductions: 'introductions=1', otherLog: 'other-log=1' } as const;
+
+export const hasWord = (detail: string, word: string): boolean => detail.split(' ').includes(word);
+
 export function decodeTimeout(detail: string): number | undefined {
   const timeoutMs = Number(/(?:^| )election-timeout-ms=(\S+)/.exec(detail)?.[1]);
   return timeoutMs > 0 ? timeoutMs : undefined;

@@ -9,8 +9,10 @@ import {
   type HandshakeMessage,
   HandshakeReader,
   type Hello,
+  hasWord,
   PROTOCOL_VERSION,
   type Verdict,
+  WORD,
 } from './handshake-codec.js';
 import { Keepalive } from './keepalive.js';
 import type { DisconnectReason, RefusalDetails, RefusalReason, TlsProblem } from './peer-events.js';
@@ -73,6 +75,10 @@ export class IncomingConnection implements Renewable {
   /** Valid once the connection is open. */
   get peer(): NodeId {
     return this.#hello!.from;
+  }
+
+  get incarnation(): string {
+    return this.#hello!.incarnation;
   }
 
   get lane(): Lane {
@@ -155,7 +161,7 @@ export class IncomingConnection implements Renewable {
       return;
     }
     this.#state = 'confirmation';
-    this.#socket.write(this.#context.reply('accepted', ''));
+    this.#socket.write(this.#context.acceptance(hello.from, hello.incarnation, ''));
   }
 
   /** A dialler that does not accept this node's certificate sends a refusal instead of the hello. */
@@ -202,6 +208,7 @@ export class IncomingConnection implements Renewable {
       return;
     }
     if (!this.#context.closing) this.#context.receiver?.onPeerTimeout?.(this.peer, decodeTimeout(reply.detail));
+    this.#context.guard?.onIncoming(this.peer, this.incarnation, hasWord(reply.detail, WORD.introductions));
     this.#open();
   }
 

@@ -56,7 +56,8 @@ export interface TcpTransportOptions {
   readonly tls?: PeerTlsOptions;
   /**
    * Whether to accept `peer` with `incarnation`. `known` is the incarnation that this transport last saw for it, if
-   * any. Default: accept if there is none or they are equal. Use this to compare with a durable record.
+   * any. By default, a `MultiRaft` with a `WalStorage` checks its peers' logs and first members against a durable
+   * record; this option turns both checks off. Otherwise the default accepts if there is none or they are equal.
    */
   readonly acceptIncarnation?: (peer: NodeId, incarnation: string, known: string | undefined) => boolean;
   /**

@@ -7,9 +7,11 @@ import {
   encodeHello,
   encodeTimeout,
   HandshakeReader,
+  hasWord,
   PROTOCOL_VERSION,
   type Reply,
   type Verdict,
+  WORD,
 } from './handshake-codec.js';
 import { Keepalive } from './keepalive.js';
 import type { PeerAddress } from './peer-address.js';
@@ -227,16 +229,16 @@ export class OutgoingLink implements Renewable {
       this.#refuse(...incarnationProblem);
       return false;
     }
-    this.#opened(incarnation);
+    this.#opened(reply);
     return true;
   }
 
-  #opened(incarnation: string): void {
-    const { options } = this.#context;
+  #opened({ incarnation, detail }: Reply): void {
+    const { options, guard, receiver } = this.#context;
     this.#timer?.cancel();
     this.#state = 'open';
     this.#openedMs = options.clock.monotonic();
-    this.#socket!.write(this.#context.reply('accepted', encodeTimeout(this.#context.receiver?.electionTimeoutMs)));
+    this.#socket!.write(this.#context.acceptance(this.peer, incarnation, encodeTimeout(receiver?.electionTimeoutMs)));
     this.#keepalive = new Keepalive(
       options.clock,
       options.lifeIntervalMs,
@@ -248,6 +250,10 @@ export class OutgoingLink implements Renewable {
     );
     this.#context.remember(this.peer, incarnation);
     if (this.lane === 'control') this.#context.connected.set(this.peer, incarnation);
+    if (guard !== undefined && this.lane === 'control') {
+      guard.onOutgoing(this.peer, hasWord(detail, WORD.introductions));
+      guard.onObjection(this.peer, hasWord(detail, WORD.otherLog) ? 'other-log' : undefined);
+    }
     const security = this.#tls && ({ encrypted: true } as const);
     this.#context.emit({
       type: 'connected',

@@ -1,14 +1,19 @@
+import type { LinkListener } from '../multi/identity/identity-ports.js';
 import type { Lane, NodeId, PeerReceiver } from '../multi/ports.js';
-import { encodeReply, type Hello, type Reply, type Verdict } from './handshake-codec.js';
+import { encodeReply, type Hello, type Reply, type Verdict, WORD } from './handshake-codec.js';
 import type { ResolvedTcpOptions } from './options.js';
 import type { PeerEvent, TransportCounters } from './peer-events.js';
 import type { PeerTls } from './peer-tls.js';
 import type { Socket } from './sockets.js';
 
+const DUPLICATE = 'DUPLICATE: another log is connected under this node ID';
+
 /** The state that a transport's connections share: options, known incarnations, counters and callbacks. */
 export class TransportContext {
   readonly options: ResolvedTcpOptions;
   receiver: PeerReceiver | undefined;
+  /** If set, it checks the incarnations, by replica. */
+  guard: LinkListener | undefined;
   /** The current certificates. A connection keeps those with which it began. */
   tls: PeerTls | undefined;
   /** Sees each event after `options.onEvent`. */
@@ -51,6 +56,13 @@ export class TransportContext {
     return encodeReply({ verdict, clusterId, nodeId, incarnation, detail } satisfies Reply);
   }
 
+  /** An accepting response or confirmation. */
+  acceptance(peer: NodeId, incarnation: string, detail: string): Uint8Array {
+    if (this.guard === undefined) return this.reply('accepted', detail);
+    const otherLog = this.guard.knowsOtherLog(peer, incarnation) ? WORD.otherLog : '';
+    return this.reply('accepted', `${detail} ${WORD.introductions} ${otherLog}`.trim());
+  }
+
   accepts(peer: NodeId, incarnation: string): boolean {
     return this.options.acceptIncarnation(peer, incarnation, this.#incarnations.get(peer));
   }
@@ -59,6 +71,10 @@ export class TransportContext {
   incarnationProblem(peer: NodeId, incarnation: string): ['deferred' | 'incarnation', string] | undefined {
     const reason = this.options.deferIncarnation(peer, incarnation, this.connected.get(peer));
     if (reason !== undefined) return ['deferred', reason];
+    if (this.guard !== undefined) {
+      // A second process must not displace the connections of the one at the peer's address.
+      return (this.connected.get(peer) ?? incarnation) === incarnation ? undefined : ['deferred', DUPLICATE];
+    }
     if (this.accepts(peer, incarnation)) return undefined;
     return ['incarnation', `log "${incarnation}" of "${peer}" is not the one it had before`];
   }
@@ -98,5 +114,9 @@ export class TransportContext {
     }
     this.options.onEvent?.(event);
     this.observer?.(event);
+    if (event.type !== 'refused' || event.by !== 'peer' || event.direction !== 'out') return;
+    const { peer, reason, detail } = event;
+    if (reason === 'incarnation' || reason === 'unknown-node') this.guard?.onObjection(peer!, reason);
+    else if (detail === DUPLICATE) this.guard?.onObjection(peer!, 'duplicate');
   }
 }

@@ -2,12 +2,14 @@ import { readLog, Wal, WalError } from 'nori-wal';
 import { NO_ENTRIES } from '../core/message.js';
 import { payloadBytes } from '../entry-size.js';
 import { RaftError } from '../errors.js';
+import { IDENTITY_STORE, type IdentityStore } from '../multi/identity/identity-ports.js';
 import type { GroupLog, GroupWrite, LogReservation, NewGroup, RaftStorage, StoredGroup } from '../multi/ports.js';
 import type { Entry } from '../types.js';
 import { AppendQueue, finalError } from './append-queue.js';
 import { Checkpoints } from './checkpoints.js';
 import { type ReadLog, StoredEntries } from './entries-on-disk.js';
 import { GroupMemory, type Step } from './group-memory.js';
+import { IdentityFile } from './identity-file.js';
 import { type ResolvedWalOptions, resolveWalOptions, type WalStorageOptions } from './options.js';
 import { HeadWriter, INCARNATION_BYTES, IS_CREATED, IS_REMOVED, recordParts } from './record-format.js';
 import { type FoundLog, Recovery } from './recovery.js';
@@ -152,6 +154,7 @@ export class WalStorage implements RaftStorage {
         const isIdentityNew = found.identity.clusterId === '' && clusterId !== '';
         const identity = isIdentityNew ? { ...found.identity, clusterId } : found.identity;
         const storage = new WalStorage(resolved, wal, { ...found, identity });
+        if (options.encryptionKeys !== undefined) await new IdentityFile(fs, dir, identity.incarnation).rekey();
         await storage.#begin(found, isIdentityNew);
         return storage;
       } catch (error) {
@@ -166,6 +169,11 @@ export class WalStorage implements RaftStorage {
   /** The unacknowledged torn tail that was truncated when the log was opened, if any. */
   get cut(): { readonly file: string; readonly offset: number; readonly bytes: number } | undefined {
     return this.#wal.recovery.cut;
+  }
+
+  /** @internal */
+  [IDENTITY_STORE](): IdentityStore {
+    return new IdentityFile(this.#options.fs, this.#options.dir, this.incarnation);
   }
 
   /** The log's cluster ID; empty if none has been set. */

@@ -1,4 +1,4 @@
-// Builds the `norikv` command and the Node client of a released commit from the git history, for rolling-upgrade tests.
+// Builds the `norikv` command, the Node client and nori-raft of a released commit, for rolling-upgrade tests.
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
@@ -55,6 +55,9 @@ const bundle = async (commit: string, sources: string, outdir: string): Promise<
     entryPoints: {
       cli: join(packages, 'norikv-server/src/cli/main.ts'),
       client: join(packages, 'norikv-client/src/index.ts'),
+      raft: join(packages, 'nori-raft/src/index.ts'),
+      'raft-tcp': join(packages, 'nori-raft/src/tcp-transport.ts'),
+      'raft-wal': join(packages, 'nori-raft/src/wal-storage.ts'),
       'lsm-worker': join(packages, 'nori-lsm/src/lsm-worker.ts'),
     },
     outdir,

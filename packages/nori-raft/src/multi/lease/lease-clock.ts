@@ -4,7 +4,7 @@ import type { DriverClock } from '../ports.js';
 export const WALL_STEP_MS = 2;
 
 /**
- * The core's two clocks (README, "Leases").
+ * The core's two clocks (MULTI-RAFT.md, "Leases").
  *
  * Promises not to vote use the monotonic clock. It may stop while the machine is suspended, which only keeps a promise
  * for longer. Leases use the lease clock, which advances between any two readings by the larger of the monotonic and

@@ -6,12 +6,15 @@ import type { ResolvedMultiOptions } from '../multi-options.js';
 import type { ApplyState, RaftGroup } from '../raft-group.js';
 import type { CallOptions } from './waiter.js';
 
-export function notLeader({ groupId, leader, leaderNode, term }: RaftGroup): RaftError {
+export function notLeader(
+  { groupId, leader, leaderNode, term }: RaftGroup,
+  advice = 'Retry after an election.',
+): RaftError {
   const where = leaderNode === undefined ? '' : ` on node ${leaderNode}`;
   return new RaftError(
     'RAFT_NOT_LEADER',
     leader === 0
-      ? `Group ${groupId} has no known leader in term ${term}. Retry after an election.`
+      ? `Group ${groupId} has no known leader in term ${term}. ${advice}`
       : `Group ${groupId} is led by replica ${leader}${where}. Retry there.`,
     leader,
   );

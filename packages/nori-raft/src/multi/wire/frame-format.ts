@@ -6,7 +6,7 @@ import type { Message, MessageType, Snapshot } from '../../types.js';
 export const FRAME_VERSION = 1;
 
 /** Second byte of every frame. */
-export const FRAME_KIND = { messages: 1, snapshotChunk: 2, snapshotAck: 3 } as const;
+export const FRAME_KIND = { messages: 1, snapshotChunk: 2, snapshotAck: 3, introductions: 4 } as const;
 
 /** Version, kind, four counts, the data length, and two timestamps of at least one byte. */
 export const MESSAGES_HEADER_BYTES = 24;

@@ -1,12 +1,15 @@
 import type { Message } from '../../types.js';
 import type { GroupDriver } from '../group-driver.js';
 import type { GroupHost } from '../group-host.js';
+import { isIntroductionFrame } from '../identity/identity-format.js';
+import type { IdentityGuard } from '../identity/identity-guard.js';
 import type { SuspectedLeaders } from '../leadership/suspected-leaders.js';
 import { type EchoClock, promiseOf } from '../lease/echo-clock.js';
 import type { Lane, NodeId } from '../ports.js';
 import type { SnapshotReceiver } from '../snapshot/snapshot-receiver.js';
 import type { SnapshotSender } from '../snapshot/snapshot-sender.js';
 import { decodeFrame } from './frame-decoder.js';
+import type { SnapshotChunk } from './frame-format.js';
 
 /** Messages buffered for a group that is being created: its first vote requests and appends. */
 const PARKED_MAX = 16;
@@ -25,6 +28,7 @@ interface Received {
 
 export interface Receivers {
   readonly groups: ReadonlyMap<number, GroupDriver>;
+  readonly guard: IdentityGuard | undefined;
   readonly echoClock: EchoClock;
   readonly suspected: SuspectedLeaders;
   readonly sender: SnapshotSender;
@@ -48,7 +52,7 @@ export class Inbox {
 
   receive(from: NodeId, lane: Lane, frame: Uint8Array): void {
     const { clock, disk, options, outbox, pace, quiescenceTable, tick, scheduler } = this.#host;
-    const { echoClock, receiver, sender, suspected } = this.#to;
+    const { echoClock, guard, sender, suspected } = this.#to;
     // Read the clocks once per frame: all its messages were sent before now.
     const nowMs = clock.nowMs();
     const leaseNowMs = clock.leaseNowMs();
@@ -58,6 +62,10 @@ export class Inbox {
     let hasResponse = false;
     const messages: Received[] = [];
     try {
+      if (guard !== undefined && isIntroductionFrame(frame)) {
+        guard.receive(from, frame);
+        return;
+      }
       decodeFrame(frame, {
         times: (sentMs, echo) => {
           outbox.heard(from, sentMs, tick);
@@ -66,14 +74,17 @@ export class Inbox {
           suspected.heard(from, lane, nowMs, promiseMs);
         },
         heartbeat: (heartbeat) => {
+          if (guard?.admits(from, heartbeat.groupId, heartbeat.from, false) === false) return false;
           hasResponse ||= heartbeat.isResponse;
           return quiescenceTable.take(from, heartbeat, tick, nowMs, promiseMs, canSend, sentAfterMs);
         },
         message: (groupId, message, isCurrent) => {
           messages.push({ groupId, message, isCurrent });
         },
-        snapshotChunk: (chunk) => receiver.receiveChunk(from, chunk),
-        snapshotAck: (ack) => sender.receiveAck(from, ack),
+        snapshotChunk: (chunk) => this.#receiveChunk(from, chunk),
+        snapshotAck: (ack) => {
+          if (guard?.admits(from, ack.groupId, ack.from, false) !== false) sender.receiveAck(from, ack);
+        },
       });
       if (hasResponse && sentAfterMs !== undefined) pace.noteResponse(leaseNowMs - sentAfterMs);
       for (const { groupId, message, isCurrent } of messages) {
@@ -100,19 +111,27 @@ export class Inbox {
 
   /** Delivers the buffered messages, or drops them if the group could not be created. */
   unpark(groupId: number): void {
-    const { clock } = this.#host;
     const group = this.#to.groups.get(groupId);
     const parked = this.#parked.get(groupId)!;
     this.#parked.delete(groupId);
     if (group === undefined) return;
-    for (const { from, message } of parked) {
-      this.#step(group, from, message, clock.nowMs(), clock.leaseNowMs(), undefined, undefined);
-    }
+    for (const { from, message } of parked) this.#stepNow(group, from, message);
   }
 
   /** Whether the group is being created. */
   isParking(groupId: number): boolean {
     return this.#parked.has(groupId);
+  }
+
+  #receiveChunk(from: NodeId, chunk: SnapshotChunk): void {
+    const { guard, receiver } = this.#to;
+    if (guard === undefined || guard.admits(from, chunk.groupId, chunk.from, true)) receiver.receiveChunk(from, chunk);
+    else guard.hold(from, chunk.groupId, chunk.from, this.#receiveChunk.bind(this, from, chunk));
+  }
+
+  #stepNow(group: GroupDriver, from: NodeId, message: Message): void {
+    const { clock } = this.#host;
+    this.#step(group, from, message, clock.nowMs(), clock.leaseNowMs(), undefined, undefined);
   }
 
   #receiveMessage(
@@ -146,6 +165,12 @@ export class Inbox {
     asOfMs: number | undefined,
     promiseMs: number | undefined,
   ): void {
+    const { guard } = this.#to;
+    if (guard?.admits(from, group.groupId, message.from, message.type === 'append') === false) {
+      // A closure here would cost every call an allocation.
+      guard.hold(from, group.groupId, message.from, this.#stepNow.bind(this, group, from, message));
+      return;
+    }
     const reason = NEVER_SENT.has(message.type)
       ? 'malformed'
       : group.receive(from, message, this.#host.tick, nowMs, leaseNowMs, asOfMs, promiseMs);

@@ -1,4 +1,4 @@
-// Runs the README's replicated map on three processes, with the package packed and installed as a user would.
+// Runs the map of MULTI-RAFT.md on three processes, with the package packed and installed as a user would.
 import {
   existsSync,
   mkdirSync,
@@ -32,8 +32,8 @@ afterEach(async () => {
   rmSync(dir, { recursive: true, force: true });
 });
 
-test('the README shows the replicated map that is tested', () => {
-  const [readme, source] = ['README.md', 'test/readme-map.mjs'].map((path) =>
+test('MULTI-RAFT.md shows the replicated map that is tested', () => {
+  const [readme, source] = ['MULTI-RAFT.md', 'test/readme-map.mjs'].map((path) =>
     readFileSync(join(PACKAGE, path), 'utf8'),
   );
   expect(readme).toContain(`\`\`\`js\n${source}\`\`\``);

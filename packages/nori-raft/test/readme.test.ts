@@ -3,17 +3,17 @@ import { expect, test, vi } from 'vitest';
 
 const read = (path: string) => readFile(new URL(path, import.meta.url), 'utf8');
 
-test("the README's first example prints the documented output", async () => {
+test('the example of RaftCore prints the documented output', async () => {
   const print = vi.spyOn(console, 'log').mockImplementation(() => {});
   // @ts-expect-error a script without declarations
   await import('./readme-example.mjs');
   expect(print.mock.calls).toEqual([[[42, 42, 42]]]);
   print.mockRestore();
-  expect(await read('../README.md')).toContain(`\`\`\`js\n${await read('./readme-example.mjs')}\`\`\``);
+  expect(await read('../MULTI-RAFT.md')).toContain(`\`\`\`js\n${await read('./readme-example.mjs')}\`\`\``);
 });
 
-test('the README names every error code', async () => {
-  const [readme, errors] = await Promise.all(['../README.md', '../src/errors.ts'].map(read));
+test('MULTI-RAFT.md names every error code', async () => {
+  const [readme, errors] = await Promise.all(['../MULTI-RAFT.md', '../src/errors.ts'].map(read));
   const codes = [...errors!.matchAll(/\| '(RAFT_[A-Z_]+)'/g)].map(([, code]) => code!);
   expect(codes.length).toBeGreaterThan(20);
   expect(codes.filter((code) => !readme!.includes(`\`${code}\``))).toEqual([]);

@@ -1,4 +1,4 @@
-// Leases (README, "Leases"; SPEC, invariants of leases). Ticks are 100 ms, elections 10 to 20 ticks.
+// Leases (MULTI-RAFT.md, "Leases"; SPEC, invariants of leases). Ticks are 100 ms, elections 10 to 20 ticks.
 
 import { RaftCore } from 'nori-raft';
 import { expect, test } from 'vitest';

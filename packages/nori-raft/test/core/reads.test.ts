@@ -1,4 +1,4 @@
-// Linearizable reads by read index (README, "Reads").
+// Linearizable reads by read index (MULTI-RAFT.md, "Reads").
 import { expect, test } from 'vitest';
 import { bytes, Cluster } from '../helpers/cluster.js';
 

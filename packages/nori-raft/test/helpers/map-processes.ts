@@ -1,4 +1,4 @@
-// The replicated map of the README on three processes.
+// The replicated map of MULTI-RAFT.md on three processes.
 import { type ChildProcess, spawn } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';

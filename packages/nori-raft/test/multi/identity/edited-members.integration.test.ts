@@ -173,3 +173,41 @@ test('an invalid list is not recorded', async () => {
   c.kill(1);
   await c.start([1], ALONE);
 });
+
+test('entries that overtake the introduction of their leader wait for it', async () => {
+  const c = await GuardedCluster.formed([1], ALONE);
+  await c.start([2], { voters: [] });
+  await c.run(500);
+  const { transport } = c.hosts[1];
+  const send = transport.send.bind(transport);
+  transport.send = (to, lane, frame) => frame[1] !== 4 && send(to, lane, frame);
+  await c.change('add-voter', 2);
+  expect(c.hosts[2].machine.list).toEqual([]);
+  transport.send = send;
+  await c.write('b');
+});
+
+test('a replica takes no entry before the list that it has adopted is durable', async () => {
+  const c = await GuardedCluster.formed([1], ALONE);
+  await c.start([2], { voters: [] });
+  await c.run(500);
+  const { transport } = c.hosts[1];
+  const send = transport.send.bind(transport);
+  // Heartbeats alone make n2 store the incarnation of n1.
+  transport.send = (to, lane, frame) => frame[1] !== 4 && send(to, lane, frame);
+  await c.change('add-voter', 2);
+  c.hosts[2].fs.inject({ on: 'rename', code: 'IO_NO_SPACE', times: Number.POSITIVE_INFINITY });
+  transport.send = send;
+  await c.run(2000);
+  expect(c.hosts[2].machine.list).toEqual([]);
+});
+
+test('a replica whose first list is unknown refuses new nodes that are not its members', async () => {
+  const c = await GuardedCluster.formed([1, 2], UNGUARDED);
+  await c.change('remove', 3);
+  c.kill(1, 2);
+  await c.start([1, 2]);
+  await c.start([3, 4, 5], FIVE);
+  expect(await c.commits('x', [3, 4, 5])).toBe(false);
+  expect(await c.read(4)).toMatch(EDITED);
+});

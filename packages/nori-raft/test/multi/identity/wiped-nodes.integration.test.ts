@@ -1,5 +1,6 @@
 // A node that has lost its log never counts under its old replica ID.
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
+import { encodeSnapshotChunk } from '../../../src/multi/wire/frame-encoder.js';
 import { GuardedCluster, UNGUARDED } from './guarded-cluster.js';
 
 const WIPED = /knew with another log.*changeConfig.*new replica ID/;
@@ -175,25 +176,54 @@ test('a program with its own acceptIncarnation gets no file and no new frame', a
 test('a node that is wiped before the first election does not divide the others', async () => {
   const options = { voters: [1, 2, 3, 4, 5] };
   const c = new GuardedCluster();
+  const directories = [];
   for (const witness of [1, 3]) {
     await c.start([witness, 2], options);
     await c.run(300);
     c.kill(witness);
+    directories.push(c.hosts[2]);
     c.wipe(2);
   }
   await c.start([1, 3, 4], options);
   await c.write('a');
-  await c.start([2], options);
-  expect(await c.read(2)).toMatch(WIPED);
+  for (const directory of directories) {
+    c.hosts[2] = directory;
+    await c.start([2], options);
+    expect(await c.read(2)).toMatch(WIPED);
+    c.kill(2);
+  }
 });
 
 test('a joining replica takes no snapshot before its record is durable', async () => {
   const c = await GuardedCluster.formed();
   await c.start([4], { voters: [] });
+  c.hosts[4].machine.stage = vi.fn(c.hosts[4].machine.stage);
   const fault = c.hosts[4].fs.inject({ on: 'rename', code: 'IO_NO_SPACE', times: Number.POSITIVE_INFINITY });
   await c.change('add-voter', 4);
   await c.run(2000);
-  expect(c.hosts[4].machine.list).toEqual([]);
+  expect(c.hosts[4].machine.stage).not.toHaveBeenCalled();
   fault.remove();
   expect(await c.read(4)).toBe('a');
+});
+
+test('a connection from another log ends both lanes of the earlier one', async () => {
+  const c = await GuardedCluster.formed([1, 2]);
+  c.net.block('n1', 'n2', 'refused');
+  c.net.lose('n4', 'n1', 'bulk');
+  await c.start([4], { nodeId: 'n2', replicaId: 2 });
+  await c.run(20);
+  expect(c.hosts[1].transport.receivedBytes('n2', 'bulk')).toBe(0);
+});
+
+test('the snapshot of a wiped node is not staged', async () => {
+  const c = await GuardedCluster.formed();
+  c.wipe(2);
+  await c.start([2]);
+  await c.run(500);
+  const stage = vi.spyOn(c.hosts[1].machine, 'stage');
+  const snapshot = { term: 9, index: 99, config: c.hosts[1].group.config };
+  const head = { groupId: 1, from: 2, to: 1, term: 9, snapshot, streamId: 1, offset: 0, last: true };
+  c.hosts[2].transport.send('n1', 'bulk', encodeSnapshotChunk({ ...head, bytes: Buffer.from('[]') }));
+  await c.run(500);
+  expect(stage).not.toHaveBeenCalled();
 });

@@ -743,23 +743,17 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
   fail(cause: unknown, entries?: readonly Entry[]): void {
     if (this.failure !== undefined) return;
     const error = groupFailed(this.groupId, cause, entries);
-    this.#stop(error);
+    this.end(error);
     if (!this.notice.resolve(error) && !this.#host.hasListener) warn(error.message);
     const code = cause instanceof RaftError ? cause.code : 'RAFT_GROUP_FAILED';
     const message = cause instanceof Error ? cause.message : String(cause);
     const { groupId } = this;
     this.#host.options.onEvent({ type: 'raft.group_failed', groupId, code, message, detail: error.message });
-    if (this.#hasReportedRole) this.#emitRole();
   }
 
   /** Stops the group and rejects all pending requests. */
   end(error: RaftError): void {
     if (this.failure !== undefined) return;
-    this.#stop(error);
-    if (this.#hasReportedRole) this.#emitRole();
-  }
-
-  #stop(error: RaftError): void {
     this.failure = error;
     this.quiescence.end();
     this.requests.fail(error);
@@ -769,6 +763,7 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     this.#history?.releasePins();
     // Make the tick wheel drop the group at the next tick. Its next timer could be months away.
     this.dueAt(0);
+    if (this.#hasReportedRole) this.#emitRole();
   }
 
   /** After `end`: resolves once nothing modifies the state machine any more. */

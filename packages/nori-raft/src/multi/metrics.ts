@@ -105,10 +105,8 @@ export class RaftMetrics {
 
   /** Updates the metrics for an event, and forwards it to the meter. */
   event(event: RaftEvent): void {
-    if (event.type === 'raft.role_changed') {
-      // A replica's last change of role follows its failure.
-      if (this.#groups.has(event.groupId)) this.#roleChanged(event.groupId, event.role, event.term, event.leader);
-    } else if (event.type === 'raft.group_created') this.#roleChanged(event.groupId, 'follower', 0, 0);
+    if (event.type === 'raft.role_changed') this.#roleChanged(event.groupId, event.role, event.term, event.leader);
+    else if (event.type === 'raft.group_created') this.#roleChanged(event.groupId, 'follower', 0, 0);
     else if (event.type === 'raft.group_removed' || event.type === 'raft.group_failed') this.#forget(event.groupId);
     else if (event.type === 'raft.snapshot_sent') this.#snapshots.sent.inc();
     else if (event.type === 'raft.snapshot_installed') this.#snapshots.installed.inc();

@@ -564,7 +564,7 @@ export class RaftLog implements ReplicatedLog {
     if (event.type === 'raft.role_changed') {
       const group = asGroupId(event.groupId);
       this.#led[group] = event.role === 'leader' ? 1 : 0;
-      // Replicas give up their roles as the log stops, which must start no work.
+      // Replicas give up their roles as the log closes, which must start no work.
       if (!this.#open) return;
       if (event.role !== 'leader') {
         this.#budget.releaseGroup(group);

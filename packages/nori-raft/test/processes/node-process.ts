@@ -4,19 +4,9 @@ import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
-import type { Answers, Command, Failure, NodeOptions, ReadyMessage, Response } from './protocol.js';
+import type { Command, NodeEvent, NodeOptions, Reply, Response, Result } from './protocol.js';
 
 const PACKAGE = fileURLToPath(new URL('../..', import.meta.url));
-
-/** The result of a request. `undefined` means no response: the request may have been executed, or may still be. */
-export type Reply<F extends Command['f']> = { readonly value: Answers[F] } | { readonly failure: Failure } | undefined;
-
-/** How a process ended. */
-export interface Exit {
-  readonly code: number | null;
-  readonly signal: NodeJS.Signals | null;
-  readonly stderr: string;
-}
 
 /** Bundles the node script against the built package. Call `remove` after all processes have exited. */
 export async function buildNodeScript(): Promise<{ readonly path: string; remove(): void }> {
@@ -30,15 +20,17 @@ export async function buildNodeScript(): Promise<{ readonly path: string; remove
 }
 
 export class NodeProcess {
-  readonly exited: Promise<Exit>;
-  /** The node's peer address. */
-  address = '';
+  /** Resolves with the signal or exit code, and the end of the error output. */
+  readonly exited: Promise<string>;
+  /** Rejects if the process exits before its node has opened. */
+  readonly ready: Promise<void>;
+  /** How often a snapshot from the leader has replaced an older state. */
+  catchUps = 0;
   readonly #child: ChildProcess;
-  readonly #waiting = new Map<number, (reply: Reply<Command['f']>) => void>();
+  readonly #waiting = new Map<number, (reply: Reply | undefined) => void>();
   #nextId = 1;
-  #ended = false;
 
-  private constructor(script: string, options: NodeOptions) {
+  constructor(script: string, options: NodeOptions) {
     const child = spawn(process.execPath, [script, JSON.stringify(options)], {
       stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
     });
@@ -46,47 +38,30 @@ export class NodeProcess {
     let stderr = '';
     child.stderr!.on('data', (chunk) => (stderr = `${stderr}${String(chunk)}`.slice(-10_000)));
     child.on('error', () => {});
-    child.on('message', (message) => this.#receive(message as Response));
     this.exited = new Promise((resolve) =>
       child.once('close', (code, signal) => {
-        this.#ended = true;
-        for (const answer of this.#waiting.values()) answer(undefined);
-        this.#waiting.clear();
-        resolve({ code, signal, stderr });
+        for (const settle of this.#waiting.values()) settle(undefined);
+        resolve(`${signal ?? `code ${code}`}\n${stderr}`);
       }),
     );
-  }
-
-  /** Starts a process. Resolves when it is ready or has exited. */
-  static async start(script: string, options: NodeOptions): Promise<NodeProcess | Exit> {
-    const node = new NodeProcess(script, options);
-    const ready = new Promise<void>((resolve) =>
-      node.#child.on('message', (message: ReadyMessage | Response) => {
-        if (!('ready' in message)) return;
-        node.address = message.ready;
-        resolve();
-      }),
-    );
-    return (await Promise.race([ready, node.exited])) ?? node;
-  }
-
-  request<F extends Command['f']>(command: Command & { f: F }, timeoutMs: number): Promise<Reply<F>> {
-    if (this.#ended || !this.#child.connected) return Promise.resolve(undefined);
-    const id = this.#nextId++;
-    return new Promise((resolve) => {
-      const timer = setTimeout(() => answer(undefined), timeoutMs);
-      const answer = (reply: Reply<Command['f']>) => {
-        clearTimeout(timer);
-        this.#waiting.delete(id);
-        resolve(reply as Reply<F>);
-      };
-      this.#waiting.set(id, answer);
-      this.#child.send({ ...command, id }, () => {});
+    this.ready = new Promise((resolve, reject) => {
+      void this.exited.then((exit) => reject(new Error(`${options.id} did not start: ${exit}`)));
+      child.on('message', (message: Response | NodeEvent) => {
+        if (message === 'ready') resolve();
+        else if (message === 'caught-up') this.catchUps++;
+        else this.#waiting.get(message.id)?.(message);
+      });
     });
   }
 
-  #receive(message: Response): void {
-    if ('id' in message) this.#waiting.get(message.id)?.(message as Reply<Command['f']>);
+  /** Resolves with undefined if the process exits first, in which case it may have executed the request. */
+  async request<F extends Command['f']>(command: Command & { f: F }): Promise<Reply<Result<F>> | undefined> {
+    if (!this.#child.connected) return undefined;
+    const id = this.#nextId++;
+    this.#child.send({ ...command, id }, () => {});
+    const reply = await new Promise((resolve) => this.#waiting.set(id, resolve));
+    this.#waiting.delete(id);
+    return reply as Reply<Result<F>> | undefined;
   }
 
   signal(signal: 'SIGSTOP' | 'SIGCONT'): void {
@@ -94,7 +69,7 @@ export class NodeProcess {
   }
 
   /** Kills the process, whether it is paused or not. */
-  async kill(): Promise<Exit> {
+  kill(): Promise<string> {
     this.#child.kill('SIGKILL');
     return this.exited;
   }

@@ -49,7 +49,7 @@ export const SUBSYSTEMS = {
   monitoring: ['/alerts.', '/collector.', 'cluster-health', '/cluster/cluster.', 'dashboard'],
   mutants: ['.mutants.'],
   packaging: ['test/install.', 'test/publish.', 'first-start', 'surroundings', 'traced', '/packed.', 'readme-map'],
-  raft: ['nori-raft/', '/reads.', '/partitions.', '/handover.', 'large-move', 'long-replay'],
+  raft: ['nori-raft/', 'raft-examples', '/reads.', '/partitions.', '/handover.', 'large-move', 'long-replay'],
   scans: ['scan', 'key-ranges', '/ranges.'],
   sdks: ['test/clients/', '/sdk-', 'any-node', 'watch-clients', 'test/browser.', 'keyv', '/testing'],
   security: ['secur', '/pki/', '/cli/user.'],

@@ -109,6 +109,9 @@ importers:
       nori-lsm:
         specifier: workspace:*
         version: link:../packages/nori-lsm
+      nori-raft:
+        specifier: workspace:*
+        version: link:../packages/nori-raft
       nori-testkit:
         specifier: workspace:*
         version: link:../packages/nori-testkit

@@ -48,12 +48,12 @@ test.each([
 ])('%s needs results for all rows', (setup, change) => {
   expect(() => collect(published, [{ ...record, ...change }])).toThrow(`put-16 ran with ${setup}, unlike`);
   const results = [{ ...Object.fromEntries(ROWS.map(({ figure }) => [figure, 1])), fresh: { perSecond: 1 } }];
-  const all = ROWS.map(({ suite, workload }) => ({
+  const all = ROWS.map(({ suite, workload, variants = ['nori', 'etcd'] }) => ({
     ...record,
     ...change,
     suite,
     id: workload,
-    runs: { nori: results, etcd: results },
+    runs: Object.fromEntries(variants.map((variant) => [variant, results])),
   }));
   expect(collect(published, all).published).toMatchObject(change);
 });
@@ -103,6 +103,20 @@ test('a comparison with NoriKV itself fills its own table, and is no loss in the
   const next = collect(published, [encrypted]).published;
   expect(benchmarkBlocks(next).encryption).toContain('| puts, 512 callers | 800/s | 900/s | **0.89** |');
   expect(readmeBlocks(next).losses).not.toContain('800/s');
+});
+
+test('rows select their variants from one run, and a new peer needs no results for other rows', () => {
+  const rates = { nori: 800, follower: 200, 'multi-raft': 900, 'raft-wal': 400, 'raft-boltdb': 100 };
+  const runs = Object.fromEntries(Object.entries(rates).map(([variant, perSecond]) => [variant, [{ perSecond }]]));
+  const commits = { ...record, suite: 'raft', id: 'commit-64', runs, versions: { 'new-peer': '1' } };
+  const log = { ...commits, id: 'log', variants: ['nori'], runs: { nori: [{ firstMib: 33, lastMib: 32 }] } };
+  const next = collect(published, [commits, log]).published;
+  const blocks = benchmarkBlocks(next);
+  expect(next.versions).toEqual({ ...published.versions, 'new-peer': '1' });
+  expect(blocks.raft).toContain('| commits at the leader, 64 callers | 800/s | 400/s | 100/s | 2.00 |');
+  expect(blocks['multi-raft']).toContain('| 800/s | 900/s | **0.89** |');
+  expect(blocks['raft-sizes']).toContain('| log on disk after 5 million commands | 32 MiB |');
+  expect(readmeBlocks(next).losses).toContain('| nori-raft: commits at a follower, 64 callers (measured once) | 200/s');
 });
 
 test('the page has the targets that `norikv bench --targets` checks', () => {

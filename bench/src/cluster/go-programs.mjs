@@ -6,9 +6,9 @@ import { promisify } from 'node:util';
 
 const run = promisify(execFile);
 
-const build = async (name, source) => {
+const build = async (name, source, module = '../go') => {
   const binary = fileURLToPath(new URL(`../../data/bin/${name}`, import.meta.url));
-  const cwd = fileURLToPath(new URL('../go', import.meta.url));
+  const cwd = fileURLToPath(new URL(module, import.meta.url));
   try {
     // Without paths and commit IDs in the binary, all checkouts share the cached packages.
     await run('go', ['build', '-trimpath', '-buildvcs=false', '-o', binary, source], { cwd });
@@ -20,6 +20,7 @@ const build = async (name, source) => {
 
 let generator;
 let etcd;
+let hashicorp;
 
 /** Resolves to the path of the load generator, or rejects with the reason why it cannot be built. */
 export const goClient = () => (generator ??= build('generator', './generator'));
@@ -28,3 +29,13 @@ export const goClient = () => (generator ??= build('generator', './generator'));
 export const etcdServer = async () => process.env.BENCH_ETCD || (etcd ??= build('etcd', 'go.etcd.io/etcd/server/v3'));
 
 export const etcdVersion = async () => /Version: (\S+)/.exec((await run(await etcdServer(), ['--version'])).stdout)[1];
+
+/** @type {() => Promise<string>} It has its own module, so that its dependencies do not change those of etcd. */
+export const hashicorpMember = () => (hashicorp ??= build('hashicorp', '.', '../raft/hashicorp'));
+
+/** @type {() => Promise<Record<string, string>>} Of hashicorp/raft and its log stores. */
+export const hashicorpVersions = async () => {
+  const { stdout } = await run('go', ['version', '-m', await hashicorpMember()]);
+  const modules = stdout.matchAll(/(hashicorp\/raft[\w-]*)\S*\tv(\S+)/g);
+  return Object.fromEntries([...modules].map((match) => match.slice(1)));
+};

@@ -18,8 +18,9 @@ import { ROWS, TABLES } from './rows.mjs';
 const TIMING = ['rounds', 'loads', 'windowMs', 'warmupMs', 'durationS', 'warmupS', 'settleS'];
 const PEERS = [...Object.values(TABLES).flatMap(({ peers }) => peers), MANY_GROUPS];
 
-/** @type {(record: any) => string[]} The first is saved as `nori`. */
-const storesOf = ({ variants }) => variants.filter((variant, at) => at === 0 || PEERS.includes(variant));
+/** @type {(row: import('./rows.mjs').Row, record: any) => string[]} The first is saved as `nori`. */
+const storesOf = (row, { variants }) =>
+  row.variants ?? variants.filter((variant, at) => at === 0 || PEERS.includes(variant));
 
 /** @type {(row: import('./rows.mjs').Row, record: any, published: Published) => string | undefined} */
 const objectionTo = (row, record, published) => {
@@ -30,7 +31,7 @@ const objectionTo = (row, record, published) => {
   if (!/^[\da-f]+$/.test(machine.commit)) return 'the checkout was not clean';
   if (baseline.busyPercent > BUSY_PERCENT_MAX) return 'the machine was busy';
   if (machine.date < (published.sources?.[row.id] ?? published.machine).date) return 'they are newer';
-  for (const store of storesOf(record)) {
+  for (const store of storesOf(row, record)) {
     if (!(store in runs && samplesOf(row, runs[store]).every((sample) => sample > 0)))
       return `${store} was not measured`;
     if (runs[store].some(({ errors = {} }) => Object.keys(errors).length > 0)) return `operations of ${store} failed`;
@@ -63,6 +64,11 @@ export const collect = (old, records) => {
     published.machine = all[0].machine;
     published.versions = Object.assign({}, ...all.map(({ versions }) => versions));
   }
+  // The first result of a new peer sets its version.
+  for (const record of taken.values()) {
+    for (const name in commonOf(record))
+      if (name in record.versions) published.versions[name] ??= record.versions[name];
+  }
   const common = commonOf(published);
   for (const [row, record] of taken) {
     for (const [name, value] of Object.entries(commonOf(record))) {
@@ -77,7 +83,7 @@ export const collect = (old, records) => {
     } = record;
     const rounded = (store) => samplesOf(row, runs[store]).map((sample) => +sample.toPrecision(4));
     published.samples[row.id] = Object.fromEntries(
-      storesOf(record).map((store, at) => [at === 0 ? 'nori' : store, rounded(store)]),
+      storesOf(row, record).map((store, at) => [at === 0 ? 'nori' : store, rounded(store)]),
     );
     const timing = TIMING.flatMap((name) => (name in plan ? `${name} ${plan[name]}` : [])).join(', ');
     published.sources[row.id] = { commit, date, kernel, node, syncMs: +baseline.syncMs.toPrecision(2), timing };

@@ -6,7 +6,8 @@ import { MANY_GROUPS } from '../runner/peers.mjs';
 import { grid } from '../runner/report.mjs';
 import { NODES, TARGETS } from '../suites/targets.mjs';
 import { ratioChart } from './chart.mjs';
-import { ROWS, TABLES, TARGET_ROWS } from './rows.mjs';
+import { RAFT_SIZE_ROWS, ROWS, TABLES, TARGET_ROWS } from './rows.mjs';
+import { RUNS } from './runs.mjs';
 
 /**
  * @typedef {import('./collect.mjs').Published} Published
@@ -18,7 +19,14 @@ import { ROWS, TABLES, TARGET_ROWS } from './rows.mjs';
 const HEADLINE = ['put-1', 'put-16', 'put-64', 'put-512', 'get-64', 'get-512', 'load', 'scan', 'one-put', 'one-get'];
 /** The README promises this many rounds for each figure of its headline. */
 const HEADLINE_ROUNDS_MIN = 3;
-const STORES = { etcd: 'etcd', redis: 'Valkey', 'classic-level': 'LevelDB', lmdb: 'LMDB' };
+const STORES = {
+  etcd: 'etcd',
+  redis: 'Valkey',
+  'classic-level': 'LevelDB',
+  lmdb: 'LMDB',
+  'raft-wal': 'hashicorp/raft, raft-wal',
+  'raft-boltdb': 'hashicorp/raft, Bolt',
+};
 const NAMES = {
   ...STORES,
   one: 'One worker',
@@ -26,6 +34,7 @@ const NAMES = {
   plaintext: 'Not encrypted',
   uncompressed: 'Not compressed',
   undelayed: 'Page cache',
+  'multi-raft': 'MultiRaft',
 };
 const OWN_NAMES = {
   workers: 'Four workers',
@@ -34,8 +43,21 @@ const OWN_NAMES = {
   encryption: 'Encrypted',
   compression: 'LZ4',
   'disk-reads': 'Delayed',
+  raft: 'RaftNode',
+  'multi-raft': 'RaftNode',
 };
-const PROGRAMS = ['etcd', 'valkey', 'ioredis', 'classic-level', 'lmdb'];
+/** By suite, the prefix of a row that measures a library instead of the server. */
+const LIBRARIES = { storage: 'nori-lsm: ', raft: 'nori-raft: ' };
+const PROGRAMS = [
+  'etcd',
+  'valkey',
+  'ioredis',
+  'classic-level',
+  'lmdb',
+  'hashicorp/raft',
+  'hashicorp/raft-wal',
+  'hashicorp/raft-boltdb',
+];
 const LINE_MAX = 120;
 
 /** @type {(published: Published, row: Row) => Record<string, any>} When and where a row was measured. */
@@ -70,6 +92,8 @@ export const resultOf = (row, { samples: { [row.id]: samples } }, own = 'nori') 
 const digits = (ratio, scale = ratio) => ratio.toFixed(scale < 10 ? 2 : 0);
 /** @type {(result: Result, store: string) => string} */
 const cell = ({ figures, format }, store) => (store in figures ? format(figures[store]) : '');
+/** @type {(name: string) => string} */
+const unpublished = (name) => `No result is published. \`npm run bench -- publish ${name}\` measures this table.`;
 /** @type {(text: string) => string} */
 const wrapped = (text) => text.replace(new RegExp(`(.{1,${LINE_MAX}})(?: |$)`, 'g'), '$1\n').trimEnd();
 
@@ -97,14 +121,22 @@ const comparisonOf = (published, results, columns, name) => {
       sourceOf(published, result).commit,
     ];
   });
-  if (rows.length === 0) return `No result is published. \`npm run bench -- publish ${name}\` measures this table.`;
+  if (rows.length === 0) return unpublished(name);
   return gridOf(published, ['Workload', ...Object.values(columns), 'Advantage'], rows);
 };
 
 /** @type {(published: Published, name: string) => string} */
 const tableOf = (published, name) => {
   const peers = Object.fromEntries(TABLES[name].peers.map((peer) => [peer, NAMES[peer]]));
-  return comparisonOf(published, resultsOf(published, name), { nori: OWN_NAMES[name] ?? 'NoriKV', ...peers }, name);
+  const run = name in RUNS ? name : TABLES[name].rows[0].suite;
+  return comparisonOf(published, resultsOf(published, name), { nori: OWN_NAMES[name] ?? 'NoriKV', ...peers }, run);
+};
+
+/** @type {(published: Published) => string} */
+const raftSizesOf = (published) => {
+  const results = RAFT_SIZE_ROWS.filter(({ id }) => id in published.samples).map((row) => resultOf(row, published));
+  const rows = results.map((result) => [result.what, cell(result, 'nori'), sourceOf(published, result).commit]);
+  return rows.length === 0 ? unpublished('raft') : gridOf(published, ['Measured', 'RaftNode'], rows);
 };
 
 /** @type {(published: Published) => string} */
@@ -123,9 +155,10 @@ const setupOf = (published) => {
     runs.set(run, [...(runs.get(run) ?? []), syncMs]);
   }
   const rows = [...runs].map(([run, syncs]) => [...run.split('\n'), `${median(syncs).toPrecision(2)} ms`]);
+  const programs = PROGRAMS.filter((name) => name in versions);
   const text =
     `The machine had ${machine.cores} cores (${machine.processor}) and ${machine.memoryGiB} GiB. The peers were ` +
-    `${PROGRAMS.map((name) => `${name} ${versions[name]}`).join(', ')}.`;
+    `${programs.map((name) => `${name} ${versions[name]}`).join(', ')}.`;
   const head = ['Commit', "NoriKV's settings", 'Date', 'Kernel', 'Node.js', 'Synced 1 KiB append'];
   return `${wrapped(text)}\n\n${grid(head, rows)}`;
 };
@@ -182,6 +215,7 @@ export const benchmarkBlocks = (published) => ({
   setup: setupOf(published),
   ...Object.fromEntries(Object.keys(TABLES).map((name) => [name, tableOf(published, name)])),
   groups: manyGroupsOf(published),
+  'raft-sizes': raftSizesOf(published),
   projection: projectionOf(published),
   ...targetBlocks(published),
 });
@@ -206,9 +240,7 @@ export const readmeBlocks = (published) => {
     return [[label, cell(result, own), `${NAMES[peer]}: ${cell(result, peer)}`, sourceOf(published, result).commit]];
   };
   const losses = [
-    ...results.flatMap((result) =>
-      lossOf(result, 'nori', TABLES.storage.peers.includes(result.peer) ? 'nori-lsm: ' : ''),
-    ),
+    ...results.flatMap((result) => lossOf(result, 'nori', LIBRARIES[result.suite] ?? '')),
     ...manyGroupsResults(published).flatMap((result) => lossOf(result, MANY_GROUPS, '24 Raft groups: ')),
   ];
   return {

@@ -1,5 +1,6 @@
 // The rows of bench/README.md: their text, and the workloads that measure them.
 import { fineMilliseconds, mebibytes, microseconds, milliseconds, percent, rate, seconds, times } from '../figures.mjs';
+import { HASHICORP } from '../raft/members.mjs';
 import { TARGETS } from '../suites/targets.mjs';
 import { scanRateWhen } from '../suites/ycsb.mjs';
 
@@ -7,7 +8,8 @@ import { scanRateWhen } from '../suites/ycsb.mjs';
  * @typedef {Record<string, number[]>} Samples By store. Samples with the same index were measured in one round.
  * @typedef {{ format(figure: number): string, smallerIsBetter?: boolean }} Unit
  * @typedef {{ suite: string, workload: string, figure: string | ((result: any) => number) }} Source
- * @typedef {Unit & Source & { id: string, what: string }} Row
+ * @typedef {Unit & Source & { id: string, what: string, variants?: string[] }} Row `variants` selects some of the
+ *   workload's, the judged one first.
  */
 
 /** @type {Unit} */
@@ -20,6 +22,13 @@ const from = (suite, workload, figure = 'perSecond') => ({ suite, workload, figu
 
 /** @type {(id: string, what: string, source: Source, unit?: Unit) => Row} */
 const row = (id, what, source, unit = RATE) => ({ id, what, ...source, ...unit });
+
+/** @type {(id: string, where: string, variants: string[]) => Row[]} */
+const commitRows = (id, where, variants) =>
+  [
+    row(`${id}-64`, `commits at ${where}, 64 callers`, from('raft', 'commit-64')),
+    row(`${id}-1`, `commit at ${where}: median latency`, from('raft', 'commit-1', 'p50Ms'), cost(fineMilliseconds)),
+  ].map((each) => ({ ...each, variants }));
 
 /** @type {Record<string, { peers: string[], rows: Row[] }>} */
 export const TABLES = {
@@ -142,7 +151,24 @@ export const TABLES = {
       row('lsm-open', 'opening 1 GiB', from('storage', 'open', 'seconds'), cost(seconds)),
     ],
   },
+  raft: {
+    peers: HASHICORP,
+    rows: [
+      ...commitRows('raft-leader', 'the leader', ['nori', ...HASHICORP]),
+      ...commitRows('raft-follower', 'a follower', ['follower', ...HASHICORP]),
+    ],
+  },
+  'multi-raft': { peers: ['multi-raft'], rows: commitRows('multi-raft', 'the leader', ['nori', 'multi-raft']) },
 };
+
+/** @type {Row[]} RaftNode's use of memory and disk, which has no peer. */
+export const RAFT_SIZE_ROWS = [
+  ['raft-sender', 'peak additional memory to write and send a snapshot of 500 MB', 'snapshot', 'senderMib'],
+  ['raft-receiver', 'peak additional memory to receive and restore it', 'snapshot', 'receiverMib'],
+  ['raft-log-first', 'log on disk after 500,000 commands', 'log', 'firstMib'],
+  ['raft-log-last', 'log on disk after 5 million commands', 'log', 'lastMib'],
+  ['raft-log-peak', 'log on disk at its peak', 'log', 'peakMib'],
+].map(([id, what, workload, figure]) => row(id, what, from('raft', workload, figure), cost(mebibytes)));
 
 /** @type {(Source & { id: string })[]} The cells of the design targets' tables, which have no peer. */
 export const TARGET_ROWS = TARGETS.flatMap(({ id }) =>
@@ -153,4 +179,4 @@ export const TARGET_ROWS = TARGETS.flatMap(({ id }) =>
 );
 
 /** @type {(Source & { id: string })[]} Everything that published.json holds. */
-export const ROWS = [...Object.values(TABLES).flatMap(({ rows }) => rows), ...TARGET_ROWS];
+export const ROWS = [...Object.values(TABLES).flatMap(({ rows }) => rows), ...RAFT_SIZE_ROWS, ...TARGET_ROWS];

@@ -25,4 +25,5 @@ export const RUNS = {
   'after-idle': ['after-idle'],
   workers: ['workers put get scan'],
   storage: ['storage put-batch put-durable get-sync get-awaited iterate', 'storage load open --rounds 1'],
+  raft: ['raft'],
 };

@@ -1,5 +1,5 @@
 // The stores that NoriKV is compared with, and whether they can run here.
-import { etcdVersion } from '../cluster/go-programs.mjs';
+import { etcdVersion, hashicorpVersions } from '../cluster/go-programs.mjs';
 import { findRedis } from '../cluster/peers.mjs';
 import { runChild } from '../storage/children.mjs';
 import { inEmptyDirectory } from '../storage/directories.mjs';
@@ -25,6 +25,8 @@ export const PROBES = {
   },
   'classic-level': embedded('classic-level'),
   lmdb: embedded('lmdb'),
+  'raft-wal': hashicorpVersions,
+  'raft-boltdb': hashicorpVersions,
   [MANY_GROUPS]: async () => ({}),
 };
 

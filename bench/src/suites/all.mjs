@@ -12,6 +12,7 @@ import { everyday } from './everyday.mjs';
 import { failover } from './failover.mjs';
 import { grpc } from './grpc.mjs';
 import { placement } from './placement.mjs';
+import { raft } from './raft.mjs';
 import { restore } from './restore.mjs';
 import { sdks } from './sdks.mjs';
 import { snapshots } from './snapshots.mjs';
@@ -51,4 +52,5 @@ export const SUITES = {
   backup,
   restore,
   storage,
+  raft,
 };

@@ -16,6 +16,9 @@ const UNKNOWN_PER_KEY = 4;
 /** Commands between two node faults, which show that the cluster has recovered. */
 const COMMANDS_BETWEEN_FAULTS = 20;
 
+/** Shorter than the tests' timeouts, which would report neither the faults nor the nodes' state. */
+const ROUND_TIMEOUT_MS = 170_000;
+
 export interface RoundOptions {
   readonly seed: number;
   /** The shortest and the longest duration of a fault. */
@@ -110,8 +113,16 @@ class FaultRound {
 export async function runFaultRound(cluster: ProcessCluster, options: RoundOptions): Promise<void> {
   const round = new FaultRound(cluster, options);
   const report = (): string => [`NORI_SEED=${options.seed}`, ...round.log].join('\n');
-  await Promise.race([round.run(), cluster.broken]).catch((cause: Error) => {
-    throw new Error(`${report()}\n${cause.message}`, { cause });
+  let timer: NodeJS.Timeout | undefined;
+  const late = new Promise((resolve) => (timer = setTimeout(resolve, ROUND_TIMEOUT_MS))).then(async () => {
+    throw new Error(`The round did not end:\n${await cluster.describe()}`);
   });
+  try {
+    await Promise.race([round.run(), cluster.broken, late]);
+  } catch (cause) {
+    throw new Error(`${report()}\n${(cause as Error).message}`, { cause });
+  } finally {
+    clearTimeout(timer);
+  }
   if (process.env.NORI_VERBOSE !== undefined) console.log(report());
 }

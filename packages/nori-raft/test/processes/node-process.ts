@@ -26,6 +26,8 @@ export class NodeProcess {
   readonly ready: Promise<void>;
   /** How often a snapshot from the leader has replaced an older state. */
   catchUps = 0;
+  /** The end of the error output. */
+  stderr = '';
   readonly #child: ChildProcess;
   readonly #waiting = new Map<number, (reply: Reply | undefined) => void>();
   #nextId = 1;
@@ -35,13 +37,12 @@ export class NodeProcess {
       stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
     });
     this.#child = child;
-    let stderr = '';
-    child.stderr!.on('data', (chunk) => (stderr = `${stderr}${String(chunk)}`.slice(-10_000)));
+    child.stderr!.on('data', (chunk) => (this.stderr = `${this.stderr}${String(chunk)}`.slice(-10_000)));
     child.on('error', () => {});
     this.exited = new Promise((resolve) =>
       child.once('close', (code, signal) => {
         for (const settle of this.#waiting.values()) settle(undefined);
-        resolve(`${signal ?? `code ${code}`}\n${stderr}`);
+        resolve(`${signal ?? `code ${code}`}\n${this.stderr}`);
       }),
     );
     this.ready = new Promise((resolve, reject) => {
@@ -62,6 +63,10 @@ export class NodeProcess {
     const reply = await new Promise((resolve) => this.#waiting.set(id, resolve));
     this.#waiting.delete(id);
     return reply as Reply<Result<F>> | undefined;
+  }
+
+  get pendingRequests(): number {
+    return this.#waiting.size;
   }
 
   signal(signal: 'SIGSTOP' | 'SIGCONT'): void {

@@ -156,8 +156,18 @@ export class ProcessCluster {
       const found = await Promise.race([this.broken, find()]);
       if (found) return found;
     }
-    const statuses = await Promise.all(IDS.map((id) => Promise.race([this.status(id), sleep(1000)])));
-    throw new Error(`Timed out waiting until ${what}:\n${statuses.map((each) => JSON.stringify(each)).join('\n')}`);
+    throw new Error(`Timed out waiting until ${what}:\n${await this.describe()}`);
+  }
+
+  /** The state of each process, for a failure report. */
+  async describe(): Promise<string> {
+    const texts = IDS.map(async (id) => {
+      const node = this.#nodes.get(id);
+      if (node === undefined) return `${id}: not started`;
+      const status = JSON.stringify(await Promise.race([this.status(id), sleep(2000)])) ?? 'no response';
+      return `${id}: ${node.pendingRequests} pending requests, ${status}\n${node.stderr}`;
+    });
+    return (await Promise.all(texts)).join('\n');
   }
 
   async close(): Promise<void> {

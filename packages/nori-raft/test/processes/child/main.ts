@@ -89,6 +89,7 @@ const node = await RaftNode.open({
 void node.failed.then(exit);
 node.on('warning', (message) => {
   if (/different (states|commands)|After restore/.test(message)) exit({ code: 'DIVERGED', message });
+  console.error(message);
 });
 process.on('message', ({ id, ...command }: Request) => {
   execute(command).then(

@@ -20,12 +20,18 @@ export const NODE_FAULTS: Readonly<Record<string, Fault>> = {
   'kill until a snapshot is needed': async (cluster, id, _durationMs, rng) => {
     const other = rng.pick(othersOf(id));
     const { catchUps } = cluster;
-    for (let commands = 200; cluster.catchUps === catchUps; commands *= 2) {
-      await cluster.kill(id);
+    const advance = async (at: string, commands: number) => {
       const target = (await cluster.status(other))!.appliedIndex + commands;
-      await cluster.untilStatus(other, ({ appliedIndex }) => appliedIndex >= target);
+      await cluster.untilStatus(at, ({ appliedIndex }) => appliedIndex >= target);
+    };
+    for (let commands = 200; ; commands *= 2) {
+      await cluster.kill(id);
+      await advance(other, commands);
       await cluster.startNode(id);
-      await cluster.untilStatus(id, ({ appliedIndex }) => appliedIndex >= target);
+      await advance(id, 0);
+      if (cluster.catchUps > catchUps) return;
+      // After an earlier snapshot, the leader reserves its whole log for this node until it has seen it keep up.
+      await advance(id, commands);
     }
   },
   pause: async (cluster, id, durationMs) => {

@@ -119,6 +119,12 @@ test('rows select their variants from one run, and a new peer needs no results f
   expect(readmeBlocks(next).losses).toContain('| nori-raft: commits at a follower, 64 callers (measured once) | 200/s');
 });
 
+test('the rows of nori-raft may come from another processor, which the page names', () => {
+  const log = { suite: 'raft', id: 'log', variants: ['nori'], runs: { nori: [{ lastMib: 32 }] } };
+  const next = collect(published, [{ ...record, ...log, machine: { ...machine, processor: 'Other' } }]).published;
+  expect(benchmarkBlocks(next).setup).toMatch(/another\sprocessor\s.*Other/s);
+});
+
 test('the page has the targets that `norikv bench --targets` checks', () => {
   expect(TARGETS).toMatchObject(CHECKED.map(({ perNodePerS, p95Ms }) => ({ perNodePerS, p95Ms })));
 });

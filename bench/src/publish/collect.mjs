@@ -71,8 +71,10 @@ export const collect = (old, records) => {
   }
   const common = commonOf(published);
   for (const [row, record] of taken) {
+    // No other table is compared with those of nori-raft, so they name their own processor.
+    const own = row.suite === 'raft' ? { processor: record.machine.processor } : {};
     for (const [name, value] of Object.entries(commonOf(record))) {
-      if (common[name] === value) continue;
+      if (common[name] === value || name in own) continue;
       throw new Error(`${row.id} ran with ${name} ${value}, unlike other rows; measure all rows with one setup`);
     }
     const {
@@ -86,7 +88,7 @@ export const collect = (old, records) => {
       storesOf(row, record).map((store, at) => [at === 0 ? 'nori' : store, rounded(store)]),
     );
     const timing = TIMING.flatMap((name) => (name in plan ? `${name} ${plan[name]}` : [])).join(', ');
-    published.sources[row.id] = { commit, date, kernel, node, syncMs: +baseline.syncMs.toPrecision(2), timing };
+    published.sources[row.id] = { commit, date, kernel, node, syncMs: +baseline.syncMs.toPrecision(2), timing, ...own };
   }
   return { published, replaced: [...taken.keys()].map(({ id }) => id), refused };
 };

@@ -156,11 +156,14 @@ const setupOf = (published) => {
   }
   const rows = [...runs].map(([run, syncs]) => [...run.split('\n'), `${median(syncs).toPrecision(2)} ms`]);
   const programs = PROGRAMS.filter((name) => name in versions);
+  const processors = new Set(measuredRows(published).map((row) => sourceOf(published, row).processor));
+  const others = [...processors].filter((processor) => processor !== machine.processor);
+  const exception = others.length === 0 ? '' : ` Embedded Raft ran on another processor (${others.join('; ')}).`;
   const text =
     `The machine had ${machine.cores} cores (${machine.processor}) and ${machine.memoryGiB} GiB. The peers were ` +
     `${programs.map((name) => `${name} ${versions[name]}`).join(', ')}.`;
   const head = ['Commit', "NoriKV's settings", 'Date', 'Kernel', 'Node.js', 'Synced 1 KiB append'];
-  return `${wrapped(text)}\n\n${grid(head, rows)}`;
+  return `${wrapped(text + exception)}\n\n${grid(head, rows)}`;
 };
 
 /** @type {(published: Published) => string} */

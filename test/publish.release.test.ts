@@ -5,7 +5,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { build } from 'esbuild';
-import { freePort } from 'nori-testkit';
+import { freePort, freePorts } from 'nori-testkit';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { NodeProcess } from '../packages/norikv-server/test/node-process.js';
 import { commandRunner } from './command-runner.js';
@@ -77,8 +77,13 @@ afterAll(async () => {
 const runExample = async (folder: string, dir: string): Promise<string> => {
   const [, example] = /```(?:js|ts)\n(.*?)```/s.exec(readText(`packages/${folder}/README.md`)) ?? [];
   if (example === undefined) throw new Error(`The README of ${folder} has no example`);
+  let contents = example.replace('127.0.0.1:7447', node?.rpc ?? '');
+  if (folder === 'nori-raft') {
+    const ports = await freePorts(4);
+    contents = contents.replace(/\b[78]00\d\b/g, () => String(ports.pop()));
+  }
   await build({
-    stdin: { contents: example.replace('127.0.0.1:7447', node?.rpc ?? ''), loader: 'ts' },
+    stdin: { contents, loader: 'ts' },
     outfile: join(dir, 'main.mjs'),
     format: 'esm',
     target: 'node20',
@@ -92,7 +97,7 @@ const runExample = async (folder: string, dir: string): Promise<string> => {
   for (const stream of [child.stdout, child.stderr]) {
     stream.on('data', (chunk) => {
       output += String(chunk);
-      // The example of nori-swim runs until it is stopped.
+      // The examples of nori-raft and nori-swim run until they are stopped.
       if (output.includes('listens on')) child.kill('SIGINT');
     });
   }

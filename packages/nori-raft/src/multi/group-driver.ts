@@ -172,6 +172,11 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     return this.applyControl.state;
   }
 
+  /** The error for proposals while the node's disk is full or stalled. */
+  get diskRefusal(): RaftError | undefined {
+    return this.#host.disk.refusal;
+  }
+
   /** The error for requests while applying is suspended. */
   get #suspension(): RaftError | undefined {
     return this.applyControl.isSuspended ? applySuspended(this.groupId, this.applyState) : undefined;

@@ -196,7 +196,7 @@ export class NodeDriver implements ProposerHost {
   get #unavailability(): string | undefined {
     if (this.stopped !== undefined) return this.stopped.message;
     if (this.group === undefined) return this.#joinProblem;
-    return leaderProblem(this.group, this.network);
+    return this.group.diskRefusal?.message ?? leaderProblem(this.group, this.network);
   }
 
   get problem(): string | undefined {

@@ -41,8 +41,10 @@ const EXTENSIONS = {
 const EXTENSION_NAMES = Object.keys(EXTENSIONS);
 
 const extensionCodec = new ExtensionCodec();
-Object.values(EXTENSIONS).forEach((restore, type) => {
-  extensionCodec.register({ type, encode: () => null, decode: (data) => restore(decodeValue(data) as never) });
+Object.entries(EXTENSIONS).forEach(([name, restore], type) => {
+  const isRaw = name === 'Uint8Array' || name === 'Buffer';
+  const decodeData = (data: Uint8Array): unknown => restore((isRaw ? data : decodeValue(data)) as never);
+  extensionCodec.register({ type, encode: () => null, decode: decodeData });
 });
 
 /** Why a value cannot be encoded. The path grows while this passes the enclosing values. */
@@ -62,7 +64,7 @@ class ValueEncoder {
 
   encode(value: unknown): Uint8Array {
     try {
-      return this.#encoder.encode(this.#prepare(value, 0));
+      return this.#bytesOf(this.#prepare(value, 0));
     } catch (error) {
       if (!(error instanceof Unencodable)) throw error;
       throw new TypeError(`${this.#name}${error.path.slice(0, 200)} ${error.message}`);
@@ -148,7 +150,12 @@ class ValueEncoder {
   }
 
   #extension(name: keyof typeof EXTENSIONS, payload: unknown): ExtData {
-    return new ExtData(EXTENSION_NAMES.indexOf(name), this.#encoder.encode(payload));
+    return new ExtData(EXTENSION_NAMES.indexOf(name), isBytes(payload) ? payload : this.#bytesOf(payload));
+  }
+
+  /** Small Buffers share a pool, which saves an allocation outside the heap for each command. */
+  #bytesOf(prepared: unknown): Uint8Array {
+    return Buffer.from(this.#encoder.encodeSharedRef(prepared));
   }
 }
 

@@ -112,11 +112,12 @@ export class Proposer {
     this.#firstDeadlineMs = 0;
   };
 
-  /** Sends what is due at the end of this event loop iteration. */
+  /** Sends what is due: behind other batches at the end of this event loop iteration, and otherwise at once. */
   schedule(): void {
     if (this.#isScheduled || this.isIdle) return;
     this.#isScheduled = true;
-    this.#settings.clock.nextTurn(this.#flush);
+    if (this.#inflight.length === 0) void Promise.resolve().then(this.#flush);
+    else this.#settings.clock.nextTurn(this.#flush);
   }
 
   readonly #flush = (): void => {

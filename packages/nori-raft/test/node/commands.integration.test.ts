@@ -194,3 +194,27 @@ test('calls refuse mistaken arguments', async () => {
   expect(await errorOf(n1.propose({ f() {} }))).toMatch(/^RAFT_INVALID_COMMAND/);
   expect(() => n1.node.on('error', () => {})).toThrow(/no event "error"/);
 });
+
+test('a full disk is reported, and the node continues once it has space', async () => {
+  const [, n1] = await Cluster.start(1);
+  const fault = n1.fs.inject({ on: 'write', code: 'IO_NO_SPACE', times: Number.POSITIVE_INFINITY });
+  expect(await errorOf(n1.propose('a', { timeoutMs: 500 }))).toMatch(/^RAFT_OUTCOME_UNKNOWN/);
+  expect(await errorOf(n1.propose('b', { timeoutMs: 500 }))).toMatch(/^RAFT_TIMEOUT.*(space|full)/);
+  expect(n1.node.status().problem).toMatch(/space|full/);
+  fault.remove();
+  await n1.propose('c');
+  expect([await n1.read(), n1.node.status().problem]).toEqual([['a', 'c'], undefined]);
+});
+
+test('the queue is bounded, and timeouts empty it', async () => {
+  const cluster = new Cluster(2);
+  const [n1, n2] = cluster.hosts;
+  await n1.start();
+  const large = new Uint8Array(4 * 1024 * 1024 - 10);
+  const errors = await cluster.run(
+    Promise.all(numbers(64).map(() => errorOf(n1.node.propose(large, { timeoutMs: 10 })))),
+  );
+  expect(errors.map((error) => error.split(':')[0])).toEqual([...new Array(63).fill('RAFT_TIMEOUT'), 'RAFT_BUSY']);
+  await n2.start();
+  expect([await n1.propose(large), await n2.propose(large)]).toEqual([1, 2]);
+});

@@ -2,7 +2,7 @@
 export { RaftError, type RaftErrorCode } from './errors.js';
 export type { CallOptions } from './multi/requests/waiter.js';
 export { type CommandCodec, CommandRejected, type Machine } from './node/machine.js';
-export type { RaftNodeOptions, RecoverOptions } from './node/options.js';
+export type { NodeOptions, RaftNodeOptions, RecoverOptions } from './node/options.js';
 export { RaftNode, type RaftNodeEvents } from './node/raft-node.js';
 export type { MemberStatus, RaftNodeStatus } from './node/status.js';
 export type { PeerCertificates, PeerTlsOptions } from './tcp/options.js';

@@ -31,6 +31,11 @@ export interface Machine<Command = unknown, Result = unknown, State = unknown> {
    * A start then continues after that command. Without it, each start restores a snapshot and applies the rest again.
    */
   appliedIndex?(): number | Promise<number>;
+  /**
+   * Raise this when the format of your snapshots changes. Within one version, the node checks that `snapshot` returns
+   * the value that was just restored, and that members have equal values. Default 0.
+   */
+  readonly snapshotVersion?: number;
 }
 
 /** Converts commands to bytes and back. All members need the same one, for as long as their logs hold its commands. */

@@ -16,7 +16,7 @@ export async function addMember(node: NodeDriver, id: string, address: string, o
   const deadline = waits.deadline(options);
   const catchUpDeadline = waits.deadline(options, CATCH_UP_MS);
   const find = (): Member | undefined => memberById(runner.state.table, id);
-  if ((await node.read(find, deadline)) === undefined) {
+  if ((await node.reader.read(find, deadline)) === undefined) {
     const { incarnation, clusterId } = await contact(node, id, address, deadline);
     if (clusterId !== '' && clusterId !== network.clusterId) {
       throw invalid(
@@ -58,7 +58,7 @@ async function contact(node: NodeDriver, id: string, address: string, deadline: 
   try {
     network.announce();
     const onTimeout = (): string =>
-      `Cannot reach ${network.describe(id)}, so it was not added. Start it first, with an empty directory.`;
+      `Cannot reach ${network.describe(id)}, so it was not added. Check its ID and address, and start it first.`;
     const report = await waits.until(deadline, () => network.connectedTo(id), onTimeout);
     if (report.address === address) return report;
     throw invalid(
@@ -72,7 +72,7 @@ async function contact(node: NodeDriver, id: string, address: string, deadline: 
 export async function removeMember(node: NodeDriver, id: string, options: CallOptions): Promise<void> {
   const { network, proposer, runner, waits } = node;
   const deadline = waits.deadline(options);
-  const table = await node.read(() => runner.state.table, deadline);
+  const table = await node.reader.read(() => runner.state.table, deadline);
   const member = memberById(table, id);
   if (member === undefined) {
     if (table.removed.some((former) => former.id === id)) return;
@@ -82,8 +82,9 @@ export async function removeMember(node: NodeDriver, id: string, options: CallOp
   const isLast = (): RaftError => invalid(`${id} is the last member, and cannot be removed.`);
   if (table.members.length === 1) throw isLast();
   const onTimeout = (): string =>
-    `${id} was not removed, because no majority of the other voters is up. Remove those that are down first.`;
-  await waits.until(deadline, () => hasQuorumWithout(node.group!, network, member), onTimeout);
+    `${id} was not removed, because no majority of the other voters is up and current. Remove the faulty ones first.`;
+  const { appliedIndex } = node.group!;
+  await waits.until(deadline, () => hasQuorumWithout(node.group!, network, member, appliedIndex), onTimeout);
   try {
     if (!member.isLeaving) await proposer.propose({ type: 'leave', replicaId }, waits.remaining(deadline));
     if (memberByReplica(runner.state.table, replicaId)?.isLeaving === false) throw isLast();

@@ -37,8 +37,11 @@ export interface ReplicaProgress {
   readonly commitTerm: number;
   readonly lastIndex: number;
   readonly lastTerm: number;
+  /** Of the leader's snapshot that its machine is restoring; 0: none. */
+  readonly restoringIndex: number;
   /** Of its newest snapshot, if that holds a value; otherwise 0. */
   readonly snapshotIndex: number;
+  readonly snapshotVersion: number;
   readonly snapshotChecksum: number;
 }
 
@@ -49,7 +52,9 @@ export const NO_PROGRESS: ReplicaProgress = {
   commitTerm: 0,
   lastIndex: 0,
   lastTerm: 0,
+  restoringIndex: 0,
   snapshotIndex: 0,
+  snapshotVersion: 0,
   snapshotChecksum: 0,
 };
 

@@ -1,27 +1,30 @@
+import { resolve } from 'node:path';
 import { RaftError } from '../errors.js';
 import type { GroupDriver } from '../multi/group-driver.js';
 import { MultiRaft } from '../multi/multi-raft.js';
 import type { RaftEvent } from '../multi/ports.js';
-import type { Waiter } from '../multi/requests/waiter.js';
 import { type JoinStep, nextJoinStep } from './cluster/joining.js';
 import { MemberReconciler } from './cluster/member-reconciler.js';
 import { checkOtherCluster, checkSameCluster } from './cluster/peer-checks.js';
 import { PeerNetwork, type PeerReport } from './cluster/peer-network.js';
+import { RestorePins } from './cluster/restore-pins.js';
+import { ForwardedBatches } from './commands/forwarded-batches.js';
 import { MachineRunner } from './commands/machine-runner.js';
 import { Proposer, type ProposerHost } from './commands/proposer.js';
+import { Reader } from './commands/reader.js';
+import { Health } from './health.js';
 import { type CommandCodec, type Machine, messageOf } from './machine.js';
-import { FIRST_REPLICA_ID, memberById } from './members.js';
-import { type Batch, NO_PROGRESS, type ReplicaProgress } from './messages.js';
+import { FIRST_REPLICA_ID, type MemberTable, memberById } from './members.js';
+import { NO_PROGRESS, type ReplicaProgress } from './messages.js';
 import { type NodeSettings, randomId } from './options.js';
-import { leaderProblem, peerListProblem } from './status.js';
 import { REPLACE_MEMBER } from './storage/checked-file.js';
 import { GROUP_ID, type NodeDirectory } from './storage/node-directory.js';
 import { COMMAND_BYTES_MAX } from './values.js';
-import { type Deadline, Waits } from './waits.js';
+import { Waits } from './waits.js';
 
 const TICKS_PER_TIMEOUT = 20;
-/** Election timeouts for which a problem lasts before it becomes a warning. An election after a start takes up to 4. */
-const WARN_AFTER_TIMEOUTS = { joining: 2, member: 6 };
+/** Election timeouts between the retries of a failed snapshot. */
+const SNAPSHOT_RETRY_TIMEOUTS = 60;
 /** Members that return within this time catch up from the log, as far as its size limit allows. */
 const KEEP_LOG_MS = 30_000;
 
@@ -46,20 +49,21 @@ export class NodeDriver implements ProposerHost {
   readonly network: PeerNetwork;
   readonly runner: MachineRunner;
   readonly proposer: Proposer;
+  readonly reader: Reader;
   readonly waits: Waits;
+  readonly health: Health = new Health(this);
   group: GroupDriver | undefined;
   /** Why the node has stopped. */
   stopped: RaftError | undefined;
   readonly #directory: NodeDirectory;
   readonly #listener: DriverListener;
-  /** What the latest announcement of each member has revealed. */
-  readonly #findings = new Map<string, string>();
+  readonly #forwarded = new ForwardedBatches();
+  readonly #restorePins = new RestorePins();
   #raft: MultiRaft | undefined;
   #reconciler: MemberReconciler | undefined;
   #timer: { cancel(): void } | undefined;
   #ticks = 0;
-  #problemTimeouts = 0;
-  #joinProblem = 'The node is starting.';
+  #isEligible = true;
   #joining: Promise<void> | undefined;
   #closing: Promise<void> | undefined;
 
@@ -75,6 +79,7 @@ export class NodeDriver implements ProposerHost {
     this.#directory = directory;
     this.#listener = listener;
     this.waits = new Waits(settings);
+    this.reader = new Reader(this, this.waits);
     this.proposer = new Proposer(settings, this);
     this.runner = new MachineRunner(settings, machine, codec, directory, {
       onBatch: (batch, results) => this.proposer.applied(batch, results),
@@ -85,8 +90,9 @@ export class NodeDriver implements ProposerHost {
     this.network = new PeerNetwork(settings, directory.log.incarnation, {
       progress: () => this.#progress(),
       onReport: (report) => this.#onReport(report),
-      onBatch: (batch, data) => this.#appendForwarded(batch, data),
-      onRemoved: (by) => this.#fence(removed(settings, by)),
+      onBatch: (batch, data) => this.group && this.#forwarded.append(this.group, this.runner.state, batch, data),
+      onTable: (table) => this.#storeTable(table),
+      onRemoved: (by) => this.#fence(removed(settings, this.network.table, by)),
       // By now `MultiRaft.close` has ended the group. It closes the log next, whose lock must outlast all writes.
       onClose: () => this.runner.close().then(() => directory.settled()),
       warn,
@@ -143,13 +149,15 @@ export class NodeDriver implements ProposerHost {
     const { settings } = this;
     const { table } = step;
     const clusterId = step.type === 'join' ? step.clusterId : randomId(settings).toString(16);
-    this.#joinProblem = 'The node is joining its cluster.';
+    this.health.joinProblem = 'The node is joining its cluster.';
     try {
       if (step.type === 'bootstrap') await this.runner.bootstrap(table);
       await this.#directory.createIdentity({ clusterId, table, replicaId: memberById(table, settings.id)!.replicaId });
       this.#adoptIdentity();
       await this.#openGroup();
       this.network.announce();
+      // Nothing else reveals a wrong path on all nodes, such as a relative one from another working directory.
+      if (step.type === 'bootstrap') this.#listener.warn(`Formed a new cluster, as ${resolve(settings.dir)} had none.`);
     } catch (error) {
       const message = `Cannot ${step.type} the cluster: ${messageOf(error)}. Fix the cause, and restart the node.`;
       this.fail(new RaftError('RAFT_GROUP_FAILED', message, 0, error));
@@ -164,23 +172,36 @@ export class NodeDriver implements ProposerHost {
     if (group !== undefined) {
       // Only this replica can lead a new cluster, so it need not wait for a timeout.
       if (group.term === 1 && group.replicaId === FIRST_REPLICA_ID) group.campaign();
+      this.#updateEligibility(group);
       this.#reconciler!.tick(this.runner.state.table, this.isLeader);
     } else if (this.#joining === undefined) {
       // By ticks: a blocked event loop accepts no connections.
       const step = nextJoinStep(settings, network, this.#directory.log.incarnation, this.#ticks * tickMs);
-      if (step.type === 'wait') this.#joinProblem = step.reason;
+      if (step.type === 'wait') this.health.joinProblem = step.reason;
       else this.#joining = this.#join(step);
     }
     network.tick(nowMs);
     this.proposer.tick(nowMs);
     this.waits.tick(nowMs);
-    if (++this.#ticks % TICKS_PER_TIMEOUT === 0) this.#warnOfLastingProblem();
+    if (++this.#ticks % (SNAPSHOT_RETRY_TIMEOUTS * TICKS_PER_TIMEOUT) === 0) this.runner.retrySnapshot();
+    if (this.#ticks % TICKS_PER_TIMEOUT !== 0) return;
+    if (group !== undefined) this.#restorePins.update(group, network, this.runner.durableIndex());
+    const problem = this.health.sample();
+    if (problem !== undefined) this.#listener.warn(problem);
   }
 
-  #warnOfLastingProblem(): void {
-    const problem = this.#unavailability ?? peerListProblem(this.settings, this.network.table);
-    this.#problemTimeouts = problem === undefined ? 0 : this.#problemTimeouts + 1;
-    if (this.#problemTimeouts >= WARN_AFTER_TIMEOUTS[this.group ? 'member' : 'joining']) this.#listener.warn(problem!);
+  /** A leader whose machine has stalled would soon refuse the proposals of all members. */
+  #updateEligibility(group: GroupDriver): void {
+    const isEligible = !this.health.isMachineStalled && !memberById(this.network.table, this.settings.id)?.isLeaving;
+    if (isEligible !== this.#isEligible) group.setLeaderEligible(isEligible);
+    this.#isEligible = isEligible;
+  }
+
+  /** So that the next start knows the removed members before it has replayed its log. */
+  #storeTable(table: MemberTable): void {
+    const stored = this.#directory.identity?.table;
+    if (this.stopped !== undefined || stored === undefined || stored.version >= table.version) return;
+    this.#directory.updateIdentity({ table }).catch(() => {});
   }
 
   /** Whether this node leads, and has applied the commands of all earlier leaders. */
@@ -192,53 +213,9 @@ export class NodeDriver implements ProposerHost {
     return this.stopped === undefined ? this.group?.leaderNode : undefined;
   }
 
-  /** Why the node serves no requests. */
-  get #unavailability(): string | undefined {
-    if (this.stopped !== undefined) return this.stopped.message;
-    if (this.group === undefined) return this.#joinProblem;
-    return this.group.diskRefusal?.message ?? leaderProblem(this.group, this.network);
-  }
-
-  get problem(): string | undefined {
-    const finding = this.network.table.members.map(({ incarnation }) => this.#findings.get(incarnation)).find(Boolean);
-    return this.#unavailability ?? finding ?? this.runner.snapshots.problem;
-  }
-
   explain(): string {
-    const problem = this.#unavailability;
+    const problem = this.health.unavailability;
     return problem === undefined ? '' : ` ${problem}`;
-  }
-
-  /** Calls `query` between two commands, once the state has all that were acknowledged before this call. */
-  read<T>(query: () => T, deadline: Deadline): Promise<T> {
-    let isAsking = false;
-    const ask = (waiter: Waiter<T>): void => {
-      if (isAsking || this.leader === undefined) return;
-      isAsking = true;
-      const run = (): void => {
-        try {
-          if (!waiter.settled) waiter.resolve(query());
-        } catch (error) {
-          waiter.reject(error);
-        }
-      };
-      this.group!.read().then(
-        () => this.runner.betweenCommands(run),
-        () => (isAsking = false),
-      );
-    };
-    return this.waits.poll(deadline, ask, () => `The call timed out, and changed nothing.${this.explain()}`);
-  }
-
-  forward(leader: string, frame: Uint8Array): boolean {
-    return this.network.forward(leader, frame);
-  }
-
-  /** The sender notices a refusal by itself, and sends the batch again. */
-  #appendForwarded({ replicaId }: Batch, data: Uint8Array): void {
-    const { group } = this;
-    if (group?.role === 'leader')
-      group.proposeDirect(data, { applied: () => group.sendCommit(replicaId), failed() {} });
   }
 
   #onChange(): void {
@@ -265,6 +242,8 @@ export class NodeDriver implements ProposerHost {
       lastIndex: history.last.index,
       lastTerm: history.last.term,
       snapshotIndex: compared?.meta.mark.index ?? 0,
+      restoringIndex: this.runner.restoringIndex,
+      snapshotVersion: compared?.meta.machineVersion ?? 0,
       snapshotChecksum: compared?.contentChecksum ?? 0,
     };
   }
@@ -279,9 +258,9 @@ export class NodeDriver implements ProposerHost {
         : checkOtherCluster(this.settings, network, report);
     if (finding instanceof RaftError) this.#fence(finding);
     else if (finding !== undefined) {
-      this.#findings.set(report.incarnation, finding);
+      this.health.findings.set(report.incarnation, finding);
       this.#listener.warn(finding);
-    } else if (report.progress.snapshotIndex === own.snapshotIndex) this.#findings.delete(report.incarnation);
+    } else if (report.progress.snapshotIndex === own.snapshotIndex) this.health.findings.delete(report.incarnation);
   }
 
   #onEvent(event: RaftEvent): void {
@@ -297,7 +276,7 @@ export class NodeDriver implements ProposerHost {
       if (error.code !== 'RAFT_ENTRIES_LOST') this.fail(error);
       else {
         const diagnosis = `${this.settings.dir} lacks commands that it had: it is an older copy, or has lost writes.`;
-        this.#fence(new RaftError(error.code, { diagnosis, remedy: REPLACE_MEMBER }));
+        this.#fence(new RaftError(error.code, { diagnosis, remedy: `Check the path first. ${REPLACE_MEMBER}` }));
       }
     }
   }
@@ -345,10 +324,14 @@ export class NodeDriver implements ProposerHost {
   }
 }
 
-function removed({ id, dir }: NodeSettings, by: string): RaftError {
+function removed({ id, dir }: NodeSettings, table: MemberTable, by: string): RaftError {
+  const wasRequested = memberById(table, id)?.isLeaving ?? true;
+  const caution =
+    `If RaftNode.recover did that, ${dir} may hold acknowledged commands that the cluster lacks. To return to them, ` +
+    'stop the cluster, and recover here with force: true. ';
   return new RaftError(
     'RAFT_REPLICA_REMOVED',
-    `${by} reports that ${id} was removed from its cluster, by removeMember or RaftNode.recover. To add it again, ` +
-      `delete ${dir} and the machine's own files, start it with a member among its peers, and call addMember.`,
+    `${by} reports that ${id} was removed from its cluster. ${wasRequested ? '' : caution}To add it again, move ` +
+      `${dir} and the machine's own files away, start it with a member among its peers, and call addMember.`,
   );
 }

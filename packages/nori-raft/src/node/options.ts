@@ -1,5 +1,5 @@
 // Options of RaftNode, their defaults and their validation.
-import { type Clock, type FileSystem, nodeFileSystem, systemClock } from 'nori-io';
+import { type Clock, crc32c, type FileSystem, nodeFileSystem, systemClock } from 'nori-io';
 import { type Meter, noopMeter } from 'nori-observe';
 import { RaftError } from '../errors.js';
 import type { CallOptions } from '../multi/requests/waiter.js';
@@ -8,8 +8,8 @@ import type { PeerTlsOptions } from '../tcp/options.js';
 import { parsePeerAddress } from '../tcp/peer-address.js';
 import type { CommandCodec, Machine } from './machine.js';
 
-/** Options of `RaftNode.recover`, which also accepts and ignores the other options of `RaftNode.open`. */
-export interface RecoverOptions {
+/** The options that `RaftNode.open` and `RaftNode.recover` share. */
+export interface NodeOptions {
   /** This node's name: 1 to 255 printable ASCII characters, without spaces. */
   readonly id: string;
   /** The directory for this node's log and snapshots. Created if missing. It may also hold the machine's own files. */
@@ -38,22 +38,28 @@ export interface RecoverOptions {
   readonly fs?: FileSystem | undefined;
   /** Default: the system clock. */
   readonly clock?: Clock | undefined;
-  /** Source of randomness in [0, 1), which must not repeat after a restart. Default `Math.random`. */
+  /** Source of randomness in [0, 1). Default `Math.random`. */
   readonly random?: (() => number) | undefined;
   /** Replaces `node:net` when `tls` is not set. For simulations. */
   readonly net?: Net | undefined;
 }
 
 /** Options of `RaftNode.open`. Unknown names are refused. */
-export interface RaftNodeOptions<Command = unknown, Result = unknown, State = unknown> extends RecoverOptions {
+export interface RaftNodeOptions<Command = unknown, Result = unknown, State = unknown> extends NodeOptions {
   readonly machine: Machine<Command, Result, State>;
   /** Default: MessagePack. */
   readonly codec?: CommandCodec<Command> | undefined;
 }
 
+/** Options of `RaftNode.recover`, which also accepts and ignores the others of `RaftNode.open`. */
+export interface RecoverOptions extends NodeOptions {
+  /** Also recovers from a directory that was removed from its cluster, or found to be an older copy. Default false. */
+  readonly force?: boolean | undefined;
+}
+
 /** Options with every default filled in. */
 export type NodeSettings = {
-  readonly [Name in Exclude<keyof RecoverOptions, 'peers' | 'tls'>]-?: NonNullable<RecoverOptions[Name]>;
+  readonly [Name in Exclude<keyof NodeOptions, 'peers' | 'tls'>]-?: NonNullable<NodeOptions[Name]>;
 } & {
   readonly peers: ReadonlyMap<string, string>;
   readonly address: string;
@@ -67,9 +73,9 @@ const CALL_NAMES = ['timeoutMs', 'signal'];
 const PRINTABLE = /^[!-~]{1,255}$/;
 
 /** @throws RaftError RAFT_INVALID_OPTION */
-export function resolveSettings(options: RecoverOptions): NodeSettings {
-  checkNames(options, NAMES);
-  const { id, dir, tls } = options;
+export function resolveSettings(options: NodeOptions, ...furtherNames: string[]): NodeSettings {
+  checkNames(options, [...NAMES, ...furtherNames]);
+  const { id, dir, tls, clock = systemClock } = options;
   checkId(id);
   if (typeof dir !== 'string' || dir === '') refuse('dir must be the path of a directory');
   const peers = resolvePeers(options.peers);
@@ -88,14 +94,24 @@ export function resolveSettings(options: RecoverOptions): NodeSettings {
     snapshotEveryBytes: atLeast('snapshotEveryBytes', options.snapshotEveryBytes ?? 16 * 1024 * 1024, 1024),
     meter: options.meter ?? noopMeter,
     fs: options.fs ?? nodeFileSystem,
-    clock: options.clock ?? systemClock,
+    clock,
     // biome-ignore lint/plugin: the default of the injected source
-    random: options.random ?? Math.random,
+    random: salted(options.random ?? Math.random, `${id} ${clock.now()} ${clock.monotonic()}`),
     net: options.net ?? systemNet,
   };
 }
 
-function resolvePeers(given: RecoverOptions['peers']): ReadonlyMap<string, string> {
+/** Sessions and incarnations must differ between nodes and starts, even if the program has seeded `random`. */
+function salted(random: () => number, salt: string): () => number {
+  const bytes = new TextEncoder().encode(salt);
+  let offset = 0;
+  return () => {
+    offset = crc32c(bytes, 0, bytes.length, offset);
+    return (random() + offset / 2 ** 32) % 1;
+  };
+}
+
+function resolvePeers(given: NodeOptions['peers']): ReadonlyMap<string, string> {
   if (typeof given !== 'object' || given === null || Array.isArray(given)) {
     refuse("peers must map IDs to addresses, such as { n1: '127.0.0.1:7001' }");
   }
@@ -118,6 +134,8 @@ export function checkMachine({ machine, codec }: RaftNodeOptions): void {
   if (machine.appliedIndex !== undefined && typeof machine.appliedIndex !== 'function') {
     refuse('machine.appliedIndex must be a function');
   }
+  const { snapshotVersion: version = 0 } = machine;
+  if (!Number.isSafeInteger(version) || version < 0) refuse('machine.snapshotVersion must be an integer of at least 0');
   if (codec !== undefined && (typeof codec?.encode !== 'function' || typeof codec.decode !== 'function')) {
     refuse('codec needs the functions encode and decode');
   }

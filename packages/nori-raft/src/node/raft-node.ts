@@ -101,10 +101,12 @@ export class RaftNode<Command = unknown, Result = unknown> {
    * Makes a stopped node the only member of its cluster, after a majority of the members has lost its data. Commands
    * that had not reached this node are lost. The former members stop when they reach it, and can be added again with
    * empty directories. Run it once, on one node, and then `open` that node.
-   * @throws RaftError RAFT_CONF_CHANGE_INVALID if the members that respond are a majority, or one has newer commands
+   * @throws RaftError RAFT_CONF_CHANGE_INVALID if the members that respond are a majority, or if one has newer
+   * commands or refuses the connection
    */
   static async recover(options: RecoverOptions): Promise<void> {
-    await recover(resolveSettings(options));
+    const settings = resolveSettings(options, 'force');
+    await recover(settings, { force: options.force === true });
   }
 
   /**
@@ -134,7 +136,7 @@ export class RaftNode<Command = unknown, Result = unknown> {
     const query = typeof first === 'function' ? first : (): void => {};
     const options = (typeof first === 'function' ? second : (first ?? second)) ?? NO_OPTIONS;
     this.#check(options);
-    return this.#driver.read(query, this.#driver.waits.deadline(options));
+    return this.#driver.reader.read(query, this.#driver.waits.deadline(options));
   }
 
   /**
@@ -175,7 +177,8 @@ export class RaftNode<Command = unknown, Result = unknown> {
   }
 
   status(): RaftNodeStatus {
-    const { group, leader, network, problem, runner, stopped } = this.#driver;
+    const { group, health, leader, network, runner, stopped } = this.#driver;
+    const problem = stopped?.message ?? health.problem;
     const members = memberStatuses(group, network, stopped === undefined);
     const appliedIndex = runner.state.commands;
     return { id: this.id, role: this.#role, leader, term: group?.term ?? 0, appliedIndex, members, problem };
@@ -210,7 +213,8 @@ export class RaftNode<Command = unknown, Result = unknown> {
 
   /**
    * Refuses new calls, gives pending ones an election timeout to complete, transfers the leadership, and stops. When it
-   * resolves, the node no longer uses the machine, its directory or its port. It remains a member. Idempotent.
+   * resolves, the node no longer uses the machine, its directory or its port, so it waits for a running call of the
+   * machine. The node remains a member. Idempotent.
    */
   close(): Promise<void> {
     this.#closing ??= this.#driver.drain().then(() => this.#driver.stop(closed()));

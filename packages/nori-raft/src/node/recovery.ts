@@ -1,4 +1,4 @@
-import { encodeConfChange } from '../core/conf-change-codec.js';
+import { decodeConfChange, encodeConfChange } from '../core/conf-change-codec.js';
 import { RaftError } from '../errors.js';
 import type { GroupLog } from '../multi/ports.js';
 import { isBytes } from '../realms.js';
@@ -24,20 +24,25 @@ const SURVEY_ROUNDS = 4;
  * 3. Appends entries that remove all others, and commits the whole log. Its uncommitted end may have been acknowledged.
  * 4. Lifts the fence. The table lists the former members as removed, so they stop when they reach this node.
  */
-export async function recover(settings: NodeSettings): Promise<void> {
+export async function recover(settings: NodeSettings, { force }: { readonly force: boolean }): Promise<void> {
   const noData = `${settings.dir} has no data to recover. Check the path, or use another member`;
   if ((await settings.fs.stat(settings.dir)) === undefined) throw refused(noData);
   const directory = await NodeDirectory.open(settings);
   try {
     const { identity, snapshots } = directory;
     if (!identity || !snapshots.latest || directory.log.storedGroups.length === 0) throw refused(noData);
+    if (!force && (identity.fence?.code === 'RAFT_REPLICA_REMOVED' || identity.fence?.code === 'RAFT_ENTRIES_LOST')) {
+      throw refused(
+        `The cluster has continued without ${settings.dir}. To return to its data anyway, pass force: true`,
+      );
+    }
     await snapshots.verify(snapshots.latest);
     const { meta } = snapshots.latest;
     const log = directory.log.log(GROUP_ID);
     // Otherwise the node stopped between installing the snapshot and resetting its log.
     const continues = meta.mark.index <= log.lastIndex() && log.term(meta.mark.index) === meta.mark.term;
     const last = continues ? { term: log.term(log.lastIndex())!, index: log.lastIndex() } : meta.mark;
-    const logged = continues ? tableAtEnd(log, meta) : meta.state.table;
+    const logged = membersAt(last.index, log, meta);
     const table = withOnlySelf(settings, identity, await survey(settings, identity, logged, last));
 
     const fence = { code: 'RAFT_CORRUPT_STATE', message: 'RaftNode.recover was interrupted. Run it again.' } as const;
@@ -54,23 +59,32 @@ export async function recover(settings: NodeSettings): Promise<void> {
   }
 }
 
-function tableAtEnd(log: GroupLog, snapshot: SnapshotMeta): MemberTable {
+interface LoggedMembers {
+  readonly table: MemberTable;
+  readonly voters: ReadonlySet<number>;
+}
+
+function membersAt(index: number, log: GroupLog, snapshot: SnapshotMeta): LoggedMembers {
   const state = new ReplicatedState(snapshot.state);
-  for (let next = snapshot.mark.index + 1; next <= log.lastIndex(); ) {
-    for (const { type, data } of log.entries(next, log.lastIndex() + 1, READ_BYTES)!) {
+  const voters = new Set(snapshot.mark.config.voters);
+  for (let next = snapshot.mark.index + 1; next <= index; ) {
+    for (const { type, data } of log.entries(next, index + 1, READ_BYTES)!) {
       next++;
-      if (type !== 'normal' || data.length === 0) continue;
-      for (const item of state.admit(decodeEntry(data)) ?? []) if (!isBytes(item)) state.changeMembers(item);
+      if (type === 'conf-change') {
+        for (const step of decodeConfChange(data).steps) voters[step.type === 'add-voter' ? 'add' : 'delete'](step.id);
+      } else if (data.length > 0) {
+        for (const item of state.admit(decodeEntry(data)) ?? []) if (!isBytes(item)) state.changeMembers(item);
+      }
     }
   }
-  return state.table;
+  return { table: state.table, voters };
 }
 
 /** @returns the newest table that this node or a reachable member has */
 async function survey(
   settings: NodeSettings,
   identity: Identity,
-  logged: MemberTable,
+  { table: logged, voters }: LoggedMembers,
   last: EntryId,
 ): Promise<MemberTable> {
   let removedBy: string | undefined;
@@ -95,11 +109,21 @@ async function survey(
     if (removedBy !== undefined) throw refused(`The cluster continues at ${removedBy}, without this node`);
     const table = logged.version > network.table.version ? logged : network.table;
     const others = network.reports.filter(({ clusterId }) => clusterId === identity.clusterId);
-    const isMajority = others.length > 0 && 2 * (others.length + 1) > table.members.length;
+    const { refusingPeer } = network;
+    if (refusingPeer !== undefined) {
+      throw refused(
+        `${network.describe(refusingPeer)} runs, but cannot be asked. Use the options of open, including tls`,
+      );
+    }
+    const responding = [identity, ...others].map(({ incarnation }) => incarnation);
+    const up = table.members.filter(
+      (member) => voters.has(member.replicaId) && responding.includes(member.incarnation),
+    );
+    const isMajority = others.length > 0 && 2 * up.length > voters.size;
     if (isMajority || others.some(({ progress }) => progress.hasLeader)) {
       throw refused(
         `The cluster has a majority with ${others.map(({ id }) => id).join(', ')}. Open this node as usual, and ` +
-          'replace the lost members. To recover in spite of them, stop them first',
+          'replace the lost members. That loses no command',
       );
     }
     const ahead = others.find(({ progress }) => (progress.lastTerm - last.term || progress.lastIndex - last.index) > 0);

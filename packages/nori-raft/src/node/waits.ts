@@ -63,10 +63,13 @@ export class Waits {
 
   tick(nowMs: number): void {
     this.#waits = this.#waits.filter(({ waiter }) => !waiter.settled);
+    // Many reads can expire at once.
+    const errors = new Map<unknown, RaftError>();
     for (const wait of this.#waits) {
       pollOnce(wait);
       if (!wait.waiter.settled && wait.waiter.deadlineMs <= nowMs) {
-        wait.waiter.reject(new RaftError('RAFT_TIMEOUT', wait.onTimeout()));
+        if (!errors.has(wait.onTimeout)) errors.set(wait.onTimeout, new RaftError('RAFT_TIMEOUT', wait.onTimeout()));
+        wait.waiter.reject(errors.get(wait.onTimeout));
       }
     }
   }

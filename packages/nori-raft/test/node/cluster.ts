@@ -1,4 +1,5 @@
 // RaftNodes in virtual time, with their real log and transport over simulated disks and sockets.
+import assert from 'node:assert/strict';
 import { MemoryFileSystem } from 'nori-io/memory';
 import { Rng, VirtualClock, VirtualNet, Wires } from 'nori-testkit';
 import { CommandRejected, RaftNode } from '../../src/node.js';
@@ -167,7 +168,8 @@ export class Cluster {
     for (const host of cluster.hosts) await host.start();
     for (const { node } of cluster.hosts) await cluster.run(node.read());
     // Until then, the leader reserves its log for those that have received a snapshot.
-    await cluster.advance(1000);
+    await cluster.advance(2000);
+    assert.match(cluster.hosts[0].warnings.pop(), /^Formed a new cluster, as \/data had none/);
     return [cluster, ...cluster.hosts];
   }
 

@@ -127,6 +127,7 @@ test('a failure that nobody awaits is printed', async () => {
   const [n1] = cluster.hosts;
   const node = await cluster.run(RaftNode.open(n1.spawn()));
   await cluster.run(node.read());
+  printed.mockClear();
   n1.fs.inject({ on: ['write', 'datasync'], times: Number.POSITIVE_INFINITY });
   expect(await errorOf(cluster.run(node.propose('a')))).toMatch(/^RAFT_OUTCOME_UNKNOWN/);
   expect(printed.mock.calls).toEqual([
@@ -217,4 +218,51 @@ test('the queue is bounded, and timeouts empty it', async () => {
   expect(errors.map((error) => error.split(':')[0])).toEqual([...new Array(63).fill('RAFT_TIMEOUT'), 'RAFT_BUSY']);
   await n2.start();
   expect([await n1.propose(large), await n2.propose(large)]).toEqual([1, 2]);
+});
+
+test('a leader whose machine stalls says so, and gives up its leadership', async () => {
+  const apply = (host) => () => (host.id === 'n1' ? host.sleep(6000) : undefined);
+  const [cluster, n1, n2] = await Cluster.start(3, { machine: (host) => listMachine(host, { apply: apply(host) }) });
+  await n2.propose('a');
+  await cluster.advance(4000);
+  expect(n1.node.status()).toMatchObject({ role: 'follower', problem: expect.stringMatching(/waits for apply\(\)/) });
+  await cluster.advance(2500);
+  expect(n1.node.status().problem).toBeUndefined();
+});
+
+test('a follower that gets heartbeats but no entries is not healthy', async () => {
+  const [cluster, n1, n2] = await Cluster.start(3);
+  cluster.net.lose('n1', 'n2', 'bulk');
+  await n1.propose('a');
+  await cluster.advance(4000);
+  expect([n1, n2].map(({ node }) => node.status().problem)).toEqual([undefined, expect.stringMatching(/no progress/)]);
+});
+
+test('the leader stores a resent batch once', async () => {
+  const [cluster, n1, n2] = await Cluster.start(3, { machine: (host) => listMachine(host, { apply() {} }) });
+  for (const to of ['n2', 'n3']) cluster.wires.limit('n1', to, 30_000);
+  await n2.propose('x'.repeat(100_000));
+  expect(n1.fs.stats().bytesWritten).toBeLessThan(200_000);
+});
+
+test('a source of randomness that repeats after a restart loses no command', async () => {
+  const [, , n2] = await Cluster.start(3, { random: () => 0.5 });
+  await n2.propose('a');
+  expect(await (await n2.kill().start()).propose('b')).toBe(2);
+});
+
+test('a burst of reads shares one round', async () => {
+  const [cluster, , n2] = await Cluster.start(3);
+  const reads = numbers(70_000).map(() => n2.node.read({ timeoutMs: 20 }));
+  expect(await cluster.run(Promise.all(reads))).toHaveLength(70_000);
+});
+
+test('a read does not share a round that began before it', async () => {
+  const [cluster, n1, n2] = await Cluster.start(3);
+  cluster.wires.limit('n1', 'n2', 20_000);
+  cluster.wires.hold('n1', 'n2', 300);
+  n2.node.read();
+  await cluster.advance(20);
+  await n1.propose('x'.repeat(10_000));
+  expect(await n2.read()).toHaveLength(1);
 });

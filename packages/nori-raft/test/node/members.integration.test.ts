@@ -125,7 +125,7 @@ describe('removeMember', () => {
     await n2.remove('n1');
     expect(await errorOf(n2.remove('n2'))).toMatch(/last member/);
     expect(await errorOf(n2.remove('n7'))).toMatch(/not a member. The members are n2/);
-    expect(await errorOf(n1.start())).toMatch(/^RAFT_REPLICA_REMOVED.*delete \/data/);
+    expect(await errorOf(n1.start())).toMatch(/^RAFT_REPLICA_REMOVED.*move \/data/);
     await n2.propose('a');
     await n2.add(await n1.wipe().start());
     expect(await n1.read()).toEqual(['a']);
@@ -276,5 +276,53 @@ describe('recover', () => {
       expect(await (await n2.start()).read()).toEqual(['a']);
     }
     expect([...refusals]).toEqual(['RaftNode.recover was interrupted. Run it again.']);
+  });
+});
+
+test('removeMember does not count a voter that cannot write', async () => {
+  const [, n1, , n3] = await Cluster.start(3);
+  n3.fs.inject({ on: 'write', code: 'IO_NO_SPACE', times: Number.POSITIVE_INFINITY });
+  expect(await errorOf(n1.remove('n2', SHORT))).toMatch(/removal of n2 continues/);
+  expect(await n1.propose('a')).toBe(1);
+});
+
+describe('a mistaken recovery', () => {
+  test('is refused beside a majority of the voters, whatever the learners', async () => {
+    const [cluster, n1, , n3] = await Cluster.start(3);
+    const n4 = await cluster.host('n4').start({ machine: (host) => listMachine(host, { restore: JSON.parse }) });
+    await errorOf(n1.add(n4, SHORT));
+    n3.kill();
+    n1.kill();
+    await cluster.advance(3000);
+    expect(await errorOf(n1.recover())).toMatch(/has a majority with n2/);
+  });
+
+  test('of a removed node needs force, and does not stop the cluster', async () => {
+    const [cluster, n1, n2] = await Cluster.start(2);
+    await n1.propose('a');
+    await n1.remove('n2');
+    await cluster.run(n2.node.failed);
+    await cluster.advance(100);
+    n1.kill();
+    expect(await errorOf(n2.recover())).toMatch(/force: true/);
+    await n2.recover({ force: true });
+    await n2.start();
+    await n1.start({ machine: (host) => listMachine(host, { apply: () => host.sleep(2000) }) });
+    await n1.propose('b');
+    expect(n1.node.status().problem).toMatch(/recovered separately/);
+  });
+
+  test('can be undone from a former member, which says so', async () => {
+    const [cluster, n1, n2, n3] = await Cluster.start(3);
+    n3.kill();
+    await n1.propose('a');
+    for (const host of [n1, n2]) host.kill();
+    await n3.recover();
+    await n3.start();
+    await n1.start();
+    expect((await cluster.run(n1.node.failed)).message).toMatch(/may hold acknowledged commands.*force: true/);
+    n3.kill();
+    await n1.recover({ force: true });
+    expect(await (await n1.start()).read()).toEqual(['a']);
   });
 });

@@ -62,4 +62,7 @@ test.skipIf(lacking(hasOpenssl(), 'install openssl'))('TLS admits a node only wi
   expect(await errorOf(open('n1'))).toMatch(/^RAFT_STORAGE_LOCKED/);
   // The first failure releases the directory's lock.
   for (let i = 0; i < 2; i++) expect(await errorOf(open('n1', 'other'))).toMatch(/^RAFT_LISTEN_FAILED/);
+  await n2.close();
+  const withoutTls = { id: 'n2', dir: join(dir, 'n2'), peers };
+  expect(await errorOf(RaftNode.recover(withoutTls))).toMatch(/n1 .* runs, but cannot be asked/);
 });

@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs';
 import { Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { describe, expect, test } from 'vitest';
@@ -100,7 +101,7 @@ describe('a faulty machine', () => {
     expect(n1.node.status().problem).toBe(n1.warnings[0]);
   });
 
-  test('whose restore keeps old state is reported', async () => {
+  test('whose restore keeps old state stops', async () => {
     const [cluster, n1, n2] = await Cluster.start(
       3,
       using((host) => ({ restore: (list) => host.list.push(...list) })),
@@ -109,7 +110,7 @@ describe('a faulty machine', () => {
     cluster.isolate(n2);
     await cluster.fill(n1, 100);
     cluster.net.unblock();
-    await cluster.until(() => /restore\(\) must replace all/.test(n2.warnings));
+    expect((await cluster.run(n2.node.failed)).message).toMatch(/must replace the whole state/);
   });
 
   test('whose restore does not await its stream does not start', async () => {
@@ -224,4 +225,58 @@ describe('a machine with its own disk', () => {
     n1.wipe().disk.index = 5;
     expect(await errorOf(n1.start())).toMatch(/^RAFT_CORRUPT_STATE.*has only 0 commands/);
   });
+});
+
+test('a stream may split its text anywhere', async () => {
+  const split = (host) => ({
+    snapshot: () => Readable.from(JSON.stringify(host.list).split('')),
+    restore: async (chunks) => void (host.list = JSON.parse(await text(chunks))),
+  });
+  const [cluster, n1] = await Cluster.start(1, using(split));
+  await n1.propose('🍙'.repeat(300));
+  await cluster.advance(100);
+  expect(await (await n1.kill().start()).read()).toEqual(['🍙'.repeat(300)]);
+});
+
+test("the README's streaming machine restores any text", async () => {
+  const readme = readFileSync(new URL('../../README.md', import.meta.url), 'utf8');
+  const [, source] = /## Large states.*?```js\n(.*?)```/s.exec(readme);
+  const map = new Map([['a', '\u2028\r\n🍙\uD800']]);
+  const [machine, state] = new Function('map', 'apply', `${source}; return [machine, () => map];`)(map);
+  const bytes = Buffer.from(await text(machine.snapshot(() => {})));
+  await machine.restore([...bytes].map((byte) => Buffer.of(byte)));
+  expect(state()).not.toBe(map);
+  expect(state()).toEqual(map);
+});
+
+test('the leader keeps its log during a long restore', async () => {
+  const [cluster, n1] = await Cluster.start(1);
+  let restores = 0;
+  const slow = (host) => ({ restore: (list) => host.sleep(40_000 * ++restores).then(() => (host.list = list)) });
+  const n2 = await cluster.host('n2').start(using(slow));
+  const added = n1.node.addMember('n2', n2.address);
+  await cluster.advance(35_000);
+  expect(n2.node.status().problem).toMatch(/waits for restore\(\)/);
+  await cluster.fill(n1);
+  await cluster.run(added);
+  expect(restores).toBe(1);
+});
+
+test('a failed snapshot leaves no file, and an idle node retries it', async () => {
+  const [cluster, n1] = await Cluster.start(1);
+  n1.fs.inject({ on: 'rename' });
+  await n1.propose('x'.repeat(1000));
+  await cluster.until(() => n1.node.status().problem);
+  await cluster.until(() => !n1.node.status().problem);
+  expect(await n1.fs.readdir(DIR)).toEqual(['raft-identity', 'raft-log', 'raft-snapshot-3']);
+});
+
+test('a restore that loses the state does not start, and a new format needs a new version', async () => {
+  const [cluster, n1, n2] = await Cluster.start(2);
+  await cluster.fill(n1);
+  expect(await errorOf(n2.kill().start(using(() => ({ restore: (list) => list }))))).toMatch(/machine.snapshotVersion/);
+  await n2.start(using((host) => ({ snapshotVersion: 1, snapshot: () => ({ list: host.list }) })));
+  await cluster.fill(n1);
+  expect([(await n2.read()).length, n2.warnings]).toEqual([100, []]);
+  expect(await errorOf(n2.kill().start())).toMatch(/needs machine.snapshotVersion 1/);
 });

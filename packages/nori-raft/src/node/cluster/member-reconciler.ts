@@ -3,11 +3,17 @@ import type { ConfChangeType } from '../../types.js';
 import { type Member, type MemberChange, type MemberTable, memberByReplica } from '../members.js';
 import type { PeerNetwork } from './peer-network.js';
 
-/** Whether a majority of the voters other than `leaving` is up. */
-export function hasQuorumWithout(group: RaftGroup, network: PeerNetwork, leaving: Member): boolean {
+/** Applied, not stored: a member whose machine fails on the snapshot or the log will not stay up. */
+function hasApplied(network: PeerNetwork, member: Member, index: number): boolean {
+  if (member.id === network.nodeId) return true;
+  return network.isUp(member) && (network.reportOf(member.id)?.progress.appliedIndex ?? 0) >= index;
+}
+
+/** Whether a majority of the voters other than `leaving` is up, and has applied the entry at `index`. */
+export function hasQuorumWithout(group: RaftGroup, network: PeerNetwork, leaving: Member, index: number): boolean {
   const voters = group.config.voters.filter((replicaId) => replicaId !== leaving.replicaId);
-  const up = network.table.members.filter((member) => voters.includes(member.replicaId) && network.isUp(member));
-  return 2 * up.length > voters.length;
+  const current = network.table.members.filter((m) => voters.includes(m.replicaId) && hasApplied(network, m, index));
+  return 2 * current.length > voters.length;
 }
 
 /**
@@ -26,10 +32,10 @@ export class MemberReconciler {
   readonly #network: PeerNetwork;
   readonly #address: string;
   readonly #propose: (change: MemberChange) => Promise<unknown>;
-  /** Recent applied indexes of this node, oldest first. A learner is measured against the oldest. */
+  /** Recent applied indexes of this node, oldest first. Members must have reached the oldest. */
   readonly #appliedIndexes: number[] = [];
+  #table: MemberTable | undefined;
   #isBusy = false;
-  #isLeaving = false;
 
   constructor(
     group: RaftGroup,
@@ -46,12 +52,11 @@ export class MemberReconciler {
   /** @param table as applied; @param isLeader and has applied all entries of earlier terms */
   tick(table: MemberTable, isLeader: boolean): void {
     const group = this.#group;
-    if (!isLeader || group.config.learners.length === 0) this.#appliedIndexes.length = 0;
-    else if (this.#appliedIndexes.push(group.appliedIndex) > LAG_TICKS_MAX) this.#appliedIndexes.shift();
+    if (!isLeader || table !== this.#table) this.#appliedIndexes.length = 0;
+    this.#table = table;
+    if (this.#appliedIndexes.push(group.appliedIndex) > LAG_TICKS_MAX) this.#appliedIndexes.shift();
     const self = memberByReplica(table, group.replicaId);
     if (this.#isBusy || self === undefined || group.leader === 0 || table.version < this.#network.table.version) return;
-    if (self.isLeaving !== this.#isLeaving) group.setLeaderEligible(!self.isLeaving);
-    this.#isLeaving = self.isLeaving;
     const hasMoved = self.address !== this.#address;
     const step = hasMoved
       ? this.#propose({ type: 'move', replicaId: self.replicaId, address: this.#address })
@@ -66,6 +71,8 @@ export class MemberReconciler {
   #nextStep(table: MemberTable): Promise<unknown> | undefined {
     const group = this.#group;
     const { voters, learners } = group.config;
+    const network = this.#network;
+    const index = this.#appliedIndexes[0]!;
     const change = (type: ConfChangeType, id: number): Promise<unknown> =>
       group.changeConfig({ transition: 'auto', steps: [{ type, id }] });
     // Its addition was still uncommitted when it left the table.
@@ -75,20 +82,14 @@ export class MemberReconciler {
       const { replicaId, isLeaving } = member;
       if (learners.includes(replicaId)) {
         if (isLeaving) return change('remove', replicaId);
-        if (this.#hasCaughtUp(member)) return change('add-voter', replicaId);
+        if (hasApplied(network, member, index)) return change('add-voter', replicaId);
       } else if (!voters.includes(replicaId)) {
         return isLeaving ? this.#propose({ type: 'remove', replicaId }) : change('add-learner', replicaId);
-      } else if (isLeaving && replicaId !== group.replicaId && hasQuorumWithout(group, this.#network, member)) {
+      } else if (isLeaving && replicaId !== group.replicaId && hasQuorumWithout(group, network, member, index)) {
         return change('remove', replicaId);
       }
     }
     return undefined;
-  }
-
-  /** By what it has applied, not stored: a machine that fails on the snapshot or the log must not get a vote. */
-  #hasCaughtUp(member: Member): boolean {
-    if (!this.#network.isUp(member)) return false;
-    return this.#network.reportOf(member.id)!.progress.appliedIndex >= this.#appliedIndexes[0]!;
   }
 }
 

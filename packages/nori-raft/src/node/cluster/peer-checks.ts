@@ -39,8 +39,8 @@ export function checkSameCluster(group: RaftGroup, own: ReplicaProgress, { id, p
     const remedy = `Only ${holder} has the overwritten commands. Continue from it with RaftNode.recover, or replace it.`;
     return isBehind ? corruptState(diagnosis, remedy) : `${diagnosis} ${remedy}`;
   }
-  if (progress.snapshotIndex !== own.snapshotIndex || progress.snapshotChecksum === own.snapshotChecksum)
-    return undefined;
+  const isComparable = progress.snapshotIndex === own.snapshotIndex && progress.snapshotVersion === own.snapshotVersion;
+  if (!isComparable || progress.snapshotChecksum === own.snapshotChecksum) return undefined;
   return (
     `${id} and this node have different states after the same commands. apply() must be deterministic, nothing else ` +
     'may change the state, and snapshots must hold all of it. Fix the code, then replace the members that are wrong.'

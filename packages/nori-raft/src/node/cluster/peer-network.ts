@@ -35,11 +35,14 @@ interface Peer {
   heardMs: number;
   /** Why the last connection failed. */
   problem?: string | undefined;
+  /** It runs, but the last handshake failed. `rival`: each has removed the other. */
+  refusal?: 'handshake' | 'rival' | undefined;
 }
 
 export interface NetworkListener {
   progress(): ReplicaProgress;
   onReport(report: PeerReport): void;
+  onTable?(table: MemberTable): void;
   /** A member has forwarded this entry. */
   onBatch(batch: Batch, data: Uint8Array): void;
   /** A peer's table lists this node's directory as removed. */
@@ -110,7 +113,7 @@ export class PeerNetwork implements PeerTransport {
     return this.#tcp.send(to, lane, frame);
   }
 
-  /** Like `send`, but does not queue the frame behind a connection attempt, which would leave its fate unknown. */
+  /** Like `send`, but drops the frame while the peer is not connected, so that its fate is known. */
   forward(to: string, frame: Uint8Array): boolean {
     return this.#peers.get(to)?.processes.out !== undefined && this.send(to, 'bulk', frame);
   }
@@ -164,10 +167,26 @@ export class PeerNetwork implements PeerTransport {
     return `${id} (its directory ${report.clusterId === '' ? 'is empty' : 'belongs to another cluster or member'})`;
   }
 
+  /** A node that runs, but with which the handshake fails. */
+  get refusingPeer(): string | undefined {
+    return [...this.#peers].find(([, { refusal }]) => refusal === 'handshake')?.[0];
+  }
+
+  /** Describes a second cluster that has split off from this one. */
+  get rivalry(): string | undefined {
+    const rival = [...this.#peers].find(([, { refusal }]) => refusal === 'rival')?.[0];
+    if (rival === undefined) return undefined;
+    return (
+      `${rival} and this node were recovered separately, and are two clusters with different data. Choose one, and ` +
+      'add the nodes of the other to it with empty directories.'
+    );
+  }
+
   /** Adopts a table of this cluster if it is newer. */
   learn(table: MemberTable): void {
     if (table.version <= this.table.version) return;
     this.table = table;
+    this.#listener.onTable?.(table);
     this.#announcedMs = Number.NEGATIVE_INFINITY;
   }
 
@@ -263,21 +282,19 @@ export class PeerNetwork implements PeerTransport {
 
   #onEvent(event: PeerEvent): void {
     if (event.type === 'dropped' || event.peer === undefined) return;
-    if (event.type === 'refused' && event.by === 'peer' && event.reason === 'incarnation') {
-      if (!isRemoved(this.table, incarnationOf(event.incarnation ?? ''))) this.#listener.onRemoved(event.peer);
-      else {
-        this.#listener.warn(
-          `${event.peer} and this node were recovered separately, and are two clusters with different data. Choose ` +
-            'one, and add the nodes of the other to it with empty directories.',
-        );
-      }
-    }
+    const isExcluded = event.type === 'refused' && event.by === 'peer' && event.reason === 'incarnation';
+    const isRival = isExcluded && isRemoved(this.table, incarnationOf(event.incarnation ?? ''));
+    if (isExcluded && !isRival) this.#listener.onRemoved(event.peer);
     const peer = event.type === 'connected' ? this.#peer(event.peer) : this.#peers.get(event.peer);
     if (peer === undefined) return;
     if (event.type === 'refused' || event.type === 'dial-failed') {
       if (event.type === 'refused' && event.direction === 'in') return;
       peer.hasDialFailed = true;
-      peer.problem = `${event.tlsProblem ? `TLS, ${event.tlsProblem}: ` : ''}${event.detail}`.replace(/\p{C}/gu, ' ');
+      const isRefusal = event.tlsProblem !== undefined || (event.type === 'refused' && event.reason === 'deferred');
+      peer.refusal = isRival ? 'rival' : isRefusal ? 'handshake' : undefined;
+      const detail = event.tlsProblem === 'no-tls' ? 'it does not use TLS' : event.detail.replace(/\p{C}/gu, ' ');
+      peer.problem = event.tlsProblem ? `TLS, ${event.tlsProblem}: ${detail}` : detail;
+      if (isRival) this.#listener.warn(this.rivalry!);
       return;
     }
     const process = event.type === 'connected' ? event.incarnation : undefined;
@@ -285,6 +302,7 @@ export class PeerNetwork implements PeerTransport {
     else if (event.lane === 'control') {
       peer.processes.out = process;
       peer.problem = undefined;
+      peer.refusal = undefined;
       if (process !== undefined) this.#announceTo([event.peer]);
     }
   }

@@ -46,6 +46,8 @@ export const isRejection = (value: unknown): boolean =>
 export class MachineRunner implements StateMachine<undefined> {
   mark: Mark = { term: 0, index: 0, config: EMPTY_CONFIG };
   state = new ReplicatedState(EMPTY_STATE);
+  /** Of the leader's snapshot that is being installed; 0: none. */
+  restoringIndex = 0;
   readonly snapshots: MachineSnapshots;
   readonly #settings: NodeSettings;
   readonly #machine: Machine;
@@ -192,6 +194,13 @@ export class MachineRunner implements StateMachine<undefined> {
     if (hasChanged) this.#listener.onChange();
   }
 
+  /** The function of the machine for which commands are waiting. */
+  get pendingCall(): string | undefined {
+    if (this.snapshots.pause !== undefined) return 'snapshot()';
+    if (this.restoringIndex > 0) return 'restore()';
+    return this.#isAheadOfMark ? 'apply()' : undefined;
+  }
+
   /** Calls `query`, which must not throw, between two commands. It is dropped if the machine fails. */
   betweenCommands(query: () => void): void {
     if (this.#queries === undefined) query();
@@ -225,11 +234,19 @@ export class MachineRunner implements StateMachine<undefined> {
       if (latest !== snapshots.latest) return;
       const why = error instanceof RaftError ? error.diagnosis : `${messageOf(error)}.`;
       this.#listener.warn(`${why} This node writes a new snapshot. Check its disk.`);
-      this.#needsSnapshot = true;
-      if (!this.#isAheadOfMark) this.#takeSnapshot(this.mark);
+      this.#requestSnapshot();
     } finally {
       this.#isChecking = false;
     }
+  }
+
+  retrySnapshot(): void {
+    if (this.snapshots.problem !== undefined) this.#requestSnapshot();
+  }
+
+  #requestSnapshot(): void {
+    this.#needsSnapshot = true;
+    if (!this.#isAheadOfMark) this.#takeSnapshot(this.mark);
   }
 
   async stage(_mark: Mark, chunks: AsyncIterable<Uint8Array>): Promise<StagedSnapshot> {
@@ -240,10 +257,12 @@ export class MachineRunner implements StateMachine<undefined> {
 
   async #install(staged: SnapshotFile): Promise<void> {
     this.#isAheadOfMark = true;
+    this.restoringIndex = staged.meta.mark.index;
     await this.snapshots.cancel();
     await this.#directory.snapshots.commit(staged);
     this.#queries ??= [];
     await this.snapshots.restore();
+    this.restoringIndex = 0;
     this.#storedIndex = 0;
     this.#adopt(staged);
     this.#isAheadOfMark = false;
@@ -269,6 +288,7 @@ export class MachineRunner implements StateMachine<undefined> {
 function applyFailed(index: number, cause: unknown): RaftError {
   const message =
     `apply() failed at command ${index}: ${messageOf(cause)}. The command is committed, so every member with this ` +
-    'fault stops there. Fix the cause and restart, and keep the directory. To refuse a command, throw CommandRejected.';
+    'fault stops there. Fix the cause and restart, and keep the directory. If a member has got past it, the ' +
+    'fixed code must do what that one did. Otherwise it may also refuse the command by throwing CommandRejected.';
   return new RaftError('RAFT_GROUP_FAILED', message, 0, cause);
 }

@@ -1,5 +1,5 @@
 import { Buffer } from 'node:buffer';
-import { crc32c } from 'nori-io';
+import { isDeepStrictEqual } from 'node:util';
 import { RaftError } from '../../errors.js';
 import type { Mark } from '../../multi/ports.js';
 import { isBytes } from '../../realms.js';
@@ -7,13 +7,11 @@ import { type Machine, messageOf } from '../machine.js';
 import type { StoredState } from '../replicated-state.js';
 import { withTrailer } from '../storage/checked-file.js';
 import type { NodeDirectory } from '../storage/node-directory.js';
-import type { SnapshotFile } from '../storage/snapshot-store.js';
+import type { SnapshotFile, SnapshotMeta } from '../storage/snapshot-store.js';
 import { decodeValue, encodeState } from '../values.js';
 
 /** The log before the first snapshot. */
 const INTERVAL_BYTES_MIN = 1024;
-/** A larger state is not encoded again to check `restore`. */
-const CHECKED_BYTES_MAX = 16 * 1024 * 1024;
 
 /** Moves the application's state into snapshot files and back. One snapshot is written at a time. */
 export class MachineSnapshots {
@@ -23,15 +21,18 @@ export class MachineSnapshots {
   problem: string | undefined;
   readonly #machine: Machine;
   readonly #directory: NodeDirectory;
+  readonly #version: number;
   readonly #everyBytes: number;
   readonly #warn: (message: string) => void;
   #writing: Promise<void> | undefined;
+  #stream: NodeStream;
   #isCancelled = false;
   /** A snapshot became due while the previous one was being written. */
   #isOverdue = false;
 
   constructor(machine: Machine, directory: NodeDirectory, everyBytes: number, warn: (message: string) => void) {
     this.#machine = machine;
+    this.#version = machine.snapshotVersion ?? 0;
     this.#directory = directory;
     this.#everyBytes = everyBytes;
     this.#warn = warn;
@@ -85,31 +86,41 @@ export class MachineSnapshots {
       const value = await this.#machine.snapshot(resume);
       if (value === undefined) throw new TypeError('snapshot() returned undefined instead of the state');
       if (isStream(value)) stream = value;
+      this.#stream = stream as NodeStream;
       // A Node.js stream can fail before it is read. The iteration then reports that error.
-      (stream as NodeStream)?.on?.('error', () => {});
+      this.#stream?.on?.('error', () => {});
       const content = stream === undefined ? [encodeState(value)] : this.#bytesOf(stream, resume);
       if (stream === undefined) resume();
-      await snapshots.commit(await snapshots.stage(withTrailer(content, { mark, state, isStream: !!stream })));
+      const meta: SnapshotMeta = { mark, state, isStream: stream !== undefined, machineVersion: this.#version };
+      await snapshots.commit(await snapshots.stage(withTrailer(content, meta)));
       this.problem = undefined;
     } finally {
       resume();
-      (stream as NodeStream)?.destroy?.();
+      this.#stream?.destroy?.();
+      this.#stream = undefined;
     }
   }
 
   async *#bytesOf(stream: AsyncIterable<unknown>, onEnd: () => void): AsyncGenerator<Uint8Array> {
+    // The first half of a character that continues in the next string.
+    let half = '';
     for await (const chunk of stream) {
       if (this.#isCancelled) throw new Error('it was cancelled');
-      if (typeof chunk === 'string') yield Buffer.from(chunk);
-      else if (isBytes(chunk)) yield chunk;
-      else throw new TypeError('the stream of snapshot() must yield bytes or strings');
+      if (typeof chunk === 'string') {
+        const text = half + chunk;
+        half = /[\uD800-\uDBFF]/.test(text.slice(-1)) ? text.slice(-1) : '';
+        yield utf8(text.slice(0, text.length - half.length));
+      } else if (isBytes(chunk) && half === '') yield chunk;
+      else throw new TypeError('the stream of snapshot() must yield bytes or well-formed strings');
     }
+    yield utf8(half);
     onEnd();
   }
 
   /** Resolves once no snapshot is being written. */
   async cancel(): Promise<void> {
     this.#isCancelled = true;
+    this.#stream?.destroy?.();
     await this.#writing;
     this.#isCancelled = false;
   }
@@ -118,6 +129,10 @@ export class MachineSnapshots {
   async restore(): Promise<void> {
     const directory = this.#directory;
     const file = directory.snapshots.latest!;
+    if (file.meta.machineVersion > this.#version) {
+      const message = `${file.path} needs machine.snapshotVersion ${file.meta.machineVersion}. Run the newer code.`;
+      throw new RaftError('RAFT_UNSUPPORTED_FORMAT', message);
+    }
     if (this.#machine.appliedIndex !== undefined) await directory.updateIdentity({ isRestoring: true });
     try {
       await (file.meta.isStream ? this.#restoreStream(file) : this.#restoreValue(file));
@@ -153,16 +168,26 @@ export class MachineSnapshots {
       at += chunk.length;
     }
     await this.#machine.restore(decodeValue(bytes), file.meta.state.commands);
-    if (bytes.length > CHECKED_BYTES_MAX) return;
+    if (file.meta.machineVersion !== this.#version) return;
+    // Otherwise the next snapshot would make the loss permanent.
     const again = await this.#machine.snapshot(() => {});
-    if (isStream(again)) (again as NodeStream)?.destroy?.();
-    else if (crc32c(encodeState(again)) !== file.contentChecksum) {
-      this.#warn(
-        'After restore(), snapshot() returns something other than what was restored. Unless you have changed the ' +
-          "snapshot's format, this node's state is wrong: restore() must replace all of it. Fix that, and restart.",
-      );
-    }
+    if (!isStream(again) && isSameValue(bytes, encodeState(again))) return;
+    throw new Error(
+      'snapshot() then returns another value. restore() must replace the whole state. If you have changed the ' +
+        'format of snapshots on purpose, raise machine.snapshotVersion',
+    );
   }
+}
+
+/** The order of keys may differ. */
+function isSameValue(a: Uint8Array, b: Uint8Array): boolean {
+  return Buffer.compare(a, b) === 0 || isDeepStrictEqual(decodeValue(a), decodeValue(b));
+}
+
+function utf8(text: string): Uint8Array {
+  if (/\p{Surrogate}/u.test(text))
+    throw new TypeError('the stream of snapshot() has a lone surrogate, which UTF-8 lacks');
+  return Buffer.from(text);
 }
 
 type NodeStream = { on?(event: 'error', listener: () => void): void; destroy?(): void } | undefined;

@@ -2,6 +2,7 @@ import { RaftError } from '../../errors.js';
 import type { RaftGroup } from '../../multi/raft-group.js';
 import { type CallOptions, Waiter } from '../../multi/requests/waiter.js';
 import { isBytes } from '../../realms.js';
+import type { PeerNetwork } from '../cluster/peer-network.js';
 import { type Batch, type BatchItem, encodeMessage } from '../messages.js';
 import { type NodeSettings, randomId } from '../options.js';
 import { isRejection, type MachineRunner } from './machine-runner.js';
@@ -38,8 +39,7 @@ export interface ProposerHost {
   /** Undefined until the node has joined a cluster. */
   readonly group: RaftGroup | undefined;
   readonly runner: MachineRunner;
-  /** @returns false if the frame was certainly dropped */
-  forward(leader: string, frame: Uint8Array): boolean;
+  readonly network: PeerNetwork;
   /** Why requests make no progress, as sentences with a leading space; empty if that is not known. */
   explain(): string;
   fail(error: RaftError): void;
@@ -48,7 +48,7 @@ export interface ProposerHost {
 /**
  * Gets the proposals of this node into the log, once and in order, whichever node leads.
  *
- * 1. The proposals of one event loop iteration become a batch with the next sequence.
+ * 1. Concurrent proposals become a batch with the next sequence.
  * 2. The batch is appended here, or forwarded to the leader, which sends no response.
  * 3. It completes when this node applies it. So its results need no encoding, and the local state includes it.
  * 4. All batches in flight are sent again after a change of the leader, or when none has completed for a while.
@@ -176,7 +176,7 @@ export class Proposer {
       items: batch.proposals.map(({ item }) => item),
     });
     if (group.role !== 'leader') {
-      batch.isDue = group.leaderNode === undefined || !this.#host.forward(group.leaderNode, data);
+      batch.isDue = group.leaderNode === undefined || !this.#host.network.forward(group.leaderNode, data);
       if (!batch.isDue) countAttempts(batch, 1);
       return;
     }
@@ -225,14 +225,21 @@ export class Proposer {
     if (this.isIdle) return;
     if (nowMs >= this.#firstDeadlineMs) this.#expire(nowMs);
     const { group } = this.#host;
-    const isStalled = nowMs - this.#progressMs >= this.#resendTimeouts * this.#settings.electionTimeoutMs;
-    if (group !== undefined && isStalled && (this.#appended === 0 || group.role !== 'leader')) {
+    if (group !== undefined && this.#maybeLost(group, nowMs)) {
       this.#resendAtIndex ??= group.commitIndex;
       if (group.appliedIndex >= this.#resendAtIndex) {
         this.#resendAll(Math.min(2 * this.#resendTimeouts, RESEND_TIMEOUTS_MAX));
       }
     }
     this.schedule();
+  }
+
+  #maybeLost({ role, leaderNode }: RaftGroup, nowMs: number): boolean {
+    const isOnItsWay = role === 'leader' ? this.#appended > 0 : this.#host.network.queuedBytes(leaderNode!, 'bulk') > 0;
+    if (isOnItsWay) this.#progressMs = nowMs;
+    // A large batch gets an election timeout per MiB to arrive and return.
+    const timeouts = this.#resendTimeouts + (this.#inflight[0]?.bytes ?? 0) / MIB;
+    return nowMs - this.#progressMs >= timeouts * this.#settings.electionTimeoutMs;
   }
 
   #resendAll(timeouts: number): void {

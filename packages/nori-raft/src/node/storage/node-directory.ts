@@ -19,7 +19,7 @@ export interface Identity {
   readonly replicaId: number;
   /** Of the log, to notice its loss. */
   readonly incarnation: string;
-  /** The members when the node joined or was recovered. Its snapshot and log may be older. */
+  /** A recent table. Those of its snapshot and log may be older or newer. */
   readonly table: MemberTable;
   /** A machine with its own disk may hold half a snapshot, whatever index it reports. */
   readonly isRestoring: boolean;

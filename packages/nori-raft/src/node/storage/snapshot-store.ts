@@ -18,6 +18,7 @@ export interface SnapshotMeta {
   readonly state: StoredState;
   /** The content is the machine's own bytes, not an encoded value. */
   readonly isStream: boolean;
+  readonly machineVersion: number;
 }
 
 export interface SnapshotFile extends Trailer<SnapshotMeta> {
@@ -69,7 +70,7 @@ export class SnapshotStore {
   /** Makes a staged file the latest one. */
   async commit(staged: SnapshotFile): Promise<void> {
     const path = `${this.#dir}/raft-snapshot-${staged.meta.mark.index}`;
-    await renameDurably(this.#fs, staged.path, path);
+    await renameDurably(this.#fs, staged.path, path).finally(() => discard(this.#fs, staged.path));
     const previous = this.latest;
     this.latest = { ...staged, path };
     if (previous !== undefined) await this.release(previous);

@@ -266,3 +266,20 @@ test('a read does not share a round that began before it', async () => {
   await n1.propose('x'.repeat(10_000));
   expect(await n2.read()).toHaveLength(1);
 });
+
+test('a new leader announces its leadership only once it has applied all earlier commands', async () => {
+  const apply = (host) => (command) => host.sleep(500).then(() => host.list.push(command));
+  const [cluster, n1] = await Cluster.start(1, { machine: (host) => listMachine(host, { apply: apply(host) }) });
+  await n1.propose('a');
+  await n1.kill().start();
+  expect(await cluster.run(new Promise((resolve) => n1.node.on('leadership', () => resolve([...n1.list]))))).toEqual([
+    'a',
+  ]);
+});
+
+test('a resent batch gives each caller its own result after another has timed out', async () => {
+  const [cluster, , n2] = await Cluster.start(3);
+  cluster.wires.hold('n1', 'n2', 700);
+  const calls = [errorOf(n2.node.propose('a', { timeoutMs: 50 })), n2.node.propose('b')];
+  expect(await cluster.run(Promise.all(calls))).toEqual([expect.stringMatching(/^RAFT_OUTCOME_UNKNOWN/), 2]);
+});

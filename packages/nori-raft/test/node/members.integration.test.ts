@@ -1,4 +1,7 @@
 import { describe, expect, test } from 'vitest';
+import { PeerNetwork } from '../../src/node/cluster/peer-network.js';
+import { encodeMessage, NO_PROGRESS } from '../../src/node/messages.js';
+import { resolveSettings } from '../../src/node/options.js';
 import { RaftNode } from '../../src/node.js';
 import { Cluster, errorOf, listMachine } from './cluster.js';
 
@@ -325,4 +328,54 @@ describe('a mistaken recovery', () => {
     await n1.recover({ force: true });
     expect(await (await n1.start()).read()).toEqual(['a']);
   });
+});
+
+test('a batch from an earlier cluster is not applied', async () => {
+  const [cluster, n1, , n3] = await Cluster.start(3);
+  const ignore = () => {};
+  const network = new PeerNetwork(resolveSettings(n3.kill().spawn()), 'old', {
+    progress: () => NO_PROGRESS,
+    onReport: ignore,
+  });
+  network.clusterId = 'earlier';
+  await network.start({ onFrame: ignore, onUnreachable: ignore });
+  await cluster.advance(1000);
+  const batch = {
+    kind: 'batch',
+    replicaId: 3,
+    session: 1,
+    replaces: 0,
+    sequence: 1,
+    after: 0,
+    items: [Uint8Array.of(1)],
+  };
+  expect(network.forward('n1', encodeMessage(batch))).toBe(true);
+  await cluster.advance(100);
+  expect(await n1.read()).toEqual([]);
+});
+
+test('a node stops proposing once a copy of it has taken its session', async () => {
+  const [cluster, n1, n2] = await Cluster.start(3);
+  await n2.propose('a');
+  const copy = Object.assign(cluster.host('n2', 'copy'), { fs: n2.fs.kill() });
+  n2.pause(20_000);
+  await (await copy.start()).propose('b');
+  copy.kill();
+  await n1.kill().start();
+  await cluster.advance(30_000);
+  expect(await errorOf(n2.propose('c'))).toMatch(/Another process proposes as n2/);
+});
+
+test('a recovered node ignores former members that it never knew', async () => {
+  const [cluster, n1, n2, n3] = await Cluster.start(3);
+  n3.kill();
+  const later = [cluster.host('n4'), cluster.host('n5')];
+  for (const host of later) await n1.add(await host.start());
+  for (const { id } of [n2, n1]) await n1.remove(id);
+  for (const host of later) host.kill();
+  await n3.recover();
+  for (const host of [n3, ...later]) await host.start();
+  await later[0].propose('a');
+  expect([await n3.read(), n3.members]).toEqual([[], ['n3']]);
+  expect(n3.warnings.join()).toMatch(/n4 .* belongs to another cluster/);
 });

@@ -201,11 +201,11 @@ describe('a machine with its own disk', () => {
   test('takes no snapshot while it is ahead of the replay', async () => {
     const [cluster, n1] = await Cluster.start(1, stored);
     n1.fs.inject({ on: 'write', path: 'snapshot', code: 'IO_NO_SPACE', times: Number.POSITIVE_INFINITY });
-    await cluster.fill(n1);
+    for (const command of ['x'.repeat(1000), 'b', 'c']) await n1.propose(command);
     await (await n1.kill().start()).read();
     await cluster.advance(100);
     n1.kill().disk = {};
-    expect(await (await n1.start()).read()).toHaveLength(50);
+    expect(await (await n1.start()).read()).toHaveLength(3);
   });
 
   test('is rebuilt if its files are old, also after a crash during the restore', async () => {
@@ -279,4 +279,21 @@ test('a restore that loses the state does not start, and a new format needs a ne
   await cluster.fill(n1);
   expect([(await n2.read()).length, n2.warnings]).toEqual([100, []]);
   expect(await errorOf(n2.kill().start())).toMatch(/needs machine.snapshotVersion 1/);
+});
+
+test("an install waits for the node's own snapshot, which would otherwise replace the newer one", async () => {
+  const slow = (host) => ({
+    snapshot(resume) {
+      const list = [...host.list];
+      resume();
+      return host.sleep(host.id === 'n2' && list.length === 1 ? 10_000 : 0).then(() => list);
+    },
+  });
+  const [cluster, n1, n2] = await Cluster.start(3, using(slow));
+  await n2.propose('x'.repeat(1000));
+  cluster.isolate(n2);
+  await cluster.fill(n1, 100);
+  cluster.net.unblock();
+  await cluster.advance(10_000);
+  expect(await (await n2.kill().start()).read()).toEqual(n1.list);
 });

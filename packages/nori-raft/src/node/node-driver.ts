@@ -187,7 +187,7 @@ export class NodeDriver implements ProposerHost {
     if (this.#ticks % TICKS_PER_TIMEOUT !== 0) return;
     if (group !== undefined) this.#restorePins.update(group, network, this.runner.durableIndex());
     const problem = this.health.sample();
-    if (problem !== undefined) this.#listener.warn(problem);
+    if (problem !== undefined && (group !== undefined || this.#joining === undefined)) this.#listener.warn(problem);
   }
 
   /** A leader whose machine has stalled would soon refuse the proposals of all members. */

@@ -529,7 +529,7 @@ export class MultiRaft {
     try {
       await this.options.transport.close();
     } finally {
-      if (this.#guard !== undefined) await this.#guard.records.written;
+      if (this.#guard !== undefined) await this.#guard.records.close();
       await this.options.storage.close();
     }
   }

@@ -153,7 +153,7 @@ export class IdentityGuard implements LinkListener {
   /** The replica's tombstone is durable. */
   remove(groupId: number): void {
     this.#replicas.delete(groupId);
-    this.records.current.delete(groupId);
+    this.records.delete(groupId);
   }
 
   /** Reviews a replica if it has its first entry or another configuration. */

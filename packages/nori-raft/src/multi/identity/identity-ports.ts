@@ -8,10 +8,16 @@ export const IDENTITY_LINKS = Symbol.for('nori-raft.identity-links');
 
 export interface IdentityStore {
   readonly incarnation: string;
-  /** `hasOldKey`: the records must be saved again to complete a key rotation. */
+  /** A group's last record counts. `hasOldKey`: the records must be saved again to complete a key rotation. */
   load(): Promise<{ readonly records: readonly ReplicaRecord[]; readonly hasOldKey: boolean }>;
   /** Replaces all records, atomically and durably. Only RAFT_NO_SPACE allows a retry. */
   save(records: readonly ReplicaRecord[]): Promise<void>;
+  /** Whether the next write may be an `append`. It never may after a failed one. */
+  readonly canAppend: boolean;
+  /** Like `save`, but keeps the records of other groups. */
+  append(records: readonly ReplicaRecord[]): Promise<void>;
+  /** Releases the file until the next `save`. Never rejects. */
+  close(): Promise<void>;
 }
 
 /**

@@ -12,11 +12,12 @@ export interface RecordListener {
 /** A node's records, by group, and which of them are durable. Changes during one write share the next. */
 export class IdentityRecords {
   readonly current = new Map<number, ReplicaRecord>();
-  durable: ReadonlyMap<number, ReplicaRecord> = new Map();
+  readonly durable = new Map<number, ReplicaRecord>();
   /** Set while the disk has no space for a change. */
   noSpace: RaftError | undefined;
   readonly #store: IdentityStore;
   readonly #listener: RecordListener;
+  readonly #changed = new Map<number, ReplicaRecord>();
   #written = Promise.resolve();
   #isQueued = false;
   #hasEnded = false;
@@ -29,15 +30,27 @@ export class IdentityRecords {
   async load(isLive: (record: ReplicaRecord) => boolean): Promise<void> {
     const { records, hasOldKey } = await this.#store.load();
     for (const record of records.filter(isLive)) this.current.set(record.groupId, record);
-    this.durable = new Map(this.current);
+    for (const [groupId, record] of this.current) this.durable.set(groupId, record);
     if (hasOldKey) this.#queue();
-    await this.#written;
+    await this.close();
   }
 
   set(record: ReplicaRecord): void {
     if (isSame(record, this.current.get(record.groupId))) return;
     this.current.set(record.groupId, record);
+    this.#changed.set(record.groupId, record);
     this.#queue();
+  }
+
+  /** Needs no write, because `load` skips the records of removed replicas. */
+  delete(groupId: number): void {
+    for (const records of [this.current, this.durable, this.#changed]) records.delete(groupId);
+  }
+
+  /** Releases the file after the queued writes. */
+  close(): Promise<void> {
+    this.#written = this.#written.then(() => this.#store.close());
+    return this.#written;
   }
 
   /** Resolves when one attempt has been made to write all changes so far. */
@@ -57,10 +70,12 @@ export class IdentityRecords {
 
   async #write(): Promise<void> {
     this.#isQueued = false;
-    const records = new Map(this.current);
+    const { canAppend } = this.#store;
+    const records = [...(canAppend ? this.#changed : this.current).values()];
+    this.#changed.clear();
     try {
-      await this.#store.save([...records.values()]);
-      this.durable = records;
+      await (canAppend ? this.#store.append(records) : this.#store.save(records));
+      for (const record of records) if (this.current.has(record.groupId)) this.durable.set(record.groupId, record);
       this.noSpace = undefined;
       this.#listener.saved();
     } catch (error) {

@@ -112,6 +112,21 @@ export class GuardedCluster {
     });
   }
 
+  /** Bootstraps a further group, which later calls then use. `at` has the host of each replica ID. */
+  async create(numbers: readonly number[], groupId: number, at: Record<number, number> = { 1: 1, 2: 2, 3: 3 }) {
+    const voters = Object.keys(at).map(Number);
+    const config = { voters, votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
+    const peers = new Map(voters.map((id) => [id, `n${at[id]}`]));
+    for (const n of numbers) {
+      const host = this.hosts[n];
+      const replicaId = voters.find((id) => at[id] === n)!;
+      host.machine = new ListMachine({ list: [], mark: { term: 1, index: 1, config } });
+      host.group = await this.settled(
+        host.raft!.createGroup({ groupId, replicaId, stateMachine: host.machine, peers, bootstrap: true }),
+      );
+    }
+  }
+
   /** Ends the processes, and drops what they have not synced. */
   kill(...numbers: number[]): void {
     for (const host of numbers.map((n) => this.hosts[n])) {

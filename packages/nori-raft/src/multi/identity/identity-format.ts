@@ -45,6 +45,8 @@ export interface Introduction extends Identity {
   /** It has no entry of any leader, and so nothing to lose. */
   readonly isBlank: boolean;
   readonly isRefused: boolean;
+  /** The replica is gone, and peers forget its introduction. */
+  readonly isRemoved?: true;
 }
 
 export const isIntroductionFrame = (frame: Uint8Array): boolean =>

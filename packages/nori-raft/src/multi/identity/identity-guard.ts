@@ -44,6 +44,7 @@ interface Peer {
   readonly incarnation: string;
   /** By group. Undefined: the node has no guard. */
   readonly introductions: Map<number, Introduction> | undefined;
+  hasIntroduced: boolean;
   /** Deliveries of the messages that wait, by group. */
   readonly held: Map<number, (() => void)[]>;
 }
@@ -91,8 +92,8 @@ export class IdentityGuard implements LinkListener {
   readonly #replicas = new Map<number, Replica>();
   readonly #peers = new Map<NodeId, Peer>();
   readonly #objections = new Map<NodeId, Objection>();
-  /** For each node with a guard, the replicas whose latest introduction it lacks. */
-  readonly #unsent = new Map<NodeId, Set<Replica>>();
+  /** For each node with a guard, the introductions that it lacks, by group. */
+  readonly #unsent = new Map<NodeId, Map<number, Introduction>>();
 
   /** Undefined if the program has its own log, transport or rule for incarnations. */
   static of(host: GroupHost<never>, failed: (error: unknown) => void): IdentityGuard | undefined {
@@ -152,8 +153,12 @@ export class IdentityGuard implements LinkListener {
 
   /** The replica's tombstone is durable. */
   remove(groupId: number): void {
+    const own = this.#replicas.get(groupId)?.own;
     this.#replicas.delete(groupId);
     this.records.delete(groupId);
+    if (own === undefined) return;
+    for (const unsent of this.#unsent.values()) unsent.set(groupId, { ...own, isRemoved: true });
+    this.#send();
   }
 
   /** Reviews a replica if it has its first entry or another configuration. */
@@ -197,12 +202,19 @@ export class IdentityGuard implements LinkListener {
   onIncoming(node: NodeId, incarnation: string, introduces: boolean): void {
     const known = this.#peers.get(node);
     if (known?.incarnation === incarnation && introduces === (known.introductions !== undefined)) return;
-    this.#peers.set(node, { incarnation, introductions: introduces ? new Map() : undefined, held: new Map() });
+    this.#peers.set(node, {
+      incarnation,
+      introductions: introduces ? new Map() : undefined,
+      hasIntroduced: false,
+      held: new Map(),
+    });
     this.#reviewAll();
   }
 
   onOutgoing(node: NodeId, introduces: boolean): void {
-    if (introduces) this.#unsent.set(node, new Set(this.#replicas.values()));
+    const unsent = new Map(this.#unsent.get(node));
+    for (const [groupId, { own }] of this.#replicas) if (own !== undefined) unsent.set(groupId, own);
+    if (introduces) this.#unsent.set(node, unsent);
     else this.#unsent.delete(node);
     this.#send();
   }
@@ -218,10 +230,16 @@ export class IdentityGuard implements LinkListener {
 
   /** @throws RaftError RAFT_BAD_FRAME */
   receive(node: NodeId, frame: Uint8Array): void {
-    const known = this.#peers.get(node)?.introductions;
-    const endsObjection = known?.size === 0 && this.#objections.has(node);
-    for (const introduction of decodeIntroductions(frame)) {
-      known?.set(introduction.groupId, introduction);
+    const introductions = decodeIntroductions(frame);
+    const peer = this.#peers.get(node);
+    if (peer?.introductions === undefined) return;
+    const endsObjection = !peer.hasIntroduced && this.#objections.has(node);
+    peer.hasIntroduced = true;
+    for (const introduction of introductions) {
+      if (introduction.isRemoved) {
+        peer.introductions.delete(introduction.groupId);
+        peer.held.delete(introduction.groupId);
+      } else peer.introductions.set(introduction.groupId, introduction);
       const replica = this.#replicas.get(introduction.groupId);
       if (replica !== undefined) this.#review(replica);
     }
@@ -292,14 +310,17 @@ export class IdentityGuard implements LinkListener {
     const { group } = replica;
     const peers = [...this.#peers].flatMap(([node, { introductions }]) => {
       const introduction = introductions?.get(group.groupId);
-      return introduction === undefined ? [] : [[node, introduction] as const];
+      // A replica with this one's ID is in another group, or is an intruder that the other members refuse.
+      return introduction === undefined || introduction.replicaId === group.replicaId
+        ? []
+        : [[node, introduction] as const];
     });
     const known = this.#learnFromHandshakes(group);
     const record = learn(this.#host.options.nodeId, known, introduce(group, known), peers);
     this.records.set(record);
     if (record.first !== null && !isSame(record.first, known.first)) correctFirstConfig(group, record.first);
     const own = introduce(group, record);
-    if (!isSame(own, replica.own)) for (const unsent of this.#unsent.values()) unsent.add(replica);
+    if (!isSame(own, replica.own)) for (const unsent of this.#unsent.values()) unsent.set(group.groupId, own);
     replica.own = own;
     replica.config = group.config;
     if (!record.refusal?.isFinal) {
@@ -354,7 +375,7 @@ export class IdentityGuard implements LinkListener {
     const { voters } = group.config;
     return [...this.#objections]
       .filter(([by]) => replicasAt(group, by).some((id) => voters.length === 0 || voters.includes(id)))
-      .filter(([by, objection]) => objection !== 'other-log' || !this.#peers.get(by)?.introductions?.size)
+      .filter(([by, objection]) => objection !== 'other-log' || !this.#peers.get(by)?.hasIntroduced)
       .map(([by, objection]) => ({ by, objection, reason: describeObjection(by, objection, group.replicaId) }));
   }
 
@@ -370,10 +391,10 @@ export class IdentityGuard implements LinkListener {
   #send(): void {
     for (const [node, unsent] of this.#unsent) {
       while (unsent.size > 0 && this.#links.isOpen(node)) {
-        const batch = [...unsent].slice(0, INTRODUCTIONS_PER_FRAME);
-        const frame = encodeIntroductions(batch.flatMap(({ own }) => own ?? []));
+        const batch = [...unsent.values()].slice(0, INTRODUCTIONS_PER_FRAME);
+        const frame = encodeIntroductions(batch);
         if (!this.#host.options.transport.send(node, 'control', frame)) break;
-        for (const replica of batch) unsent.delete(replica);
+        for (const { groupId } of batch) unsent.delete(groupId);
       }
     }
   }

@@ -272,8 +272,18 @@ export class IdentityGuard implements LinkListener {
       this.#report(replica, node, `${lostLog(this.#host.options.nodeId, from)} ${REPLACE_WIPED}`, true);
       return false;
     }
+    if (hasEntries && peer.introductions === undefined && group.isBlank) this.#doubtFirstConfig(replica);
     const durable = this.records.durable.get(groupId);
-    return durable?.logs[from] === peer.incarnation && (durable === record || !group.isBlank);
+    return durable?.logs[from] === peer.incarnation && (durable === this.#record(group) || !group.isBlank);
+  }
+
+  /** A leader without a guard does not say how its group began, and this replica may have an updated list. */
+  #doubtFirstConfig(replica: Replica): void {
+    const record = this.#record(replica.group);
+    const confirms = (node: NodeId) => this.#peers.get(node)?.introductions?.get(record.groupId)?.isBlank === false;
+    if (!record.isCertain || [...replica.agreed].some(confirms)) return;
+    this.records.set({ ...record, isCertain: false });
+    this.#review(replica);
   }
 
   /** Calls `deliver` later, if the message that was not admitted may yet be. */

@@ -53,10 +53,10 @@ function forkedAt(a: Introduction, b: Introduction): number | undefined {
   return [...a.members, ...b.members].find((id) => a.logs[id] && b.logs[id] && a.logs[id] !== b.logs[id]);
 }
 
-/** Whether `other` has bootstrapped and got entries, without either having heard of the other. */
+/** Whether `other` has bootstrapped and got entries, while the two know no log in common. */
 function beganWithout(upgraded: Introduction, other: Introduction): boolean {
   if (!upgraded.isUpgraded || other.isUpgraded || other.isBlank || !isInitialMember(other)) return false;
-  return !(upgraded.replicaId in other.logs || other.replicaId in upgraded.logs);
+  return !Object.entries(upgraded.logs).some(([id, log]) => log !== DISPUTED && other.logs[id] === log);
 }
 
 /** Why two replicas must not work together, and what to do. */

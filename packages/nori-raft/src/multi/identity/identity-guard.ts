@@ -30,6 +30,7 @@ import {
   isInitialMember,
   knowsOtherLog,
   learn,
+  lostElsewhere,
   lostLog,
   type Peers,
   REPLACE_WIPED,
@@ -45,6 +46,8 @@ interface Peer {
   /** By group. Undefined: the node has no guard. */
   readonly introductions: Map<number, Introduction> | undefined;
   hasIntroduced: boolean;
+  /** The groups that have a member at this node, and know it with another log. */
+  readonly lostIn: Set<number>;
   /** Deliveries of the messages that wait, by group. */
   readonly held: Map<number, (() => void)[]>;
 }
@@ -156,6 +159,7 @@ export class IdentityGuard implements LinkListener {
     const own = this.#replicas.get(groupId)?.own;
     this.#replicas.delete(groupId);
     this.records.delete(groupId);
+    for (const { lostIn } of this.#peers.values()) lostIn.delete(groupId);
     if (own === undefined) return;
     for (const unsent of this.#unsent.values()) unsent.set(groupId, { ...own, isRemoved: true });
     this.#send();
@@ -206,6 +210,7 @@ export class IdentityGuard implements LinkListener {
       incarnation,
       introductions: introduces ? new Map() : undefined,
       hasIntroduced: false,
+      lostIn: new Set(),
       held: new Map(),
     });
     this.#reviewAll();
@@ -263,6 +268,11 @@ export class IdentityGuard implements LinkListener {
       if (sender?.replicaId !== from || !replica.agreed.has(node)) return false;
       // The lanes are not ordered. A blank replica must first learn from its leader's latest introduction.
       if (hasEntries && group.isBlank && (sender.isBlank || !sender.members.includes(group.replicaId))) return false;
+    }
+    // It may have lost this group's entries too, and two blank replicas would begin a second history.
+    if (peer.lostIn.size > 0 && group.isBlank && peer.introductions?.get(groupId)?.isBlank) {
+      this.#report(replica, node, lostElsewhere(node), false);
+      return false;
     }
     const record = this.#record(group);
     if (record.logs[from] === undefined) {
@@ -333,6 +343,7 @@ export class IdentityGuard implements LinkListener {
     if (!isSame(own, replica.own)) for (const unsent of this.#unsent.values()) unsent.set(group.groupId, own);
     replica.own = own;
     replica.config = group.config;
+    this.#noteLostLogs(group, own);
     if (!record.refusal?.isFinal) {
       this.#judge(replica, own, peers);
       return;
@@ -342,6 +353,14 @@ export class IdentityGuard implements LinkListener {
     if (group.failure !== undefined) return;
     this.#links.refused(by, 'peer', reason);
     group.fail(new RaftError('RAFT_REPLICA_REFUSED', { diagnosis: reason, remedy: REPLACE_WIPED }));
+  }
+
+  #noteLostLogs(group: GroupDriver, { groupId, members, logs }: Introduction): void {
+    for (const [node, { incarnation, lostIn }] of this.#peers) {
+      if (members.some((id) => group.peers.get(id) === node && (logs[id] ?? incarnation) !== incarnation))
+        lostIn.add(groupId);
+      else lostIn.delete(groupId);
+    }
   }
 
   /** Peers without a guard show their log, and refuse this one, only in the handshake. */

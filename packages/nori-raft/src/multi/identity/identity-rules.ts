@@ -14,6 +14,9 @@ const KEEP_LIST = `Editing the member list does not change a group. Keep its fir
 export const lostLog = (by: NodeId, replicaId: number): string =>
   `Node ${by} refuses replica ${replicaId}, which it knew with another log: its directory was wiped or replaced.`;
 
+export const lostElsewhere = (node: NodeId): string =>
+  `Node ${node} has lost its log of another group, so this node elects no first leader with it. ${REPLACE_WIPED}`;
+
 export function describeObjection(by: NodeId, objection: Objection, replicaId: number): string {
   if (objection === 'unknown-node')
     return `Node ${by} refuses this node, which its setPeers does not list. ${KEEP_LIST}`;

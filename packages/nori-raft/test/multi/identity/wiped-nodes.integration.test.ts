@@ -227,3 +227,20 @@ test('the snapshot of a wiped node is not staged', async () => {
   await c.run(500);
   expect(stage).not.toHaveBeenCalled();
 });
+
+test('a node that one group knows as wiped does not begin another group again', async () => {
+  const c = await GuardedCluster.formed();
+  c.kill(3);
+  await c.create([1, 2], 2);
+  await c.write('b');
+  c.kill(1);
+  c.wipe(2);
+  await c.start([2, 3]);
+  await c.create([2, 3], 2);
+  expect(await c.commits('x')).toBe(false);
+  expect(c.complaints).toContainEqual(expect.objectContaining({ groupId: 2, peer: 'n2' }));
+  await c.start([1]);
+  await c.create([1], 2);
+  await c.write('c');
+  expect(await c.read(3)).toBe('bc');
+});

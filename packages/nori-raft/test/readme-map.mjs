@@ -1,5 +1,7 @@
 // node map.mjs 1, node map.mjs 2, node map.mjs 3; then
 // curl -L -X PUT -d red localhost:9001/color; curl -L localhost:9002/color
+import { existsSync, readFileSync } from 'node:fs';
+import { open, rename, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import { MultiRaft } from 'nori-raft';
 import { TcpTransport } from 'nori-raft/tcp-transport';
@@ -9,14 +11,21 @@ const [peerPort, httpPort] = [7000, 9000];
 const numbers = [1, 2, 3];
 const self = Number(process.argv[2]);
 const nodeId = `n${self}`;
+const dir = `./data/${nodeId}`;
+const snapshotFile = `${dir}/snapshot.json`;
 const random = Math.random;
 const config = { voters: numbers, votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
 
-/** An in-memory StateMachine. A restart rebuilds it from the log, so the log is never compacted. */
+/** An in-memory StateMachine. A restart rebuilds it from any received snapshot and the log, which only grows. */
 class ReplicatedMap {
   values = new Map();
   mark = { term: 1, index: 1, config };
 
+  load() {
+    const { mark, values } = JSON.parse(readFileSync(snapshotFile, 'utf8'));
+    this.values = new Map(values);
+    this.mark = mark;
+  }
   apply(entries) {
     return entries.map(({ data }) => {
       const [key, value] = JSON.parse(new TextDecoder().decode(data));
@@ -42,20 +51,25 @@ class ReplicatedMap {
     const parts = [];
     for await (const chunk of chunks) parts.push(chunk.slice());
     const install = async () => {
-      this.values = new Map(JSON.parse(Buffer.concat(parts).toString()));
-      this.mark = mark;
+      const values = JSON.parse(Buffer.concat(parts).toString());
+      await writeFile(`${snapshotFile}.tmp`, JSON.stringify({ mark, values }), { flush: true });
+      await rename(`${snapshotFile}.tmp`, snapshotFile);
+      const directory = await open(dir);
+      await directory.sync().finally(() => directory.close());
+      this.load();
     };
     return { install, discard: async () => {} };
   }
 }
 
-const storage = await WalStorage.open({ dir: `./data/${nodeId}`, nodeId, clusterId: 'map', random });
+const storage = await WalStorage.open({ dir, nodeId, clusterId: 'map', random });
 const { incarnation } = storage;
 const listen = `127.0.0.1:${peerPort + self}`;
 const transport = new TcpTransport({ nodeId, clusterId: 'map', incarnation, listen, clock, random });
 transport.setPeers(new Map(numbers.map((n) => [`n${n}`, `127.0.0.1:${peerPort + n}`])));
 const raft = await MultiRaft.open({ nodeId, clock, random, storage, transport });
 const map = new ReplicatedMap();
+if (existsSync(snapshotFile)) map.load();
 const peers = new Map(numbers.map((n) => [n, `n${n}`]));
 const group = await raft.createGroup({ groupId: 1, replicaId: self, stateMachine: map, peers, bootstrap: true });
 

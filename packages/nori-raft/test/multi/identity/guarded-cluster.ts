@@ -3,10 +3,8 @@ import { MemoryFileSystem } from 'nori-io/memory';
 import { type Mark, MultiRaft, type RaftEvent, type RaftGroup } from 'nori-raft';
 import { TcpTransport, type TcpTransportOptions } from 'nori-raft/tcp-transport';
 import { WalStorage } from 'nori-raft/wal-storage';
-import { Rng, VirtualClock } from 'nori-testkit';
+import { Rng, VirtualClock, VirtualNet, Wires } from 'nori-testkit';
 import { onTestFinished, vi } from 'vitest';
-import { VirtualNet } from '../../../../norikv-server/test/simulation/virtual-net.js';
-import { Wires } from '../../../../norikv-server/test/simulation/wires.js';
 import { bytes, ListMachine, outcomeOf } from '../cluster.js';
 
 const CURRENT = { MultiRaft, TcpTransport, WalStorage };

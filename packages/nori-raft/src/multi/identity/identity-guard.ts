@@ -115,7 +115,11 @@ export class IdentityGuard implements LinkListener {
   ) {
     this.#host = host;
     this.#links = links;
-    this.records = new IdentityRecords(store, { saved: () => this.#release(), pause: () => host.disk.pause(), failed });
+    this.records = new IdentityRecords(store, {
+      saved: (records) => this.#release(records),
+      pause: () => host.disk.pause(),
+      failed,
+    });
     links.listen(this);
   }
 
@@ -250,7 +254,7 @@ export class IdentityGuard implements LinkListener {
     }
     if (endsObjection) this.#reviewAll();
     this.#send();
-    this.#release();
+    this.#release(introductions);
   }
 
   /**
@@ -305,12 +309,15 @@ export class IdentityGuard implements LinkListener {
     peer.held.set(groupId, [...(peer.held.get(groupId) ?? []), deliver].slice(-HELD_MAX));
   }
 
-  #release(): void {
+  /** Retries the waiting messages of the groups that have changed, or else of all. */
+  #release(changed?: readonly { readonly groupId: number }[]): void {
     for (const { held } of this.#peers.values()) {
       if (held.size === 0) continue;
-      const deliveries = [...held.values()].flat();
-      held.clear();
-      for (const deliver of deliveries) deliver();
+      for (const groupId of changed?.map((each) => each.groupId) ?? [...held.keys()]) {
+        const deliveries = held.get(groupId) ?? [];
+        held.delete(groupId);
+        for (const deliver of deliveries) deliver();
+      }
       if (!this.#host.outbox.isEmpty) this.#host.scheduler.schedule();
     }
   }

@@ -3,7 +3,7 @@ import { isSame, type ReplicaRecord } from './identity-format.js';
 import type { IdentityStore } from './identity-ports.js';
 
 export interface RecordListener {
-  saved(): void;
+  saved(records: readonly ReplicaRecord[]): void;
   /** Resolves when a write that found no space should be retried. */
   pause(): Promise<void>;
   failed(error: unknown): void;
@@ -77,7 +77,7 @@ export class IdentityRecords {
       await (canAppend ? this.#store.append(records) : this.#store.save(records));
       for (const record of records) if (this.current.has(record.groupId)) this.durable.set(record.groupId, record);
       this.noSpace = undefined;
-      this.#listener.saved();
+      this.#listener.saved(records);
     } catch (error) {
       if (this.#hasEnded) return;
       if (!(error instanceof RaftError && error.code === 'RAFT_NO_SPACE')) return this.#listener.failed(error);

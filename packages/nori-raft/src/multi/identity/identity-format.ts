@@ -100,5 +100,11 @@ export function isRecord(value: unknown): value is ReplicaRecord {
   return typeof refusal.by === 'string' && typeof refusal.isFinal === 'boolean' && typeof refusal.reason === 'string';
 }
 
-/** Equality of JSON values whose keys have the same order. */
-export const isSame = <T>(a: T, b: T): boolean => a === b || JSON.stringify(a) === JSON.stringify(b);
+/** Equality of JSON values of one type. */
+export function isSame<T>(a: T, b: T): boolean {
+  if (a === b) return true;
+  if (typeof a !== 'object' || typeof b !== 'object' || a === null || b === null) return false;
+  if (Array.isArray(a) && Array.isArray(b)) return a.length === b.length && a.every((each, i) => isSame(each, b[i]));
+  const keys = Object.keys(a) as (keyof T)[];
+  return keys.length === Object.keys(b).length && keys.every((key) => isSame(a[key], b[key]));
+}

@@ -39,6 +39,7 @@ import {
 /** Messages per peer and group that wait for an introduction or a write. Raft resends the others. */
 const HELD_MAX = 16;
 const INTRODUCTIONS_PER_FRAME = 256;
+const POLLED_PER_TICK = 256;
 
 /** A node as its incoming connections show it. */
 interface Peer {
@@ -48,6 +49,8 @@ interface Peer {
   hasIntroduced: boolean;
   /** The groups that have a member at this node, and know it with another log. */
   readonly lostIn: Set<number>;
+  /** By group: the replica that has passed all checks since the last review. Idle groups then cost one lookup. */
+  readonly admitted: Map<number, number>;
   /** Deliveries of the messages that wait, by group. */
   readonly held: Map<number, (() => void)[]>;
 }
@@ -97,6 +100,8 @@ export class IdentityGuard implements LinkListener {
   readonly #objections = new Map<NodeId, Objection>();
   /** For each node with a guard, the introductions that it lacks, by group. */
   readonly #unsent = new Map<NodeId, Map<number, Introduction>>();
+  /** The groups that later ticks check for a new configuration or a first entry. */
+  #unpolled: number[] = [];
 
   /** Undefined if the program has its own log, transport or rule for incarnations. */
   static of(host: GroupHost<never>, failed: (error: unknown) => void): IdentityGuard | undefined {
@@ -163,7 +168,10 @@ export class IdentityGuard implements LinkListener {
     const own = this.#replicas.get(groupId)?.own;
     this.#replicas.delete(groupId);
     this.records.delete(groupId);
-    for (const { lostIn } of this.#peers.values()) lostIn.delete(groupId);
+    for (const { lostIn, admitted } of this.#peers.values()) {
+      lostIn.delete(groupId);
+      admitted.delete(groupId);
+    }
     if (own === undefined) return;
     for (const unsent of this.#unsent.values()) unsent.set(groupId, { ...own, isRemoved: true });
     this.#send();
@@ -178,7 +186,11 @@ export class IdentityGuard implements LinkListener {
   }
 
   tick(): void {
-    for (const replica of this.#replicas.values()) if (isOutdated(replica)) this.#review(replica);
+    if (this.#unpolled.length === 0) this.#unpolled = [...this.#replicas.keys()];
+    for (const groupId of this.#unpolled.splice(-POLLED_PER_TICK)) {
+      const replica = this.#replicas.get(groupId);
+      if (replica !== undefined && isOutdated(replica)) this.#review(replica);
+    }
     this.#send();
     this.#release();
   }
@@ -215,6 +227,7 @@ export class IdentityGuard implements LinkListener {
       introductions: introduces ? new Map() : undefined,
       hasIntroduced: false,
       lostIn: new Set(),
+      admitted: new Map(),
       held: new Map(),
     });
     this.#reviewAll();
@@ -262,9 +275,10 @@ export class IdentityGuard implements LinkListener {
    * @param hasEntries it is an append or a part of a snapshot
    */
   admits(node: NodeId, groupId: number, from: number, hasEntries: boolean): boolean {
+    const peer = this.#peers.get(node);
+    if (peer?.admitted.get(groupId) === from) return true;
     const replica = this.#replicas.get(groupId);
     if (replica === undefined) return true;
-    const peer = this.#peers.get(node);
     if (peer === undefined || replica.refusal !== undefined) return false;
     const { group } = replica;
     if (peer.introductions !== undefined) {
@@ -288,7 +302,10 @@ export class IdentityGuard implements LinkListener {
     }
     if (hasEntries && peer.introductions === undefined && group.isBlank) this.#doubtFirstConfig(replica);
     const durable = this.records.durable.get(groupId);
-    return durable?.logs[from] === peer.incarnation && (durable === this.#record(group) || !group.isBlank);
+    if (durable?.logs[from] !== peer.incarnation) return false;
+    if (group.isBlank) return durable === this.#record(group);
+    peer.admitted.set(groupId, from);
+    return true;
   }
 
   /** A leader without a guard does not say how its group began, and this replica may have an updated list. */
@@ -335,6 +352,7 @@ export class IdentityGuard implements LinkListener {
 
   #review(replica: Replica): void {
     const { group } = replica;
+    for (const { admitted } of this.#peers.values()) admitted.delete(group.groupId);
     const peers = [...this.#peers].flatMap(([node, { introductions }]) => {
       const introduction = introductions?.get(group.groupId);
       // A replica with this one's ID is in another group, or is an intruder that the other members refuse.

@@ -540,13 +540,13 @@ describe('invalid bytes', () => {
 });
 
 describe('a transport', () => {
-  test('is not imported by the rest of the package, which needs no sockets', () => {
+  test('is not imported by the main entry point, which needs no sockets', () => {
     const source = new URL('../../src/', import.meta.url);
     const files = readdirSync(source, { recursive: true, encoding: 'utf8' }).filter((name) => name.endsWith('.ts'));
-    const rest = files.filter((name) => !name.startsWith('tcp'));
+    const rest = files.filter((name) => !/^(tcp|node)/.test(name));
     expect(rest).toContain('index.ts');
     const importing = rest.filter((name) =>
-      /from '(\.{1,2}\/tcp|node:)/.test(readFileSync(new URL(name, source), 'utf8')),
+      /from '(\.{1,2}\/(tcp|node[./])|node:)/.test(readFileSync(new URL(name, source), 'utf8')),
     );
     expect(importing.filter((name) => !name.startsWith('wal-storage'))).toEqual([]);
   });

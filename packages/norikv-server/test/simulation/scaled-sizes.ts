@@ -11,8 +11,8 @@ const DIRECTORIES = [
   '../norikv-server/src/adapters/raft/',
   ...['contention', 'proposals', 'state-machine', 'store'].map((folder) => `../norikv-server/src/core/${folder}/`),
 ];
-/** The limits of the log's files are not part of the replication path. */
-const EXCLUDED = 'src/wal-storage/';
+/** The limits of the log's files are not part of the replication path, and the server does not use RaftNode. */
+const EXCLUDED = /^src\/(wal-storage|node)\//;
 /** A top-level constant given in MiB, or as 256 or 512 KiB. Smaller sizes belong to formats and buffers. */
 const SIZE = /(?:\d+ \* )?(?:MIB(?: \/ \d+)?|2 \*\* 20|(?:256|512|1024) \* 1024)/;
 const LIMIT = new RegExp(`^(export )?const (\\w*(?:BYTES|RATE)\\w*|MIB) = ${SIZE.source};$`, 'gm');
@@ -38,7 +38,7 @@ export const sizePatches = (): Patch[] => [
   ...DIRECTORIES.flatMap((directory) =>
     readdirSync(new URL(directory, RAFT_PACKAGE), { recursive: true, encoding: 'utf8' })
       .map((name) => directory + name.replaceAll('\\', '/'))
-      .filter((file) => file.endsWith('.ts') && !file.startsWith(EXCLUDED))
+      .filter((file) => file.endsWith('.ts') && !EXCLUDED.test(file))
       .flatMap(adjustable),
   ),
 ];

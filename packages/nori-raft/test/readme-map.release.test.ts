@@ -58,7 +58,7 @@ test('the replicated map, installed offline from the archive, survives the death
     readdirSync(join(home, 'node_modules'))
       .filter((name) => !name.startsWith('.'))
       .sort(),
-  ).toEqual([...archives.keys()].sort());
+  ).toEqual([...archives.keys()].map((name) => name.split('/')[0]).sort());
   map = await MapProcesses.prepare(join(home, 'map.mjs'), home, env);
   const numbers = [1, 2, 3];
   await Promise.all(numbers.map((number) => map!.start(number)));

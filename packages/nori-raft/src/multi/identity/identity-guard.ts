@@ -82,7 +82,7 @@ interface Replica {
  *    of each replica's log that it knows. Incarnations belong to replica IDs, which are never reused. So none is ever
  *    forgotten, and a node that returns under a new ID needs no special case.
  * 3. A *review* compares the introductions of a group (identity-rules.ts). The replica learns from peers that agree
- *    with it, and ignores the others. If a peer knew it with another log, it fails for good. While it has no entries,
+ *    with it, and ignores the others. If a peer knew it with another log, it fails permanently. While it has no entries,
  *    it also stands back for a member of its list that has another history.
  * 4. `Inbox` asks `admits` for each message. One that only lacks an introduction or a write waits for it.
  *

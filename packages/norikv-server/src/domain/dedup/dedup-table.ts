@@ -19,6 +19,8 @@ export const CLIENT_RETENTION_MS = 10 * 60_000;
 const QUIET_MS = 60_000;
 /** The watermark's margin for transit times and for skew between the clocks of leaders. */
 export const CLOCK_MARGIN_MS = 60_000;
+/** The measured heap of a client without its outcomes. */
+const CLIENT_BYTES = 300;
 
 /** The retention of an inherited table has two halves. An entry ends at most one, so a clock's jump spares the other. */
 const HALF_RETENTION_MS = CLIENT_RETENTION_MS / 2;
@@ -92,6 +94,8 @@ export class DedupTable {
   #newest: ClientRecord | undefined;
   /** The size of all clients, in the unit of the limits. */
   #size = 0;
+  /** The memory of all outcomes. */
+  #outcomeBytes = 0;
   #watermarkMs = 0;
   /** A lower bound for the last use of any client. */
   #oldestMs = 0;
@@ -138,6 +142,11 @@ export class DedupTable {
   /** The size of all clients and outcomes, in the unit of the limits. */
   get size(): number {
     return this.#size;
+  }
+
+  /** The approximate memory of the table. Unlike {@link size}, it decides no eviction, so a release may change it. */
+  get memoryBytes(): number {
+    return this.#clients.size * CLIENT_BYTES + this.#outcomeBytes + (this.#evicted?.memoryBytes ?? 0);
   }
 
   /**
@@ -189,6 +198,7 @@ export class DedupTable {
   record(identity: WriteIdentity, outcome: Outcome): void {
     const { clientId, sequence, floor } = identity;
     let client = this.#find(clientId);
+    const bytesBefore = client?.outcomes.memoryBytes ?? 0;
     if (client === undefined) client = this.#add(clientId, floor, outcome.timeMs);
     else {
       if (client !== this.#newest) {
@@ -207,6 +217,7 @@ export class DedupTable {
       if (outcome.status === 'txn') this.#size += verdictBytes(outcome) * verdictByteSize;
     }
     this.#enforceLimits(clientId, client, outcome.timeMs);
+    this.#outcomeBytes += client.outcomes.memoryBytes - bytesBefore;
     globalThis.NORI_CHECKS &&
       mustHold('a write does not evict its own client', this.#clients.get(clientId) === client, sequence);
     globalThis.NORI_CHECKS &&
@@ -384,6 +395,7 @@ export class DedupTable {
         this.recent?.beforeEviction(clientId, client);
         client.outcomes.forEach((outcome, sequence) => void this.recent?.add(clientId, sequence, outcome));
       }
+      this.#outcomeBytes -= client.outcomes.memoryBytes;
       this.#size -= clientSize + this.#sizeOf(client.outcomes);
       if (this.#evicted === undefined) this.forgetUntil(timeMs);
       else this.#evicted.add(clientId, greatestSequence(client));
@@ -432,6 +444,7 @@ export class DedupTable {
       if (rules === 1) decodeOneByOne(client.outcomes, from);
       else decodeRuns(client.outcomes, client.floor, totalSizeMax / outcomeSize, from);
       all.#size += clientSize + all.#sizeOf(client.outcomes);
+      all.#outcomeBytes += client.outcomes.memoryBytes;
       all.#clients.set(clientId, client);
       all.#append(client);
     }

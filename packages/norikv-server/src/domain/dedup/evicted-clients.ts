@@ -8,6 +8,8 @@ export const GENERATION_MS = 60_000;
 const GENERATIONS = 3;
 /** A generation ends early at this size: a thousand new clients per second in one group, for half a minute. */
 export const GENERATION_CLIENTS_MAX = 32_768;
+/** Measured bytes of heap. */
+const CLIENT_BYTES = 96;
 
 interface Generation {
   /** The group time at which the generation began. It ended when the next one began. */
@@ -47,6 +49,10 @@ export class EvictedClientHistory {
   /** The greatest sequences by client ID, the newest generation first. */
   get generations(): readonly ReadonlyMap<string, number>[] {
     return this.#generations.map(({ sequences }) => sequences);
+  }
+
+  get memoryBytes(): number {
+    return this.#generations.reduce((sum, { sequences }) => sum + sequences.size * CLIENT_BYTES, 0);
   }
 
   add(clientId: string, greatestSequence: number): void {

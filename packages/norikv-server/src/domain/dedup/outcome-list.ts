@@ -4,18 +4,28 @@ import { type Outcome, verdictBytes } from './outcome.js';
 const FEW_MAX = 32;
 /** A Map that has shrunk to this size is converted back to arrays. */
 const FEW_AGAIN = 8;
+/** Shared by the lists that need no arrays. It is never changed. */
+const NONE: never[] = [];
+/** Measured bytes of heap. */
+const ARRAYS_BYTES = 320;
+const OUTCOME_BYTES = 120;
+const OPERATION_BYTES = 8;
 
 /**
  * The outcomes of one client by sequence, in log order.
  *
  * Usually there are few, and each write adds and removes one. They are then held in arrays: a Map would cost more, and
  * V8 keeps its outgrown tables until a full collection. A long list moves to a Map, so writes stay fast at any size.
+ * Most idle clients have one outcome, which is held in fields, because the arrays would double their memory.
  */
 export class OutcomeList {
   /** The size above which the list moves to a Map. */
   readonly #fewMax: number;
-  #sequences: number[] = [];
-  #outcomes: Outcome[] = [];
+  #sequences: number[] = NONE;
+  #outcomes: Outcome[] = NONE;
+  /** Replaces the arrays for an outcome that was added to an empty list, until the next one. */
+  #sole: Outcome | undefined;
+  #soleSequence = 0;
   /** Replaces the arrays while the list is long. */
   #many: Map<number, Outcome> | undefined;
   /** The total length of the outcomes' `existed` arrays. */
@@ -31,12 +41,20 @@ export class OutcomeList {
   }
 
   get size(): number {
+    if (this.#sole !== undefined) return 1;
     return this.#many === undefined ? this.#sequences.length : this.#many.size;
+  }
+
+  /** The approximate memory of the outcomes. */
+  get memoryBytes(): number {
+    const { size, operations, verdictBytes } = this;
+    return (size > 1 ? ARRAYS_BYTES : 0) + size * OUTCOME_BYTES + operations * OPERATION_BYTES + verdictBytes;
   }
 
   get(sequence: number): Outcome | undefined {
     // The common case: a first attempt that arrives in order.
     if (sequence > this.greatest) return undefined;
+    if (this.#sole !== undefined) return sequence === this.#soleSequence ? this.#sole : undefined;
     if (this.#many !== undefined) return this.#many.get(sequence);
     const sequences = this.#sequences;
     // A retry is most likely among the latest.
@@ -48,13 +66,21 @@ export class OutcomeList {
     if (sequence > this.greatest) this.greatest = sequence;
     this.operations += outcome.existed.length;
     this.verdictBytes += verdictBytes(outcome);
-    if (this.#many !== undefined) {
-      this.#many.set(sequence, outcome);
-      return;
+    if (this.#many !== undefined) this.#many.set(sequence, outcome);
+    else if (this.#sole !== undefined) {
+      this.#sequences = [this.#soleSequence, sequence];
+      this.#outcomes = [this.#sole, outcome];
+      this.#sole = undefined;
+    } else if (this.#sequences.length === 0) {
+      this.#sole = outcome;
+      this.#soleSequence = sequence;
+      this.#sequences = NONE;
+      this.#outcomes = NONE;
+    } else {
+      this.#sequences.push(sequence);
+      this.#outcomes.push(outcome);
+      if (this.#sequences.length > this.#fewMax) this.#index();
     }
-    this.#sequences.push(sequence);
-    this.#outcomes.push(outcome);
-    if (this.#sequences.length > this.#fewMax) this.#index();
   }
 
   #subtract(outcome: Outcome): void {
@@ -66,8 +92,8 @@ export class OutcomeList {
     const many = new Map<number, Outcome>();
     for (let i = 0; i < this.#sequences.length; i++) many.set(this.#sequences[i]!, this.#outcomes[i]!);
     this.#many = many;
-    this.#sequences = [];
-    this.#outcomes = [];
+    this.#sequences = NONE;
+    this.#outcomes = NONE;
   }
 
   /** Drops the outcomes below `floor`. Unless the list is always linear, none is below `floorBefore`. */
@@ -83,6 +109,10 @@ export class OutcomeList {
   }
 
   #dropFewBelow(floor: number): void {
+    if (this.#sole !== undefined && this.#soleSequence < floor) {
+      this.#subtract(this.#sole);
+      this.#sole = undefined;
+    }
     const sequences = this.#sequences;
     const outcomes = this.#outcomes;
     let kept = 0;
@@ -134,7 +164,8 @@ export class OutcomeList {
   }
 
   forEach(visit: (outcome: Outcome, sequence: number) => void): void {
-    if (this.#many !== undefined) this.#many.forEach(visit);
+    if (this.#sole !== undefined) visit(this.#sole, this.#soleSequence);
+    else if (this.#many !== undefined) this.#many.forEach(visit);
     else for (let i = 0; i < this.#sequences.length; i++) visit(this.#outcomes[i]!, this.#sequences[i]!);
   }
 }

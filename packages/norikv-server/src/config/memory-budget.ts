@@ -3,7 +3,8 @@
 //   budget = runtime + 3 memtables + block cache with its overhead + pinned indexes and filters
 //
 // Scan indexes need no part of their own: their blocks are in the block cache, and their own indexes are pinned.
-// The runtime's part is measured, not enforced: see docs/operations/tuning.md.
+// The runtime's part is measured, not enforced: see docs/operations/tuning.md. What clients can make a node keep
+// beyond the budget is limited by domain/memory-limits.ts.
 import type { MachineMemory } from './machine-memory.js';
 import { MEMORY_SIZE_BYTES_MIN, type MemorySize } from './memory-size.js';
 
@@ -39,6 +40,16 @@ const CACHE_COST = 1.25;
 const OWN_MACHINE_SHARE = 1 / 2;
 /** The tables' share of the page cache. The rest is for the log, scan indexes and the output of compactions. */
 const TABLES_SHARE = 3 / 4;
+
+/** V8's default limit of the heap, as a share of a container. */
+const HEAP_SHARE = 1 / 2;
+
+/** The hard limits of a process. */
+export interface ProcessMemory {
+  readonly usableBytes: number;
+  /** Of V8's old generation. */
+  readonly heapBytes: number;
+}
 
 /** The sizes that follow from a budget. */
 export interface MemoryPlan {
@@ -88,6 +99,21 @@ export const planMemory = (memoryBudgetBytes: number, given: GivenSizes = {}): M
   const blockCacheBytes = clamp(tableBytes, CACHE_BYTES);
   const pinnedAllowanceBytes = Math.max(0, wholeMib(tableBytes - blockCacheBytes));
   return { memoryBudgetBytes, memtableBytes, blockCacheBytes, pinnedAllowanceBytes };
+};
+
+/** The workers of a node share its memory, but each has a heap of its own. */
+export const shareOfWorker = (memory: ProcessMemory, workers = 1): ProcessMemory => ({
+  ...memory,
+  usableBytes: Math.floor(memory.usableBytes / workers),
+});
+
+/** The memory from which a worker's limits follow: the size of the container with defaults that has as much room. */
+export const sizeForLimits = ({ usableBytes, heapBytes }: ProcessMemory, budgetBytes?: number): number => {
+  const usualBytes = budgetBytesOf(undefined, { usableBytes, isLimited: true });
+  const givenBytes = budgetBytes ?? usualBytes;
+  // The caches take what a budget has above the default. A small budget suggests a machine that is shared.
+  const extraBytes = Math.min(Math.max(0, givenBytes - usualBytes), usualBytes);
+  return Math.min(usableBytes - extraBytes, heapBytes / HEAP_SHARE, givenBytes / MACHINE_SHARE);
 };
 
 /** The size up to which a node's tables can stay in the page cache. It includes the unused part of a large budget. */

@@ -7,6 +7,7 @@ import { version } from '../../package.json';
 import { EventHub } from '../adapters/http/event-hub.js';
 import type { DataDir } from '../adapters/storage/data-dir.js';
 import { Telemetry, type TelemetryOptions } from '../adapters/telemetry/telemetry.js';
+import { shareOfWorker, sizeForLimits } from '../config/memory-budget.js';
 import type { NodeConfig } from '../config/node-config.js';
 import { BackupService } from '../core/backup/backup-service.js';
 import { QuorumSignal } from '../core/cluster/quorum-signal.js';
@@ -20,6 +21,7 @@ import { clockReporter } from '../core/time/clock-reporter.js';
 import { ClusterClock } from '../core/time/cluster-clock.js';
 import { UserService } from '../core/users/user-service.js';
 import { workerNumberOf } from '../domain/cluster/hosts.js';
+import { type MemoryLimits, memoryLimitsFor } from '../domain/memory-limits.js';
 import type { Logger } from '../ports/logger.js';
 import type { ClusterRuntime } from './cluster.js';
 import { NodeHealth, type NodeHealthDependencies } from './node-health.js';
@@ -53,6 +55,7 @@ export interface NodeDependencies {
 
 export interface NodeContext extends NodeHealthDependencies {
   readonly host: NodeHost;
+  readonly memoryLimits: MemoryLimits;
   /** Source of randomness in [0, 1). */
   readonly random: () => number;
   readonly randomBytes: (length: number) => Uint8Array;
@@ -114,9 +117,11 @@ export const createContext = (host: NodeHost, config: NodeConfig, dependencies: 
   const slow = new SlowOperations({ slowMs: config.slowOperationMs ?? 0, clock, meter, logger, shardOf });
   const service = new KvService({ clock, status: () => health.status(), cluster: () => health.clusterMap() });
   const workers: NodeContext['workers'] = () => host.link?.workers();
+  const memory = host.memory && shareOfWorker(host.memory(), config.workers);
   const basics = { host, config, version, clock, random, randomBytes, time, nowMs, workers };
   const node = {
     ...basics,
+    memoryLimits: memoryLimitsFor(memory ? sizeForLimits(memory, config.memoryBudgetBytes) : Number.POSITIVE_INFINITY),
     logger,
     meter,
     registry,

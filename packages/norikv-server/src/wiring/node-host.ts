@@ -7,6 +7,7 @@ import type { PeerConnections } from '../adapters/peer/peer-transport.js';
 import type { WorkerLink } from '../adapters/process/worker-link.js';
 import type { RestartWatcher } from '../adapters/restart/restart-watcher.js';
 import type { ProcessSample } from '../adapters/telemetry/monitoring-input.js';
+import type { ProcessMemory } from '../config/memory-budget.js';
 import type { Membership } from '../ports/membership.js';
 import type { ListenerDependencies, Listeners } from './listeners.js';
 
@@ -34,6 +35,8 @@ export interface NodeHost {
   connectionRoom?(port: PortName): number;
   /** Keeps the tables within their share of the open files. Default: nori-lsm's own limits. */
   readonly tableLimits?: Pick<LsmOptions, 'maxOpenFiles' | 'concurrentReadsMax'>;
+  /** What the process may use. Default: any amount. */
+  memory?(): ProcessMemory;
   /** Starts gossip. @throws StartupError if the address cannot be used or the descriptor is too large */
   membership(options: MembershipOptions): Promise<Membership>;
   peers(options: TcpTransportOptions): PeerConnections;

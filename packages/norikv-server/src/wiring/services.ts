@@ -46,9 +46,9 @@ const servePeers = ({
   });
 };
 
-const serveLocks = ({ cluster, opened: { store }, clock, meter }: JoinedNode): Served<LockService> => {
+const serveLocks = ({ cluster, opened: { store }, clock, meter, memoryLimits }: JoinedNode): Served<LockService> => {
   const { level } = cluster.storeDependencies();
-  const locks = new LockService({ store, clock, meter, features: cluster.features, level });
+  const locks = new LockService({ store, clock, meter, features: cluster.features, level, memoryLimits });
   return { part: locks, close: { waiters: () => locks.close() } };
 };
 

@@ -37,6 +37,7 @@ export const serveSnapshots = (node: JoinedNode, cuts: Cuts): Served<SnapshotSer
     leaders: cluster.leaders,
     newId: () => toHex(node.randomBytes(12)),
     codec: snapshotViewCodec,
+    memoryLimits: node.memoryLimits,
     perUserMax: config.maxSnapshotsPerUser ?? PER_USER_DEFAULT,
     pinnedBytesMax: config.maxPinnedBytes ?? PINNED_BYTES_DEFAULT,
   });

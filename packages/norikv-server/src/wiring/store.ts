@@ -17,6 +17,7 @@ import { Store } from '../core/store/store.js';
 import type { GroupId } from '../domain/cluster/groups.js';
 import { ONLY_GROUP } from '../domain/cluster/split-state.js';
 import { MULTI_SHARD_LIMITS, SINGLE_SHARD_LIMITS } from '../domain/dedup/dedup-limits.js';
+import type { MemoryLimited } from '../domain/memory-limits.js';
 import type { ClusterTime } from '../ports/cluster-time.js';
 import type { LogHistory } from '../ports/log-history.js';
 import type { Logger } from '../ports/logger.js';
@@ -63,7 +64,7 @@ export interface StoreSettings {
 }
 
 /** The injected dependencies of a store. */
-export interface StoreEnvironment {
+export interface StoreEnvironment extends MemoryLimited {
   readonly fs: FileSystem;
   readonly clock: Clock;
   readonly time: ClusterTime;
@@ -115,7 +116,7 @@ export const openStore = async (
   environment: StoreEnvironment,
   cluster: StoreCluster,
 ): Promise<OpenedStore> => {
-  const { fs, clock, meter, logger, random, executor, signal, replayMonitor } = environment;
+  const { fs, clock, meter, logger, random, executor, signal, replayMonitor, memoryLimits } = environment;
   const { nodeId, clusterId } = settings;
   const wal = await WalStorage.open({
     dir: settings.raftDir,
@@ -152,6 +153,7 @@ export const openStore = async (
     random,
     meter,
     logger,
+    memoryLimits,
     pacingFloorPercent: settings.pacingFloorPercent,
     snapshotBytesPerSecond: settings.snapshotBytesPerSecond,
     snapshotRateShare: settings.snapshotRateShare,
@@ -170,6 +172,7 @@ export const openStore = async (
       time: environment.time,
       meter,
       logger,
+      memoryLimits,
       level: cluster.level,
       signal,
       onReplay: (opening) =>

@@ -5,8 +5,10 @@ import { collectProcessMetrics, nodeProcessReaders } from 'nori-observe/process'
 import { clearTimeout, monotonic, setTimeout } from 'nori-observe/time';
 import { TcpTransport } from 'nori-raft/tcp-transport';
 import { SwimMembership } from '../adapters/membership/swim-membership.js';
+import { heapLimitBytes } from '../adapters/process/heap-usage.js';
 import { machineCores, machineIdleMs } from '../adapters/process/machine-cores.js';
 import { diskSpace } from '../adapters/telemetry/disk-space.js';
+import { machineMemory } from '../config/machine-memory.js';
 import { workersForCores } from '../config/workers.js';
 import type { CpuTimes } from '../core/monitoring/health-input.js';
 import { Listeners } from './listeners.js';
@@ -27,6 +29,7 @@ export const systemHost: NodeHost = {
   peers: (options) => new TcpTransport(options),
   eventLoopBusyMs: () => performance.eventLoopUtilization().active,
   machineIdleMs,
+  memory: () => ({ usableBytes: machineMemory().usableBytes, heapBytes: heapLimitBytes() }),
   watchProcess: (registry, dir, onSample) => {
     const endMetrics = collectProcessMetrics(registry);
     const sampleDisk = diskSpace(registry, dir);

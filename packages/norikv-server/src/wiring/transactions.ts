@@ -13,12 +13,14 @@ export const NO_PEERS: PeerCalls = {
   call: () => Promise.reject(new NodeError('UNAVAILABLE', 'This node has no peers.')),
 };
 
-export const serveTransactions = ({ opened, cluster, clock, meter }: JoinedNode): Served<CrossGroupTxns> => {
+export const serveTransactions = (node: JoinedNode): Served<CrossGroupTxns> => {
+  const { opened, cluster, clock, meter, memoryLimits } = node;
   const { peers } = cluster;
   const txns = new CrossGroupTxns({
     store: opened.store,
     clock,
     meter,
+    memoryLimits,
     peers,
     leaders: cluster.leaders,
     remote: txnCaller(cluster.calls ?? NO_PEERS),

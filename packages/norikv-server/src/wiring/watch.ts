@@ -59,6 +59,7 @@ export const serveWatches = (node: JoinedNode): Served<{ service: WatchService; 
     hasOutdatedUsers: () => meta?.hasOutdatedUsers ?? false,
     clock,
     meter,
+    memoryLimits: node.memoryLimits,
   });
   return { part: { service, server }, close: { streams: () => service.close(), readers: () => server.close() } };
 };

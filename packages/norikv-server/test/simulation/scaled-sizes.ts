@@ -11,6 +11,7 @@ const DIRECTORIES = [
   '../norikv-server/src/adapters/raft/',
   ...['contention', 'proposals', 'state-machine', 'store'].map((folder) => `../norikv-server/src/core/${folder}/`),
 ];
+const KEY_QUEUE = '../norikv-server/src/core/contention/locked-key-queue.ts';
 /** The limits of the log's files are not part of the replication path, and the server does not use RaftNode. */
 const EXCLUDED = /^src\/(wal-storage|node)\//;
 /** A top-level constant given in MiB, or as 256 or 512 KiB. Smaller sizes belong to formats and buffers. */
@@ -34,6 +35,15 @@ export const sizePatches = (): Patch[] => [
     replace: 'snapshotChunkBytes ?? MIB / 4',
   },
   { file: 'src/wal-storage/options.ts', find: 'options.keptBytesMax ??', replace: 'globalThis.NORI_KEPT_BYTES ??' },
+  { file: 'src/multi/multi-options.ts', find: 'options.unappliedBytesMax ?? 64 * MIB', replace: '64 * MIB' },
+  { file: KEY_QUEUE, find: 'bytes > keyWaiterBytes', replace: 'bytes > keyWaiterBytes / sizeDivisor' },
+  {
+    file: KEY_QUEUE,
+    find: 'export const KEY_WAITERS_MAX',
+    replace:
+      'let sizeDivisor = 1; (globalThis.NORI_SIZE_SETTERS ??= []).push((divisor) => { sizeDivisor = divisor; });' +
+      'export const KEY_WAITERS_MAX',
+  },
   ...adjustable('../norikv-server/src/core/expiry/expiry-reclaimer.ts'),
   ...DIRECTORIES.flatMap((directory) =>
     readdirSync(new URL(directory, RAFT_PACKAGE), { recursive: true, encoding: 'utf8' })

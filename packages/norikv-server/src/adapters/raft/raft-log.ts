@@ -16,6 +16,7 @@ import {
   META_GROUP,
   ONLY_GROUP_SHARES,
 } from '../../domain/cluster/groups.js';
+import { limitsOf, type MemoryLimited } from '../../domain/memory-limits.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import { dataOutdated } from '../../domain/startup-error.js';
 import { ELECTION_TIMEOUT_MS, FAILOVER_MS, HEARTBEAT_MS, QUORUM_TIMEOUT_MS } from '../../domain/timing.js';
@@ -65,7 +66,7 @@ const PACING_FLOOR_PERCENT = 25;
 /** Why a node must not lead: its clock is skewed, its storage cannot write, or its disk is full. */
 type IneligibilityReason = 'clock' | 'storage' | 'space';
 
-export interface RaftLogDependencies {
+export interface RaftLogDependencies extends MemoryLimited {
   readonly nodeId: string;
   readonly storage: BallastedStorage;
   readonly transport: PeerTransport;
@@ -222,6 +223,7 @@ export class RaftLog implements ReplicatedLog {
       ...(snapshotBytesPerSecond === undefined ? {} : { snapshotBytesPerSecond }),
       ...(this.#deps.snapshotRateShare && { snapshotRateShare: this.#deps.snapshotRateShare }),
       entryBytesMax: ENTRY_BYTES_MAX,
+      unappliedBytesMax: limitsOf(this.#deps).unappliedBytes,
       pendingReadsMax: PENDING_READS_MAX * (this.#deps.hasOneGroup ? ONLY_GROUP_SHARES : 1),
       keepLogMs,
       meter: this.#deps.meter,

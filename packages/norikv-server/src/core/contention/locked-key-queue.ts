@@ -1,5 +1,6 @@
 import type { Clock, TimerHandle } from 'nori-io';
 import type { GroupId } from '../../domain/cluster/groups.js';
+import { limitsOf, type MemoryLimited } from '../../domain/memory-limits.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import type { PreparedPart, TxnTable } from '../../domain/txn/txn-table.js';
 import { keyBytes } from '../../domain/watch/key-ranges.js';
@@ -14,10 +15,8 @@ const CHECK_MS = 50;
 const RESPONSE_MS = 3 * CHECK_MS;
 /** Well below the margin within which the deduplication table recognizes a delayed write. */
 const WAIT_MS_MAX = 20_000;
-/** Prepares count separately towards these limits, so that they cannot crowd out reads and writes. */
+/** Prepares count separately towards this limit and the worker's, so that they cannot crowd out reads and writes. */
 export const KEY_WAITERS_MAX = 10_000;
-const WAITERS_MAX = 100_000;
-const BYTES_MAX = 64 * 1024 * 1024;
 const RETRY_AFTER_MS = 50;
 
 /** What this class knows about one waiter. */
@@ -37,7 +36,7 @@ interface Usage {
   bytes: number;
 }
 
-export interface LockedKeyQueueDependencies {
+export interface LockedKeyQueueDependencies extends MemoryLimited {
   readonly clock: Clock;
   readonly log: Pick<ReplicatedLog, 'leaderTerm'>;
   readonly tableOf: (group: GroupId) => TxnTable | undefined;
@@ -222,7 +221,8 @@ export class LockedKeyQueue {
   #isFull(waiter: KeyWaiter): boolean {
     const { waiters, bytes } = this.#usageOf(waiter);
     const length = this.#waitersOf(waiter.group).lengthFor(waiter);
-    return waiters >= WAITERS_MAX || bytes > BYTES_MAX || length >= KEY_WAITERS_MAX;
+    const { keyWaiters, keyWaiterBytes } = limitsOf(this.#deps);
+    return waiters >= keyWaiters || bytes > keyWaiterBytes || length >= KEY_WAITERS_MAX;
   }
 
   #takePlace(waiter: KeyWaiter): void {

@@ -1,5 +1,6 @@
 import type { Gauge, Meter } from 'nori-observe';
 import type { GroupId } from '../../domain/cluster/groups.js';
+import { limitsOf, type MemoryLimited } from '../../domain/memory-limits.js';
 import { asNodeError } from '../../domain/node-error.js';
 import type { Logger } from '../../ports/logger.js';
 import type { PendingFilter } from '../state-machine/entry-expiries.js';
@@ -8,7 +9,6 @@ import { sleepUnref } from '../time/waiting.js';
 import { DueKeys, type DueKeysContext } from './due-keys.js';
 import { Sweeper, type SweeperContext } from './sweeper.js';
 
-const DUE_KEYS_BYTES_MAX = 16 * 1024 * 1024;
 /** Watches with expiries are not synced while a group's sweeps are further behind. */
 const LATE_MS = 1_000;
 /** Per second. A few renewals do not slow a backlog. */
@@ -19,7 +19,7 @@ const TRIM_INTERVAL_MS = 60_000;
 const SHRINK_MARGIN_MS = 600_000;
 const BUILD_RETRY_MS = 10_000;
 
-export interface ExpiriesDependencies extends Omit<SweeperContext, 'backlog'> {
+export interface ExpiriesDependencies extends MemoryLimited, Omit<SweeperContext, 'backlog'> {
   readonly meter: Meter;
   readonly logger: Logger;
 }
@@ -63,7 +63,7 @@ export class Expiries {
 
   constructor(deps: ExpiriesDependencies) {
     const backlog = { nextMs: 0, hasWrites: false, hasOneGroup: false };
-    this.#context = { ...deps, backlog, memory: { freeBytes: DUE_KEYS_BYTES_MAX } };
+    this.#context = { ...deps, backlog, memory: { freeBytes: limitsOf(deps).dueKeyBytes } };
     this.#lagGauge = deps.meter.gauge('kv_expiry_lag_seconds', undefined, {
       help: 'How far expiry events are behind, in the Raft groups that this node leads.',
     });

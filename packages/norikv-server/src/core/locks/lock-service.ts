@@ -4,6 +4,7 @@ import { EXPIRY_LEVEL } from '../../domain/cluster/features.js';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { keyText } from '../../domain/codec/byte-text.js';
 import { claimOf, isLongPoll, type TxnResult, txnBytes } from '../../domain/kv/txn.js';
+import { limitsOf, type MemoryLimited } from '../../domain/memory-limits.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { FeatureGate } from '../../ports/feature-gate.js';
 import type { TxnRequest, WriteRequest } from '../../ports/kv.js';
@@ -19,12 +20,10 @@ const TICK_MS = 50;
 /** An empty queue stays this long, because it is also empty for a moment while two clients take turns. */
 const IDLE_MS = 200;
 const KEY_WAITERS_MAX = 10_000;
-const NODE_WAITERS_MAX = 65_536;
-const POLL_BYTES_MAX = 64 * 1024 * 1024;
 const RETRY_AFTER_MS = 250;
 const RAISE_INTERVAL_MS = 1_000;
 
-export interface LockServiceDependencies {
+export interface LockServiceDependencies extends MemoryLimited {
   readonly store: LockStore;
   readonly clock: Clock;
   readonly meter: Meter;
@@ -110,8 +109,9 @@ export class LockService {
     const verdict = identity && store.settledMachine(group)?.outcomeOf(identity)?.verdict;
     if (verdict?.ok) return queue.key.claim(id, txn, request);
     const bytes = isLongPoll(txn) ? txnBytes(txn) : 0;
-    if (this.#pollBytes + bytes > POLL_BYTES_MAX)
-      throw tooMany(`Lock waiters hold ${POLL_BYTES_MAX} bytes on this node`);
+    const { lockWaiterBytes } = limitsOf(this.#deps);
+    if (this.#pollBytes + bytes > lockWaiterBytes)
+      throw tooMany(`Lock waiters hold ${lockWaiterBytes} bytes on this node`);
     // A free lock needs no place.
     if (lock.waiter.length > 0 && !queue.has(id) && (state !== undefined || queue.size > 0)) this.#admit(queue);
     this.#pollBytes += bytes;
@@ -168,7 +168,8 @@ export class LockService {
 
   #admit(queue: LockQueue): void {
     if (queue.size >= KEY_WAITERS_MAX) throw tooMany(`The lock has ${KEY_WAITERS_MAX} waiters`);
-    if (this.#waiters >= NODE_WAITERS_MAX) throw tooMany(`This node has ${NODE_WAITERS_MAX} lock waiters`);
+    const { lockWaiters } = limitsOf(this.#deps);
+    if (this.#waiters >= lockWaiters) throw tooMany(`This node has ${lockWaiters} lock waiters`);
     this.#waiters++;
   }
 

@@ -4,6 +4,7 @@ import { mustHold } from 'nori-observe/invariants';
 import { LIMITS } from 'norikv-protocol';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { NO_VALUE } from '../../domain/kv/read.js';
+import { limitsOf, type MemoryLimited } from '../../domain/memory-limits.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { Logger } from '../../ports/logger.js';
 import type { Claim, Handle } from '../../ports/snapshot-calls.js';
@@ -22,7 +23,6 @@ const LOW_DISK_GRACE_MS = 1_000;
 export const RENEW_MS = 2_000;
 /** The limit for all users together. Each cut slows compaction a little. */
 const CUTS_MAX = 4096;
-const OVERLAY_BYTES_MAX = 64 * 1024 * 1024;
 const OVERRIDE_BYTES = 128;
 const ENDINGS_MAX = 4096;
 /** How long health reports that a snapshot was ended or refused. */
@@ -58,7 +58,7 @@ const REASONS = {
 
 type Reason = keyof typeof REASONS;
 
-export interface HeldCutsDependencies {
+export interface HeldCutsDependencies extends MemoryLimited {
   readonly nodeId: string;
   readonly router: Router;
   readonly perUserMax: number;
@@ -192,7 +192,7 @@ export class HeldCuts {
     for (const key of state.lockedSinceMs.keys()) overlayBytes += OVERRIDE_BYTES + key.length;
     this.#overlayBytes += overlayBytes;
     for (const older of this.#cuts.values()) {
-      if (this.#overlayBytes <= OVERLAY_BYTES_MAX) break;
+      if (this.#overlayBytes <= limitsOf(this.#deps).overlayBytes) break;
       if (older.overlayBytes > 0) this.#evict(older, 'memory');
     }
     const byId = new Map<string, HeldHandle>();

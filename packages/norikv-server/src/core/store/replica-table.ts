@@ -14,9 +14,10 @@ export class ReplicaTable {
   /** Those of new groups. */
   readonly dedupLimits: DedupLimits;
   readonly #groups: (GroupStateMachine | undefined)[] = new Array(GROUP_COUNT_MAX).fill(undefined);
-  readonly #evictedUsage: SharedUsage = { bytes: 0 };
+  readonly #evictedUsage: SharedUsage;
 
-  constructor(dedupLimits: DedupLimits) {
+  constructor(dedupLimits: DedupLimits, evictedOutcomeBytes: number) {
+    this.#evictedUsage = { bytes: 0, bytesMax: evictedOutcomeBytes };
     this.dedupLimits = dedupLimits;
     this.durability = new DurabilityTracker(this.#groups, this.installing);
   }

@@ -3,6 +3,7 @@ import type { Meter } from 'nori-observe';
 import { EXPIRY_LEVEL } from '../../domain/cluster/features.js';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import type { DedupLimits } from '../../domain/dedup/dedup-limits.js';
+import { limitsOf, type MemoryLimited } from '../../domain/memory-limits.js';
 import type { NodeError } from '../../domain/node-error.js';
 import { StartupError } from '../../domain/startup-error.js';
 import type { TxnTable } from '../../domain/txn/txn-table.js';
@@ -41,7 +42,7 @@ const DRAIN_TIMEOUT_MS = 500;
 /** How long an aborted replay waits for the flush that saves its latest progress. */
 const ABORT_FLUSH_MS = 5_000;
 
-export interface StoreDependencies {
+export interface StoreDependencies extends MemoryLimited {
   readonly log: ReplicatedLog;
   /** Available once the log has started. */
   readonly logHistory: () => LogHistory;
@@ -174,7 +175,7 @@ export class Store {
    * @throws NodeError `CORRUPTION`, the errors of the log and the storage, and the reason of `signal`
    */
   static async open(deps: StoreDependencies): Promise<{ store: Store; report: ReplayReport }> {
-    const replicas = new ReplicaTable(deps.dedupLimits);
+    const replicas = new ReplicaTable(deps.dedupLimits, limitsOf(deps).evictedOutcomeBytes);
     const store = new Store(deps, replicas, await deps.openStorage(replicas.durability));
     try {
       store.snapshots.loadAll();

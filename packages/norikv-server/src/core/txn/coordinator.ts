@@ -5,6 +5,7 @@ import type { GroupId } from '../../domain/cluster/groups.js';
 import type { Outcome } from '../../domain/dedup/outcome.js';
 import { NO_OPERATIONS } from '../../domain/kv/command.js';
 import { keysOf, type Txn, type TxnFailure, type TxnResult, txnBytes } from '../../domain/kv/txn.js';
+import { limitsOf, type MemoryLimited } from '../../domain/memory-limits.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import { mergeResults, type SplitTxn, type TxnPart, withinReadLimit } from '../../domain/txn/parts.js';
 import { type AttemptId, nameOf, type TxnLayout, type Vote } from '../../domain/txn/step.js';
@@ -21,9 +22,6 @@ import type { Resolver } from './resolver.js';
 
 /** The longest that a transaction collects votes, whatever its deadline. */
 const TIMEOUT_MS = 20_000;
-/** Of the transactions that a node coordinates at once. Each part counts. */
-const PARTS_MAX = 100_000;
-const BYTES_MAX = 64 * 1024 * 1024;
 const RETRY_AFTER_MS = 50;
 /** Each parallel round that meets a lock wastes the prepares above it, so an attempt then takes one group at a time. */
 const PARALLEL_ROUNDS_MAX = 4;
@@ -35,7 +33,7 @@ const FINAL: ReadonlySet<ErrorCodeName> = new Set([
   'CORRUPTION',
 ]);
 
-export interface CoordinatorDependencies {
+export interface CoordinatorDependencies extends MemoryLimited {
   readonly store: TxnStore;
   readonly clock: Clock;
   readonly participants: Pick<TxnCalls, 'prepare'>;
@@ -188,7 +186,10 @@ export class Coordinator {
     }
     const arrivedMs = clock.monotonic();
     const bytes = txnBytes(txn);
-    if (this.#parts >= PARTS_MAX || this.#bytes > BYTES_MAX) throw tooManyPrepared('on its coordinating node');
+    const { coordinatedParts, coordinatedBytes } = limitsOf(this.#deps);
+    if (this.#parts >= coordinatedParts || this.#bytes > coordinatedBytes) {
+      throw tooManyPrepared('on its coordinating node');
+    }
     this.#parts += parts.length;
     this.#bytes += bytes;
     try {

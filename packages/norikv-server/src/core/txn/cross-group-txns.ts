@@ -3,6 +3,7 @@ import type { Gauge, Meter } from 'nori-observe';
 import { mustAscend } from 'nori-observe/invariants';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import type { TxnResult } from '../../domain/kv/txn.js';
+import type { MemoryLimited } from '../../domain/memory-limits.js';
 import type { SplitTxn } from '../../domain/txn/parts.js';
 import { nameOf } from '../../domain/txn/step.js';
 import type { PreparedPart } from '../../domain/txn/txn-table.js';
@@ -22,7 +23,7 @@ const TICK_MS = 100;
 /** After a change of leader, until the locks of that time are old enough for an inquiry anyway. */
 const FAILOVER_TICK_MS = 10;
 
-export interface CrossGroupTxnsDependencies {
+export interface CrossGroupTxnsDependencies extends MemoryLimited {
   readonly peers: Pick<GroupPeers, 'nodeId' | 'reachable'>;
   readonly leaders: LeaderLocator;
   readonly store: TxnStore;
@@ -58,7 +59,7 @@ export class CrossGroupTxns {
   #onCommitted: ((group: GroupId, part: PreparedPart) => void) | undefined;
 
   constructor(deps: CrossGroupTxnsDependencies) {
-    const { store, clock, meter, peers, remote, leaders } = deps;
+    const { store, clock, meter, peers, remote, leaders, memoryLimits } = deps;
     const members = new Map<string, TxnCalls>();
     const callsOf = (nodeId: string): TxnCalls => {
       if (nodeId === peers.nodeId) return this.calls;
@@ -70,8 +71,8 @@ export class CrossGroupTxns {
     this.#store = store;
     this.#clock = clock;
     this.#resolver = new Resolver({ store, leaders, participants: calls });
-    this.#coordinator = new Coordinator({ store, clock, participants: calls, resolver: this.#resolver });
-    this.#participant = new Participant({ store, clock, homes: calls, leaders, preparedBytes });
+    this.#coordinator = new Coordinator({ store, clock, participants: calls, resolver: this.#resolver, memoryLimits });
+    this.#participant = new Participant({ store, clock, homes: calls, leaders, preparedBytes, memoryLimits });
     this.contention = new ContentionMonitor(deps);
     this.calls = {
       prepare: (request) => this.#participant.prepare(request),

@@ -4,6 +4,7 @@ import type { GroupId } from '../../domain/cluster/groups.js';
 import type { Outcome } from '../../domain/dedup/outcome.js';
 import { NO_OPERATIONS } from '../../domain/kv/command.js';
 import { keysOf, readOnlyKeysOf, txnBytes } from '../../domain/kv/txn.js';
+import { limitsOf, type MemoryLimited } from '../../domain/memory-limits.js';
 import type { NodeError } from '../../domain/node-error.js';
 import { type AttemptId, nameOf, type Vote } from '../../domain/txn/step.js';
 import type { PreparedPart } from '../../domain/txn/txn-table.js';
@@ -21,10 +22,8 @@ export const INQUIRE_AFTER_MS = 500;
 const INQUIRE_AGAIN_MS = 100;
 /** Longer than an attempt may wait for keys. One that still runs then cannot log its decision. */
 const RUNNING_MS_MAX = 45_000;
-/** Of the prepared parts in all groups of a node. */
-const NODE_BYTES_MAX = 64 * 1024 * 1024;
 
-export interface ParticipantDependencies {
+export interface ParticipantDependencies extends MemoryLimited {
   readonly store: TxnStore;
   readonly clock: Clock;
   readonly homes: Pick<TxnCalls, 'inquire'>;
@@ -60,7 +59,7 @@ export class Participant implements Pick<TxnCalls, 'prepare' | 'resolve'> {
   async prepare(request: PrepareRequest): Promise<Vote | 'busy'> {
     const { store, clock, preparedBytes } = this.#deps;
     const { group, attempt, timeoutMs } = request;
-    if (preparedBytes() > NODE_BYTES_MAX) throw tooManyPrepared('on one of its nodes');
+    if (preparedBytes() > limitsOf(this.#deps).preparedBytes) throw tooManyPrepared('on one of its nodes');
     this.#noteTerm(attempt.home, attempt.term);
     const name = `${group} ${nameOf(attempt)}`;
     const pending = { deadlineMs: clock.monotonic() + timeoutMs, isAborted: false };

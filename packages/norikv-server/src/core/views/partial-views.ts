@@ -5,6 +5,7 @@ import { groupIdAt } from '../../domain/cluster/groups.js';
 import type { MemberId } from '../../domain/cluster/hosts.js';
 import { keyText } from '../../domain/codec/byte-text.js';
 import type { KeyRange } from '../../domain/kv/scan-range.js';
+import { limitsOf, type MemoryLimited } from '../../domain/memory-limits.js';
 import type { AttemptId } from '../../domain/txn/step.js';
 import { type Baseline, openingMemberOf, type TxnView } from '../../domain/txn/view.js';
 import type { ExtendRequest, RecheckRequest, ViewCalls } from '../../ports/view-calls.js';
@@ -16,8 +17,6 @@ const SWEEP_EVERY_MS = 1_000;
 const EXTEND_MS_MAX = 5_000;
 /** An older cached baseline is not used: keys have probably changed since, and its anchor may close during the run. */
 const CACHED_MS_MAX = 5_000;
-/** The memory for all read sets. Beyond it, the oldest are dropped. */
-const BYTES_MAX = 32 * 1024 * 1024;
 /** A larger read set forgets its ranges, and so fails every recheck. */
 const READ_SET_BYTES_MAX = 512 * 1024;
 /** The estimated overheads in memory. */
@@ -62,7 +61,7 @@ export interface RegisteredRead {
   readonly narrow?: (covered: KeyRange) => void;
 }
 
-export interface PartialViewsDependencies {
+export interface PartialViewsDependencies extends MemoryLimited {
   readonly member: MemberId;
   readonly clock: Clock;
   readonly randomBytes: (length: number) => Uint8Array;
@@ -340,10 +339,11 @@ export class PartialViews {
   /** Drops the read sets that have outlived their views, and the oldest ones while there are too many. */
   #sweep(): void {
     const { clock } = this.#deps;
-    if (this.#timer !== undefined && this.#bytes <= BYTES_MAX) return;
+    const { readSetBytes } = limitsOf(this.#deps);
+    if (this.#timer !== undefined && this.#bytes <= readSetBytes) return;
     const dueMs = clock.monotonic() - LIMITS.txnViewMsMax;
     for (const [key, { sinceMs }] of this.#readSets) {
-      if (sinceMs > dueMs && this.#bytes <= BYTES_MAX - READ_SET_BYTES_MAX) break;
+      if (sinceMs > dueMs && this.#bytes <= readSetBytes - READ_SET_BYTES_MAX) break;
       this.#drop(key);
     }
     if (this.#readSets.size === 0) return;

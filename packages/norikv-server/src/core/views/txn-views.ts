@@ -8,6 +8,7 @@ import type { KeyRange } from '../../domain/kv/scan-range.js';
 import type { Txn, TxnResult, TxnSuccess, TxnVerdict } from '../../domain/kv/txn.js';
 import type { OpenTransactionView } from '../../domain/kv/txn-message.js';
 import type { View } from '../../domain/kv/view.js';
+import type { MemoryLimited } from '../../domain/memory-limits.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import { mergeResults, type SplitTxn, splitTxn, type TxnPart } from '../../domain/txn/parts.js';
 import type { Baseline, TxnView } from '../../domain/txn/view.js';
@@ -51,7 +52,7 @@ const rangeOfKey = (key: Uint8Array): KeyRange => ({ start: key, end: successor(
 
 const isPartial = (view: TxnView): view is Required<TxnView> => view.id !== undefined;
 
-export interface TxnViewsDependencies extends Omit<ViewLeadersDependencies, 'groups' | 'callsOf'> {
+export interface TxnViewsDependencies extends MemoryLimited, Omit<ViewLeadersDependencies, 'groups' | 'callsOf'> {
   readonly meter: Meter;
   readonly randomBytes: (length: number) => Uint8Array;
   readonly codec: TxnViewCodec;

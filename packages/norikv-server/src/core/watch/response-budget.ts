@@ -2,8 +2,6 @@ import type { Clock } from 'nori-io';
 
 const BATCH_BYTES = 512 * 1024;
 const SCARCE_BATCH_BYTES = 16 * 1024;
-const SCARCE_BYTES = 64 * 1024 * 1024;
-const PACED_BYTES = 128 * 1024 * 1024;
 /** 8 MiB/s, which is less than the ports free by resetting stalled streams (`WatchBudget`). */
 const PACED_BYTES_PER_MS = 8 * 1024;
 const BURST_BYTES = 1024 * 1024;
@@ -24,23 +22,26 @@ export interface PacedReader {
  */
 export class ResponseBudget {
   readonly #clock: Clock;
+  readonly #pacedBytes: number;
   readonly #waiting = new Set<PacedReader>();
   #heldBytes = 0;
   #reservedBytes = 0;
   /** When the bytes read so far are within the paced rate. */
   #pacedUntilMs = 0;
 
-  constructor(clock: Clock) {
+  /** @param pacedBytes where step 2 begins. Step 1 begins at half of it */
+  constructor(clock: Clock, pacedBytes: number) {
+    this.#pacedBytes = pacedBytes;
     this.#clock = clock;
   }
 
   /** Whether reads over a long link may exceed `bytesMax`. */
   get isAmple(): boolean {
-    return this.#heldBytes < SCARCE_BYTES / 2;
+    return this.#heldBytes < this.#pacedBytes / 4;
   }
 
   get isScarce(): boolean {
-    return this.#heldBytes >= SCARCE_BYTES;
+    return this.#heldBytes >= this.#pacedBytes / 2;
   }
 
   /** The size of the next read or batch. A single log entry may exceed it. */
@@ -81,7 +82,7 @@ export class ResponseBudget {
   }
 
   get #isPaced(): boolean {
-    return this.#heldBytes + this.#reservedBytes >= PACED_BYTES;
+    return this.#heldBytes + this.#reservedBytes >= this.#pacedBytes;
   }
 
   get #hasRoom(): boolean {

@@ -2,6 +2,7 @@ import type { Clock, TimerHandle } from 'nori-io';
 import type { Gauge, Meter } from 'nori-observe';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import type { TimedPosition } from '../../domain/kv/timed-position.js';
+import { limitsOf, type MemoryLimited } from '../../domain/memory-limits.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import { FAILOVER_MS } from '../../domain/timing.js';
 import type { ChangeFeed, WatchQuery } from '../../ports/change-feed.js';
@@ -20,9 +21,6 @@ import { ResponseBudget } from './response-budget.js';
 import { Watch, type WatchContext } from './watch.js';
 import { type WatchPlan, WatchPlanner } from './watch-plan.js';
 
-/** The limits of one node (docs/watch.md). */
-const WATCHES_MAX = 100_000;
-const RANGE_BYTES_MAX = 256 * 1024 * 1024;
 /** What a key or prefix counts besides its length. */
 const RANGE_OVERHEAD_BYTES = 128;
 const TICKS_PER_SECOND = 1000 / TICK_MS;
@@ -30,7 +28,7 @@ const TICKS_PER_SECOND = 1000 / TICK_MS;
 const UNREADY_SECONDS_MAX = FAILOVER_MS / 1000;
 const RETRY_AFTER_MS = 500;
 
-export interface WatchServiceDependencies {
+export interface WatchServiceDependencies extends MemoryLimited {
   readonly router: Router;
   readonly clusterId: Uint8Array;
   readonly client: ReplicaClient;
@@ -50,8 +48,6 @@ export interface WatchServiceDependencies {
   readonly hasOutdatedUsers: () => boolean;
   readonly clock: Clock;
   readonly meter: Meter;
-  /** Default: 100,000. */
-  readonly watchesMax?: number;
 }
 
 /** A feed that has ended before its first batch. */
@@ -116,7 +112,7 @@ export class WatchService {
       clock,
       tail,
       progress: new ProgressTimers(clock),
-      budget: new ResponseBudget(clock),
+      budget: new ResponseBudget(clock, limitsOf(deps).waitingChangeBytes),
       changesSent: meter.counter(
         'kv_watch_changes_total',
         {},
@@ -149,14 +145,15 @@ export class WatchService {
   }
 
   #add(plan: WatchPlan, positions: readonly TimedPosition[] | undefined): Watch {
-    const { features, watchesMax = WATCHES_MAX } = this.#deps;
+    const { features } = this.#deps;
+    const { watches, watchedKeyBytes } = limitsOf(this.#deps);
     if (this.#closedError !== undefined) throw this.#closedError;
     if (this.#deps.hasOutdatedUsers()) throw unavailable('The node has missed a change of the users');
     const bytes = bytesOf(plan);
-    if (this.#watches.size >= watchesMax || this.#rangeBytes + bytes > RANGE_BYTES_MAX) {
+    if (this.#watches.size >= watches || this.#rangeBytes + bytes > watchedKeyBytes) {
       const message =
-        `This node has reached its limit of ${watchesMax} watches, or of ${RANGE_BYTES_MAX / 2 ** 20} MiB of watched ` +
-        'keys and prefixes. Close some watches, or use another node.';
+        `This node has reached its limit of ${watches} watches, or of ${Math.floor(watchedKeyBytes / 2 ** 20)} MiB of ` +
+        'watched keys and prefixes. Close some watches, or use another node.';
       throw new NodeError('RESOURCE_EXHAUSTED', message, { retryAfterMs: RETRY_AFTER_MS });
     }
     const gate = plan.expiries ? features.requireExpiries() : features.requireTransactions();

@@ -2,10 +2,8 @@ import { mustAscend } from 'nori-observe/invariants';
 import type { WriteIdentity } from '../kv/operation.js';
 import { memoryBytes, type Outcome } from './outcome.js';
 
-/** Above this, a node notes only which sequences were applied, without their outcomes. */
-export const OUTCOME_BYTES_MAX = 64 * 1024 * 1024;
-/** Above this, it forgets a client instead of noting more. */
-export const TOTAL_BYTES_MAX = 80 * 1024 * 1024;
+/** In this last part of its limit, or the second half, a node notes only which sequences were applied. */
+const SEQUENCES_ONLY_BYTES = 16 * 1024 * 1024;
 /** Well below the time for which the table itself refuses the sequences of an evicted client. */
 export const RETENTION_MS = 30_000;
 const CLIENT_BYTES = 512;
@@ -14,6 +12,8 @@ const SEQUENCE_BYTES = 48;
 /** The memory that all groups of a node use for evicted outcomes. */
 export interface SharedUsage {
   bytes: number;
+  /** Above this, the node forgets a client instead of noting more. */
+  readonly bytesMax: number;
 }
 
 /** What the table knows about a client just before an eviction. */
@@ -54,7 +54,7 @@ export class EvictedOutcomes {
   beforeEviction(clientId: string, { floor, evictedSequence, watermarkMs }: Bounds): void {
     let client = this.#clients.get(clientId);
     if (client === undefined) {
-      if (this.#usage.bytes >= TOTAL_BYTES_MAX) return;
+      if (this.#usage.bytes >= this.#usage.bytesMax) return;
       client = { floor, evictedSequence, watermarkMs, applied: new Map(), bytes: 0, idleMs: 0 };
       this.#clients.set(clientId, client);
       this.#charge(client, CLIENT_BYTES);
@@ -67,12 +67,13 @@ export class EvictedOutcomes {
   add(clientId: string, sequence: number, outcome: Outcome): void {
     const client = this.#clients.get(clientId);
     if (client === undefined || sequence < client.floor || client.applied.has(sequence)) return;
-    if (this.#usage.bytes >= TOTAL_BYTES_MAX) {
+    const { bytes, bytesMax } = this.#usage;
+    if (bytes >= bytesMax) {
       this.forget(clientId);
       return;
     }
     // The earlier outcomes stay, because a client waits for the one at its floor.
-    const kept = this.#usage.bytes < OUTCOME_BYTES_MAX ? outcome : undefined;
+    const kept = bytes < Math.max(bytesMax / 2, bytesMax - SEQUENCES_ONLY_BYTES) ? outcome : undefined;
     client.applied.set(sequence, kept);
     this.#charge(client, bytesOf(kept));
   }

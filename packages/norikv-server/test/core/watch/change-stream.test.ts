@@ -31,7 +31,7 @@ test('a stream fails with COMPACTED if the last replica that might have its hist
   const context = {
     tail: new LiveTail(client, locatorOf(ALONE, undefined, clock), clock),
     client,
-    budget: new ResponseBudget(clock),
+    budget: new ResponseBudget(clock, 128 * 2 ** 20),
     clock,
   };
   const stream = new ChangeStream(

@@ -15,7 +15,7 @@ test.each([
 ])('the initial state of a %s is at no moment complete without its last page', async (_, ranges) => {
   const clock = new VirtualClock();
   const reads = { get: async () => ROW, scan: async () => ({ entries: [ROW], nextToken: utf8('') }) };
-  const context = { reads, budget: new ResponseBudget(clock), clock };
+  const context = { reads, budget: new ResponseBudget(clock, 128 * 2 ** 20), clock };
   const startOf = () => VERSION;
   const initial = new InitialState(context, ranges, startOf, () => {});
   const taken: string[] = [];

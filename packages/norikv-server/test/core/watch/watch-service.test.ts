@@ -7,6 +7,7 @@ import { Router } from '../../../src/core/requests/router.js';
 import { ReplicaClient } from '../../../src/core/watch/replica-client.js';
 import { WatchService } from '../../../src/core/watch/watch-service.js';
 import { evenRanges, SHARD_COUNT } from '../../../src/domain/cluster/groups.js';
+import { limitsOf } from '../../../src/domain/memory-limits.js';
 import { queryOf } from '../../wiring/watcher.js';
 import { ALONE, locatorOf } from '../fixture.js';
 
@@ -37,7 +38,7 @@ test('counts the open watches, and refuses those beyond the limit until one is c
     quorum: new QuorumSignal(),
     clock: new VirtualClock(),
     meter,
-    watchesMax: 2,
+    memoryLimits: { ...limitsOf({}), watches: 2 },
   });
   const open = () => service.open(queryOf({ keys: ['k'] }));
   const [first] = [open(), open()];

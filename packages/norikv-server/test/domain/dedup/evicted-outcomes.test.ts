@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
-import { EvictedOutcomes, OUTCOME_BYTES_MAX, TOTAL_BYTES_MAX } from '../../../src/domain/dedup/evicted-outcomes.js';
+import { EvictedOutcomes } from '../../../src/domain/dedup/evicted-outcomes.js';
 import { txnOutcome } from '../../../src/domain/dedup/outcome.js';
 
 test('a node that is short of memory drops outcomes, then clients, and never reports them as not applied', () => {
-  const usage = { bytes: 0 };
+  const usage = { bytes: 0, bytesMax: 20_000 };
   const recent = new EvictedOutcomes(usage);
   const read = { value: new Uint8Array(1000), version: { term: 1, index: 1 }, expiresAtMs: 0 };
   const outcome = txnOutcome({ ok: true, reads: [read], writes: [] }, 1);
@@ -16,10 +16,10 @@ test('a node that is short of memory drops outcomes, then clients, and never rep
   recent.raiseFloor('c', 3);
   expect([find(2), usage.bytes]).toEqual(['unknown', emptyBytes]);
 
-  usage.bytes = OUTCOME_BYTES_MAX;
+  usage.bytes = usage.bytesMax / 2;
   recent.add('c', 4, outcome);
   expect([find(3), find(4)]).toEqual(['not_applied', 'unknown']);
-  usage.bytes = TOTAL_BYTES_MAX;
+  usage.bytes = usage.bytesMax;
   recent.add('c', 5, outcome);
   expect([find(3), find(5), recent.age(0)]).toEqual(['unknown', 'unknown', 0]);
 });

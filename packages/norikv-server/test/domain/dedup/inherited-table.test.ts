@@ -107,7 +107,7 @@ test('a write that the old group has evicted is not reissued as overtaken (rule 
   const sealed = sealedGroup();
   overtake(sealed, 10);
   const [machine] = split(sealed);
-  machine.dedup.recent = new EvictedOutcomes({ bytes: 0 });
+  machine.dedup.recent = new EvictedOutcomes({ bytes: 0, bytesMax: 2 ** 26 });
   overtake(machine, 101);
   const findings = [10, 100].map((sequence) => machine.dedup.reconsider(identityOf(1, sequence), START_MS));
   expect(findings).toEqual(['unknown', 'overtaken']);
@@ -128,7 +128,7 @@ test('after the retention, the retry of an inherited write is refused, of known 
 
 test('after the retention, a leader does not take an inherited write for one that was never applied', () => {
   const [machine] = split(sealedGroup());
-  machine.dedup.recent = new EvictedOutcomes({ bytes: 0 });
+  machine.dedup.recent = new EvictedOutcomes({ bytes: 0, bytesMax: 2 ** 26 });
   overtake(machine, 10, START_MS + HALF_MS);
   apply(machine, [], END_MS);
   const findings = [CLIENT_RETENTION_MS, 1].map((ageMs) =>

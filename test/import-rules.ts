@@ -82,6 +82,7 @@ export const CORE_FOLDERS: readonly string[] = [
   // Shared parts.
   'time',
   'requests',
+  'admission',
   // The cluster.
   'leaders',
   'meta',

@@ -26,6 +26,7 @@ import type {
 import { silentLogger } from '../../packages/norikv-server/src/ports/logger.js';
 import type { CallOrigin, Tracing } from '../../packages/norikv-server/src/ports/trace.js';
 import { testAccess } from '../../packages/norikv-server/test/adapters/support/access.js';
+import { testAdmission } from '../../packages/norikv-server/test/adapters/support/admission.js';
 import { MemoryNode } from '../../packages/norikv-server/test/adapters/support/memory-node.js';
 import type { ScriptedFeed } from '../../packages/norikv-server/test/adapters/support/scripted-feed.js';
 import { ScriptedWatches } from './scripted-watches.js';
@@ -179,6 +180,7 @@ export class ScriptedNode extends MemoryNode {
     this.#port = new ClientPort({
       ...{ clock, meter, logger: silentLogger },
       access: testAccess(this).access,
+      admission: testAdmission(clock),
       metrics: new RequestMetrics(meter),
       readiness: new Readiness(this, clock),
       quorum: this.quorum,

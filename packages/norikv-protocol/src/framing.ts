@@ -34,6 +34,11 @@ export const frameMessage = (message: Uint8Array): Uint8Array => {
  * After an error the splitter ignores further input: end the stream.
  */
 export class MessageSplitter {
+  /**
+   * Called with the length of each message, before any of it is kept. After false, {@link push} stops, and asks again
+   * when it gets the rest of the chunk.
+   */
+  accepts: ((length: number) => boolean) | undefined;
   readonly #onMessage: (message: Uint8Array) => void;
   readonly #messageBytesMax: number;
   readonly #prefix = new Uint8Array(MESSAGE_PREFIX_BYTES);
@@ -72,30 +77,34 @@ export class MessageSplitter {
   /**
    * Consumes the next chunk. The splitter and its messages keep views of the chunk, so it must not be modified.
    *
+   * @returns how many bytes at the end of the chunk are left over: 0, unless {@link accepts} has returned false
    * @throws ProtocolError `PROTOCOL_MESSAGE_TOO_LARGE`, `PROTOCOL_COMPRESSED` or `PROTOCOL_NOT_GRPC`
    */
-  push(chunk: Uint8Array): void {
+  push(chunk: Uint8Array): number {
     let offset = 0;
     const end = chunk.length;
     while (!this.#failed) {
       while (this.#prefixBytes < MESSAGE_PREFIX_BYTES) {
-        if (offset === end) return;
+        if (offset === end) return 0;
         this.#prefix[this.#prefixBytes++] = chunk[offset++]!;
         if (this.#prefixBytes === MESSAGE_PREFIX_BYTES) this.#readPrefix();
       }
       const missing = this.#length - this.#filled;
       const available = end - offset;
+      if (this.#filled === 0 && available > 0 && this.accepts?.(this.#length) === false) return available;
       if (available < missing) {
         if (available > 0) this.#fill(chunk.subarray(offset));
-        return;
+        return 0;
       }
       const last = chunk.subarray(offset, offset + missing);
       offset += missing;
       const message = this.#filled === 0 ? last : this.#fill(last);
       this.#prefixBytes = 0;
       this.#filled = 0;
+      this.#partial = this.#prefix;
       this.#onMessage(message);
     }
+    return 0;
   }
 
   #readPrefix(): void {

@@ -30,6 +30,12 @@ export interface ResultSink {
   written(tag: number, term: number, index: number, existed: boolean): void;
   /** The operation failed. */
   failed(tag: number, error: NodeError): void;
+  /**
+   * Asked before a get that has waited looks its value up. After true the get ends without a result, and the caller
+   * repeats it when it has room (docs/rules.md, 24).
+   * @param isLarge the value is known to need much room
+   */
+  postpone?(tag: number, isLarge: boolean): boolean;
 }
 
 /** One operation, or an atomic batch of operations on one shard. */

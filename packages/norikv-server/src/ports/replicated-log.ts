@@ -165,6 +165,8 @@ export interface ReplicatedLog {
   allowance(group: GroupId, packedBytes: number): number;
   /** Bytes per second to which pacing limits the group, together with other groups; Infinity: it is not paced. */
   pacedRate(group: GroupId): number;
+  /** How long the group's recent entries took from their proposal to their result. */
+  commitMs(group: GroupId): number;
   /** True while a proposal of this node is in flight. */
   readonly busy: boolean;
   /** Proposes a batch. Never throws: a failure is reported through `onRefused` for each entry. */

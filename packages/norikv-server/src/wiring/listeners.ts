@@ -3,7 +3,6 @@ import type { Clock } from 'nori-io';
 import type { Meter, MetricRegistry } from 'nori-observe';
 import { HttpPort } from '../adapters/http/http-port.js';
 import { metricsPage } from '../adapters/http/metrics-page.js';
-import { defaultBufferBudget } from '../adapters/net/buffer-budget.js';
 import type { ConnectionLimits } from '../adapters/net/connection-limits.js';
 import { listenOnBoth } from '../adapters/net/listener.js';
 import type { TlsFrontEnd } from '../adapters/net/tls-front-end.js';
@@ -18,6 +17,7 @@ import type { NodeConfig } from '../config/node-config.js';
 import { securityModesOf } from '../config/security-modes.js';
 import { Access } from '../core/access/access.js';
 import type { EventFeed } from '../core/access/caller.js';
+import type { Admission } from '../core/admission/admission.js';
 import type { QuorumSignal } from '../core/cluster/quorum-signal.js';
 import type { SlowOperations } from '../core/monitoring/slow-operations.js';
 import type { BackupSource } from '../ports/backup.js';
@@ -36,6 +36,7 @@ export interface ListenerDependencies {
   readonly node: KvNode;
   /** Serves all other callers, by forwarding. */
   readonly forwarder: KvOperations;
+  readonly admission: Admission;
   readonly users: NodeUsers;
   readonly backup: BackupSource;
   readonly contention: ContentionSurvey;
@@ -108,6 +109,7 @@ export class Listeners {
     const requiresTls = securityModesOf(config).tls === 'require';
     const common = {
       access: this.#access,
+      admission: deps.admission,
       clock,
       meter,
       logger,
@@ -120,19 +122,17 @@ export class Listeners {
       allowedOrigins: config.allowedOrigins ?? [],
     };
     this.readiness = common.readiness;
-    const heldBytesMax = defaultBufferBudget(config.memoryBudgetBytes);
     const { link, restartCheck } = deps;
     this.#link = link;
     const flushOthers = link && ((): Promise<void> => link.flushOthers());
     this.#clientPort = new ClientPort({
       ...common,
       address: config.rpcAddr,
-      limits: { heldBytesMax },
       quorum: deps.quorum,
       flushOthers,
       restartCheck,
     });
-    this.#httpPort = new HttpPort({ ...common, dashboardFile, address: config.httpAddr, heldBytesMax });
+    this.#httpPort = new HttpPort({ ...common, dashboardFile, address: config.httpAddr });
   }
 
   /** @throws ListenError */

@@ -9,6 +9,7 @@ import type { DataDir } from '../adapters/storage/data-dir.js';
 import { Telemetry, type TelemetryOptions } from '../adapters/telemetry/telemetry.js';
 import { shareOfWorker, sizeForLimits } from '../config/memory-budget.js';
 import type { NodeConfig } from '../config/node-config.js';
+import { Admission } from '../core/admission/admission.js';
 import { BackupService } from '../core/backup/backup-service.js';
 import { QuorumSignal } from '../core/cluster/quorum-signal.js';
 import { RateShares } from '../core/cluster/rate-shares.js';
@@ -23,6 +24,7 @@ import { UserService } from '../core/users/user-service.js';
 import { workerNumberOf } from '../domain/cluster/hosts.js';
 import { type MemoryLimits, memoryLimitsFor } from '../domain/memory-limits.js';
 import type { Logger } from '../ports/logger.js';
+import { admissionLimitsOf } from './admission.js';
 import type { ClusterRuntime } from './cluster.js';
 import { NodeHealth, type NodeHealthDependencies } from './node-health.js';
 import type { NodeHost } from './node-host.js';
@@ -64,6 +66,7 @@ export interface NodeContext extends NodeHealthDependencies {
   readonly slow: SlowOperations;
   /** Serves callers that do not route requests to leaders themselves. */
   readonly forwarder: RequestForwarder;
+  readonly admission: Admission;
   readonly users: UserService;
   readonly backup: BackupService;
   readonly rateShares: RateShares;
@@ -133,6 +136,7 @@ export const createContext = (host: NodeHost, config: NodeConfig, dependencies: 
     parts,
     subsystems: new Subsystems(),
     forwarder: new RequestForwarder(service, clock, meter),
+    admission: new Admission(admissionLimitsOf(host, config), clock, meter, logger),
     users: new UserService(clock, nowMs),
     backup: new BackupService(nodeId),
     rateShares: new RateShares(clock, workerNumberOf(nodeId), workers),

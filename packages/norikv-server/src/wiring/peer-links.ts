@@ -14,6 +14,7 @@ import { hostOf } from '../domain/cluster/hosts.js';
 import { encodeDescriptor, type NodeDescriptor } from '../domain/cluster/node-descriptor.js';
 import type { MembershipPolicy } from '../ports/membership.js';
 import type { PeerHandler } from '../ports/peer-calls.js';
+import { admissionLimitsOf } from './admission.js';
 import type { ClusterOptions } from './cluster-context.js';
 
 /** The address to dial for each peer. The workers of one node bypass the NAT in front of it. */
@@ -104,6 +105,7 @@ export const makeTransport = (
     clock,
     random,
     security,
+    heldBytesMax: admissionLimitsOf(host, config).bytes,
     onEvent: (event) => {
       for (const listener of listeners) listener(event);
     },

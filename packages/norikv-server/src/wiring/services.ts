@@ -34,11 +34,12 @@ const servePeers = ({
   clock,
   telemetry,
   slow,
+  admission,
 }: JoinedNode): void => {
   const parts = new ScanPartServer({ router, store, peers: cluster.peers, clock });
   cluster.serve(PEER_METHOD.scanPart, (body) => parts.handle(body));
   cluster.serve(PEER_METHOD.readIndexes, (body) => serveReadIndexes(body, { store, clock }));
-  const forwarded = new ForwardedRequestHandler(service, clock, telemetry.tracing, slow);
+  const forwarded = new ForwardedRequestHandler(service, clock, admission, telemetry.tracing, slow);
   cluster.serve(PEER_METHOD.forward, (body) => forwarded.handle(body));
   cluster.serve(PEER_METHOD.report, async (body) => {
     const { sinceMs } = JSON.parse(new TextDecoder().decode(body)) as { readonly sinceMs: number };

@@ -423,6 +423,7 @@ export class SimulatedNode {
         const { createServer } = own;
         const port = new ClientPort({
           access: createAccess(deps),
+          admission: deps.admission,
           clock,
           meter,
           logger,

@@ -2,6 +2,7 @@
 // the same key run in order, and all others concurrently.
 import type { Clock } from 'nori-io';
 import { ERROR_TABLE, LIMITS } from 'norikv-protocol';
+import type { Account } from '../../core/admission/account.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { SingleOperations, SingleWrite, Written } from '../requests/single-operation.js';
 import type { BatchOperation } from './batch-body.js';
@@ -13,6 +14,7 @@ const STARTED_PER_TURN = 64;
 
 export interface BatchContext {
   readonly operations: SingleOperations;
+  readonly account: Account;
   readonly clock: Clock;
   readonly httpAddress: (nodeId: string) => string | undefined;
   readonly defect: (error: unknown) => void;

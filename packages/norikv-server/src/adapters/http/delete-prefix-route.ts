@@ -72,6 +72,7 @@ export const deletePrefix = async (response: ServerResponse, search: string, con
   };
   const progress = { deleted: 0 };
   try {
+    await context.account.operations.acquire(PAGE_KEYS, context.operations.deadline(TIMEOUT_MS));
     for await (const { entries } of allPages(response, scan, context, TIMEOUT_MS)) {
       await deleteKeys(entries, context.operations, progress);
     }

@@ -6,12 +6,13 @@ import { ERROR_TABLE } from 'norikv-protocol';
 import { CONNECTIONS_MAX } from '../../config/open-files.js';
 import { type Endpoint, Refusal } from '../../core/access/access.js';
 import type { Caller } from '../../core/access/caller.js';
+import type { Admission } from '../../core/admission/admission.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { Logger } from '../../ports/logger.js';
 import type { Tracing } from '../../ports/trace.js';
 import type { ListenAddress, Transport } from '../../ports/transport.js';
-import { BufferBudget, defaultBufferBudget } from '../net/buffer-budget.js';
 import { type ClientError, sendClientError } from '../net/client-error.js';
+import { Http1Link } from '../net/client-links.js';
 import { handleCors } from '../net/cors.js';
 import { isTls } from '../net/is-tls.js';
 import { destroyAfterLinger } from '../net/linger.js';
@@ -56,6 +57,7 @@ import { isWebSocket, OFFER_OPTIONS, serveWithoutOffer } from './upgrade-offer.j
 import { sendRetryEvent, WatchRoute } from './watch-route.js';
 
 export interface HttpPortOptions extends ListenerOptions, GateOptions {
+  readonly admission: Admission;
   readonly meter: Meter;
   readonly metrics: RequestMetrics;
   readonly tracing?: Tracing | undefined;
@@ -66,8 +68,6 @@ export interface HttpPortOptions extends ListenerOptions, GateOptions {
   readonly connectionsMax?: number;
   /** How long a request may take to arrive. Default 30 s. */
   readonly requestTimeoutMs?: number;
-  /** The limit of `BufferBudget`. Default: an eighth of memory. */
-  readonly heldBytesMax?: number;
   readonly eventsLimits?: Partial<EventsLimits>;
 }
 
@@ -116,9 +116,8 @@ const OPEN_PATHS: ReadonlySet<string> = new Set<NodePath>([
  * 5. `KvRoutes` serves `/kv/`, txn-routes.ts the transactions, `WatchRoute` the watches, node-routes.ts the node's own
  *    paths, and `EventsSocket` the WebSocket upgrades.
  *
- * A request body is not read before steps 2 to 4 have passed. `BufferBudget` bounds the memory of unread responses and
- * incomplete requests. A drain ends the watches, and closes idle connections at once and the others after their
- * response.
+ * A request body is not read before steps 2 to 4 have passed. `Admission` then bounds the memory of requests and
+ * responses. A drain ends the watches, and closes idle connections at once and the others after their response.
  */
 export class HttpPort implements Transport {
   readonly #options: HttpPortOptions;
@@ -129,7 +128,6 @@ export class HttpPort implements Transport {
   readonly #gate: Gate;
   readonly #events: EventsSocket;
   readonly #watches: WatchRoute;
-  readonly #held: BufferBudget;
   readonly #listener: Listener;
   /** The sockets that have been upgraded to WebSocket. */
   readonly #upgraded = new WeakSet<Duplex>();
@@ -146,13 +144,9 @@ export class HttpPort implements Transport {
     this.#listener = new Listener('http', options, connections);
     this.#gate = new Gate(options, this.#listener);
     this.#events = new EventsSocket(clock, options.eventsLimits);
-    const { heldBytesMax = defaultBufferBudget() } = options;
     const connectionsMax = options.connectionsMax ?? options.connectionLimits?.room('http') ?? CONNECTIONS_MAX.http;
     // The other connections stay available to requests and health probes.
-    this.#watches = new WatchRoute(Math.floor(connectionsMax / 2), heldBytesMax, clock, logger);
-    this.#held = new BufferBudget(heldBytesMax, clock, logger, () =>
-      Array.from(this.#listener.sockets, (socket) => this.#held.consumerOf(socket)),
-    );
+    this.#watches = new WatchRoute(Math.floor(connectionsMax / 2), clock);
     this.#senders = this.#createSenders();
     this.#server = this.#createServer();
     this.#tcp = this.#createTcp();
@@ -328,25 +322,28 @@ export class HttpPort implements Transport {
       // A PUT without a key gets the error for an empty key, not 405.
       const isAboutKeys = keyPath === '' && request.method !== 'PUT';
       if (!allows(isAboutKeys ? KEYS_ROUTE : KEY_ROUTE, request, response)) return;
-      const context = this.#contextOf(caller!, request, keyPath === '' ? '/kv/' : '/kv/{key}');
+      const context = this.#contextOf(caller!, response, keyPath === '' ? '/kv/' : '/kv/{key}');
       void new KvRoutes(context).serve(request, response, keyPath, search);
     } else if (txn !== undefined) {
       if (!allows(TXN_ROUTES[txn.route], request, response)) return;
-      void serveTxn(response, txn, search, this.#contextOf(caller!, request, txn.route));
+      void serveTxn(response, txn, search, this.#contextOf(caller!, response, txn.route));
     } else if (endpoint === WATCH_ENDPOINT) {
       if (!allows(WATCH_ROUTE, request, response)) return;
-      void this.#watches.serve(response, search, caller!, this.#contextOf(caller!, request, WATCH_PATH));
+      void this.#watches.serve(response, search, caller!, this.#contextOf(caller!, response, WATCH_PATH));
     } else if (!isNodePath(path)) this.#sendNoRoute(response, path);
     else if (allows(NODE_ROUTES[path], request, response)) void this.#send(path, response, search, caller);
   }
 
-  #contextOf(caller: Caller, { method, headers }: IncomingMessage, route: string): RouteContext {
+  #contextOf(caller: Caller, response: ServerResponse, route: string): RouteContext {
+    const { method, headers, socket } = response.req;
+    const account = this.#options.admission.open(route === WATCH_PATH ? 'watch' : 'call', new Http1Link(socket));
+    response.once('close', () => account.close());
     const { clock, metrics, logger } = this.#options;
     const tracing = this.#options.tracing?.within(restOrigin(method!, route, headers));
     return {
-      operations: new SingleOperations(caller.forwarder, clock, metrics, tracing),
+      operations: new SingleOperations(caller.forwarder, account, clock, metrics, tracing),
       clock,
-      held: this.#held,
+      account,
       httpAddress: (nodeId) => caller.node.cluster().nodes.find((other) => other.nodeId === nodeId)?.httpAddress,
       destroyAfterLinger: (socket) => destroyAfterLinger(socket, clock),
       defect: (error) => logger.error({ err: error }, 'A request failed'),

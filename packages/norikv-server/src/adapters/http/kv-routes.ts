@@ -141,7 +141,6 @@ export class KvRoutes {
       'content-length': found.value.length,
     });
     response.end(found.value);
-    this.#context.held.count(found.value.length);
   }
 
   async #put(request: IncomingMessage, response: ServerResponse, key: Uint8Array, search: string): Promise<void> {
@@ -162,10 +161,14 @@ export class KvRoutes {
     const batch = parseBatch(await readJsonBody(response, 'batch', this.#context));
     const run = isAtomic ? runAtomicBatch : runBatch;
     const deadlineMs = this.#context.operations.deadline(TIMEOUT_MS);
+    const { account } = this.#context;
+    account.kind = 'batch';
+    await account.operations.acquire(batch.length, deadlineMs);
     const results = await run(batch, this.#context, deadlineMs, disconnectSignal(response));
+    account.operations.add(-batch.length);
     const body = Buffer.from(`[${results.map((result) => JSON.stringify(result)).join(',\n')}]\n`);
     sendBytes(response, 200, body, JSON_TYPE);
-    this.#context.held.count(body.length);
+    account.keepResponse(body.length);
   }
 
   async #delete(request: IncomingMessage, response: ServerResponse, key: Uint8Array, search: string): Promise<void> {

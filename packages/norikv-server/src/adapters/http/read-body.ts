@@ -1,7 +1,9 @@
 // Reads a request body up to a limit.
 import type { IncomingMessage } from 'node:http';
+import type { Account } from '../../core/admission/account.js';
+import { LIGHT } from '../../core/admission/limits.js';
 import { NodeError } from '../../domain/node-error.js';
-import type { Arrival } from '../net/buffer-budget.js';
+import { pauseUntilAdmitted } from '../requests/admitted-body.js';
 
 /** The body exceeds the limit. */
 export class BodyTooLarge extends Error {
@@ -16,14 +18,16 @@ export const announcedLength = (request: IncomingMessage): number =>
  * Reads the whole body.
  *
  * @param name the subject of the error message
+ * @param expansion how many times its size the body takes once it is parsed
  * @throws BodyTooLarge as soon as the limit is known to be exceeded; the caller must discard the rest
- * @throws NodeError `CANCELLED` if the client disconnects
+ * @throws NodeError `CANCELLED` if the client disconnects, `RESOURCE_EXHAUSTED` if the node has no room in time
  */
 export const readBody = (
   request: IncomingMessage,
   name: string,
   bytesMax: number,
-  arrival: Arrival,
+  account: Account,
+  expansion: number,
 ): Promise<Uint8Array> =>
   new Promise((resolve, reject) => {
     const announced = announcedLength(request);
@@ -34,16 +38,23 @@ export const readBody = (
     const chunks: Buffer[] = [];
     let bytes = 0;
     const stop = () => {
-      arrival.ended();
+      account.keepRequest(0);
       request.off('data', read);
       request.off('end', done);
       request.off('close', gone);
     };
+    const admit = (length: number): void =>
+      pauseUntilAdmitted(request, account, length * expansion, (error) => {
+        stop();
+        reject(error);
+      });
     const read = (chunk: Buffer) => {
       bytes += chunk.length;
-      arrival.received(chunk.length);
+      account.received(chunk.length);
       if (bytes <= bytesMax) {
         chunks.push(chunk);
+        // A body of unknown length may have any size.
+        if (Number.isNaN(announced) && bytes > LIGHT.bytes && bytes - chunk.length <= LIGHT.bytes) admit(bytesMax);
         return;
       }
       stop();
@@ -51,6 +62,7 @@ export const readBody = (
     };
     const done = () => {
       stop();
+      account.keepRequest(bytes * expansion);
       const body = Buffer.concat(chunks, bytes);
       resolve(new Uint8Array(body.buffer, body.byteOffset, body.length));
     };
@@ -61,4 +73,5 @@ export const readBody = (
     request.on('data', read);
     request.on('end', done);
     request.on('close', gone);
+    if (announced > 0) admit(announced);
   });

@@ -3,7 +3,6 @@ import type { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { LIMITS } from 'norikv-protocol';
 import { NodeError } from '../../domain/node-error.js';
-import type { BufferBudget } from '../net/buffer-budget.js';
 import type { BatchContext } from './batch-route.js';
 import { announcedLength, BodyTooLarge, readBody } from './read-body.js';
 import { beginJson, sendError, sendHttpError } from './reply.js';
@@ -14,9 +13,10 @@ export const TIMEOUT_MS = 30_000;
 /** Accepted content types of a JSON body: JSON, and the defaults that clients send if none is set. */
 const JSON_BODY_TYPE = /^(application|text)\/((.*\+)?json|plain|octet-stream|x-www-form-urlencoded)\s*(;|$)/i;
 
+/** A JSON body exists as bytes, as text and as objects. */
+const JSON_EXPANSION = 4;
+
 export interface RouteContext extends BatchContext {
-  /** Accounts for the request and response bodies. */
-  readonly held: BufferBudget;
   /** Destroys a connection after the client has had time to read the response. */
   readonly destroyAfterLinger: (socket: Socket) => void;
 }
@@ -28,12 +28,13 @@ export const readRouteBody = (
   response: ServerResponse,
   subject: string,
   bytesMax: number,
-  { held }: RouteContext,
+  { account }: RouteContext,
+  expansion = 1,
 ): Promise<Uint8Array> => {
   const request = response.req;
   const fits = !(announcedLength(request) > bytesMax);
   if (fits && request.headers.expect?.toLowerCase() === '100-continue') response.writeContinue();
-  return readBody(request, subject, bytesMax, held.arriving(request.socket));
+  return readBody(request, subject, bytesMax, account, expansion);
 };
 
 /** The same for a body that must be JSON. @param noun what the body is, such as `batch` */
@@ -45,7 +46,7 @@ export const readJsonBody = (response: ServerResponse, noun: string, context: Ro
   if (type !== undefined && !JSON_BODY_TYPE.test(type)) {
     throw new UnsupportedMediaType(`Content-Type is '${type}': send a ${noun} as application/json`);
   }
-  return readRouteBody(response, `The ${noun}`, LIMITS.requestBytesMax, context);
+  return readRouteBody(response, `The ${noun}`, LIMITS.requestBytesMax, context, JSON_EXPANSION);
 };
 
 /** Responds to whatever a route has thrown. @param status overrides the status of a `NodeError` */

@@ -156,7 +156,7 @@ export const sendScan = async (
   context: RouteContext,
   timeoutMs: number,
 ): Promise<void> => {
-  const { operations, held } = context;
+  const { operations, account } = context;
   const query = parseQuery(search, KEYS_ROUTE.GET);
   const isOn = (name: string) => choiceParameter(name, query.get(name), SWITCH, 'false') === 'true';
   const keysOnly = isOn('keys_only');
@@ -209,5 +209,5 @@ export const sendScan = async (
   const more = last === undefined ? { covered } : { ...bytesField('after', last), next, view, covered };
   const body = format === 'json' ? toJson(page, keysOnly, more) : toLines(page, keysOnly);
   sendBytes(response, 200, body, format === 'json' ? JSON_TYPE : TEXT_TYPE);
-  if (request.method !== 'HEAD') held.count(body.length);
+  if (request.method !== 'HEAD') account.keepResponse(body.length);
 };

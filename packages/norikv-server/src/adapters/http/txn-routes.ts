@@ -60,7 +60,7 @@ const sendTxn = async (response: ServerResponse, context: RouteContext): Promise
     ? beginJson(response, 200, committedJson(txn, result))
     : beginJson(response, PRECONDITION_FAILED, rejectedJson(txn, result));
   response.end(body);
-  context.held.count(body.length);
+  context.account.keepResponse(body.length);
 };
 
 const sendWritten = (response: ServerResponse, kind: 'increment' | 'touch', { writes }: TxnSuccess): void => {

@@ -4,8 +4,6 @@ import { ERROR_TABLE, LIMITS } from 'norikv-protocol';
 import type { Caller } from '../../core/access/caller.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { ChangeBatch, WatchQuery } from '../../ports/change-feed.js';
-import type { Logger } from '../../ports/logger.js';
-import { WatchBudget } from '../requests/watch-budget.js';
 import { WatchCall, type Watches } from '../requests/watch-call.js';
 import { bytesElement, decodeBody, durationOf, knownFields, listOf, parseStrictJson, shown } from './json-body.js';
 import { bytesParameters, choiceParameter, durationParameter, parseQuery } from './query.js';
@@ -22,8 +20,8 @@ const HEADERS = {
   'cache-control': 'no-store, no-transform',
   'x-accel-buffering': 'no',
 };
-/** `WatchBudget` counts keys and values. JSON takes up to six bytes for each of theirs, which this rounds up. */
-const JSON_EXPANSION = 8;
+/** An event exists as a string and as bytes, and JSON or base64 is longer than the keys and values. */
+const JSON_EXPANSION = 4;
 const KEEPALIVE = ': keepalive\n\n';
 
 /** What an event leaves the client knowing, apart from its changes. */
@@ -86,10 +84,9 @@ export class WatchRoute {
   readonly #watches: Watches;
   readonly #streamsMax: number;
 
-  /** @param heldBytesMax the most that the unread events may take together */
-  constructor(streamsMax: number, heldBytesMax: number, clock: Clock, logger: Logger) {
+  constructor(streamsMax: number, clock: Clock) {
     this.#streamsMax = streamsMax;
-    this.#watches = { clock, budget: new WatchBudget(heldBytesMax / JSON_EXPANSION, clock, logger), open: new Map() };
+    this.#watches = { clock, expansion: JSON_EXPANSION, open: new Map() };
   }
 
   /** Ends all watches and refuses new ones. */
@@ -101,7 +98,7 @@ export class WatchRoute {
 
   async serve(response: ServerResponse, search: string, caller: Caller, context: RouteContext): Promise<void> {
     try {
-      const call = this.#open(response, caller);
+      const call = this.#open(response, caller, context);
       call.start(await readQuery(response, search, context));
       await this.#stream(response, call);
     } catch (error) {
@@ -112,12 +109,12 @@ export class WatchRoute {
     }
   }
 
-  #open(response: ServerResponse, caller: Caller): WatchCall {
+  #open(response: ServerResponse, caller: Caller, { account }: RouteContext): WatchCall {
     if (this.#watches.open.size >= this.#streamsMax) {
       const message = `This node has its limit of ${this.#streamsMax} watches over REST; use another node or an SDK`;
       throw new NodeError('RESOURCE_EXHAUSTED', message, { retryAfterMs: 1000 });
     }
-    const call = new WatchCall(this.#watches, response.req.socket, caller);
+    const call = new WatchCall(this.#watches, response.req.socket, caller, account);
     response.once('close', () => call.close());
     return call;
   }

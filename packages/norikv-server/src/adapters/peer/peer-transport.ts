@@ -9,6 +9,7 @@ import { readText, writeText } from '../../domain/codec/byte-text.js';
 import { ByteWriter } from '../../domain/codec/byte-writer.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import { AFTER_SPLIT, isReadCall, peerCallOf } from '../../domain/peer-calls/call-table.js';
+import { congested } from '../../domain/peer-calls/congestion.js';
 import { StartupError } from '../../domain/startup-error.js';
 import type { LinkState, PeerLinks } from '../../ports/leader-fitness.js';
 import {
@@ -49,6 +50,8 @@ export interface NodeTransportOptions {
   readonly isSplit?: () => boolean;
   readonly onEvent: (event: PeerEvent) => void;
   readonly handler: PeerHandler;
+  /** Bytes held for one peer and lane beyond which requests, and responses to reads, are refused. At most 32 MiB. */
+  readonly heldBytesMax?: number;
   /** Default: plaintext. */
   readonly security?: PeerSecurity | undefined;
 }
@@ -56,7 +59,6 @@ export interface NodeTransportOptions {
 const CALL_FRAME = 0x80;
 /** The largest frame that a peer accepts. */
 const FRAME_BYTES_MAX = 8 * 1024 * 1024;
-/** Bytes held for one peer and lane beyond which requests, and responses to reads, are refused. */
 const HELD_BYTES_MAX = 32 * 1024 * 1024;
 /** The first call id is drawn below this, which leaves room to count up within the 53 bits of a varint. */
 const FIRST_CALL_IDS = 2 ** 48;
@@ -142,6 +144,7 @@ export class NodeTransport implements PeerTransport, PeerCalls, PeerLinks {
   readonly #connected = new Set<string>();
   readonly #broken = new Set<string>();
   readonly #stopFollowingCertificates: (() => void) | undefined;
+  readonly #heldBytesMax: number;
   readonly #createdMs: number;
   #addresses: ReadonlyMap<string, string> = new Map();
   #lastCall: number;
@@ -155,8 +158,10 @@ export class NodeTransport implements PeerTransport, PeerCalls, PeerLinks {
       connect,
       onEvent,
       security,
+      heldBytesMax = HELD_BYTES_MAX,
       ...rest
     } = options;
+    this.#heldBytesMax = Math.min(heldBytesMax, HELD_BYTES_MAX);
     this.nodeId = options.nodeId;
     this.#clock = options.clock;
     this.#createdMs = options.clock.monotonic();
@@ -353,7 +358,7 @@ export class NodeTransport implements PeerTransport, PeerCalls, PeerLinks {
       if (!peer?.outboxes[lane].isOpen || peer.out[lane]?.isApplicant || isRefused) {
         throw new NodeError('UNAVAILABLE', `Node ${nodeId} cannot be reached.`);
       }
-      if (peer.outboxes[lane].heldBytes > HELD_BYTES_MAX) throw congested(this.nodeId, nodeId);
+      if (peer.outboxes[lane].heldBytes > this.#heldBytesMax) throw congested(this.nodeId, nodeId);
       const id = ++this.#lastCall;
       const frame = encodeFrame({ kind: KIND.request, id, method: this.#onTheWire(method), body });
       const timer = this.#clock.setTimer(timeoutMs, () =>
@@ -416,7 +421,7 @@ export class NodeTransport implements PeerTransport, PeerCalls, PeerLinks {
       }
       const body = await this.#handler(peer.id, method, request.body);
       // Only a read may be refused after it was executed: the caller takes a refusal to mean "not applied".
-      if (outboxes[laneOf(body)].heldBytes > HELD_BYTES_MAX && isReadCall(method, request.body)) {
+      if (outboxes[laneOf(body)].heldBytes > this.#heldBytesMax && isReadCall(method, request.body)) {
         throw congested(this.nodeId, peer.id);
       }
       frame = encodeFrame({ ...request, kind: KIND.response, body });
@@ -425,7 +430,7 @@ export class NodeTransport implements PeerTransport, PeerCalls, PeerLinks {
       frame = encodeFrame({ ...request, kind: KIND.error, body: encodeError(asNodeError(error)) });
     }
     // A peer that this node cannot dial must not fill its memory.
-    if (!outboxes[lane].isOpen && outboxes[lane].heldBytes > HELD_BYTES_MAX) return;
+    if (!outboxes[lane].isOpen && outboxes[lane].heldBytes > this.#heldBytesMax) return;
     if (isCallerWaiting(lane)) outboxes[lane].push({ frame, isWanted: () => isCallerWaiting(lane) });
   }
 }
@@ -458,9 +463,6 @@ const otherLayout = (one: string, other: string): NodeError =>
   });
 
 const connectionEnded = ({ id }: Peer): string => `The connection to node ${id} ended.`;
-
-const congested = (from: string, to: string): NodeError =>
-  new NodeError('UNAVAILABLE', `The connection from node ${from} to node ${to} is congested. Try again later.`);
 
 /** @throws NodeError `INTERNAL` if the frame is larger than a peer accepts */
 const encodeFrame = ({ kind, id, method, body }: CallFrame): Uint8Array => {

@@ -1,4 +1,4 @@
-// Bounds the bytes that this node has proposed and not yet applied, without letting one group block another.
+// Bounds what this node has proposed and not yet applied, without letting one group block another.
 //
 // Groups draw on a shared pool. When the pool is used up, each group may still have an even share of it in flight, so
 // groups that have lost their quorum hold back only their own writes. A step-down releases their bytes.
@@ -8,9 +8,12 @@ import { GROUP_COUNT_MAX, type GroupId } from '../../domain/cluster/groups.js';
 const POOL_BYTES = 8 * 1024 * 1024;
 /** Bounds the sum of the shares, since each can be exceeded by one request. */
 const TOTAL_BYTES_MAX = 64 * 1024 * 1024;
+/** Entries that commit together are applied without yielding, and each write to a hot key is an entry. */
+const GROUP_ENTRIES_MAX = 512;
 
 export class InFlightBudget {
   readonly #bytesOf = new Float64Array(GROUP_COUNT_MAX);
+  readonly #entriesOf = new Uint32Array(GROUP_COUNT_MAX);
   /** Counts the step-downs of each group. */
   readonly #epochs = new Uint32Array(GROUP_COUNT_MAX);
   #bytes = 0;
@@ -23,6 +26,7 @@ export class InFlightBudget {
 
   /** Bytes that a group may propose now, after `packedBytes` of other groups. Not positive: none. */
   allowance(group: GroupId, packedBytes: number): number {
+    if (this.#entriesOf[group]! >= GROUP_ENTRIES_MAX) return 0;
     const own = this.#bytesOf[group]!;
     const share = POOL_BYTES / (own > 0 ? this.#groups : this.#groups + 1);
     return Math.max(POOL_BYTES - this.#bytes - packedBytes, share - own);
@@ -31,16 +35,20 @@ export class InFlightBudget {
   /** @returns the epoch to pass to {@link InFlightBudget.release} */
   acquire(group: GroupId, bytes: number): number {
     this.#change(group, bytes);
+    this.#entriesOf[group]!++;
     return this.#epochs[group]!;
   }
 
   release(group: GroupId, bytes: number, epoch: number): void {
-    if (epoch === this.#epochs[group]) this.#change(group, -bytes);
+    if (epoch !== this.#epochs[group]) return;
+    this.#change(group, -bytes);
+    this.#entriesOf[group]!--;
   }
 
   /** This node no longer leads the group. Its proposals wait for their outcome outside the budget. */
   releaseGroup(group: GroupId): void {
     this.#epochs[group]!++;
+    this.#entriesOf[group] = 0;
     this.#change(group, -this.#bytesOf[group]!);
   }
 

@@ -39,6 +39,7 @@ import type {
 import type { EntryTimeline } from '../../ports/trace.js';
 import type { BallastedStorage } from './ballasted-storage.js';
 import { CatchUpMonitor } from './catch-up-monitor.js';
+import { CommitTimes } from './commit-times.js';
 import { CopyPace } from './copy-pace.js';
 import { FirstElections } from './first-elections.js';
 import { InFlightBudget } from './in-flight-budget.js';
@@ -156,6 +157,7 @@ export class RaftLog implements ReplicatedLog {
   readonly #dataSnapshots: Counter;
   readonly #metaSnapshots: Counter;
   readonly #budget = new InFlightBudget();
+  readonly #commitTimes: CommitTimes;
   readonly #pacer: WritePacer;
   readonly #copyPace: CopyPace;
   readonly #missingVoters = new MissingVoters();
@@ -187,6 +189,7 @@ export class RaftLog implements ReplicatedLog {
         { by },
         { help: 'Linearizable reads, by method: leader lease or quorum (ReadIndex).' },
       );
+    this.#commitTimes = new CommitTimes(deps.clock);
     this.#leaseReads = reads('lease');
     this.#quorumReads = reads('quorum');
     const help = 'Raft snapshots received from other nodes and installed.';
@@ -361,6 +364,10 @@ export class RaftLog implements ReplicatedLog {
     return 0;
   }
 
+  commitMs(group: GroupId): number {
+    return this.#commitTimes.of(group);
+  }
+
   pacedRate(group: GroupId): number {
     return this.#pacer.rateOf(group);
   }
@@ -382,6 +389,7 @@ export class RaftLog implements ReplicatedLog {
       if (this.#led[group] === 1) this.#pacer.spend(group, data.length);
       const epoch = this.#budget.acquire(group, data.length);
       const outcome = new InFlightProposal(this, group, context, data.length, epoch, timeline);
+      this.#commitTimes.onProposed(group, outcome);
       const replica = this.#multi.group(group);
       if (replica !== undefined) replica.proposeDirect(data, outcome);
       else outcome.refused(this.notLeader(group));
@@ -395,7 +403,8 @@ export class RaftLog implements ReplicatedLog {
   }
 
   /** Called when a proposal is no longer in flight. */
-  done(group: GroupId, bytes: number, epoch: number): void {
+  done(proposal: object, group: GroupId, bytes: number, epoch: number): void {
+    this.#commitTimes.onDone(group, proposal);
     this.#budget.release(group, bytes, epoch);
     if (--this.#inFlight === 0) this.#store.onCapacity();
     else this.#wakeHeldWrites();
@@ -786,7 +795,7 @@ class InFlightProposal implements ProposalOutcome<unknown> {
 
   applied(result: unknown): void {
     this.#log.machineOf(this.#group).onApplied(this.#context, result);
-    this.#log.done(this.#group, this.#bytes, this.#epoch);
+    this.#log.done(this, this.#group, this.#bytes, this.#epoch);
   }
 
   failed(error: Error): void {
@@ -795,6 +804,6 @@ class InFlightProposal implements ProposalOutcome<unknown> {
 
   refused(error: NodeError): void {
     this.#log.machineOf(this.#group).onRefused(this.#context, error);
-    this.#log.done(this.#group, this.#bytes, this.#epoch);
+    this.#log.done(this, this.#group, this.#bytes, this.#epoch);
   }
 }

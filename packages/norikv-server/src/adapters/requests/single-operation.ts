@@ -2,6 +2,9 @@
 
 import type { Clock } from 'nori-io';
 import { OPERATION_KIND, type OperationKind } from 'norikv-protocol';
+import type { Account } from '../../core/admission/account.js';
+import { AdmittedGet } from '../../core/admission/admitted-get.js';
+import { admitScan, admitTxn } from '../../core/admission/admitted-reads.js';
 import { keyProblem, operationProblem, viewFreshnessProblem } from '../../core/requests/validation.js';
 import { isLongPoll, type Txn, type TxnCheck, type TxnResult } from '../../domain/kv/txn.js';
 import type { TxnMessage } from '../../domain/kv/txn-message.js';
@@ -91,15 +94,17 @@ class PromiseSink implements ResultSink {
   }
 }
 
-/** Runs single operations on the node, with metrics and tracing. */
+/** Runs single operations on the node, with admission, metrics and tracing. */
 export class SingleOperations {
   readonly #node: KvOperations;
+  readonly #account: Account;
   readonly #clock: Clock;
   readonly #metrics: RequestMetrics;
   readonly #tracing: Tracing | undefined;
 
-  constructor(node: KvOperations, clock: Clock, metrics: RequestMetrics, tracing?: Tracing) {
+  constructor(node: KvOperations, account: Account, clock: Clock, metrics: RequestMetrics, tracing?: Tracing) {
     this.#node = node;
+    this.#account = account;
     this.#clock = clock;
     this.#metrics = metrics;
     this.#tracing = tracing;
@@ -123,6 +128,7 @@ export class SingleOperations {
     let status = STATUS_OK;
     try {
       const result = await run(trace);
+      if (operation === OPERATION_KIND.put) this.#account.host.hasWritten = true;
       if (!found(result)) status = STATUS_NOT_FOUND;
       return result;
     } catch (error) {
@@ -145,7 +151,9 @@ export class SingleOperations {
       (trace) =>
         new Promise<Found | undefined>((resolve, reject) => {
           const sink = new PromiseSink(resolve as (result: unknown) => void, reject);
-          this.#node.get(key, consistency, deadlineMs, sink, 0, maxStalenessMs, trace);
+          const get = (to: ResultSink): void =>
+            this.#node.get(key, consistency, deadlineMs, to, 0, maxStalenessMs, trace);
+          new AdmittedGet(this.#account, deadlineMs, get, sink, 0).start();
         }),
       (result) => result !== undefined,
       key,
@@ -156,7 +164,7 @@ export class SingleOperations {
   scan(query: ScanQuery): Promise<ScanPage> {
     return this.measure(
       OPERATION_KIND.scan,
-      () => this.#node.scan(query),
+      () => admitScan(this.#account, this.#node, query),
       () => true,
     );
   }
@@ -221,7 +229,7 @@ export class SingleOperations {
         request.onCancel?.();
       };
       disconnect.addEventListener('abort', cancel, { once: true });
-      return this.#node.txn(request);
+      return admitTxn(this.#account, this.#node, request);
     };
     const key = txn.writes[0]?.key ?? txn.reads[0] ?? txn.checks[0]?.key;
     return this.measure(OPERATION_KIND.txn, run, () => true, key, !isLongPoll(txn));

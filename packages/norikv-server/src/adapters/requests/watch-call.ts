@@ -2,14 +2,12 @@
 import { constants, type ServerHttp2Stream } from 'node:http2';
 import type { Clock, TimerHandle } from 'nori-io';
 import type { Caller } from '../../core/access/caller.js';
+import type { Account } from '../../core/admission/account.js';
 import type { NodeError } from '../../domain/node-error.js';
 import type { ChangeBatch, ChangeFeed, WatchQuery } from '../../ports/change-feed.js';
-import type { WatchBudget, WatchConsumer } from './watch-budget.js';
 
 /** How long the client of an ended watch has to read the rest of the response, before its stream is reset. */
 export const WATCH_LINGER_MS = 1_000;
-/** Smaller responses never wait for the budget. */
-const BUDGETED_BYTES_MIN = 16 * 1024;
 /** A batch that has waited this long for the budget no longer claims to be synced. */
 const OUTDATED_MS = 500;
 /** The encoded size of a change without its key and value. */
@@ -21,7 +19,8 @@ type Carrier = ServerHttp2Stream | { destroy(): unknown };
 /** What the watches of a port share. */
 export interface Watches {
   readonly clock: Clock;
-  readonly budget: WatchBudget;
+  /** By how much the encoding of a response may multiply its keys and values. */
+  readonly expansion: number;
   readonly open: Map<Carrier, WatchCall>;
   /** Set once the port drains. */
   refusal?: NodeError;
@@ -35,7 +34,8 @@ export interface Watches {
  * the transport sends as the status. A status cannot overtake a response that the client does not read, so the stream
  * of a stalled client is reset shortly afterwards.
  */
-export class WatchCall implements WatchConsumer {
+export class WatchCall {
+  readonly account: Account;
   readonly #watches: Watches;
   readonly #carrier: Carrier;
   readonly #caller: Caller;
@@ -45,7 +45,8 @@ export class WatchCall implements WatchConsumer {
   #linger: TimerHandle | undefined;
   #isClosed = false;
 
-  constructor(watches: Watches, carrier: Carrier, caller: Caller) {
+  constructor(watches: Watches, carrier: Carrier, caller: Caller, account: Account) {
+    this.account = account;
     this.#watches = watches;
     this.#carrier = carrier;
     this.#caller = caller;
@@ -57,13 +58,16 @@ export class WatchCall implements WatchConsumer {
   /** @throws NodeError */
   start(query: WatchQuery): void {
     if (this.#reason !== undefined) throw this.#reason;
+    this.account.keepRequest(0);
     this.#feed = this.#caller.node.watch(query);
     if (this.#isClosed) this.#feed.close();
   }
 
   /** Resolves with the batch to write next. @throws NodeError why the watch has ended */
   next(): Promise<ChangeBatch> {
-    this.#watches.budget.release(this);
+    const { responses } = this.account;
+    responses.add(-responses.held);
+    this.account.progress++;
     if (this.#reason !== undefined) return Promise.reject(this.#reason);
     return this.#feed!.next().then(this.#admit);
   }
@@ -71,10 +75,12 @@ export class WatchCall implements WatchConsumer {
   readonly #admit = (batch: ChangeBatch): ChangeBatch | Promise<ChangeBatch> => {
     let bytes = 0;
     for (const { key, value } of batch.changes) bytes += key.length + value.length + CHANGE_BYTES;
-    if (bytes < BUDGETED_BYTES_MIN || this.#isClosed) return batch;
-    const { budget, clock } = this.#watches;
+    const { expansion, clock } = this.#watches;
+    const room = this.account.responses.acquire(bytes * expansion);
+    if (room === undefined) return batch;
+    // Until it is encoded, a batch mostly shares its changes with other watches.
     const madeMs = clock.monotonic();
-    return budget.acquire(this, bytes).then(() => {
+    return room.then(() => {
       if (this.#reason !== undefined) throw this.#reason;
       return clock.monotonic() - madeMs > OUTDATED_MS ? { ...batch, synced: false } : batch;
     });
@@ -85,7 +91,7 @@ export class WatchCall implements WatchConsumer {
     if (this.#reason !== undefined || this.#isClosed) return;
     this.#reason = reason;
     this.#feed?.close(reason);
-    this.#watches.budget.release(this);
+    this.account.responses.failUntil(Number.POSITIVE_INFINITY, () => reason);
     this.#linger = this.#watches.clock.setTimer(WATCH_LINGER_MS, () => this.reset(), { unref: true });
   }
 
@@ -104,7 +110,7 @@ export class WatchCall implements WatchConsumer {
     this.#feed?.close();
     this.#linger?.cancel();
     this.#unsubscribe();
-    this.#watches.budget.release(this);
+    this.account.close();
     // An HTTP/1.1 connection may already carry its next watch.
     if (this.#watches.open.get(this.#carrier) === this) this.#watches.open.delete(this.#carrier);
   }

@@ -8,6 +8,8 @@ import { QUORUM_NOTICES_HEADER, READY_HEADER } from 'norikv-protocol';
 import { CONNECTIONS_MAX } from '../../config/open-files.js';
 import { Refusal } from '../../core/access/access.js';
 import type { Caller } from '../../core/access/caller.js';
+import type { Account } from '../../core/admission/account.js';
+import type { Admission } from '../../core/admission/admission.js';
 import { QuorumSignal } from '../../core/cluster/quorum-signal.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { KvOperations } from '../../ports/kv.js';
@@ -15,14 +17,14 @@ import type { Logger } from '../../ports/logger.js';
 import type { RestartCheck } from '../../ports/restart-check.js';
 import type { Tracing } from '../../ports/trace.js';
 import type { ListenAddress, Transport } from '../../ports/transport.js';
-import { BufferBudget, type Consumer, defaultBufferBudget } from '../net/buffer-budget.js';
 import { sendClientError } from '../net/client-error.js';
+import { Http1Link, type Http2Connection, Http2Link } from '../net/client-links.js';
 import { handleCors } from '../net/cors.js';
 import { HEADER_BYTES_MAX, http1Limits, Listener, type ListenerOptions } from '../net/listener.js';
+import { splitTarget } from '../net/request-target.js';
 import { bearerToken } from '../requests/bearer-token.js';
 import { Gate, type GateOptions } from '../requests/gate.js';
 import type { Readiness } from '../requests/readiness.js';
-import { WatchBudget } from '../requests/watch-budget.js';
 import { WATCH_LINGER_MS, WatchCall, type Watches } from '../requests/watch-call.js';
 import { rpcOrigin } from '../telemetry/call-origin.js';
 import type { RequestMetrics } from '../telemetry/request-metrics.js';
@@ -33,12 +35,14 @@ import { methodEndpoint } from './method-needs.js';
 import type { RunnerContext } from './operation-runner.js';
 import { PipelineStream } from './pipeline-stream.js';
 import { type HttpVersion, sniffProtocol } from './protocol-sniffer.js';
-import { createRpcHandler, end, hasSingleRequest, type RpcHandler } from './rpc-handler.js';
+import { accountKindOf, createRpcHandler, end, hasSingleRequest, type RpcHandler } from './rpc-handler.js';
+import { type StreamWindow, StreamWindows, WINDOW_BYTES_MAX, WINDOW_BYTES_MIN } from './stream-windows.js';
 import { UNARY_METHODS } from './unary-methods.js';
 import { failCall, UnaryDeadlines, UnaryStream } from './unary-stream.js';
 import { WATCH_PATH, WatchStream } from './watch-stream.js';
 
 export interface ClientPortOptions extends ListenerOptions, GateOptions {
+  readonly admission: Admission;
   readonly meter: Meter;
   readonly metrics: RequestMetrics;
   readonly tracing?: Tracing | undefined;
@@ -65,11 +69,9 @@ export interface ClientPortLimits {
   readonly requestTimeoutMs: number;
   /** The interval of HTTP/2 PINGs. A connection that is silent until the next one is closed. Default 20 s. */
   readonly pingIntervalMs: number;
-  /** The limit of `BufferBudget`, and of `WatchBudget`. Default: an eighth of the memory that the process may use. */
-  readonly heldBytesMax: number;
 }
 
-const LIMITS_DEFAULT: Omit<ClientPortLimits, 'heldBytesMax'> = Object.freeze({
+const LIMITS_DEFAULT: ClientPortLimits = Object.freeze({
   connectionsMax: CONNECTIONS_MAX.rpc,
   streamsMax: 256,
   sniffTimeoutMs: 5_000,
@@ -83,14 +85,13 @@ const SDK_USER_AGENT = 'norikv-client';
 const FORWARD_HEADER = 'norikv-pass-on';
 /** Asks a pipeline to announce large frames. */
 const SIZE_NOTICES_HEADER = 'norikv-size-notices';
+const KV_PATH = '/norikv.v1.Kv/';
 const PIPELINE_PATH = '/norikv.v1.Kv/Pipeline';
 /** gRPC with protobuf messages; others (JSON, gRPC-web, Connect) are served by connect-node. */
 const GRPC_PROTO = /^application\/grpc(\+proto)?\s*(;|$)/i;
 
-const WINDOW_BYTES = 4 * 1024 * 1024;
-/** A stream's window until its connection has presented a required token. It bounds what the stream can buffer. */
-const ANONYMOUS_WINDOW_BYTES = 65_535;
-const SESSION_MEMORY_MIB = 64;
+/** Above what admission lets one connection hold. Beyond it, Node.js would refuse the connection's new streams. */
+const SESSION_MEMORY_MIB = 256;
 const HEADER_PAIRS_MAX = 64;
 /**
  * nghttp2 ends a connection that resets more streams. Its default, 1,000 and then 33 a second, is reached by an ordinary
@@ -100,7 +101,8 @@ const RESET_LIMITS = { streamResetBurst: 100_000, streamResetRate: 10_000 };
 const TCP_KEEP_ALIVE_DELAY_MS = 60_000;
 
 /** One HTTP/2 connection and its streams. */
-interface Session {
+interface Session extends Http2Connection {
+  readonly window: StreamWindow;
   readonly http2: http2.ServerHttp2Session;
   /** The real socket. `http2.socket` is a proxy that cannot destroy it. */
   readonly socket: net.Socket;
@@ -129,7 +131,7 @@ interface Session {
  * leader, except the pipelines of the TypeScript SDK, which routes by itself. Each route gets the node from `Access`,
  * for the token in the call's headers, before it reads a message.
  *
- * No client can hold resources indefinitely: connections and streams are limited, `BufferBudget` bounds their buffers,
+ * No client can hold resources indefinitely: connections and streams are limited, `Admission` bounds their buffers,
  * and a periodic sweep closes silent connections and stalled requests. A drain sends GOAWAY, ends the watches,
  * completes the other requests in flight, and destroys what remains after the timeout.
  */
@@ -146,7 +148,7 @@ export class ClientPort implements Transport {
   readonly #http2: http2.Http2Server;
   /** The HTTP version of each connection, once it is known. */
   readonly #versions = new WeakMap<net.Socket, HttpVersion>();
-  readonly #held: BufferBudget;
+  readonly #windows: StreamWindows;
   readonly #deadlines: UnaryDeadlines;
   readonly #watches: Watches;
   readonly #sessions = new Map<http2.Http2Session, Session>();
@@ -155,15 +157,17 @@ export class ClientPort implements Transport {
   readonly #listener: Listener;
   readonly #pipelines: Gauge;
   #sweep: TimerHandle | undefined;
+  /** The open HTTP/2 calls of `Kv` with a single response. */
+  #calls = 0;
   #draining = false;
   #closed = false;
 
   constructor(options: ClientPortOptions) {
     const { clock, meter, logger, metrics, readiness, tracing } = options;
     this.#options = options;
-    this.#limits = { ...LIMITS_DEFAULT, heldBytesMax: defaultBufferBudget(), ...options.limits };
-    this.#held = new BufferBudget(this.#limits.heldBytesMax, clock, logger, () => this.#consumers());
-    this.#watches = { clock, budget: new WatchBudget(this.#limits.heldBytesMax, clock, logger), open: new Map() };
+    this.#limits = { ...LIMITS_DEFAULT, ...options.limits };
+    this.#windows = new StreamWindows(options.admission);
+    this.#watches = { clock, expansion: 1, open: new Map() };
     this.#deadlines = new UnaryDeadlines(clock);
     this.#clock = clock;
     this.#logger = logger;
@@ -188,7 +192,6 @@ export class ClientPort implements Transport {
       logger,
       drainSignal,
       shutdownSignal,
-      held: this.#held,
       watches: this.#watches,
     });
     this.#http1 = this.#createHttp1();
@@ -265,7 +268,11 @@ export class ClientPort implements Transport {
     server.on('request', (request, response) => {
       this.#gate.count(request.socket, response);
       this.#listener.requests.take(request, response, () => {
-        if (!this.#refuse(request.headers.host, request.headers.origin, response)) this.#handler(request, response);
+        if (this.#refuse(request.headers.host, request.headers.origin, response)) return;
+        const kind = accountKindOf(splitTarget(request.url ?? '').path);
+        const account = this.#options.admission.open(kind, new Http1Link(request.socket));
+        response.once('close', () => account.close());
+        this.#handler(request, response, account);
       });
     });
     server.on('clientError', (error, socket) => sendClientError(error, socket as net.Socket, this.#clock));
@@ -280,7 +287,6 @@ export class ClientPort implements Transport {
       maxHeaderListPairs: HEADER_PAIRS_MAX,
       ...RESET_LIMITS,
       settings: {
-        initialWindowSize: this.#options.access.isRequired ? ANONYMOUS_WINDOW_BYTES : WINDOW_BYTES,
         maxConcurrentStreams: this.#limits.streamsMax,
         maxHeaderListSize: HEADER_BYTES_MAX,
         enablePush: false,
@@ -312,9 +318,11 @@ export class ClientPort implements Transport {
   #startHttp(socket: net.Socket, version: HttpVersion): void {
     this.#versions.set(socket, version);
     if (version === 'http2') {
+      const initialWindowSize = this.#options.access.isRequired ? WINDOW_BYTES_MIN : this.#windows.initialBytes;
+      this.#http2.updateSettings({ initialWindowSize });
       // The server emits the session synchronously.
       const open = (session: http2.ServerHttp2Session) => {
-        this.#openSession(session, socket);
+        this.#openSession(session, socket, initialWindowSize);
         if (this.#draining) session.close();
       };
       this.#http2.on('session', open).emit('connection', socket);
@@ -325,8 +333,12 @@ export class ClientPort implements Transport {
     }
   }
 
-  #openSession(http2Session: http2.ServerHttp2Session, socket: net.Socket): void {
+  #openSession(http2Session: http2.ServerHttp2Session, socket: net.Socket, windowBytes: number): void {
+    const window: StreamWindow = { session: http2Session, bytes: windowBytes, receivedBytes: 0, mayGrow: false };
+    if (!this.#options.access.isRequired) this.#windows.admit(window);
     const session: Session = {
+      window,
+      onUpload: (bytes) => this.#windows.onUpload(window, bytes),
       http2: http2Session,
       socket,
       pipelines: new Set(),
@@ -339,12 +351,15 @@ export class ClientPort implements Transport {
     // corrupt the heap.
     const close = http2Session.close.bind(http2Session);
     http2Session.close = (callback) => this.#clock.nextTurn(() => close(callback));
-    http2Session.setLocalWindowSize(WINDOW_BYTES);
+    http2Session.setLocalWindowSize(WINDOW_BYTES_MAX);
     http2Session.on('error', (error) => this.#logger.debug({ err: error }, 'An HTTP/2 connection failed'));
-    http2Session.on('close', () => this.#sessions.delete(http2Session));
+    http2Session.on('close', () => {
+      this.#sessions.delete(http2Session);
+      this.#windows.close(window);
+    });
     this.#gate.open(http2Session, http2Session.socket.remoteAddress, {
       close: () => http2Session.close(),
-      onAdmitted: () => http2Session.settings({ initialWindowSize: WINDOW_BYTES }),
+      onAdmitted: () => this.#windows.admit(window),
     });
     if (this.#draining) http2Session.close();
   }
@@ -366,27 +381,36 @@ export class ClientPort implements Transport {
       return;
     }
     session.calls.set(stream, hasSingleRequest(path) ? this.#clock.monotonic() : Number.POSITIVE_INFINITY);
-    stream.on('close', () => session.calls.delete(stream));
+    const { admission } = this.#options;
+    const account = admission.open(accountKindOf(path), new Http2Link(stream, session));
+    const calls = account.kind === 'call' && path.startsWith(KV_PATH) ? 1 : 0;
+    const overload = calls === 0 ? undefined : admission.refusalOfCall(this.#calls, session.calls.size);
+    this.#calls += calls;
+    stream.on('close', () => {
+      this.#calls -= calls;
+      session.calls.delete(stream);
+      account.close();
+    });
     if (path === WATCH_PATH && isUncompressedGrpcCall(headers)) {
       const caller = this.#authenticate(session, stream, headers);
       if (caller === undefined) return;
       const timeoutMs = grpcTimeoutMs(headers['grpc-timeout'] as string | undefined);
-      void new WatchStream(stream, new WatchCall(this.#watches, stream, caller), this.#options, this.#held, timeoutMs);
+      void new WatchStream(stream, new WatchCall(this.#watches, stream, caller, account), this.#options, timeoutMs);
       return;
     }
     const method = isGrpcCall(headers) ? UNARY_METHODS.get(path) : undefined;
     if (method !== undefined) {
-      const caller = this.#authenticate(session, stream, headers);
+      const caller = this.#authenticate(session, stream, headers, overload);
       if (caller === undefined) return;
-      const context = this.#contextOf(caller.forwarder, headers);
-      this.#deadlines.add(new UnaryStream(stream, headers, method, context, this.#held));
+      const context = this.#contextOf(caller.forwarder, account, headers);
+      this.#deadlines.add(new UnaryStream(stream, headers, method, context));
       return;
     }
     if (headers.expect === '100-continue') stream.additionalHeaders({ ':status': 100 });
     const request = new http2.Http2ServerRequest(stream, headers, {}, rawHeaders);
     const response = new http2.Http2ServerResponse(stream);
     const host = headers[':authority'] ?? headers.host;
-    if (!this.#refuse(host, headers.origin, response)) this.#handler(request, response);
+    if (!this.#refuse(host, headers.origin, response)) this.#handler(request, response, account, overload);
   }
 
   /** Returns the caller of a gRPC call of `Kv`, or fails the call if its token or another header is wrong. */
@@ -394,9 +418,10 @@ export class ClientPort implements Transport {
     session: Session,
     stream: http2.ServerHttp2Stream,
     headers: http2.IncomingHttpHeaders,
+    overload?: NodeError,
   ): Caller | undefined {
     const caller = this.#gate.authenticate(session.http2, bearerToken(headers), methodEndpoint(headers[':path']!));
-    const refusal = caller instanceof Refusal ? caller.error : caller && headerError(headers, caller);
+    const refusal = caller instanceof Refusal ? caller.error : caller && (headerError(headers, caller) ?? overload);
     if (refusal === undefined) return caller as Caller | undefined;
     stream.resume();
     void Promise.resolve(refusal).then((error) => failCall(stream, error, this.#clock));
@@ -411,7 +436,8 @@ export class ClientPort implements Transport {
   ): void {
     const timeoutMs = grpcTimeoutMs(headers['grpc-timeout'] as string | undefined);
     const routesItself = headers['user-agent'] === SDK_USER_AGENT && !headers[FORWARD_HEADER];
-    const context = this.#contextOf(routesItself ? caller.node : caller.forwarder, headers);
+    const account = this.#options.admission.open('stream', new Http2Link(stream, session));
+    const context = this.#contextOf(routesItself ? caller.node : caller.forwarder, account, headers);
     const unwatch = caller.onRevoked((error) => pipeline.revoke(error));
     const onEnded = (ended: PipelineStream): void => {
       unwatch();
@@ -423,7 +449,7 @@ export class ClientPort implements Transport {
     // Behind a proxy, a health check may reach another node than this stream.
     const isReady = wantsNotices && !this.#quorum.isLost && this.#options.readiness.verdict().ready;
     const response = wantsNotices ? { [READY_HEADER]: String(isReady) } : {};
-    const pipeline = new PipelineStream(stream, context, this.#held, timeoutMs, onEnded, response);
+    const pipeline = new PipelineStream(stream, context, timeoutMs, onEnded, response);
     const stopNotices = wantsNotices ? this.#quorum.watch((isLost) => pipeline.sendQuorumNotice(isLost)) : undefined;
     // nginx with TLS holds back the response headers until a frame follows them, and SDKs wait for those.
     if (wantsNotices && !this.#quorum.isLost) pipeline.sendQuorumNotice(false);
@@ -432,10 +458,10 @@ export class ClientPort implements Transport {
     this.#pipelines.add(1);
   }
 
-  #contextOf(node: KvOperations, headers: http2.IncomingHttpHeaders): RunnerContext {
+  #contextOf(node: KvOperations, account: Account, headers: http2.IncomingHttpHeaders): RunnerContext {
     const { clock, metrics, logger } = this.#options;
     const tracing = this.#options.tracing?.within(rpcOrigin('grpc', headers[':path']!.slice(1), headers));
-    return { node, clock, metrics, logger, tracing };
+    return { node, account, clock, metrics, logger, tracing };
   }
 
   /** Responds to forbidden origins and CORS preflights. Returns true if it has responded. */
@@ -448,25 +474,6 @@ export class ClientPort implements Transport {
     if (refused === undefined) return handleCors(this.#listener.hosts, response);
     end(response, 403, `${refused}\n`);
     return true;
-  }
-
-  #consumers(): Consumer[] {
-    const consumers: Consumer[] = [];
-    // The responses of watches have a budget of their own.
-    const watches = this.#watches.open;
-    for (const socket of this.#listener.sockets) {
-      if (this.#versions.get(socket) !== 'http1') continue;
-      const consumer = this.#held.consumerOf(socket);
-      consumers.push(watches.has(socket) ? { ...consumer, heldBytes: this.#held.unfinishedBytes(socket) } : consumer);
-    }
-    for (const { http2, pipelines, calls } of this.#sessions.values()) {
-      if (http2.destroyed) continue;
-      let heldBytes = this.#held.unfinishedBytes(http2);
-      for (const pipeline of pipelines) heldBytes += pipeline.heldBytes;
-      for (const stream of calls.keys()) if (!watches.has(stream)) heldBytes += stream.writableLength;
-      consumers.push({ client: http2.socket.remoteAddress, heldBytes, destroy: () => http2.destroy() });
-    }
-    return consumers;
   }
 
   #scheduleSweep(): void {
@@ -491,6 +498,7 @@ export class ClientPort implements Transport {
       return;
     }
     session.bytesRead = bytesRead;
+    this.#windows.sweep(session.window);
     // After a GOAWAY, Node.js sends no PING and returns undefined. Such a connection must send data to stay open.
     const isSent: boolean | undefined = session.http2.ping((error) => {
       if (error === null) session.pinged = false;

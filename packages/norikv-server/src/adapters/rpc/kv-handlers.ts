@@ -15,6 +15,8 @@ import {
   TxnResponseSchema,
   WatchResponseSchema,
 } from 'norikv-protocol';
+import type { Share } from '../../core/admission/budget.js';
+import { LIGHT } from '../../core/admission/limits.js';
 import type { QuorumSignal } from '../../core/cluster/quorum-signal.js';
 import type { PooledCaller } from '../../domain/kv/txn.js';
 import { NodeError } from '../../domain/node-error.js';
@@ -31,22 +33,25 @@ import { type CallContext, isDeadline, UnaryCalls } from './unary-calls.js';
 /** The state of a `Watch` call, which rpc-handler.ts creates and closes. */
 export const WATCH_CALL = createContextKey<WatchCall | undefined>(undefined);
 
-/** No operation is started while more than this many bytes of results are queued. */
-const OUTPUT_BYTES_MAX = 4 * 1024 * 1024;
-
 /** Queues result frames for an async iterator. */
 class FrameQueue implements RunnerOutput {
   readonly #frames: { readonly frame: ResultFrame; readonly bytes: number }[] = [];
+  readonly #responses: Share;
   #bytes = 0;
   #waiting: (() => void)[] = [];
 
+  constructor(responses: Share) {
+    this.#responses = responses;
+  }
+
   get congested(): boolean {
-    return this.#bytes > OUTPUT_BYTES_MAX;
+    return this.#bytes > LIGHT.bytes && !this.#responses.budget.allows(this.#bytes, 0);
   }
 
   write(results: ResultColumns): void {
     this.#frames.push({ frame: results.toMessage(), bytes: results.bytes });
     this.#bytes += results.bytes;
+    this.#responses.add(results.bytes);
     this.wake();
   }
 
@@ -63,6 +68,7 @@ class FrameQueue implements RunnerOutput {
     const next = this.#frames.shift();
     if (next === undefined) return undefined;
     this.#bytes -= next.bytes;
+    this.#responses.add(-next.bytes);
     return next.frame;
   }
 
@@ -178,15 +184,12 @@ export const kvService = (parts: RunnerContext, quorum: QuorumSignal): ServiceIm
 
     async *pipeline(requests, context) {
       const { signal } = context;
-      const queue = new FrameQueue();
+      const queue = new FrameQueue(parts.account.responses);
       const runner = new OperationRunner({ ...partsOf(context), output: queue, deadlineMs: deadlineOf(context) });
       let ended = false;
       let failure: unknown;
       const read = async () => {
-        for await (const frame of requests) {
-          runner.submit(frame);
-          while (runner.full && !signal.aborted) await queue.changed();
-        }
+        for await (const frame of requests) runner.submit(frame);
       };
       read()
         .catch((error: unknown) => {

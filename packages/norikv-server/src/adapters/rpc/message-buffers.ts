@@ -7,20 +7,25 @@ const POOLED_BYTES_MIN = 4 * 1024;
 const BUFFER_BYTES = 192 * 1024;
 /** Free buffers that are kept. */
 const FREE_MAX = 16;
+/** A message counts by its length but keeps its whole buffer, so clients that do not read may not have many. */
+const TAKEN_MAX = 32;
 
 export class MessageBuffers {
   readonly #free: Buffer[] = [];
+  #taken = 0;
 
   /** Returns an uninitialized buffer of `length` bytes. */
   take(length: number): Buffer {
-    if (length < POOLED_BYTES_MIN || length > BUFFER_BYTES) return Buffer.allocUnsafe(length);
+    if (length < POOLED_BYTES_MIN || length >= BUFFER_BYTES || this.#taken >= TAKEN_MAX)
+      return Buffer.allocUnsafe(length);
+    this.#taken++;
     return (this.#free.pop() ?? Buffer.allocUnsafeSlow(BUFFER_BYTES)).subarray(0, length);
   }
 
-  /** Returns a buffer from {@link take} to the pool. It must no longer be in use. */
-  give(message: Buffer): void {
-    const { buffer } = message;
-    if (buffer.byteLength !== BUFFER_BYTES || this.#free.length === FREE_MAX) return;
-    this.#free.push(Buffer.from(buffer));
+  /** Call once for each buffer from {@link take}. @param isUnused whether it may be overwritten */
+  give({ buffer, length }: Buffer, isUnused = true): void {
+    if (buffer.byteLength !== BUFFER_BYTES || length === BUFFER_BYTES) return;
+    this.#taken--;
+    if (isUnused && this.#free.length < FREE_MAX) this.#free.push(Buffer.from(buffer));
   }
 }

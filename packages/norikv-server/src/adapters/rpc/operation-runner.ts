@@ -5,12 +5,14 @@ import {
   LIMITS,
   OPERATION_KIND,
   type OperationColumns,
-  OperationReader,
-  RULE_OF_KIND,
+  type OperationReader,
   scanResponseSize,
   validateOperationFrame,
 } from 'norikv-protocol';
-import { toHex } from '../../domain/codec/hex.js';
+import { type Account, SMALL_RESULT_BYTES } from '../../core/admission/account.js';
+import { AdmittedGet, endGet } from '../../core/admission/admitted-get.js';
+import { admitScan, admitTxn, isWaiter, operationsOf } from '../../core/admission/admitted-reads.js';
+import { LIGHT } from '../../core/admission/limits.js';
 import { isLongPoll } from '../../domain/kv/txn.js';
 import type { TxnMessage } from '../../domain/kv/txn-message.js';
 import { NodeError } from '../../domain/node-error.js';
@@ -38,6 +40,7 @@ import { RESULT, ResultColumns, type ResultValue } from './result-columns.js';
 import { ScanCancellation } from './scan-cancellation.js';
 import { decodeScanRequest, toScanQuery } from './scan-messages.js';
 import { RunningTxn, txnOfRow, undeliverableResult } from './txn-row.js';
+import { type WaitingFrame, WaitingFrames } from './waiting-frames.js';
 
 /** Where results go. */
 export interface RunnerOutput {
@@ -49,8 +52,9 @@ export interface RunnerOutput {
   settled(): void;
 }
 
-/** What all runners share. */
+/** What serves one stream or call. */
 export interface RunnerContext {
+  readonly account: Account;
   readonly node: KvOperations;
   readonly clock: Clock;
   readonly metrics: RequestMetrics;
@@ -67,21 +71,10 @@ export interface RunnerOptions extends RunnerContext {
   readonly deadlineMs?: number;
 }
 
-/** The maximum number of operations in flight. */
-const IN_FLIGHT_MAX = 16_384;
-/**
- * The expected size of the results of all gets and transactions in flight. One that waits, for example for the disk,
- * writes its result however congested the output is by then.
- */
-const AWAITED_BYTES_MAX = 64 * 1024 * 1024;
-/** The weight of the latest result in the moving average of value sizes. */
-const VALUE_SIZE_WEIGHT = 1 / 8;
 /** Results are flushed as soon as they reach this size. */
 const FLUSH_BYTES = 128 * 1024;
 /** Space reserved in a response for the IDs, versions and errors of its rows. */
 const RESPONSE_SLACK_BYTES = 1024 * 1024;
-/** Queued frames beyond which the transport stops reading. */
-const FRAMES_WAITING_MAX = 2;
 /**
  * Gets started per event loop iteration. Their results are sent while the next ones are read, so client and node work
  * in parallel, and a large frame does not block other requests. The reads of transactions count as gets.
@@ -89,13 +82,12 @@ const FRAMES_WAITING_MAX = 2;
 const GETS_PER_SLICE = 64;
 /** Scans that start together share their socket writes. Each may use a time slice, so they must be few. */
 const SCANS_PER_SLICE = 4;
+/** Writes that start together share an entry. */
+const WRITES_PER_SLICE = 512;
+/** A transaction costs the node about as much as this many gets or puts. */
+const TXN_COST = 4;
 
 const CONSISTENCIES: readonly ReadConsistency[] = ['lease', 'lease', 'linearizable', 'stale_ok'];
-
-/** Indexed by kind: whether its result counts towards {@link AWAITED_BYTES_MAX}. */
-const IS_AWAITED: readonly boolean[] = RULE_OF_KIND.map(
-  (rule) => rule?.returnsValue === true && rule.column !== 'scans',
-);
 
 const writeKindOf = (kind: AtomicKind): WriteOperation['kind'] => {
   switch (kind) {
@@ -136,9 +128,9 @@ class RunningWrite implements WriteRequest, Cancellable {
  * Invariants:
  *
  * - A slot is freed only when its result is written, and only the first result for a slot counts.
- * - No row is started while too many operations are in flight or the output is congested. `full` then tells the
- *   transport to stop reading.
- * - The runner allocates nothing for a get but its result row.
+ * - A row is started only if its account and the node's slice have room (docs/rules.md, 24), and the output is not
+ *   congested. A read without room for its result waits by itself, and the rows behind it go on.
+ * - The runner allocates nothing for a get that need not wait, but its result row.
  * - After `close`, results are dropped, and writes that the node has not started are cancelled.
  */
 export class OperationRunner implements ResultSink {
@@ -152,26 +144,30 @@ export class OperationRunner implements ResultSink {
   readonly #whole: boolean;
   readonly #deadlineMs: number;
 
-  readonly #reader = new OperationReader();
-  readonly #slots = new OperationSlots();
+  readonly #account: Account;
+  readonly #frames: WaitingFrames;
+  readonly #reader: OperationReader;
+  readonly #slots: OperationSlots;
   readonly #results = new ResultColumns();
-  /** Frames whose rows have not all been started; the reader is in the first if `#reading`. */
-  readonly #frames: { readonly columns: OperationColumns; readonly clientId: string; readonly arrivedMs: number }[] =
-    [];
-  #reading = false;
   /** IDs that were cancelled before their row started. Empty when no frame is queued. */
   readonly #cancelledIds = new Set<number>();
 
-  /** The gets and transactions in flight. */
-  #readsInFlight = 0;
-  /** The moving average of the sizes of their results. */
-  #meanValueBytes = 0;
+  /** The queued rows have been held back, so each is tested for whether it can still meet its deadline. */
+  #isBehind = false;
+  /** Why the row that is being started is refused. */
+  #refusal: NodeError | undefined;
+  #awaitsSlice = false;
   #corked = false;
   #running = false;
   #turnScheduled = false;
   #closed = false;
 
   constructor(options: RunnerOptions) {
+    this.#account = options.account;
+    if (options.whole) this.#account.kind = 'batch';
+    this.#frames = new WaitingFrames(options.account.requests);
+    this.#reader = this.#frames.reader;
+    this.#slots = new OperationSlots(options.account);
     this.#node = options.node;
     this.#clock = options.clock;
     this.#metrics = options.metrics;
@@ -185,16 +181,7 @@ export class OperationRunner implements ResultSink {
 
   /** True when every submitted operation has completed and its result has been written. */
   get idle(): boolean {
-    return this.#slots.inFlight === 0 && this.#frames.length === 0 && this.#results.count === 0;
-  }
-
-  /** True while the runner cannot start operations. Submit no more frames until `settled` is called. */
-  get full(): boolean {
-    return this.#frames.length > FRAMES_WAITING_MAX || this.#output.congested || this.#hasTooManyInFlight;
-  }
-
-  get #hasTooManyInFlight(): boolean {
-    return this.#slots.inFlight >= IN_FLIGHT_MAX || this.#readsInFlight * this.#meanValueBytes >= AWAITED_BYTES_MAX;
+    return this.#slots.inFlight === 0 && this.#frames.rows === 0 && this.#results.count === 0;
   }
 
   /** Holds results back until {@link uncork}, so that the frames of one chunk get one response. */
@@ -211,15 +198,17 @@ export class OperationRunner implements ResultSink {
   /**
    * Applies a frame's cancellations, and starts its operations as soon as there is room.
    *
+   * @param arrivedMs if the frame has waited in a buffer
    * @throws NodeError `INVALID_ARGUMENT` if the frame is inconsistent; none of it is run
    */
-  submit(frame: OperationColumns): void {
+  submit(frame: OperationColumns, arrivedMs?: number): void {
+    this.#account.keepRequest(0);
     const wrong = validateOperationFrame(frame);
     if (wrong !== undefined) throw new NodeError('INVALID_ARGUMENT', `Invalid operation frame: ${wrong}`);
     if (frame.cancels.length > 0) this.#cancel(frame.cancels);
     if (frame.keys.length === 0) return;
-    const clientId = frame.sequences.length > 0 ? toHex(frame.clientId) : '';
-    this.#frames.push({ columns: frame, clientId, arrivedMs: this.#clock.monotonic() });
+    this.#frames.push(frame, arrivedMs ?? this.#clock.monotonic());
+    this.#isBehind ||= arrivedMs !== undefined;
     this.#run();
     if (!this.#corked) this.#flush();
   }
@@ -235,7 +224,7 @@ export class OperationRunner implements ResultSink {
   close(): void {
     if (this.#closed) return;
     this.#closed = true;
-    this.#frames.length = 0;
+    this.#frames.clear();
     this.#results.clear();
     this.#slots.cancelAll();
   }
@@ -243,30 +232,50 @@ export class OperationRunner implements ResultSink {
   value(tag: number, value: ResultValue, term: number, index: number, expiresAtMs: number): void {
     if (this.#isOver(tag)) return;
     if (!this.#fits(value)) {
+      this.#account.host.slices.spend(0, value.length);
       const message = 'The values of this batch exceed the response size limit; request fewer keys';
       this.failed(tag, new NodeError('RESOURCE_EXHAUSTED', message));
       return;
     }
+    const reserved = this.#slots.reservedBytesOf(tag);
+    if (reserved >= 0 && !endGet(this.#account, reserved, value.length)) {
+      this.#awaitRoom(tag, value.length);
+      return;
+    }
     this.#results.addValue(this.#slots.idOf(tag), value, term, index, expiresAtMs);
-    this.#complete(tag, STATUS_OK, value.length);
+    this.#complete(tag, STATUS_OK);
   }
 
   absent(tag: number): void {
     if (this.#isOver(tag)) return;
+    const reserved = this.#slots.reservedBytesOf(tag);
+    if (reserved > 0) endGet(this.#account, reserved, 0);
     this.#results.add(this.#slots.idOf(tag), RESULT.notFound, 0, 0);
     this.#complete(tag, STATUS_NOT_FOUND);
   }
 
   written(tag: number, term: number, index: number, existed: boolean): void {
     if (this.#isOver(tag)) return;
+    this.#account.host.hasWritten = true;
     this.#results.add(this.#slots.idOf(tag), existed ? RESULT.done : RESULT.notFound, term, index);
     this.#complete(tag, existed ? STATUS_OK : STATUS_NOT_FOUND);
   }
 
   failed(tag: number, error: NodeError): void {
     if (this.#isOver(tag)) return;
+    const reserved = this.#slots.reservedBytesOf(tag);
+    if (reserved > 0) this.#account.endRead(reserved, 0);
     this.#results.addError(this.#slots.idOf(tag), errorDetail(error));
     this.#complete(tag, statusOfError(error.code));
+  }
+
+  postpone(tag: number, isLarge: boolean): boolean {
+    if (this.#isOver(tag)) return true;
+    const reserved = this.#slots.reservedBytesOf(tag);
+    if (!isLarge && !this.#account.shouldPostpone(reserved)) return false;
+    this.#account.endRead(reserved, 0);
+    this.#awaitRoom(tag, isLarge ? LIMITS.valueBytesMax : 0);
+    return true;
   }
 
   #isOver(tag: number): boolean {
@@ -278,12 +287,7 @@ export class OperationRunner implements ResultSink {
     return !this.#whole || this.#results.bytes + value.length <= LIMITS.responseBytesMax - RESPONSE_SLACK_BYTES;
   }
 
-  #complete(tag: number, status: number, valueBytes = 0): void {
-    if (IS_AWAITED[this.#slots.kindOf(tag)]) {
-      this.#readsInFlight--;
-      // Whole numbers, because an average that decays towards 0 would become a denormal number, which is slow.
-      this.#meanValueBytes += Math.floor((valueBytes - this.#meanValueBytes) * VALUE_SIZE_WEIGHT);
-    }
+  #complete(tag: number, status: number): void {
     this.#slots.complete(tag, status);
     if (this.#results.bytes >= this.#flushBytes) this.#flush();
     if (!this.#corked && !this.#running) this.#scheduleFlush();
@@ -320,47 +324,87 @@ export class OperationRunner implements ResultSink {
 
   #flush(): void {
     if (this.#results.count === 0 || this.#closed) return;
-    if (this.#whole && (this.#slots.inFlight > 0 || this.#frames.length > 0)) return;
+    if (this.#whole && (this.#slots.inFlight > 0 || this.#frames.rows > 0)) return;
     this.#slots.release(this.#clock.monotonic(), this.#metrics);
     this.#output.write(this.#results);
     this.#results.clear();
   }
 
   #run(): void {
-    if (this.#running || this.#closed) return;
+    if (this.#running || this.#closed || this.#frames.rows === 0) return;
     this.#running = true;
-    const reader = this.#reader;
+    const frames = this.#frames;
+    const isLight = frames.rows + this.#slots.inFlight <= LIGHT.operations;
     let gets = 0;
-    while (this.#frames.length > 0 && !this.#hasTooManyInFlight && !this.#output.congested) {
-      const { columns, clientId, arrivedMs } = this.#frames[0]!;
-      // A finished frame needs no further turn, which would hold back its results.
-      if (gets >= GETS_PER_SLICE && !(this.#reading && reader.row === columns.keys.length - 1)) {
+    while (frames.rows > 0) {
+      if (gets >= GETS_PER_SLICE) {
         this.#scheduleTurn();
         break;
       }
-      if (!this.#reading) reader.reset(columns);
-      this.#reading = reader.next();
-      if (this.#reading) gets += this.#startRow(columns, clientId, arrivedMs);
-      else this.#frames.shift();
+      if (!this.#admitsRow(isLight)) {
+        this.#isBehind = true;
+        break;
+      }
+      gets += this.#startRow(frames.first);
     }
-    if (this.#frames.length === 0) this.#cancelledIds.clear();
+    if (frames.rows === 0) {
+      frames.rest();
+      this.#cancelledIds.clear();
+      this.#isBehind = false;
+    }
     this.#running = false;
   }
 
-  /** Starts the reader's row. @returns its share of {@link GETS_PER_SLICE} */
-  #startRow(columns: OperationColumns, clientId: string, arrivedMs: number): number {
+  /** Whether the next row may be started or refused now. Otherwise `advance` is called when that may have changed. */
+  #admitsRow(isLight: boolean): boolean {
+    if (this.#output.congested) return false;
+    const { operations, host } = this.#account;
+    if (!host.slices.hasRoom(isLight)) {
+      if (!this.#awaitsSlice) host.slices.wait(this.#onSlice);
+      this.#awaitsSlice = true;
+      return false;
+    }
+    const fits = operations.fits(1);
+    this.#refusal = undefined;
+    if (fits && !this.#isBehind) return true;
+    const { arrivedMs } = this.#frames.first;
+    const deadlineMs = this.#deadline(arrivedMs, this.#frames.timeoutMs);
+    this.#refusal = host.refusals.ifLate(arrivedMs, deadlineMs);
+    if (fits || this.#refusal !== undefined) return true;
+    if (!operations.isWaiting) operations.wait({ amount: 1, deadlineMs, resume: this.#resume, fail: this.#onLate });
+    return false;
+  }
+
+  readonly #resume = (): void => {
+    if (!this.#closed) this.advance();
+  };
+
+  readonly #onLate = (): void => {
+    if (!this.#account.isClosed) this.#scheduleTurn();
+  };
+
+  readonly #onSlice = (): void => {
+    this.#awaitsSlice = false;
+    this.#resume();
+  };
+
+  /** Starts the next row. @returns its share of {@link GETS_PER_SLICE} */
+  #startRow({ columns, clientId, arrivedMs }: WaitingFrame): number {
+    this.#frames.next();
     const { kind } = this.#reader;
     switch (kind) {
       case OPERATION_KIND.get:
-        this.#startGet(arrivedMs, this);
+        this.#startGet(arrivedMs);
         return 1;
       case OPERATION_KIND.put:
       case OPERATION_KIND.delete:
         this.#startWrite(kind, columns, clientId, arrivedMs);
-        return 0;
+        return GETS_PER_SLICE / WRITES_PER_SLICE;
       case OPERATION_KIND.txn:
       case OPERATION_KIND.readTxn:
-        return this.#startTxn(txnOfRow(this.#reader), columns, clientId, arrivedMs);
+        return (
+          this.#startTxn(txnOfRow(this.#reader), columns, clientId, arrivedMs) || GETS_PER_SLICE / WRITES_PER_SLICE
+        );
       case OPERATION_KIND.scan:
         void this.#startScan(arrivedMs);
         return GETS_PER_SLICE / SCANS_PER_SLICE;
@@ -374,42 +418,54 @@ export class OperationRunner implements ResultSink {
 
   /** Takes a slot for the reader's row. @returns its tag */
   #open(arrivedMs: number): number {
-    if (IS_AWAITED[this.#reader.kind]) this.#readsInFlight++;
-    return this.#slots.open(this.#reader, arrivedMs);
+    const bytes = this.#frames.rowBytes;
+    this.#account.host.slices.spend(1, this.#refusal === undefined ? bytes : 0);
+    return this.#slots.open(this.#reader, arrivedMs, bytes);
   }
 
-  /** @param sink this runner, or a sink that converts the result and passes it on to this runner */
-  #startGet(arrivedMs: number, sink: ResultSink): void {
+  #startGet(arrivedMs: number): void {
     const reader = this.#reader;
     const tag = this.#open(arrivedMs);
-    if (this.#cancelledIds.size > 0 && this.#wasCancelled(tag)) return;
+    if (this.#isRefused(tag)) return;
     const consistency = CONSISTENCIES[reader.consistency]!;
     const trace = this.#tracing && this.#beginTrace(tag, arrivedMs);
+    const { valueBytes, responses } = this.#account;
+    const reserved = valueBytes > SMALL_RESULT_BYTES ? valueBytes : 0;
+    this.#slots.setGet(tag, reader, reserved);
+    if (reserved > 0 && !responses.take(reserved)) {
+      this.#awaitRoom(tag, 0);
+      return;
+    }
     try {
-      this.#node.get(
-        reader.key,
-        consistency,
-        this.#deadline(arrivedMs, reader.timeoutMs),
-        sink,
-        tag,
-        reader.maxStalenessMs,
-        trace,
-      );
+      const deadlineMs = this.#deadline(arrivedMs, reader.timeoutMs);
+      this.#node.get(reader.key, consistency, deadlineMs, this, tag, reader.maxStalenessMs, trace);
     } catch (error) {
       this.failed(tag, this.#defect(error, trace));
     }
   }
 
+  /** Starts a get again when its value has room. */
+  #awaitRoom(tag: number, knownBytes: number): void {
+    const { key, consistency, arrivedMs, timeoutMs, maxStalenessMs, trace } = this.#slots.takeGet(tag);
+    const deadlineMs = this.#deadline(arrivedMs, timeoutMs);
+    const attempt = (sink: ResultSink): void =>
+      this.#node.get(key, CONSISTENCIES[consistency]!, deadlineMs, sink, tag, maxStalenessMs, trace);
+    const get = new AdmittedGet(this.#account, deadlineMs, attempt, this, tag);
+    this.#slots.setCancellable(tag, get);
+    get.wait(knownBytes);
+  }
+
   async #startScan(arrivedMs: number): Promise<void> {
     const reader = this.#reader;
     const tag = this.#open(arrivedMs);
-    if (this.#cancelledIds.size > 0 && this.#wasCancelled(tag)) return;
+    if (this.#isRefused(tag)) return;
     const trace = this.#tracing && this.#beginTrace(tag, arrivedMs);
     const cancellation = new ScanCancellation();
     this.#slots.setCancellable(tag, cancellation);
     try {
       const deadlineMs = this.#deadline(arrivedMs, reader.timeoutMs);
-      const page = await this.#node.scan(toScanQuery(decodeScanRequest(reader.scan), deadlineMs, cancellation));
+      const query = toScanQuery(decodeScanRequest(reader.scan), deadlineMs, cancellation);
+      const page = await admitScan(this.#account, this.#node, query);
       this.value(tag, { page, length: scanResponseSize(page) }, 0, 0, 0);
     } catch (error) {
       this.#rejected(tag, error, trace);
@@ -423,7 +479,7 @@ export class OperationRunner implements ResultSink {
   #startTxn(txn: TxnMessage | NodeError, columns: OperationColumns, clientId: string, arrivedMs: number): number {
     const reader = this.#reader;
     const tag = this.#open(arrivedMs);
-    if (this.#cancelledIds.size > 0 && this.#wasCancelled(tag)) return 0;
+    if (this.#isRefused(tag)) return 0;
     const trace = this.#tracing && this.#beginTrace(tag, arrivedMs);
     if (txn instanceof NodeError) {
       this.failed(tag, txn);
@@ -433,15 +489,18 @@ export class OperationRunner implements ResultSink {
     const identity = sequence === 0 ? undefined : { clientId, sequence, floor: columns.floor, ageMs };
     const running = new RunningTxn(txn, identity, this.#deadline(arrivedMs, reader.timeoutMs), trace);
     this.#slots.setCancellable(tag, running);
+    this.#slots.weigh(tag, isWaiter(txn) ? 0 : operationsOf(txn));
+    this.#account.host.slices.spend(TXN_COST + txn.reads.length + txn.writes.length, 0);
     void this.#runTxn(tag, running, trace);
     return txn.reads.length;
   }
 
   async #runTxn(tag: number, running: RunningTxn, trace: OperationTrace | undefined): Promise<void> {
     try {
-      let result = this.#node.txn(running);
+      let result = admitTxn(this.#account, this.#node, running);
       if (isLongPoll(running.txn)) result = result.finally(() => this.#slots.restart(tag, this.#clock.monotonic()));
       const response = encodeTxnResponse(await result, Buffer.allocUnsafe);
+      if (running.txn.writes.length > 0) this.#account.host.hasWritten = true;
       if (running.txn.writes.length > 0 && !this.#fits(response)) this.failed(tag, undeliverableResult());
       else this.value(tag, response, 0, 0, 0);
     } catch (error) {
@@ -456,9 +515,14 @@ export class OperationRunner implements ResultSink {
     const deadlineMs = this.#deadline(arrivedMs, reader.timeoutMs);
     const operations = [this.#operation(kind, arrivedMs)];
     const trace = this.#tracing && this.#beginTrace(operations[0]!.tag, arrivedMs);
-    for (let rest = reader.atomicCount - 1; rest > 0 && reader.next(); rest--) {
+    for (let rest = reader.atomicCount - 1; rest > 0; rest--) {
+      this.#frames.next();
       // The frame's validation has admitted no other kind to the batch.
       operations.push(this.#operation(reader.kind as AtomicKind, arrivedMs));
+    }
+    if (this.#refusal !== undefined) {
+      for (const { tag } of operations) this.failed(tag, this.#refusal);
+      return;
     }
     const identity = sequence === 0 ? undefined : { clientId, sequence, floor: columns.floor, ageMs };
     const write = new RunningWrite(operations, identity, deadlineMs, this, trace);
@@ -502,8 +566,13 @@ export class OperationRunner implements ResultSink {
     return timeoutMs === 0 ? this.#deadlineMs : Math.min(this.#deadlineMs, arrivedMs + timeoutMs);
   }
 
-  #wasCancelled(tag: number): boolean {
-    if (!this.#cancelledIds.has(this.#slots.idOf(tag))) return false;
+  /** Fails the row that is being started, if it is late or cancelled. */
+  #isRefused(tag: number): boolean {
+    if (this.#refusal !== undefined) {
+      this.failed(tag, this.#refusal);
+      return true;
+    }
+    if (this.#cancelledIds.size === 0 || !this.#cancelledIds.has(this.#slots.idOf(tag))) return false;
     this.failed(tag, new NodeError('CANCELLED', 'The caller cancelled the operation before it was started'));
     return true;
   }
@@ -512,7 +581,7 @@ export class OperationRunner implements ResultSink {
   #cancel(ids: readonly number[]): void {
     const wanted = new Set(ids);
     this.#slots.cancel(wanted);
-    if (this.#frames.length === 0) return;
+    if (this.#frames.rows === 0) return;
     for (const id of wanted) this.#cancelledIds.add(id);
   }
 }

@@ -1,10 +1,16 @@
 import type { OperationKind, OperationReader } from 'norikv-protocol';
+import type { Account } from '../../core/admission/account.js';
 import type { OperationTrace } from '../../ports/trace.js';
 import { type RequestMetrics, statusName } from '../telemetry/request-metrics.js';
 
 /** An operation in flight that can be cancelled. */
 export interface Cancellable {
   cancel(): void;
+}
+
+interface SlotGet extends Pick<OperationReader, 'key' | 'consistency' | 'timeoutMs' | 'maxStalenessMs'> {
+  readonly arrivedMs: number;
+  readonly trace: OperationTrace | undefined;
 }
 
 const SLOTS_AT_FIRST = 64;
@@ -17,11 +23,21 @@ const IN_FLIGHT = 255;
  * that result is written.
  */
 export class OperationSlots {
+  readonly #account: Account;
   #capacity = 0;
   #ids = new Uint32Array(0);
   #kinds = new Uint8Array(0);
   #statuses = new Uint8Array(0);
   #startedMs = new Float64Array(0);
+  /** What each operation holds of its account. */
+  #requestBytes = new Uint32Array(0);
+  #operations = new Uint16Array(0);
+  /** For the value of a get that the runner has admitted itself. Otherwise -1. */
+  #reservedBytes = new Int32Array(0);
+  /** The rest of such a get, in case it must be repeated. */
+  #consistencies = new Uint8Array(0);
+  #timeoutsMs = new Uint32Array(0);
+  #stalenessesMs = new Uint32Array(0);
   readonly #keys: (Uint8Array | undefined)[] = [];
   /** The writes, scans and transactions in flight. */
   readonly #cancellables: (Cancellable | undefined)[] = [];
@@ -34,13 +50,17 @@ export class OperationSlots {
   #done = new Uint32Array(0);
   #doneCount = 0;
 
+  constructor(account: Account) {
+    this.#account = account;
+  }
+
   /** The number of slots that are open and not completed. */
   get inFlight(): number {
     return this.#capacity - this.#freeCount - this.#doneCount;
   }
 
-  /** Takes a slot for a row. @returns its tag */
-  open({ id, kind, key }: OperationReader, arrivedMs: number): number {
+  /** Takes a slot for a row, which holds `requestBytes` already. @returns its tag */
+  open({ id, kind, key }: OperationReader, arrivedMs: number, requestBytes: number): number {
     if (this.#freeCount === 0) this.#grow();
     const tag = this.#free[--this.#freeCount]!;
     this.#ids[tag] = id;
@@ -48,7 +68,44 @@ export class OperationSlots {
     this.#statuses[tag] = IN_FLIGHT;
     this.#startedMs[tag] = arrivedMs;
     this.#keys[tag] = key;
+    this.#requestBytes[tag] = requestBytes;
+    this.#operations[tag] = 1;
+    this.#reservedBytes[tag] = -1;
+    this.#account.operations.add(1);
     return tag;
+  }
+
+  /** Counts the row as so many operations. With 0, it gives its request's bytes back too. */
+  weigh(tag: number, operations: number): void {
+    this.#account.operations.add(operations - this.#operations[tag]!);
+    this.#operations[tag] = operations;
+    if (operations > 0) return;
+    this.#account.requests.add(-this.#requestBytes[tag]!);
+    this.#requestBytes[tag] = 0;
+  }
+
+  setGet(tag: number, { consistency, timeoutMs, maxStalenessMs }: OperationReader, reservedBytes: number): void {
+    this.#consistencies[tag] = consistency;
+    this.#timeoutsMs[tag] = timeoutMs;
+    this.#stalenessesMs[tag] = maxStalenessMs;
+    this.#reservedBytes[tag] = reservedBytes;
+  }
+
+  reservedBytesOf(tag: number): number {
+    return this.#reservedBytes[tag]!;
+  }
+
+  /** Hands a get over to be repeated. Its reservation must have been freed. */
+  takeGet(tag: number): SlotGet {
+    this.#reservedBytes[tag] = -1;
+    return {
+      key: this.#keys[tag]!,
+      consistency: this.#consistencies[tag]!,
+      arrivedMs: this.#startedMs[tag]!,
+      timeoutMs: this.#timeoutsMs[tag]!,
+      maxStalenessMs: this.#stalenessesMs[tag]!,
+      trace: this.#traces.get(tag),
+    };
   }
 
   idOf(tag: number): number {
@@ -78,6 +135,7 @@ export class OperationSlots {
 
   /** @param status as in request-metrics.ts */
   complete(tag: number, status: number): void {
+    this.weigh(tag, 0);
     this.#statuses[tag] = status;
     this.#cancellables[tag] = undefined;
     this.#done[this.#doneCount++] = tag;
@@ -127,6 +185,12 @@ export class OperationSlots {
     this.#statuses = grown(new Uint8Array(capacity), this.#statuses);
     this.#done = grown(new Uint32Array(capacity), this.#done);
     this.#startedMs = grown(new Float64Array(capacity), this.#startedMs);
+    this.#requestBytes = grown(new Uint32Array(capacity), this.#requestBytes);
+    this.#operations = grown(new Uint16Array(capacity), this.#operations);
+    this.#reservedBytes = grown(new Int32Array(capacity), this.#reservedBytes);
+    this.#consistencies = grown(new Uint8Array(capacity), this.#consistencies);
+    this.#timeoutsMs = grown(new Uint32Array(capacity), this.#timeoutsMs);
+    this.#stalenessesMs = grown(new Uint32Array(capacity), this.#stalenessesMs);
     this.#free = new Uint32Array(capacity);
     for (let tag = capacity - 1, i = 0; tag >= before; tag--, i++) this.#free[i] = tag;
     this.#freeCount = capacity - before;

@@ -2,9 +2,11 @@
 import { constants, type ServerHttp2Stream } from 'node:http2';
 import { create, toBinary } from '@bufbuild/protobuf';
 import type { Clock, TimerHandle } from 'nori-io';
-import { frameMessage, MessageSplitter, ResultFrameSchema } from 'norikv-protocol';
+import { frameMessage, MESSAGE_PREFIX_BYTES, MessageSplitter, ResultFrameSchema } from 'norikv-protocol';
+import type { Account } from '../../core/admission/account.js';
+import { LIGHT } from '../../core/admission/limits.js';
 import { NodeError } from '../../domain/node-error.js';
-import type { BufferBudget } from '../net/buffer-budget.js';
+import { ArrivalTimes } from './arrival-times.js';
 import { toNodeError } from './error-details.js';
 import { grpcTrailers } from './grpc-status.js';
 import { MessageBuffers } from './message-buffers.js';
@@ -13,7 +15,7 @@ import { OperationRunner, type RunnerContext, type RunnerOutput } from './operat
 import { framedQuorumNotice } from './quorum-notices.js';
 import type { ResultColumns } from './result-columns.js';
 
-/** Bytes that may wait to be sent before the stream stops to read. */
+/** More unsent bytes would add no throughput, and would delay the results of the client's next operations. */
 const OUTPUT_BYTES_MAX = 4 * 1024 * 1024;
 /** How often the client is told that its message is still arriving. */
 const PROGRESS_INTERVAL_MS = 100;
@@ -35,7 +37,8 @@ const buffers = new MessageBuffers();
  *   └──reset, connection lost─────────────────────────────> closed
  * ```
  *
- * Backpressure: the stream stops reading while the runner is full, so HTTP/2 flow control blocks the client.
+ * Backpressure: the stream stops reading at a message for which its account has no room, so HTTP/2 flow control blocks
+ * the client. Meanwhile it sends empty frames, which the SDKs take as a sign of life.
  */
 export class PipelineStream implements RunnerOutput {
   /** Whether a frame with `next_frame_bytes` precedes each large one. */
@@ -44,9 +47,12 @@ export class PipelineStream implements RunnerOutput {
   readonly #clock: Clock;
   readonly #runner: OperationRunner;
   readonly #splitter: MessageSplitter;
-  readonly #held: BufferBudget;
+  readonly #account: Account;
+  readonly #arrivals = new ArrivalTimes();
   readonly #onEnded: (stream: PipelineStream) => void;
   #paused = false;
+  #unsentBytes = 0;
+  #isCongested = false;
   /** Set once reading has stopped: the status to end with when all operations have completed. */
   #finishing: { readonly error: NodeError | undefined } | undefined;
   #trailers: Record<string, string> | undefined;
@@ -64,25 +70,25 @@ export class PipelineStream implements RunnerOutput {
   constructor(
     stream: ServerHttp2Stream,
     context: RunnerContext,
-    held: BufferBudget,
     timeoutMs: number | undefined,
     onEnded: (stream: PipelineStream) => void,
     headers: Readonly<Record<string, string>> = {},
   ) {
     this.#stream = stream;
     this.#clock = context.clock;
-    this.#held = held;
+    this.#account = context.account;
+    this.#account.keepAlive = () => this.#keepAlive();
     this.#onEnded = onEnded;
     const deadlineMs = timeoutMs === undefined ? Number.POSITIVE_INFINITY : this.#clock.monotonic() + timeoutMs;
     this.#runner = new OperationRunner({ ...context, output: this, deadlineMs });
     this.#splitter = new MessageSplitter((message) => {
       this.#progressDueMs = Number.POSITIVE_INFINITY;
-      this.#runner.submit(decoder.decode(message));
+      this.#runner.submit(decoder.decode(message), this.#arrivals.next(MESSAGE_PREFIX_BYTES + message.length));
     });
+    this.#splitter.accepts = (length) => this.#accepts(length);
     stream.on('error', ignore);
     stream.on('close', () => this.#closed());
     stream.on('wantTrailers', () => this.#sendTrailers());
-    stream.on('drain', () => this.#runner.advance());
     stream.on('data', (chunk: Uint8Array) => this.#read(chunk));
     stream.on('end', () => this.#inputEnded());
     stream.respond(
@@ -95,18 +101,8 @@ export class PipelineStream implements RunnerOutput {
     }
   }
 
-  /** Bytes of responses that the client has not read. */
-  get unreadBytes(): number {
-    return this.#stream.writableLength;
-  }
-
-  /** Unread responses plus the bytes of an incomplete request. */
-  get heldBytes(): number {
-    return this.unreadBytes + this.#splitter.pendingBytes;
-  }
-
   get congested(): boolean {
-    return this.unreadBytes > OUTPUT_BYTES_MAX;
+    return this.#isCongested;
   }
 
   write(results: ResultColumns): void {
@@ -116,15 +112,32 @@ export class PipelineStream implements RunnerOutput {
       const notice = create(ResultFrameSchema, { nextFrameBytes: message.length });
       this.#stream.write(frameMessage(toBinary(ResultFrameSchema, notice)));
     }
+    this.#account.responses.add(message.length);
+    this.#unsentBytes += message.length;
     this.#stream.write(message, (error) => {
       // After a failed write, the connection may still reference the buffer.
-      if (!error) buffers.give(message);
+      buffers.give(message, !error);
+      this.#onSent(message.length);
     });
-    this.#held.count(message.length);
+    this.#isCongested = this.#hasTooMuchUnsent;
+  }
+
+  get #hasTooMuchUnsent(): boolean {
+    const bytes = this.#unsentBytes;
+    return bytes > LIGHT.bytes && (bytes > OUTPUT_BYTES_MAX || !this.#account.responses.budget.allows(bytes, 0));
+  }
+
+  #onSent(bytes: number): void {
+    this.#unsentBytes -= bytes;
+    this.#account.responses.add(-bytes);
+    this.#account.progress++;
+    if (!this.#isCongested || this.#hasTooMuchUnsent) return;
+    this.#isCongested = false;
+    this.#runner.advance();
   }
 
   settled(): void {
-    this.#balance();
+    this.#endIfFinished();
   }
 
   sendQuorumNotice(isLost: boolean): void {
@@ -151,44 +164,58 @@ export class PipelineStream implements RunnerOutput {
     if (this.#finishing !== undefined || this.#trailers !== undefined) return;
     this.#runner.cork();
     try {
-      this.#splitter.push(chunk);
+      const leftBytes = this.#splitter.push(chunk);
+      this.#account.received(chunk.length - leftBytes);
+      if (leftBytes > 0) this.#pause(chunk.subarray(chunk.length - leftBytes));
       this.#runner.uncork();
     } catch (error) {
       this.#fail(toNodeError(error));
       return;
     }
     const isWhole = this.#splitter.pendingBytes === 0;
-    if (!isWhole) this.#held.count(chunk.length);
+    if (isWhole && this.#stream.readableLength === 0) this.#arrivals.clear();
     this.#partialSinceMs = isWhole ? Number.POSITIVE_INFINITY : this.#clock.monotonic();
     if (!isWhole) this.#reportProgress(this.#partialSinceMs);
-    this.#balance();
   }
 
   /** Socket buffers hide a slow upload from the client, which would take the silence for a frozen node. */
   #reportProgress(nowMs: number): void {
     if (this.#progressDueMs !== Number.POSITIVE_INFINITY) {
       if (nowMs < this.#progressDueMs) return;
-      if (this.unreadBytes === 0 && this.#stream.writable) this.#stream.write(EMPTY_FRAME);
+      this.#keepAlive();
     }
     this.#progressDueMs = nowMs + PROGRESS_INTERVAL_MS;
   }
 
-  /** Pauses, resumes or ends the stream according to the runner's state. */
-  #balance(): void {
-    if (this.#finishing !== undefined && this.#runner.idle) {
-      this.#end(this.#finishing.error);
-      return;
-    }
-    const full = this.#runner.full;
-    if (full === this.#paused) return;
-    this.#paused = full;
-    if (full) {
-      this.#stream.pause();
-      return;
-    }
+  #keepAlive(): void {
+    const stream = this.#stream;
+    if (this.#paused) this.#arrivals.mark(stream.readableLength, this.#clock.monotonic());
+    if (stream.writableLength === 0 && stream.writable) stream.write(EMPTY_FRAME);
+  }
+
+  #accepts(messageBytes: number): boolean {
+    if (this.#account.isReceiving) return true;
+    const room = this.#account.expectRequest(messageBytes);
+    room?.then(() => this.#resume(), ignore);
+    return room === undefined;
+  }
+
+  #pause(unread: Uint8Array): void {
+    this.#paused = true;
+    this.#stream.pause().unshift(unread);
+    this.#arrivals.mark(this.#stream.readableLength, this.#clock.monotonic());
+  }
+
+  #resume(): void {
+    this.#paused = false;
+    if (this.#finishing !== undefined || this.#trailers !== undefined) this.#account.keepRequest(0);
     // The rest of the message could not arrive while the stream was paused, so restart its timeout.
-    if (this.#partialSinceMs !== Number.POSITIVE_INFINITY) this.#partialSinceMs = this.#clock.monotonic();
+    else this.#partialSinceMs = this.#clock.monotonic();
     this.#stream.resume();
+  }
+
+  #endIfFinished(): void {
+    if (this.#finishing !== undefined && this.#runner.idle) this.#end(this.#finishing.error);
   }
 
   #inputEnded(): void {
@@ -200,8 +227,9 @@ export class PipelineStream implements RunnerOutput {
   #finish(error: NodeError | undefined): void {
     if (this.#finishing !== undefined) return;
     this.#finishing = { error };
+    this.#account.keepRequest(0);
     this.#partialSinceMs = Number.POSITIVE_INFINITY;
-    this.#balance();
+    this.#endIfFinished();
   }
 
   #fail(error: NodeError): void {
@@ -226,6 +254,7 @@ export class PipelineStream implements RunnerOutput {
   #closed(): void {
     this.#deadline?.cancel();
     this.#runner.close();
+    this.#account.close();
     this.#onEnded(this);
   }
 }

@@ -1,10 +1,11 @@
-// Enforces the request size limit on the body as it arrives, before anything is decoded.
+// Enforces the request size limit and admission on the body as it arrives, before anything is decoded.
 import { Code, ConnectError } from '@connectrpc/connect';
 import type { Compression, UniversalServerRequest } from '@connectrpc/connect/protocol';
 import { compressionGzip } from '@connectrpc/connect-node';
 import { LIMITS, MESSAGE_PREFIX_BYTES } from 'norikv-protocol';
-import type { Arrival } from '../net/buffer-budget.js';
-import { connectError } from './error-details.js';
+import type { Account } from '../../core/admission/account.js';
+import { LIGHT } from '../../core/admission/limits.js';
+import { connectError, toConnectError } from './error-details.js';
 
 /** The message for an oversized request. `bytes` is "more" if counting stopped at the limit. */
 export const tooLargeText = (bytes: number | 'more', limit: number = LIMITS.requestBytesMax): string =>
@@ -41,23 +42,18 @@ const refuse = (source: AsyncIterator<Uint8Array>, bytes: number | 'more'): Conn
 };
 
 /** Reads a body. A truncated body is reported as a cancellation, not as an error of the node. */
-const fromCaller = (body: AsyncIterable<Uint8Array>, arrival: Arrival): AsyncIterableIterator<Uint8Array> => {
+const fromCaller = (body: AsyncIterable<Uint8Array>, account: Account): AsyncIterableIterator<Uint8Array> => {
   const source = body[Symbol.asyncIterator]();
   const read = (next: IteratorResult<Uint8Array>) => {
-    if (next.done === true) arrival.ended();
-    else arrival.received(next.value.length);
+    if (next.done !== true) account.received(next.value.length);
     return next;
   };
   const cutOff = (cause: unknown) => {
-    arrival.ended();
     throw new ConnectError('The request body ended prematurely', Code.Canceled, undefined, undefined, cause);
   };
   return {
     next: () => source.next().then(read, cutOff),
-    return: async (value) => {
-      arrival.ended();
-      return (await source.return?.(value)) ?? { done: true, value };
-    },
+    return: async (value) => (await source.return?.(value)) ?? { done: true, value },
     [Symbol.asyncIterator]() {
       return this;
     },
@@ -68,48 +64,79 @@ const fromCaller = (body: AsyncIterable<Uint8Array>, arrival: Arrival): AsyncIte
  * Wraps the body so that it throws `INVALID_ARGUMENT`, with the size and limit, at an oversized message. The underlying
  * stream is left open, because ending it would close the connection before the response is sent.
  */
-export const limitRequestBody = (request: UniversalServerRequest, arrival: Arrival): UniversalServerRequest['body'] => {
+export const limitRequestBody = (request: UniversalServerRequest, account: Account): UniversalServerRequest['body'] => {
   const { body, header } = request;
   if (typeof body !== 'object' || body === null || !(Symbol.asyncIterator in body)) return body;
-  const source = fromCaller(body as AsyncIterable<Uint8Array>, arrival);
+  const source = fromCaller(body as AsyncIterable<Uint8Array>, account);
   const type = header.get('content-type') ?? '';
-  if (ENVELOPED.test(type)) return limitEnvelopes(source);
+  if (ENVELOPED.test(type)) return limitEnvelopes(source, account);
   const announced = Number(header.get('content-length') ?? 0);
-  return limitWhole(source, announced);
+  return limitWhole(source, announced, (header.get('content-encoding') ?? 'identity') !== 'identity', account);
 };
 
-async function* limitWhole(source: AsyncIterator<Uint8Array>, announced: number): AsyncGenerator<Uint8Array> {
+/** A compressed message may grow about this much. */
+const GZIP_RATIO_MAX = 1024;
+
+const roomOf = (bytes: number, isCompressed: boolean): number =>
+  Math.min(isCompressed ? bytes * GZIP_RATIO_MAX : bytes, LIMITS.requestBytesMax);
+
+const admit = (source: AsyncIterator<Uint8Array>, account: Account, bytes: number): Promise<void> | undefined =>
+  account.expectRequest(bytes)?.catch((error: unknown) => {
+    void discard(source);
+    throw toConnectError(error);
+  });
+
+async function* limitWhole(
+  source: AsyncIterator<Uint8Array>,
+  announced: number,
+  isCompressed: boolean,
+  account: Account,
+): AsyncGenerator<Uint8Array> {
   if (announced > LIMITS.requestBytesMax) throw refuse(source, announced);
+  if (announced > 0) await admit(source, account, roomOf(announced, isCompressed));
   let bytes = 0;
   for (let next = await source.next(); next.done !== true; next = await source.next()) {
     bytes += next.value.length;
     if (bytes > LIMITS.requestBytesMax) throw refuse(source, 'more');
+    // A body of unknown length may have any size.
+    const isLarge = roomOf(bytes, isCompressed) > LIGHT.bytes;
+    if (isLarge && !account.isReceiving) await admit(source, account, LIMITS.requestBytesMax);
     yield next.value;
   }
+  account.keepRequest(roomOf(bytes, isCompressed));
 }
 
-async function* limitEnvelopes(source: AsyncIterator<Uint8Array>): AsyncGenerator<Uint8Array> {
+async function* limitEnvelopes(source: AsyncIterator<Uint8Array>, account: Account): AsyncGenerator<Uint8Array> {
+  let isCompressed = false;
   let prefixBytes = 0;
   let length = 0;
   let missing = 0;
   for (let next = await source.next(); next.done !== true; next = await source.next()) {
     const chunk = next.value;
+    let passed = 0;
     for (let at = 0; at < chunk.length; ) {
       if (missing > 0) {
         const taken = Math.min(missing, chunk.length - at);
         missing -= taken;
         at += taken;
+        if (missing > 0) continue;
+        // The service takes this message over before the next one asks for room.
+        account.isReceiving = false;
+        yield chunk.subarray(passed, at);
+        passed = at;
         continue;
       }
       // Byte 0 of the prefix is flags, the others the length, big-endian.
       if (prefixBytes > 0) length = length * 256 + chunk[at]!;
+      else isCompressed = (chunk[at]! & 1) === 1;
       at++;
       if (++prefixBytes < MESSAGE_PREFIX_BYTES) continue;
       if (length > LIMITS.requestBytesMax) throw refuse(source, length);
+      if (length > 0) await admit(source, account, roomOf(length, isCompressed));
       missing = length;
       prefixBytes = length = 0;
     }
-    yield chunk;
+    if (passed < chunk.length) yield chunk.subarray(passed);
   }
 }
 

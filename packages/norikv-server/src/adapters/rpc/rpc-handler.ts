@@ -33,13 +33,13 @@ import {
 } from 'norikv-protocol';
 import { Refusal } from '../../core/access/access.js';
 import type { Caller } from '../../core/access/caller.js';
+import type { Account, AccountKind } from '../../core/admission/account.js';
 import type { QuorumSignal } from '../../core/cluster/quorum-signal.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { Logger } from '../../ports/logger.js';
 import type { RestartCheck } from '../../ports/restart-check.js';
 import type { Tracing } from '../../ports/trace.js';
 import { backupHandlers } from '../backup/messages.js';
-import type { BufferBudget } from '../net/buffer-budget.js';
 import type { Connection } from '../net/is-tls.js';
 import { splitTarget } from '../net/request-target.js';
 import { bearerToken } from '../requests/bearer-token.js';
@@ -78,15 +78,15 @@ export interface RpcContext {
   readonly drainSignal: AbortSignal;
   /** Aborted when the port is closed: ends every call. */
   readonly shutdownSignal: AbortSignal;
-  /** Accounts for the request and response bodies. */
-  readonly held: BufferBudget;
   readonly watches: Watches;
 }
 
-/** Handles a request of either HTTP version. */
+/** Handles a request of either HTTP version. @param overload refuses a call of `Kv` */
 export type RpcHandler = (
   request: IncomingMessage | Http2ServerRequest,
   response: ServerResponse | Http2ServerResponse,
+  account: Account,
+  overload?: NodeError,
 ) => void;
 
 /** Services that serve while the node is ready, and those that serve whenever it runs. */
@@ -107,6 +107,11 @@ const STREAMED_PATHS = new Set(
 
 /** Whether a request on this path consists of a single message. */
 export const hasSingleRequest = (path: string): boolean => !STREAMED_PATHS.has(path);
+
+export const accountKindOf = (path: string): AccountKind => {
+  if (path === WATCH_PATH) return 'watch';
+  return hasSingleRequest(path) ? 'call' : 'stream';
+};
 
 const UNAUTHORIZED = 401;
 const METHOD_NOT_ALLOWED = 405;
@@ -150,6 +155,8 @@ const errorInterceptor = (logger: Logger): Interceptor => {
 /** What `Access` decided for a call. Undefined: it may be served, but has no caller. */
 const VERDICT = createContextKey<Caller | NodeError | undefined>(undefined);
 
+const ACCOUNT = createContextKey<Account | undefined>(undefined);
+
 /** Keeps a refused call from its service. Connect then sends the error in the caller's protocol. */
 const refusalInterceptor: Interceptor = (next) => (request) => {
   const verdict = request.contextValues.get(VERDICT);
@@ -162,12 +169,18 @@ const refusedBody = (error: NodeError): UniversalServerRequest['body'] => ({
 });
 
 /** Implements a service by building it for the caller of each call. */
-const perCaller = <S extends DescService>(service: S, build: (caller: Caller) => ServiceImpl<S>): ServiceImpl<S> => {
+const perCaller = <S extends DescService>(
+  service: S,
+  build: (caller: Caller, account: Account) => ServiceImpl<S>,
+): ServiceImpl<S> => {
   type Method = (request: unknown, context: HandlerContext) => unknown;
   const method =
     (name: string): Method =>
     (request, context) =>
-      (build(context.values.get(VERDICT) as Caller) as Record<string, Method>)[name]!(request, context);
+      (build(context.values.get(VERDICT) as Caller, context.values.get(ACCOUNT)!) as Record<string, Method>)[name]!(
+        request,
+        context,
+      );
   return Object.fromEntries(service.methods.map(({ localName }) => [localName, method(localName)])) as ServiceImpl<S>;
 };
 
@@ -186,9 +199,11 @@ const untilRevoked = (signal: AbortSignal, caller: Caller): AbortSignal => {
 const addServices = (router: ConnectRouter, context: RpcContext): void => {
   const { clock, metrics, readiness, quorum, logger, drainSignal, tracing } = context;
   const names = (services: readonly DescService[]) => services.map((service) => service.typeName);
-  const addGuarded = <S extends DescService>(service: S, build: (caller: Caller) => ServiceImpl<S>) =>
+  const addGuarded = <S extends DescService>(service: S, build: (caller: Caller, account: Account) => ServiceImpl<S>) =>
     router.service(service, perCaller(service, build));
-  addGuarded(Kv, ({ forwarder }) => kvService({ node: forwarder, clock, metrics, logger, tracing }, quorum));
+  addGuarded(Kv, ({ forwarder }, account) =>
+    kvService({ node: forwarder, account, clock, metrics, logger, tracing }, quorum),
+  );
   addGuarded(Meta, ({ node }) => metaService(node, drainSignal));
   addGuarded(Admin, (caller) =>
     adminService(caller.node, caller, readiness, drainSignal, context.flushOthers, context.restartCheck),
@@ -216,34 +231,44 @@ export const createRpcHandler = (context: RpcContext): RpcHandler => {
   addServices(router, context);
   const handlers = new Map<string, UniversalHandler>(router.handlers.map((handler) => [handler.requestPath, handler]));
 
-  const handle = async (handler: UniversalHandler, ...[request, response]: Parameters<RpcHandler>): Promise<void> => {
+  const handle = async (
+    handler: UniversalHandler,
+    ...[request, response, account, overload]: Parameters<RpcHandler>
+  ): Promise<void> => {
     const isWatch = handler.requestPath === WATCH_PATH;
-    const writer = new ResponseWriter(response, (bytes) => context.held.count(isWatch ? 0 : bytes));
+    const writer = new ResponseWriter(response, account);
     if ('stream' in request) closeAfterResponse(request, context.clock);
     const connection = connectionOf(request);
     const admission = gate.authenticate(connection, bearerToken(request.headers), methodEndpoint(handler.requestPath));
     const isKvCall = handler.service === Kv && admission !== undefined && !(admission instanceof Refusal);
     const check = isKvCall ? checkCluster(request.headers, admission) : undefined;
     if (check?.clusterId) response.setHeader(CLUSTER_ID_HEADER, check.clusterId);
-    const verdict = check?.error ?? (admission instanceof Refusal ? await admission.error : admission);
+    const verdict =
+      check?.error ??
+      (isKvCall ? overload : undefined) ??
+      (admission instanceof Refusal ? await admission.error : admission);
     // Connect builds a URL from the authority, but gRPC clients may send a list of nodes there. Only the path matters.
     request.headers['stream' in request ? ':authority' : 'host'] = 'node';
-    const values = createContextValues().set(VERDICT, verdict);
+    const values = createContextValues().set(VERDICT, verdict).set(ACCOUNT, account);
     if (isWatch && isKvCall && check?.error === undefined) {
-      const call = new WatchCall(context.watches, 'stream' in request ? request.stream : request.socket, admission);
+      const call = new WatchCall(
+        context.watches,
+        'stream' in request ? request.stream : request.socket,
+        admission,
+        account,
+      );
       (response as ServerResponse).once('close', () => call.close());
       values.set(WATCH_CALL, call);
     }
     const received = universalRequestFromNodeRequest(request, response, undefined, values);
     const text = readAsText(received);
     const universal = text?.request ?? received;
-    const arrival = context.held.arriving(connection);
     let { body, signal } = universal;
     if (verdict instanceof NodeError) {
       body = refusedBody(verdict);
       request.resume();
     } else {
-      body = limitRequestBody(universal, arrival);
+      body = limitRequestBody(universal, account);
       const timeoutMs = hasSingleRequest(handler.requestPath) ? callTimeoutMs(universal.header) : undefined;
       if (timeoutMs !== undefined) body = withinTimeout(body as AsyncIterable<Uint8Array>, timeoutMs, context.clock);
       if (verdict !== undefined && handler.method.methodKind !== 'unary') signal = untilRevoked(signal, verdict);
@@ -251,22 +276,21 @@ export const createRpcHandler = (context: RpcContext): RpcHandler => {
     // Connect would also reject an oversized length, but with a different code.
     universal.header.delete('content-length');
     dropExcessiveTimeout(universal.header);
-    // Not every request is read to its end.
-    const result = await handler({ ...universal, body, signal }).finally(arrival.ended);
+    const result = await handler({ ...universal, body, signal });
     if (result.status === METHOD_NOT_ALLOWED) response.setHeader('allow', handler.allowedMethods.join(', '));
     if (result.status === UNAUTHORIZED) response.setHeader('www-authenticate', 'Bearer');
     const encoded = text?.encodeResponse(result) ?? result;
     await writer.send(isWatch && encoded.body !== undefined ? { ...encoded, body: inSlices(encoded.body) } : encoded);
   };
 
-  return (request, response) => {
+  return (request, response, account, overload) => {
     const { path } = splitTarget(request.url ?? '');
     const handler = handlers.get(path);
     if (handler === undefined) {
       refuse(request, response, 404, new NodeError('UNIMPLEMENTED', `Unknown method ${path}`), NOT_AN_RPC);
       return;
     }
-    handle(handler, request, response).catch((error: unknown) => {
+    handle(handler, request, response, account, overload).catch((error: unknown) => {
       // The client has disconnected, or sent invalid headers.
       logger.debug({ err: error, path }, 'A call ended without a response');
       if (response.headersSent) response.destroy();

@@ -4,6 +4,7 @@ import type { ServerResponse } from 'node:http';
 import { constants, type Http2ServerRequest, type Http2ServerResponse, type ServerHttp2Stream } from 'node:http2';
 import type { UniversalServerResponse } from '@connectrpc/connect/protocol';
 import type { Clock } from 'nori-io';
+import type { Account } from '../../core/admission/account.js';
 import { destroyAfterLinger } from '../net/linger.js';
 
 type Response = ServerResponse | Http2ServerResponse;
@@ -29,13 +30,12 @@ export const sendTrailersOnly = ({ stream }: Http2ServerResponse, headers: Reado
 /** Writes one response. Create it before the service runs, so that it notices a disconnect in the meantime. */
 export class ResponseWriter {
   readonly #response: Response;
-  readonly #written: (bytes: number) => void;
+  readonly #account: Account;
   #isGone = false;
 
-  /** @param written called with the length of each chunk */
-  constructor(response: Response, written: (bytes: number) => void) {
+  constructor(response: Response, account: Account) {
     this.#response = response;
-    this.#written = written;
+    this.#account = account;
     (response as ServerResponse).on('error', ignore).once('close', () => {
       this.#isGone = true;
     });
@@ -54,9 +54,7 @@ export class ResponseWriter {
       }
       response.writeHead(status, Object.fromEntries(header ?? []));
       while (next !== undefined && next.done !== true) {
-        const isTaken = response.write(next.value);
-        this.#written(next.value.length);
-        if (!isTaken) await writable(response);
+        if (!response.write(next.value)) await this.#drain(next.value.length);
         if (this.#isGone) return;
         next = await chunks!.next();
         if (this.#isGone) return;
@@ -66,6 +64,13 @@ export class ResponseWriter {
     } finally {
       await chunks?.return?.();
     }
+  }
+
+  async #drain(bytes: number): Promise<void> {
+    this.#account.keepResponse(this.#account.kind === 'watch' ? 0 : bytes);
+    await writable(this.#response);
+    this.#account.keepResponse(0);
+    this.#account.progress++;
   }
 }
 

@@ -19,6 +19,11 @@ export class SingleMessage {
     return this.#bytes >= this.#bodyBytes;
   }
 
+  /** Infinity until the prefix has arrived. */
+  get expectedBytes(): number {
+    return this.#bodyBytes;
+  }
+
   /** @throws NodeError as soon as the body cannot be one message within the limit */
   push(chunk: Uint8Array): void {
     this.#chunks.push(chunk);

@@ -8,6 +8,7 @@ import {
   type OpenViewRequest,
   type WriteIdentity,
 } from 'norikv-protocol';
+import { admitScan } from '../../core/admission/admitted-reads.js';
 import type { PooledCaller, TxnResult } from '../../domain/kv/txn.js';
 import type { TxnMessage } from '../../domain/kv/txn-message.js';
 import { NodeError } from '../../domain/node-error.js';
@@ -45,7 +46,7 @@ export class UnaryCalls {
 
   constructor(parts: RunnerContext) {
     this.#parts = parts;
-    this.#operations = new SingleOperations(parts.node, parts.clock, parts.metrics, parts.tracing);
+    this.#operations = new SingleOperations(parts.node, parts.account, parts.clock, parts.metrics, parts.tracing);
   }
 
   /** Resolves with undefined if the key does not exist. */
@@ -94,10 +95,11 @@ export class UnaryCalls {
   }
 
   async scan(request: ScanFields, deadlineMs: number, signal: ScanSignal): Promise<ScanPage> {
+    const { account, node } = this.#parts;
     const query = toScanQuery(request, deadlineMs, signal);
     return this.#operations.measure(
       OPERATION_KIND.scan,
-      () => this.#parts.node.scan(query).catch((error: unknown) => Promise.reject(asLate(error, signal))),
+      () => admitScan(account, node, query).catch((error: unknown) => Promise.reject(asLate(error, signal))),
       () => true,
     );
   }

@@ -5,7 +5,7 @@ import { ConnectError } from '@connectrpc/connect';
 import type { Clock, TimerHandle } from 'nori-io';
 import { LIMITS, MESSAGE_PREFIX_BYTES, writeMessagePrefix } from 'norikv-protocol';
 import { NodeError } from '../../domain/node-error.js';
-import type { Arrival, BufferBudget } from '../net/buffer-budget.js';
+import { pauseUntilAdmitted } from '../requests/admitted-body.js';
 import type { DisconnectSignal } from '../requests/single-operation.js';
 import { grpcTimeoutMs, incompleteRequest } from './call-timeout.js';
 import { toNodeError } from './error-details.js';
@@ -38,27 +38,18 @@ export class UnaryStream implements CallContext, DisconnectSignal {
   readonly #stream: ServerHttp2Stream;
   readonly #method: UnaryMethod;
   readonly #context: RunnerContext;
-  readonly #held: BufferBudget;
   readonly #encoding: string;
   readonly #mayCompress: boolean;
   readonly #message = new SingleMessage();
   #deadline: TimerHandle | undefined;
-  #arrival: Arrival | undefined;
   /** Called if the client disconnects before the response. */
   #onDisconnect: (() => void) | undefined;
   #isOver = false;
 
-  constructor(
-    stream: ServerHttp2Stream,
-    headers: IncomingHttpHeaders,
-    method: UnaryMethod,
-    context: RunnerContext,
-    held: BufferBudget,
-  ) {
+  constructor(stream: ServerHttp2Stream, headers: IncomingHttpHeaders, method: UnaryMethod, context: RunnerContext) {
     this.#stream = stream;
     this.#method = method;
     this.#context = context;
-    this.#held = held;
     this.#encoding = (headers['grpc-encoding'] as string | undefined) ?? 'identity';
     const accepted = headers['grpc-accept-encoding'] as string | undefined;
     this.#mayCompress = this.#encoding === 'gzip' && (!accepted || LISTS_GZIP.test(accepted));
@@ -98,17 +89,20 @@ export class UnaryStream implements CallContext, DisconnectSignal {
 
   #read(chunk: Uint8Array): void {
     if (this.#isOver) return;
+    const knownBytes = this.#message.expectedBytes;
     try {
       this.#message.push(chunk);
     } catch (error) {
       this.#fail(error);
       return;
     }
-    if (this.#message.isWhole) this.#arrival?.ended();
-    else {
-      this.#arrival ??= this.#held.arriving(this.#stream.session ?? this.#stream);
-      this.#arrival.received(chunk.length);
-    }
+    const { account } = this.#context;
+    const { expectedBytes } = this.#message;
+    account.received(chunk.length);
+    if (expectedBytes === knownBytes) return;
+    // A message that came in one chunk is in memory already.
+    if (this.#message.isWhole) account.keepRequest(expectedBytes);
+    else pauseUntilAdmitted(this.#stream, account, expectedBytes, (error) => this.#fail(error), this.deadlineMs);
   }
 
   async #serve(): Promise<void> {
@@ -116,6 +110,7 @@ export class UnaryStream implements CallContext, DisconnectSignal {
     if (this.#isOver) return;
     try {
       const { bytes, isCompressed } = this.#message.take();
+      this.#context.account.keepRequest(bytes.length);
       const response = await this.#method(
         isCompressed || this.#encoding !== 'identity' ? await this.#unpacked(bytes, isCompressed) : bytes,
         this,
@@ -139,8 +134,12 @@ export class UnaryStream implements CallContext, DisconnectSignal {
     if (!isCompressed) return bytes;
     if (this.#encoding === 'identity')
       throw new NodeError('INTERNAL', 'The message is compressed, but grpc-encoding is identity or missing');
+    const { account } = this.#context;
+    await account.expectRequest(LIMITS.requestBytesMax, this.deadlineMs);
     try {
-      return await gzip.decompress(bytes, LIMITS.requestBytesMax);
+      const message = await gzip.decompress(bytes, LIMITS.requestBytesMax);
+      account.keepRequest(message.length);
+      return message;
     } catch (error) {
       if (error instanceof ConnectError && error.cause instanceof NodeError) throw error.cause;
       throw new NodeError('INVALID_ARGUMENT', 'The message is not valid gzip', { cause: error });
@@ -154,14 +153,13 @@ export class UnaryStream implements CallContext, DisconnectSignal {
     stream.on('wantTrailers', () => stream.sendTrailers(TRAILERS_OK));
     stream.respond(head, WITH_TRAILERS);
     stream.end(message);
-    this.#held.count(message.length);
+    this.#context.account.keepResponse(message.length);
   }
 
   #fail(reason: unknown): void {
     const stream = this.#stream;
     if (this.#isOver) return;
     this.#isOver = true;
-    this.#arrival?.ended();
     if (isGone(stream)) return;
     if (!(reason instanceof NodeError)) this.#context.logger.error({ err: reason }, 'A call failed');
     failCall(stream, toNodeError(reason), this.#context.clock);
@@ -171,7 +169,6 @@ export class UnaryStream implements CallContext, DisconnectSignal {
     this.#deadline?.cancel();
     if (this.#isOver) return;
     this.#isOver = true;
-    this.#arrival?.ended();
     this.#onDisconnect?.();
   }
 }

@@ -5,7 +5,7 @@ import { encodeWatchResponse } from 'norikv-protocol';
 import { NodeError } from '../../domain/node-error.js';
 import type { ChangeBatch } from '../../ports/change-feed.js';
 import type { Logger } from '../../ports/logger.js';
-import type { Arrival, BufferBudget } from '../net/buffer-budget.js';
+import { pauseUntilAdmitted } from '../requests/admitted-body.js';
 import type { WatchCall } from '../requests/watch-call.js';
 import { incompleteRequest } from './call-timeout.js';
 import { toNodeError } from './error-details.js';
@@ -40,20 +40,13 @@ export class WatchStream {
   readonly #context: WatchStreamContext;
   readonly #deadline: TimerHandle | undefined;
   /** Undefined once the request is complete or has failed. */
-  #request: { readonly message: SingleMessage; readonly arrival: Arrival } | undefined;
+  #request: SingleMessage | undefined = new SingleMessage();
 
-  /** @param held accounts for the request @param timeoutMs of the whole stream, if any */
-  constructor(
-    stream: ServerHttp2Stream,
-    call: WatchCall,
-    context: WatchStreamContext,
-    held: BufferBudget,
-    timeoutMs: number | undefined,
-  ) {
+  /** @param timeoutMs of the whole stream, if any */
+  constructor(stream: ServerHttp2Stream, call: WatchCall, context: WatchStreamContext, timeoutMs: number | undefined) {
     this.#stream = stream;
     this.#call = call;
     this.#context = context;
-    this.#request = { message: new SingleMessage(), arrival: held.arriving(stream.session ?? stream) };
     stream.on('data', (chunk: Uint8Array) => this.#read(chunk));
     stream.on('end', () => this.#start());
     stream.on('close', () => this.#closed());
@@ -62,16 +55,22 @@ export class WatchStream {
   }
 
   #read(chunk: Uint8Array): void {
+    const request = this.#request;
+    if (request === undefined) return;
+    const { account } = this.#call;
+    const knownBytes = request.expectedBytes;
     try {
-      this.#request?.arrival.received(chunk.length);
-      this.#request?.message.push(chunk);
+      account.received(chunk.length);
+      request.push(chunk);
+      if (request.isWhole || request.expectedBytes === knownBytes) return;
+      pauseUntilAdmitted(this.#stream, account, request.expectedBytes, this.#fail);
     } catch (error) {
       this.#fail(error);
     }
   }
 
   #start(): void {
-    const message = this.#request?.message;
+    const message = this.#request;
     this.#endRequest();
     if (message === undefined || isGone(this.#stream)) return;
     try {
@@ -106,6 +105,7 @@ export class WatchStream {
     const end = at + WATCH_SLICE_BYTES;
     this.#stream.write(message.subarray(at, end), (error) => {
       if (error || isGone(this.#stream)) return;
+      this.#call.account.progress++;
       if (end < message.length) this.#write(message, end);
       else this.#pull();
     });
@@ -129,7 +129,7 @@ export class WatchStream {
   };
 
   #endRequest(): void {
-    this.#request?.arrival.ended();
+    this.#call.account.keepRequest(0);
     this.#request = undefined;
   }
 

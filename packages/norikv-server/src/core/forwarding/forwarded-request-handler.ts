@@ -9,6 +9,10 @@ import {
 } from '../../domain/peer-calls/forwarded-operation.js';
 import type { KvOperations, ResultSink, WriteRequest } from '../../ports/kv.js';
 import type { Trace, Tracing } from '../../ports/trace.js';
+import type { Account } from '../admission/account.js';
+import type { Admission } from '../admission/admission.js';
+import { AdmittedGet } from '../admission/admitted-get.js';
+import { admitScan, admitTxn } from '../admission/admitted-reads.js';
 import type { SlowOperations } from '../monitoring/slow-operations.js';
 import { firstKeyOf } from './forwarded-txn.js';
 
@@ -56,10 +60,12 @@ const keyOf = ({ operation }: ForwardedOperation): Uint8Array | undefined => {
 export class ForwardedRequestHandler {
   readonly #node: KvOperations;
   readonly #clock: Clock;
+  readonly #admission: Admission;
   readonly #tracing: Tracing | undefined;
   readonly #slow: SlowOperations | undefined;
 
-  constructor(node: KvOperations, clock: Clock, tracing?: Tracing, slow?: SlowOperations) {
+  constructor(node: KvOperations, clock: Clock, admission: Admission, tracing?: Tracing, slow?: SlowOperations) {
+    this.#admission = admission;
     this.#node = node;
     this.#clock = clock;
     this.#tracing = tracing;
@@ -75,15 +81,27 @@ export class ForwardedRequestHandler {
       throw new NodeError('INVALID_ARGUMENT', 'The forwarded request is malformed. It was not applied.', { cause });
     }
     const { traceparent } = forwarded;
-    return encodeResults(await (traceparent ? this.#executeTraced(forwarded, traceparent) : this.#execute(forwarded)));
+    const account = this.#admission.openForPeer();
+    try {
+      const results = traceparent
+        ? this.#executeTraced(forwarded, account, traceparent)
+        : this.#execute(forwarded, account);
+      return encodeResults(await results);
+    } finally {
+      account.close();
+    }
   }
 
   /** Executes the request as a child span of its caller's trace. */
-  async #executeTraced(forwarded: ForwardedOperation, traceparent: string): Promise<readonly ForwardedResult[]> {
+  async #executeTraced(
+    forwarded: ForwardedOperation,
+    account: Account,
+    traceparent: string,
+  ): Promise<readonly ForwardedResult[]> {
     const operation = `passed on: ${forwarded.operation.kind}`;
     const startMs = this.#clock.monotonic();
     const trace = this.#tracing?.begin(operation, startMs, traceparent);
-    const results = await this.#execute(forwarded, trace);
+    const results = await this.#execute(forwarded, account, trace);
     if (trace === undefined) return results;
     const failed = results.find(({ kind }) => kind === 'failed');
     const status = failed?.kind === 'failed' ? failed.error.code : 'OK';
@@ -98,11 +116,15 @@ export class ForwardedRequestHandler {
     return results;
   }
 
-  #execute({ timeoutMs, operation }: ForwardedOperation, trace?: Trace): Promise<readonly ForwardedResult[]> {
+  #execute(
+    { timeoutMs, operation }: ForwardedOperation,
+    account: Account,
+    trace?: Trace,
+  ): Promise<readonly ForwardedResult[]> {
     const deadlineMs = timeoutMs === 0 ? Number.POSITIVE_INFINITY : this.#clock.monotonic() + timeoutMs;
     return new Promise((resolve) => {
       if (operation.kind === 'scan') {
-        this.#node.scan({ ...operation, deadlineMs, signal: undefined }).then(
+        admitScan(account, this.#node, { ...operation, deadlineMs, signal: undefined }).then(
           (page) => resolve([{ kind: 'page', page }]),
           (error: unknown) => resolve([{ kind: 'failed', error: asNodeError(error) }]),
         );
@@ -110,7 +132,14 @@ export class ForwardedRequestHandler {
       }
       if (operation.kind === 'txn') {
         const { txn, identity } = operation;
-        this.#node.txn({ txn, identity, deadlineMs, cancelled: false, trace, followsRedirects: true }).then(
+        admitTxn(account, this.#node, {
+          txn,
+          identity,
+          deadlineMs,
+          cancelled: false,
+          trace,
+          followsRedirects: true,
+        }).then(
           (result) => resolve([{ kind: 'txn', result }]),
           (error: unknown) => resolve([{ kind: 'failed', error: asNodeError(error) }]),
         );
@@ -118,7 +147,8 @@ export class ForwardedRequestHandler {
       }
       if (operation.kind === 'get') {
         const { key, consistency, maxStalenessMs } = operation;
-        this.#node.get(key, consistency, deadlineMs, new ResultCollector(1, resolve), 0, maxStalenessMs);
+        const get = (sink: ResultSink): void => this.#node.get(key, consistency, deadlineMs, sink, 0, maxStalenessMs);
+        new AdmittedGet(account, deadlineMs, get, new ResultCollector(1, resolve), 0).start();
         return;
       }
       const { operations, identity } = operation;

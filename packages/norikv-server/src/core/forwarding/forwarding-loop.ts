@@ -9,6 +9,7 @@ import type { Clock } from 'nori-io';
 import type { Counter } from 'nori-observe';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { asNodeError, type LeaderHint, NodeError } from '../../domain/node-error.js';
+import { isCongestion } from '../../domain/peer-calls/congestion.js';
 import { decodeResults, type ForwardedResult } from '../../domain/peer-calls/forwarded-operation.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
 import { type LeaderLocator, LeaderReplaced } from '../leaders/leader-locator.js';
@@ -34,6 +35,8 @@ export interface ForwardedRequest {
   encode(timeoutMs: number): Uint8Array;
   /** The last call may have been executed, or may still be. */
   onUnknownOutcome?(nodeId: string, cause: unknown): void;
+  /** The target had no room for the response. True: the caller has taken the request back, and will repeat it. */
+  postpone?(): boolean;
   /** Gives the caller the target's results. */
   settle(results: readonly ForwardedResult[]): void;
   fail(error: NodeError): void;
@@ -108,6 +111,7 @@ export class ForwardingLoop {
       if (failure.isCallFailure) callFailures++;
       if (clock.monotonic() + delayMs >= untilMs) throw failure.error;
       await this.#leaders.awaitChange(request.group, revision, delayMs);
+      if (isCongestion(failure.error) && request.postpone?.()) return;
     }
   }
 

@@ -3,10 +3,12 @@
 //
 // The node acts as a separate client of each group, so a write that is stuck in one group does not hold back the floor
 // in the others. A group's deduplication table gains one client for each forwarding process, and the writes in flight.
+// Large writes form a second client, so that small ones can overtake them on the leader (docs/rules.md, 24).
 import { LIMITS } from 'norikv-protocol';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { toHex } from '../../domain/codec/hex.js';
 import type { WriteIdentity } from '../../domain/kv/operation.js';
+import { LIGHT } from '../admission/limits.js';
 
 interface Session {
   readonly clientId: string;
@@ -27,13 +29,15 @@ export interface AssignedKey {
 export class IdempotencyKeys {
   readonly #randomBytes: (length: number) => Uint8Array;
   readonly #sessions = new Map<GroupId, Session>();
+  readonly #largeSessions = new Map<GroupId, Session>();
 
   constructor(randomBytes: (length: number) => Uint8Array) {
     this.#randomBytes = randomBytes;
   }
 
-  assign(group: GroupId): AssignedKey {
-    const session = this.#sessions.get(group) ?? this.#openSession(group);
+  assign(group: GroupId, bytes = 0): AssignedKey {
+    const sessions = bytes > LIGHT.bytes ? this.#largeSessions : this.#sessions;
+    const session = sessions.get(group) ?? this.#openSession(group, sessions);
     const sequence = session.next++;
     session.open.add(sequence);
     return {
@@ -45,10 +49,10 @@ export class IdempotencyKeys {
     };
   }
 
-  #openSession(group: GroupId): Session {
+  #openSession(group: GroupId, sessions: Map<GroupId, Session>): Session {
     const clientId = toHex(this.#randomBytes(LIMITS.clientIdBytes));
     const session: Session = { clientId, open: new Set(), floor: 1, next: 1 };
-    this.#sessions.set(group, session);
+    sessions.set(group, session);
     return session;
   }
 }

@@ -2,7 +2,7 @@ import type { Clock } from 'nori-io';
 import type { Counter, Meter } from 'nori-observe';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { expiryUnsupported, haveExpiry, withoutValue } from '../../domain/kv/read.js';
-import { isLongPoll, type TxnResult } from '../../domain/kv/txn.js';
+import { isLongPoll, type TxnResult, txnBytes } from '../../domain/kv/txn.js';
 import { isViewRead, type TxnMessage } from '../../domain/kv/txn-message.js';
 import { asNodeError, type NodeError } from '../../domain/node-error.js';
 import { encodeForwarded, type ForwardedResult } from '../../domain/peer-calls/forwarded-operation.js';
@@ -72,6 +72,12 @@ class LocalAttemptSink implements ResultSink {
   written(tag: number, term: number, index: number, existed: boolean): void {
     this.#onResponse();
     this.#sink.written(tag, term, index, existed);
+  }
+
+  postpone(tag: number, isLarge: boolean): boolean {
+    const isPostponed = this.#sink.postpone?.(tag, isLarge) === true;
+    if (isPostponed) this.#onResponse();
+    return isPostponed;
   }
 
   failed(tag: number, error: NodeError): void {
@@ -194,6 +200,7 @@ export class RequestForwarder implements KvOperations {
         tryLocally: () =>
           new Promise((resolve) => getLocally(new LocalAttemptSink(sink, 1, () => resolve(undefined), resolve))),
         encode: (timeoutMs) => encodeForwarded({ timeoutMs, operation, ...inTrace(trace) }),
+        postpone: () => sink.postpone?.(tag, true) === true,
         settle: ([result]) => deliver(sink, tag, result),
         fail: (failure) => sink.failed(tag, failure),
       };
@@ -218,10 +225,11 @@ export class RequestForwarder implements KvOperations {
   #forwardedWrite(request: WriteRequest, arrivedMs: number, { keys, groupOf }: Forwarding): ForwardedRequest {
     const { operations, deadlineMs, trace } = request;
     const group = groupOf(operations[0]!.key);
-    const attempts = new WriteAttempts(request, arrivedMs, this.#clock, () => keys.assign(group));
+    const bytes = proposalBytes(request);
+    const attempts = new WriteAttempts(request, arrivedMs, this.#clock, () => keys.assign(group, bytes));
     return {
       group,
-      bytes: proposalBytes(request),
+      bytes,
       deadlineMs,
       isCancelled: () => request.cancelled,
       tryLocally: () =>
@@ -253,7 +261,7 @@ export class RequestForwarder implements KvOperations {
       if (!isRetryableRefusal(refusal)) throw refusal;
       const { txn, identity } = request;
       const group = forwarding.groupOf(homeKeyOf(txn, forwarding.groupOf));
-      const assignKey = () => forwarding.keys.assign(group);
+      const assignKey = () => forwarding.keys.assign(group, txnBytes(txn));
       const attempts = txn.writes.length === 0 ? undefined : new Attempts(identity, arrivedMs, this.#clock, assignKey);
       const forwarded = new ForwardedTxn(request, group, this.#node, attempts);
       const forward = (): Promise<TxnResult> => {

@@ -21,6 +21,8 @@ import { failRequest } from './respond.js';
 
 /** Bytes of entries in one proposal batch. Further writes wait for the next batch. */
 const BATCH_BYTES_MAX = 4 * 1024 * 1024;
+/** Requests of one group in a batch. Each may need an entry of its own, and the log counts those afterwards. */
+const BATCH_REQUESTS_MAX = 512;
 /** Bytes of keys and values after which the next request starts a new entry. A single request may be larger. */
 const ENTRY_BYTES_MAX = 1024 * 1024;
 /** An entry is applied without yielding to the event loop. This many operations take a few milliseconds. */
@@ -31,7 +33,7 @@ const BUFFER_KEEP_BYTES_MAX = 8 * 1024 * 1024;
 /** The most that a decision stores for each check, read and write of its transaction, apart from the values read. */
 const DECISION_ITEM_BYTES = 64;
 
-/** Requests that wait for the next batch, by group, in order of arrival. */
+/** Requests that wait for the next batch, by group, in the order in which they are proposed. */
 export type PendingWrites = Map<GroupId, Proposal[]>;
 
 /** The times and limits that apply to one batch. */
@@ -120,7 +122,8 @@ const headOf = (
   let bytes = 0;
   for (; count < requests.length; count++) {
     const request = requests[count]!;
-    if (bytes >= bytesMax && !isInternal(request) && !isLate(request, monotonicMs)) break;
+    const isFull = bytes >= bytesMax || count >= BATCH_REQUESTS_MAX;
+    if (isFull && !isInternal(request) && !isLate(request, monotonicMs)) break;
     bytes += proposalBytes(request);
   }
   return { count, bytes };

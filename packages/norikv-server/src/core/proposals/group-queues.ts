@@ -93,6 +93,13 @@ export class GroupQueues {
     globalThis.NORI_CHECKS && mustAscend('0 <= queued bytes of a group <= all', 0, this.#bytesOf[group]!, this.#bytes);
   }
 
+  /** Gives a group's queue a new order. It must have all its requests except `removed`. */
+  replace(group: GroupId, queue: Proposal[], removed: Iterable<Proposal>): void {
+    for (const request of removed) this.removed(group, 1, proposalBytes(request));
+    if (queue.length === 0) this.#byGroup.delete(group);
+    else this.#byGroup.set(group, queue);
+  }
+
   /** Removes the queue of a group. */
   take(group: GroupId): Proposal[] {
     const queue = this.#byGroup.get(group) ?? [];

@@ -6,7 +6,9 @@ import { type EntryFormat, NO_OPERATIONS } from '../../domain/kv/command.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import type { ReplicatedLog } from '../../ports/replicated-log.js';
 import type { Storage } from '../../ports/storage.js';
+import { Refusals } from '../admission/refusals.js';
 import type { GroupClocks } from '../state-machine/group-clocks.js';
+import { Backlogs } from './backlogs.js';
 import { EntryPacker } from './entry-packer.js';
 import type { FullDisks } from './full-disks.js';
 import { GroupQueues } from './group-queues.js';
@@ -84,7 +86,8 @@ export type Proposer = Pick<
  * A write first waits until its group has a known leader. It then joins the group's queue, unless this node is not the
  * leader, the replica is damaged, the disk is full, the queues are full, or pacing would delay it too long. Whenever
  * the log accepts proposals, a microtask packs the queued writes of all groups into one batch. Only the steps of
- * two-phase commits may wait for a later one ({@link SharedRounds}).
+ * two-phase commits may wait for a later one ({@link SharedRounds}). If the log takes less than arrives,
+ * {@link Backlogs} decides which writes go first, and which are refused.
  *
  * A write that this class fails was never proposed, so it is certain not to be applied. Every proposal to a data group
  * passes through here, so {@link ProposalQueue.pause} holds for all of them.
@@ -107,6 +110,7 @@ export class ProposalQueue {
   readonly #awaitingLeader = new GroupQueues();
   readonly #groupsAwaitingLeader = new Set<GroupId>();
   readonly #clocks: GroupClocks;
+  readonly #backlogs: Backlogs;
   readonly #rounds: SharedRounds;
   /** The internal proposals that are queued or in flight. */
   readonly #internal = new Set<InternalProposal>();
@@ -136,6 +140,7 @@ export class ProposalQueue {
     this.#level = level;
     this.#screen = screen;
     this.#onWrite = onWrite;
+    this.#backlogs = new Backlogs(this.#pending, new Refusals(clock, meter), (group) => log.commitMs(group));
     this.#rounds = new SharedRounds(clock, () => this.wake());
     this.#pendingGauge = meter.gauge('kv_pending_writes', undefined, { help: 'Writes queued for the Raft log.' });
   }
@@ -331,6 +336,7 @@ export class ProposalQueue {
     const nowMs = this.#clocks.cluster.now() || UNKNOWN_TIME_MS;
     const monotonicMs = this.#clock.monotonic();
     let hasTaken = false;
+    this.#backlogs.review(monotonicMs);
     const batch = this.#packer.pack(this.#pending.byGroup, {
       monotonicMs,
       entryFormat: entryFormatAt(this.#level()),
@@ -341,8 +347,10 @@ export class ProposalQueue {
         this.proposed.writes += requests;
         this.proposed.writtenBytes += bytes;
         this.#pending.removed(group, requests, bytes);
+        this.#backlogs.onTaken(group, requests, bytes, monotonicMs);
       },
     });
+    if (!hasTaken) this.#backlogs.onHeld(monotonicMs);
     this.#pending.renewIfEmpty();
     this.#pendingGauge.set(this.#pending.requests);
     if (batch.length > 0) this.#log.propose(batch);
@@ -381,6 +389,7 @@ export class ProposalQueue {
     this.#waitingForStorage = true;
     this.#storage.whenWritable().then(
       () => {
+        this.#backlogs.onHeld(this.#clock.monotonic());
         this.#waitingForStorage = false;
         this.#scheduleBatch();
       },

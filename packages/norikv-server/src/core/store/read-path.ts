@@ -134,6 +134,7 @@ export class ReadPath {
       this.#awaitUnlock({ group, key: new Uint8Array(key), consistency, deadlineMs, sink, tag });
       return;
     }
+    if (sink.postpone?.(tag, false)) return;
     let stored: Lookup;
     try {
       stored = this.#lookUp(group, key);

@@ -9,17 +9,19 @@ import { RequestMetrics } from '../../../src/adapters/telemetry/request-metrics.
 import { QuorumSignal } from '../../../src/core/cluster/quorum-signal.js';
 import { type Logger, silentLogger } from '../../../src/ports/logger.js';
 import { type TestAccessOptions, testAccess } from './access.js';
+import { testAdmission } from './admission.js';
 import { MemoryNode } from './memory-node.js';
 
 const LOOPBACK = { host: '127.0.0.1', port: 0 };
 
 /** What both ports depend on. */
-export const environment = (security: TestAccessOptions) => {
+export const environment = (security: Security) => {
   const clock = systemClock;
   const node = new MemoryNode(clock);
   const meter = new RecordingMeter();
   return {
     ...testAccess(node, { meter, ...security }),
+    admission: security.admission ?? testAdmission(clock),
     clock,
     node,
     meter,
@@ -29,7 +31,7 @@ export const environment = (security: TestAccessOptions) => {
   };
 };
 
-type Security = TestAccessOptions & Pick<HttpPortOptions, 'anonymousLimits'>;
+type Security = TestAccessOptions & Partial<Pick<HttpPortOptions, 'anonymousLimits' | 'admission'>>;
 
 /** Starts a client port. */
 export const startClientPort = async (

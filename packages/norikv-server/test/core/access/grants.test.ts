@@ -11,6 +11,7 @@ import { encodeToken, NO_TOKEN } from '../../../src/core/scan/scan-range.js';
 import type { Grant } from '../../../src/domain/users/user.js';
 import type { ScanQuery } from '../../../src/ports/kv.js';
 import { testAccess } from '../../adapters/support/access.js';
+import { testAccount } from '../../adapters/support/admission.js';
 import { MemoryNode } from '../../adapters/support/memory-node.js';
 
 const SEED = seedFromEnv();
@@ -86,7 +87,7 @@ test(`a key is allowed exactly if a grant's prefix matches, and writing implies 
 test(`a scan is served whole if one grant covers its range, and denied otherwise (seed ${SEED})`, async () => {
   const rng = new Rng(SEED);
   const node = new MemoryNode(systemClock);
-  const operations = new SingleOperations(node, systemClock, new RequestMetrics(noopMeter));
+  const operations = new SingleOperations(node, testAccount(), systemClock, new RequestMetrics(noopMeter));
   const puts = KEYS.map((key) => ({ kind: 'put' as const, key: bytes(key) }));
   await operations.writeAtomically(puts, Number.POSITIVE_INFINITY, new AbortController().signal);
   const { access, users } = testAccess(node, { mode: 'require' });

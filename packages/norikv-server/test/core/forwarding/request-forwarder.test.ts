@@ -18,6 +18,7 @@ import type {
   WriteIdentity,
   WriteRequest,
 } from '../../../src/ports/kv.js';
+import { testAdmission } from '../../adapters/support/admission.js';
 import { scanQuery, utf8 } from '../fixture.js';
 import { incrementOf, type TxnParts, transact } from '../txns.js';
 
@@ -95,9 +96,11 @@ const makeSimulation = (
     membersOf: () => Object.keys(others),
     forward: async (nodeId: string, request: Uint8Array) => {
       asked.push(nodeId);
-      const answer = await new ForwardedRequestHandler(others[nodeId] as unknown as KvOperations, clock).handle(
-        request,
-      );
+      const answer = await new ForwardedRequestHandler(
+        others[nodeId] as unknown as KvOperations,
+        clock,
+        testAdmission(clock),
+      ).handle(request);
       const error = lost.shift();
       if (error !== undefined) throw error;
       return answer;

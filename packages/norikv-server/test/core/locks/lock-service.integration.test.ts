@@ -10,6 +10,7 @@ import { evenRanges, SHARD_COUNT } from '../../../src/domain/cluster/groups.js';
 import type { LockWait, Txn, TxnFailure, TxnResult, TxnSuccess } from '../../../src/domain/kv/txn.js';
 import type { GroupPeers } from '../../../src/ports/group-peers.js';
 import type { TxnRequest } from '../../../src/ports/kv.js';
+import { testAdmission } from '../../adapters/support/admission.js';
 import { ALL_FEATURES, get, locatorOf, locksOf, put, remove, utf8 } from '../fixture.js';
 import { StoreCluster } from '../store-cluster.js';
 
@@ -42,7 +43,8 @@ const start = async (holderTtlMs?: number) => {
       initialMembersOf: () => IDS,
       scanPart: unused,
       readIndexes: unused,
-      forward: (to, body) => new ForwardedRequestHandler(services[IDS.indexOf(to)]!, clock).handle(body),
+      forward: (to, body) =>
+        new ForwardedRequestHandler(services[IDS.indexOf(to)]!, clock, testAdmission(clock)).handle(body),
     };
     const locks = locksOf(store, clock);
     const others = { features: ALL_FEATURES, watch: unused, decommission: unused, check: unused };

@@ -10,6 +10,7 @@ import { Tracer } from '../../../src/adapters/telemetry/tracer.js';
 import { SlowOperations } from '../../../src/core/monitoring/slow-operations.js';
 import { NodeError } from '../../../src/domain/node-error.js';
 import { silentLogger } from '../../../src/ports/logger.js';
+import { testAccount } from '../../adapters/support/admission.js';
 import { MemoryNode } from '../../adapters/support/memory-node.js';
 
 const TRACE = { trace_id: '0af7651916cd43dd8448eb211c80319c', span_id: expect.stringMatching(/^[0-9a-f]{16}$/) };
@@ -29,11 +30,13 @@ const slowNode = (slowMs = 500) => {
   node.holding = true;
   const parts = { node, clock, metrics: new RequestMetrics(meter, slow), logger, tracing };
   const put = (key: string, traceparent?: string) =>
-    new SingleOperations(node, clock, parts.metrics, tracing.within({ traceparent, attributes: {} })).write(
-      { kind: 'put', key: utf8(key) },
-      Number.POSITIVE_INFINITY,
-      new AbortController().signal,
-    );
+    new SingleOperations(
+      node,
+      testAccount(clock),
+      clock,
+      parts.metrics,
+      tracing.within({ traceparent, attributes: {} }),
+    ).write({ kind: 'put', key: utf8(key) }, Number.POSITIVE_INFINITY, new AbortController().signal);
   return { clock, meter, lines, node, put, parts };
 };
 
@@ -91,7 +94,7 @@ test('logs one operation per second, preferring a traced one, and counts the oth
 test('logs slow pipelined operations, including failed ones', () => {
   const { clock, lines, node, parts } = slowNode();
   const output = { write: () => undefined, congested: false, settled: () => undefined };
-  const runner = new OperationRunner({ ...parts, output });
+  const runner = new OperationRunner({ ...parts, account: testAccount(parts.clock, 'stream'), output });
   const none = { clientId: new Uint8Array(0), sequences: [], floor: 0, agesMs: [], ttlRows: [], ttlsMs: [] };
   const conditions = { ifAbsentRows: [], ifVersionRows: [], ifVersionTerms: [], ifVersionIndexes: [] };
   const more = { atomicStarts: [], atomicCounts: [], cancels: [], maxStalenessesMs: [], scans: [], timeoutsMs: [] };

@@ -1,0 +1,133 @@
+import type { GroupId } from '../../domain/cluster/groups.js';
+import { LIGHT } from '../admission/limits.js';
+import type { Refusals } from '../admission/refusals.js';
+import type { GroupQueues } from './group-queues.js';
+import { isInternal, type Proposal, proposalBytes } from './proposal.js';
+import { failRequest } from './respond.js';
+
+/** A request costs about as much as this many bytes of values. */
+const REQUEST_COST = 4 * 1024;
+/** A client whose queued writes cost no more is light. */
+const LIGHT_COST = LIGHT.bytes + LIGHT.operations * REQUEST_COST;
+/** What may overtake at once, so that the busy clients still advance. */
+const OVERTAKING_COST_MAX = 128 * REQUEST_COST;
+/** A review takes time in proportion to the queue, so it is repeated only after a millisecond for so many requests. */
+const REQUESTS_PER_MS = 500;
+/** Refusals shorten the queue. The group still counts as overloaded for this long, or it would accept them all again. */
+const MEMORY_MS = 1_000;
+/** The rate is an average over about this long, and is unknown before a tenth of it. */
+const RATE_MS = 2_000;
+/** A write is refused early only if even this part of its expected wait is too long. Each review judges it again. */
+const WAIT_PART = 0.75;
+
+interface Backlog {
+  /** When the log last left writes in the queue, or one was refused. */
+  overloadedMs: number;
+  reviewedMs: number;
+  /** Since when the queue has waited for the log. Undefined while it is empty. */
+  waitingSinceMs: number | undefined;
+  /** What has left the queue recently, and how long that took. */
+  cost: number;
+  elapsedMs: number;
+}
+
+const costOf = (request: Proposal): number => REQUEST_COST + proposalBytes(request);
+
+/** Writes without a client ID are told apart only by their size. */
+const clientOf = (request: Proposal): string =>
+  request.identity?.clientId ?? (proposalBytes(request) > LIGHT.bytes ? 'large' : 'small');
+
+/**
+ * Orders and trims the queue of a group that gets more writes than its log takes (docs/rules.md, 24).
+ *
+ * In a plain queue, a lock's renewal would wait behind a bulk load. And beyond the group's capacity, every write would
+ * reach the log just before its deadline, so that all would be applied and none acknowledged in time. So a review:
+ *
+ * 1. moves the writes of clients that have few to the front;
+ * 2. refuses each other write whose time would not last for the writes ahead of it and for its commit.
+ *
+ * A group whose log takes all its writes at once has no state here.
+ */
+export class Backlogs {
+  readonly #queues: GroupQueues;
+  readonly #refusals: Refusals;
+  readonly #commitMs: (group: GroupId) => number;
+  readonly #byGroup = new Map<GroupId, Backlog>();
+
+  /** @param commitMs how long the group's recent entries took from their proposal to their result */
+  constructor(queues: GroupQueues, refusals: Refusals, commitMs: (group: GroupId) => number) {
+    this.#queues = queues;
+    this.#refusals = refusals;
+    this.#commitMs = commitMs;
+  }
+
+  /** Call when the log does not take the queued writes. */
+  onHeld(nowMs: number): void {
+    for (const group of this.#queues.byGroup.keys()) {
+      let backlog = this.#byGroup.get(group);
+      if (backlog === undefined) {
+        backlog = { overloadedMs: nowMs, reviewedMs: 0, waitingSinceMs: nowMs, cost: 0, elapsedMs: 0 };
+        this.#byGroup.set(group, backlog);
+      }
+      backlog.overloadedMs = nowMs;
+      backlog.waitingSinceMs ??= nowMs;
+    }
+  }
+
+  /** Call when writes have left a group's queue for the log. */
+  onTaken(group: GroupId, requests: number, bytes: number, nowMs: number): void {
+    const backlog = this.#byGroup.size === 0 ? undefined : this.#byGroup.get(group);
+    if (backlog?.waitingSinceMs === undefined) return;
+    // A longer wait is a stall, which says nothing about the rate after it.
+    const elapsedMs = Math.min(nowMs - backlog.waitingSinceMs, RATE_MS / 4);
+    const kept = 1 - elapsedMs / RATE_MS;
+    backlog.cost = backlog.cost * kept + requests * REQUEST_COST + bytes;
+    backlog.elapsedMs = backlog.elapsedMs * kept + elapsedMs;
+    backlog.waitingSinceMs = this.#queues.byGroup.has(group) ? nowMs : undefined;
+  }
+
+  /** Call before a batch is packed. */
+  review(nowMs: number): void {
+    if (this.#byGroup.size === 0) return;
+    for (const [group, backlog] of this.#byGroup) {
+      const queue = this.#queues.byGroup.get(group);
+      if (queue === undefined) backlog.waitingSinceMs = undefined;
+      if (backlog.waitingSinceMs === undefined && nowMs - backlog.overloadedMs > MEMORY_MS) this.#byGroup.delete(group);
+      else if (queue !== undefined && nowMs - backlog.reviewedMs >= Math.floor(queue.length / REQUESTS_PER_MS)) {
+        this.#review(group, queue, backlog, nowMs);
+      }
+    }
+  }
+
+  #review(group: GroupId, queue: readonly Proposal[], backlog: Backlog, nowMs: number): void {
+    backlog.reviewedMs = nowMs;
+    const costs = new Map<string, number>();
+    for (const request of queue) {
+      const client = clientOf(request);
+      costs.set(client, (costs.get(client) ?? 0) + costOf(request));
+    }
+    const msPerCost = backlog.elapsedMs < RATE_MS / 10 ? 0 : backlog.elapsedMs / backlog.cost;
+    // Twice, for the variance and for the way to the client and back.
+    const commitMs = Math.min(2 * this.#commitMs(group), MEMORY_MS);
+    const first: Proposal[] = [];
+    const others: Proposal[] = [];
+    const refused = new Map<Proposal, number>();
+    let overtaking = 0;
+    let ahead = 0;
+    for (const request of queue) {
+      const neededMs = commitMs + WAIT_PART * ahead * msPerCost;
+      if (isInternal(request)) first.push(request);
+      else if (overtaking < OVERTAKING_COST_MAX && costs.get(clientOf(request))! <= LIGHT_COST) {
+        overtaking += costOf(request);
+        first.push(request);
+      } else if (request.deadlineMs - nowMs < neededMs) refused.set(request, neededMs);
+      else {
+        ahead += costOf(request);
+        others.push(request);
+      }
+    }
+    this.#queues.replace(group, first.concat(others), refused.keys());
+    if (refused.size > 0) backlog.overloadedMs = nowMs;
+    for (const [request, neededMs] of refused) failRequest(request, this.#refusals.late(neededMs));
+  }
+}

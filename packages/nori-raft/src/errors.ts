@@ -69,7 +69,24 @@ export type RaftErrorCode =
 /** What went wrong and what to do, as whole sentences. The message is one followed by the other. */
 export type ErrorText = Pick<RaftError, 'diagnosis' | 'remedy'>;
 
-/** The error class of this package. Match on `code`, not on the message. */
+/** A correct program meets these once per request, and capturing a stack costs more than a proposal. */
+const EXPECTED: ReadonlySet<RaftErrorCode> = new Set([
+  'RAFT_NOT_LEADER',
+  'RAFT_PROPOSAL_DROPPED',
+  'RAFT_TRANSFER_IN_PROGRESS',
+  'RAFT_CONF_CHANGE_PENDING',
+  'RAFT_BUSY',
+  'RAFT_PROPOSAL_LOST',
+  'RAFT_OUTCOME_UNKNOWN',
+  'RAFT_TIMEOUT',
+  'RAFT_APPLY_SUSPENDED',
+  'RAFT_NO_SPACE',
+]);
+
+/**
+ * The error class of this package. Match on `code`, not on the message. The errors of overload and failover, such as
+ * `RAFT_BUSY` and `RAFT_NOT_LEADER`, have no stack trace.
+ */
 export class RaftError extends Error {
   override readonly name = 'RaftError';
   readonly code: RaftErrorCode;
@@ -82,7 +99,11 @@ export class RaftError extends Error {
 
   constructor(code: RaftErrorCode, text: string | ErrorText, leader = 0, cause?: unknown) {
     const { diagnosis, remedy } = typeof text === 'object' ? text : { diagnosis: text, remedy: undefined };
+    const { stackTraceLimit } = Error;
+    // An assignment would throw under `--frozen-intrinsics`.
+    if (EXPECTED.has(code)) Reflect.set(Error, 'stackTraceLimit', 0);
     super(remedy === undefined ? diagnosis : `${diagnosis} ${remedy}`, cause === undefined ? undefined : { cause });
+    Reflect.set(Error, 'stackTraceLimit', stackTraceLimit);
     // Not enumerable, like `message`, so that loggers do not repeat the text.
     Object.defineProperties(this, { diagnosis: { value: diagnosis }, remedy: { value: remedy } });
     this.code = code;

@@ -23,15 +23,6 @@ export interface NodeErrorDetails {
   readonly cause?: unknown;
 }
 
-/** Routine errors. Their stack traces are of no use, and capturing one takes as long as the operation. */
-const WITHOUT_STACK: ReadonlySet<ErrorCodeName> = new Set([
-  'NOT_LEADER',
-  'VERSION_MISMATCH',
-  'ALREADY_EXISTS',
-  'CONFLICT',
-  'PERMISSION_DENIED',
-]);
-
 /** A message may quote a field of a request, which can have megabytes, and gRPC sends it as a header. */
 const MESSAGE_LENGTH_MAX = 2000;
 
@@ -49,7 +40,8 @@ export class NodeError extends Error {
     details: NodeErrorDetails = {},
   ) {
     const { stackTraceLimit } = Error;
-    if (WITHOUT_STACK.has(code)) Error.stackTraceLimit = 0;
+    // Only a defect needs a stack. Capturing one takes as long as an operation, so refusals would add to an overload.
+    if (code !== 'INTERNAL') Error.stackTraceLimit = 0;
     super(excerpt(message, MESSAGE_LENGTH_MAX), details.cause === undefined ? undefined : { cause: details.cause });
     Error.stackTraceLimit = stackTraceLimit;
     this.current = details.current;

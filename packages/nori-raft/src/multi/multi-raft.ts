@@ -476,6 +476,11 @@ export class MultiRaft {
     this.#updateCandidacy();
   }
 
+  /** Whether a write to the log has been in flight for an election timeout. A blocked event loop does not count. */
+  get isDiskStalled(): boolean {
+    return this.#host.disk.isStalled;
+  }
+
   /**
    * The nodes that hold up a group which this node leads: they respond, but since the previous call no quorum has
    * acknowledged a further entry. Their disks or links may only be slow, so test whether bytes still arrive there.

@@ -12,6 +12,8 @@ export class DiskState {
   readonly #options: ResolvedMultiOptions;
   readonly #isWriting: () => boolean;
   readonly #filled: () => void;
+  /** The times of the latest ticks, oldest first: as many as fit into an election timeout. */
+  readonly #ticksMs: number[];
   #noSpace: RaftError | undefined;
   /** Set while the disk is stalled. */
   #stalled: RaftError | undefined;
@@ -24,10 +26,16 @@ export class DiskState {
     this.#options = options;
     this.#isWriting = isWriting;
     this.#filled = filled;
+    const length = Math.floor(options.electionTimeoutMs / options.tickMs);
+    this.#ticksMs = Array.from({ length }, () => Number.NEGATIVE_INFINITY);
   }
 
   get isFull(): boolean {
     return this.#noSpace !== undefined;
+  }
+
+  get isStalled(): boolean {
+    return this.#stalled !== undefined;
   }
 
   /** Whether heartbeats and votes may be sent. */
@@ -45,9 +53,20 @@ export class DiskState {
   /** Called on each tick. */
   poll(): void {
     // Detected on ticks: otherwise incoming entries would keep a leader in office that cannot write.
-    const isStalled = this.#options.storage.stalledMs() >= this.#options.electionTimeoutMs;
+    const isStalled = this.#options.storage.stalledMs() >= Math.max(this.#options.electionTimeoutMs, this.#countTick());
     this.#pollSpace();
     this.#stalled = isStalled ? (this.#stalled ?? diskStalled()) : undefined;
+  }
+
+  /**
+   * Returns how long the latest election timeout's worth of ticks took. A stalled write must have outlasted them all,
+   * because a blocked event loop cannot see a write complete, and skips its ticks.
+   */
+  #countTick(): number {
+    const nowMs = this.#options.clock.monotonic();
+    this.#ticksMs.shift();
+    this.#ticksMs.push(nowMs);
+    return nowMs - this.#ticksMs[0]!;
   }
 
   /** A pending write is the better test for free space, so the storage is consulted only when there is none. */

@@ -54,6 +54,41 @@ test('a leader with a stalled disk is replaced under load, and rejects proposals
   await c.close();
 });
 
+test('a blocked event loop is not taken for a stalled disk', async () => {
+  const c = await MultiCluster.start();
+  await c.run(500);
+  const leader = c.leader(0)!;
+  const release = leader.stallDisk();
+  outcomeOf(leader.group(0).propose(bytes('a')));
+  await c.run(10);
+  c.clock.skip(5000);
+  await c.run(10);
+  const next = outcomeOf(leader.group(0).propose(bytes('b')));
+  release();
+  await c.run(100);
+  expect(next.code).toBeUndefined();
+  expect(leader.machine(0).list).toEqual(['a', 'b']);
+  await c.close();
+});
+
+test.each([0, 300])('a stalled disk is found if the event loop blocks for %i ms between ticks', async (blockedMs) => {
+  const c = await MultiCluster.start();
+  await c.run(500);
+  const leader = c.leader(0)!;
+  const { tickMs, electionTicks } = leader.multi.options;
+  const release = leader.stallDisk();
+  outcomeOf(leader.group(0).propose(bytes('a')));
+  for (let tick = 0; tick < electionTicks; tick++) {
+    c.clock.skip(blockedMs);
+    await c.run(tickMs);
+  }
+  expect(leader.multi.isDiskStalled).toBe(true);
+  release();
+  await c.run(2 * tickMs);
+  expect(leader.multi.isDiskStalled).toBe(false);
+  await c.close();
+});
+
 test('a follower with a stalled disk neither votes nor acknowledges, and the majority continues', async () => {
   const c = await MultiCluster.start();
   await c.run(500);

@@ -675,7 +675,7 @@ export class RaftLog implements ReplicatedLog {
 
   /** How long the oldest write to the log has been in flight, if the disk is stalled. Otherwise 0. */
   get diskStalledMs(): number {
-    const ms = this.#open ? this.#deps.storage.stalledMs() : 0;
+    const ms = this.#open && this.#multi.isDiskStalled ? this.#deps.storage.stalledMs() : 0;
     return ms >= DISK_STALLED_MS ? ms : 0;
   }
 

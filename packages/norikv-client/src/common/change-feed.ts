@@ -40,6 +40,8 @@ export interface WatchStream {
    * and its initial state would start over.
    */
   onSynced?(): void;
+  /** The feed opens another stream beside this one, which should avoid its connection. */
+  onSlow?(): void;
   /** @param failure why the feed gives up on this node, if it does */
   close(failure?: NoriError): void;
 }
@@ -59,6 +61,14 @@ export interface FeedPolicy {
 }
 
 type Batch = WatchBatch<ChangeOrExpiry>;
+
+/** A stream that stays open although its first response is late. */
+interface SlowStream<Stream> {
+  readonly stream: Stream;
+  readonly read: Promise<Uint8Array | undefined>;
+  /** `read` has returned data or a permanent error. */
+  hasResponded: boolean;
+}
 
 /** Copies the change out of its message, so that keeping it does not keep the others. */
 const toChange = ({ kind, key, value, version, expiresAtMs }: WatchChangeFields): ChangeOrExpiry => {
@@ -93,6 +103,8 @@ const isNews = ({ changes, reset, cursor, synced, unreachableGroups }: Batch, la
 const toFailure = (error: unknown): NoriError =>
   error instanceof NoriError ? error : new NoriError('UNAVAILABLE', errorText(error), {}, { cause: error });
 
+const isPermanent = ({ code }: NoriError): boolean => !isTransient(code) && code !== 'CLUSTER_MISMATCH';
+
 const DONE = Object.freeze({ done: true, value: undefined });
 
 /**
@@ -110,6 +122,9 @@ const DONE = Object.freeze({ done: true, value: undefined });
  *    others already follow is not synced, whatever it was when the node sent it.
  * 3. If the stream fails with a transient error or is silent for too long, close it, return one empty batch that is not
  *    synced, and continue on another node after a backoff.
+ *
+ * Before the first batch, a silent node may be frozen or only busy, and the deadline leaves no time to start over. So
+ * the first silent stream stays open beside the later ones, and the feed continues with whichever responds first.
  *
  * Invariants:
  *
@@ -136,6 +151,9 @@ export class ChangeFeed<Stream extends WatchStream = WatchStream> implements Wat
   /** The read that was started to look ahead. */
   #ahead: Promise<Uint8Array | undefined> | undefined;
   #previous: Stream | undefined;
+  #slow: SlowStream<Stream> | undefined;
+  /** Ends the wait for the current stream, when the slow one has responded. */
+  #abandonRead: ((nothing: undefined) => void) | undefined;
   #stopSilenceTimer: (() => void) | undefined;
   #cursor: string;
   /** Of the last batch that was returned. */
@@ -237,6 +255,7 @@ export class ChangeFeed<Stream extends WatchStream = WatchStream> implements Wat
     this.#wait.stop(error);
     this.#leave?.();
     this.#disconnect();
+    this.#closeSlow();
   }
 
   #disconnect(failure?: NoriError): void {
@@ -248,17 +267,19 @@ export class ChangeFeed<Stream extends WatchStream = WatchStream> implements Wat
 
   /** Reads once. Returns the batch for the consumer, if there is one. */
   async #poll(): Promise<Batch | undefined> {
-    if (this.#stream === undefined && this.#failures > 1) {
+    if (this.#stream === undefined && this.#failures > 1 && !this.#slow?.hasResponded) {
       const { random } = this.#scope.clock;
       await this.#wait.sleep(backoffMs(this.#failures - 1, RECONNECT_MIN_MS, RECONNECT_MAX_MS, random));
     }
     if (this.#wait.error !== undefined) throw this.#wait.error;
     try {
       if (this.#stream === undefined) this.#lag.reset();
+      if (this.#slow?.hasResponded) this.#returnTo(this.#slow);
       this.#stream ??= this.#open({ ...this.#request, cursor: this.#cursor }, this.#previous);
       const message = await this.#wait.for(this.#lag.wait(this.#read(this.#stream)));
       if (message === undefined) return undefined;
       const response = decodeWatchResponse(message);
+      this.#closeSlow();
       const batch = this.#accept(toBatch(response, this.#request), response.noQuorum);
       const stream = this.#stream;
       if (!batch?.synced || !stream || !this.#lag.mayBeBehind || !(await this.#hasMore(stream))) return batch;
@@ -301,13 +322,46 @@ export class ChangeFeed<Stream extends WatchStream = WatchStream> implements Wat
   #read(stream: Stream): Promise<Uint8Array | undefined> {
     const silenceMs = this.#silenceMs;
     return new Promise((resolve, reject) => {
-      (this.#ahead ?? stream.read()).then(resolve, reject);
+      const read = this.#ahead ?? stream.read();
+      read.then(resolve, reject);
+      this.#abandonRead = this.#slow && resolve;
       this.#ahead = undefined;
       this.#afterSilence(silenceMs, () => {
         this.#timeouts++;
+        if (this.#status === undefined && this.#slow === undefined) this.#keep({ stream, read, hasResponded: false });
         reject(new NoriError('DEADLINE_EXCEEDED', `The node was silent for ${silenceMs} ms`));
       });
     });
+  }
+
+  /** Sets the current stream aside without closing it. */
+  #keep(slow: SlowStream<Stream>): void {
+    this.#slow = slow;
+    this.#previous = slow.stream;
+    this.#stream = undefined;
+    slow.stream.onSlow?.();
+    const onResponse = (): void => {
+      if (this.#slow !== slow) return;
+      slow.hasResponded = true;
+      this.#abandonRead?.(undefined);
+      this.#wait.wake();
+    };
+    slow.read.then(onResponse, (error: unknown) => {
+      if (isPermanent(toFailure(error))) onResponse();
+      else if (this.#slow === slow) this.#closeSlow();
+    });
+  }
+
+  #returnTo({ stream, read }: SlowStream<Stream>): void {
+    this.#disconnect();
+    this.#slow = undefined;
+    this.#stream = stream;
+    this.#ahead = read;
+  }
+
+  #closeSlow(): void {
+    this.#slow?.stream.close();
+    this.#slow = undefined;
   }
 
   #accept(batch: Batch, noQuorum = false): Batch | undefined {
@@ -352,7 +406,7 @@ export class ChangeFeed<Stream extends WatchStream = WatchStream> implements Wat
       return undefined;
     }
     if (code === 'COMPACTED' && this.#policy.reloads) this.#cursor = '';
-    else if (!isTransient(code) && code !== 'CLUSTER_MISMATCH') throw failure;
+    else if (isPermanent(failure)) throw failure;
     const nowMs = this.#scope.clock.now();
     if (mismatch === undefined) this.#foreignSinceMs = undefined;
     // The first failure may be followed by a pause of the consumer, during which the feed tries no other node.

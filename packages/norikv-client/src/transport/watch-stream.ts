@@ -64,6 +64,10 @@ export class GrpcWatchStream implements WatchStream {
     if (this.#error === undefined) this.#synced.add(this);
   }
 
+  onSlow(): void {
+    this.#connection?.retire();
+  }
+
   /** Fails the stream, and keeps further ones off its connection. */
   leave(why: string): void {
     this.#connection?.retire();

@@ -59,6 +59,10 @@ export class FetchWatchStream implements WatchStream {
     if (!this.#isClosed) this.#endpoint.watches.add(this);
   }
 
+  onSlow(): void {
+    this.#context.endpoints.demote(this.#endpoint);
+  }
+
   leaveFrozen(): void {
     this.#endpoint.watches.delete(this);
     try {

@@ -1,4 +1,5 @@
-import { expect, test } from 'vitest';
+import { encodeWatchResponse } from 'norikv-protocol';
+import { describe, expect, test } from 'vitest';
 import { NoriError } from '../../src/common/errors.js';
 import type { ChangeOrExpiry, ExpiryWatchOptions, WatchBatch } from '../../src/index.js';
 import { change, ScriptedClient, utf8, VERSION } from '../support/scripted-client.js';
@@ -198,4 +199,46 @@ test.each<[object, RegExp]>([
   [{ key: 'a', progressIntervalMs: 199 }, /progressIntervalMs is 199/],
 ])('rejects invalid options at once: %#', (options, message) => {
   expect(() => new ScriptedClient().watch(options)).toThrow(message);
+});
+
+describe('a stream whose first response is slow', () => {
+  const response = (cursor: string): Uint8Array => encodeWatchResponse({ ...INTERRUPTED, synced: true, cursor });
+  const hedged = async () => {
+    const watch = consume();
+    await watch.client.advance(4_000);
+    const open = (): number[] => watch.client.streams.flatMap(({ isClosed }, index) => (isClosed ? [] : [index]));
+    expect(open()).toEqual([0, 1]);
+    return { ...watch, open, streams: watch.client.streams };
+  };
+
+  test.each([[0], [1], [0, 1], [1, 0]])('races another, and only one delivers (%#)', async (...order) => {
+    const { client, streams, batches, open } = await hedged();
+    for (const index of order) streams[index]!.push(response(`from ${index}`));
+    await client.send({ cursor: 'next' });
+    expect(open()).toEqual([order[0]]);
+    expect(batches.map(({ cursor }) => cursor)).toEqual([`from ${order[0]}`, 'next']);
+  });
+
+  test('ends the backoff after the other has failed', async () => {
+    const { client, streams, batches } = await hedged();
+    await client.fail('RESOURCE_EXHAUSTED');
+    streams[0]!.push(response('a'));
+    await client.advance();
+    expect(batches).toMatchObject([{ cursor: 'a' }]);
+  });
+
+  test('leaves the other alone if it is lost', async () => {
+    const { client, streams, open } = await hedged();
+    streams[0]!.push(new NoriError('UNAVAILABLE', 'lost'));
+    await client.advance();
+    expect(open()).toEqual([1]);
+  });
+
+  test.each(['COMPACTED', 'DEADLINE_EXCEEDED'])('is closed with the others by %s', async (code) => {
+    const { client, streams, ended, open } = await hedged();
+    if (code === 'COMPACTED') streams[0]!.push(new NoriError(code, 'too old'));
+    await client.advance(6_000);
+    expect(await ended).toMatchObject({ code });
+    expect([open(), client.clock.pending]).toEqual([[], 0]);
+  });
 });

@@ -1,12 +1,13 @@
 // The web client's stream of a watch, on scripted HTTP responses.
 import { fromBinary } from '@bufbuild/protobuf';
 import { encodeWatchResponse, frameMessage, MESSAGE_PREFIX_BYTES, WatchRequestSchema } from 'norikv-protocol';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { NoriClient } from '../../src/web.js';
 import { FakeWeb, refusal } from '../support/fake-web.js';
 import { change, utf8 } from '../support/scripted-client.js';
+import { timed } from './timed.js';
 
-type Serve = (url: string, body: Uint8Array) => Response;
+type Serve = (url: string, body: Uint8Array) => Response | Promise<Response>;
 
 /** `serve` handles transactions and watches. */
 const connect = async (serve: Serve, endpoints = 'https://a.example'): Promise<NoriClient> => {
@@ -66,4 +67,16 @@ test('the plain 404 of an older node is UNIMPLEMENTED', async () => {
   for (const call of [() => db.txn({ reads: ['a'] }), () => db.lock('a'), () => db.watch({ key: 'a' }).next()]) {
     await expect(call()).rejects.toMatchObject({ code: 'UNIMPLEMENTED' });
   }
+});
+
+test('starts although every first response takes most of the timeout', async () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const urls = new Set<string>();
+  const db = await connect((url) => {
+    urls.add(url);
+    return new Promise((resolve) => setTimeout(() => resolve(stream([batch('a')], 100)), 50_000));
+  }, 'https://a.example,https://b.example');
+  expect(await timed(db.watch({ prefix: '' }).next())).toMatchObject({ code: 'OK' });
+  expect(urls.size).toBe(2);
 });

@@ -97,6 +97,14 @@ func (pool *watchPool) release(connection *watchConnection, retires bool) {
 	}
 }
 
+// retire keeps further watches off a connection that is in use.
+func (pool *watchPool) retire(connection *watchConnection) {
+	pool.mu.Lock()
+	defer pool.mu.Unlock()
+	connection.isRetired = true
+	pool.connections = slices.DeleteFunc(pool.connections, func(c *watchConnection) bool { return c == connection })
+}
+
 // retireAll keeps further watches off the present connections. It does not block.
 func (pool *watchPool) retireAll() {
 	pool.mu.Lock()

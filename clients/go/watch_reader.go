@@ -62,6 +62,16 @@ func readWatch(ctx context.Context, stream grpc.ClientStream, received *atomic.I
 	return &watchReader{ctx: ctx, reads: reads}
 }
 
+// peek waits for the first response, and leaves it for next.
+func (r *watchReader) peek() error {
+	select {
+	case r.ahead = <-r.reads:
+		return r.ahead.err
+	case <-r.ctx.Done():
+		return r.ctx.Err()
+	}
+}
+
 func (r *watchReader) next() (*norikvpb.WatchResponse, error) {
 	read := r.ahead
 	if r.ahead = nil; read == nil {

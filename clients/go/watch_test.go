@@ -344,3 +344,39 @@ func TestRunningWatchEndsOnlyWhenItsClusterStaysReplaced(t *testing.T) {
 		}
 	})
 }
+
+// hedgedWatch starts a watch whose first stream stays silent until a second one is open.
+func (w *network) hedgedWatch() (<-chan watchStep, [2]*nodeWatch) {
+	steps := w.watch(w.Context(), w.connect(), WatchRequest{Keys: shardKeys, ProgressInterval: time.Second})
+	return steps, [2]*nodeWatch{w.nextWatch(), w.nextWatch()}
+}
+
+func TestSlowFirstStreamIsKeptUntilEitherResponds(t *testing.T) {
+	for winner := range 2 {
+		for _, otherFails := range []bool{false, true} {
+			simulate(t, twoNodes, func(w *network) {
+				steps, streams := w.hedgedWatch()
+				if otherFails {
+					streams[1-winner].fail(norikvpb.ErrorCode_ERROR_CODE_RESOURCE_EXHAUSTED)
+					synctest.Wait()
+				}
+				for _, cursor := range []string{"a", "b"} {
+					streams[winner].send(fmt.Sprintf("cursor: %q synced: true", cursor))
+					w.wantBatch(steps, WatchBatch{Cursor: cursor, Synced: true})
+				}
+				synctest.Wait()
+				if streams[1-winner].Context().Err() == nil {
+					w.Error("the other stream is still open")
+				}
+			})
+		}
+	}
+}
+
+func TestSlowFirstStreamReportsAPermanentError(t *testing.T) {
+	simulate(t, oneNode, func(w *network) {
+		steps, streams := w.hedgedWatch()
+		streams[0].fail(norikvpb.ErrorCode_ERROR_CODE_COMPACTED)
+		wantCode(w.T, (<-steps).err, ErrCompacted)
+	})
+}

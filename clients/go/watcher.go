@@ -11,7 +11,6 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
 	"github.com/norikv/norikv/clients/go/norikvpb"
@@ -41,6 +40,9 @@ var (
 //     stops the node, and that time does not count as silence.
 //  4. After a transient error, report the interruption, back off, and continue at step 1 with another node.
 //
+// Before the first batch, a silent node may be frozen or only busy, and the deadline leaves no time to start over. So
+// the first silent stream stays open beside the later ones, and the watcher continues with whichever responds first.
+//
 // Invariant: request.Cursor is the cursor of the last batch that was yielded, so a new stream neither skips nor repeats
 // a change.
 type watcher struct {
@@ -49,6 +51,8 @@ type watcher struct {
 	yield   func(WatchBatch, error) bool
 	// node is the pipeline of the latest stream's endpoint.
 	node *pipeline
+	// slow is the call that stays open although its first response is late, or nil.
+	slow *watchCall
 	// firstBatch ends the watch unless a batch arrives in time.
 	firstBatch *time.Timer
 	// last is the last batch that was yielded, without its changes. It is nil before the first.
@@ -72,6 +76,7 @@ func (w *watcher) run(ctx context.Context) error {
 	defer context.AfterFunc(c.lifetime, func() { end(errClosed) })()
 	w.firstBatch = time.AfterFunc(c.timeout, func() { end(errNoFirstBatch) })
 	defer w.firstBatch.Stop()
+	defer w.closeSlow()
 	for {
 		failure := w.stream(ctx)
 		if failure == nil {
@@ -93,7 +98,11 @@ func (w *watcher) run(ctx context.Context) error {
 			}
 		}
 		w.failures++
-		_ = c.sleep(ctx, max(failure.RetryAfter, backoffOf(w.failures, reconnectMin, reconnectMax)))
+		select {
+		case <-time.After(max(failure.RetryAfter, backoffOf(w.failures, reconnectMin, reconnectMax))):
+		case <-w.slow.whenSettled():
+		case <-ctx.Done():
+		}
 		if err := w.ending(ctx, failure); err != nil {
 			return err
 		}
@@ -117,52 +126,28 @@ func (w *watcher) ending(ctx context.Context, failure *Error) *Error {
 
 // stream delivers the responses of one stream. It returns why that has ended, or nil if the consumer has left its loop.
 func (w *watcher) stream(ctx context.Context) (failure *Error) {
-	cluster, failure := w.choose()
+	call, failure := w.connect(ctx)
 	if failure != nil {
 		return failure
 	}
-	connection, failure := w.node.watchPool.acquire(w.node)
-	if failure != nil {
-		return failure
+	defer func() { call.close(failure) }()
+	if call.err != nil {
+		return w.failureOf(call, call.err)
 	}
-	ctx, end := context.WithCancelCause(ctx)
-	defer func() {
-		end(nil)
-		retires := context.Cause(ctx) == errSilent || failure != nil && (failure.Code == ErrQuorumUnavailable ||
-			failure.Code == ErrUnavailable && time.Since(connection.openedAt) >= settledAfter)
-		w.node.watchPool.release(connection, retires)
-	}()
-	silence := silentIntervals * time.Duration(w.request.ProgressIntervalMs) * time.Millisecond
-	doublings := min(w.timeouts, doublingsMax)
-	timer := time.AfterFunc(silence<<doublings, func() { end(errSilent) })
+	w.closeSlow()
+	silence, doublings := w.silence(), min(w.timeouts, doublingsMax)
+	timer := time.AfterFunc(silence<<doublings, func() { call.end(errSilent) })
 	defer timer.Stop()
-	// A frozen node must not use up the time for the first batch. One that is only busy still sends something.
-	before := connection.received.Load()
-	patience := min(connectTimeout, w.client.timeout/3)
-	if len(w.client.endpoints) == 1 {
-		patience = w.client.timeout / 2
-	}
-	opening := time.AfterFunc(patience<<doublings, func() {
-		if connection.received.Load() == before {
-			end(errSilent)
-		}
-	})
-	stream, err := w.open(ctx, connection.ClientConn, cluster)
-	opening.Stop()
-	if err != nil {
-		return w.failureOf(ctx, err)
-	}
-	reader := readWatch(ctx, stream, connection.received)
 	isRegistered := false
 	defer w.register(nil)
 	var partialSince time.Time
 	for {
 		timer.Reset(silence << doublings)
-		response, err := reader.next()
+		response, err := call.reader.next()
 		timer.Stop()
 		// gRPC returns buffered responses even after a cancellation.
-		if err = cmp.Or(err, ctx.Err(), w.client.lifetime.Err()); err != nil {
-			return w.failureOf(ctx, err)
+		if err = cmp.Or(err, call.ctx.Err(), w.client.lifetime.Err()); err != nil {
+			return w.failureOf(call, err)
 		}
 		if w.request.Expiries && !response.Expiries {
 			message := fmt.Sprintf("The node at %s does not support expiry events; upgrade all nodes", w.node.address)
@@ -171,7 +156,7 @@ func (w *watcher) stream(ctx context.Context) (failure *Error) {
 		batch, failure := batchOf(response, w.request.Expiries)
 		if batch.Synced && !isRegistered {
 			isRegistered = true
-			w.register(end)
+			w.register(call.end)
 		}
 		if failure != nil || !w.received(batch) {
 			return failure
@@ -245,21 +230,9 @@ func (w *watcher) choose() (clusterID, *Error) {
 	return "", &Error{Code: ErrUnavailable, Message: "No node is reachable (" + c.reasons() + ")", unreachable: true}
 }
 
-// open sends the request and waits for the response headers, which a node sends with its first response.
-func (w *watcher) open(ctx context.Context, connection *grpc.ClientConn, cluster clusterID) (grpc.ClientStream, error) {
-	ctx, err := w.client.security.authorize(ctx)
-	if err != nil {
-		return nil, err
-	}
-	ctx = metadata.AppendToOutgoingContext(ctx, clusterHeader, cluster.String())
-	stream, err := connection.NewStream(ctx, watchDesc, "/norikv.v1.Kv/Watch")
-	if err != nil {
-		return nil, err
-	}
-	// RecvMsg reports why either has failed.
-	_ = stream.SendMsg(w.request)
-	_, _ = stream.Header()
-	return stream, nil
+// silence is how long a stream may send nothing, before any doubling.
+func (w *watcher) silence() time.Duration {
+	return silentIntervals * time.Duration(w.request.ProgressIntervalMs) * time.Millisecond
 }
 
 // received delivers a batch unless it says nothing new. It returns false if the consumer has left its loop.
@@ -286,14 +259,10 @@ func (w *watcher) deliver(batch WatchBatch) bool {
 }
 
 // failureOf converts the error that has ended a stream.
-func (w *watcher) failureOf(ctx context.Context, err error) *Error {
-	lost := func(reason error) *Error {
-		message := fmt.Sprintf("The stream from %s ended: %v", w.node.address, reason)
-		return &Error{Code: ErrUnavailable, Message: message}
-	}
-	if ctx.Err() != nil {
+func (w *watcher) failureOf(call *watchCall, err error) *Error {
+	if call.ctx.Err() != nil {
 		w.timeouts++
-		return lost(errSilent)
+		return call.lost(errSilent)
 	}
 	if failure, ok := errors.AsType[*Error](err); ok {
 		return failure
@@ -309,12 +278,12 @@ func (w *watcher) failureOf(ctx context.Context, err error) *Error {
 	}
 	switch reported.Code() {
 	case codes.Unimplemented:
-		message := fmt.Sprintf("The node at %s does not support watches; upgrade all nodes", w.node.address)
+		message := fmt.Sprintf("The node at %s does not support watches; upgrade all nodes", call.node.address)
 		return &Error{Code: ErrUnimplemented, Message: message}
 	case codes.PermissionDenied:
 		return &Error{Code: ErrPermissionDenied, Message: reported.Message()}
 	case codes.InvalidArgument:
 		return invalid("%s", reported.Message())
 	}
-	return lost(w.node.reasonOf(ctx, err))
+	return call.lost(call.node.reasonOf(call.ctx, err))
 }

@@ -40,6 +40,12 @@ class Stream:
     def read(self) -> Optional[bytes]:
         return self.responses.pop(0) if self.responses else None
 
+    def has_response(self) -> bool:
+        return bool(self.responses)
+
+    def retire(self) -> None:
+        pass
+
     def failure(self) -> Optional[norikv.NoriError]:
         return self.ending
 
@@ -141,6 +147,27 @@ class FeedTest(TaskTest):
         self.start()
         self.run_for(10.1)
         self.assertRaisesRegex(norikv.DeadlineExceededError, "n1: no response for 6 s", self.feed.take)
+        self.assertTrue(all(stream.is_closed for stream in self.opened))
+
+    def test_a_slow_first_stream_is_kept_until_either_responds(self) -> None:
+        for winner, other_fails in ((0, False), (0, True), (1, False), (1, True)):
+            with self.subTest(winner=winner, other_fails=other_fails):
+                self.setUp()
+                self.start()
+                self.run_for(6)
+                if other_fails:
+                    self.opened[1 - winner].fail("RESOURCE_EXHAUSTED")
+                    self.run_for()
+                for cursor in "ab":
+                    self.opened[winner].send(cursor=cursor, synced=True)
+                    self.assertEqual(self.batches(), [([], cursor, True, False)])
+                self.assertEqual([stream for stream in self.opened if not stream.is_closed], [self.opened[winner]])
+
+    def test_a_slow_first_stream_reports_a_permanent_error(self) -> None:
+        slow = self.start()
+        self.run_for(6)
+        slow.fail("COMPACTED")
+        self.assertRaises(norikv.CompactedError, self.batches)
         self.assertTrue(all(stream.is_closed for stream in self.opened))
 
     def test_a_token_that_is_rejected_twice_fails_the_watch(self) -> None:

@@ -35,12 +35,23 @@ class _Queued(NamedTuple):
     """The number of interruptions before it."""
 
 
+class _Slow(NamedTuple):
+    """A stream that stays open although its first response is late."""
+
+    stream: WatchStream
+    address: str
+    cluster_id: Optional[str]
+
+
 class Feed(Task):
     """Supplies the batches of one watch.
 
     1. Connect to a node other than the last one, with the cursor of the last batch.
     2. Read a response whenever the queue has room, and queue it unless it says nothing new.
     3. If the stream ends or is silent, queue one batch that is not synced, back off, and connect again.
+
+    Before the first batch, a silent node may be frozen or only busy, and the deadline leaves no time to start over. So
+    the first silent stream stays open beside the later ones, and the feed continues with whichever responds first.
 
     Invariants:
 
@@ -65,6 +76,7 @@ class Feed(Task):
         self._last: Optional[WatchBatch] = None
         """The latest batch, without its changes and ``reset``."""
         self._last_failure: Optional[NoriError] = None
+        self._slow: Optional[_Slow] = None
         self._tried: list[str] = []
         """The address of the last response, and those tried since."""
         self._failures = self._silences = self._quick_moves = 0
@@ -115,17 +127,39 @@ class Feed(Task):
         self._deadline = self.scheduler.clock() + self._timeout
         attempts = self._attempts()
         try:
-            for due in attempts:
+            while True:
+                if (slow := self._poll_slow()) is not None:
+                    attempts.close()
+                    attempts, self._slow = self._attempts(slow), None
+                due = next(attempts)
                 if self.scheduler.clock() >= self._deadline:
                     cause = "" if self._last_failure is None else f" ({self._last_failure})"
                     raise self._streams.timed_out(self._timeout, f"the watch has not started{cause}")
                 yield min(due, self._deadline)
         finally:
             attempts.close()
+            self._close_slow()
 
-    def _attempts(self) -> Steps:
+    def _poll_slow(self) -> Optional[_Slow]:
+        """Returns the slow stream once it has a response or a permanent error. Closes it if it is lost."""
+        slow = self._slow
+        if slow is None or slow.stream.has_response():
+            return slow
+        if (failure := slow.stream.failure()) is None:
+            return None
+        if failure.code in RETRYABLE:
+            self._close_slow()
+        return self._slow
+
+    def _close_slow(self) -> None:
+        if self._slow is not None:
+            self._slow.stream.close()
+            self._slow = None
+
+    def _attempts(self, slow: Optional[_Slow] = None) -> Steps:
         while True:
-            failure = yield from self._attempt()
+            failure = yield from (self._attempt() if slow is None else self._use(*slow))
+            slow = None
             if self._is_final(failure):
                 raise copy_error(failure)
             if self._failures == 0:
@@ -156,15 +190,24 @@ class Feed(Task):
             return error("UNAVAILABLE", "no node is reachable")
         # An endpoint that has not been tried, or else the one that was tried longest ago.
         address = min(addresses, key=lambda each: self._tried.index(each) if each in self._tried else -1)
-        self._tried = [*(each for each in self._tried if each != address), address]
         stream = self._streams.open(address, self._request.SerializeToString(), preparation, self.wake)
-        try:
-            return (yield from self._read(stream))
-        finally:
-            stream.close()
+        return (yield from self._use(stream, address, self._streams.cluster_id))
 
-    def _read(self, stream: WatchStream) -> Generator[float, None, NoriError]:
-        cluster_id = self._streams.cluster_id
+    def _use(self, stream: WatchStream, address: str, cluster_id: Optional[str]) -> Generator[float, None, NoriError]:
+        self._tried = [*(each for each in self._tried if each != address), address]
+        try:
+            return (yield from self._read(stream, cluster_id))
+        finally:
+            if self._slow is None or self._slow.stream is not stream:
+                stream.close()
+
+    def _note_silence(self, stream: WatchStream, cluster_id: Optional[str]) -> None:
+        self._silences += 1
+        stream.retire()
+        if self._last is None and self._slow is None:
+            self._slow = _Slow(stream, self._tried[-1], cluster_id)
+
+    def _read(self, stream: WatchStream, cluster_id: Optional[str]) -> Generator[float, None, NoriError]:
         # After reading has stalled, gRPC and the node hold responses of unknown age. Their `synced` does not count
         # until reading has continued for a while.
         trusted_at: Optional[float] = None
@@ -189,8 +232,7 @@ class Feed(Task):
                     stream.close(retires=True)
                     return error("UNAVAILABLE", f"{self._tried[-1]}: the node is frozen, or returns no results")
                 if self.scheduler.clock() >= lost_at:
-                    self._silences += 1
-                    stream.close(retires=True)
+                    self._note_silence(stream, cluster_id)
                     return error("UNAVAILABLE", f"{self._tried[-1]}: no response for {silence:g} s")
                 if trusted_at is not None and self.scheduler.clock() >= trusted_at:
                     trusted_at = None
@@ -229,6 +271,7 @@ class Feed(Task):
             return False
 
     def _accept(self, batch: WatchBatch, size: int) -> None:
+        self._close_slow()
         self._deadline, self._failures, self._last_failure, self._tried = math.inf, 0, None, self._tried[-1:]
         self._mismatch_since = math.inf
         if batch.synced:

@@ -205,6 +205,13 @@ class WatchStream:
             _receive(self._call, self._received)
         return response
 
+    def has_response(self) -> bool:
+        return self._response is not None
+
+    def retire(self) -> None:
+        """Keeps further streams off its connection."""
+        self.link.is_retired = True
+
     def _received(self, response: bytes) -> None:
         self._response = response
         self.wake()

@@ -97,6 +97,49 @@ final class WatchTest {
     }
   }
 
+  private record Hedged(Watcher watcher, Feed first, Feed second) {
+    static Hedged open(NoriClient db, ScriptedNode node) {
+      var timer = new VirtualTimer(db);
+      Watcher watcher = db.watch().key("key").progressInterval(Duration.ofSeconds(1)).open(timer);
+      Feed first = node.nextFeed();
+      timer.runTask(Duration.ofSeconds(3));
+      var hedged = new Hedged(watcher, first, node.nextFeed());
+      check(!first.stream().isCancelled(), "the first call stays open");
+      return hedged;
+    }
+
+    void expectFrom(Feed feed) {
+      for (String cursor : List.of("a", "b")) {
+        feed.send(cursor);
+        expect(watcher, cursor, true);
+      }
+    }
+  }
+
+  static void aSlowFirstCallIsKeptUntilEitherResponds(ScriptedNode node) {
+    try (NoriClient db = builder(node).connect()) {
+      Hedged hedged = Hedged.open(db, node);
+      hedged.expectFrom(hedged.first);
+      eventually("the second call is cancelled", hedged.second.stream()::isCancelled);
+
+      hedged = Hedged.open(db, node);
+      hedged.expectFrom(hedged.second);
+      eventually("the first call is cancelled", hedged.first.stream()::isCancelled);
+
+      hedged = Hedged.open(db, node);
+      hedged.first.fail(Code.UNAVAILABLE);
+      hedged.expectFrom(hedged.second);
+
+      hedged = Hedged.open(db, node);
+      hedged.first.fail(Code.COMPACTED);
+      fails(Code.COMPACTED, hedged.watcher::next);
+
+      hedged = Hedged.open(db, node);
+      hedged.watcher.close();
+      eventually("closing cancels the first call", hedged.first.stream()::isCancelled);
+    }
+  }
+
   static void aNewWatchLeavesAFrozenNode(ScriptedNode one, ScriptedNode two) {
     try (NoriClient db = builder(one, two).connect()) {
       var frozen = new AtomicReference<ScriptedNode>();

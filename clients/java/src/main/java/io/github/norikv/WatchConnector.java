@@ -151,7 +151,7 @@ final class WatchConnector {
   /** Three silent progress intervals can be longer than the deadline of the first batch. */
   private void leaveIfUnhealthy(WatchStream stream) {
     if (dispatcher.nodes.shouldLeave(stream.node)) {
-      stream.interrupt(new NoriException(Code.UNAVAILABLE, stream.node + " is frozen or not ready", null));
+      stream.leaveSilent(new NoriException(Code.UNAVAILABLE, stream.node + " is frozen or not ready", null));
     }
   }
 

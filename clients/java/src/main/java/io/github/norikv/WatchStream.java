@@ -22,6 +22,9 @@ import org.jspecify.annotations.Nullable;
  * that is not synced, backs off, and connects again.
  * </ol>
  *
+ * <p>Before the first batch, a silent node may be frozen or only busy, and the deadline leaves no time to start over.
+ * So the first silent call stays open beside the later ones, and the stream continues with whichever responds first.
+ *
  * <p>Invariants:
  *
  * <ul>
@@ -56,6 +59,8 @@ final class WatchStream {
   private @Nullable WatchResponse position;
   /** Null between calls. */
   private @Nullable Call call;
+  /** The call that stays open although its first response is late. */
+  private @Nullable Call slow;
   private Timer.Task silenceCheck = Timer.Task.NONE;
   private long firstBatchDeadline;
   private long clusterGoneSince = NEVER;
@@ -208,6 +213,29 @@ final class WatchStream {
         || isPartial && now - call.partialSince > silenceMax();
   }
 
+  /** Prepares the next call. The current one stays open if the first batch may still come from it. */
+  void leaveSilent(NoriException reason) {
+    if (position == null && slow == null) {
+      slow = call;
+      call = null;
+    }
+    interrupt(reason);
+  }
+
+  private void returnToSlow() {
+    endCall();
+    call = slow;
+    slow = null;
+    node = call.channel.node;
+    checkSilenceIn(silenceMax());
+  }
+
+  private void endSlow() {
+    Call ended = slow;
+    slow = null;
+    if (ended != null) ended.cancel();
+  }
+
   /** Ends the current call, and either the watch too or prepares the next call. */
   void interrupt(NoriException reason) {
     // A rejected token is fetched once more before it counts.
@@ -235,6 +263,7 @@ final class WatchStream {
   private void end() {
     hasEnded = true;
     endCall();
+    endSlow();
     dispatcher.removeCloseListener(onClientClose);
   }
 
@@ -245,8 +274,7 @@ final class WatchStream {
     if (call == null) return;
     Call ended = call;
     call = null;
-    ended.grpc.cancel("The watch has left this call", null);
-    dispatcher.watches.release(ended.channel);
+    ended.cancel();
   }
 
   /** Doubles with each timeout, so that a large response can cross a slow link. */
@@ -272,7 +300,7 @@ final class WatchStream {
       timeouts++;
       // The connection may be dead although its node is not.
       call.channel.isRetired = true;
-      interrupt(NoriException.timedOut("no response from " + node));
+      leaveSilent(NoriException.timedOut("no response from " + node));
     }, delay);
   }
 
@@ -289,6 +317,11 @@ final class WatchStream {
       grpc = channel.grpc.newCall(KvGrpc.getWatchMethod(), CallOptions.DEFAULT);
     }
 
+    void cancel() {
+      grpc.cancel("The watch has left this call", null);
+      dispatcher.watches.release(channel);
+    }
+
     void requestResponse() {
       if (isRequested) return;
       isRequested = true;
@@ -298,7 +331,9 @@ final class WatchStream {
 
     @Override
     public void onMessage(WatchResponse response) {
+      if (slow == this) returnToSlow();
       if (call != this) return;
+      endSlow();
       isRequested = false;
       try {
         received(response);
@@ -309,22 +344,28 @@ final class WatchStream {
 
     @Override
     public void onClose(Status status, Metadata trailers) {
-      if (call != this) return;
+      if (call != this && slow != this) return;
+      NoriException reason = noteEnd(status, trailers);
+      if (slow == this && !RetryPolicy.isTransient(reason.code())) returnToSlow();
+      if (call == this) interrupt(reason);
+      else endSlow();
+    }
+
+    /** Returns why the call has ended, and retires a channel that may be the cause. */
+    private NoriException noteEnd(Status status, Metadata trailers) {
       var failure = status.asException(trailers);
       NoriException fromNode = NoriException.fromNode(failure).orElse(null);
       if (fromNode != null) {
         // Behind a load balancer, a new connection may reach another node.
         boolean isRefusal = fromNode.code() == Code.UNAVAILABLE || fromNode.code() == Code.QUORUM_UNAVAILABLE;
         channel.isRetired |= isRefusal && Time.now() - channel.openedAt >= SETTLED;
-        interrupt(fromNode);
-        return;
+        return fromNode;
       }
       // gRPC would delay the next call on this channel with a backoff of its own.
       channel.isRetired = true;
       var lost = NoriException.ofTransport(failure);
       // This covers a clean end of the stream, and a reset or a truncated response.
-      interrupt(lost.code() == Code.INTERNAL ? lost.as(Code.UNAVAILABLE, "The stream ended: " + lost.getMessage())
-          : lost);
+      return lost.code() == Code.INTERNAL ? lost.as(Code.UNAVAILABLE, "The stream ended: " + lost.getMessage()) : lost;
     }
   }
 }

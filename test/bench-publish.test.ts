@@ -1,7 +1,7 @@
 // What the benchmark page may show, and how it computes its ratios.
 import { expect, test } from 'vitest';
 import { collect } from '../bench/src/publish/collect.mjs';
-import { benchmarkBlocks, readmeBlocks, resultOf } from '../bench/src/publish/pages.mjs';
+import { benchmarkBlocks, charts, readmeBlocks, resultOf } from '../bench/src/publish/pages.mjs';
 import { ROWS } from '../bench/src/publish/rows.mjs';
 import { TARGETS } from '../bench/src/suites/targets.mjs';
 import { TARGETS as CHECKED } from '../packages/norikv-server/src/cli/bench/targets.js';
@@ -123,6 +123,27 @@ test('the rows of nori-raft may come from another processor, which the page name
   const log = { suite: 'raft', id: 'log', variants: ['nori'], runs: { nori: [{ lastMib: 32 }] } };
   const next = collect(published, [{ ...record, ...log, machine: { ...machine, processor: 'Other' } }]).published;
   expect(benchmarkBlocks(next).setup).toMatch(/another\sprocessor\s.*Other/s);
+});
+
+test('a collapse under overload is published from its own processor, at the load that was really offered', () => {
+  const figures = ROWS.filter(({ suite }) => suite === 'overload').map(({ figure }) => [figure, 0]);
+  const collapse = { '4-offered': 3, '4-failedPercent': 100, '4-unknownPercent': 25, '4-bystanderP99Ms': 2000 };
+  const results = [{ ...Object.fromEntries(figures), capacity: 900, ...collapse }];
+  const overload = { suite: 'overload', id: 'puts', runs: { nori: results, etcd: results } };
+  const next = collect(published, [{ ...record, ...overload, machine: { ...machine, processor: 'Other' } }]);
+  expect(next.refused).toEqual({});
+  const blocks = benchmarkBlocks(next.published);
+  expect(blocks.overload).toContain('| etcd | 4 | 3.00 | 0.00 | 100.0 % | 25.0 % | 0.0 ms | 2000.0 ms | 0.0 % |');
+  expect(blocks.setup.replaceAll('\n', ' ')).toContain('Overload ran on another processor (Other).');
+  const svg = charts(next.published)['overload.svg'];
+  expect(svg.match(/<circle cx="\d+" cy="\d+"/g)).toHaveLength(20);
+  expect(svg).not.toContain('>4</text>');
+});
+
+test('the overload section has no chart without a result', () => {
+  const { 'overload-capacity': _, ...samples } = published.samples;
+  expect(benchmarkBlocks({ ...published, samples }).overload).toContain('No result is published');
+  expect(Object.keys(charts({ ...published, samples }))).not.toContain('overload.svg');
 });
 
 test('the page has the targets that `norikv bench --targets` checks', () => {

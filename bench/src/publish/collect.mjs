@@ -17,6 +17,8 @@ import { ROWS, TABLES } from './rows.mjs';
 /** Options that change how long a workload is measured, but not what is measured. */
 const TIMING = ['rounds', 'loads', 'windowMs', 'warmupMs', 'durationS', 'warmupS', 'settleS'];
 const PEERS = [...Object.values(TABLES).flatMap(({ peers }) => peers), MANY_GROUPS];
+/** By suite, the sections that no other table is compared with, and that can therefore name their own processor. */
+export const OWN_PROCESSOR = { overload: 'Overload', raft: 'Embedded Raft' };
 
 /** @type {(row: import('./rows.mjs').Row, record: any) => string[]} The first is saved as `nori`. */
 const storesOf = (row, { variants }) =>
@@ -32,7 +34,9 @@ const objectionTo = (row, record, published) => {
   if (baseline.busyPercent > BUSY_PERCENT_MAX) return 'the machine was busy';
   if (machine.date < (published.sources?.[row.id] ?? published.machine).date) return 'they are newer';
   for (const store of storesOf(row, record)) {
-    if (!(store in runs && samplesOf(row, runs[store]).every((sample) => sample > 0)))
+    if (
+      !(store in runs && samplesOf(row, runs[store]).every((sample) => sample > 0 || (row.canBeZero && sample === 0)))
+    )
       return `${store} was not measured`;
     if (runs[store].some(({ errors = {} }) => Object.keys(errors).length > 0)) return `operations of ${store} failed`;
   }
@@ -71,8 +75,7 @@ export const collect = (old, records) => {
   }
   const common = commonOf(published);
   for (const [row, record] of taken) {
-    // No other table is compared with those of nori-raft, so they name their own processor.
-    const own = row.suite === 'raft' ? { processor: record.machine.processor } : {};
+    const own = row.suite in OWN_PROCESSOR ? { processor: record.machine.processor } : {};
     for (const [name, value] of Object.entries(commonOf(record))) {
       if (common[name] === value || name in own) continue;
       throw new Error(`${row.id} ran with ${name} ${value}, unlike other rows; measure all rows with one setup`);

@@ -6,6 +6,8 @@ import { MANY_GROUPS } from '../runner/peers.mjs';
 import { grid } from '../runner/report.mjs';
 import { NODES, TARGETS } from '../suites/targets.mjs';
 import { ratioChart } from './chart.mjs';
+import { OWN_PROCESSOR } from './collect.mjs';
+import { hasOverload, overloadBlock, overloadChart } from './overload.mjs';
 import { RAFT_SIZE_ROWS, ROWS, TABLES, TARGET_ROWS } from './rows.mjs';
 import { RUNS } from './runs.mjs';
 
@@ -156,14 +158,17 @@ const setupOf = (published) => {
   }
   const rows = [...runs].map(([run, syncs]) => [...run.split('\n'), `${median(syncs).toPrecision(2)} ms`]);
   const programs = PROGRAMS.filter((name) => name in versions);
-  const processors = new Set(measuredRows(published).map((row) => sourceOf(published, row).processor));
-  const others = [...processors].filter((processor) => processor !== machine.processor);
-  const exception = others.length === 0 ? '' : ` Embedded Raft ran on another processor (${others.join('; ')}).`;
+  const exceptions = Object.entries(OWN_PROCESSOR).map(([suite, section]) => {
+    const own = measuredRows(published).filter((row) => row.suite === suite);
+    const processors = new Set(own.map((row) => sourceOf(published, row).processor));
+    const others = [...processors].filter((processor) => processor !== machine.processor);
+    return others.length === 0 ? '' : ` ${section} ran on another processor (${others.join('; ')}).`;
+  });
   const text =
     `The machine had ${machine.cores} cores (${machine.processor}) and ${machine.memoryGiB} GiB. The peers were ` +
     `${programs.map((name) => `${name} ${versions[name]}`).join(', ')}.`;
   const head = ['Commit', "NoriKV's settings", 'Date', 'Kernel', 'Node.js', 'Synced 1 KiB append'];
-  return `${wrapped(text + exception)}\n\n${grid(head, rows)}`;
+  return `${wrapped(text + exceptions.join(''))}\n\n${grid(head, rows)}`;
 };
 
 /** @type {(published: Published) => string} */
@@ -219,6 +224,7 @@ export const benchmarkBlocks = (published) => ({
   ...Object.fromEntries(Object.keys(TABLES).map((name) => [name, tableOf(published, name)])),
   groups: manyGroupsOf(published),
   'raft-sizes': raftSizesOf(published),
+  overload: hasOverload(published) ? overloadBlock(published) : unpublished('overload'),
   projection: projectionOf(published),
   ...targetBlocks(published),
 });
@@ -263,5 +269,6 @@ export const charts = (published) => {
       barsOf('cluster', 'transactions', 'ycsb'),
     ),
     'storage.svg': ratioChart("nori-lsm's advantage over the better of LevelDB and LMDB", barsOf('storage')),
+    ...(hasOverload(published) && { 'overload.svg': overloadChart(published) }),
   };
 };

@@ -1,6 +1,7 @@
 // The rows of bench/README.md: their text, and the workloads that measure them.
 import { fineMilliseconds, mebibytes, microseconds, milliseconds, percent, rate, seconds, times } from '../figures.mjs';
 import { HASHICORP } from '../raft/members.mjs';
+import { overload } from '../suites/overload.mjs';
 import { TARGETS } from '../suites/targets.mjs';
 import { scanRateWhen } from '../suites/ycsb.mjs';
 
@@ -178,5 +179,17 @@ export const TARGET_ROWS = TARGETS.flatMap(({ id }) =>
   })),
 );
 
+/** @type {(Source & { id: string, canBeZero: boolean })[]} The points of the overload curves. */
+const OVERLOAD_ROWS = overload.workloads[0].rows.map(({ figure }) => ({
+  id: `overload-${figure}`,
+  ...from('overload', 'puts', figure),
+  canBeZero: true,
+}));
+
 /** @type {(Source & { id: string })[]} Everything that published.json holds. */
-export const ROWS = [...Object.values(TABLES).flatMap(({ rows }) => rows), ...RAFT_SIZE_ROWS, ...TARGET_ROWS];
+export const ROWS = [
+  ...Object.values(TABLES).flatMap(({ rows }) => rows),
+  ...RAFT_SIZE_ROWS,
+  ...TARGET_ROWS,
+  ...OVERLOAD_ROWS,
+];

@@ -18,6 +18,7 @@ export const RUNS = {
   ],
   ycsb: ['ycsb scan-small load get scan scan-rate a b e --duration-s 3 --warmup-s 8'],
   'one-node': ['cluster one-put-64 one-get-64 --duration-s 4 --warmup-s 3', 'grpc go-put-64 go-get-64'],
+  overload: ['overload'],
   compression: ['compression --rounds 4'],
   'disk-reads': ['disk-reads'],
   targets: ['targets --rounds 5'],

@@ -11,6 +11,7 @@ import { encryption } from './encryption.mjs';
 import { everyday } from './everyday.mjs';
 import { failover } from './failover.mjs';
 import { grpc } from './grpc.mjs';
+import { overload } from './overload.mjs';
 import { placement } from './placement.mjs';
 import { raft } from './raft.mjs';
 import { restore } from './restore.mjs';
@@ -31,6 +32,7 @@ export const SUITES = {
   everyday,
   cluster,
   failover,
+  overload,
   'after-idle': afterIdle,
   split,
   start,

@@ -152,6 +152,7 @@ func main() {
 type job struct {
 	ycsbJob
 	faultJob
+	overloadJob
 	Operation string
 }
 
@@ -173,6 +174,8 @@ func (db store) run(name string, amount int, details job, callers, keys int) any
 		return db.capacity(name, details.ycsbJob, duration)
 	case "failover":
 		return db.failover(details.faultJob, duration)
+	case "offer":
+		return offer(db.operations[details.Operation], callers, keys, details, duration)
 	case "paced":
 		return paced(db.operations[details.Operation], keys, details.PerSecond, duration)
 	case "put-latency", "get-latency", "transfer-latency":

@@ -40,6 +40,11 @@ test.each([
   expect(judge(row, { nori: [{ p95Ms: own }], etcd: [{ p95Ms: peer }] }, {}).verdict).toBe(verdict);
 });
 
+test('a delay between nodes refuses several workers, whose ports would bypass the proxies', async () => {
+  const { plan } = parse('distant --node workers=2');
+  await expect(nodeOptionsOf('nori', { ...plan, variants: ['nori'] })).rejects.toThrow('needs workers=1');
+});
+
 test('a failover is judged by the median and the worst fault, also beside another build', () => {
   const runs = {
     nori: [0.2, 0.3, 9].map((putGapS) => ({ putGapS })),

@@ -28,13 +28,13 @@ const readyLineOf = ({ child, name, over, lastWords }) =>
     void over.then(() => reject(new Error(`${name} exited before it was ready: ${lastWords()}`)));
   });
 
-const startNode = (at, gossip, { dir, root, execArgv, flags, env }) => {
+const startNode = (at, gossip, { dir, root, execArgv, flags, env, proxy }) => {
   const norikv = join(root, 'packages/norikv-server/bin/norikv.js');
   const name = `n${at + 1}`;
   const any = '127.0.0.1:0';
   const peers = [
     '--peer-addr',
-    any,
+    ...(proxy === undefined ? [any] : [proxy.target, '--peer-advertise', proxy.address]),
     '--gossip-addr',
     gossip[at],
     '--join',
@@ -198,6 +198,7 @@ class NoriCluster {
  * @param execArgv returns the Node options for a node name
  * @param flags returns further flags of `norikv start` for a node name
  * @param env further environment variables
+ * @param proxies for each node, the proxy through which the others reach it
  * @param workers of each node, as `flags` set them
  * @param settles whether to wait until all replicas and leaders are in place
  */
@@ -209,11 +210,12 @@ export const openNori = async ({
   execArgv = () => [],
   flags = () => [],
   env = {},
+  proxies = [],
   workers = 1,
   settles = true,
 }) => {
   const gossip = (await freePorts(nodes)).map((port) => `127.0.0.1:${port}`);
-  const start = (at) => startNode(at, gossip, { dir, root, execArgv, flags, env });
+  const start = (at) => startNode(at, gossip, { dir, root, execArgv, flags, env, proxy: proxies[at] });
   for (let at = 0; at < nodes; at++) servers.push(start(at));
   const cluster = new NoriCluster(servers, await Promise.all(servers.map(readyLineOf)), start);
   if (settles) await cluster.settle(workers);

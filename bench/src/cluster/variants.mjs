@@ -8,6 +8,7 @@ import { sum } from '../runner/compare.mjs';
 import { MANY_GROUPS } from '../runner/peers.mjs';
 import { removeDirectory, syncDisks, temporaryPath } from '../storage/children.mjs';
 import { openNori } from './nori-cluster.mjs';
+import { openPeerProxies } from './peer-delay.mjs';
 import { openEtcd, openRedis } from './peers.mjs';
 import { stopServers } from './servers.mjs';
 
@@ -48,6 +49,7 @@ export const nodeOptionsOf = async (variant, plan) => {
   const own = variant === plan.variants[0] && plan.own;
   const settings = { workers: plan.workers, ...plan.settings, ...PRESETS[variant], ...own, ...other.settings };
   const workers = Number(settings.workers ?? 1);
+  if (workers > 1 && plan.roundTripMs !== undefined) throw new Error('a delay between nodes needs workers=1');
   if (settings.workers !== undefined) settings['memory-budget'] ??= `${workers * WORKER_MIB}MiB`;
   const common = Object.entries(settings).flatMap(([name, value]) => (value === undefined ? [] : `--${name}=${value}`));
   const ranges = {};
@@ -64,10 +66,12 @@ export const nodeOptionsOf = async (variant, plan) => {
 export const openVariant = async (variant, plan) => {
   const dir = temporaryPath(variant);
   const servers = [];
+  const proxies = plan.roundTripMs === undefined ? [] : await openPeerProxies(plan.nodes, plan.roundTripMs);
   const close = async () => {
     open.delete(close);
     // Under a profiler, the servers need a clean exit to write their profiles.
     await Promise.all(servers.map((server) => server.end(plan.isProfiled ? 'SIGTERM' : 'SIGKILL')));
+    await Promise.all(proxies.map((proxy) => proxy.close()));
     removeDirectory(dirname(dir));
   };
   open.add(close);
@@ -76,7 +80,7 @@ export const openVariant = async (variant, plan) => {
     syncDisks();
     const options = { nodes: plan.nodes, dir, servers, measuresMemory: plan.measuresMemory };
     const cluster = await (OPEN_PEER[variant]?.(options) ??
-      openNori({ ...options, ...(await nodeOptionsOf(variant, plan)) }));
+      openNori({ ...options, proxies, ...(await nodeOptionsOf(variant, plan)) }));
     return Object.assign(cluster, { close, pids: servers.flatMap(processesOf) });
   } catch (error) {
     await close();

@@ -7,6 +7,7 @@ import { cluster } from './cluster.mjs';
 import { compression } from './compression.mjs';
 import { coordination } from './coordination.mjs';
 import { diskReads } from './disk-reads.mjs';
+import { distant } from './distant.mjs';
 import { encryption } from './encryption.mjs';
 import { everyday } from './everyday.mjs';
 import { failover } from './failover.mjs';
@@ -33,6 +34,7 @@ export const SUITES = {
   cluster,
   failover,
   overload,
+  distant,
   'after-idle': afterIdle,
   split,
   start,

@@ -12,6 +12,8 @@ export const LOADS = [0.5, 1, 1.5, 2.5, 4];
 const GOODPUT_TARGETS = { 2.5: { floor: 0.6, goal: 0.9 } };
 /** A higher goodput shows that the measured capacity was too low, which would flatter every step. */
 const GOODPUT_MAX = 2;
+/** With the short timeout, the closed loop alone could overload cold servers. */
+const CAPACITY_TIMEOUT_MS = 10_000;
 const BYSTANDER = { clients: 1, valueBytes: 100, perSecond: 50 };
 
 /** @type {(load: number, figure: string) => string} The name of a figure in a result. */
@@ -45,7 +47,9 @@ const measure = async (variant, plan) => {
       assertAlive(cluster.servers);
       return both;
     };
-    const [{ goodPerS: capacity }] = await offer({ callers: plan.callers, warmupMs: 2 * plan.warmupMs });
+    // One caller per client warms the code up first.
+    await senders.offer({ callers: plan.clients, warmupMs: 0 });
+    const [{ goodPerS: capacity }] = await offer({ callers: plan.callers, timeoutMs: CAPACITY_TIMEOUT_MS });
     if (capacity === 0) throw new Error(`${variant} completed no put while its capacity was measured`);
     const result = { capacity };
     for (const load of LOADS) {

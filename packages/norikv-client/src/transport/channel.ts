@@ -1,4 +1,5 @@
 import { LATEST_REVISION, OPERATION_KIND, type ClusterView as ViewMessage } from 'norikv-protocol';
+import { ResponseTime } from './response-time.js';
 import { type ClientClock, type ClientTimer, nextTick, UNREF } from '../clock.js';
 import { errorText, NoriError } from '../common/errors.js';
 import { backoffMs } from '../common/retry.js';
@@ -38,6 +39,11 @@ const REFUSALS: ReadonlySet<string> = new Set([
   'CANCELLED',
 ]);
 
+const TOO_LATE = new NoriError(
+  'DEADLINE_EXCEEDED',
+  'Not sent: the operation waited so long behind others that it could not have completed in time. Send less at once',
+);
+
 /** The dispatcher, as seen by a channel. */
 export interface ChannelHost {
   readonly options: ResolvedOptions;
@@ -59,6 +65,8 @@ export interface ChannelHost {
   /** Sends an operation again whose attempt on the channel `from` stays in flight: on `via`, or by its usual route. */
   sendCopy(operation: Operation, from: Channel, why: string, via?: Channel): void;
   framesSent(rows: number): void;
+  /** Fails an operation that is neither queued nor in flight. */
+  refuse(operation: Operation, error: NoriError): void;
 }
 
 /** Receives a channel's cluster maps and changes of state. */
@@ -99,6 +107,7 @@ export class Channel implements OperationHolder, ReplacerHost {
   readonly isProxy: boolean;
   readonly clock: ClientClock;
   readonly health: ChannelHealth;
+  readonly responseTime = new ResponseTime();
   /** When the node last reported that a request is still arriving. */
   uploadProgressMs = 0;
   readonly #host: ChannelHost;
@@ -409,6 +418,7 @@ export class Channel implements OperationHolder, ReplacerHost {
 
   succeeded(operation: Operation, result: unknown, nowMs: number): void {
     if (operation.kind === OPERATION_KIND.get) this.#rtt.observe(nowMs - operation.attemptMs);
+    this.responseTime.observe(nowMs - operation.attemptMs, nowMs);
     this.health.observe(nowMs - operation.attemptMs);
     if (this.#isOnCurrent(operation)) this.health.answered(operation.mayBeStale);
     this.#host.succeeded(operation, result, nowMs);
@@ -427,6 +437,10 @@ export class Channel implements OperationHolder, ReplacerHost {
 
   framesSent(rows: number): void {
     this.#host.framesSent(rows);
+  }
+
+  shed(operation: Operation): void {
+    this.#host.refuse(operation, TOO_LATE);
   }
 
   onView(view: ViewMessage): void {

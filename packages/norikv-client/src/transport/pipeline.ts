@@ -1,4 +1,5 @@
 import { type ClientHttp2Session, type ClientHttp2Stream, constants } from 'node:http2';
+import type { ResponseTime } from './response-time.js';
 import { LIMITS, MessageSplitter, ProtocolError, QUORUM_NOTICES_HEADER, READY_HEADER } from 'norikv-protocol';
 import type { ClientClock } from '../clock.js';
 import type { WriteIdentity } from '../common/write-identity.js';
@@ -42,6 +43,9 @@ export interface PipelineHost extends ResultListener {
   /** Milliseconds of the client's clock. */
   now(): number;
   framesSent(rows: number): void;
+  readonly responseTime: ResponseTime;
+  /** Fails an operation that has left the queue, and would not complete in time. */
+  shed(operation: Operation): void;
 }
 
 /** What happens on the stream of a {@link Pipeline}. */
@@ -77,6 +81,8 @@ export class Pipeline {
   #nextId = 1;
   #ended = false;
   #blocked = false;
+  /** Backpressure has held operations in the queue, which has not been empty since. */
+  #isBehind = false;
   /** IDs to cancel with the next frame that has room for them. */
   readonly #cancels: number[] = [];
   #status: number | undefined;
@@ -145,6 +151,7 @@ export class Pipeline {
     for (;;) {
       if (!this.#hasRoom()) {
         this.#blocked = true;
+        this.#isBehind = queue.size > 0;
         break;
       }
       const firstId = this.#nextId;
@@ -154,9 +161,14 @@ export class Pipeline {
         const rows = writer.rows;
         if (rows > 0 && (rows + count > FRAME_ROWS || bytes + operation.bytes > FRAME_BYTES)) break;
         queue.shift();
+        if (this.#isBehind && operation.firstSentMs < 0 && this.#host.responseTime.isTooLate(operation, now)) {
+          this.#host.shed(operation);
+          continue;
+        }
         this.#add(operation, firstId + rows, now, wallMs);
         bytes += operation.bytes;
       }
+      if (queue.size === 0) this.#isBehind = false;
       if (writer.rows === 0) break;
       this.#write(firstId, bytes <= FRAME_BYTES);
     }

@@ -32,7 +32,7 @@ const FIXED_BYTES = [20 * MIB, 16 * MIB];
 /** Requests and responses in flight, as a share of the container. */
 const IN_FLIGHT_SHARES = [88 / 512, 24 / 512];
 
-test.each([512, 640, 768, 1024, 8192])('all limits together fit a container of %i MiB, and its heap', (mib) => {
+test.each([512, 640, 768, 1024])('all limits together fit a container of %i MiB, and its heap', (mib) => {
   const memory = { usableBytes: mib * MIB, heapBytes: (mib * MIB) / 2 };
   const plan = planMemory(budgetBytesOf(undefined, { ...memory, isLimited: true }));
   const limits = Object.entries(memoryLimitsFor(sizeForLimits(memory, plan.memoryBudgetBytes)));

@@ -14,7 +14,7 @@ const LIMITS: Readonly<Record<string, Readonly<Record<string, number>>>> = {
     OUTDATED_MAX: 4,
   },
   'core/expiry/due-keys': { AHEAD_MS: 1500, PAGE_ENTRIES: 4 },
-  'core/expiry/expiries': { DUE_KEYS_BYTES_MAX: 8192, TRIM_INTERVAL_MS: 2000, SHRINK_MARGIN_MS: 1000 },
+  'core/expiry/expiries': { TRIM_INTERVAL_MS: 2000, SHRINK_MARGIN_MS: 1000 },
   [INDEX]: { BUILD_BATCH_ENTRIES: 4, TRIM_ENTRIES_MIN: 4, SHRINK_BYTES_MIN: 512 },
 };
 
@@ -24,6 +24,7 @@ export const SMALL_SWEEP_PATCHES: readonly Patch[] = [
       patch(path, `const ${name} = `, `const ${name} = ${value}; const ${name}_FULL = `),
     ),
   ),
+  patch('core/expiry/expiries', 'limitsOf(deps).dueKeyBytes', '8192'),
   // No simulated index outgrows its group's keys.
   patch(INDEX, '2 * keyBytes', '0'),
 ];

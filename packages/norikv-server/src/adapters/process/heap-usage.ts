@@ -7,7 +7,7 @@ const YOUNG_SPACES = 3;
 
 /** V8 reports only the limit of both generations together. Its default young generation is small in a container. */
 export const heapLimitBytes = (
-  options: string = [process.env['NODE_OPTIONS'], ...process.execArgv].join(' '),
+  options: string = [process.env.NODE_OPTIONS, ...process.execArgv].join(' '),
   totalBytes: number = getHeapStatistics().heap_size_limit,
 ): number => {
   const given = (space: string): number => {

@@ -143,6 +143,27 @@ groups:
         annotations:
           summary: "Disk space on {{ $labels.instance }} is low or running out"
           description: Writes are rejected when the disk is full. Free disk space, run `norikv compact` after deletes, or add a node.
+      - alert: NoriKVMemoryLow
+        expr: process_resident_memory_bytes / (norikv_memory_limit_bytes > 0) > 0.9
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its memory"
+          description: The node may be killed. Give it more memory, or lower memory-budget.
+      - alert: NoriKVHeapLow
+        expr: norikv_heap_used_bytes / norikv_heap_limit_bytes > 0.8
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its JavaScript heap"
+          description: The node may abort. Give it more memory, or raise --max-old-space-size in NODE_OPTIONS.
+      - alert: NoriKVDedupMemoryLow
+        expr: norikv_dedup_size_bytes / (norikv_dedup_limit_bytes > 0) > 0.8
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "The deduplication tables on {{ $labels.instance }} are at {{ $value | humanizePercentage }} of their memory"
+          description: From 90%, writes of new clients are refused. Reuse clients, or give the smallest node more memory.
       - alert: NoriKVWritesStall
         expr: increase(norikv_lsm_stalls_total[10m]) > 0
         for: 10m

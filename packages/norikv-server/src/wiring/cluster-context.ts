@@ -14,13 +14,14 @@ import type { QuorumSignal } from '../core/cluster/quorum-signal.js';
 import type { Replacement } from '../core/cluster/replacement.js';
 import type { MetaGroup } from '../core/meta/meta-group.js';
 import type { MetaState } from '../domain/cluster/meta-state.js';
+import type { MemoryLimited } from '../domain/memory-limits.js';
 import type { Credentials } from '../ports/credentials.js';
 import type { Logger } from '../ports/logger.js';
 import type { Membership } from '../ports/membership.js';
 import type { NodeHost } from './node-host.js';
 
 /** The dependencies of `openCluster`. */
-export interface ClusterOptions {
+export interface ClusterOptions extends MemoryLimited {
   readonly host: NodeHost;
   readonly config: NodeConfig;
   readonly fs: FileSystem;

@@ -199,6 +199,11 @@ export class ClusterRuntime {
     return this.#cluster.directory.allHaveRevision(revision);
   }
 
+  /** See {@link ClusterDirectory.announcedDedupBytesOf}. */
+  announcedDedupBytesOf(nodeId: string): number | undefined {
+    return this.#cluster.directory.announcedDedupBytesOf(nodeId);
+  }
+
   /** The meta group's local replica. */
   get meta(): Pick<MetaGroup, 'state' | 'users' | 'onChange' | 'whenSaved'> {
     return this.#meta;

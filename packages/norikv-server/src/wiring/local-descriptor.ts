@@ -15,6 +15,7 @@ import {
   PEER_REVISION,
   PROTOCOL_VERSION,
 } from '../domain/cluster/node-descriptor.js';
+import { limitsOf } from '../domain/memory-limits.js';
 import type { ClusterOptions } from './cluster-context.js';
 
 const formedMembers = ({ dataDir: { identity } }: ClusterOptions): string =>
@@ -69,6 +70,7 @@ export const initialDescriptor = (options: ClusterOptions): NodeDescriptor => ({
   version: options.version,
   zone: options.config.zone ?? '',
   revision: PEER_REVISION,
+  ...(Number.isFinite(limitsOf(options).dedupBytes) && { dedupBytes: limitsOf(options).dedupBytes }),
   http: options.config.httpAdvertise || httpAddress(options),
   stores: [{ client: options.config.rpcAdvertise || clientAddress(options), peer: '' }],
 });

@@ -124,6 +124,7 @@ export const createContext = (host: NodeHost, config: NodeConfig, dependencies: 
   const basics = { host, config, version, clock, random, randomBytes, time, nowMs, workers };
   const node = {
     ...basics,
+    memory,
     memoryLimits: memoryLimitsFor(memory ? sizeForLimits(memory, config.memoryBudgetBytes) : Number.POSITIVE_INFINITY),
     logger,
     meter,

@@ -8,11 +8,13 @@ import {
   readTotals,
 } from '../adapters/telemetry/monitoring-input.js';
 import { machineMemory } from '../config/machine-memory.js';
+import type { ProcessMemory } from '../config/memory-budget.js';
 import type { NodeConfig } from '../config/node-config.js';
 import { ClusterWatcher } from '../core/monitoring/cluster-watcher.js';
 import { NOT_ENCRYPTED } from '../core/monitoring/encryption-monitor.js';
 import { healthGauges } from '../core/monitoring/health-gauges.js';
 import { JoinMonitor } from '../core/monitoring/join-monitor.js';
+import { memoryGauges } from '../core/monitoring/memory-gauges.js';
 import { cutOffReason } from '../core/monitoring/network-checks.js';
 import type { NodeMonitor } from '../core/monitoring/node-monitor.js';
 import { ReplayMonitor } from '../core/monitoring/replay-monitor.js';
@@ -38,6 +40,8 @@ import type { Subsystems } from './subsystems.js';
 /** Problems whose cause no other component logs. */
 const LOGGED_PROBLEMS: readonly string[] = [
   'DISK_STALLED',
+  'MEMORY_LOW',
+  'DEDUP_MEMORY_LOW',
   'LEADER_UNREACHABLE',
   'UDP_BLOCKED',
   'KEYS_LOCKED',
@@ -58,6 +62,8 @@ export interface CoreParts {
 export interface NodeHealthDependencies {
   readonly config: NodeConfig;
   readonly version: string;
+  /** What this worker may use. Undefined: any amount. */
+  readonly memory: ProcessMemory | undefined;
   readonly clock: Clock;
   readonly time: ClusterClock;
   /** The time of reports and history: the cluster's, or the node's own while that is unknown. */
@@ -82,6 +88,7 @@ export class NodeHealth {
   readonly #deps: NodeHealthDependencies;
   readonly #startedMs: number;
   readonly #exportHealth: ReturnType<typeof healthGauges>;
+  readonly #exportMemory: ReturnType<typeof memoryGauges>;
   readonly #exportCache: ReturnType<typeof cacheMetrics>;
   /** By code and start time. */
   #loggedProblems: readonly string[] = [];
@@ -92,6 +99,7 @@ export class NodeHealth {
     this.#deps = deps;
     this.#startedMs = clock.monotonic();
     this.#exportHealth = healthGauges(meter);
+    this.#exportMemory = memoryGauges(meter);
     this.#exportCache = cacheMetrics(meter);
     const { nodeId, peerAddr, gossipAddr, peerAdvertise } = config;
     this.join = new JoinMonitor({
@@ -123,7 +131,7 @@ export class NodeHealth {
 
   /** Runs the health checks, and updates the gauges and the history. */
   sample(process: ProcessSample): void {
-    const { clock, config, meter, monitor, registry, restartCheck, service, time } = this.#deps;
+    const { clock, config, memory, meter, monitor, registry, restartCheck, service, time } = this.#deps;
     const { cluster, opened, router } = this.#deps.parts;
     const atMs = this.#deps.nowMs();
     const measures = readHealthCounters(registry, service.writes, process.lateMs);
@@ -161,9 +169,11 @@ export class NodeHealth {
       workers: this.#deps.workers(),
       connections: process.connections,
       cpu: process.cpu,
+      memory: memory && { ...memory, residentBytes: process.memoryBytes, heapUsedBytes: process.heapUsedBytes ?? 0 },
       ...this.#deps.subsystems.gather('sample'),
     };
     this.#exportHealth(input);
+    this.#exportMemory(input);
     monitor.sample(input, readTotals(registry, measures, process, atMs));
     this.#logProblems();
   }

@@ -5,12 +5,11 @@ import { LockService } from '../core/locks/lock-service.js';
 import { encodeReport } from '../core/monitoring/cluster-watcher.js';
 import { serveReadIndexes } from '../core/scan/read-index-server.js';
 import { ScanPartServer } from '../core/scan/scan-part.js';
-import { LimitRaiser } from '../core/store/limit-raiser.js';
-import { SPLIT_LEVEL } from '../domain/cluster/features.js';
 import { PEER_METHOD } from '../ports/peer-calls.js';
 import { serveBackups } from './backup.js';
 import { serveCompaction } from './compaction.js';
 import { serveCuts } from './cuts.js';
+import { limitDedupTables } from './dedup.js';
 import { serveIntegrity } from './integrity.js';
 import type { JoinedNode } from './node-context.js';
 import type { CoreParts } from './node-health.js';
@@ -53,14 +52,6 @@ const serveLocks = ({ cluster, opened: { store }, clock, meter, memoryLimits }: 
   return { part: locks, close: { waiters: () => locks.close() } };
 };
 
-const raiseLimitsWhenNeeded = ({ cluster, opened: { store }, clock, logger }: JoinedNode): void => {
-  const { meta, features } = cluster;
-  const { level } = cluster.storeDependencies();
-  const mayRaiseLevel = (): boolean => meta.state.hasDefaultGroup && meta.state.supportedLevel >= SPLIT_LEVEL;
-  const raiseLevel = (): Promise<void> | undefined => features.requireRaisedLimits();
-  store.subscribe(new LimitRaiser({ store, level, mayRaiseLevel, raiseLevel, clock, logger }));
-};
-
 /** A new subsystem is added here. It returns its own `close` and `sample`. */
 export const startServices = async (node: JoinedNode, hasher: KeyHasher) => {
   const { subsystems, cluster, router, forwarder, randomBytes } = node;
@@ -71,7 +62,7 @@ export const startServices = async (node: JoinedNode, hasher: KeyHasher) => {
   const cuts = subsystems.add(serveCuts(node));
   const backups = subsystems.add(await serveBackups(node, cuts.coordinator));
   servePeers(node);
-  if (router.groupCount === 1) raiseLimitsWhenNeeded(node);
+  subsystems.add(limitDedupTables(node));
   const watches = subsystems.add(serveWatches(node));
   const locks = subsystems.add(serveLocks(node));
   const txns = subsystems.add(serveTransactions(node));

@@ -5,7 +5,7 @@ import { collectProcessMetrics, nodeProcessReaders } from 'nori-observe/process'
 import { clearTimeout, monotonic, setTimeout } from 'nori-observe/time';
 import { TcpTransport } from 'nori-raft/tcp-transport';
 import { SwimMembership } from '../adapters/membership/swim-membership.js';
-import { heapLimitBytes } from '../adapters/process/heap-usage.js';
+import { heapLimitBytes, heapUsedBytes } from '../adapters/process/heap-usage.js';
 import { machineCores, machineIdleMs } from '../adapters/process/machine-cores.js';
 import { diskSpace } from '../adapters/telemetry/disk-space.js';
 import { machineMemory } from '../config/machine-memory.js';
@@ -48,6 +48,7 @@ export const systemHost: NodeHost = {
         lateMs: Math.max(0, nowMs - dueMs),
         cpuSeconds: (user + system) / 1e6,
         memoryBytes: nodeProcessReaders.memory().rss,
+        heapUsedBytes: heapUsedBytes(),
         ...(isBusy && { cpu: cpuTimes(loopBusyMs, (user + system) / 1e3) }),
       });
       dueMs = nowMs + SAMPLE_INTERVAL_MS;

@@ -17,6 +17,19 @@ tests:
       - { series: 'norikv_certificate_expiry_timestamp_seconds{instance="db1"}', values: 2500000x12 }
     promql_expr_test:
       - { eval_time: 1h, expr: *count, exp_samples: [{ value: 1 }] }
+  - name: memory, the heap and the deduplication tables alert while they are near their limits
+    interval: 5m
+    input_series:
+      - { series: process_resident_memory_bytes, values: 89x2 91x3 89x2 }
+      - { series: norikv_heap_used_bytes, values: 79x2 81x3 79x2 }
+      - { series: norikv_dedup_size_bytes, values: 79x2 81x3 79x2 }
+      - { series: norikv_memory_limit_bytes, values: 100x9 }
+      - { series: norikv_heap_limit_bytes, values: 100x9 }
+      - { series: norikv_dedup_limit_bytes, values: 100x9 }
+    promql_expr_test:
+      - { eval_time: 10m, expr: &low 'count(ALERTS{alertname=~".*Low", alertstate="firing"})', exp_samples: [] }
+      - { eval_time: 25m, expr: *low, exp_samples: [{ value: 3 }] }
+      - { eval_time: 40m, expr: *low, exp_samples: [] }
   - name: an old backup alerts once per cluster, and a node that missed a report does not
     interval: 5m
     input_series:

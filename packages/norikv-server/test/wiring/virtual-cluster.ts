@@ -6,6 +6,7 @@ import type { MetricRegistry } from 'nori-observe';
 import { TcpTransport } from 'nori-raft/tcp-transport';
 import { Rng, VirtualClock, VirtualNet, Wires } from 'nori-testkit';
 import { formatAddress } from '../../src/config/address.js';
+import type { ProcessMemory } from '../../src/config/memory-budget.js';
 import type { NodeConfig } from '../../src/config/node-config.js';
 import type { QuorumSignal } from '../../src/core/cluster/quorum-signal.js';
 import type { GroupId } from '../../src/domain/cluster/groups.js';
@@ -31,6 +32,7 @@ export interface StartOptions {
   readonly host?: string;
   readonly featureLevel?: number;
   readonly automaticSplitMs?: number;
+  readonly memory?: ProcessMemory;
   readonly encryptionKeys?: readonly string[] | undefined;
   readonly config?: Partial<NodeConfig>;
 }
@@ -48,6 +50,8 @@ export interface VirtualNode {
   readonly logs: string[];
   /** The duration of a sync. */
   syncMs: number;
+  /** What the samples of the process report. */
+  usage?: { readonly memoryBytes?: number; readonly heapUsedBytes?: number };
   registry?: MetricRegistry;
   service?: KvNode;
   forwarder?: KvOperations;
@@ -140,6 +144,7 @@ export class VirtualCluster {
     const sockets: InspectingHost = {
       ...(featureLevel === undefined ? {} : { featureLevel }),
       automaticSplitMs: rest.automaticSplitMs,
+      memory: rest.memory && (() => rest.memory),
       inspect: (parts) => {
         node.parts = parts;
       },
@@ -164,7 +169,7 @@ export class VirtualCluster {
       watchProcess: (_registry, _dir, onSample) => {
         let timer: { cancel(): void };
         const sample = (): void => {
-          onSample({ lateMs: 0, cpuSeconds: 0, memoryBytes: 0 });
+          onSample({ lateMs: 0, cpuSeconds: 0, memoryBytes: 0, ...node.usage });
           timer = clock.setTimer(HEALTH_INTERVAL_MS, sample);
         };
         sample();

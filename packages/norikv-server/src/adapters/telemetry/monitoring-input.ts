@@ -120,6 +120,8 @@ export interface ProcessSample {
   readonly lateMs: number;
   readonly cpuSeconds: number;
   readonly memoryBytes: number;
+  /** Of V8's old generation. */
+  readonly heapUsedBytes?: number;
   readonly cpu?: CpuTimes;
   readonly connections?: ConnectionHealth;
 }

@@ -213,6 +213,11 @@ export class ClusterDirectory {
     return true;
   }
 
+  /** The memory that a node has for deduplication tables. Undefined if gossip does not know it. */
+  announcedDedupBytesOf(nodeId: MemberId): number | undefined {
+    return (nodeId === this.nodeId ? this.#descriptor : this.#seen.get(nodeId)?.descriptor)?.dedupBytes;
+  }
+
   /** The zone that a node gossips, which it may not have recorded yet. Undefined without a descriptor. */
   announcedZoneOf(nodeId: MemberId): string | undefined {
     const descriptor = nodeId === this.nodeId ? this.#descriptor : this.#seen.get(nodeId)?.descriptor;

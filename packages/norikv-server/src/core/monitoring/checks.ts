@@ -12,6 +12,7 @@ import { type HealthCounters, type HealthInput, isFailure } from './health-input
 import { hostMembers } from './host-status.js';
 import { integrityConditions } from './integrity-checks.js';
 import { leadershipConditions } from './leadership-checks.js';
+import { dedupConditions, memoryConditions } from './memory-checks.js';
 import { networkConditions } from './network-checks.js';
 import { securityConditions } from './security-checks.js';
 import { snapshotConditions } from './snapshot-checks.js';
@@ -376,6 +377,8 @@ const CHECKS: readonly Check[] = [
   lowDiskSpace,
   diskSlow,
   writesStall,
+  memoryConditions,
+  dedupConditions,
   workerConditions,
   snapshotConditions,
   eventLoopBlocked,

@@ -26,6 +26,8 @@ export type ProblemCode =
   | 'WRITES_REFUSED'
   | 'CLUSTER_REPLACED'
   | 'PREDECESSOR_RUNNING'
+  | 'MEMORY_LOW'
+  | 'DEDUP_MEMORY_LOW'
   | 'DISK_FILLS'
   | 'DISK_SLOW'
   | 'DISK_STALLED'

@@ -12,6 +12,7 @@ import type { RunningPredecessor } from '../cluster/succession-monitor.js';
 import type { ClockStatus } from '../time/cluster-clock.js';
 import type { Condition } from './condition.js';
 import type { ConnectionHealth } from './connection-checks.js';
+import type { DedupHealth, MemoryHealth } from './memory-checks.js';
 import type { ReplicationHealth } from './replication.js';
 import type { SnapshotHealth } from './snapshot-checks.js';
 
@@ -128,6 +129,8 @@ export interface HealthInput {
   readonly workers?: readonly WorkerInfo[] | undefined;
   readonly connections?: ConnectionHealth | undefined;
   readonly snapshots?: SnapshotHealth | undefined;
+  readonly memory?: MemoryHealth | undefined;
+  readonly dedup?: DedupHealth | undefined;
   readonly split?: SplitHealth | undefined;
   readonly cpu?: CpuTimes | undefined;
   /** Of the transactions in the groups that this node leads. */

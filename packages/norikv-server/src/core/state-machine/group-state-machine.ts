@@ -287,7 +287,10 @@ export class GroupStateMachine {
   }
 
   /** What others may use of the deduplication table. None of it changes the applied state. */
-  get dedup(): Pick<DedupTable, 'recent' | 'reconsider' | 'inheritanceDueMs' | 'freeze'> {
+  get dedup(): Pick<
+    DedupTable,
+    'recent' | 'reconsider' | 'inheritanceDueMs' | 'freeze' | 'growthBy' | 'memoryBytes' | 'clientCount'
+  > {
     return this.#dedup;
   }
 

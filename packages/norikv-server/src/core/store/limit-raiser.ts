@@ -1,7 +1,9 @@
 import type { Clock } from 'nori-io';
 import { SPLIT_LEVEL } from '../../domain/cluster/features.js';
 import type { GroupId } from '../../domain/cluster/groups.js';
+import { RAISED_LIMITS } from '../../domain/dedup/dedup-limits.js';
 import type { Logger } from '../../ports/logger.js';
+import type { DedupRoom } from '../monitoring/memory-checks.js';
 import type { GroupStateMachine } from '../state-machine/group-state-machine.js';
 import type { Store } from './store.js';
 import type { StoreListener } from './store-listener.js';
@@ -16,6 +18,8 @@ export interface LimitRaiserDependencies {
   readonly mayRaiseLevel: () => boolean;
   /** Resolves once `level` allows the entry. */
   readonly raiseLevel: () => Promise<void> | undefined;
+  /** Of the member that has the least. Undefined: any amount. */
+  readonly leastRoom: () => DedupRoom | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -25,6 +29,9 @@ export interface LimitRaiserDependencies {
  *
  * That takes a feature level, which ends the rollback to earlier releases and starts expiry events. So the leader waits
  * until a table is filling up. It looks after each entry, which leaves the rest of the table for the two commits.
+ *
+ * Limits never fall again, so they rise only if every member has the memory. Otherwise the table evicts, which serves
+ * new clients better than the refusals of `DedupGuard`.
  */
 export class LimitRaiser implements StoreListener {
   readonly #deps: LimitRaiserDependencies;
@@ -37,8 +44,13 @@ export class LimitRaiser implements StoreListener {
 
   onEntryApplied({ group, needsRaisedLimits }: GroupStateMachine): void {
     if (!needsRaisedLimits) return;
-    const { store, level, mayRaiseLevel, clock } = this.#deps;
+    const { store, level, mayRaiseLevel, leastRoom, clock } = this.#deps;
     if (!store.leads(group) || clock.monotonic() < this.#notBeforeMs) return;
+    const room = leastRoom();
+    if (room !== undefined && room.bytes < RAISED_LIMITS.totalSizeMax) {
+      this.#notBeforeMs = clock.monotonic() + RETRY_AFTER_MS;
+      return;
+    }
     if (level() >= SPLIT_LEVEL || mayRaiseLevel()) void this.#raise(group);
   }
 

@@ -26,6 +26,7 @@ import { GroupClocks } from '../state-machine/group-clocks.js';
 import type { ApplyResult, GroupStateMachine } from '../state-machine/group-state-machine.js';
 import { abortable, within } from '../time/waiting.js';
 import { Applier } from './applier.js';
+import { DedupGuard } from './dedup-guard.js';
 import { FlushTrigger } from './flush-trigger.js';
 import { Maintenance } from './maintenance.js';
 import { ReadPath } from './read-path.js';
@@ -106,6 +107,7 @@ export class Store {
   readonly history: ChangeHistory;
   readonly timelines: GroupTimelines;
   readonly damage: ReplicaDamage;
+  readonly dedupGuard: DedupGuard;
   readonly snapshots: ReplicaSnapshots;
   readonly applier: Applier;
   readonly responder: Responder;
@@ -125,10 +127,12 @@ export class Store {
     const clocks = new GroupClocks(deps.clock, deps.time);
     const damage = new ReplicaDamage(deps.log, deps.clock);
     const base = { ...deps, storage, replicas, clocks, damage, tableOf: this.tableOf, listeners: this.#listeners };
+    this.dedupGuard = new DedupGuard(base);
     const writes = new ProposalQueue({
       ...base,
       screen: new WriteScreen({
         ...base,
+        dedupGuard: this.dedupGuard,
         hasOtherReplicas: (group) => replicas.get(group)?.hasOtherReplicas === true,
         hasExpiryEvents: (group) => replicas.get(group)?.expiriesSince !== undefined,
       }),

@@ -4,18 +4,20 @@ import { forEachLookup, type Txn } from '../../domain/kv/txn.js';
 import { asNodeError, type NodeError } from '../../domain/node-error.js';
 import type { Storage } from '../../ports/storage.js';
 import { type Proposal, unblocksReads } from '../proposals/proposal.js';
+import type { DedupGuard } from './dedup-guard.js';
 import type { ReplicaDamage } from './replica-damage.js';
 
 export interface WriteScreenDependencies {
   readonly storage: Storage;
   readonly damage: ReplicaDamage;
+  readonly dedupGuard: Pick<DedupGuard, 'refusalOf'>;
   readonly hasOtherReplicas: (group: GroupId) => boolean;
   /** Whether applying even a plain put may read its key, to report its expiry. */
   readonly hasExpiryEvents: (group: GroupId) => boolean;
 }
 
 /**
- * Keeps a leader from proposing writes that it could not apply.
+ * Keeps a leader from proposing writes that it could not apply, or that a replica has no memory to remember.
  *
  * A delete, a conditional write or a transaction reads keys when it is applied. If a read fails, the replica halts and
  * the writes in flight have an unknown outcome. If it fails on every replica, the whole group halts. The leader
@@ -31,9 +33,10 @@ export class WriteScreen {
 
   /** Why a group that this node leads must not take the write; undefined if it may. */
   refusalOf(group: GroupId, request: Proposal): NodeError | undefined {
-    const { storage, damage } = this.#deps;
+    const { storage, damage, dedupGuard } = this.#deps;
     const isStalled = storage.isStalledByDamage && !unblocksReads(request);
     let refusal = isStalled ? damage.stallRefusal(group) : damage.leaderRefusal(group);
+    if (request.identity !== undefined) refusal ??= dedupGuard.refusalOf(group, request.identity);
     if (refusal !== undefined) return refusal;
     const { txn } = request;
     if (damage.of(group) !== undefined && this.#deps.hasExpiryEvents(group)) {

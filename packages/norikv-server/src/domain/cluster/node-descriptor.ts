@@ -71,6 +71,8 @@ export interface NodeDescriptor {
   readonly isReplaced?: boolean;
   /** Only the first few are sent. */
   readonly successors?: readonly KnownSuccessor[];
+  /** The memory that the node has for deduplication tables, a multiple of 1 MiB. Older releases send none. */
+  readonly dedupBytes?: number;
 }
 
 /** The first byte of a descriptor. It and the two varints after it keep their positions in all versions. */
@@ -82,6 +84,9 @@ const FLAG = { awaitsQuorum: 1, isReplaced: 2, takesDefaultGroup: 4 } as const;
 const SUCCESSORS_MAX = 8;
 /** The part of a successor's ID that differs from the node's, and whether it is overruled. */
 const SUCCESSOR_BYTES = LINEAGE_AT / 2 + 1;
+const MIB = 1024 * 1024;
+/** The longest varint of a size in MiB. */
+const MIB_FIELD_BYTES = 4;
 
 export const encodeDescriptor = (descriptor: NodeDescriptor): Uint8Array => {
   const to = new ByteWriter(256);
@@ -100,9 +105,9 @@ export const encodeDescriptor = (descriptor: NodeDescriptor): Uint8Array => {
   return to.view().slice();
 };
 
-/** Writes as much of the succession as fits, so that a node whose names were short enough still starts. */
+/** Writes as much as fits, so that a node whose names were short enough still starts. */
 const writeRevision = (revision: number, descriptor: NodeDescriptor, to: ByteWriter): void => {
-  const { awaitsQuorum, isReplaced, takesDefaultGroup, successors = [] } = descriptor;
+  const { awaitsQuorum, isReplaced, takesDefaultGroup, successors = [], dedupBytes } = descriptor;
   const flags =
     (awaitsQuorum ? FLAG.awaitsQuorum : 0) |
     (isReplaced ? FLAG.isReplaced : 0) |
@@ -111,7 +116,7 @@ const writeRevision = (revision: number, descriptor: NodeDescriptor, to: ByteWri
   const roomBytes = takesDefaultGroup ? 0 : DESCRIPTOR_BYTES_MAX - to.length - 3;
   // Without its flag, the node must not pass for one that has had a quorum.
   to.varint(awaitsQuorum && roomBytes < 0 ? Math.min(revision, SUCCESSION_REVISION - 1) : revision);
-  if (roomBytes < 0 || (flags === 0 && successors.length === 0)) return;
+  if (roomBytes < 0 || (flags === 0 && successors.length === 0 && dedupBytes === undefined)) return;
   const sent = successors.slice(0, Math.min(SUCCESSORS_MAX, Math.floor(roomBytes / SUCCESSOR_BYTES)));
   to.u8(flags);
   to.u8(sent.length);
@@ -119,9 +124,10 @@ const writeRevision = (revision: number, descriptor: NodeDescriptor, to: ByteWri
     to.bytes(hexToBytes(clusterId.slice(0, LINEAGE_AT)));
     to.u8(Number(isOverruled));
   }
+  if (dedupBytes !== undefined && to.length + MIB_FIELD_BYTES <= DESCRIPTOR_BYTES_MAX) to.varint(dedupBytes / MIB);
 };
 
-const readSuccession = (from: ByteReader, clusterId: string): Partial<NodeDescriptor> => {
+const readAfterRevision = (from: ByteReader, clusterId: string): Partial<NodeDescriptor> => {
   if (from.remaining === 0) return {};
   const flags = from.u8();
   const successors = Array.from({ length: from.u8() }, () => ({
@@ -133,6 +139,7 @@ const readSuccession = (from: ByteReader, clusterId: string): Partial<NodeDescri
     isReplaced: (flags & FLAG.isReplaced) !== 0,
     ...((flags & FLAG.takesDefaultGroup) !== 0 && { takesDefaultGroup: true }),
     successors,
+    ...(from.remaining > 0 && { dedupBytes: from.varint() * MIB }),
   };
 };
 
@@ -157,7 +164,7 @@ export const decodeDescriptor = (bytes: Uint8Array): NodeDescriptor | undefined 
     const groups = from.remaining > 0 ? from.varint() : shardCount;
     const zone = from.remaining > 0 ? { zone: readText(from) } : {};
     const appended =
-      from.remaining > 0 ? { ...zone, revision: from.varint(), ...readSuccession(from, clusterId) } : zone;
+      from.remaining > 0 ? { ...zone, revision: from.varint(), ...readAfterRevision(from, clusterId) } : zone;
     return { protocolVersion, shardCount, phase, clusterId, members, version, http, stores, groups, ...appended };
   } catch {
     return undefined;

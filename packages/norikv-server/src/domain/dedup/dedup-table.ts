@@ -180,6 +180,17 @@ export class DedupTable {
   }
 
   /**
+   * What a write would add to the table. Undefined for a duplicate, and for a known client's oldest write or one that
+   * raises its floor, which let the table drop outcomes. Changes nothing.
+   */
+  growthBy(identity: WriteIdentity): 'client' | 'outcome' | undefined {
+    if (this.outcomeOf(identity) !== undefined) return undefined;
+    const client = this.#find(identity.clientId);
+    if (client === undefined) return 'client';
+    return identity.floor > client.floor || identity.sequence <= client.floor ? undefined : 'outcome';
+  }
+
+  /**
    * What this replica knows now about a write that {@link admit} reported as unknown at `timeMs`. Changes nothing.
    * @returns for a write that was never applied, `overtaken` if the table refuses its sequence for good, and `new` if
    * it refuses only its age

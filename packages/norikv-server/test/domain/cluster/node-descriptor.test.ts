@@ -25,6 +25,16 @@ test('a descriptor survives encoding and fits into 512 bytes', () => {
   expect(encodeDescriptor(CARD).length).toBeLessThan(200);
 });
 
+test('the memory for deduplication follows the fields that older releases read, if it fits', () => {
+  const older = { ...CARD, revision: 2 };
+  const newer = { ...older, dedupBytes: 170 * 2 ** 20 };
+  expect([...encodeDescriptor(newer)]).toEqual([...encodeDescriptor(older), 0, 0, 0xaa, 1]);
+  expect(decodeDescriptor(encodeDescriptor(newer))).toMatchObject(newer);
+  for (let length = 380; encodeDescriptor({ ...older, http: 'x'.repeat(length) }).length <= 512; length++) {
+    expect(encodeDescriptor({ ...newer, http: 'x'.repeat(length) }).length).toBeLessThanOrEqual(512);
+  }
+});
+
 test('decodes only the version and shard count of another protocol version', () => {
   const other = encodeDescriptor({ ...CARD, protocolVersion: PROTOCOL_VERSION + 1, shardCount: 77 });
   expect(decodeDescriptor(other)).toMatchObject({

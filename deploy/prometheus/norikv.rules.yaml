@@ -143,6 +143,13 @@ groups:
         annotations:
           summary: "Disk space on {{ $labels.instance }} is low or running out"
           description: Writes are rejected when the disk is full. Free disk space, run `norikv compact` after deletes, or add a node.
+      - alert: NoriKVOverloaded
+        expr: sum without (reason) (rate(norikv_admission_refused_total[5m])) >= 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} is overloaded, and refuses {{ $value | humanize }} requests per second"
+          description: Have the clients send less at once or allow longer timeouts, or add workers or nodes.
       - alert: NoriKVMemoryLow
         expr: process_resident_memory_bytes / (norikv_memory_limit_bytes > 0) > 0.9
         for: 1m

@@ -10,6 +10,7 @@ import { runKeyDirectoryTask } from './task/key-directory-task.js';
 import { taskClock } from './task/pacing.js';
 import { runTask } from './task/run-task.js';
 import { runScanIndexTask } from './task/scan-index-task.js';
+import { collectThreadGarbage } from './task/thread-garbage.js';
 import type { TaskReply, TaskRequest, ThreadData } from './worker-executor.js';
 
 /** Enough to give the event loop priority. A thread that has a core to itself is not slowed down. */
@@ -41,7 +42,7 @@ const port = parentPort;
 const { isUrgent, zlibGate } = (workerData ?? {}) as Partial<ThreadData>;
 if (port !== null && !isUrgent) lowerThreadPriority(NICENESS);
 if (zlibGate !== undefined) useZlibGate(zlibGate);
-const host = { clock: taskClock(systemClock) };
+const host = { clock: taskClock(systemClock), onNextTable: collectThreadGarbage };
 
 const handle = async ({ id, task }: TaskRequest): Promise<TaskReply> => {
   try {
@@ -56,4 +57,7 @@ const handle = async ({ id, task }: TaskRequest): Promise<TaskReply> => {
   }
 };
 
-port?.on('message', async (request: TaskRequest) => port.postMessage(await handle(request)));
+port?.on('message', async (request: TaskRequest) => {
+  port.postMessage(await handle(request));
+  collectThreadGarbage();
+});

@@ -44,6 +44,8 @@ const SHORT_KEY_BYTES = 24;
 
 /** What the executor provides to a task. */
 export interface TaskHost {
+  /** Called when the task moves on to an input table, and has dropped the buffers of the previous one. */
+  readonly onNextTable?: (() => void) | undefined;
   /** Called at each yield point. The task awaits a returned promise. Absent: the task does not yield. */
   readonly pause?: (() => Promise<void> | undefined) | undefined;
   /** Absent: rate limits and pacing are ignored. */
@@ -55,7 +57,7 @@ export const runTask = async (fs: FileSystem, task: Task, host: TaskHost = {}): 
   const files = new FileCache(task.openFilesMax ?? Number.POSITIVE_INFINITY).bounded(fs, missingTableError);
   const target = withSyncPolicy(files, task);
   if (task.kind === 'flush') return runFlush(target, task, host);
-  return withInputs(target, task, (sources, bytesRead) =>
+  return withInputs(target, task, host, (sources, bytesRead) =>
     task.kind === 'compact'
       ? runCompaction(target, task, host, sources, bytesRead)
       : runExport(target, task, host, new MergingIterator(sources), bytesRead),
@@ -98,6 +100,7 @@ const runFlush = async (fs: FileSystem, task: FlushTask, host: TaskHost): Promis
 const withInputs = async (
   fs: FileSystem,
   task: CompactTask | ExportTask,
+  host: TaskHost,
   work: (sources: InternalIterator[], bytesRead: number) => Promise<TaskResult>,
 ): Promise<TaskResult> => {
   const readers: SSTableReader[] = [];
@@ -111,7 +114,7 @@ const withInputs = async (
       readers.push(reader);
       if (meta !== undefined && !isDescribedBy(reader.properties, meta)) throw wrongTableError(path);
       bytesRead += reader.properties.fileBytes;
-      const table = asIterableTable(reader, sequence, new Set(skipped));
+      const table = asIterableTable(reader, sequence, new Set(skipped), host);
       const key = run < 0 ? -number : run;
       const together = runs.get(key);
       if (together === undefined) runs.set(key, [table]);
@@ -356,18 +359,25 @@ const hasExpired = (
 const keyOf = ({ keyBytes, keyStart, keyLength }: InternalIterator): Uint8Array =>
   keyStart === 0 && keyLength === keyBytes.length ? keyBytes : keyBytes.subarray(keyStart, keyStart + keyLength);
 
-const asIterableTable = (reader: SSTableReader, sequence: number, skipped: ReadonlySet<number>): IterableTable => ({
+const asIterableTable = (
+  reader: SSTableReader,
+  sequence: number,
+  skipped: ReadonlySet<number>,
+  host: TaskHost,
+): IterableTable => ({
   sequence,
   largestSeq: sequence === 0 ? reader.properties.largestSeq : sequence,
   smallestKey: reader.properties.smallestKey,
   largestKey: reader.properties.largestKey,
-  openCursor: () =>
-    reader.cursor({
+  openCursor: () => {
+    host.onNextTable?.();
+    return reader.cursor({
       fillCache: false,
       readAheadBytes: READ_AHEAD_BYTES,
       reuseMemory: true,
       skipDamage: ({ offset }) => skipped.has(offset),
-    }),
+    });
+  },
 });
 
 const outputSettings = ({ dir, tables }: Task): Pick<OutputSettings, 'dir' | 'tables'> => ({ dir, tables });

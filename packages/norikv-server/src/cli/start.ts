@@ -19,6 +19,8 @@ import { storedWorkers } from '../adapters/storage/worker-dirs.js';
 import { WORKER_OPTION } from '../adapters/workers/messages.js';
 import { formatAddress } from '../config/address.js';
 import type { LoadedConfig } from '../config/load.js';
+import { machineMemory } from '../config/machine-memory.js';
+import { isSmallBudget } from '../config/memory-budget.js';
 import type { NodeConfig } from '../config/node-config.js';
 import { isMainWorker, workerNumberOf } from '../domain/cluster/hosts.js';
 import { escapeControls } from '../domain/display-text.js';
@@ -116,6 +118,10 @@ const withLog = async (
 ): Promise<void> => {
   surviveBrokenPipe();
   prepareHeap(config.memoryBudgetBytes);
+  if (isSmallBudget(config.memoryBudgetBytes ?? Number.POSITIVE_INFINITY)) {
+    const { collectBuffersEarly } = await import('../adapters/process/tight-memory.js');
+    collectBuffersEarly(machineMemory().usableBytes / (config.workers ?? 1));
+  }
   const { otlpFromEnvironment } = await import('nori-observe/otlp');
   const { logs, problems, ...telemetry } = otlpFromEnvironment(process.env);
   const { openLog } = await import('../adapters/telemetry/exported-log.js');

@@ -29,21 +29,24 @@ const MINOR = { type: 'minor' } as const;
 /** Without an argument, a full collection. Node.js 20 runs a minor one for any argument. */
 type Collect = (options?: typeof LAST_RESORT | typeof MINOR) => void;
 
-/** Obtains V8's `gc` function, which Node.js exposes only through this flag. */
+let collector: Collect | undefined;
+
+/** Obtains V8's `gc` function, which Node.js exposes only through this flag. Only the first call changes the flag. */
 export const garbageCollector = (): Collect => {
+  if (collector !== undefined) return collector;
   setFlagsFromString('--expose-gc');
-  const collect = runInNewContext('gc') as Collect;
+  collector = runInNewContext('gc') as Collect;
   setFlagsFromString('--no-expose-gc');
-  return collect;
+  return collector;
 };
 
 /**
  * Starts a full collection that V8 continues in short slices. It also compacts the heap: otherwise the survivors of a
  * burst, such as new watches, keep half-empty pages resident.
  */
-export const collectIncrementally = (collect: Collect): void => {
+export const collectIncrementally = (collect: Collect, { compacts } = { compacts: true }): void => {
   // The second flag makes the end of a minor collection start the marking, which reads the first.
-  const flags = ['compact-on-every-full-gc', 'stress-incremental-marking'];
+  const flags = [...(compacts ? ['compact-on-every-full-gc'] : []), 'stress-incremental-marking'];
   for (const flag of flags) setFlagsFromString(`--${flag}`);
   collect(MINOR);
   for (const flag of flags) setFlagsFromString(`--no-${flag}`);

@@ -25,11 +25,11 @@ export class InFlightBudget {
   }
 
   /** Bytes that a group may propose now, after `packedBytes` of other groups. Not positive: none. */
-  allowance(group: GroupId, packedBytes: number): number {
+  allowance(group: GroupId, packedBytes: number, poolPart = 1): number {
     if (this.#entriesOf[group]! >= GROUP_ENTRIES_MAX) return 0;
     const own = this.#bytesOf[group]!;
     const share = POOL_BYTES / (own > 0 ? this.#groups : this.#groups + 1);
-    return Math.max(POOL_BYTES - this.#bytes - packedBytes, share - own);
+    return Math.min(Math.max(POOL_BYTES - this.#bytes - packedBytes, share - own), poolPart * POOL_BYTES - own);
   }
 
   /** @returns the epoch to pass to {@link InFlightBudget.release} */

@@ -358,7 +358,8 @@ export class RaftLog implements ReplicatedLog {
   allowance(group: GroupId, packedBytes: number): number {
     // These writes are about to be refused, and their callers can go to the new leader at once.
     if (this.#led[group] === 0 && this.leaderTerm(group) === undefined) return Number.POSITIVE_INFINITY;
-    const bytes = Math.min(this.#budget.allowance(group, packedBytes), this.#pacer.allowance(group, packedBytes));
+    const inFlight = this.#budget.allowance(group, packedBytes, this.#commitTimes.poolPartOf(group));
+    const bytes = Math.min(inFlight, this.#pacer.allowance(group, packedBytes));
     if (bytes > 0) return bytes;
     this.#hasHeldWrites = true;
     return 0;
@@ -403,8 +404,8 @@ export class RaftLog implements ReplicatedLog {
   }
 
   /** Called when a proposal is no longer in flight. */
-  done(proposal: object, group: GroupId, bytes: number, epoch: number): void {
-    this.#commitTimes.onDone(group, proposal);
+  done(proposal: object, group: GroupId, bytes: number, epoch: number, isApplied: boolean): void {
+    this.#commitTimes.onDone(group, proposal, isApplied);
     this.#budget.release(group, bytes, epoch);
     if (--this.#inFlight === 0) this.#store.onCapacity();
     else this.#wakeHeldWrites();
@@ -795,7 +796,7 @@ class InFlightProposal implements ProposalOutcome<unknown> {
 
   applied(result: unknown): void {
     this.#log.machineOf(this.#group).onApplied(this.#context, result);
-    this.#log.done(this, this.#group, this.#bytes, this.#epoch);
+    this.#log.done(this, this.#group, this.#bytes, this.#epoch, true);
   }
 
   failed(error: Error): void {
@@ -804,6 +805,6 @@ class InFlightProposal implements ProposalOutcome<unknown> {
 
   refused(error: NodeError): void {
     this.#log.machineOf(this.#group).onRefused(this.#context, error);
-    this.#log.done(this, this.#group, this.#bytes, this.#epoch);
+    this.#log.done(this, this.#group, this.#bytes, this.#epoch, false);
   }
 }

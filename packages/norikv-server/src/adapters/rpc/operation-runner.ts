@@ -86,6 +86,8 @@ const SCANS_PER_SLICE = 4;
 const WRITES_PER_SLICE = 512;
 /** A transaction costs the node about as much as this many gets or puts. */
 const TXN_COST = 4;
+/** A success that took this long shows that the node works, but has a queue. */
+const SLOW_SECONDS = 1;
 
 const CONSISTENCIES: readonly ReadConsistency[] = ['lease', 'lease', 'linearizable', 'stale_ok'];
 
@@ -325,7 +327,10 @@ export class OperationRunner implements ResultSink {
   #flush(): void {
     if (this.#results.count === 0 || this.#closed) return;
     if (this.#whole && (this.#slots.inFlight > 0 || this.#frames.rows > 0)) return;
-    this.#slots.release(this.#clock.monotonic(), this.#metrics);
+    const seconds = this.#slots.release(this.#clock.monotonic(), this.#metrics);
+    // The SDKs would send copies of the operations that wait behind these to other nodes.
+    if (seconds >= SLOW_SECONDS && this.#slots.inFlight + this.#frames.rows > LIGHT.operations)
+      this.#account.keepAlive?.();
     this.#output.write(this.#results);
     this.#results.clear();
   }

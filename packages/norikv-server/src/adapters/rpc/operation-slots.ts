@@ -1,7 +1,7 @@
 import type { OperationKind, OperationReader } from 'norikv-protocol';
 import type { Account } from '../../core/admission/account.js';
 import type { OperationTrace } from '../../ports/trace.js';
-import { type RequestMetrics, statusName } from '../telemetry/request-metrics.js';
+import { type RequestMetrics, STATUS_OK, statusName } from '../telemetry/request-metrics.js';
 
 /** An operation in flight that can be cancelled. */
 export interface Cancellable {
@@ -141,13 +141,18 @@ export class OperationSlots {
     this.#done[this.#doneCount++] = tag;
   }
 
-  /** Records the metrics and ends the traces of the completed operations, and frees their slots. */
-  release(nowMs: number, metrics: RequestMetrics): void {
+  /**
+   * Records the metrics and ends the traces of the completed operations, and frees their slots.
+   * @returns the longest time that one of them took to succeed, in seconds
+   */
+  release(nowMs: number, metrics: RequestMetrics): number {
+    let longest = 0;
     for (let i = 0; i < this.#doneCount; i++) {
       const tag = this.#done[i]!;
       const trace = this.#traces.size === 0 ? undefined : this.#traces.get(tag);
       const status = this.#statuses[tag]!;
       const seconds = (nowMs - this.#startedMs[tag]!) / 1000;
+      if (seconds > longest && status === STATUS_OK) longest = seconds;
       metrics.tally(this.kindOf(tag), status, seconds, trace, this.#keys[tag]);
       if (trace !== undefined) {
         this.#traces.delete(tag);
@@ -158,6 +163,7 @@ export class OperationSlots {
     }
     this.#doneCount = 0;
     metrics.flush();
+    return longest;
   }
 
   /** Cancels the operations in flight that have these IDs. */

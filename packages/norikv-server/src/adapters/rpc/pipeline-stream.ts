@@ -52,6 +52,7 @@ export class PipelineStream implements RunnerOutput {
   readonly #onEnded: (stream: PipelineStream) => void;
   #paused = false;
   #unsentBytes = 0;
+  #isKeepAliveUnsent = false;
   #isCongested = false;
   /** Set once reading has stopped: the status to end with when all operations have completed. */
   #finishing: { readonly error: NodeError | undefined } | undefined;
@@ -190,7 +191,11 @@ export class PipelineStream implements RunnerOutput {
   #keepAlive(): void {
     const stream = this.#stream;
     if (this.#paused) this.#arrivals.mark(stream.readableLength, this.#clock.monotonic());
-    if (stream.writableLength === 0 && stream.writable) stream.write(EMPTY_FRAME);
+    if (this.#isKeepAliveUnsent || !stream.writable) return;
+    this.#isKeepAliveUnsent = true;
+    stream.write(EMPTY_FRAME, () => {
+      this.#isKeepAliveUnsent = false;
+    });
   }
 
   #accepts(messageBytes: number): boolean {

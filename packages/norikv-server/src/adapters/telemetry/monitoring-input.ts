@@ -26,6 +26,7 @@ export const readHealthCounters = (
     syncs: syncs.count,
     syncSeconds: syncs.sum,
     stalls: sumOf(registry, 'lsm_stalls_total'),
+    overloadRefusals: sumOf(registry, 'admission_refused_total'),
     aheadSeconds: sumOf(registry, 'kv_shard_time_ahead_seconds'),
     ...readDiskSpace(registry),
     responses,

@@ -14,6 +14,7 @@ import { integrityConditions } from './integrity-checks.js';
 import { leadershipConditions } from './leadership-checks.js';
 import { dedupConditions, memoryConditions } from './memory-checks.js';
 import { networkConditions } from './network-checks.js';
+import { overloadConditions } from './overload-checks.js';
 import { securityConditions } from './security-checks.js';
 import { snapshotConditions } from './snapshot-checks.js';
 import { splitConditions } from './split-checks.js';
@@ -212,7 +213,8 @@ const lowDiskSpace: Check = ({ isDiskFull, measures: { diskBytes, diskFreeBytes 
 const diskSlow: Check = ({ measures: now }, { measures: before }) => {
   const syncs = now.syncs - before.syncs;
   const meanMs = syncs === 0 ? 0 : ((now.syncSeconds - before.syncSeconds) / syncs) * 1000;
-  if (meanMs < SYNC_SLOW_MS) return NONE;
+  // A busy event loop sees each sync complete late.
+  if (meanMs - now.lateMs - before.lateMs < SYNC_SLOW_MS) return NONE;
   return [
     {
       code: 'DISK_SLOW',
@@ -377,6 +379,7 @@ const CHECKS: readonly Check[] = [
   lowDiskSpace,
   diskSlow,
   writesStall,
+  overloadConditions,
   memoryConditions,
   dedupConditions,
   workerConditions,

@@ -26,6 +26,7 @@ export type ProblemCode =
   | 'WRITES_REFUSED'
   | 'CLUSTER_REPLACED'
   | 'PREDECESSOR_RUNNING'
+  | 'OVERLOADED'
   | 'MEMORY_LOW'
   | 'DEDUP_MEMORY_LOW'
   | 'DISK_FILLS'

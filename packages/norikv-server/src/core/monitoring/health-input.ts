@@ -28,6 +28,8 @@ export interface HealthCounters {
   readonly syncSeconds: number;
   /** The number of write stalls. */
   readonly stalls: number;
+  /** The requests that admission has refused. */
+  readonly overloadRefusals?: number;
   /** How far the time of the most advanced group is ahead of the cluster's time. */
   readonly aheadSeconds: number;
   /** Used and free space together, as `df` counts them for its percentage. */

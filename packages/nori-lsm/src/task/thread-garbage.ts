@@ -1,8 +1,7 @@
 import { getHeapStatistics } from 'node:v8';
 
-const GROWTH_BYTES_MAX = 6 * 1024 * 1024;
-
-let leastBytes = Number.POSITIVE_INFINITY;
+/** An idle thread has less than half of this. */
+const BUFFER_BYTES_MAX = 12 * 1024 * 1024;
 
 /**
  * Frees the buffers that a worker thread has dropped, if the process has `--expose-gc`. V8 would let 64 MiB of them
@@ -10,10 +9,5 @@ let leastBytes = Number.POSITIVE_INFINITY;
  * quick.
  */
 export const collectThreadGarbage = (): void => {
-  if (globalThis.gc === undefined) return;
-  const bytes = getHeapStatistics().external_memory;
-  leastBytes = Math.min(leastBytes, bytes);
-  if (bytes < leastBytes + GROWTH_BYTES_MAX) return;
-  globalThis.gc();
-  leastBytes = Number.POSITIVE_INFINITY;
+  if (globalThis.gc !== undefined && getHeapStatistics().external_memory > BUFFER_BYTES_MAX) globalThis.gc();
 };

@@ -23,7 +23,8 @@ export class DirectWaiter<Result> implements Waiting<Applied<Result>> {
   readonly deadlineMs: number;
   settled = false;
   sent = false;
-  readonly #outcome: ProposalOutcome<Result>;
+  /** Dropped once it is settled. The queue keeps settled waiters for a while, and this may hold large requests. */
+  #outcome: ProposalOutcome<Result> | undefined;
 
   constructor(deadlineMs: number, outcome: ProposalOutcome<Result>) {
     this.deadlineMs = deadlineMs;
@@ -31,19 +32,22 @@ export class DirectWaiter<Result> implements Waiting<Applied<Result>> {
   }
 
   get timeline(): ProposalTimeline | undefined {
-    return this.#outcome.timeline;
+    return this.#outcome?.timeline;
   }
 
   resolve({ result }: Applied<Result>): void {
-    if (this.settled) return;
-    this.settled = true;
-    this.#outcome.applied(result);
+    this.#settle()?.applied(result);
   }
 
   reject(error: unknown): void {
-    if (this.settled) return;
+    this.#settle()?.failed(error as Error);
+  }
+
+  #settle(): ProposalOutcome<Result> | undefined {
+    const outcome = this.#outcome;
+    this.#outcome = undefined;
     this.settled = true;
-    this.#outcome.failed(error as Error);
+    return outcome;
   }
 }
 

@@ -2,8 +2,8 @@ import type { Clock } from 'nori-io';
 
 const BATCH_BYTES = 512 * 1024;
 const SCARCE_BATCH_BYTES = 16 * 1024;
-/** 8 MiB/s, which is less than the ports free by resetting stalled streams (`WatchBudget`). */
-const PACED_BYTES_PER_MS = 8 * 1024;
+/** The paced rate, at most 8 MiB/s. It is less than `StalledClients` frees by resetting streams. */
+const PACED = { bytesPerMsMax: 8 * 1024, partPerMs: 1 / 8192 };
 const BURST_BYTES = 1024 * 1024;
 /** Waiting readers are woken in turn, so many at each interval. */
 const WAKE_INTERVAL_MS = 20;
@@ -23,6 +23,7 @@ export interface PacedReader {
 export class ResponseBudget {
   readonly #clock: Clock;
   readonly #pacedBytes: number;
+  readonly #bytesPerMs: number;
   readonly #waiting = new Set<PacedReader>();
   #heldBytes = 0;
   #reservedBytes = 0;
@@ -32,6 +33,7 @@ export class ResponseBudget {
   /** @param pacedBytes where step 2 begins. Step 1 begins at half of it */
   constructor(clock: Clock, pacedBytes: number) {
     this.#pacedBytes = pacedBytes;
+    this.#bytesPerMs = Math.min(PACED.bytesPerMsMax, pacedBytes * PACED.partPerMs);
     this.#clock = clock;
   }
 
@@ -78,7 +80,7 @@ export class ResponseBudget {
   /** Counts the result of a read towards the paced rate. */
   countRead(bytes: number): void {
     if (!this.#isPaced) return;
-    this.#pacedUntilMs = Math.max(this.#pacedUntilMs, this.#clock.monotonic()) + bytes / PACED_BYTES_PER_MS;
+    this.#pacedUntilMs = Math.max(this.#pacedUntilMs, this.#clock.monotonic()) + bytes / this.#bytesPerMs;
   }
 
   get #isPaced(): boolean {
@@ -86,7 +88,7 @@ export class ResponseBudget {
   }
 
   get #hasRoom(): boolean {
-    return !this.#isPaced || (this.#pacedUntilMs - this.#clock.monotonic()) * PACED_BYTES_PER_MS < BURST_BYTES;
+    return !this.#isPaced || (this.#pacedUntilMs - this.#clock.monotonic()) * this.#bytesPerMs < BURST_BYTES;
   }
 
   #scheduleWakes(): void {

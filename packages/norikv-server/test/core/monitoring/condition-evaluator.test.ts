@@ -151,6 +151,16 @@ test('distinguishes a full, a nearly full and a slow disk', () => {
   expect(codesOf(20, (s) => ({ measures: { stalls: s } }))).toEqual(['WRITES_STALL']);
 });
 
+test('does not take a busy event loop for a slow disk', () => {
+  expect(codesOf(20, (s) => ({ measures: { syncs: s * 10, syncSeconds: s * 0.8, lateMs: 40 } }))).toEqual([]);
+});
+
+test('reports overload while requests are refused', () => {
+  const refusing = (s: number) => ({ measures: { overloadRefusals: 50 * Math.min(s, 20) } });
+  expect(codesOf(20, refusing)).toEqual(['OVERLOADED']);
+  expect(codesOf(60, refusing)).toEqual([]);
+});
+
 test('reports clock skew, a hot shard and a retry storm', () => {
   expect(codesOf(20, () => ({ measures: { aheadSeconds: 30 } }))).toEqual(['CLOCKS_APART']);
   const hot = (s: number) => {
@@ -229,7 +239,7 @@ test("a cluster-wide list names the node in each of a node's own problems", () =
   const problems = diagnose(20, (s) => ({
     clock: { state: 'skewed', aheadMs: 9000 },
     refusals: ['The log has failed'],
-    measures: { syncs: s, syncSeconds: s, stalls: s, aheadSeconds: 60, diskFreeBytes: 1e9, lateMs: 500 },
+    measures: { syncs: s, syncSeconds: 2 * s, stalls: s, aheadSeconds: 60, diskFreeBytes: 1e9, lateMs: 500 },
   }));
   expect(problems).toHaveLength(7);
   const merged = mergeProblems(Object.entries({ n1: problems, n2: problems }));

@@ -286,8 +286,8 @@ export const TWO_PHASE_COMMIT_MUTANTS: readonly DirectedMutant[] = [
     'Pacing holds back a resolve.',
     patch(
       'core/proposals/entry-packer',
-      'bytes >= bytesMax && !isInternal(request)',
-      'bytes >= bytesMax && (request.step || !isInternal(request))',
+      'isFull && !isInternal(request)',
+      'isFull && (request.step || !isInternal(request))',
     ),
   ),
   directed(

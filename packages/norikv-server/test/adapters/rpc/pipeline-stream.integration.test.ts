@@ -326,9 +326,9 @@ describe('a pipeline stream', () => {
     await client.answered(8);
     server.node.get = (_key, _consistency, _deadlineMs, sink, tag) => void waiting.push(() => sink.absent(tag));
     sendGets(8, 1000);
-    await until(() => waiting.length > 64);
+    await until(() => server.admission.budgets.responses.waiting.size > 0);
     for (let turns = 0; turns < 20; turns++) await new Promise((resolve) => setImmediate(resolve));
-    expect(waiting.length).toBeLessThan(128);
+    expect(waiting.length * value.length).toBeLessThan(server.admission.limits.bytes);
     await until(() => {
       for (const complete of waiting.splice(0)) complete();
       return client.rows.size === 1008;

@@ -96,11 +96,10 @@ describe('a transaction row', () => {
     pipeline.send({ firstId: 1, ...rows([READ_TXN], [encoded({ reads: [key, key] })]) });
     await pipeline.answered(2);
     server.node.holding = true;
-    const small = encoded({ checks: [{ kind: 'present', key }] });
+    const small = encoded({ reads: [utf8('absent')] });
     pipeline.send({ firstId: 2, ...rows(new Array(1000).fill(READ_TXN), new Array(1000).fill(small)) });
-    // Rows without reads start in one synchronous run.
-    await until(() => server.node.heldWrites > 0);
-    expect(server.node.heldWrites).toBeLessThan(300);
+    await until(() => server.admission.budgets.responses.waiting.size > 0);
+    expect(server.node.heldWrites * (2 << 20)).toBeLessThan(server.admission.limits.bytes);
     server.node.release();
     await pipeline.answered(1002);
   });

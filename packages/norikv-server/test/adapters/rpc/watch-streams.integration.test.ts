@@ -156,7 +156,7 @@ test.each(['application/grpc', 'application/grpc-web'])(
   async (type) => {
     // Together the responses exceed the memory limit of a Node.js session.
     const stalled = 70;
-    await start({ heldBytesMax: 128 << 20 });
+    await start();
     const session = connect();
     await once(session, 'connect');
     session.setLocalWindowSize(1 << 30);

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { frameMessage, LIMITS, MessageSplitter, ProtocolError } from '../src/index.js';
+import { frameMessage, LIMITS, MESSAGE_PREFIX_BYTES, MessageSplitter, ProtocolError } from '../src/index.js';
 
 const joined = (parts: readonly Uint8Array[]): Uint8Array => Uint8Array.from(parts.flatMap((p) => [...p]));
 
@@ -15,6 +15,33 @@ const codeOf = (run: () => void): string | undefined => {
 };
 
 describe('message framing', () => {
+  test('keeps nothing of a message until it is accepted, and loses nothing (rule 24)', () => {
+    const messagesOf = fc.array(fc.uint8Array({ maxLength: 40 }), { maxLength: 8 });
+    fc.assert(
+      fc.property(messagesOf, fc.integer({ min: 1, max: 100 }), (messages, chunkBytes) => {
+        const out: Uint8Array[] = [];
+        let accepted = -1;
+        const splitter = new MessageSplitter((message) => {
+          if (message.length > 0) expect(accepted).toBe(out.length);
+          out.push(message.slice());
+        });
+        splitter.accepts = (length) => {
+          expect(length).toBe(messages[out.length]!.length);
+          expect(splitter.pendingBytes).toBe(MESSAGE_PREFIX_BYTES);
+          return accepted === out.length;
+        };
+        const stream = joined(messages.map(frameMessage));
+        for (let at = 0; at < stream.length; ) {
+          const chunk = stream.subarray(at, at + chunkBytes);
+          const leftBytes = splitter.push(chunk);
+          if (leftBytes > 0) accepted = out.length;
+          at += chunk.length - leftBytes;
+        }
+        expect(out).toEqual(messages);
+      }),
+    );
+  });
+
   test('returns the same messages for any chunk boundaries', () => {
     fc.assert(
       fc.property(

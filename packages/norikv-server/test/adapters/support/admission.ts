@@ -1,6 +1,8 @@
 import { systemClock } from 'nori-io';
 import { noopMeter } from 'nori-observe';
+import type { BudgetName } from '../../../src/core/admission/account.js';
 import { Admission } from '../../../src/core/admission/admission.js';
+import { Share } from '../../../src/core/admission/budget.js';
 import { admissionLimits } from '../../../src/core/admission/limits.js';
 import { silentLogger } from '../../../src/ports/logger.js';
 
@@ -18,3 +20,14 @@ export const testLink = () => ({
 });
 
 export const testAccount = (clock = systemClock, kind = 'call') => testAdmission(clock).open(kind, testLink());
+
+/** Lets another client take a whole budget, with its reserve. @returns a function that frees it */
+export const fill = (admission: Admission, name: BudgetName): (() => void) => {
+  const share = new Share(admission.budgets[name]);
+  share.add(2 * share.budget.limit);
+  return () => share.add(-share.held);
+};
+
+/** The names of the budgets that are in use or awaited. */
+export const busyBudgets = ({ budgets }: Admission): string[] =>
+  Object.entries(budgets).flatMap(([name, { used, waiting }]) => (used !== 0 || waiting.size > 0 ? [name] : []));

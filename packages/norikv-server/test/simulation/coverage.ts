@@ -138,6 +138,10 @@ const REQUIRED = {
     rare: ['snapshot outlived a replica', 'prefix snapshot read', 'prefix snapshot without other groups'],
   },
   viewUpgrade: { common: ['snapshot read'], rare: ['view refused by an older cluster'] },
+  greedy: {
+    common: ['waited for operations', 'waited for responses', 'stalled client disconnected'],
+    rare: ['waited for requests', 'refused as overloaded'],
+  },
   ageing: AGEING,
   ageingOneNode: AGEING,
   'split*': {

@@ -1,6 +1,7 @@
 // Scenario profiles. Each concentrates on a few faults and workloads: a bug that needs three particular things at once
 // is found in a few seeds of its profile, and almost never in a uniform mix.
 import type { NodeConfig } from '../../src/config/node-config.js';
+import type { AdmissionLimits } from '../../src/core/admission/limits.js';
 import { SHARD_COUNT } from '../../src/domain/cluster/groups.js';
 import type { CallerKind } from './caller.js';
 import type { FaultName } from './faults.js';
@@ -99,6 +100,8 @@ export interface Profile {
    * With `automaticMs`, the cluster begins the split itself after that time, and otherwise an operator does.
    */
   readonly splits?: { readonly into: readonly number[]; readonly stepShare: number; readonly automaticMs?: number };
+  /** Replaces the limits of admission, and adds the workload and the oracles of greedy-clients.ts. */
+  readonly budgets?: AdmissionLimits;
   /** Runs with scaled-down size limits. */
   readonly scenario?: Scenario;
 }
@@ -658,6 +661,16 @@ const SPLITS = {
   splitFullDisks: splitting({ ...BASIC.fullDisks, checksLeaders: false }, { ...FEW_TXNS, follow: [] }, 600),
 } satisfies Record<string, Profile>;
 
+/** No fault holds a client's traffic, so a node has no reason to disconnect a client that reads. */
+const GREEDY = {
+  groups: 1,
+  faults: [['killed', 'stopped', 'partitioned', 'peersReset', 'slowDisk']],
+  callers: { write: ['sdk', 'forwarded'] },
+  restMs: 400,
+  isCurrent: true,
+  budgets: { bytes: 384 * KIB, bufferBytes: 384 * KIB, operations: 128, waiters: 512 },
+} satisfies Profile;
+
 export const PROFILES = {
   ...BASIC,
   ...CROSS_GROUP,
@@ -666,6 +679,7 @@ export const PROFILES = {
   ...LARGE_COPIES,
   ...SCAN_WORKERS,
   ...SPLITS,
+  greedy: GREEDY,
 };
 
 export type ProfileName = keyof typeof PROFILES;

@@ -12,6 +12,7 @@ import { ClientPort } from '../../src/adapters/rpc/client-port.js';
 import { RequestMetrics } from '../../src/adapters/telemetry/request-metrics.js';
 import { formatAddress } from '../../src/config/address.js';
 import type { NodeConfig } from '../../src/config/node-config.js';
+import type { Admission } from '../../src/core/admission/admission.js';
 import type { Router } from '../../src/core/requests/router.js';
 import { AUTOMATIC_LEVEL_MAX, FEATURE_LEVEL } from '../../src/domain/cluster/features.js';
 import type { NodeError } from '../../src/domain/node-error.js';
@@ -191,6 +192,8 @@ export class SimulatedNode {
   residency: { readonly exceedsCache?: boolean; readonly cachesKeys?: boolean } = {};
   /** Sees the users of each process from its start. */
   onUsers: ((users: NodeUsers) => void) | undefined;
+  /** Sees the admission of each process before its first client. */
+  onAdmission: ((admission: Admission) => void) | undefined;
   /** What the next process registers. Only some profiles need more than the automatic level. */
   featureLevel: number;
   /** The setting of the next process. */
@@ -440,6 +443,7 @@ export class SimulatedNode {
         current.backup = deps.backup;
         current.watch = deps.watch;
         this.onUsers?.(users);
+        this.onAdmission?.(deps.admission);
         return {
           rpcAddress: formatAddress(address),
           httpAddress: formatAddress(httpAddr),

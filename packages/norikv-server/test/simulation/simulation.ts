@@ -13,6 +13,7 @@ import { Caller, type CallerKind, type HistoryOperation } from './caller.js';
 import type { Coverage, CoveredEvent } from './coverage.js';
 import { brief, type EventLog, keyViolation, lineAt, logKeyHistory } from './event-log.js';
 import { FAULTS } from './faults.js';
+import { GreedyClients } from './greedy-clients.js';
 import { checkLeaders, prepareLeaders } from './leader-placement.js';
 import { stressLeases } from './leases.js';
 import { ClockSpread } from './node-clock.js';
@@ -113,6 +114,8 @@ export class Simulation {
   readonly transactions: Transactions | undefined;
   /** Undefined unless the profile splits its group. */
   readonly splits: Splits | undefined;
+  /** Undefined unless the profile has small budgets. */
+  readonly greedy: GreedyClients | undefined;
   readonly coverage: Coverage = {};
   isHealed = false;
   #router: Router;
@@ -141,7 +144,10 @@ export class Simulation {
     const founders = Array.from({ length: plan.nodes }, (_, i) => `n${i + 1}`);
     const sizeDivisor = this.profile.scenario === undefined ? 1 : SIZE_DIVISOR;
     divideSizes(sizeDivisor);
-    Object.assign(globalThis, { NORI_KEPT_BYTES: this.profile.keptBytesMax });
+    Object.assign(globalThis, {
+      NORI_KEPT_BYTES: this.profile.keptBytesMax,
+      NORI_ADMISSION_LIMITS: this.profile.budgets,
+    });
     useSmallTables(this.profile);
     scaleAgeingLimits(this.profile.ages === true);
     this.rng = new Rng(plan.seed);
@@ -192,6 +198,7 @@ export class Simulation {
     this.backups = this.profile.takesBackups ? new Backups(this, this.rng.fork()) : undefined;
     this.transactions = this.profile.hasTransactions ? new Transactions(this, this.rng.fork()) : undefined;
     this.splits = this.profile.splits ? new Splits(this, this.rng.fork()) : undefined;
+    this.greedy = this.profile.budgets && new GreedyClients(this, this.rng.fork());
   }
 
   /** A split has been committed. */
@@ -343,6 +350,7 @@ export class Simulation {
     await Promise.all(this.callers.map((caller) => caller.connect()));
     if (callers.some(({ job }) => job === 'scan')) this.#fixed = await writeFixedKeys(this, rng);
     await this.selfRepair?.start();
+    if (this.greedy !== undefined) await this.greedy.start();
     const checkLongLivedKeys = hasWrongClocks || hasWorkers ? await writeLongLivedKeys(this) : undefined;
     // A violation that a caller detects ends the run at once.
     const workloads = Promise.all(
@@ -353,6 +361,7 @@ export class Simulation {
     if (this.splits !== undefined) await Promise.race([this.splits.start(), workloads]);
     const faults = sequences.map((queue) => this.#injectFaults(queue));
     if (this.shared.hasColdReads) this.background(this.#keepFlushing(rng.fork()));
+    if (this.greedy !== undefined) this.background(this.greedy.run());
     if (userChanges !== undefined) this.background(userChanges.run());
     if (this.transactions !== undefined) faults.push(this.transactions.upgrade());
     const backups = this.backups?.run();
@@ -379,6 +388,7 @@ export class Simulation {
     }
     await this.#readEverything();
     await this.converge([...this.families.flat(), ...this.#freshKeys]);
+    if (this.greedy !== undefined) await this.greedy.check();
     await checkLongLivedKeys?.();
     await checkRestored?.();
     if (hasWrongClocks) await checkWrongClocksAreIsolated(this);
@@ -561,6 +571,7 @@ export const runSimulation = async (
   Math.random = random;
   recordAppliesIn(undefined);
   for (const caller of sim.callers) caller.close();
+  sim.greedy?.close();
   for (const node of sim.nodes) node.kill(false);
   // Connections need virtual time to close.
   await sim.clock.advanceAsync(STEP_MS).catch(fail);

@@ -5,7 +5,7 @@ import net from 'node:net';
 import { systemClock } from 'nori-io';
 import { Rng, until, VirtualClock } from 'nori-testkit';
 import { encodeTxnRequest, OPERATION_KIND } from 'norikv-protocol';
-import { describe, expect, onTestFinished, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { WINDOW_BYTES_MAX } from '../../src/adapters/rpc/stream-windows.js';
 import type { BudgetName } from '../../src/core/admission/account.js';
 import { TICK_MS } from '../../src/core/admission/stalled-clients.js';
@@ -260,6 +260,25 @@ describe('a pipeline', () => {
     client.send({ ...rows(OPERATION_KIND.txn, count), txns: new Array(count).fill(waiter) });
     client.send({ firstId: count, ...rows(OPERATION_KIND.delete, 1) });
     await until(() => client.rows.has(count) && busyBudgets(admission).join() === 'waiters');
+  });
+
+  test('keeps no frame in memory for a get or a transaction that waits (rule 24)', async () => {
+    const { admission, node, openPipeline, store } = await start();
+    await store();
+    const get = vi.spyOn(node, 'get');
+    const free = fill(admission, 'responses');
+    const client = openPipeline();
+    client.send({
+      kinds: Uint8Array.of(OPERATION_KIND.get, OPERATION_KIND.readTxn, OPERATION_KIND.put),
+      keys: [key, key, key],
+      txns: [encodeTxnRequest({ checks: [], reads: [key], writes: [], openView: 'transaction' })],
+      values: [value],
+    });
+    await client.answered(1);
+    free();
+    await client.answered(3);
+    expect(get.mock.lastCall![0].buffer.byteLength).toBeLessThan(value.length);
+    expect(node.txns.at(-1)!.txn.reads[0]!.buffer.byteLength).toBeLessThan(value.length);
   });
 
   test("refuses a write whose timeout has run out in the stream's buffer (rule 24)", async () => {

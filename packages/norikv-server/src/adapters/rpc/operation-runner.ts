@@ -494,6 +494,7 @@ export class OperationRunner implements ResultSink {
     const identity = sequence === 0 ? undefined : { clientId, sequence, floor: columns.floor, ageMs };
     const running = new RunningTxn(txn, identity, this.#deadline(arrivedMs, reader.timeoutMs), trace);
     this.#slots.setCancellable(tag, running);
+    if (isWaiter(txn)) this.#slots.copyKey(tag);
     this.#slots.weigh(tag, isWaiter(txn) ? 0 : operationsOf(txn));
     this.#account.host.slices.spend(TXN_COST + txn.reads.length + txn.writes.length, 0);
     void this.#runTxn(tag, running, trace);

@@ -99,13 +99,20 @@ export class OperationSlots {
   takeGet(tag: number): SlotGet {
     this.#reservedBytes[tag] = -1;
     return {
-      key: this.#keys[tag]!,
+      key: this.copyKey(tag),
       consistency: this.#consistencies[tag]!,
       arrivedMs: this.#startedMs[tag]!,
       timeoutMs: this.#timeoutsMs[tag]!,
       maxStalenessMs: this.#stalenessesMs[tag]!,
       trace: this.#traces.get(tag),
     };
+  }
+
+  /** Call for a row that may wait long. Its key is a view, and would keep the whole frame in memory. */
+  copyKey(tag: number): Uint8Array {
+    const key = new Uint8Array(this.#keys[tag]!);
+    this.#keys[tag] = key;
+    return key;
   }
 
   idOf(tag: number): number {

@@ -1,5 +1,6 @@
 // The transaction rows of an operation frame.
 import { decodeTxnRequest, OPERATION_KIND, type OperationReader } from 'norikv-protocol';
+import { isWaiter } from '../../core/admission/admitted-reads.js';
 import type { TxnMessage } from '../../domain/kv/txn-message.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { TxnRequest, WriteIdentity } from '../../ports/kv.js';
@@ -12,6 +13,8 @@ export const txnOfRow = ({ kind, txn: message }: OperationReader): TxnMessage | 
   let txn: TxnMessage;
   try {
     txn = decodeTxnRequest(message);
+    // Views of the frame would keep all of it in memory during the wait.
+    if (isWaiter(txn)) txn = decodeTxnRequest(new Uint8Array(message));
   } catch (error) {
     return toNodeError(error);
   }

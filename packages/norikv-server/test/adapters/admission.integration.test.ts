@@ -106,6 +106,15 @@ describe.each(Object.entries(UPLOADS))('an upload through %s', (_name, call) => 
   });
 });
 
+test('a compressed upload does not wait a second time, with its bytes uncounted (rule 24)', async () => {
+  const { admission, node, open, untilFull } = await start(UPLOADS['gRPC with gzip']);
+  const client = open().send(0.5);
+  await untilFull('requests');
+  fill(admission, 'requests');
+  await client.send().read();
+  expect(node.size).toBe(1);
+});
+
 describe.each(Object.entries(READS))('a read through %s', (_name, call) => {
   test('waits for room, and frees it after its response, a disconnect or an error (rule 24)', async () => {
     const { admission, node, open, store, untilWaiting, untilFree } = await start(call);

@@ -77,7 +77,7 @@ export const limitRequestBody = (request: UniversalServerRequest, account: Accou
 /** A compressed message may grow about this much. */
 const GZIP_RATIO_MAX = 1024;
 
-const roomOf = (bytes: number, isCompressed: boolean): number =>
+export const roomOf = (bytes: number, isCompressed: boolean): number =>
   Math.min(isCompressed ? bytes * GZIP_RATIO_MAX : bytes, LIMITS.requestBytesMax);
 
 const admit = (source: AsyncIterator<Uint8Array>, account: Account, bytes: number): Promise<void> | undefined =>

@@ -11,7 +11,7 @@ import { grpcTimeoutMs, incompleteRequest } from './call-timeout.js';
 import { toNodeError } from './error-details.js';
 import { grpcTrailers } from './grpc-status.js';
 import type { RunnerContext } from './operation-runner.js';
-import { gzip } from './request-limit.js';
+import { gzip, roomOf } from './request-limit.js';
 import { isGone } from './send-response.js';
 import { SingleMessage } from './single-message.js';
 import type { CallContext } from './unary-calls.js';
@@ -100,9 +100,10 @@ export class UnaryStream implements CallContext, DisconnectSignal {
     const { expectedBytes } = this.#message;
     account.received(chunk.length);
     if (expectedBytes === knownBytes) return;
+    const room = roomOf(expectedBytes, this.#encoding === 'gzip');
     // A message that came in one chunk is in memory already.
     if (this.#message.isWhole) account.keepRequest(expectedBytes);
-    else pauseUntilAdmitted(this.#stream, account, expectedBytes, (error) => this.#fail(error), this.deadlineMs);
+    else pauseUntilAdmitted(this.#stream, account, room, (error) => this.#fail(error), this.deadlineMs);
   }
 
   async #serve(): Promise<void> {
@@ -110,7 +111,8 @@ export class UnaryStream implements CallContext, DisconnectSignal {
     if (this.#isOver) return;
     try {
       const { bytes, isCompressed } = this.#message.take();
-      this.#context.account.keepRequest(bytes.length);
+      const { account } = this.#context;
+      account.keepRequest(isCompressed ? account.requests.held : bytes.length);
       const response = await this.#method(
         isCompressed || this.#encoding !== 'identity' ? await this.#unpacked(bytes, isCompressed) : bytes,
         this,
@@ -135,7 +137,8 @@ export class UnaryStream implements CallContext, DisconnectSignal {
     if (this.#encoding === 'identity')
       throw new NodeError('INTERNAL', 'The message is compressed, but grpc-encoding is identity or missing');
     const { account } = this.#context;
-    await account.expectRequest(LIMITS.requestBytesMax, this.deadlineMs);
+    const room = roomOf(bytes.length, true);
+    if (account.requests.held < room) await account.expectRequest(room, this.deadlineMs);
     try {
       const message = await gzip.decompress(bytes, LIMITS.requestBytesMax);
       account.keepRequest(message.length);

@@ -16,6 +16,10 @@ const MACHINE_SHARE = 1 / 4;
 const LIMIT_SHARE = 1 / 2;
 /** The default is not below this, if there is that much memory. */
 const DEFAULT_BYTES_MIN = 384 * MIB;
+/** Nor does that take more of a container, in which large values and bursts need room beside the budget. */
+const LIMIT_SHARE_MAX = 5 / 8;
+/** The default of the smallest supported container. */
+const SMALLEST_BYTES = 320 * MIB;
 
 /** Below this budget, the process trades throughput for a smaller JavaScript heap. */
 const SMALL_BUDGET_BYTES = 768 * MIB;
@@ -78,9 +82,12 @@ const runtimeBytes = (budgetBytes: number): number => clamp(budgetBytes / 2, RUN
 /** The budget of each of `nodes` nodes that share `size`, or the default if that is undefined. */
 export const budgetBytesOf = (size: MemorySize | undefined, machine: MachineMemory, nodes = 1): number => {
   const { usableBytes, isLimited } = machine;
+  const leastBytesMax = isLimited
+    ? Math.max(usableBytes * LIMIT_SHARE_MAX, Math.min(usableBytes, nodes * SMALLEST_BYTES))
+    : usableBytes;
   const defaultBytes = Math.max(
     usableBytes * (isLimited ? LIMIT_SHARE : MACHINE_SHARE),
-    Math.min(usableBytes, nodes * DEFAULT_BYTES_MIN),
+    Math.min(leastBytesMax, nodes * DEFAULT_BYTES_MIN),
   );
   const bytes = size === undefined ? defaultBytes : 'bytes' in size ? size.bytes : size.share * usableBytes;
   return Math.max(MEMORY_SIZE_BYTES_MIN, wholeMib(bytes / nodes));

@@ -58,6 +58,8 @@ export interface TxnRequest<Body extends Txn = Txn>
   readonly txn: Body;
   /** The node may set this. The transport calls it after it has set `cancelled`. */
   onCancel?: (() => void) | undefined;
+  /** The node calls this when the first read of a callback transaction begins to wait for its turn. */
+  onQueued?: (() => void) | undefined;
   /** Set by forwarding, which acts on `NOT_LEADER` for any of the transaction's groups. */
   followsRedirects?: boolean;
   /**

@@ -12,6 +12,8 @@ export interface ProposedEntry {
   readonly group: GroupId;
   /** The log takes ownership of these bytes. */
   readonly data: Uint8Array;
+  /** The stored bytes that its apply is expected to load, which count as in flight too. Default: 0. */
+  readonly loadedBytes?: number;
   /** Passed back to `onApplied` or `onRefused`. */
   readonly context: unknown;
   /** Undefined unless a write of the entry is traced. */

@@ -14,6 +14,7 @@ import type { StorageChanges } from './storage-changes.js';
 import type { StorageCursor } from './storage-cursor.js';
 import type { StorageIntegrity } from './storage-integrity.js';
 import type { StoredValue } from './stored-value.js';
+import type { ValueSizes } from './value-sizes.js';
 
 /** The ID under which the table that groups inherit from a split is stored among their applied states. */
 export const INHERITED_TABLE_ID: GroupId = META_GROUP;
@@ -138,6 +139,7 @@ export interface Storage {
   getCached(group: GroupId, key: Uint8Array, showsExpired?: boolean): StoredValue | undefined | typeof NOT_CACHED;
   /** Whether `read` returns a promise for a cache miss: several reads wait for the device, or the disk is slow. */
   readonly hasSlowReads: boolean;
+  readonly sizes: ValueSizes;
   /** Whether the tables are too large to stay cached. May be a second out of date. */
   readonly exceedsCache: boolean;
   /** Like `exceedsCache`, but by size alone: slow reads, which a busy machine has too, do not count. */

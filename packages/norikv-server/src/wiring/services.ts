@@ -6,7 +6,7 @@ import { encodeReport } from '../core/monitoring/cluster-watcher.js';
 import { serveReadIndexes } from '../core/scan/read-index-server.js';
 import { ScanPartServer } from '../core/scan/scan-part.js';
 import { PEER_METHOD } from '../ports/peer-calls.js';
-import { sampleAdmission } from './admission.js';
+import { serveAdmission } from './admission.js';
 import { serveBackups } from './backup.js';
 import { serveCompaction } from './compaction.js';
 import { serveCuts } from './cuts.js';
@@ -63,7 +63,7 @@ export const startServices = async (node: JoinedNode, hasher: KeyHasher) => {
   const cuts = subsystems.add(serveCuts(node));
   const backups = subsystems.add(await serveBackups(node, cuts.coordinator));
   servePeers(node);
-  subsystems.add(sampleAdmission(node.admission));
+  subsystems.add(serveAdmission(node.admission, node.opened.store.storage.sizes));
   subsystems.add(limitDedupTables(node));
   const watches = subsystems.add(serveWatches(node));
   const locks = subsystems.add(serveLocks(node));

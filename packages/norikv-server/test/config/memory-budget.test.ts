@@ -38,7 +38,7 @@ describe('the default budget', () => {
     [machine(16_384), 1, 4096],
     [machine(1024), 1, 384],
     [container(4096), 1, 2048],
-    [container(512), 1, 384],
+    [container(512), 1, 320],
     [container(256), 1, 256],
     [machine(16_384), 4, 1024],
     [machine(2048), 3, 384],

@@ -386,10 +386,11 @@ export class RaftLog implements ReplicatedLog {
   propose(batch: readonly ProposedEntry[]): void {
     this.#inFlight += batch.length;
     for (let i = 0; i < batch.length; i++) {
-      const { group, data, context, timeline } = batch[i]!;
+      const { group, data, context, timeline, loadedBytes = 0 } = batch[i]!;
+      const bytes = data.length + loadedBytes;
       if (this.#led[group] === 1) this.#pacer.spend(group, data.length);
-      const epoch = this.#budget.acquire(group, data.length);
-      const outcome = new InFlightProposal(this, group, context, data.length, epoch, timeline);
+      const epoch = this.#budget.acquire(group, bytes);
+      const outcome = new InFlightProposal(this, group, context, bytes, epoch, timeline);
       this.#commitTimes.onProposed(group, outcome);
       const replica = this.#multi.group(group);
       if (replica !== undefined) replica.proposeDirect(data, outcome);

@@ -2,9 +2,10 @@ import type { Lsm } from 'nori-lsm';
 import type { PinnedStorage } from '../../ports/pinned-storage.js';
 import { LsmScanCursor } from './lsm-scan-cursor.js';
 import { decodeStored, GROUP_BYTES, prefixOf, readFailure } from './stored-entry.js';
+import type { ValueMeter } from './value-meter.js';
 
 /** {@link PinnedStorage} on a snapshot of nori-lsm. */
-export const pinLsm = (lsm: Lsm): PinnedStorage => {
+export const pinLsm = (lsm: Lsm, sizes: ValueMeter): PinnedStorage => {
   const snapshot = lsm.snapshot();
   return {
     read: async (group, key) => {
@@ -12,7 +13,8 @@ export const pinLsm = (lsm: Lsm): PinnedStorage => {
       storedKey.set(prefixOf(group));
       storedKey.set(key, GROUP_BYTES);
       try {
-        const found = await lsm.readEntry(storedKey, { snapshot });
+        const read = lsm.readEntry(storedKey, { snapshot });
+        const found = await (read instanceof Promise ? read.then(sizes.found) : sizes.found(read));
         return found && decodeStored(found.value, found.expiresAtMs);
       } catch (error) {
         throw readFailure(error);

@@ -42,6 +42,7 @@ import {
   readFailure,
 } from './stored-entry.js';
 import type { TableCompression } from './table-compression.js';
+import { ValueMeter } from './value-meter.js';
 
 /** Beyond the two sealed memtables of a stall: room for the entries in flight, and for prepared transactions. */
 const OVERFILL_BYTES_MAX = 64 * 1024 * 1024;
@@ -119,6 +120,7 @@ interface Opened {
  *    The {@link LsmExpiryIndex} follows them.
  */
 export class LsmStorage implements Storage {
+  readonly sizes: ValueMeter;
   readonly #lsm: Lsm;
   readonly snapshots: GroupSnapshots;
   readonly integrity: LsmIntegrity;
@@ -147,6 +149,7 @@ export class LsmStorage implements Storage {
     options: LsmStorageOptions,
   ) {
     this.#options = options;
+    this.sizes = new ValueMeter(options.clock);
     this.compression = options.compression ?? 'none';
     this.#memtableExpiries = memtableExpiries;
     this.#skippedExpiries = skippedExpiries;
@@ -246,7 +249,8 @@ export class LsmStorage implements Storage {
   get(group: GroupId, key: Uint8Array, showsExpired = false): StoredValue | undefined {
     if (key.length > KEY_BYTES_MAX) return undefined;
     try {
-      return decodeFound(this.#lsm.getEntry(this.#lookupKey(group, key)), this.#readTimeMs(group, showsExpired));
+      const found = this.#lsm.getEntry(this.#lookupKey(group, key));
+      return decodeFound(this.sizes.found(found), this.#readTimeMs(group, showsExpired));
     } catch (error) {
       throw readFailure(error);
     }
@@ -261,7 +265,9 @@ export class LsmStorage implements Storage {
     try {
       const found = this.#lsm.readEntry(this.#lookupKey(group, key));
       const timeMs = this.#readTimeMs(group, showsExpired);
-      return found instanceof Promise ? decodeLater(found, timeMs) : decodeFound(found, timeMs);
+      return found instanceof Promise
+        ? decodeLater(found, timeMs, this.sizes)
+        : decodeFound(this.sizes.found(found), timeMs);
     } catch (error) {
       throw readFailure(error);
     }
@@ -271,7 +277,9 @@ export class LsmStorage implements Storage {
     if (key.length > KEY_BYTES_MAX) return undefined;
     try {
       const found = this.#lsm.getCachedEntry(this.#lookupKey(group, key));
-      return typeof found === 'symbol' ? NOT_CACHED : decodeFound(found, this.#readTimeMs(group, showsExpired));
+      return typeof found === 'symbol'
+        ? NOT_CACHED
+        : decodeFound(this.sizes.found(found), this.#readTimeMs(group, showsExpired));
     } catch (error) {
       throw readFailure(error);
     }
@@ -333,6 +341,7 @@ export class LsmStorage implements Storage {
     to.varint(term);
     to.varint(index);
     to.bytes(value);
+    this.sizes.stored(value.length);
     this.#batch.put(storedKey, to.view(start), expiresAtMs);
     this.follower?.onStaged(key, { value, term, index, expiresAtMs });
     if (expiresAtMs === 0) return;
@@ -424,7 +433,7 @@ export class LsmStorage implements Storage {
   }
 
   pin(): PinnedStorage {
-    return pinLsm(this.#lsm);
+    return pinLsm(this.#lsm, this.sizes);
   }
 
   mayExpire(group: GroupId, fromMs: number, toMs: number): boolean {
@@ -533,8 +542,11 @@ const decodeFound = (found: FoundEntry | undefined, timeMs: number): StoredValue
     ? undefined
     : decodeStored(found.value, found.expiresAtMs);
 
-const decodeLater = (read: Promise<FoundEntry | undefined>, timeMs: number): Promise<StoredValue | undefined> =>
-  read.then((found) => decodeFound(found, timeMs), throwReadFailure);
+const decodeLater = (
+  read: Promise<FoundEntry | undefined>,
+  timeMs: number,
+  sizes: ValueMeter,
+): Promise<StoredValue | undefined> => read.then((found) => decodeFound(sizes.found(found), timeMs), throwReadFailure);
 
 const throwReadFailure = (error: unknown): never => {
   throw readFailure(error);

@@ -24,14 +24,14 @@ export interface AccountHost {
   readonly budgets: Readonly<Record<BudgetName, Budget>>;
   readonly slices: Slices;
   readonly refusals: Refusals;
-  /** Each is called at the next tick, unless it is deleted before. */
-  readonly expiring: Set<() => void>;
+  /** What a scan or a transaction reserves at least. It limits how many results can turn out large at once. */
+  readonly reservedBytesMin: number;
   /** Set when a write succeeds. */
   hasWritten: boolean;
   closed(account: Account): void;
 }
 
-export type BudgetName = 'requests' | 'operations' | 'responses' | 'forwarded' | 'watches' | 'waiters' | 'views';
+export type BudgetName = 'requests' | 'operations' | 'responses' | 'forwarded' | 'watches' | 'waiters';
 
 /** A stream and a watch reserve what they write. A call keeps its result, and a batch all results, until it closes. */
 export type AccountKind = 'stream' | 'watch' | 'call' | 'batch';
@@ -64,7 +64,6 @@ export class Account {
   isReceiving = false;
   isClosed = false;
   #waiters: Share | undefined;
-  #views: Share | undefined;
   /** What is reserved for the present request, and for the response of a call or batch. */
   #requestBytes = 0;
   #responseBytes = 0;
@@ -86,11 +85,6 @@ export class Account {
   get waiters(): Share {
     this.#waiters ??= new Share(this.host.budgets.waiters);
     return this.#waiters;
-  }
-
-  get views(): Share {
-    this.#views ??= new Share(this.host.budgets.views);
-    return this.#views;
   }
 
   /**
@@ -181,7 +175,6 @@ export class Account {
     this.requests.close(disconnected);
     this.operations.close(disconnected);
     this.responses.close(disconnected);
-    this.#views?.close(disconnected);
   }
 }
 

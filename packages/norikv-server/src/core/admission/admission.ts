@@ -2,12 +2,15 @@ import type { Clock, TimerHandle } from 'nori-io';
 import type { Counter, Gauge, Meter } from 'nori-observe';
 import type { NodeError } from '../../domain/node-error.js';
 import type { Logger } from '../../ports/logger.js';
+import type { ValueSizes } from '../../ports/value-sizes.js';
 import { Account, type AccountHost, type AccountKind, type BudgetName, type ClientLink } from './account.js';
 import { Budget } from './budget.js';
 import { type AdmissionLimits, LIGHT } from './limits.js';
 import { Refusals } from './refusals.js';
 import { Slices } from './slices.js';
 import { StalledClients, TICK_MS } from './stalled-clients.js';
+
+const RESERVED_BYTES_MIN = 64 * 1024;
 
 /**
  * Decides when a worker takes on its clients' work (docs/rules.md, 24).
@@ -29,7 +32,8 @@ export class Admission implements AccountHost {
   readonly budgets: Readonly<Record<BudgetName, Budget>>;
   readonly slices: Slices;
   readonly refusals: Refusals;
-  readonly expiring = new Set<() => void>();
+  /** Set once the store is open. */
+  sizes: Pick<ValueSizes, 'largestBytes'> | undefined;
   hasWritten = false;
   readonly #clock: Clock;
   readonly #accounts = new Set<Account>();
@@ -53,7 +57,6 @@ export class Admission implements AccountHost {
       watches: budgetOf('watches', limits.bufferBytes, LIGHT.bytes),
       waiters: budgetOf('waiters', limits.waiters, LIGHT.operations),
       forwarded: budgetOf('forwarded', limits.bytes, LIGHT.bytes),
-      views: budgetOf('views', limits.bytes, LIGHT.bytes),
     };
     this.slices = new Slices(clock);
     this.refusals = new Refusals(clock, meter);
@@ -65,6 +68,12 @@ export class Admission implements AccountHost {
       help: 'Streams and calls that were ended because their client had stalled while others waited.',
     });
     this.#stalled = new StalledClients(logger, () => disconnects.inc());
+  }
+
+  /** A worker with more memory than its budgets use can afford more results that exceed their reservation. */
+  get reservedBytesMin(): number {
+    const { bytes, bufferBytes } = this.limits;
+    return Math.max(RESERVED_BYTES_MIN, Math.floor((((this.sizes?.largestBytes ?? 0) / 2) * bytes) / bufferBytes));
   }
 
   open(kind: AccountKind, link: ClientLink): Account {
@@ -107,7 +116,6 @@ export class Admission implements AccountHost {
     if (crowded.length === 0) return;
     this.#startTimer();
     this.#saturated.inc(TICK_MS / 1000);
-    for (const expire of this.expiring) expire();
     const nextMs = this.#clock.monotonic() + TICK_MS;
     for (const budget of crowded) {
       for (const share of budget.waiting) share.failUntil(nextMs, () => this.refusals.late());

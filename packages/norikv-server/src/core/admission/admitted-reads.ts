@@ -4,11 +4,8 @@ import { isLongPoll, type TxnResult, txnBytes } from '../../domain/kv/txn.js';
 import type { TxnMessage } from '../../domain/kv/txn-message.js';
 import type { KvOperations, ScanPage, ScanQuery, TxnRequest } from '../../ports/kv.js';
 import { type Account, nextEstimate } from './account.js';
-import type { Share } from './budget.js';
 import { OPERATION_BYTES } from './limits.js';
 
-/** The least reservation. It limits how many results can turn out large at the same moment. */
-const RESERVED_BYTES_MIN = 64 * 1024;
 /** The heap of a page's entry, beside its key and value. */
 const ENTRY_BYTES = 64;
 
@@ -17,7 +14,8 @@ interface Read<Result> {
   /** The size of the result, if it is known or the read cannot be repeated. Otherwise 0. */
   readonly bytes: number;
   readonly canRepeat: boolean;
-  run(): Promise<Result>;
+  /** @param free gives the reservation back early */
+  run(free: () => void): Promise<Result>;
   sizeOf(result: Result): number;
 }
 
@@ -34,8 +32,9 @@ const resultBytes = (result: TxnResult): number => {
 };
 
 /** Takes room for a result. @returns the amount @throws NodeError */
-const reserve = (account: Account, share: Share, bytes: number, deadlineMs: number): number | Promise<number> => {
-  const amountNow = (): number => Math.max(account.roomFor(bytes), account.pageBytes, RESERVED_BYTES_MIN);
+const reserve = (account: Account, bytes: number, deadlineMs: number): number | Promise<number> => {
+  const share = account.responses;
+  const amountNow = (): number => Math.max(account.roomFor(bytes), account.pageBytes, account.host.reservedBytesMin);
   if (share.take(amountNow())) return amountNow();
   const { refusals } = account.host;
   const sinceMs = refusals.clock.monotonic();
@@ -56,28 +55,31 @@ const reserve = (account: Account, share: Share, bytes: number, deadlineMs: numb
   });
 };
 
-const keeps = (account: Account, reserved: number, bytes: number, canRepeat: boolean): boolean => {
-  account.pageBytes = nextEstimate(account.pageBytes, bytes);
-  return account.endRead(reserved, bytes, canRepeat);
-};
-
 const admit = async <Result>(account: Account, read: Read<Result>): Promise<Result> => {
   const { slices } = account.host;
   if (account.kind === 'call') account.keepResponse(0);
-  const room = reserve(account, account.responses, read.bytes, read.deadlineMs);
-  const reserved = typeof room === 'number' ? room : await room;
+  const room = reserve(account, read.bytes, read.deadlineMs);
+  let reserved = typeof room === 'number' ? room : await room;
+  const free = (): void => {
+    account.endRead(reserved, 0);
+    reserved = 0;
+  };
   let result: Result;
   try {
     if (typeof room === 'number' && slices.hasRoom(true)) slices.spend(1, 0);
-    else await new Promise<void>((resolve) => slices.wait(() => resolve(slices.spend(1, reserved))));
-    result = await read.run();
+    else
+      await new Promise<void>((resolve) =>
+        slices.wait(() => resolve(slices.spend(1, Math.max(read.bytes, account.pageBytes)))),
+      );
+    result = await read.run(free);
   } catch (error) {
-    account.endRead(reserved, 0);
+    free();
     throw error;
   }
   const bytes = read.sizeOf(result);
+  account.pageBytes = nextEstimate(account.pageBytes, bytes);
   // Returning ends this call, which would otherwise keep the discarded result alive.
-  return keeps(account, reserved, bytes, read.canRepeat) ? result : admit(account, { ...read, bytes });
+  return account.endRead(reserved, bytes, read.canRepeat) ? result : admit(account, { ...read, bytes });
 };
 
 /** @throws NodeError */
@@ -116,7 +118,12 @@ const txnRead = (node: KvOperations, request: TxnRequest<TxnMessage>): Read<TxnR
   const { txn, deadlineMs } = request;
   const canRepeat = txn.openView !== 'snapshot' && !txn.closeView;
   const bytes = canRepeat ? 0 : Math.min(txn.reads.length * LIMITS.valueBytesMax, LIMITS.txnReadBytesMax);
-  return { deadlineMs, bytes, canRepeat, run: () => node.txn(request), sizeOf: resultBytes };
+  const run = (free: () => void): Promise<TxnResult> => {
+    // The transaction ahead of it in a contention queue needs room for its own reads.
+    request.onQueued = free;
+    return node.txn(request);
+  };
+  return { deadlineMs, bytes, canRepeat, run, sizeOf: resultBytes };
 };
 
 const admitWaiter = async (
@@ -130,25 +137,8 @@ const admitWaiter = async (
   if (account.kind !== 'stream') account.keepRequest(0);
   try {
     const isRead = txn.reads.length > 0 && txn.writes.length === 0;
-    return await (isRead ? openAndRead(account, txnRead(node, request)) : node.txn(request));
+    return await (isRead ? admit(account, txnRead(node, request)) : node.txn(request));
   } finally {
     account.waiters.add(-count);
   }
-};
-
-/**
- * The first read of a callback transaction may wait for its turn, and the transaction ahead of it needs room for its
- * own reads. So this read reserves from another budget, and only until the next tick.
- */
-const openAndRead = async (account: Account, read: Read<TxnResult>): Promise<TxnResult> => {
-  const { views, host } = account;
-  const room = reserve(account, views, 0, read.deadlineMs);
-  const reserved = typeof room === 'number' ? room : await room;
-  const free = (): void => {
-    if (host.expiring.delete(free)) views.add(-reserved);
-  };
-  host.expiring.add(free);
-  const result = await read.run().finally(free);
-  const bytes = read.sizeOf(result);
-  return keeps(account, 0, bytes, true) ? result : admit(account, { ...read, bytes });
 };

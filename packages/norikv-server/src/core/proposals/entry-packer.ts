@@ -44,6 +44,8 @@ export interface PackingContext {
   entryTimeMs(group: GroupId): number;
   /** Bytes that the group may add after `packedBytes` of other groups. */
   allowance(group: GroupId, packedBytes: number): number;
+  /** The stored bytes that applying a request is expected to load. They count like its own. Default: 0. */
+  loadedBytes?(group: GroupId, request: Proposal): number;
   /** Reports requests that were removed from the group's queue. */
   taken(group: GroupId, requests: number, bytes: number): void;
 }
@@ -66,14 +68,14 @@ export class EntryPacker {
   pack(pending: PendingWrites, context: PackingContext): ProposedEntry[] {
     const writer = this.#writer;
     writer.reset(BUFFER_KEEP_BYTES_MAX);
-    const entries: { group: GroupId; requests: Proposal[]; start: number; end: number }[] = [];
+    const entries: { group: GroupId; requests: Proposal[]; start: number; end: number; loadedBytes: number }[] = [];
     // A group with requests left over moves to the end of the map, so groups are served round-robin.
     let unvisited = pending.size;
     for (const [group, requests] of pending) {
       if (unvisited-- === 0 || writer.length >= BATCH_BYTES_MAX) break;
       const allowance = context.allowance(group, writer.length);
       const bytesMax = Math.min(allowance, BATCH_BYTES_MAX - writer.length);
-      const { count, bytes } = headOf(requests, bytesMax, context.monotonicMs);
+      const { count, bytes, loaded } = headOf(group, requests, bytesMax, context);
       if (count === 0) continue;
       pending.delete(group);
       const taken = count === requests.length ? requests : requests.splice(0, count);
@@ -83,13 +85,15 @@ export class EntryPacker {
         const start = writer.length;
         writer.varint(context.entryTimeMs(group));
         encodeCommands(entryRequests, writer, formatOf(entryRequests, context.entryFormat));
-        entries.push({ group, requests: entryRequests, start, end: writer.length });
+        const loadedBytes = Math.ceil((Math.min(loaded, 2 * BATCH_BYTES_MAX) * entryRequests.length) / count);
+        entries.push({ group, requests: entryRequests, start, end: writer.length, loadedBytes });
       }
     }
     // The log keeps the entries and the buffer is reused, so copy them once.
     const all = writer.view().slice();
-    return entries.map(({ group, requests, start, end }) => ({
+    return entries.map(({ group, requests, start, end, loadedBytes }) => ({
       group,
+      loadedBytes,
       data: all.subarray(start, end),
       context: requests,
       timeline: timelineOf(requests, context.monotonicMs),
@@ -114,19 +118,22 @@ const timelineOf = (requests: readonly Proposal[], sinceMs: number): EntryTimeli
  * will only be failed, do not need an allowance.
  */
 const headOf = (
+  group: GroupId,
   requests: readonly Proposal[],
   bytesMax: number,
-  monotonicMs: number,
-): { readonly count: number; readonly bytes: number } => {
+  { monotonicMs, loadedBytes }: PackingContext,
+): { readonly count: number; readonly bytes: number; readonly loaded: number } => {
+  let loaded = 0;
   let count = 0;
   let bytes = 0;
   for (; count < requests.length; count++) {
     const request = requests[count]!;
-    const isFull = bytes >= bytesMax || count >= BATCH_REQUESTS_MAX;
+    const isFull = bytes + loaded >= bytesMax || count >= BATCH_REQUESTS_MAX;
     if (isFull && !isInternal(request) && !isLate(request, monotonicMs)) break;
     bytes += proposalBytes(request);
+    if (!isFull && loadedBytes !== undefined) loaded += loadedBytes(group, request);
   }
-  return { count, bytes };
+  return { count, bytes, loaded };
 };
 
 const isLate = (request: Proposal, monotonicMs: number): boolean =>

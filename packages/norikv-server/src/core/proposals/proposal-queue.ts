@@ -12,6 +12,7 @@ import { Backlogs } from './backlogs.js';
 import { EntryPacker } from './entry-packer.js';
 import type { FullDisks } from './full-disks.js';
 import { GroupQueues } from './group-queues.js';
+import { LoadedBytes } from './loaded-bytes.js';
 import {
   type ClientProposal,
   type InternalCommand,
@@ -110,6 +111,7 @@ export class ProposalQueue {
   readonly #awaitingLeader = new GroupQueues();
   readonly #groupsAwaitingLeader = new Set<GroupId>();
   readonly #clocks: GroupClocks;
+  readonly #loaded: LoadedBytes;
   readonly #backlogs: Backlogs;
   readonly #rounds: SharedRounds;
   /** The internal proposals that are queued or in flight. */
@@ -140,6 +142,7 @@ export class ProposalQueue {
     this.#level = level;
     this.#screen = screen;
     this.#onWrite = onWrite;
+    this.#loaded = new LoadedBytes(storage);
     this.#backlogs = new Backlogs(this.#pending, new Refusals(clock, meter), (group) => log.commitMs(group));
     this.#rounds = new SharedRounds(clock, () => this.wake());
     this.#pendingGauge = meter.gauge('kv_pending_writes', undefined, { help: 'Writes queued for the Raft log.' });
@@ -342,6 +345,7 @@ export class ProposalQueue {
       entryFormat: entryFormatAt(this.#level()),
       entryTimeMs: (group) => this.#clocks.nextEntryTimeMs(group, nowMs, monotonicMs),
       allowance: (group, packedBytes) => this.#log.allowance(group, packedBytes),
+      loadedBytes: (group, request) => this.#loaded.of(group, request),
       taken: (group, requests, bytes) => {
         hasTaken = true;
         this.proposed.writes += requests;

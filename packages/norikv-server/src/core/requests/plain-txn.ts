@@ -22,6 +22,10 @@ export class PlainTxn implements TxnRequest {
     request.onCancel = () => this.onCancel?.();
   }
 
+  onQueued(): void {
+    this.#request.onQueued?.();
+  }
+
   get cancelled(): boolean {
     return this.#request.cancelled;
   }

@@ -1,4 +1,5 @@
 import type { Clock } from 'nori-io';
+import type { ValueSizes } from '../../ports/value-sizes.js';
 import type { Counter, Gauge, Meter } from 'nori-observe';
 import { mustHold } from 'nori-observe/invariants';
 import { LIMITS } from 'norikv-protocol';
@@ -59,6 +60,7 @@ const REASONS = {
 type Reason = keyof typeof REASONS;
 
 export interface HeldCutsDependencies extends MemoryLimited {
+  readonly store: { readonly storage: { readonly sizes: ValueSizes } };
   readonly nodeId: string;
   readonly router: Router;
   readonly perUserMax: number;
@@ -237,8 +239,13 @@ export class HeldCuts {
     checkKeysIn(this.#cuts.get(claim.cut)?.state.prefix, keys);
     const values: StoredValue[] = [];
     let bytes = 0;
+    const { sizes } = this.#deps.store.storage;
     do {
-      const some = keys.slice(values.length, values.length + CONCURRENT_GETS);
+      while (sizes.pause !== undefined) await sizes.pause;
+      // The values so far show whether the next ones may be large.
+      const expectedBytes = values.length === 0 ? sizes.largestBytes : bytes / values.length;
+      const count = Math.min(CONCURRENT_GETS, Math.ceil(LIMITS.txnReadBytesMax / expectedBytes));
+      const some = keys.slice(values.length, values.length + count);
       const groups = some.map((key) => this.#deps.router.groupOf(key));
       const state = this.stateOf(claim, groups);
       for (const stored of await this.#unlessDamaged(

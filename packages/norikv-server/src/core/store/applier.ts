@@ -18,7 +18,7 @@ import { type DecodedEntry, decodeEntry } from '../state-machine/decoded-entry.j
 import type { GroupClocks } from '../state-machine/group-clocks.js';
 import type { ApplyResult } from '../state-machine/group-state-machine.js';
 import { sleepUnref } from '../time/waiting.js';
-import { ApplyPrefetcher } from './apply-prefetcher.js';
+import { ApplyPrefetcher, hasManyLookups } from './apply-prefetcher.js';
 import type { ReplicaDamage } from './replica-damage.js';
 import type { ReplicaTable } from './replica-table.js';
 import type { Responder } from './responder.js';
@@ -76,9 +76,12 @@ export class Applier {
 
   applyAll(group: GroupId, entries: readonly CommittedEntry[]): readonly unknown[] | Promise<readonly unknown[]> {
     const decoded = entries.map(({ term, index, data }) => decodeEntry({ group, term, index }, data));
-    const storage = this.#storage.hasSlowReads
-      ? this.#prefetcher.prefetch(group, decoded, this.#deps.expiries.filterOf(group))
-      : this.#storage;
+    const { hasSlowReads, sizes } = this.#storage;
+    // An entry is applied without yielding, so many lookups that may find large values are made ahead.
+    const storage =
+      hasSlowReads || (sizes.largestBytes > 0 && decoded.some(hasManyLookups))
+        ? this.#prefetcher.prefetch(group, decoded, this.#deps.expiries.filterOf(group))
+        : this.#storage;
     const results: unknown[] = [];
     if (!(storage instanceof Promise) && this.#applyUntilStalled(decoded, storage, results)) return results;
     return this.#applyWhenWritable(decoded, storage, results);
@@ -93,6 +96,7 @@ export class Applier {
       const entry = entries[results.length]!;
       results.push(this.#apply(entry, storage));
       if (entry.format > 2 && entry.commands.some(touches) && this.#mustWait) break;
+      if (results.length < entries.length && this.#storage.sizes.pause !== undefined) break;
     }
     return results.length === entries.length;
   }
@@ -104,6 +108,8 @@ export class Applier {
   ): Promise<unknown[]> {
     const storage = await prefetch;
     do {
+      const { pause } = this.#storage.sizes;
+      if (pause !== undefined) await pause;
       // Other groups may have filled the memtables meanwhile.
       while (this.#mustWait) await this.#untilWritable();
     } while (!this.#applyUntilStalled(entries, storage, results));

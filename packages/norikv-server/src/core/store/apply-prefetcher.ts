@@ -1,11 +1,12 @@
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { keyText } from '../../domain/codec/byte-text.js';
 import { readsKey } from '../../domain/kv/operation.js';
-import { forEachLookup } from '../../domain/kv/txn.js';
+import { forEachLookup, hasTouch } from '../../domain/kv/txn.js';
 import { type ApplyStorage, NOT_CACHED, SHOW_EXPIRED, type Storage } from '../../ports/storage.js';
 import type { StoredValue } from '../../ports/stored-value.js';
 import type { DecodedEntry } from '../state-machine/decoded-entry.js';
 import { forEachCandidate, type PendingFilter } from '../state-machine/entry-expiries.js';
+import { READING_BYTES_MAX } from './waiting-gets.js';
 
 /** Over all groups. A get waits behind at most this many reads of applies. */
 export const PREFETCHES_MAX = 128;
@@ -14,13 +15,16 @@ export const PREFETCHES_MAX = 128;
 const KEPT_BYTES_MAX = 4 * 1024 * 1024;
 
 const NO_VALUE = new Uint8Array(0);
+/** Longer than any counter, so that an increment rejects this much of a value exactly if it rejects the whole. */
+const COUNTER_BYTES = 32;
+const FEW_LOOKUPS = 32;
 
 /** A key that applying may read. */
 interface Lookup {
   readonly text: string;
   readonly key: Uint8Array;
-  /** A transaction reads, increments or touches it. Conditions need only the version and the expiry. */
-  readonly needsValue: boolean;
+  /** How much of the value is needed. Conditions need only the version and the expiry. */
+  readonly neededBytes: number;
 }
 
 /** The storage as one run of entries of one group sees it. It serves `get` from the versions that were read ahead. */
@@ -35,13 +39,14 @@ class PrefetchedStorage implements ApplyStorage {
   }
 
   /** Drops a value that is not needed, because it may be large. */
-  keep({ text, needsValue }: Lookup, stored: StoredValue | undefined): void {
+  keep({ text, neededBytes }: Lookup, stored: StoredValue | undefined): void {
     if (stored === undefined) this.#versions.set(text, null);
-    else if (!needsValue) this.#versions.set(text, { ...stored, value: NO_VALUE });
-    else if (this.#keptBytes < KEPT_BYTES_MAX) {
-      this.#keptBytes += stored.value.length;
+    else if (neededBytes === 0) this.#versions.set(text, { ...stored, value: NO_VALUE });
+    else if (neededBytes === COUNTER_BYTES || this.#keptBytes < KEPT_BYTES_MAX) {
       // A view would keep its whole block alive.
-      this.#versions.set(text, { ...stored, value: new Uint8Array(stored.value) });
+      const value = new Uint8Array(stored.value.subarray(0, neededBytes));
+      this.#keptBytes += value.length;
+      this.#versions.set(text, { ...stored, value });
     }
   }
 
@@ -99,6 +104,7 @@ export class ApplyPrefetcher {
   /** The prefetches that have reads to start, in round-robin order. */
   readonly #waiting: Prefetch[] = [];
   #readsInFlight = 0;
+  #isPaused = false;
 
   constructor(storage: Storage) {
     this.#storage = storage;
@@ -120,7 +126,9 @@ export class ApplyPrefetcher {
     const misses: Prefetch['keys'] = [];
     for (const lookup of keys.values()) {
       try {
-        const stored = this.#storage.getCached(group, lookup.key, SHOW_EXPIRED);
+        const stored = this.#storage.sizes.pause
+          ? NOT_CACHED
+          : this.#storage.getCached(group, lookup.key, SHOW_EXPIRED);
         if (stored === NOT_CACHED) misses.push(lookup);
         else into.keep(lookup, stored);
       } catch {}
@@ -133,7 +141,15 @@ export class ApplyPrefetcher {
   }
 
   #startReads(): void {
-    while (this.#readsInFlight < PREFETCHES_MAX && this.#waiting.length > 0) {
+    while (this.#readsInFlight < PREFETCHES_MAX && this.#waiting.length > 0 && !this.#isPaused) {
+      const { pause, recentBytes } = this.#storage.sizes;
+      if (this.#readsInFlight * recentBytes >= READING_BYTES_MAX) return;
+      this.#isPaused = pause !== undefined;
+      void pause?.then(() => {
+        this.#isPaused = false;
+        this.#startReads();
+      });
+      // One read goes ahead even so, or the lookups of clients could starve the apply.
       const prefetch = this.#waiting.shift()!;
       const lookup = prefetch.keys.pop()!;
       if (prefetch.keys.length > 0) this.#waiting.push(prefetch);
@@ -153,23 +169,34 @@ export class ApplyPrefetcher {
   }
 }
 
+export const hasManyLookups = ({ commands }: DecodedEntry): boolean => {
+  let lookups = 0;
+  for (const { operations, txn } of commands) {
+    for (const operation of operations) if (readsKey(operation)) lookups++;
+    if (txn !== undefined) forEachLookup(txn, () => lookups++);
+  }
+  return lookups > FEW_LOOKUPS;
+};
+
 /** The distinct keys that applying the entries may read, by their text. Undefined: none. */
 const keysReadBy = (
   entries: readonly DecodedEntry[],
   pending: PendingFilter | undefined,
 ): Map<string, Lookup> | undefined => {
   let keys: Map<string, Lookup> | undefined;
-  const add = (key: Uint8Array, needsValue = false): void => {
+  const add = (key: Uint8Array, neededBytes = 0): void => {
     const text = keyText(key);
     keys ??= new Map();
-    if (needsValue || !keys.has(text)) keys.set(text, { text, key, needsValue });
+    if (neededBytes > (keys.get(text)?.neededBytes ?? -1)) keys.set(text, { text, key, neededBytes });
   };
   for (const { commands, timeMs } of entries) {
     for (const command of commands) {
       const { operations, txn } = command;
       if (pending !== undefined) forEachCandidate(command, timeMs, pending, (key) => add(key));
       for (const operation of operations) if (readsKey(operation)) add(operation.key);
-      if (txn !== undefined) forEachLookup(txn, add);
+      if (txn === undefined) continue;
+      const valueBytes = txn.reads.length > 0 || hasTouch(txn) ? Number.POSITIVE_INFINITY : COUNTER_BYTES;
+      forEachLookup(txn, (key, needsValue) => add(key, needsValue ? valueBytes : 0));
     }
   }
   return keys;

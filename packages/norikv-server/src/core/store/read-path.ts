@@ -75,8 +75,11 @@ export class ReadPath {
     this.#damage = damage;
     this.#waits = deps.waits;
     this.#tableOf = deps.tableOf;
-    this.#waiting = new WaitingGets(clock, ({ group, key, consistency, deadlineMs, sink, tag }) =>
-      this.#readAndRespond(group, key, consistency, deadlineMs, sink, tag),
+    this.#waiting = new WaitingGets(
+      clock,
+      ({ group, key, consistency, deadlineMs, sink, tag }) =>
+        this.#readAndRespond(group, key, consistency, deadlineMs, sink, tag),
+      storage.sizes,
     );
   }
 

@@ -40,6 +40,11 @@ class KeySnapshot {
     } else this.#found[position] = { ...stored, value: NO_VALUE };
   }
 
+  /** The evaluation will fail before it asks for a further key. */
+  get isTooLarge(): boolean {
+    return this.#valueBytes > LIMITS.txnReadBytesMax;
+  }
+
   evaluate(txn: Txn): TxnVerdict {
     let position = 0;
     return evaluateTxn(txn, { version: NO_VERSION, timeMs: 0, get: () => this.#found[position++] });
@@ -79,7 +84,8 @@ interface WaitingTxn extends WaitingRead {
  *     The applied time is then later than the start of the call, so it alone decides, and one repetition is enough.
  *  4. Evaluate the checks and reads.
  *
- * A transaction with deferred disk reads waits in {@link WaitingGets}, where each of its disk reads takes a slot.
+ * A transaction with deferred disk reads waits in {@link WaitingGets}, where each of its disk reads takes a slot. So
+ * does one that waits for the next event loop iteration, because this one has loaded many large values.
  */
 export class TxnReadPath {
   readonly #deps: TxnReadPathDependencies;
@@ -89,7 +95,7 @@ export class TxnReadPath {
   constructor(deps: TxnReadPathDependencies, reads: ReadSteps) {
     this.#deps = deps;
     this.#reads = reads;
-    this.#waiting = new WaitingGets(deps.clock, (waiting) => this.#start(waiting));
+    this.#waiting = new WaitingGets(deps.clock, (waiting) => this.#start(waiting), deps.storage.sizes);
   }
 
   /** @throws NodeError */
@@ -131,6 +137,11 @@ export class TxnReadPath {
     const { storage, clocks, damage } = this.#deps;
     const { group, txn, usesClock, sink, tag, resolve } = waiting;
     const fail = (error: unknown): void => sink.failed(tag, damage.explain(group, error));
+    const { pause } = storage.sizes;
+    if (pause !== undefined) {
+      this.#waiting.reading(waiting, pause, () => this.#start(waiting), fail);
+      return;
+    }
     const snapshot = new KeySnapshot(usesClock ? clocks.nowMs(group) : 0);
     const mayUseDisk = this.#waiting.hasFreeSlot;
     const diskReads: Promise<void>[] = [];
@@ -138,7 +149,7 @@ export class TxnReadPath {
     let lookups = 0;
     try {
       forEachLookup(txn, (key, needsValue) => {
-        if (mustQueue) return;
+        if (mustQueue || snapshot.isTooLarge) return;
         const position = lookups++;
         const stored = mayUseDisk ? storage.read(group, key) : storage.getCached(group, key);
         if (stored === NOT_CACHED) mustQueue = true;

@@ -2,9 +2,12 @@ import type { Clock, TimerHandle } from 'nori-io';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { ReadConsistency, ResultSink } from '../../ports/kv.js';
+import type { ValueSizes } from '../../ports/value-sizes.js';
 
 /** Enough to keep the storage's concurrent reads busy. The reads of an apply wait behind at most this many. */
 export const READING_GETS_MAX = 128;
+/** Fewer reads are in flight while their values are large. */
+export const READING_BYTES_MAX = 16 * 1024 * 1024;
 export const QUEUED_GETS_MAX = 16_384;
 /** A waiting get fails at most this long after its deadline. */
 const DEADLINE_CHECK_MS = 20;
@@ -41,6 +44,7 @@ export interface WaitingGet extends WaitingRead {
 export class WaitingGets<Get extends WaitingRead = WaitingGet> {
   readonly #clock: Clock;
   readonly #start: (get: Get) => void;
+  readonly #sizes: ValueSizes | undefined;
   readonly #reading = new Set<Get>();
   #queued: Get[] = [];
   /** The gets before this position in `#queued` have left the queue. */
@@ -51,14 +55,16 @@ export class WaitingGets<Get extends WaitingRead = WaitingGet> {
   #deadlineTimer: TimerHandle | undefined;
 
   /** @param start looks up the key of a get that leaves the queue */
-  constructor(clock: Clock, start: (get: Get) => void) {
+  constructor(clock: Clock, start: (get: Get) => void, sizes?: ValueSizes) {
+    this.#sizes = sizes;
     this.#clock = clock;
     this.#start = start;
   }
 
   /** Whether another disk read may start now. */
   get hasFreeSlot(): boolean {
-    return this.#readsInFlight < READING_GETS_MAX;
+    const reads = this.#readsInFlight;
+    return reads < READING_GETS_MAX && reads * (this.#sizes?.recentBytes ?? 0) < READING_BYTES_MAX;
   }
 
   /** Takes a slot for `read`, and calls `complete` or `fail` with its result unless the get has failed by then. */

@@ -154,6 +154,7 @@ export class TxnViews implements TransactionViews {
     const { txn, deadlineMs } = request;
     const admitting = this.#admission.admit(open, deadlineMs);
     this.#opened.inc();
+    if (admitting instanceof Promise) request.onQueued?.();
     const admission = admitting instanceof Promise ? await admitting : admitting;
     const groups = this.#firstGroupsOf(open);
     for (let reopens = 0; ; reopens++) {

@@ -30,7 +30,10 @@ beforeEach(() => {
 const lookUp = () => new Promise<Uint8Array>((resolve, reject) => lookups.push({ resolve, reject }));
 const node = {
   scan: async () => ({ entries: [{ key, value: await lookUp() }] }),
-  txn: async () => ({ ok: true, reads: [{ value: await lookUp() }] }),
+  txn: async (request) => {
+    if (request.txn.openView === 'transaction') request.onQueued();
+    return { ok: true, reads: [{ value: await lookUp() }] };
+  },
 };
 
 const get = (account: Account) =>

@@ -1,5 +1,4 @@
 import { LATEST_REVISION, OPERATION_KIND, type ClusterView as ViewMessage } from 'norikv-protocol';
-import { ResponseTime } from './response-time.js';
 import { type ClientClock, type ClientTimer, nextTick, UNREF } from '../clock.js';
 import { errorText, NoriError } from '../common/errors.js';
 import { backoffMs } from '../common/retry.js';
@@ -12,6 +11,7 @@ import { OperationQueue } from './operation-queue.js';
 import type { Pipeline } from './pipeline.js';
 import { type ConnectionOwner, PipelineConnection } from './pipeline-connection.js';
 import { Replacer, type ReplacerHost } from './replacer.js';
+import { ResponseTime } from './response-time.js';
 import { RttEstimator } from './rtt-estimator.js';
 
 /**
@@ -418,7 +418,7 @@ export class Channel implements OperationHolder, ReplacerHost {
 
   succeeded(operation: Operation, result: unknown, nowMs: number): void {
     if (operation.kind === OPERATION_KIND.get) this.#rtt.observe(nowMs - operation.attemptMs);
-    this.responseTime.observe(nowMs - operation.attemptMs, nowMs);
+    if (operation.queuedMs === 0) this.responseTime.observe(nowMs - operation.attemptMs, nowMs);
     this.health.observe(nowMs - operation.attemptMs);
     if (this.#isOnCurrent(operation)) this.health.answered(operation.mayBeStale);
     this.#host.succeeded(operation, result, nowMs);

@@ -1,5 +1,4 @@
 import { type ClientHttp2Session, type ClientHttp2Stream, constants } from 'node:http2';
-import type { ResponseTime } from './response-time.js';
 import { LIMITS, MessageSplitter, ProtocolError, QUORUM_NOTICES_HEADER, READY_HEADER } from 'norikv-protocol';
 import type { ClientClock } from '../clock.js';
 import type { WriteIdentity } from '../common/write-identity.js';
@@ -9,6 +8,7 @@ import { FrameWriter } from './frame-writer.js';
 import { statusMessage } from './grpc-status.js';
 import { InFlight } from './in-flight.js';
 import type { OperationQueue } from './operation-queue.js';
+import type { ResponseTime } from './response-time.js';
 
 /** The target frame size. Larger frames add no throughput and delay the operations behind them. */
 const FRAME_BYTES = 128 * 1024;

@@ -2,7 +2,7 @@ import type { Operation } from '../operation.js';
 
 /** The estimate is the least response time within about this long, so that one slow operation does not raise it. */
 const PERIOD_MS = 100;
-/** An older estimate says nothing about the present. */
+/** After so long without a result, the estimate says nothing about the present. */
 const VALID_MS = 2_000;
 /** The time that an operation must have left, as a multiple of the estimate. */
 const MARGIN = 1.25;
@@ -20,9 +20,19 @@ export class ResponseTime {
   #estimateMs = 0;
   #leastMs = Number.POSITIVE_INFINITY;
   #periodStartMs = 0;
+  #lastMs = Number.NEGATIVE_INFINITY;
+  /** When results resumed after a pause. */
+  #resumedMs = 0;
 
-  /** Call for each success. */
+  /** Call for each success, unless the node may have held the operation on purpose. */
   observe(responseMs: number, nowMs: number): void {
+    if (nowMs - this.#lastMs >= VALID_MS) {
+      this.#resumedMs = Math.floor(nowMs);
+      this.#estimateMs = 0;
+    }
+    this.#lastMs = nowMs;
+    // What has waited out a stall or an election does not show how long the next operation takes.
+    if (responseMs > nowMs - this.#resumedMs) return;
     if (responseMs < this.#leastMs) this.#leastMs = responseMs;
     if (nowMs - this.#periodStartMs < PERIOD_MS) return;
     this.#estimateMs = this.#leastMs;
@@ -33,7 +43,7 @@ export class ResponseTime {
   /** An operation with three quarters of its time left is always sent, which keeps the estimate current. */
   isTooLate({ startedMs, deadlineMs }: Operation, nowMs: number): boolean {
     const waitedMs = nowMs - startedMs;
-    const neededMs = nowMs - this.#periodStartMs < VALID_MS ? MARGIN * this.#estimateMs : 0;
+    const neededMs = nowMs - this.#lastMs < VALID_MS ? MARGIN * this.#estimateMs : 0;
     return deadlineMs - nowMs < Math.min(3 * waitedMs, neededMs + Math.min(waitedMs / 2, NODE_MARGIN_MS));
   }
 }

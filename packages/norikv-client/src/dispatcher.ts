@@ -3,7 +3,7 @@ import type { ClientClock } from './clock.js';
 import { ClusterLink, type LinkHost } from './cluster-link.js';
 import { AbortRegistry } from './common/abort-registry.js';
 import { errorText, NoriError, type NoriErrorCode, type NoriErrorDetails, withoutStack } from './common/errors.js';
-import { isDefinitive, RetryBudget, retryDelayMs } from './common/retry.js';
+import { isDefinitive, OVERLOAD_MS, overloadBackoffMs, RetryBudget, retryDelayMs } from './common/retry.js';
 import type { ClientStats } from './common/types.js';
 import { withKeys } from './common/values.js';
 import { WriteIdentity } from './common/write-identity.js';
@@ -272,7 +272,7 @@ export class Dispatcher implements LinkHost {
     if (failure.code === 'NOT_LEADER') this.#followLeader(operation, channel, failure);
     else if (failure.code === 'QUORUM_UNAVAILABLE' && this.#redirects.noteNoQuorum(operation, channel, this.now())) {
       this.#findQuorum(operation, failure);
-    } else this.#retry(operation, retryDelayMs(failure, operation.failures, this.options.random), failure);
+    } else this.#retry(operation, this.#delayMs(operation, failure), failure);
   }
 
   lost(operation: Operation, { address }: Channel, reason: string, refused: boolean): void {
@@ -348,6 +348,14 @@ export class Dispatcher implements LinkHost {
     }
     const { refusal, earlier } = operation;
     if (refusal !== undefined && earlier === undefined) this.#retry(operation, undefined, refusal);
+  }
+
+  #delayMs({ failures, attempts, deadlineMs }: Operation, failure: AttemptFailure): number | undefined {
+    const { random } = this.options;
+    const delayMs = retryDelayMs(failure, failures, random);
+    if (failure.code !== 'RESOURCE_EXHAUSTED' || failure.retryAfterMs < OVERLOAD_MS) return delayMs;
+    const refusals = attempts!.filter(({ code }) => code === failure.code).length;
+    return Math.max(delayMs!, overloadBackoffMs(refusals, deadlineMs - this.now(), random));
   }
 
   #followLeader(operation: Operation, channel: Channel, failure: AttemptFailure): void {

@@ -3,7 +3,7 @@
 //   NOT_LEADER           follow the hint immediately, up to three times; otherwise wait 10 to 100 ms for a newer view
 //   UNAVAILABLE          not applied; exponential backoff, or the delay that the node requests
 //   COMMIT_TIMEOUT       the same backoff; the write keeps its sequence, so it cannot be applied twice
-//   RESOURCE_EXHAUSTED   only if the node requests a delay and the deadline allows it
+//   RESOURCE_EXHAUSTED   only if the node requests a delay and the deadline allows it; overload adds a backoff
 //   QUORUM_UNAVAILABLE   not retried on the same node; each client tries the other nodes first
 //   connection lost      like UNAVAILABLE; a write that was sent keeps its sequence
 //   stream rejected      the same, because another operation's frame may have caused the status
@@ -18,6 +18,9 @@ const HINTS_FOLLOWED_MAX = 3;
 const DELAY_MIN_MS = 10;
 const DELAY_MAX_MS = 1_000;
 const TOKENS_PER_SUCCESS = 0.1;
+/** An overloaded node requests at least this delay, and exactly this for a surplus call. */
+export const OVERLOAD_MS = 500;
+const OVERLOAD_MAX_MS = 4_000;
 
 /** The error of one attempt. */
 export interface Failure {
@@ -47,6 +50,10 @@ export const retryDelayMs = (failure: Failure, failures: number, random: () => n
 /** Exponential backoff from `minMs` to `maxMs`. Jitter removes up to half of the delay. */
 export const backoffMs = (failures: number, minMs: number, maxMs: number, random: () => number): number =>
   Math.min(maxMs, minMs * 2 ** Math.min(failures - 1, 30)) * (0.5 + random() * 0.5);
+
+/** The least delay after a call's latest refusal for overload. It leaves half of the time for the retry. */
+export const overloadBackoffMs = (refusals: number, leftMs: number, random: () => number): number =>
+  Math.min(backoffMs(refusals, 2 * OVERLOAD_MS, OVERLOAD_MAX_MS, random), leftMs / 2);
 
 /** Errors that are the final outcome of a write, even if an earlier attempt with the same sequence was lost. */
 const NOT_APPLIED: ReadonlySet<string> = new Set([

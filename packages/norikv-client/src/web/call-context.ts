@@ -1,9 +1,13 @@
 import { NoriError } from '../common/errors.js';
+import { RetryBudget } from '../common/retry.js';
 import { WriteIdentity } from '../common/write-identity.js';
 import { ClusterGuard } from './cluster-guard.js';
 import { Endpoints } from './endpoints.js';
 import { pageUrl, type ResolvedOptions } from './options.js';
 import { TurnLines } from './turn-lines.js';
+
+/** Two for each call that can be in flight. */
+const COPIES_MAX = 128;
 
 /** The part of a call that the client uses. */
 export interface PendingCall {
@@ -23,6 +27,8 @@ export class CallContext {
   readonly options: ResolvedOptions;
   readonly endpoints: Endpoints;
   readonly cluster: ClusterGuard;
+  /** Keeps an overloaded leader from getting every slow call a second time. */
+  readonly copies = new RetryBudget(COPIES_MAX);
   /** In creation order. */
   readonly pending = new Set<PendingCall>();
   readonly turns: TurnLines | undefined = pageUrl() === undefined ? undefined : new TurnLines();

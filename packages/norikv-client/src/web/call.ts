@@ -190,7 +190,7 @@ export class Call<Result> implements PendingCall {
       if (failure === undefined || this.#isSettled) return;
       const mayWait = failure.code === 'QUORUM_UNAVAILABLE' || failure.isUnready;
       const delayMs =
-        failover.delayMs(endpoint, failure) ??
+        failover.delayMs(endpoint, failure, this.#timeoutMs - this.#elapsedMs(), this.#rpc.queuedMs) ??
         (mayWait && this.#attemptAt(endpoint) !== undefined ? EARLIER_ATTEMPT_MS : undefined);
       if (delayMs === undefined) {
         const refused = this.#token;
@@ -321,6 +321,7 @@ export class Call<Result> implements PendingCall {
 
   #succeed(endpoint: Endpoint, result: Uint8Array): void {
     endpoint.isAvoided = false;
+    this.#context.copies.earn();
     try {
       this.#resolve(this.#rpc.decode(result));
       this.#end();

@@ -1,5 +1,5 @@
 import { type Attempt, keepAttempt } from '../common/errors.js';
-import { retryDelayMs } from '../common/retry.js';
+import { OVERLOAD_MS, overloadBackoffMs, retryDelayMs } from '../common/retry.js';
 import type { Endpoint, Endpoints } from './endpoints.js';
 import type { Failure } from './response.js';
 
@@ -38,6 +38,7 @@ export class Failover {
   readonly #tried = new Set<Endpoint>();
   #rounds = 1;
   #roundsMin = 0;
+  #overloads = 0;
   /** A health check has failed in this round. */
   #isUnready = false;
 
@@ -104,14 +105,21 @@ export class Failover {
     this.#endpoints.demote(endpoint);
   }
 
-  /** Returns the delay before the next attempt, or undefined if there is none. */
-  delayMs(endpoint: Endpoint, failure: Failure): number | undefined {
+  /**
+   * Returns the delay before the next attempt, or undefined if there is none.
+   * @param queuedMs not 0 if the call may wait in a contention queue
+   */
+  delayMs(endpoint: Endpoint, failure: Failure, leftMs: number, queuedMs = 0): number | undefined {
+    const { retryAfterMs = 0 } = failure;
     const backoffMs = (code: 'UNAVAILABLE' | 'RESOURCE_EXHAUSTED'): number | undefined =>
-      retryDelayMs({ code, retryAfterMs: failure.retryAfterMs ?? 0, leaderAddress: '' }, this.#rounds, Math.random);
+      retryDelayMs({ code, retryAfterMs, leaderAddress: '' }, this.#rounds, Math.random);
     if (failure.code === 'RESOURCE_EXHAUSTED') {
       // Another node would forward to the same leader.
       this.#tried.delete(endpoint);
-      return backoffMs(failure.code);
+      // A contention queue names the time of the call's turn, which may be later than that too.
+      const isOverload = queuedMs > 0 ? retryAfterMs === OVERLOAD_MS : retryAfterMs >= OVERLOAD_MS;
+      const delayMs = backoffMs(failure.code);
+      return isOverload ? Math.max(delayMs!, overloadBackoffMs(++this.#overloads, leftMs, Math.random)) : delayMs;
     }
     if (!this.#isRetryable(failure)) return undefined;
     if (this.untried > 0) return 0;

@@ -26,7 +26,7 @@ export const LATE_MS = 100;
  * Decides when an attempt should be repeated, on another endpoint or connection. It stays in flight, and may succeed.
  *
  * - Frozen: nothing has arrived from the endpoint, not even for a health check. Concurrent attempts share one check.
- * - Slow: this attempt makes no progress, whatever else arrives.
+ * - Slow: this attempt makes no progress, whatever else arrives. Its copy needs a token of the client's budget.
  * - Isolated: a health check has found the node without a quorum.
  *
  * Both limits double with each stall of the call, and grow with the bytes being uploaded. After a late timer, one
@@ -89,17 +89,17 @@ export class StallDetector {
 
   #check({ isLate }: { readonly isLate: boolean }): void {
     const nowMs = performance.now();
-    const { endpoint, progressMs } = this.#exchange;
+    const { endpoint, context, progressMs } = this.#exchange;
     const patienceMs = this.#isIsolated ? 0 : this.#slowMs + endpoint.attemptBytes / UPLOAD_BYTES_PER_MS;
     const slowAtMs = progressMs + patienceMs;
     const frozenAtMs = this.#frozenAtMs(nowMs);
     let waitMs = Math.floor(Math.min(slowAtMs - nowMs, frozenAtMs - nowMs, QUIET_MS));
     if (waitMs <= 0) {
-      if (!isLate || this.#wasLate) {
-        this.#report({ isFrozen: frozenAtMs <= slowAtMs }, Math.round(nowMs - progressMs));
+      if (isLate && !this.#wasLate) this.#wasLate = true;
+      else if (frozenAtMs < nowMs + 1 || this.#isIsolated || context.copies.take()) {
+        this.#report({ isFrozen: frozenAtMs < nowMs + 1 }, Math.round(nowMs - progressMs));
         return;
-      }
-      this.#wasLate = true;
+      } else context.endpoints.demote(endpoint);
       waitMs = QUIET_MS;
     }
     this.#timer = setTimeout(() => this.#check({ isLate: performance.now() > nowMs + waitMs + LATE_MS }), waitMs);

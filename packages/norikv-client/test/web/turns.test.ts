@@ -8,14 +8,14 @@ import { settled, timed } from './timed.js';
 const RETRY_MS = 1_000;
 
 /** The node admits one transaction at a time, and a commit takes 10 ms. */
-const start = async (isPage) => {
+const start = async (isPage, retryMs = RETRY_MS) => {
   vi.useFakeTimers();
   if (isPage) vi.stubGlobal('location', { href: 'https://app.example/' });
   const web = new FakeWeb();
   const node = { isTaken: false, refusals: 0 };
   const serve = async ({ writes }) => {
     if (writes.length > 0) await new Promise((resolve) => setTimeout(resolve, 10));
-    else if (node.isTaken && ++node.refusals) return refusal('RESOURCE_EXHAUSTED', undefined, RETRY_MS);
+    else if (node.isTaken && ++node.refusals) return refusal('RESOURCE_EXHAUSTED', undefined, retryMs);
     node.isTaken = writes.length === 0;
     const written = writes.map(() => ({ version: { term: 1, index: 1 }, deleted: false, value: 0n, expiresAtMs: 0 }));
     const opened = node.isTaken ? { reads: [undefined], view: Uint8Array.of(1) } : { reads: [] };
@@ -56,4 +56,16 @@ test.each([true, false])('one that times out does not hold up the next, in a pag
   expect(await timed(early)).toMatchObject({ code: 'DEADLINE_EXCEEDED' });
   node.isTaken = false;
   expect([(await timed(late)).code, order]).toEqual(['OK', ['late']]);
+});
+
+test.each([
+  ['overload backs off', 500, 500 + 1_000 + 2_000],
+  ['a turn keeps its time', 700, 3 * 700],
+])('a transaction outlasts refusals: %s (rule 24)', async (_, retryMs, waitMs) => {
+  const random = vi.spyOn(Math, 'random').mockReturnValue(0);
+  onTestFinished(() => random.mockRestore());
+  const { node, write } = await start(false, retryMs);
+  node.isTaken = true;
+  setTimeout(() => (node.isTaken = false), 1_900);
+  expect(await timed(write('a'))).toMatchObject({ code: 'OK', ms: waitMs + 10 });
 });

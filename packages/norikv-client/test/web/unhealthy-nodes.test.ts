@@ -353,3 +353,25 @@ describe('the queue', () => {
     expect([writes(), vi.getTimerCount()]).toEqual([[], 0]);
   });
 });
+
+describe('an overloaded node', () => {
+  test('gets the retries of a call at growing intervals (rule 24)', async () => {
+    const db = await start();
+    web.on = () => (writes().length <= 4 ? refusal('RESOURCE_EXHAUSTED', undefined, 500) : undefined);
+    expect(await timed(db.put('k', ''))).toMatchObject({ code: 'OK', ms: 500 + 1_000 + 2_000 + 2_000 });
+    expect(new Set(writtenTo())).toEqual(new Set([A]));
+  });
+
+  test('gets only as many copies as the budget allows, which successes refill (rule 24)', async () => {
+    const db = await start();
+    const copiesOf = async (count: number) => {
+      web.requests.length = 0;
+      web.on = (request) => (request.method === 'Put' ? silence(request) : undefined);
+      await timed(Promise.allSettled(Array.from({ length: count }, () => db.put('k', ''))));
+      return writes().length - count;
+    };
+    expect([await copiesOf(64), await copiesOf(2)]).toEqual([128, 0]);
+    for (let i = 0; i < 11; i++) await db.get('k');
+    expect(await copiesOf(2)).toBe(1);
+  });
+});

@@ -74,7 +74,7 @@ func WithDialOptions(options ...grpc.DialOption) Option {
 //     node's stream, without waking its caller. A late result of the overdue attempt still counts. The endpoint
 //     may lead to other nodes too, so its stream is also replaced (replace.go).
 //  5. Retry. After a retryable error or a lost stream, the caller backs off and queues the operation again, until its
-//     deadline.
+//     deadline. What a node had no room for is routed like a first attempt.
 //
 // Invariants:
 //
@@ -83,7 +83,8 @@ func WithDialOptions(options ...grpc.DialOption) Option {
 //   - Every attempt of a write carries the same client ID and sequence, so nodes apply it at most once.
 //   - A write that may have been applied fails with [ErrOutcomeUnknown], unless a node returns its definitive
 //     outcome. It is never sent to a successor cluster.
-//   - Queued operations fail before their deadline only if no stream is open and waiting cannot help (see refusal).
+//   - Queued operations fail before their deadline only if no stream is open and waiting cannot help (see refusal),
+//     or if backpressure has left them too little time (see responseTime).
 //   - The client does not read a caller's value after the call has returned.
 type Client struct {
 	*core
@@ -127,6 +128,7 @@ type core struct {
 	admission admission
 	queue     queue
 	identity  identity
+	copies    copyBudget
 	// pipelines holds the endpoints, their workers, and replaced pipelines. Its elements are never overwritten.
 	pipelines []*pipeline
 	// arrivals counts the operations that have been routed.

@@ -7,9 +7,9 @@ import (
 	"github.com/norikv/norikv/clients/go/norikvpb"
 )
 
-// attemptMax limits one attempt on a node. The node may have forwarded the operation to a hung leader, and a retry lets
-// it find the new one.
-const attemptMax = 3 * time.Second
+// heldAttemptMax limits an attempt that a healthy node may hold, because only after that can it become overdue. Other
+// attempts have all the time of their call, or an overloaded node would refuse them although they could wait.
+const heldAttemptMax = 3 * time.Second
 
 // frameWriter encodes operations as the columns of a frame, and reuses its memory for the next frame.
 type frameWriter struct{ frame norikvpb.OperationFrame }
@@ -41,8 +41,8 @@ func (w *frameWriter) write(
 			f.Traceparents = append(f.Traceparents, o.call.traceparent)
 		}
 		left := o.deadline.Sub(now)
-		if o.rows[0].kind != kindScan {
-			left = min(left, attemptMax)
+		if o.wait > 0 {
+			left = min(left, heldAttemptMax)
 		}
 		timeout := uint32(min(max(1, left.Milliseconds()), 1<<32-1))
 		for i := range o.rows {

@@ -222,9 +222,11 @@ func (m *monitor) redirectOverdue() {
 		if m.state == silent && waited > 0 {
 			m.client.redirect(o, target)
 		} else if min(waited-o.wait, m.clock-m.transferredAt) >= overdueAfter<<o.stalls && isBetter {
-			o.stalls++
 			m.avoid(avoided)
-			m.client.redirect(o, target)
+			if m.isReplaced || m.client.copies.take() {
+				o.stalls++
+				m.client.redirect(o, target)
+			}
 		}
 	}
 }

@@ -143,7 +143,7 @@ func (w *viewStream) claimsOf(view *norikvpb.ClusterView) []uint64 {
 
 // leaderFor returns the pipeline that should send an operation, or nil if any may. The caller holds c.mu.
 func (c *core) leaderFor(o *operation) *pipeline {
-	if len(c.pipelines) == 1 || !o.firstSent.IsZero() {
+	if len(c.pipelines) == 1 || (!o.firstSent.IsZero() && !o.lackedRoom) {
 		return nil
 	}
 	var leader *pipeline

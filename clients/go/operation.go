@@ -90,6 +90,10 @@ type operation struct {
 	// unanswered.
 	overdue []attempt
 	stalls  int
+	// overloads counts the refusals of overloaded nodes. lackedRoom means that the last attempt ended with
+	// ErrResourceExhausted. Another node would only forward its retry to the same leader.
+	overloads  int
+	lackedRoom bool
 	// noQuorum lists the nodes that have reported ErrQuorumUnavailable since the caller queued the operation.
 	noQuorum []*pipeline
 	// hasRedialed means that it has waited for a new stream after that.
@@ -127,6 +131,7 @@ func (o *operation) bytes() int {
 // call is the set of operations that one caller waits for.
 type call struct {
 	operations []*operation
+	started    time.Time
 	// traceparent is the caller's span in W3C format, or empty.
 	traceparent string
 	// left counts the unsettled operations. It and the flags are guarded by core.mu.

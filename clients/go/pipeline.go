@@ -80,6 +80,9 @@ type pipeline struct {
 	// sent maps the ID of each in-flight row to its operation.
 	sent   map[uint32]*operation
 	nextID uint32
+	// isBehind means that the last frame has left operations in the queue, or has filled the stream.
+	isBehind     bool
+	responseTime responseTime
 }
 
 func newPipeline(client *core, address string, endpoint *pipeline) (*pipeline, error) {
@@ -209,6 +212,13 @@ func (p *pipeline) take(now time.Time) *norikvpb.OperationFrame {
 			notify(c.settle(o, &Error{Code: ErrUnimplemented, Message: message}, nil))
 			continue
 		}
+		if p.isBehind && o.firstSent.IsZero() && p.responseTime.isTooLate(o, now) {
+			failure := contextError(context.DeadlineExceeded,
+				"not sent, because it waited so long behind others that it could not have completed. Send less at once")
+			failure.final = true
+			notify(c.settle(o, failure, nil))
+			continue
+		}
 		if o.cluster != c.cluster {
 			// A successor might report an unknown outcome for a retry. To it, this is a first attempt.
 			o.firstSent, o.ageMs = time.Time{}, 0
@@ -226,6 +236,7 @@ func (p *pipeline) take(now time.Time) *norikvpb.OperationFrame {
 		bytes += size
 	}
 	p.isFull.Store(len(p.sent) >= unansweredRowsMax)
+	p.isBehind = p.isFull.Load() || p.next() != nil
 	if c.queue.head != nil {
 		signal(c.wake)
 	}

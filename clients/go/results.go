@@ -3,6 +3,7 @@ package norikv
 import (
 	"errors"
 	"slices"
+	"time"
 
 	"google.golang.org/grpc"
 
@@ -39,7 +40,7 @@ func (p *pipeline) read(frame *norikvpb.ResultFrame) error {
 		(len(frame.Terms) != 0 && len(frame.Terms) != len(frame.Ids)) || len(expiryRows) != len(expiries) {
 		return errMalformed
 	}
-	c := p.client
+	c, now := p.client, time.Now()
 	var completed []*call
 	c.mu.Lock()
 	// Deferred, so that completed calls are notified even if the frame is malformed.
@@ -107,6 +108,12 @@ func (p *pipeline) read(frame *norikvpb.ResultFrame) error {
 		}
 		if !isLate && o.left > 0 {
 			continue
+		}
+		if o.failure == nil {
+			c.copies.earn(o.stalls > 0 && !isLate)
+			if o.ageMs == 0 && o.wait == 0 {
+				p.responseTime.observe(o.firstSent, now)
+			}
 		}
 		switch {
 		case o.failure != nil && o.failure.Code == ErrQuorumUnavailable && p.redirectWithoutQuorum(o):

@@ -24,10 +24,11 @@ func (c *Client) run(ctx context.Context, k *call) {
 		return
 	}
 	k.traceparent, k.isAdmitted, k.hasAbandoned = traceparentOf(ctx), false, false
+	k.started = time.Now()
 	var late <-chan time.Time
 	deadline, bounded := ctx.Deadline()
 	if !bounded {
-		deadline = time.Now().Add(c.timeout)
+		deadline = k.started.Add(c.timeout)
 		k.timer.Reset(c.timeout)
 		defer k.timer.Stop()
 		late = k.timer.C
@@ -196,11 +197,22 @@ func (c *core) withdraw(k *call, cause error) {
 func (c *core) retryable(operations []*operation, attempt int, deadline time.Time) ([]*operation, time.Duration) {
 	var again []*operation
 	var longest time.Duration
+	// Drawn once, because the longest of many random delays would always be the same.
+	jitter := rand.Float64()
 	for _, o := range operations {
 		if o.failure == nil || o.failure.final {
 			continue
 		}
 		delay := o.failure.RetryAfter
+		if o.lackedRoom = o.failure.Code == ErrResourceExhausted; o.lackedRoom {
+			delay += time.Duration(jitter * float64(delay) / 5)
+			if o.failure.RetryAfter >= overloadDelay {
+				least := min(overloadDelay<<min(o.overloads, 20), overloadDelayMax/2)
+				o.overloads++
+				// The backoff leaves half of the time for the retry.
+				delay = max(delay, min(least+time.Duration(jitter*float64(least)), time.Until(deadline)/2))
+			}
+		}
 		switch o.failure.Code {
 		// After ErrUnauthenticated for one operation, its stream is about to end. The next one may have a new token.
 		case ErrNotLeader, ErrUnavailable, commitTimeout, ErrDeadlineExceeded, ErrUnauthenticated:

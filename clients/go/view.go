@@ -24,7 +24,7 @@ func (c *Client) sendToView(ctx context.Context, request *norikvpb.TxnRequest) (
 	}
 	if opens {
 		// Contended transactions wait in a queue, and snapshots for the next cut.
-		d.wait = attemptMax
+		d.wait = heldAttemptMax
 	}
 	response := new(norikvpb.TxnResponse)
 	switch err := c.exchange(ctx, kindReadOnlyTxn, key, d, request, response); {

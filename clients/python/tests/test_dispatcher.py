@@ -51,8 +51,8 @@ class DispatcherTest(unittest.TestCase):
         frame = self.dispatcher.take(stream)
         return None if frame is None else OperationFrame.FromString(frame)
 
-    def respond(self, stream: Stream, frame: Any, code: Optional[str] = None) -> None:
-        status, errors = (b"\0", []) if code is None else (b"\2", [{"code": NUMBERS[code]}])
+    def respond(self, stream: Stream, frame: Any, code: Optional[str] = None, **detail: int) -> None:
+        status, errors = (b"\0", []) if code is None else (b"\2", [{"code": NUMBERS[code], **detail}])
         results = ResultFrame(ids=[frame.first_id], statuses=status, term=1, indexes=[1], errors=errors)
         self.dispatcher.receive(stream, results)
 
@@ -87,6 +87,43 @@ class DispatcherTest(unittest.TestCase):
         self.submit([*(Delete(str(number)) for number in range(600)), Put("large", b"x" * 200_000)])
         self.assertEqual([len(self.take(stream).keys) for _ in range(3)], [512, 88, 1])
         self.assertIsNone(self.take(stream))
+
+    def test_a_queued_write_is_sent_only_if_it_can_complete_in_time(self) -> None:
+        # A single stall does not predict the next response.
+        for delays, code in (((0.8, 0.8), "DEADLINE_EXCEEDED"), ((1.6,), "OUTCOME_UNKNOWN")):
+            streams = (stream,) = self.start(1)
+            call = self.submit([Put("a", b"x" * 200_000)] * (len(delays) + 1), timeout=2.3)
+            for delay in delays:
+                frame = self.take(stream)
+                self.run_for(delay, streams)
+                self.respond(stream, frame)
+            self.take(stream)
+            self.run_for(1, streams)
+            self.assertEqual(self.codes(call)[-1], code)
+
+    def test_overload_backs_off_but_a_short_hint_does_not(self) -> None:
+        streams = (stream,) = self.start(1)
+        self.submit(timeout=60)
+        frame = self.take(stream)
+        for hint_ms, least in ((100, 0.1), (500, 0.5), (500, 1), (500, 2), (500, 2), (100, 0.1)):
+            self.respond(stream, frame, "RESOURCE_EXHAUSTED", retry_after_ms=hint_ms)
+            self.run_for(least - TICK, streams)
+            self.assertIsNone(self.take(stream))
+            self.run_for(least + 2 * TICK, streams)
+            self.assertIsNotNone(frame := self.take(stream))
+
+    def test_copies_of_overdue_operations_are_bounded_until_others_succeed(self) -> None:
+        streams = first, second = self.start(2)
+        self.submit([Delete("a")] * 1024)
+        list(iter(lambda: self.take(first), None))
+        self.run_for(2.5, streams)
+        self.assertEqual(sum(len(frame.keys) for frame in iter(lambda: self.take(second), None)), 1000)
+        self.dispatcher.receive(first, ResultFrame(ids=range(1, 21), statuses=bytes(20), term=1, indexes=[1] * 20))
+        self.run_for(TICK, streams)
+        copies = self.take(second)
+        self.respond(second, copies)
+        self.run_for(TICK, streams)
+        self.assertEqual((len(copies.keys), len(self.take(second).keys)), (2, 1))
 
     def test_keep_ttl_is_not_sent_to_a_node_of_revision_1(self) -> None:
         (stream,) = self.start(1)

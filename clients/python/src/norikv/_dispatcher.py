@@ -18,6 +18,7 @@ from ._frames import FRAME_BYTES, FRAME_ROWS
 from ._health import SILENCE, STALL, transfer_time
 from ._nodes import Candidate, Node, Nodes, Stream
 from ._operations import AMBIGUOUS, DEFINITIVE, REFUSALS, Call, Operation, Outcome, WriteIdentity, is_transient
+from ._overload import SUCCESSES_PER_COPY, TOO_LATE, CopyBudget
 from ._transport import Ending
 
 TICK = 0.05
@@ -52,7 +53,8 @@ class Dispatcher:
       outcome. A denial is not definitive: it says nothing about another attempt.
     - All open streams belong to one cluster, and a write that one cluster may have applied never reaches another.
     - Queued operations fail before their deadline only if no stream is open, and either a node has rejected the
-      token, or every node has failed TLS or belongs to another cluster. Later ones wait for new attempts.
+      token, or every node has failed TLS or belongs to another cluster. Later ones wait for new attempts. The one
+      exception is an operation that backpressure has left too little time (``ResponseTime``).
     """
 
     def __init__(self, nodes: Nodes, admission: Admission, clock: Callable[[], float] = time.monotonic) -> None:
@@ -69,6 +71,7 @@ class Dispatcher:
         # Reentrant, so that a signal handler or finalizer that uses the client cannot deadlock.
         self._lock = threading.RLock()
         self._identity = WriteIdentity()
+        self._copies = CopyBudget()
         self._queue: OrderedDict[Operation, None] = OrderedDict()
         self._backoff: dict[Operation, float] = {}
         self._connecting: list[Call] = []
@@ -106,6 +109,7 @@ class Dispatcher:
     def submit(self, calls: Iterable[Call]) -> None:
         with self._lock:
             for call in calls:
+                call.since = self._clock()
                 self.calls[call] = None
                 if not call.operations:
                     self._connecting.append(call)
@@ -217,12 +221,17 @@ class Dispatcher:
             queue = stream.retries or (self._queue if self.nodes.is_preferred(stream) else stream.retries)
             taken = _dequeue_frame(queue, now)
             stream.is_idle = not taken
+            was_behind, stream.is_behind = stream.is_behind, bool(self._queue)
             if not taken and queue is stream.retries and self._queue and self.nodes.is_preferred(stream):
                 return self.take(stream)
             self._wake_sender()
             if not taken:
                 return None
-            if stream.revision < _REVISION and not (taken := self._refuse_unsupported(taken, stream)):
+            if was_behind:
+                taken = self._refuse_late(taken, stream, now)
+            if stream.revision < _REVISION:
+                taken = self._refuse_unsupported(taken, stream)
+            if not taken:
                 stream.wake()
                 return None
             for operation in taken:
@@ -248,6 +257,7 @@ class Dispatcher:
                 health.note_quorum(self._clock(), frame.no_quorum)
             else:
                 health.expect_download(self._awake, frame.next_frame_bytes)
+            successes, sent_at = 0, -1.0
             for operation, outcome in stream.frames.decode(frame):
                 is_failure = isinstance(outcome, NoriError)
                 if is_failure and outcome.code in REFUSALS:
@@ -260,7 +270,13 @@ class Dispatcher:
                 if is_failure:
                     self._attempt_failed(operation, node, outcome, outcome.code in AMBIGUOUS)
                 else:
+                    successes += SUCCESSES_PER_COPY if operation.stalls and operation.node == node.address else 1
+                    if operation.attempted_at > sent_at and not operation.hold:
+                        sent_at = operation.attempted_at
                     self._end(operation, outcome)
+            self._copies.earn(successes)
+            if sent_at >= 0:
+                stream.response_time.observe(sent_at, self._awake)
 
     def probed(self, stream: Stream, is_serving: Optional[bool], round_trip: float) -> None:
         with self._changing():
@@ -350,8 +366,10 @@ class Dispatcher:
             # Only the current stream can be replaced, so an operation must return to it even if it is not ready.
             if target is not None and (is_frozen or node.is_replaced or not target.node.health.is_unready):
                 if not is_frozen:
-                    operation.stalls += 1
                     node.health.avoid(now)
+                    if not (node.is_replaced or self._copies.take()):
+                        break
+                    operation.stalls += 1
                 self._route(operation)
 
     # Queues.
@@ -397,6 +415,16 @@ class Dispatcher:
                     return
 
     # Failures.
+
+    def _refuse_late(self, operations: list[Operation], stream: Stream, now: float) -> list[Operation]:
+        """Ends the operations that were never sent and cannot complete in time, and returns the others."""
+        with self._changing():
+            for operation in operations:
+                if (call := operation.call) is None or operation.failures or operation.unanswered:
+                    continue
+                if stream.response_time.is_too_late(now - call.since, call.scope.deadline - now, self._awake):
+                    self._end(operation, error("DEADLINE_EXCEEDED", TOO_LATE))
+        return [operation for operation in operations if operation.call is not None]
 
     def _refuse_unsupported(self, operations: list[Operation], stream: Stream) -> list[Operation]:
         """Ends the operations that the node does not understand, and returns the others."""
@@ -460,7 +488,8 @@ class Dispatcher:
                 operation.no_quorum = ()
         else:
             is_retryable = is_transient(failure)
-        if is_retryable and (due := now + operation.backoff(failure)) < operation.call.scope.deadline:
+        deadline = operation.call.scope.deadline
+        if is_retryable and (due := now + operation.backoff(failure, deadline - now)) < deadline:
             self._move(operation, self._backoff, due)
             self._next_retry = min(self._next_retry, due)
             self._tick_by(due)

@@ -10,6 +10,7 @@ from ._errors import NoriError, OutageError, error
 from ._frames import Frames
 from ._health import Health, RedialBackoff
 from ._operations import Operation
+from ._overload import ResponseTime
 from ._transport import Ending
 
 _UNANSWERED_MAX = 4096
@@ -61,6 +62,9 @@ class Stream:
         """Starts a health check on the stream's connection."""
         self.cancel: Callable[[], object] = lambda: None
         self.is_idle = False
+        self.is_behind = False
+        """The last frame has left operations in the queue."""
+        self.response_time = ResponseTime()
         self.frames = Frames()
         self.retries: OrderedDict[Operation, None] = OrderedDict()
         """Operations that were routed to this node."""

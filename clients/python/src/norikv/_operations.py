@@ -13,6 +13,9 @@ from ._rows import Row
 
 _DELAY_MIN = 0.01
 _DELAY_MAX = 1.0
+_OVERLOAD_DELAY = 0.5
+"""An overloaded node requests at least this delay."""
+_OVERLOAD_DELAY_MAX = 4.0
 # UNAUTHENTICATED for one operation means that the stream is about to end. The next one may have a new token.
 _RETRYABLE = frozenset(("UNAVAILABLE", "NOT_LEADER", "COMMIT_TIMEOUT", "UNAUTHENTICATED"))
 
@@ -54,10 +57,12 @@ class Scope(NamedTuple):
 class Call:
     """The operations that a caller submits and waits for together. A call without rows waits for a connection."""
 
-    __slots__ = ("affinity", "is_admitted", "missing", "notify", "operations", "results", "scope", "waiter")
+    __slots__ = ("affinity", "is_admitted", "missing", "notify", "operations", "results", "scope", "since", "waiter")
 
     notify: "Callable[[list[Call]], None]"
     """Wakes the callers of ended calls. Any thread may call it. The client sets it before it submits the call."""
+    since: float
+    """When the dispatcher got the call."""
     waiter: Any
     """The lock or future on which the caller waits."""
 
@@ -98,6 +103,7 @@ class Operation:
         "index",
         "no_quorum",
         "node",
+        "overloads",
         "queue",
         "rows",
         "sequence",
@@ -136,7 +142,7 @@ class Operation:
         """It has waited for a new connection after that."""
         self.ambiguous = False
         """An attempt that has ended may have been applied."""
-        self.failures = self.stalls = 0
+        self.failures = self.stalls = self.overloads = 0
 
     def answered(self, address: str) -> None:
         """Records that an attempt at ``address`` has ended."""
@@ -161,12 +167,16 @@ class Operation:
         message = f"The write may or may not have been applied; read the key before you retry. {failure}"
         return error("OUTCOME_UNKNOWN", message, retry_after=failure.retry_after)
 
-    def backoff(self, failure: NoriError) -> float:
+    def backoff(self, failure: NoriError, time_left: float) -> float:
         """Counts a failure, and returns the seconds to wait before a retry."""
         self.failures += 1
-        if failure.retry_after:
-            return failure.retry_after * random.uniform(1, 1.2)
-        return jittered(_DELAY_MIN, _DELAY_MAX, self.failures)
+        if not failure.retry_after:
+            return jittered(_DELAY_MIN, _DELAY_MAX, self.failures)
+        requested = failure.retry_after * random.uniform(1, 1.2)
+        if failure.code != "RESOURCE_EXHAUSTED" or failure.retry_after < _OVERLOAD_DELAY:
+            return requested
+        self.overloads += 1
+        return max(requested, min(jittered(2 * _OVERLOAD_DELAY, _OVERLOAD_DELAY_MAX, self.overloads), time_left / 2))
 
 
 def jittered(shortest: float, longest: float, failures: int) -> float:

@@ -124,6 +124,19 @@ final class FailoverTest {
     }
   }
 
+  static void copiesOfOverdueOperationsAreBounded(ScriptedNode one, ScriptedNode two) {
+    try (NoriClient db = connect(builder(one, two), one, two)) {
+      for (int i = 0; i < 1_100; i++) db.putAsync("key", "value");
+      eventually("the puts arrive", () -> one.rows.size() == 1_100);
+      // A new connection would take over all operations.
+      one.clusterId = two.clusterId = ScriptedNode.FOREIGN;
+      HealthClock.pass(db, 2_500);
+      eventually("the copies arrive", () -> one.rows.size() >= 2_100);
+      db.get("key");
+      check(one.rows.size() == 2_100, "1,000 copies, not " + (one.rows.size() - 1_100));
+    }
+  }
+
   static void noQuorumIsFinalOnlyFromAllNodes(ScriptedNode one, ScriptedNode two) {
     try (NoriClient db = connect(builder(one, two), one, two)) {
       var put = db.putAsync("key", "value");

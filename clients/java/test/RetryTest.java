@@ -7,6 +7,8 @@ import static io.github.norikv.Checks.fails;
 
 import io.github.norikv.NoriException.Code;
 import io.github.norikv.ScriptedNode.Row;
+import io.github.norikv.v1.ErrorCode;
+import io.github.norikv.v1.ErrorDetail;
 import io.github.norikv.v1.ResultFrame;
 import java.time.Duration;
 import java.util.List;
@@ -28,6 +30,43 @@ final class RetryTest {
       check(first.ageMs() == 0 && second.ageMs() > 0, "only a retry has an age");
       check(first.sequence() == second.sequence() && first.frame().getClientId().equals(second.frame().getClientId()),
           "the idempotency key is the same");
+    }
+  }
+
+  private static Operation<Version> put(NoriClient db) {
+    var request = Request.put(Put.of("key", "value"));
+    return new Operation<>(db.session.dispatcher, request, Time.after(600_000), null, true);
+  }
+
+  static void overloadBacksOffButAShortHintDoesNot(ScriptedNode node) {
+    try (NoriClient db = builder(node).connect()) {
+      var put = put(db);
+      var refusal = ErrorDetail.newBuilder().setCode(ErrorCode.ERROR_CODE_RESOURCE_EXHAUSTED);
+      for (int[] step : new int[][] {{50, 50}, {500, 500}, {500, 1_000}, {500, 2_000}, {500, 2_000}, {50, 50}}) {
+        long ms = RetryPolicy.delay(put, NoriException.of(refusal.setRetryAfterMs(step[0]).build())) / Time.MS;
+        check(ms >= step[1] && ms <= 2 * step[1], "a delay from " + step[1] + " ms, not " + ms);
+      }
+    }
+  }
+
+  static void aQueuedWriteThatCannotCompleteInTimeIsNotSent(ScriptedNode node) {
+    try (NoriClient db = builder(node).connect()) {
+      Dispatcher dispatcher = db.session.dispatcher;
+      var late = put(db);
+      for (int i = 0; i < 2; i++) {
+        var earlier = db.putAsync("earlier", "value");
+        Row row = node.next();
+        HealthClock.pass(db, 800);
+        row.succeed();
+        earlier.join();
+      }
+      dispatcher.loop.execute(() -> {
+        // Its turn comes 700 ms before its deadline.
+        dispatcher.nodes.connections.iterator().next().pipeline.add(late, late.deadline - 700 * Time.MS);
+        dispatcher.submit(late);
+      });
+      fails(Code.DEADLINE_EXCEEDED, late.future);
+      check(node.rows.isEmpty(), "it is not sent");
     }
   }
 

@@ -117,6 +117,18 @@ final class RoutingTest {
     }
   }
 
+  static void whatALeaderHadNoRoomForReturnsToIt(ScriptedNode one, ScriptedNode two) {
+    try (NoriClient db = connect(one, two)) {
+      one.onRow = two.onRow = one.rows::add;
+      db.putAsync(KEY_0, "value");
+      for (int i = 0; i < 4; i++) {
+        var row = one.next();
+        check(row.node() == one, "no follower has to forward the retry");
+        row.refuse(Code.RESOURCE_EXHAUSTED, 1);
+      }
+    }
+  }
+
   static void boundsInAViewSelectAShard() {
     for (String bounds : List.of("a a", "x{a}1 x{a}9", "{a}1 {b}", "a ab", "{}1 {}2")) {
       var scan = ScanRequest.newBuilder().setStart(ByteString.copyFromUtf8(bounds.split(" ")[0]))

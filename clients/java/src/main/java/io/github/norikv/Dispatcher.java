@@ -50,6 +50,8 @@ final class Dispatcher {
   static final long PAUSE = 200 * Time.MS;
   /** How long a sibling tries to connect before it has any work. */
   private static final long SIBLING_STARTUP_MS = 10_000;
+  private static final int COPIES_MAX = 1_000;
+  private static final int SUCCESSES_PER_COPY = 10;
 
   final EventLoop loop;
   final WriteIdentities identities = new WriteIdentities();
@@ -77,6 +79,8 @@ final class Dispatcher {
   /** Whether the current flush has given an operation to the endpoint whose turn it is. */
   private boolean isTurnUsed;
   private boolean closesWhenIdle;
+  /** In successes. It keeps an overloaded leader from getting all its overdue operations a second time. */
+  private int copyBudget = COPIES_MAX * SUCCESSES_PER_COPY;
 
   Dispatcher(List<String> endpoints, Security security, @Nullable ClusterId clusterId, Admission admission,
       Startup startup, FailureDetection detection) {
@@ -228,6 +232,9 @@ final class Dispatcher {
     else connection.health.refused();
     connection.replaceIfLast();
     if (failure == null) {
+      // A copy that returns first was useful and costs nothing, so all operations can leave a stalled node.
+      boolean isUsefulCopy = operation.stalls > 0 && attempt == operation.current && !operation.isDone();
+      copyBudget = Math.min(copyBudget + (isUsefulCopy ? SUCCESSES_PER_COPY : 1), COPIES_MAX * SUCCESSES_PER_COPY);
       if (remove(operation)) operation.succeed(attempt.response);
       return;
     }
@@ -346,10 +353,19 @@ final class Dispatcher {
     } else if (operation.retryAt != 0) {
       if (now < operation.retryAt) return;
       operation.retryAt = 0;
-      retries.add(operation);
+      requeue(operation);
     } else if (!operation.withoutQuorum.isEmpty() && !nodes.hasUnasked(operation, now)) {
       allLackQuorum(operation, now);
     }
+  }
+
+  /** What a node had no room for returns to the leader, because another node would only forward it there. */
+  private void requeue(Operation<?> operation) {
+    boolean lackedRoom = operation.lastFailure != null && operation.lastFailure.code() == Code.RESOURCE_EXHAUSTED;
+    boolean isLikeFresh = !operation.isUrgent && operation.unanswered.isEmpty() && operation.withoutQuorum.isEmpty();
+    Connection leader = lackedRoom && isLikeFresh ? nodes.healthyLeader(operation) : null;
+    if (leader == null) retries.add(operation);
+    else routed.add(leader, operation);
   }
 
   private void hedgeIfStalled(Operation<?> operation) {
@@ -364,8 +380,12 @@ final class Dispatcher {
       if (isHeld) operation.current.connection.stall();
       return;
     }
-    if (isOverdue) operation.stalls++;
     health.avoid();
+    if (!mustMove && !isHeld) {
+      if (copyBudget < SUCCESSES_PER_COPY) return;
+      copyBudget -= SUCCESSES_PER_COPY;
+    }
+    if (isOverdue) operation.stalls++;
     operation.current = null;
     retries.add(operation);
   }

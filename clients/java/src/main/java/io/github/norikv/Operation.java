@@ -53,6 +53,8 @@ final class Operation<R> {
   /** The end of the backoff, or 0. */
   long retryAt;
   int failures;
+  /** How many attempts an overloaded node has refused. */
+  int overloads;
   /** How many attempts were given up because they took too long. */
   int stalls;
   @Nullable NoriException lastFailure;
@@ -116,6 +118,11 @@ final class Operation<R> {
     refusedBy = connection;
     withoutQuorum = new HashSet<>(withoutQuorum);
     withoutQuorum.add(connection.node);
+  }
+
+  /** Keeps an operation from ever being sent. Returns false if it has been sent, or was already withdrawn. */
+  boolean withdraw() {
+    return phase.compareAndSet(Phase.UNSENT, Phase.WITHDRAWN);
   }
 
   /** Called before each attempt. Returns false if the caller has withdrawn the operation. */

@@ -28,6 +28,9 @@ final class Pipeline {
   /** By the ID of each row. */
   private final Map<Integer, Attempt> unanswered = new HashMap<>();
   private final List<Integer> cancels = new ArrayList<>();
+  private final ResponseTime responseTime = new ResponseTime();
+  /** When the last frame was sent. An older operation that is still queued has met backpressure. */
+  private long flushedAt;
   private long unansweredBytes;
   private @Nullable FrameWriter frame;
   private int firstId;
@@ -83,6 +86,12 @@ final class Pipeline {
       flush();
       return false;
     }
+    boolean isTooLate = operation.startedAt < flushedAt
+        && responseTime.isTooLate(now - operation.startedAt, operation.deadline - now, connection.health.now());
+    if (isTooLate && operation.withdraw()) {
+      operation.dispatcher.abandon(operation, NoriException.timedOut("Not sent: the operation waited so long behind "
+          + "others that it could not have completed in time. Send less at once"));
+    }
     if (!operation.markSent()) return true;
     if (frame == null) {
       frame = new FrameWriter();
@@ -107,7 +116,10 @@ final class Pipeline {
   }
 
   void flush() {
-    if (frame != null) call.sendMessage(frame.build(firstId, identities.clientId, identities.floor()));
+    if (frame != null) {
+      call.sendMessage(frame.build(firstId, identities.clientId, identities.floor()));
+      flushedAt = Time.now();
+    }
     frame = null;
     if (cancels.isEmpty()) return;
     call.sendMessage(OperationFrame.newBuilder().addAllCancels(cancels).build());
@@ -141,6 +153,7 @@ final class Pipeline {
       if (--attempt.missing > 0) continue;
       unansweredBytes -= attempt.operation.bytes;
       connection.health.measured(now - attempt.sentAt);
+      if (attempt.failure == null && attempt.dueAt == attempt.sentAt) responseTime.observe(attempt.sentAt, now);
       answered.accept(attempt);
     }
   }

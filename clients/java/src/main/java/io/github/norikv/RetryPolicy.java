@@ -8,6 +8,9 @@ final class RetryPolicy {
   static final long NEVER = -1;
   /** Each node's stream may still have the dropped token. A new stream is checked during its handshake. */
   private static final int TOKEN_RETRIES_MAX = 8;
+  /** An overloaded node requests at least this delay. */
+  private static final int OVERLOAD_MS = 500;
+  private static final int OVERLOAD_MAX_MS = 4_000;
 
   private RetryPolicy() {}
 
@@ -33,10 +36,14 @@ final class RetryPolicy {
     };
   }
 
-  /** The delay before the next attempt, or {@link #NEVER}. */
+  /** The delay before the next attempt, or {@link #NEVER}. Counts a refusal for overload. */
   static long delay(Operation<?> operation, NoriException failure) {
     long requested = failure.retryAfterMs * Time.MS;
     if (requested > 0) requested += ThreadLocalRandom.current().nextLong(requested / 5);
+    if (failure.code() == Code.RESOURCE_EXHAUSTED && failure.retryAfterMs >= OVERLOAD_MS) {
+      long backoff = Time.backoff(++operation.overloads, 2 * OVERLOAD_MS, OVERLOAD_MAX_MS);
+      return Math.max(requested, Math.min(backoff, (operation.deadline - Time.now()) / 2));
+    }
     return switch (failure.code()) {
       case UNAVAILABLE, NOT_LEADER, COMMIT_TIMEOUT, DEADLINE_EXCEEDED -> requested > 0 ? requested : backoff(operation);
       // The dispatcher asks the other nodes first.

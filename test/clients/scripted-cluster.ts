@@ -44,8 +44,8 @@ export interface Attempt {
   readonly request?: TxnRequest;
 }
 
-/** What a node does with an attempt: execute it, never respond, or fail it with this code. */
-export type Reaction = 'serve' | 'ignore' | ErrorCodeName;
+/** What a node does with an attempt: execute it, never respond, refuse it for overload, or fail it with this code. */
+export type Reaction = 'serve' | 'ignore' | 'overload' | ErrorCodeName;
 
 /** Reports the result of one row of a write. */
 type RowResult = (sink: ResultSink, tag: number) => void;
@@ -264,6 +264,7 @@ export class ScriptedNode extends MemoryNode {
     this.#cluster.attempts.push(attempt);
     const reaction = await this.#cluster.script(attempt);
     if (reaction === 'ignore') await new Promise(() => {});
+    else if (reaction === 'overload') throw new NodeError('RESOURCE_EXHAUSTED', 'scripted', { retryAfterMs: 500 });
     else if (reaction !== 'serve') throw new NodeError(reaction, 'scripted');
   }
 }

@@ -112,6 +112,16 @@ export const LOCK_FAULTS: readonly Scenario[] = [
       }),
   },
   {
+    name: 'a wait for a lock outlasts overload, also when a claim fails with it (rule 24)',
+    async run(fixture) {
+      const { cluster, db } = await fixture.connected(1);
+      const refusals: Reaction[] = ['overload', 'RESOURCE_EXHAUSTED'];
+      cluster.script = () => refusals.shift() ?? 'serve';
+      expect(await new Session(db).lock('lock')).toBeDefined();
+      expect(refusals).toEqual([]);
+    },
+  },
+  {
     name: 'a lock has a TTL of 10 seconds by default',
     async run(fixture) {
       const { cluster, db } = await fixture.connected(1);

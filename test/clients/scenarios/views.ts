@@ -17,6 +17,17 @@ export const VIEW_FAULTS: readonly Scenario[] = [
     },
   },
   {
+    name: 'views: transact repeats a commit that an overloaded node has refused (rule 24)',
+    needs: 'views',
+    async run(fixture) {
+      const { cluster, db } = await fixture.connected(1);
+      let commits = 0;
+      cluster.script = ({ kind }) => (kind === 'write' && ++commits === 1 ? 'overload' : 'serve');
+      expectCode(await db.send({ op: 'transact', steps: [put('a')] }), 'OK');
+      expectOneWrite(cluster.attemptsOf('a'));
+    },
+  },
+  {
     name: 'views: transact does not commit after a failed read that its function has caught',
     needs: 'views',
     async run(fixture) {

@@ -51,6 +51,13 @@ export class Budget {
     return held + amount <= this.#light || (held + amount <= this.#modest && this.used < this.ceiling);
   }
 
+  /** Lets the newest and the oldest waiting shares alternate. */
+  interleave(): void {
+    const shares = [...this.waiting];
+    this.waiting.clear();
+    for (let i = 0; this.waiting.size < shares.length; i++) this.waiting.add(shares.at(-1 - i)!).add(shares[i]!);
+  }
+
   /** Resumes the claims that fit. A microtask runs before any new request can take their room. */
   wake(): void {
     if (this.#isWakeDue || this.waiting.size === 0) return;

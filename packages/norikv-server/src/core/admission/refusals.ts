@@ -4,7 +4,7 @@ import { NodeError } from '../../domain/node-error.js';
 
 /** An operation that has waited needs half that time again to complete, but no more than this. */
 const MARGIN_MS_MAX = 250;
-/** Beyond the deadline of what was refused as late, so that the SDKs report the refusal instead of retrying. */
+/** The SDKs know overload by this delay. It ends after the deadline of what was late, so they do not retry that. */
 const RETRY_AFTER_MS = 2 * MARGIN_MS_MAX;
 
 /** Makes and counts the errors of an overloaded node. Each means that the request was not applied. */

@@ -77,6 +77,8 @@ export class StalledClients {
       account.close();
       this.#onDisconnect();
     }
+    // Those that came with the stalled clients are likely to stall too, and a newcomer must not wait for all of them.
+    if (clients.size > 0) budget.interleave();
     for (const client of clients) {
       this.#logger.warn({ client }, 'Disconnected a client that had stopped reading or sending while others waited');
     }

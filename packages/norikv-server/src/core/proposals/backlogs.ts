@@ -44,7 +44,7 @@ const clientOf = (request: Proposal): string =>
  * reach the log just before its deadline, so that all would be applied and none acknowledged in time. So a review:
  *
  * 1. moves the writes of clients that have few to the front;
- * 2. refuses each other write whose time would not last for the writes ahead of it and for its commit.
+ * 2. refuses each write whose time would not last for the writes ahead of it and for its commit.
  *
  * A group whose log takes all its writes at once has no state here.
  */
@@ -86,6 +86,17 @@ export class Backlogs {
     backlog.waitingSinceMs = this.#queues.byGroup.has(group) ? nowMs : undefined;
   }
 
+  /** Whether a new write would overtake the group's queue. */
+  isLight(group: GroupId, request: Proposal): boolean {
+    const queue = this.#queues.byGroup.get(group) ?? [];
+    const client = clientOf(request);
+    let cost = costOf(request);
+    for (let i = queue.length - 1; i >= 0 && cost <= LIGHT_COST; i--) {
+      if (clientOf(queue[i]!) === client) cost += costOf(queue[i]!);
+    }
+    return cost <= LIGHT_COST;
+  }
+
   /** Call before a batch is packed. */
   review(nowMs: number): void {
     if (this.#byGroup.size === 0) return;
@@ -115,15 +126,15 @@ export class Backlogs {
     let overtaking = 0;
     let ahead = 0;
     for (const request of queue) {
-      const neededMs = commitMs + WAIT_PART * ahead * msPerCost;
+      const overtakes = overtaking < OVERTAKING_COST_MAX && costs.get(clientOf(request))! <= LIGHT_COST;
+      // A light client gets the benefit of the doubt.
+      const neededMs = overtakes ? WAIT_PART * overtaking * msPerCost : commitMs + WAIT_PART * ahead * msPerCost;
       if (isInternal(request)) first.push(request);
-      else if (overtaking < OVERTAKING_COST_MAX && costs.get(clientOf(request))! <= LIGHT_COST) {
-        overtaking += costOf(request);
-        first.push(request);
-      } else if (request.deadlineMs - nowMs < neededMs) refused.set(request, neededMs);
+      else if (request.deadlineMs - nowMs < neededMs) refused.set(request, neededMs);
       else {
         ahead += costOf(request);
-        others.push(request);
+        if (overtakes) overtaking += costOf(request);
+        (overtakes ? first : others).push(request);
       }
     }
     this.#queues.replace(group, first.concat(others), refused.keys());

@@ -48,6 +48,8 @@ export class LoadedBytes {
 
   #sizeOf(group: GroupId, key: Uint8Array): number {
     const storage = this.#storage;
+    // Writes that fail at once, as on a deposed leader, would all be sampled without a pause.
+    if (this.#bytesPerLookup > 0 && storage.sizes.pause !== undefined) return this.#bytesPerLookup;
     try {
       const stored = storage.hasSlowReads ? storage.getCached(group, key) : storage.get(group, key);
       if (stored !== NOT_CACHED) return stored?.value.length ?? 0;

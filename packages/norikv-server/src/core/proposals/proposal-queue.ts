@@ -314,6 +314,7 @@ export class ProposalQueue {
     const waitMs = (1000 * this.#pending.bytesAhead(group)) / rate;
     const remainingMs = Math.max(0, request.deadlineMs - this.#clock.monotonic());
     if (waitMs <= Math.min(PACED_WAIT_MAX_MS, PACED_WAIT_SHARE * remainingMs)) return undefined;
+    if (this.#backlogs.isLight(group, request)) return undefined;
     const message =
       `Writes to Raft group ${group} are paced while a lagging node catches up, and this one would wait about ` +
       `${Math.round(waitMs)} ms. It was not applied. Retry later.`;

@@ -27,7 +27,7 @@ export const CI_RUNS = runsOf({
   keyFiles: [43],
   scanPeers: [47],
   largeValues: [15],
-  greedy: [6],
+  greedy: [8],
   clockDrift: [10],
   wrongClocks: [3],
   slowReads: [49],

@@ -3,6 +3,7 @@ import http2 from 'node:http2';
 import type { Process, Rng } from 'nori-testkit';
 import { OPERATION_KIND } from 'norikv-protocol';
 import { type NoriClient, NoriError } from '../../../norikv-client/src/index.js';
+import { asGroupId } from '../../src/domain/cluster/groups.js';
 import { PipelineClient, utf8 } from '../adapters/support/pipeline-client.js';
 import { AdmissionOracle } from './admission-oracle.js';
 import { connectClient, isExpectedError, type Version } from './requesters.js';
@@ -68,7 +69,9 @@ export class GreedyClients {
 
   async run(): Promise<void> {
     const rng = this.#rng;
-    this.#startReaders(rng.pick(this.#sim.shared.nodeIds));
+    // A follower forwards all gets of a new stream before it learns that their values are large.
+    const followers = this.#sim.nodes.filter(({ parts }) => parts?.opened.log.leaderTerm(asGroupId(0)) === undefined);
+    this.#startReaders(rng.pick(followers).nodeId);
     const work = async (client: NoriClient): Promise<void> => {
       for (const kind of rng.shuffle(['get', ...rng.shuffle(KINDS).slice(0, 2)] as const)) {
         await this.#sim.pause(rng.int(1500));

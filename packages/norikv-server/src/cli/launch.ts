@@ -6,6 +6,7 @@
 
 import { hasMemoryOptions, memoryEnvironment, memoryOptions } from '../adapters/process/memory-options.js';
 import { nodePoolVariables, startThreadPool } from '../adapters/process/thread-pool.js';
+import { machineMemory } from '../config/machine-memory.js';
 import { asksForWorkers } from './asks-for-workers.js';
 import { isHangupIgnored } from './hangup.js';
 
@@ -15,10 +16,11 @@ type Execve = (file: string, args: readonly string[], env: NodeJS.ProcessEnv) =>
 const reexecWithMemoryOptions = (): void => {
   const { execve } = process as { readonly execve?: Execve };
   if (process.platform !== 'linux' || execve === undefined) return;
+  const env = memoryEnvironment(process.env, machineMemory().usableBytes);
+  const lacksTunables = env.GLIBC_TUNABLES !== memoryEnvironment(process.env).GLIBC_TUNABLES;
   // Skip if the options are already set, or if execve would close the IPC channel to the parent.
-  if (hasMemoryOptions(process.execArgv) || process.send !== undefined) return;
+  if ((hasMemoryOptions(process.execArgv) && !lacksTunables) || process.send !== undefined) return;
   const [node, ...args] = process.argv;
-  const env = memoryEnvironment(process.env);
   if (args[1] === 'start') Object.assign(env, nodePoolVariables(env, asksForWorkers(args, env)));
   execve(process.execPath, [node!, ...memoryOptions(process.execArgv), ...args], env);
 };

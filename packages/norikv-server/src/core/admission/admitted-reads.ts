@@ -11,7 +11,7 @@ const ENTRY_BYTES = 64;
 
 interface Read<Result> {
   readonly deadlineMs: number;
-  /** The size of the result, if it is known or the read cannot be repeated. Otherwise 0. */
+  /** The expected size of the result, or 0. For a read that cannot be repeated, its largest size. */
   readonly bytes: number;
   readonly canRepeat: boolean;
   /** @param free gives the reservation back early */
@@ -86,7 +86,9 @@ const admit = async <Result>(account: Account, read: Read<Result>): Promise<Resu
 export const admitScan = (account: Account, node: KvOperations, query: ScanQuery): Promise<ScanPage> => {
   if (query.countOnly) return node.scan(query);
   const { deadlineMs, openSnapshot } = query;
-  const bytes = openSnapshot ? LIMITS.scanPageBytesMax : 0;
+  const bytes = openSnapshot
+    ? LIMITS.scanPageBytesMax
+    : 2 * ENTRY_BYTES * Math.min(query.limit || 0, LIMITS.scanLimitMax);
   return admit(account, {
     deadlineMs,
     bytes,

@@ -5,8 +5,8 @@
 export interface ValueSizes {
   /** The largest value that this process has stored or found. 0 while all were small. */
   readonly largestBytes: number;
-  /** The largest of the values that the latest lookups have found. */
-  readonly recentBytes: number;
+  /** What to expect of a value that is not cached: the size of the latest ones, but at least half of the largest. */
+  readonly expectedBytes: number;
   /** Undefined if lookups may go on. Once they have loaded much, it resolves in the next event loop iteration. */
   readonly pause: Promise<void> | undefined;
 }

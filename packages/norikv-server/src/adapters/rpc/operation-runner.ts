@@ -365,7 +365,7 @@ export class OperationRunner implements ResultSink {
     if (this.#output.congested) return false;
     const { operations, host } = this.#account;
     if (!host.slices.hasRoom(isLight)) {
-      if (!this.#awaitsSlice) host.slices.wait(this.#onSlice);
+      if (!this.#awaitsSlice) host.slices.wait(this.#onSlice, isLight);
       this.#awaitsSlice = true;
       return false;
     }

@@ -8,13 +8,17 @@ const SLICE_BYTES = 4 * 1024 * 1024;
 
 export class ValueMeter implements ValueSizes {
   largestBytes = 0;
-  recentBytes = 0;
   readonly #clock: Clock;
+  #recentBytes = 0;
   #loadedBytes = 0;
   #pause: Promise<void> | undefined;
 
   constructor(clock: Clock) {
     this.#clock = clock;
+  }
+
+  get expectedBytes(): number {
+    return Math.max(this.#recentBytes, this.largestBytes >> 1);
   }
 
   stored(bytes: number): void {
@@ -24,7 +28,7 @@ export class ValueMeter implements ValueSizes {
   /** Counts the result of a lookup, and returns it. */
   readonly found = <Found extends { readonly value: Uint8Array } | undefined>(found: Found): Found => {
     const bytes = found?.value.length ?? 0;
-    this.recentBytes = nextEstimate(this.recentBytes, bytes);
+    this.#recentBytes = nextEstimate(this.#recentBytes, bytes);
     if (bytes <= LIGHT.bytes) return found;
     this.stored(bytes);
     this.#loadedBytes += bytes;

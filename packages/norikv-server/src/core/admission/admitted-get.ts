@@ -3,6 +3,7 @@ import { asNodeError, NodeError } from '../../domain/node-error.js';
 import type { ResultSink } from '../../ports/kv.js';
 import { type Account, nextEstimate, SMALL_RESULT_BYTES } from './account.js';
 import type { Claim } from './budget.js';
+import { LIGHT } from './limits.js';
 
 /**
  * A get that waits until its value has room, and is repeated if the value turns out to need more. Each attempt is a
@@ -40,7 +41,7 @@ export class AdmittedGet implements ResultSink, Claim {
     if (account.kind === 'call') account.keepResponse(0);
     if (account.valueBytes > SMALL_RESULT_BYTES) this.wait(0);
     else if (account.host.slices.hasRoom(account.kind === 'call')) this.#run();
-    else account.host.slices.wait(() => this.#run());
+    else account.host.slices.wait(() => this.#run(), account.kind === 'call');
   }
 
   /** @param knownBytes the size of the value, or 0 */
@@ -61,11 +62,11 @@ export class AdmittedGet implements ResultSink, Claim {
   }
 
   resume(): void {
-    const { responses, host } = this.#account;
+    const { responses, operations, host } = this.#account;
     this.#reserved = this.amount;
     responses.add(this.#reserved);
     if (host.slices.hasRoom(false)) this.#run();
-    else host.slices.wait(() => this.#run());
+    else host.slices.wait(() => this.#run(), this.#reserved < LIGHT.bytes && operations.held <= LIGHT.operations);
   }
 
   #run(): void {

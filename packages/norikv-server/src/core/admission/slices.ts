@@ -10,6 +10,8 @@ const LIGHT_FACTOR = 2;
 export class Slices {
   readonly #clock: Clock;
   #waiting: (() => void)[] = [];
+  readonly #light: (() => void)[] = [];
+  #takesNewest = false;
   #operations = 0;
   #bytes = 0;
   #isScheduled = false;
@@ -35,9 +37,9 @@ export class Slices {
     if (2 * this.#operations >= OPERATIONS_MAX || 2 * this.#bytes >= BYTES_MAX) this.#schedule();
   }
 
-  /** Calls `run` in a later slice, in the order of these calls. */
-  wait(run: () => void): void {
-    this.#waiting.push(run);
+  /** Calls `run` in a later slice. Light accounts take turns with the others, which keep the order of these calls. */
+  wait(run: () => void, isLight: boolean = false): void {
+    (isLight ? this.#light : this.#waiting).push(run);
     this.#schedule();
   }
 
@@ -52,7 +54,12 @@ export class Slices {
     this.#operations = this.#bytes = 0;
     const count = this.#waiting.length;
     let started = 0;
-    while (started < count && this.hasRoom(false)) this.#waiting[started++]!();
+    while ((started < count || this.#light.length > 0) && this.hasRoom(false)) {
+      // Hundreds of gets may all look light until their values are found. A newcomer need not wait for them all.
+      this.#takesNewest = !this.#takesNewest;
+      (this.#takesNewest ? this.#light.pop() : this.#light.shift())?.();
+      if (started < count && (started === 0 || this.hasRoom(false))) this.#waiting[started++]!();
+    }
     if (started > 0) this.#waiting = this.#waiting.slice(started);
   };
 }

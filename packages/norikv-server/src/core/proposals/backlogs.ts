@@ -20,7 +20,11 @@ const RATE_MS = 2_000;
 /** A write is refused early only if even this part of its expected wait is too long. Each review judges it again. */
 const WAIT_PART = 0.75;
 
+/** A rate predicts at most this many times as far ahead as the backlog is old. */
+const HORIZON_FACTOR = 2;
+
 interface Backlog {
+  readonly sinceMs: number;
   /** When the log last left writes in the queue, or one was refused. */
   overloadedMs: number;
   reviewedMs: number;
@@ -66,7 +70,7 @@ export class Backlogs {
     for (const group of this.#queues.byGroup.keys()) {
       let backlog = this.#byGroup.get(group);
       if (backlog === undefined) {
-        backlog = { overloadedMs: nowMs, reviewedMs: 0, waitingSinceMs: nowMs, cost: 0, elapsedMs: 0 };
+        backlog = { sinceMs: nowMs, overloadedMs: nowMs, reviewedMs: 0, waitingSinceMs: nowMs, cost: 0, elapsedMs: 0 };
         this.#byGroup.set(group, backlog);
       }
       backlog.overloadedMs = nowMs;
@@ -120,6 +124,7 @@ export class Backlogs {
     const msPerCost = backlog.elapsedMs < RATE_MS / 10 ? 0 : backlog.elapsedMs / backlog.cost;
     // Twice, for the variance and for the way to the client and back.
     const commitMs = Math.min(2 * this.#commitMs(group), MEMORY_MS);
+    const horizonMs = HORIZON_FACTOR * (nowMs - backlog.sinceMs);
     const first: Proposal[] = [];
     const others: Proposal[] = [];
     const refused = new Map<Proposal, number>();
@@ -127,8 +132,9 @@ export class Backlogs {
     let ahead = 0;
     for (const request of queue) {
       const overtakes = overtaking < OVERTAKING_COST_MAX && costs.get(clientOf(request))! <= LIGHT_COST;
+      const waitMs = Math.min(WAIT_PART * (overtakes ? overtaking : ahead) * msPerCost, horizonMs);
       // A light client gets the benefit of the doubt.
-      const neededMs = overtakes ? WAIT_PART * overtaking * msPerCost : commitMs + WAIT_PART * ahead * msPerCost;
+      const neededMs = overtakes ? waitMs : waitMs + commitMs;
       if (isInternal(request)) first.push(request);
       else if (request.deadlineMs - nowMs < neededMs) refused.set(request, neededMs);
       else {

@@ -53,8 +53,8 @@ export class LoadedBytes {
     try {
       const stored = storage.hasSlowReads ? storage.getCached(group, key) : storage.get(group, key);
       if (stored !== NOT_CACHED) return stored?.value.length ?? 0;
-      // A slow disk must not block the event loop. This guess lets 256 of the largest values be in flight.
-      return Math.max(storage.sizes.recentBytes, storage.sizes.largestBytes / 32);
+      // A slow disk must not block the event loop. Half, so that enough is in flight to keep that disk busy.
+      return storage.sizes.expectedBytes >> 1;
     } catch {
       // The apply reports the damage.
       return 0;

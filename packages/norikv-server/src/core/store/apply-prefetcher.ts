@@ -142,8 +142,8 @@ export class ApplyPrefetcher {
 
   #startReads(): void {
     while (this.#readsInFlight < PREFETCHES_MAX && this.#waiting.length > 0 && !this.#isPaused) {
-      const { pause, recentBytes } = this.#storage.sizes;
-      if (this.#readsInFlight * recentBytes >= READING_BYTES_MAX) return;
+      const { pause, expectedBytes } = this.#storage.sizes;
+      if (this.#readsInFlight * expectedBytes >= READING_BYTES_MAX) return;
       this.#isPaused = pause !== undefined;
       void pause?.then(() => {
         this.#isPaused = false;

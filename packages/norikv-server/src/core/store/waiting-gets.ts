@@ -64,7 +64,7 @@ export class WaitingGets<Get extends WaitingRead = WaitingGet> {
   /** Whether another disk read may start now. */
   get hasFreeSlot(): boolean {
     const reads = this.#readsInFlight;
-    return reads < READING_GETS_MAX && reads * (this.#sizes?.recentBytes ?? 0) < READING_BYTES_MAX;
+    return reads < READING_GETS_MAX && reads * (this.#sizes?.expectedBytes ?? 0) < READING_BYTES_MAX;
   }
 
   /** Takes a slot for `read`, and calls `complete` or `fail` with its result unless the get has failed by then. */

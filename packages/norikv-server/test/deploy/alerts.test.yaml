@@ -22,7 +22,11 @@ tests:
     input_series:
       - { series: 'norikv_admission_refused_total{reason="deadline"}', values: 0x10 0+600x20 12000x20 }
     promql_expr_test:
-      - { eval_time: 10m, expr: &overloaded 'count(ALERTS{alertname="NoriKVOverloaded", alertstate="firing"})', exp_samples: [] }
+      - {
+          eval_time: 10m,
+          expr: &overloaded 'count(ALERTS{alertname="NoriKVOverloaded", alertstate="firing"})',
+          exp_samples: [],
+        }
       - { eval_time: 25m, expr: *overloaded, exp_samples: [{ value: 1 }] }
       - { eval_time: 45m, expr: *overloaded, exp_samples: [] }
   - name: memory, the heap and the deduplication tables alert while they are near their limits

@@ -18,6 +18,9 @@ export const LIGHT = Object.freeze({ bytes: 16 * KIB, operations: 8 });
 /** An operation in flight takes up to about this much heap. */
 export const OPERATION_BYTES = 4 * KIB;
 
+/** The expected size of the disk reads in flight: for gets, for transactions, and for applies. */
+export const READING_BYTES_MAX = 16 * MIB;
+
 /** More bytes or operations in flight would only lengthen the queues. */
 const BYTES_MAX = 64 * MIB;
 const OPERATIONS_MAX = 32_768;

@@ -1,5 +1,4 @@
 import type { Clock } from 'nori-io';
-import type { ValueSizes } from '../../ports/value-sizes.js';
 import type { Counter, Gauge, Meter } from 'nori-observe';
 import { mustHold } from 'nori-observe/invariants';
 import { LIMITS } from 'norikv-protocol';
@@ -10,6 +9,7 @@ import { NodeError } from '../../domain/node-error.js';
 import type { Logger } from '../../ports/logger.js';
 import type { Claim, Handle } from '../../ports/snapshot-calls.js';
 import type { StoredValue } from '../../ports/stored-value.js';
+import type { ValueSizes } from '../../ports/value-sizes.js';
 import type { SnapshotHealth } from '../monitoring/snapshot-checks.js';
 import type { Router } from '../requests/router.js';
 import type { Part } from '../scan/scan-merge.js';

@@ -4,9 +4,9 @@ import { readsKey } from '../../domain/kv/operation.js';
 import { forEachLookup, hasTouch } from '../../domain/kv/txn.js';
 import { type ApplyStorage, NOT_CACHED, SHOW_EXPIRED, type Storage } from '../../ports/storage.js';
 import type { StoredValue } from '../../ports/stored-value.js';
+import { READING_BYTES_MAX } from '../admission/limits.js';
 import type { DecodedEntry } from '../state-machine/decoded-entry.js';
 import { forEachCandidate, type PendingFilter } from '../state-machine/entry-expiries.js';
-import { READING_BYTES_MAX } from './waiting-gets.js';
 
 /** Over all groups. A get waits behind at most this many reads of applies. */
 export const PREFETCHES_MAX = 128;

@@ -3,11 +3,10 @@ import type { GroupId } from '../../domain/cluster/groups.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { ReadConsistency, ResultSink } from '../../ports/kv.js';
 import type { ValueSizes } from '../../ports/value-sizes.js';
+import { READING_BYTES_MAX } from '../admission/limits.js';
 
 /** Enough to keep the storage's concurrent reads busy. The reads of an apply wait behind at most this many. */
 export const READING_GETS_MAX = 128;
-/** Fewer reads are in flight while their values are large. */
-export const READING_BYTES_MAX = 16 * 1024 * 1024;
 export const QUEUED_GETS_MAX = 16_384;
 /** A waiting get fails at most this long after its deadline. */
 const DEADLINE_CHECK_MS = 20;

@@ -51,7 +51,7 @@ const setUp = () => {
       return request;
     });
   const positionsOf = (requests: WriteRequest[]) => requests.map((request) => proposed.indexOf(request));
-  return { clock, write, proposed, positionsOf, late, refused };
+  return { clock, log, write, proposed, positionsOf, late, refused };
 };
 
 test("a light client's writes overtake a backlog, and each client's keep their order (rule 24)", async () => {
@@ -85,4 +85,12 @@ test('a backlog that can meet its deadlines loses no write (rule 24)', async () 
   write(1, 100, 150 * COMMIT_MS);
   await clock.advanceAsync(150 * COMMIT_MS);
   expect(proposed).toHaveLength(100);
+});
+
+test('a paced group does not refuse a light write for the bytes that it overtakes (rule 24)', () => {
+  const { log, write, refused } = setUp();
+  write(1, 50, undefined, 100_000);
+  log.pacedRate = () => 1000;
+  const [busy, light] = [...write(1, 1), ...write(2, 1)];
+  expect([refused.has(busy), refused.has(light)]).toEqual([true, false]);
 });

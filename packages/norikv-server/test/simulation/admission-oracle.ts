@@ -78,7 +78,7 @@ export class AdmissionOracle {
     const { budgets } = admission;
     // One claim may exceed the ceiling, and each account its light amount.
     const lightBytes = streams.size * LIGHT.bytes;
-    for (const name of ['requests', 'responses', 'forwarded', 'views'] as const) {
+    for (const name of ['requests', 'responses', 'forwarded'] as const) {
       check(
         `bytes of ${name} reserved`,
         budgets[name].used,

@@ -135,7 +135,8 @@ export class Backlogs {
       const waitMs = Math.min(WAIT_PART * (overtakes ? overtaking : ahead) * msPerCost, horizonMs);
       // A light client gets the benefit of the doubt.
       const neededMs = overtakes ? waitMs : waitMs + commitMs;
-      if (isInternal(request)) first.push(request);
+      // The packer fails a write whose deadline has passed already, and needs no allowance for that.
+      if (isInternal(request) || request.deadlineMs <= nowMs) first.push(request);
       else if (request.deadlineMs - nowMs < neededMs) refused.set(request, neededMs);
       else {
         ahead += costOf(request);

@@ -146,7 +146,7 @@ export class Account {
 
   /** Ends a read, and frees its reservation. @returns false if its result must be discarded */
   endRead(reserved: number, bytes: number, canRepeat: boolean = true): boolean {
-    this.host.slices.spend(0, bytes);
+    if (bytes > SMALL_RESULT_BYTES) this.host.slices.spend(0, bytes);
     if (reserved > 0) this.responses.add(-reserved);
     if (bytes === 0 || (this.kind === 'stream' && bytes <= SMALL_RESULT_BYTES)) return true;
     if (this.responses.pinned > 0) return true;

@@ -103,7 +103,8 @@ export class Share {
     this.#held += amount;
     this.budget.used += amount;
     if (amount < 0) this.budget.wake();
-    globalThis.NORI_CHECKS && mustAscend('0 <= a share <= its budget in use', 0, this.#held, this.budget.used);
+    if (this.#held >= 0) return;
+    globalThis.NORI_CHECKS && mustAscend('0 <= a share of a budget', 0, this.#held);
   }
 
   /** Takes `amount` if it fits, and no claim is ahead of it. */

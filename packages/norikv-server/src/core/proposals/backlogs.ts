@@ -9,6 +9,8 @@ import { failRequest } from './respond.js';
 const REQUEST_COST = 4 * 1024;
 /** A client whose queued writes cost no more is light. */
 const LIGHT_COST = LIGHT.bytes + LIGHT.operations * REQUEST_COST;
+/** So is one that has no more than this part of an equal share of the queue. */
+const LIGHT_PART = 1 / 4;
 /** What may overtake at once, so that the busy clients still advance. */
 const OVERTAKING_COST_MAX = 128 * REQUEST_COST;
 /** A review takes time in proportion to the queue, so it is repeated only after a millisecond for so many requests. */
@@ -121,6 +123,9 @@ export class Backlogs {
       const client = clientOf(request);
       costs.set(client, (costs.get(client) ?? 0) + costOf(request));
     }
+    let totalCost = 0;
+    for (const cost of costs.values()) totalCost += cost;
+    const lightCost = Math.max(LIGHT_COST, (LIGHT_PART * totalCost) / costs.size);
     const msPerCost = backlog.elapsedMs < RATE_MS / 10 ? 0 : backlog.elapsedMs / backlog.cost;
     // Twice, for the variance and for the way to the client and back.
     const commitMs = Math.min(2 * this.#commitMs(group), MEMORY_MS);
@@ -131,7 +136,7 @@ export class Backlogs {
     let overtaking = 0;
     let ahead = 0;
     for (const request of queue) {
-      const overtakes = overtaking < OVERTAKING_COST_MAX && costs.get(clientOf(request))! <= LIGHT_COST;
+      const overtakes = overtaking < OVERTAKING_COST_MAX && costs.get(clientOf(request))! <= lightCost;
       const waitMs = Math.min(WAIT_PART * (overtakes ? overtaking : ahead) * msPerCost, horizonMs);
       // A light client gets the benefit of the doubt.
       const neededMs = overtakes ? waitMs : waitMs + commitMs;

@@ -94,3 +94,12 @@ test('a paced group does not refuse a light write for the bytes that it overtake
   const [busy, light] = [...write(1, 1), ...write(2, 1)];
   expect([refused.has(busy), refused.has(light)]).toEqual([true, false]);
 });
+
+test('a client with far less than its share of a long queue overtakes too (rule 24)', async () => {
+  const { clock, write, positionsOf } = setUp();
+  write(1, 100, undefined, 100_000);
+  await clock.advanceAsync(COMMIT_MS / 2);
+  const steady = write(2, 40);
+  await clock.advanceAsync(200 * COMMIT_MS);
+  expect(positionsOf(steady).at(-1)).toBe(40);
+});

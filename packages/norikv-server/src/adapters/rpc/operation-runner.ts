@@ -84,7 +84,8 @@ const GETS_PER_SLICE = 64;
 const SCANS_PER_SLICE = 4;
 /** Writes that start together share an entry. */
 const WRITES_PER_SLICE = 512;
-/** A transaction costs the node about as much as this many gets or puts. */
+/** What starting a get and a transaction costs the node, as a multiple of a put. */
+const GET_COST = 1 / 4;
 const TXN_COST = 4;
 /** A success that took this long shows that the node works, but has a queue. */
 const SLOW_SECONDS = 1;
@@ -158,6 +159,8 @@ export class OperationRunner implements ResultSink {
   #isBehind = false;
   /** Why the row that is being started is refused. */
   #refusal: NodeError | undefined;
+  /** Was far enough away in this run. The rows of a frame mostly share it, which saves reading the clock for each. */
+  #timelyDeadlineMs = Number.NaN;
   #awaitsSlice = false;
   #corked = false;
   #running = false;
@@ -338,6 +341,7 @@ export class OperationRunner implements ResultSink {
   #run(): void {
     if (this.#running || this.#closed || this.#frames.rows === 0) return;
     this.#running = true;
+    this.#timelyDeadlineMs = Number.NaN;
     const frames = this.#frames;
     const isLight = frames.rows + this.#slots.inFlight <= LIGHT.operations;
     let gets = 0;
@@ -374,7 +378,8 @@ export class OperationRunner implements ResultSink {
     if (fits && !this.#isBehind) return true;
     const { arrivedMs } = this.#frames.first;
     const deadlineMs = this.#deadline(arrivedMs, this.#frames.timeoutMs);
-    this.#refusal = host.refusals.ifLate(arrivedMs, deadlineMs);
+    if (deadlineMs !== this.#timelyDeadlineMs) this.#refusal = host.refusals.ifLate(arrivedMs, deadlineMs);
+    if (this.#refusal === undefined) this.#timelyDeadlineMs = deadlineMs;
     if (fits || this.#refusal !== undefined) return true;
     if (!operations.isWaiting) operations.wait({ amount: 1, deadlineMs, resume: this.#resume, fail: this.#onLate });
     return false;
@@ -424,7 +429,10 @@ export class OperationRunner implements ResultSink {
   /** Takes a slot for the reader's row. @returns its tag */
   #open(arrivedMs: number): number {
     const bytes = this.#frames.rowBytes;
-    this.#account.host.slices.spend(1, this.#refusal === undefined ? bytes : 0);
+    this.#account.host.slices.spend(
+      this.#reader.kind === OPERATION_KIND.get ? GET_COST : 1,
+      this.#refusal === undefined ? bytes : 0,
+    );
     return this.#slots.open(this.#reader, arrivedMs, bytes);
   }
 

@@ -392,6 +392,8 @@ describe('a locked key', () => {
     const { end } = await prepare(A, { writes: [putOf(A, '')] });
     vi.spyOn(log, 'allowance').mockReturnValue(0);
     const large = { kind: 'put', key: utf8(keysIn(1)[1]), value: new Uint8Array(LIMITS.valueBytesMax), ttlMs: 0 };
+    // Without these, the resolve would pass as a light client's write.
+    for (let i = 0; i < 20; i++) writeBatch(node, [{ ...large, value: new Uint8Array(1) }]).catch(() => {});
     const writes = Array.from({ length: 70 }, () => writeBatch(node, [large]).catch((error) => error));
     onTestFinished(() => store.refuseWrites(new NodeError('UNAVAILABLE', 'The test has ended.')));
     expect(await writes.at(-1)).toMatchObject(failure('RESOURCE_EXHAUSTED', 'Too many writes'));

@@ -46,11 +46,9 @@ export const overloadBlock = (published) => {
       percent(of('bystanderFailedPercent')),
     ]),
   );
-  return [
-    `![${TITLE}](charts/overload.svg)`,
-    `At commit ${published.sources['overload-capacity'].commit}, the capacity was ${capacities.join(' and ')}.`,
-    grid(HEAD, rows),
-  ].join('\n\n');
+  return [`![${TITLE}](charts/overload.svg)`, `The capacity is ${capacities.join(' and ')}.`, grid(HEAD, rows)].join(
+    '\n\n',
+  );
 };
 
 /** @type {(published: Published) => string} */

@@ -1,5 +1,4 @@
 // The life cycle of watches, independent of the wire protocol: `Kv.Watch` on the client port, and `/watch` in REST.
-import { constants, type ServerHttp2Stream } from 'node:http2';
 import type { Clock, TimerHandle } from 'nori-io';
 import type { Caller } from '../../core/access/caller.js';
 import type { Account } from '../../core/admission/account.js';
@@ -14,7 +13,7 @@ const OUTDATED_MS = 500;
 const CHANGE_BYTES = 32;
 
 /** What carries one watch: an HTTP/2 stream, or an HTTP/1.1 connection. */
-type Carrier = ServerHttp2Stream | { destroy(): unknown };
+type Carrier = object;
 
 /** What the watches of a port share. */
 export interface Watches {
@@ -92,14 +91,11 @@ export class WatchCall {
     this.#reason = reason;
     this.#feed?.close(reason);
     this.account.responses.failUntil(Number.POSITIVE_INFINITY, () => reason);
-    this.#linger = this.#watches.clock.setTimer(WATCH_LINGER_MS, () => this.reset(), { unref: true });
+    this.#linger = this.#watches.clock.setTimer(WATCH_LINGER_MS, () => this.#reset(), { unref: true });
   }
 
-  /** Aborts the response. gRPC clients report `REFUSED_STREAM` and a lost connection as `UNAVAILABLE`. */
-  reset(): void {
-    const carrier = this.#carrier;
-    if ('rstCode' in carrier) carrier.close(constants.NGHTTP2_REFUSED_STREAM);
-    else carrier.destroy();
+  #reset(): void {
+    this.account.link!.disconnect('watch');
     this.close();
   }
 

@@ -20,7 +20,7 @@ export interface StreamWindow {
  *
  * A stream that waits for admission still buffers what its window lets the client send. A long link needs megabytes,
  * but 200 such windows would fill a small node. So the connections that send much divide a fixed amount, and the others
- * keep the smallest window. A few connections all have the largest, and are never told of a change.
+ * keep the smallest window. A few connections all have the largest, and get no further SETTINGS frame.
  */
 export class StreamWindows {
   readonly #admission: Admission;

@@ -45,7 +45,7 @@ const UPLOAD_WAIT_MS = 20_000;
 
 const disconnected = (): NodeError => new NodeError('CANCELLED', 'The client disconnected');
 
-/** What one stream, call or watch holds of a worker's budgets. Closing it frees everything. */
+/** What one stream, call or watch holds of a worker's budgets. Closing it frees all but its running waiters. */
 export class Account {
   readonly host: AccountHost;
   readonly link: ClientLink | undefined;

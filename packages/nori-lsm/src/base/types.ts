@@ -197,6 +197,8 @@ export interface LsmOptions {
   readonly compactionFilter?: CompactionFilterOptions;
   /** Take the lock file in `dir`. Set it to false only if the caller locks the directory. Default true. */
   readonly lock?: boolean;
+  /** How long `open` waits for another writer to close the database, before it fails with `LSM_LOCKED`. Default 0. */
+  readonly lockWaitMs?: number;
 }
 
 /** Options of a single write. */

@@ -67,6 +67,7 @@ export interface ResolvedOptions {
   readonly tolerateDamage: boolean;
   readonly onDamageChange: (() => void) | undefined;
   readonly lock: boolean;
+  readonly lockWaitMs: number;
   /** Limits the open table files. */
   readonly openFiles: FileCache;
 }
@@ -136,6 +137,8 @@ export const resolveOptions = (options: LsmOptions, workerExecutor: () => TaskEx
     tolerateDamage: !readOnly && (options.tolerateDamage ?? false),
     onDamageChange: options.onDamageChange,
     lock: options.lock ?? true,
+    lockWaitMs:
+      options.lockWaitMs === Infinity ? Infinity : integer(options, 'lockWaitMs', 0, 0, Number.MAX_SAFE_INTEGER),
     openFiles: openFilesOf(options, fs),
   });
 };

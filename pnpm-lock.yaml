@@ -57,9 +57,6 @@ importers:
       hdr-histogram-js:
         specifier: 3.0.1
         version: 3.0.1
-      lz4-wasm-nodejs:
-        specifier: 0.9.2
-        version: 0.9.2
       pino:
         specifier: 10.4.0
         version: 10.4.0
@@ -85,6 +82,9 @@ importers:
       esbuild:
         specifier: 0.27.7
         version: 0.27.7
+      lz4-wasm-nodejs:
+        specifier: 0.9.2
+        version: 0.9.2
       preact:
         specifier: 11.3.0
         version: 11.3.0
@@ -129,11 +129,10 @@ importers:
         version: link:../packages/norikv-server
 
   packages/nori-io:
-    dependencies:
+    devDependencies:
       lz4-wasm-nodejs:
         specifier: 0.9.2
         version: 0.9.2
-    devDependencies:
       nori-testkit:
         specifier: workspace:*
         version: link:../nori-testkit

@@ -6,6 +6,8 @@ import { join } from 'node:path';
 import { defineConfig, type Options } from 'tsup';
 // @ts-expect-error a script without declarations
 import { writeCommonJs } from './scripts/commonjs.mjs';
+// @ts-expect-error a script without declarations
+import { embedLz4 } from './scripts/embed-lz4.mjs';
 
 type Entries = Readonly<Record<string, string>>;
 const DIST = 'dist';
@@ -49,6 +51,7 @@ export const library = (
       treeshake: NORI_DECLARATIONS !== '0',
       splitting: true,
       noExternal: Object.keys({ ...PATHS, ...inlined }),
+      esbuildPlugins: [embedLz4],
       esbuildOptions: (options) => {
         options.alias = inlined;
         // Development dependencies that the sources import are bundled. Only their ES modules allow tree shaking.

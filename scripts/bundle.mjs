@@ -76,6 +76,7 @@ function hashOfSources() {
 /** Builds what a node needs. The tools are imported late, so that an unchanged clone starts without loading them. */
 async function bundleRuntime(entries) {
   const { build } = await import('esbuild');
+  const { embedLz4 } = await import('./embed-lz4.mjs');
   const { buildDashboard } = await import('../packages/norikv-server/dashboard/build.mjs');
   const programs = {
     cli: 'norikv-server/src/cli/main.ts',
@@ -98,6 +99,7 @@ async function bundleRuntime(entries) {
     splitting: true,
     treeShaking: true,
     define: { 'globalThis.NORI_CHECKS': 'false' },
+    plugins: [embedLz4],
     chunkNames: 'chunk-[hash]',
     tsconfig: join(root, 'tsconfig.json'),
     external: Object.keys(manifest.dependencies),

@@ -31,11 +31,10 @@ test.each([
       cpSync(join(root, 'packages', each, part), join(app, 'node_modules', each, part), { recursive: true });
     }
   }
-  const lz4 = 'node_modules/lz4-wasm-nodejs';
-  cpSync(join(root, 'packages/nori-io', lz4), join(app, lz4), { recursive: true, dereference: true });
   writeFileSync(join(app, name), `${load}\n${PROGRAM}`);
   const { fileList } = await nodeFileTrace([join(app, name)], { base: app, processCwd: app });
   for (const file of fileList) cpSync(join(app, file), join(shipped, file));
-  const { stdout } = await run(process.execPath, [name, join(scratch, name, 'data')], { cwd: shipped });
+  const { stdout, stderr } = await run(process.execPath, [name, join(scratch, name, 'data')], { cwd: shipped });
   expect(stdout).toBe('10000 1\n');
+  expect(stderr).not.toContain('LSM_NO_WORKER');
 });

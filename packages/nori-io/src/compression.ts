@@ -231,7 +231,7 @@ function checkedLz4(): Codec {
   try {
     loadLz4();
   } catch (error) {
-    throw unsupported('Compression lz4 needs the package lz4-wasm-nodejs and WebAssembly; it cannot be loaded', error);
+    throw unsupported('Compression lz4 needs WebAssembly, which cannot be used in this process', error);
   }
   return LZ4;
 }

@@ -1,6 +1,7 @@
 // CRC-32C of long inputs in WebAssembly (see crc32c.wat). Each thread creates its instance on first use.
 import { Buffer } from 'node:buffer';
 import { CRC32C_WASM } from './crc32c-wasm.js';
+import { compileWasm } from './web-assembly.js';
 
 /** Offset and size of the message buffer in the module's memory. See crc32c.wat. */
 const MESSAGE_OFFSET = 17_408;
@@ -11,17 +12,9 @@ export const FOLDED_BYTES_MIN = 256;
 /** Updates a state (the checksum's complement) with `bytes[start, end)`, at least {@link FOLDED_BYTES_MIN} bytes. */
 export type Folding = (bytes: Uint8Array, start: number, end: number, state: number) => number;
 
-/** The part of the WebAssembly API used here. Node's type definitions do not include it. */
-interface WebAssemblyHost {
-  readonly Module: new (bytes: Uint8Array) => object;
-  readonly Instance: new (
-    module: object,
-  ) => {
-    readonly exports: {
-      readonly memory: { readonly buffer: ArrayBuffer };
-      readonly update: (length: number, state: number) => number;
-    };
-  };
+interface Exports {
+  readonly memory: { readonly buffer: ArrayBuffer };
+  readonly update: (length: number, state: number) => number;
 }
 
 /**
@@ -29,10 +22,8 @@ interface WebAssemblyHost {
  * @param table the slicing-by-8 tables from crc32c.ts
  */
 export function makeFolding(table: Int32Array): Folding | undefined {
-  const host = (globalThis as { readonly WebAssembly?: WebAssemblyHost }).WebAssembly;
-  if (host === undefined) return undefined;
   try {
-    const { memory, update } = new host.Instance(new host.Module(Buffer.from(CRC32C_WASM, 'base64'))).exports;
+    const { memory, update } = compileWasm<Exports>(Buffer.from(CRC32C_WASM, 'base64'))();
     // WebAssembly memory is little-endian on every machine.
     const words = new DataView(memory.buffer);
     for (let i = 0; i < table.length; i++) words.setInt32(4 * i, table[i]!, true);

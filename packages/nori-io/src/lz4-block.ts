@@ -1,13 +1,13 @@
 // LZ4 blocks (https://github.com/lz4/lz4/blob/dev/doc/lz4_Block_format.md), using lz4_flex compiled to WebAssembly.
 //
 // The library prefixes a block with its uncompressed size (u32, little-endian) and trusts that size when it allocates.
-// This module strips the prefix, and restores it after checking that the size is plausible. The library is loaded on
-// first use because it reads its .wasm file from disk, which would break bundles that never use LZ4.
+// This module strips the prefix, and restores it after checking that the size is plausible.
 //
 // Its JavaScript wrappers allocate an ArrayBuffer for each result, which costs twice as much as decompressing 4 KiB. So
 // this module calls the WebAssembly exports itself. Their convention is wasm-bindgen's, and the version is pinned.
-import { createRequire } from 'node:module';
 import { writeU32LE } from './fixed.js';
+import { lz4Wasm } from './lz4-wasm.js';
+import { compileWasm } from './web-assembly.js';
 
 const SIZE_BYTES = 4;
 /** Maximum output per input byte, reached by a match length continuation. */
@@ -35,14 +35,17 @@ interface Instance {
   words: Uint32Array;
 }
 
+/** The library's only import makes a string of an error message, which is not used. */
+const IMPORTS = { __wbindgen_placeholder__: { __wbindgen_string_new: (): number => 0 } };
+
+let instantiate: (() => Exports) | undefined;
 let instance: Instance | undefined;
 
 /** Loads the library, or throws Node's error. Idempotent. */
 export function loadLz4(): Instance {
   if (instance === undefined) {
-    const require = createRequire(import.meta.url);
-    // The literal name lets dependency tracers find the package.
-    const wasm = require('lz4-wasm-nodejs').__wasm as Exports;
+    instantiate ??= compileWasm<Exports>(lz4Wasm(), IMPORTS);
+    const wasm = instantiate();
     const result = wasm.__wbindgen_malloc(RESULT_BYTES) >>> 0;
     instance = { wasm, result, bytes: new Uint8Array(0), words: new Uint32Array(0) };
   }
@@ -58,10 +61,10 @@ export function compressLz4(source: Uint8Array, allocate: (bytes: number) => Uin
     lz4.wasm.compress(lz4.result, input, source.length);
     return takeOutput(lz4, SIZE_BYTES, allocate);
   } catch (error) {
-    unloadLz4();
+    instance = undefined;
     throw error;
   } finally {
-    if (source.length > KEPT_BYTES_MAX) unloadLz4();
+    if (source.length > KEPT_BYTES_MAX) instance = undefined;
   }
 }
 
@@ -79,10 +82,10 @@ export function decompressLz4(source: Uint8Array, bytes: number, allocate: (byte
     return takeOutput(lz4, 0, allocate);
   } catch (error) {
     // After a WebAssembly failure the instance is unsafe, and after a rejected block it holds the library's message.
-    unloadLz4();
+    instance = undefined;
     throw error;
   } finally {
-    if (length > KEPT_BYTES_MAX || bytes > KEPT_BYTES_MAX) unloadLz4();
+    if (length > KEPT_BYTES_MAX || bytes > KEPT_BYTES_MAX) instance = undefined;
   }
 }
 
@@ -103,10 +106,4 @@ function takeOutput(lz4: Instance, skipped: number, allocate: (bytes: number) =>
   output.set(bytes.subarray(address + skipped, address + length));
   lz4.wasm.__wbindgen_free(address, length);
   return output;
-}
-
-function unloadLz4(): void {
-  const require = createRequire(import.meta.url);
-  delete require.cache[require.resolve('lz4-wasm-nodejs')];
-  instance = undefined;
 }

@@ -254,9 +254,7 @@ describe('electron-like', () => {
     const [inside, outside] = [join(dir, 'whole/app.asar'), join(dir, 'whole/app.asar.unpacked')];
     for (const name of ['main.js', 'app.js', 'node_modules'])
       cpSync(join(dir, name), join(inside, name), { recursive: true });
-    for (const name of readdirSync(join(dir, 'node_modules')).filter((each) =>
-      /^(nori-|lz4-wasm-nodejs$)/.test(each),
-    )) {
+    for (const name of readdirSync(join(dir, 'node_modules')).filter((each) => each.startsWith('nori-'))) {
       cpSync(join(dir, 'node_modules', name), join(outside, 'node_modules', name), { recursive: true });
     }
     await rm(join(inside, 'node_modules/nori-lsm/dist/lsm-worker.js'));
@@ -271,13 +269,13 @@ describe('electron-like', () => {
     expect(await node(dir, ['bundle/main.js'], data())).toBe(started(4));
   });
 
-  test('runs bundled in an archive with an external worker, and reports a missing worker at once', async () => {
+  test('runs bundled in an archive with an external worker, and without one', async () => {
     mkdirSync(join(dir, 'app.asar'));
     mkdirSync(join(dir, 'app.asar.unpacked'));
     await rename(join(dir, 'bundle/main.js'), join(dir, 'app.asar/main.js'));
     await rename(join(dir, 'bundle/lsm-worker.js'), join(dir, 'app.asar.unpacked/lsm-worker.js'));
     expect(await node(dir, ['app.asar/main.js'], data())).toBe(started(5));
     await rm(join(dir, 'app.asar.unpacked'), { recursive: true });
-    await expect(node(dir, ['app.asar/main.js'], data())).rejects.toThrow(/LSM_INVALID_OPTIONS/);
+    expect(await node(dir, ['app.asar/main.js'], data())).toBe(started(6));
   });
 });

@@ -16,13 +16,13 @@ import { sampleExpiries } from './compaction/expiry-sampler.js';
 import { retainedBytes } from './compaction/retained-bytes.js';
 import type { Database } from './db/database.js';
 import { scrubTree } from './db/integrity.js';
+import { defaultExecutor } from './default-executor.js';
 import { KeyedStore } from './keyed-store.js';
 import { Keyspace } from './keyspace.js';
 import { databaseBytesByKey } from './manifest/directory-keys.js';
 import { checkKeyspaceName, checkKeyspaceSettings, nextKeyspaceId } from './manifest/keyspace-meta.js';
 import type { KeyspaceState } from './manifest/keyspace-registry.js';
 import { openDatabase } from './recovery/open.js';
-import { workerExecutor } from './worker-executor.js';
 import { storedBatch } from './write/operations.js';
 import type { WriteBatch } from './write/write-batch.js';
 
@@ -48,7 +48,7 @@ export class Lsm extends KeyedStore {
    *   `LSM_IO_FAILED`, `LSM_CHANGED` (with `readOnly`: the writer changed the files during every attempt; retry)
    */
   static async open(options: LsmOptions): Promise<Lsm> {
-    return new Lsm(await openDatabase(options, workerExecutor));
+    return new Lsm(await openDatabase(options, defaultExecutor));
   }
 
   /** True while `get`, `getMany`, `readEntry` and `scan` read asynchronously. See {@link LsmOptions.diskReads}. */

@@ -178,10 +178,16 @@ export interface LsmOptions {
   /** Default durability of writes. Default `batch`, or `none` without a WAL. */
   readonly durability?: Durability;
   /**
-   * Where flushes and compactions run. `inlineExecutor(fs)` runs them on the calling thread. Default: worker threads on
+   * Where flushes and compactions run. `'inline'` runs them on the calling thread. Default: worker threads on
    * the real file system, else inline.
    */
-  readonly executor?: TaskExecutor;
+  readonly executor?: TaskExecutor | 'inline';
+  /**
+   * After this long without a write or a read of a table, the database does what `releaseMemory` does. It also empties
+   * the block cache, unless you set `blockCacheBytes`. This is checked every five seconds. Default 10,000, and
+   * `Infinity` with `wal: false` or your own `fs`.
+   */
+  readonly idleMs?: number;
   /**
    * Only with `wal: false`. Called synchronously when a memtable is sealed. Returns marks: opaque records of the
    * caller's applied state, such as a Raft log index, that describe exactly the batches applied so far. They are

@@ -85,8 +85,10 @@ export class Compactor {
   /** The outputs of compactions for skipped entries. */
   readonly #rewrittenForSkips = new WeakSet<Table>();
   #running: Promise<void> | undefined;
-  /** The running compaction, if it is a move or a drop. */
-  #metadataOnly: Promise<unknown> | undefined;
+  /** The running automatic compaction, and the bytes that it merges. */
+  #current: { readonly done: Promise<unknown>; readonly bytes: number } | undefined;
+  /** The bytes that automatic compactions may still merge. Negative if the running one exceeds the budget. */
+  #budgetBytes = Number.POSITIVE_INFINITY;
   #timer: TimerHandle | undefined;
   #isHeldBySnapshot = false;
   /** See {@link pickForReads}. */
@@ -146,9 +148,16 @@ export class Compactor {
     await this.#runExclusive(work);
   }
 
-  /** Waits for running moves and drops, but not for a merge. Rejects when an attempt fails. */
-  async dropped(): Promise<void> {
-    while (this.#metadataOnly !== undefined) await this.#orFailure(this.#metadataOnly.then(() => {}));
+  /** Limits the bytes that automatic compactions merge from now on, including the running one. */
+  setBudget(bytes: number): void {
+    this.#budgetBytes = bytes - (this.#current?.bytes ?? 0);
+  }
+
+  /** Waits for the automatic compactions that fit in the budget. Rejects when an attempt fails. */
+  async caughtUp(): Promise<void> {
+    this.maybeSchedule();
+    while (this.#current !== undefined && this.#budgetBytes >= 0)
+      await this.#orFailure(this.#current.done.then(() => {}));
   }
 
   /** Resolves once no compaction is running. Call it after `BackgroundContext.stop`. */
@@ -157,9 +166,10 @@ export class Compactor {
     while (this.#running !== undefined) await this.#running.catch(() => {});
   }
 
-  /** The next automatic compaction, unless a manual one is in progress and does not admit it. */
+  /** The next automatic compaction, unless it exceeds the budget, or a manual one does not admit it. */
   #pickAdmitted(): Compaction | undefined {
     const pick = this.#pick();
+    if (pick !== undefined && mergedBytesOf(pick) > this.#budgetBytes) return undefined;
     for (const manual of this.#manuals) if (pick !== undefined && !manual.admits(pick)) return undefined;
     return pick;
   }
@@ -260,13 +270,14 @@ export class Compactor {
         const compacting = this.#compact(pick).catch((thrown: unknown) => {
           if (toLsmError(thrown, 'Cannot compact').code === 'LSM_CANCELLED') throw thrown;
         });
-        this.#metadataOnly = pick.kind === 'merge' ? undefined : compacting;
+        this.#current = { done: compacting, bytes: mergedBytesOf(pick) };
+        this.#budgetBytes -= this.#current.bytes;
         await compacting;
         if (this.#background.isStopping || this.#exclusiveCallers > 0) return;
         pick = this.#pickAdmitted();
       }
     } finally {
-      this.#metadataOnly = undefined;
+      this.#current = undefined;
     }
   }
 
@@ -378,7 +389,7 @@ export class Compactor {
     // Tombstones and snapshots may change between two attempts.
     const isDispensable: IsDispensable = (table, range) => damage.dispensableInCompaction()(table, range);
     const result = await damage.runTask([...pick.upper, ...pick.lower, ...(pick.newer ?? [])], isDispensable, () =>
-      this.#merge(compactTask(this.#background, pick, isDispensable)),
+      this.#merge(compactTask(this.#background, pick, isDispensable), mergedBytesOf(pick)),
     );
     if (pick.outputLevel > 0) return result;
     // The outputs take the place of the newest input in the order of L0.
@@ -386,10 +397,10 @@ export class Compactor {
     return { ...result, tables: result.tables.map((meta) => ({ ...meta, largestSeq })) };
   }
 
-  async #merge(task: CompactTask): Promise<TaskResult> {
+  async #merge(task: CompactTask, inputBytes: number): Promise<TaskResult> {
     const { versions, clock, compactionSpeed } = this.#background;
     const startedMs = clock.monotonic();
-    const result = await this.#background.run(task);
+    const result = await this.#background.run(task, inputBytes);
     compactionSpeed.record(result.bytesRead, clock.monotonic() - startedMs);
     const last = result.tables.reduce((most, { number }) => Math.max(most, number + 1), task.firstNumber);
     versions.returnUnused(last, task.firstNumber + task.numbers);
@@ -431,6 +442,9 @@ export class Compactor {
     if (backoff !== undefined) for (const { number } of tables) this.#reclaimBackoffs.set(number, backoff);
   }
 }
+
+const mergedBytesOf = ({ kind, upper, lower }: Compaction): number =>
+  kind === 'merge' ? bytesOf(upper) + bytesOf(lower) : 0;
 
 /** File numbers reserved for a task, whose output count is unknown. Unused numbers are returned. */
 const NUMBERS = 1_000_000;

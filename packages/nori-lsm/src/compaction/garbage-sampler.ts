@@ -28,6 +28,7 @@ const PAUSE_MS_MAX = 500;
 const BUSY_MS = 60_000;
 const QUIET = { pauseFactor: 20, shareMin: PAYOFF_MIN };
 const BUSY = { pauseFactor: 100, shareMin: 2 * PAYOFF_MIN };
+const AWAITED = { pauseFactor: 0, shareMin: PAYOFF_MIN };
 /** A table's first sample is small. It is replaced by a full one if any of it is hidden. */
 const FIRST_SAMPLES = 8;
 const SAMPLES = 32;
@@ -114,6 +115,15 @@ export class GarbageSampler {
 
   snapshotClosed(): void {
     if (this.#isHeldBySnapshot) this.changed();
+  }
+
+  /** Examines the tables at once, for a caller that waits. Requests no flush. */
+  sampleNow(): Promise<void> {
+    // A round of this sampler may be paused, with half-updated samples.
+    const sampler = new GarbageSampler(this.#deps);
+    sampler.#mode = AWAITED;
+    sampler.#sliceStartMs = this.#deps.background.clock.monotonic();
+    return sampler.#round();
   }
 
   /** A round that is paused never continues. */
@@ -310,7 +320,7 @@ export class GarbageSampler {
   /** Pauses if the slice is used up. */
   #pace(): Promise<void> | undefined {
     const { clock } = this.#deps.background;
-    if (this.#requestFlush === undefined) return new Promise(() => {});
+    if (this.#requestFlush === undefined && this.#mode !== AWAITED) return new Promise(() => {});
     const spentMs = clock.monotonic() - this.#sliceStartMs;
     if (spentMs < SLICE_MS) return undefined;
     // A longer slice has waited for the disk or the CPU.
@@ -320,6 +330,7 @@ export class GarbageSampler {
         this.#sliceStartMs = clock.monotonic();
         resolve();
       };
+      if (this.#mode === AWAITED) return clock.nextTurn(resume);
       this.#timer = clock.setTimer(Math.min(PAUSE_MS_MAX, spentMs * this.#mode.pauseFactor), resume, { unref: true });
     });
   }

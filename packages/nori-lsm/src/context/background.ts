@@ -25,6 +25,9 @@ const BEHIND_SYNC_STEP_BYTES = 2 * 1024 * 1024;
 /** Writes count as ongoing for this long after they were last seen. */
 const WRITES_IDLE_MS = 1_000;
 
+/** An awaited task with up to this much input runs on the calling thread. */
+export const INLINE_BYTES_MAX = 32 * 1024 * 1024;
+
 /** Open file limit of a task. A merge usually reads fewer at once: one table per sorted run. */
 const TASK_FILES_MAX = 32;
 
@@ -58,6 +61,8 @@ export class BackgroundContext {
   writesSeenMs = Number.NEGATIVE_INFINITY;
   /** Flushes run at normal priority until this time, because one of them delayed writes. */
   flushesUrgentUntilMs = Number.NEGATIVE_INFINITY;
+  /** True while `open` or `close` waits for the tasks: see db/catch-up.ts. */
+  isAwaited = false;
   /** Why the last flush attempt failed. The flush is being retried. */
   flushError: LsmError | undefined;
   /** Why a compaction failed. It is being retried, and compactions of other tables may continue. */
@@ -182,9 +187,13 @@ export class BackgroundContext {
    * Runs a task. If it runs out of file descriptors, closes cached table files, which a worker cannot do, and retries
    * once.
    */
-  async run(given: Task): Promise<TaskResult> {
-    const { executor, openFiles, fs } = this.options;
-    const task = { ...given, ...taskKeys(fs) };
+  async run(given: Task, inputBytes = Number.POSITIVE_INFINITY): Promise<TaskResult> {
+    const { options, isAwaited } = this;
+    const { openFiles, fs } = options;
+    // A compaction filter may count on having a thread to itself.
+    const isSmall = inputBytes <= INLINE_BYTES_MAX && !('filter' in given);
+    const executor = isAwaited && isSmall ? options.smallTaskExecutor : options.executor;
+    const task = { ...given, ...taskKeys(fs), ...(isAwaited && { isUrgent: true }) };
     let result: TaskResult;
     try {
       result = await executor.run(task);

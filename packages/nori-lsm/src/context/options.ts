@@ -15,6 +15,7 @@ const KIB = 1024;
 const MIB = 1024 * KIB;
 /** A full memtable is flushed as about this many tables. More would make compactions smaller, but cost more syncs. */
 const PARTITIONS = 16;
+const IDLE_MS = 10_000;
 const DURABILITIES: readonly Durability[] = ['sync', 'batch', 'os', 'none'];
 const DISK_READ_MODES: readonly DiskReadMode[] = ['auto', 'sync', 'async'];
 const KEY_FILE_MODES: readonly KeyFileMode[] = ['auto', 'always', 'never'];
@@ -60,6 +61,11 @@ export interface ResolvedOptions {
   readonly walSegmentBytesMax: number;
   readonly durability: Durability;
   readonly executor: TaskExecutor;
+  /** Runs the small tasks that `open` and `close` wait for, which take less time than the start of a thread. */
+  readonly smallTaskExecutor: TaskExecutor;
+  readonly idleMs: number;
+  /** A cache whose size the caller chose is not released. */
+  readonly keepsIdleCache: boolean;
   readonly collectMarks: (() => Iterable<readonly [number, Uint8Array]>) | undefined;
   readonly onDurable: ((sealSequence: number) => void) | undefined;
   readonly expiry: ExpirySource;
@@ -128,8 +134,13 @@ export const resolveOptions = (options: LsmOptions, workerExecutor: () => TaskEx
     wal,
     walSegmentBytesMax: integer(options, 'walSegmentBytesMax', 64 * MIB, 4 * KIB, 1024 * MIB),
     durability: checkDurability(options.durability ?? (wal ? 'batch' : 'none'), wal, 'LSM_INVALID_OPTIONS'),
-    executor:
-      options.executor ?? (isRealFileSystem(fs) && !readOnly ? workerExecutor() : inlineExecutor(fs, { clock })),
+    ...executorsOf(
+      options.executor,
+      inlineExecutor(fs, { clock }),
+      isRealFileSystem(fs) && !readOnly ? workerExecutor : undefined,
+    ),
+    idleMs: duration(options, 'idleMs', wal && isRealFileSystem(fs) ? IDLE_MS : Infinity),
+    keepsIdleCache: options.blockCacheBytes !== undefined,
     collectMarks: options.collectMarks,
     onDurable: options.onDurable,
     expiry: options.expiry ?? { readNowMs: () => clock.now(), durableNowMs: () => clock.now() },
@@ -137,10 +148,20 @@ export const resolveOptions = (options: LsmOptions, workerExecutor: () => TaskEx
     tolerateDamage: !readOnly && (options.tolerateDamage ?? false),
     onDamageChange: options.onDamageChange,
     lock: options.lock ?? true,
-    lockWaitMs:
-      options.lockWaitMs === Infinity ? Infinity : integer(options, 'lockWaitMs', 0, 0, Number.MAX_SAFE_INTEGER),
+    lockWaitMs: duration(options, 'lockWaitMs', 0),
     openFiles: openFilesOf(options, fs),
   });
+};
+
+const executorsOf = (
+  given: LsmOptions['executor'],
+  inline: TaskExecutor,
+  threads: (() => TaskExecutor) | undefined,
+): Pick<ResolvedOptions, 'executor' | 'smallTaskExecutor'> => {
+  if (typeof given === 'string' && given !== 'inline')
+    throw invalid(`executor must be 'inline' or a TaskExecutor, not ${JSON.stringify(given)}`);
+  const own = given === 'inline' ? inline : given;
+  return { executor: own ?? threads?.() ?? inline, smallTaskExecutor: own ?? inline };
 };
 
 const checkSplitKey = (key: unknown): Uint8Array | undefined => {
@@ -216,5 +237,8 @@ const integer = (options: LsmOptions, name: NumberOption, fallback: number, min:
   if (Number.isInteger(value) && value >= min && value <= max) return value;
   throw invalid(`${name} must be an integer from ${min} to ${max}, not ${value}`);
 };
+
+const duration = (options: LsmOptions, name: NumberOption, fallback: number): number =>
+  (options[name] ?? fallback) === Infinity ? Infinity : integer(options, name, fallback, 0, Number.MAX_SAFE_INTEGER);
 
 const invalid = (what: string): LsmError => new LsmError('LSM_INVALID_OPTIONS', `${what}.`);

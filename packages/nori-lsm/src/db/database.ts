@@ -28,15 +28,19 @@ import { readLogHeader } from '../write/log-record.js';
 import { addOperations, refuseConditions, sinkOf } from '../write/operations.js';
 import { WriteBatch } from '../write/write-batch.js';
 import { WritePipeline, type WriteTarget } from '../write/write-pipeline.js';
+import { catchUp } from './catch-up.js';
 import { writeCheckpoint } from './checkpoint.js';
 import type { Engine } from './engine.js';
 import { exportTables } from './export.js';
+import { IdleSweeper } from './idle-sweeper.js';
 import { type IngestTarget, ingest } from './ingest.js';
 import { verifyTree } from './verify.js';
 import { WalTrimmer } from './wal-trimmer.js';
 
 /** Size limit of a write group. */
 const GROUP_BYTES_MAX = 1024 * 1024;
+/** `open` does not wait for a larger flush. The default memtables hold less. */
+const AWAITED_FLUSH_BYTES_MAX = 128 * 1024 * 1024;
 
 export interface DatabaseDependencies {
   readonly options: ResolvedOptions;
@@ -72,6 +76,7 @@ export class Database {
   readonly #activeOperations = new Set<Promise<unknown>>();
   /** Aborted when the database closes. */
   readonly #closer = new AbortController();
+  readonly #unwatch: (() => void) | undefined;
 
   constructor({ options, engine, versions, wal, lock }: DatabaseDependencies) {
     this.options = options;
@@ -86,6 +91,13 @@ export class Database {
     this.#trimmer = wal && new WalTrimmer(wal, this.#pipeline!, engine, options.memtableBytes);
     const { mappedKeys, keyspaces } = versions.manifest.state;
     this.keyspaces = new KeyspaceRegistry(mappedKeys ? DEFAULT_KEYS : PLAIN_KEYS, keyspaces.values());
+    if (options.idleMs === Number.POSITIVE_INFINITY) return;
+    this.#unwatch = IdleSweeper.watch(options.clock, {
+      idleMs: options.idleMs,
+      activity: () => engine.activity,
+      release: () => this.#releaseIdleMemory(),
+      stopIdleThreads: () => options.executor.releaseMemory?.(),
+    });
   }
 
   get clock(): Clock {
@@ -218,19 +230,29 @@ export class Database {
   async releaseMemory(): Promise<void> {
     this.assertWritable();
     await this.settled();
-    await this.engine.releaseMemory(() => this.#flush());
+    await this.#releaseWriteMemory();
+    this.options.executor.releaseMemory?.();
   }
 
-  /** Starts the flushes that reclaim space in the background. Call it once, after opening. */
-  startMaintenance(): void {
+  /** Catches up with what the previous run left undone, and starts background work. Call it once, after opening. */
+  async startMaintenance(): Promise<void> {
+    const { engine, versions } = this;
     // The flusher reports and retries its own failures.
     const flush = (): void => {
       if (this.#directoryLost === undefined) this.#track(this.#flush()).catch(() => {});
     };
-    if (this.#trimmer?.isDue) flush();
-    this.engine.deletions.begin(flush);
-    this.engine.garbage.begin(flush);
-    this.engine.skips.begin(flush);
+    const trimmer = this.#trimmer;
+    if (trimmer?.isDue && engine.unflushedBytes > AWAITED_FLUSH_BYTES_MAX) flush();
+    else if (trimmer !== undefined && (trimmer.isDue || !versions.manifest.wasClosed)) {
+      const hasUnsampledTables =
+        versions.current.l0Runs.length > 1 && versions.current.bytesIn(0) > versions.current.bytes / 2;
+      await catchUp(engine, { flush: trimmer.isDue ? () => trimmer.flush() : undefined, hasUnsampledTables });
+      engine.compactor.setBudget(Number.POSITIVE_INFINITY);
+    }
+    engine.compactor.maybeSchedule();
+    engine.deletions.begin(flush);
+    engine.garbage.begin(flush);
+    engine.skips.begin(flush);
   }
 
   async checkpoint(path: string): Promise<void> {
@@ -377,6 +399,7 @@ export class Database {
   }
 
   async #close(): Promise<void> {
+    this.#unwatch?.();
     this.#closer.abort(closedError());
     try {
       // Closing the pipeline rejects the writes that wait. Those that are merely paused proceed during the next await.
@@ -398,14 +421,25 @@ export class Database {
 
   /** Reclaims space that is cheap to reclaim before closing. Failures are ignored. */
   async #reclaimOnClose(): Promise<void> {
-    const { background, deletions, compactor } = this.engine;
+    const { background, deletions } = this.engine;
     if (this.#trimmer === undefined || this.#directoryLost !== undefined || background.flushError !== undefined) return;
-    try {
-      if (this.#trimmer.isDue || deletions.shouldFlush()) await this.#trimmer.flush();
-      await compactor.dropped();
-    } catch {
-      // The next open does this work.
-    }
+    const isFlushDue = this.#trimmer.isDue || deletions.shouldFlush();
+    await catchUp(this.engine, { flush: isFlushDue ? () => this.#flush() : undefined, hasUnsampledTables: false });
+  }
+
+  /** Returns the bytes of the arenas that it has released. */
+  async #releaseWriteMemory(): Promise<number> {
+    const bytes = await this.engine.releaseArenas(() => this.#flush());
+    this.#pipeline?.releaseMemory();
+    return bytes;
+  }
+
+  async #releaseIdleMemory(): Promise<number> {
+    const { autoCompact, keepsIdleCache } = this.options;
+    // Without compactions, each flush would bring writes closer to a stall.
+    const mayFlush = autoCompact && this.#directoryLost === undefined;
+    const bytes = mayFlush ? await this.#track(this.#releaseWriteMemory()) : 0;
+    return keepsIdleCache ? bytes : bytes + this.engine.releaseCache();
   }
 
   #flush(force?: boolean): Promise<void> {

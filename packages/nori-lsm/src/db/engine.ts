@@ -38,6 +38,9 @@ import {
 import type { WriteBatch } from '../write/write-batch.js';
 import { WriteController } from '../write/write-controller.js';
 
+/** The flush thread starts when the first memtable is this full. */
+const PREPARED_FILL = 1 / 3;
+
 export interface EngineDependencies {
   readonly options: ResolvedOptions;
   readonly versions: VersionSet;
@@ -296,14 +299,36 @@ export class Engine {
   }
 
   /**
-   * See `Lsm.releaseMemory`.
+   * Releases the full-size arenas, and returns their bytes.
    * @param flush flushes all applied writes
    */
-  async releaseMemory(flush: () => Promise<void>): Promise<void> {
+  async releaseArenas(flush: () => Promise<void>): Promise<number> {
+    let bytes = this.#pool.clear();
+    if (!this.#state.active.isFullSize) return bytes;
+    bytes += this.#state.active.entries.memory.byteLength;
+    await flush();
     this.#pool.clear();
-    if (this.#state.active.isFullSize) await flush();
+    // An empty memtable is not flushed, but may have a recycled arena.
+    if (this.#state.active.isUnused && this.#state.active.isFullSize) this.#renewActive();
     this.#pool.clear();
-    this.#options.executor.releaseMemory?.();
+    return bytes;
+  }
+
+  /** Empties the block cache, and returns the bytes that it held. */
+  releaseCache(): number {
+    const { bytes } = this.#cache.stats();
+    this.#cache.clear();
+    return bytes;
+  }
+
+  /** Grows with every write, read of a table and compaction. */
+  get activity(): number {
+    const { hits, misses } = this.#cache.stats();
+    return this.#state.lastSeq + hits + misses + this.#metrics.counts.compactionWrittenBytes;
+  }
+
+  get unflushedBytes(): number {
+    return [this.#state.active, ...this.#state.sealed].reduce((sum, { entries }) => sum + entries.usedBytes, 0);
   }
 
   stats(): LsmStats {
@@ -376,10 +401,13 @@ export class Engine {
   }
 
   #reserve(footprint: number): void {
-    if (this.#state.active.reserve(footprint) && !this.#hasPrepared) this.#prepare();
+    const { active } = this.#state;
+    const hasGrown = active.reserve(footprint);
+    // With a WAL, `close` flushes a smaller memtable without a thread.
+    if (!this.#hasPrepared && (this.#options.wal ? active.filled > PREPARED_FILL : hasGrown)) this.#prepare();
   }
 
-  /** Replaces an active memtable whose entries were all rolled back. */
+  /** Replaces an active memtable that has no entries. */
   #renewActive(): void {
     const { number } = this.#state.active;
     const renewed = new Memtable(number, this.#pool, this.#arenaBytes);
@@ -388,7 +416,7 @@ export class Engine {
   }
 
   /**
-   * Starts the flush thread early, once the first memtable grows. This runs in its own event loop iteration, outside
+   * Starts the flush thread early, before the first memtable is full. This runs in its own event loop iteration, outside
    * any write. After `releaseMemory` the thread waits for the next flush, because its start would slow a new burst.
    */
   #prepare(): void {

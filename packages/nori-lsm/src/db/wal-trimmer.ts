@@ -6,8 +6,8 @@ import type { Engine } from './engine.js';
 const SMALL_LOG_BYTES = 4096;
 /** The WAL is trimmed once it exceeds this fraction of `memtableBytes`. */
 const MEMTABLE_SHARE = 1 / 8;
-/** An encrypted WAL gains a segment with each open that writes, however little. */
-const ENCRYPTED_SEGMENTS_MAX = 16;
+/** A WAL that is encrypted, or was not closed, gains a segment with each open that writes, however little. */
+const SEGMENTS_MAX = 8;
 
 /**
  * Frees the space of a large WAL during a flush, including its spare segment files.
@@ -62,7 +62,7 @@ export class WalTrimmer {
 
   #holdsMoreThan(bytesMax: number): boolean {
     const { bytes, spareBytes, segments } = this.#wal.stats();
-    if (this.#engine.background.options.fs.encryption && segments > ENCRYPTED_SEGMENTS_MAX) return true;
+    if (segments > SEGMENTS_MAX) return true;
     return bytes + spareBytes > bytesMax;
   }
 }

@@ -208,7 +208,7 @@ export class Flusher {
     const { clock, versions } = background;
     const task = this.#task(sealed);
     const startedMs = clock.monotonic();
-    const result = await background.run(task);
+    const result = await background.run(task, sealed.memtable.entries.usedBytes);
     // The fixed cost of a small flush says nothing about the speed.
     if (sealed.memtable.filled > 0.5) background.flushSpeed.record(result.bytesWritten, clock.monotonic() - startedMs);
     const tablesMax = flushTablesMax(task);

@@ -15,6 +15,8 @@ import { ManifestState, type VersionEdit } from './version-edit.js';
 import { decodeEdit, encodeEdit } from './version-edit-codec.js';
 
 const REWRITE_BYTES_MIN = 1024 * 1024;
+/** A database with its own WAL may be opened for every run of a tool, and each open reads the whole file. */
+const OWN_LOG_REWRITE_BYTES_MIN = 32 * 1024;
 const REWRITE_RATIO = 4;
 
 /**
@@ -36,6 +38,9 @@ export class Manifest {
   /** Size of the header and the initial snapshot. */
   #firstBytes = 0;
   #mustRewrite = false;
+  #wasClosed = true;
+  /** The file still ends with the record of the last close. */
+  #isUnchanged = false;
   /** Whether the last rewrite announced encryption in CURRENT. */
   #isEncrypted = false;
   /** Files that CURRENT named, or may name after a failed switch. They are deleted after the next durable switch. */
@@ -69,11 +74,13 @@ export class Manifest {
    */
   static async open(fs: FileSystem, dir: string, number: number): Promise<Manifest> {
     const { manifest, scan, path } = await Manifest.#load(fs, dir, number);
+    manifest.#wasClosed = scan.isClosed;
     if (fs.encryption && (await hasOldKey(fs, path))) {
       // This cannot wait for space: CURRENT must announce encryption before the WAL or a table uses it.
       await manifest.#rewrite();
     } else if (scan.isClosed && scan.tornBytes === 0 && !fs.encryption) {
       manifest.#file = await fs.open(path, 'write');
+      manifest.#isUnchanged = true;
       manifest.#firstBytes = scan.records[0]!.payload.length + FILE_HEADER_BYTES;
     } else {
       for (const { payload, kind } of scan.records) {
@@ -113,6 +120,11 @@ export class Manifest {
     return this.#number;
   }
 
+  /** False if the last run that changed the manifest did not close it. */
+  get wasClosed(): boolean {
+    return this.#wasClosed;
+  }
+
   /** False until the state found at open is known to be durable. */
   get isSettled(): boolean {
     return this.#file !== undefined;
@@ -146,6 +158,7 @@ export class Manifest {
    * edit may be retried. A crash before the next successful edit may still recover it.
    */
   append(edit: VersionEdit): Promise<void> {
+    this.#isUnchanged = false;
     const done = this.#queue.then(() => this.#append(edit));
     this.#queue = done.catch(() => {});
     return done;
@@ -165,7 +178,7 @@ export class Manifest {
     this.#file = undefined;
     if (file === undefined) return;
     try {
-      if (!this.#mustRewrite) {
+      if (!this.#mustRewrite && !this.#isUnchanged) {
         await file.write([encodeRecord(this.#number, this.#end, RECORD.closed)], this.#end);
         await file.datasync();
       }
@@ -177,7 +190,8 @@ export class Manifest {
   }
 
   async #append(edit: VersionEdit): Promise<void> {
-    const isLarge = this.#end > Math.max(REWRITE_BYTES_MIN, this.#firstBytes * REWRITE_RATIO);
+    const bytesMin = this.state.ownLog ? OWN_LOG_REWRITE_BYTES_MIN : REWRITE_BYTES_MIN;
+    const isLarge = this.#end > Math.max(bytesMin, this.#firstBytes * REWRITE_RATIO);
     const file = this.#file;
     // Never write an edit that recovery would reject.
     this.state.check(edit);

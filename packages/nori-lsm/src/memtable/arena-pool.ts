@@ -38,9 +38,9 @@ export class ArenaPool {
     if (memory.byteLength === this.#fullBytes && this.#free.length < this.#freeMax) this.#free.push(memory);
   }
 
-  /** Releases the arenas kept for reuse. */
-  clear(): void {
-    this.#free.length = 0;
+  /** Releases the arenas kept for reuse, and returns their bytes. */
+  clear(): number {
+    return this.#free.splice(0).length * this.#fullBytes;
   }
 
   #fitting(wantBytes: number, needBytes: number): number {

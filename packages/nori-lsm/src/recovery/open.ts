@@ -24,7 +24,7 @@ import { checkLogContinuity, checkManifestNotStale, LogReplay } from './replay.j
  * 3. Replay the WAL records above `flushedSeq` into memtables (replay.ts).
  * 4. Check that the WAL continues where the tables end, and that the manifest is not stale.
  * 5. Delete orphan tables, scan indexes and key directories. The other scan indexes are opened in the background.
- * 6. Enable flushes and compactions.
+ * 6. Enable flushes and compactions, and wait for small ones that the previous run left undone (db/catch-up.ts).
  *
  * Invariants:
  * - No table is written or deleted before step 4 has passed. If the manifest has lost records, an unlisted table may
@@ -77,7 +77,7 @@ const openReadOnly = async (options: ResolvedOptions, wal: boolean | undefined):
 };
 
 const recover = async (options: ResolvedOptions, manifest: Manifest, lock: DirectoryLock): Promise<Database> => {
-  const { fs, dir, clock, meter, blockCacheBytes, walSegmentBytesMax, autoCompact, openFiles } = options;
+  const { fs, dir, clock, meter, blockCacheBytes, walSegmentBytesMax, openFiles } = options;
   const cache = new BlockCache({ bytesMax: blockCacheBytes, totalBytesMax: options.tableMemoryBytes });
   const onCorruptTable = (error: LsmError): void => {
     if (meter.wantsEvents) meter.event({ type: 'lsm.background_error', atMs: clock.now(), message: error.message });
@@ -121,10 +121,9 @@ const recover = async (options: ResolvedOptions, manifest: Manifest, lock: Direc
     engine.keyFiles.begin();
     // Flushes start only now, so that a rejected WAL leaves the tables as they were.
     engine.flusher.begin(wal);
-    if (autoCompact) engine.compactor.maybeSchedule();
     engine.writeController.update();
     const database = new Database({ options, engine, versions, wal, lock });
-    database.startMaintenance();
+    await database.startMaintenance();
     return database;
   } catch (error) {
     await engine?.stop();

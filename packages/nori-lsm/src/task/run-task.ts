@@ -39,6 +39,8 @@ import { DutyCycle, PACED, RateLimiter, type TaskClock } from './pacing.js';
 const READ_AHEAD_BYTES = 64 * 1024;
 /** Entries between two yield points. */
 const STRIDE = 512;
+/** Every 2 KiB of a value count as another entry. */
+const STRIDE_VALUE_SHIFT = 11;
 /** Up to this length a loop copies faster than `set`. */
 const SHORT_KEY_BYTES = 24;
 
@@ -191,7 +193,8 @@ const runExport = async (
     let untilCheck = STRIDE;
     let next: Uint8Array | undefined;
     for (merge.seek(lower, Number.MAX_SAFE_INTEGER); merge.valid; merge.advance()) {
-      if (--untilCheck === 0) {
+      untilCheck -= 1 + (merge.top.valueLength >>> STRIDE_VALUE_SHIFT);
+      if (untilCheck <= 0) {
         untilCheck = STRIDE;
         const wait = yieldPoint.check();
         if (wait !== undefined) await wait;
@@ -247,7 +250,8 @@ const writeMerged = async (
     if (only === undefined) merge.first();
     else merge.seek(copyOf(keyOf(only)), Number.MAX_SAFE_INTEGER);
     for (; merge.valid && (only === undefined || only.valid); merge.advance()) {
-      if (--untilCheck === 0) {
+      untilCheck -= 1 + (merge.top.valueLength >>> STRIDE_VALUE_SHIFT);
+      if (untilCheck <= 0) {
         untilCheck = STRIDE;
         const wait = yieldPoint.check();
         if (wait !== undefined) await wait;

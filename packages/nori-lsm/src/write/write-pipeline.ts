@@ -202,6 +202,11 @@ export class WritePipeline {
     this.#pool.push(record);
   }
 
+  /** Drops the records that are kept for reuse. */
+  releaseMemory(): void {
+    this.#pool.length = 0;
+  }
+
   /** Resolves once all earlier writes have succeeded or failed. */
   async settled(): Promise<void> {
     await (this.#unsent.at(-1) ?? this.#inFlight.at(-1))?.done.catch(() => {});

@@ -172,7 +172,7 @@ test('a failing executor.prepare does not fail writes', async () => {
       throw new Error('no threads here');
     },
   };
-  const db = await Lsm.open({ dir: DIR, fs, executor });
+  const db = await Lsm.open({ dir: DIR, fs, executor, memtableBytes: 1 << 19 });
   for (let i = 0; i < 30; i++) await db.put(`key${i}`, 'x'.repeat(10_000));
   await wait();
   expect(prepared).toBe(1);
@@ -183,7 +183,12 @@ test('a failing executor.prepare does not fail writes', async () => {
 test('the writes after releaseMemory do not start the flush thread early', async () => {
   const fs = new MemoryFileSystem();
   let prepared = 0;
-  const db = await Lsm.open({ dir: DIR, fs, executor: { ...inlineExecutor(fs), prepare: () => void prepared++ } });
+  const db = await Lsm.open({
+    dir: DIR,
+    fs,
+    memtableBytes: 1 << 19,
+    executor: { ...inlineExecutor(fs), prepare: () => void prepared++ },
+  });
   for (let burst = 0; burst < 2; burst++) {
     for (let i = 0; i < 30; i++) await db.put(`key${i}`, 'x'.repeat(10_000));
     await wait();

@@ -215,7 +215,10 @@ export class BlockCache {
 
   /** Drops a block whose buffer was detached, with the other blocks of its unit. @internal */
   forget(block: DataBlock): void {
-    const unit = block.unit!;
+    this.#drop(block.unit!);
+  }
+
+  #drop(unit: CacheUnit): void {
     for (const item of unit.members) if (item.slots !== undefined) this.#leave(item);
     this.#remove(unit);
   }
@@ -225,6 +228,13 @@ export class BlockCache {
     slots.isClosed = true;
     this.#closed.push(slots);
     this.#sweep(SWEEP_ON_CLOSE);
+  }
+
+  /** Drops all blocks. Values that were read from them stay valid. */
+  clear(): void {
+    while (this.#front !== undefined) this.#drop(this.#front);
+    this.#keys.shrinkTo(0);
+    this.#resize();
   }
 
   stats(): BlockCacheStats {

@@ -8,6 +8,7 @@ import { compression } from './compression.mjs';
 import { coordination } from './coordination.mjs';
 import { diskReads } from './disk-reads.mjs';
 import { distant } from './distant.mjs';
+import { embedding } from './embedding.mjs';
 import { encryption } from './encryption.mjs';
 import { everyday } from './everyday.mjs';
 import { failover } from './failover.mjs';
@@ -56,5 +57,6 @@ export const SUITES = {
   backup,
   restore,
   storage,
+  embedding,
   raft,
 };

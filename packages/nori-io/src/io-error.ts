@@ -1,6 +1,7 @@
 import { constants } from 'node:os';
 import { types } from 'node:util';
 import type { LockHolder } from './lock-holder.js';
+import { mayBeBusy } from './while-busy.js';
 
 /** Stable codes of {@link IoError}. */
 export type IoErrorCode =
@@ -96,9 +97,16 @@ const REASONS: Readonly<Record<IoErrorCode, string>> = {
 /** The `IO_PERMISSION` reason for EROFS. */
 const READ_ONLY = 'the file system is mounted read-only';
 
+const BUSY = 'another program has the file open, such as a virus scanner or a backup tool';
+
+function reasonFor(code: IoErrorCode, cause: unknown): string {
+  if (mayBeBusy(cause)) return code === 'IO_PERMISSION' ? `the operation is not permitted, or ${BUSY}` : BUSY;
+  return (cause as NodeJS.ErrnoException | undefined)?.code === 'EROFS' ? READ_ONLY : REASONS[code];
+}
+
 /** Creates an {@link IoError} with the wording that all file systems share. `action` is a verb, such as "open". */
 export function ioError(code: IoErrorCode, action: string, path: string, cause?: unknown): IoError {
-  const reason = (cause as NodeJS.ErrnoException | undefined)?.code === 'EROFS' ? READ_ONLY : REASONS[code];
+  const reason = reasonFor(code, cause);
   const detail = code === 'IO_FAILED' && types.isNativeError(cause) ? ` (${cause.message})` : '';
   return new IoError(code, `Cannot ${action} ${path}: ${reason}${detail}`, { path, cause });
 }

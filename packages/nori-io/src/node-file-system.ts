@@ -7,6 +7,7 @@ import { fromNodeError, IoError } from './io-error.js';
 import { acquireLock } from './lock/lock-file.js';
 import { NodeFile } from './node-file.js';
 import { parentOf } from './parent-directories.js';
+import { linkWhileBusy, mayBeBusy, whileBusy, whileBusySync } from './while-busy.js';
 
 const { O_RDWR, O_DSYNC } = fs.constants;
 
@@ -36,6 +37,20 @@ const MAKING_ATTEMPTS_MAX = 10;
 const openFile = (target: string, fd: number, mode: OpenMode): File =>
   new NodeFile(target, fd, mode === 'write-through' && !HAS_WRITE_THROUGH);
 
+const openDescriptor = (target: string, mode: OpenMode, permissions: number): Promise<number> =>
+  new Promise((resolve, reject) => {
+    fs.open(target, FLAGS[mode], permissions, (error, fd) => (error ? reject(error) : resolve(fd)));
+  });
+
+/** True if the file's read-only attribute forbids `mode`. */
+function isReadOnly(target: string, mode: OpenMode): boolean {
+  try {
+    return mode !== 'read' && (fs.statSync(target).mode & 0o200) === 0;
+  } catch {
+    return false;
+  }
+}
+
 async function guarded<T>(action: string, target: string, work: () => Promise<T>): Promise<T> {
   try {
     return await work();
@@ -51,7 +66,11 @@ async function guarded<T>(action: string, target: string, work: () => Promise<T>
 const makeDirectories = async (target: string, mode?: number): Promise<void> => {
   for (let attempt = 1; ; attempt++) {
     try {
-      await fs.promises.mkdir(target, mode);
+      // Windows denies the creation of a drive's root, although it exists.
+      await whileBusy(
+        () => fs.promises.mkdir(target, mode),
+        () => fs.existsSync(target),
+      );
       return;
     } catch (error) {
       const found = await kindOf(target);
@@ -85,34 +104,41 @@ const danglingLink = (target: string, cause: unknown): IoError =>
 
 /** The real file system, implemented with `node:fs`. */
 export const nodeFileSystem: FileSystem = Object.freeze({
-  open(target: string, mode: OpenMode, permissions = 0o644): Promise<File> {
-    return new Promise((resolve, reject) => {
-      checkOpening(target, mode);
-      fs.open(target, FLAGS[mode], permissions, (error, fd) => {
-        if (error) reject(fromNodeError(error, mode === 'create' ? 'create' : 'open', target));
-        else resolve(openFile(target, fd, mode));
-      });
-    });
+  async open(target: string, mode: OpenMode, permissions = 0o644): Promise<File> {
+    checkOpening(target, mode);
+    try {
+      const fd = await whileBusy(
+        () => openDescriptor(target, mode, permissions),
+        () => isReadOnly(target, mode),
+      );
+      return openFile(target, fd, mode);
+    } catch (error) {
+      throw fromNodeError(error, mode === 'create' ? 'create' : 'open', target);
+    }
   },
 
   openSync(target: string, mode: OpenMode): File {
     checkOpening(target, mode);
     try {
-      return openFile(target, fs.openSync(target, FLAGS[mode], 0o644), mode);
+      const fd = whileBusySync(
+        () => fs.openSync(target, FLAGS[mode], 0o644),
+        () => isReadOnly(target, mode),
+      );
+      return openFile(target, fd, mode);
     } catch (error) {
       throw fromNodeError(error, mode === 'create' ? 'create' : 'open', target);
     }
   },
 
   readdir: (target: string): Promise<string[]> =>
-    guarded('list', target, async () => (await fs.promises.readdir(target)).sort()),
+    guarded('list', target, async () => (await whileBusy(() => fs.promises.readdir(target))).sort()),
 
   mkdir: (target: string, mode?: number): Promise<void> =>
     guarded('create directory', target, () => makeDirectories(target, mode)),
 
   async stat(target: string): Promise<FileStat | undefined> {
     try {
-      const found = await fs.promises.stat(target);
+      const found = await whileBusy(() => fs.promises.stat(target));
       const kind = found.isFile() ? 'file' : found.isDirectory() ? 'directory' : 'other';
       return { kind, sizeBytes: found.size };
     } catch (error) {
@@ -122,18 +148,25 @@ export const nodeFileSystem: FileSystem = Object.freeze({
     }
   },
 
-  rename: (from: string, to: string): Promise<void> => guarded('rename', from, () => fs.promises.rename(from, to)),
+  rename: (from: string, to: string): Promise<void> =>
+    guarded('rename', from, () => whileBusy(() => fs.promises.rename(from, to))),
 
-  unlink: (target: string): Promise<void> => guarded('remove', target, () => fs.promises.unlink(target)),
+  unlink: (target: string): Promise<void> =>
+    guarded('remove', target, () => whileBusy(() => fs.promises.unlink(target))),
 
-  rmdir: (target: string): Promise<void> => guarded('remove directory', target, () => fs.promises.rmdir(target)),
+  rmdir: (target: string): Promise<void> =>
+    guarded('remove directory', target, () => whileBusy(() => fs.promises.rmdir(target))),
 
   link: (existing: string, target: string): Promise<void> =>
-    guarded('link', target, () => fs.promises.link(existing, target)),
+    guarded('link', target, () => linkWhileBusy(() => fs.promises.link(existing, target))),
 
   syncDir: (target: string): Promise<void> =>
     guarded('sync directory', target, async () => {
-      const directory = await fs.promises.open(target, 'r');
+      const directory = await fs.promises.open(target, 'r').catch((error: unknown) => {
+        // Windows would refuse the sync anyway, so there is nothing to wait for.
+        if (!mayBeBusy(error)) throw error;
+      });
+      if (!directory) return;
       try {
         await directory.sync();
       } catch (error) {

@@ -1,12 +1,20 @@
+import nodePath from 'node:path';
 import type { FileSystem } from './file-system.js';
 import { IoError } from './io-error.js';
 
-/** Returns the parent directory of `path` without resolving it. A relative path ends at `.`. */
+/** The root of a share in the long form, which `node:path` takes for two directories. */
+const LONG_UNC_ROOT = /^\\\\[?.]\\UNC\\[^\\]+\\[^\\]+\\?/i;
+
+/**
+ * Returns the parent directory of `path` without resolving it. A root is its own parent, and a relative path ends at
+ * `.`. On Windows both separators count, and drives and shares are roots.
+ */
 export const parentOf = (path: string): string => {
-  const trimmed = path.replace(/\/+$/, '');
-  const slash = trimmed.lastIndexOf('/');
-  if (slash < 0) return trimmed === '' && path !== '' ? '/' : '.';
-  return trimmed.slice(0, slash).replace(/\/+$/, '') || '/';
+  const isWindows = process.platform === 'win32';
+  const rules = isWindows ? nodePath.win32 : nodePath.posix;
+  const root = (isWindows && LONG_UNC_ROOT.exec(path)?.[0]) || rules.parse(path).root;
+  const parent = rules.dirname(path).replace(isWindows ? /[\\/]+$/ : /\/+$/, '');
+  return parent.length < root.length ? root : parent;
 };
 
 /**

@@ -2,6 +2,7 @@ import { parentOf, syncParents } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
 import { Rng } from 'nori-testkit';
 import { expect, test } from 'vitest';
+import { pretendPlatform } from './platform.js';
 
 test('parentOf works on the text of a path and ends at a root', () => {
   const parents: Record<string, string> = {
@@ -46,4 +47,27 @@ test('syncParents skips inaccessible directories and reports other errors', asyn
   await expect(synced('/data/log', denied)).resolves.toContain('/');
   const failing = (fs: MemoryFileSystem) => fs.inject({ on: 'sync-dir', after: 1 });
   await expect(synced('/data/log', failing)).rejects.toMatchObject({ code: 'IO_FAILED' });
+});
+
+test.each([
+  ['C:\\a\\b', 'C:\\a'],
+  ['C:\\a\\\\b\\', 'C:\\a'],
+  ['C:\\a/b\\c', 'C:\\a/b'],
+  ['C:/a', 'C:/'],
+  ['C:\\', 'C:\\'],
+  ['\\\\host\\share\\a', '\\\\host\\share\\'],
+  ['\\\\host\\share\\', '\\\\host\\share\\'],
+  ['\\\\?\\C:\\a', '\\\\?\\C:\\'],
+  ['\\\\?\\UNC\\host\\share\\a', '\\\\?\\UNC\\host\\share\\'],
+  ['\\\\?\\UNC\\host\\share\\', '\\\\?\\UNC\\host\\share\\'],
+  ['.\\a', '.'],
+  ['/a/b', '/a'],
+])('on Windows, the parent of %s is %s', (path, parent) => {
+  pretendPlatform('win32');
+  expect(parentOf(path)).toBe(parent);
+});
+
+test('on Windows, a memory file system takes both separators', async () => {
+  pretendPlatform('win32');
+  expect(await synced('C:\\data\\node/log')).toEqual(['/C:/data/node', '/C:/data', '/C:']);
 });

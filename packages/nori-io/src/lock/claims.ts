@@ -4,6 +4,7 @@
 // phones), it is a directory that holds a copy of the record and is renamed into place. That rename fails unless the
 // target is absent or an empty directory, which is what a partly removed claim leaves.
 import fs from 'node:fs';
+import { linkWhileBusy, whileBusy } from '../while-busy.js';
 import { type FoundLock, readLock } from './lock-record.js';
 
 /** Errors from `link` where hard links are unsupported. Android and some shares report a permission error. */
@@ -14,6 +15,7 @@ const NO_LINKS: ReadonlySet<string | undefined> = new Set([
   'EOPNOTSUPP',
   'ENOSYS',
   'EINVAL',
+  'EISDIR', // libuv's name for ERROR_INVALID_FUNCTION, which Windows returns on FAT and exFAT.
 ]);
 /** Errors from `rename` when the target exists. Windows reports EPERM. */
 const TAKEN: ReadonlySet<string | undefined> = new Set(['ENOTEMPTY', 'EEXIST', 'ENOTDIR', 'ENOENT', 'EPERM', 'EACCES']);
@@ -25,7 +27,7 @@ const RECORD = 'record';
  */
 export async function linked(existing: string, path: string): Promise<boolean | undefined> {
   try {
-    await fs.promises.link(existing, path);
+    await linkWhileBusy(() => fs.promises.link(existing, path));
     return true;
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
@@ -42,10 +44,15 @@ export async function createClaim(temporary: string, claim: string): Promise<boo
 
 async function createClaimDirectory(temporary: string, claim: string): Promise<boolean> {
   const directory = `${temporary}.claim`;
-  await fs.promises.mkdir(directory);
+  await whileBusy(() => fs.promises.mkdir(directory));
   try {
-    await fs.promises.writeFile(`${directory}/${RECORD}`, await fs.promises.readFile(temporary), { flush: true });
-    await fs.promises.rename(directory, claim);
+    await fs.promises.writeFile(`${directory}/${RECORD}`, await whileBusy(() => fs.promises.readFile(temporary)), {
+      flush: true,
+    });
+    await whileBusy(
+      () => fs.promises.rename(directory, claim),
+      () => fs.existsSync(claim),
+    );
     return true;
   } catch (error) {
     await removeClaim(directory);
@@ -72,7 +79,7 @@ export async function removeClaim(claim: string): Promise<void> {
   if (await isDirectory(claim)) {
     await removeIfExists(`${claim}/${RECORD}`);
     // This fails if another claimant has already replaced the empty directory with its own.
-    await fs.promises.rmdir(claim).catch(() => undefined);
+    await whileBusy(() => fs.promises.rmdir(claim)).catch(() => undefined);
   } else {
     await removeIfExists(claim);
   }
@@ -80,7 +87,7 @@ export async function removeClaim(claim: string): Promise<void> {
 
 export async function removeIfExists(path: string): Promise<void> {
   try {
-    await fs.promises.unlink(path);
+    await whileBusy(() => fs.promises.unlink(path));
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     if (code !== 'ENOENT' && code !== 'ENOTDIR') throw error;

@@ -2,6 +2,7 @@
 // holder's process nor its socket, because they run on another machine or the file system has no sockets.
 import fs from 'node:fs';
 import { clearInterval, now, setInterval } from '../time.js';
+import { whileBusy } from '../while-busy.js';
 
 /** Heartbeat interval. */
 export const BEAT_MS = 2000;
@@ -52,7 +53,7 @@ export async function watchBeats(path: string, beatMs: number, sleep: (ms: numbe
 /** Opens the file before `stat`, which makes a network file system bypass its attribute cache. */
 async function statUncached(path: string): Promise<fs.BigIntStats | undefined> {
   try {
-    const file = await fs.promises.open(path, 'r');
+    const file = await whileBusy(() => fs.promises.open(path, 'r'));
     try {
       return await file.stat({ bigint: true });
     } finally {

@@ -3,6 +3,7 @@ import { basename, dirname } from 'node:path';
 import type { DirectoryLock } from '../file-system.js';
 import { fromNodeError, IoError } from '../io-error.js';
 import { now } from '../time.js';
+import { whileBusy } from '../while-busy.js';
 import { createClaim, linked, readClaim, removeClaim, removeIfExists } from './claims.js';
 import { BEAT_MS, Heartbeat } from './heartbeat.js';
 import { holderLiveness, type LivenessProbes, systemProbes } from './holder-liveness.js';
@@ -112,7 +113,7 @@ class OwnLock implements DirectoryLock {
   /** Listens on the socket and writes the temporary record. */
   static async prepare(path: string, nonce: string, own: OwnProcess): Promise<OwnLock> {
     const temporary = temporaryPath(path, nonce);
-    const file = await fs.promises.open(temporary, 'wx', 0o644);
+    const file = await whileBusy(() => fs.promises.open(temporary, 'wx', 0o644));
     let socket: ListeningSocket | undefined;
     try {
       socket = await listenOnSocket(path, socketName(path, nonce));
@@ -170,7 +171,7 @@ class OwnLock implements DirectoryLock {
     try {
       const current = await readLock(this.#path);
       if (current?.record.nonce !== holder) return false;
-      await fs.promises.rename(temporaryPath(this.#path, this.#nonce), this.#path);
+      await whileBusy(() => fs.promises.rename(temporaryPath(this.#path, this.#nonce), this.#path));
       succeeded = true;
       return true;
     } finally {
@@ -205,7 +206,7 @@ class OwnLock implements DirectoryLock {
 /** Removes the files of dead contenders. Only the holder may call it. */
 async function sweep(path: string, ownNonce: string): Promise<void> {
   const prefix = `${basename(path)}.`;
-  for (const name of await fs.promises.readdir(dirname(path))) {
+  for (const name of await whileBusy(() => fs.promises.readdir(dirname(path)))) {
     if (!name.startsWith(prefix)) continue;
     const [, nonce, kind] =
       /^(?:after-)?([0-9a-f]+)(\.tmp|\.tmp\.claim|\.sock|)$/.exec(name.slice(prefix.length)) ?? [];
@@ -241,7 +242,7 @@ async function readChain(path: string): Promise<Found> {
 
 async function exists(path: string): Promise<boolean> {
   try {
-    await fs.promises.lstat(path);
+    await whileBusy(() => fs.promises.lstat(path));
     return true;
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return false;

@@ -1,6 +1,7 @@
 import fs from 'node:fs';
 import { IoError } from '../io-error.js';
 import type { LockHolder } from '../lock-holder.js';
+import { whileBusy } from '../while-busy.js';
 
 /**
  * The JSON object in a lock file. It names the holder and gives what is needed to check its liveness. Unknown strings
@@ -43,7 +44,7 @@ const RECORD_BYTES_MAX = 64 * 1024;
 export async function readLock(path: string): Promise<FoundLock | undefined> {
   let file: fs.promises.FileHandle;
   try {
-    file = await fs.promises.open(path, 'r');
+    file = await whileBusy(() => fs.promises.open(path, 'r'));
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     if (code === 'ENOENT' || code === 'ENOTDIR') return undefined;

@@ -286,8 +286,9 @@ export class MemoryFileSystem implements FileSystem {
   }
 }
 
-/** Paths are kept absolute and normalized; relative ones start at the root. */
-const key = (path: string): string => posix.resolve('/', path);
+/** Paths are kept absolute and normalized; relative ones start at the root. On Windows, `C:\a` becomes `/C:/a`. */
+const key = (path: string): string =>
+  posix.resolve('/', process.platform === 'win32' ? path.replaceAll('\\', '/') : path);
 
 /** Copies each inode once, however many links it has. */
 function onceEach(copy: (inode: MemoryInode) => MemoryInode): (inode: MemoryInode) => MemoryInode {

@@ -134,9 +134,9 @@ const takeTable = async (
   }
   // A table of another key, or in plaintext, is copied under the current key.
   const keyId = fs.encryption && (await fileKey(fs, path))?.keyId;
-  if (keyId !== fs.encryption?.keys.currentId && keyId !== 'damaged') await copyFile(fs, path, own);
-  else await linkOrCopy(fs, path, own);
-  const reader = await openForeign(fs, own, path);
+  const isLinked = keyId === fs.encryption?.keys.currentId || keyId === 'damaged';
+  await (isLinked ? linkOrCopy : copyFile)(fs, path, own);
+  const reader = await openForeign(fs, own, path, isLinked);
   try {
     if (isVerified) await reader.verify();
     const { properties } = reader;
@@ -159,15 +159,27 @@ const takeTable = async (
   }
 };
 
-const openForeign = async (fs: FileSystem, own: string, path: string): Promise<SSTableReader> => {
+/**
+ * Syncs `own`, a link to `path`, which its writer may not have done. Windows syncs only a handle with write access, so
+ * there a read-only file is replaced with a copy.
+ */
+const makeDurable = async (fs: FileSystem, own: string, path: string): Promise<void> => {
+  const writable = await fs.open(own, 'write').catch(() => undefined);
+  const file = writable ?? (await fs.open(own, 'read'));
   try {
-    // The program that wrote the file may not have synced it.
-    const file = await baseFileSystem(fs).open(own, 'read');
-    try {
-      await file.datasync();
-    } finally {
-      await file.close();
-    }
+    return await file.datasync();
+  } catch (error) {
+    if (writable !== undefined || codeOf(error) !== 'IO_PERMISSION') throw error;
+  } finally {
+    await file.close();
+  }
+  await fs.unlink(own);
+  await copyFile(fs, path, own);
+};
+
+const openForeign = async (fs: FileSystem, own: string, path: string, isLinked: boolean): Promise<SSTableReader> => {
+  try {
+    if (isLinked) await makeDurable(baseFileSystem(fs), own, path);
     return await SSTableReader.open({ fs, path: own });
   } catch (error) {
     if (codeOf(error) !== 'SSTABLE_NOT_A_TABLE') throw toLsmError(error, `Cannot ingest ${path}`);

@@ -1,7 +1,7 @@
-import { constants } from 'node:os';
-import { types } from 'node:util';
 import type { LockHolder } from './lock-holder.js';
-import { mayBeBusy } from './while-busy.js';
+import { stayedBusy } from './while-busy.js';
+
+const { types } = process.getBuiltinModule('node:util');
 
 /** Stable codes of {@link IoError}. */
 export type IoErrorCode =
@@ -13,7 +13,7 @@ export type IoErrorCode =
   | 'IO_LOCKED'
   /** The file system, or the quota, is full. */
   | 'IO_NO_SPACE'
-  /** Not permitted, or the file system is mounted read-only. */
+  /** Not permitted, the file system is mounted read-only, or the file is busy. See {@link IoError.isBusy}. */
   | 'IO_PERMISSION'
   /** Expected a file and found a directory, or the reverse. */
   | 'IO_WRONG_KIND'
@@ -38,6 +38,8 @@ export interface IoErrorDetails {
   readonly cause?: unknown;
   readonly holder?: LockHolder;
   readonly keyId?: string;
+  readonly isBusy?: boolean;
+  readonly isDamaged?: boolean;
 }
 
 /** A failed file system operation. Maps errno values to a few stable codes, with Node's error as `cause`. */
@@ -50,6 +52,10 @@ export class IoError extends Error {
   readonly holder?: LockHolder;
   /** For `IO_KEY_MISSING`, the ID of the key. */
   declare readonly keyId?: string;
+  /** True if Windows refused a call on a path, perhaps because the file is open elsewhere. The call changed nothing. */
+  declare readonly isBusy?: boolean;
+  /** For `IO_LOCKED`, true if the lock file is damaged or foreign, so that waiting does not help. */
+  declare readonly isDamaged?: boolean;
 
   /** Also matches errors from another copy of this package, such as the one that provides an injected file system. */
   static override [Symbol.hasInstance](value: unknown): boolean {
@@ -62,6 +68,8 @@ export class IoError extends Error {
     this.path = details.path;
     if (details.holder !== undefined) this.holder = details.holder;
     if (details.keyId !== undefined) this.keyId = details.keyId;
+    if (details.isBusy) this.isBusy = true;
+    if (details.isDamaged) this.isDamaged = true;
   }
 }
 
@@ -99,14 +107,16 @@ const READ_ONLY = 'the file system is mounted read-only';
 
 const BUSY = 'another program has the file open, such as a virus scanner or a backup tool';
 
-function reasonFor(code: IoErrorCode, cause: unknown): string {
-  if (mayBeBusy(cause)) return code === 'IO_PERMISSION' ? `the operation is not permitted, or ${BUSY}` : BUSY;
-  return (cause as NodeJS.ErrnoException | undefined)?.code === 'EROFS' ? READ_ONLY : REASONS[code];
+/** The error for a file that is open elsewhere on Windows. `IO_FAILED` would make a repair give the file up. */
+export function busyError(action: string, path: string, cause?: unknown): IoError {
+  const isCertain = (cause as NodeJS.ErrnoException | undefined)?.code === 'EBUSY';
+  const reason = isCertain ? BUSY : `the operation is not permitted, or ${BUSY}`;
+  return new IoError('IO_PERMISSION', `Cannot ${action} ${path}: ${reason}`, { path, cause, isBusy: true });
 }
 
 /** Creates an {@link IoError} with the wording that all file systems share. `action` is a verb, such as "open". */
 export function ioError(code: IoErrorCode, action: string, path: string, cause?: unknown): IoError {
-  const reason = reasonFor(code, cause);
+  const reason = (cause as NodeJS.ErrnoException | undefined)?.code === 'EROFS' ? READ_ONLY : REASONS[code];
   const detail = code === 'IO_FAILED' && types.isNativeError(cause) ? ` (${cause.message})` : '';
   return new IoError(code, `Cannot ${action} ${path}: ${reason}${detail}`, { path, cause });
 }
@@ -115,7 +125,10 @@ export function ioError(code: IoErrorCode, action: string, path: string, cause?:
 export function fromNodeError(error: unknown, action: string, path: string): IoError {
   if (error instanceof IoError) return error;
   const { code, errno } = error as NodeJS.ErrnoException;
+  const known = typeof code === 'string' ? CODES[code] : undefined;
+  if (stayedBusy(error)) return busyError(action, path, error);
+  if (known) return ioError(known, action, path, error);
   // Node reports EDQUOT only by number.
-  if (errno === -constants.errno.EDQUOT) return ioError('IO_NO_SPACE', action, path, error);
-  return ioError((typeof code === 'string' && CODES[code]) || 'IO_FAILED', action, path, error);
+  const isQuota = errno === -process.getBuiltinModule('node:os').constants.errno.EDQUOT;
+  return ioError(isQuota ? 'IO_NO_SPACE' : 'IO_FAILED', action, path, error);
 }

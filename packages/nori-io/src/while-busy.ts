@@ -17,6 +17,11 @@ type IsPermanent = (error: NodeJS.ErrnoException) => boolean;
 export const mayBeBusy = (error: unknown): boolean =>
   process.platform === 'win32' && BUSY.has((error as NodeJS.ErrnoException | undefined)?.code);
 
+const exhausted = new WeakSet<object>();
+
+/** True if `error` outlasted the retries. So it is never true for a write or a sync, whatever its code. */
+export const stayedBusy = (error: unknown): boolean => exhausted.has(error as object);
+
 /** Runs `work`. On Windows, retries it for a few seconds while the file is busy. */
 export function whileBusy<T>(work: () => Promise<T>, isPermanent?: IsPermanent): Promise<T> {
   return process.platform === 'win32' ? retry(work, isPermanent) : work();
@@ -48,8 +53,10 @@ export function whileBusySync<T>(work: () => T, isPermanent?: IsPermanent): T {
 /** Returns the pause before the next attempt, or throws `error` if there is none. */
 function delayAfter(error: unknown, attempt: number, isPermanent: IsPermanent | undefined): number {
   const delayMs = DELAYS_MS[attempt];
-  if (delayMs === undefined || !mayBeBusy(error) || isPermanent?.(error as NodeJS.ErrnoException)) throw error;
-  return delayMs;
+  if (!mayBeBusy(error) || isPermanent?.(error as NodeJS.ErrnoException)) throw error;
+  if (delayMs !== undefined) return delayMs;
+  exhausted.add(error as object);
+  throw error;
 }
 
 /** Like {@link whileBusy} for a hard link. Some shares deny every link, so a denial gets only a few quick retries. */

@@ -49,6 +49,7 @@ test('a file that stays busy fails with a message that names the cause', async (
   pretendPlatform('win32');
   vi.spyOn(fs.promises, 'rename').mockRejectedValue(systemError('EBUSY'));
   await expect(CALLS.rename()).rejects.toThrow('another program has the file open');
+  await expect(CALLS.rename()).rejects.toMatchObject({ code: 'IO_PERMISSION', isBusy: true });
 });
 
 test('opening a read-only file for writing fails at once', async () => {
@@ -69,7 +70,8 @@ test('a failed sync is never retried', async () => {
   pretendPlatform('win32');
   const file = await nodeFileSystem.open(`${dir}/a`, 'write');
   vi.spyOn(fs, 'fdatasync').mockImplementationOnce((_, done) => done(systemError('EBUSY')));
-  await expect(file.datasync()).rejects.toMatchObject({ code: 'IO_FAILED' });
+  const { code, isBusy } = await file.datasync().catch((error) => error);
+  expect([code, isBusy]).toEqual(['IO_FAILED', undefined]);
   await file.close();
 });
 

@@ -13,6 +13,8 @@ export interface FaultRule {
   readonly times?: number;
   /** Default `IO_FAILED`. */
   readonly code?: IoErrorCode;
+  /** Fails as Windows does while another program has the file open; see `IoError.isBusy`. For calls on paths only. */
+  readonly isBusy?: boolean;
   /** Fraction of a failing `write` that is written first, from 0 to 1. Default 0. */
   readonly writtenFraction?: number;
 }

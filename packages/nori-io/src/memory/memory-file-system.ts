@@ -1,18 +1,24 @@
 import { posix } from 'node:path';
 import { checkOpening } from '../file-arguments.js';
 import type { DirectoryLock, File, FileStat, FileSystem, OpenMode } from '../file-system.js';
-import { IoError, ioError } from '../io-error.js';
+import { busyError, IoError, ioError } from '../io-error.js';
 import type { LockHolder } from '../lock-holder.js';
 import { type Fault, type FaultRule, FaultRules } from './faults.js';
 import { injected, MemoryFile, type MemoryHost } from './memory-file.js';
 import { MemoryInode, type RandomSource } from './memory-inode.js';
 import { MemoryNames } from './memory-names.js';
 import { type MemoryOperation, MUTATING_KINDS, type OperationKind } from './operations.js';
+import { SharingRules } from './sharing-rules.js';
 
 /** Options of a {@link MemoryFileSystem}. */
 export interface MemoryFileSystemOptions {
   /** Capacity in bytes. Files occupy whole 4 KiB pages. Default: unlimited. */
   readonly capacityBytes?: number;
+  /**
+   * With `windows`, a read-only handle cannot be synced, a rename cannot replace an open file, and a deleted file keeps
+   * its name, which cannot be used, until it is closed. Durability stays that of POSIX. Default: `posix`.
+   */
+  readonly platform?: 'posix' | 'windows';
 }
 
 /** Operation counters of a {@link MemoryFileSystem}. */
@@ -36,6 +42,8 @@ const HOLDER: LockHolder = { pid: 0, hostname: 'memory', command: 'memory', sinc
  * file system and leave this one usable.
  */
 export class MemoryFileSystem implements FileSystem {
+  /** The system whose rules apply. The results of {@link crash} and {@link kill} inherit it. */
+  readonly platform: 'posix' | 'windows';
   /** Capacity in bytes; may be changed at any time. */
   capacityBytes: number;
   /**
@@ -52,10 +60,13 @@ export class MemoryFileSystem implements FileSystem {
   readonly #counts = Object.fromEntries(KINDS.map((kind) => [kind, 0])) as Record<OperationKind, number>;
   #mutations = 0;
   #bytesWritten = 0;
+  readonly #sharing: SharingRules | undefined;
   readonly #host: MemoryHost;
 
   constructor(options: MemoryFileSystemOptions = {}) {
     this.capacityBytes = options.capacityBytes ?? Number.POSITIVE_INFINITY;
+    this.platform = options.platform ?? 'posix';
+    this.#sharing = this.platform === 'windows' ? new SharingRules() : undefined;
     this.#host = {
       begin: (kind, path, offset, length) => this.#begin(kind, path, offset, length),
       beginRead: (path) => this.onRead?.(path),
@@ -64,7 +75,7 @@ export class MemoryFileSystem implements FileSystem {
       wrote: (bytes) => {
         this.#bytesWritten += bytes;
       },
-      closed: (inode) => this.#closed(inode),
+      syncNeedsWriting: this.platform === 'windows',
     };
   }
 
@@ -77,7 +88,7 @@ export class MemoryFileSystem implements FileSystem {
   crash(rng: RandomSource): MemoryFileSystem {
     const severity = rng.next();
     const keep = severity < 0.15 ? 0 : severity > 0.85 ? 1 : rng.next();
-    const found = new MemoryFileSystem({ capacityBytes: this.capacityBytes });
+    const found = new MemoryFileSystem({ capacityBytes: this.capacityBytes, platform: this.platform });
     found.#names = this.#names.crash(
       rng,
       keep,
@@ -88,7 +99,7 @@ export class MemoryFileSystem implements FileSystem {
 
   /** Returns the state after a process crash: all data is visible, and unsynced data is still unsynced. */
   kill(): MemoryFileSystem {
-    const found = new MemoryFileSystem({ capacityBytes: this.capacityBytes });
+    const found = new MemoryFileSystem({ capacityBytes: this.capacityBytes, platform: this.platform });
     found.#names = this.#names.clone(onceEach((inode) => inode.clone()));
     return found;
   }
@@ -138,7 +149,7 @@ export class MemoryFileSystem implements FileSystem {
     this.#injectFault('readdir', name, 'list');
     if (this.#names.file(name)) throw ioError('IO_WRONG_KIND', 'list', path);
     if (!this.#names.isDirectory(name)) throw ioError('IO_NOT_FOUND', 'list', path);
-    return this.#names.list(name);
+    return this.#list(name);
   }
 
   async mkdir(path: string): Promise<void> {
@@ -155,6 +166,7 @@ export class MemoryFileSystem implements FileSystem {
 
   async stat(path: string): Promise<FileStat | undefined> {
     const name = key(path);
+    this.#sharing?.checkUsable(name, 'stat');
     const inode = this.#names.file(name);
     if (inode) return { kind: 'file', sizeBytes: inode.sizeBytes };
     return this.#names.isDirectory(name) ? { kind: 'directory', sizeBytes: 0 } : undefined;
@@ -166,13 +178,16 @@ export class MemoryFileSystem implements FileSystem {
     const inode = this.#existing(from, 'rename');
     this.#names.checkParent(key(to), 'rename');
     if (this.#names.isDirectory(key(to))) throw ioError('IO_WRONG_KIND', 'rename', from);
-    if (this.#names.file(key(to)) !== inode) this.#names.rename(key(from), key(to), inode);
+    if (this.#names.file(key(to)) === inode) return;
+    this.#sharing?.rename(key(from), key(to));
+    this.#names.rename(key(from), key(to), inode);
   }
 
   async unlink(path: string): Promise<void> {
     await this.#begin('unlink', key(path));
     this.#injectFault('unlink', key(path), 'remove');
     this.#existing(path, 'remove');
+    this.#sharing?.unlink(key(path));
     this.#names.unlink(key(path));
   }
 
@@ -183,7 +198,7 @@ export class MemoryFileSystem implements FileSystem {
     this.#injectFault('unlink', name, 'remove directory');
     if (this.#names.file(name)) throw ioError('IO_WRONG_KIND', 'remove directory', path);
     if (!this.#names.isDirectory(name)) throw ioError('IO_NOT_FOUND', 'remove directory', path);
-    if (name === '/' || this.#names.list(name).length > 0) throw ioError('IO_FAILED', 'remove directory', path);
+    if (name === '/' || this.#list(name).length > 0) throw ioError('IO_FAILED', 'remove directory', path);
     this.#names.removeDirectory(name);
   }
 
@@ -192,6 +207,7 @@ export class MemoryFileSystem implements FileSystem {
     this.#injectFault('link', key(path), 'link');
     const inode = this.#existing(existing, 'link');
     this.#names.checkParent(key(path), 'link');
+    this.#sharing?.checkUsable(key(path), 'link');
     if (this.#names.exists(key(path))) throw ioError('IO_EXISTS', 'link', path);
     this.#names.link(key(path), inode);
   }
@@ -237,6 +253,7 @@ export class MemoryFileSystem implements FileSystem {
     const name = key(path);
     this.#injectFault('create', name, 'create');
     this.#names.checkParent(name, 'create');
+    this.#sharing?.checkUsable(name, 'create');
     if (this.#names.exists(name)) throw ioError('IO_EXISTS', 'create', path);
     const inode = new MemoryInode();
     this.#names.link(name, inode);
@@ -251,10 +268,20 @@ export class MemoryFileSystem implements FileSystem {
 
   #handle(path: string, inode: MemoryInode, mode: OpenMode): File {
     this.#openFiles.set(inode, (this.#openFiles.get(inode) ?? 0) + 1);
-    return new MemoryFile(this.#host, path, key(path), inode, mode);
+    const unshare = this.#sharing?.opened(key(path));
+    return new MemoryFile(this.#host, path, key(path), inode, mode, () => {
+      unshare?.();
+      this.#closed(inode);
+    });
+  }
+
+  #list(directory: string): string[] {
+    const names = this.#names.list(directory);
+    return this.#sharing ? [...names, ...this.#sharing.pendingIn(directory)].sort() : names;
   }
 
   #existing(path: string, action: string): MemoryInode {
+    this.#sharing?.checkUsable(key(path), action);
     const inode = this.#names.file(key(path));
     if (inode) return inode;
     throw ioError(this.#names.isDirectory(key(path)) ? 'IO_WRONG_KIND' : 'IO_NOT_FOUND', action, path);
@@ -275,6 +302,7 @@ export class MemoryFileSystem implements FileSystem {
 
   #injectFault(kind: OperationKind, path: string, action: string): void {
     const rule = this.#rules.match(kind, path);
+    if (rule?.isBusy) throw busyError(action, path);
     if (rule) throw injected(rule.code, action, path);
   }
 

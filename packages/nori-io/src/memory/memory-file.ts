@@ -15,7 +15,8 @@ export interface MemoryHost {
   /** Unused capacity in bytes. */
   free(): number;
   wrote(bytes: number): void;
-  closed(inode: MemoryInode): void;
+  /** True if only a handle with write access can be synced. */
+  readonly syncNeedsWriting: boolean;
 }
 
 /**
@@ -29,9 +30,11 @@ export class MemoryFile implements File {
   readonly #key: string;
   readonly #inode: MemoryInode;
   readonly #mode: OpenMode;
+  readonly #onClose: () => void;
   #closed = false;
 
-  constructor(host: MemoryHost, path: string, key: string, inode: MemoryInode, mode: OpenMode) {
+  constructor(host: MemoryHost, path: string, key: string, inode: MemoryInode, mode: OpenMode, onClose: () => void) {
+    this.#onClose = onClose;
     this.#host = host;
     this.path = path;
     this.#key = key;
@@ -114,7 +117,7 @@ export class MemoryFile implements File {
   closeSync(): void {
     if (this.#closed) return;
     this.#closed = true;
-    this.#host.closed(this.#inode);
+    this.#onClose();
   }
 
   #write(buffers: readonly Uint8Array[], position: number, length: number): void {
@@ -158,6 +161,9 @@ export class MemoryFile implements File {
 
   #check(action: string, access: 'writing' | 'reading' = 'reading'): void {
     if (this.#closed) throw ioError('IO_CLOSED', action, this.path);
+    if (action === 'sync' && this.#mode === 'read' && this.#host.syncNeedsWriting) {
+      throw ioError('IO_PERMISSION', action, this.path);
+    }
     if (access === 'writing' && this.#mode === 'read') {
       throw ioError('IO_FAILED', action, this.path, new Error('the file was opened for reading only'));
     }

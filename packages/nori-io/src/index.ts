@@ -35,6 +35,7 @@ export type * from './file-system.js';
 export { readU32LE, readU64LE, writeU32LE, writeU64LE } from './fixed.js';
 export { IoError, type IoErrorCode, type IoErrorDetails } from './io-error.js';
 export { isBytes, isTaken } from './is-bytes.js';
+export { waitForLock } from './lock/wait-for-lock.js';
 export type { LockHolder } from './lock-holder.js';
 export { nodeFileSystem } from './node-file-system.js';
 export { parentOf, syncParents } from './parent-directories.js';

@@ -1,4 +1,3 @@
-import { randomBytes } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
 import { checkOpening, checkPath } from './file-arguments.js';
@@ -184,6 +183,6 @@ export const nodeFileSystem: FileSystem = Object.freeze({
 
   async lock(target: string): Promise<DirectoryLock> {
     checkPath(target, 'lock');
-    return acquireLock(path.resolve(target), () => randomBytes(8).toString('hex'));
+    return acquireLock(path.resolve(target));
   },
 });

@@ -39,6 +39,7 @@ test('the package exports exactly this', () => {
     'systemClock',
     'useZlibGate',
     'varintSize',
+    'waitForLock',
     'withCorrectedHeaders',
     'writeU32LE',
     'writeU64LE',

@@ -5,7 +5,7 @@
 // target is absent or an empty directory, which is what a partly removed claim leaves.
 import fs from 'node:fs';
 import { linkWhileBusy, whileBusy } from '../while-busy.js';
-import { type FoundLock, readLock } from './lock-record.js';
+import { type DamagedLock, type FoundLock, readLock } from './lock-record.js';
 
 /** Errors from `link` where hard links are unsupported. Android and some shares report a permission error. */
 const NO_LINKS: ReadonlySet<string | undefined> = new Set([
@@ -62,7 +62,7 @@ async function createClaimDirectory(temporary: string, claim: string): Promise<b
 }
 
 /** Reads the claimant's record, or returns undefined if there is no claim. */
-export async function readClaim(claim: string): Promise<FoundLock | undefined> {
+export async function readClaim(claim: string): Promise<FoundLock | DamagedLock | undefined> {
   try {
     return await readLock(claim);
   } catch (error) {
@@ -93,6 +93,9 @@ export async function removeIfExists(path: string): Promise<void> {
     if (code !== 'ENOENT' && code !== 'ENOTDIR') throw error;
   }
 }
+
+/** Removes a file that does no harm if it stays. The next takeover sweeps it. */
+export const removeLeftover = (path: string): Promise<void> => removeIfExists(path).catch(() => undefined);
 
 async function isDirectory(path: string): Promise<boolean> {
   const found = await fs.promises.lstat(path).catch(() => undefined);

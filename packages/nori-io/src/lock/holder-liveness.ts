@@ -1,6 +1,8 @@
 import { dirname } from 'node:path';
 import { setTimeout } from '../time.js';
 import { type Watched, watchBeats } from './heartbeat.js';
+import { probeHeld } from './held-file.js';
+import type { HeldState } from './kernel-lock.js';
 import { isLocal } from './local-file-system.js';
 import type { FoundLock, LockRecord } from './lock-record.js';
 import { probeSocket, type SocketState } from './lock-socket.js';
@@ -14,6 +16,7 @@ export interface LivenessProbes {
   readonly own: OwnProcess;
   processLives(pid: number, startTime: string, thread: number): Promise<boolean>;
   probe(lockPath: string, socket: string): Promise<SocketState>;
+  probeHeld(lockPath: string, name: string): Promise<HeldState>;
   watch(path: string, beatMs: number): Promise<Watched>;
   isLocal(directory: string): Promise<boolean>;
 }
@@ -24,6 +27,7 @@ export function systemProbes(own: OwnProcess): LivenessProbes {
     own,
     processLives,
     probe: probeSocket,
+    probeHeld,
     watch: (path, beatMs) => watchBeats(path, beatMs, sleep),
     isLocal,
   };
@@ -34,12 +38,13 @@ export function systemProbes(own: OwnProcess): LivenessProbes {
  *
  * 1. Another kernel: use the heartbeat if the holder has one. Otherwise the holder is dead if only one kernel at a time
  *    can mount the file system, and unknown if not.
- * 2. The file is a copy of a lock file: dead. In a copy, the device or inode differs from the record and nothing
+ * 2. The record names a held file (Windows and macOS). It is held: alive. It is free, or missing from a copy: dead.
+ * 3. The file is a copy of a lock file: dead. In a copy, the device or inode differs from the record and nothing
  *    listens on the socket. (A directory seen through two mounts keeps its inodes.)
- * 3. Same PID namespace: alive if the process exists, has the recorded start time and still has the locking thread.
- * 4. The socket accepts a connection: alive. It refuses: dead.
- * 5. The holder has a heartbeat: dead after 15 missed intervals.
- * 6. Otherwise unknown, which the caller treats as alive.
+ * 4. Same PID namespace: alive if the process exists, has the recorded start time and still has the locking thread.
+ * 5. The socket accepts a connection: alive. It refuses: dead.
+ * 6. The holder has a heartbeat: dead after 15 missed intervals.
+ * 7. Otherwise unknown, which the caller treats as alive.
  *
  * The kernel is the same if the boot IDs match. Without boot IDs, Linux compares hostnames and other systems assume the
  * same kernel. docs/decisions.md, "Directory lock", gives the reasons for the socket.
@@ -48,6 +53,9 @@ export async function holderLiveness(found: FoundLock, probes: LivenessProbes): 
   const { record } = found;
   const { own } = probes;
   if (!sameKernel(record, own)) return await fromAnotherKernel(found, probes);
+  const held = record.held ? await probes.probeHeld(found.path, record.held) : 'unknown';
+  if (held === 'held') return 'alive';
+  if (held === 'free' || (held === 'missing' && isElsewhere(found))) return 'dead';
   const socket = record.socket === '' ? 'unknown' : await probes.probe(found.path, record.socket);
   if (await isCopy(found, socket, probes)) return 'dead';
   if (record.pidNamespace === own.pidNamespace) return await byProcess(record, probes);
@@ -60,6 +68,9 @@ function sameKernel(record: LockRecord, own: OwnProcess): boolean {
   if (record.bootId !== '' || own.bootId !== '') return record.bootId === own.bootId;
   return own.platform !== 'linux' || record.hostname === own.hostname;
 }
+
+const isElsewhere = ({ record, device, inode }: FoundLock): boolean =>
+  inode !== record.inode || device !== record.device;
 
 async function isCopy(found: FoundLock, socket: SocketState, probes: LivenessProbes): Promise<boolean> {
   const { record } = found;

@@ -3,13 +3,25 @@ import { basename, dirname } from 'node:path';
 import type { DirectoryLock } from '../file-system.js';
 import { fromNodeError, IoError } from '../io-error.js';
 import { now } from '../time.js';
-import { whileBusy } from '../while-busy.js';
-import { createClaim, linked, readClaim, removeClaim, removeIfExists } from './claims.js';
+import { stayedBusy, whileBusy } from '../while-busy.js';
+import { createClaim, linked, readClaim, removeClaim, removeIfExists, removeLeftover } from './claims.js';
+import { requireAbandoned } from './damaged-lock.js';
 import { BEAT_MS, Heartbeat } from './heartbeat.js';
+import { holdFile, probeHeld } from './held-file.js';
 import { holderLiveness, type LivenessProbes, systemProbes } from './holder-liveness.js';
+import type { HeldFile } from './kernel-lock.js';
 import { isLocal } from './local-file-system.js';
-import { type FoundLock, type LockRecord, readLock } from './lock-record.js';
-import { type ListeningSocket, listenOnSocket, probeSocket } from './lock-socket.js';
+import {
+  claimPath,
+  listSiblings,
+  newNonce,
+  showsLiveness,
+  siblingPath,
+  socketName,
+  temporaryPath,
+} from './lock-names.js';
+import { type DamagedLock, type FoundLock, type LockRecord, readLock } from './lock-record.js';
+import { type ListeningSocket, listenOnSocket } from './lock-socket.js';
 import { describeOwnProcess, type OwnProcess } from './own-process.js';
 import { PathWatcher } from './path-watch.js';
 
@@ -18,25 +30,27 @@ const ATTEMPTS_MAX = 100;
 const NO_HOLDER = '0';
 
 /**
- * Acquires the directory lock at the absolute `path`. `newNonce` returns a unique hexadecimal string.
+ * Acquires the directory lock at the absolute `path`.
  *
  * Two processes must never write one directory, but the lock of a crashed process must not block its restart. Node has
  * no `flock`, and a PID file fails in containers, where the old and the new process are both PID 1. So the holder
  * listens on a Unix socket, which the kernel closes when it exits. A contender that can connect knows that the holder
- * lives.
+ * lives. On Windows and macOS a held file serves instead (held-file.ts). Both only show liveness: the record is the
+ * lock, so releases with and without them exclude each other.
  *
  *     LOCK                the holder's record (lock-record.ts)
  *     LOCK.<nonce>.sock   the socket on which that holder listens
+ *     LOCK.<nonce>-*      the held file of that holder
  *     LOCK.<nonce>.tmp    a record that is not published yet
  *     LOCK.after-<nonce>  a claim to succeed that holder (claims.ts)
  *
  * 1. Read `LOCK` and follow the chain of claims. The last record is the current holder. Fail unless it is dead
- *    (holder-liveness.ts).
- * 2. Listen on the socket, then write and sync a temporary record.
+ *    (holder-liveness.ts, damaged-lock.ts).
+ * 2. Listen on the socket or hold a file, then write and sync a temporary record.
  * 3. If there was no lock, hard-link the record to `LOCK` and stop.
  * 4. Otherwise create the claim `LOCK.after-N`, where N is the dead holder's nonce. Without hard links, the first
  *    holder does the same with N = 0.
- * 5. Check that `LOCK` has not changed, rename the record over it, and remove the claims.
+ * 5. Check that `LOCK` and the chain have not changed, rename the record over `LOCK`, and remove the claims.
  * 6. Sweep the files that dead contenders left.
  *
  * A contender that loses a race in steps 3 to 5 starts again.
@@ -49,9 +63,9 @@ const NO_HOLDER = '0';
  * - The sweep may remove a live contender's unpublished files. That contender finds its record or socket missing and
  *   starts again.
  */
-export async function acquireLock(path: string, newNonce: () => string): Promise<DirectoryLock> {
+export async function acquireLock(path: string): Promise<DirectoryLock> {
   try {
-    const probes = systemProbes(await describeOwnProcess());
+    const probes = systemProbes(describeOwnProcess());
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
       const lock = await attemptLock(path, newNonce(), probes);
       if (lock) return lock;
@@ -66,10 +80,18 @@ export async function acquireLock(path: string, newNonce: () => string): Promise
 async function attemptLock(path: string, nonce: string, probes: LivenessProbes): Promise<DirectoryLock | undefined> {
   const found = await readChain(path);
   const last = found.chain.at(-1);
-  if (last) {
+  if (last?.record) {
     const verdict = await holderLiveness(last, probes);
     if (verdict === 'changed') return undefined;
     if (verdict !== 'dead') throw lockedBy(path, last.record, { alive: verdict === 'alive' }, probes.own);
+  } else if (last) {
+    try {
+      await requireAbandoned(path, last);
+    } catch (error) {
+      // Another contender may have replaced the file, and swept the evidence.
+      if ((await readChain(path)).nonces.at(-1) !== found.nonces.at(-1)) return undefined;
+      throw error;
+    }
   }
   const own = await OwnLock.prepare(path, nonce, probes.own);
   let taken = false;
@@ -81,45 +103,53 @@ async function attemptLock(path: string, nonce: string, probes: LivenessProbes):
   }
   if (!taken) return undefined;
   // Leftover files are harmless.
-  if (last) await sweep(path, nonce).catch(() => undefined);
+  if (last) await sweep(path, nonce, found.nonces).catch(() => undefined);
   await own.watch.add(dirname(path));
   await own.watch.add(path);
   return own;
 }
 
-/** This process's record, socket and heartbeat, from preparation to release. */
+/** How a holder shows that it lives. */
+interface LivenessSignals {
+  readonly socket: ListeningSocket | undefined;
+  readonly held: HeldFile | undefined;
+  readonly heartbeat?: Heartbeat;
+}
+
+/** This process's record and liveness signals, from preparation to release. */
 class OwnLock implements DirectoryLock {
   readonly watch = new PathWatcher();
   readonly #path: string;
   readonly #nonce: string;
+  readonly #inode: string;
   readonly #socketName: string;
   readonly #socket: ListeningSocket | undefined;
+  readonly #held: HeldFile | undefined;
   readonly #heartbeat: Heartbeat | undefined;
   #released = false;
 
-  private constructor(
-    path: string,
-    nonce: string,
-    socket: ListeningSocket | undefined,
-    heartbeat: Heartbeat | undefined,
-  ) {
+  private constructor(path: string, { nonce, inode }: LockRecord, { socket, held, heartbeat }: LivenessSignals) {
     this.#path = path;
     this.#nonce = nonce;
+    this.#inode = inode;
     this.#socketName = socketName(path, nonce);
     this.#socket = socket;
+    this.#held = held;
     this.#heartbeat = heartbeat;
   }
 
-  /** Listens on the socket and writes the temporary record. */
+  /** Starts the liveness signals and writes the temporary record. */
   static async prepare(path: string, nonce: string, own: OwnProcess): Promise<OwnLock> {
     const temporary = temporaryPath(path, nonce);
     const file = await whileBusy(() => fs.promises.open(temporary, 'wx', 0o644));
     let socket: ListeningSocket | undefined;
+    let held: HeldFile | undefined;
     try {
       socket = await listenOnSocket(path, socketName(path, nonce));
       // Some file systems fail to bind the socket but leave a regular file with its name.
       if (socket === undefined) await removeIfExists(siblingPath(path, socketName(path, nonce)));
-      const { dev, ino } = await file.stat({ bigint: true });
+      const { dev, ino } = fs.fstatSync(file.fd, { bigint: true });
+      held = await holdFile(path, nonce, String(ino));
       const { platform, ...described } = own;
       const beats =
         platform === 'linux' && (socket === undefined || own.bootId === '' || !(await isLocal(dirname(path))));
@@ -129,17 +159,19 @@ class OwnLock implements DirectoryLock {
         device: String(dev),
         inode: String(ino),
         socket: socket === undefined ? '' : socketName(path, nonce),
+        held: held === undefined ? '' : basename(held.path),
         beatMs: beats ? BEAT_MS : 0,
         nonce,
       };
       await file.writeFile(JSON.stringify(record));
       await file.datasync();
-      if (beats) return new OwnLock(path, nonce, socket, new Heartbeat(file));
+      if (beats) return new OwnLock(path, record, { socket, held, heartbeat: new Heartbeat(file) });
       await file.close();
-      return new OwnLock(path, nonce, socket, undefined);
+      return new OwnLock(path, record, { socket, held });
     } catch (error) {
       await file.close().catch(() => undefined);
       await socket?.close();
+      await held?.close();
       await removeIfExists(temporary);
       await removeIfExists(siblingPath(path, socketName(path, nonce)));
       throw error;
@@ -149,28 +181,30 @@ class OwnLock implements DirectoryLock {
   /** Publishes the record, succeeding any dead holders in `found`. Returns false if another process won. */
   async publish(found: Found): Promise<boolean> {
     if (!(await this.#take(found))) return false;
+    // Windows cannot delete a held file, and may refuse to look at it.
+    if (this.#held) return process.platform === 'win32' || exists(this.#held.path);
     return this.#socket === undefined || (await exists(siblingPath(this.#path, this.#socketName)));
   }
 
-  async #take({ holder, chain }: Found): Promise<boolean> {
+  async #take({ chain, nonces }: Found): Promise<boolean> {
     const temporary = temporaryPath(this.#path, this.#nonce);
     if (chain.length === 0) {
       const isLinked = await linked(temporary, this.#path);
       if (isLinked !== undefined) return isLinked;
     }
-    const nonces = [...(holder === undefined ? [NO_HOLDER] : []), ...chain.map(({ record }) => record.nonce)];
     const claim = claimPath(this.#path, nonces.at(-1)!);
-    if (!(await createClaim(temporary, claim)) || !(await this.#succeed(holder, claim))) return false;
-    for (const nonce of nonces) await removeClaim(claimPath(this.#path, nonce));
+    if (!(await createClaim(temporary, claim)) || !(await this.#succeed(nonces, claim))) return false;
+    for (const nonce of nonces) await removeClaim(claimPath(this.#path, nonce)).catch(unlessBusy);
     return true;
   }
 
-  /** Replaces the lock if `holder` still has it. Otherwise removes `claim`. */
-  async #succeed(holder: string | undefined, claim: string): Promise<boolean> {
+  /** Replaces the lock if the chain still leads through `nonces` to this claim. Otherwise removes `claim`. */
+  async #succeed(nonces: readonly string[], claim: string): Promise<boolean> {
     let succeeded = false;
     try {
-      const current = await readLock(this.#path);
-      if (current?.record.nonce !== holder) return false;
+      // A claimant that failed has withdrawn its claim, and another process may have made that claim since.
+      const current = await readChain(this.#path);
+      if (current.nonces.join() !== [...nonces, this.#nonce].join()) return false;
       await whileBusy(() => fs.promises.rename(temporaryPath(this.#path, this.#nonce), this.#path));
       succeeded = true;
       return true;
@@ -180,7 +214,7 @@ class OwnLock implements DirectoryLock {
   }
 
   removeTemporary(): Promise<void> {
-    return removeIfExists(temporaryPath(this.#path, this.#nonce));
+    return removeLeftover(temporaryPath(this.#path, this.#nonce));
   }
 
   /** Removes the lock file if it is still ours, then stops listening. Idempotent. */
@@ -190,11 +224,14 @@ class OwnLock implements DirectoryLock {
     await this.watch.stop();
     try {
       const current = await readLock(this.#path);
-      if (current?.record.nonce === this.#nonce) await removeIfExists(this.#path);
+      const isOwn = current?.record ? current.record.nonce === this.#nonce : current?.inode === this.#inode;
+      if (isOwn) await removeIfExists(this.#path);
     } catch (error) {
-      throw fromNodeError(error, 'unlock', this.#path);
+      // A record that stays is stale once its held file is closed.
+      if (!(this.#held && stayedBusy(error))) throw fromNodeError(error, 'unlock', this.#path);
     } finally {
       await this.#heartbeat?.stop();
+      await this.#held?.close();
       if (this.#socket !== undefined) {
         await this.#socket.close();
         await removeIfExists(siblingPath(this.#path, this.#socketName));
@@ -204,40 +241,43 @@ class OwnLock implements DirectoryLock {
 }
 
 /** Removes the files of dead contenders. Only the holder may call it. */
-async function sweep(path: string, ownNonce: string): Promise<void> {
-  const prefix = `${basename(path)}.`;
-  for (const name of await whileBusy(() => fs.promises.readdir(dirname(path)))) {
-    if (!name.startsWith(prefix)) continue;
-    const [, nonce, kind] =
-      /^(?:after-)?([0-9a-f]+)(\.tmp|\.tmp\.claim|\.sock|)$/.exec(name.slice(prefix.length)) ?? [];
-    if (nonce === undefined || nonce === ownNonce) continue;
-    if (kind === '.sock' && (await probeSocket(path, name)) !== 'refused') continue;
-    await removeClaim(siblingPath(path, name));
+async function sweep(path: string, ownNonce: string, dead: readonly string[]): Promise<void> {
+  const inUse = new Set([ownNonce]);
+  // A socket comes before the file that counts its probes, and keeps it.
+  for (const sibling of await listSiblings(path)) {
+    if (inUse.has(sibling.nonce)) continue;
+    const isLive =
+      showsLiveness(sibling) && !dead.includes(sibling.nonce) && (await probeHeld(path, sibling.name)) !== 'free';
+    if (isLive) inUse.add(sibling.nonce);
+    else await removeClaim(sibling.path);
   }
 }
 
-const siblingPath = (path: string, name: string): string => `${dirname(path)}/${name}`;
-const socketName = (path: string, nonce: string): string => `${basename(path)}.${nonce}.sock`;
-const temporaryPath = (path: string, nonce: string): string => `${path}.${nonce}.tmp`;
-const claimPath = (path: string, nonce: string): string => `${path}.after-${nonce}`;
+function unlessBusy(error: unknown): void {
+  if (!stayedBusy(error)) throw error;
+}
 
 /** The lock file and its claims, as read from disk. */
 interface Found {
-  /** Nonce in the lock file, or undefined if there is no lock file. */
-  readonly holder: string | undefined;
   /** The lock, then the claims to succeed it. The last entry is the current holder. */
-  readonly chain: readonly FoundLock[];
+  readonly chain: readonly (FoundLock | DamagedLock)[];
+  /** Their nonces, after {@link NO_HOLDER} if there is no lock file. */
+  readonly nonces: readonly string[];
 }
 
 async function readChain(path: string): Promise<Found> {
-  const chain: FoundLock[] = [];
+  const chain: (FoundLock | DamagedLock)[] = [];
   const lock = await readLock(path);
+  const nonces = lock ? [] : [NO_HOLDER];
   let found = lock ?? (await readClaim(claimPath(path, NO_HOLDER)));
   while (found) {
+    // All contenders must make the same claim on a damaged record, so its position stands in for its nonce.
+    const nonce = found.record?.nonce ?? `00${nonces.length}`;
     chain.push(found);
-    found = await readClaim(claimPath(path, found.record.nonce));
+    nonces.push(nonce);
+    found = await readClaim(claimPath(path, nonce));
   }
-  return { holder: lock?.record.nonce, chain };
+  return { chain, nonces };
 }
 
 async function exists(path: string): Promise<boolean> {
@@ -261,7 +301,10 @@ function lockedBy(path: string, record: LockRecord, { alive }: { readonly alive:
       ? `Cannot lock ${path}: ${holder} has held it since ${since} (${command})`
       : `Cannot lock ${path}: ${holder} took it at ${since} (${command}) and may still be running. ` +
         'If you are sure that it is not, remove this file and try again';
-  return new IoError('IO_LOCKED', message, { path, holder: { pid, hostname, command, sinceMs, isOwn } });
+  const mayBeReused =
+    alive && !record.held.endsWith('.held') && record.socket === '' && record.startTime === '' && record.beatMs === 0;
+  const advice = mayBeReused ? '. If that holder has ended and its process ID was reused, remove this file' : '';
+  return new IoError('IO_LOCKED', message + advice, { path, holder: { pid, hostname, command, sinceMs, isOwn } });
 }
 
 const isSameProcess = (record: LockRecord, own: OwnProcess): boolean =>

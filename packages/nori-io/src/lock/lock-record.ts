@@ -1,5 +1,4 @@
 import fs from 'node:fs';
-import { IoError } from '../io-error.js';
 import type { LockHolder } from '../lock-holder.js';
 import { whileBusy } from '../while-busy.js';
 
@@ -21,6 +20,8 @@ export interface LockRecord extends LockHolder {
   readonly inode: string;
   /** Name of the holder's socket in the same directory. */
   readonly socket: string;
+  /** Windows and macOS: name of the holder's held file in the same directory. Older releases have none. */
+  readonly held: string;
   /** Heartbeat interval, or 0 for none. */
   readonly beatMs: number;
   /** Hexadecimal, unique to this acquisition. */
@@ -37,11 +38,19 @@ export interface FoundLock {
   readonly inode: string;
 }
 
+/** A lock file or claim that contains no record. */
+export interface DamagedLock {
+  readonly record?: undefined;
+  readonly path: string;
+  readonly inode: string;
+  readonly content: 'empty' | 'zeros' | 'other';
+}
+
 /** Far more than any record. A longer file is not read to its end. */
 const RECORD_BYTES_MAX = 64 * 1024;
 
-/** Reads a lock file, if it exists. @throws IoError `IO_LOCKED` if the file is not a nori-io lock */
-export async function readLock(path: string): Promise<FoundLock | undefined> {
+/** Reads a lock file, if it exists. */
+export async function readLock(path: string): Promise<FoundLock | DamagedLock | undefined> {
   let file: fs.promises.FileHandle;
   try {
     file = await whileBusy(() => fs.promises.open(path, 'r'));
@@ -50,21 +59,17 @@ export async function readLock(path: string): Promise<FoundLock | undefined> {
     if (code === 'ENOENT' || code === 'ENOTDIR') return undefined;
     throw error;
   }
-  let text: string;
   try {
-    const { dev, ino } = await file.stat({ bigint: true });
+    const { dev, ino, size } = fs.fstatSync(file.fd, { bigint: true });
     const { buffer, bytesRead } = await file.read(Buffer.alloc(RECORD_BYTES_MAX), 0, RECORD_BYTES_MAX, 0);
-    text = buffer.toString('utf8', 0, bytesRead);
+    const text = buffer.toString('utf8', 0, bytesRead);
     const record = parseRecord(text);
     if (record) return { record, path, device: String(dev), inode: String(ino) };
+    const isZeroed = size <= RECORD_BYTES_MAX && buffer.every((byte) => byte === 0);
+    return { path, inode: String(ino), content: text === '' ? 'empty' : isZeroed ? 'zeros' : 'other' };
   } finally {
     await file.close();
   }
-  const message =
-    text === ''
-      ? `Cannot lock ${path}: the file is empty, like a LevelDB or RocksDB lock; remove it if neither uses it`
-      : `Cannot lock ${path}: the file is not a nori-io lock file; remove it if nothing uses it`;
-  throw new IoError('IO_LOCKED', message, { path });
 }
 
 function parseRecord(text: string): LockRecord | undefined {
@@ -80,7 +85,7 @@ function parseRecord(text: string): LockRecord | undefined {
     pid: value.pid as number,
     hostname: String(value.hostname),
     command: String(value.command),
-    sinceMs: Number(value.sinceMs),
+    sinceMs: new Date(Number(value.sinceMs)).getTime() || 0,
     bootId: String(value.bootId ?? ''),
     startTime: String(value.startTime ?? ''),
     thread: Number.isInteger(value.thread) ? (value.thread as number) : 0,
@@ -89,6 +94,7 @@ function parseRecord(text: string): LockRecord | undefined {
     inode: String(value.inode ?? ''),
     // The socket must be in the lock file's directory.
     socket: socket.includes('/') ? '' : socket,
+    held: String(value.held ?? ''),
     beatMs: Number.isFinite(value.beatMs) ? (value.beatMs as number) : 0,
     nonce: String(value.nonce),
   };

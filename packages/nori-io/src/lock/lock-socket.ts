@@ -2,12 +2,11 @@
 // for any reason, and then refuses connections from every PID and network namespace. A stopped or busy process still
 // counts as alive: the kernel accepts connections until the backlog is full, then returns EAGAIN.
 //
-// Linux only, because other systems have no PID namespaces. Socket addresses are limited to 107 bytes and libuv
+// This is Linux's mechanism; held-file.ts has the others. Socket addresses are limited to 107 bytes and libuv
 // silently truncates longer ones, so the directory is addressed through /proc/self/fd.
 //
 // Socket events use `process.nextTick`, which fake timers can stall. This file avoids waiting for them where it can.
 import fs from 'node:fs';
-import net from 'node:net';
 import { dirname } from 'node:path';
 
 const ADDRESS_BYTES_MAX = 107;
@@ -90,8 +89,9 @@ async function withSocketAddress<T>(
   }
 }
 
-async function listenAt(address: string): Promise<ListeningSocket | undefined> {
-  const server = net.createServer((connection) => connection.destroy());
+/** Listens on `address`, without keeping the process alive. Undefined on failure. */
+export async function listenAt(address: string): Promise<ListeningSocket | undefined> {
+  const server = process.getBuiltinModule('node:net').createServer((connection) => connection.destroy());
   server.on('error', () => undefined);
   try {
     // `exclusive` stops a node:cluster primary from listening on our behalf. The socket is world-writable so that any
@@ -110,8 +110,8 @@ async function listenAt(address: string): Promise<ListeningSocket | undefined> {
   };
 }
 
-async function probeAt(address: string): Promise<SocketState> {
-  const { code } = await new Promise<NodeJS.ErrnoException>((resolve) => new Probe(resolve).connect(address));
+export async function probeAt(address: string): Promise<SocketState> {
+  const { code } = await new Promise<NodeJS.ErrnoException>((resolve) => connect(address, resolve));
   if (code === undefined) return 'listening';
   if (code === 'ECONNREFUSED') return 'refused';
   if (code === 'ENOENT') return 'missing';
@@ -119,18 +119,14 @@ async function probeAt(address: string): Promise<SocketState> {
 }
 
 /** Reports the result of a connection attempt from `_destroy`, without waiting for an error event. */
-class Probe extends net.Socket {
-  readonly #report: (error: NodeJS.ErrnoException) => void;
-
-  constructor(report: (error: NodeJS.ErrnoException) => void) {
-    super();
-    this.#report = report;
-    this.on('connect', () => this.destroy());
-    this.on('error', () => undefined);
-  }
-
-  override _destroy(error: Error | null, done: (error?: Error | null) => void): void {
-    this.#report(error ?? new Error('connected'));
-    super._destroy(error, done);
-  }
+function connect(address: string, report: (error: NodeJS.ErrnoException) => void): void {
+  const socket = new (process.getBuiltinModule('node:net').Socket)();
+  const destroy = socket._destroy;
+  socket._destroy = (error, done): void => {
+    report(error ?? new Error('connected'));
+    destroy.call(socket, error, done);
+  };
+  socket.on('connect', () => socket.destroy());
+  socket.on('error', () => undefined);
+  socket.connect(address);
 }

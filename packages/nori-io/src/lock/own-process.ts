@@ -1,6 +1,5 @@
-// Process identity and liveness within one PID namespace.
+// Process identity and liveness within one PID namespace. /proc never waits for a disk, so it is read synchronously.
 import fs from 'node:fs';
-import os from 'node:os';
 
 const COMMAND_CHARS_MAX = 200;
 
@@ -26,18 +25,25 @@ interface Facts {
   readonly pidNamespace: string;
 }
 
-let facts: Promise<Facts> | undefined;
+const NO_FACTS: Facts = { bootId: '', startTime: '', pidNamespace: '' };
+
+/** On Windows, `/proc` would be an ordinary directory of the current drive. */
+const hasProc = (): boolean => process.platform !== 'win32' && process.platform !== 'darwin';
+
+let facts: Facts | undefined;
 
 /** Describes this process. Immutable facts are read once. */
-export async function describeOwnProcess(): Promise<OwnProcess> {
-  facts ??= readFacts();
+export function describeOwnProcess(): OwnProcess {
+  if (hasProc()) facts ??= readFacts();
   return {
     platform: process.platform,
     pid: process.pid,
-    hostname: os.hostname(),
+    hostname:
+      read(() => fs.readFileSync('/proc/sys/kernel/hostname', 'utf8')) ||
+      process.getBuiltinModule('node:os').hostname(),
     command: process.argv.join(' ').slice(0, COMMAND_CHARS_MAX),
     thread: ownThread(),
-    ...(await facts),
+    ...(hasProc() ? facts! : NO_FACTS),
   };
 }
 
@@ -51,7 +57,7 @@ export async function processLives(pid: number, startTime: string, thread: numbe
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ESRCH') return false;
   }
-  const found = await readStat(pid);
+  const found = readStat(pid);
   if (found === undefined) return true;
   // An unreaped zombie is dead unless it has other threads, which may still be writing.
   if (found.state === 'Z' && found.threads <= 1) return false;
@@ -70,19 +76,15 @@ async function hasThread(pid: number, thread: number): Promise<boolean> {
 
 // Must be synchronous: an asynchronous call would return the ID of a thread pool thread.
 function ownThread(): number {
-  try {
-    const [pid, , thread] = fs.readlinkSync('/proc/thread-self').split('/');
-    return Number(pid) === process.pid ? Number(thread) : 0;
-  } catch {
-    return 0;
-  }
+  const [pid, , thread] = read(() => fs.readlinkSync('/proc/thread-self')).split('/');
+  return Number(pid) === process.pid ? Number(thread) : 0;
 }
 
-async function readFacts(): Promise<Facts> {
+function readFacts(): Facts {
   return {
-    bootId: await read(() => fs.promises.readFile('/proc/sys/kernel/random/boot_id', 'utf8')),
-    startTime: (await readStat(process.pid))?.startTime ?? '',
-    pidNamespace: await read(() => fs.promises.readlink('/proc/self/ns/pid')),
+    bootId: read(() => fs.readFileSync('/proc/sys/kernel/random/boot_id', 'utf8')),
+    startTime: readStat(process.pid)?.startTime ?? '',
+    pidNamespace: read(() => fs.readlinkSync('/proc/self/ns/pid')),
   };
 }
 
@@ -90,10 +92,10 @@ async function readFacts(): Promise<Facts> {
  * Parses /proc/PID/stat. Returns undefined if it is unreadable, or if /proc belongs to another PID namespace (`unshare
  * --pid` without a new /proc).
  */
-async function readStat(pid: number): Promise<{ state: string; threads: number; startTime: string } | undefined> {
-  const self = await read(() => fs.promises.readlink('/proc/self'));
+function readStat(pid: number): { state: string; threads: number; startTime: string } | undefined {
+  const self = read(() => fs.readlinkSync('/proc/self'));
   if (self !== String(process.pid)) return undefined;
-  const stat = await read(() => fs.promises.readFile(`/proc/${pid}/stat`, 'utf8'));
+  const stat = read(() => fs.readFileSync(`/proc/${pid}/stat`, 'utf8'));
   // Fields 3, 20 and 22. The command in field 2 may hold spaces and parentheses: count from its last ")".
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
   const state = fields[0];
@@ -103,9 +105,9 @@ async function readStat(pid: number): Promise<{ state: string; threads: number; 
   return { state, threads: Number(threads), startTime };
 }
 
-async function read(work: () => Promise<string>): Promise<string> {
+function read(work: () => string): string {
   try {
-    return (await work()).trim();
+    return hasProc() ? work().trim() : '';
   } catch {
     return '';
   }

@@ -32,18 +32,19 @@ interface Held {
  * - a path must fail two consecutive checks.
  */
 export class PathWatcher implements PathWatch {
+  /** One timer serves all watchers, so that a process with many locks wakes once per interval. */
+  static readonly #active = new Set<PathWatcher>();
+  static #timer: NodeJS.Timeout | undefined;
+
   readonly lost: Promise<IoError>;
   #report!: (error: IoError) => void;
   readonly #held: Held[] = [];
-  readonly #timer: NodeJS.Timeout;
   #checking: Promise<void> | undefined;
   #found: IoError | undefined;
   #isStopped = false;
 
   constructor() {
     this.lost = new Promise((report) => (this.#report = report));
-    this.#timer = setInterval(() => void this.#checkOnce(), CHECK_INTERVAL_MS);
-    this.#timer.unref();
   }
 
   async add(path: string): Promise<void> {
@@ -52,9 +53,10 @@ export class PathWatcher implements PathWatch {
     let file: fs.promises.FileHandle | undefined;
     try {
       file = await fs.promises.open(target, 'r');
-      const identity = identityOf(await file.stat({ bigint: true }));
+      const identity = identityOf(fs.fstatSync(file.fd, { bigint: true }));
       if (identity === (await identityAt(target)) && !this.#isStopped) {
         this.#held.push({ path: target, file, identity, misses: 0 });
+        this.#schedule();
         return;
       }
     } catch {
@@ -70,9 +72,19 @@ export class PathWatcher implements PathWatch {
 
   async stop(): Promise<void> {
     this.#isStopped = true;
-    clearInterval(this.#timer);
+    if (PathWatcher.#active.delete(this) && PathWatcher.#active.size === 0) clearInterval(PathWatcher.#timer);
     await this.#checking;
     for (const { file } of this.#held.splice(0)) await file.close();
+  }
+
+  #schedule(): void {
+    if (PathWatcher.#active.size === 0) {
+      PathWatcher.#timer = setInterval(() => {
+        for (const watcher of PathWatcher.#active) void watcher.#checkOnce();
+      }, CHECK_INTERVAL_MS);
+      PathWatcher.#timer.unref();
+    }
+    PathWatcher.#active.add(this);
   }
 
   /** Runs one check at a time, so that checks do not pile up on a hung file system. */

@@ -79,9 +79,10 @@ test('a claim that is removed while it is read does not block acquisition', asyn
   fs.writeFileSync(`${claim}/record`, await dead('bb'));
   const { open } = fs.promises;
   // The claimant removes it between the open and the read.
+  let reads = 0;
   vi.spyOn(fs.promises, 'open').mockImplementation(async (target, ...how) => {
     const opened = await open(target, ...how);
-    if (target === claim) fs.rmSync(claim, { recursive: true });
+    if (target === claim && reads++ === 0) fs.rmSync(claim, { recursive: true });
     return opened;
   });
   const lock = await nodeFileSystem.lock(file);

@@ -55,8 +55,9 @@ export async function tableOf(
   return SSTableReader.open({ fs, path: PATH, ...readerOptions });
 }
 
+/** It has Windows' rules, which only forbid more than those of POSIX. */
 export async function memoryFileSystem(): Promise<MemoryFileSystem> {
-  const fs = new MemoryFileSystem();
+  const fs = new MemoryFileSystem({ platform: 'windows' });
   await fs.mkdir('/');
   return fs;
 }

@@ -37,7 +37,7 @@ import {
   segmentName,
 } from './segment-format.js';
 import { type RecoveryCut, type ScanOptions, SegmentVerifier } from './segment-verifier.js';
-import { WalError } from './wal-error.js';
+import { isBusy, WalError } from './wal-error.js';
 
 const CHUNK_BYTES = 1024 * 1024;
 
@@ -114,7 +114,14 @@ export async function repair(
       appendable &&= last.endOffset === HEADER_BYTES;
     }
   }
-  for (const path of found.obsolete) await fs.unlink(path);
+  for (const path of found.obsolete) {
+    try {
+      await fs.unlink(path);
+    } catch (error) {
+      // A spare only takes space. A segment that stayed would look like a gap once its successors are truncated.
+      if (!isBusy(error) || !path.endsWith('.spare')) throw error;
+    }
+  }
   if (segments.length > 0 || found.obsolete.length > 0) await fs.syncDir(dir);
   return { appendable };
 }

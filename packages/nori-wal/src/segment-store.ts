@@ -5,7 +5,7 @@ import { closeReadHandle, inDirectory, type Segment, segmentEnd, segmentPath } f
 import { encodeHeader, HEADER_BYTES, type SegmentHeader, spareName } from './segment-format.js';
 import { SpareFiles } from './spare-files.js';
 import type { TruncationPoint } from './truncation-point.js';
-import { asWalError, isNoSpace, isTooManyFiles, truncated, WalError } from './wal-error.js';
+import { asWalError, isBusy, isNoSpace, isTooManyFiles, truncated, WalError } from './wal-error.js';
 
 /** A long log must not use up the process's open files. The least recently read segment is closed first. */
 const READ_HANDLES_MAX = 16;
@@ -272,6 +272,7 @@ export class SegmentStore {
       this.#namesSettled = false;
       await this.#settleNames();
     }
+    for (const path of this.#spares.takeAbandoned()) await this.#spares.discard(path);
     return removed;
   }
 
@@ -374,6 +375,12 @@ export class SegmentStore {
       await this.#fs.syncDir(this.#dir);
     } catch (error) {
       await file.close().catch(() => undefined);
+      if (name !== path && isBusy(error)) {
+        // Under a spare's name, the file is no part of the log.
+        if (!recycled) throw asWalError(error);
+        this.#spares.abandon(created);
+        return this.#create(header, { atCut });
+      }
       if (!isNoSpace(error) && !isTooManyFiles(error)) throw error;
       // The file holds no records. Removing it durably restores the previous state.
       await this.#fs.unlink(name);
@@ -402,7 +409,7 @@ export class SegmentStore {
     } catch (error) {
       await file?.close();
       if (file && !isNoSpace(error)) throw error;
-      await this.#fs.unlink(path).catch(() => undefined);
+      await this.#spares.discard(path);
       return undefined;
     }
   }
@@ -426,6 +433,12 @@ export class SegmentStore {
         }
       } catch (error) {
         if (error instanceof CreationFailed) throw error.cause;
+        // A truncation whose rename failed has left its file.
+        const isLeftover = error instanceof IoError && error.code === 'IO_EXISTS' && path.endsWith('.spare');
+        if (isLeftover && attempt === 0) {
+          await this.#fs.unlink(path).catch((failure: unknown) => Promise.reject(asWalError(failure)));
+          continue;
+        }
         if (!isNoSpace(error) || attempt > 0) throw asWalError(error);
         await this.trim();
       }

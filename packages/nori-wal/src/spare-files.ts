@@ -1,6 +1,7 @@
 import type { FileSystem } from 'nori-io';
 import { closeReadHandle, inDirectory, type Segment } from './segment.js';
 import { spareName } from './segment-format.js';
+import { isBusy } from './wal-error.js';
 
 interface Spare {
   readonly path: string;
@@ -24,6 +25,8 @@ export class SpareFiles {
   readonly #spares: Spare[] = [];
   /** Files whose rename is not durable yet. They must not be overwritten until it is. */
   readonly #retired: Spare[] = [];
+  /** Spares that were busy when they were to be used or removed. */
+  readonly #abandoned: string[] = [];
 
   /** Keeps at most `filesMax` files, of at least `bytesMin` each. */
   constructor(fs: FileSystem, dir: string, filesMax: number, bytesMin: number) {
@@ -69,14 +72,30 @@ export class SpareFiles {
   async clear(): Promise<boolean> {
     let any = false;
     for (let spare = this.take(); spare; spare = this.take()) {
-      try {
-        await this.#fs.unlink(spare.path);
-        any = true;
-      } catch {
-        // The file is already gone, or the next recovery removes it.
-      }
+      if (await this.discard(spare.path)) any = true;
     }
     return any;
+  }
+
+  /** Removes a spare that was taken. True if it was removed. */
+  async discard(path: string): Promise<boolean> {
+    try {
+      await this.#fs.unlink(path);
+      return true;
+    } catch (error) {
+      // Otherwise the file is already gone, or the next recovery removes it.
+      if (isBusy(error)) this.abandon(path);
+      return false;
+    }
+  }
+
+  /** Gives up a busy spare that was taken. {@link SpareFiles.takeAbandoned} returns it for removal. */
+  abandon(path: string): void {
+    this.#abandoned.push(path);
+  }
+
+  takeAbandoned(): string[] {
+    return this.#abandoned.splice(0);
   }
 
   async #removeOrKeep(segment: Segment): Promise<void> {

@@ -93,6 +93,7 @@ export function asWalError(error: unknown): WalError {
       remedy: 'Restore it from a backup',
     });
   }
+  if (error.isDamaged) return new WalError('WAL_LOCKED', error.message, details);
   if (error.code === 'IO_LOCKED') return new WalError('WAL_LOCKED', `The log is in use. ${error.message}`, details);
   if (error.code === 'IO_NO_SPACE')
     return new WalError('WAL_NO_SPACE', `Cannot extend the log. ${error.message}`, details);
@@ -100,6 +101,9 @@ export function asWalError(error: unknown): WalError {
 }
 
 export const isNoSpace = (error: unknown): boolean => error instanceof IoError && error.code === 'IO_NO_SPACE';
+
+/** True if the operation changed nothing, because another program has the file open on Windows. */
+export const isBusy = (error: unknown): boolean => error instanceof IoError && error.isBusy === true;
 
 /** True if the operation never started because the process ran out of file descriptors. */
 export const isTooManyFiles = (error: unknown): boolean =>

@@ -89,6 +89,8 @@ export interface WalOptions {
   readonly onRecordsFrom?: number;
   /** Whether to acquire the `LOCK` file in the directory. Default: true. Pass false if the caller holds a lock. */
   readonly lock?: boolean;
+  /** How long `open` waits for another writer to close the log, before it fails with `WAL_LOCKED`. Default: 0. */
+  readonly lockWaitMs?: number;
 }
 
 /** Options with every default filled in. */
@@ -125,6 +127,7 @@ export function resolveOptions(options: WalOptions): ResolvedWalOptions {
     onRecords: options.onRecords,
     onRecordsFrom: options.onRecordsFrom ?? 0,
     lock: options.lock ?? true,
+    lockWaitMs: options.lockWaitMs ?? 0,
   };
   checkSink(resolved.onRecords);
   if (resolved.durability === undefined) invalidOption('fsync must be "always", "batch" or "os"');
@@ -136,6 +139,7 @@ export function resolveOptions(options: WalOptions): ResolvedWalOptions {
   checkRange('syncIntervalMs', resolved.syncIntervalMs, 1, 2 ** 31 - 1);
   checkRange('syncBehindBytes', resolved.syncBehindBytes, 1, 2 ** 40);
   checkRange('slowSyncMs', resolved.slowSyncMs, 0, 2 ** 31 - 1);
+  if (resolved.lockWaitMs !== Infinity) checkRange('lockWaitMs', resolved.lockWaitMs, 0, Number.MAX_SAFE_INTEGER);
   if (!COMPRESSIONS.includes(resolved.compression))
     invalidOption(`compression must be one of ${COMPRESSIONS.join(', ')}`);
   writingCodec(resolved.compression);

@@ -1,4 +1,4 @@
-import { bytesByKey, type DirectoryLock, type FileSystem, nodeFileSystem, syncParents } from 'nori-io';
+import { bytesByKey, type DirectoryLock, type FileSystem, nodeFileSystem, syncParents, waitForLock } from 'nori-io';
 import { LateRekeyer, rekeySegments, requireSegmentKeys } from './encryption.js';
 import { type ReadSource, readBatches, readRecords, type WalRecord } from './log-reader.js';
 import { LogWriter } from './log-writer.js';
@@ -125,7 +125,9 @@ export class Wal {
       if (resolved.lock && (resolved.fs.encryption || resolved.fs === nodeFileSystem)) {
         await requireSegmentKeys(resolved.fs, resolved.dir);
       }
-      const lock = resolved.lock ? await resolved.fs.lock(`${resolved.dir}/LOCK`) : undefined;
+      const lock = resolved.lock
+        ? await waitForLock(resolved.fs, `${resolved.dir}/LOCK`, resolved.lockWaitMs, resolved.clock)
+        : undefined;
       try {
         const { recordBytesMax, onRecordsFrom: sinkFrom } = resolved;
         const sink = resolved.onRecords && guardedSink(resolved.onRecords);

@@ -128,7 +128,7 @@ async function check(fs: MemoryFileSystem, eras: readonly Era[], rng: Rng, appen
 /** Runs random appends, batches, syncs and truncations, and captures crashed or killed disks at random points. */
 async function run(seed: number, pairs: Set<string>): Promise<void> {
   const rng = new Rng(seed);
-  const fs = new MemoryFileSystem();
+  const fs = new MemoryFileSystem({ platform: seed % 2 === 0 ? 'posix' : 'windows' });
   const moments: Moment[] = [];
   let era: Era = { log: [], durable: 0, start: 0 };
   let before: Era | undefined;
@@ -262,7 +262,7 @@ test('after a failed sync the log rejects writes, and recovered records survive 
   for (let round = 0; round < 60; round++) {
     const seed = rng.int(2 ** 31);
     const random = new Rng(seed);
-    const fs = new MemoryFileSystem();
+    const fs = new MemoryFileSystem({ platform: seed % 2 === 0 ? 'posix' : 'windows' });
     const wal = await Wal.open({ dir: DIR, fs, ...randomOptions(random) });
     fs.inject({ on: 'datasync', after: random.range(1, 8), times: 1 });
     const era: Era = { log: [], durable: 0, start: 0 };

@@ -158,7 +158,7 @@ function converted(cause: unknown): RaftError {
   const code = cause instanceof IoError ? cause.code : undefined;
   if (code === 'IO_KEY_MISSING')
     return new RaftError('RAFT_KEY_MISSING', `${error.message} Or ${DELETE_FILE}`, 0, cause);
-  if (code === 'IO_NO_SPACE' || code === 'IO_TOO_MANY_FILES')
+  if (code === 'IO_NO_SPACE' || code === 'IO_TOO_MANY_FILES' || (cause instanceof IoError && cause.isBusy))
     return new RaftError('RAFT_NO_SPACE', error.message, 0, cause);
   return error;
 }

@@ -32,10 +32,11 @@ function asSentence(text: string): string {
   return text.endsWith('.') ? text : `${text}.`;
 }
 
-/** RAFT_NO_SPACE if the write stored nothing and may be retried: the disk is full, or no file can be opened. */
+/** RAFT_NO_SPACE if the write stored nothing and may be retried: the disk is full, or a file cannot be opened. */
 export function noSpace(cause: unknown): RaftError | undefined {
   if (!(cause instanceof WalError)) return undefined;
-  const isFileMissing = cause.cause instanceof IoError && cause.cause.code === 'IO_TOO_MANY_FILES';
+  const isFileMissing =
+    cause.cause instanceof IoError && (cause.cause.code === 'IO_TOO_MANY_FILES' || cause.cause.isBusy);
   if (cause.code !== 'WAL_NO_SPACE' && !(cause.code === 'WAL_IO_FAILED' && isFileMissing)) return undefined;
   return new RaftError('RAFT_NO_SPACE', asRaftError(cause).message, 0, cause);
 }

@@ -86,7 +86,7 @@ async function verify({ fs, what, models, acknowledged }: Moment, rng: Rng): Pro
 async function run(seed: number, totals: Totals): Promise<void> {
   const rng = new Rng(seed);
   const crashes = rng.fork();
-  const fs = new MemoryFileSystem();
+  const fs = new MemoryFileSystem({ platform: seed % 2 === 0 ? 'posix' : 'windows' });
   const moments: Moment[] = [];
   const seen = new Set<string>();
   const models: Model[] = [NO_GROUPS];
@@ -167,7 +167,7 @@ test('after a crash at any operation, each write is complete, or absent with all
 test('a log that is not synced can be opened after a loss of power, though old segments were dropped', async () => {
   const rng = new Rng(SEED);
   for (let round = 0; round < 100; round++) {
-    const fs = new MemoryFileSystem();
+    const fs = new MemoryFileSystem({ platform: round % 2 === 0 ? 'posix' : 'windows' });
     const storage = await openStorage(fs, { segmentBytesMax: 4096, durability: 'os' });
     for (const groupId of [0, 1, 2]) await storage.createGroup({ groupId, replicaId: 1, bootstrap: true });
     for (let turns = rng.range(20, 100); turns > 0; turns--) {

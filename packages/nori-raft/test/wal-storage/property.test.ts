@@ -20,7 +20,7 @@ const ROUNDS = roundsFromEnv(8, 40);
 
 async function run(seed: number): Promise<void> {
   const rng = new Rng(seed);
-  let fs = new MemoryFileSystem();
+  let fs = new MemoryFileSystem({ platform: seed % 2 === 0 ? 'posix' : 'windows' });
   const options = () => ({
     segmentBytesMax: rng.pick([4096, 16_384, 65_536]),
     pinnedBytesMax: rng.pick([0, 8192, 50_000]),

@@ -54,7 +54,9 @@ test(`${RUNS} runs of scans agree with a map, with scan indexes present, absent,
   };
   const first = seedFromEnv();
   for (let seed = first; seed < first + RUNS; seed++) {
-    await withSeed(seed, () => perform(new Run(new Rng(seed), count, seed % 3 === 0)));
+    await withSeed(seed, () =>
+      perform(new Run(new Rng(seed), count, seed % 3 === 0, seed % 2 === 0 ? 'posix' : 'windows')),
+    );
   }
   if (process.env.NORI_VERBOSE !== undefined) process.stdout.write(`${JSON.stringify(counts)}\n`);
   if (RUNS >= SHORT_RUNS) expect(REQUIRED_EVENTS.filter((event) => !counts[event])).toEqual([]);

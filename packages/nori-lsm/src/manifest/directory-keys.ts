@@ -1,6 +1,7 @@
 // Which encryption keys the files of a database directory need.
 import { bytesByKey, type FileSystem, fileKey, PLAINTEXT, requireKeys } from 'nori-io';
 import { keyDirectorySeq, scanIndexNumber, tableName, tableNumber } from '../base/table-meta.js';
+import { unlessBusy } from '../fs/busy-files.js';
 import { isIgnorable } from '../fs/foreign-files.js';
 import { LOG_DIR, manifestNumber } from './directory.js';
 import type { ManifestState } from './version-edit.js';
@@ -13,11 +14,14 @@ const segmentPaths = async (fs: FileSystem, dir: string): Promise<string[]> => {
 
 /**
  * Checks the keys of all files that may hold data. It runs before the first change, even that of the lock file.
+ * @param skipBusy pass over busy files: they are obsolete, or their reader reports them
  * @throws IoError `IO_KEY_MISSING`
  */
-export const requireDatabaseKeys = async (fs: FileSystem, dir: string): Promise<void> => {
+export const requireDatabaseKeys = async (fs: FileSystem, dir: string, { skipBusy = false } = {}): Promise<void> => {
   const names = (await fs.readdir(dir)).filter((name) => (manifestNumber(name) ?? tableNumber(name)) !== undefined);
-  await requireKeys(fs, [...names.map((name) => `${dir}/${name}`), ...(await segmentPaths(fs, dir))]);
+  for (const path of [...names.map((name) => `${dir}/${name}`), ...(await segmentPaths(fs, dir))]) {
+    await requireKeys(fs, [path]).catch(skipBusy ? unlessBusy : undefined);
+  }
 };
 
 /** True if new files are encrypted, or if the WAL or a table of `state` still is. */
@@ -45,7 +49,8 @@ export const removeOldCaches = async (fs: FileSystem, dir: string): Promise<void
     if ((table ?? keyDirectorySeq(name)) === undefined) continue;
     const keyId = await keyOf(name);
     if (keyId === fs.encryption?.keys.currentId) continue;
-    if (table === undefined || keyId !== (await keyOf(tableName(table)))) await fs.unlink(`${dir}/${name}`);
+    if (table === undefined || keyId !== (await keyOf(tableName(table))))
+      await fs.unlink(`${dir}/${name}`).catch(unlessBusy);
   }
 };
 

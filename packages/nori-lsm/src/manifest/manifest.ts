@@ -1,5 +1,6 @@
 import type { File, FileSystem } from 'nori-io';
 import { codeOf, LsmError, RESTORE_FILE, withContext, withRemedy } from '../base/errors.js';
+import { isBusy } from '../fs/busy-files.js';
 import { manifestName, prepareCurrent, readWhole, switchCurrent } from './directory.js';
 import { hasOldKey, needsKeys } from './directory-keys.js';
 import {
@@ -143,13 +144,13 @@ export class Manifest {
     return this.#removed.has(table);
   }
 
-  /** Makes the state found at open durable, if there is space. */
+  /** Makes the state found at open durable, if there is space and CURRENT is not busy. */
   async settle(): Promise<void> {
     if (this.#file !== undefined) return;
     try {
       await this.#rewrite();
     } catch (error) {
-      if (codeOf(error) !== 'IO_NO_SPACE') throw error;
+      if (codeOf(error) !== 'IO_NO_SPACE' && !isBusy(error)) throw error;
     }
   }
 

@@ -5,6 +5,7 @@ import type { BlockCache, SSTableReader } from 'nori-sstable';
 import { LsmError, toLsmError } from '../base/errors.js';
 import { FragmentedRangeTombstones, type RangeTombstone } from '../base/range-tombstones.js';
 import { type TableMeta, tableName } from '../base/table-meta.js';
+import { isBusy } from '../fs/busy-files.js';
 import { openTable } from '../table/open-table.js';
 import { ScanIndexSet } from '../table/scan-index-set.js';
 import { Table } from '../table/table.js';
@@ -62,6 +63,8 @@ export class VersionSet {
   #nextNumber: number;
   readonly #open = new Map<number, Table>();
   readonly #closing = new Set<Promise<void>>();
+  /** Paths of obsolete tables that were busy. They are tried again after later tables have been released. */
+  readonly #undeleted: string[] = [];
   #lastClosing: Promise<void> = Promise.resolve();
 
   private constructor(manifest: Manifest, options: VersionSetOptions) {
@@ -275,19 +278,32 @@ export class VersionSet {
   #releaseTable(table: Table): void {
     const { fs, dir } = this.#options;
     const { number } = table.meta;
+    const path = `${dir}/${tableName(number)}`;
     this.#open.delete(number);
     // Closing the database also releases tables, which must stay on disk.
     const isObsolete = !this.manifest.state.levels.some((tables) => tables.has(number));
     // One at a time. Deleting many large files at once would delay WAL writes, which share the thread pool.
-    const closing = this.#lastClosing
+    const closing: Promise<void> = this.#lastClosing
       .then(() => table.close())
       .then(() => (isObsolete ? this.keyFiles.delete(table) : undefined))
-      .then(() => (isObsolete ? fs.unlink(`${dir}/${tableName(number)}`) : undefined))
-      .catch(() => {
-        // If this fails, the next open deletes the table as an orphan.
-      })
+      .then(() => (isObsolete ? fs.unlink(path) : undefined))
+      .then(
+        () => (this.#lastClosing === closing && this.#undeleted.length > 0 ? this.#retryDeletions() : undefined),
+        (error: unknown) => (isObsolete ? this.#deletionFailed(path, error) : undefined),
+      )
       .finally(() => this.#closing.delete(closing));
     this.#closing.add(closing);
     this.#lastClosing = closing;
+  }
+
+  async #retryDeletions(): Promise<void> {
+    const { fs } = this.#options;
+    const retry = (path: string): Promise<void> => fs.unlink(path).catch((error) => this.#deletionFailed(path, error));
+    await Promise.all(this.#undeleted.splice(0).map(retry));
+  }
+
+  /** At the latest, the next open deletes the table as an orphan. */
+  #deletionFailed(path: string, error: unknown): void {
+    if (isBusy(error)) this.#undeleted.push(path);
   }
 }

@@ -3,6 +3,7 @@ import type { FileSystem } from 'nori-io';
 import { readLog, salvageLog, type WalRecord } from 'nori-wal';
 import { codeOf, LsmError, toLsmError } from '../base/errors.js';
 import { LOG_RECORD_BYTES_MAX } from '../base/limits.js';
+import { isBusy } from '../fs/busy-files.js';
 import { LOG_DIR } from '../manifest/directory.js';
 import { gapBeforeLog } from '../recovery/replay.js';
 import { LogScan } from './log-scan.js';
@@ -77,6 +78,7 @@ export const examineLog = async (fs: FileSystem, dir: string, tables: TablesKnow
     return { state, problems, segments, records, start, ...countsOf(walk), wholeLog };
   } catch (error) {
     const damage = toLsmError(error, 'Cannot read the WAL');
+    if (isBusy((damage.cause as Error | undefined)?.cause)) throw damage;
     if (damage.code !== 'LSM_CORRUPT_LOG' && codeOf(damage.cause) !== 'WAL_IO_FAILED') throw damage;
     const walk = newWalk();
     const { segments, records, start, problems } = await salvageLog(options(walk));

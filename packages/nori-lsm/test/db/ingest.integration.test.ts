@@ -514,3 +514,20 @@ test('the pause for an ingestion does not count as a stall, which would report a
   expect([db.stats().stalls, meter.value('lsm_stalls_total')]).toEqual([0, 0]);
   await db.close();
 });
+
+test.each([
+  ['windows', 'writable'],
+  ['windows', 'read-only'],
+  ['posix', 'read-only'],
+] as const)('under %s rules, an unsynced %s table is durable once ingested', async (platform, access) => {
+  const fs = new MemoryFileSystem({ platform });
+  await fs.mkdir('/tables');
+  const source = fs.openSync(table(fs, { a: '1' }), 'read');
+  const bytes = new Uint8Array(source.sizeSync());
+  source.readSync(bytes, 0);
+  fs.openSync('/tables/unsynced', 'create').writeSync(bytes, 0);
+  const db = await open(fs);
+  if (access === 'read-only') fs.inject({ on: 'open', path: /db\/\d+\.sst$/, code: 'IO_PERMISSION' });
+  await db.ingest(['/tables/unsynced']);
+  expect(entriesOf(await open(fs.crash({ next: () => 0 })))).toEqual({ a: '1' });
+});

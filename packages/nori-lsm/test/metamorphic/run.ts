@@ -92,6 +92,7 @@ export class Run {
   static async start(seed: number, settings: { wal?: boolean; watch?: Run['watch'] } = {}): Promise<Run> {
     const rng = new Rng(seed);
     const run = new Run(rng, settings.wal);
+    run.fs = new MemoryFileSystem({ platform: seed % 2 === 0 ? 'posix' : 'windows' });
     run.watch = settings.watch;
     await run.#open(rng);
     return run;

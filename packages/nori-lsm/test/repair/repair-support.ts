@@ -144,7 +144,8 @@ class RandomLoad {
 
 /** A database after random changes, flushes and compactions; closed, or killed. */
 export const randomDatabase = async (rng: Rng): Promise<{ fs: MemoryFileSystem; history: History }> => {
-  const fs = new MemoryFileSystem();
+  // Windows' rules only forbid more than those of POSIX.
+  const fs = new MemoryFileSystem({ platform: 'windows' });
   await fs.mkdir('/elsewhere');
   const options = { ...smallOptions(rng), compression: rng.pick(['none', 'lz4'] as const) };
   const db = await Lsm.open({ dir: DIR, fs, ...options });

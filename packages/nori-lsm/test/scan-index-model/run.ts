@@ -57,9 +57,10 @@ export class Run {
   readonly #ttlShare: number;
   readonly #formerScanIndexes: Uint8Array[] = [];
   readonly #formerDirectories: Uint8Array[] = [];
-  #fs = new MemoryFileSystem();
+  #fs: MemoryFileSystem;
 
-  constructor(rng: Rng, count: Run['count'], wantsDirectories: boolean) {
+  constructor(rng: Rng, count: Run['count'], wantsDirectories: boolean, platform?: 'posix' | 'windows') {
+    this.#fs = new MemoryFileSystem({ platform });
     this.wantsDirectories = wantsDirectories;
     this.rng = rng;
     this.count = count;

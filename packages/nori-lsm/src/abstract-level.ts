@@ -24,12 +24,14 @@ import {
 import { type Clock, systemClock } from 'nori-io';
 import type { LsmError } from './base/errors.js';
 import { rangeOf } from './base/key-range.js';
+import { checkOptions } from './base/option-check.js';
 import type { BatchOperation, Bytes, LsmOptions, Snapshot, WriteOptions } from './base/types.js';
 import { LevelChainedBatch } from './level-adapter/chained-batch.js';
 import type { Format, Stored } from './level-adapter/encoding.js';
 import { decode, keyOf, ownArgument, ownBytes, ownOperations } from './level-adapter/encoding.js';
 import { asLevelSync, levelError, levelErrorOf } from './level-adapter/level-error.js';
 import { LevelIterator, type LevelIteratorOptions, type LevelRange } from './level-adapter/level-iterator.js';
+import { LEVEL_CLEAR, LEVEL_ITERATOR, LEVEL_OPEN, LEVEL_WRITE } from './level-adapter/level-shapes.js';
 import { arePlainOptions, deletionOf, plainBatch, putOf } from './level-adapter/plain-batch.js';
 import { Lsm } from './lsm.js';
 import { STEPS_MAX } from './read/scan.js';
@@ -235,6 +237,7 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
     options: AbstractDelOptions<K> & Omit<NoriLevelWriteOptions, 'ttlMs'>,
   ): Promise<void>;
   override del(...call: unknown[]): Promise<void> {
+    if (call.length > 1 && this.#isPlain) checkOptions(call[1], LEVEL_WRITE);
     return super.del(...(this.#kept(call) as Parameters<AbstractLevel<Stored, KDefault, VDefault>['del']>));
   }
 
@@ -297,6 +300,7 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
   #plainSettings(options: unknown): NoriLevelWriteOptions | undefined {
     if (!this.#isPlain) return undefined;
     if (typeof options !== 'object' || options === null) return NO_SETTINGS;
+    checkOptions(options, LEVEL_WRITE);
     return arePlainOptions(options) ? options : undefined;
   }
 
@@ -321,7 +325,8 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
     this.#clock = options.clock ?? systemClock;
     const own = { ...compressionOption(compression), ...openFilesOption(maxOpenFiles) };
     try {
-      this.#lsm = await Lsm.open({ ...(rest as object), dir: this.#location, ...own });
+      checkOptions(rest, LEVEL_OPEN);
+      this.#lsm = await Lsm.openChecked({ ...(rest as object), dir: this.#location, ...own });
     } catch (error) {
       if (multithreading !== true || (error as LsmError).code !== 'LSM_LOCKED') throw levelErrorOf(error);
       throw levelError('LEVEL_LOCKED', `${ONE_THREAD} ${(error as LsmError).message}`, error);
@@ -411,6 +416,7 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
   /** @internal */
   async _clear(options: LevelRange & { readonly limit: number; readonly snapshot?: LevelSnapshot }): Promise<void> {
     await asLevel(async () => {
+      checkOptions(options, LEVEL_CLEAR);
       if (options.limit < 0 && options.snapshot === undefined && this.#holdsMany(options)) {
         const { gte, gt, lte, lt } = rangeOptions(options);
         const isBounded = (gte ?? gt ?? lte ?? lt) !== undefined;
@@ -446,6 +452,7 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
   _iterator(
     options: LevelIteratorOptions & { readonly snapshot?: LevelSnapshot },
   ): LevelIterator<this, KDefault, VDefault> {
+    checkOptions(options, LEVEL_ITERATOR);
     // Open the cursor first. An iterator attaches itself to the database when constructed, so a later failure would
     // leak it.
     const range = rangeOptions(options);

@@ -1,6 +1,23 @@
+import {
+  AFTER_RANGE,
+  BATCH,
+  CURSOR,
+  DELETE,
+  DELETE_RANGE,
+  DELETED_RANGE,
+  EXPORT,
+  INGEST,
+  MERGED_CURSOR,
+  PUT,
+  REPLACED_RANGE,
+  SCAN,
+  SIZE,
+  SIZE_RANGE,
+} from './base/call-shapes.js';
 import { assertObject, invalid } from './base/errors.js';
 import { rangeOf, withOwnBounds } from './base/key-range.js';
 import { KIND_PUT, KIND_TOMBSTONE } from './base/limits.js';
+import { checkOptions, checkRange, checkReadOptions, checkWriteOptions, hasKnownNames } from './base/option-check.js';
 import type {
   BatchOperation,
   Bytes,
@@ -32,7 +49,7 @@ import type { DbMergedCursor } from './read/merged/merged-cursor.js';
 import { prefixRanges } from './read/merged/prefix-range.js';
 import type { Reader, VisibleEntry } from './read/reader.js';
 import { entryOf, keyOf, scanCursor, scanCursorSync } from './read/scan.js';
-import { checkedKey, checkedValue, NO_VALUE } from './write/operations.js';
+import { checkedKey, checkedValue, NO_VALUE, refuseConditions } from './write/operations.js';
 
 const foundEntry = (found: VisibleEntry | undefined): FoundEntry | undefined =>
   found && { value: found.value, expiresAtMs: found.expiresAtMs, version: found.seq };
@@ -40,11 +57,19 @@ const foundEntry = (found: VisibleEntry | undefined): FoundEntry | undefined =>
 const NO_PREFIX: readonly Uint8Array[] = [new Uint8Array(0)];
 
 const checkCursorOptions = (options: CursorOptions): void => {
-  assertObject(options, 'options');
   const { stepsMax = 1 } = options;
   // With zero steps a move would never finish.
   if (!(Number.isInteger(stepsMax) && stepsMax > 0))
     throw invalid(`stepsMax must be a whole number above 0, not ${stepsMax}`);
+};
+
+/** A limit or bound in the options of a batch is meant for its range deletes, if it has any. */
+const checkBatchOptions = (options: WriteOptions, operations: readonly BatchOperation[]): void => {
+  if (hasKnownNames(options, BATCH) || !Array.isArray(operations)) return;
+  refuseConditions(options, 'A batch');
+  const ranges = operations.filter((operation) => operation?.type === 'deleteRange');
+  for (const range of ranges) checkOptions(options, DELETE_RANGE, range);
+  if (ranges.length === 0) checkOptions(options, BATCH);
 };
 
 /**
@@ -72,18 +97,18 @@ export abstract class KeyedStore {
    * The result is the state at the time of the call, even if the read waits for the disk.
    */
   async get(key: Bytes, options?: ReadOptions): Promise<Uint8Array | undefined> {
-    const found = this.#reader.read(this.#storedKey(key), this.#reader.seqOf(options?.snapshot));
+    const found = this.#reader.read(this.#storedKey(key), this.#seqOf(options));
     return found instanceof Promise ? found.then((entry) => entry?.value) : found?.value;
   }
 
   /** As {@link get}, but synchronous. A block cache miss reads from disk on the calling thread. */
   getSync(key: Bytes, options?: ReadOptions): Uint8Array | undefined {
-    return this.#reader.get(this.#storedKey(key), this.#reader.seqOf(options?.snapshot))?.value;
+    return this.#reader.get(this.#storedKey(key), this.#seqOf(options))?.value;
   }
 
   /** As {@link getSync}, with expiry and version. */
   getEntry(key: Bytes, options?: ReadOptions): FoundEntry | undefined {
-    return foundEntry(this.#reader.get(this.#storedKey(key), this.#reader.seqOf(options?.snapshot)));
+    return foundEntry(this.#reader.get(this.#storedKey(key), this.#seqOf(options)));
   }
 
   /**
@@ -91,13 +116,13 @@ export abstract class KeyedStore {
    * expiry time at the time of the call. The key may be modified as soon as the call returns.
    */
   readEntry(key: Bytes, options?: ReadOptions): FoundEntry | undefined | Promise<FoundEntry | undefined> {
-    const found = this.#reader.read(this.#storedKey(key), this.#reader.seqOf(options?.snapshot));
+    const found = this.#reader.read(this.#storedKey(key), this.#seqOf(options));
     return found instanceof Promise ? found.then(foundEntry) : foundEntry(found);
   }
 
   /** As {@link getEntry}, but returns `NOT_CACHED` instead of reading from disk. */
   getCachedEntry(key: Bytes, options?: ReadOptions): FoundEntry | undefined | typeof NOT_CACHED {
-    const found = this.#reader.getCached(this.#storedKey(key), this.#reader.seqOf(options?.snapshot));
+    const found = this.#reader.getCached(this.#storedKey(key), this.#seqOf(options));
     return typeof found === 'symbol' ? found : foundEntry(found);
   }
 
@@ -116,7 +141,7 @@ export abstract class KeyedStore {
   async getMany(keys: readonly Bytes[], options?: ReadOptions): Promise<(Uint8Array | undefined)[]> {
     if (!Array.isArray(keys)) throw invalid('keys must be an array');
     const { engine, clock } = this.#database;
-    const seq = this.#reader.seqOf(options?.snapshot) ?? engine.lastSeq;
+    const seq = this.#seqOf(options) ?? engine.lastSeq;
     return getMany(this.#reader, clock, keys, seq, (key) => this.#storedKey(key));
   }
 
@@ -124,7 +149,10 @@ export abstract class KeyedStore {
    * Opens a cursor, which the caller must close.
    * @throws LsmError `LSM_CORRUPT_TABLE` with file and offset, also from later moves
    */
-  cursor(options: CursorOptions = {}): Cursor {
+  cursor(options?: CursorOptions): Cursor;
+  cursor(options: CursorOptions = {}, extra?: unknown): Cursor {
+    checkRange(options, CURSOR);
+    checkOptions(extra, AFTER_RANGE, options);
     return this.openCursor(options);
   }
 
@@ -144,6 +172,7 @@ export abstract class KeyedStore {
    * @throws LsmError `LSM_INVALID_ARGUMENT` unless the prefixes are distinct and of one length
    */
   mergedCursor(prefixes: readonly Uint8Array[], options: MergedCursorOptions = {}): MergedCursor {
+    checkRange(options, MERGED_CURSOR);
     return this.#openMerged(prefixes, options);
   }
 
@@ -166,26 +195,30 @@ export abstract class KeyedStore {
    * Iterates over entries in order, as of the start of the iteration. Yields to the event loop every few milliseconds.
    * @throws LsmError during the iteration: `LSM_CORRUPT_TABLE`; `LSM_CLOSED` if the database closes
    */
-  scan(options: ScanOptions = {}): AsyncIterableIterator<[key: Uint8Array, value: Uint8Array]> {
-    this.#assertOpen();
+  scan(options?: ScanOptions): AsyncIterableIterator<[key: Uint8Array, value: Uint8Array]>;
+  scan(options: ScanOptions = {}, extra?: unknown): AsyncIterableIterator<[key: Uint8Array, value: Uint8Array]> {
+    this.#checkScan(options, extra);
     return scanCursor((how) => this.openCursor(how), entryOf, this.#database.clock, withOwnBounds(options));
   }
 
   /** As {@link scan}, but synchronous. */
-  scanSync(options: ScanOptions = {}): IterableIterator<[key: Uint8Array, value: Uint8Array]> {
-    this.#assertOpen();
+  scanSync(options?: ScanOptions): IterableIterator<[key: Uint8Array, value: Uint8Array]>;
+  scanSync(options: ScanOptions = {}, extra?: unknown): IterableIterator<[key: Uint8Array, value: Uint8Array]> {
+    this.#checkScan(options, extra);
     return scanCursorSync((how) => this.openCursor(how), entryOf, withOwnBounds(options));
   }
 
   /** As {@link scan}, but yields only the keys. It reads no values from tables that have a scan index. */
-  keys(options: ScanOptions = {}): AsyncIterableIterator<Uint8Array> {
-    this.#assertOpen();
+  keys(options?: ScanOptions): AsyncIterableIterator<Uint8Array>;
+  keys(options: ScanOptions = {}, extra?: unknown): AsyncIterableIterator<Uint8Array> {
+    this.#checkScan(options, extra);
     return scanCursor((how) => this.openKeyCursor(how), keyOf, this.#database.clock, withOwnBounds(options));
   }
 
   /** As {@link keys}, but synchronous. */
-  keysSync(options: ScanOptions = {}): IterableIterator<Uint8Array> {
-    this.#assertOpen();
+  keysSync(options?: ScanOptions): IterableIterator<Uint8Array>;
+  keysSync(options: ScanOptions = {}, extra?: unknown): IterableIterator<Uint8Array> {
+    this.#checkScan(options, extra);
     return scanCursorSync((how) => this.openKeyCursor(how), keyOf, withOwnBounds(options));
   }
 
@@ -205,6 +238,7 @@ export abstract class KeyedStore {
     try {
       this.#assertOpen();
       const stored = this.#scope.keys.toStored(checkedKey(key));
+      if (options !== undefined) checkWriteOptions(options, PUT);
       return this.#database.write(KIND_PUT, stored, checkedValue(value), options, this.#scope);
     } catch (error) {
       return Promise.reject(error);
@@ -216,6 +250,7 @@ export abstract class KeyedStore {
     try {
       this.#assertOpen();
       const stored = this.#scope.keys.toStored(checkedKey(key));
+      if (options !== undefined) checkWriteOptions(options, DELETE);
       return this.#database.write(KIND_TOMBSTONE, stored, NO_VALUE, options, this.#scope);
     } catch (error) {
       return Promise.reject(error);
@@ -225,10 +260,18 @@ export abstract class KeyedStore {
   /**
    * Deletes all keys in a range by writing one range tombstone, so the cost does not depend on the range's size.
    * Compaction frees the space, and drops fully covered tables without reading them. `{ gte: '' }` deletes everything.
-   * @throws LsmError `LSM_INVALID_ARGUMENT` if no bound is given
+   * @throws LsmError `LSM_INVALID_ARGUMENT` if no bound is given, or with a `limit`
    */
   deleteRange(range: KeyBounds, options?: WriteOptions): Promise<void> {
-    return this.batch([{ ...range, type: 'deleteRange' }], options);
+    try {
+      this.#assertOpen();
+      checkRange(range, DELETED_RANGE);
+      // A spread omits inherited bounds.
+      const { gte, gt, lte, lt, prefix } = range;
+      return this.batch([{ ...range, gte, gt, lte, lt, prefix, type: 'deleteRange' }], options);
+    } catch (error) {
+      return Promise.reject(error);
+    }
   }
 
   /**
@@ -239,6 +282,7 @@ export abstract class KeyedStore {
   batch(operations: readonly BatchOperation[], options?: WriteOptions): Promise<void> {
     try {
       this.#assertOpen();
+      if (options !== undefined) checkBatchOptions(options, operations);
       return this.#database.writeBatch(operations, options, this.#scope);
     } catch (error) {
       return Promise.reject(error);
@@ -263,6 +307,8 @@ export abstract class KeyedStore {
   async ingest(paths: readonly string[], options: IngestOptions = {}): Promise<IngestReport> {
     this.#assertOpen();
     assertObject(options, 'options');
+    if (options.replace !== undefined) for (const range of [options.replace].flat()) checkRange(range, REPLACED_RANGE);
+    checkOptions(options, INGEST);
     return this.#database.ingest(paths, options, this.#scope);
   }
 
@@ -274,7 +320,7 @@ export abstract class KeyedStore {
    */
   async exportTables(dir: string, options: ExportOptions = {}): Promise<ExportReport> {
     this.#assertOpen();
-    assertObject(options, 'options');
+    checkRange(options, EXPORT);
     const { keys } = this.#scope;
     return this.#database.exportTables(dir, keys.toStoredRange(rangeOf(options)), keys, options);
   }
@@ -285,7 +331,8 @@ export abstract class KeyedStore {
    */
   approximateSize(range: KeyBounds = {}, options: { readonly uncompressed?: boolean } = {}): number {
     this.#assertOpen();
-    assertObject(range, 'range');
+    checkRange(range, SIZE_RANGE);
+    checkOptions(options, SIZE, range);
     return this.#database.approximateSize(
       this.#scope.keys.toStoredRange(rangeOf(range)),
       options?.uncompressed === true,
@@ -300,6 +347,19 @@ export abstract class KeyedStore {
   damage(): DamagedTable[] {
     this.#assertOpen();
     return damageIn(this.#database.engine.background.damage.report, this.#scope.keys);
+  }
+
+  /** Checks the options of a point read, and returns the sequence number of its snapshot. */
+  #seqOf(options: ReadOptions | undefined): number | undefined {
+    if (options === undefined) return undefined;
+    checkReadOptions(options);
+    return this.#reader.seqOf(options?.snapshot);
+  }
+
+  #checkScan(options: KeyBounds, extra: unknown): void {
+    this.#assertOpen();
+    checkRange(options, SCAN);
+    checkOptions(extra, AFTER_RANGE, options);
   }
 
   /** Checks that the store is open, and encodes the key of a read. */

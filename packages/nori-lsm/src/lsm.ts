@@ -1,6 +1,8 @@
 import { copyOf } from './base/bytes.js';
+import { COMPACT, COMPACTION_FILTER, KEYSPACE, OPEN, OPEN_KEYSPACE, SCRUB, WRITE_BATCH } from './base/call-shapes.js';
 import { assertObject, LsmError, toLsmError } from './base/errors.js';
 import { LEVELS } from './base/limits.js';
+import { checkOptions } from './base/option-check.js';
 import type {
   CompactOptions,
   CompactReport,
@@ -48,6 +50,16 @@ export class Lsm extends KeyedStore {
    *   `LSM_IO_FAILED`, `LSM_CHANGED` (with `readOnly`: the writer changed the files during every attempt; retry)
    */
   static async open(options: LsmOptions): Promise<Lsm> {
+    if (typeof options === 'object') checkOptions(options, OPEN);
+    return Lsm.openChecked(options);
+  }
+
+  /**
+   * As {@link open}, for a caller that has further options and has checked the names itself.
+   * @internal
+   */
+  static async openChecked(options: LsmOptions): Promise<Lsm> {
+    if (options?.compactionFilter) checkOptions(options.compactionFilter, COMPACTION_FILTER);
     return new Lsm(await openDatabase(options, defaultExecutor));
   }
 
@@ -74,6 +86,7 @@ export class Lsm extends KeyedStore {
    *   for an invalid name, or a database created before keyspaces existed; `LSM_INVALID_OPTIONS`
    */
   openKeyspace(name: string, options: KeyspaceOptions = {}): Promise<Keyspace> {
+    checkOptions(options, OPEN_KEYSPACE);
     return this.#serialized(() => this.#openKeyspace(checkKeyspaceName(name), options));
   }
 
@@ -81,7 +94,9 @@ export class Lsm extends KeyedStore {
    * Returns an existing keyspace.
    * @throws LsmError `LSM_UNKNOWN_KEYSPACE`
    */
-  keyspace(name: string): Keyspace {
+  keyspace(name: string): Keyspace;
+  keyspace(name: string, extra?: unknown): Keyspace {
+    checkOptions(extra, KEYSPACE);
     this.#database.assertOpen();
     return new Keyspace(this.#database, this.#database.keyspaces.find(name));
   }
@@ -113,7 +128,9 @@ export class Lsm extends KeyedStore {
    * @throws LsmError `LSM_BUSY` during an ingestion; `LSM_INVALID_ARGUMENT` if the database has a WAL; `LSM_CLOSED`,
    *   `LSM_READ_ONLY`, `LSM_BATCH_TOO_LARGE`
    */
-  apply(batch: WriteBatch): void {
+  apply(batch: WriteBatch): void;
+  apply(batch: WriteBatch, extra?: unknown): void {
+    if (extra !== undefined) checkOptions(extra, WRITE_BATCH);
     this.#database.apply(storedBatch(batch, this.#database.keyspaces.default.keys));
   }
 
@@ -222,6 +239,7 @@ export class Lsm extends KeyedStore {
   compact(options: CompactOptions): Promise<CompactReport>;
   async compact(options?: CompactOptions): Promise<unknown> {
     if (options !== undefined) assertObject(options, 'options');
+    checkOptions(options, COMPACT);
     const report = await this.#database.compact(options ?? {});
     return options && report;
   }
@@ -271,6 +289,7 @@ export class Lsm extends KeyedStore {
   async scrub(options: ScrubOptions = {}): Promise<void> {
     this.#database.assertOpen();
     assertObject(options, 'options');
+    checkOptions(options, SCRUB);
     await scrubTree(this.#database.engine.background, options);
     await this.#database.engine.keyDirectories.verify();
   }

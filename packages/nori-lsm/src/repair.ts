@@ -5,7 +5,9 @@
 
 import { resolve } from 'node:path';
 import type { EncryptionKeys, FileSystem } from 'nori-io';
+import type { CallShape } from './base/call-shapes.js';
 import { LsmError, toLsmError } from './base/errors.js';
+import { checkOptions } from './base/option-check.js';
 import { fileSystemOf, isRealFileSystem } from './fs/encryption.js';
 import { rejectForeignStore } from './manifest/directory.js';
 import { requireDatabaseKeys } from './manifest/directory-keys.js';
@@ -41,6 +43,11 @@ export interface RepairOptions {
   readonly onProgress?: (progress: RepairProgress) => void;
 }
 
+const REPAIR: CallShape<keyof RepairOptions> = {
+  title: 'repair',
+  names: { dir: true, fs: true, encryptionKeys: true, onProgress: true },
+};
+
 /**
  * Makes a corrupt database openable and keeps everything that is still readable. An intact database is not changed.
  * Files that are replaced or cannot be salvaged are moved to `lost/`. Lost entries may expose older values or deleted
@@ -49,6 +56,7 @@ export interface RepairOptions {
  *   nothing was changed. `LSM_NO_SPACE`, `LSM_IO_FAILED`: fix the disk and run the repair again.
  */
 export const repair = async (options: RepairOptions): Promise<RepairReport> => {
+  checkOptions(options, REPAIR);
   const { onProgress } = options;
   const fs = fileSystemOf(options);
   if (typeof options.dir !== 'string' || options.dir === '') {

@@ -42,12 +42,12 @@ export const boundOf = (bound: Bytes): Uint8Array => checkBytes(toBytes(bound), 
 
 /** Copies the options and their bounds, for a scan that reads them after the call has returned. */
 export const withOwnBounds = <T extends KeyBounds>(options: T): T => {
-  if (typeof options !== 'object' || options === null) return options;
   const own: { -readonly [Name in keyof T]: T[Name] } = { ...options };
   for (const name of ['gte', 'gt', 'lte', 'lt', 'prefix'] as const) {
-    const bound = own[name];
+    const bound = options[name];
+    if (bound === undefined) continue;
     // Invalid and detached bounds are rejected later, when the scan starts.
-    if (isBytes(bound) && bound.length > 0) own[name] = copyOf(bound) as T[typeof name];
+    own[name] = isBytes(bound) && bound.length > 0 ? (copyOf(bound) as T[typeof name]) : bound;
   }
   return own;
 };

@@ -1,7 +1,10 @@
 // The fast path for batches without hooks, listeners, sublevels or per-operation encodings. abstract-level would clone
 // each operation twice to support those.
+
+import { checkKeyOperation } from '../base/option-check.js';
 import type { BatchOperation } from '../base/types.js';
 import { keyOf, type Stored } from './encoding.js';
+import { LEVEL_WRITE } from './level-shapes.js';
 
 /** The part of an abstract-level encoding that is used here. */
 interface Encoder {
@@ -30,6 +33,7 @@ export const plainBatch = (
   const batch: BatchOperation[] = [];
   for (const given of operations) {
     if (typeof given !== 'object' || given === null || !arePlainOptions(given)) return undefined;
+    checkKeyOperation(given, LEVEL_WRITE);
     const { type, key, value, ttlMs } = given as GivenOperation;
     if (key === null || key === undefined) return undefined;
     if (type === 'put' && value !== null && value !== undefined) {

@@ -1,7 +1,7 @@
 // Scans: iterators over a cursor. The asynchronous one yields to the event loop between time slices and
 // during asynchronous disk reads.
 import type { Clock } from 'nori-io';
-import { assertObject, closedError, LsmError } from '../base/errors.js';
+import { closedError, LsmError } from '../base/errors.js';
 import { TimeSlice } from '../base/time-slice.js';
 import type { CursorOptions, MergedCursor, ScanOptions } from '../base/types.js';
 import type { DbCursor } from './db-cursor.js';
@@ -76,7 +76,6 @@ const assertOpen = (cursor: ScanCursor): void => {
 };
 
 const limitOf = (options: ScanOptions): number => {
-  assertObject(options, 'options');
   const { limit } = options;
   if (limit === undefined || limit === -1) return Infinity;
   if (Number.isInteger(limit) && limit >= 0) return limit;

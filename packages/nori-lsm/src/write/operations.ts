@@ -1,5 +1,6 @@
 // Validates and encodes the arguments of `put`, `delete` and `batch`.
 import { checkBytes, toBytes, valueToBytes } from '../base/bytes.js';
+import { DELETED_RANGE } from '../base/call-shapes.js';
 import { assertObject, invalid } from '../base/errors.js';
 import type { KeyCodec } from '../base/key-codec.js';
 import { rangeOf } from '../base/key-range.js';
@@ -11,6 +12,7 @@ import {
   KIND_RANGE_TOMBSTONE,
   KIND_TOMBSTONE,
 } from '../base/limits.js';
+import { checkKeyOperation, checkRange } from '../base/option-check.js';
 import type { BatchOperation, Bytes, KeyBounds, KeyspaceSettings } from '../base/types.js';
 import type { KeyspaceState } from '../manifest/keyspace-registry.js';
 import { type Condition, conditionOf } from './conditions.js';
@@ -52,9 +54,12 @@ export const addOperations = (
     assertObject(operation, 'An operation');
     const { keyspace } = operation;
     const { keys, settings } = context.scopeOf(keyspace);
-    if (operation.type === 'deleteRange') refuseConditions(operation, 'A range delete');
-    if (operation.type === 'deleteRange') addRangeDelete(operation, keys, target);
-    else {
+    if (operation.type === 'deleteRange') {
+      refuseConditions(operation, 'A range delete');
+      checkRange(operation, DELETED_RANGE);
+      addRangeDelete(operation, keys, target);
+    } else {
+      checkKeyOperation(operation);
       const key = keys.toStored(checkedKey(operation.key));
       addKeyOperation(operation, key, target, (ttlMs) => context.expiryOf(ttlMs, settings));
       const condition = conditionIn(key, operation, keys);

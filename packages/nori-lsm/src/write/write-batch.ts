@@ -1,6 +1,8 @@
 import { checkBytes } from '../base/bytes.js';
+import { WRITE_BATCH, WRITE_BATCH_RANGE } from '../base/call-shapes.js';
 import { LsmError } from '../base/errors.js';
 import { checkEntrySize, clampRange, KIND_PUT, KIND_RANGE_TOMBSTONE, KIND_TOMBSTONE } from '../base/limits.js';
+import { checkOptions } from '../base/option-check.js';
 
 const NO_VALUE = new Uint8Array(0);
 /** Strings, which other methods accept, would be stored as zeros. */
@@ -39,7 +41,9 @@ export class WriteBatch {
    * Adds a put. `expiresAtMs` is absolute (0: never).
    * @throws LsmError `LSM_KEY_TOO_LARGE`, `LSM_VALUE_TOO_LARGE`, `LSM_INVALID_ARGUMENT`
    */
-  put(key: Uint8Array, value: Uint8Array, expiresAtMs = 0): this {
+  put(key: Uint8Array, value: Uint8Array, expiresAtMs?: number): this;
+  put(key: Uint8Array, value: Uint8Array, expiresAtMs = 0, extra?: unknown): this {
+    if (extra !== undefined) checkOptions(extra, WRITE_BATCH);
     checkBytes(key, 'A key of a WriteBatch', BYTES);
     checkBytes(value, 'A value of a WriteBatch', BYTES);
     checkEntrySize(key.length, value.length);
@@ -54,7 +58,9 @@ export class WriteBatch {
   }
 
   /** Adds a delete of `key`, which need not exist. */
-  delete(key: Uint8Array): this {
+  delete(key: Uint8Array): this;
+  delete(key: Uint8Array, extra?: unknown): this {
+    if (extra !== undefined) checkOptions(extra, WRITE_BATCH);
     checkBytes(key, 'A key of a WriteBatch', BYTES);
     checkEntrySize(key.length, 0);
     this.#push(key, NO_VALUE, KIND_TOMBSTONE, 0);
@@ -62,7 +68,9 @@ export class WriteBatch {
   }
 
   /** Adds a delete of [`start`, `end`). An empty `end` means no upper bound. An empty range adds nothing. */
-  deleteRange(start: Uint8Array, end: Uint8Array): this {
+  deleteRange(start: Uint8Array, end: Uint8Array): this;
+  deleteRange(start: Uint8Array, end: Uint8Array, extra?: unknown): this {
+    checkOptions(extra, WRITE_BATCH_RANGE);
     checkBytes(start, 'The start of a range', BYTES);
     checkBytes(end, 'The end of a range', BYTES);
     const fitting = clampRange(start, end);

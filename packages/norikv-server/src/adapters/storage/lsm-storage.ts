@@ -448,10 +448,10 @@ export class LsmStorage implements Storage {
     return this.#lsm.flush();
   }
 
-  async compact(options: StorageCompaction): Promise<StorageCompacted> {
+  async compact({ expiredByMs, ...options }: StorageCompaction): Promise<StorageCompacted> {
     try {
       const { isHeld } = await this.#lsm.compact(options);
-      return { isHeld, hasExpired: this.#lsm.expiringRanges(0, options.expiredByMs).length > 0 };
+      return { isHeld, hasExpired: this.#lsm.expiringRanges(0, expiredByMs).length > 0 };
     } catch (error) {
       const isFull = error instanceof LsmError && error.code === 'LSM_NO_SPACE';
       throw isFull ? new NodeError('RESOURCE_EXHAUSTED', error.message, { cause: error }) : readFailure(error);

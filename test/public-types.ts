@@ -1,5 +1,6 @@
-// Assertions about the types that users of the Node.js and web clients see. This file is never run: tsconfig.json
+// Assertions about the types that users of the clients and nori-lsm see. This file is never run: tsconfig.json
 // includes it, so `npm run check` fails if one is false. Test files are not type-checked, and cannot assert types.
+import type { Lsm } from 'nori-lsm';
 import {
   DELETE,
   type GetResult,
@@ -115,3 +116,11 @@ await usersIn(snapshot);
 await db.transact(usersIn);
 typeOf((await db.get('key'))!.value).is<Uint8Array<ArrayBuffer>>();
 typeOf((await snapshot.page()).entries[0]!.key).is<Uint8Array<ArrayBuffer>>();
+
+// nori-lsm decodes as the client does.
+declare const lsm: Lsm;
+typeOf(lsm.scan({ as: 'text' })).is<AsyncIterableIterator<[string, string]>>();
+typeOf(lsm.scanSync<number>({ as: 'json' })).is<IterableIterator<[string, number]>>();
+typeOf(lsm.keys({ as: 'text' })).is<AsyncIterableIterator<string>>();
+typeOf({} as ReturnType<typeof lsm.scan>).is<AsyncIterableIterator<[Uint8Array, Uint8Array]>>();
+typeOf(await lsm.getJson<number>('key')).is<number | undefined>();

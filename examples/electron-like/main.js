@@ -14,7 +14,7 @@ async function start() {
   mkdirSync(folder, { recursive: true });
   db = await Lsm.open({ dir: join(folder, 'store') });
 
-  const starts = 1 + Number(textOf(await db.get('starts')) ?? 0);
+  const starts = 1 + Number((await db.getString('starts')) ?? 0);
   await db.put('starts', String(starts));
   console.log(`started ${starts} times`);
 
@@ -41,7 +41,3 @@ start().catch((error) => {
   console.error(error);
   process.exit(1);
 });
-
-function textOf(bytes) {
-  return bytes && new TextDecoder().decode(bytes);
-}

@@ -12,7 +12,6 @@ import { Lsm } from 'nori-lsm';
 
 const key = (place, number) => `${place}:${String(number).padStart(16, '0')}`;
 const encode = (value) => JSON.stringify(value);
-const decode = (bytes) => JSON.parse(new TextDecoder().decode(bytes));
 
 export class JobQueue {
   #db;
@@ -27,11 +26,11 @@ export class JobQueue {
 
   static async open(dir) {
     const db = await Lsm.open({ dir });
-    const last = await db.get('last');
-    const queue = new JobQueue(db, last === undefined ? 0 : decode(last));
+    const last = await db.getJson('last');
+    const queue = new JobQueue(db, last ?? 0);
     // Only one process can open the database, so the holders of these leases are gone.
     const leased = [];
-    for await (const [, value] of db.scan({ prefix: 'leased:' })) leased.push(decode(value).number);
+    for await (const [, job] of db.scan({ prefix: 'leased:', as: 'json' })) leased.push(job.number);
     await queue.#requeue(leased);
     return queue;
   }
@@ -76,8 +75,8 @@ export class JobQueue {
   /** Completes a job. Returns false if its lease expired and the job was requeued or redelivered. */
   ack(job) {
     return this.#serialize(async () => {
-      const leased = await this.#db.get(key('leased', job.number));
-      if (leased === undefined || decode(leased).attempts !== job.attempts) return false;
+      const leased = await this.#db.getJson(key('leased', job.number));
+      if (leased === undefined || leased.attempts !== job.attempts) return false;
       await this.#db.delete(key('leased', job.number));
       this.#leases.delete(job.number);
       return true;
@@ -91,9 +90,9 @@ export class JobQueue {
 
   /** The oldest waiting job: a requeued one, or else the first from the front. */
   async #oldest() {
-    if (this.#requeued.size > 0) return decode(await this.#db.get(key('ready', Math.min(...this.#requeued))));
-    for await (const [, value] of this.#db.scan({ gte: key('ready', this.#front), prefix: 'ready:', limit: 1 }))
-      return decode(value);
+    if (this.#requeued.size > 0) return this.#db.getJson(key('ready', Math.min(...this.#requeued)));
+    const range = { gte: key('ready', this.#front), prefix: 'ready:', limit: 1, as: 'json' };
+    for await (const [, job] of this.#db.scan(range)) return job;
   }
 
   /** Requeues leased jobs at their original positions. */
@@ -101,7 +100,7 @@ export class JobQueue {
     if (numbers.length === 0) return;
     const operations = [];
     for (const number of numbers) {
-      const { until, ...job } = decode(await this.#db.get(key('leased', number)));
+      const { until, ...job } = await this.#db.getJson(key('leased', number));
       operations.push({ type: 'delete', key: key('leased', number) });
       operations.push({ type: 'put', key: key('ready', number), value: encode(job) });
     }

@@ -27,7 +27,7 @@ export const sessionStore = (Base) =>
     }
 
     get(id, done) {
-      withCallback(done, async () => parse(this.#db.getSync(PREFIX + id)));
+      withCallback(done, () => this.#db.getJson(PREFIX + id));
     }
 
     set(id, session, done) {
@@ -38,7 +38,7 @@ export const sessionStore = (Base) =>
     touch(id, session, done) {
       withCallback(done, () =>
         this.#serialize(id, async () => {
-          const stored = parse(this.#db.getSync(PREFIX + id));
+          const stored = await this.#db.getJson(PREFIX + id);
           if (stored !== undefined) await this.#put(id, { ...stored, cookie: session.cookie });
         }),
       );
@@ -51,7 +51,7 @@ export const sessionStore = (Base) =>
     all(done) {
       withCallback(done, async () => {
         const sessions = [];
-        for await (const [, value] of this.#db.scan({ prefix: PREFIX })) sessions.push(parse(value));
+        for await (const [, session] of this.#db.scan({ prefix: PREFIX, as: 'json' })) sessions.push(session);
         return sessions;
       });
     }
@@ -67,7 +67,7 @@ export const sessionStore = (Base) =>
     #put(id, session) {
       const ttlMs = session.cookie?.maxAge ?? this.#ttlMs;
       // Delete a session that has already expired.
-      return ttlMs > 0 ? this.#db.put(PREFIX + id, JSON.stringify(session), { ttlMs }) : this.#db.delete(PREFIX + id);
+      return ttlMs > 0 ? this.#db.putJson(PREFIX + id, session, { ttlMs }) : this.#db.delete(PREFIX + id);
     }
 
     /** Without this, a `touch` that has read the session could write it back after a `destroy`. */
@@ -85,8 +85,6 @@ export const sessionStore = (Base) =>
 
 /** The store for use without a framework. */
 export const SessionStore = sessionStore(EventEmitter);
-
-const parse = (bytes) => (bytes === undefined ? undefined : JSON.parse(new TextDecoder().decode(bytes)));
 
 /** Adapts an async function to the frameworks' callback style. */
 const withCallback = (done = () => {}, work) => {

@@ -23,6 +23,7 @@ export type {
   TaskResult,
 } from './base/task.js';
 export type {
+  As,
   BatchOperation,
   Bytes,
   CompactOptions,
@@ -33,6 +34,7 @@ export type {
   CursorOptions,
   DamagedRange,
   DamagedTable,
+  Decoded,
   DiskReadMode,
   Durability,
   ExpiringTable,
@@ -40,6 +42,7 @@ export type {
   ExportedTable,
   ExportOptions,
   ExportReport,
+  Format,
   FoundEntry,
   IngestOptions,
   IngestReport,

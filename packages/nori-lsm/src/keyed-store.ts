@@ -15,18 +15,22 @@ import {
   SIZE_RANGE,
 } from './base/call-shapes.js';
 import { assertObject, invalid } from './base/errors.js';
+import { decodeValue, encodeJson } from './base/formats.js';
 import { rangeOf, withOwnBounds } from './base/key-range.js';
 import { KIND_PUT, KIND_TOMBSTONE } from './base/limits.js';
 import { checkOptions, checkRange, checkReadOptions, checkWriteOptions, hasKnownNames } from './base/option-check.js';
 import type {
+  As,
   BatchOperation,
   Bytes,
   ConditionalWriteOptions,
   Cursor,
   CursorOptions,
   DamagedTable,
+  Decoded,
   ExportOptions,
   ExportReport,
+  Format,
   FoundEntry,
   IngestOptions,
   IngestReport,
@@ -48,7 +52,7 @@ import { getMany } from './read/get-many.js';
 import type { DbMergedCursor } from './read/merged/merged-cursor.js';
 import { prefixRanges } from './read/merged/prefix-range.js';
 import type { Reader, VisibleEntry } from './read/reader.js';
-import { entryOf, keyOf, scanCursor, scanCursorSync } from './read/scan.js';
+import { type AnyScanOptions, entryReader, keyReader, scanCursor, scanCursorSync } from './read/scan.js';
 import { checkedKey, checkedValue, NO_VALUE, refuseConditions } from './write/operations.js';
 
 const foundEntry = (found: VisibleEntry | undefined): FoundEntry | undefined =>
@@ -99,6 +103,24 @@ export abstract class KeyedStore {
   async get(key: Bytes, options?: ReadOptions): Promise<Uint8Array | undefined> {
     const found = this.#reader.read(this.#storedKey(key), this.#seqOf(options));
     return found instanceof Promise ? found.then((entry) => entry?.value) : found?.value;
+  }
+
+  /**
+   * Reads a value as text, or undefined if the key is absent.
+   * @throws LsmError `LSM_INVALID_ARGUMENT` if the value is not valid UTF-8
+   */
+  async getString(key: Bytes, options?: ReadOptions): Promise<string | undefined> {
+    const value = await this.get(key, options);
+    return value && (decodeValue(key, value, 'text') as string);
+  }
+
+  /**
+   * Reads a value as JSON, or undefined if the key is absent. An integer whose digits a number would lose is a bigint.
+   * @throws LsmError `LSM_INVALID_ARGUMENT` if the value is not valid JSON
+   */
+  async getJson<T = unknown>(key: Bytes, options?: ReadOptions): Promise<T | undefined> {
+    const value = await this.get(key, options);
+    return value && (decodeValue(key, value, 'json') as T);
   }
 
   /** As {@link get}, but synchronous. A block cache miss reads from disk on the calling thread. */
@@ -196,30 +218,63 @@ export abstract class KeyedStore {
    * @throws LsmError during the iteration: `LSM_CORRUPT_TABLE`; `LSM_CLOSED` if the database closes
    */
   scan(options?: ScanOptions): AsyncIterableIterator<[key: Uint8Array, value: Uint8Array]>;
-  scan(options: ScanOptions = {}, extra?: unknown): AsyncIterableIterator<[key: Uint8Array, value: Uint8Array]> {
+  /**
+   * With `as`, keys are strings, and values are strings or parsed JSON. An empty value is null as JSON. A binary key or
+   * an invalid value is `LSM_INVALID_ARGUMENT`.
+   */
+  scan<T = unknown, F extends Format = 'json'>(
+    options: As<ScanOptions, F>,
+  ): AsyncIterableIterator<[key: string, value: Decoded<F, T>]>;
+  // Repeated, here and below, because `ReturnType` and `Parameters` see the last overload.
+  scan(options?: ScanOptions): AsyncIterableIterator<[key: Uint8Array, value: Uint8Array]>;
+  scan(options: AnyScanOptions = {}, extra?: unknown): AsyncIterableIterator<unknown> {
     this.#checkScan(options, extra);
-    return scanCursor((how) => this.openCursor(how), entryOf, this.#database.clock, withOwnBounds(options));
+    return scanCursor(
+      (how) => this.openCursor(how),
+      entryReader(options),
+      this.#database.clock,
+      withOwnBounds(options),
+    );
   }
 
   /** As {@link scan}, but synchronous. */
   scanSync(options?: ScanOptions): IterableIterator<[key: Uint8Array, value: Uint8Array]>;
-  scanSync(options: ScanOptions = {}, extra?: unknown): IterableIterator<[key: Uint8Array, value: Uint8Array]> {
+  /**
+   * With `as`, keys are strings, and values are strings or parsed JSON. An empty value is null as JSON. A binary key or
+   * an invalid value is `LSM_INVALID_ARGUMENT`.
+   */
+  scanSync<T = unknown, F extends Format = 'json'>(
+    options: As<ScanOptions, F>,
+  ): IterableIterator<[key: string, value: Decoded<F, T>]>;
+  scanSync(options?: ScanOptions): IterableIterator<[key: Uint8Array, value: Uint8Array]>;
+  scanSync(options: AnyScanOptions = {}, extra?: unknown): IterableIterator<unknown> {
     this.#checkScan(options, extra);
-    return scanCursorSync((how) => this.openCursor(how), entryOf, withOwnBounds(options));
+    return scanCursorSync((how) => this.openCursor(how), entryReader(options), withOwnBounds(options));
   }
 
   /** As {@link scan}, but yields only the keys. It reads no values from tables that have a scan index. */
   keys(options?: ScanOptions): AsyncIterableIterator<Uint8Array>;
-  keys(options: ScanOptions = {}, extra?: unknown): AsyncIterableIterator<Uint8Array> {
+  /** With `as`, the keys are strings. A binary key is `LSM_INVALID_ARGUMENT`. */
+  keys(options: As<ScanOptions>): AsyncIterableIterator<string>;
+  keys(options?: ScanOptions): AsyncIterableIterator<Uint8Array>;
+  keys(options: AnyScanOptions = {}, extra?: unknown): AsyncIterableIterator<unknown> {
     this.#checkScan(options, extra);
-    return scanCursor((how) => this.openKeyCursor(how), keyOf, this.#database.clock, withOwnBounds(options));
+    return scanCursor(
+      (how) => this.openKeyCursor(how),
+      keyReader(options),
+      this.#database.clock,
+      withOwnBounds(options),
+    );
   }
 
   /** As {@link keys}, but synchronous. */
   keysSync(options?: ScanOptions): IterableIterator<Uint8Array>;
-  keysSync(options: ScanOptions = {}, extra?: unknown): IterableIterator<Uint8Array> {
+  /** With `as`, the keys are strings. A binary key is `LSM_INVALID_ARGUMENT`. */
+  keysSync(options: As<ScanOptions>): IterableIterator<string>;
+  keysSync(options?: ScanOptions): IterableIterator<Uint8Array>;
+  keysSync(options: AnyScanOptions = {}, extra?: unknown): IterableIterator<unknown> {
     this.#checkScan(options, extra);
-    return scanCursorSync((how) => this.openKeyCursor(how), keyOf, withOwnBounds(options));
+    return scanCursorSync((how) => this.openKeyCursor(how), keyReader(options), withOwnBounds(options));
   }
 
   /** Opens a snapshot of all keyspaces, which the caller must close. Pass it to any read as `{ snapshot }`. */
@@ -240,6 +295,19 @@ export abstract class KeyedStore {
       const stored = this.#scope.keys.toStored(checkedKey(key));
       if (options !== undefined) checkWriteOptions(options, PUT);
       return this.#database.write(KIND_PUT, stored, checkedValue(value), options, this.#scope);
+    } catch (error) {
+      return Promise.reject(error);
+    }
+  }
+
+  /**
+   * As {@link put}, with the value as JSON. A bigint is written as its digits.
+   * @throws LsmError `LSM_INVALID_ARGUMENT` if JSON would lose a part of the value, such as a Map, a Promise or NaN
+   */
+  putJson(key: Bytes, value: unknown, options?: ConditionalWriteOptions): Promise<void> {
+    try {
+      const bytes = checkedKey(key);
+      return this.put(bytes, encodeJson(bytes, value), options);
     } catch (error) {
       return Promise.reject(error);
     }

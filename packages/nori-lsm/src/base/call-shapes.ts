@@ -136,7 +136,7 @@ export const WRITE_BATCH_RANGE: CallShape = { ...WRITE_BATCH, refused: ['limit',
 /** A scan also passes the options of its cursor on. */
 export const SCAN: CallShape<keyof ScanOptions | 'expiringTablesOnly'> = {
   title: 'scan',
-  names: { ...ITERATION, limit: true, expiringTablesOnly: true },
+  names: { ...ITERATION, limit: true, as: true, expiringTablesOnly: true },
   refused: ['bound'],
 };
 

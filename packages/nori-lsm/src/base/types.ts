@@ -302,7 +302,18 @@ export interface CursorOptions extends RangeOptions {
 /** Options of {@link Lsm.scan}. `limit` is the maximum number of entries; -1, the default, means all. */
 export interface ScanOptions extends RangeOptions {
   readonly limit?: number | undefined;
+  /** Default `bytes`. For strings and JSON, see {@link As}. */
+  readonly as?: 'bytes' | undefined;
 }
+
+/** How the option `as` decodes values. Keys become strings. */
+export type Format = 'json' | 'text';
+
+/** The same options, with `as: 'json'` or `as: 'text'`. */
+export type As<Options, F = Format> = Omit<Options, 'as'> & { readonly as: F };
+
+/** A value in a format. Nothing verifies that JSON has the type `T`. */
+export type Decoded<F extends Format, T> = F extends 'text' ? string : T;
 
 /**
  * An iterator over a key range, as of the time it was opened. It starts on the first entry in its direction, unless

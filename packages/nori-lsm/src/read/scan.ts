@@ -2,8 +2,9 @@
 // during asynchronous disk reads.
 import type { Clock } from 'nori-io';
 import { closedError, LsmError } from '../base/errors.js';
+import { decodeEntry, decodeKey, toFormat } from '../base/formats.js';
 import { TimeSlice } from '../base/time-slice.js';
-import type { CursorOptions, MergedCursor, ScanOptions } from '../base/types.js';
+import type { As, CursorOptions, MergedCursor, ScanOptions } from '../base/types.js';
 import type { DbCursor } from './db-cursor.js';
 
 /** Entries examined between two checks of the time slice, which bounds the time spent skipping deleted entries. */
@@ -11,15 +12,30 @@ export const STEPS_MAX = 64;
 
 type ScanCursor = DbCursor | MergedCursor;
 
-export const entryOf = (cursor: DbCursor): [key: Uint8Array, value: Uint8Array] => [cursor.key, cursor.value];
+export type AnyScanOptions = ScanOptions | As<ScanOptions>;
 
-export const keyOf = (cursor: ScanCursor): Uint8Array => cursor.key;
+const entryOf = (cursor: DbCursor): [key: Uint8Array, value: Uint8Array] => [cursor.key, cursor.value];
+const textEntryOf = (cursor: DbCursor): unknown => decodeEntry(cursor.key, cursor.value, 'text');
+const jsonEntryOf = (cursor: DbCursor): unknown => decodeEntry(cursor.key, cursor.value, 'json');
+
+const keyOf = (cursor: ScanCursor): Uint8Array => cursor.key;
+const textKeyOf = (cursor: ScanCursor): string => decodeKey(cursor.key);
+
+/** Returns the function that reads a cursor's entry in the scan's format. */
+export const entryReader = ({ as }: AnyScanOptions): ((cursor: DbCursor) => unknown) => {
+  const format = toFormat(as);
+  return format === undefined ? entryOf : format === 'text' ? textEntryOf : jsonEntryOf;
+};
+
+/** As {@link entryReader}, for the key alone. */
+export const keyReader = ({ as }: AnyScanOptions): ((cursor: ScanCursor) => unknown) =>
+  toFormat(as) === undefined ? keyOf : textKeyOf;
 
 /** See `Lsm.scanSync`. */
 export function* scanCursorSync<C extends ScanCursor, T>(
   open: (options: CursorOptions) => C,
   itemOf: (cursor: C) => T,
-  options: ScanOptions,
+  options: AnyScanOptions,
 ): Generator<T, void, undefined> {
   let left = limitOf(options);
   if (left === 0) return;
@@ -42,7 +58,7 @@ export async function* scanCursor<C extends ScanCursor, T>(
   open: (options: CursorOptions) => C,
   itemOf: (cursor: C) => T,
   clock: Clock,
-  options: ScanOptions,
+  options: AnyScanOptions,
 ): AsyncGenerator<T, void, undefined> {
   let left = limitOf(options);
   if (left === 0) return;
@@ -75,7 +91,7 @@ const assertOpen = (cursor: ScanCursor): void => {
   if (!cursor.isOpen) throw closedError();
 };
 
-const limitOf = (options: ScanOptions): number => {
+const limitOf = (options: AnyScanOptions): number => {
   const { limit } = options;
   if (limit === undefined || limit === -1) return Infinity;
   if (Number.isInteger(limit) && limit >= 0) return limit;

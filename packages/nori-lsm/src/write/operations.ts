@@ -180,4 +180,9 @@ export const sinkOf = (batch: WriteBatch): OperationSink => ({
 
 export const checkedKey = (key: Bytes): Uint8Array => checkBytes(toBytes(key), 'A key');
 
-export const checkedValue = (value: Bytes): Uint8Array => checkBytes(valueToBytes(value), 'A value');
+export const checkedValue = (value: Bytes): Uint8Array =>
+  checkBytes(
+    valueToBytes(value),
+    'A value',
+    'a Uint8Array or a string. For other values, use putJson, or JSON.stringify in a batch',
+  );

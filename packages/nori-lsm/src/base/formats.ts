@@ -1,0 +1,67 @@
+// Converts keys and values to and from text and JSON, by the rules of norikv-client.
+import { Buffer, isUtf8 } from 'node:buffer';
+import { invalid, LsmError } from './errors.js';
+import { parseJson, stringifyJson } from './json.js';
+import { quote } from './quote.js';
+import type { Bytes, Format } from './types.js';
+
+const HEX_BYTES_MAX = 50;
+
+let decoder: InstanceType<typeof TextDecoder> | undefined;
+
+/** @throws TypeError unless the bytes are valid UTF-8 */
+const toText = (bytes: Uint8Array): string =>
+  (decoder ??= new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })).decode(bytes);
+
+const shown = (key: Bytes): string => {
+  if (typeof key === 'string') return quote(key);
+  if (isUtf8(key)) return quote(toText(key));
+  return `0x${Buffer.from(key.subarray(0, HEX_BYTES_MAX)).toString('hex')}${key.length > HEX_BYTES_MAX ? '...' : ''}`;
+};
+
+/** Checks the option `as`. Returns undefined for bytes. */
+export const toFormat = (as: unknown): Format | undefined => {
+  if (as === undefined || as === 'bytes') return undefined;
+  if (as === 'json' || as === 'text') return as;
+  throw invalid(`as must be 'json', 'text' or 'bytes', not ${typeof as === 'string' ? quote(as) : typeof as}`);
+};
+
+/** @throws LsmError `LSM_INVALID_ARGUMENT` */
+export const decodeKey = (key: Uint8Array): string => {
+  try {
+    return toText(key);
+  } catch (cause) {
+    const message = `The key ${shown(key)} is not valid UTF-8. Read it as bytes.`;
+    throw new LsmError('LSM_INVALID_ARGUMENT', message, { cause });
+  }
+};
+
+/** Text keeps a byte order mark, and JSON ignores it. @throws LsmError `LSM_INVALID_ARGUMENT` */
+export const decodeValue = (key: Bytes, value: Uint8Array, format: Format): unknown => {
+  let text: string | undefined;
+  try {
+    text = toText(value);
+    return format === 'text' ? text : parseJson(text[0] === '\ufeff' ? text.slice(1) : text);
+  } catch (cause) {
+    const [wanted, instead] = text === undefined ? ['UTF-8', 'bytes'] : ['JSON', 'text or bytes'];
+    const message = `The value is not valid ${wanted} at key ${shown(key)}. Read it as ${instead}.`;
+    throw new LsmError('LSM_INVALID_ARGUMENT', message, { cause });
+  }
+};
+
+/** An empty value is null as JSON, so that a marker among the records does not end their scan. */
+export const decodeEntry = (key: Uint8Array, value: Uint8Array, format: Format): [key: string, value: unknown] => [
+  decodeKey(key),
+  format === 'json' && value.length === 0 ? null : decodeValue(key, value, format),
+];
+
+/** @throws LsmError `LSM_INVALID_ARGUMENT` */
+export const encodeJson = (key: Uint8Array, value: unknown): string => {
+  try {
+    return stringifyJson(value);
+  } catch (cause) {
+    const why = (cause as Error | undefined)?.message ?? String(cause);
+    const message = `The value for key ${shown(key)} has no JSON form (${why}). Nothing was written.`;
+    throw new LsmError('LSM_INVALID_ARGUMENT', message, { cause });
+  }
+};

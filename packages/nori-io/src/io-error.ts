@@ -80,6 +80,7 @@ const CODES: Readonly<Record<string, IoErrorCode>> = {
   EACCES: 'IO_PERMISSION',
   EPERM: 'IO_PERMISSION',
   EROFS: 'IO_PERMISSION',
+  ERR_ACCESS_DENIED: 'IO_PERMISSION',
   EISDIR: 'IO_WRONG_KIND',
   ENOTDIR: 'IO_WRONG_KIND',
   EMFILE: 'IO_TOO_MANY_FILES',
@@ -102,8 +103,11 @@ const REASONS: Readonly<Record<IoErrorCode, string>> = {
   IO_FAILED: 'the system reported an error; check the device and its mount',
 };
 
-/** The `IO_PERMISSION` reason for EROFS. */
-const READ_ONLY = 'the file system is mounted read-only';
+/** More exact reasons for `IO_PERMISSION`, by Node's code. */
+const DENIALS: Readonly<Record<string, string>> = {
+  EROFS: 'the file system is mounted read-only',
+  ERR_ACCESS_DENIED: "Node's permission model forbids it; run without --permission, which is not supported",
+};
 
 const BUSY = 'another program has the file open, such as a virus scanner or a backup tool';
 
@@ -116,8 +120,10 @@ export function busyError(action: string, path: string, cause?: unknown): IoErro
 
 /** Creates an {@link IoError} with the wording that all file systems share. `action` is a verb, such as "open". */
 export function ioError(code: IoErrorCode, action: string, path: string, cause?: unknown): IoError {
-  const reason = (cause as NodeJS.ErrnoException | undefined)?.code === 'EROFS' ? READ_ONLY : REASONS[code];
-  const detail = code === 'IO_FAILED' && types.isNativeError(cause) ? ` (${cause.message})` : '';
+  const nodeCode = (cause as NodeJS.ErrnoException | undefined)?.code ?? '';
+  const reason = DENIALS[nodeCode] ?? REASONS[code];
+  const hasDetail = code === 'IO_FAILED' || nodeCode === 'ERR_ACCESS_DENIED';
+  const detail = hasDetail && types.isNativeError(cause) ? ` (${cause.message})` : '';
   return new IoError(code, `Cannot ${action} ${path}: ${reason}${detail}`, { path, cause });
 }
 

@@ -20,3 +20,11 @@ test('maps a full disk and an exceeded quota to the same code', () => {
   const other = Object.assign(new Error('write'), { code: 'UNKNOWN', errno: -117 });
   expect(fromNodeError(other, 'write', '/a')).toMatchObject({ code: 'IO_FAILED' });
 });
+
+test("names Node's permission model, and not the device", () => {
+  const denied = Object.assign(new Error('fdatasync API is disabled'), { code: 'ERR_ACCESS_DENIED' });
+  const { code, message } = fromNodeError(denied, 'sync', '/a');
+  expect(code).toBe('IO_PERMISSION');
+  expect(message).toMatch(/--permission.*fdatasync/);
+  expect(message).not.toMatch(/device|mount/);
+});

@@ -14,7 +14,7 @@ import {
   SIZE,
   SIZE_RANGE,
 } from './base/call-shapes.js';
-import { assertObject, invalid } from './base/errors.js';
+import { assertObject, invalid, LsmError, replacingRemedy } from './base/errors.js';
 import { decodeValue, encodeJson } from './base/formats.js';
 import { rangeOf, withOwnBounds } from './base/key-range.js';
 import { KIND_PUT, KIND_TOMBSTONE } from './base/limits.js';
@@ -377,7 +377,11 @@ export abstract class KeyedStore {
     assertObject(options, 'options');
     if (options.replace !== undefined) for (const range of [options.replace].flat()) checkRange(range, REPLACED_RANGE);
     checkOptions(options, INGEST);
-    return this.#database.ingest(paths, options, this.#scope);
+    return this.#database.ingest(paths, options, this.#scope).catch((error: unknown) => {
+      if (!(error instanceof LsmError && error.code === 'LSM_CORRUPT_TABLE')) throw error;
+      // The damage is in the input, so repairing the database would not help.
+      throw new LsmError(error.code, replacingRemedy(error, 'Export or copy the table again.'), error);
+    });
   }
 
   /**

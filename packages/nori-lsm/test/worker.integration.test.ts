@@ -244,9 +244,9 @@ test('damage that a worker thread meets is recorded, and its table is rewritten 
   await expect(db.compact()).rejects.toMatchObject({
     code: 'LSM_CORRUPT_TABLE',
     file: path,
-    message: expect.stringMatching(/is damaged: .*\. Restore the table from a backup \(file /),
+    message: expect.stringMatching(/is damaged: .* \(file .*\. Restore the file from a backup/),
     diagnosis: expect.stringMatching(/is damaged: [^.]* \(file /),
-    remedy: 'Restore the table from a backup',
+    remedy: expect.stringContaining('nori-lsm repair'),
   });
   await db.deleteRange(db.damage()[0]!.ranges[0]!);
   await db.compact();

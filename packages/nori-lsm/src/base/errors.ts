@@ -93,10 +93,17 @@ export const withContext = (context: string, thrown: unknown): ErrorText => {
   return { message: `${context}: ${message}`, diagnosis: `${context}: ${diagnosis}`, remedy };
 };
 
+/** The text of `thrown` with another remedy, because the advice of a lower layer knows only one file. */
+export const replacingRemedy = (thrown: unknown, remedy: string): ErrorText => {
+  const { diagnosis } = textOf(thrown);
+  return { message: `${diagnosis.replace(/\.$/, '')}. ${remedy}`, diagnosis, remedy };
+};
+
+const OR_REPAIR = 'or salvage the closed database with `nori-lsm repair DIR` or repair() of nori-lsm/repair.';
 /** The remedy for one damaged or missing file. */
-export const RESTORE_FILE = 'Restore it from a backup.';
-/** The remedy for a WAL that does not match the tables. */
-export const RESTORE_DATABASE = 'Restore the database from a backup.';
+export const RESTORE_FILE = `Restore the file from a backup, ${OR_REPAIR}`;
+/** The remedy for a WAL that is damaged or does not match the tables. */
+export const RESTORE_DATABASE = `Restore all files from a backup, ${OR_REPAIR}`;
 
 /** The error for a table file that was removed or replaced while the database was open. */
 export const missingTableError = (file: string, cause: unknown): LsmError => {
@@ -130,7 +137,10 @@ export const toLsmError = (error: unknown, operation: string): LsmError => {
   if (code.endsWith('_KEY_MISSING')) return new LsmError('LSM_KEY_MISSING', `${inContext.message}.`, details);
   if (code === 'IO_UNSUPPORTED') return new LsmError('LSM_UNSUPPORTED_VERSION', text, details);
   if (code.startsWith('SSTABLE_UNSUPPORTED')) return new LsmError('LSM_UNSUPPORTED_VERSION', text, details);
-  if (code.startsWith('SSTABLE_')) return new LsmError('LSM_CORRUPT_TABLE', inContext, details);
+  // A scan index is a cache, which needs no repair.
+  if (code === 'SSTABLE_INVALID_KEY_FILE') return new LsmError('LSM_CORRUPT_TABLE', inContext, details);
+  if (code.startsWith('SSTABLE_'))
+    return new LsmError('LSM_CORRUPT_TABLE', replacingRemedy(inContext, RESTORE_FILE), details);
   if (code === 'WAL_NO_SPACE' || code === 'IO_NO_SPACE') {
     return new LsmError(
       'LSM_NO_SPACE',
@@ -140,7 +150,7 @@ export const toLsmError = (error: unknown, operation: string): LsmError => {
   }
   // A missing segment, or one with an invalid header, also counts as corruption.
   if (code.startsWith('WAL_CORRUPT') || code === 'WAL_MISSING_SEGMENT' || code === 'WAL_NOT_A_LOG') {
-    return new LsmError('LSM_CORRUPT_LOG', inContext, details);
+    return new LsmError('LSM_CORRUPT_LOG', replacingRemedy(inContext, RESTORE_DATABASE), details);
   }
   if (code === 'WAL_CHANGED') return new LsmError('LSM_CHANGED', `${inContext.message}.`, details);
   if (code.startsWith('WAL_UNSUPPORTED')) return new LsmError('LSM_UNSUPPORTED_VERSION', text, details);

@@ -45,6 +45,16 @@ export const manifestNumber = (name: string): number | undefined =>
 
 const isLockName = (name: string): boolean => name === LOCK_FILE || name.startsWith(`${LOCK_FILE}.`);
 
+const isOurs = (name: string): boolean =>
+  (tableNumber(name) ?? scanIndexNumber(name) ?? keyDirectorySeq(name) ?? manifestNumber(name)) !== undefined ||
+  name === LOST_DIR;
+
+/** Whether the files beside an unrecognizable CURRENT are those of a database. */
+const hasOurLayout = (names: readonly string[]): boolean =>
+  names.some(isOurs) &&
+  (names.includes(LOG_DIR) ||
+    names.every((name) => isOurs(name) || name.startsWith(CURRENT) || isLockName(name) || isIgnorable(name)));
+
 /** The result of {@link inspectDirectory}. */
 export type DirectoryState =
   | { readonly kind: 'missing' }
@@ -74,9 +84,6 @@ export const inspectDirectory = async (fs: FileSystem, dir: string): Promise<Dir
       !isLockName(name) && name !== CURRENT_TMP && name !== manifestName(1) && name !== LOG_DIR && !isIgnorable(name),
   );
   if (others.length === 0) return { kind: 'empty', names };
-  const isOurs = (name: string): boolean =>
-    (tableNumber(name) ?? scanIndexNumber(name) ?? keyDirectorySeq(name) ?? manifestNumber(name)) !== undefined ||
-    name === LOST_DIR;
   if (others.every(isOurs)) {
     const file = `${dir}/${CURRENT}`;
     throw new LsmError(
@@ -162,7 +169,7 @@ const readCurrent = async (fs: FileSystem, dir: string): Promise<{ manifest: num
     new LsmError('LSM_CORRUPT_MANIFEST', withRemedy(`${file} is corrupt.`, RESTORE_FILE), { file, offset: 0 });
   if (version === undefined) {
     await rejectForeignStore(fs, dir);
-    if (!/nori|lsm|MANIFEST/.test(text)) {
+    if (!/nori|lsm|MANIFEST/.test(text) && !hasOurLayout(await fs.readdir(dir))) {
       throw new LsmError(
         'LSM_NOT_A_DATABASE',
         `${dir} is not a nori-lsm database: its CURRENT file has an unknown format.`,

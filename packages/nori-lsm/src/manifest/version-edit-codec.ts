@@ -4,7 +4,7 @@
 import type { Compression } from 'nori-io';
 import { readVarint, VarintCursor, varintSize, writeVarint } from 'nori-io';
 import { compareKeys } from '../base/bytes.js';
-import { LsmError } from '../base/errors.js';
+import { LsmError, RESTORE_FILE, withRemedy } from '../base/errors.js';
 import type { RangeTombstone } from '../base/range-tombstones.js';
 import type { TableMeta } from '../base/table-meta.js';
 import type { KeyspaceSettings } from '../base/types.js';
@@ -285,4 +285,4 @@ const refuseIfRequired = (id: number): void => {
 };
 
 const malformed = (what: string): LsmError =>
-  new LsmError('LSM_CORRUPT_MANIFEST', `The manifest is malformed: ${what}.`);
+  new LsmError('LSM_CORRUPT_MANIFEST', withRemedy(`The manifest is malformed: ${what}.`, RESTORE_FILE));

@@ -1,6 +1,6 @@
 // Version edits, and the state that results from applying them.
 import { checkBytes, copyOf } from '../base/bytes.js';
-import { invalid, LsmError } from '../base/errors.js';
+import { invalid, LsmError, RESTORE_FILE, withRemedy } from '../base/errors.js';
 import { LEVELS } from '../base/limits.js';
 import type { RangeTombstone } from '../base/range-tombstones.js';
 import type { TableMeta } from '../base/table-meta.js';
@@ -141,4 +141,5 @@ export const copiedMarks = (marks: Iterable<readonly [id: number, mark: Uint8Arr
     return [id, copyOf(checkBytes(mark, 'A mark', 'a Uint8Array'))];
   });
 
-const contradiction = (what: string): LsmError => new LsmError('LSM_CORRUPT_MANIFEST', `A manifest record ${what}.`);
+const contradiction = (what: string): LsmError =>
+  new LsmError('LSM_CORRUPT_MANIFEST', withRemedy(`A manifest record ${what}.`, RESTORE_FILE));

@@ -1,4 +1,5 @@
 // Builds the report of a repair.
+import { LsmError } from '../base/errors.js';
 import { type Examination, hasLostEntries } from './examine.js';
 import type { TableFinding } from './examine-tables.js';
 import type { LostFolder } from './lost-folder.js';
@@ -25,7 +26,7 @@ export const buildReport = (
 ): RepairReport => ({
   damaged: lost !== undefined,
   manifest: found.mustRebuild ? 'rebuilt' : found.manifest.isCurrentDamaged ? 'current-mended' : 'kept',
-  problems: found.problems,
+  problems: found.problems.map(withoutRemedy),
   tablesSound: found.tables.filter(({ state }) => state === 'sound').length,
   tables: found.tables.flatMap(repairedTable),
   log: repairedLog(found),
@@ -35,11 +36,14 @@ export const buildReport = (
   notes: notesOf(found),
 });
 
+/** The remedy would advise the repair that has just run. */
+const withoutRemedy = (problem: LsmError): LsmError => new LsmError(problem.code, problem.diagnosis, problem);
+
 const repairedTable = (table: TableFinding): RepairedTable[] => {
   const { file, level, state, problems, entriesKept, entriesLost, blocksLost, lost } = table;
   if (state === 'sound') return [];
   const outcome = state === 'damaged' ? 'rewritten' : state === 'unreadable' ? 'given-up' : 'missing';
-  return [{ file, level, outcome, problems, entriesKept, entriesLost, blocksLost, lost }];
+  return [{ file, level, outcome, problems: problems.map(withoutRemedy), entriesKept, entriesLost, blocksLost, lost }];
 };
 
 const repairedLog = (found: Examination): RepairedLog => {
@@ -48,7 +52,7 @@ const repairedLog = (found: Examination): RepairedLog => {
   const isSalvaged = log.state !== 'none' && (mustRebuild || log.state !== 'sound');
   return {
     outcome: isSalvaged ? 'salvaged' : log.state === 'sound' ? 'kept' : 'none',
-    problems: log.problems,
+    problems: log.problems.map(withoutRemedy),
     operationsKept: whole?.operations ?? log.operations,
     operationsMissing: isSalvaged ? log.missing : 0,
   };

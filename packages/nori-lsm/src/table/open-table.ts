@@ -32,4 +32,7 @@ export const openTable = async (options: SSTableReaderOptions, meta: TableMeta):
 };
 
 export const wrongTableError = (file: string): LsmError =>
-  new LsmError('LSM_CORRUPT_TABLE', `${file} is not the table that the manifest describes.`, { file, offset: 0 });
+  new LsmError('LSM_CORRUPT_TABLE', withRemedy(`${file} is not the table that the manifest describes.`, RESTORE_FILE), {
+    file,
+    offset: 0,
+  });

@@ -123,7 +123,7 @@ export class GroupSnapshots implements StorageSnapshots, Directories {
     } catch (error) {
       await this.remove(dir);
       if (error instanceof IoError && error.code === 'IO_NO_SPACE') throw noSpace('the disk is full');
-      if (error instanceof LsmError) throw new NodeError('CORRUPTION', error.message, { cause: error });
+      if (error instanceof LsmError) throw new NodeError('CORRUPTION', error.diagnosis, { cause: error });
       throw error;
     }
   }

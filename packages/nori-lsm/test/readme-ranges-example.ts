@@ -17,7 +17,7 @@ export async function rangesExample(dir: string): Promise<string[]> {
   const other = await Lsm.open({ dir: `${dir}/b` });
   const paths = tables.map(({ path }) => path);
   await other.ingest(paths, { replace: { prefix: 'user:' } });
-  const found = Array.from(other.scanSync(), ([key]) => new TextDecoder().decode(key));
+  const found = Array.from(other.keysSync({ as: 'text' }));
   await Promise.all([db.close(), other.close()]);
   return found;
 }

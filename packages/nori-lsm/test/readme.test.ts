@@ -8,13 +8,13 @@ import { rangesExample } from './readme-ranges-example.js';
 
 const read = (name: string): Promise<string> => readFile(new URL(name, import.meta.url), 'utf8');
 
-test('the README contains the tested examples', async () => {
+test('the reference contains the tested examples', async () => {
   for (const name of ['conditional-example', 'ranges-example']) {
-    expect(await read('../README.md')).toContain(`\`\`\`ts\n${await read(`./readme-${name}.ts`)}\`\`\``);
+    expect(await read('../REFERENCE.md')).toContain(`\`\`\`ts\n${await read(`./readme-${name}.ts`)}\`\`\``);
   }
 });
 
-test('the README examples work', async () => {
+test('the examples of the reference work', async () => {
   const dir = await mkdtemp(join(tmpdir(), 'nori-lsm-readme-'));
   try {
     const db = await Lsm.open({ dir: join(dir, 'counter') });
@@ -27,8 +27,8 @@ test('the README examples work', async () => {
   }
 });
 
-test('the README lists every error code', async () => {
-  const readme = await read('../README.md');
+test('the reference lists every error code', async () => {
+  const page = await read('../REFERENCE.md');
   const codes = (await read('../src/base/errors.ts')).match(/'LSM_[A-Z_]+'/g)!;
-  for (const code of new Set(codes)) expect(readme).toContain(`\`${code.slice(1, -1)}\``);
+  for (const code of new Set(codes)) expect(page).toContain(`\`${code.slice(1, -1)}\``);
 });

@@ -1,4 +1,4 @@
-/** Stable codes of {@link LsmError}. The README lists the cause and remedy of each. */
+/** Stable codes of {@link LsmError}. REFERENCE.md lists the cause and remedy of each. */
 export type LsmErrorCode =
   | 'LSM_INVALID_ARGUMENT'
   | 'LSM_INVALID_OPTIONS'

@@ -1,4 +1,4 @@
-// Public options, results and interfaces. The README explains how they work together.
+// Public options, results and interfaces. REFERENCE.md and SERVERS.md explain how they work together.
 import type { Clock, Compression, EncryptionKeys, FileSystem } from 'nori-io';
 import type { Meter } from 'nori-observe';
 import type { Bytes } from './bytes.js';

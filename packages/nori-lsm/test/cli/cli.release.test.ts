@@ -112,9 +112,9 @@ test('help, version and invalid usage', async () => {
   }
 });
 
-test('every option of every command is in the README', async () => {
-  const readme = await readFile(join(PACKAGE, 'README.md'), 'utf8');
-  const section = readme.slice(readme.indexOf('## Command line'));
+test('every option of every command is in the reference', async () => {
+  const page = await readFile(join(PACKAGE, 'REFERENCE.md'), 'utf8');
+  const section = page.slice(page.indexOf('## Command line'));
   for (const name of ['dump', 'verify', 'stats', 'compact', 'import', 'repair']) {
     const { out } = await run([name, '--help']);
     for (const option of new Set(out.match(/--[a-z-]+/g) ?? []))

@@ -12,7 +12,8 @@
 //   varint  uncompressed size
 //   …       compressed bytes
 import { Buffer } from 'node:buffer';
-import zlib from 'node:zlib';
+import type zlib from 'node:zlib';
+import { builtinModule } from './builtin-module.js';
 import { IoError } from './io-error.js';
 import { compressLz4, decompressLz4, loadLz4 } from './lz4-block.js';
 import { readVarint, VarintCursor, varintSize, writeVarint } from './varint.js';
@@ -137,9 +138,9 @@ const DEFLATE = new FunctionCodec(
   2,
   (source, allocate) => {
     const options = { level: 1, chunkSize: chunkBytes(source.length) };
-    return placed(plain(throughZlibGate(() => zlib.deflateRawSync(source, options))), allocate);
+    return placed(plain(throughZlibGate(() => builtinModule('node:zlib').deflateRawSync(source, options))), allocate);
   },
-  (source, bytes, allocate) => placed(inflated(source, bytes, zlib.inflateRawSync), allocate),
+  (source, bytes, allocate) => placed(inflated(source, bytes, builtinModule('node:zlib').inflateRawSync), allocate),
 );
 
 /** Returns the zstd codec, or undefined if `from` lacks zstd support. */
@@ -158,7 +159,7 @@ export function zstdCodec(from: Partial<Zstd>): Codec | undefined {
   );
 }
 
-const ZSTD = zstdCodec(zlib as object);
+let zstd: Codec | undefined;
 
 /**
  * Returns the codec for a name or a stored ID.
@@ -177,7 +178,8 @@ export function codecFor(compression: Compression | number): Codec {
       return DEFLATE;
     case 'zstd':
     case ZSTD_ID:
-      if (ZSTD !== undefined) return ZSTD;
+      zstd ??= zstdCodec(builtinModule('node:zlib') as object);
+      if (zstd !== undefined) return zstd;
       throw unsupported(`Compression zstd needs ${ZSTD_SINCE} or later; this is Node ${process.versions.node}`);
     default:
       throw unsupported(`Unknown compression ${compression}; a later version of this library may support it`);

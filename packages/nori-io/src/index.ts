@@ -1,4 +1,5 @@
 // For users.
+export { builtinModule } from './builtin-module.js';
 export type { Clock, TimerHandle } from './clock.js';
 // For storage libraries.
 export {

@@ -1,7 +1,7 @@
+import types from 'node:util/types';
+import { builtinModule } from './builtin-module.js';
 import type { LockHolder } from './lock-holder.js';
 import { stayedBusy } from './while-busy.js';
-
-const { types } = process.getBuiltinModule('node:util');
 
 /** Stable codes of {@link IoError}. */
 export type IoErrorCode =
@@ -135,6 +135,6 @@ export function fromNodeError(error: unknown, action: string, path: string): IoE
   if (stayedBusy(error)) return busyError(action, path, error);
   if (known) return ioError(known, action, path, error);
   // Node reports EDQUOT only by number.
-  const isQuota = errno === -process.getBuiltinModule('node:os').constants.errno.EDQUOT;
+  const isQuota = errno === -builtinModule('node:os').constants.errno.EDQUOT;
   return ioError(isQuota ? 'IO_NO_SPACE' : 'IO_FAILED', action, path, error);
 }

@@ -1,5 +1,5 @@
 // Jest, node:vm contexts and Electron preload scripts have their own `Uint8Array`, so `instanceof` is not enough.
-import { types } from 'node:util';
+import types from 'node:util/types';
 
 /** True if `value` is a Uint8Array or Buffer from any realm. */
 export const isBytes = (value: unknown): value is Uint8Array =>

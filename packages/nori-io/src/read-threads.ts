@@ -1,5 +1,5 @@
-import process from 'node:process';
-import { Worker } from 'node:worker_threads';
+import type { Worker } from 'node:worker_threads';
+import { builtinModule } from './builtin-module.js';
 import type { Clock } from './clock.js';
 import { systemClock } from './system-clock.js';
 
@@ -81,7 +81,12 @@ class ThreadGroup {
     try {
       while (this.#workers.length < THREADS) {
         // The application's preloaded modules and options do not concern these threads.
-        const worker = new Worker(THREAD_SOURCE, { eval: true, env: {}, execArgv: [], workerData });
+        const worker = new (builtinModule('node:worker_threads').Worker)(THREAD_SOURCE, {
+          eval: true,
+          env: {},
+          execArgv: [],
+          workerData,
+        });
         this.#workers.push(worker);
         worker.on('message', (hasStarted: boolean) => {
           if (!hasStarted) this.#collect();

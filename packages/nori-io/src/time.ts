@@ -1,7 +1,6 @@
 // Node's real timers and clocks, captured at load time for `systemClock` and the lock. Fake timers in a user's tests
 // advance only on request, so waiting on them would hang.
 import { performance } from 'node:perf_hooks';
-import process from 'node:process';
 import timers from 'node:timers';
 
 /** Unwraps a fake installed earlier. @sinonjs/fake-timers (sinon, Jest, Vitest) keeps the original as `clock._name`. */

@@ -12,6 +12,7 @@ test('the package exports exactly this', () => {
     'VARINT_BYTES_MAX',
     'VarintCursor',
     'baseFileSystem',
+    'builtinModule',
     'bytesByKey',
     'cipherInPlace',
     'closeZlibGate',

@@ -9,8 +9,8 @@
 
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { Worker } from 'node:worker_threads';
-import { closeZlibGate, Keyring } from 'nori-io';
+import type { Worker } from 'node:worker_threads';
+import { builtinModule, closeZlibGate, Keyring } from 'nori-io';
 import { type ErrorText, LsmError, type LsmErrorCode } from './base/errors.js';
 import type { KeyDirectoryTask, KeyFileTask, Task, TaskExecutor, TaskResult } from './base/task.js';
 
@@ -68,7 +68,11 @@ class Thread {
    */
   constructor(entry: string, isUrgent: boolean, ended: () => void) {
     const workerData: ThreadData = { isUrgent, zlibGate: this.#zlibGate };
-    const worker = new Worker(entry, { name: 'nori-lsm', workerData, ...threadOptions() });
+    const worker = new (builtinModule('node:worker_threads').Worker)(entry, {
+      name: 'nori-lsm',
+      workerData,
+      ...threadOptions(),
+    });
     this.#worker = worker;
     if (zlibGates.size === 0) process.on('exit', closeZlibGates);
     zlibGates.add(this.#zlibGate);

@@ -1,6 +1,6 @@
 // Buffers that back several values. These are ordinary ArrayBuffers, not SharedArrayBuffers.
 import { Buffer } from 'node:buffer';
-import { markAsUntransferable } from 'node:worker_threads';
+import { builtinModule } from 'nori-io';
 
 /**
  * Allocates an uninitialized buffer whose views are returned to callers. Transferring one view to another thread would
@@ -38,6 +38,6 @@ export function pooledMemory(bytes: number): Uint8Array {
 
 /** Marks an existing buffer as untransferable. */
 function asSharedMemory<T extends Uint8Array>(memory: T): T {
-  markAsUntransferable(memory.buffer);
+  builtinModule('node:worker_threads').markAsUntransferable(memory.buffer);
   return memory;
 }

@@ -1,4 +1,4 @@
-import { types } from 'node:util';
+import types from 'node:util/types';
 import type { Clock, Codec, TimerHandle } from 'nori-io';
 import { mustAscend } from 'nori-observe/invariants';
 import { Fifo } from './fifo.js';

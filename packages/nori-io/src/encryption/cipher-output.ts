@@ -1,6 +1,7 @@
 // Node's ciphers return a new buffer for each call. Left to the collector, those buffers count as external memory, and
 // every few dozen MiB of it start a full collection. These functions free them at once.
-import { MessageChannel, type MessagePort } from 'node:worker_threads';
+import type { MessagePort } from 'node:worker_threads';
+import { builtinModule } from '../builtin-module.js';
 
 /** Small enough to stay in the processor's cache, and for `malloc` to reuse its memory. */
 const SLICE_BYTES = 64 * 1024;
@@ -25,7 +26,7 @@ export function freeOutput(output: Uint8Array): void {
   }
   // Node.js 20 lacks `transfer`. A closed port takes the buffer, and drops it.
   if (closedPort === undefined) {
-    closedPort = new MessageChannel().port1;
+    closedPort = new (builtinModule('node:worker_threads').MessageChannel)().port1;
     closedPort.close();
   }
   closedPort.postMessage(undefined, [buffer]);

@@ -1,4 +1,4 @@
-import { randomBytes } from 'node:crypto';
+import { builtinModule } from '../builtin-module.js';
 import { checkBuffer, checkBuffers, checkOffset } from '../file-arguments.js';
 import type { File, FileEncryption, FileStat, FileSystem, OpenMode } from '../file-system.js';
 import { IoError } from '../io-error.js';
@@ -245,7 +245,7 @@ class LayerFile implements File, FileEncryption {
     const { keys, writable } = this.#layer;
     const key = keys.current ?? this.#refuse('there is no key for new data');
     writable.delete(this.#salt);
-    const salt = randomBytes(SALT_BYTES);
+    const salt = builtinModule('node:crypto').randomBytes(SALT_BYTES);
     const adopt = (): void => {
       this.#salt = hexOf(salt);
       this.#stream = new KeyStream(key, salt);

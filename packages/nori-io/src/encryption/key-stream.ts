@@ -1,4 +1,5 @@
-import { createCipheriv, createSecretKey, type KeyObject } from 'node:crypto';
+import type { KeyObject } from 'node:crypto';
+import { builtinModule } from '../builtin-module.js';
 import { cipherInPlace, type StreamCipher } from './cipher-output.js';
 import type { EncryptionKey } from './keyring.js';
 
@@ -20,7 +21,7 @@ export class KeyStream {
 
   constructor(key: EncryptionKey, salt: Uint8Array) {
     this.keyId = key.id;
-    this.#key = createSecretKey(key.derive(salt, FILE_KEY_INFO));
+    this.#key = builtinModule('node:crypto').createSecretKey(key.derive(salt, FILE_KEY_INFO));
   }
 
   /**
@@ -51,7 +52,7 @@ export class KeyStream {
     const block = Math.floor(position / BLOCK_BYTES);
     counter.writeUInt32BE(Math.floor(block / 2 ** 32), 8);
     counter.writeUInt32BE(block >>> 0, 12);
-    const cipher = createCipheriv('aes-256-ctr', this.#key, counter);
+    const cipher = builtinModule('node:crypto').createCipheriv('aes-256-ctr', this.#key, counter);
     if (position % BLOCK_BYTES > 0) cipher.update(skipped.subarray(0, position % BLOCK_BYTES));
     return cipher;
   }

@@ -1,8 +1,9 @@
 // Encryption keys, their IDs, and the text of an encryption key file. See docs/formats/encrypted-file.md.
 //
 // Key bytes live only in private fields, so that they cannot be logged by accident. No message quotes its input.
-import { createHmac, createSecretKey, hkdfSync, type KeyObject, randomBytes } from 'node:crypto';
-import { types } from 'node:util';
+import type { KeyObject } from 'node:crypto';
+import types from 'node:util/types';
+import { builtinModule } from '../builtin-module.js';
 import { IoError } from '../io-error.js';
 import { isBytes } from '../is-bytes.js';
 
@@ -95,7 +96,7 @@ export class Keyring {
 
 /** Returns a new random key in base64, which is one line of an encryption key file. */
 export function generateEncryptionKey(): string {
-  return randomBytes(KEY_BYTES).toString('base64');
+  return builtinModule('node:crypto').randomBytes(KEY_BYTES).toString('base64');
 }
 
 /** The `IO_KEY_MISSING` error for `path`, which needs the key `keyId`. */
@@ -109,8 +110,13 @@ export function keyMissing(keyId: string, path: string, given?: Keyring): IoErro
 
 function keyOf(secret: KeyObject): EncryptionKey {
   return {
-    id: createHmac('sha256', secret).update(KEY_ID_LABEL).digest().toString('hex', 0, KEY_ID_BYTES),
-    derive: (salt, info) => new Uint8Array(hkdfSync('sha256', secret, salt, info, KEY_BYTES)),
+    id: builtinModule('node:crypto')
+      .createHmac('sha256', secret)
+      .update(KEY_ID_LABEL)
+      .digest()
+      .toString('hex', 0, KEY_ID_BYTES),
+    derive: (salt, info) =>
+      new Uint8Array(builtinModule('node:crypto').hkdfSync('sha256', secret, salt, info, KEY_BYTES)),
   };
 }
 
@@ -160,5 +166,5 @@ function secretOf(value: unknown, refuse: Refuse): KeyObject {
   }
   if (!isBytes(bytes)) return refuse('must be a Uint8Array, a base64 string or a secret KeyObject');
   if (bytes.length !== KEY_BYTES) refuse(`has ${bytes.length} bytes, but a key has ${KEY_BYTES}`);
-  return createSecretKey(bytes);
+  return builtinModule('node:crypto').createSecretKey(bytes);
 }

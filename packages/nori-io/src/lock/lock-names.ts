@@ -1,6 +1,7 @@
 // The names of the files beside a lock. See docs/formats/lock-file.md.
 import fs from 'node:fs';
 import { basename, dirname } from 'node:path';
+import { builtinModule } from '../builtin-module.js';
 import { whileBusy } from '../while-busy.js';
 
 const SIBLING = /^(?:after-)?([0-9a-f]+)(?:-(-?\d+))?(\.tmp|\.tmp\.claim|\.sock|\.sock\.probes|\.held|)$/;
@@ -40,7 +41,7 @@ export async function listSiblings(path: string): Promise<Sibling[]> {
 /** Returns 16 random hexadecimal digits. Loading `node:crypto` takes longer than the whole lock, so it comes last. */
 export function newNonce(): string {
   const bytes = Buffer.alloc(8);
-  if (process.platform === 'win32' || !readRandom(bytes)) process.getBuiltinModule('node:crypto').randomFillSync(bytes);
+  if (process.platform === 'win32' || !readRandom(bytes)) builtinModule('node:crypto').randomFillSync(bytes);
   return bytes.toString('hex');
 }
 

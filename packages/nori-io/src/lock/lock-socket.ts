@@ -8,6 +8,7 @@
 // Socket events use `process.nextTick`, which fake timers can stall. This file avoids waiting for them where it can.
 import fs from 'node:fs';
 import { dirname } from 'node:path';
+import { builtinModule } from '../builtin-module.js';
 
 const ADDRESS_BYTES_MAX = 107;
 
@@ -91,7 +92,7 @@ async function withSocketAddress<T>(
 
 /** Listens on `address`, without keeping the process alive. Undefined on failure. */
 export async function listenAt(address: string): Promise<ListeningSocket | undefined> {
-  const server = process.getBuiltinModule('node:net').createServer((connection) => connection.destroy());
+  const server = builtinModule('node:net').createServer((connection) => connection.destroy());
   server.on('error', () => undefined);
   try {
     // `exclusive` stops a node:cluster primary from listening on our behalf. The socket is world-writable so that any
@@ -120,7 +121,7 @@ export async function probeAt(address: string): Promise<SocketState> {
 
 /** Reports the result of a connection attempt from `_destroy`, without waiting for an error event. */
 function connect(address: string, report: (error: NodeJS.ErrnoException) => void): void {
-  const socket = new (process.getBuiltinModule('node:net').Socket)();
+  const socket = new (builtinModule('node:net').Socket)();
   const destroy = socket._destroy;
   socket._destroy = (error, done): void => {
     report(error ?? new Error('connected'));

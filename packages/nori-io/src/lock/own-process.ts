@@ -1,5 +1,6 @@
 // Process identity and liveness within one PID namespace. /proc never waits for a disk, so it is read synchronously.
 import fs from 'node:fs';
+import { builtinModule } from '../builtin-module.js';
 
 const COMMAND_CHARS_MAX = 200;
 
@@ -38,9 +39,7 @@ export function describeOwnProcess(): OwnProcess {
   return {
     platform: process.platform,
     pid: process.pid,
-    hostname:
-      read(() => fs.readFileSync('/proc/sys/kernel/hostname', 'utf8')) ||
-      process.getBuiltinModule('node:os').hostname(),
+    hostname: read(() => fs.readFileSync('/proc/sys/kernel/hostname', 'utf8')) || builtinModule('node:os').hostname(),
     command: process.argv.join(' ').slice(0, COMMAND_CHARS_MAX),
     thread: ownThread(),
     ...(hasProc() ? facts! : NO_FACTS),

@@ -2,7 +2,7 @@
 //
 //   contents (`size` bytes) | compression type: u8 | CRC32C: u32
 //   compressed contents: uncompressed size as a varint | compressed bytes
-import { types } from 'node:util';
+import types from 'node:util/types';
 import { codecFor, crc32c, decompressWithSize, IoError, readU32LE } from 'nori-io';
 import { SSTableError } from '../errors.js';
 import { BLOCK_TRAILER_BYTES, COMPRESSION_NAMES, DATA_BLOCK_BYTES_MAX } from './constants.js';

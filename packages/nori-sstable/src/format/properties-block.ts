@@ -1,7 +1,6 @@
 // The properties block: name → bytes, sorted by name. Unknown names are kept and otherwise ignored.
 //
 //   { name length: varint | name: UTF-8 | value length: varint | value }*
-import { TextDecoder, TextEncoder } from 'node:util';
 import { readVarint, VarintCursor, varintSize, writeVarint } from 'nori-io';
 import { compareKeys } from '../compare.js';
 import type { TableProperties } from '../types.js';

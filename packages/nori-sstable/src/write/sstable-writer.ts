@@ -1,4 +1,4 @@
-import { types } from 'node:util';
+import types from 'node:util/types';
 import { crc32c, type File, type FileSystem, varintSize, writeU32LE, writeVarint } from 'nori-io';
 import { copyBytes, copyView } from '../copy.js';
 import { checkBytes, SSTableError } from '../errors.js';

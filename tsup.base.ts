@@ -14,7 +14,10 @@ const DIST = 'dist';
 /** Declarations take most of a build's time, and only packing needs them. `0` leaves them out. */
 const { NORI_DECLARATIONS } = process.env;
 /** The paths of tsconfig.base.json, relative to a package. */
-const PATHS = { 'nori-observe/invariants': ['../nori-observe/src/invariants.ts'] };
+const PATHS = {
+  'nori-observe/invariants': ['../nori-observe/src/invariants.ts'],
+  'nori-observe/json': ['../nori-observe/src/json.ts'],
+};
 
 /**
  * @param entries the package's entry points, by the name of the built file

@@ -178,8 +178,8 @@ function packageViolation(
   if (imported === name) return 'a package imports its own files by path';
   const added = FILE_IMPORTS.filter((rule) => rule.path.test(path)).flatMap((rule) => rule.adds);
   if (![...allowed, ...added].includes(imported)) return `${name} may not import ${imported} here`;
-  // Builds remove the assertions, so every layer may have them.
-  if (specifier === 'nori-observe/invariants') return undefined;
+  // Builds remove or inline these modules, so every layer may have them.
+  if (specifier === 'nori-observe/invariants' || specifier === 'nori-observe/json') return undefined;
   if (layer !== undefined && layer.packages !== 'any' && !layer.packages.includes(imported)) {
     return `${from} may not import ${imported}`;
   }

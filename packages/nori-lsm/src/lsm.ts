@@ -316,8 +316,8 @@ export class Lsm extends KeyedStore {
 
   /**
    * Closes the database. Repeated calls return the same promise. In order, it rejects new calls, settles writes in
-   * flight, flushes if the WAL is large, stops background work, syncs and closes the WAL, closes cursors and tables,
-   * and releases the lock.
+   * flight, flushes if the WAL is large, waits for small compactions, stops background work, syncs and closes the WAL,
+   * closes cursors and tables, and releases the lock.
    */
   close(): Promise<void> {
     return this.#database.close();

@@ -1,4 +1,3 @@
-import { readFile } from 'node:fs/promises';
 import { MemoryFileSystem } from 'nori-io/memory';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { type KeyedStore, Lsm } from '../src/index.js';
@@ -12,11 +11,6 @@ const all = async <T>(items: AsyncIterable<T> | Iterable<T>): Promise<T[]> => {
   for await (const item of items) found.push(item);
   return found;
 };
-
-test('the JSON rules are those of norikv-client', async () => {
-  const read = (path: string): Promise<string> => readFile(new URL(path, import.meta.url), 'utf8');
-  expect(await read('../src/base/json.ts')).toContain(await read('../../norikv-client/src/common/json.ts'));
-});
 
 describe.each(['database', 'keyspace'])('a %s', (kind) => {
   let db: Lsm;

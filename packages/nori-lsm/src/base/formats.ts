@@ -1,7 +1,7 @@
 // Converts keys and values to and from text and JSON, by the rules of norikv-client.
 import { Buffer, isUtf8 } from 'node:buffer';
+import { parseJson, stringifyJson } from 'nori-observe/json';
 import { invalid, LsmError } from './errors.js';
-import { parseJson, stringifyJson } from './json.js';
 import { quote } from './quote.js';
 import type { Bytes, Format } from './types.js';
 

@@ -1,6 +1,7 @@
 // Converts values and keys to and from text and JSON.
+
+import { parseJson, stringifyJson } from 'nori-observe/json';
 import { errorText, invalidArgument, NoriError, shortened, valueText } from './errors.js';
-import { parseJson, stringifyJson } from './json.js';
 import type { Bytes, Format, GetResult, Version } from './types.js';
 
 /** @param expiresAtMs 0 if the key does not expire */

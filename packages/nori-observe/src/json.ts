@@ -1,7 +1,7 @@
-// The same as common/json.ts of norikv-client, because neither package may import the other. A test compares them.
-//
 // JSON that keeps its meaning: large integers keep their digits, and a value whose content would be lost is refused.
 // Ordinary values take only a quick check besides the runtime's own parser and serializer.
+//
+// Like invariants.ts, this is no entry point. The builds of the client and of nori-lsm each inline it.
 
 /** A double holds every shorter integer. V8 searches much faster for 16 classes than for one with a quantifier. */
 const LONG_DIGITS = /* @__PURE__ */ new RegExp('\\d'.repeat(16));
@@ -10,7 +10,6 @@ const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|[-\d][-+.\deE]*/g;
 const LONG_INTEGER = /^-?\d{16,}$/;
 /** A deeper value may be cyclic. */
 const PLAIN_DEPTH_MAX = 64;
-// biome-ignore lint/style/noRestrictedGlobals: this reads no clock
 const DATE = Date.prototype;
 
 type Container = Record<string, unknown>;

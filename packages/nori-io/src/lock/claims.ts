@@ -4,7 +4,7 @@
 // phones), it is a directory that holds a copy of the record and is renamed into place. That rename fails unless the
 // target is absent or an empty directory, which is what a partly removed claim leaves.
 import fs from 'node:fs';
-import { linkWhileBusy, whileBusy } from '../while-busy.js';
+import { linkWhileBusy, mayBeBusy, whileBusy } from '../while-busy.js';
 import { type DamagedLock, type FoundLock, readLock } from './lock-record.js';
 
 /** Errors from `link` where hard links are unsupported. Android and some shares report a permission error. */
@@ -32,9 +32,21 @@ export async function linked(existing: string, path: string): Promise<boolean | 
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     if (code === 'EEXIST' || code === 'ENOENT') return false;
-    if (NO_LINKS.has(code)) return undefined;
-    throw error;
+    if (!NO_LINKS.has(code)) throw error;
+    // Windows also denies a name whose deletion is pending. Contenders exclude each other only if all take one route.
+    return mayBeBusy(error) && (await canLink(existing)) ? false : undefined;
   }
+}
+
+async function canLink(existing: string): Promise<boolean> {
+  const trial = `${existing}.claim`;
+  try {
+    await linkWhileBusy(() => fs.promises.link(existing, trial));
+  } catch (error) {
+    return !NO_LINKS.has((error as NodeJS.ErrnoException).code);
+  }
+  await removeLeftover(trial);
+  return true;
 }
 
 /** Publishes the record at `temporary` as `claim`. Returns false if another process won. */
@@ -56,6 +68,8 @@ async function createClaimDirectory(temporary: string, claim: string): Promise<b
     return true;
   } catch (error) {
     await removeClaim(directory);
+    // Windows does not replace even an empty directory, so remove it for the next attempt.
+    if (mayBeBusy(error)) await fs.promises.rmdir(claim).catch(() => undefined);
     if (TAKEN.has((error as NodeJS.ErrnoException).code)) return false;
     throw error;
   }

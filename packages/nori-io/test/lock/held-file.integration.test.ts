@@ -166,6 +166,32 @@ test.runIf(isLinux)('a claim behind a withdrawn claim does not replace the lock'
   await expectRefused();
 });
 
+test.runIf(isLinux)(
+  'on Windows, a denied link does not lead to a rename over a lock that was linked meanwhile',
+  async () => {
+    fakeKernel('win32');
+    const { link } = fs.promises;
+    let denials = 5;
+    vi.spyOn(fs.promises, 'link').mockImplementation((from, to) =>
+      to === file && denials-- > 0 ? Promise.reject(systemError('EPERM')) : link(from, to),
+    );
+    const rename = vi.spyOn(fs.promises, 'rename');
+    await take();
+    expect(rename).not.toHaveBeenCalled();
+  },
+);
+
+test.runIf(isLinux)('on Windows without links, a partly removed claim does not block acquisition', async () => {
+  fakeKernel('win32');
+  vi.spyOn(fs.promises, 'link').mockRejectedValue(systemError('EISDIR'));
+  const { rename } = fs.promises;
+  vi.spyOn(fs.promises, 'rename').mockImplementation((from, to) =>
+    fs.existsSync(to) ? Promise.reject(systemError('EPERM')) : rename(from, to),
+  );
+  fs.mkdirSync(`${file}.after-0`);
+  await take();
+});
+
 describe.runIf(isLinux)('macOS without a kernel lock', () => {
   test('holds a socket until the thread ends', async () => {
     pretendPlatform('darwin');

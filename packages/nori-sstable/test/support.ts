@@ -55,9 +55,9 @@ export async function tableOf(
   return SSTableReader.open({ fs, path: PATH, ...readerOptions });
 }
 
-/** It has Windows' rules, which only forbid more than those of POSIX. */
-export async function memoryFileSystem(): Promise<MemoryFileSystem> {
-  const fs = new MemoryFileSystem({ platform: 'windows' });
+/** Windows' rules only forbid more. Tests that replace a file which they keep open need those of POSIX. */
+export async function memoryFileSystem(platform: 'posix' | 'windows' = 'windows'): Promise<MemoryFileSystem> {
+  const fs = new MemoryFileSystem({ platform });
   await fs.mkdir('/');
   return fs;
 }

@@ -39,7 +39,7 @@ async function written(
   options: Partial<SSTableWriterOptions> = {},
   cache?: BlockCache,
 ): Promise<KeyFileOptions> {
-  const fs = await memoryFileSystem();
+  const fs = await memoryFileSystem('posix');
   await writeTable(fs, PATH, entries, { keyFile: { path: KEYS }, ...options });
   return { fs, path: KEYS, table: await SSTableReader.open({ fs, path: PATH, ...(cache && { cache }) }) };
 }
@@ -206,7 +206,7 @@ test('limits key blocks to half of the cache', async () => {
 test('reads the golden file of version 1, and still builds the same bytes', async () => {
   const path = fileURLToPath(new URL('../golden/v1.keys', import.meta.url));
   const table = await SSTableReader.open({ fs: nodeFileSystem, path: path.replace(/keys$/, 'sst') });
-  const bytes = await built(await memoryFileSystem(), table);
+  const bytes = await built(await memoryFileSystem('posix'), table);
   if (process.env.NORI_UPDATE_GOLDEN === 'v1.keys' && !existsSync(path)) writeFileSync(path, bytes);
   expect(hex(bytes)).toBe(hex(readFileSync(path)));
   const file = await KeyFile.open({ fs: nodeFileSystem, path, table });

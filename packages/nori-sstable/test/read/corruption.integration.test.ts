@@ -188,7 +188,7 @@ test('the error names the corrupt part and its offset', async () => {
     const damaged = bytes.slice();
     damaged[at]! ^= 0x10;
     await writeBytes(fs, PATH, damaged);
-    const read = SSTableReader.open({ fs, path: PATH }).then((table) => table.verify());
+    const read = SSTableReader.open({ fs, path: PATH }).then((table) => table.verify().finally(() => table.close()));
     return (await read.catch((error: unknown) => error)) as SSTableError;
   };
   expect(await errorWithDamageAt(20)).toMatchObject({ code: 'SSTABLE_CORRUPT_BLOCK', file: PATH, offset: 0 });

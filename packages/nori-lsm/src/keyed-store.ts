@@ -174,7 +174,7 @@ export abstract class KeyedStore {
   cursor(options?: CursorOptions): Cursor;
   cursor(options: CursorOptions = {}, extra?: unknown): Cursor {
     checkRange(options, CURSOR);
-    checkOptions(extra, AFTER_RANGE, options);
+    if (extra !== undefined) checkOptions(extra, AFTER_RANGE, options);
     return this.openCursor(options);
   }
 
@@ -431,7 +431,7 @@ export abstract class KeyedStore {
   #checkScan(options: KeyBounds, extra: unknown): void {
     this.#assertOpen();
     checkRange(options, SCAN);
-    checkOptions(extra, AFTER_RANGE, options);
+    if (extra !== undefined) checkOptions(extra, AFTER_RANGE, options);
   }
 
   /** Checks that the store is open, and encodes the key of a read. */

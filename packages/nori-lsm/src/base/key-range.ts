@@ -42,12 +42,15 @@ export const boundOf = (bound: Bytes): Uint8Array => checkBytes(toBytes(bound), 
 
 /** Copies the options and their bounds, for a scan that reads them after the call has returned. */
 export const withOwnBounds = <T extends KeyBounds>(options: T): T => {
-  const own: { -readonly [Name in keyof T]: T[Name] } = { ...options };
-  for (const name of ['gte', 'gt', 'lte', 'lt', 'prefix'] as const) {
-    const bound = options[name];
-    if (bound === undefined) continue;
-    // Invalid and detached bounds are rejected later, when the scan starts.
-    own[name] = isBytes(bound) && bound.length > 0 ? (copyOf(bound) as T[typeof name]) : bound;
-  }
-  return own;
+  const own: { -readonly [Name in keyof KeyBounds]: KeyBounds[Name] } = { ...options };
+  const { gte, gt, lte, lt, prefix } = options;
+  if (gte !== undefined) own.gte = ownBound(gte);
+  if (gt !== undefined) own.gt = ownBound(gt);
+  if (lte !== undefined) own.lte = ownBound(lte);
+  if (lt !== undefined) own.lt = ownBound(lt);
+  if (prefix !== undefined) own.prefix = ownBound(prefix);
+  return own as T;
 };
+
+/** Invalid and detached bounds are rejected later, when the scan starts. */
+const ownBound = (bound: Bytes): Bytes => (isBytes(bound) && bound.length > 0 ? copyOf(bound) : bound);

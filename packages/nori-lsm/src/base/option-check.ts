@@ -52,9 +52,7 @@ export const checkOptions = (options: unknown, call: CallShape, range?: KeyBound
  */
 export const checkRange = (range: unknown, call: CallShape): void => {
   if (!isRecord(range)) {
-    throw invalid(
-      `The range of ${call.title} must be an object such as { prefix } or { gte, lt }, not ${kindOf(range)}`,
-    );
+    throw invalid(`In ${call.title}, the range or options must be an object such as { gte, lt }, not ${kindOf(range)}`);
   }
   if (!hasKnownNames(range, call)) checkUnknown(range, call, range);
 };

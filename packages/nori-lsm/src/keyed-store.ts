@@ -430,6 +430,8 @@ export abstract class KeyedStore {
 
   #checkScan(options: KeyBounds, extra: unknown): void {
     this.#assertOpen();
+    // Like other invalid values, these fail when the iteration starts.
+    if (typeof options !== 'object' || options === null) return;
     checkRange(options, SCAN);
     if (extra !== undefined) checkOptions(extra, AFTER_RANGE, options);
   }

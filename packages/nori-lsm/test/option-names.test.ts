@@ -43,7 +43,8 @@ const RANGE_DELETES = [
 ];
 const RANGE_CALLS = [
   ...RANGE_DELETES,
-  ...['scan', 'scanSync', 'keys', 'keysSync', 'cursor', 'approximateSize'].map((name) => (range) => store[name](range)),
+  ...['scan', 'scanSync', 'keys', 'keysSync'].map((name) => (range) => store[name](range).next()),
+  ...['cursor', 'approximateSize'].map((name) => (range) => store[name](range)),
   (range) => store.mergedCursor([utf8('k')], range),
   (range) => store.exportTables('/out', range),
 ];

@@ -42,6 +42,7 @@ export const boundOf = (bound: Bytes): Uint8Array => checkBytes(toBytes(bound), 
 
 /** Copies the options and their bounds, for a scan that reads them after the call has returned. */
 export const withOwnBounds = <T extends KeyBounds>(options: T): T => {
+  if (typeof options !== 'object' || options === null) return options;
   const own: { -readonly [Name in keyof KeyBounds]: KeyBounds[Name] } = { ...options };
   const { gte, gt, lte, lt, prefix } = options;
   if (gte !== undefined) own.gte = ownBound(gte);

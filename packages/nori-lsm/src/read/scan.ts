@@ -1,7 +1,7 @@
 // Scans: iterators over a cursor. The asynchronous one yields to the event loop between time slices and
 // during asynchronous disk reads.
 import type { Clock } from 'nori-io';
-import { closedError, LsmError } from '../base/errors.js';
+import { assertObject, closedError, LsmError } from '../base/errors.js';
 import { decodeEntry, decodeKey, toFormat } from '../base/formats.js';
 import { TimeSlice } from '../base/time-slice.js';
 import type { As, CursorOptions, MergedCursor, ScanOptions } from '../base/types.js';
@@ -22,14 +22,14 @@ const keyOf = (cursor: ScanCursor): Uint8Array => cursor.key;
 const textKeyOf = (cursor: ScanCursor): string => decodeKey(cursor.key);
 
 /** Returns the function that reads a cursor's entry in the scan's format. */
-export const entryReader = ({ as }: AnyScanOptions): ((cursor: DbCursor) => unknown) => {
-  const format = toFormat(as);
+export const entryReader = (options: AnyScanOptions): ((cursor: DbCursor) => unknown) => {
+  const format = toFormat(options?.as);
   return format === undefined ? entryOf : format === 'text' ? textEntryOf : jsonEntryOf;
 };
 
 /** As {@link entryReader}, for the key alone. */
-export const keyReader = ({ as }: AnyScanOptions): ((cursor: ScanCursor) => unknown) =>
-  toFormat(as) === undefined ? keyOf : textKeyOf;
+export const keyReader = (options: AnyScanOptions): ((cursor: ScanCursor) => unknown) =>
+  toFormat(options?.as) === undefined ? keyOf : textKeyOf;
 
 /** See `Lsm.scanSync`. */
 export function* scanCursorSync<C extends ScanCursor, T>(
@@ -92,6 +92,7 @@ const assertOpen = (cursor: ScanCursor): void => {
 };
 
 const limitOf = (options: AnyScanOptions): number => {
+  assertObject(options, 'options');
   const { limit } = options;
   if (limit === undefined || limit === -1) return Infinity;
   if (Number.isInteger(limit) && limit >= 0) return limit;

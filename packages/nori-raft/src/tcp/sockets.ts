@@ -10,7 +10,9 @@ const KEEP_ALIVE_DELAY_MS = 10_000;
 
 /** Dials through a `Net` or a `PeerTls`. `onConnect` is called once the socket is writable. */
 export function dial(net: Pick<Net, 'connect'>, { host, port }: PeerAddress, onConnect: () => void): Socket {
-  return net.connect({ host, port }, onConnect).setNoDelay(true).setKeepAlive(true, KEEP_ALIVE_DELAY_MS);
+  const socket = net.connect({ host, port }, onConnect).setNoDelay(true);
+  // Under Wine, a socket with keepalive fails to connect.
+  return socket.once('connect', () => socket.setKeepAlive(true, KEEP_ALIVE_DELAY_MS));
 }
 
 export function createListener(net: Net, onConnection: (socket: Socket) => void): Server {

@@ -186,8 +186,12 @@ export class Connection {
     const socket = connectTls({ ...options, ALPNProtocols: ['h2'] });
     // The session would report this error later, wrapped in that of a cancelled stream.
     socket.on('error', (error) => this.#end(this.#options.credentials.handshakeError(error) ?? error));
-    socket.once('connect', () => (this.#timeoutsMax = TLS_TIMEOUTS));
-    return socket.setNoDelay(true).setKeepAlive(true);
+    socket.once('connect', () => {
+      this.#timeoutsMax = TLS_TIMEOUTS;
+      // Under Wine, a socket that already has keepalive fails to connect.
+      socket.setKeepAlive(true);
+    });
+    return socket.setNoDelay(true);
   }
 
   /** @param timeouts how often `connectTimeoutMs` has passed */

@@ -2,6 +2,7 @@
 import { createReadStream } from 'node:fs';
 import { open, rename } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
+import { setTimeout } from 'nori-observe/time';
 import { SwimError } from '../errors.js';
 
 export interface NodeState {
@@ -10,6 +11,7 @@ export interface NodeState {
   readonly incarnation: number;
 }
 
+const BUSY = { codes: ['EPERM', 'EACCES', 'EBUSY'], attempts: 100, pauseMs: 50 };
 const FORMAT = 1;
 /** Far more than any state. A longer file is not read to its end. */
 const FILE_BYTES_MAX = 64 * 1024;
@@ -76,7 +78,7 @@ export class StateFile {
       } finally {
         await file.close();
       }
-      await rename(temporary, this.#path);
+      await replace(temporary, this.#path);
       await syncDirectory(dirname(this.#path));
     } catch (error) {
       throw this.#failed('written', error);
@@ -101,6 +103,19 @@ function parse(text: string): NodeState | undefined {
 
 function isCount(value: unknown): value is number {
   return Number.isSafeInteger(value) && (value as number) >= 0;
+}
+
+/** Windows refuses to rename while another program, such as a virus scanner, has either file open. */
+async function replace(from: string, to: string): Promise<void> {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await rename(from, to);
+    } catch (error) {
+      const isBusy = process.platform === 'win32' && BUSY.codes.includes((error as NodeJS.ErrnoException).code ?? '');
+      if (!isBusy || attempt === BUSY.attempts) throw error;
+      await new Promise<void>((resolve) => setTimeout(resolve, BUSY.pauseMs));
+    }
+  }
 }
 
 /** Best effort, because some systems cannot sync a directory. */

@@ -1,5 +1,5 @@
 // The file in which `norikv watch` keeps its cursor.
-import { realpath, rename, stat, writeFile } from 'node:fs/promises';
+import { realpath, stat, writeFile } from 'node:fs/promises';
 import { readBoundedFile } from '../adapters/process/bounded-input.js';
 import { CommandFailure } from './failure.js';
 
@@ -25,9 +25,11 @@ const open = async (given: string): Promise<CursorFile> => {
   if (stats !== undefined && bytes === undefined) throw new Error(`${given} is not a small regular file`);
   const path = stats === undefined ? given : await realpath(given);
   const text = new TextDecoder().decode(bytes);
+  const { nodeFileSystem } = await import('nori-io');
   const replace = async (cursor: string): Promise<void> => {
     await writeFile(`${path}.tmp`, `${cursor}\n`, { flush: true });
-    await rename(`${path}.tmp`, path);
+    // Unlike `node:fs`, it waits while a program on Windows reads the file.
+    await nodeFileSystem.rename(`${path}.tmp`, path);
   };
   return { cursor: stats && text.trim(), save: (cursor) => replace(cursor).catch(unusable) };
 };

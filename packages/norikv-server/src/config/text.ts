@@ -34,13 +34,20 @@ export const shown = (value: unknown): string => {
 
 /** Explains why `path` is probably not what the user meant. Returns undefined if it is acceptable. */
 export const pathProblem = (path: string): string | undefined => {
-  const [first] = path.split('/');
+  const [first] = path.split(/[/\\]/);
   if (/^(~|\$[{\w(]|%\w+%)/.test(path)) {
     return `${first} was not expanded by a shell; use the full path, or ./${first} for a literal name`;
   }
   if (/\p{Cc}/u.test(path)) return 'the path contains control characters';
   if (path.includes('\ufffd')) return 'the path is not valid UTF-8';
-  return undefined;
+  return process.platform === 'win32' ? windowsPathProblem(path) : undefined;
+};
+
+/** Windows reports these as missing files, and takes `name:rest` for a hidden stream of the file `name`. */
+const windowsPathProblem = (path: string): string | undefined => {
+  const [character] = /[<>:"|?*]/.exec(path.replace(/^([/\\]{2}[?.][/\\])?([a-z]:)?/i, '')) ?? [];
+  if (character === '"') return 'Windows allows no " in a path; remove the backslash before the closing quote';
+  return character && `Windows allows no ${character} in a file name`;
 };
 
 /** Decodes UTF-8, or UTF-16 as Windows tools write it. Invalid bytes become U+FFFD. */

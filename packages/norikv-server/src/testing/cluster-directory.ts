@@ -4,7 +4,7 @@
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { rmSync } from 'node:fs';
-import { mkdtemp, readFile, rename, rm } from 'node:fs/promises';
+import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { nodeFileSystem as fs } from 'nori-io';
@@ -176,7 +176,7 @@ const createCertificates = async (path: string, nodes: number): Promise<void> =>
   const data: CertificatesData = { dir: join(path, CERTS_UNFINISHED), nodeIds: nodeIdsOf(nodes) };
   await rm(data.dir, { recursive: true, force: true });
   await once(startThread('test-certificates', 'norikv certificates', data), 'message');
-  await rename(data.dir, join(path, CERTS));
+  await fs.rename(data.dir, join(path, CERTS));
   await fs.syncDir(path);
 };
 

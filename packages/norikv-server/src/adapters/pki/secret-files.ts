@@ -1,7 +1,7 @@
 // Writes the files of a certificate directory, encryption key files and token files.
 import { randomBytes } from 'node:crypto';
 import type { Stats } from 'node:fs';
-import { link, mkdir, open, rename, rm, stat } from 'node:fs/promises';
+import { link, mkdir, open, rm, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { nodeFileSystem } from 'nori-io';
 import { PkiError } from './pki-error.js';
@@ -11,8 +11,8 @@ export type Files = readonly (readonly [path: string, content: string | Uint8Arr
 
 type Access = Pick<Stats, 'mode'> & Partial<Pick<Stats, 'uid' | 'gid'>>;
 
-/** What `link` gives on file systems such as FAT. */
-const NO_HARD_LINKS = ['EPERM', 'ENOTSUP', 'ENOSYS'];
+/** What `link` gives on file systems such as FAT. On Windows, it is EISDIR. */
+const NO_HARD_LINKS = ['EPERM', 'ENOTSUP', 'ENOSYS', 'EISDIR'];
 
 const temporaryOf = (path: string): string => join(dirname(path), `.${basename(path)}.tmp`);
 
@@ -24,7 +24,7 @@ export const writeFiles = async (files: Files): Promise<void> => {
   try {
     for (const file of files) await writeTemporary(...file);
     for (const [path] of files) {
-      await rename(temporaryOf(path), path);
+      await nodeFileSystem.rename(temporaryOf(path), path);
       await nodeFileSystem.syncDir(dirname(path));
     }
   } finally {
@@ -107,10 +107,9 @@ export const explainWriteError =
   (error: NodeJS.ErrnoException): never => {
     const { code = '' } = (error.cause ?? error) as NodeJS.ErrnoException;
     if (!Object.hasOwn(WRITE_FIXES, code)) throw error;
-    throw new PkiError(
-      'FAILED_PRECONDITION',
-      `Cannot write ${path} (${code}): ${WRITE_FIXES[code]}. Nothing was changed.`,
-    );
+    const isWindowsDenial = process.platform === 'win32' && (code === 'EPERM' || code === 'EBUSY');
+    const fix = isWindowsDenial ? 'another program has it open, or this user may not change it' : WRITE_FIXES[code];
+    throw new PkiError('FAILED_PRECONDITION', `Cannot write ${path} (${code}): ${fix}. Nothing was changed.`);
   };
 
 /** Runs `change` while no other process has the lock `name` in the directory, which must exist. */

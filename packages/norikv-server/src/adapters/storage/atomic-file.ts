@@ -21,7 +21,7 @@ export const replaceFile = async (fs: FileSystem, path: string, content: readonl
     await file.close();
   }
   await fs.rename(temporary, path);
-  await fs.syncDir(path.slice(0, path.lastIndexOf('/')));
+  await fs.syncDir(parentOf(path));
 };
 
 /** Verifies the checksum in constant memory. */

@@ -1,4 +1,5 @@
-import type { Clock, FileSystem, TimerHandle } from 'nori-io';
+import { basename } from 'node:path';
+import { type Clock, type FileSystem, parentOf, type TimerHandle } from 'nori-io';
 
 /** How often creating the file is retried. */
 const RETRY_MS = 1_000;
@@ -58,7 +59,11 @@ export class Ballast {
     const found = await fs.stat(path);
     const size = found?.kind === 'file' ? found.sizeBytes : 0;
     // A file smaller than a new one would be was truncated by a crash, or predates a larger setting.
-    if (size > 0 && size <= bytes && size >= fitting(bytes, size + (await fs.freeBytes(dirOf(path)).catch(() => 0)))) {
+    if (
+      size > 0 &&
+      size <= bytes &&
+      size >= fitting(bytes, size + (await fs.freeBytes(parentOf(path)).catch(() => 0)))
+    ) {
       ballast.#bytes = size;
       ballast.#state = 'present';
     } else {
@@ -76,7 +81,7 @@ export class Ballast {
     for (const remnant of await remnantsOf(fs, path)) {
       const bytes = Number(remnant.slice(prefix.length));
       const remnantBytes = (await fs.stat(remnant))?.sizeBytes ?? 0;
-      const free = remnantBytes + (await fs.freeBytes(dirOf(path)).catch(() => 0));
+      const free = remnantBytes + (await fs.freeBytes(parentOf(path)).catch(() => 0));
       if (this.#state === 'absent' && bytes <= this.#options.bytes && free < bytes * RESTORE_FACTOR) {
         this.#state = 'released';
         this.#bytes = bytes;
@@ -166,7 +171,7 @@ export class Ballast {
   /** @returns whether there was enough space */
   async #write(): Promise<boolean> {
     const { fs, path } = this.#options;
-    const free = await fs.freeBytes(dirOf(path));
+    const free = await fs.freeBytes(parentOf(path));
     const bytes = this.isReleased ? this.#bytes : fitting(this.#options.bytes, free);
     if (bytes === 0 || free + this.#remnantBytes < bytes * RESTORE_FACTOR) {
       // A failed flush or compaction returns the space that it took.
@@ -195,7 +200,7 @@ export class Ballast {
     } finally {
       await file.close();
     }
-    await fs.syncDir(dirOf(path));
+    await fs.syncDir(parentOf(path));
   }
 
   /** Stops the background work. The file stays. */
@@ -207,9 +212,9 @@ export class Ballast {
 }
 
 const remnantsOf = async (fs: FileSystem, path: string): Promise<string[]> =>
-  (await fs.readdir(dirOf(path)))
-    .map((name) => `${dirOf(path)}/${name}`)
-    .filter((each) => each.startsWith(path + REMNANT_INFIX));
+  (await fs.readdir(parentOf(path)))
+    .filter((name) => name.startsWith(basename(path) + REMNANT_INFIX))
+    .map((name) => path + name.slice(basename(path).length));
 
 /**
  * Releases the ballast at `path`, or else halves its remnant, for a node that has no space to start.
@@ -230,8 +235,6 @@ export const releaseForStart = async (fs: FileSystem, path: string): Promise<boo
 /** The ballast size for a disk with this much free space. */
 const fitting = (wantedBytes: number, freeBytes: number): number =>
   Math.min(wantedBytes, Math.floor(freeBytes * FREE_SHARE));
-
-const dirOf = (path: string): string => path.slice(0, path.lastIndexOf('/'));
 
 /** Fills `words` with incompressible bytes, so that a compressing file system reserves the full size. */
 const noise = (words: Uint32Array, length: number, seed: number): Uint8Array => {

@@ -1,6 +1,7 @@
 // Opens a node's data directory and maintains its identity file (layout: docs/formats/data-directory.md). All checks
 // precede the first write, so a directory that is refused is left unchanged.
 
+import { basename } from 'node:path';
 import { baseFileSystem, type DirectoryLock, type FileSystem, IoError, parentOf, syncParents } from 'nori-io';
 import { trimmed } from '../../config/text.js';
 import { SHARD_COUNT } from '../../domain/cluster/groups.js';
@@ -120,7 +121,7 @@ export const findDataDir = async (fs: FileSystem, dir: string): Promise<string> 
     (await fs.stat(`${path}/${IDENTITY_FILE}`).catch(() => undefined)) !== undefined;
   if (await hasIdentity(dir)) return dir;
   const parent = parentOf(dir);
-  const own = dir.replace(/\/+$/, '').split('/').at(-1)!;
+  const own = basename(dir);
   for (const name of await fs.readdir(parent).catch(() => [])) {
     const path = `${parent === '/' ? '' : parent}/${name}`;
     if (name !== own && trimmed(name) === own && (await hasIdentity(path))) return path;

@@ -1,8 +1,8 @@
 // The SupervisorHost of a real process.
 import { spawn } from 'node:child_process';
-import { rename, rm } from 'node:fs/promises';
+import { rm } from 'node:fs/promises';
 import type { Socket } from 'node:net';
-import { nodeFileSystem, systemClock } from 'nori-io';
+import { type IoError, nodeFileSystem, systemClock } from 'nori-io';
 import { nodeProcessReaders } from 'nori-observe/process';
 import { EXIT } from '../../domain/command-failure.js';
 import type { Logger } from '../../ports/logger.js';
@@ -18,6 +18,8 @@ const spawnWorker: SupervisorHost['spawn'] = (memberId, sharers, receive) => {
   const options = memoryOptions(process.execArgv.filter((option) => !option.startsWith('--inspect')));
   const child = spawn(process.execPath, [...options, process.argv[1]!, 'start', WORKER_OPTION, memberId], {
     stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
+    // The nodes of a local cluster have no console, so Windows would open one for each worker.
+    windowsHide: true,
     serialization: 'advanced',
     env: { ...memoryEnvironment(process.env), UV_THREADPOOL_SIZE: workerPoolSize(process.env, sharers) },
   });
@@ -49,8 +51,8 @@ export const systemSupervisorHost = (logger: Logger): SupervisorHost => ({
     return identity !== undefined && identity.phase !== 'joining';
   },
   renameDir: (from, to) =>
-    rename(from, to).catch((error: NodeJS.ErrnoException) => {
-      if (error.code !== 'ENOENT') throw error;
+    nodeFileSystem.rename(from, to).catch((error: IoError) => {
+      if (error.code !== 'IO_NOT_FOUND') throw error;
     }),
-  deleteDir: (dir) => rm(dir, { recursive: true, force: true }),
+  deleteDir: (dir) => rm(dir, { recursive: true, force: true, maxRetries: 5 }),
 });

@@ -20,12 +20,13 @@ export const openDestinationToWrite = async (text: string): Promise<ObjectStore>
 const open = async (text: string, checkDir?: (dir: string) => Promise<void>): Promise<ObjectStore> => {
   const given = trimmed(text);
   if (/^s3:\/\//i.test(given)) return openS3(given);
-  const dir = parsePath('DEST', /^file:\/\/\//i.test(given) ? fileURLToPath(given) : text);
-  if (URL_LIKE.test(dir) || dir === '-') {
+  const isFileUrl = /^file:\/\/\//i.test(given);
+  if ((URL_LIKE.test(given) && !isFileUrl) || given === '-') {
     // Show no more than the scheme, because the rest may contain credentials.
-    const start = dir === '-' ? dir : `${URL_LIKE.exec(dir)![0]}...`;
+    const start = given === '-' ? given : `${URL_LIKE.exec(given)![0]}...`;
     throw usageFailure(`DEST: ${shown(start)} is not allowed; allowed: a directory or s3://BUCKET/PREFIX`);
   }
+  const dir = parsePath('DEST', isFileUrl ? fileURLToPath(given) : text);
   await checkDir?.(dir);
   const [{ nodeFileSystem }, { DirectoryStore }, { repositoryOwner }] = await Promise.all([
     import('nori-io'),

@@ -80,7 +80,8 @@ const importInto = async (source: Source, fs: FileSystem, dir: string, mustVerif
       await db.close();
     }
   } catch (error) {
-    const quoted = `'${dir.replaceAll("'", "'\\''")}'`;
+    // PowerShell has `rm -r` too, but other escapes.
+    const quoted = `'${dir.replaceAll("'", process.platform === 'win32' ? "''" : "'\\''")}'`;
     writeError(`The import into ${dir} is incomplete. Remove it before you retry: rm -r ${quoted}`);
     throw error;
   }

@@ -5,6 +5,7 @@ import { expiryOf, initCaDirectory, writeNodeDirectory } from '../adapters/pki/c
 import { DAY_MS, RENEW_DAYS } from '../adapters/pki/certificates.js';
 import { trimmed } from '../config/text.js';
 import { quoted } from './output.js';
+import { setVariable, unsetVariable } from './shell-syntax.js';
 
 /** Creates what `dir` lacks, and renews the certificates that are about to expire. */
 export const prepareCertificates = async (dir: string, nodeIds: readonly string[]): Promise<void> => {
@@ -18,11 +19,12 @@ export const prepareCertificates = async (dir: string, nodeIds: readonly string[
 /** @param dir an absolute path */
 export const connectionHelp = (dir: string, endpoints: string, httpAddress: string): string => {
   const tokenFile = join(dir, 'root.token');
+  const unset = trimmed(process.env.NORIKV_TOKEN ?? '') === '' ? '' : `${unsetVariable('NORIKV_TOKEN')}\n`;
   return `
-To use the cluster, paste this into another shell:
-${trimmed(process.env.NORIKV_TOKEN ?? '') === '' ? '' : 'unset NORIKV_TOKEN\n'}export NORIKV_ENDPOINTS=${endpoints}
-export NORIKV_CERTS_DIR=${quoted(dir)}
-export NORIKV_TOKEN_FILE=${quoted(tokenFile)}
+To use the cluster, paste this into ${process.platform === 'win32' ? 'PowerShell' : 'another shell'}:
+${unset}${setVariable('NORIKV_ENDPOINTS', endpoints)}
+${setVariable('NORIKV_CERTS_DIR', dir, quoted)}
+${setVariable('NORIKV_TOKEN_FILE', tokenFile, quoted)}
 
 Dashboard: https://${httpAddress}/
 Accept the browser's certificate warning, and log in with the token that this prints: cat ${quoted(tokenFile)}

@@ -24,7 +24,8 @@ import { parseInteger, parsePath } from './arguments.js';
 import { CommandFailure, usageFailure } from './failure.js';
 import { addDataKeyOptions } from './node-options.js';
 import { quoted, surviveBrokenPipe, writeError, writeOut } from './output.js';
-import { StopSignal } from './stop-signal.js';
+import { withoutVariable } from './shell-syntax.js';
+import { requestStop, StopSignal } from './stop-signal.js';
 
 const NODES_MAX = 9;
 /** The distance between the port ranges of consecutive nodes. */
@@ -154,7 +155,7 @@ const runCluster = async (layout: Layout): Promise<void> => {
   let isStopping = false;
   const stopAll = async (): Promise<void> => {
     isStopping = true;
-    for (const { process: child } of members) child.kill('SIGTERM');
+    for (const { process: child } of members) requestStop(child);
     await Promise.all(members.map(({ ended }) => ended));
   };
   const ready = Promise.all(
@@ -263,8 +264,8 @@ const startMember = (at: number, layout: Layout): Member => {
 /** The shell's NORIKV_CERTS_DIR belongs to a client, so the command clears it. */
 const commandOf = (args: readonly string[]): string => {
   const { NORIKV_CERTS_DIR, npm_command } = process.env;
-  const prefix = [...(NORIKV_CERTS_DIR ? ['NORIKV_CERTS_DIR='] : []), ...(npm_command === 'exec' ? ['npx'] : [])];
-  return [...prefix, 'norikv', ...args].map(quoted).join(' ');
+  const command = [...(npm_command === 'exec' ? ['npx'] : []), 'norikv', ...args].map(quoted).join(' ');
+  return NORIKV_CERTS_DIR ? withoutVariable('NORIKV_CERTS_DIR', command) : command;
 };
 
 /** Drops NORIKV_* variables, which would give every node the same settings. */

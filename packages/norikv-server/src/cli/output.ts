@@ -6,6 +6,7 @@ import { once } from 'node:events';
 import { fstatSync, writeSync } from 'node:fs';
 import { bytesField } from '../adapters/http/bytes-field.js';
 import { displayKey, displayLine, displayLines, escapeCharacter, escapeControls } from '../domain/display-text.js';
+import { shellWord } from './shell-syntax.js';
 
 /** `plain`, the default, is meant for shell scripts. */
 export type OutputFormat = 'plain' | 'json' | 'table';
@@ -34,7 +35,8 @@ export const withExitCleanup = async <T>(step: () => Promise<void>, use: () => P
 /** Exits quietly with 0 when stdout is closed, as in `norikv scan | head`. */
 export const endOnBrokenPipe = (): void => {
   process.stdout.on('error', (error: NodeJS.ErrnoException) => {
-    if (error.code === 'EPIPE') exitEarly(0);
+    // Windows reports either.
+    if (error.code === 'EPIPE' || error.code === 'EOF') exitEarly(0);
   });
   process.stderr.on('error', () => undefined);
 };
@@ -97,7 +99,7 @@ export const flushOut = (): Promise<void> => new Promise((resolve) => process.st
 /** Quotes a word for the shell. */
 export const quoted = (word: string): string => {
   if (singleLine(word) !== word) return displayLine(Buffer.from(word));
-  return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
+  return shellWord(word);
 };
 
 /** Aligns the rows in columns. */

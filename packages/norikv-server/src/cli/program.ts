@@ -15,6 +15,7 @@ import { decommissionCommand } from './decommission.js';
 import { deleteCommand } from './delete.js';
 import { deployCommand, rehearseCommand, restoreClusterCommand } from './deploy.js';
 import { exportCommand } from './export.js';
+import { usageFailure } from './failure.js';
 import { getCommand } from './get.js';
 import { importCommand } from './import.js';
 import { incrementCommand } from './increment.js';
@@ -84,10 +85,7 @@ export const buildProgram = (): Command => {
     decommissionCommand(),
     userCommand(),
     benchCommand(),
-    prepareCommand(),
-    deployCommand(),
-    rehearseCommand(),
-    restoreClusterCommand(),
+    ...[prepareCommand(), deployCommand(), rehearseCommand(), restoreClusterCommand()].map(refusedOnWindows),
     certCommand(),
     keyCommand(),
     configCommand(),
@@ -104,6 +102,16 @@ export const buildProgram = (): Command => {
   );
   return program;
 };
+
+/** For the commands that manage production machines, which rely on POSIX file modes and programs. */
+const refusedOnWindows = (command: Command): Command =>
+  command.hook('preAction', () => {
+    if (process.platform !== 'win32') return;
+    throw usageFailure(
+      `\`norikv ${command.name()}\` manages Linux machines, and does not run on Windows. Nothing was changed. ` +
+        'Run it on Linux or in WSL. For development, use `norikv cluster`',
+    );
+  });
 
 const forEachCommand = (command: Command, visit: (command: Command) => void): void => {
   visit(command);

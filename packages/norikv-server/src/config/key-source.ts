@@ -14,7 +14,8 @@ export const keyCommandProblem = (command: string): string | undefined => {
   if (command.includes('\0')) return 'it contains control characters';
   if (command.replace(WORD, '').trim() !== '') return 'a quote is not closed';
   if (/[|<>;`]|&&|\$[({\w]|(^|\s)~\/|^\w+=/.test(command.replace(QUOTING, '.'))) {
-    return "it runs without a shell; for pipes, redirections, variables or ~, use a script or sh -c '...'";
+    const shell = process.platform === 'win32' ? 'cmd /c "..."' : "a script or sh -c '...'";
+    return `it runs without a shell; for pipes, redirections, variables or ~, use ${shell}`;
   }
   return commandWords(command)[0] === '' ? 'the name of the program is empty' : undefined;
 };

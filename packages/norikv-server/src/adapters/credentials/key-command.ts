@@ -1,5 +1,5 @@
 // Runs the command that prints encryption keys.
-import { spawn } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import type { Socket } from 'node:net';
 import { Keyring } from 'nori-io';
 import { ConfigError } from '../../config/config-error.js';
@@ -8,6 +8,7 @@ import { withoutKeys } from '../../config/text.js';
 import { escapeControls } from '../../domain/display-text.js';
 import { asClause } from '../../domain/punctuation.js';
 import { StartupError } from '../../domain/startup-error.js';
+import { BATCH_FILE_ADVICE, killWindowsTree } from '../process/windows-programs.js';
 
 export const KEY_TEXT_BYTES_MAX: number = 64 * 1024;
 const TIMEOUT_MS = 30_000;
@@ -31,8 +32,18 @@ export const runKeyCommand = async (command: string, name: string, options: KeyC
   signal?.throwIfAborted();
   const [program = '', ...args] = commandWords(command);
   const shown = shownKeySource(program);
-  // In a process group of its own, so that a script's children end with it.
-  const child = spawn(program, args, { stdio: ['ignore', 'pipe', 'pipe'], detached: process.platform !== 'win32' });
+  const isWindows = process.platform === 'win32';
+  const cannotRun = ({ code }: NodeJS.ErrnoException): ConfigError => {
+    const problem = `${name}: ${shown} cannot be run (${code}); check its path and permissions`;
+    return new ConfigError('INVALID_CONFIG', [isWindows ? `${problem}. ${BATCH_FILE_ADVICE}` : problem]);
+  };
+  let child: ChildProcess;
+  try {
+    // In a process group of its own, so that a script's children end with it.
+    child = spawn(program, args, { stdio: ['ignore', 'pipe', 'pipe'], detached: !isWindows, windowsHide: true });
+  } catch (error) {
+    throw cannotRun(error as Error);
+  }
   const chunks: Buffer[] = [];
   let bytes = 0;
   let stderr = '';
@@ -48,10 +59,7 @@ export const runKeyCommand = async (command: string, name: string, options: KeyC
       timers.push(setTimeout(() => fail(failure(`${shown} did not finish within ${timeoutMs / 1000} s`)), timeoutMs));
       onAbort = () => fail(signal!.reason);
       signal?.addEventListener('abort', onAbort);
-      child.on('error', ({ code }: NodeJS.ErrnoException) => {
-        const problem = `${name}: ${shown} cannot be run (${code}); check its path and permissions`;
-        fail(new ConfigError('INVALID_CONFIG', [problem]));
-      });
+      child.on('error', (error) => fail(cannotRun(error)));
       child.stdout?.on('error', fail).on('data', (chunk: Buffer) => {
         bytes += chunk.length;
         if (bytes > KEY_TEXT_BYTES_MAX) fail(failure(`${shown} printed more than 64 KiB`));
@@ -72,11 +80,7 @@ export const runKeyCommand = async (command: string, name: string, options: KeyC
       });
     });
   } catch (error) {
-    try {
-      if (child.pid !== undefined) process.kill(-child.pid, 'SIGKILL');
-    } catch {
-      child.kill('SIGKILL');
-    }
+    killWithChildren(child);
     throw error;
   } finally {
     for (const timer of timers) clearTimeout(timer);
@@ -89,6 +93,16 @@ export const runKeyCommand = async (command: string, name: string, options: KeyC
   } catch (error) {
     // A pipeline whose first program fails still exits with 0.
     throw failure((error as Error).message);
+  }
+};
+
+const killWithChildren = (child: ChildProcess): void => {
+  if (child.pid === undefined) return;
+  try {
+    if (process.platform !== 'win32') process.kill(-child.pid, 'SIGKILL');
+    else if (child.exitCode === null) killWindowsTree(child.pid);
+  } catch {
+    child.kill('SIGKILL');
   }
 };
 

@@ -1,4 +1,4 @@
-// Lists running processes: from /proc on Linux, and with `ps` elsewhere. Zombies do not count.
+// Lists running processes: from /proc on Linux, none on Windows, and with `ps` elsewhere. Zombies do not count.
 import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 
@@ -31,6 +31,7 @@ const fromProc = (pid: number): ProcessEntry | undefined => {
 };
 
 const fromPs = (...selection: string[]): ProcessEntry[] => {
+  if (process.platform === 'win32') return [];
   const columns = ['pid', 'ppid', 'pgid', 'stat', 'lstart'].flatMap((name) => ['-o', `${name}=`]);
   const { stdout } = spawnSync('/bin/ps', [...selection, ...columns], { encoding: 'utf8', env: { LC_ALL: 'C' } });
   return [...(stdout ?? '').matchAll(/^ *(\d+) +(\d+) +(\d+) +[^Z ]+ +(.+)$/gm)].map(

@@ -4,7 +4,8 @@ import { ExitStatus } from '../failure.js';
 import { isHangupIgnored } from '../hangup.js';
 import { findProcess } from './process-table.js';
 
-const STOP_SIGNALS: readonly NodeJS.Signals[] = ['SIGTERM', 'SIGINT', 'SIGQUIT', 'SIGHUP'];
+const IS_WINDOWS = process.platform === 'win32';
+const STOP_SIGNALS: readonly NodeJS.Signals[] = ['SIGTERM', 'SIGINT', IS_WINDOWS ? 'SIGBREAK' : 'SIGQUIT', 'SIGHUP'];
 export const RELAYED_SIGNALS: readonly NodeJS.Signals[] = [...STOP_SIGNALS, 'SIGUSR1', 'SIGUSR2'];
 
 /** The exit code with which shells report a signal. */
@@ -27,7 +28,8 @@ const startWitness = (): (() => Promise<NodeJS.Signals | null>) => {
  * each reaches the command once.
  *
  * The command shares this process group, so it has already received a signal that was sent to the group, as Ctrl-C is.
- * Node.js does not say where a signal was sent. A *witness* process in the group does, by dying of it.
+ * Node.js does not say where a signal was sent. A *witness* process in the group does, by dying of it. On Windows, all
+ * signals come from the console and reach the command too, so none is relayed.
  */
 export class SignalRelay {
   readonly isHangupIgnored: boolean = isHangupIgnored(process.env);
@@ -48,7 +50,7 @@ export class SignalRelay {
 
   /** Starts the command, and relays signals to it. */
   start(spawnChild: () => ChildProcess): ChildProcess {
-    this.#askWitness = startWitness();
+    if (!IS_WINDOWS) this.#askWitness = startWitness();
     this.#child = spawnChild();
     return this.#child;
   }

@@ -4,11 +4,14 @@ import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import type { Lock } from 'norikv-client';
+import { BATCH_FILE_ADVICE, killWindowsTree } from '../../adapters/process/windows-programs.js';
 import { CommandFailure, EXIT } from '../failure.js';
 import { findProcess } from './process-table.js';
 import { ProcessTree, RUNS_VARIABLE } from './process-tree.js';
 import { type SignalRelay, signalStatus } from './signal-relay.js';
 import { Watchdog } from './watchdog.js';
+
+const IS_WINDOWS = process.platform === 'win32';
 
 interface Job {
   /** The program and its arguments. */
@@ -31,7 +34,7 @@ export const supervise = async (lock: Lock, job: Job, signals: SignalRelay): Pro
   try {
     if (loss() !== undefined) throw lossFailure(`${loss()}. The command was not run.`);
     const child = await start(job, runId, signals);
-    const root = findProcess(child.pid!);
+    const root = IS_WINDOWS ? { pid: child.pid!, parent: process.pid, group: 0, start: 0 } : findProcess(child.pid!);
     if (root !== undefined) watchdog.guard(root);
     const tree = new ProcessTree(runId, root);
 
@@ -48,6 +51,12 @@ export const supervise = async (lock: Lock, job: Job, signals: SignalRelay): Pro
     const reason = loss();
     if (reason === undefined) return child.exitCode ?? signalStatus(child.signalCode!);
 
+    if (IS_WINDOWS) {
+      const isComplete = child.exitCode === null && killWindowsTree(child.pid!);
+      throw lossFailure(
+        `${reason}. The command was stopped${isComplete ? '' : ', but its descendants may still run'}.`,
+      );
+    }
     const survivors = await tree.stop(job.killAfterMs);
     // For platforms without a process table.
     child.kill('SIGKILL');
@@ -85,11 +94,13 @@ const startFailure = (program: string, code: string | undefined): CommandFailure
   if (code === 'ENOENT') {
     return new CommandFailure('COMMAND_NOT_FOUND', `${failed}: ${whyNotFound(program)}.`, EXIT.commandNotFound);
   }
-  const why = code === 'EACCES' ? 'it is not an executable file' : code;
+  let why = code === 'EACCES' ? 'it is not an executable file' : code;
+  if (IS_WINDOWS) why = `it is not an executable file (${code}). ${BATCH_FILE_ADVICE}`;
   return new CommandFailure('COMMAND_NOT_EXECUTABLE', `${failed}: ${why}.`, EXIT.commandNotExecutable);
 };
 
 const whyNotFound = (program: string): string => {
+  if (IS_WINDOWS) return `there is no such program. ${BATCH_FILE_ADVICE}`;
   if (!existsSync(program)) {
     return /[\s=|;]/.test(program)
       ? "there is no such program. For shell syntax, use -- sh -c '...'"

@@ -1,6 +1,7 @@
 // The program of a `Watchdog`. Each line on stdin is a heartbeat, and one of them describes the command's process.
 // When stdin ends or falls silent, it reports that on stdout and stops the command.
 import { createInterface } from 'node:readline';
+import { killWindowsTree } from '../../adapters/process/windows-programs.js';
 import type { ProcessEntry } from './process-table.js';
 import { ProcessTree } from './process-tree.js';
 import { RELAYED_SIGNALS } from './signal-relay.js';
@@ -22,5 +23,7 @@ await new Promise((resolve) => {
     .on('close', () => resolve(undefined));
 });
 await new Promise((resolve) => process.stdout.on('error', resolve).write('stopping\n', resolve));
-await new ProcessTree(runId, command).stop(Number(killAfterMs));
+if (process.platform !== 'win32') await new ProcessTree(runId, command).stop(Number(killAfterMs));
+// Windows ends the command together with `norikv lock`, and may then reuse its ID.
+else if (command !== undefined && process.stdin.readable) killWindowsTree(command.pid);
 process.exit();

@@ -90,12 +90,8 @@ const withBackupKeys = async <T>(
     import('../../backup/restore/read-keys.js'),
   ]);
   return withBackup(from, choice, (reader) =>
-    withTempDir(tempDir, (dir) =>
-      use(
-        flatten(
-          readKeys({ reader, prefix: Buffer.from(prefix), tempDir: dir, fs: nodeFileSystem, clock: systemClock }),
-        ),
-      ),
+    withTempDir(nodeFileSystem, tempDir, (dir, fs) =>
+      use(flatten(readKeys({ reader, prefix: Buffer.from(prefix), tempDir: dir, fs, clock: systemClock }))),
     ),
   );
 };

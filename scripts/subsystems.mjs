@@ -58,6 +58,7 @@ export const SUBSYSTEMS = {
     '/packed.',
     'readme-map',
   ],
+  platforms: ['test/wine.', 'test/checkout.'],
   raft: ['nori-raft/', 'raft-examples', '/reads.', '/partitions.', '/handover.', 'large-move', 'long-replay'],
   scans: ['scan', 'key-ranges', '/ranges.'],
   sdks: ['test/clients/', '/sdk-', 'any-node', 'watch-clients', 'test/browser.', 'keyv', '/testing'],

@@ -1,4 +1,4 @@
-# Provides the machine that .ci/run expects: Debian with micromamba, as root. That script does everything else.
+# The job `test` provides the machine that .ci/run expects: Debian with micromamba, as root. That script does the rest.
 name: CI
 
 on:
@@ -50,3 +50,23 @@ jobs:
           generate-run-shell: false
           post-cleanup: none
       - run: .ci/run ${{ matrix.suite }}
+
+  # The checks that the release run repeats under Wine.
+  platforms:
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [windows-latest, macos-latest]
+        node: ["20.19", "24"]
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: ${{ matrix.node }}
+          # The cache would need pnpm, which the build installs later.
+          package-manager-cache: false
+      - run: node test/platforms/run.mjs

@@ -250,6 +250,6 @@ export class BackgroundContext {
   report(error: LsmError): void {
     const { meter } = this.metrics;
     if (!meter.wantsEvents) return;
-    meter.event({ type: 'lsm.background_error', atMs: this.clock.now(), message: error.message });
+    meter.event({ type: 'lsm.background_error', atMs: this.clock.now(), message: error.diagnosis });
   }
 }

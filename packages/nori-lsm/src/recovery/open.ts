@@ -80,7 +80,7 @@ const recover = async (options: ResolvedOptions, manifest: Manifest, lock: Direc
   const { fs, dir, clock, meter, blockCacheBytes, walSegmentBytesMax, openFiles } = options;
   const cache = new BlockCache({ bytesMax: blockCacheBytes, totalBytesMax: options.tableMemoryBytes });
   const onCorruptTable = (error: LsmError): void => {
-    if (meter.wantsEvents) meter.event({ type: 'lsm.background_error', atMs: clock.now(), message: error.message });
+    if (meter.wantsEvents) meter.event({ type: 'lsm.background_error', atMs: clock.now(), message: error.diagnosis });
   };
   let wal: Wal | undefined;
   let versions: VersionSet | undefined;

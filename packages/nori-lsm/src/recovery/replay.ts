@@ -53,8 +53,7 @@ export const checkManifestNotStale = (
 ): void => {
   if (largestKeyspace <= lastKeyspace) return;
   const what = `${file} has lost its last records: the WAL refers to unknown keyspace ${largestKeyspace}.`;
-  const remedy = 'Repair the database, or restore it from a backup.';
-  throw new LsmError('LSM_CORRUPT_MANIFEST', withRemedy(what, remedy), { file });
+  throw new LsmError('LSM_CORRUPT_MANIFEST', withRemedy(what, RESTORE_DATABASE), { file });
 };
 
 /** Applies WAL records to the memtables while the WAL is being opened. */

@@ -19,6 +19,7 @@ import { decodeValue, encodeJson } from './base/formats.js';
 import { rangeOf, withOwnBounds } from './base/key-range.js';
 import { KIND_PUT, KIND_TOMBSTONE } from './base/limits.js';
 import { checkOptions, checkRange, checkReadOptions, checkWriteOptions, hasKnownNames } from './base/option-check.js';
+import { describeValue } from './base/quote.js';
 import type {
   As,
   BatchOperation,
@@ -64,7 +65,7 @@ const checkCursorOptions = (options: CursorOptions): void => {
   const { stepsMax = 1 } = options;
   // With zero steps a move would never finish.
   if (!(Number.isInteger(stepsMax) && stepsMax > 0))
-    throw invalid(`stepsMax must be a whole number above 0, not ${stepsMax}`);
+    throw invalid(`stepsMax must be a whole number above 0, not ${describeValue(stepsMax)}`);
 };
 
 /** A limit or bound in the options of a batch is meant for its range deletes, if it has any. */

@@ -211,3 +211,15 @@ describe('NoriLevel', () => {
     expect(warnings).toEqual(['readOnly', 'ttlMs', 'db.lsm', 'lte'].map((name) => expect.stringContaining(name)));
   });
 });
+
+test.each([
+  () => Lsm.open({ fs, dir: '/b', lockWaitMs: '5' }),
+  () => db.openKeyspace('other', { ttlMs: '5' }),
+  () => store.put('a', 'v', { ifAbsent: '5' }),
+  () => store.put('a', 'v', { ifVersion: '5' }),
+  () => store.scan({ limit: '5' }).next(),
+  () => store.cursor({ stepsMax: '5' }),
+  () => store.ingest([], { level: '5' }),
+])('a refused string is quoted: %s', async (call) => {
+  await expect((async () => call())()).rejects.toThrow('not "5"');
+});

@@ -6,3 +6,6 @@ export const quote = (text: string): string =>
     /[\u007f-\u009f\u200b-\u200f\u2028-\u202e\u2066-\u2069]/g,
     (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`,
   );
+
+/** A refused value for a message. Without quotes, the string "5" would look like the number that was expected. */
+export const describeValue = (value: unknown): string => (typeof value === 'string' ? quote(value) : String(value));

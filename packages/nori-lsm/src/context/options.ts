@@ -5,6 +5,7 @@ import { type Meter, noopMeter } from 'nori-observe';
 import { type CompactionFilterSpec, filterSpec } from '../base/compaction-filter.js';
 import { LsmError, type LsmErrorCode } from '../base/errors.js';
 import { LEVELS } from '../base/limits.js';
+import { describeValue } from '../base/quote.js';
 import type { TaskExecutor } from '../base/task.js';
 import type { DiskReadMode, Durability, ExpirySource, KeyFileMode, LsmOptions } from '../base/types.js';
 import { fileSystemOf, isRealFileSystem } from '../fs/encryption.js';
@@ -235,7 +236,7 @@ type NumberOption = {
 const integer = (options: LsmOptions, name: NumberOption, fallback: number, min: number, max: number): number => {
   const value = options[name] ?? fallback;
   if (Number.isInteger(value) && value >= min && value <= max) return value;
-  throw invalid(`${name} must be an integer from ${min} to ${max}, not ${value}`);
+  throw invalid(`${name} must be an integer from ${min} to ${max}, not ${describeValue(value)}`);
 };
 
 const duration = (options: LsmOptions, name: NumberOption, fallback: number): number =>

@@ -2,6 +2,7 @@ import type { Wal } from 'nori-wal';
 import { invalid, LsmError } from '../base/errors.js';
 import type { KeyCodec } from '../base/key-codec.js';
 import { LEVELS } from '../base/limits.js';
+import { describeValue } from '../base/quote.js';
 import type { IngestOptions, IngestReport } from '../base/types.js';
 import { absolutePath, type ResolvedOptions } from '../context/options.js';
 import { copiedMarks, type VersionEdit } from '../manifest/version-edit.js';
@@ -51,7 +52,10 @@ export const ingest = async (
     throw invalid('paths must be an array of strings');
   }
   if (level !== undefined && !(Number.isInteger(level) && level >= 0 && level < LEVELS)) {
-    throw new LsmError('LSM_INVALID_ARGUMENT', `level must be an integer from 0 to ${LEVELS - 1}, not ${level}.`);
+    throw new LsmError(
+      'LSM_INVALID_ARGUMENT',
+      `level must be an integer from 0 to ${LEVELS - 1}, not ${describeValue(level)}.`,
+    );
   }
   const marks = copiedMarks(options.marks ?? []);
   if (marks.length > 0 && target.options.wal) throw new LsmError('LSM_INVALID_ARGUMENT', 'marks require wal: false.');

@@ -3,6 +3,7 @@ import { type Compression, codecFor } from 'nori-io';
 import { LONE_SURROGATE } from '../base/bytes.js';
 import { LsmError } from '../base/errors.js';
 import { KEYSPACE_ID_MAX } from '../base/key-codec.js';
+import { describeValue } from '../base/quote.js';
 import type { TableSettings } from '../base/task.js';
 import type { KeyspaceSettings } from '../base/types.js';
 
@@ -81,5 +82,8 @@ const checkCompression = (compression: Compression): void => {
 
 const checkInteger = (name: string, value: number | undefined, min: number, max: number): void => {
   if (value === undefined || (Number.isInteger(value) && value >= min && value <= max)) return;
-  throw new LsmError('LSM_INVALID_OPTIONS', `${name} must be an integer from ${min} to ${max}, not ${value}.`);
+  throw new LsmError(
+    'LSM_INVALID_OPTIONS',
+    `${name} must be an integer from ${min} to ${max}, not ${describeValue(value)}.`,
+  );
 };

@@ -3,6 +3,7 @@
 import type { Clock } from 'nori-io';
 import { assertObject, closedError, LsmError } from '../base/errors.js';
 import { decodeEntry, decodeKey, toFormat } from '../base/formats.js';
+import { describeValue } from '../base/quote.js';
 import { TimeSlice } from '../base/time-slice.js';
 import type { As, CursorOptions, MergedCursor, ScanOptions } from '../base/types.js';
 import type { DbCursor } from './db-cursor.js';
@@ -97,5 +98,8 @@ const limitOf = (options: AnyScanOptions): number => {
   if (limit === undefined || limit === -1) return Infinity;
   if (Number.isInteger(limit) && limit >= 0) return limit;
   if (limit === Infinity) return limit;
-  throw new LsmError('LSM_INVALID_ARGUMENT', `limit must be a whole number, or -1 for no limit, not ${limit}.`);
+  throw new LsmError(
+    'LSM_INVALID_ARGUMENT',
+    `limit must be a whole number, or -1 for no limit, not ${describeValue(limit)}.`,
+  );
 };

@@ -3,6 +3,7 @@ import { copyOf } from '../base/bytes.js';
 import { assertObject, invalid, LsmError } from '../base/errors.js';
 import type { KeyCodec } from '../base/key-codec.js';
 import { KIND_PUT } from '../base/limits.js';
+import { describeValue } from '../base/quote.js';
 import type { WriteConditions } from '../base/types.js';
 import type { LogRecord } from './log-record.js';
 
@@ -46,7 +47,7 @@ export const conditionOf = (key: Uint8Array, conditions: WriteConditions, keys: 
   assertObject(conditions, 'options');
   const { ifAbsent, ifVersion } = conditions;
   if (ifAbsent !== undefined && typeof ifAbsent !== 'boolean')
-    throw invalid(`ifAbsent must be a boolean, not ${ifAbsent}`);
+    throw invalid(`ifAbsent must be a boolean, not ${describeValue(ifAbsent)}`);
   if (ifVersion === undefined && 'ifVersion' in conditions) {
     // Usually the result of `getEntry(key)?.version` for an absent key. The caller does not want an unconditional
     // write.
@@ -55,7 +56,7 @@ export const conditionOf = (key: Uint8Array, conditions: WriteConditions, keys: 
   if (ifVersion === undefined) return ifAbsent ? { key, version: 0, keys } : undefined;
   if (ifAbsent) throw invalid('ifAbsent and ifVersion cannot be combined');
   if (!Number.isSafeInteger(ifVersion) || ifVersion < 0) {
-    throw invalid(`ifVersion must be 0 or a version from getEntry or a cursor, not ${ifVersion}`);
+    throw invalid(`ifVersion must be 0 or a version from getEntry or a cursor, not ${describeValue(ifVersion)}`);
   }
   return { key, version: ifVersion, keys };
 };

@@ -242,11 +242,13 @@ export class Database {
       if (this.#directoryLost === undefined) this.#track(this.#flush()).catch(() => {});
     };
     const trimmer = this.#trimmer;
-    if (trimmer?.isDue && engine.unflushedBytes > AWAITED_FLUSH_BYTES_MAX) flush();
-    else if (trimmer !== undefined && (trimmer.isDue || !versions.manifest.wasClosed)) {
+    const isFlushDue =
+      trimmer !== undefined && (trimmer.isDue || (this.options.autoCompact && engine.deletions.shouldFlush()));
+    if (isFlushDue && engine.unflushedBytes > AWAITED_FLUSH_BYTES_MAX) flush();
+    else if (trimmer !== undefined && (isFlushDue || !versions.manifest.wasClosed)) {
       const hasUnsampledTables =
         versions.current.l0Runs.length > 1 && versions.current.bytesIn(0) > versions.current.bytes / 2;
-      await catchUp(engine, { flush: trimmer.isDue ? () => trimmer.flush() : undefined, hasUnsampledTables });
+      await catchUp(engine, { flush: isFlushDue ? () => trimmer.flush() : undefined, hasUnsampledTables });
       engine.compactor.setBudget(Number.POSITIVE_INFINITY);
     }
     engine.compactor.maybeSchedule();

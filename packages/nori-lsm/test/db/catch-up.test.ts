@@ -62,6 +62,15 @@ test('small runs without close() leave few WAL segments and few sorted runs', as
   }
 });
 
+test.each([
+  ['a range delete', (db) => db.deleteRange({ gte: '' })],
+  ['point deletes', (db) => db.batch(Array.from(db.keysSync(), (key) => ({ type: 'delete', key })))],
+])('open frees the space of %s in a run without close()', async (_, deleteAll) => {
+  let fs = await runOnce(new MemoryFileSystem(), 'close', (db) => replace(db, 0));
+  fs = await runOnce(fs, 'exit', deleteAll);
+  await runOnce(fs, 'exit', (db) => expect([db.stats().tableBytes, ...db.keysSync()]).toEqual([0]));
+});
+
 test('runs that only read add nothing to the directory', async () => {
   let fs = await runOnce(new MemoryFileSystem(), 'close', (db) => db.put('a', 'b'));
   const bytes = await bytesIn(fs);

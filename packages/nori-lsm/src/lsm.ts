@@ -1,5 +1,14 @@
 import { copyOf } from './base/bytes.js';
-import { COMPACT, COMPACTION_FILTER, KEYSPACE, OPEN, OPEN_KEYSPACE, SCRUB, WRITE_BATCH } from './base/call-shapes.js';
+import {
+  AFTER_OPEN,
+  COMPACT,
+  COMPACTION_FILTER,
+  KEYSPACE,
+  OPEN,
+  OPEN_KEYSPACE,
+  SCRUB,
+  WRITE_BATCH,
+} from './base/call-shapes.js';
 import { assertObject, LsmError, toLsmError } from './base/errors.js';
 import { LEVELS } from './base/limits.js';
 import { checkOptions } from './base/option-check.js';
@@ -49,8 +58,10 @@ export class Lsm extends KeyedStore {
    *   `LSM_UNSUPPORTED_VERSION`, `LSM_CORRUPT_MANIFEST`, `LSM_CORRUPT_LOG`, `LSM_MISSING_TABLE`, `LSM_NO_SPACE`,
    *   `LSM_IO_FAILED`, `LSM_CHANGED` (with `readOnly`: the writer changed the files during every attempt; retry)
    */
-  static async open(options: LsmOptions): Promise<Lsm> {
+  static open(options: LsmOptions): Promise<Lsm>;
+  static async open(options: LsmOptions, extra?: unknown): Promise<Lsm> {
     if (typeof options === 'object') checkOptions(options, OPEN);
+    if (typeof extra === 'object') checkOptions(extra, AFTER_OPEN);
     return Lsm.openChecked(options);
   }
 

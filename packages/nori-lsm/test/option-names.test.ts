@@ -120,6 +120,7 @@ describe('ignored with one warning', () => {
     [() => open({ readonly: true }), 'Use readOnly'],
     [() => open({ fileMustExist: false }), 'createIfMissing'],
     [() => open({ timeout: 5 }), 'Use lockWaitMs'],
+    [() => Lsm.open({ fs, dir: '/b' }, { lock: false }).then((other) => other.close()), 'beside dir'],
     [() => open({ cacheSize: 5 }), 'Use blockCacheBytes'],
     [() => open({ valueEncoding: 'json' }), 'getJson'],
     [() => open({ ttlMs: 5 }), 'openKeyspace'],

@@ -87,6 +87,12 @@ export const OPEN: CallShape<keyof LsmOptions> = {
   },
 };
 
+export const AFTER_OPEN: CallShape = {
+  title: 'the second argument of open',
+  names: {},
+  advice: 'Put all options beside dir',
+};
+
 export const COMPACTION_FILTER: CallShape<keyof CompactionFilterOptions> = {
   title: 'compactionFilter',
   names: { module: true, exportName: true, data: true },

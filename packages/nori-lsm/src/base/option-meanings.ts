@@ -24,7 +24,7 @@ const meanings = (): readonly Meaning[] => [
     usage: 'gte or gt for the lower bound',
     aliases: [
       '(range|key|exclusive|inclusive)?(start|begin|from|min|low|lower|first)(key|at|after|from|bound|inclusive|exclusive)?',
-      'starting(at|after)|gte?q?|geq?|lo|greater.*|above|after(key)?|since|seek|cursor',
+      'starting(at|after)|gte?q?|geq?|tg|lo|greater.*|above|after(key)?|since|seek|cursor',
     ],
   },
   {
@@ -33,7 +33,7 @@ const meanings = (): readonly Meaning[] => [
     usage: 'lt or lte for the upper bound',
     aliases: [
       '(range|key|exclusive|inclusive)?(end|stop|to|max|high|upper|last)(key|at|before|bound|inclusive|exclusive)?',
-      'ending(at|before)|lte?q?|leq?|hi|less.*|below|before(key)?|until|upto|through',
+      'ending(at|before)|lte?q?|leq?|tl|hi|less.*|below|before(key)?|until|upto|through',
     ],
   },
   {

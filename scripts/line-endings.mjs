@@ -3,7 +3,7 @@
 import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 
-for (const folder of ['bin', 'deploy', 'scripts']) {
+for (const folder of ['bin', 'deploy', 'packages/norikv-server/bin', 'scripts']) {
   const dir = fileURLToPath(new URL(`../${folder}/`, import.meta.url));
   for (const name of readdirSync(dir, { recursive: true, encoding: 'utf8' })) {
     const path = dir + name;

@@ -1,4 +1,4 @@
-// Builds a checkout as a user of Windows has it: with CRLF, and without sh or other POSIX tools on the PATH.
+// Builds a checkout as a user of Windows has it: with CRLF, and without sh on the PATH.
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -43,7 +43,8 @@ describe.skipIf(skipping(!IS_CI, 'set CI=true (needs the npm registry)'))('a che
   beforeAll(() => {
     scratch = mkdtempSync(join(tmpdir(), 'norikv-checkout-'));
     mkdirSync(at('path'));
-    for (const name of ['node', 'npm', 'git']) symlinkSync(which(name), at('path', name));
+    // git's own scripts need the last three. Git for Windows has private copies.
+    for (const name of ['node', 'npm', 'git', 'basename', 'sed', 'uname']) symlinkSync(which(name), at('path', name));
     copyWorkingTree(at('origin'));
     git('origin', 'init --quiet');
     commit();

@@ -7,7 +7,7 @@ import { commandRunner } from './command-runner.js';
 import { CHECK_FILES, createProject } from './platforms/project.mjs';
 import { lacking, runs } from './prerequisites.js';
 
-const TIMEOUT_MS = 600_000;
+const TIMEOUT_MS = 1_200_000;
 const NODE = join(process.env.NORI_WINDOWS_NODE ?? '$NORI_WINDOWS_NODE', 'node.exe');
 /** A network with only loopback, and processes that all end with the first. */
 const NAMESPACES = ['--net', '--pid', '--mount-proc', '--kill-child'];
@@ -45,11 +45,11 @@ describe.skipIf(isSkipped)('under Wine', () => {
     copyFileSync(NODE, join(project(), 'node.exe'));
   }, TIMEOUT_MS);
 
-  test.each(CHECK_FILES)('%s passes', { timeout: TIMEOUT_MS }, async (file: string) => {
+  test('all platform checks pass', { timeout: TIMEOUT_MS }, async () => {
+    const script = `wine node.exe --test --test-concurrency=2 --test-reporter=tap ${CHECK_FILES.join(' ')}`;
     // Node.js cannot use a Unix pipe as a standard stream there.
-    const script = `wine node.exe --test-reporter=tap ${file} <package.json >${file}.log 2>&1`;
-    const [{ status }] = await Promise.allSettled([isolated(script, project())]);
-    const log = readFileSync(join(project(), `${file}.log`), 'utf8');
+    const [{ status }] = await Promise.allSettled([isolated(`${script} <package.json >checks.log 2>&1`, project())]);
+    const log = readFileSync(join(project(), 'checks.log'), 'utf8');
     expect(status, log).toBe('fulfilled');
     expect(log).toMatch(/^# pass [1-9]\d*\n# fail 0\n# cancelled 0\n# skipped 0$/m);
   });

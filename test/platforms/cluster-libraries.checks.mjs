@@ -8,7 +8,7 @@ import { check, defer, until, whileScanned } from './harness.mjs';
 import { freeRange } from './ports.mjs';
 
 check('a RaftNode joins through a snapshot, and all restart from their files', async () => {
-  const port = await freeRange(3);
+  const port = await freeRange(3, 14_000);
   const founders = { a: `127.0.0.1:${port}`, b: `127.0.0.1:${port + 1}` };
   const all = { ...founders, c: `127.0.0.1:${port + 2}` };
   const open = async (id, peers) => {

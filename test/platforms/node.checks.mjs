@@ -8,7 +8,7 @@ check('a node locks its default directory, and keeps a write through a kill', as
   const { node, run } = await startNode();
   await run('put café 海苔').exits();
   await assert.rejects(startNode(), /DATA_DIR_LOCKED/);
-  await until(() => existsSync('norikv-data/store/ballast'));
+  await until(() => existsSync('norikv-data/store-0/ballast'));
   await node.kill();
   await norikv('prepare-copy').exits();
   assert.equal(await (await startNode()).run('get café').exits(), '海苔\n');
@@ -21,7 +21,7 @@ check('a node from a configuration file serves the commands and the dashboard', 
   await run('txn -', { input: '{"writes":[{"type":"put","key":"a","value":"1"}]}\r\n' }).exits();
   assert.equal(await run('scan').exits(), 'a\t1\n');
   await run('bench --keys 500 --callers 4 --warmup-s 0 --duration-s 1').exits();
-  await Promise.all(['status', 'top --once', 'check', 'compact', 'debug bundle'].map((args) => run(args).exits()));
+  for (const args of ['status', 'top --once', 'check', 'compact', 'debug bundle']) await run(args).exits();
   assert.match(await httpText(http, { headers: { accept: 'text/html' } }), /<title>NoriKV/);
   assert.match(await httpText(`${http}/metrics`), /^process_resident_memory_bytes\S* [1-9]/m);
 });

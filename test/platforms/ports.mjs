@@ -1,4 +1,4 @@
-// Ports for programs that must know each other's addresses before they start. The checks run one at a time.
+// Ports for programs that must know each other's addresses before they start.
 import { randomInt } from 'node:crypto';
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
@@ -13,12 +13,13 @@ const isFree = async (port) => {
 };
 
 /**
- * The first of `count` consecutive ports that are free for TCP and UDP, below those of nori-testkit.
- * @type {(count: number) => Promise<number>}
+ * The first of `count` consecutive ports that are free for TCP and UDP, among the 2,000 from `lowest` on. Files
+ * run at the same time, so each needs its own `lowest`.
+ * @type {(count: number, lowest: number) => Promise<number>}
  */
-export const freeRange = async (count) => {
+export const freeRange = async (count, lowest) => {
   for (let attempt = 0; attempt < 100; attempt++) {
-    const first = randomInt(10_000, 16_000);
+    const first = lowest + randomInt(2000 - count);
     let free = 0;
     while (free < count && (await isFree(first + free))) free++;
     if (free === count) return first;

@@ -7,7 +7,7 @@ import { freeRange } from './ports.mjs';
 
 /** @type {(flags: string) => Promise<{ cluster: Program, port: number, stop: () => Promise<unknown> }>} */
 const startCluster = async (flags) => {
-  const port = await freeRange(110);
+  const port = await freeRange(110, 12_000);
   const cluster = norikv(`cluster --base-port ${port} ${flags}`, { ipc: true, env: { NORIKV_LOG_LEVEL: 'info' } });
   const stop = () => {
     cluster.child.send('shutdown', () => {});

@@ -11,7 +11,7 @@ const named = process.argv.slice(2).map((subject) => `${subject}.checks.mjs`);
 const dir = mkdtempSync(join(tmpdir(), 'norikv-platform-'));
 try {
   createProject(dir);
-  const args = ['--test', '--test-concurrency=1', '--test-reporter=spec', ...(named.length > 0 ? named : CHECK_FILES)];
+  const args = ['--test', '--test-concurrency=2', '--test-reporter=spec', ...(named.length > 0 ? named : CHECK_FILES)];
   process.exitCode = spawnSync(process.execPath, args, { cwd: dir, stdio: 'inherit' }).status ?? 1;
 } finally {
   rmSync(dir, { recursive: true, force: true, maxRetries: 10 });

@@ -69,7 +69,7 @@ check('a WAL keeps its tail while it recycles segments', async () => {
   defer(() => reader.close());
   const rounds = [];
   for await (const record of reader.readFrom(reader.start)) rounds.push(record.data[0]);
-  assert.deepEqual(rounds.slice(-15), Array(15).fill(6));
+  assert.deepEqual(rounds.slice(-15), new Array(15).fill(6));
   assert.ok(!rounds.includes(1));
 });
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { join, resolve, sep } from 'node:path';
+import { join, resolve, sep, toNamespacedPath } from 'node:path';
 import { repair } from 'norikv/lsm/repair';
 import { Wal } from 'norikv/wal';
 import { noriLsm } from './commands.mjs';
@@ -24,7 +24,7 @@ check('a compressed store flushes, compacts and takes a checkpoint', async () =>
 });
 
 check('a store creates its missing parents, for each form of path', async () => {
-  for (const dir of ['./a/b/db', join('c', 'd', 'db', sep), resolve('e/f/db')]) {
+  for (const dir of ['./a/b/db', join('c', 'd', 'db', sep), resolve('e/f/db'), toNamespacedPath(resolve('g/h/db'))]) {
     await withStore({ dir }, populate);
     await assertKept({ dir: resolve(dir) });
   }

@@ -6,7 +6,7 @@ import { fromNodeError, IoError } from './io-error.js';
 import { acquireLock } from './lock/lock-file.js';
 import { NodeFile } from './node-file.js';
 import { parentOf } from './parent-directories.js';
-import { linkWhileBusy, mayBeBusy, whileBusy, whileBusySync } from './while-busy.js';
+import { linkWhileBusy, whileBusy, whileBusySync } from './while-busy.js';
 
 const { O_RDWR, O_DSYNC } = fs.constants;
 
@@ -162,8 +162,8 @@ export const nodeFileSystem: FileSystem = Object.freeze({
   syncDir: (target: string): Promise<void> =>
     guarded('sync directory', target, async () => {
       const directory = await fs.promises.open(target, 'r').catch((error: unknown) => {
-        // Windows would refuse the sync anyway, so there is nothing to wait for.
-        if (!mayBeBusy(error)) throw error;
+        // Windows would refuse the sync anyway, so a directory that is busy or cannot be opened loses nothing.
+        if (process.platform !== 'win32' || (error as NodeJS.ErrnoException).code === 'ENOENT') throw error;
       });
       if (!directory) return;
       try {

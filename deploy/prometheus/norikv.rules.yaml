@@ -86,6 +86,13 @@ groups:
         annotations:
           summary: "{{ $value }} damaged replicas on {{ $labels.instance }} have not been repaired"
           description: Run `norikv status` to see what the repair is waiting for. Do not stop another node meanwhile.
+      - alert: NoriKVSnapshotNoRoom
+        expr: max_over_time(norikv_snapshots_without_room[2m]) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} needs a snapshot and has no room for it"
+          description: Run `norikv status` for the cause. Enlarge its disk, keep its data, and do not stop another node.
       # Unlike increase(), this also catches a repair between the start of a node and its first scrape.
       - alert: NoriKVReplicaRepaired
         expr: norikv_repairs_total > 0 unless norikv_repairs_total == norikv_repairs_total offset 1h

@@ -336,8 +336,8 @@ export class Compactor {
     };
     const writeFailed = (error: LsmError): void => {
       if (error.code === 'LSM_NO_SPACE' && pick.reason === 'manual') throw error;
-      // Its retries would keep out the manual compaction that can free the space.
-      if (error.code === 'LSM_NO_SPACE' && this.#manuals.size > 0 && this.#exclusiveCallers > 0) {
+      // Its retries would keep out the manual compaction or ingestion that can free the space.
+      if (error.code === 'LSM_NO_SPACE' && this.#exclusiveCallers > 0) {
         throw new LsmError('LSM_CANCELLED', 'The compaction gave way to a manual one.');
       }
       failed(error);

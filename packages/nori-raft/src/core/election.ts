@@ -27,6 +27,7 @@ export function campaign(r: Replica, transfer: number): void {
 
 function isUnwilling(r: Replica, transfer: number): boolean {
   const { candidacy } = r;
+  if (candidacy?.refusesElections) return true;
   if (candidacy === undefined || r.isSoleVoter) return false;
   if (transfer !== 0) return candidacy.declinesTransfers;
   // Before the first timeout, only the driver requests a campaign, to start a new group. The other nodes may not create

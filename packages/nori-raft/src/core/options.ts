@@ -33,6 +33,8 @@ export interface Candidacy {
   readonly declinesTransfers: boolean;
   /** Campaign only as the sole voter, on request, or after several election timeouts without a leader. */
   readonly avoidsElections: boolean;
+  /** Never campaign. Default false. */
+  readonly refusesElections?: boolean;
   /**
    * A non-negative integer. With it and `preVote`, the first election after a leader's loss has no random wait: it
    * starts after exactly `electionTicks`, and among the most complete logs the highest rank wins. Default: all election

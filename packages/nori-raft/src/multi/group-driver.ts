@@ -357,6 +357,10 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     return this.#peers;
   }
 
+  get lacksState(): boolean {
+    return this.applyControl.lacksState;
+  }
+
   /** Whether this replica, regardless of its node, should lead only as a last resort. */
   get avoidsLeading(): boolean {
     return !this.#isLeaderEligible || this.applyControl.isSuspended || this.applyControl.isReplaying;

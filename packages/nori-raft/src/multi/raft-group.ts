@@ -37,7 +37,7 @@ export interface GroupOptions<Result> {
  */
 export type ApplyState = 'running' | 'paused' | 'halted';
 
-/** One pause of a replica. Either method ends it. Applying resumes once all pauses have ended. */
+/** One pause of a replica. `replace` or `resume` ends it. Applying resumes once all pauses have ended. */
 export interface ApplyPause {
   /**
    * Installs the state that another replica had at `mark`, and ends a halt. The replica keeps its vote and the entries
@@ -46,6 +46,12 @@ export interface ApplyPause {
    * @throws RaftError RAFT_MISUSE if the pause has ended or `mark` contradicts a committed entry
    */
   replace(mark: Mark, staged: StagedSnapshot): Promise<boolean>;
+  /**
+   * Halts the replica so that the caller can delete its state, for example to make room for a snapshot. Until one is
+   * installed it never campaigns, not even as a last resort. Call it again after a restart, from `pauseAtStart`.
+   * @returns false, without a change, if the replica is not a follower, is installing a snapshot or has stopped
+   */
+  abandonState(): boolean;
   /** Ends the pause, but not a halt. Does nothing if the pause has ended. */
   resume(): void;
 }

@@ -14,6 +14,16 @@ export interface DamagedReplica {
   readonly state: 'repairing' | 'waiting' | 'no_copy';
   /** Why the repair is waiting; otherwise empty. */
   readonly reason: string;
+  /** It has deleted its keys to make room for the copy. */
+  readonly isEmptied?: boolean;
+}
+
+/** A snapshot that a local replica needs, and for which the disk has no room. */
+export interface RefusedSnapshot {
+  readonly group: GroupId;
+  readonly neededBytes: number;
+  /** Why the replica does not make room by deleting its keys, as sentences. */
+  readonly reason: string;
 }
 
 export interface RepairStatus {
@@ -42,6 +52,8 @@ export interface CheckStatus {
 
 export interface IntegrityStatus {
   readonly repair: RepairStatus;
+  /** Older nodes omit it. */
+  readonly refusedSnapshots?: readonly RefusedSnapshot[];
   readonly scrub: ScrubStatus;
   readonly check: CheckStatus;
 }

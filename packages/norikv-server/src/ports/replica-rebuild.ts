@@ -13,6 +13,8 @@ export interface PausedReplica {
    * @returns false if the replica was removed meanwhile, or is past that position; `staged` is then discarded
    */
   replace(position: GroupPosition & { readonly config: GroupConfig }, staged: StagedGroup): Promise<boolean>;
+  /** Halts it, and keeps it from leading until its state is replaced. False: it is not a follower, or has changed. */
+  abandonState(): boolean;
   /** Resumes applying without a change. Does nothing after `replace`. */
   resume(): void;
 }

@@ -90,6 +90,8 @@ export interface ReplicatedStateMachine {
 export interface StoreStateMachine extends ReplicatedStateMachine {
   /** The groups that have state on this node, ascending. */
   activeGroups(): Iterable<GroupId>;
+  /** Whether the group has a position but no keys, so that it needs a snapshot before it applies or leads. */
+  isEmptied(group: GroupId): boolean;
   /** Durably deletes all state of the group. */
   drop(group: GroupId): Promise<void>;
   /** {@link ReplicatedLog.refusal} or {@link ReplicatedLog.isBlocked} may have changed. */

@@ -105,6 +105,12 @@ export interface StorageSnapshots {
   receive(group: GroupId, chunks: AsyncIterable<Uint8Array>): Promise<ReceivedGroup>;
   /** Deletes a group's keys and applied state, atomically and durably. */
   drop(group: GroupId): Promise<void>;
+  /** The free space of the disk, and about how much of the tables is the group's. */
+  spaceOf(group: GroupId): Promise<{ readonly freeBytes: number; readonly groupBytes: number }>;
+  /** Deletes a group's keys and marks its applied state as emptied, atomically and durably. */
+  empty(group: GroupId, appliedState: Uint8Array): Promise<void>;
+  /** From the call of `empty` until a snapshot is installed or the group is dropped. Reads of these groups fail. */
+  readonly emptied: ReadonlySet<GroupId>;
 }
 
 /** The result of a lookup that would have to read from the disk. */

@@ -1,7 +1,10 @@
 import { AtomicFile } from '../adapters/storage/atomic-file.js';
 import { ReplicaRepair } from '../core/integrity/repair.js';
 import { RepairSource } from '../core/integrity/repair-source.js';
+import { ReplicaEmptier } from '../core/integrity/replica-emptier.js';
 import { Scrubber } from '../core/integrity/scrubber.js';
+import { EMPTIED_REPLICAS_LEVEL } from '../domain/cluster/features.js';
+import { levelRefusal } from '../domain/cluster/level-gate.js';
 import type { IntegrityStatus } from '../ports/integrity.js';
 import { PEER_METHOD } from '../ports/peer-calls.js';
 import { type ServedCheck, serveCheck } from './check.js';
@@ -34,10 +37,19 @@ export const serveIntegrity = async (node: JoinedNode): Promise<Served<ServedInt
     repairs: repair,
     onMinorityChanged: (group, isMinority) => repair.setDiverged(group, isMinority),
   });
+  const emptier = new ReplicaEmptier({
+    ...node,
+    ...opened,
+    peers: cluster.peers,
+    calls: cluster.calls,
+    levelRefusal: () => levelRefusal(EMPTIED_REPLICAS_LEVEL, cluster.meta.state, cluster.self)?.message,
+    isDamaged: (group) => repair.isDamaged(group),
+  });
   const source = new RepairSource({
     ...node,
     ...opened,
     rateShare: () => node.rateShares.use('repair'),
+    isEmptying: (group) => emptier.isEmptying(group),
     isSuspect: (group) => repair.isSuspect(group),
     bytesPerSecond: config.snapshotBytesPerSecond ?? SNAPSHOT_BYTES_PER_SECOND,
   });
@@ -48,7 +60,12 @@ export const serveIntegrity = async (node: JoinedNode): Promise<Served<ServedInt
     bytesPerSecond: config.scrubBytesPerSecond,
     intervalMs: config.scrubIntervalMs,
   });
-  const status = (): IntegrityStatus => ({ repair: repair.status(), scrub: scrubber.status(), check: check.status() });
+  const status = (): IntegrityStatus => ({
+    repair: repair.status(),
+    refusedSnapshots: emptier.status(),
+    scrub: scrubber.status(),
+    check: check.status(),
+  });
   return {
     part: { status, check: check.run },
     sample: () => ({ integrity: status() }),
@@ -56,6 +73,7 @@ export const serveIntegrity = async (node: JoinedNode): Promise<Served<ServedInt
     close: {
       background: () => {
         source.close();
+        emptier.close();
         return Promise.all([check.close(), repair.close(), scrubber.close()]);
       },
     },

@@ -285,6 +285,7 @@ export class NodeHealth {
     if (refusal !== undefined) return refusal;
     if (!this.#deps.service.isOpen) return 'The node is starting';
     if (cluster.isReplacing) return 'The node is copying the data of the node that it replaces, and does not vote yet';
+    if (opened.store.storage.snapshots.emptied.size > 0) return 'The node is replacing its data with a snapshot';
     if (opened.log.catchingUp > 0) return 'The node is catching up with the leaders of its Raft groups';
     return cluster.contact?.isConnecting ? 'The node is connecting to the other nodes' : undefined;
   }

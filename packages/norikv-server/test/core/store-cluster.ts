@@ -53,8 +53,7 @@ export class StoreCluster {
   }
 
   /** Kills a node, and starts it again on its disk. */
-  async restart(nodeId: string): Promise<void> {
-    const fs = this.disk(nodeId).kill();
+  async restart(nodeId: string, fs = this.disk(nodeId).kill()): Promise<void> {
     await this.complete(this.node(nodeId).store.close({ flush: false }));
     this.#nodes.set(nodeId, await this.complete(this.#open(nodeId, fs)));
   }

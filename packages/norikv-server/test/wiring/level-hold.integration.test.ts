@@ -50,6 +50,7 @@ const RAISES: Record<number, (hold: number) => Promise<unknown>> = {
   10: () => write(cluster, 'n1', [put('a'), put('b')]),
   11: () => cluster.settle(node('n1').forwarder.txn(requestOf({}, { txn: { ...txnOf({}), openView: 'transaction' } }))),
   12: () => cluster.settle(node('n1').parts.cluster.metaClient.propose({ type: 'raise-level', level: 12 }, 5000)),
+  13: () => cluster.settle(node('n1').parts.cluster.metaClient.propose({ type: 'raise-level', level: 13 }, 5000)),
 };
 
 test('a hold at each level allows that level, and refuses every higher one', async () => {

@@ -18,6 +18,7 @@ interface CandidateGroup {
   readonly preferredLeader: number;
   readonly avoidsLeading: boolean;
   readonly hasGivenWay: boolean;
+  readonly lacksState?: boolean;
 }
 
 /** A replica wants to lead unless it or its node avoids leading. */
@@ -38,6 +39,10 @@ export class GroupCandidacy implements Candidacy {
 
   get avoidsElections(): boolean {
     return this.#node.avoidsElections || this.#group.avoidsLeading || this.#group.hasGivenWay;
+  }
+
+  get refusesElections(): boolean {
+    return this.#group.lacksState === true;
   }
 
   /** The lowest penalty comes first, then the preferred leader, then the application's order. */

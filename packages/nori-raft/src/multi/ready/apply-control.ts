@@ -16,6 +16,8 @@ const REPLAY_BYTES_MAX = 1024 * 1024;
 const TURN_BYTES_MAX = 64 * 1024;
 
 interface Installer {
+  readonly isInstalling: boolean;
+  readonly replacing: Promise<unknown> | undefined;
   replace(mark: Mark, staged: StagedSnapshot): Promise<boolean>;
 }
 
@@ -58,6 +60,8 @@ export class ApplyControl implements ReplayingGroup {
   readonly #group: ControlledGroup;
   readonly #installer: Installer;
   readonly #log: GroupLog;
+  /** See {@link ApplyPause.abandonState}. */
+  lacksState = false;
   #pauses = 0;
   #isHalted = false;
   /** From the start of a suspension or a replay until the replica has caught up. */
@@ -159,6 +163,15 @@ export class ApplyControl implements ReplayingGroup {
           end();
         }
       },
+      abandonState: () => {
+        const { failure, quiescence } = this.#group;
+        // An install in progress would end the halt.
+        const isBusy = this.#installer.isInstalling || this.#installer.replacing !== undefined;
+        if (isSpent || isBusy || failure !== undefined || quiescence.peek.role !== 'follower') return false;
+        this.lacksState = true;
+        this.halt();
+        return true;
+      },
       resume: () => {
         if (isSpent) return;
         isSpent = true;
@@ -177,7 +190,7 @@ export class ApplyControl implements ReplayingGroup {
   /** A snapshot has been installed. */
   stateReplaced(): void {
     if (!this.#isHalted) return;
-    this.#isHalted = false;
+    this.#isHalted = this.lacksState = false;
     this.#resumeUnlessSuspended();
   }
 

@@ -323,7 +323,9 @@ export class RaftLog implements ReplicatedLog {
         bootstrap,
         preferredLeader,
         stateMachine,
-        ...(group === this.#sealedGroup && { pauseAtStart: (pause) => this.#keepSealed(pause) }),
+        ...((group === this.#sealedGroup || this.#store.isEmptied(group)) && {
+          pauseAtStart: (pause) => this.#startPaused(group, pause),
+        }),
         isCorruption: (error) => group !== META_GROUP && error instanceof NodeError && error.code === 'CORRUPTION',
         onHalt: (error) => {
           const message = `The replica of Raft group ${group} applies no entries until it is repaired`;
@@ -341,9 +343,10 @@ export class RaftLog implements ReplicatedLog {
     return created;
   }
 
-  #keepSealed(pause: ApplyPause): void {
-    this.#sealedPause = pause;
-    if (this.#sealedGroup === undefined) pause.resume();
+  #startPaused(group: GroupId, pause: ApplyPause): void {
+    if (this.#store.isEmptied(group)) pause.abandonState();
+    if (group === this.#sealedGroup) this.#sealedPause = pause;
+    else pause.resume();
   }
 
   /** Read access to the replicas' logs. The log must have been started. */

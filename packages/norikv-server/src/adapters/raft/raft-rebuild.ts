@@ -72,6 +72,7 @@ export class RaftRebuild implements ReplicaRebuild {
           throw replicaError(error);
         }
       },
+      abandonState: () => pause.abandonState(),
       resume: () => pause.resume(),
     };
   }

@@ -3,12 +3,14 @@ import { type Lsm, LsmError } from 'nori-lsm';
 import { sleepUnref } from '../../core/time/waiting.js';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { NodeError } from '../../domain/node-error.js';
+import { inMib, NoRoomForSnapshot, roomForSnapshot } from '../../domain/snapshot-room.js';
 import {
   type GroupExport,
   INHERITED_TABLE_ID,
   type ReceivedGroup,
   type StorageSnapshots,
 } from '../../ports/storage.js';
+import { emptiedMark, readAppliedMarks } from '../storage/applied-marks.js';
 import { effectRangeOf, type LsmEffects } from '../storage/lsm-effects.js';
 import { indexRangeOf, type LsmExpiryIndex } from '../storage/lsm-expiry-index.js';
 import type { LsmIntegrity } from '../storage/lsm-integrity.js';
@@ -19,8 +21,6 @@ import { type Directories, SnapshotExport } from './snapshot-export.js';
 
 /** How often a full disk is tried again. */
 const RETRY_AFTER_MS = 200;
-/** Space that must stay free beside a large incoming snapshot, for the log and for flushes. */
-const HEADROOM_BYTES_MAX = 128 * 2 ** 20;
 
 export interface GroupSnapshotsDependencies {
   readonly lsm: Lsm;
@@ -51,9 +51,10 @@ export interface GroupSnapshotsDependencies {
  *     It also deletes the group's effect records and expiry index, which a snapshot does not carry.
  *
  * The group is unchanged until step 3, which is atomic. A crash earlier leaves only temporary files, and the next start
- * deletes them.
+ * deletes them. If step 2 finds no room, `ReplicaEmptier` may delete the group's keys first.
  */
 export class GroupSnapshots implements StorageSnapshots, Directories {
+  readonly emptied: Set<GroupId>;
   readonly #lsm: Lsm;
   readonly #integrity: LsmIntegrity;
   readonly #effects: LsmEffects;
@@ -65,16 +66,8 @@ export class GroupSnapshots implements StorageSnapshots, Directories {
   /** The numbers of the temporary directories in use. An emptied directory is reused. */
   readonly #used = new Set<number>();
 
-  private constructor({
-    lsm,
-    integrity,
-    effects,
-    expiryIndex,
-    fs,
-    clock,
-    dir,
-    compression,
-  }: GroupSnapshotsDependencies) {
+  constructor({ lsm, integrity, effects, expiryIndex, fs, clock, dir, compression }: GroupSnapshotsDependencies) {
+    this.emptied = readAppliedMarks(lsm).emptied;
     this.#lsm = lsm;
     this.#integrity = integrity;
     this.#effects = effects;
@@ -85,17 +78,15 @@ export class GroupSnapshots implements StorageSnapshots, Directories {
     this.#compression = compression;
   }
 
-  /** Deletes the temporary files of an earlier process. */
-  static async open(deps: GroupSnapshotsDependencies): Promise<GroupSnapshots> {
-    const { fs, dir } = deps;
+  /** Deletes the temporary files of an earlier process. Call it before the tree opens, which may need their space. */
+  static async clear(fs: FileSystem, dir: string): Promise<void> {
     await fs.mkdir(dir);
-    const snapshots = new GroupSnapshots(deps);
-    for (const name of await fs.readdir(dir)) await snapshots.#empty(`${dir}/${name}`);
-    return snapshots;
+    for (const name of await fs.readdir(dir)) await emptyDirectory(fs, `${dir}/${name}`);
   }
 
   /** @param inParts whether the receiver can read an export that is sent in parts */
   export(group: GroupId, inParts: boolean): GroupExport {
+    this.assertHasKeys(group);
     const exported = { lsm: this.#lsm, fs: this.#fs, dirs: this, prefix: prefixOf(group) };
     return new SnapshotExport({ ...exported, approximateBytes: this.bytesOf(group) }, inParts);
   }
@@ -107,22 +98,28 @@ export class GroupSnapshots implements StorageSnapshots, Directories {
 
   async receive(group: GroupId, chunks: AsyncIterable<Uint8Array>): Promise<ReceivedGroup> {
     const dir = this.allocate();
+    let neededBytes = 0;
     await this.#fs.mkdir(dir);
     try {
-      const paths = await receiveTables(this.#fs, chunks, `${dir}/`, (bytes) => this.#assertRoom(dir, bytes));
+      const paths = await receiveTables(this.#fs, chunks, `${dir}/`, (bytes) => {
+        neededBytes = roomForSnapshot(bytes);
+        return this.#assertRoom(dir, neededBytes);
+      });
       for (const path of paths) await verifyReceived(this.#fs, path, group);
       await this.#fs.syncDir(dir);
       return {
         install: async (appliedState, inheritedTable) => {
           this.#integrity.setMayHaveKeys(group, true);
           await this.#replace(group, paths, appliedState, inheritedTable);
+          this.emptied.delete(group);
           await this.remove(dir);
         },
         discard: () => this.remove(dir),
       };
     } catch (error) {
       await this.remove(dir);
-      if (error instanceof IoError && error.code === 'IO_NO_SPACE') throw noSpace('the disk is full');
+      if (error instanceof IoError && error.code === 'IO_NO_SPACE')
+        throw new NoRoomForSnapshot(neededBytes, 'the disk is full');
       if (error instanceof LsmError) throw new NodeError('CORRUPTION', error.diagnosis, { cause: error });
       throw error;
     }
@@ -149,14 +146,35 @@ export class GroupSnapshots implements StorageSnapshots, Directories {
   /** Deletes a group by replacing it with no tables. An empty applied state stands for none. */
   async drop(group: GroupId): Promise<void> {
     await this.#replace(group, [], new Uint8Array(0));
+    this.emptied.delete(group);
     this.#integrity.setMayHaveKeys(group, false);
   }
 
+  empty(group: GroupId, appliedState: Uint8Array): Promise<void> {
+    this.emptied.add(group);
+    return this.#replace(group, [], emptiedMark(appliedState));
+  }
+
+  /** For a read that passed its checks before the group was emptied. @throws NodeError `UNAVAILABLE` */
+  assertHasKeys(group: GroupId): void {
+    if (this.emptied.size === 0 || !this.emptied.has(group)) return;
+    const message = `This node is replacing its data of Raft group ${group}. Retry the request.`;
+    throw new NodeError('UNAVAILABLE', message, { retryAfterMs: RETRY_AFTER_MS });
+  }
+
+  async spaceOf(group: GroupId): Promise<{ freeBytes: number; groupBytes: number }> {
+    const groupBytes = this.#lsm.approximateSize({ prefix: prefixOf(group) });
+    return { freeBytes: await this.#fs.freeBytes(this.#dir), groupBytes };
+  }
+
   /** Fails before gigabytes are written in vain. The sender retries later. */
-  async #assertRoom(dir: string, bytes: number): Promise<void> {
+  async #assertRoom(dir: string, neededBytes: number): Promise<void> {
     const freeBytes = await this.#fs.freeBytes(dir);
-    const neededBytes = bytes + Math.min(bytes, HEADROOM_BYTES_MAX);
-    if (freeBytes < neededBytes) throw noSpace(`it needs ${mib(neededBytes)} free, and the disk has ${mib(freeBytes)}`);
+    if (freeBytes >= neededBytes) return;
+    throw new NoRoomForSnapshot(
+      neededBytes,
+      `it needs ${inMib(neededBytes)} free, and the disk has ${inMib(freeBytes)}`,
+    );
   }
 
   /** Reserves a temporary directory, which is empty or does not exist. */
@@ -170,21 +188,13 @@ export class GroupSnapshots implements StorageSnapshots, Directories {
   /** Empties a directory and releases it. If that fails, the next start deletes the files. */
   async remove(dir: string): Promise<void> {
     try {
-      await this.#empty(dir);
+      await emptyDirectory(this.#fs, dir);
       this.#used.delete(Number(dir.slice(this.#dir.length + 1)));
     } catch {}
   }
-
-  async #empty(dir: string): Promise<void> {
-    if ((await this.#fs.stat(dir)) === undefined) return;
-    for (const name of await this.#fs.readdir(dir)) await this.#fs.unlink(`${dir}/${name}`);
-  }
 }
 
-const noSpace = (why: string): NodeError =>
-  new NodeError(
-    'RESOURCE_EXHAUSTED',
-    `Cannot store an incoming snapshot: ${why}. Free some space. The sender retries automatically.`,
-  );
-
-const mib = (bytes: number): string => `${Math.ceil(bytes / 2 ** 20)} MiB`;
+const emptyDirectory = async (fs: FileSystem, dir: string): Promise<void> => {
+  if ((await fs.stat(dir)) === undefined) return;
+  for (const name of await fs.readdir(dir)) await fs.unlink(`${dir}/${name}`);
+};

@@ -22,6 +22,7 @@ import type { StorageChanges } from '../../ports/storage-changes.js';
 import type { StorageCursor } from '../../ports/storage-cursor.js';
 import type { StoredValue } from '../../ports/stored-value.js';
 import { GroupSnapshots } from '../snapshot/group-snapshots.js';
+import { readAppliedMarks } from './applied-marks.js';
 import { openGroupCursor } from './group-cursor.js';
 import { lsmChanges } from './lsm-changes.js';
 import { EFFECTS_START, LsmEffects } from './lsm-effects.js';
@@ -172,6 +173,7 @@ export class LsmStorage implements Storage {
     const memtableExpiries = new MemtableExpiries();
     const skippedExpiries = new SkippedExpiries();
     const { compression = 'none' } = options;
+    await GroupSnapshots.clear(options.fs, options.snapshotsDir);
     const lsm = await Lsm.open({
       dir: options.dir,
       fs: options.fs,
@@ -214,10 +216,10 @@ export class LsmStorage implements Storage {
     const batch = new WriteBatch();
     effects = new LsmEffects(lsm, batch);
     expiryIndex = new LsmExpiryIndex(lsm, batch, options.clock);
-    const groups = [...appliedStatesOf(lsm).keys()].filter((id) => id !== INHERITED_TABLE_ID);
+    const groups = [...readAppliedMarks(lsm).states.keys()].filter((id) => id !== INHERITED_TABLE_ID);
     integrity = new LsmIntegrity(lsm, options.clock, groups, effects, expiryIndex);
     const { fs, clock, snapshotsDir: dir } = options;
-    const snapshots = await GroupSnapshots.open({ lsm, integrity, effects, expiryIndex, fs, clock, dir, compression });
+    const snapshots = new GroupSnapshots({ lsm, integrity, effects, expiryIndex, fs, clock, dir, compression });
     return new LsmStorage(
       { lsm, batch, snapshots, integrity, effects, expiryIndex, hooks, memtableExpiries, skippedExpiries },
       options,
@@ -243,7 +245,7 @@ export class LsmStorage implements Storage {
   }
 
   appliedStates(): ReadonlyMap<GroupId, Uint8Array> {
-    return appliedStatesOf(this.#lsm);
+    return readAppliedMarks(this.#lsm).states;
   }
 
   get(group: GroupId, key: Uint8Array, showsExpired = false): StoredValue | undefined {
@@ -327,6 +329,7 @@ export class LsmStorage implements Storage {
 
   /** The stored key, valid until the next call. */
   #lookupKey(group: GroupId, key: Uint8Array): Uint8Array {
+    this.snapshots.assertHasKeys(group);
     const lookup = this.#lookup;
     lookup[0] = group >>> 8;
     lookup[1] = group & 0xff;
@@ -429,6 +432,7 @@ export class LsmStorage implements Storage {
   }
 
   scanCursor(groups: readonly GroupId[], range: ScanRange): ScanCursor {
+    for (const group of groups) this.snapshots.assertHasKeys(group);
     return new LsmScanCursor(this.#lsm, groups, range);
   }
 
@@ -528,14 +532,6 @@ export class LsmStorage implements Storage {
     return this.#lsm.close();
   }
 }
-
-const appliedStatesOf = (lsm: Lsm): Map<GroupId, Uint8Array> => {
-  const states = new Map<GroupId, Uint8Array>();
-  for (const [id, state] of lsm.durableMarks()) {
-    if (id < GROUP_COUNT_MAX && state.length > 0) states.set(asGroupId(id), state);
-  }
-  return states;
-};
 
 const decodeFound = (found: FoundEntry | undefined, timeMs: number): StoredValue | undefined =>
   found === undefined || (found.expiresAtMs !== 0 && found.expiresAtMs <= timeMs)

@@ -123,8 +123,10 @@ const planGroup = (group: GroupId, facts: GroupFacts): GroupPlan => {
 };
 
 const originOf = ({ survivors, replicas, initialHosts, archived }: GroupFacts): Origin => {
-  const [best] = [...replicas]
-    .filter(([, { last }]) => last.index > 0)
+  const used = [...replicas].filter(([, { last }]) => last.index > 0);
+  // An emptied replica has a log, but no state that it continues.
+  const [best] = used
+    .filter(([, { appliedIndex }]) => appliedIndex > 0)
     .sort(([, a], [, b]) => compareLogs(b.last, a.last) || b.appliedIndex - a.appliedIndex);
   if (archived !== undefined && (best === undefined || compareLogs(archived, best[1].last) > 0)) {
     return { kind: 'backup' };
@@ -132,7 +134,8 @@ const originOf = ({ survivors, replicas, initialHosts, archived }: GroupFacts): 
   if (best !== undefined) return { kind: 'replica', nodeId: best[0], last: best[1].last };
   // A replica that was added later proves nothing: it is empty until it gets a snapshot. An initial replica that has
   // moved or was replaced may have started the group.
-  const isUnused = !initialHosts.includes('') && initialHosts.some((nodeId) => survivors.has(nodeId));
+  const isUnused =
+    used.length === 0 && !initialHosts.includes('') && initialHosts.some((nodeId) => survivors.has(nodeId));
   return { kind: isUnused ? 'unused' : 'missing' };
 };
 

@@ -12,10 +12,10 @@ interface Replicas {
   readonly log: { control(group: GroupId): GroupControl | undefined };
 }
 
-/** Undefined: no replica is running, or it has joined its group and still waits for a Raft snapshot. */
+/** Undefined: no replica is running, or it waits for a snapshot because it is new or emptied. */
 export const appliedPosition = ({ store, log }: Replicas, group: GroupId): AppliedPosition | undefined => {
   const control = log.control(group);
-  if (control === undefined) return undefined;
+  if (control === undefined || store.storage.snapshots.emptied.has(group)) return undefined;
   // An initial replica that has applied nothing is empty at the entry that starts every group's log.
   const { term, index, config = control.config } = store.position(group) ?? { term: 1, index: 1 };
   return config.voters.length === 0 ? undefined : { term, index, config };

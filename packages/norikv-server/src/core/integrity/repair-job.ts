@@ -45,12 +45,14 @@ export interface RepairJobDependencies {
  *  4. Stage the snapshot in temporary tables.
  *  5. Replace the replica's state. The replica resumes, also after a failure of steps 3 to 5.
  *
- * Invariants: the applied index never decreases, and nothing is deleted before a complete copy is on disk.
+ * Invariants: the applied index never decreases, and a job deletes nothing before a complete copy is on disk.
  */
 export class RepairJob implements Damage {
   readonly group: GroupId;
   readonly replicaId: number;
   readonly startedMs: number;
+  /** It began with an emptied replica, which may only have been behind. */
+  readonly isRefill: boolean;
   file: string | undefined;
   /** Set if an operator has requested the repair. `sources` limits the nodes that may be copied. */
   request: { readonly sources: readonly string[] | undefined } | undefined;
@@ -66,6 +68,7 @@ export class RepairJob implements Damage {
     this.#deps = deps;
     this.group = group;
     this.replicaId = replicaId;
+    this.isRefill = deps.store.storage.snapshots.emptied.has(group);
     this.startedMs = deps.clock.monotonic();
     this.#client = new RepairClient(deps.calls, group, this.#abort.signal, deps.clock);
     this.#state = this.#candidates().length === 0 ? 'no_copy' : 'repairing';
@@ -84,7 +87,14 @@ export class RepairJob implements Damage {
   }
 
   status(): DamagedReplica {
-    return { group: this.group, file: this.file, state: this.#state, reason: this.#reason };
+    const isEmptied = this.#deps.store.storage.snapshots.emptied.has(this.group);
+    return {
+      group: this.group,
+      file: this.file,
+      state: this.#state,
+      reason: this.#reason,
+      ...(isEmptied && { isEmptied }),
+    };
   }
 
   cancel(): void {
@@ -128,6 +138,11 @@ export class RepairJob implements Damage {
   }
 
   async #chooseSource(): Promise<string | undefined> {
+    if (this.#deps.store.snapshots.incoming.awaitsLeader(this.group)) {
+      this.#state = 'repairing';
+      this.#reason = '';
+      return undefined;
+    }
     const choice = await this.#client.choose(this.#candidates(), this.#deps.store.position(this.group)?.index ?? 0);
     if (choice.state !== 'repairing') {
       this.#block(choice.state, choice.reason);
@@ -175,7 +190,7 @@ export class RepairJob implements Damage {
   async #replace(paused: PausedReplica, source: string): Promise<void> {
     const snapshot = await this.#client.open(source, paused.appliedIndex);
     const staged = await this.#deps.store.snapshots
-      .stage(this.group, this.#counted(snapshot.chunks()))
+      .stage(this.group, this.#counted(snapshot.chunks()), 'repair')
       .finally(snapshot.close);
     if (this.#abort.signal.aborted) {
       await staged.discard();

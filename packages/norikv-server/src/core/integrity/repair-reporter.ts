@@ -57,7 +57,7 @@ export class RepairReporter {
     if (state === 'waiting') logger.warn({ group }, `The repair of Raft group ${group} is waiting: ${reason}`);
     else {
       const message =
-        `Raft group ${group} has no intact replica. Nothing was deleted, and readable keys are still served. ` +
+        `Raft group ${group} has no intact replica. Readable keys are still served. ` +
         'Restore a backup with `norikv restore`';
       logger.error({ group, file }, message);
     }
@@ -78,6 +78,10 @@ export class RepairReporter {
     const from = source === undefined ? 'a Raft snapshot' : `node ${source}`;
     logger.info({ group, durationMs }, `Rebuilt the replica of Raft group ${group} from ${from}`);
     meter.event({ type: 'node.replica_repaired', atMs: clock.now(), groupId: group, durationMs });
+  }
+
+  refilled(group: GroupId): void {
+    this.#deps.logger.info({ group }, `The emptied replica of Raft group ${group} has installed a snapshot`);
   }
 
   stalled(): void {

@@ -3,7 +3,9 @@ import type { Counter, Meter } from 'nori-observe';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { NodeError } from '../../domain/node-error.js';
 import {
+  type CopyReport,
   decodeRepairStep,
+  encodeCopyReport,
   encodeRepairOffer,
   REPAIR_READ_BYTES,
   type RepairOffer,
@@ -16,6 +18,7 @@ import { appliedPosition } from '../backup/applied-position.js';
 import { HeldSnapshot } from '../backup/held-snapshot.js';
 import type { Store } from '../store/store.js';
 import { sleep, within } from '../time/waiting.js';
+import { CopyVerifier } from './copy-verifier.js';
 import { ExpiringSessions } from './expiring-sessions.js';
 
 /** Each open snapshot has about 16 MiB of temporary tables. */
@@ -24,16 +27,20 @@ const SESSIONS_MAX = 8;
 const SESSION_IDLE_MS = 30_000;
 /** How long `open` waits for a replica that has not applied the requested index. */
 const CATCH_UP_MS = 2_000;
+/** A verification only reads, so it runs at this multiple of the rate of a copy. */
+const VERIFY_RATE_FACTOR = 4;
 const NO_BYTES = new Uint8Array(0);
 
 export interface RepairSourceDependencies {
   readonly store: Store;
-  readonly log: Pick<ReplicatedLog, 'leaderTerm' | 'readBarrier' | 'refusal'> & {
+  readonly log: Pick<ReplicatedLog, 'leaderTerm' | 'localReplicas' | 'readBarrier' | 'refusal'> & {
     control(group: GroupId): GroupControl | undefined;
   };
   readonly history: LogHistory;
   /** Whether the local replica is damaged, halted or diverged. */
   readonly isSuspect: (group: GroupId) => boolean;
+  /** See `ReplicaEmptier.isEmptying`. */
+  readonly isEmptying: (group: GroupId) => boolean;
   /** The rate limit for all sessions together. */
   readonly bytesPerSecond: number;
   /** This worker's current part of it. Default: all of it. */
@@ -65,6 +72,7 @@ interface Session {
 export class RepairSource {
   readonly #deps: RepairSourceDependencies;
   readonly #sessions: ExpiringSessions<number, Session>;
+  readonly #verifier: CopyVerifier;
   readonly #sentBytes: Counter;
   /** When the rate limit admits the next response, on the monotonic clock. */
   #nextSendMs = 0;
@@ -76,6 +84,11 @@ export class RepairSource {
       pin.release();
       snapshot.close();
     });
+    this.#verifier = new CopyVerifier(
+      deps.store.storage.integrity,
+      deps.clock,
+      VERIFY_RATE_FACTOR * deps.bytesPerSecond,
+    );
     this.#sentBytes = deps.meter.counter('norikv_repair_sent_bytes_total', undefined, {
       help: 'Snapshot bytes sent to nodes that repair their replicas.',
     });
@@ -99,6 +112,8 @@ export class RepairSource {
       case 'close':
         this.#sessions.end(step.session);
         return NO_BYTES;
+      case 'report':
+        return encodeCopyReport(await this.#report(step.group, step.verification));
     }
   }
 
@@ -106,6 +121,25 @@ export class RepairSource {
   close(): void {
     this.#isClosed = true;
     this.#sessions.endAll();
+    this.#verifier.close();
+  }
+
+  async #report(group: GroupId, verification: number): Promise<CopyReport> {
+    const { log, clock, isEmptying } = this.#deps;
+    const isCurrent =
+      this.#offer(group, 0).kind === 'ready' &&
+      (await within(
+        clock,
+        CATCH_UP_MS,
+        log.readBarrier(group).then(() => true),
+      ).catch(() => false));
+    const offer = this.#offer(group, 0);
+    const replicaId = [...log.localReplicas()].find((each) => each.group === group)?.replicaId ?? 0;
+    if (isEmptying(group)) return { state: 'emptied', replicaId, config: undefined };
+    if (offer.kind !== 'ready') return { state: offer.kind, replicaId, config: undefined };
+    if (!isCurrent) return { state: 'behind', replicaId, config: undefined };
+    const isVerified = verification !== 0 && this.#verifier.hasVerified(verification);
+    return { state: isVerified ? 'intact' : 'unverified', replicaId, config: offer.position.config };
   }
 
   #offer(group: GroupId, indexMin: number): RepairOffer {

@@ -156,7 +156,7 @@ export class ReplicaRepair {
     job.file = file;
     this.#jobs.set(group, job);
     this.#publish(group);
-    this.#deps.reporter.damaged(job.status(), cause);
+    if (!job.isRefill) this.#deps.reporter.damaged(job.status(), cause);
     const run = Promise.resolve(this.#runs.get(group)).then(async () => {
       const source = await job.run();
       if (source === undefined || this.#jobs.get(group) !== job) return;
@@ -170,6 +170,10 @@ export class ReplicaRepair {
   #complete(job: RepairJob, source: string | undefined): void {
     const { clock, nowMs, reporter } = this.#deps;
     this.#end(job);
+    if (job.isRefill) {
+      reporter.refilled(job.group);
+      return;
+    }
     this.#repaired++;
     this.#lastRepairedAtMs = nowMs();
     reporter.repaired(job.group, source, Math.round(clock.monotonic() - job.startedMs));

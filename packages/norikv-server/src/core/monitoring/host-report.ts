@@ -53,6 +53,7 @@ const combineIntegrity = (all: readonly IntegrityStatus[]): IntegrityStatus => {
       repaired: sumOf(all, ({ repair }) => repair.repaired),
       lastRepairedAtMs: repairTimes.length === 0 ? undefined : Math.max(...repairTimes),
     },
+    refusedSnapshots: all.flatMap(({ refusedSnapshots = [] }) => refusedSnapshots),
     scrub: {
       isEnabled: all[0]!.scrub.isEnabled,
       progress: isScrubbing ? sumOf(all, ({ scrub }) => scrub.progress ?? 1) / all.length : undefined,

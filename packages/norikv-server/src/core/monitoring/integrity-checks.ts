@@ -1,5 +1,6 @@
 // The health checks for damaged and diverged replicas.
 import { describeGroups } from '../../domain/cluster/groups.js';
+import { inMib } from '../../domain/snapshot-room.js';
 import type { DamagedReplica, IntegrityStatus } from '../../ports/integrity.js';
 import type { Condition } from './condition.js';
 
@@ -14,15 +15,18 @@ const corruptTables = (replicas: readonly DamagedReplica[]): string => {
   return ` Corrupt: ${first}${others.length === 0 ? '' : ` and ${others.length} more`}.`;
 };
 
-const beingRepaired = (replicas: readonly DamagedReplica[]): Condition[] => {
+const beingRepaired = ({ repair }: IntegrityStatus, isEmptied: boolean): Condition[] => {
+  const replicas = repair.damaged.filter((each) => each.state !== 'no_copy' && (each.isEmptied ?? false) === isEmptied);
   if (replicas.length === 0) return [];
   const waiting = replicas.find(({ state }) => state === 'waiting');
   return [
     {
-      code: 'REPLICA_DAMAGED',
+      code: isEmptied ? 'REPLICA_EMPTIED' : 'REPLICA_DAMAGED',
       subject: '',
       isCritical: false,
-      message: `The data of ${groupsOf(replicas)} is damaged on this node.${corruptTables(replicas)}`,
+      message: isEmptied
+        ? `This node has deleted its data of ${groupsOf(replicas)} to make room for a snapshot.`
+        : `The data of ${groupsOf(replicas)} is damaged on this node.${corruptTables(replicas)}`,
       advice:
         waiting === undefined
           ? 'The node is rebuilding it from other replicas. Do not stop another node meanwhile.'
@@ -45,6 +49,19 @@ const withoutCopy = (replicas: readonly DamagedReplica[]): Condition[] =>
           advice: 'Some keys cannot be read. Keep the data directories, and restore a backup with `norikv restore`.',
         },
       ];
+
+const withoutRoom = ({ refusedSnapshots = [] }: IntegrityStatus): Condition[] =>
+  refusedSnapshots.slice(0, 1).map(({ neededBytes, reason }) => ({
+    code: 'SNAPSHOT_NO_ROOM',
+    subject: '',
+    isCritical: false,
+    message:
+      `This node needs a snapshot of ${describeGroups(refusedSnapshots.map(({ group }) => group))}, ` +
+      `but has no room for it. ${reason}`,
+    advice:
+      `If this lasts, enlarge this node's disk until ${inMib(neededBytes)} are free. ` +
+      'Keep its data directory, and do not stop another node meanwhile.',
+  }));
 
 const diverged = ({ check }: IntegrityStatus): Condition[] =>
   check.diverged.length === 0
@@ -78,6 +95,8 @@ const recentlyRepaired = ({ repair }: IntegrityStatus, nowMs: number): Condition
 export const integrityConditions = (status: IntegrityStatus, nowMs: number): Condition[] => [
   ...withoutCopy(status.repair.damaged.filter(({ state }) => state === 'no_copy')),
   ...diverged(status),
-  ...beingRepaired(status.repair.damaged.filter(({ state }) => state !== 'no_copy')),
+  ...withoutRoom(status),
+  ...beingRepaired(status, false),
+  ...beingRepaired(status, true),
   ...recentlyRepaired(status, nowMs),
 ];

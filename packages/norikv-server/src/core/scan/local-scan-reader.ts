@@ -59,6 +59,7 @@ export class LocalScanReader implements LocalKeys {
     this.#locked = locked;
     this.#store = store;
     this.#expiry = expiry;
+    for (const group of store.storage.snapshots.emptied) if (groups.includes(group)) throw store.log.notLeader(group);
     // A group that has applied nothing has no keys.
     const active = groups.filter((group) => store.isActive(group));
     this.#sources = active.map((group) => ({

@@ -49,7 +49,8 @@ export interface CoordinatorContext extends PartContext {
  * that was added later would report every key as absent until it has caught up.
  */
 export const hasReplica = (group: GroupId, store: Store, peers: GroupPeers): boolean =>
-  store.isActive(group) || peers.initialMembersOf(group).includes(peers.nodeId);
+  store.isActive(group) ||
+  (!store.storage.snapshots.emptied.has(group) && peers.initialMembersOf(group).includes(peers.nodeId));
 
 /** Whether this node may serve a stale read within `maxStalenessMs`. 0: no bound. */
 export const isFreshEnough = (group: GroupId, maxStalenessMs: number, store: Store, peers: GroupPeers): boolean =>

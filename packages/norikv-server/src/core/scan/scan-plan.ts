@@ -42,6 +42,7 @@ export const planScan = (query: ScanQuery, context: PlanContext): ScanPlan => {
   // A node that reads its replicas caches all groups, instead of only those that it leads.
   const canCache = !store.storage.exceedsCache || ((query.keysOnly || query.countOnly) && store.storage.cachesKeys);
   if (!canCache && !isStale) return { kind: 'leaders' };
+  if (store.storage.snapshots.emptied.size > 0) return { kind: 'leaders' };
   const nowMs = clock.monotonic();
   const followed: GroupId[] = [];
   const delegations = new Map<string, GroupId[]>();

@@ -20,6 +20,9 @@ export interface Damage {
   isApplying(): boolean;
 }
 
+/** An emptied replica has no key that it could serve, whatever the state of its repair. */
+const EMPTIED: Damage = { file: undefined, state: 'repairing', isApplying: () => false };
+
 /**
  * Decides how requests treat the local replicas that are damaged. `ReplicaRepair` keeps it up to date.
  *
@@ -35,6 +38,7 @@ export interface Damage {
 export class ReplicaDamage {
   readonly #log: ReplicatedLog;
   readonly #clock: Clock;
+  readonly #emptied: ReadonlySet<GroupId>;
   readonly #byGroup = new Map<GroupId, Damage>();
   /** Groups that were damaged earlier. A read that began before the repair can still fail after it. */
   readonly #cleared = new Set<GroupId>();
@@ -42,7 +46,8 @@ export class ReplicaDamage {
   /** Since when the storage has been stalled behind a corrupt table, on the monotonic clock. */
   stalledSinceMs: number | undefined;
 
-  constructor(log: ReplicatedLog, clock: Clock) {
+  constructor(log: ReplicatedLog, clock: Clock, emptied: ReadonlySet<GroupId> = new Set()) {
+    this.#emptied = emptied;
     this.#log = log;
     this.#clock = clock;
   }
@@ -53,6 +58,7 @@ export class ReplicaDamage {
   }
 
   of(group: GroupId): Damage | undefined {
+    if (this.#emptied.size > 0 && this.#emptied.has(group)) return EMPTIED;
     return this.#byGroup.size === 0 ? undefined : this.#byGroup.get(group);
   }
 

@@ -1,3 +1,4 @@
+import type { Clock } from 'nori-io';
 import { SNAPSHOT_PARTS_LEVEL } from '../../domain/cluster/features.js';
 import type { GroupConfig } from '../../domain/cluster/group-config.js';
 import type { GroupId } from '../../domain/cluster/groups.js';
@@ -13,6 +14,7 @@ import type { GroupTimelines } from '../history/group-timelines.js';
 import type { ReplicaChanges } from '../history/replica-changes.js';
 import type { GroupClocks } from '../state-machine/group-clocks.js';
 import { GroupStateMachine } from '../state-machine/group-state-machine.js';
+import { IncomingSnapshots, type SnapshotOrigin } from './incoming-snapshots.js';
 import type { ReadPath } from './read-path.js';
 import type { ReplicaTable } from './replica-table.js';
 import { receiveSnapshot, takeSnapshot } from './snapshot-format.js';
@@ -20,6 +22,7 @@ import type { StoreListener } from './store-listener.js';
 
 export interface ReplicaSnapshotsDependencies {
   readonly storage: Storage;
+  readonly clock: Clock;
   readonly logger: Logger;
   readonly level: () => number;
   readonly replicas: ReplicaTable;
@@ -40,10 +43,14 @@ const withoutInherited = (machine: GroupStateMachine): Uint8Array => {
 
 /** Handles a replica's state as a whole: loads it at startup, takes and installs snapshots of it, and deletes it. */
 export class ReplicaSnapshots {
+  readonly incoming: IncomingSnapshots;
+  /** The deletions of {@link ReplicaSnapshots.empty} in progress. A later change of the group must not overtake one. */
+  readonly #emptying = new Map<GroupId, Promise<unknown>>();
   readonly #deps: ReplicaSnapshotsDependencies;
   readonly #storage: Storage;
 
   constructor(deps: ReplicaSnapshotsDependencies) {
+    this.incoming = new IncomingSnapshots(deps.clock, deps.replicas);
     this.#deps = deps;
     this.#storage = deps.storage;
   }
@@ -112,12 +119,21 @@ export class ReplicaSnapshots {
   }
 
   /** Receives a snapshot. The group does not change until it is installed. */
-  async stage(group: GroupId, chunks: AsyncIterable<Uint8Array>): Promise<StagedGroup> {
-    const { appliedState, received } = await receiveSnapshot(group, chunks, this.#storage).catch((error: unknown) => {
-      if (error instanceof NodeError && error.code === 'RESOURCE_EXHAUSTED')
-        this.#deps.logger.warn({ group }, error.message);
-      throw error;
-    });
+  async stage(
+    group: GroupId,
+    chunks: AsyncIterable<Uint8Array>,
+    origin: SnapshotOrigin = 'leader',
+  ): Promise<StagedGroup> {
+    const transfer = this.incoming.begin(group, origin, chunks);
+    if (this.#emptying.has(group)) await this.#emptying.get(group);
+    const { appliedState, received } = await receiveSnapshot(group, transfer.chunks, this.#storage).catch(
+      (error: unknown) => {
+        transfer.end(error);
+        if (error instanceof NodeError && error.code === 'RESOURCE_EXHAUSTED')
+          this.#deps.logger.warn({ group }, error.message);
+        throw error;
+      },
+    );
     return {
       install: async () => {
         const { replicas, expiries, timelines, listeners } = this.#deps;
@@ -131,13 +147,29 @@ export class ReplicaSnapshots {
           this.#restoreGroup(machine);
           timelines.onStateReplaced(machine);
         } finally {
+          transfer.end();
           replicas.installing.delete(group);
           this.#onStateReplaced(group);
         }
         for (const listener of listeners) listener.onStateReplaced?.(group);
       },
-      discard: () => received.discard(),
+      discard: () => received.discard().finally(transfer.end),
     };
+  }
+
+  /** Durably deletes the group's keys, and keeps its position. The replica must be halted, and receive no snapshot. */
+  async empty(group: GroupId): Promise<void> {
+    const { replicas, expiries, reads, listeners } = this.#deps;
+    expiries.remove(group);
+    const deletion = this.#storage.snapshots.empty(group, withoutInherited(replicas.get(group)!));
+    this.#emptying.set(
+      group,
+      deletion.catch(() => {}),
+    );
+    reads.groupDropped(group);
+    this.#onStateReplaced(group);
+    for (const listener of listeners) listener.onStateReplaced?.(group);
+    await deletion.finally(() => this.#emptying.delete(group));
   }
 
   /** Durably deletes all state of the group. */
@@ -148,6 +180,7 @@ export class ReplicaSnapshots {
     expiries.remove(group);
     reads.groupDropped(group);
     try {
+      if (this.#emptying.has(group)) await this.#emptying.get(group);
       // Keep the state machine until the keys are gone: a concurrent flush still stores its applied state.
       await this.#storage.snapshots.drop(group);
       replicas.delete(group);

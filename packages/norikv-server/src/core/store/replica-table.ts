@@ -11,6 +11,8 @@ export class ReplicaTable {
   readonly dropping = new Set<GroupId>();
   /** Groups whose keys may already be those of a snapshot, while their state machine is still the old one. */
   readonly installing = new Set<GroupId>();
+  /** Groups that have a state machine but no keys. The store sets it to the storage's own set. */
+  emptied: ReadonlySet<GroupId> = new Set();
   /** Those of new groups. */
   readonly dedupLimits: DedupLimits;
   readonly #groups: (GroupStateMachine | undefined)[] = new Array(GROUP_COUNT_MAX).fill(undefined);
@@ -33,7 +35,7 @@ export class ReplicaTable {
 
   /** Whether this node has applied state of the group. */
   isActive(group: GroupId): boolean {
-    return this.#groups[group] !== undefined && !this.dropping.has(group);
+    return this.#groups[group] !== undefined && !this.dropping.has(group) && !this.emptied.has(group);
   }
 
   /** The group's state machine, if it describes exactly the keys that the storage has now. */

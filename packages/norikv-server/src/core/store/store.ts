@@ -125,7 +125,8 @@ export class Store {
 
   private constructor(deps: StoreDependencies, replicas: ReplicaTable, storage: Storage) {
     const clocks = new GroupClocks(deps.clock, deps.time);
-    const damage = new ReplicaDamage(deps.log, deps.clock);
+    replicas.emptied = storage.snapshots.emptied;
+    const damage = new ReplicaDamage(deps.log, deps.clock, replicas.emptied);
     const base = { ...deps, storage, replicas, clocks, damage, tableOf: this.tableOf, listeners: this.#listeners };
     this.dedupGuard = new DedupGuard(base);
     const writes = new ProposalQueue({
@@ -214,6 +215,7 @@ export class Store {
       snapshot: (group, position) => snapshots.take(group, position),
       snapshotBytes: (group) => snapshots.bytesOf(group),
       stage: (group, chunks) => snapshots.stage(group, chunks),
+      isEmptied: (group) => this.#replicas.emptied.has(group),
       drop: (group) => snapshots.drop(group),
       onCapacity: () => this.#writes.wake(),
       onRefusalChanged: () => this.#onRefusalChanged(),

@@ -25,6 +25,8 @@
 //   Also shared locks (entry format 6, applied state format 8).
 // - Level 12: the split of the only Raft group (its meta commands, meta state format 7, and the peer call `split`).
 //   Also that group's raised limits, and the inherited table (entry format 7, applied state format 9).
+// - Level 13: emptied replicas (applied state format 10, and the repair step `report`). A node stores that format only
+//   until its next snapshot, so as with level 7, the cluster does not rise to this level.
 //
 // A cluster rises to level 3 as soon as all members have it. It rises to a higher level only when it first uses a
 // feature of that level. Until then it can still be rolled back, and admits nodes of level 3.
@@ -37,7 +39,7 @@
 // is a setting because an older release could not read a new command, so releasing it takes a rolling restart.
 
 /** The level of this build. */
-export const FEATURE_LEVEL = 12;
+export const FEATURE_LEVEL = 13;
 /** The highest level that a cluster reaches by upgrades alone. */
 export const AUTOMATIC_LEVEL_MAX = 3;
 /** The level that allows entry format 2. */
@@ -64,3 +66,5 @@ export const CROSS_SHARD_LEVEL = 10;
 export const VIEWS_LEVEL = 11;
 /** The level that allows a split, and raised limits for the only group. */
 export const SPLIT_LEVEL = 12;
+/** The level of nodes whose replicas may delete their keys to make room for a snapshot. */
+export const EMPTIED_REPLICAS_LEVEL = 13;

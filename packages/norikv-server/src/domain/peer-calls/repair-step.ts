@@ -10,8 +10,9 @@ import { readDataGroup } from './group-id.js';
 export const REPAIR_READ_BYTES = 512 * 1024;
 
 /** The positions are the numbers on the wire. */
-const STEP_KINDS = ['probe', 'open', 'read', 'close'] as const;
+const STEP_KINDS = ['probe', 'open', 'read', 'close', 'report'] as const;
 const OFFER_KINDS = ['ready', 'damaged', 'stateless', 'behind', 'busy'] as const;
+const COPY_STATES = ['intact', 'damaged', 'stateless', 'behind', 'busy', 'unverified', 'emptied'] as const;
 
 export type RepairStep =
   /** Could the callee serve a snapshot? Response: an offer without a session. */
@@ -21,7 +22,20 @@ export type RepairStep =
   /** Response: the snapshot's bytes from `offset` on. Earlier bytes cannot be read afterwards. */
   | { readonly kind: 'read'; readonly session: number; readonly offset: number }
   /** Response: empty. */
-  | { readonly kind: 'close'; readonly session: number };
+  | { readonly kind: 'close'; readonly session: number }
+  /** May the caller rely on the callee's copy? A new `verification` other than 0 starts one. Response: a report. */
+  | { readonly kind: 'report'; readonly group: GroupId; readonly verification: number };
+
+/** `unverified`: current, and not known to be damaged. `intact`: its checksums were also verified. */
+export type CopyState = (typeof COPY_STATES)[number];
+
+export interface CopyReport {
+  readonly state: CopyState;
+  /** 0: no replica is running. */
+  readonly replicaId: number;
+  /** Only of a current replica. */
+  readonly config: GroupConfig | undefined;
+}
 
 /** Why a replica is not a source. `damaged` includes halted and diverged replicas. */
 export type RepairRefusal = Exclude<(typeof OFFER_KINDS)[number], 'ready'>;
@@ -43,6 +57,7 @@ export const encodeRepairStep = (step: RepairStep): Uint8Array => {
   to.varint('group' in step ? step.group : step.session);
   if (step.kind === 'open') to.varint(step.indexMin);
   if (step.kind === 'read') to.varint(step.offset);
+  if (step.kind === 'report') to.varint(step.verification);
   return to.view();
 };
 
@@ -59,6 +74,8 @@ export const decodeRepairStep = (bytes: Uint8Array): RepairStep => {
       return { kind, session: from.varint(), offset: from.varint() };
     case 'close':
       return { kind, session: from.varint() };
+    case 'report':
+      return { kind, group: readDataGroup(from), verification: from.varint() };
     default:
       throw new RangeError('unknown step');
   }
@@ -88,5 +105,26 @@ export const decodeRepairOffer = (bytes: Uint8Array): RepairOffer => {
     isLeader: from.u8() === 1,
     session: from.varint(),
     position: { term: from.varint(), index: from.varint(), config: decodeGroupConfig(from) },
+  };
+};
+
+export const encodeCopyReport = ({ state, replicaId, config }: CopyReport): Uint8Array => {
+  const to = new ByteWriter(64);
+  to.u8(COPY_STATES.indexOf(state));
+  to.varint(replicaId);
+  if (config !== undefined) encodeGroupConfig(config, to);
+  return to.view();
+};
+
+/** @throws RangeError if the bytes are malformed */
+export const decodeCopyReport = (bytes: Uint8Array): CopyReport => {
+  const from = new ByteReader(bytes);
+  const state = COPY_STATES[from.u8()];
+  if (state === undefined) throw new RangeError('unknown state');
+  const replicaId = from.varint();
+  return {
+    state,
+    replicaId,
+    config: state === 'intact' || state === 'unverified' ? decodeGroupConfig(from) : undefined,
   };
 };

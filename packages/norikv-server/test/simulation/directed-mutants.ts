@@ -2,6 +2,7 @@
 
 import { CONTENTION_MUTANTS } from './contention-mutants.js';
 import { DIRECTED_SNAPSHOT_MUTANTS } from './directed-snapshot-mutants.js';
+import { EMPTYING_MUTANTS } from './emptying-mutants.js';
 import { ENCRYPTION_MUTANTS } from './encryption-mutants.js';
 import { type DirectedMutant, directed, patch, raft, testsOf } from './mutant.js';
 import { ONLY_GROUP_MUTANTS } from './only-group-mutants.js';
@@ -353,4 +354,5 @@ export const DIRECTED_MUTANTS: readonly DirectedMutant[] = [
   ...ONLY_GROUP_MUTANTS,
   ...SPLIT_MUTANTS,
   ...SUCCESSION_MUTANTS,
+  ...EMPTYING_MUTANTS,
 ];

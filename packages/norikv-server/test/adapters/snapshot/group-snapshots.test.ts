@@ -29,7 +29,7 @@ const openAt = async (dir: string, fs = new MemoryFileSystem()) => {
   return {
     fs,
     lsm,
-    copies: await GroupSnapshots.open({
+    copies: new GroupSnapshots({
       lsm,
       integrity,
       effects,

@@ -68,7 +68,9 @@ const put = async (key, value) => {
 const storeOf = (nodeId) => cluster.node(nodeId).store;
 const isEmptied = (nodeId) => storeOf(nodeId).storage.snapshots.emptied.has(GROUP);
 const hasAllKeys = (nodeId) =>
-  VALUES.every((value, key) => Buffer.from(value).equals(storeOf(nodeId).storage.get(GROUP, Uint8Array.of(key)).value));
+  VALUES.every((value, key) =>
+    Buffer.from(value).equals(storeOf(nodeId).storage.get(GROUP, Uint8Array.of(key))?.value ?? Buffer.of()),
+  );
 const isHealed = (nodeId) => !isEmptied(nodeId) && !parts.get(nodeId).repair.isDamaged(GROUP);
 const obstacleOf = (nodeId) => parts.get(nodeId).emptier.status()[0]?.reason;
 
@@ -104,7 +106,7 @@ afterEach(async () => {
   cluster = undefined;
 });
 
-test('after a power failure at any step, a replica has all its keys or serves none, and then heals', async () => {
+test('after a power failure at any step, a replica has all its keys or serves none, and then heals (rule 25)', async () => {
   await start();
   const fs = cluster.disk('n3');
   const crashes = [];
@@ -147,7 +149,7 @@ test.each([
     },
     'node n1 is damaged',
   ],
-])('a replica keeps its keys if %s', async (_, prepare, reason) => {
+])('a replica keeps its keys if %s (rule 25)', async (_, prepare, reason) => {
   await start();
   await prepare();
   await needCopy('n3');
@@ -156,7 +158,7 @@ test.each([
   expect([hasAllKeys('n3'), isHealed('n3')]).toEqual([true, false]);
 });
 
-test('a replica keeps its keys if the snapshot would not fit without them either', async () => {
+test('a replica keeps its keys if the snapshot would not fit without them either (rule 25)', async () => {
   await start();
   await needCopy('n3', MIB / 16);
   await until(() => obstacleOf('n3')?.includes('Even without'));
@@ -166,7 +168,7 @@ test('a replica keeps its keys if the snapshot would not fit without them either
   expect(obstacleOf('n3')).toBeUndefined();
 });
 
-test('two replicas of five that ask at the same moment are emptied one after the other', async () => {
+test('two replicas of five that ask at the same moment are emptied one after the other (rule 25)', async () => {
   await start(5);
   const arrived = new Set();
   for (const nodeId of ['n4', 'n5']) {
@@ -186,7 +188,7 @@ test('two replicas of five that ask at the same moment are emptied one after the
 });
 
 test.each([false, true])(
-  'an emptied replica with the only complete log never leads, and keeps it (restart: %s)',
+  'an emptied replica with the only complete log never leads, and keeps it (restart: %s) (rule 25)',
   async (restarts) => {
     await start();
     await emptyWithoutCopy();

@@ -9,13 +9,6 @@ const first = async (entries) => {
 
 const connectNori = async ({ endpoints }) => {
   const client = await NoriClient.connect({ endpoints });
-  const sell = (counter) =>
-    client.txn({
-      writes: [
-        { type: 'increment', key: `sold:${counter}` },
-        { type: 'put', key: `ticket:${Math.random()}`, value: 'sold' },
-      ],
-    });
   return {
     keyForm: (text) => new TextEncoder().encode(text),
     put: (key, value) => client.put(key, value),
@@ -27,10 +20,6 @@ const connectNori = async ({ endpoints }) => {
       for await (const entry of client.scan({ gte: key, limit: 50 })) last = entry;
       return last;
     },
-    // Ten keys share this prefix.
-    'scan-prefix': (key) => first(client.scan({ prefix: key.subarray(0, -1) })),
-    'sell-one': () => sell('all'),
-    'sell-any': (key) => sell(Buffer.from(key)),
     close: () => client.close(),
   };
 };

@@ -1,23 +1,19 @@
 // An LD_PRELOAD library that models the latency of a disk. Concurrent calls wait independently.
 //
-// - SLOW_SYNC_US delays fdatasync and the writes to files opened with O_DSYNC, like a network volume.
-// - SLOW_READ_US delays each read of up to 64 KiB from a table or a scan index, as if the page cache did not have it.
+// SLOW_READ_US delays each read of up to 64 KiB from a table or a scan index, as if the page cache did not have it.
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
-#include <sys/uio.h>
 #include <time.h>
 #include <unistd.h>
 
-static long sync_us, read_us;
+static long read_us;
 
 __attribute__((constructor)) static void configure(void) {
-  sync_us = atol(getenv("SLOW_SYNC_US") ?: "0");
   read_us = atol(getenv("SLOW_READ_US") ?: "0");
   // The default would add 50 microseconds to each wait. Later threads inherit this.
   if (read_us > 0) prctl(PR_SET_TIMERSLACK, 1000);
@@ -49,16 +45,3 @@ static int is_table(int fd) {
 #define READ_US (read_us > 0 && count <= 65536 && is_table(fd) ? read_us : 0)
 DELAY(pread, void *, size_t, off_t, READ_US)
 DELAY(pread64, void *, size_t, off64_t, READ_US)
-
-#define WRITE_US (sync_us > 0 && fcntl(fd, F_GETFL) & O_DSYNC ? sync_us : 0)
-DELAY(pwrite, const void *, size_t, off_t, WRITE_US)
-DELAY(pwrite64, const void *, size_t, off64_t, WRITE_US)
-DELAY(pwritev, const struct iovec *, int, off_t, WRITE_US)
-DELAY(pwritev64, const struct iovec *, int, off64_t, WRITE_US)
-
-int fdatasync(int fd) {
-  static __thread __typeof__(fdatasync) *next;
-  if (next == NULL) next = dlsym(RTLD_NEXT, "fdatasync");
-  wait_for_disk(sync_us);
-  return next(fd);
-}

@@ -1,4 +1,4 @@
-// Delays a node's syncs or reads through ./slow-disk.c.
+// Delays a node's reads through ./slow-disk.c.
 import { execFileSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { temporaryPath } from '../storage/children.mjs';
@@ -20,10 +20,9 @@ const compile = () => {
   return library;
 };
 
-/** @type {(delays: { syncUs?: number, readUs?: number }) => Record<string, string>} The variables of a node. */
-export const slowDiskEnv = ({ syncUs = 0, readUs = 0 }) => ({
+/** @type {(delays: { readUs?: number }) => Record<string, string>} The variables of a node. */
+export const slowDiskEnv = ({ readUs = 0 }) => ({
   LD_PRELOAD: (compiled ??= compile()),
-  SLOW_SYNC_US: String(syncUs),
   SLOW_READ_US: String(readUs),
   // Calls through io_uring would bypass the library.
   UV_USE_IO_URING: '0',

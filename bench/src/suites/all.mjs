@@ -18,15 +18,11 @@ import { placement } from './placement.mjs';
 import { raft } from './raft.mjs';
 import { restore } from './restore.mjs';
 import { sdks } from './sdks.mjs';
-import { snapshots } from './snapshots.mjs';
 import { split } from './split.mjs';
-import { start } from './start.mjs';
 import { storage } from './storage.mjs';
 import { targets } from './targets.mjs';
 import { transact } from './transact.mjs';
-import { transactions } from './transactions.mjs';
 import { workers } from './workers.mjs';
-import { writes } from './writes.mjs';
 import { ycsb } from './ycsb.mjs';
 
 /** @type {Record<string, import('../runner/rows.mjs').Suite>} */
@@ -38,17 +34,13 @@ export const SUITES = {
   distant,
   'after-idle': afterIdle,
   split,
-  start,
   targets,
   ycsb,
   'disk-reads': diskReads,
   placement,
-  writes,
   grpc,
   sdks,
-  transactions,
   transact,
-  snapshots,
   coordination,
   workers,
   encryption,

@@ -178,7 +178,7 @@ func (db store) run(name string, amount int, details job, callers, keys int) any
 		return offer(db.operations[details.Operation], callers, keys, details, duration)
 	case "paced":
 		return paced(db.operations[details.Operation], keys, details.PerSecond, duration)
-	case "put-latency", "get-latency", "transfer-latency":
+	case "put-latency", "get-latency":
 		return medianLatency(db.operations[strings.TrimSuffix(name, "-latency")], randomKey)
 	case "key-latency":
 		return eventLatency(db, keyAt(0), false, func() (int, bool) { return 0, time.Now().Before(end) })

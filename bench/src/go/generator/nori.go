@@ -109,8 +109,6 @@ func connectNori(endpoints []string, valueBytes, callers, keys int) store {
 	workloads := expiryLoad{client, func() *norikv.Client { return clientOf(0) }, value(), callers, keys}.workloads()
 	maps.Copy(workloads, noriLockWorkloads(connect, callers))
 	maps.Copy(workloads, noriTransactWorkloads(client, callers, keys))
-	reader := sync.OnceValue(func() *norikv.Client { return connect(0) })
-	maps.Copy(workloads, snapshotWorkloads(reader, operations["put"], callers, keys))
 	return store{operations, watch, workloads, noriRecords(client), client, value}
 }
 

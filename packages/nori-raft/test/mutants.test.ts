@@ -1,4 +1,4 @@
-// Checks that the known bugs can still be put into the source. raft.mutants.release.test.ts runs them.
+// Checks that the known bugs can still be put into the source. raft.mutants.soak.test.ts runs them.
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { patched } from './mutants/build.js';

@@ -34,7 +34,7 @@ export const library = (
   const common: Options = {
     platform: 'node',
     target: 'node20',
-    // Published code checks no invariants, so tree shaking drops their module.
+    // Published code keeps only the unguarded assertions.
     define: { 'globalThis.NORI_CHECKS': 'false' },
     noExternal: Object.keys(PATHS),
   };

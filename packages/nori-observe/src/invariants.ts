@@ -1,9 +1,12 @@
-// Invariant assertions, active only in tests and simulations. Place them where the state is owned:
+// Invariant assertions. Most are active only in tests and simulations. Place them where the state is owned:
 //
 //   globalThis.NORI_CHECKS && mustAscend('applied <= committed', applied, committed);
 //
 // Builds define NORI_CHECKS as `false`, which removes these statements. Put longer checks in a function of the module,
 // because a method stays in the build. This file is not a package entry point.
+//
+// The constant-time assertions of votes, commits and apply order have no such guard. A replica that breaks one must
+// stop, also in production.
 declare global {
   /** Enables invariant checks. Test it with `&&`, because esbuild leaves the dead branch of an `if` in the output. */
   var NORI_CHECKS: boolean | undefined;

@@ -120,8 +120,7 @@ export class ReplicaLog {
     const first = entries[0]!.index;
     if (first <= this.committed) throw corrupt(`entry ${first} is committed (commit ${this.committed})`);
     if (first > this.#last + 1) throw corrupt(`entry ${first} leaves a gap after ${this.#last}`);
-    globalThis.NORI_CHECKS &&
-      mustHold('appended entries are consecutive', entries.at(-1)!.index === first + entries.length - 1, first);
+    mustHold('appended entries are consecutive', entries.at(-1)!.index === first + entries.length - 1, first);
     globalThis.NORI_CHECKS &&
       mustAscend('the terms of a log never fall', this.term(first - 1) ?? 0, entries[0]!.term, entries.at(-1)!.term);
     if (first <= this.#offset) {
@@ -245,10 +244,9 @@ export class ReplicaLog {
   }
 
   acceptApplying(entries: readonly Entry[], allowUnstable: boolean): void {
-    globalThis.NORI_CHECKS &&
-      mustHold('handed out without a gap', entries[0]!.index === this.applying + 1, this.applying);
+    mustHold('handed out without a gap', entries[0]!.index === this.applying + 1, this.applying);
     this.applying = entries[entries.length - 1]!.index;
-    globalThis.NORI_CHECKS && mustAscend('only committed entries are applied', this.applying, this.committed);
+    mustAscend('only committed entries are applied', this.applying, this.committed);
     globalThis.NORI_CHECKS &&
       mustHold('no entry is applied while a snapshot waits', this.#snapshot === undefined, this.applying);
     this.#applyingBytes += entriesBytes(entries);
@@ -267,8 +265,8 @@ export class ReplicaLog {
   // Completion of that work.
 
   appliedTo(index: number, bytes: number): void {
-    globalThis.NORI_CHECKS && mustAscend('the applied index never goes back', this.applied, index);
-    globalThis.NORI_CHECKS && mustAscend('applied <= committed <= last', index, this.committed, this.#last);
+    mustAscend('the applied index never goes back', this.applied, index);
+    mustAscend('applied <= committed <= last', index, this.committed, this.#last);
     // A snapshot that is not installed yet moves the first index beyond the applied index.
     globalThis.NORI_CHECKS && !this.#snapshot && mustAscend('first <= applied + 1', this.firstIndex, index + 1);
     this.applied = index;
@@ -300,7 +298,7 @@ export class ReplicaLog {
 
   /** Resets the log to start after a snapshot. */
   restore(snapshot: Snapshot): void {
-    globalThis.NORI_CHECKS && mustAscend('the commit index never goes back', this.committed, snapshot.index);
+    mustAscend('the commit index never goes back', this.committed, snapshot.index);
     this.committed = snapshot.index;
     this.#offset = snapshot.index + 1;
     this.#termBefore = undefined;

@@ -197,8 +197,7 @@ export class Replica implements Membership {
 
   /** Commits the quorum's match index if that entry is from this term. Returns whether the commit index advanced. */
   maybeCommit(): boolean {
-    globalThis.NORI_CHECKS &&
-      mustHold('only a leader commits by counting acknowledgements', this.role === 'leader', this.term);
+    mustHold('only a leader commits by counting acknowledgements', this.role === 'leader', this.term);
     const { voters, votersOutgoing } = this.config;
     if (this.commitHolds > 0) {
       const index = committedIndex(voters, votersOutgoing, this.#matchOf);
@@ -222,7 +221,7 @@ export class Replica implements Membership {
   // Roles.
 
   #reset(term: number): void {
-    globalThis.NORI_CHECKS && mustAscend('the term never goes back', this.term, term);
+    mustAscend('the term never goes back', this.term, term);
     if (this.term !== term) {
       this.term = term;
       this.vote = 0;

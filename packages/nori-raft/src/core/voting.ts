@@ -40,7 +40,7 @@ export function stepVote(r: Replica, m: Message): void {
     r.sendAfterAppend(blankMessage(responseType, r.id, m.from, m.term));
     if (m.type === 'vote') {
       r.electionElapsed = 0;
-      globalThis.NORI_CHECKS && mustHold('one vote a term', r.vote === 0 || r.vote === m.from, r.term, r.vote, m.from);
+      mustHold('one vote a term', r.vote === 0 || r.vote === m.from, r.term, r.vote, m.from);
       r.vote = m.from;
     }
   } else {

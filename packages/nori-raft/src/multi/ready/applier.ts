@@ -160,11 +160,9 @@ export class Applier {
     const waits = first.type === 'conf-change' ? this.#listener.beforeConfChange(first.index) : undefined;
     if (waits !== undefined) return waits;
     const slice = this.#takeSlice();
-    globalThis.NORI_CHECKS &&
-      mustHold('applied without a gap', first.index === this.#core.appliedIndex + 1, first.index);
-    globalThis.NORI_CHECKS &&
-      mustAscend('an entry is durable here before it is applied', slice.at(-1)!.index, this.#core.stableIndex);
-    globalThis.NORI_CHECKS && mustHold('one slice is applied at a time', !this.isApplying, first.index);
+    mustHold('applied without a gap', first.index === this.#core.appliedIndex + 1, first.index);
+    mustAscend('an entry is durable here before it is applied', slice.at(-1)!.index, this.#core.stableIndex);
+    mustHold('one slice is applied at a time', !this.isApplying, first.index);
     if (first.type === 'conf-change') {
       const config = this.#core.applyConfChange(first);
       this.#applied(markAfter(slice, config), config);

@@ -139,7 +139,7 @@ export class GroupStateMachine {
     pending?: PendingFilter,
   ): ApplyResult[] {
     const timeMs = Math.max(entryTimeMs, this.timeMs);
-    globalThis.NORI_CHECKS && mustFollow(this, entry, timeMs);
+    mustFollow(this, entry, timeMs);
     if (format > 1) this.#dedup.trackEvicted(timeMs);
     /** Shared by all commands that succeed and found their keys. */
     const done: Outcome = {

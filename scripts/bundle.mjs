@@ -74,7 +74,7 @@ function hashOfSources() {
 }
 
 /** Builds what a node needs. The tools are imported late, so that an unchanged clone starts without loading them. */
-async function bundleRuntime(entries) {
+export async function bundleRuntime(entries, { outdir = dist, hasChecks = false } = {}) {
   const { build } = await import('esbuild');
   const { embedLz4 } = await import('./embed-lz4.mjs');
   const { buildDashboard } = await import('../packages/norikv-server/dashboard/build.mjs');
@@ -91,22 +91,22 @@ async function bundleRuntime(entries) {
       ...entries.map(({ file, source }) => [file, source]),
       ...Object.entries({ ...programs, ...THREADS }).map(([file, source]) => [file, join(packages, source)]),
     ]),
-    outdir: dist,
+    outdir,
     format: 'esm',
     platform: 'node',
     target: 'node20',
     bundle: true,
     splitting: true,
     treeShaking: true,
-    define: { 'globalThis.NORI_CHECKS': 'false' },
+    define: { 'globalThis.NORI_CHECKS': String(hasChecks) },
     plugins: [embedLz4],
     chunkNames: 'chunk-[hash]',
     tsconfig: join(root, 'tsconfig.json'),
     external: Object.keys(manifest.dependencies),
   });
-  await buildDashboard(dist);
+  await buildDashboard(outdir);
   for (const name of PROTOCOL_FILES)
-    cpSync(join(packages, 'norikv-protocol', name), join(dist, name), { recursive: true });
+    cpSync(join(packages, 'norikv-protocol', name), join(outdir, name), { recursive: true });
 }
 
 /**

@@ -7,7 +7,7 @@ import { promisify } from 'node:util';
 import { expect, onTestFinished, test } from 'vitest';
 import { norikv } from '../../packages/norikv-server/test/cli/norikv.js';
 import { buildReleased, hasReleased } from '../../packages/norikv-server/test/cluster/released-build.js';
-import { DEFAULT_GROUPS, NO_BALLAST, ServerCluster } from '../../packages/norikv-server/test/cluster/server-cluster.js';
+import { NO_BALLAST, ServerCluster } from '../../packages/norikv-server/test/cluster/server-cluster.js';
 import { lacking } from '../prerequisites.js';
 import { root } from '../workspace.js';
 import { CLIENTS, TASK_TIMEOUT_MS } from './clients.js';
@@ -48,7 +48,7 @@ test.skipIf(isSkipped)(
   async () => {
     const binary = await buildReleased(RELEASE);
     const dir = await buildDrivers(binary);
-    const cluster = await ServerCluster.start({ nodes: 3, plain: true, args: [...NO_BALLAST, ...DEFAULT_GROUPS] });
+    const cluster = await ServerCluster.start({ nodes: 3, plain: true, args: NO_BALLAST });
     const { endpoints } = cluster;
     const clients = new Map();
     for (const { name, driver: command } of tested) {

@@ -19,7 +19,7 @@ import { Kv } from 'norikv-protocol';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { lacking } from '../../../../test/prerequisites.js';
 import type { NodeProcess } from '../node-process.js';
-import { NO_BALLAST, ServerCluster, SPREAD } from './server-cluster.js';
+import { MANY_GROUPS, NO_BALLAST, ServerCluster, SPREAD } from './server-cluster.js';
 
 const KEYS = 60;
 const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text);
@@ -41,7 +41,12 @@ beforeAll(async () => {
   advertised = [await FaultProxy.open({ senderOf: balance }), await FaultProxy.open(), await FaultProxy.open()];
   advertised[1]!.link().mode = 'cut';
   advertised[2]!.link().mode = 'held';
-  cluster = await ServerCluster.create({ nodes: 3, plain: true, newPorts: true, args: [...NO_BALLAST, ...SPREAD] });
+  cluster = await ServerCluster.create({
+    nodes: 3,
+    plain: true,
+    newPorts: true,
+    args: [...NO_BALLAST, ...MANY_GROUPS, ...SPREAD],
+  });
   launch = (number) => cluster.startNode(number, { args: ['--rpc-advertise', advertised[number - 1]!.address] });
   nodes = await Promise.all([1, 2, 3].map(launch));
 }, 120_000);

@@ -4,7 +4,7 @@ import { afterEach, expect, test } from 'vitest';
 import { violationOf } from './checker.js';
 import { Load } from './load.js';
 import { type Fault, nodePartitioned, responsesLost, runNemesis } from './nemesis.js';
-import { NO_BALLAST, ServerCluster, SPREAD } from './server-cluster.js';
+import { MANY_GROUPS, NO_BALLAST, ServerCluster, SPREAD } from './server-cluster.js';
 import { FencedLock } from './workload/fenced-lock.js';
 import { runRound } from './workload/round.js';
 import { Transfers } from './workload/transfers.js';
@@ -70,7 +70,7 @@ test.each([
   { bug: 'expiries unreported', Kind: WatchedKeys, message: /^Watch: .*expire/ },
   { bug: 'checks mistaken', Kind: FencedLock, message: /^Lock: the replaced holder/ },
 ])('the workload detects the bug "$bug"', { timeout: 300_000 }, async ({ bug, Kind, message }) => {
-  cluster = await ServerCluster.start({ nodes: 1, bug, args: NO_BALLAST });
+  cluster = await ServerCluster.start({ nodes: 1, bug, args: [...NO_BALLAST, ...MANY_GROUPS] });
   const part = new Kind(cluster, new Rng(seedFromEnv()), bug);
   for (const name of Object.keys(part.quota)) part.quota[name] *= 10;
   if (part instanceof WatchedKeys) part.catchUpMs = 4000;

@@ -13,7 +13,7 @@ import { NodeProcess } from '../node-process.js';
 import { Load } from './load.js';
 import { killed, responsesLost, runNemesis } from './nemesis.js';
 import { withRetries } from './requests.js';
-import { DEFAULT_GROUPS, MANY_GROUPS, NO_BALLAST, ServerCluster } from './server-cluster.js';
+import { MANY_GROUPS, NO_BALLAST, ServerCluster } from './server-cluster.js';
 import { FencedLock } from './workload/fenced-lock.js';
 import { runRound } from './workload/round.js';
 import { Transfers } from './workload/transfers.js';
@@ -28,7 +28,12 @@ const keys = Array.from({ length: KEYS }, (_, i) => `key ${i}`);
 let cluster: ServerCluster;
 
 beforeEach(async () => {
-  cluster = await ServerCluster.create({ nodes: 1, plain: true, newPorts: true, args: NO_BALLAST });
+  cluster = await ServerCluster.create({
+    nodes: 1,
+    plain: true,
+    newPorts: true,
+    args: [...NO_BALLAST, ...MANY_GROUPS],
+  });
 });
 
 /** Starts a node that joins through another one. */
@@ -70,9 +75,7 @@ const replicasOn = async (number: number): Promise<number> => {
 const until = (what: string, holds: () => Promise<boolean>) => cluster.until(what, holds, TIMEOUT_MS);
 
 test('a single node grows into a cluster and is decommissioned', { timeout: 4 * TIMEOUT_MS }, async () => {
-  const alone = await NodeProcess.start(join(cluster.dir, 'n1'), ['--node-id', 'n1', ...NO_BALLAST], {
-    env: MANY_GROUPS,
-  });
+  const alone = await NodeProcess.start(join(cluster.dir, 'n1'), ['--node-id', 'n1', ...NO_BALLAST, ...MANY_GROUPS]);
   await write('first', [alone.rpc]);
   await alone.stop();
   await joins(1);
@@ -150,7 +153,7 @@ test.skipIf(skipping(!IS_LONG, 'set NORI_LONG=1'))(
 test('a default cluster grows to nine nodes and splits under faults, and its continuous backup restores', {
   timeout: 6 * TIMEOUT_MS,
 }, async () => {
-  cluster = await ServerCluster.create({ nodes: 9, clientProxies: true, args: [...NO_BALLAST, ...DEFAULT_GROUPS] });
+  cluster = await ServerCluster.create({ nodes: 9, clientProxies: true, args: NO_BALLAST });
   const [env, all, backups] = [cluster.commandEnv, cluster.numbers, join(cluster.dir, 'backups')];
   const run = async (...words: string[]): Promise<string> => {
     const { code, text, stderr } = await norikv(words, { env });

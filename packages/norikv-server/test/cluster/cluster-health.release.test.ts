@@ -2,7 +2,7 @@
 import { statfsSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { norikv } from '../cli/norikv.js';
-import { NO_BALLAST, ServerCluster, SPREAD } from '../cluster/server-cluster.js';
+import { MANY_GROUPS, NO_BALLAST, ServerCluster, SPREAD } from '../cluster/server-cluster.js';
 
 const DAY_MS = 86_400_000;
 const EVENTUALLY = { timeout: 90_000, interval: 250 };
@@ -10,7 +10,7 @@ const KEYS = Array.from({ length: 200 }, (_, i) => `key-${i}`);
 
 let cluster: ServerCluster;
 beforeAll(async () => {
-  cluster = await ServerCluster.start({ nodes: 3, args: [...NO_BALLAST, ...SPREAD] });
+  cluster = await ServerCluster.start({ nodes: 3, args: [...NO_BALLAST, ...MANY_GROUPS, ...SPREAD] });
 });
 afterAll(() => cluster?.close());
 

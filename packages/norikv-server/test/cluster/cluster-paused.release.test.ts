@@ -4,10 +4,14 @@
 import { sleep } from 'nori-testkit';
 import { NoriClient } from 'norikv-client';
 import { expect, test } from 'vitest';
-import { NO_BALLAST, ServerCluster, SPREAD } from './server-cluster.js';
+import { MANY_GROUPS, NO_BALLAST, ServerCluster, SPREAD } from './server-cluster.js';
 
 test('operations that wait at a paused leader are applied once by its successor', { timeout: 180_000 }, async () => {
-  const cluster = await ServerCluster.start({ nodes: 3, plain: true, args: [...NO_BALLAST, ...SPREAD] });
+  const cluster = await ServerCluster.start({
+    nodes: 3,
+    plain: true,
+    args: [...NO_BALLAST, ...MANY_GROUPS, ...SPREAD],
+  });
   const client = await NoriClient.connect({
     endpoints: cluster.endpoints,
     pingIntervalMs: 600_000,

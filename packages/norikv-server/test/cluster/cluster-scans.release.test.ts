@@ -4,13 +4,13 @@ import { sleep } from 'nori-testkit';
 import type { NoriClient, ScanOptions } from 'norikv-client';
 import { beforeEach, describe, expect, test } from 'vitest';
 import type { NodeProcess } from '../node-process.js';
-import { NO_BALLAST, ServerCluster, SPREAD } from './server-cluster.js';
+import { MANY_GROUPS, NO_BALLAST, ServerCluster, SPREAD } from './server-cluster.js';
 
 let cluster: ServerCluster;
 let nodes: NodeProcess[];
 
 const launch = async (count: number): Promise<void> => {
-  cluster = await ServerCluster.start({ nodes: count, plain: true, args: [...NO_BALLAST, ...SPREAD] });
+  cluster = await ServerCluster.start({ nodes: count, plain: true, args: [...NO_BALLAST, ...MANY_GROUPS, ...SPREAD] });
   nodes = cluster.running;
 };
 

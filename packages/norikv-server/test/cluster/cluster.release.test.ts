@@ -13,7 +13,7 @@ import { startSecureNode } from '../adapters/support/secure-node.js';
 import { norikv } from '../cli/norikv.js';
 import { KEY_A } from '../encryption-keys.js';
 import { reportBackup, withRetries } from './requests.js';
-import { NO_BALLAST, ServerCluster, SPREAD } from './server-cluster.js';
+import { MANY_GROUPS, NO_BALLAST, ServerCluster, SPREAD } from './server-cluster.js';
 
 const NODES = [1, 2, 3];
 const KEYS = 200;
@@ -21,7 +21,12 @@ const KEYS = 200;
 let cluster: ServerCluster;
 
 beforeAll(async () => {
-  cluster = await ServerCluster.start({ nodes: 3, plain: true, newPorts: true, args: [...NO_BALLAST, ...SPREAD] });
+  cluster = await ServerCluster.start({
+    nodes: 3,
+    plain: true,
+    newPorts: true,
+    args: [...NO_BALLAST, ...MANY_GROUPS, ...SPREAD],
+  });
 });
 
 interface View {

@@ -3,7 +3,7 @@
 import { Rng, seedFromEnv, sleep } from 'nori-testkit';
 import { afterEach, expect, test } from 'vitest';
 import { NumberCounter, SlotCounter, ToggledKey } from './counting.js';
-import { NO_BALLAST, ServerCluster, SPREAD } from './server-cluster.js';
+import { MANY_GROUPS, NO_BALLAST, ServerCluster, SPREAD } from './server-cluster.js';
 
 const CALLERS = 8;
 const COUNTERS = 3;
@@ -83,7 +83,7 @@ test('counters end at the right value across leader failures and lost responses'
   const one = (cluster = await ServerCluster.start({
     nodes: 3,
     clientProxies: true,
-    args: [...NO_BALLAST, ...SPREAD],
+    args: [...NO_BALLAST, ...MANY_GROUPS, ...SPREAD],
   }));
   try {
     const { retries, kills } = await count(one, new Rng(seed), INCREMENTS_PER_CALLER, KILLS);
@@ -97,7 +97,12 @@ test('counters end at the right value across leader failures and lost responses'
 
 test('counters detect nodes that do not deduplicate retries', { timeout: 500_000 }, async () => {
   const seed = seedFromEnv();
-  const options = { nodes: 3, clientProxies: true, bug: 'retries forgotten', args: [...NO_BALLAST, ...SPREAD] };
+  const options = {
+    nodes: 3,
+    clientProxies: true,
+    bug: 'retries forgotten',
+    args: [...NO_BALLAST, ...MANY_GROUPS, ...SPREAD],
+  };
   const one = (cluster = await ServerCluster.start(options));
   await expect(count(one, new Rng(seed), INCREMENTS_TO_FIND_BUG, 0), `NORI_SEED=${seed}`).rejects.toThrow(
     /given away twice|to be deleted|counter-|caller-/,

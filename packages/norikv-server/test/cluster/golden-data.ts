@@ -19,7 +19,7 @@ import {
   writeTransfers,
 } from './golden-workers.js';
 import { launchNode } from './launch.js';
-import { DEFAULT_GROUPS, NO_BALLAST, ServerCluster } from './server-cluster.js';
+import { NO_BALLAST, ServerCluster } from './server-cluster.js';
 
 /** One operation of a write. */
 export interface Row {
@@ -160,7 +160,7 @@ const writeAll = async (
 /** Writes to a new cluster that has the default group, splits that group, and stops the cluster. */
 const writeAndSplit = async (dir: string, count: number, rows: readonly (readonly Row[])[]): Promise<GoldenWrite[]> => {
   const dataDirs = Array.from({ length: count }, (_, i) => join(dir, `n${i + 1}`));
-  const args = [...NO_BALLAST, ...DEFAULT_GROUPS];
+  const args = NO_BALLAST;
   const nodes =
     count === 1
       ? [await launchNode(dataDirs[0]!, args)]

@@ -5,10 +5,10 @@ import { NoriClient } from 'norikv-client';
 import { expect, onTestFinished, test } from 'vitest';
 import { openDataDir } from '../../src/adapters/storage/data-dir.js';
 import { withRetries } from './requests.js';
-import { NO_BALLAST, ServerCluster } from './server-cluster.js';
+import { MANY_GROUPS, NO_BALLAST, ServerCluster } from './server-cluster.js';
 
 test('an initial member that lost its volume during the bootstrap joins the others', async () => {
-  const cluster = await ServerCluster.create({ nodes: 3, plain: true, args: NO_BALLAST });
+  const cluster = await ServerCluster.create({ nodes: 3, plain: true, args: [...NO_BALLAST, ...MANY_GROUPS] });
   const proposal = { clusterId: 'a'.repeat(32), members: ['n1', 'n2', 'n3'] };
   for (const [nodeId, phase] of Object.entries({ n2: 'formed', n3: 'accepted' } as const)) {
     const dataDir = await openDataDir({ fs: nodeFileSystem, dir: join(cluster.dir, nodeId), nodeId, nowMs: 0 });

@@ -13,9 +13,8 @@ export const temporaryDir = async (): Promise<{ readonly path: string; remove():
 export const DEFAULT_BALLAST: Variables = { NORIKV_BALLAST_MB: '' };
 
 /**
- * The node has no ballast unless `env` includes {@link DEFAULT_BALLAST}, which saves writing 64 MiB per start. It
- * has 24 Raft groups unless `args` sets their number.
+ * The node has no ballast unless `env` includes {@link DEFAULT_BALLAST}, which saves writing 64 MiB per start.
  * @throws LaunchError if the process exits before it is ready
  */
 export const launchNode = (dataDir: string, args: readonly string[] = [], env: Variables = {}): Promise<NodeProcess> =>
-  NodeProcess.start(dataDir, args, { env: { NORIKV_BALLAST_MB: '0', NORIKV_REPLICATION_GROUPS: '24', ...env } });
+  NodeProcess.start(dataDir, args, { env: { NORIKV_BALLAST_MB: '0', ...env } });

@@ -1,6 +1,7 @@
 import { IS_LONG, Rng, seedFromEnv } from 'nori-testkit';
 import { afterEach, expect, test } from 'vitest';
 import { norikv } from '../cli/norikv.js';
+import { buildChecked } from './checked-build.js';
 import { saveFailure, saveHistory } from './checker.js';
 import { Load } from './load.js';
 import { expectMajorityCommits, IDENTITY_KINDS, OPENING, runNemesis, SOAK_KINDS } from './nemesis.js';
@@ -16,8 +17,9 @@ const SOAK_MINUTES = Number(process.env.NORI_SOAK_MINUTES ?? 0);
 /** The cluster sizes to test. A soak divides its time among them. */
 const NODES = (process.env.NORI_SOAK_NODES ?? (SOAK_MINUTES > 0 ? '3,5' : '3')).split(',').map(Number);
 const KINDS = process.env.NORI_SOAK_FAULTS === 'identity' ? IDENTITY_KINDS : SOAK_MINUTES > 0 ? SOAK_KINDS : undefined;
-/** A number, or `auto`. Undefined: two for each worker. */
-const GROUPS = process.env.NORI_SOAK_GROUPS;
+/** A number, `auto`, or `many`, which is two for each worker. */
+const LAYOUTS = process.env.NORI_SOAK_GROUPS?.split(',') ?? ['auto', 'many'];
+const CASES = NODES.flatMap((nodes) => LAYOUTS.map((groups) => [nodes, groups] as const));
 /** The `leader-placement` of all clusters. */
 const PLACEMENT = process.env.NORI_SOAK_PLACEMENT;
 /** A released commit that one node runs. */
@@ -43,13 +45,13 @@ afterEach(async () => {
 const startCluster = async (
   nodes: number,
   workers: number,
-  groups: string | undefined,
+  groups: string,
   placement: string,
   released: Pick<ServerClusterOptions, 'binary' | 'binaryNodes'>,
 ): Promise<void> => {
   // A short replace-after-s keeps replicas moving all the time.
   const args = ['--replace-after-s', '1', '--leader-placement', placement];
-  args.push('--replication-groups', groups ?? String(2 * nodes * workers));
+  if (groups !== 'auto') args.push('--replication-groups', groups === 'many' ? String(2 * nodes * workers) : groups);
   cluster = await ServerCluster.start({ nodes, workers, tls: true, clientProxies: true, args, ...released });
   const leastShare = async (): Promise<number> => {
     const { replicas } = await cluster!.view(1);
@@ -60,7 +62,7 @@ const startCluster = async (
     return Math.min(...counts) / (replicas.length / counts.length);
   };
   // Fewer groups than workers cannot be shared evenly.
-  if (groups === undefined) await expect.poll(leastShare, WAIT).toBeGreaterThan(0.75);
+  if (groups === 'many') await expect.poll(leastShare, WAIT).toBeGreaterThan(0.75);
 };
 
 /** Stale reads do not reach the replicas of every worker, so the command compares them. */
@@ -73,13 +75,13 @@ const expectEqualReplicas = async (one: ServerCluster): Promise<void> => {
 };
 
 /** Runs a round and saves its history. @throws Error with the seed and the event log */
-const recordedRound = async (one: ServerCluster, seed: number, name: string): Promise<void> => {
+const recordedRound = async (one: ServerCluster, seed: number, name: string, hasOneGroup: boolean): Promise<void> => {
   const startMs = performance.now();
   const events = [`NORI_SEED=${seed}, ${one.numbers.length} nodes`];
   const rng = new Rng(seed);
   const load = new Load(one, rng.fork(), name);
   const before = await one.replicas(1);
-  const kinds = [Transfers, WatchedKeys, FencedLock, ...(GROUPS === '1' ? [WholeTransactions] : [])];
+  const kinds = [Transfers, WatchedKeys, FencedLock, ...(hasOneGroup ? [WholeTransactions] : [])];
   const parts = [load, ...kinds.map((Kind) => new Kind(one, rng.fork(), name))];
   const log = (what: string): void => {
     events.push(`${Math.round(performance.now() - startMs)} ms: ${what}`);
@@ -117,15 +119,15 @@ const recordedRound = async (one: ServerCluster, seed: number, name: string): Pr
   }
 };
 
-test.each(NODES)(
-  '%i nodes keep the guarantees of keys, transactions, watches and locks under injected faults',
+test.each(CASES)(
+  '%i nodes with %s groups keep the guarantees of keys, transactions, watches and locks under injected faults',
   {
     timeout: 600_000 + SOAK_MINUTES * 60_000,
   },
-  async (nodes) => {
+  async (nodes, groups) => {
     const seed = seedFromEnv();
-    const binary = RELEASE === undefined ? undefined : await buildReleased(RELEASE);
-    const untilMs = performance.now() + (SOAK_MINUTES * 60_000) / NODES.length;
+    const binary = RELEASE === undefined ? await buildChecked() : await buildReleased(RELEASE);
+    const untilMs = performance.now() + (SOAK_MINUTES * 60_000) / CASES.length;
     let rounds = 0;
     do {
       if (rounds % ROUNDS_PER_CLUSTER === 0) {
@@ -133,14 +135,20 @@ test.each(NODES)(
         const at = rounds / ROUNDS_PER_CLUSTER;
         // Every third cluster of a soak has no workers, or with one group has them. Every second has `spread`, with
         // which the long form begins.
-        // Every second one without workers has the default number of groups.
-        const groups = GROUPS ?? (at % 6 === 2 ? 'auto' : undefined);
-        const mayHaveWorkers = binary === undefined && groups !== 'auto';
+        const mayHaveWorkers = RELEASE === undefined && groups !== 'auto';
         const workers = mayHaveWorkers ? (groups === '1' ? [1, 1, 2] : [2, 2, 1])[at % 3] : 1;
         const placement = PLACEMENT ?? (at % 2 === (IS_LONG ? 0 : 1) ? 'spread' : 'auto');
-        await startCluster(nodes, workers, groups, placement, { binary, binaryNodes: [1 + ((seed + at) % nodes)] });
+        await startCluster(nodes, workers, groups, placement, {
+          binary,
+          ...(RELEASE && { binaryNodes: [1 + ((seed + at) % nodes)] }),
+        });
       }
-      await recordedRound(cluster!, seed + rounds, `${nodes}-nodes-seed-${seed + rounds}`);
+      await recordedRound(
+        cluster!,
+        seed + rounds,
+        `${nodes}-nodes-${groups}-seed-${seed + rounds}`,
+        groups === '1' || (groups === 'auto' && nodes <= 3),
+      );
       rounds++;
     } while (performance.now() < untilMs);
     if (SOAK_MINUTES > 0) console.log(`${nodes} nodes: ${rounds} rounds from NORI_SEED=${seed} on`);

@@ -7,7 +7,7 @@ import { expect, test } from 'vitest';
 import { norikv } from '../cli/norikv.js';
 import type { NodeProcess } from '../node-process.js';
 import { withRetries } from './requests.js';
-import { NO_BALLAST, ServerCluster } from './server-cluster.js';
+import { MANY_GROUPS, NO_BALLAST, ServerCluster } from './server-cluster.js';
 
 /** Allows for a slow machine. */
 const TIMEOUT_MS = 150_000;
@@ -75,7 +75,7 @@ const startWriters = (db: NoriClient) => {
 };
 
 test('three nodes grow to nine, lose a zone and shrink again', { timeout: 4 * TIMEOUT_MS }, async () => {
-  const args = [...NO_BALLAST, '--replace-after-s', String(REPLACE_AFTER_S)];
+  const args = [...MANY_GROUPS, ...NO_BALLAST, '--replace-after-s', String(REPLACE_AFTER_S)];
   const cluster = await ServerCluster.create({ nodes: 3, plain: true, newPorts: true, args });
   const launch = (number: number) => cluster.startNode(number, { args: ['--zone', 'abc'[(number - 1) % 3]!] });
   /** Waits until no group is moving, and the running nodes have equally many. */

@@ -19,7 +19,10 @@ describe.each([
   let cluster: ServerCluster;
   let db: NoriClient | WebClient;
   beforeAll(async () => {
-    cluster = await ServerCluster.start({ nodes: 3, args: ['--leader-placement', placement] });
+    cluster = await ServerCluster.start({
+      nodes: 3,
+      args: ['--leader-placement', placement, ...(placement === 'spread' ? MANY_GROUPS : [])],
+    });
     db = await Client.connect({
       endpoints: cluster.numbers.map((number) => `http://${cluster.rpc(number)}`),
       timeoutMs,

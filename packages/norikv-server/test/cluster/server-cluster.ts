@@ -90,11 +90,8 @@ interface Ports {
 /** For tests that never fill a disk: saves writing 64 MiB per node. */
 export const NO_BALLAST: readonly string[] = ['--ballast-mb', '0'];
 
-/** What this build's nodes get unless a test sets `--replication-groups`, which may be `auto`. */
-export const MANY_GROUPS: Variables = { NORIKV_REPLICATION_GROUPS: '24' };
-
-/** In place of {@link MANY_GROUPS}. */
-export const DEFAULT_GROUPS: readonly string[] = ['--replication-groups', 'auto'];
+/** For tests that need several Raft groups. A small cluster has one by default. */
+export const MANY_GROUPS: readonly string[] = ['--replication-groups', '24'];
 
 /** For tests in which every node must lead, or a node must get its leaderships back after a long fault. */
 export const SPREAD: readonly string[] = ['--leader-placement', 'spread'];
@@ -345,7 +342,7 @@ export class ServerCluster {
     const rate = clockRates[number - 1];
     const entry = options.binary ?? (this.#upgraded.has(number) || !binaryNodes.includes(number) ? undefined : binary);
     const node = new NodeProcess(this.#arguments(number, options), {
-      env: { ...(entry === undefined && MANY_GROUPS), ...this.envOf(number), ...this.env },
+      env: { ...this.envOf(number), ...this.env },
       binary: entry,
       wrapper: options.wrapper,
       faults: plain ? undefined : { clock: rate === undefined ? undefined : { rate }, bug },

@@ -3,7 +3,7 @@ import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { Rng, roundsFromEnv, sleep, until } from 'nori-testkit';
 import { expect, onTestFinished, test } from 'vitest';
-import { NO_BALLAST, ServerCluster, SPREAD } from './server-cluster.js';
+import { MANY_GROUPS, NO_BALLAST, ServerCluster, SPREAD } from './server-cluster.js';
 
 const AUDITS = roundsFromEnv(600, 10_000, 'NORI_AUDITS');
 const AUDITORS = 24;
@@ -81,7 +81,7 @@ test.each([
 ])(
   `with %s and %i workers, ${AUDITS} audits are exact, and only a restart fails one`,
   async (placement, workers) => {
-    const args = [...NO_BALLAST, '--leader-placement', placement];
+    const args = [...MANY_GROUPS, ...NO_BALLAST, '--leader-placement', placement];
     const cluster = await ServerCluster.start({ nodes: 3, workers, args });
     onTestFinished(() => cluster.close());
     const db = await cluster.client({ timeoutMs: 90_000 });

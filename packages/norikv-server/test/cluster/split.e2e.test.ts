@@ -1,8 +1,8 @@
 import { test } from 'vitest';
-import { DEFAULT_GROUPS, NO_BALLAST, ServerCluster } from './server-cluster.js';
+import { NO_BALLAST, ServerCluster } from './server-cluster.js';
 import { splitUnderLoad } from './split-load.js';
 
 test('a default cluster is split under load, and loses and repeats no write', { timeout: 180_000 }, async () => {
-  const cluster = await ServerCluster.start({ nodes: 3, plain: true, args: [...NO_BALLAST, ...DEFAULT_GROUPS] });
+  const cluster = await ServerCluster.start({ nodes: 3, plain: true, args: NO_BALLAST });
   await splitUnderLoad(cluster);
 });

@@ -21,7 +21,7 @@ import { add } from '../domain/users/samples.js';
 import { NodeProcess } from '../node-process.js';
 import { Load } from './load.js';
 import { buildReleased, connectReleased, hasReleased, type Release, type ReleasedClient } from './released-build.js';
-import { DEFAULT_GROUPS, ServerCluster, textOf } from './server-cluster.js';
+import { ServerCluster, textOf } from './server-cluster.js';
 import { UpgradeFeatures } from './upgrade-features.js';
 
 const LEVEL = 'cluster_feature_level';
@@ -52,7 +52,7 @@ export const testRollback = ({ commit, level }: Release): void =>
     `a cluster of ${commit} is upgraded with a hold, and rolled back`,
     { timeout: 300_000 },
     async () => {
-      const cluster = await startReleased(commit, level >= SPLIT_LEVEL ? DEFAULT_GROUPS : []);
+      const cluster = await startReleased(commit);
       await Promise.race([holdAndRollBack(cluster, level), cluster.one.broken]);
     },
   );

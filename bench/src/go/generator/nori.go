@@ -5,7 +5,6 @@ import (
 	"errors"
 	"log"
 	"maps"
-	"sync"
 	"time"
 
 	norikv "github.com/norikv/norikv/clients/go"

@@ -2,7 +2,7 @@
 import { DELETE, KEEP, NoriClient } from 'norikv-client';
 import { NoriClient as WebClient } from 'norikv-client/web';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
-import { ServerCluster } from '../cluster/server-cluster.js';
+import { MANY_GROUPS, ServerCluster } from '../cluster/server-cluster.js';
 
 const timeoutMs = 60_000;
 const range = (length: number) => Array.from({ length }, (_, i) => i);

@@ -146,6 +146,10 @@ export class Compactor {
   /** Runs `work` after the running compaction, and starts none until it is done. */
   async exclusive(work: () => Promise<void>): Promise<void> {
     await this.#runExclusive(work);
+    // The compaction that gave way may no longer be needed, so no success would clear its error.
+    const background = this.#background;
+    const isStale = this.#running === undefined && background.compactionError?.code === 'LSM_NO_SPACE';
+    if (isStale) background.compactionSucceeded(this.#blocked.error);
   }
 
   /** Limits the bytes that automatic compactions merge from now on, including the running one. */

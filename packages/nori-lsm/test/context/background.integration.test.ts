@@ -529,3 +529,18 @@ test('a corrupt output table does not replace its inputs', async () => {
   expect(Array.from(again.scanSync()).length).toBe(4);
   await again.close();
 });
+
+test('a compaction that finds no space gives way to an ingestion that frees it', async () => {
+  const fs = new MemoryFileSystem();
+  const db = await Lsm.open({ dir: DIR, fs, wal: false, l0Trigger: 2, keyFiles: 'never' });
+  for (const keys of ['ac', 'bd']) {
+    for (const key of keys) await db.put(key, new Uint8Array(100_000));
+    fs.capacityBytes = 500_000;
+    await db.flush();
+  }
+  await expect.poll(() => db.stats().backgroundError?.code).toBe('LSM_NO_SPACE');
+  await db.ingest([], { replace: { gte: '' } });
+  await expect.poll(() => fs.freeBytes(DIR)).toBeGreaterThan(400_000);
+  expect(db.stats().backgroundError).toBeUndefined();
+  await db.close();
+});

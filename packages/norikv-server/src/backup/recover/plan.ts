@@ -126,7 +126,7 @@ const originOf = ({ survivors, replicas, initialHosts, archived }: GroupFacts): 
   const used = [...replicas].filter(([, { last }]) => last.index > 0);
   // An emptied replica has a log, but no state that it continues.
   const [best] = used
-    .filter(([, { appliedIndex }]) => appliedIndex > 0)
+    .filter(([, { appliedIndex, isVoter }]) => appliedIndex > 0 || isVoter)
     .sort(([, a], [, b]) => compareLogs(b.last, a.last) || b.appliedIndex - a.appliedIndex);
   if (archived !== undefined && (best === undefined || compareLogs(archived, best[1].last) > 0)) {
     return { kind: 'backup' };

@@ -135,7 +135,7 @@ test('a snapshot in parts uses disk space only for the parts in flight', async (
 test('a snapshot that does not fit on the disk is refused before it is written', async () => {
   const from = await filled();
   const bytes = await read(from.copies.export(GROUP, true).read(0));
-  const to = await openAt('/b', new MemoryFileSystem({ capacityBytes: 400_000 }));
+  const to = await openAt('/b', new MemoryFileSystem({ capacityBytes: 330_000 }));
   const chunks = (async function* () {
     yield bytes.subarray(0, 100);
     throw new Error('more was wanted');

@@ -118,3 +118,9 @@ test('the plan for 1,024 groups has a few short lines, and its JSON lists every 
   const later = { ...plan, layout: { ...plan.layout, featureLevel: CROSS_SHARD_LEVEL } };
   expect(describePlan(later, '')).toContain('may be applied in part if it wrote to any of 2-3, 6-7,');
 });
+
+test('an emptied replica is no origin, and shows that its group was used (rule 25)', () => {
+  const emptied = { ...replica(1, at(2, 9)), appliedIndex: 0, isVoter: false };
+  const survey = surveyOf('abc', placed('abc'), { a: { replicas: [emptied] } });
+  expect(outline(planRecovery(survey, ['b', 'c'], undefined))).toEqual(['lost missing']);
+});

@@ -26,7 +26,8 @@
 // - Level 12: the split of the only Raft group (its meta commands, meta state format 7, and the peer call `split`).
 //   Also that group's raised limits, and the inherited table (entry format 7, applied state format 9).
 // - Level 13: emptied replicas (applied state format 10, and the repair step `report`). A node stores that format only
-//   until its next snapshot, so as with level 7, the cluster does not rise to this level.
+//   until its next snapshot, so the cluster does not rise to this level for it. Also the boundary of a split, at which
+//   watches continue (meta state format 8).
 //
 // A cluster rises to level 3 as soon as all members have it. It rises to a higher level only when it first uses a
 // feature of that level. Until then it can still be rolled back, and admits nodes of level 3.
@@ -68,3 +69,5 @@ export const VIEWS_LEVEL = 11;
 export const SPLIT_LEVEL = 12;
 /** The level of nodes whose replicas may delete their keys to make room for a snapshot. */
 export const EMPTIED_REPLICAS_LEVEL = 13;
+/** The level that allows watches to continue across a split. */
+export const SPLIT_BOUNDARY_LEVEL = 13;

@@ -6,6 +6,7 @@ import type { UserCommand } from '../users/user.js';
 import { readUserCommand, writeUserCommand } from '../users/user-codec.js';
 import { decodeCapabilities, type NodeCapabilities } from './capabilities.js';
 import type { MemberId } from './hosts.js';
+import { readBoundary, writeBoundary } from './split-boundary.js';
 import type { SplitCommand } from './split-state.js';
 
 /** The addresses of one store of a node, as host:port. */
@@ -250,6 +251,7 @@ export const encodeMetaCommand = (command: MetaCommand): Uint8Array => {
       break;
     case 'commit-split':
       to.varint(command.attempt);
+      writeBoundary(command.boundary, to);
       break;
     case 'cancel-split':
       break;
@@ -306,7 +308,7 @@ export const decodeMetaCommand = (bytes: Uint8Array): MetaCommand => {
     case 'abort-split':
       return { type, attempt: from.varint(), isFinal: from.u8() === 1, reason: readText(from) };
     case 'commit-split':
-      return { type, attempt: from.varint() };
+      return { type, attempt: from.varint(), ...readBoundary(from) };
     case 'cancel-split':
       return { type };
     default:

@@ -5,7 +5,7 @@ import { ByteWriter } from '../codec/byte-writer.js';
 import type { UserCommand } from '../users/user.js';
 import { type UserRefusal, UserTable } from '../users/user-table.js';
 import { type NodeCapabilities, UNKNOWN_CAPABILITIES } from './capabilities.js';
-import { AUTOMATIC_LEVEL_MAX, SPLIT_LEVEL, TOPOLOGY_LEVEL, USERS_LEVEL } from './features.js';
+import { AUTOMATIC_LEVEL_MAX, SPLIT_BOUNDARY_LEVEL, SPLIT_LEVEL, TOPOLOGY_LEVEL, USERS_LEVEL } from './features.js';
 import { evenRanges, type GroupId, groupIdAt, groupIndexOf } from './groups.js';
 import {
   canHold,
@@ -92,6 +92,8 @@ const FORMAT_WITH_ZONES = 5;
 const FORMAT_WITH_LEVEL = 6;
 /** Format 6 with the split at its end, for a cluster that has begun or cancelled one. */
 const FORMAT_WITH_SPLIT = 7;
+/** Format 7 with the boundary of the split at its end. */
+const FORMAT_WITH_BOUNDARY = 8;
 const DONE: MetaResult = Object.freeze({ ok: true });
 const refuse = (code: MetaRefusal, why: string): MetaResult => ({ ok: false, code, why });
 
@@ -407,6 +409,9 @@ export class MetaState {
     this.#split = split;
     this.#epoch = index;
     if (split.phase === 'done') this.#replaceOnlyGroup();
+    // An older member ignores the boundary in the command. So do all others then, which keeps their states equal.
+    const boundary = command.type === 'commit-split' && command.boundary;
+    if (boundary && this.#raiseLevel(SPLIT_BOUNDARY_LEVEL, index).ok) this.#split = { ...this.#split, boundary };
     return DONE;
   }
 
@@ -557,7 +562,8 @@ export class MetaState {
     const rest = this.encodeWithoutUsers();
     if (this.#users.revision === 0 && this.#zones === undefined) return rest;
     const to = new ByteWriter();
-    if (this.#split !== NO_SPLIT) to.u8(FORMAT_WITH_SPLIT);
+    if (this.#split.boundary !== undefined) to.u8(FORMAT_WITH_BOUNDARY);
+    else if (this.#split !== NO_SPLIT) to.u8(FORMAT_WITH_SPLIT);
     else if (this.#raisedLevel !== undefined) to.u8(FORMAT_WITH_LEVEL);
     else to.u8(this.#zones === undefined ? FORMAT_WITH_USERS : FORMAT_WITH_ZONES);
     to.blob(this.#users.encode());
@@ -641,7 +647,7 @@ export class MetaState {
     const state = new MetaState();
     state.#tookDefaultGroup = hasDefaultGroup;
     let format = from.u8();
-    if (format >= FORMAT_WITH_USERS && format <= FORMAT_WITH_SPLIT) {
+    if (format >= FORMAT_WITH_USERS && format <= FORMAT_WITH_BOUNDARY) {
       state.#users = UserTable.decode(from.blob());
       format = from.u8();
     }

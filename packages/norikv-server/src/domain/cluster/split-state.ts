@@ -13,6 +13,7 @@ import { readText, writeText } from '../codec/byte-text.js';
 import type { ByteWriter } from '../codec/byte-writer.js';
 import { asGroupId, type GroupId } from './groups.js';
 import { MEMBERS_MAX } from './hosts.js';
+import { readBoundary, type SplitBoundary, writeBoundary } from './split-boundary.js';
 
 /** The data group of a cluster that has only one. */
 export const ONLY_GROUP: GroupId = asGroupId(1);
@@ -44,6 +45,8 @@ export interface SplitState {
   readonly wasCancelled: boolean;
   /** Once it is done: a node's replicas of the new groups have the ID of its old one, plus this. */
   readonly replicaIdOffset: number;
+  /** Once it is done: where watches continue. Without it, none does. */
+  readonly boundary?: SplitBoundary;
 }
 
 export const NO_SPLIT: SplitState = {
@@ -66,7 +69,7 @@ export type SplitCommand =
   /** Ends an attempt, which unseals the replicas. Unless that is final, the next attempt uses the same copies. */
   | { readonly type: 'abort-split'; readonly attempt: number; readonly reason: string; readonly isFinal: boolean }
   /** The commit point. Every replica must have reported the same position in this attempt. */
-  | { readonly type: 'commit-split'; readonly attempt: number }
+  | { readonly type: 'commit-split'; readonly attempt: number; readonly boundary?: SplitBoundary | undefined }
   /** An operator stops the split, whatever its attempt, and turns the automatic one off. */
   | { readonly type: 'cancel-split' };
 
@@ -111,6 +114,7 @@ export const writeSplit = (split: SplitState, to: ByteWriter): void => {
     to.varint(number);
   to.u8(Number(split.wasCancelled));
   writeText(split.reason, to);
+  writeBoundary(split.boundary, to);
 };
 
 /** @throws RangeError if the bytes are malformed */
@@ -125,5 +129,6 @@ export const readSplit = (from: ByteReader): SplitState => {
     replicaIdOffset: from.varint(),
     wasCancelled: from.u8() === 1,
     reason: readText(from),
+    ...readBoundary(from),
   };
 };

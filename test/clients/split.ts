@@ -26,6 +26,9 @@ const useAcross = async (db: Session, whileSplitting: (counts: Map<string, numbe
     db.call<{ entries: { key: string }[]; cursor: string }>({ op: 'page', prefix: 'page ', limit: 2, cursor });
   const { cursor } = await page('');
   const watch = await db.started({ prefixes: ['quiet'] });
+  // Only a watch that is being read gets the last cursor before the split.
+  const watched = watch.through('quiet');
+  watched.catch(() => {});
   const held = await db.lock('lock', LOCK);
   const waiting = db.lock('lock', LOCK);
 
@@ -52,7 +55,9 @@ const useAcross = async (db: Session, whileSplitting: (counts: Map<string, numbe
   }
   for (const key of ACCOUNTS) expect((await db.get(key)).value, db.prefix + key).toBe(String(transactions));
   expect((await page(cursor)).entries.map(({ key }) => key)).toEqual(['page c']);
-  await watch.fails('COMPACTED');
+  await db.put('quiet', '');
+  expect(await watched).toMatchObject([{ key: 'quiet' }]);
+  await watch.close();
   expect(await held.write('guarded', '')).toBe(true);
   await held.release();
   const next = await waiting;

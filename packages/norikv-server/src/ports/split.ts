@@ -54,6 +54,8 @@ export interface SplitReadiness {
 export interface SplitMember {
   /** Reports whether the member is ready to be sealed. */
   survey(options?: SurveyOptions): Promise<SplitReadiness>;
+  /** Resolves once the member's watches have got the cursor of this applied entry, or have had their time. */
+  flushWatches(end: Version): Promise<void>;
   /** Resolves once the replica has stopped applying entries. */
   seal(attempt: number): Promise<void>;
   /** Resolves with the term and index of the last applied entry, once the seal and the copy are durable. */

@@ -58,14 +58,14 @@ export const startServices = async (node: JoinedNode, hasher: KeyHasher) => {
   const { subsystems, cluster, router, forwarder, randomBytes } = node;
   const integrity = subsystems.add(await serveIntegrity(node));
   const compaction = subsystems.add(serveCompaction(node));
-  const split = subsystems.add(serveSplit(node, hasher));
+  const watches = subsystems.add(serveWatches(node));
+  const split = subsystems.add(serveSplit(node, hasher, watches.service));
   const splitControl = subsystems.add(serveSplitControl(node, split));
   const cuts = subsystems.add(serveCuts(node));
   const backups = subsystems.add(await serveBackups(node, cuts.coordinator));
   servePeers(node);
   subsystems.add(serveAdmission(node.admission, node.opened.store.storage.sizes));
   subsystems.add(limitDedupTables(node));
-  const watches = subsystems.add(serveWatches(node));
   const locks = subsystems.add(serveLocks(node));
   const txns = subsystems.add(serveTransactions(node));
   const txnViews = subsystems.add(serveTxnViews(node, txns));

@@ -5,8 +5,9 @@ import { AtomicFile } from '../adapters/storage/atomic-file.js';
 import { exchangeLayout, removeSplitFiles, splitFiles } from '../adapters/storage/split-files.js';
 import { MetaGroup } from '../core/meta/meta-group.js';
 import { SplitCoordinator } from '../core/split/split-coordinator.js';
-import { SplitParticipant, sealTimeoutMs } from '../core/split/split-participant.js';
+import { SplitParticipant, sealTimeoutMs, WATCHES_WAIT_MS } from '../core/split/split-participant.js';
 import { sleepUnref, within } from '../core/time/waiting.js';
+import type { WatchService } from '../core/watch/watch-service.js';
 import { META_GROUP } from '../domain/cluster/groups.js';
 import type { MemberId } from '../domain/cluster/hosts.js';
 import { ATTEMPTS_MAX, ONLY_GROUP } from '../domain/cluster/split-state.js';
@@ -30,6 +31,7 @@ const remoteMember = (calls: PeerCalls, nodeId: MemberId): SplitMember => {
       const { $typeName: _, ...readiness } = await call(nodeId, 'survey', { isLast }, ELECTION_TIMEOUT_MS);
       return readiness;
     },
+    flushWatches: async (end) => void (await call(nodeId, 'flushWatches', end, WATCHES_WAIT_MS)),
     seal: async (attempt) => void (await call(nodeId, 'seal', { attempt }, ELECTION_TIMEOUT_MS)),
     // Long enough for any attempt. The sealed replicas end a slow one themselves.
     report: (attempt) => call(nodeId, 'report', { attempt }, sealTimeoutMs(ATTEMPTS_MAX)),
@@ -94,7 +96,11 @@ export const whenSplit = async (node: Omit<JoinedNode, 'router'>, signal: AbortS
 };
 
 /** A node with several groups needs no coordinator, and only deletes the files that its split has left. */
-export const serveSplit = (node: JoinedNode, hasher: KeyHasher): Served<SplitCoordinator | undefined> => {
+export const serveSplit = (
+  node: JoinedNode,
+  hasher: KeyHasher,
+  watches: WatchService,
+): Served<SplitCoordinator | undefined> => {
   const { cluster, opened, router, dataDir, clock, logger } = node;
   if (router.groupCount > 1) return cleanUp(node);
   const { meta, calls, metaClient: client, peers } = cluster;
@@ -106,6 +112,7 @@ export const serveSplit = (node: JoinedNode, hasher: KeyHasher): Served<SplitCoo
     rebuild,
     meta,
     hasher,
+    watches,
     files: splitFiles(node, opened.storage, node.host.eventLoopBusyMs),
     restartObstacle: () => node.restartCheck?.report.obstacles[0]?.message,
     storedSeal: sealedAttempt === undefined ? undefined : { attempt: sealedAttempt, pause: log.pauseAtStart },
@@ -120,6 +127,7 @@ export const serveSplit = (node: JoinedNode, hasher: KeyHasher): Served<SplitCoo
     PEER_CALLS.split,
     {
       survey: ({ isLast }) => own.survey({ isLast }),
+      flushWatches: (end) => own.flushWatches(end).then(() => ({})),
       seal: ({ attempt }) => own.seal(attempt).then(() => ({})),
       report: ({ attempt }) => own.report(attempt),
     },

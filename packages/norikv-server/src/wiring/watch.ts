@@ -47,6 +47,7 @@ export const serveWatches = (node: JoinedNode): Served<{ service: WatchService; 
   const service = new WatchService({
     router,
     clusterId: hexToBytes(cluster.clusterId),
+    boundary: router.groupCount > 1 ? cluster.meta.state.split.boundary : undefined,
     client: new ReplicaClient({ server, clock, peers: cluster.peers, routes }),
     routes,
     leaders: cluster.leaders,

@@ -36,7 +36,7 @@ describe.each(IS_LONG ? [1, 3] : [3])('on %i nodes', (size) => {
     await write(cluster, 'n1', ...KEYS.map((key) => put(key, 'v')));
   });
 
-  test('every cursor from before gets COMPACTED, and a watch with the initial state loads all keys (rule 23)', async () => {
+  test('a cursor that has missed a change gets COMPACTED, and a watch with the initial state loads all keys (rule 23)', async () => {
     const queries = [
       { prefixes: [''] },
       { prefixes: ['k'], expiries: true },
@@ -57,10 +57,8 @@ describe.each(IS_LONG ? [1, 3] : [3])('on %i nodes', (size) => {
     expect(watchers.map(({ error }) => error.code)).toEqual(queries.map(() => 'UNAVAILABLE'));
 
     for (const [at, query] of queries.entries()) {
-      for (const cursor of [early[at], watchers[at].last.cursor]) {
-        const resumed = syncedWatcher(cluster, 'n1', { ...query, cursor });
-        await expect(resumed).rejects.toMatchObject({ code: 'COMPACTED' });
-      }
+      const resumed = syncedWatcher(cluster, 'n1', { ...query, cursor: early[at] });
+      await expect(resumed).rejects.toMatchObject({ code: 'COMPACTED' });
     }
     const { state } = await syncedWatcher(cluster, 'n1', { prefixes: ['k'], initial: true });
     expect(state).toEqual(Object.fromEntries(KEYS.map((key) => [key, 'last'])));

@@ -100,6 +100,16 @@ export class GroupQueues {
     else this.#byGroup.set(group, queue);
   }
 
+  /** Moves a group's resolves to a map of their own. They count until they are reported to `removed`. */
+  detachResolves(group: GroupId): PendingWrites {
+    const resolves: Proposal[] = [];
+    const others: Proposal[] = [];
+    for (const request of this.#byGroup.get(group) ?? [])
+      (request.kind === 'resolve' ? resolves : others).push(request);
+    this.replace(group, others, []);
+    return new Map([[group, resolves]]);
+  }
+
   /** Removes the queue of a group. */
   take(group: GroupId): Proposal[] {
     const queue = this.#byGroup.get(group) ?? [];

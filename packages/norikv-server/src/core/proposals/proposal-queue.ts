@@ -73,7 +73,15 @@ export interface ProposalQueueDependencies {
 /** What other subsystems use of the {@link ProposalQueue}. */
 export type Proposer = Pick<
   ProposalQueue,
-  'write' | 'barrier' | 'advanceTime' | 'propose' | 'pause' | 'beforeBatch' | 'readOnlyReason' | 'allowsSharedLocks'
+  | 'write'
+  | 'barrier'
+  | 'advanceTime'
+  | 'propose'
+  | 'pause'
+  | 'passResolves'
+  | 'beforeBatch'
+  | 'readOnlyReason'
+  | 'allowsSharedLocks'
 >;
 
 /**
@@ -185,6 +193,11 @@ export class ProposalQueue {
       this.#pauses--;
       this.wake();
     };
+  }
+
+  /** For the holder of the only pause: proposes the queued resolves of a group, if the log accepts them now. */
+  passResolves(group: GroupId): void {
+    if (this.#pauses === 1) this.#proposeBatch(group);
   }
 
   /** Queues a client's write or transaction for the next batch, or fails it. */
@@ -331,8 +344,9 @@ export class ProposalQueue {
     });
   }
 
-  #proposeBatch(): void {
-    if (this.#pauses > 0 || !this.#log.accepting || this.#pending.requests === 0) return;
+  /** @param resolvesOf the batch has only the resolves of this group, and passes a pause */
+  #proposeBatch(resolvesOf?: GroupId): void {
+    if ((this.#pauses > 0 && resolvesOf === undefined) || !this.#log.accepting || this.#pending.requests === 0) return;
     if (this.#storage.stalled && !this.#proceedWhileStalled()) return;
     if (!this.#clocks.cluster.isConfirmed() && !this.#proceedWithoutTime()) return;
     this.beforeBatch?.();
@@ -341,7 +355,8 @@ export class ProposalQueue {
     const monotonicMs = this.#clock.monotonic();
     let hasTaken = false;
     this.#backlogs.review(monotonicMs);
-    const batch = this.#packer.pack(this.#pending.byGroup, {
+    const pending = resolvesOf === undefined ? this.#pending.byGroup : this.#pending.detachResolves(resolvesOf);
+    const batch = this.#packer.pack(pending, {
       monotonicMs,
       entryFormat: entryFormatAt(this.#level()),
       entryTimeMs: (group) => this.#clocks.nextEntryTimeMs(group, nowMs, monotonicMs),

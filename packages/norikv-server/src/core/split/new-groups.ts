@@ -2,7 +2,9 @@
 // rely on versions that only rise, on retries that are not applied twice, and on transactions that are atomic. So the
 // new groups take over the old one's position, time and deduplication table, and its transactions are ended.
 import { type GroupId, groupIdAt } from '../../domain/cluster/groups.js';
+import type { SplitBoundary } from '../../domain/cluster/split-boundary.js';
 import { ByteWriter } from '../../domain/codec/byte-writer.js';
+import type { PreparedPart } from '../../domain/txn/txn-table.js';
 import type { SplitCopy } from '../../ports/split.js';
 import { INHERITED_TABLE_ID } from '../../ports/storage.js';
 import { stageChanges } from '../state-machine/entry-steps.js';
@@ -22,16 +24,24 @@ const TERM_STEP = { min: 8, max: 1_000 };
 const termAfter = ({ term, timeMs }: GroupStateMachine): number =>
   Math.max(term + TERM_STEP.min, Math.min(term + TERM_STEP.max, Math.floor(timeMs / 1000)));
 
+export const boundaryOf = (sealed: GroupStateMachine): SplitBoundary => ({
+  end: { term: sealed.term, index: sealed.index },
+  start: { term: termAfter(sealed), index: sealed.index + 1 },
+  timeMs: sealed.timeMs,
+});
+
+/** The prepared parts that have a commit record, and await their resolve. */
+export const decidedParts = ({ group, txns }: GroupStateMachine): PreparedPart[] =>
+  [...txns.parts.values()].filter(({ attempt, index }) => txns.hasCommitted(attempt, group, index));
+
 /**
  * Ends the two-phase commits that the seal has interrupted (core/txn/coordinator.ts). Even a single group has those,
  * for transactions that have scanned. A prepared part with a commit record is written to the copy. The others never get
  * a record, because no further entry is applied, and are dropped. If the attempt to split is aborted, the written parts
  * are resolved as usual, which stores the same values again.
  */
-export const commitDecidedParts = ({ group, txns }: GroupStateMachine, { writer }: SplitCopy): void => {
-  for (const { attempt, index, writes } of txns.parts.values()) {
-    if (txns.hasCommitted(attempt, group, index)) stageChanges(group, writes, writer);
-  }
+export const commitDecidedParts = (sealed: GroupStateMachine, { writer }: SplitCopy): void => {
+  for (const { writes } of decidedParts(sealed)) stageChanges(sealed.group, writes, writer);
   writer.commit();
 };
 
@@ -54,7 +64,7 @@ export const newAppliedStates = (
   table: Uint8Array,
 ): [GroupId, Uint8Array][] => {
   const to = new ByteWriter();
-  sealed.encodeSuccessor(to, { term: termAfter(sealed), index: sealed.index + 1 });
+  sealed.encodeSuccessor(to, boundaryOf(sealed).start);
   const states = Array.from({ length: groupCount }, (_, i): [GroupId, Uint8Array] => [groupIdAt(i), to.view()]);
   return [...states, [INHERITED_TABLE_ID, table]];
 };

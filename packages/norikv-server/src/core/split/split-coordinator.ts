@@ -48,7 +48,8 @@ import { mustHold } from 'nori-observe/invariants';
 import { META_GROUP } from '../../domain/cluster/groups.js';
 import type { MemberId } from '../../domain/cluster/hosts.js';
 import type { GroupReplica, MetaState } from '../../domain/cluster/meta-state.js';
-import { ONLY_GROUP } from '../../domain/cluster/split-state.js';
+import type { SplitBoundary } from '../../domain/cluster/split-boundary.js';
+import { ONLY_GROUP, type SplitCommand } from '../../domain/cluster/split-state.js';
 import type { Version } from '../../domain/kv/version.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import { ELECTION_TIMEOUT_MS, SLOW_FAILOVER_MS } from '../../domain/timing.js';
@@ -57,8 +58,10 @@ import type { Logger } from '../../ports/logger.js';
 import type { SplitMember, SplitReadiness, SurveyOptions } from '../../ports/split.js';
 import type { MetaClient } from '../meta/meta-client.js';
 import type { ControllableLog } from '../placement/placement-reconciler.js';
+import type { GroupStateMachine } from '../state-machine/group-state-machine.js';
 import type { Store } from '../store/store.js';
 import { sleep } from '../time/waiting.js';
+import { boundaryOf, decidedParts } from './new-groups.js';
 
 const SURVEY_INTERVAL_MS = 250;
 const POLL_MS = 2;
@@ -67,7 +70,7 @@ const BACKOFF_MS = 2_000;
 
 export interface SplitCoordinatorDependencies {
   readonly nodeId: MemberId;
-  readonly store: Pick<Store, 'leads' | 'position' | 'writes'>;
+  readonly store: Pick<Store, 'leads' | 'position' | 'settledMachine' | 'writes'>;
   readonly log: Pick<ControllableLog, 'awaitLeader' | 'control' | 'readBarrier'>;
   readonly history: Pick<LogHistory, 'lastPosition' | 'whenAppended'>;
   readonly state: () => MetaState;
@@ -91,9 +94,11 @@ export interface SurveyedMember extends SplitReadiness {
  *
  *  a. Poll (*survey*) the members until every replica has a complete copy. Then have them flush it.
  *  b. Hold back new writes, and wait until those in the log are applied, so that all replicas can stop at the same
- *     entry.
- *  c. Seal the followers first: each needs a read barrier from the leader, which a sealed leader does not serve.
- *  d. Collect the reports. Propose the commit if all name the same entry, and otherwise the abort.
+ *     entry. Only the resolves of decided transactions still pass.
+ *  c. Have every member *flush* its watches: send them the changes up to that entry, and its cursor. The commit records
+ *     the entry, and the new groups accept that cursor (core/watch/watch-plan.ts).
+ *  d. Seal the followers first: each needs a read barrier from the leader, which a sealed leader does not serve.
+ *  e. Collect the reports. Propose the commit if all name that entry, and otherwise the abort.
  */
 export class SplitCoordinator {
   readonly #deps: SplitCoordinatorDependencies;
@@ -185,12 +190,11 @@ export class SplitCoordinator {
     // Held writes need no retry if the attempt is aborted, and their callers do not back off meanwhile.
     const resumeWrites = store.writes.pause();
     try {
-      const reason = await this.#sealAll(attempt, replicas).then(
-        () => undefined,
-        (error: unknown) => asNodeError(error).message,
+      const outcome = await this.#sealAll(attempt, replicas).then<SplitCommand, SplitCommand>(
+        (boundary) => ({ type: 'commit-split', attempt, boundary }),
+        (error: unknown) => ({ type: 'abort-split', attempt, reason: asNodeError(error).message, isFinal: false }),
       );
-      if (reason === undefined) await client.propose({ type: 'commit-split', attempt }, SLOW_FAILOVER_MS);
-      else await client.propose({ type: 'abort-split', attempt, reason, isFinal: false }, SLOW_FAILOVER_MS);
+      await client.propose(outcome, SLOW_FAILOVER_MS);
       // A read barrier makes the meta leader send heartbeats now, which tell all members the outcome.
       await log.readBarrier(META_GROUP);
     } catch (err) {
@@ -200,14 +204,23 @@ export class SplitCoordinator {
     }
   }
 
-  /** Resolves when every replica is durably sealed at one position. @throws NodeError */
-  async #sealAll(attempt: number, replicas: readonly GroupReplica[]): Promise<void> {
-    const { nodeId, member } = this.#deps;
+  /**
+   * Resolves when every replica is durably sealed at one position.
+   * @returns undefined if the new groups begin with writes that no watch has received
+   * @throws NodeError
+   */
+  async #sealAll(attempt: number, replicas: readonly GroupReplica[]): Promise<SplitBoundary | undefined> {
+    const { nodeId, member, state } = this.#deps;
     const call = <T>(id: MemberId, rpc: (callee: SplitMember) => Promise<T>): Promise<T> =>
       rpc(member(id)).catch((error: unknown) => {
         throw new NodeError('UNAVAILABLE', `Node ${id}: ${asNodeError(error).message}`);
       });
-    await this.#untilApplied();
+    const machine = await this.#untilResolved();
+    const isResolved = decidedParts(machine).length === 0;
+    const boundary = boundaryOf(machine);
+    const { end } = boundary;
+    // A member that is down or older fails this call. That costs only its watches.
+    if (isResolved) await Promise.allSettled([...state().nodes.keys()].map((id) => member(id).flushWatches(end)));
     const followers = replicas.filter((replica) => replica.nodeId !== nodeId);
     await Promise.all(followers.map((replica) => call(replica.nodeId, (callee) => callee.seal(attempt))));
     await call(nodeId, (callee) => callee.seal(attempt));
@@ -217,9 +230,25 @@ export class SplitCoordinator {
     );
     globalThis.NORI_CHECKS &&
       mustHold('a commit needs a report of every replica', reports.length === replicas.length, reports.length);
-    const isSame = ({ term, index }: Version): boolean => term === reports[0]!.term && index === reports[0]!.index;
+    const isSame = ({ term, index }: Version): boolean => term === end.term && index === end.index;
     if (!reports.every(isSame))
       throw new NodeError('UNAVAILABLE', 'The replicas stopped at different entries, as after a change of leader.');
+    return isResolved ? boundary : undefined;
+  }
+
+  /** A watch gets a transaction's writes from its resolve. Gives up on the resolves after a moment. @throws NodeError */
+  async #untilResolved(): Promise<GroupStateMachine> {
+    const { store, clock } = this.#deps;
+    await this.#untilApplied();
+    const deadlineMs = clock.monotonic() + ELECTION_TIMEOUT_MS;
+    for (;;) {
+      const machine = store.settledMachine(ONLY_GROUP);
+      if (machine === undefined) throw new NodeError('UNAVAILABLE', "The leader's replica is being replaced.");
+      if (decidedParts(machine).length === 0 || clock.monotonic() > deadlineMs) return machine;
+      store.writes.passResolves(ONLY_GROUP);
+      await sleep(clock, POLL_MS, this.#closed.signal);
+      await this.#untilApplied();
+    }
   }
 
   async #untilApplied(): Promise<void> {

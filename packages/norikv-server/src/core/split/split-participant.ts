@@ -15,12 +15,15 @@ import type { MetaGroup } from '../meta/meta-group.js';
 import type { ControllableLog } from '../placement/placement-reconciler.js';
 import type { Store } from '../store/store.js';
 import { sleep, within } from '../time/waiting.js';
+import type { WatchService } from '../watch/watch-service.js';
 import { commitDecidedParts, encodeDedupTable, newAppliedStates } from './new-groups.js';
 import { ReplicaCopier } from './replica-copier.js';
 
 const RETRY_MS = 200;
 /** How long the last survey waits for the copy's flush. With `RETRY_MS`, it must stay below the survey's timeout. */
 const FLUSH_WAIT_MS = 500;
+/** How long the held writes wait for watches that are behind. */
+export const WATCHES_WAIT_MS = 1_000;
 
 /** How long replicas stay sealed without a commit. Later attempts wait longer, because a disk may just be slow. */
 export const sealTimeoutMs = (failedAttempts: number): number => FAILOVER_MS * Math.min(1 + failedAttempts / 2, 4);
@@ -33,6 +36,7 @@ export interface SplitParticipantDependencies {
   readonly meta: Pick<MetaGroup, 'state' | 'whenSaved'>;
   readonly client: Pick<MetaClient, 'propose'>;
   readonly files: SplitFiles;
+  readonly watches: Pick<WatchService, 'flush'>;
   readonly hasher: KeyHasher;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -160,6 +164,10 @@ export class SplitParticipant implements SplitMember {
     const { store, log } = this.#deps;
     if (log.control(ONLY_GROUP)?.isDamaged) return 'Its replica is damaged. Wait until it has been repaired.';
     return store.refusal;
+  }
+
+  async flushWatches({ index }: Version): Promise<void> {
+    await within(this.#deps.clock, WATCHES_WAIT_MS, this.#deps.watches.flush(index));
   }
 
   async seal(attempt: number): Promise<void> {

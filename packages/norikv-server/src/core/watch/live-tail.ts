@@ -91,6 +91,7 @@ export class LiveTail {
   #departures = 0;
   #seconds = 0;
   #isPollScheduled = false;
+  #urgentIndex = 0;
 
   constructor(client: ReplicaClient, locator: LeaderLocator, clock: Clock) {
     this.#client = client;
@@ -155,6 +156,13 @@ export class LiveTail {
     if (this.windows.has(group) || !this.leaders.isRetained(group)) return;
     this.#recent.open(group, position);
     this.#followed.set(group, { filteredIndex: position.index, reached, hasBacklog: false, isStale: false });
+    this.#schedulePolls();
+  }
+
+  /** For the only group: reads up to an applied index without long polls, and then wakes all subscribers. */
+  hurryTo(index: number): void {
+    this.#urgentIndex = index;
+    this.#polls.clear();
     this.#schedulePolls();
   }
 
@@ -225,8 +233,10 @@ export class LiveTail {
   }
 
   async #poll(nodeId: string, poll: Poll): Promise<void> {
+    const isUrgent = poll.groups[0]!.after!.index < this.#urgentIndex;
     // Without a short poll, frequent new filters would void every response.
-    const waitMs = this.#unfinished.delete(nodeId) || this.#polls.has(nodeId) ? SHORT_WAIT_MS : POLL_WAIT_MS;
+    const waitMs =
+      this.#unfinished.delete(nodeId) || this.#polls.has(nodeId) || isUrgent ? SHORT_WAIT_MS : POLL_WAIT_MS;
     this.#polls.set(nodeId, poll);
     const { filter, groups } = poll;
     const sentMs = this.#clock.monotonic();
@@ -265,6 +275,7 @@ export class LiveTail {
             if (this.#parked.size > 0) this.#index.visit(key, kind === 'expire' ? wakeForExpiry : wake);
           }
         }
+        if (window.end.index < this.#urgentIndex && position.index >= this.#urgentIndex) this.#wakeAll();
         this.#recent.append(group, entries, position);
         // The window has moved, so a newer poll in flight starts before its end, and must be sent again.
         this.#schedulePolls();

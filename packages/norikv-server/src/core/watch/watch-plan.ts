@@ -1,6 +1,7 @@
 // Validates the query of a watch, and resolves it to Raft groups and positions.
 import { LIMITS } from 'norikv-protocol';
 import { type GroupId, groupIdAt } from '../../domain/cluster/groups.js';
+import { isAtEnd, type SplitBoundary } from '../../domain/cluster/split-boundary.js';
 import { keyText } from '../../domain/codec/byte-text.js';
 import type { TimedPosition } from '../../domain/kv/timed-position.js';
 import { NodeError } from '../../domain/node-error.js';
@@ -46,15 +47,17 @@ export class WatchPlanner {
   readonly #router: Router;
   readonly #clusterId: Uint8Array;
   readonly #allGroups: readonly GroupId[];
+  readonly #boundary: SplitBoundary | undefined;
 
-  constructor(router: Router, clusterId: Uint8Array) {
+  constructor(router: Router, clusterId: Uint8Array, boundary: SplitBoundary | undefined) {
+    this.#boundary = boundary;
     this.#router = router;
     this.#clusterId = clusterId;
     this.#allGroups = Array.from({ length: router.groupCount }, (_, groupIndex) => groupIdAt(groupIndex));
   }
 
   /**
-   * @returns the plan, and the positions of the query's cursor
+   * @returns the plan, and the positions of the query's cursor. On a node with one group, there may be too many
    * @throws NodeError `INVALID_ARGUMENT`, `COMPACTED`
    */
   plan(query: WatchQuery): { readonly plan: WatchPlan; readonly positions: readonly TimedPosition[] | undefined } {
@@ -69,8 +72,7 @@ export class WatchPlanner {
       initial: query.initial && cursor === undefined,
       progressIntervalMs: query.progressIntervalMs || LIMITS.watchProgressMsDefault,
     };
-    if (cursor !== undefined) this.#check(cursor, plan);
-    return { plan, positions: cursor?.positions };
+    return { plan, positions: cursor && this.#positionsOf(cursor, plan) };
   }
 
   #groupsOf({ keys, prefixes }: KeyRanges): readonly GroupId[] {
@@ -83,14 +85,23 @@ export class WatchPlanner {
     return [...groups].toSorted((a, b) => a - b);
   }
 
-  #check({ clusterId, rangesHash, positions }: Cursor, plan: WatchPlan): void {
+  #positionsOf({ clusterId, rangesHash, positions }: Cursor, plan: WatchPlan): readonly TimedPosition[] {
     if (rangesHash !== plan.rangesHash) {
       throw invalid('The cursor belongs to other keys and prefixes. Pass those of its watch, or omit the cursor.');
     }
     if (Buffer.compare(clusterId, this.#clusterId) !== 0) throw compacted('The cursor is from another cluster.');
-    // A cursor from before a split usually has too few positions. If it has as many, as for a single key, it fails
-    // later, because it lies before the start of the new log.
+    const boundary = this.#boundary;
+    if (boundary !== undefined && positions.length === 1 && positions[0]!.term < boundary.start.term) {
+      if (!isAtEnd(boundary, positions[0]!))
+        throw compacted('The cursor was not up to date when the Raft group was split.');
+      const start = { ...boundary.start, timeMs: boundary.timeMs };
+      return plan.groups.map(() => start);
+    }
+    if (this.#allGroups.length === 1 && positions.length > 1) return positions;
+    // Without a boundary, a cursor from before a split usually has too few positions. If it has as many, as for a
+    // single key, it fails later, because it lies before the start of the new log.
     if (positions.length !== plan.groups.length)
       throw compacted('The cursor is from other Raft groups, as before a split.');
+    return positions;
   }
 }

@@ -1,15 +1,17 @@
 import type { Clock, TimerHandle } from 'nori-io';
 import type { Gauge, Meter } from 'nori-observe';
 import type { GroupId } from '../../domain/cluster/groups.js';
+import type { SplitBoundary } from '../../domain/cluster/split-boundary.js';
 import type { TimedPosition } from '../../domain/kv/timed-position.js';
 import { limitsOf, type MemoryLimited } from '../../domain/memory-limits.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import { FAILOVER_MS } from '../../domain/timing.js';
-import type { ChangeFeed, WatchQuery } from '../../ports/change-feed.js';
+import type { ChangeBatch, ChangeFeed, WatchQuery } from '../../ports/change-feed.js';
 import type { KvOperations } from '../../ports/kv.js';
 import type { QuorumSignal } from '../cluster/quorum-signal.js';
 import type { LeaderLocator } from '../leaders/leader-locator.js';
 import type { Router } from '../requests/router.js';
+import { compacted } from './change-stream.js';
 import { InitialReads } from './initial-reads.js';
 import { TICK_MS } from './leader-confirmations.js';
 import { LiveTail } from './live-tail.js';
@@ -31,6 +33,8 @@ const RETRY_AFTER_MS = 500;
 export interface WatchServiceDependencies extends MemoryLimited {
   readonly router: Router;
   readonly clusterId: Uint8Array;
+  /** Of the split that has made the router's groups. */
+  readonly boundary: SplitBoundary | undefined;
   readonly client: ReplicaClient;
   readonly leaders: LeaderLocator;
   /** Undefined: there are no other nodes. */
@@ -98,7 +102,7 @@ export class WatchService {
   constructor(deps: WatchServiceDependencies) {
     const { router, clusterId, client, routes, operations, clock, meter } = deps;
     this.#deps = deps;
-    this.#planner = new WatchPlanner(router, clusterId);
+    this.#planner = new WatchPlanner(router, clusterId, deps.boundary);
     this.#openGauge = meter.gauge('kv_watches', {}, { help: 'Open watches that this node serves.' });
     this.#openGauge.set(0);
     const tail = new LiveTail(client, deps.leaders, clock);
@@ -136,12 +140,26 @@ export class WatchService {
   open(query: WatchQuery): ChangeFeed {
     try {
       const { plan, positions } = this.#planner.plan(query);
+      if (positions !== undefined && positions.length > plan.groups.length) return this.#refuseLaterLayout(plan);
       return this.#add(plan, positions);
     } catch (cause) {
       const error = asNodeError(cause);
       if (error.code === 'INVALID_ARGUMENT') throw error;
       return failedFeed(error);
     }
+  }
+
+  /**
+   * A cursor of several groups has reached a node with one. Either the node has yet to learn of a split, or the cluster
+   * was rolled back. Only after a rollback can a watch still start, because a sealed group passes no read barrier.
+   */
+  #refuseLaterLayout(plan: WatchPlan): ChangeFeed {
+    const probe = this.#add(plan, undefined);
+    const refuse = (): Promise<ChangeBatch> => {
+      probe.close(compacted('The cursor is from other Raft groups, as after a rollback.'));
+      return probe.next();
+    };
+    return { next: () => probe.next().then(refuse), close: (reason) => probe.close(reason) };
   }
 
   #add(plan: WatchPlan, positions: readonly TimedPosition[] | undefined): Watch {
@@ -170,6 +188,15 @@ export class WatchService {
       );
     }
     return watch;
+  }
+
+  /**
+   * Before a split: sends each watch a cursor at an index that the only group's leader has applied. A stalled consumer
+   * can delay the result for any time.
+   */
+  async flush(index: number): Promise<void> {
+    this.#context.tail.hurryTo(index);
+    await Promise.all([...this.#watches].map((watch) => watch.flush(index)));
   }
 
   /** Ends all watches with `UNAVAILABLE`, and refuses new ones. */

@@ -81,6 +81,8 @@ export class Watch implements ChangeFeed, ProgressListener {
   /** While starting: the number of groups without a position, and since when. */
   #unstarted = 0;
   #unstartedSinceMs = 0;
+  /** The pending call of {@link Watch.flush}. */
+  #flush: { readonly index: number; isSent: boolean; readonly done: () => void } | undefined;
 
   /** @param positions those of its cursor */
   constructor(context: WatchContext, plan: WatchPlan, positions: readonly TimedPosition[] | undefined) {
@@ -100,6 +102,7 @@ export class Watch implements ChangeFeed, ProgressListener {
   next(): Promise<ChangeBatch> {
     if (this.#error !== undefined) return Promise.reject(this.#error);
     if (this.#resolve !== undefined) return Promise.reject(new NodeError('INTERNAL', 'The watch is already read.'));
+    if (this.#flush?.isSent) this.#endFlush();
     const { clock, budget, progress } = this.#context;
     const isCoalesced = this.#plan.groups.length > COALESCE_GROUPS && this.#sentBytes < COALESCE_BYTES;
     const pauseMs = isCoalesced && this.#sentBytes > 0 ? this.#sentMs + COALESCE_MS - clock.monotonic() : 0;
@@ -117,6 +120,24 @@ export class Watch implements ChangeFeed, ProgressListener {
     } else this.#step();
     if (this.#resolve !== undefined) this.#progressSlot = progress.add(this, this.#plan.progressIntervalMs);
     return batch;
+  }
+
+  /**
+   * For the only group: sends a batch as soon as the position has reached an index, and resolves once the transport has
+   * written it. It does not wait for an initial state, which can start over.
+   */
+  flush(index: number): Promise<void> {
+    this.#endFlush();
+    return new Promise((done) => {
+      this.#flush = { index, isSent: false, done };
+      if (this.#phase !== 'streaming') done();
+      this.onWake();
+    });
+  }
+
+  #endFlush(): void {
+    this.#flush?.done();
+    this.#flush = undefined;
   }
 
   onProgressDue(): void {
@@ -200,7 +221,11 @@ export class Watch implements ChangeFeed, ProgressListener {
     const { clock, budget, changesSent } = this.#context;
     const isStreaming = this.#phase === 'streaming';
     const { unreachableGroups, isCaughtUp } = this.#stream;
-    const synced = isStreaming && isCaughtUp && unreachableGroups === 0 && this.#keepsUp(changes.length > 0);
+    const isFlushed = isStreaming && this.#flush !== undefined && this.#stream.positions[0]!.index >= this.#flush.index;
+    if (isFlushed) this.#flush!.isSent = this.#isProgressDue = true;
+    // An SDK whose consumer is busy skips an empty batch that is synced, and would not resume from its cursor.
+    const synced =
+      !isFlushed && isStreaming && isCaughtUp && unreachableGroups === 0 && this.#keepsUp(changes.length > 0);
     const isNews = changes.length > 0 || synced !== this.#wasSynced || unreachableGroups !== this.#wasUnreachable;
     // The consumer waits for its first cursor, even if the watch is not synced yet.
     const isFirst = isStreaming && isCaughtUp && !this.#hasCaughtUp;
@@ -280,6 +305,7 @@ export class Watch implements ChangeFeed, ProgressListener {
     this.#error = reason ?? CLOSED;
     this.#reject?.(this.#error);
     this.#endCall();
+    this.#endFlush();
     this.#stream.close();
     this.#initial?.close();
     this.#context.budget.release(this.#sentBytes);

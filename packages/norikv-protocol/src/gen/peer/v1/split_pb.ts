@@ -10,7 +10,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file peer/v1/split.proto.
  */
 export const file_peer_v1_split: GenFile = /*@__PURE__*/
-  fileDesc("ChNwZWVyL3YxL3NwbGl0LnByb3RvEgdwZWVyLnYxIiUKElNwbGl0U3VydmV5UmVxdWVzdBIPCgdpc19sYXN0GAEgASgIIl8KDlNwbGl0UmVhZGluZXNzEhAKCG9ic3RhY2xlGAEgASgJEhQKDGNvcGllZF9ieXRlcxgCIAEoARITCgt0b3RhbF9ieXRlcxgDIAEoARIQCghpc19yZWFkeRgEIAEoCCIfCgxTcGxpdEF0dGVtcHQSDwoHYXR0ZW1wdBgBIAEoASItCg5TZWFsZWRQb3NpdGlvbhIMCgR0ZXJtGAEgASgBEg0KBWluZGV4GAIgASgBIgoKCFNwbGl0QWNrMrMBCgVTcGxpdBI+CgZTdXJ2ZXkSGy5wZWVyLnYxLlNwbGl0U3VydmV5UmVxdWVzdBoXLnBlZXIudjEuU3BsaXRSZWFkaW5lc3MSMAoEU2VhbBIVLnBlZXIudjEuU3BsaXRBdHRlbXB0GhEucGVlci52MS5TcGxpdEFjaxI4CgZSZXBvcnQSFS5wZWVyLnYxLlNwbGl0QXR0ZW1wdBoXLnBlZXIudjEuU2VhbGVkUG9zaXRpb25iBnByb3RvMw");
+  fileDesc("ChNwZWVyL3YxL3NwbGl0LnByb3RvEgdwZWVyLnYxIiUKElNwbGl0U3VydmV5UmVxdWVzdBIPCgdpc19sYXN0GAEgASgIIl8KDlNwbGl0UmVhZGluZXNzEhAKCG9ic3RhY2xlGAEgASgJEhQKDGNvcGllZF9ieXRlcxgCIAEoARITCgt0b3RhbF9ieXRlcxgDIAEoARIQCghpc19yZWFkeRgEIAEoCCIfCgxTcGxpdEF0dGVtcHQSDwoHYXR0ZW1wdBgBIAEoASItCg5TZWFsZWRQb3NpdGlvbhIMCgR0ZXJtGAEgASgBEg0KBWluZGV4GAIgASgBIgoKCFNwbGl0QWNrMu8BCgVTcGxpdBI+CgZTdXJ2ZXkSGy5wZWVyLnYxLlNwbGl0U3VydmV5UmVxdWVzdBoXLnBlZXIudjEuU3BsaXRSZWFkaW5lc3MSOgoMRmx1c2hXYXRjaGVzEhcucGVlci52MS5TZWFsZWRQb3NpdGlvbhoRLnBlZXIudjEuU3BsaXRBY2sSMAoEU2VhbBIVLnBlZXIudjEuU3BsaXRBdHRlbXB0GhEucGVlci52MS5TcGxpdEFjaxI4CgZSZXBvcnQSFS5wZWVyLnYxLlNwbGl0QXR0ZW1wdBoXLnBlZXIudjEuU2VhbGVkUG9zaXRpb25iBnByb3RvMw");
 
 /**
  * @generated from message peer.v1.SplitSurveyRequest
@@ -136,6 +136,16 @@ export const Split: GenService<{
     methodKind: "unary";
     input: typeof SplitSurveyRequestSchema;
     output: typeof SplitReadinessSchema;
+  },
+  /**
+   * Sends the member's watches the changes up to this applied entry, and its cursor. Waits at most a second for them.
+   *
+   * @generated from rpc peer.v1.Split.FlushWatches
+   */
+  flushWatches: {
+    methodKind: "unary";
+    input: typeof SealedPositionSchema;
+    output: typeof SplitAckSchema;
   },
   /**
    * Stops applying entries until the meta group has ended the attempt, and starts to make the copy durable.

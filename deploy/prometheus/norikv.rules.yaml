@@ -149,7 +149,14 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "Disk space on {{ $labels.instance }} is low or running out"
-          description: Writes are rejected when the disk is full. Free disk space, run `norikv compact` after deletes, or add a node.
+          description: Writes are rejected when the disk is full. Free disk space, run `norikv compact` after deletes, or enlarge the disks one node at a time.
+      - alert: NoriKVSplitRoomLow
+        expr: norikv_disk_free_bytes < on (job, instance) group_left () 1.5 * max by (job, instance) (norikv_split_room_bytes)
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} is running out of room to split the only Raft group"
+          description: Further nodes take no data until a split. Run `norikv split` while it fits, enlarge the disks, or keep one group with `norikv split --cancel`.
       - alert: NoriKVOverloaded
         expr: sum without (reason) (rate(norikv_admission_refused_total[5m])) >= 1
         for: 5m
@@ -184,14 +191,14 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Writes are stalling on {{ $labels.instance }}"
-          description: Flushes and compactions cannot keep up with the write rate. Spread the load or add a node.
+          description: Flushes and compactions cannot keep up with the write rate. Spread the load. Further nodes help only with several Raft groups.
       - alert: NoriKVEventLoopBusy
         expr: nodejs_eventloop_lag_p99_seconds{job="norikv"} > 0.1
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: "Event loop lag on {{ $labels.instance }} is high"
-          description: The node is CPU-bound, which delays all requests. Check for very large requests, or add a node.
+          description: The node is CPU-bound, which delays all requests. Check for very large requests. Further nodes help only with several Raft groups.
       # The latest plausible time of all nodes counts. Nodes export a time in their own future as 0.
       - alert: NoriKVBackupOld
         expr: time() - max by (job) (norikv_last_backup_timestamp_seconds > 0 <= time() + 300) > 26 * 3600 or min by (job) (norikv_last_backup_age_seconds and norikv_last_backup_timestamp_seconds > 0) > 26 * 3600

@@ -153,7 +153,9 @@ export const memoryProblem = (plan: MemoryPlan, machine: MachineMemory, pinnedBy
   if (needed <= memoryBudgetBytes) return undefined;
   const fixes = [needed > machine.usableBytes ? `Raise the ${usable}` : 'Raise memory-budget'];
   if (neededBytes(plan, 0) <= memoryBudgetBytes) {
-    fixes.push(`add nodes: indexes and filters take ${mib(pinnedBytes)}, and grow with the data`);
+    fixes.push(
+      `spread the data over more nodes, after a split if it is in one Raft group: indexes and filters take ${mib(pinnedBytes)}, and grow with the data`,
+    );
   } else if (memtableBytes > MEMTABLE_BYTES.min || blockCacheBytes > CACHE_BYTES.min) {
     fixes.push(`lower memtable-mb (${memtableBytes / MIB}) or block-cache-mb (${blockCacheBytes / MIB})`);
   }

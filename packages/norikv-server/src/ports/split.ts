@@ -9,8 +9,10 @@ import type { ApplyStorage } from './storage.js';
  */
 export interface SplitCopy {
   readonly isComplete: boolean;
-  /** An estimate, in bytes of the first tree's tables. */
-  readonly copiedBytes: number;
+  /** About how much of the first tree's tables is copied, from 0 to 1. */
+  readonly copiedShare: number;
+  /** The size of the second tree's tables. */
+  readonly writtenBytes: number;
   /** Copies a further range of keys, in slices between which the node serves. @throws the error of {@link check} */
   advance(): Promise<void>;
   /** @throws if the second tree has missed a write, or cannot be written. The copy must then be discarded. */
@@ -25,7 +27,17 @@ export interface SplitCopy {
   close(): Promise<void>;
 }
 
+/** The groups into which keys are hashed. */
+export interface Regrouped {
+  readonly groupCount: number;
+  groupOf(key: Uint8Array): GroupId;
+}
+
 export interface SplitFiles {
+  /** `tableBytes` is without compression. */
+  replicaSize(): Readonly<Record<'tableBytes' | 'memtableBytes' | 'scanIndexBytes', number>>;
+  /** For equal parts of the replica in key order: the size of their copy, as a multiple of their uncompressed size. */
+  sampleCopy(to: Regrouped): Promise<readonly number[]>;
   /** Starts an empty copy. No other may be open. */
   openCopy(groupOf: (key: Uint8Array) => GroupId): Promise<SplitCopy>;
   /** Deletes the files of a copy that is not open, if there are any. */

@@ -59,8 +59,9 @@ export const startServices = async (node: JoinedNode, hasher: KeyHasher) => {
   const integrity = subsystems.add(await serveIntegrity(node));
   const compaction = subsystems.add(serveCompaction(node));
   const watches = subsystems.add(serveWatches(node));
-  const split = subsystems.add(serveSplit(node, hasher, watches.service));
-  const splitControl = subsystems.add(serveSplitControl(node, split));
+  const servedSplit = subsystems.add(serveSplit(node, hasher, watches.service));
+  const split = servedSplit?.coordinator;
+  const splitControl = subsystems.add(serveSplitControl(node, servedSplit));
   const cuts = subsystems.add(serveCuts(node));
   const backups = subsystems.add(await serveBackups(node, cuts.coordinator));
   servePeers(node);

@@ -2,24 +2,24 @@
 import { readLoadCounters } from '../adapters/telemetry/monitoring-input.js';
 import { requestReport } from '../core/monitoring/cluster-watcher.js';
 import type { SplitHealth } from '../core/monitoring/health-input.js';
-import { roomForCopy } from '../core/split/replica-copier.js';
 import { SplitControl } from '../core/split/split-control.js';
-import type { SplitCoordinator } from '../core/split/split-coordinator.js';
 import { SplitScheduler } from '../core/split/split-scheduler.js';
 import type { MemberId } from '../domain/cluster/hosts.js';
 import { ONLY_GROUP } from '../domain/cluster/split-state.js';
 import type { NodeReport } from '../ports/monitoring.js';
 import type { JoinedNode } from './node-context.js';
+import type { ServedSplit } from './split.js';
 import type { Served } from './subsystems.js';
 
 /** A report since this time has no history. */
 const NEVER_MS = Number.MAX_SAFE_INTEGER;
+/** The restart of a split forgets which members were down. One that gossip has not found by then still is. */
+const REDISCOVERY_MS = 15_000;
+/** Health samples the data for the size of a split at most this often. */
+const ESTIMATE_INTERVAL_MS = 10_000;
 
-/** @param coordinator undefined if the node has several groups */
-export const serveSplitControl = (
-  node: JoinedNode,
-  coordinator: SplitCoordinator | undefined,
-): Served<SplitControl> => {
+/** @param served undefined if the node has several groups */
+export const serveSplitControl = (node: JoinedNode, served: ServedSplit | undefined): Served<SplitControl> => {
   const { cluster, opened, health, registry, config, clock, logger } = node;
   const { calls, peers, meta } = cluster;
   const gossipStateOf = (id: MemberId): string | undefined =>
@@ -28,17 +28,23 @@ export const serveSplitControl = (
     calls === undefined || id === peers.nodeId
       ? health.report(NEVER_MS)
       : requestReport(calls, id, NEVER_MS).catch(() => undefined);
+  const startedMs = clock.monotonic();
+  const help = 'Free disk space that a split would need on this node. 0 if no split is to be expected.';
+  const room = node.meter.gauge('norikv_split_room_bytes', undefined, { help });
+  room.set(0);
   const common = { clock, logger, state: () => meta.state, self: () => cluster.self };
   const control = new SplitControl({
     ...common,
     client: cluster.metaClient,
     log: opened.log,
-    hasOneGroup: coordinator !== undefined,
-    survey: async () => coordinator?.survey() ?? [],
+    hasOneGroup: served !== undefined,
+    survey: async () => served?.coordinator.survey() ?? [],
     reportOf,
-    isGone: (id) => ['dead', 'left'].includes(gossipStateOf(id) ?? 'left'),
+    isGone: (id) =>
+      ['dead', 'left'].includes(gossipStateOf(id) ?? 'left') ||
+      (gossipStateOf(id) === 'suspect' && clock.monotonic() - startedMs > REDISCOVERY_MS),
   });
-  if (coordinator === undefined) {
+  if (served === undefined) {
     const split = () => ({ split: control.recorded });
     return { part: control, status: split, report: split };
   }
@@ -51,14 +57,24 @@ export const serveSplitControl = (
   });
   meta.onChange(() => scheduler.wake());
   scheduler.wake();
+  const { estimate } = served;
+  let estimatedMs = Number.NEGATIVE_INFINITY;
   const sample = (): SplitHealth => {
     const { store } = opened;
     const replicaBytes = store.isActive(ONLY_GROUP) ? store.snapshots.bytesOf(ONLY_GROUP) : 0;
+    const status = scheduler.status!;
+    const isExpected = replicaBytes > 0 && status.automatic && ['none', 'planned', 'failed'].includes(status.phase);
+    if (isExpected && clock.monotonic() - estimatedMs >= ESTIMATE_INTERVAL_MS) {
+      estimatedMs = clock.monotonic();
+      estimate.refresh().catch(() => {});
+    }
+    const roomBytes = isExpected && estimate.isSampled ? estimate.roomBytes : 0;
+    room.set(roomBytes);
     return {
-      status: scheduler.status!,
+      status,
       needsForce: !meta.state.hasDefaultGroup,
       replicaBytes,
-      roomBytes: roomForCopy(replicaBytes),
+      roomBytes,
       leads: store.leads(ONLY_GROUP),
       gets: readLoadCounters(registry).gets,
     };

@@ -4,6 +4,7 @@ import { protobufCaller, protobufHandler } from '../adapters/peer/protobuf-call.
 import { AtomicFile } from '../adapters/storage/atomic-file.js';
 import { exchangeLayout, removeSplitFiles, splitFiles } from '../adapters/storage/split-files.js';
 import { MetaGroup } from '../core/meta/meta-group.js';
+import { CopyEstimate } from '../core/split/copy-estimate.js';
 import { SplitCoordinator } from '../core/split/split-coordinator.js';
 import { SplitParticipant, sealTimeoutMs, WATCHES_WAIT_MS } from '../core/split/split-participant.js';
 import { sleepUnref, within } from '../core/time/waiting.js';
@@ -95,25 +96,33 @@ export const whenSplit = async (node: Omit<JoinedNode, 'router'>, signal: AbortS
   await within(clock, ELECTION_TIMEOUT_MS, opened.log.discard(ONLY_GROUP)).catch(() => {});
 };
 
+export interface ServedSplit {
+  readonly coordinator: SplitCoordinator;
+  readonly estimate: CopyEstimate;
+}
+
 /** A node with several groups needs no coordinator, and only deletes the files that its split has left. */
 export const serveSplit = (
   node: JoinedNode,
   hasher: KeyHasher,
   watches: WatchService,
-): Served<SplitCoordinator | undefined> => {
+): Served<ServedSplit | undefined> => {
   const { cluster, opened, router, dataDir, clock, logger } = node;
   if (router.groupCount > 1) return cleanUp(node);
   const { meta, calls, metaClient: client, peers } = cluster;
   const { store, log, history, rebuild } = opened;
   const common = { nodeId: peers.nodeId, store, log, client, clock, logger };
   const { sealedAttempt } = dataDir.identity!;
+  const files = splitFiles(node, opened.storage, node.host.eventLoopBusyMs);
+  const estimate = new CopyEstimate(files, hasher, clock);
   const own = new SplitParticipant({
     ...common,
     rebuild,
     meta,
     hasher,
     watches,
-    files: splitFiles(node, opened.storage, node.host.eventLoopBusyMs),
+    files,
+    estimate,
     restartObstacle: () => node.restartCheck?.report.obstacles[0]?.message,
     storedSeal: sealedAttempt === undefined ? undefined : { attempt: sealedAttempt, pause: log.pauseAtStart },
   });
@@ -142,7 +151,7 @@ export const serveSplit = (
   onMetaChange();
   let closing: Promise<void> | undefined;
   return {
-    part: coordinator,
+    part: { coordinator, estimate },
     close: {
       monitors: () => coordinator.close(),
       background: ({ isRestart }) => {

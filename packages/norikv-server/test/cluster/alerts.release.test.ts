@@ -17,6 +17,8 @@ const CASES: [series: string, values: string, firing: Record<number, string[]>][
   ['norikv_repairs_total', '1x70 2x20', { 65: [], 80: ['NoriKVReplicaRepaired'] }],
   ['norikv_damaged_replicas{state="waiting"}', '1x40', { 20: [], 35: ['NoriKVRepairStuck'] }],
   ['norikv_damaged_replicas{state="no_copy"}', '1x40', { 35: ['NoriKVNoIntactReplica'] }],
+  ['norikv_snapshots_without_room', '1x15 0x9', { 5: [], 12: ['NoriKVSnapshotNoRoom'], 20: [] }],
+  ['norikv_split_room_bytes', '600x20 700x20 0x5', { 19: [], 40: ['NoriKVSplitRoomLow'], 45: [] }],
   ['norikv_diverged_replicas', '0 1x5 0x5', { 3: ['NoriKVReplicaDiverged'], 10: [] }],
   ['norikv_scrub_passes_total{result="failed"}', '0+1x60', { 50: ['NoriKVScrubFails'] }],
   ['norikv_cluster_zones_at_risk', '1x40', { 10: [], 35: ['NoriKVZoneAtRisk'] }],
@@ -33,7 +35,10 @@ test.skipIf(lacksPromtool)('alerts fire for faults of replicas, zones, links and
   onTestFinished(() => rmSync(dir, { recursive: true }));
   const tests = CASES.map(([series, values, firing]) => ({
     interval: '1m',
-    input_series: [{ series, values }],
+    input_series: [
+      { series, values },
+      { series: 'norikv_disk_free_bytes', values: '1000x90' },
+    ],
     promql_expr_test: Object.entries(firing).map(([minute, alerts]) => ({
       expr: 'count by (alertname) (ALERTS{alertstate="firing"})',
       eval_time: `${minute}m`,

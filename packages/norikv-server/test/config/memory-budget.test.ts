@@ -113,6 +113,8 @@ describe('the warning names the fix for', () => {
   test('indexes and filters that have outgrown the budget', () => {
     const plan = planMemory(1024 * MIB);
     expect(memoryProblem(plan, machine(8192), 300 * MIB)).toBeUndefined();
-    expect(memoryProblem(plan, machine(8192), 400 * MIB)).toMatch(/or add nodes: indexes and filters take 400 MiB/);
+    expect(memoryProblem(plan, machine(8192), 400 * MIB)).toMatch(
+      /or spread the data .*: indexes and filters take 400 MiB/,
+    );
   });
 });

@@ -22,6 +22,10 @@ const KEY_COST_BYTES = 256;
  */
 const PAUSE_FACTOR = 32;
 const PAUSE_MS_MAX = 200;
+/** The copy reads this multiple of what is written ahead of it before it pauses again, or rising keys would outrun it. */
+const LEAD_FACTOR = 2;
+/** Meanwhile, a slice can grow to this multiple of its size. */
+const SLICE_GROWTH_MAX = 8;
 /** The clients wait for the copy's last flush, so a memtable of this size is flushed before. */
 const UNFLUSHED_BYTES_MAX = 2 * 1024 * 1024;
 /** A range ends after this many slices, or once the writes that wait for its end have this many bytes. */
@@ -85,6 +89,8 @@ export class LsmSplitCopy implements SplitCopy, StorageFollower {
   /** The last write of each key beyond `copiedTo`, by `keyText`. Undefined while no cursor is open. */
   #waiting: Map<string, Write> | undefined;
   #waitingBytes = 0;
+  /** See {@link LEAD_FACTOR}. */
+  #owedBytes = 0;
   /** The share of the event loop that other work has taken during recent pauses. */
   #load = 0;
   #flushing: Promise<void> | undefined;
@@ -115,8 +121,14 @@ export class LsmSplitCopy implements SplitCopy, StorageFollower {
     source.follower = this;
   }
 
-  get copiedBytes(): number {
-    return this.#source.bytesBefore(ONLY_GROUP, this.#copiedTo);
+  get copiedShare(): number {
+    if (this.isComplete) return 1;
+    const copiedBytes = this.#source.uncompressedBytes(ONLY_GROUP, undefined, this.#copiedTo);
+    return copiedBytes / Math.max(1, this.#source.uncompressedBytes(ONLY_GROUP));
+  }
+
+  get writtenBytes(): number {
+    return this.#target.stats().tableBytes;
   }
 
   check(): void {
@@ -149,9 +161,12 @@ export class LsmSplitCopy implements SplitCopy, StorageFollower {
     let last = this.#copiedTo;
     cursor.seek(ONLY_GROUP, Buffer.concat([last, Uint8Array.of(0)]));
     const hasEnded = (): boolean => !cursor.valid && !cursor.isSuspended;
-    for (let slices = 0; !hasEnded() && !this.#endsRange(slices, last !== this.#copiedTo); slices++) {
+    for (let slices = 0; !hasEnded() && !this.#endsRange(slices, last !== this.#copiedTo); ) {
       const busySinceMs = this.#loopBusyMs();
-      for (let bytes = 0; bytes < SLICE_BYTES && !hasEnded(); bytes += KEY_COST_BYTES) {
+      const sliceBytes = Math.max(SLICE_BYTES, Math.min(this.#owedBytes, SLICE_GROWTH_MAX * SLICE_BYTES));
+      this.#owedBytes = Math.max(0, this.#owedBytes - sliceBytes);
+      slices += sliceBytes / SLICE_BYTES;
+      for (let bytes = 0; bytes < sliceBytes && !hasEnded(); bytes += KEY_COST_BYTES) {
         if (cursor.isSuspended) {
           // Commit before waiting, because the writes that are repeated from the source tree use the same batch.
           this.#target.commit();
@@ -166,7 +181,7 @@ export class LsmSplitCopy implements SplitCopy, StorageFollower {
         cursor.next();
       }
       this.#target.commit();
-      await this.#pause(this.#loopBusyMs() - busySinceMs);
+      await this.#pause(this.#owedBytes > 0 ? 0 : this.#loopBusyMs() - busySinceMs);
     }
     globalThis.NORI_CHECKS && mustHold('the copied keys only grow', Buffer.compare(this.#copiedTo, last) <= 0);
     this.#copiedTo = last;
@@ -201,11 +216,13 @@ export class LsmSplitCopy implements SplitCopy, StorageFollower {
   // --- Calls from the first tree
 
   onStaged(key: Uint8Array, stored: StoredValue | undefined): void {
+    const bytes = KEY_COST_BYTES + key.length + (stored?.value.length ?? 0);
+    if (!this.#hasCopied(key)) this.#owedBytes += LEAD_FACTOR * bytes;
     if (this.#hasCopied(key)) this.#stage({ key, stored });
     else if (this.#waiting !== undefined) {
       const own = stored && { ...stored, value: new Uint8Array(stored.value) };
       this.#waiting.set(keyText(key), { key: new Uint8Array(key), stored: own });
-      this.#waitingBytes += KEY_COST_BYTES + key.length + (stored?.value.length ?? 0);
+      this.#waitingBytes += bytes;
     }
   }
 

@@ -394,10 +394,11 @@ export class LsmStorage implements Storage {
     return this.#lsm.stalled || isFlushLate || l0Runs >= BACKLOG_L0_RUNS;
   }
 
-  /** About how many bytes of the tables hold the group's keys before `key`. */
-  bytesBefore(group: GroupId, key: Uint8Array): number {
-    const range = { gte: prefixOf(group), lte: Buffer.concat([prefixOf(group), key]) };
-    return this.#lsm.approximateSize(range, { uncompressed: this.compression === 'none' });
+  /** About how many bytes the tables would take for the group's keys without compression. Default: all its keys. */
+  uncompressedBytes(group: GroupId, from?: Uint8Array, before?: Uint8Array): number {
+    const prefix = prefixOf(group);
+    const range = { prefix, gte: from && Buffer.concat([prefix, from]), lt: before && Buffer.concat([prefix, before]) };
+    return this.#lsm.approximateSize(range, { uncompressed: true });
   }
 
   get refusal(): string | undefined {

@@ -11,6 +11,7 @@ import type { SplitFiles } from '../../ports/split.js';
 import { type DataDir, STORE_DIR, type StoreDirs } from './data-dir.js';
 import { COPY_HOOKS, copyExecutor, LsmSplitCopy } from './lsm-split-copy.js';
 import type { LsmStorage } from './lsm-storage.js';
+import { sampleRegrouping } from './regrouped-size.js';
 import { removeTree } from './remove-tree.js';
 
 export interface SplitDirectory {
@@ -38,6 +39,11 @@ export const splitFiles = (node: SplitDirectory, storage: LsmStorage, loopBusyMs
   const { fs, clock, dir, dataDir } = node;
   const { store, root, copy, snapshots } = pathsOf(dir);
   return {
+    replicaSize: () => {
+      const { memtableBytes, keyFiles } = storage.stats();
+      return { tableBytes: storage.uncompressedBytes(ONLY_GROUP), memtableBytes, scanIndexBytes: keyFiles?.bytes ?? 0 };
+    },
+    sampleCopy: (to) => sampleRegrouping(storage, ONLY_GROUP, to, clock),
     openCopy: async (groupOf) => {
       await fs.mkdir(copy);
       await fs.syncDir(root);

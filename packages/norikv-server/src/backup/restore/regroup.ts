@@ -1,6 +1,7 @@
 import { loadKeyHasher } from 'norikv-protocol';
 import { GroupTableWriter } from '../../adapters/storage/group-table-writer.js';
 import type { LsmStorage } from '../../adapters/storage/lsm-storage.js';
+import { sampleRegrouping } from '../../adapters/storage/regrouped-size.js';
 import { removeTree } from '../../adapters/storage/remove-tree.js';
 import { Router } from '../../core/requests/router.js';
 import { compareKeys } from '../../core/scan/scan-range.js';
@@ -8,6 +9,7 @@ import { GroupStateMachine } from '../../core/state-machine/group-state-machine.
 import { sleep } from '../../core/time/waiting.js';
 import { asGroupId, evenRanges, type GroupId, SHARD_COUNT } from '../../domain/cluster/groups.js';
 import { dedupLimitsFor } from '../../domain/dedup/dedup-limits.js';
+import { inMib } from '../../domain/snapshot-room.js';
 import type { Backup } from '../repository/backup.js';
 import { archivedBytes } from './archived-groups.js';
 import { GroupReplay, type ReplayOptions } from './group-replay.js';
@@ -94,6 +96,7 @@ export class Regrouping {
       const dirs = { tables: `${tempDir}/tables`, incoming: `${tempDir}/incoming` };
       const replay = await GroupReplay.run(options, dirs, [...sources]);
       try {
+        await this.#checkRoom(options, replay.storage, { targets, sources }, router, tempDir);
         const { compression } = replay.storage;
         const paths = new Map<LsmStorage, string[]>();
         for (let at = 0; at < targets.length; at += targetsPerPass) {
@@ -120,6 +123,36 @@ export class Regrouping {
       }
     }
     return machines;
+  }
+
+  /** The backup's size does not show how well the keys compress in more groups. Fails before the disk is filled. */
+  async #checkRoom(
+    { fs, clock }: ReplayOptions,
+    storage: LsmStorage,
+    { targets, sources }: Round,
+    router: Router,
+    dir: string,
+  ): Promise<void> {
+    const groupCount = Math.ceil(this.#groupCount / this.#backup.groupCount);
+    if (groupCount === 1) return;
+    const freeBytes = await fs.freeBytes(dir);
+    let neededBytes = 0;
+    for (const source of sources) {
+      const shards = this.#groupOfShard.filter((_, shard) => this.#backup.groupOfShard[shard] === source);
+      const share = shards.filter((target) => targets.includes(asGroupId(target))).length / shards.length;
+      const bytes = share * storage.uncompressedBytes(source);
+      // Sampling is not worth its time if the keys fit easily without compression.
+      const ratios =
+        2 * sources.size * bytes < freeBytes
+          ? [1]
+          : await sampleRegrouping(storage, source, { groupCount, groupOf: (key) => router.groupOf(key) }, clock);
+      neededBytes += (bytes * ratios.reduce((sum, ratio) => sum + ratio)) / ratios.length;
+    }
+    if (neededBytes <= freeBytes) return;
+    throw new Error(
+      `In ${this.#groupCount} Raft groups the keys compress less well, and need at least another ` +
+        `${inMib(neededBytes - freeBytes)}. Free some space, or restore with --replication-groups ${this.#backup.groupCount}.`,
+    );
   }
 
   /** Writes the tables of some new groups to `dir`, and returns their paths. */

@@ -11,6 +11,7 @@ import { CommandFailure } from '../failure.js';
 import { surviveBrokenPipe, writeError, writeResult } from '../output.js';
 import type { SessionOptions } from '../session.js';
 import { StopSignal } from '../stop-signal.js';
+import { formatBytes } from '../units.js';
 import { describeSplit, splitStatusOf } from './report.js';
 
 const POLL_INTERVAL_MS = 500;
@@ -18,6 +19,8 @@ const POLL_INTERVAL_MS = 500;
 const RESTART_MS = 60_000;
 /** A node that has not learned of the commit takes the restart of another for a fault, but only briefly. */
 const LASTING_MS = 4_000;
+/** The size of a smaller copy is of no interest. */
+const NOTED_BYTES_MIN = 1024 * 1024;
 const GOES_ON = 'The split goes on. To follow it, run norikv split again. To stop it, run norikv split --cancel.';
 
 /** @throws CommandFailure unless the cluster has been split, or the cancel has taken effect */
@@ -74,6 +77,7 @@ const follow = async (session: SessionOptions, begun: SplitStatus): Promise<Prog
     throw new CommandFailure('CANCELLED', `Stopped by ${signal}. ${GOES_ON}`);
   });
   if (begun.phase === 'copying') line.note(`Splitting the Raft group into ${begun.groups}`);
+  if (begun.totalBytes >= NOTED_BYTES_MIN) line.note(`Each replica will write about ${formatBytes(begun.totalBytes)}`);
   return Promise.race([untilDone(session, begun, line, stop.signal), stopped]).finally(() => line.end());
 };
 

@@ -192,7 +192,7 @@ const writesRefused: Check = ({ refusals, isFenced, replacedBy = [] }) =>
       : 'Other nodes continue to serve the groups that they lead.',
   }));
 
-const lowDiskSpace: Check = ({ isDiskFull, measures: { diskBytes, diskFreeBytes } }) => {
+const lowDiskSpace: Check = ({ isDiskFull, groupCount, measures: { diskBytes, diskFreeBytes } }) => {
   // A full disk is reported as WRITES_REFUSED instead.
   if (isDiskFull) return NONE;
   if (diskBytes === 0 || diskFreeBytes >= FREE_SHARE_MIN * diskBytes) return NONE;
@@ -205,7 +205,11 @@ const lowDiskSpace: Check = ({ isDiskFull, measures: { diskBytes, diskFreeBytes 
         `Disk space is low on this node: ${Math.ceil(100 * (1 - diskFreeBytes / diskBytes))} % used, ` +
         `${size(diskFreeBytes)} free.`,
       advice:
-        'Free disk space, run norikv compact after deletes, or add a node. Writes are rejected when the disk is full.',
+        'Free disk space, run norikv compact after deletes, or ' +
+        (groupCount === 1
+          ? 'enlarge the disks, one node at a time. With one Raft group, further nodes take no data.'
+          : 'add nodes beyond the third.') +
+        ' Writes are rejected when the disk is full.',
     },
   ];
 };
@@ -239,7 +243,7 @@ const diskStalled: Check = ({ diskStalledMs = 0 }) => {
   ];
 };
 
-const writesStall: Check = ({ measures: now }, { measures: before }) => {
+const writesStall: Check = ({ measures: now, groupCount }, { measures: before }) => {
   if (now.stalls === before.stalls) return NONE;
   return [
     {
@@ -247,12 +251,14 @@ const writesStall: Check = ({ measures: now }, { measures: before }) => {
       subject: '',
       isCritical: false,
       message: 'Writes on this node are stalling until flushes and compactions catch up.',
-      advice: 'The write rate exceeds the capacity of the disk or CPU. Spread the load or add a node.',
+      advice:
+        'The write rate exceeds the capacity of the disk or CPU. Spread the load or ' +
+        (groupCount === 1 ? 'use faster machines. Further nodes help only after norikv split.' : 'add a node.'),
     },
   ];
 };
 
-const eventLoopBlocked: Check = ({ measures: { lateMs } }) => {
+const eventLoopBlocked: Check = ({ measures: { lateMs }, groupCount }) => {
   if (lateMs < LATE_MS) return NONE;
   return [
     {
@@ -262,7 +268,10 @@ const eventLoopBlocked: Check = ({ measures: { lateMs } }) => {
       message: `The event loop of this node was blocked for ${Math.round(lateMs)} ms.`,
       advice:
         'The node is CPU-bound or was paused by its host. ' +
-        'Check for competing processes and very large requests, raise --workers if cores are idle, or add nodes.',
+        'Check for competing processes and very large requests' +
+        (groupCount === 1
+          ? '. Further workers or nodes help only after norikv split.'
+          : ', raise --workers if cores are idle, or add nodes.'),
     },
   ];
 };

@@ -1,6 +1,7 @@
 // The health checks of a cluster with one Raft group: a split that is planned, runs or has failed, and signs that the
 // cluster has outgrown its group. All are warnings.
 import { AUTOMATIC_SPLIT_MEMBERS } from '../../domain/cluster/default-groups.js';
+import { inMib } from '../../domain/snapshot-room.js';
 import type { SplitStatus } from '../../ports/monitoring.js';
 import type { Condition } from './condition.js';
 import type { HealthInput } from './health-input.js';
@@ -21,18 +22,20 @@ const warning = (code: Condition['code'], subject: string, message: string, advi
   { code, subject, isCritical: false, message, advice },
 ];
 
+const roomOf = (bytes: number): string => (bytes === 0 ? '' : `The copy needs ${inMib(bytes)} on this node. `);
+
 const startOf = ({ startsInMs }: SplitStatus): string =>
   startsInMs === undefined
     ? `once ${AUTOMATIC_SPLIT_MEMBERS} members have been healthy for an hour`
     : `in ${Math.ceil(startsInMs / 60_000)} min at the earliest`;
 
 /** The messages are the same on all nodes, so that lists have them once. What changes is in the advice. */
-const ofPhase = (split: SplitStatus): Condition[] => {
+const ofPhase = (split: SplitStatus, roomBytes: number): Condition[] => {
   const { phase, groups, reason, copiedBytes, totalBytes, startsInMs } = split;
   const waits = reason === '' ? '' : `It waits: ${reason} `;
   if (phase === 'planned') {
     const message = `The cluster has grown, and will split its Raft group into ${groups} by itself.`;
-    const advice = `The split begins ${startOf(split)}. ${waits}${COST} To begin now, run norikv split. ${KEEP}`;
+    const advice = `The split begins ${startOf(split)}. ${waits}${COST} ${roomOf(roomBytes)}To begin now, run norikv split. ${KEEP}`;
     return warning('SPLIT_PLANNED', '', message, advice);
   }
   if (phase === 'copying') {
@@ -50,7 +53,7 @@ const ofPhase = (split: SplitStatus): Condition[] => {
 const outgrown = ({ nodes, replication, split, measures }: HealthInput): Condition[] => {
   const { replicaBytes, roomBytes } = split!;
   const advise = (subject: string, message: string, purpose: string): Condition[] =>
-    warning('SPLIT_ADVISED', subject, message, `${purpose}, run norikv split. ${COST} ${KEEP}`);
+    warning('SPLIT_ADVISED', subject, message, `${purpose}, run norikv split. ${COST} ${roomOf(roomBytes)}${KEEP}`);
   // A fourth member beside one that is leaving or down is its replacement.
   const isIdle = nodes.length > 3 && nodes.every(({ state, leaving }) => state === 'alive' && !leaving);
   const { diskBytes, diskFreeBytes } = measures;
@@ -86,6 +89,6 @@ const saturatedByGets = (now: HealthInput, before: HealthInput): Condition[] => 
 export const splitConditions = (now: HealthInput, before: HealthInput): Condition[] => {
   if (now.split === undefined) return [];
   const { status } = now.split;
-  if (status.phase !== 'none' && status.phase !== 'cancelled') return ofPhase(status);
+  if (status.phase !== 'none' && status.phase !== 'cancelled') return ofPhase(status, now.split.roomBytes);
   return [...(status.automatic ? outgrown(now) : []), ...saturatedByGets(now, before)];
 };

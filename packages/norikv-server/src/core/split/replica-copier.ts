@@ -10,21 +10,15 @@ import { Router } from '../requests/router.js';
 import type { GroupStateMachine } from '../state-machine/group-state-machine.js';
 import type { Store } from '../store/store.js';
 import { sleep } from '../time/waiting.js';
+import { type CopyEstimate, headroomFor } from './copy-estimate.js';
 
 const MIB = 2 ** 20;
-/** Compactions of the second tree need more room than its keys do. */
-const ROOM_FACTOR = 1.25;
-/** What must stay free beside a large copy, for the log and for flushes. */
-const HEADROOM_BYTES_MAX = 256 * MIB;
 /** How often a complete copy is checked, and a failed one begun again. */
 const CHECK_INTERVAL_MS = 250;
 
-/** The free space that the copy of a replica needs. */
-export const roomForCopy = (replicaBytes: number): number =>
-  Math.ceil(replicaBytes * ROOM_FACTOR + Math.min(replicaBytes, HEADROOM_BYTES_MAX));
-
 export interface ReplicaCopierDependencies {
-  readonly store: Pick<Store, 'settledMachine' | 'snapshots' | 'storage'>;
+  readonly store: Pick<Store, 'settledMachine'>;
+  readonly estimate: CopyEstimate;
   readonly files: SplitFiles;
   readonly hasher: KeyHasher;
   readonly clock: Clock;
@@ -70,26 +64,19 @@ export class ReplicaCopier {
     return this.#copy?.machine === this.#deps.store.settledMachine(ONLY_GROUP) ? this.#copy : undefined;
   }
 
-  get replicaBytes(): number {
-    const { snapshots, storage } = this.#deps.store;
-    return Math.max(snapshots.bytesOf(ONLY_GROUP), storage.stats().memtableBytes);
-  }
-
   /** Why the disk cannot hold the rest of the copy. Undefined if it can. */
   async lackOfRoom(): Promise<string | undefined> {
-    const { replicaBytes } = this;
-    const copiedBytes = this.copy?.tree.isComplete ? replicaBytes : (this.copy?.tree.copiedBytes ?? 0);
-    // Before the copy begins, require room for all of it. Afterwards, discard the work only on a nearly full disk: half
-    // of the largest headroom is enough, and a small replica needs less.
-    const neededBytes =
-      this.copy === undefined
-        ? roomForCopy(replicaBytes)
-        : Math.min(replicaBytes - copiedBytes / 2, HEADROOM_BYTES_MAX / 2);
-    const freeBytes = await this.#deps.files.freeBytes();
+    const { estimate, files, wantedGroups } = this.#deps;
+    if (this.copy === undefined) await estimate.refresh(wantedGroups());
+    const freeBytes = await files.freeBytes();
+    const tree = this.copy?.tree;
+    // A copy that has begun is discarded only if it cannot end, so it needs less of a margin.
+    const neededBytes = tree ? estimate.remainingBytes(tree) + headroomFor(estimate.bytes) / 2 : estimate.roomBytes;
     if (freeBytes >= neededBytes) return undefined;
+    if (tree) estimate.learnFrom(tree);
     return (
-      `The copy of its data needs ${Math.ceil(roomForCopy(replicaBytes) / MIB)} MiB, and its disk has ` +
-      `${Math.floor(freeBytes / MIB)} MiB free. Free some space, or enlarge the disk.`
+      `The copy of its data needs ${Math.ceil(estimate.roomBytes / MIB)} MiB, and its disk has ` +
+      `${Math.floor((freeBytes + (tree?.writtenBytes ?? 0)) / MIB)} MiB free for it. Free some space, or enlarge the disk.`
     );
   }
 

@@ -119,7 +119,7 @@ export class SplitControl {
     const { state, self } = this.#deps;
     const tooOld = levelRefusal(SPLIT_LEVEL, state(), self());
     if (tooOld?.code === 'UNIMPLEMENTED') throw tooOld;
-    const { obstacle, reports } = await this.inspect();
+    const { obstacle, reports, surveys } = await this.inspect();
     if (!isForced && !state().hasDefaultGroup && ![...reports.values()].some((report) => report?.split?.automatic)) {
       throw invalid(
         'The cluster was configured with one Raft group, so applications may rely on one order of all changes. ' +
@@ -127,7 +127,8 @@ export class SplitControl {
       );
     }
     if (obstacle !== '') throw new NodeError('UNAVAILABLE', `The split was not begun. ${obstacle}`);
-    return this.propose({ type: 'begin-split', attempt, groupCount });
+    const totalBytes = Math.max(0, ...surveys.map((survey) => survey.totalBytes));
+    return { ...(await this.propose({ type: 'begin-split', attempt, groupCount })), totalBytes };
   }
 
   /**

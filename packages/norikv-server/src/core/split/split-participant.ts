@@ -16,6 +16,7 @@ import type { ControllableLog } from '../placement/placement-reconciler.js';
 import type { Store } from '../store/store.js';
 import { sleep, within } from '../time/waiting.js';
 import type { WatchService } from '../watch/watch-service.js';
+import type { CopyEstimate } from './copy-estimate.js';
 import { commitDecidedParts, encodeDedupTable, newAppliedStates } from './new-groups.js';
 import { ReplicaCopier } from './replica-copier.js';
 
@@ -36,6 +37,7 @@ export interface SplitParticipantDependencies {
   readonly meta: Pick<MetaGroup, 'state' | 'whenSaved'>;
   readonly client: Pick<MetaClient, 'propose'>;
   readonly files: SplitFiles;
+  readonly estimate: CopyEstimate;
   readonly watches: Pick<WatchService, 'flush'>;
   readonly hasher: KeyHasher;
   readonly clock: Clock;
@@ -143,10 +145,10 @@ export class SplitParticipant implements SplitMember {
     if (!this.#hasReplica) return { obstacle: cannotStart ?? '', copiedBytes: 0, totalBytes: 0, isReady: true };
     const failure = meta.state.split.phase === 'copying' ? this.#copier.failure : '';
     const obstacle = cannotStart ?? this.#replicaObstacle() ?? (await this.#copier.lackOfRoom()) ?? failure;
-    const totalBytes = this.#copier.replicaBytes;
+    const totalBytes = Math.ceil(this.#deps.estimate.bytes);
     const tree = this.#copier.copy?.tree;
     if (tree?.isComplete !== true) {
-      return { obstacle, copiedBytes: Math.min(totalBytes, tree?.copiedBytes ?? 0), totalBytes, isReady: false };
+      return { obstacle, copiedBytes: Math.floor(totalBytes * (tree?.copiedShare ?? 0)), totalBytes, isReady: false };
     }
     // If the flush is slow, the attempt begins anyway. The rest is flushed while the replica is sealed, which lengthens
     // the pause.

@@ -1,0 +1,85 @@
+// The estimate of a split's copy, against the copy of a real tree.
+import { systemClock as clock } from 'nori-io';
+import { MemoryFileSystem } from 'nori-io/memory';
+import { noopMeter } from 'nori-observe';
+import { Rng } from 'nori-testkit';
+import { loadKeyHasher } from 'norikv-protocol';
+import { expect, onTestFinished, test } from 'vitest';
+import { COPY_HOOKS } from '../../../src/adapters/storage/lsm-split-copy.js';
+import { LsmStorage } from '../../../src/adapters/storage/lsm-storage.js';
+import { splitFiles } from '../../../src/adapters/storage/split-files.js';
+import { CopyEstimate } from '../../../src/core/split/copy-estimate.js';
+import { ReplicaCopier } from '../../../src/core/split/replica-copier.js';
+import { ONLY_GROUP } from '../../../src/domain/cluster/split-state.js';
+import { silentLogger } from '../../../src/ports/logger.js';
+
+const WAIT = { timeout: 60_000 };
+const rng = new Rng(1);
+const related = (i) => new Rng(i >> 4).bytes(200);
+const random = () => rng.bytes(200);
+const keyAt = (i) => Buffer.from(`order:${String(i).padStart(8, '0')}`);
+
+const open = async (valueAt, count) => {
+  const fs = new MemoryFileSystem();
+  const sizes = { memtableBytes: 1 << 20, blockCacheBytes: 0, compression: 'lz4', paceBackground: false };
+  const storage = await LsmStorage.open(
+    { ...sizes, fs, clock, meter: noopMeter, dir: '/tables', snapshotsDir: '/snapshots' },
+    COPY_HOOKS,
+  );
+  for (let i = 0; i < count; ) {
+    for (const end = i + count / 4; i < end; i++) storage.stagePut(ONLY_GROUP, keyAt(i), valueAt(i), 1, i, 0);
+    storage.commit();
+    await storage.flush();
+  }
+  const files = splitFiles({ fs, clock, dir: '' }, storage, () => clock.monotonic() * load.share);
+  const hasher = await loadKeyHasher();
+  const estimate = new CopyEstimate(files, hasher, clock);
+  const [load, machine, stops] = [{ share: 0 }, {}, []];
+  const copier = new ReplicaCopier({
+    ...{ store: { settledMachine: () => machine }, files, hasher, estimate, clock, logger: silentLogger },
+    wantedGroups: () => (stops.length === 0 ? 24 : undefined),
+    isSealed: () => false,
+    onNoRoom: () => stops.push(copier.copy?.tree.copiedShare),
+  });
+  onTestFinished(() => copier.close().then(() => storage.close()));
+  return { fs, storage, files, estimate, copier, stops, load };
+};
+
+test.each([
+  ['related', related],
+  ['equal', () => new Uint8Array(200)],
+  ['equal and then random', (i) => (i < 7500 ? new Uint8Array(200) : random())],
+])('a copy of %s values takes 0.6 to 1 times the room that it asks for', async (_, valueAt) => {
+  const { estimate, copier } = await open(valueAt, 15_000);
+  copier.wake();
+  await expect.poll(() => copier.copy?.tree.isComplete, WAIT).toBe(true);
+  await copier.copy.tree.store([[ONLY_GROUP, Uint8Array.of(1)]]);
+  expect(copier.copy.tree.writtenBytes / estimate.roomBytes).toSatisfy((ratio) => ratio > 0.6 && ratio <= 1);
+});
+
+test('a copy that outgrows its estimate stops early, and the next waits for more room', async () => {
+  const { fs, files, copier, stops } = await open(random, 80_000);
+  files.sampleCopy = async () => [0.25];
+  fs.capacityBytes = 28e6;
+  expect(await copier.lackOfRoom()).toBeUndefined();
+  copier.wake();
+  await expect.poll(() => stops.length, WAIT).toBe(1);
+  expect(stops[0]).toBeLessThan(0.5);
+  await copier.close();
+  await files.removeCopy();
+  expect(await copier.lackOfRoom()).toContain('enlarge the disk');
+  fs.capacityBytes = 45e6;
+  expect(await copier.lackOfRoom()).toBeUndefined();
+});
+
+test('the copy outruns rising keys on a saturated event loop', async () => {
+  const { storage, copier, load } = await open(() => Uint8Array.of(1), 40_000);
+  load.share = 1;
+  copier.wake();
+  await expect.poll(() => copier.copy, WAIT).toBeDefined();
+  for (let i = 40_000; !copier.copy.tree.isComplete; await new Promise((resolve) => setTimeout(resolve, 1))) {
+    expect(i).toBeLessThan(200_000);
+    for (const end = i + 300; i < end; i++) storage.stagePut(ONLY_GROUP, keyAt(i), Uint8Array.of(1), 1, i, 0);
+    storage.commit();
+  }
+});

@@ -169,7 +169,7 @@ export class AppliedLog {
       [...model.parts.values()].map((part) => [part, this.#decidedParts.has(`${part.attempt} ${part.version.index}`)]),
     );
     const decided = [...parts.keys()].filter((part) => parts.get(part));
-    const index = ([...entries.keys()].at(-1) ?? 0) + 1;
+    const index = this.lastIndex(ONLY_GROUP) + 1;
     old.#commits.push(...decided.map(({ attempt, changes }) => ({ attempt, group: ONLY_GROUP, index, changes })));
     const last = { staged: [], changes: decided.flatMap(({ changes }) => changes), atMs: this.#clock.monotonic() };
     [this.beforeSplit, this.#groups, this.#commits] = [old, new Map(), []];
@@ -233,6 +233,11 @@ export class AppliedLog {
     } catch (error) {
       this.#observer.onViolation(error);
     }
+  }
+
+  /** Raft's own entries do not count. */
+  lastIndex(group: GroupId): number {
+    return [...this.#group(group).entries.keys()].at(-1) ?? 0;
   }
 
   model(group: GroupId): GroupModel {

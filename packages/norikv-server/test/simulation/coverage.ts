@@ -153,7 +153,7 @@ const REQUIRED = {
         'started sealed',
         'node down at the commit',
       ] as const),
-      ...(['attempt ended by a move', 'watch ended by the split'] as const),
+      ...(['attempt ended by a move', 'watch ended by the split', 'watch continued across the split'] as const),
     ],
   },
   splitSteps: {

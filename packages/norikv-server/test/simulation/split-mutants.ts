@@ -1,5 +1,6 @@
 // Mutants of the rule of a split (docs/rules.md, 23), with the tests that must find them.
 import { type DirectedMutant, directed, patch, raft, testsOf } from './mutant.js';
+import { SPLIT_WATCH_MUTANTS } from './split-watch-mutants.js';
 
 const rules = testsOf('wiring/split-rules.release');
 const copies = testsOf('adapters/storage/lsm-split-copy.integration');
@@ -333,4 +334,4 @@ const LAYOUTS: readonly DirectedMutant[] = [
   ),
 ];
 
-export const SPLIT_MUTANTS: readonly DirectedMutant[] = [...EQUALITY, ...AGREEMENT, ...LAYOUTS];
+export const SPLIT_MUTANTS: readonly DirectedMutant[] = [...EQUALITY, ...AGREEMENT, ...LAYOUTS, ...SPLIT_WATCH_MUTANTS];

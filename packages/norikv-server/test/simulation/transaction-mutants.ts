@@ -86,7 +86,11 @@ export const TRANSACTION_MUTANTS: readonly WorldMutant[] = [
       '        for (const { changes } of entries) {\n',
       '        this.#recent.append(group, entries, position);\n        for (const { changes } of entries) {\n',
     ),
-    patch('core/watch/live-tail', '        }\n        this.#recent.append(group, entries, position);\n', '        }\n'),
+    patch(
+      'core/watch/live-tail',
+      'this.#wakeAll();\n        this.#recent.append(group, entries, position);',
+      'this.#wakeAll();',
+    ),
   ),
   mutant(
     'resume-off-by-one',
@@ -94,8 +98,8 @@ export const TRANSACTION_MUTANTS: readonly WorldMutant[] = [
     'A watch resumes at the last entry of its cursor instead of after it (rule 15).',
     patch(
       'core/watch/watch-plan',
-      'positions: cursor?.positions };',
-      'positions: cursor?.positions.map(({ term, index }) => ({ term, index: Math.max(2, index - 1) })) };',
+      'this.#positionsOf(cursor, plan) };',
+      'this.#positionsOf(cursor, plan).map(({ term, index }) => ({ term, index: Math.max(2, index - 1) })) };',
     ),
   ),
   mutant(

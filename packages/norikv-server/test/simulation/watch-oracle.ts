@@ -5,7 +5,7 @@ import type { GroupId } from '../../src/domain/cluster/groups.js';
 import { ONLY_GROUP } from '../../src/domain/cluster/split-state.js';
 import type { AppliedLog } from './applied-log.js';
 import { byKey, fold, type TextChange } from './group-model.js';
-import { dataGroups, groupOf, plannedNodes } from './replicas.js';
+import { dataGroups, groupOf, metaState, plannedNodes } from './replicas.js';
 import type { SimulatedNode } from './simulated-node.js';
 import type { Simulation } from './simulation.js';
 import { bytesOf, type Cell, versionText } from './txn-requests.js';
@@ -36,7 +36,7 @@ const describe = (change: TextChange | undefined): string =>
  * - A starting cursor, and that of a `synced` batch, are after every change that was applied before the watch opened.
  * - At a `synced` batch, the consumer's state is the store's at the cursor. It lacks no change, and with `expiries`
  *   has no expired value, that is older than the promised lag.
- * - All cursors are of one layout. A split ends the watch with `COMPACTED`.
+ * - All of that holds across a split. No cursor returns to the old layout, and the split does not end one at its seal.
  */
 export class WatchOracle {
   readonly #sim: Simulation;
@@ -112,7 +112,7 @@ export class WatchOracle {
     const log = this.#log;
     if (cursor !== undefined) this.#term = termOf(cursor);
     if (this.#indexes !== undefined) {
-      if (this.#log !== log) this.#fail('continues with the other layout of a split');
+      if (this.#log !== log) this.#crossSplit(log);
       if (indexes === undefined || reset) this.#fail('starts over although it has a cursor');
       this.#checkChanges(changes, this.#indexes, indexes);
       for (const change of changes) fold(this.#state, change);
@@ -134,6 +134,15 @@ export class WatchOracle {
     const missed = this.missedEntry(Math.max(this.#openedAtMs, synced ? madeAtMs - SYNCED_LAG_MS : 0));
     if (missed !== undefined) this.#fail(`is up to date before ${missed}`);
     if (synced && this.#request.expiries) this.#checkNothingOverdue(madeAtMs);
+  }
+
+  /** The new groups' logs begin with the old entries, so a change that the watch has skipped is expected next. */
+  #crossSplit(old: AppliedLog): void {
+    if (this.#isBeforeSplit) this.#fail('returns to the group that has been split');
+    // The writes that the split itself has committed follow the last entry, even if the cursor is beyond Raft's own.
+    const index = Math.min(this.#indexes![0]!, old.lastIndex(ONLY_GROUP));
+    this.#indexes = this.#groups.map(() => index);
+    this.#sim.count('watch continued across the split');
   }
 
   #precedesActivation(index: number, at: number): boolean {
@@ -215,8 +224,13 @@ export class WatchOracle {
    */
   checkCompacted(isHealed: boolean): void {
     if (this.#isBeforeSplit) {
-      this.#sim.count('watch ended by the split');
-      return;
+      const boundary = metaState(this.#sim)?.split.boundary;
+      if (boundary === undefined || this.#indexes![0] !== boundary.end.index) {
+        this.#sim.count('watch ended by the split');
+        return;
+      }
+      this.#term = boundary.start.term;
+      this.#indexes = this.#groups.map(() => boundary.start.index);
     }
     if (this.#indexes?.some((index, at) => this.#precedesActivation(index, at))) {
       this.#sim.count('cursor before the activation');

@@ -156,6 +156,28 @@ test('a decided transaction is resolved and delivered before the seal (rule 23)'
   expect([watcher.changes, (await resumed).changes]).toEqual([['put a 0'], []]);
 });
 
+test("only resolves pass the pause of a split, and none passes a cut's pause beside it (rule 23)", async () => {
+  const cluster = await start(1);
+  await putAll(cluster, '');
+  const { writes } = cluster.nodes.n1.parts.opened.store;
+  const [endSplit, endCut] = [writes.pause(), writes.pause()];
+  const applied = [];
+  const attempt = { home: ONLY_GROUP, term: 1, counter: 1 };
+  const resolve = { kind: 'resolve', step: { kind: 'resolve', attempt, index: 0, commits: false } };
+  for (const command of [resolve, { kind: 'barrier' }]) {
+    writes.propose(ONLY_GROUP, command, (error) => applied.push(error ?? command.kind));
+  }
+  const appliedAfter = async (endPause = () => {}) => {
+    endPause();
+    writes.passResolves(ONLY_GROUP);
+    await cluster.clock.advanceAsync(50);
+    return applied;
+  };
+  expect(await appliedAfter()).toEqual([]);
+  expect(await appliedAfter(endCut)).toEqual(['resolve']);
+  expect(await appliedAfter(endSplit)).toEqual(['resolve', 'barrier']);
+});
+
 test('no watch continues past a transaction that only the split has committed (rule 23)', async () => {
   await expect((await splitBeforeResolve(undefined)).resumed).rejects.toMatchObject(COMPACTED);
 });
@@ -175,7 +197,7 @@ test('a node that has not learned of the split does not refuse a new cursor for 
     const early = new Watcher(cluster, spare, { ...query, cursor: watcher.last.cursor });
     await cluster.until(() => early.error !== undefined || early.last?.unreachableGroups > 0);
     // After either, an SDK tries another node with the same cursor.
-    expect(early.error?.code ?? early.last.cursor).toBeOneOf(['UNAVAILABLE', watcher.last.cursor]);
+    expect(['UNAVAILABLE', watcher.last.cursor]).toContain(early.error?.code ?? early.last.cursor);
   }
 }, 30_000);
 

@@ -156,7 +156,14 @@ export const AFTER_RANGE: CallShape = {
 
 export const CURSOR: CallShape<keyof CursorOptions> = {
   title: 'cursor',
-  names: { ...ITERATION, stepsMax: true, asyncReads: true, unpositioned: true, expiringTablesOnly: true },
+  names: {
+    ...ITERATION,
+    stepsMax: true,
+    asyncReads: true,
+    unpositioned: true,
+    expiringTablesOnly: true,
+    skipDamage: true,
+  },
   refused: ['bound'],
 };
 

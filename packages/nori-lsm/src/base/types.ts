@@ -283,6 +283,11 @@ export interface CursorOptions extends RangeOptions {
    * then omits some keys without an expiry, and can return versions that a skipped table replaces. Default false.
    */
   readonly expiringTablesOnly?: boolean | undefined;
+  /**
+   * Pass over the unreadable parts that {@link Lsm.damage} lists, instead of failing. In their ranges the cursor omits
+   * keys, and can return overwritten or deleted versions, so check each key with a get. Default false.
+   */
+  readonly skipDamage?: boolean | undefined;
   /** Do not position the cursor when opening it. Saves reading the first blocks if you seek at once. Default false. */
   readonly unpositioned?: boolean | undefined;
   /**
@@ -362,7 +367,7 @@ export interface Cursor {
 }
 
 /** Options of {@link Lsm.mergedCursor}. Bounds are without the prefixes, and `fillCache` applies only to values. */
-export type MergedCursorOptions = Omit<CursorOptions, 'expiringTablesOnly' | 'unpositioned'> & {
+export type MergedCursorOptions = Omit<CursorOptions, 'expiringTablesOnly' | 'skipDamage' | 'unpositioned'> & {
   /**
    * Also stops at the keys that a point delete after this sequence number has removed. Their values cannot be kept.
    * Only an open snapshot at or below the number keeps compaction from dropping such deletes. Default: none.

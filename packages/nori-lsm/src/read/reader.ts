@@ -280,7 +280,7 @@ export class Reader {
       : isDeleted;
     // The pin refers to the sources. They must not refer to the cursor, or a leaked one would never be collected.
     const bounds = { ...range };
-    const isDispensable = dispensableFor(ranges, seq, bounds);
+    const isDispensable = options.skipDamage ? (): boolean => true : dispensableFor(ranges, seq, bounds);
     const { sources, l0Count } = sourcesOf(memtables, version, range, { isHidden, isDispensable }, how);
     const merge = new MergingIterator(sources);
     const counted = { release: () => void (l0Count > 1 && this.#onL0Seeks((l0Count - 1) * merge.lookups)) };

@@ -1626,6 +1626,193 @@ func (*ReleaseSessionResponse) Descriptor() ([]byte, []int) {
 	return file_norikv_v1_backup_proto_rawDescGZIP(), []int{27}
 }
 
+type ReadReplicaRequest struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Target *BackupTarget          `protobuf:"bytes,1,opt,name=target,proto3" json:"target,omitempty"`
+	Group  uint32                 `protobuf:"varint,2,opt,name=group,proto3" json:"group,omitempty"`
+	// As in GetLayoutResponse. A member with another number, as after a split, fails with INVALID_ARGUMENT.
+	GroupCount uint32 `protobuf:"varint,3,opt,name=group_count,json=groupCount,proto3" json:"group_count,omitempty"`
+	// Included. Empty: from the first key.
+	Start []byte `protobuf:"bytes,4,opt,name=start,proto3" json:"start,omitempty"`
+	// Excluded. Absent: through the last key.
+	End []byte `protobuf:"bytes,5,opt,name=end,proto3,oneof" json:"end,omitempty"`
+	// About this much is read, and at least one key. Values above 4 MiB count as 4 MiB.
+	BytesMax      uint32 `protobuf:"varint,6,opt,name=bytes_max,json=bytesMax,proto3" json:"bytes_max,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReadReplicaRequest) Reset() {
+	*x = ReadReplicaRequest{}
+	mi := &file_norikv_v1_backup_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReadReplicaRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReadReplicaRequest) ProtoMessage() {}
+
+func (x *ReadReplicaRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_norikv_v1_backup_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReadReplicaRequest.ProtoReflect.Descriptor instead.
+func (*ReadReplicaRequest) Descriptor() ([]byte, []int) {
+	return file_norikv_v1_backup_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *ReadReplicaRequest) GetTarget() *BackupTarget {
+	if x != nil {
+		return x.Target
+	}
+	return nil
+}
+
+func (x *ReadReplicaRequest) GetGroup() uint32 {
+	if x != nil {
+		return x.Group
+	}
+	return 0
+}
+
+func (x *ReadReplicaRequest) GetGroupCount() uint32 {
+	if x != nil {
+		return x.GroupCount
+	}
+	return 0
+}
+
+func (x *ReadReplicaRequest) GetStart() []byte {
+	if x != nil {
+		return x.Start
+	}
+	return nil
+}
+
+func (x *ReadReplicaRequest) GetEnd() []byte {
+	if x != nil {
+		return x.End
+	}
+	return nil
+}
+
+func (x *ReadReplicaRequest) GetBytesMax() uint32 {
+	if x != nil {
+		return x.BytesMax
+	}
+	return 0
+}
+
+type ReadReplicaResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Why there is no page: NO_REPLICA, or DIVERGED if a check has found that the replica differs from the others.
+	Refused *ReplicaRefusal `protobuf:"varint,1,opt,name=refused,proto3,enum=norikv.v1.ReplicaRefusal,oneof" json:"refused,omitempty"`
+	// With NO_REPLICA: whether the member has never stored an entry of the group.
+	Unused bool `protobuf:"varint,2,opt,name=unused,proto3" json:"unused,omitempty"`
+	// No row is older than the replica's state at this position.
+	Applied *LogPosition `protobuf:"bytes,3,opt,name=applied,proto3" json:"applied,omitempty"`
+	// Ascending, without expired keys.
+	Rows []*ReadReplicaResponse_Row `protobuf:"bytes,4,rep,name=rows,proto3" json:"rows,omitempty"`
+	// The page covers the keys from the request's `start` up to this one, which is excluded. Absent: through the last key.
+	End []byte `protobuf:"bytes,5,opt,name=end,proto3,oneof" json:"end,omitempty"`
+	// An unreadable part of a table spans the whole page, so keys may be missing. The rows are still right.
+	Damaged bool `protobuf:"varint,6,opt,name=damaged,proto3" json:"damaged,omitempty"`
+	// The page's keys that a transaction writes which is prepared, and may have committed.
+	Prepared      []*ReadReplicaResponse_PreparedWrite `protobuf:"bytes,7,rep,name=prepared,proto3" json:"prepared,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReadReplicaResponse) Reset() {
+	*x = ReadReplicaResponse{}
+	mi := &file_norikv_v1_backup_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReadReplicaResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReadReplicaResponse) ProtoMessage() {}
+
+func (x *ReadReplicaResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_norikv_v1_backup_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReadReplicaResponse.ProtoReflect.Descriptor instead.
+func (*ReadReplicaResponse) Descriptor() ([]byte, []int) {
+	return file_norikv_v1_backup_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *ReadReplicaResponse) GetRefused() ReplicaRefusal {
+	if x != nil && x.Refused != nil {
+		return *x.Refused
+	}
+	return ReplicaRefusal_REPLICA_REFUSAL_UNSPECIFIED
+}
+
+func (x *ReadReplicaResponse) GetUnused() bool {
+	if x != nil {
+		return x.Unused
+	}
+	return false
+}
+
+func (x *ReadReplicaResponse) GetApplied() *LogPosition {
+	if x != nil {
+		return x.Applied
+	}
+	return nil
+}
+
+func (x *ReadReplicaResponse) GetRows() []*ReadReplicaResponse_Row {
+	if x != nil {
+		return x.Rows
+	}
+	return nil
+}
+
+func (x *ReadReplicaResponse) GetEnd() []byte {
+	if x != nil {
+		return x.End
+	}
+	return nil
+}
+
+func (x *ReadReplicaResponse) GetDamaged() bool {
+	if x != nil {
+		return x.Damaged
+	}
+	return false
+}
+
+func (x *ReadReplicaResponse) GetPrepared() []*ReadReplicaResponse_PreparedWrite {
+	if x != nil {
+		return x.Prepared
+	}
+	return nil
+}
+
 type SurveyNodeResponse_Replica struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Group  uint32                 `protobuf:"varint,1,opt,name=group,proto3" json:"group,omitempty"`
@@ -1644,7 +1831,7 @@ type SurveyNodeResponse_Replica struct {
 
 func (x *SurveyNodeResponse_Replica) Reset() {
 	*x = SurveyNodeResponse_Replica{}
-	mi := &file_norikv_v1_backup_proto_msgTypes[29]
+	mi := &file_norikv_v1_backup_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1656,7 +1843,7 @@ func (x *SurveyNodeResponse_Replica) String() string {
 func (*SurveyNodeResponse_Replica) ProtoMessage() {}
 
 func (x *SurveyNodeResponse_Replica) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_backup_proto_msgTypes[29]
+	mi := &file_norikv_v1_backup_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1726,7 +1913,7 @@ type SurveyNodeResponse_Placement struct {
 
 func (x *SurveyNodeResponse_Placement) Reset() {
 	*x = SurveyNodeResponse_Placement{}
-	mi := &file_norikv_v1_backup_proto_msgTypes[30]
+	mi := &file_norikv_v1_backup_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1738,7 +1925,7 @@ func (x *SurveyNodeResponse_Placement) String() string {
 func (*SurveyNodeResponse_Placement) ProtoMessage() {}
 
 func (x *SurveyNodeResponse_Placement) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_backup_proto_msgTypes[30]
+	mi := &file_norikv_v1_backup_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1785,7 +1972,7 @@ type SetFenceRequest_Fence struct {
 
 func (x *SetFenceRequest_Fence) Reset() {
 	*x = SetFenceRequest_Fence{}
-	mi := &file_norikv_v1_backup_proto_msgTypes[31]
+	mi := &file_norikv_v1_backup_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1797,7 +1984,7 @@ func (x *SetFenceRequest_Fence) String() string {
 func (*SetFenceRequest_Fence) ProtoMessage() {}
 
 func (x *SetFenceRequest_Fence) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_backup_proto_msgTypes[31]
+	mi := &file_norikv_v1_backup_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1835,7 +2022,7 @@ type HoldReplicasRequest_Hold struct {
 
 func (x *HoldReplicasRequest_Hold) Reset() {
 	*x = HoldReplicasRequest_Hold{}
-	mi := &file_norikv_v1_backup_proto_msgTypes[32]
+	mi := &file_norikv_v1_backup_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1847,7 +2034,7 @@ func (x *HoldReplicasRequest_Hold) String() string {
 func (*HoldReplicasRequest_Hold) ProtoMessage() {}
 
 func (x *HoldReplicasRequest_Hold) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_backup_proto_msgTypes[32]
+	mi := &file_norikv_v1_backup_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1895,7 +2082,7 @@ type HoldReplicasRequest_TimeRange struct {
 
 func (x *HoldReplicasRequest_TimeRange) Reset() {
 	*x = HoldReplicasRequest_TimeRange{}
-	mi := &file_norikv_v1_backup_proto_msgTypes[33]
+	mi := &file_norikv_v1_backup_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1907,7 +2094,7 @@ func (x *HoldReplicasRequest_TimeRange) String() string {
 func (*HoldReplicasRequest_TimeRange) ProtoMessage() {}
 
 func (x *HoldReplicasRequest_TimeRange) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_backup_proto_msgTypes[33]
+	mi := &file_norikv_v1_backup_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1949,7 +2136,7 @@ type HoldReplicasResponse_Log struct {
 
 func (x *HoldReplicasResponse_Log) Reset() {
 	*x = HoldReplicasResponse_Log{}
-	mi := &file_norikv_v1_backup_proto_msgTypes[34]
+	mi := &file_norikv_v1_backup_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1961,7 +2148,7 @@ func (x *HoldReplicasResponse_Log) String() string {
 func (*HoldReplicasResponse_Log) ProtoMessage() {}
 
 func (x *HoldReplicasResponse_Log) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_backup_proto_msgTypes[34]
+	mi := &file_norikv_v1_backup_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2005,7 +2192,7 @@ type HoldReplicasResponse_Snapshot struct {
 
 func (x *HoldReplicasResponse_Snapshot) Reset() {
 	*x = HoldReplicasResponse_Snapshot{}
-	mi := &file_norikv_v1_backup_proto_msgTypes[35]
+	mi := &file_norikv_v1_backup_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2017,7 +2204,7 @@ func (x *HoldReplicasResponse_Snapshot) String() string {
 func (*HoldReplicasResponse_Snapshot) ProtoMessage() {}
 
 func (x *HoldReplicasResponse_Snapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_backup_proto_msgTypes[35]
+	mi := &file_norikv_v1_backup_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2075,7 +2262,7 @@ type HoldReplicasResponse_Result struct {
 
 func (x *HoldReplicasResponse_Result) Reset() {
 	*x = HoldReplicasResponse_Result{}
-	mi := &file_norikv_v1_backup_proto_msgTypes[36]
+	mi := &file_norikv_v1_backup_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2087,7 +2274,7 @@ func (x *HoldReplicasResponse_Result) String() string {
 func (*HoldReplicasResponse_Result) ProtoMessage() {}
 
 func (x *HoldReplicasResponse_Result) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_backup_proto_msgTypes[36]
+	mi := &file_norikv_v1_backup_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2172,7 +2359,7 @@ type ReadLogsRequest_Range struct {
 
 func (x *ReadLogsRequest_Range) Reset() {
 	*x = ReadLogsRequest_Range{}
-	mi := &file_norikv_v1_backup_proto_msgTypes[37]
+	mi := &file_norikv_v1_backup_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2184,7 +2371,7 @@ func (x *ReadLogsRequest_Range) String() string {
 func (*ReadLogsRequest_Range) ProtoMessage() {}
 
 func (x *ReadLogsRequest_Range) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_backup_proto_msgTypes[37]
+	mi := &file_norikv_v1_backup_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2233,7 +2420,7 @@ type ReadLogsResponse_Entry struct {
 
 func (x *ReadLogsResponse_Entry) Reset() {
 	*x = ReadLogsResponse_Entry{}
-	mi := &file_norikv_v1_backup_proto_msgTypes[38]
+	mi := &file_norikv_v1_backup_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2245,7 +2432,7 @@ func (x *ReadLogsResponse_Entry) String() string {
 func (*ReadLogsResponse_Entry) ProtoMessage() {}
 
 func (x *ReadLogsResponse_Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_backup_proto_msgTypes[38]
+	mi := &file_norikv_v1_backup_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2293,7 +2480,7 @@ type ReadLogsResponse_Slice struct {
 
 func (x *ReadLogsResponse_Slice) Reset() {
 	*x = ReadLogsResponse_Slice{}
-	mi := &file_norikv_v1_backup_proto_msgTypes[39]
+	mi := &file_norikv_v1_backup_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2305,7 +2492,7 @@ func (x *ReadLogsResponse_Slice) String() string {
 func (*ReadLogsResponse_Slice) ProtoMessage() {}
 
 func (x *ReadLogsResponse_Slice) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_backup_proto_msgTypes[39]
+	mi := &file_norikv_v1_backup_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2333,6 +2520,137 @@ func (x *ReadLogsResponse_Slice) GetRefused() ReplicaRefusal {
 		return *x.Refused
 	}
 	return ReplicaRefusal_REPLICA_REFUSAL_UNSPECIFIED
+}
+
+type ReadReplicaResponse_Row struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Key   []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	Value []byte                 `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
+	// The key's version.
+	Term  uint64 `protobuf:"varint,3,opt,name=term,proto3" json:"term,omitempty"`
+	Index uint64 `protobuf:"varint,4,opt,name=index,proto3" json:"index,omitempty"`
+	// Unix milliseconds. 0: never.
+	ExpiresAtMs   uint64 `protobuf:"varint,5,opt,name=expires_at_ms,json=expiresAtMs,proto3" json:"expires_at_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReadReplicaResponse_Row) Reset() {
+	*x = ReadReplicaResponse_Row{}
+	mi := &file_norikv_v1_backup_proto_msgTypes[42]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReadReplicaResponse_Row) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReadReplicaResponse_Row) ProtoMessage() {}
+
+func (x *ReadReplicaResponse_Row) ProtoReflect() protoreflect.Message {
+	mi := &file_norikv_v1_backup_proto_msgTypes[42]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReadReplicaResponse_Row.ProtoReflect.Descriptor instead.
+func (*ReadReplicaResponse_Row) Descriptor() ([]byte, []int) {
+	return file_norikv_v1_backup_proto_rawDescGZIP(), []int{29, 0}
+}
+
+func (x *ReadReplicaResponse_Row) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *ReadReplicaResponse_Row) GetValue() []byte {
+	if x != nil {
+		return x.Value
+	}
+	return nil
+}
+
+func (x *ReadReplicaResponse_Row) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
+func (x *ReadReplicaResponse_Row) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *ReadReplicaResponse_Row) GetExpiresAtMs() uint64 {
+	if x != nil {
+		return x.ExpiresAtMs
+	}
+	return 0
+}
+
+type ReadReplicaResponse_PreparedWrite struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Key   []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	// The log index of the prepare.
+	Index         uint64 `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReadReplicaResponse_PreparedWrite) Reset() {
+	*x = ReadReplicaResponse_PreparedWrite{}
+	mi := &file_norikv_v1_backup_proto_msgTypes[43]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReadReplicaResponse_PreparedWrite) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReadReplicaResponse_PreparedWrite) ProtoMessage() {}
+
+func (x *ReadReplicaResponse_PreparedWrite) ProtoReflect() protoreflect.Message {
+	mi := &file_norikv_v1_backup_proto_msgTypes[43]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReadReplicaResponse_PreparedWrite.ProtoReflect.Descriptor instead.
+func (*ReadReplicaResponse_PreparedWrite) Descriptor() ([]byte, []int) {
+	return file_norikv_v1_backup_proto_rawDescGZIP(), []int{29, 1}
+}
+
+func (x *ReadReplicaResponse_PreparedWrite) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *ReadReplicaResponse_PreparedWrite) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
 }
 
 var File_norikv_v1_backup_proto protoreflect.FileDescriptor
@@ -2494,13 +2812,42 @@ const file_norikv_v1_backup_proto_rawDesc = "" +
 	"\x15ReleaseSessionRequest\x12/\n" +
 	"\x06target\x18\x01 \x01(\v2\x17.norikv.v1.BackupTargetR\x06target\x12\x18\n" +
 	"\asession\x18\x02 \x01(\tR\asession\"\x18\n" +
-	"\x16ReleaseSessionResponse*\xaa\x01\n" +
+	"\x16ReleaseSessionResponse\"\xce\x01\n" +
+	"\x12ReadReplicaRequest\x12/\n" +
+	"\x06target\x18\x01 \x01(\v2\x17.norikv.v1.BackupTargetR\x06target\x12\x14\n" +
+	"\x05group\x18\x02 \x01(\rR\x05group\x12\x1f\n" +
+	"\vgroup_count\x18\x03 \x01(\rR\n" +
+	"groupCount\x12\x14\n" +
+	"\x05start\x18\x04 \x01(\fR\x05start\x12\x15\n" +
+	"\x03end\x18\x05 \x01(\fH\x00R\x03end\x88\x01\x01\x12\x1b\n" +
+	"\tbytes_max\x18\x06 \x01(\rR\bbytesMaxB\x06\n" +
+	"\x04_end\"\x96\x04\n" +
+	"\x13ReadReplicaResponse\x128\n" +
+	"\arefused\x18\x01 \x01(\x0e2\x19.norikv.v1.ReplicaRefusalH\x00R\arefused\x88\x01\x01\x12\x16\n" +
+	"\x06unused\x18\x02 \x01(\bR\x06unused\x120\n" +
+	"\aapplied\x18\x03 \x01(\v2\x16.norikv.v1.LogPositionR\aapplied\x126\n" +
+	"\x04rows\x18\x04 \x03(\v2\".norikv.v1.ReadReplicaResponse.RowR\x04rows\x12\x15\n" +
+	"\x03end\x18\x05 \x01(\fH\x01R\x03end\x88\x01\x01\x12\x18\n" +
+	"\adamaged\x18\x06 \x01(\bR\adamaged\x12H\n" +
+	"\bprepared\x18\a \x03(\v2,.norikv.v1.ReadReplicaResponse.PreparedWriteR\bprepared\x1a{\n" +
+	"\x03Row\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value\x12\x12\n" +
+	"\x04term\x18\x03 \x01(\x04R\x04term\x12\x14\n" +
+	"\x05index\x18\x04 \x01(\x04R\x05index\x12\"\n" +
+	"\rexpires_at_ms\x18\x05 \x01(\x04R\vexpiresAtMs\x1a7\n" +
+	"\rPreparedWrite\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n" +
+	"\x05index\x18\x02 \x01(\x04R\x05indexB\n" +
+	"\n" +
+	"\b_refusedB\x06\n" +
+	"\x04_end*\xaa\x01\n" +
 	"\x0eReplicaRefusal\x12\x1f\n" +
 	"\x1bREPLICA_REFUSAL_UNSPECIFIED\x10\x00\x12\x1d\n" +
 	"\x19REPLICA_REFUSAL_COMPACTED\x10\x01\x12\x1a\n" +
 	"\x16REPLICA_REFUSAL_BEHIND\x10\x02\x12\x1c\n" +
 	"\x18REPLICA_REFUSAL_DIVERGED\x10\x03\x12\x1e\n" +
-	"\x1aREPLICA_REFUSAL_NO_REPLICA\x10\x042\xef\a\n" +
+	"\x1aREPLICA_REFUSAL_NO_REPLICA\x10\x042\xbd\b\n" +
 	"\x06Backup\x12F\n" +
 	"\tGetLayout\x12\x1b.norikv.v1.GetLayoutRequest\x1a\x1c.norikv.v1.GetLayoutResponse\x12L\n" +
 	"\vStartGroups\x12\x1d.norikv.v1.StartGroupsRequest\x1a\x1e.norikv.v1.StartGroupsResponse\x12@\n" +
@@ -2515,7 +2862,8 @@ const file_norikv_v1_backup_proto_rawDesc = "" +
 	"\fReadSnapshot\x12\x1e.norikv.v1.ReadSnapshotRequest\x1a\x1f.norikv.v1.ReadSnapshotResponse\x12U\n" +
 	"\x0eCloseSnapshots\x12 .norikv.v1.CloseSnapshotsRequest\x1a!.norikv.v1.CloseSnapshotsResponse\x12O\n" +
 	"\fRenewSession\x12\x1e.norikv.v1.RenewSessionRequest\x1a\x1f.norikv.v1.RenewSessionResponse\x12U\n" +
-	"\x0eReleaseSession\x12 .norikv.v1.ReleaseSessionRequest\x1a!.norikv.v1.ReleaseSessionResponseBZ\n" +
+	"\x0eReleaseSession\x12 .norikv.v1.ReleaseSessionRequest\x1a!.norikv.v1.ReleaseSessionResponse\x12L\n" +
+	"\vReadReplica\x12\x1d.norikv.v1.ReadReplicaRequest\x1a\x1e.norikv.v1.ReadReplicaResponseBZ\n" +
 	"\x13io.github.norikv.v1P\x01Z5github.com/norikv/norikv/clients/go/norikvpb;norikvpb\xaa\x02\tNoriKV.V1b\x06proto3"
 
 var (
@@ -2531,115 +2879,126 @@ func file_norikv_v1_backup_proto_rawDescGZIP() []byte {
 }
 
 var file_norikv_v1_backup_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_norikv_v1_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
+var file_norikv_v1_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 44)
 var file_norikv_v1_backup_proto_goTypes = []any{
-	(ReplicaRefusal)(0),                   // 0: norikv.v1.ReplicaRefusal
-	(*BackupTarget)(nil),                  // 1: norikv.v1.BackupTarget
-	(*LogPosition)(nil),                   // 2: norikv.v1.LogPosition
-	(*GetLayoutRequest)(nil),              // 3: norikv.v1.GetLayoutRequest
-	(*GetLayoutResponse)(nil),             // 4: norikv.v1.GetLayoutResponse
-	(*StartGroupsRequest)(nil),            // 5: norikv.v1.StartGroupsRequest
-	(*StartGroupsResponse)(nil),           // 6: norikv.v1.StartGroupsResponse
-	(*TakeCutRequest)(nil),                // 7: norikv.v1.TakeCutRequest
-	(*TakeCutResponse)(nil),               // 8: norikv.v1.TakeCutResponse
-	(*RecordBackupRequest)(nil),           // 9: norikv.v1.RecordBackupRequest
-	(*RecordBackupResponse)(nil),          // 10: norikv.v1.RecordBackupResponse
-	(*SurveyNodeRequest)(nil),             // 11: norikv.v1.SurveyNodeRequest
-	(*SurveyNodeResponse)(nil),            // 12: norikv.v1.SurveyNodeResponse
-	(*SetFenceRequest)(nil),               // 13: norikv.v1.SetFenceRequest
-	(*SetFenceResponse)(nil),              // 14: norikv.v1.SetFenceResponse
-	(*ReinstateRequest)(nil),              // 15: norikv.v1.ReinstateRequest
-	(*ReinstateResponse)(nil),             // 16: norikv.v1.ReinstateResponse
-	(*HoldReplicasRequest)(nil),           // 17: norikv.v1.HoldReplicasRequest
-	(*HoldReplicasResponse)(nil),          // 18: norikv.v1.HoldReplicasResponse
-	(*ReadLogsRequest)(nil),               // 19: norikv.v1.ReadLogsRequest
-	(*ReadLogsResponse)(nil),              // 20: norikv.v1.ReadLogsResponse
-	(*ReadSnapshotRequest)(nil),           // 21: norikv.v1.ReadSnapshotRequest
-	(*ReadSnapshotResponse)(nil),          // 22: norikv.v1.ReadSnapshotResponse
-	(*CloseSnapshotsRequest)(nil),         // 23: norikv.v1.CloseSnapshotsRequest
-	(*CloseSnapshotsResponse)(nil),        // 24: norikv.v1.CloseSnapshotsResponse
-	(*RenewSessionRequest)(nil),           // 25: norikv.v1.RenewSessionRequest
-	(*RenewSessionResponse)(nil),          // 26: norikv.v1.RenewSessionResponse
-	(*ReleaseSessionRequest)(nil),         // 27: norikv.v1.ReleaseSessionRequest
-	(*ReleaseSessionResponse)(nil),        // 28: norikv.v1.ReleaseSessionResponse
-	nil,                                   // 29: norikv.v1.TakeCutResponse.PositionsEntry
-	(*SurveyNodeResponse_Replica)(nil),    // 30: norikv.v1.SurveyNodeResponse.Replica
-	(*SurveyNodeResponse_Placement)(nil),  // 31: norikv.v1.SurveyNodeResponse.Placement
-	(*SetFenceRequest_Fence)(nil),         // 32: norikv.v1.SetFenceRequest.Fence
-	(*HoldReplicasRequest_Hold)(nil),      // 33: norikv.v1.HoldReplicasRequest.Hold
-	(*HoldReplicasRequest_TimeRange)(nil), // 34: norikv.v1.HoldReplicasRequest.TimeRange
-	(*HoldReplicasResponse_Log)(nil),      // 35: norikv.v1.HoldReplicasResponse.Log
-	(*HoldReplicasResponse_Snapshot)(nil), // 36: norikv.v1.HoldReplicasResponse.Snapshot
-	(*HoldReplicasResponse_Result)(nil),   // 37: norikv.v1.HoldReplicasResponse.Result
-	(*ReadLogsRequest_Range)(nil),         // 38: norikv.v1.ReadLogsRequest.Range
-	(*ReadLogsResponse_Entry)(nil),        // 39: norikv.v1.ReadLogsResponse.Entry
-	(*ReadLogsResponse_Slice)(nil),        // 40: norikv.v1.ReadLogsResponse.Slice
+	(ReplicaRefusal)(0),                       // 0: norikv.v1.ReplicaRefusal
+	(*BackupTarget)(nil),                      // 1: norikv.v1.BackupTarget
+	(*LogPosition)(nil),                       // 2: norikv.v1.LogPosition
+	(*GetLayoutRequest)(nil),                  // 3: norikv.v1.GetLayoutRequest
+	(*GetLayoutResponse)(nil),                 // 4: norikv.v1.GetLayoutResponse
+	(*StartGroupsRequest)(nil),                // 5: norikv.v1.StartGroupsRequest
+	(*StartGroupsResponse)(nil),               // 6: norikv.v1.StartGroupsResponse
+	(*TakeCutRequest)(nil),                    // 7: norikv.v1.TakeCutRequest
+	(*TakeCutResponse)(nil),                   // 8: norikv.v1.TakeCutResponse
+	(*RecordBackupRequest)(nil),               // 9: norikv.v1.RecordBackupRequest
+	(*RecordBackupResponse)(nil),              // 10: norikv.v1.RecordBackupResponse
+	(*SurveyNodeRequest)(nil),                 // 11: norikv.v1.SurveyNodeRequest
+	(*SurveyNodeResponse)(nil),                // 12: norikv.v1.SurveyNodeResponse
+	(*SetFenceRequest)(nil),                   // 13: norikv.v1.SetFenceRequest
+	(*SetFenceResponse)(nil),                  // 14: norikv.v1.SetFenceResponse
+	(*ReinstateRequest)(nil),                  // 15: norikv.v1.ReinstateRequest
+	(*ReinstateResponse)(nil),                 // 16: norikv.v1.ReinstateResponse
+	(*HoldReplicasRequest)(nil),               // 17: norikv.v1.HoldReplicasRequest
+	(*HoldReplicasResponse)(nil),              // 18: norikv.v1.HoldReplicasResponse
+	(*ReadLogsRequest)(nil),                   // 19: norikv.v1.ReadLogsRequest
+	(*ReadLogsResponse)(nil),                  // 20: norikv.v1.ReadLogsResponse
+	(*ReadSnapshotRequest)(nil),               // 21: norikv.v1.ReadSnapshotRequest
+	(*ReadSnapshotResponse)(nil),              // 22: norikv.v1.ReadSnapshotResponse
+	(*CloseSnapshotsRequest)(nil),             // 23: norikv.v1.CloseSnapshotsRequest
+	(*CloseSnapshotsResponse)(nil),            // 24: norikv.v1.CloseSnapshotsResponse
+	(*RenewSessionRequest)(nil),               // 25: norikv.v1.RenewSessionRequest
+	(*RenewSessionResponse)(nil),              // 26: norikv.v1.RenewSessionResponse
+	(*ReleaseSessionRequest)(nil),             // 27: norikv.v1.ReleaseSessionRequest
+	(*ReleaseSessionResponse)(nil),            // 28: norikv.v1.ReleaseSessionResponse
+	(*ReadReplicaRequest)(nil),                // 29: norikv.v1.ReadReplicaRequest
+	(*ReadReplicaResponse)(nil),               // 30: norikv.v1.ReadReplicaResponse
+	nil,                                       // 31: norikv.v1.TakeCutResponse.PositionsEntry
+	(*SurveyNodeResponse_Replica)(nil),        // 32: norikv.v1.SurveyNodeResponse.Replica
+	(*SurveyNodeResponse_Placement)(nil),      // 33: norikv.v1.SurveyNodeResponse.Placement
+	(*SetFenceRequest_Fence)(nil),             // 34: norikv.v1.SetFenceRequest.Fence
+	(*HoldReplicasRequest_Hold)(nil),          // 35: norikv.v1.HoldReplicasRequest.Hold
+	(*HoldReplicasRequest_TimeRange)(nil),     // 36: norikv.v1.HoldReplicasRequest.TimeRange
+	(*HoldReplicasResponse_Log)(nil),          // 37: norikv.v1.HoldReplicasResponse.Log
+	(*HoldReplicasResponse_Snapshot)(nil),     // 38: norikv.v1.HoldReplicasResponse.Snapshot
+	(*HoldReplicasResponse_Result)(nil),       // 39: norikv.v1.HoldReplicasResponse.Result
+	(*ReadLogsRequest_Range)(nil),             // 40: norikv.v1.ReadLogsRequest.Range
+	(*ReadLogsResponse_Entry)(nil),            // 41: norikv.v1.ReadLogsResponse.Entry
+	(*ReadLogsResponse_Slice)(nil),            // 42: norikv.v1.ReadLogsResponse.Slice
+	(*ReadReplicaResponse_Row)(nil),           // 43: norikv.v1.ReadReplicaResponse.Row
+	(*ReadReplicaResponse_PreparedWrite)(nil), // 44: norikv.v1.ReadReplicaResponse.PreparedWrite
 }
 var file_norikv_v1_backup_proto_depIdxs = []int32{
 	1,  // 0: norikv.v1.GetLayoutRequest.target:type_name -> norikv.v1.BackupTarget
 	1,  // 1: norikv.v1.StartGroupsRequest.target:type_name -> norikv.v1.BackupTarget
 	1,  // 2: norikv.v1.TakeCutRequest.target:type_name -> norikv.v1.BackupTarget
-	29, // 3: norikv.v1.TakeCutResponse.positions:type_name -> norikv.v1.TakeCutResponse.PositionsEntry
+	31, // 3: norikv.v1.TakeCutResponse.positions:type_name -> norikv.v1.TakeCutResponse.PositionsEntry
 	1,  // 4: norikv.v1.RecordBackupRequest.target:type_name -> norikv.v1.BackupTarget
 	1,  // 5: norikv.v1.SurveyNodeRequest.target:type_name -> norikv.v1.BackupTarget
-	30, // 6: norikv.v1.SurveyNodeResponse.replicas:type_name -> norikv.v1.SurveyNodeResponse.Replica
-	31, // 7: norikv.v1.SurveyNodeResponse.placement:type_name -> norikv.v1.SurveyNodeResponse.Placement
+	32, // 6: norikv.v1.SurveyNodeResponse.replicas:type_name -> norikv.v1.SurveyNodeResponse.Replica
+	33, // 7: norikv.v1.SurveyNodeResponse.placement:type_name -> norikv.v1.SurveyNodeResponse.Placement
 	1,  // 8: norikv.v1.SetFenceRequest.target:type_name -> norikv.v1.BackupTarget
-	32, // 9: norikv.v1.SetFenceRequest.fence:type_name -> norikv.v1.SetFenceRequest.Fence
+	34, // 9: norikv.v1.SetFenceRequest.fence:type_name -> norikv.v1.SetFenceRequest.Fence
 	1,  // 10: norikv.v1.ReinstateRequest.target:type_name -> norikv.v1.BackupTarget
 	1,  // 11: norikv.v1.HoldReplicasRequest.target:type_name -> norikv.v1.BackupTarget
-	33, // 12: norikv.v1.HoldReplicasRequest.holds:type_name -> norikv.v1.HoldReplicasRequest.Hold
-	37, // 13: norikv.v1.HoldReplicasResponse.results:type_name -> norikv.v1.HoldReplicasResponse.Result
+	35, // 12: norikv.v1.HoldReplicasRequest.holds:type_name -> norikv.v1.HoldReplicasRequest.Hold
+	39, // 13: norikv.v1.HoldReplicasResponse.results:type_name -> norikv.v1.HoldReplicasResponse.Result
 	1,  // 14: norikv.v1.ReadLogsRequest.target:type_name -> norikv.v1.BackupTarget
-	38, // 15: norikv.v1.ReadLogsRequest.ranges:type_name -> norikv.v1.ReadLogsRequest.Range
-	40, // 16: norikv.v1.ReadLogsResponse.slices:type_name -> norikv.v1.ReadLogsResponse.Slice
+	40, // 15: norikv.v1.ReadLogsRequest.ranges:type_name -> norikv.v1.ReadLogsRequest.Range
+	42, // 16: norikv.v1.ReadLogsResponse.slices:type_name -> norikv.v1.ReadLogsResponse.Slice
 	1,  // 17: norikv.v1.ReadSnapshotRequest.target:type_name -> norikv.v1.BackupTarget
 	2,  // 18: norikv.v1.ReadSnapshotRequest.position:type_name -> norikv.v1.LogPosition
 	1,  // 19: norikv.v1.CloseSnapshotsRequest.target:type_name -> norikv.v1.BackupTarget
 	1,  // 20: norikv.v1.RenewSessionRequest.target:type_name -> norikv.v1.BackupTarget
 	1,  // 21: norikv.v1.ReleaseSessionRequest.target:type_name -> norikv.v1.BackupTarget
-	2,  // 22: norikv.v1.TakeCutResponse.PositionsEntry.value:type_name -> norikv.v1.LogPosition
-	2,  // 23: norikv.v1.SurveyNodeResponse.Replica.last:type_name -> norikv.v1.LogPosition
-	2,  // 24: norikv.v1.HoldReplicasRequest.Hold.after:type_name -> norikv.v1.LogPosition
-	34, // 25: norikv.v1.HoldReplicasRequest.Hold.time:type_name -> norikv.v1.HoldReplicasRequest.TimeRange
-	2,  // 26: norikv.v1.HoldReplicasResponse.Snapshot.position:type_name -> norikv.v1.LogPosition
-	35, // 27: norikv.v1.HoldReplicasResponse.Result.log:type_name -> norikv.v1.HoldReplicasResponse.Log
-	36, // 28: norikv.v1.HoldReplicasResponse.Result.snapshot:type_name -> norikv.v1.HoldReplicasResponse.Snapshot
-	0,  // 29: norikv.v1.HoldReplicasResponse.Result.refused:type_name -> norikv.v1.ReplicaRefusal
-	2,  // 30: norikv.v1.ReadLogsRequest.Range.through:type_name -> norikv.v1.LogPosition
-	39, // 31: norikv.v1.ReadLogsResponse.Slice.entries:type_name -> norikv.v1.ReadLogsResponse.Entry
-	0,  // 32: norikv.v1.ReadLogsResponse.Slice.refused:type_name -> norikv.v1.ReplicaRefusal
-	3,  // 33: norikv.v1.Backup.GetLayout:input_type -> norikv.v1.GetLayoutRequest
-	5,  // 34: norikv.v1.Backup.StartGroups:input_type -> norikv.v1.StartGroupsRequest
-	7,  // 35: norikv.v1.Backup.TakeCut:input_type -> norikv.v1.TakeCutRequest
-	9,  // 36: norikv.v1.Backup.RecordBackup:input_type -> norikv.v1.RecordBackupRequest
-	11, // 37: norikv.v1.Backup.SurveyNode:input_type -> norikv.v1.SurveyNodeRequest
-	13, // 38: norikv.v1.Backup.SetFence:input_type -> norikv.v1.SetFenceRequest
-	15, // 39: norikv.v1.Backup.Reinstate:input_type -> norikv.v1.ReinstateRequest
-	17, // 40: norikv.v1.Backup.HoldReplicas:input_type -> norikv.v1.HoldReplicasRequest
-	19, // 41: norikv.v1.Backup.ReadLogs:input_type -> norikv.v1.ReadLogsRequest
-	21, // 42: norikv.v1.Backup.ReadSnapshot:input_type -> norikv.v1.ReadSnapshotRequest
-	23, // 43: norikv.v1.Backup.CloseSnapshots:input_type -> norikv.v1.CloseSnapshotsRequest
-	25, // 44: norikv.v1.Backup.RenewSession:input_type -> norikv.v1.RenewSessionRequest
-	27, // 45: norikv.v1.Backup.ReleaseSession:input_type -> norikv.v1.ReleaseSessionRequest
-	4,  // 46: norikv.v1.Backup.GetLayout:output_type -> norikv.v1.GetLayoutResponse
-	6,  // 47: norikv.v1.Backup.StartGroups:output_type -> norikv.v1.StartGroupsResponse
-	8,  // 48: norikv.v1.Backup.TakeCut:output_type -> norikv.v1.TakeCutResponse
-	10, // 49: norikv.v1.Backup.RecordBackup:output_type -> norikv.v1.RecordBackupResponse
-	12, // 50: norikv.v1.Backup.SurveyNode:output_type -> norikv.v1.SurveyNodeResponse
-	14, // 51: norikv.v1.Backup.SetFence:output_type -> norikv.v1.SetFenceResponse
-	16, // 52: norikv.v1.Backup.Reinstate:output_type -> norikv.v1.ReinstateResponse
-	18, // 53: norikv.v1.Backup.HoldReplicas:output_type -> norikv.v1.HoldReplicasResponse
-	20, // 54: norikv.v1.Backup.ReadLogs:output_type -> norikv.v1.ReadLogsResponse
-	22, // 55: norikv.v1.Backup.ReadSnapshot:output_type -> norikv.v1.ReadSnapshotResponse
-	24, // 56: norikv.v1.Backup.CloseSnapshots:output_type -> norikv.v1.CloseSnapshotsResponse
-	26, // 57: norikv.v1.Backup.RenewSession:output_type -> norikv.v1.RenewSessionResponse
-	28, // 58: norikv.v1.Backup.ReleaseSession:output_type -> norikv.v1.ReleaseSessionResponse
-	46, // [46:59] is the sub-list for method output_type
-	33, // [33:46] is the sub-list for method input_type
-	33, // [33:33] is the sub-list for extension type_name
-	33, // [33:33] is the sub-list for extension extendee
-	0,  // [0:33] is the sub-list for field type_name
+	1,  // 22: norikv.v1.ReadReplicaRequest.target:type_name -> norikv.v1.BackupTarget
+	0,  // 23: norikv.v1.ReadReplicaResponse.refused:type_name -> norikv.v1.ReplicaRefusal
+	2,  // 24: norikv.v1.ReadReplicaResponse.applied:type_name -> norikv.v1.LogPosition
+	43, // 25: norikv.v1.ReadReplicaResponse.rows:type_name -> norikv.v1.ReadReplicaResponse.Row
+	44, // 26: norikv.v1.ReadReplicaResponse.prepared:type_name -> norikv.v1.ReadReplicaResponse.PreparedWrite
+	2,  // 27: norikv.v1.TakeCutResponse.PositionsEntry.value:type_name -> norikv.v1.LogPosition
+	2,  // 28: norikv.v1.SurveyNodeResponse.Replica.last:type_name -> norikv.v1.LogPosition
+	2,  // 29: norikv.v1.HoldReplicasRequest.Hold.after:type_name -> norikv.v1.LogPosition
+	36, // 30: norikv.v1.HoldReplicasRequest.Hold.time:type_name -> norikv.v1.HoldReplicasRequest.TimeRange
+	2,  // 31: norikv.v1.HoldReplicasResponse.Snapshot.position:type_name -> norikv.v1.LogPosition
+	37, // 32: norikv.v1.HoldReplicasResponse.Result.log:type_name -> norikv.v1.HoldReplicasResponse.Log
+	38, // 33: norikv.v1.HoldReplicasResponse.Result.snapshot:type_name -> norikv.v1.HoldReplicasResponse.Snapshot
+	0,  // 34: norikv.v1.HoldReplicasResponse.Result.refused:type_name -> norikv.v1.ReplicaRefusal
+	2,  // 35: norikv.v1.ReadLogsRequest.Range.through:type_name -> norikv.v1.LogPosition
+	41, // 36: norikv.v1.ReadLogsResponse.Slice.entries:type_name -> norikv.v1.ReadLogsResponse.Entry
+	0,  // 37: norikv.v1.ReadLogsResponse.Slice.refused:type_name -> norikv.v1.ReplicaRefusal
+	3,  // 38: norikv.v1.Backup.GetLayout:input_type -> norikv.v1.GetLayoutRequest
+	5,  // 39: norikv.v1.Backup.StartGroups:input_type -> norikv.v1.StartGroupsRequest
+	7,  // 40: norikv.v1.Backup.TakeCut:input_type -> norikv.v1.TakeCutRequest
+	9,  // 41: norikv.v1.Backup.RecordBackup:input_type -> norikv.v1.RecordBackupRequest
+	11, // 42: norikv.v1.Backup.SurveyNode:input_type -> norikv.v1.SurveyNodeRequest
+	13, // 43: norikv.v1.Backup.SetFence:input_type -> norikv.v1.SetFenceRequest
+	15, // 44: norikv.v1.Backup.Reinstate:input_type -> norikv.v1.ReinstateRequest
+	17, // 45: norikv.v1.Backup.HoldReplicas:input_type -> norikv.v1.HoldReplicasRequest
+	19, // 46: norikv.v1.Backup.ReadLogs:input_type -> norikv.v1.ReadLogsRequest
+	21, // 47: norikv.v1.Backup.ReadSnapshot:input_type -> norikv.v1.ReadSnapshotRequest
+	23, // 48: norikv.v1.Backup.CloseSnapshots:input_type -> norikv.v1.CloseSnapshotsRequest
+	25, // 49: norikv.v1.Backup.RenewSession:input_type -> norikv.v1.RenewSessionRequest
+	27, // 50: norikv.v1.Backup.ReleaseSession:input_type -> norikv.v1.ReleaseSessionRequest
+	29, // 51: norikv.v1.Backup.ReadReplica:input_type -> norikv.v1.ReadReplicaRequest
+	4,  // 52: norikv.v1.Backup.GetLayout:output_type -> norikv.v1.GetLayoutResponse
+	6,  // 53: norikv.v1.Backup.StartGroups:output_type -> norikv.v1.StartGroupsResponse
+	8,  // 54: norikv.v1.Backup.TakeCut:output_type -> norikv.v1.TakeCutResponse
+	10, // 55: norikv.v1.Backup.RecordBackup:output_type -> norikv.v1.RecordBackupResponse
+	12, // 56: norikv.v1.Backup.SurveyNode:output_type -> norikv.v1.SurveyNodeResponse
+	14, // 57: norikv.v1.Backup.SetFence:output_type -> norikv.v1.SetFenceResponse
+	16, // 58: norikv.v1.Backup.Reinstate:output_type -> norikv.v1.ReinstateResponse
+	18, // 59: norikv.v1.Backup.HoldReplicas:output_type -> norikv.v1.HoldReplicasResponse
+	20, // 60: norikv.v1.Backup.ReadLogs:output_type -> norikv.v1.ReadLogsResponse
+	22, // 61: norikv.v1.Backup.ReadSnapshot:output_type -> norikv.v1.ReadSnapshotResponse
+	24, // 62: norikv.v1.Backup.CloseSnapshots:output_type -> norikv.v1.CloseSnapshotsResponse
+	26, // 63: norikv.v1.Backup.RenewSession:output_type -> norikv.v1.RenewSessionResponse
+	28, // 64: norikv.v1.Backup.ReleaseSession:output_type -> norikv.v1.ReleaseSessionResponse
+	30, // 65: norikv.v1.Backup.ReadReplica:output_type -> norikv.v1.ReadReplicaResponse
+	52, // [52:66] is the sub-list for method output_type
+	38, // [38:52] is the sub-list for method input_type
+	38, // [38:38] is the sub-list for extension type_name
+	38, // [38:38] is the sub-list for extension extendee
+	0,  // [0:38] is the sub-list for field type_name
 }
 
 func init() { file_norikv_v1_backup_proto_init() }
@@ -2649,21 +3008,23 @@ func file_norikv_v1_backup_proto_init() {
 	}
 	file_norikv_v1_backup_proto_msgTypes[3].OneofWrappers = []any{}
 	file_norikv_v1_backup_proto_msgTypes[21].OneofWrappers = []any{}
-	file_norikv_v1_backup_proto_msgTypes[34].OneofWrappers = []any{}
-	file_norikv_v1_backup_proto_msgTypes[35].OneofWrappers = []any{}
-	file_norikv_v1_backup_proto_msgTypes[36].OneofWrappers = []any{
+	file_norikv_v1_backup_proto_msgTypes[28].OneofWrappers = []any{}
+	file_norikv_v1_backup_proto_msgTypes[29].OneofWrappers = []any{}
+	file_norikv_v1_backup_proto_msgTypes[36].OneofWrappers = []any{}
+	file_norikv_v1_backup_proto_msgTypes[37].OneofWrappers = []any{}
+	file_norikv_v1_backup_proto_msgTypes[38].OneofWrappers = []any{
 		(*HoldReplicasResponse_Result_Log)(nil),
 		(*HoldReplicasResponse_Result_Snapshot)(nil),
 		(*HoldReplicasResponse_Result_Refused)(nil),
 	}
-	file_norikv_v1_backup_proto_msgTypes[39].OneofWrappers = []any{}
+	file_norikv_v1_backup_proto_msgTypes[41].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_norikv_v1_backup_proto_rawDesc), len(file_norikv_v1_backup_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   40,
+			NumMessages:   44,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -5,6 +5,7 @@
 import type { GroupId } from '../domain/cluster/groups.js';
 import type { MemberId } from '../domain/cluster/hosts.js';
 import type { TimeRange } from '../domain/kv/timed-position.js';
+import type { ReplicaRead, ReplicaReadResult } from './salvage.js';
 
 /** A position in one group's log. By log matching, it also identifies all earlier entries. */
 export interface LogPosition {
@@ -176,6 +177,8 @@ export interface SnapshotRead {
 /** One member of the cluster. A member that is down or too old fails every call with `UNAVAILABLE`. */
 export interface BackupNode extends ReplicaAccess {
   survey(): Promise<NodeSurvey>;
+  /** Reads a page of the member's own replica, even if it is damaged or behind. */
+  readReplica(read: ReplicaRead): Promise<ReplicaReadResult>;
   /**
    * Durably stops the node from accepting writes, or lets it resume. After it resolves, no new write enters the node's
    * logs. `lost` names the members that the node must no longer exchange Raft messages with. Undefined lifts the fence.

@@ -1,5 +1,6 @@
 // The interface to corruption in a node's tables: what has been found, and the scrub that looks for more.
 import type { GroupId } from '../domain/cluster/groups.js';
+import type { KeySpan } from './salvage.js';
 
 /** An unreadable part of a table. */
 export interface TableDamage {
@@ -21,6 +22,8 @@ export type ScrubPace = (bytes: number, progress: number) => Promise<void>;
 export interface StorageIntegrity {
   /** The known corruption. It is recorded before the read that found it fails. */
   damage(): readonly TableDamage[];
+  /** The keys of a group that the known corruption spans. The spans are in no order, and may overlap. */
+  unreadable(group: GroupId): readonly KeySpan[];
   /**
    * Calls `listener` after each change of {@link StorageIntegrity.damage}, and possibly without one. It may run inside
    * a read that is about to fail, so it must not read or write keys synchronously.

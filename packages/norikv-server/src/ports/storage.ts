@@ -170,8 +170,11 @@ export interface Storage {
   readonly mayOverfill: boolean;
   /** Flushes fail for lack of space, although the memtable may still accept writes. */
   readonly isFull: boolean;
-  /** @param options `fillCache`: whether the blocks that it reads enter the block cache. Default: true */
-  cursor(options?: { readonly fillCache: boolean }): StorageCursor;
+  /**
+   * @param options `fillCache`: whether the blocks that it reads enter the block cache. Default: true. `skipDamage`:
+   *   pass over known corruption, where the cursor can then show overwritten and deleted values
+   */
+  cursor(options?: { readonly fillCache: boolean; readonly skipDamage?: boolean }): StorageCursor;
   scanCursor(groups: readonly GroupId[], range: ScanRange): ScanCursor;
   pin(): PinnedStorage;
   /** False only if no stored key of the group expires after `fromMs` and up to `toMs`. Reads nothing. */

@@ -1,6 +1,7 @@
 import { relayedMember, serveRelay } from '../adapters/backup/peer-relay.js';
 import { AtomicFile } from '../adapters/storage/atomic-file.js';
 import { LastBackup } from '../core/backup/last-backup.js';
+import { ReplicaReader } from '../core/backup/replica-reader.js';
 import { ReplicaReservations } from '../core/backup/replica-reservations.js';
 import type { CutCoordinator } from '../core/cut/cut-coordinator.js';
 import { PeerPoller } from '../core/monitoring/peer-poller.js';
@@ -33,6 +34,7 @@ export const serveBackups = async (
     meta,
     peers,
     reservations,
+    reader: new ReplicaReader({ store, history, clock, nowMs }),
     cuts,
     fence: cluster.fence,
     replacement: cluster.replacement,

@@ -5,6 +5,7 @@ import { type Backup, type BackupTarget, type LogPosition as PositionMessage, Re
 import { asGroupId } from '../../domain/cluster/groups.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { BackupNode, BackupSource, LogPosition, LogSlice, ReservationResult } from '../../ports/backup.js';
+import { replicaResultOf, toReplicaResponse } from './replica-page.js';
 
 type Methods = typeof Backup.method;
 export type BackupMethod = keyof Methods;
@@ -48,7 +49,11 @@ export const WORK_TIMEOUT_MS: Readonly<Record<BackupMethod, number>> = {
   closeSnapshots: 10_000,
   renewSession: 5_000,
   releaseSession: 5_000,
+  readReplica: 120_000,
 };
+
+/** What a release that lacks the method does not support. */
+export const featureOf = (method: BackupMethod): string => (method === 'readReplica' ? '--salvage' : 'backups');
 
 type Refused = Extract<ReservationResult, { kind: 'refused' }>;
 
@@ -249,6 +254,10 @@ export const backupHandlers = (source: BackupSource): BackupHandlers => {
       });
       return data === undefined ? {} : { data };
     },
+    async readReplica({ target, group, groupCount, start, end, bytesMax }) {
+      const read = { group: asGroupId(group), groupCount, start, end, bytesMax: readBytes(bytesMax) };
+      return toReplicaResponse(await (await member(target)).readReplica(read));
+    },
     async closeSnapshots(request) {
       await (await member(request.target)).closeSnapshots(request.session, request.groups.map(asGroupId));
       return {};
@@ -355,6 +364,9 @@ const memberClient = (call: BackupCall, nodeId: string): BackupNode => ({
   async readSnapshot(session, { group, position, offset, bytesMax }) {
     const read = { group, position: toPosition(position), offset: BigInt(offset), bytesMax: readBytes(bytesMax) };
     return (await call('readSnapshot', { session, ...read }, nodeId)).data;
+  },
+  async readReplica({ end, ...read }) {
+    return replicaResultOf(await call('readReplica', { ...read, ...(end && { end }) }, nodeId));
   },
   async closeSnapshots(session, groups) {
     await call('closeSnapshots', { session, groups: [...groups] }, nodeId);

@@ -58,6 +58,7 @@ const NEEDS: ReadonlyMap<string, Need | undefined> = new Map([
     holdReplicas: 'backup',
     readLogs: 'backup',
     readSnapshot: 'backup',
+    readReplica: 'backup',
     closeSnapshots: 'backup',
     renewSession: 'backup',
     releaseSession: 'backup',

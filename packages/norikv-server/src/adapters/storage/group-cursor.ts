@@ -9,9 +9,9 @@ import { decodeStored, GROUP_BYTES, prefixOf, readFailure } from './stored-entry
 export const CURSOR_STEPS_MAX = 64;
 
 /** Opens a {@link StorageCursor} on the tree as it is now. */
-export const openGroupCursor = (lsm: Lsm, fillCache: boolean): StorageCursor => {
+export const openGroupCursor = (lsm: Lsm, fillCache: boolean, skipDamage = false): StorageCursor => {
   const options = { showExpired: true, unpositioned: true, stepsMax: CURSOR_STEPS_MAX, asyncReads: true };
-  return new GroupCursor(lsm.cursor({ ...options, fillCache }));
+  return new GroupCursor(lsm.cursor({ ...options, fillCache, skipDamage }));
 };
 
 class GroupCursor implements StorageCursor {

@@ -1,10 +1,11 @@
 import type { Clock } from 'nori-io';
 import { type DamagedRange, type Lsm, LsmError, WriteBatch } from 'nori-lsm';
 import { asGroupId, GROUP_COUNT_MAX, type GroupId } from '../../domain/cluster/groups.js';
+import type { KeySpan } from '../../ports/salvage.js';
 import type { ScrubPace, StorageIntegrity, TableDamage } from '../../ports/storage-integrity.js';
 import type { LsmEffects } from './lsm-effects.js';
 import type { LsmExpiryIndex } from './lsm-expiry-index.js';
-import { describeDamage, GROUP_BYTES, groupOfStored, prefixOf } from './stored-entry.js';
+import { describeDamage, GROUP_BYTES, groupOfStored, prefixOf, rangeOf } from './stored-entry.js';
 
 /** How soon a deletion is tried again that an ingestion has refused. */
 const RETRY_AFTER_MS = 100;
@@ -49,6 +50,20 @@ export class LsmIntegrity implements StorageIntegrity {
       const groups = groupsIn(ranges).filter((group) => !this.#isVacant(group));
       return groups.length === 0 ? [] : [{ file, reason: describeDamage(error), groups }];
     });
+  }
+
+  unreadable(group: GroupId): readonly KeySpan[] {
+    const own = rangeOf(group);
+    // A shortened bound, such as 02 after 01 ff, lies behind all keys of the group.
+    const isPast = (bound: Uint8Array): boolean => groupOfStored(bound) > group;
+    return this.#lsm
+      .damage()
+      .flatMap(({ ranges }) => ranges)
+      .filter(({ gte, lt }) => !isPast(gte) && (lt === undefined || Buffer.compare(lt, own.gte) > 0))
+      .map(({ gte, lt }) => ({
+        start: groupOfStored(gte) < group ? new Uint8Array(0) : gte.subarray(GROUP_BYTES),
+        end: lt === undefined || isPast(lt) ? undefined : lt.subarray(GROUP_BYTES),
+      }));
   }
 
   onChange(listener: () => void): void {

@@ -428,8 +428,8 @@ export class LsmStorage implements Storage {
     return this.#lsm.backgroundError?.code === 'LSM_NO_SPACE';
   }
 
-  cursor(options?: { readonly fillCache: boolean }): StorageCursor {
-    return openGroupCursor(this.#lsm, options?.fillCache ?? true);
+  cursor(options?: { readonly fillCache: boolean; readonly skipDamage?: boolean }): StorageCursor {
+    return openGroupCursor(this.#lsm, options?.fillCache ?? true, options?.skipDamage);
   }
 
   scanCursor(groups: readonly GroupId[], range: ScanRange): ScanCursor {

@@ -215,6 +215,8 @@ const guardBackup = ({ backup, node }: Services, guard: Guard): BackupSource => 
     const fields = (operation: string) => ({ operation, ...(isMember(nodeId) && { target: nodeId }) });
     return {
       survey: () => unlogged(() => member.survey()),
+      // No session precedes these reads, so each is logged.
+      readReplica: (read) => guard.asAdmin({ ...fields('salvage'), group: read.group }, () => member.readReplica(read)),
       setFence: (fence) => {
         const logged = fence ? { ...fields('fence'), lost: fence.lost.filter(isMember) } : fields('lift fence');
         return confirmed(logged, () => member.setFence(fence));

@@ -13,8 +13,10 @@ import type {
   ReplicaSurvey,
 } from '../../ports/backup.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
+import type { ReplicaRead, ReplicaReadResult } from '../../ports/salvage.js';
 import type { Replacement } from '../cluster/replacement.js';
 import type { LastBackup } from './last-backup.js';
+import type { ReplicaReader } from './replica-reader.js';
 import type { WriteFence } from './write-fence.js';
 
 /** What one member does for a backup command, whichever node the command has contacted. */
@@ -30,6 +32,7 @@ export interface BackupBackend {
   readonly meta: { readonly state: MetaState; readonly users: UserTable };
   readonly peers: Pick<GroupPeers, 'initialMembersOf'>;
   readonly reservations: ReplicaAccess & { replicas(): readonly ReplicaSurvey[] };
+  readonly reader: Pick<ReplicaReader, 'read'>;
   readonly cuts: Pick<BackupSource, 'startGroups' | 'cut'>;
   readonly fence: Pick<WriteFence, 'isRecovering' | 'set'>;
   readonly replacement: Pick<Replacement, 'replacedBy' | 'reinstate'>;
@@ -134,10 +137,22 @@ export class BackupService implements BackupSource {
 const localMember = (backend: BackupBackend): BackupMember => ({
   ...lazyAccess(() => backend.reservations),
   survey: async () => survey(backend),
+  readReplica: (read) => readReplica(backend, read),
   setFence: (fence) => backend.fence.set(fence),
   reinstate: (successorId) => backend.replacement.reinstate(successorId).then(() => backend.replacement.replacedBy),
   recordBackup: (timeMs) => backend.lastBackup.record(timeMs),
 });
+
+const readReplica = async ({ meta, reader }: BackupBackend, read: ReplicaRead): Promise<ReplicaReadResult> => {
+  const { group, groupCount } = read;
+  const count = meta.state.groups.length;
+  if (count === 0) return { kind: 'no-state' };
+  if (groupCount === count && group >= 1 && group <= count) return reader.read(read);
+  throw new NodeError(
+    'INVALID_ARGUMENT',
+    `Cannot read Raft group ${group} of ${groupCount}: the cluster has ${count}. After a split, start again.`,
+  );
+};
 
 const survey = (backend: BackupBackend): NodeSurvey => {
   const { meta, peers, reservations, fence, metaConfig, connected, clientP99Ms, isEncrypted } = backend;
@@ -173,6 +188,7 @@ const lazyAccess = (find: () => ReplicaAccess): ReplicaAccess => ({
 const lazyMember = (find: () => BackupMember): BackupMember => ({
   ...lazyAccess(find),
   survey: async () => find().survey(),
+  readReplica: async (read) => find().readReplica(read),
   setFence: async (fence) => find().setFence(fence),
   reinstate: async (successorId) => find().reinstate(successorId),
   recordBackup: async (timeMs) => find().recordBackup(timeMs),

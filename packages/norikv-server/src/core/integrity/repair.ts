@@ -100,6 +100,7 @@ export class ReplicaRepair {
     if (replicaId === undefined || this.#isClosed) return;
     const job = this.#jobs.get(group) ?? this.#begin(group, replicaId, undefined, DIFFERS);
     job.request = { sources };
+    this.#publish(group);
     this.#reconcile();
   }
 
@@ -186,7 +187,11 @@ export class ReplicaRepair {
   }
 
   #publish(group: GroupId): void {
-    this.#deps.store.damage.set(group, this.#jobs.get(group) ?? (this.#diverged.has(group) ? DIVERGED : undefined));
+    const { damage } = this.#deps.store;
+    const job = this.#jobs.get(group);
+    damage.set(group, job ?? (this.#diverged.has(group) ? DIVERGED : undefined));
+    if (this.#diverged.has(group) || job?.request !== undefined) damage.diverged.add(group);
+    else damage.diverged.delete(group);
   }
 
   #updateLeadership(): void {

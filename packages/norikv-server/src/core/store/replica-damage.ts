@@ -43,6 +43,8 @@ export class ReplicaDamage {
   /** Groups that were damaged earlier. A read that began before the repair can still fail after it. */
   readonly #cleared = new Set<GroupId>();
   #revision = 0;
+  /** The replicas whose readable keys may be wrong, whatever the state of their repair. */
+  readonly diverged: Set<GroupId> = new Set();
   /** Since when the storage has been stalled behind a corrupt table, on the monotonic clock. */
   stalledSinceMs: number | undefined;
 
@@ -139,7 +141,8 @@ export const noIntactReplica = (group: GroupId, { file }: Damage, cause?: NodeEr
   const sentences = [
     `The data of Raft group ${group} is corrupt, and no intact replica exists.`,
     ...(detail === undefined ? [] : [detail]),
-    'The request was not applied. Restore a backup with `norikv restore`.',
+    'The request was not applied.',
+    'Save the readable keys with `norikv export --salvage`, or restore a backup with `norikv restore`.',
   ];
   return new NodeError('CORRUPTION', sentences.join(' '), { cause });
 };

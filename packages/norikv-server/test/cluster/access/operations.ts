@@ -145,6 +145,7 @@ export const RPC_SAMPLES: Readonly<Record<string, readonly Sample<object>[]>> = 
   'norikv.v1.Backup/HoldReplicas': onMember(),
   'norikv.v1.Backup/ReadLogs': onMember(),
   'norikv.v1.Backup/ReadSnapshot': onMember({ group: 1, position: { term: 1n, index: 1n } }),
+  'norikv.v1.Backup/ReadReplica': onMember().map((sample) => ({ ...sample, result: 'INVALID_ARGUMENT' })),
   'norikv.v1.Backup/CloseSnapshots': onMember(),
   'norikv.v1.Backup/RenewSession': onMember(),
   'norikv.v1.Backup/ReleaseSession': onMember(),

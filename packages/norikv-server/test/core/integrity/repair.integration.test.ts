@@ -114,8 +114,11 @@ test.each([
   ['a follower', undefined, 'n2'],
   ['the given nodes only', ['n1'], 'n1'],
 ])('a diverged replica is rebuilt from %s', async (_, from, source) => {
+  const { diverged } = cluster.node('n3').store.damage;
   rebuildDiverged(from);
+  expect([...diverged]).toEqual([GROUP]);
   await repaired();
+  expect([...diverged]).toEqual([]);
   expect(opened()).toEqual([source]);
 });
 

@@ -13,7 +13,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file norikv/v1/backup.proto.
  */
 export const file_norikv_v1_backup: GenFile = /*@__PURE__*/
-  fileDesc("ChZub3Jpa3YvdjEvYmFja3VwLnByb3RvEglub3Jpa3YudjEiSwoMQmFja3VwVGFyZ2V0EhIKCmNsdXN0ZXJfaWQYASABKAkSDwoHbm9kZV9pZBgCIAEoCRIWCg5zdXBwb3J0c19zcGxpdBgDIAEoCCIqCgtMb2dQb3NpdGlvbhIMCgR0ZXJtGAEgASgEEg0KBWluZGV4GAIgASgEIjsKEEdldExheW91dFJlcXVlc3QSJwoGdGFyZ2V0GAEgASgLMhcubm9yaWt2LnYxLkJhY2t1cFRhcmdldCKDAgoRR2V0TGF5b3V0UmVzcG9uc2USDwoHbm9kZV9pZBgBIAEoCRISCgpjbHVzdGVyX2lkGAIgASgJEhUKDWZlYXR1cmVfbGV2ZWwYAyABKA0SFgoOZ3JvdXBfb2Zfc2hhcmQYBCADKA0SEwoLZ3JvdXBfY291bnQYBSABKA0SDwoHbWVtYmVycxgGIAMoCRIbCg5sYXN0X2JhY2t1cF9tcxgHIAEoBEgAiAEBEhQKDGlzX2VuY3J5cHRlZBgIIAEoCBITCgtpc19yZXBsYWNlZBgJIAEoCBIZChFoYXNfZGVmYXVsdF9ncm91cBgKIAEoCEIRCg9fbGFzdF9iYWNrdXBfbXMiPQoSU3RhcnRHcm91cHNSZXF1ZXN0EicKBnRhcmdldBgBIAEoCzIXLm5vcmlrdi52MS5CYWNrdXBUYXJnZXQiFQoTU3RhcnRHcm91cHNSZXNwb25zZSI5Cg5UYWtlQ3V0UmVxdWVzdBInCgZ0YXJnZXQYASABKAsyFy5ub3Jpa3YudjEuQmFja3VwVGFyZ2V0ItABCg9UYWtlQ3V0UmVzcG9uc2USDwoHdGltZV9tcxgBIAEoBBI8Cglwb3NpdGlvbnMYAiADKAsyKS5ub3Jpa3YudjEuVGFrZUN1dFJlc3BvbnNlLlBvc2l0aW9uc0VudHJ5Eg0KBXVzZXJzGAMgASgMEhUKDWZlYXR1cmVfbGV2ZWwYBCABKA0aSAoOUG9zaXRpb25zRW50cnkSCwoDa2V5GAEgASgNEiUKBXZhbHVlGAIgASgLMhYubm9yaWt2LnYxLkxvZ1Bvc2l0aW9uOgI4ASJPChNSZWNvcmRCYWNrdXBSZXF1ZXN0EicKBnRhcmdldBgBIAEoCzIXLm5vcmlrdi52MS5CYWNrdXBUYXJnZXQSDwoHdGltZV9tcxgCIAEoBCIWChRSZWNvcmRCYWNrdXBSZXNwb25zZSI8ChFTdXJ2ZXlOb2RlUmVxdWVzdBInCgZ0YXJnZXQYASABKAsyFy5ub3Jpa3YudjEuQmFja3VwVGFyZ2V0IuMDChJTdXJ2ZXlOb2RlUmVzcG9uc2USNwoIcmVwbGljYXMYASADKAsyJS5ub3Jpa3YudjEuU3VydmV5Tm9kZVJlc3BvbnNlLlJlcGxpY2ESDQoFZXBvY2gYAiABKAQSOgoJcGxhY2VtZW50GAMgAygLMicubm9yaWt2LnYxLlN1cnZleU5vZGVSZXNwb25zZS5QbGFjZW1lbnQSEQoJY29ubmVjdGVkGAQgAygJEg0KBXVzZXJzGAUgASgMEg4KBmZlbmNlZBgGIAEoCBITCgttZXRhX3ZvdGVycxgHIAMoCRIVCg1jbGllbnRfcDk5X21zGAggASgBEhQKDGlzX2VuY3J5cHRlZBgJIAEoCBqMAQoHUmVwbGljYRINCgVncm91cBgBIAEoDRIOCgZsZWFkZXIYAiABKAgSDQoFdm90ZXIYAyABKAgSFQoNYXBwbGllZF9pbmRleBgEIAEoBBIkCgRsYXN0GAUgASgLMhYubm9yaWt2LnYxLkxvZ1Bvc2l0aW9uEhYKDnNuYXBzaG90X2J5dGVzGAYgASgEGkYKCVBsYWNlbWVudBINCgVncm91cBgBIAEoDRIQCghub2RlX2lkcxgCIAMoCRIYChBpbml0aWFsX25vZGVfaWRzGAMgAygJIoIBCg9TZXRGZW5jZVJlcXVlc3QSJwoGdGFyZ2V0GAEgASgLMhcubm9yaWt2LnYxLkJhY2t1cFRhcmdldBIvCgVmZW5jZRgCIAEoCzIgLm5vcmlrdi52MS5TZXRGZW5jZVJlcXVlc3QuRmVuY2UaFQoFRmVuY2USDAoEbG9zdBgBIAMoCSISChBTZXRGZW5jZVJlc3BvbnNlIlEKEFJlaW5zdGF0ZVJlcXVlc3QSJwoGdGFyZ2V0GAEgASgLMhcubm9yaWt2LnYxLkJhY2t1cFRhcmdldBIUCgxzdWNjZXNzb3JfaWQYAiABKAkiKAoRUmVpbnN0YXRlUmVzcG9uc2USEwoLcmVwbGFjZWRfYnkYASADKAkipgIKE0hvbGRSZXBsaWNhc1JlcXVlc3QSJwoGdGFyZ2V0GAEgASgLMhcubm9yaWt2LnYxLkJhY2t1cFRhcmdldBIPCgdzZXNzaW9uGAIgASgJEjIKBWhvbGRzGAMgAygLMiMubm9yaWt2LnYxLkhvbGRSZXBsaWNhc1JlcXVlc3QuSG9sZBp0CgRIb2xkEg0KBWdyb3VwGAEgASgNEiUKBWFmdGVyGAIgASgLMhYubm9yaWt2LnYxLkxvZ1Bvc2l0aW9uEjYKBHRpbWUYAyABKAsyKC5ub3Jpa3YudjEuSG9sZFJlcGxpY2FzUmVxdWVzdC5UaW1lUmFuZ2UaKwoJVGltZVJhbmdlEg4KBm1pbl9tcxgBIAEoBBIOCgZtYXhfbXMYAiABKAQi6QMKFEhvbGRSZXBsaWNhc1Jlc3BvbnNlEjcKB3Jlc3VsdHMYASADKAsyJi5ub3Jpa3YudjEuSG9sZFJlcGxpY2FzUmVzcG9uc2UuUmVzdWx0GksKA0xvZxIVCghjaGVja3N1bRgBIAEoDUgAiAEBEhQKB3RpbWVfbXMYAiABKARIAYgBAUILCglfY2hlY2tzdW1CCgoIX3RpbWVfbXMalQEKCFNuYXBzaG90EigKCHBvc2l0aW9uGAEgASgLMhYubm9yaWt2LnYxLkxvZ1Bvc2l0aW9uEhkKEWFwcHJveGltYXRlX2J5dGVzGAIgASgEEhUKCGNoZWNrc3VtGAMgASgNSACIAQESFAoHdGltZV9tcxgEIAEoBEgBiAEBQgsKCV9jaGVja3N1bUIKCghfdGltZV9tcxqyAQoGUmVzdWx0EjIKA2xvZxgBIAEoCzIjLm5vcmlrdi52MS5Ib2xkUmVwbGljYXNSZXNwb25zZS5Mb2dIABI8CghzbmFwc2hvdBgCIAEoCzIoLm5vcmlrdi52MS5Ib2xkUmVwbGljYXNSZXNwb25zZS5TbmFwc2hvdEgAEiwKB3JlZnVzZWQYAyABKA4yGS5ub3Jpa3YudjEuUmVwbGljYVJlZnVzYWxIAEIICgZyZXN1bHQi5gEKD1JlYWRMb2dzUmVxdWVzdBInCgZ0YXJnZXQYASABKAsyFy5ub3Jpa3YudjEuQmFja3VwVGFyZ2V0Eg8KB3Nlc3Npb24YAiABKAkSMAoGcmFuZ2VzGAMgAygLMiAubm9yaWt2LnYxLlJlYWRMb2dzUmVxdWVzdC5SYW5nZRIRCglieXRlc19tYXgYBCABKA0aVAoFUmFuZ2USDQoFZ3JvdXAYASABKA0SEwoLYWZ0ZXJfaW5kZXgYAiABKAQSJwoHdGhyb3VnaBgDIAEoCzIWLm5vcmlrdi52MS5Mb2dQb3NpdGlvbiLzAQoQUmVhZExvZ3NSZXNwb25zZRIxCgZzbGljZXMYASADKAsyIS5ub3Jpa3YudjEuUmVhZExvZ3NSZXNwb25zZS5TbGljZRoyCgVFbnRyeRIMCgR0ZXJtGAEgASgEEg0KBWluZGV4GAIgASgEEgwKBGRhdGEYAyABKAwaeAoFU2xpY2USMgoHZW50cmllcxgBIAMoCzIhLm5vcmlrdi52MS5SZWFkTG9nc1Jlc3BvbnNlLkVudHJ5Ei8KB3JlZnVzZWQYAiABKA4yGS5ub3Jpa3YudjEuUmVwbGljYVJlZnVzYWxIAIgBAUIKCghfcmVmdXNlZCKrAQoTUmVhZFNuYXBzaG90UmVxdWVzdBInCgZ0YXJnZXQYASABKAsyFy5ub3Jpa3YudjEuQmFja3VwVGFyZ2V0Eg8KB3Nlc3Npb24YAiABKAkSDQoFZ3JvdXAYAyABKA0SKAoIcG9zaXRpb24YBCABKAsyFi5ub3Jpa3YudjEuTG9nUG9zaXRpb24SDgoGb2Zmc2V0GAUgASgEEhEKCWJ5dGVzX21heBgGIAEoDSIyChRSZWFkU25hcHNob3RSZXNwb25zZRIRCgRkYXRhGAEgASgMSACIAQFCBwoFX2RhdGEiYQoVQ2xvc2VTbmFwc2hvdHNSZXF1ZXN0EicKBnRhcmdldBgBIAEoCzIXLm5vcmlrdi52MS5CYWNrdXBUYXJnZXQSDwoHc2Vzc2lvbhgCIAEoCRIOCgZncm91cHMYAyADKA0iGAoWQ2xvc2VTbmFwc2hvdHNSZXNwb25zZSJPChNSZW5ld1Nlc3Npb25SZXF1ZXN0EicKBnRhcmdldBgBIAEoCzIXLm5vcmlrdi52MS5CYWNrdXBUYXJnZXQSDwoHc2Vzc2lvbhgCIAEoCSIWChRSZW5ld1Nlc3Npb25SZXNwb25zZSJRChVSZWxlYXNlU2Vzc2lvblJlcXVlc3QSJwoGdGFyZ2V0GAEgASgLMhcubm9yaWt2LnYxLkJhY2t1cFRhcmdldBIPCgdzZXNzaW9uGAIgASgJIhgKFlJlbGVhc2VTZXNzaW9uUmVzcG9uc2UqqgEKDlJlcGxpY2FSZWZ1c2FsEh8KG1JFUExJQ0FfUkVGVVNBTF9VTlNQRUNJRklFRBAAEh0KGVJFUExJQ0FfUkVGVVNBTF9DT01QQUNURUQQARIaChZSRVBMSUNBX1JFRlVTQUxfQkVISU5EEAISHAoYUkVQTElDQV9SRUZVU0FMX0RJVkVSR0VEEAMSHgoaUkVQTElDQV9SRUZVU0FMX05PX1JFUExJQ0EQBDLvBwoGQmFja3VwEkYKCUdldExheW91dBIbLm5vcmlrdi52MS5HZXRMYXlvdXRSZXF1ZXN0Ghwubm9yaWt2LnYxLkdldExheW91dFJlc3BvbnNlEkwKC1N0YXJ0R3JvdXBzEh0ubm9yaWt2LnYxLlN0YXJ0R3JvdXBzUmVxdWVzdBoeLm5vcmlrdi52MS5TdGFydEdyb3Vwc1Jlc3BvbnNlEkAKB1Rha2VDdXQSGS5ub3Jpa3YudjEuVGFrZUN1dFJlcXVlc3QaGi5ub3Jpa3YudjEuVGFrZUN1dFJlc3BvbnNlEk8KDFJlY29yZEJhY2t1cBIeLm5vcmlrdi52MS5SZWNvcmRCYWNrdXBSZXF1ZXN0Gh8ubm9yaWt2LnYxLlJlY29yZEJhY2t1cFJlc3BvbnNlEkkKClN1cnZleU5vZGUSHC5ub3Jpa3YudjEuU3VydmV5Tm9kZVJlcXVlc3QaHS5ub3Jpa3YudjEuU3VydmV5Tm9kZVJlc3BvbnNlEkMKCFNldEZlbmNlEhoubm9yaWt2LnYxLlNldEZlbmNlUmVxdWVzdBobLm5vcmlrdi52MS5TZXRGZW5jZVJlc3BvbnNlEkYKCVJlaW5zdGF0ZRIbLm5vcmlrdi52MS5SZWluc3RhdGVSZXF1ZXN0Ghwubm9yaWt2LnYxLlJlaW5zdGF0ZVJlc3BvbnNlEk8KDEhvbGRSZXBsaWNhcxIeLm5vcmlrdi52MS5Ib2xkUmVwbGljYXNSZXF1ZXN0Gh8ubm9yaWt2LnYxLkhvbGRSZXBsaWNhc1Jlc3BvbnNlEkMKCFJlYWRMb2dzEhoubm9yaWt2LnYxLlJlYWRMb2dzUmVxdWVzdBobLm5vcmlrdi52MS5SZWFkTG9nc1Jlc3BvbnNlEk8KDFJlYWRTbmFwc2hvdBIeLm5vcmlrdi52MS5SZWFkU25hcHNob3RSZXF1ZXN0Gh8ubm9yaWt2LnYxLlJlYWRTbmFwc2hvdFJlc3BvbnNlElUKDkNsb3NlU25hcHNob3RzEiAubm9yaWt2LnYxLkNsb3NlU25hcHNob3RzUmVxdWVzdBohLm5vcmlrdi52MS5DbG9zZVNuYXBzaG90c1Jlc3BvbnNlEk8KDFJlbmV3U2Vzc2lvbhIeLm5vcmlrdi52MS5SZW5ld1Nlc3Npb25SZXF1ZXN0Gh8ubm9yaWt2LnYxLlJlbmV3U2Vzc2lvblJlc3BvbnNlElUKDlJlbGVhc2VTZXNzaW9uEiAubm9yaWt2LnYxLlJlbGVhc2VTZXNzaW9uUmVxdWVzdBohLm5vcmlrdi52MS5SZWxlYXNlU2Vzc2lvblJlc3BvbnNlQloKE2lvLmdpdGh1Yi5ub3Jpa3YudjFQAVo1Z2l0aHViLmNvbS9ub3Jpa3Yvbm9yaWt2L2NsaWVudHMvZ28vbm9yaWt2cGI7bm9yaWt2cGKqAglOb3JpS1YuVjFiBnByb3RvMw");
+  fileDesc("ChZub3Jpa3YvdjEvYmFja3VwLnByb3RvEglub3Jpa3YudjEiSwoMQmFja3VwVGFyZ2V0EhIKCmNsdXN0ZXJfaWQYASABKAkSDwoHbm9kZV9pZBgCIAEoCRIWCg5zdXBwb3J0c19zcGxpdBgDIAEoCCIqCgtMb2dQb3NpdGlvbhIMCgR0ZXJtGAEgASgEEg0KBWluZGV4GAIgASgEIjsKEEdldExheW91dFJlcXVlc3QSJwoGdGFyZ2V0GAEgASgLMhcubm9yaWt2LnYxLkJhY2t1cFRhcmdldCKDAgoRR2V0TGF5b3V0UmVzcG9uc2USDwoHbm9kZV9pZBgBIAEoCRISCgpjbHVzdGVyX2lkGAIgASgJEhUKDWZlYXR1cmVfbGV2ZWwYAyABKA0SFgoOZ3JvdXBfb2Zfc2hhcmQYBCADKA0SEwoLZ3JvdXBfY291bnQYBSABKA0SDwoHbWVtYmVycxgGIAMoCRIbCg5sYXN0X2JhY2t1cF9tcxgHIAEoBEgAiAEBEhQKDGlzX2VuY3J5cHRlZBgIIAEoCBITCgtpc19yZXBsYWNlZBgJIAEoCBIZChFoYXNfZGVmYXVsdF9ncm91cBgKIAEoCEIRCg9fbGFzdF9iYWNrdXBfbXMiPQoSU3RhcnRHcm91cHNSZXF1ZXN0EicKBnRhcmdldBgBIAEoCzIXLm5vcmlrdi52MS5CYWNrdXBUYXJnZXQiFQoTU3RhcnRHcm91cHNSZXNwb25zZSI5Cg5UYWtlQ3V0UmVxdWVzdBInCgZ0YXJnZXQYASABKAsyFy5ub3Jpa3YudjEuQmFja3VwVGFyZ2V0ItABCg9UYWtlQ3V0UmVzcG9uc2USDwoHdGltZV9tcxgBIAEoBBI8Cglwb3NpdGlvbnMYAiADKAsyKS5ub3Jpa3YudjEuVGFrZUN1dFJlc3BvbnNlLlBvc2l0aW9uc0VudHJ5Eg0KBXVzZXJzGAMgASgMEhUKDWZlYXR1cmVfbGV2ZWwYBCABKA0aSAoOUG9zaXRpb25zRW50cnkSCwoDa2V5GAEgASgNEiUKBXZhbHVlGAIgASgLMhYubm9yaWt2LnYxLkxvZ1Bvc2l0aW9uOgI4ASJPChNSZWNvcmRCYWNrdXBSZXF1ZXN0EicKBnRhcmdldBgBIAEoCzIXLm5vcmlrdi52MS5CYWNrdXBUYXJnZXQSDwoHdGltZV9tcxgCIAEoBCIWChRSZWNvcmRCYWNrdXBSZXNwb25zZSI8ChFTdXJ2ZXlOb2RlUmVxdWVzdBInCgZ0YXJnZXQYASABKAsyFy5ub3Jpa3YudjEuQmFja3VwVGFyZ2V0IuMDChJTdXJ2ZXlOb2RlUmVzcG9uc2USNwoIcmVwbGljYXMYASADKAsyJS5ub3Jpa3YudjEuU3VydmV5Tm9kZVJlc3BvbnNlLlJlcGxpY2ESDQoFZXBvY2gYAiABKAQSOgoJcGxhY2VtZW50GAMgAygLMicubm9yaWt2LnYxLlN1cnZleU5vZGVSZXNwb25zZS5QbGFjZW1lbnQSEQoJY29ubmVjdGVkGAQgAygJEg0KBXVzZXJzGAUgASgMEg4KBmZlbmNlZBgGIAEoCBITCgttZXRhX3ZvdGVycxgHIAMoCRIVCg1jbGllbnRfcDk5X21zGAggASgBEhQKDGlzX2VuY3J5cHRlZBgJIAEoCBqMAQoHUmVwbGljYRINCgVncm91cBgBIAEoDRIOCgZsZWFkZXIYAiABKAgSDQoFdm90ZXIYAyABKAgSFQoNYXBwbGllZF9pbmRleBgEIAEoBBIkCgRsYXN0GAUgASgLMhYubm9yaWt2LnYxLkxvZ1Bvc2l0aW9uEhYKDnNuYXBzaG90X2J5dGVzGAYgASgEGkYKCVBsYWNlbWVudBINCgVncm91cBgBIAEoDRIQCghub2RlX2lkcxgCIAMoCRIYChBpbml0aWFsX25vZGVfaWRzGAMgAygJIoIBCg9TZXRGZW5jZVJlcXVlc3QSJwoGdGFyZ2V0GAEgASgLMhcubm9yaWt2LnYxLkJhY2t1cFRhcmdldBIvCgVmZW5jZRgCIAEoCzIgLm5vcmlrdi52MS5TZXRGZW5jZVJlcXVlc3QuRmVuY2UaFQoFRmVuY2USDAoEbG9zdBgBIAMoCSISChBTZXRGZW5jZVJlc3BvbnNlIlEKEFJlaW5zdGF0ZVJlcXVlc3QSJwoGdGFyZ2V0GAEgASgLMhcubm9yaWt2LnYxLkJhY2t1cFRhcmdldBIUCgxzdWNjZXNzb3JfaWQYAiABKAkiKAoRUmVpbnN0YXRlUmVzcG9uc2USEwoLcmVwbGFjZWRfYnkYASADKAkipgIKE0hvbGRSZXBsaWNhc1JlcXVlc3QSJwoGdGFyZ2V0GAEgASgLMhcubm9yaWt2LnYxLkJhY2t1cFRhcmdldBIPCgdzZXNzaW9uGAIgASgJEjIKBWhvbGRzGAMgAygLMiMubm9yaWt2LnYxLkhvbGRSZXBsaWNhc1JlcXVlc3QuSG9sZBp0CgRIb2xkEg0KBWdyb3VwGAEgASgNEiUKBWFmdGVyGAIgASgLMhYubm9yaWt2LnYxLkxvZ1Bvc2l0aW9uEjYKBHRpbWUYAyABKAsyKC5ub3Jpa3YudjEuSG9sZFJlcGxpY2FzUmVxdWVzdC5UaW1lUmFuZ2UaKwoJVGltZVJhbmdlEg4KBm1pbl9tcxgBIAEoBBIOCgZtYXhfbXMYAiABKAQi6QMKFEhvbGRSZXBsaWNhc1Jlc3BvbnNlEjcKB3Jlc3VsdHMYASADKAsyJi5ub3Jpa3YudjEuSG9sZFJlcGxpY2FzUmVzcG9uc2UuUmVzdWx0GksKA0xvZxIVCghjaGVja3N1bRgBIAEoDUgAiAEBEhQKB3RpbWVfbXMYAiABKARIAYgBAUILCglfY2hlY2tzdW1CCgoIX3RpbWVfbXMalQEKCFNuYXBzaG90EigKCHBvc2l0aW9uGAEgASgLMhYubm9yaWt2LnYxLkxvZ1Bvc2l0aW9uEhkKEWFwcHJveGltYXRlX2J5dGVzGAIgASgEEhUKCGNoZWNrc3VtGAMgASgNSACIAQESFAoHdGltZV9tcxgEIAEoBEgBiAEBQgsKCV9jaGVja3N1bUIKCghfdGltZV9tcxqyAQoGUmVzdWx0EjIKA2xvZxgBIAEoCzIjLm5vcmlrdi52MS5Ib2xkUmVwbGljYXNSZXNwb25zZS5Mb2dIABI8CghzbmFwc2hvdBgCIAEoCzIoLm5vcmlrdi52MS5Ib2xkUmVwbGljYXNSZXNwb25zZS5TbmFwc2hvdEgAEiwKB3JlZnVzZWQYAyABKA4yGS5ub3Jpa3YudjEuUmVwbGljYVJlZnVzYWxIAEIICgZyZXN1bHQi5gEKD1JlYWRMb2dzUmVxdWVzdBInCgZ0YXJnZXQYASABKAsyFy5ub3Jpa3YudjEuQmFja3VwVGFyZ2V0Eg8KB3Nlc3Npb24YAiABKAkSMAoGcmFuZ2VzGAMgAygLMiAubm9yaWt2LnYxLlJlYWRMb2dzUmVxdWVzdC5SYW5nZRIRCglieXRlc19tYXgYBCABKA0aVAoFUmFuZ2USDQoFZ3JvdXAYASABKA0SEwoLYWZ0ZXJfaW5kZXgYAiABKAQSJwoHdGhyb3VnaBgDIAEoCzIWLm5vcmlrdi52MS5Mb2dQb3NpdGlvbiLzAQoQUmVhZExvZ3NSZXNwb25zZRIxCgZzbGljZXMYASADKAsyIS5ub3Jpa3YudjEuUmVhZExvZ3NSZXNwb25zZS5TbGljZRoyCgVFbnRyeRIMCgR0ZXJtGAEgASgEEg0KBWluZGV4GAIgASgEEgwKBGRhdGEYAyABKAwaeAoFU2xpY2USMgoHZW50cmllcxgBIAMoCzIhLm5vcmlrdi52MS5SZWFkTG9nc1Jlc3BvbnNlLkVudHJ5Ei8KB3JlZnVzZWQYAiABKA4yGS5ub3Jpa3YudjEuUmVwbGljYVJlZnVzYWxIAIgBAUIKCghfcmVmdXNlZCKrAQoTUmVhZFNuYXBzaG90UmVxdWVzdBInCgZ0YXJnZXQYASABKAsyFy5ub3Jpa3YudjEuQmFja3VwVGFyZ2V0Eg8KB3Nlc3Npb24YAiABKAkSDQoFZ3JvdXAYAyABKA0SKAoIcG9zaXRpb24YBCABKAsyFi5ub3Jpa3YudjEuTG9nUG9zaXRpb24SDgoGb2Zmc2V0GAUgASgEEhEKCWJ5dGVzX21heBgGIAEoDSIyChRSZWFkU25hcHNob3RSZXNwb25zZRIRCgRkYXRhGAEgASgMSACIAQFCBwoFX2RhdGEiYQoVQ2xvc2VTbmFwc2hvdHNSZXF1ZXN0EicKBnRhcmdldBgBIAEoCzIXLm5vcmlrdi52MS5CYWNrdXBUYXJnZXQSDwoHc2Vzc2lvbhgCIAEoCRIOCgZncm91cHMYAyADKA0iGAoWQ2xvc2VTbmFwc2hvdHNSZXNwb25zZSJPChNSZW5ld1Nlc3Npb25SZXF1ZXN0EicKBnRhcmdldBgBIAEoCzIXLm5vcmlrdi52MS5CYWNrdXBUYXJnZXQSDwoHc2Vzc2lvbhgCIAEoCSIWChRSZW5ld1Nlc3Npb25SZXNwb25zZSJRChVSZWxlYXNlU2Vzc2lvblJlcXVlc3QSJwoGdGFyZ2V0GAEgASgLMhcubm9yaWt2LnYxLkJhY2t1cFRhcmdldBIPCgdzZXNzaW9uGAIgASgJIhgKFlJlbGVhc2VTZXNzaW9uUmVzcG9uc2UinQEKElJlYWRSZXBsaWNhUmVxdWVzdBInCgZ0YXJnZXQYASABKAsyFy5ub3Jpa3YudjEuQmFja3VwVGFyZ2V0Eg0KBWdyb3VwGAIgASgNEhMKC2dyb3VwX2NvdW50GAMgASgNEg0KBXN0YXJ0GAQgASgMEhAKA2VuZBgFIAEoDEgAiAEBEhEKCWJ5dGVzX21heBgGIAEoDUIGCgRfZW5kIqwDChNSZWFkUmVwbGljYVJlc3BvbnNlEi8KB3JlZnVzZWQYASABKA4yGS5ub3Jpa3YudjEuUmVwbGljYVJlZnVzYWxIAIgBARIOCgZ1bnVzZWQYAiABKAgSJwoHYXBwbGllZBgDIAEoCzIWLm5vcmlrdi52MS5Mb2dQb3NpdGlvbhIwCgRyb3dzGAQgAygLMiIubm9yaWt2LnYxLlJlYWRSZXBsaWNhUmVzcG9uc2UuUm93EhAKA2VuZBgFIAEoDEgBiAEBEg8KB2RhbWFnZWQYBiABKAgSPgoIcHJlcGFyZWQYByADKAsyLC5ub3Jpa3YudjEuUmVhZFJlcGxpY2FSZXNwb25zZS5QcmVwYXJlZFdyaXRlGlUKA1JvdxILCgNrZXkYASABKAwSDQoFdmFsdWUYAiABKAwSDAoEdGVybRgDIAEoBBINCgVpbmRleBgEIAEoBBIVCg1leHBpcmVzX2F0X21zGAUgASgEGisKDVByZXBhcmVkV3JpdGUSCwoDa2V5GAEgASgMEg0KBWluZGV4GAIgASgEQgoKCF9yZWZ1c2VkQgYKBF9lbmQqqgEKDlJlcGxpY2FSZWZ1c2FsEh8KG1JFUExJQ0FfUkVGVVNBTF9VTlNQRUNJRklFRBAAEh0KGVJFUExJQ0FfUkVGVVNBTF9DT01QQUNURUQQARIaChZSRVBMSUNBX1JFRlVTQUxfQkVISU5EEAISHAoYUkVQTElDQV9SRUZVU0FMX0RJVkVSR0VEEAMSHgoaUkVQTElDQV9SRUZVU0FMX05PX1JFUExJQ0EQBDK9CAoGQmFja3VwEkYKCUdldExheW91dBIbLm5vcmlrdi52MS5HZXRMYXlvdXRSZXF1ZXN0Ghwubm9yaWt2LnYxLkdldExheW91dFJlc3BvbnNlEkwKC1N0YXJ0R3JvdXBzEh0ubm9yaWt2LnYxLlN0YXJ0R3JvdXBzUmVxdWVzdBoeLm5vcmlrdi52MS5TdGFydEdyb3Vwc1Jlc3BvbnNlEkAKB1Rha2VDdXQSGS5ub3Jpa3YudjEuVGFrZUN1dFJlcXVlc3QaGi5ub3Jpa3YudjEuVGFrZUN1dFJlc3BvbnNlEk8KDFJlY29yZEJhY2t1cBIeLm5vcmlrdi52MS5SZWNvcmRCYWNrdXBSZXF1ZXN0Gh8ubm9yaWt2LnYxLlJlY29yZEJhY2t1cFJlc3BvbnNlEkkKClN1cnZleU5vZGUSHC5ub3Jpa3YudjEuU3VydmV5Tm9kZVJlcXVlc3QaHS5ub3Jpa3YudjEuU3VydmV5Tm9kZVJlc3BvbnNlEkMKCFNldEZlbmNlEhoubm9yaWt2LnYxLlNldEZlbmNlUmVxdWVzdBobLm5vcmlrdi52MS5TZXRGZW5jZVJlc3BvbnNlEkYKCVJlaW5zdGF0ZRIbLm5vcmlrdi52MS5SZWluc3RhdGVSZXF1ZXN0Ghwubm9yaWt2LnYxLlJlaW5zdGF0ZVJlc3BvbnNlEk8KDEhvbGRSZXBsaWNhcxIeLm5vcmlrdi52MS5Ib2xkUmVwbGljYXNSZXF1ZXN0Gh8ubm9yaWt2LnYxLkhvbGRSZXBsaWNhc1Jlc3BvbnNlEkMKCFJlYWRMb2dzEhoubm9yaWt2LnYxLlJlYWRMb2dzUmVxdWVzdBobLm5vcmlrdi52MS5SZWFkTG9nc1Jlc3BvbnNlEk8KDFJlYWRTbmFwc2hvdBIeLm5vcmlrdi52MS5SZWFkU25hcHNob3RSZXF1ZXN0Gh8ubm9yaWt2LnYxLlJlYWRTbmFwc2hvdFJlc3BvbnNlElUKDkNsb3NlU25hcHNob3RzEiAubm9yaWt2LnYxLkNsb3NlU25hcHNob3RzUmVxdWVzdBohLm5vcmlrdi52MS5DbG9zZVNuYXBzaG90c1Jlc3BvbnNlEk8KDFJlbmV3U2Vzc2lvbhIeLm5vcmlrdi52MS5SZW5ld1Nlc3Npb25SZXF1ZXN0Gh8ubm9yaWt2LnYxLlJlbmV3U2Vzc2lvblJlc3BvbnNlElUKDlJlbGVhc2VTZXNzaW9uEiAubm9yaWt2LnYxLlJlbGVhc2VTZXNzaW9uUmVxdWVzdBohLm5vcmlrdi52MS5SZWxlYXNlU2Vzc2lvblJlc3BvbnNlEkwKC1JlYWRSZXBsaWNhEh0ubm9yaWt2LnYxLlJlYWRSZXBsaWNhUmVxdWVzdBoeLm5vcmlrdi52MS5SZWFkUmVwbGljYVJlc3BvbnNlQloKE2lvLmdpdGh1Yi5ub3Jpa3YudjFQAVo1Z2l0aHViLmNvbS9ub3Jpa3Yvbm9yaWt2L2NsaWVudHMvZ28vbm9yaWt2cGI7bm9yaWt2cGKqAglOb3JpS1YuVjFiBnByb3RvMw");
 
 /**
  * Whom a request is for.
@@ -1079,6 +1079,182 @@ export const ReleaseSessionResponseSchema: GenMessage<ReleaseSessionResponse> = 
   messageDesc(file_norikv_v1_backup, 27);
 
 /**
+ * @generated from message norikv.v1.ReadReplicaRequest
+ */
+export type ReadReplicaRequest = Message<"norikv.v1.ReadReplicaRequest"> & {
+  /**
+   * @generated from field: norikv.v1.BackupTarget target = 1;
+   */
+  target?: BackupTarget | undefined;
+
+  /**
+   * @generated from field: uint32 group = 2;
+   */
+  group: number;
+
+  /**
+   * As in GetLayoutResponse. A member with another number, as after a split, fails with INVALID_ARGUMENT.
+   *
+   * @generated from field: uint32 group_count = 3;
+   */
+  groupCount: number;
+
+  /**
+   * Included. Empty: from the first key.
+   *
+   * @generated from field: bytes start = 4;
+   */
+  start: Uint8Array;
+
+  /**
+   * Excluded. Absent: through the last key.
+   *
+   * @generated from field: optional bytes end = 5;
+   */
+  end?: Uint8Array | undefined;
+
+  /**
+   * About this much is read, and at least one key. Values above 4 MiB count as 4 MiB.
+   *
+   * @generated from field: uint32 bytes_max = 6;
+   */
+  bytesMax: number;
+};
+
+/**
+ * Describes the message norikv.v1.ReadReplicaRequest.
+ * Use `create(ReadReplicaRequestSchema)` to create a new message.
+ */
+export const ReadReplicaRequestSchema: GenMessage<ReadReplicaRequest> = /*@__PURE__*/
+  messageDesc(file_norikv_v1_backup, 28);
+
+/**
+ * @generated from message norikv.v1.ReadReplicaResponse
+ */
+export type ReadReplicaResponse = Message<"norikv.v1.ReadReplicaResponse"> & {
+  /**
+   * Why there is no page: NO_REPLICA, or DIVERGED if a check has found that the replica differs from the others.
+   *
+   * @generated from field: optional norikv.v1.ReplicaRefusal refused = 1;
+   */
+  refused?: ReplicaRefusal | undefined;
+
+  /**
+   * With NO_REPLICA: whether the member has never stored an entry of the group.
+   *
+   * @generated from field: bool unused = 2;
+   */
+  unused: boolean;
+
+  /**
+   * No row is older than the replica's state at this position.
+   *
+   * @generated from field: norikv.v1.LogPosition applied = 3;
+   */
+  applied?: LogPosition | undefined;
+
+  /**
+   * Ascending, without expired keys.
+   *
+   * @generated from field: repeated norikv.v1.ReadReplicaResponse.Row rows = 4;
+   */
+  rows: ReadReplicaResponse_Row[];
+
+  /**
+   * The page covers the keys from the request's `start` up to this one, which is excluded. Absent: through the last key.
+   *
+   * @generated from field: optional bytes end = 5;
+   */
+  end?: Uint8Array | undefined;
+
+  /**
+   * An unreadable part of a table spans the whole page, so keys may be missing. The rows are still right.
+   *
+   * @generated from field: bool damaged = 6;
+   */
+  damaged: boolean;
+
+  /**
+   * The page's keys that a transaction writes which is prepared, and may have committed.
+   *
+   * @generated from field: repeated norikv.v1.ReadReplicaResponse.PreparedWrite prepared = 7;
+   */
+  prepared: ReadReplicaResponse_PreparedWrite[];
+};
+
+/**
+ * Describes the message norikv.v1.ReadReplicaResponse.
+ * Use `create(ReadReplicaResponseSchema)` to create a new message.
+ */
+export const ReadReplicaResponseSchema: GenMessage<ReadReplicaResponse> = /*@__PURE__*/
+  messageDesc(file_norikv_v1_backup, 29);
+
+/**
+ * @generated from message norikv.v1.ReadReplicaResponse.Row
+ */
+export type ReadReplicaResponse_Row = Message<"norikv.v1.ReadReplicaResponse.Row"> & {
+  /**
+   * @generated from field: bytes key = 1;
+   */
+  key: Uint8Array;
+
+  /**
+   * @generated from field: bytes value = 2;
+   */
+  value: Uint8Array;
+
+  /**
+   * The key's version.
+   *
+   * @generated from field: uint64 term = 3;
+   */
+  term: bigint;
+
+  /**
+   * @generated from field: uint64 index = 4;
+   */
+  index: bigint;
+
+  /**
+   * Unix milliseconds. 0: never.
+   *
+   * @generated from field: uint64 expires_at_ms = 5;
+   */
+  expiresAtMs: bigint;
+};
+
+/**
+ * Describes the message norikv.v1.ReadReplicaResponse.Row.
+ * Use `create(ReadReplicaResponse_RowSchema)` to create a new message.
+ */
+export const ReadReplicaResponse_RowSchema: GenMessage<ReadReplicaResponse_Row> = /*@__PURE__*/
+  messageDesc(file_norikv_v1_backup, 29, 0);
+
+/**
+ * @generated from message norikv.v1.ReadReplicaResponse.PreparedWrite
+ */
+export type ReadReplicaResponse_PreparedWrite = Message<"norikv.v1.ReadReplicaResponse.PreparedWrite"> & {
+  /**
+   * @generated from field: bytes key = 1;
+   */
+  key: Uint8Array;
+
+  /**
+   * The log index of the prepare.
+   *
+   * @generated from field: uint64 index = 2;
+   */
+  index: bigint;
+};
+
+/**
+ * Describes the message norikv.v1.ReadReplicaResponse.PreparedWrite.
+ * Use `create(ReadReplicaResponse_PreparedWriteSchema)` to create a new message.
+ */
+export const ReadReplicaResponse_PreparedWriteSchema: GenMessage<ReadReplicaResponse_PreparedWrite> = /*@__PURE__*/
+  messageDesc(file_norikv_v1_backup, 29, 1);
+
+/**
  * Why a replica cannot serve a position.
  *
  * @generated from enum norikv.v1.ReplicaRefusal
@@ -1262,6 +1438,16 @@ export const Backup: GenService<{
     methodKind: "unary";
     input: typeof ReleaseSessionRequestSchema;
     output: typeof ReleaseSessionResponseSchema;
+  },
+  /**
+   * Reads a page of keys from a member's own replica, even if it is damaged or behind. It needs no session.
+   *
+   * @generated from rpc norikv.v1.Backup.ReadReplica
+   */
+  readReplica: {
+    methodKind: "unary";
+    input: typeof ReadReplicaRequestSchema;
+    output: typeof ReadReplicaResponseSchema;
   },
 }> = /*@__PURE__*/
   serviceDesc(file_norikv_v1_backup, 0);

@@ -78,7 +78,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $value }} Raft groups are damaged on {{ $labels.instance }} and have no intact replica"
-          description: Some keys cannot be read. Keep the data directories, and restore a backup with `norikv restore`.
+          description: Some keys cannot be read. Keep the data directories. Save the readable keys with `norikv export --salvage`, or restore a backup with `norikv restore`.
       - alert: NoriKVRepairStuck
         expr: sum by (job, instance) (norikv_damaged_replicas{state!="no_copy"}) > 0
         for: 30m

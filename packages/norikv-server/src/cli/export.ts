@@ -9,6 +9,7 @@ import { parseTempDir } from './transfer/temp-dir.js';
 interface ExportFlags extends BackupKeyFlags {
   readonly prefix?: string;
   readonly snapshot?: boolean;
+  readonly salvage?: boolean;
   readonly from?: string;
   readonly at?: string;
   readonly tempDir?: string;
@@ -19,11 +20,16 @@ export const exportCommand = (): Command =>
     .description('Print keys with their values and expiry as JSON Lines, from the cluster or from a backup')
     .option('--prefix <TEXT>', 'export only keys with this prefix', takePrefix)
     .option('--snapshot', "read the cluster's keys at one instant; a backup always has one instant")
+    .option('--salvage', 'read damaged replicas too, and list the ranges that none can read; needs an admin')
     .option('--from <DEST>', 'read this backup repository instead of the cluster')
     .option('--at <ID|TIME>', 'with --from: this backup, or the last one at or before this time (default: the latest)')
     .option('--temp-dir <DIR>', "with --from: where to unpack the backup (default: the system's temporary directory)")
-    .action(async ({ prefix = '', snapshot, from, at, tempDir, ...keyFlags }: ExportFlags, command: Command) => {
+    .action(async (flags: ExportFlags, command: Command) => {
+      const { prefix = '', snapshot, salvage, from, at, tempDir, ...keyFlags } = flags;
       const session = sessionOptions(command);
+      if (salvage && (snapshot || from !== undefined)) {
+        throw usageFailure("--salvage reads the cluster's replicas one by one, so it excludes --snapshot and --from");
+      }
       if (at !== undefined && from === undefined) {
         throw usageFailure('--at requires --from DEST, because only a backup has earlier states');
       }
@@ -32,5 +38,5 @@ export const exportCommand = (): Command =>
       }
       const backup = from === undefined ? undefined : { ...keyFlags, from, at, tempDir: parseTempDir(tempDir) };
       const { runExport } = await import('./transfer/run-export.js');
-      await runExport(prefix, backup ?? (snapshot ? 'snapshot' : 'scan'), session);
+      await runExport(prefix, backup ?? (salvage ? 'salvage' : snapshot ? 'snapshot' : 'scan'), session);
     });

@@ -2,6 +2,8 @@
 import { nodeFileSystem, systemClock } from 'nori-io';
 import type { KeyRow } from '../../backup/key-row.js';
 import { exportLines, INCOMPLETE_LINE } from '../../backup/transfer/export-lines.js';
+import type { SalvageGap } from '../../backup/transfer/salvage.js';
+import { escapeControls } from '../../domain/display-text.js';
 import type { ScanEntry } from '../../domain/kv/read.js';
 import type { BackupKeyFlags } from '../backup/keys.js';
 import { ProgressLine } from '../backup/progress.js';
@@ -10,6 +12,7 @@ import { exitEarly, writeOut } from '../output.js';
 import { type SessionOptions, withClient, withSnapshotClient } from '../session.js';
 import { StopSignal } from '../stop-signal.js';
 import { withOutcome } from './outcome.js';
+import { gapJson, gapLine, salvageFailure } from './salvage-report.js';
 import { withTempDir } from './temp-dir.js';
 
 const INCOMPLETE = 'The export is incomplete.';
@@ -31,7 +34,7 @@ const writeRows = (text: string): Promise<void> =>
 /** @param source a backup, or how to read the cluster */
 export const runExport = async (
   prefix: string,
-  source: BackupChoice | 'scan' | 'snapshot',
+  source: BackupChoice | 'scan' | 'snapshot' | 'salvage',
   session: SessionOptions,
 ): Promise<void> => {
   const progress = new ProgressLine();
@@ -42,9 +45,9 @@ export const runExport = async (
     output = 'started';
     await writeRows(text);
   };
-  // A part of a snapshot would otherwise look like a consistent state.
+  // A part of a snapshot would otherwise look like a consistent state, and a part of a salvage has no list of gaps.
   const markIncomplete = (): void => {
-    if (snapshot && output === 'started') writeOut(INCOMPLETE_LINE).catch(() => {});
+    if ((snapshot || source === 'salvage') && output === 'started') writeOut(INCOMPLETE_LINE).catch(() => {});
     output = 'ended';
   };
   exitOnStopSignal(progress, markIncomplete);
@@ -60,12 +63,38 @@ export const runExport = async (
       progress.end();
     }
   };
+  if (source === 'salvage') {
+    const { keys, gaps } = await salvage(session, prefix, print);
+    if (session.output === 'json') progress.note(escapeControls(JSON.stringify({ keys, ranges: gaps.map(gapJson) })));
+    else for (const line of [...gaps.map(gapLine), countLine(keys)]) progress.note(line);
+    // The exit would cut off a list that is longer than the buffer of a pipe.
+    await new Promise((resolve) => process.stderr.write('', resolve));
+    if (gaps.length > 0) throw salvageFailure(gaps);
+    return;
+  }
   const keys = await (typeof source === 'string'
     ? (snapshot ? withSnapshotClient : withClient)(session, (client) =>
         print(client.scan({ prefix: prefix ?? '', withExpiry: true, snapshot })),
       )
     : withBackupKeys(source, prefix, print));
-  progress.note(session.output === 'json' ? JSON.stringify({ keys }) : `Exported ${keys} key${keys === 1 ? '' : 's'}.`);
+  progress.note(session.output === 'json' ? JSON.stringify({ keys }) : countLine(keys));
+};
+
+const countLine = (keys: number): string => `Exported ${keys} key${keys === 1 ? '' : 's'}.`;
+
+const salvage = async (
+  session: SessionOptions,
+  prefix: string,
+  print: (keys: AsyncIterable<KeyRow>) => Promise<number>,
+): Promise<{ keys: number; gaps: readonly SalvageGap[] }> => {
+  const [{ withBackupSource }, { Salvage }] = await Promise.all([
+    import('../backup/remote-source.js'),
+    import('../../backup/transfer/salvage.js'),
+  ]);
+  return withBackupSource(session, async (source) => {
+    const reader = await Salvage.begin(source, systemClock);
+    return { keys: await print(reader.rows(Buffer.from(prefix))), gaps: reader.gaps };
+  });
 };
 
 /** The source of `norikv export --from`. */

@@ -58,7 +58,7 @@ export class RepairReporter {
     else {
       const message =
         `Raft group ${group} has no intact replica. Readable keys are still served. ` +
-        'Restore a backup with `norikv restore`';
+        'Save the readable keys with `norikv export --salvage`, or restore a backup with `norikv restore`';
       logger.error({ group, file }, message);
     }
   }

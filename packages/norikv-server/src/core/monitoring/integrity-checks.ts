@@ -46,7 +46,9 @@ const withoutCopy = (replicas: readonly DamagedReplica[]): Condition[] =>
           message:
             `The data of ${groupsOf(replicas)} is damaged on this node, and no intact replica exists.` +
             corruptTables(replicas),
-          advice: 'Some keys cannot be read. Keep the data directories, and restore a backup with `norikv restore`.',
+          advice:
+            'Some keys cannot be read. Keep the data directories. ' +
+            'Save the readable keys with `norikv export --salvage`, or restore a backup with `norikv restore`.',
         },
       ];
 

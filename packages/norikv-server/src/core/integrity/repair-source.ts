@@ -125,20 +125,22 @@ export class RepairSource {
   }
 
   async #report(group: GroupId, verification: number): Promise<CopyReport> {
-    const { log, clock, isEmptying } = this.#deps;
-    const isCurrent =
-      this.#offer(group, 0).kind === 'ready' &&
-      (await within(
+    const { store, log, clock, isEmptying } = this.#deps;
+    const succeeds = (work: Promise<unknown>): Promise<boolean | undefined> =>
+      within(
         clock,
         CATCH_UP_MS,
-        log.readBarrier(group).then(() => true),
-      ).catch(() => false));
+        work.then(() => true),
+      ).catch(() => false);
+    const isCurrent = this.#offer(group, 0).kind === 'ready' && (await succeeds(log.readBarrier(group)));
     const offer = this.#offer(group, 0);
     const replicaId = [...log.localReplicas()].find((each) => each.group === group)?.replicaId ?? 0;
     if (isEmptying(group)) return { state: 'emptied', replicaId, config: undefined };
     if (offer.kind !== 'ready') return { state: offer.kind, replicaId, config: undefined };
     if (!isCurrent) return { state: 'behind', replicaId, config: undefined };
     const isVerified = verification !== 0 && this.#verifier.hasVerified(verification);
+    // The commit index is not durable. After a restart without a leader, this replica could stay behind the caller.
+    if (isVerified && !(await succeeds(store.storage.flush()))) return { state: 'busy', replicaId, config: undefined };
     return { state: isVerified ? 'intact' : 'unverified', replicaId, config: offer.position.config };
   }
 

@@ -207,6 +207,24 @@ test.each([false, true])(
   },
 );
 
+test('a survivor that has restarted still supplies an emptied replica with a longer log (rule 25)', async () => {
+  await start();
+  // A follower stores its commit index only with the next entry. A copy from n2 would flush its applied state.
+  await put(99, Uint8Array.of(7));
+  await cluster.pass(500);
+  beforeCall = ({ kind }, to) => kind === 'open' && (to === 'n2' || isEmptied('n3')) && fail();
+  await needCopy('n3');
+  await until(() => isEmptied('n3'));
+  cluster.network.disconnect('n1', 'n2');
+  await put(100, Uint8Array.of(7));
+  await put(101, Uint8Array.of(7));
+  cluster.network.disconnect('n1', 'n3');
+  await restart('n2', cluster.disk('n2').crash(rng));
+  beforeCall = (_, to) => to === 'n1' && fail();
+  await until(() => storeOf('n2').storage.get(GROUP, Uint8Array.of(101)) !== undefined);
+  expect(hasAllKeys('n3')).toBe(true);
+});
+
 test.each([
   [{ voters: [1, 2, 3] }, undefined],
   [{ voters: [1, 2, 3], learners: [4] }, 'the replicas of the group are changing'],

@@ -71,10 +71,15 @@ export const stopObstacles = (placement: Placement, statuses: MemberStatuses, ho
   // No group depends on a node that is not ready. It may itself be the one that leaders report as behind.
   if (!placement.nodes.some((node) => stops(node.nodeId) && isReady(node.nodeId))) return obstacles;
   obstacles.push(...metaObstacles(placement, host, isReady));
+  // A damaged node is ready, but depends on the intact ones. Its own repair may need a stop, as for a larger disk.
+  const isDamaged = [...statuses].some(
+    ([id, status]) => stops(id) && status?.problems.some(({ code }) => code === 'REPLICA_DAMAGED'),
+  );
+  const codes = ['REPLICA_BEHIND', 'PEER_UNREACHABLE', ...(isDamaged ? [] : ['REPLICA_DAMAGED'])];
   const reports = new Set<string>();
   for (const [id, status] of statuses) {
     for (const { code, message } of status?.problems ?? []) {
-      if (code === 'REPLICA_BEHIND' || code === 'PEER_UNREACHABLE') reports.add(withNodeId(message, hostOf(id)));
+      if (codes.includes(code)) reports.add(withNodeId(message, hostOf(id)));
     }
   }
   obstacles.push(...[...reports].slice(0, REPORTS_MAX));

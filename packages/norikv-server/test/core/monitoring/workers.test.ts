@@ -101,6 +101,14 @@ test('a node is not safe to stop while any worker that shares a group with it is
   expect(obstaclesOf('n2', ['n2~1'])).toEqual([]);
 });
 
+test('while replicas await their repair, only their own nodes are safe to stop', () => {
+  const damaged = [{ code: 'REPLICA_DAMAGED', message: 'The data is damaged on this node.' }];
+  const statuses = new Map(IDS.map((id) => [id, { ready: true, problems: /n[23]~/.test(id) ? damaged : [] }]));
+  const placement = { nodes: membersOf(), groups: [{ shards: 1, replicas: IDS.slice(3) }] };
+  expect(stopObstacles(placement, statuses, 'n1')).toContain('The data is damaged on node n2.');
+  expect(stopObstacles(placement, statuses, 'n2')).toEqual([]);
+});
+
 test("the dashboard's report has one entry for each node, with its workers as detail", async () => {
   const sample = (atMs) => ({ ...Object.fromEntries(SAMPLE_FIELDS.map((field) => [field, 0])), atMs, puts: 10 });
   const reportOf = (id, sinceMs) => {

@@ -17,7 +17,7 @@ const MIB = 2 ** 20;
 const CHECK_INTERVAL_MS = 250;
 
 export interface ReplicaCopierDependencies {
-  readonly store: Pick<Store, 'settledMachine'>;
+  readonly store: Pick<Store, 'damage' | 'settledMachine'>;
   readonly estimate: CopyEstimate;
   readonly files: SplitFiles;
   readonly hasher: KeyHasher;
@@ -116,6 +116,11 @@ export class ReplicaCopier {
   /** Returns, or throws, when the copy is of no further use. It is closed then. */
   async #keepCopy(groupCount: number): Promise<void> {
     const { store, files, hasher, wantedGroups, isSealed } = this.#deps;
+    // Each copy would get as far as the bad block, and its progress would hide the failure of the last one.
+    const corrupt = store.damage.of(ONLY_GROUP)?.file;
+    if (corrupt !== undefined) {
+      throw new NodeError('CORRUPTION', `Table ${corrupt} is corrupt. Await its repair, or run norikv split --cancel.`);
+    }
     if (store.settledMachine(ONLY_GROUP) === undefined) return;
     await this.#requireRoom();
     const router = new Router(hasher, evenRanges(SHARD_COUNT, groupCount));

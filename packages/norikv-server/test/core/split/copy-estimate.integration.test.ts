@@ -35,14 +35,15 @@ const open = async (valueAt, count) => {
   const hasher = await loadKeyHasher();
   const estimate = new CopyEstimate(files, hasher, clock);
   const [load, machine, stops] = [{ share: 0 }, {}, []];
+  const damage = { of: () => undefined };
   const copier = new ReplicaCopier({
-    ...{ store: { settledMachine: () => machine }, files, hasher, estimate, clock, logger: silentLogger },
+    ...{ store: { damage, settledMachine: () => machine }, files, hasher, estimate, clock, logger: silentLogger },
     wantedGroups: () => (stops.length === 0 ? 24 : undefined),
     isSealed: () => false,
     onNoRoom: () => stops.push(copier.copy?.tree.copiedShare),
   });
   onTestFinished(() => copier.close().then(() => storage.close()));
-  return { fs, storage, files, estimate, copier, stops, load };
+  return { fs, storage, files, estimate, damage, copier, stops, load };
 };
 
 test.each([
@@ -82,4 +83,14 @@ test('the copy outruns rising keys on a saturated event loop', async () => {
     for (const end = i + 300; i < end; i++) storage.stagePut(ONLY_GROUP, keyAt(i), Uint8Array.of(1), 1, i, 0);
     storage.commit();
   }
+});
+
+test('no copy begins while the replica has a corrupt table', async () => {
+  const { copier, damage } = await open(random, 100);
+  damage.of = () => ({ file: '7.sst' });
+  copier.wake();
+  await expect.poll(() => copier.failure || copier.copy?.groupCount, WAIT).toBeTruthy();
+  expect(copier.failure).toContain('7.sst');
+  damage.of = () => undefined;
+  await expect.poll(() => copier.copy?.tree.isComplete, WAIT).toBe(true);
 });

@@ -3,8 +3,10 @@ import { expect, test } from 'vitest';
 import { votersOnly } from '../../../src/domain/cluster/group-config.js';
 import { asGroupId, SHARD_COUNT } from '../../../src/domain/cluster/groups.js';
 import {
+  decodeCopyReport,
   decodeRepairOffer,
   decodeRepairStep,
+  encodeCopyReport,
   encodeRepairOffer,
   encodeRepairStep,
   type RepairOffer,
@@ -18,6 +20,7 @@ const step = fc.oneof<fc.Arbitrary<RepairStep>[]>(
   fc.record({ kind: fc.constant('open'), group, indexMin: number }),
   fc.record({ kind: fc.constant('read'), session: number, offset: number }),
   fc.record({ kind: fc.constant('close'), session: number }),
+  fc.record({ kind: fc.constant('report'), group, verification: number }),
 );
 const position = fc.record({ term: number, index: number, config: fc.array(fc.nat()).map(votersOnly) });
 const offer = fc.oneof<fc.Arbitrary<RepairOffer>[]>(
@@ -30,6 +33,7 @@ test('steps and offers have the documented bytes', () => {
   expect([...encodeRepairStep({ kind: 'open', group: asGroupId(3), indexMin: 300 })]).toEqual([1, 3, 0xac, 2]);
   expect([...encodeRepairStep({ kind: 'read', session: 9, offset: 0 })]).toEqual([2, 9, 0]);
   expect([...encodeRepairStep({ kind: 'close', session: 9 })]).toEqual([3, 9]);
+  expect([...encodeRepairStep({ kind: 'report', group: asGroupId(3), verification: 300 })]).toEqual([4, 3, 0xac, 2]);
   const at = { term: 5, index: 6, config: votersOnly([7]) };
   const ready = encodeRepairOffer({ kind: 'ready', isLeader: true, session: 9, position: at });
   expect([...ready]).toEqual([0, 1, 9, 5, 6, 0, 1, 7, 0, 0, 0]);
@@ -50,10 +54,27 @@ test('steps and offers round-trip, and truncated ones are rejected', () => {
   );
 });
 
+test.each([
+  ['intact', votersOnly([7]), [0, 9, 0, 1, 7, 0, 0, 0]],
+  ['damaged', undefined, [1, 9]],
+  ['stateless', undefined, [2, 9]],
+  ['behind', undefined, [3, 9]],
+  ['busy', undefined, [4, 9]],
+  ['unverified', votersOnly([7]), [5, 9, 0, 1, 7, 0, 0, 0]],
+  ['emptied', undefined, [6, 9]],
+] as const)('the report %s has the documented bytes, and is rejected if truncated', (state, config, bytes) => {
+  const report = { state, replicaId: 9, config };
+  expect([...encodeCopyReport(report)]).toEqual(bytes);
+  expect(decodeCopyReport(Uint8Array.from(bytes))).toEqual(report);
+  for (const length of bytes.keys()) {
+    expect(() => decodeCopyReport(Uint8Array.from(bytes.slice(0, length)))).toThrow(RangeError);
+  }
+});
+
 test('the decoders accept arbitrary bytes or throw a RangeError', () => {
   fc.assert(
-    fc.property(fc.nat(5), fc.uint8Array({ maxLength: 40 }), (first, rest) => {
-      for (const decode of [decodeRepairStep, decodeRepairOffer]) {
+    fc.property(fc.nat(7), fc.uint8Array({ maxLength: 40 }), (first, rest) => {
+      for (const decode of [decodeRepairStep, decodeRepairOffer, decodeCopyReport]) {
         try {
           decode(Uint8Array.of(first, ...rest));
         } catch (error) {

@@ -142,6 +142,14 @@ const REQUIRED = {
     common: ['waited for operations', 'waited for responses', 'stalled client disconnected'],
     rare: ['waited for requests', 'refused as overloaded'],
   },
+  'emptied*': {
+    common: ['emptied while behind', 'emptied while corrupt'],
+    rare: [
+      ...(['crash while emptied', 'source lost while emptied', 'one-way link while emptied'] as const),
+      ...(['other fault while emptied', 'started emptied', 'report requested twice'] as const),
+      'keys kept for an older member',
+    ],
+  },
   ageing: AGEING,
   ageingOneNode: AGEING,
   'split*': {
@@ -161,7 +169,7 @@ const REQUIRED = {
     rare: SPLIT_STEPS.flatMap((step) => STEP_FAULTS.map((fault) => `${fault} at ${step}` as const)),
   },
   splitFullDisks: { common: [], rare: ['split given up'] },
-} as const satisfies Partial<Record<ProfileName | 'split*', Record<'common' | 'rare', readonly string[]>>>;
+} as const satisfies Partial<Record<ProfileName | 'emptied*' | 'split*', Record<'common' | 'rare', readonly string[]>>>;
 
 export type CoveredEvent = (typeof REQUIRED)[keyof typeof REQUIRED]['common' | 'rare'][number];
 export type Coverage = Partial<Record<CoveredEvent, number>>;

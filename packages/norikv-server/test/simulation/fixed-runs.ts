@@ -63,6 +63,7 @@ export const CI_RUNS = runsOf({
   scanWorkers: [88001],
   splitSteps: [2],
   splitOneNode: [3],
+  emptied: [2],
 });
 
 /** What the release run adds. */
@@ -165,4 +166,6 @@ export const RELEASE_RUNS = runsOf({
   splitCorruption: [15],
   splitAutomatic: [16],
   splitFullDisks: [17],
+  emptied: [4],
+  emptiedTxns: [4],
 });

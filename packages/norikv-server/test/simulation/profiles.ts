@@ -102,6 +102,8 @@ export interface Profile {
   readonly splits?: { readonly into: readonly number[]; readonly stepShare: number; readonly automaticMs?: number };
   /** Replaces the limits of admission, and adds the workload and the oracles of greedy-clients.ts. */
   readonly budgets?: AdmissionLimits;
+  /** Snapshots do not fit, with the faults and oracles of emptying.ts. Needs `repairsItself` and one group. */
+  readonly emptiesReplicas?: boolean;
   /** Runs with scaled-down size limits. */
   readonly scenario?: Scenario;
 }
@@ -671,6 +673,20 @@ const GREEDY = {
   budgets: { bytes: 384 * KIB, bufferBytes: 384 * KIB, operations: 128, waiters: 512 },
 } satisfies Profile;
 
+const EMPTIED = {
+  nodes: [3, 3, 5],
+  groups: 1,
+  faults: [],
+  callers: { ...TWO, scanLive: ['forwarded'] },
+  restMs: 600,
+  replaceAfterMs: 600_000,
+  keptBytesMax: 64 * KIB,
+  ballastBytes: 32 * KIB,
+  settings: { snapshotBytesPerSecond: 512 * KIB },
+  repairsItself: true,
+  emptiesReplicas: true,
+} satisfies Profile;
+
 export const PROFILES = {
   ...BASIC,
   ...CROSS_GROUP,
@@ -680,6 +696,8 @@ export const PROFILES = {
   ...SCAN_WORKERS,
   ...SPLITS,
   greedy: GREEDY,
+  emptied: EMPTIED,
+  emptiedTxns: { ...EMPTIED, callers: FEW_TXNS, historyBytes: [0, 32 * KIB], hasTransactions: true },
 };
 
 export type ProfileName = keyof typeof PROFILES;

@@ -47,8 +47,8 @@ export class SelfRepair implements NodeObserver {
     if (sim.profile.hasSmallTables) await writeGenerations(sim, this.#rng);
     sim.background(checkRepeatedly(sim, this.#rng.fork()).catch((error: unknown) => sim.fail(error)));
     sim.background(this.#poll(this.#rng.fork()));
-    // A compaction would merge the levels that the corruption faults aim at.
-    if (sim.profile.hasSmallTables) return;
+    // A compaction would merge the levels that the corruption faults aim at, or fill a small disk.
+    if (sim.profile.hasSmallTables || sim.profile.emptiesReplicas) return;
     sim.background(compactRepeatedly(sim, this.#rng.fork()).catch((error: unknown) => sim.fail(error)));
   }
 
@@ -103,10 +103,11 @@ export class SelfRepair implements NodeObserver {
     storage.read = this.#countingCorruption('found by read', storage.read.bind(storage));
     store.applier.applyAll = this.#countingCorruption('found by apply', store.applier.applyAll.bind(store.applier));
     const stage = store.snapshots.stage.bind(store.snapshots);
-    store.snapshots.stage = async (group, chunks) => {
-      const staged = await stage(group, chunks);
+    store.snapshots.stage = async (group, ...rest) => {
+      const staged = await stage(group, ...rest);
       return { ...staged, install: () => this.#install(node, group, () => staged.install()) };
     };
+    this.#sim.emptying?.onStarted(node);
   }
 
   #countingCorruption<A extends unknown[], R>(event: CoveredEvent, read: (...args: A) => R): (...args: A) => R {

@@ -11,6 +11,7 @@ import { recordAppliesIn } from './applied-log.js';
 import { Backups, writeChainLink } from './backups.js';
 import { Caller, type CallerKind, type HistoryOperation } from './caller.js';
 import type { Coverage, CoveredEvent } from './coverage.js';
+import { Emptying } from './emptying.js';
 import { brief, type EventLog, keyViolation, lineAt, logKeyHistory } from './event-log.js';
 import { FAULTS } from './faults.js';
 import { GreedyClients } from './greedy-clients.js';
@@ -116,6 +117,8 @@ export class Simulation {
   readonly splits: Splits | undefined;
   /** Undefined unless the profile has small budgets. */
   readonly greedy: GreedyClients | undefined;
+  /** Undefined unless the profile empties replicas. */
+  readonly emptying: Emptying | undefined;
   readonly coverage: Coverage = {};
   isHealed = false;
   #router: Router;
@@ -199,6 +202,7 @@ export class Simulation {
     this.transactions = this.profile.hasTransactions ? new Transactions(this, this.rng.fork()) : undefined;
     this.splits = this.profile.splits ? new Splits(this, this.rng.fork()) : undefined;
     this.greedy = this.profile.budgets && new GreedyClients(this, this.rng.fork());
+    this.emptying = this.profile.emptiesReplicas ? new Emptying(this, this.rng.fork()) : undefined;
   }
 
   /** A split has been committed. */
@@ -349,6 +353,7 @@ export class Simulation {
     if (this.profile.checksLeaders) await prepareLeaders(this, rng, forMs);
     await Promise.all(this.callers.map((caller) => caller.connect()));
     if (callers.some(({ job }) => job === 'scan')) this.#fixed = await writeFixedKeys(this, rng);
+    if (this.emptying !== undefined) await this.emptying.start();
     await this.selfRepair?.start();
     if (this.greedy !== undefined) await this.greedy.start();
     const checkLongLivedKeys = hasWrongClocks || hasWorkers ? await writeLongLivedKeys(this) : undefined;
@@ -367,6 +372,7 @@ export class Simulation {
     const backups = this.backups?.run();
     if (backups !== undefined) this.background(backups);
     if (scenario !== undefined) faults.push(runScenario(scenario, this, rng));
+    if (this.emptying !== undefined) faults.push(this.emptying.run());
     if (this.profile.ages) faults.push(new Ageing(this, rng).live(Math.ceil(forMs / SHORT_MS)));
     await Promise.race([Promise.all([this.pause(forMs), ...faults]), workloads]);
     await this.#heal();

@@ -16,6 +16,9 @@ const SMALL_TABLES: Partial<LsmOptions> = {
 /** A quarter of a memtable, as with the real sizes. */
 const AGEING_TABLES: Partial<LsmOptions> = { tableBytes: 256 * 1024 };
 
+/** A compaction then needs only a small share of the data as free space. */
+const EMPTYING_TABLES = { tableBytes: 32 * 1024, l0Trigger: 2, levelBytesBase: 64 * 1024, levelRatio: 3 };
+
 const FIRST_STATEMENT = 'const fs = fileSystemOf(options);';
 
 export const TABLE_OPTIONS_PATCH: Patch = {
@@ -25,7 +28,8 @@ export const TABLE_OPTIONS_PATCH: Patch = {
 };
 
 /** Applies to the trees that are opened from now on. */
-export const useSmallTables = ({ hasSmallTables, checksScanIndexes, ages }: Profile): void => {
+export const useSmallTables = ({ hasSmallTables, checksScanIndexes, ages, emptiesReplicas }: Profile): void => {
   const options: Partial<LsmOptions> = { ...SMALL_TABLES, keyFiles: checksScanIndexes ? 'always' : 'auto' };
-  Object.assign(globalThis, { NORI_TABLE_OPTIONS: ages ? AGEING_TABLES : hasSmallTables ? options : undefined });
+  const larger = ages ? AGEING_TABLES : emptiesReplicas ? EMPTYING_TABLES : undefined;
+  Object.assign(globalThis, { NORI_TABLE_OPTIONS: hasSmallTables ? options : larger });
 };

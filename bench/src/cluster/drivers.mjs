@@ -3,10 +3,6 @@
 import { Redis } from 'ioredis';
 import { NoriClient } from 'norikv-client';
 
-const first = async (entries) => {
-  for await (const entry of entries) return entry;
-};
-
 const connectNori = async ({ endpoints }) => {
   const client = await NoriClient.connect({ endpoints });
   return {

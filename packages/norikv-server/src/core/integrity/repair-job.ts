@@ -103,7 +103,7 @@ export class RepairJob implements Damage {
 
   /** Resolves with the node that was copied, or with undefined if the job was cancelled first. Never rejects. */
   async run(): Promise<string | undefined> {
-    const { clock, reporter, slots } = this.#deps;
+    const { reporter, slots } = this.#deps;
     const { signal } = this.#abort;
     for (let attempts = 0, failures = 0; !signal.aborted; attempts++) {
       let source: string | undefined;
@@ -124,9 +124,17 @@ export class RepairJob implements Damage {
         this.#block('waiting', `the copy from node ${source} failed (${asNodeError(error).message})`);
         delayMs = Math.min(RETRY_MIN_MS * 2 ** failures++, RETRY_MAX_MS);
       }
-      await sleep(clock, delayMs, signal).catch(() => {});
+      await this.#backOff(delayMs).catch(() => {});
     }
     return undefined;
+  }
+
+  /** Ends early if the replica is emptied meanwhile: the copy then fits, and the node is not ready without it. */
+  async #backOff(delayMs: number): Promise<void> {
+    const { isEmptied } = this.status();
+    for (let leftMs = delayMs; leftMs > 0 && this.status().isEmptied === isEmptied; leftMs -= PROBE_INTERVAL_MAX_MS) {
+      await sleep(this.#deps.clock, Math.min(leftMs, PROBE_INTERVAL_MAX_MS), this.#abort.signal);
+    }
   }
 
   #candidates(): readonly string[] {

@@ -168,6 +168,17 @@ test('a replica keeps its keys if the snapshot would not fit without them either
   expect(obstacleOf('n3')).toBeUndefined();
 });
 
+test('a replica that is emptied after a long wait copies without its backoff', async () => {
+  await start();
+  levelRefusal = 'The level is held.';
+  await needCopy('n3');
+  await cluster.pass(60_000);
+  levelRefusal = undefined;
+  await until(() => isEmptied('n3'));
+  await cluster.pass(5000);
+  expect(isHealed('n3')).toBe(true);
+});
+
 test('two replicas of five that ask at the same moment are emptied one after the other (rule 25)', async () => {
   await start(5);
   const arrived = new Set();

@@ -9,12 +9,14 @@ import type { SplitCopy, SplitFiles } from '../../ports/split.js';
 import { Router } from '../requests/router.js';
 import type { GroupStateMachine } from '../state-machine/group-state-machine.js';
 import type { Store } from '../store/store.js';
-import { sleep } from '../time/waiting.js';
+import { sleep, within } from '../time/waiting.js';
 import { type CopyEstimate, headroomFor } from './copy-estimate.js';
 
 const MIB = 2 ** 20;
 /** How often a complete copy is checked, and a failed one begun again. */
 const CHECK_INTERVAL_MS = 250;
+/** Sampling takes many turns of the event loop, which on a busy node outlast the timeout of a survey. */
+const SAMPLING_WAIT_MS = 500;
 
 export interface ReplicaCopierDependencies {
   readonly store: Pick<Store, 'damage' | 'settledMachine'>;
@@ -64,10 +66,11 @@ export class ReplicaCopier {
     return this.#copy?.machine === this.#deps.store.settledMachine(ONLY_GROUP) ? this.#copy : undefined;
   }
 
-  /** Why the disk cannot hold the rest of the copy. Undefined if it can. */
+  /** Why the disk cannot hold the rest of the copy. Undefined if it can, or if the first samples are late. */
   async lackOfRoom(): Promise<string | undefined> {
-    const { estimate, files, wantedGroups } = this.#deps;
-    if (this.copy === undefined) await estimate.refresh(wantedGroups());
+    const { estimate, files, clock, wantedGroups } = this.#deps;
+    if (this.copy === undefined) await within(clock, SAMPLING_WAIT_MS, estimate.refresh(wantedGroups()));
+    if (!estimate.isSampled) return undefined;
     const freeBytes = await files.freeBytes();
     const tree = this.copy?.tree;
     // A copy that has begun is discarded only if it cannot end, so it needs less of a margin.
@@ -122,6 +125,7 @@ export class ReplicaCopier {
       throw new NodeError('CORRUPTION', `Table ${corrupt} is corrupt. Await its repair, or run norikv split --cancel.`);
     }
     if (store.settledMachine(ONLY_GROUP) === undefined) return;
+    await this.#deps.estimate.refresh(groupCount);
     await this.#requireRoom();
     const router = new Router(hasher, evenRanges(SHARD_COUNT, groupCount));
     const tree = await files.openCopy((key) => router.groupOf(key));

@@ -10,6 +10,7 @@ import { LsmStorage } from '../../../src/adapters/storage/lsm-storage.js';
 import { splitFiles } from '../../../src/adapters/storage/split-files.js';
 import { CopyEstimate } from '../../../src/core/split/copy-estimate.js';
 import { ReplicaCopier } from '../../../src/core/split/replica-copier.js';
+import { sleep } from '../../../src/core/time/waiting.js';
 import { ONLY_GROUP } from '../../../src/domain/cluster/split-state.js';
 import { silentLogger } from '../../../src/ports/logger.js';
 
@@ -93,4 +94,16 @@ test('no copy begins while the replica has a corrupt table', async () => {
   expect(copier.failure).toContain('7.sst');
   damage.of = () => undefined;
   await expect.poll(() => copier.copy?.tree.isComplete, WAIT).toBe(true);
+});
+
+test('slow sampling delays the copy, but not a survey', async () => {
+  const { fs, files, copier, stops } = await open(random, 4000);
+  let endSampling = () => {};
+  files.sampleCopy = () => new Promise((resolve) => (endSampling = () => resolve([1])));
+  fs.capacityBytes = 1.5e6;
+  copier.wake();
+  const surveyed = await Promise.race([copier.lackOfRoom(), sleep(clock, 2000).then(() => 'no response')]);
+  endSampling();
+  expect(surveyed).toBeUndefined();
+  await expect.poll(() => stops, WAIT).toEqual([undefined]);
 });

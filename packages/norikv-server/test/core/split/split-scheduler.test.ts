@@ -74,11 +74,7 @@ test.each([
   ['is down', ({ down }, isSo) => down[isSo ? 'add' : 'delete']('n5'), 'Fewer than 5'],
   ['is not ready', ({ unready }, isSo) => unready[isSo ? 'add' : 'delete']('n5'), 'Fewer than 5'],
   ['is newer', ({ register }, isSo) => register('n5', isSo ? capabilitiesOf('1.1.0') : VERSION), 'versions'],
-  [
-    'holds',
-    ({ register }, isSo) => register('n5', capabilitiesOf('1.0.0', { buildLevel: 12, hold: isSo ? 12 : undefined })),
-    'held',
-  ],
+  ['holds', ({ register }, isSo) => register('n5', capabilitiesOf('1.0.0', { hold: isSo ? 12 : undefined })), 'held'],
 ])('starts the hour over if one of five members %s', async (_, change, reason) => {
   const cluster = setUp(5);
   await cluster.after(58);

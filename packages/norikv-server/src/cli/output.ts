@@ -61,6 +61,9 @@ export const writeError = (line: string): void => {
   process.stderr.write(`${process.stderr.isTTY ? escapeControls(line) : line}\n`);
 };
 
+/** Resolves when all earlier lines have left the process. */
+export const flushErrors = (): Promise<void> => new Promise((resolve) => process.stderr.write('', () => resolve()));
+
 /** Writes a question to stderr, and leaves the cursor behind it. */
 export const writePrompt = (text: string): void => {
   process.stderr.write(escapeControls(text));

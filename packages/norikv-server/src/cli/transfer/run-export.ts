@@ -8,7 +8,7 @@ import type { ScanEntry } from '../../domain/kv/read.js';
 import type { BackupKeyFlags } from '../backup/keys.js';
 import { ProgressLine } from '../backup/progress.js';
 import { CommandFailure, describeFailure } from '../failure.js';
-import { exitEarly, writeOut } from '../output.js';
+import { exitEarly, flushErrors, writeOut } from '../output.js';
 import { type SessionOptions, withClient, withSnapshotClient } from '../session.js';
 import { StopSignal } from '../stop-signal.js';
 import { withOutcome } from './outcome.js';
@@ -68,7 +68,7 @@ export const runExport = async (
     if (session.output === 'json') progress.note(escapeControls(JSON.stringify({ keys, ranges: gaps.map(gapJson) })));
     else for (const line of [...gaps.map(gapLine), countLine(keys)]) progress.note(line);
     // The exit would cut off a list that is longer than the buffer of a pipe.
-    await new Promise((resolve) => process.stderr.write('', resolve));
+    await flushErrors();
     if (gaps.length > 0) throw salvageFailure(gaps);
     return;
   }

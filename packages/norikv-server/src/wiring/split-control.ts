@@ -13,7 +13,7 @@ import type { Served } from './subsystems.js';
 
 /** A report since this time has no history. */
 const NEVER_MS = Number.MAX_SAFE_INTEGER;
-/** The restart of a split forgets which members were down. One that gossip has not found by then still is. */
+/** The restart of a split forgets which members were down. One that stays disconnected this long still is. */
 const REDISCOVERY_MS = 15_000;
 /** Health samples the data for the size of a split at most this often. */
 const ESTIMATE_INTERVAL_MS = 10_000;
@@ -28,7 +28,6 @@ export const serveSplitControl = (node: JoinedNode, served: ServedSplit | undefi
     calls === undefined || id === peers.nodeId
       ? health.report(NEVER_MS)
       : requestReport(calls, id, NEVER_MS).catch(() => undefined);
-  const startedMs = clock.monotonic();
   const help = 'Free disk space that a split would need on this node. 0 if no split is to be expected.';
   const room = node.meter.gauge('norikv_split_room_bytes', undefined, { help });
   room.set(0);
@@ -42,7 +41,7 @@ export const serveSplitControl = (node: JoinedNode, served: ServedSplit | undefi
     reportOf,
     isGone: (id) =>
       ['dead', 'left'].includes(gossipStateOf(id) ?? 'left') ||
-      (gossipStateOf(id) === 'suspect' && clock.monotonic() - startedMs > REDISCOVERY_MS),
+      (gossipStateOf(id) === 'suspect' && (calls?.absentMs(id) ?? 0) > REDISCOVERY_MS),
   });
   if (served === undefined) {
     const split = () => ({ split: control.recorded });

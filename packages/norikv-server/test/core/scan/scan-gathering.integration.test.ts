@@ -30,7 +30,7 @@ const idle = {
   isBlank: () => false,
   isActive: () => true,
   damage: { revision: 0 },
-  storage: { scanCursor: () => ({ advance: () => {}, close: () => {} }) },
+  storage: { snapshots: { emptied: new Set() }, scanCursor: () => ({ advance: () => {}, close: () => {} }) },
 } as unknown as Store;
 
 beforeAll(async () => {

@@ -229,7 +229,7 @@ export class ClusterRuntime {
   }
 
   /** Undefined until the store is opened, and if there are no other nodes. It never changes afterwards. */
-  get calls(): PeerCalls | undefined {
+  get calls(): (PeerCalls & { absentMs(nodeId: string): number }) | undefined {
     return this.#network.transport;
   }
 

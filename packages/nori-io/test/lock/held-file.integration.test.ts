@@ -67,7 +67,7 @@ async function holdInThread(): Promise<Worker> {
 }
 
 describe.runIf(isLinux).each(['win32', 'darwin'] as const)('the kernel lock of %s', (platform) => {
-  test('excludes until its holder ends, whoever has its process ID', async () => {
+  test('excludes until its holder ends, even if its process ID is reused', async () => {
     const kernel = fakeKernel(platform);
     await take();
     expect(record()).toMatchObject({ pid: process.pid, socket: '', held: expect.stringMatching(/^LOCK\..*\.held$/) });

@@ -33,7 +33,7 @@ test.each([
   ['zeroed', new Uint8Array(36)],
   ['empty', new Uint8Array(0)],
   ['garbled', Uint8Array.of(0xff, 0xfe, 1)],
-])('a CURRENT that is %s is corruption, which repair mends', async (_, bytes) => {
+])('a CURRENT that is %s is corruption, which repair fixes', async (_, bytes) => {
   for (const wal of [true, false]) {
     const options = await filled(wal);
     const { fs, dir } = options;

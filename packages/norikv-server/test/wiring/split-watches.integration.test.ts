@@ -182,7 +182,7 @@ test('no watch continues past a transaction that only the split has committed (r
   await expect((await splitBeforeResolve(undefined)).resumed).rejects.toMatchObject(COMPACTED);
 });
 
-test('a node that has not learned of the split does not refuse a new cursor for good (rule 23)', async () => {
+test('a node that has not learned of the split does not permanently refuse a new cursor (rule 23)', async () => {
   const cluster = await start(4);
   await syncedWatcher(cluster, 'n1', ALL);
   const [spare, leader] = [spareOf(cluster), leaderOf(cluster)];

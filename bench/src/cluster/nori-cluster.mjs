@@ -1,12 +1,10 @@
 // A NoriKV cluster with one `norikv start` process per node.
-import { once } from 'node:events';
-import { get } from 'node:http';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { text as textOf } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { assertAlive, freePorts, startProcess, until } from './servers.mjs';
+import { addNoriUser } from './security.mjs';
+import { assertAlive, freePorts, requestText, startProcess, until } from './servers.mjs';
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 /** The memory options that `norikv` sets itself (docs/operations/tuning.md). Runs with Node options need them. */
@@ -14,7 +12,6 @@ const MEMORY = { GLIBC_TUNABLES: 'glibc.malloc.hugetlb=1' };
 const YOUNG_GENERATION = ['--min-semi-space-size=8', '--max-semi-space-size=32'];
 /** The leaders have settled once none has moved for this long. */
 const STABLE_MS = 1000;
-const ANSWER_TIMEOUT_MS = 5000;
 const READY_TIMEOUT_MS = 300_000;
 const READY_POLL_MS = 20;
 const REQUEST_BUCKET = /^norikv_request_duration_seconds_bucket{.*le="(.+?)".*} (\d+)/gm;
@@ -28,7 +25,7 @@ const readyLineOf = ({ child, name, over, lastWords }) =>
     void over.then(() => reject(new Error(`${name} exited before it was ready: ${lastWords()}`)));
   });
 
-const startNode = (at, gossip, { dir, root, execArgv, flags, env, proxy }) => {
+const startNode = (at, gossip, { dir, root, execArgv, flags, env, proxy, certificates }) => {
   const norikv = join(root, 'packages/norikv-server/bin/norikv.js');
   const name = `n${at + 1}`;
   const any = '127.0.0.1:0';
@@ -56,6 +53,7 @@ const startNode = (at, gossip, { dir, root, execArgv, flags, env, proxy }) => {
     'warn',
     ...(gossip.length > 1 ? peers.map(String) : []),
     ...flags(name),
+    ...(certificates ? ['--certs-dir', join(certificates.dir, name)] : []),
   ];
   const options = execArgv(name);
   if (options.length === 0) return startProcess(name, norikv, args, { env: { ...process.env, ...env } });
@@ -76,19 +74,17 @@ const ledBy = ({ shardLeaders, stores }) => {
 
 class NoriCluster {
   /** @param start starts the node at a position */
-  constructor(servers, ready, start) {
+  constructor(servers, ready, start, certificates) {
+    this.certificates = certificates;
     this.servers = servers;
     this.start = start;
     this.endpoints = ready.map(({ rpc }) => rpc);
     this.https = ready.map(({ http }) => http);
   }
 
-  async #get(http, path) {
-    const request = get(`${http}${path}`, { agent: false, signal: AbortSignal.timeout(ANSWER_TIMEOUT_MS) });
-    // A later failure also ends the response, which reports it.
-    request.on('error', () => {});
-    const [response] = await once(request, 'response');
-    return { status: response.statusCode, body: await textOf(response) };
+  #get(http, path) {
+    const { ca, rootToken } = this.certificates ?? {};
+    return requestText(`${http}${path}`, { ca, headers: rootToken && { authorization: `Bearer ${rootToken}` } });
   }
 
   async #getJson(http, path) {
@@ -201,6 +197,7 @@ class NoriCluster {
  * @param proxies for each node, the proxy through which the others reach it
  * @param workers of each node, as `flags` set them
  * @param settles whether to wait until all replicas and leaders are in place
+ * @param certificates turns on TLS and tokens
  */
 export const openNori = async ({
   nodes,
@@ -213,11 +210,13 @@ export const openNori = async ({
   proxies = [],
   workers = 1,
   settles = true,
+  certificates,
 }) => {
   const gossip = (await freePorts(nodes)).map((port) => `127.0.0.1:${port}`);
-  const start = (at) => startNode(at, gossip, { dir, root, execArgv, flags, env, proxy: proxies[at] });
+  const start = (at) => startNode(at, gossip, { dir, root, execArgv, flags, env, proxy: proxies[at], certificates });
   for (let at = 0; at < nodes; at++) servers.push(start(at));
-  const cluster = new NoriCluster(servers, await Promise.all(servers.map(readyLineOf)), start);
+  const cluster = new NoriCluster(servers, await Promise.all(servers.map(readyLineOf)), start, certificates);
   if (settles) await cluster.settle(workers);
+  cluster.clientEnv = certificates && addNoriUser(cluster.endpoints, certificates);
   return cluster;
 };

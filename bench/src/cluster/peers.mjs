@@ -2,7 +2,8 @@
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { etcdServer } from './go-programs.mjs';
-import { freePorts, startProcess, until } from './servers.mjs';
+import { addEtcdUser, etcdSecurityFlags } from './security.mjs';
+import { freePorts, requestText, startProcess, until } from './servers.mjs';
 
 const TOKEN = 'norikv-bench';
 /** etcd's default quota is 2 GiB, which a minute of puts nearly reaches and the `ycsb` load exceeds. */
@@ -10,20 +11,26 @@ const QUOTA_BYTES = 64 * 2 ** 30;
 const GC_PERCENT = '400';
 const CLIENTS_TRIED = [1, 3, 12, 48];
 
-const post = async (url, body) =>
-  (await fetch(url, { method: 'POST', body: JSON.stringify(body), signal: AbortSignal.timeout(2000) })).json();
-
 class EtcdCluster {
-  constructor(servers, endpoints) {
+  constructor(servers, endpoints, ca) {
     this.servers = servers;
     this.endpoints = endpoints;
+    this.ca = ca;
   }
+
+  /** @type {(path: string, message: object, endpoint?: string) => Promise<any>} Through etcd's JSON gateway. */
+  call = async (path, message, endpoint = this.endpoints[0]) => {
+    const { ca, token } = this;
+    const options = { method: 'POST', ca, headers: token && { authorization: token } };
+    const url = `${ca ? 'https' : 'http'}://${endpoint}/v3/${path}`;
+    const { status, body } = await requestText(url, options, JSON.stringify(message));
+    if (status !== 200) throw new Error(`etcd refused ${path}: ${body}`);
+    return JSON.parse(body);
+  };
 
   /** Returns the leader's index, or undefined if the members do not agree on one. */
   async leaderAt() {
-    const status = await Promise.all(
-      this.endpoints.map((endpoint) => post(`http://${endpoint}/v3/maintenance/status`, {})),
-    );
+    const status = await Promise.all(this.endpoints.map((endpoint) => this.call('maintenance/status', {}, endpoint)));
     const leaders = new Set(status.map(({ leader }) => leader));
     const at = status.findIndex(({ header, leader }) => header.member_id === leader);
     return leaders.size === 1 && at >= 0 ? at : undefined;
@@ -43,23 +50,24 @@ class EtcdCluster {
 }
 
 /** The connection setups that a Go client tries on `nodes` servers: to the leader, or spread over all of them. */
-export const connectionSetups = (nodes) => [
-  ...CLIENTS_TRIED.map((clients) => ({ clients, toLeader: true })),
-  ...CLIENTS_TRIED.filter((clients) => nodes > 1 && clients >= nodes).map((clients) => ({ clients, toLeader: false })),
+export const connectionSetups = (nodes, counts = CLIENTS_TRIED) => [
+  ...counts.map((clients) => ({ clients, toLeader: true })),
+  ...counts.filter((clients) => nodes > 1 && clients >= nodes).map((clients) => ({ clients, toLeader: false })),
 ];
 
 /** @param measuresMemory keeps Go's default garbage collection, which is slower but uses less memory */
-export const openEtcd = async ({ nodes, dir, servers, measuresMemory = false }) => {
+export const openEtcd = async ({ nodes, dir, servers, measuresMemory = false, certificates }) => {
+  const host = `${certificates ? 'https' : 'http'}://127.0.0.1`;
   const env = measuresMemory ? process.env : { GOGC: GC_PERCENT, ...process.env };
   const etcd = await etcdServer();
   const ports = await freePorts(2 * nodes);
   const members = Array.from({ length: nodes }, (_, at) => ({
     name: `etcd-${at + 1}`,
-    client: `http://127.0.0.1:${ports[2 * at]}`,
-    peer: `http://127.0.0.1:${ports[2 * at + 1]}`,
+    client: `${host}:${ports[2 * at]}`,
+    peer: `${host}:${ports[2 * at + 1]}`,
   }));
   const all = members.map(({ name, peer }) => `${name}=${peer}`).join(',');
-  for (const { name, client, peer } of members) {
+  for (const [at, { name, client, peer }] of members.entries()) {
     servers.push(
       startProcess(
         name,
@@ -89,6 +97,7 @@ export const openEtcd = async ({ nodes, dir, servers, measuresMemory = false }) 
           'zap',
           '--log-level',
           'error',
+          ...(certificates ? etcdSecurityFlags(certificates, at + 1) : []),
         ],
         { env },
       ),
@@ -97,10 +106,11 @@ export const openEtcd = async ({ nodes, dir, servers, measuresMemory = false }) 
   for (const { child } of servers) child.stdout.resume();
   const cluster = new EtcdCluster(
     servers,
-    members.map(({ client }) => client.slice('http://'.length)),
+    members.map(({ client }) => new URL(client).host),
+    certificates?.ca,
   );
   await cluster.settle();
-  return cluster;
+  return Object.assign(cluster, certificates && (await addEtcdUser(cluster.call, certificates)));
 };
 
 /** The `redis` store is Valkey if it is on the PATH, and otherwise Redis. Returns `{ name, command, version }`. */

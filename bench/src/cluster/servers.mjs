@@ -1,10 +1,15 @@
 // Manages server processes: starts them, keeps the tail of their stderr for error messages, and kills them on exit.
 import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import http from 'node:http';
+import https from 'node:https';
+import { text as textOf } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { freePort } from 'nori-testkit';
 
 const WORDS_MAX = 2000;
 const POLL_MS = 100;
+const ANSWER_TIMEOUT_MS = 5000;
 /** Generous, because elections and connections are slow on a loaded machine. */
 const PATIENCE_MS = 60_000;
 
@@ -73,3 +78,15 @@ export const until = async (what, servers, holds) => {
 
 /** Returns `count` distinct loopback ports that are free for TCP and UDP, and that no outgoing connection will take. */
 export const freePorts = (count) => Promise.all(Array.from({ length: count }, () => freePort()));
+
+/** @type {(url: string, options: https.RequestOptions, body?: string) => Promise<{ status: number, body: string }>} */
+export const requestText = async (url, options, body) => {
+  const signal = AbortSignal.timeout(ANSWER_TIMEOUT_MS);
+  const request = (url.startsWith('https:') ? https : http)
+    .request(url, { agent: false, signal, ...options })
+    .end(body);
+  // A later failure also ends the response, which reports it.
+  request.on('error', () => {});
+  const [response] = await once(request, 'response');
+  return { status: response.statusCode, body: await textOf(response) };
+};

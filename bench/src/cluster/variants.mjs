@@ -1,6 +1,6 @@
 // Starts the servers of a variant: this build, a peer, another build or other settings. Workloads can share them.
 import { mkdirSync } from 'node:fs';
-import { dirname } from 'node:path';
+import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { freePorts } from 'nori-testkit';
 import { childrenOf, cpuSecondsOf } from '../process-stats.mjs';
@@ -10,6 +10,7 @@ import { removeDirectory, syncDisks, temporaryPath } from '../storage/children.m
 import { openNori } from './nori-cluster.mjs';
 import { openPeerProxies } from './peer-delay.mjs';
 import { openEtcd, openRedis } from './peers.mjs';
+import { createCertificates } from './security.mjs';
 import { stopServers } from './servers.mjs';
 
 /** @typedef {import('../runner/rows.mjs').Plan} Plan */
@@ -78,7 +79,8 @@ export const openVariant = async (variant, plan) => {
   try {
     mkdirSync(dir);
     syncDisks();
-    const options = { nodes: plan.nodes, dir, servers, measuresMemory: plan.measuresMemory };
+    const certificates = plan.isSecure ? createCertificates(join(dir, 'certs'), plan.nodes) : undefined;
+    const options = { nodes: plan.nodes, certificates, dir, servers, measuresMemory: plan.measuresMemory };
     const cluster = await (OPEN_PEER[variant]?.(options) ??
       openNori({ ...options, proxies, ...(await nodeOptionsOf(variant, plan)) }));
     return Object.assign(cluster, { close, pids: servers.flatMap(processesOf) });
@@ -108,7 +110,7 @@ export const closeClusters = async () => {
  */
 export const sharedCluster = async (variant, plan, fill) => {
   const isBroken = [...shared.values()].some(({ servers }) => servers.some((server) => server.hasEnded()));
-  const scope = JSON.stringify([plan.nodes, plan.env, plan.scope]);
+  const scope = JSON.stringify([plan.nodes, plan.env, plan.isSecure, plan.scope]);
   if (isBroken || scope !== sharedScope) await closeClusters();
   sharedScope = scope;
   if (!shared.has(variant)) {

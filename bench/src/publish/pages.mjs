@@ -7,6 +7,7 @@ import { grid } from '../runner/report.mjs';
 import { NODES, TARGETS } from '../suites/targets.mjs';
 import { ratioChart } from './chart.mjs';
 import { OWN_PROCESSOR } from './collect.mjs';
+import { curveBlock, curveChart, hasCurve } from './curve.mjs';
 import { hasOverload, overloadBlock, overloadChart } from './overload.mjs';
 import { RAFT_SIZE_ROWS, ROWS, TABLES, TARGET_ROWS } from './rows.mjs';
 import { RUNS } from './runs.mjs';
@@ -18,7 +19,20 @@ import { RUNS } from './runs.mjs';
  * @typedef {Row & Comparison & { figures: Record<string, number> }} Result
  */
 
-const HEADLINE = ['put-1', 'put-16', 'put-64', 'put-512', 'get-64', 'get-512', 'load', 'scan', 'one-put', 'one-get'];
+const HEADLINE = [
+  'separate-put',
+  'separate-get',
+  'put-1',
+  'put-16',
+  'put-64',
+  'put-512',
+  'get-64',
+  'get-512',
+  'load',
+  'scan',
+  'one-put',
+  'one-get',
+];
 /** The README promises this many rounds for each figure of its headline. */
 const HEADLINE_ROUNDS_MIN = 3;
 const STORES = {
@@ -185,7 +199,7 @@ const targetBlocks = (published) => {
   const projected = [];
   for (const { id, what, perNodePerS, p95Ms } of TARGETS) {
     const rows = TARGET_ROWS.filter((row) => row.workload === id && row.id in published.samples);
-    const { perSecond, cpuMicros, networkKib, offeredPerS, pacedP95Ms, othersP95Ms, nodeP95Ms } = Object.fromEntries(
+    const { perSecond, cpuMicros, networkKib, offeredPerS, pacedP95Ms, nodeP95Ms } = Object.fromEntries(
       rows.map(({ id, figure }) => [
         figure,
         (figure.endsWith('Ms') ? median : geometricMean)(published.samples[id].nori),
@@ -196,7 +210,7 @@ const targetBlocks = (published) => {
       what,
       rate(perSecond),
       `${milliseconds(pacedP95Ms)} at ${rate(offeredPerS)}`,
-      ...[othersP95Ms, nodeP95Ms].map((ms) => (ms === undefined ? 'not measured' : milliseconds(ms))),
+      milliseconds(nodeP95Ms),
       microseconds(cpuMicros),
       kibibytes(networkKib),
       sourceOf(published, rows[0]).commit,
@@ -211,7 +225,7 @@ const targetBlocks = (published) => {
   return {
     targets: gridOf(
       published,
-      ['Measured', 'Peak rate', 'p95', 'Without DAMON', 'In the nodes', 'CPU of each', 'Traffic of each'],
+      ['Measured', 'Peak rate', 'p95', 'In the nodes', 'CPU of each', 'Traffic of each'],
       measured,
     ),
     needs: grid(['Target per node', 'Rate of the cluster', 'Projected cores', 'Projected traffic'], projected),
@@ -225,6 +239,7 @@ export const benchmarkBlocks = (published) => ({
   groups: manyGroupsOf(published),
   'raft-sizes': raftSizesOf(published),
   overload: hasOverload(published) ? overloadBlock(published) : unpublished('overload'),
+  curve: hasCurve(published) ? curveBlock(published) : unpublished('clients'),
   projection: projectionOf(published),
   ...targetBlocks(published),
 });
@@ -233,7 +248,7 @@ export const benchmarkBlocks = (published) => ({
 export const readmeBlocks = (published) => {
   const results = resultsOf(published, ...Object.keys(TABLES));
   const versions = { etcd: published.versions.etcd, redis: published.versions.valkey };
-  const headline = HEADLINE.map((id) => results.find((result) => result.id === id))
+  const headline = HEADLINE.flatMap((id) => results.filter((result) => result.id === id))
     .filter(({ rounds }) => rounds >= HEADLINE_ROUNDS_MIN)
     .map((result) => [
       result.what,
@@ -269,6 +284,7 @@ export const charts = (published) => {
       barsOf('cluster', 'transactions', 'ycsb'),
     ),
     'storage.svg': ratioChart("nori-lsm's advantage over the better of LevelDB and LMDB", barsOf('storage')),
+    ...(hasCurve(published) && { 'latency.svg': curveChart(published) }),
     ...(hasOverload(published) && { 'overload.svg': overloadChart(published) }),
   };
 };

@@ -1,6 +1,7 @@
 // The rows of bench/README.md: their text, and the workloads that measure them.
 import { fineMilliseconds, mebibytes, microseconds, milliseconds, percent, rate, seconds, times } from '../figures.mjs';
 import { HASHICORP } from '../raft/members.mjs';
+import { clients, curve } from '../suites/clients.mjs';
 import { overload } from '../suites/overload.mjs';
 import { TARGETS } from '../suites/targets.mjs';
 import { scanRateWhen } from '../suites/ycsb.mjs';
@@ -49,6 +50,12 @@ export const TABLES = {
       row('idle-cpu', 'CPU of an idle node', from('cluster', 'idle', 'cpuPercent'), cost(percent)),
       row('idle-memory', 'memory of an idle node', from('cluster', 'idle', 'residentMib'), cost(mebibytes)),
     ],
+  },
+  clients: {
+    peers: ['etcd'],
+    rows: clients.workloads.flatMap(({ id, rows }) =>
+      id === curve.id ? [] : row(id, rows[0].what, from('clients', id)),
+    ),
   },
   transactions: {
     peers: ['etcd'],
@@ -173,7 +180,7 @@ export const RAFT_SIZE_ROWS = [
 
 /** @type {(Source & { id: string })[]} The cells of the design targets' tables, which have no peer. */
 export const TARGET_ROWS = TARGETS.flatMap(({ id }) =>
-  ['perSecond', 'cpuMicros', 'networkKib', 'offeredPerS', 'pacedP95Ms', 'othersP95Ms', 'nodeP95Ms'].map((figure) => ({
+  ['perSecond', 'cpuMicros', 'networkKib', 'offeredPerS', 'pacedP95Ms', 'nodeP95Ms'].map((figure) => ({
     id: `target-${id}-${figure}`,
     ...from('targets', id, figure),
   })),
@@ -192,4 +199,5 @@ export const ROWS = [
   ...RAFT_SIZE_ROWS,
   ...TARGET_ROWS,
   ...OVERLOAD_ROWS,
+  ...curve.rows.map(({ figure }) => ({ id: `curve-${figure}`, ...from('clients', curve.id, figure) })),
 ];

@@ -11,6 +11,7 @@ export const RUNS = {
     'cluster idle --duration-s 10',
     'failover kill freeze --rounds 5',
   ],
+  clients: ['clients'],
   transactions: [
     `everyday txn-64 increment counter transfer-64 transfer-512 key-latency prefix-latency ${ROUNDS}`,
     `transact transfer record hot-transfer ${ROUNDS}`,

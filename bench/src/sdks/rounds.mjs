@@ -25,9 +25,10 @@ const nameOf = (operation, variant) => (typeof operation === 'string' ? operatio
  */
 export const fastestClient = async (cluster, plan, driver, operation, details) => {
   const trials = [];
-  for (const setup of connectionSetups(cluster.endpoints.length)) {
+  const counts = operation.endsWith('-separately') ? [plan.callers] : undefined;
+  for (const setup of connectionSetups(cluster.endpoints.length, counts)) {
     const endpoints = setup.toLeader && driver === 'etcd' ? [await cluster.leaderEndpoint()] : cluster.endpoints;
-    const generator = await startGo(endpoints, plan, driver, setup.clients);
+    const generator = await startGo(endpoints, { ...plan, clientEnv: cluster.clientEnv }, driver, setup.clients);
     // Opens the connections.
     await generator.run(operation, plan.windowMs / 20, details);
     const perSecond = rateOf(await generator.run(operation, plan.windowMs / 3, details));
@@ -38,11 +39,16 @@ export const fastestClient = async (cluster, plan, driver, operation, details) =
   return fastest;
 };
 
-/** @type {(cluster: any, plan: Plan) => Promise<Generator>} etcd's leader serves one caller fastest. */
-export const connect = async (cluster, plan) =>
-  'leaderEndpoint' in cluster
-    ? startGo([await cluster.leaderEndpoint()], plan, 'etcd')
-    : startGo(cluster.endpoints, plan);
+/**
+ * etcd's leader serves one caller fastest.
+ * @type {(cluster: any, plan: Plan, start?: typeof startGo) => Promise<Generator>}
+ */
+export const connect = async (cluster, plan, start = startGo) => {
+  const own = { ...plan, clientEnv: cluster.clientEnv };
+  return 'leaderEndpoint' in cluster
+    ? start([await cluster.leaderEndpoint()], own, 'etcd')
+    : start(cluster.endpoints, own);
+};
 
 /** @type {(cluster: any, plan: Plan, operation: string, ms?: number, job?: object) => Promise<any>} */
 export const runOnce = async (cluster, plan, operation, ms, job) => {
@@ -91,10 +97,11 @@ export const measureWindow = async (cluster, generator, operation, ms, job) => {
  * @param {number} [load.measuredMs] the length of a round. Default: the plan's window
  * @param {string} [load.servers] the variant whose servers all variants use. Default: each has its own
  * @param {string} [load.driver] replaces NoriKV's SDK
+ * @param {typeof startGo} [load.start] replaces the Go generator in the measurement
  * @param {(cluster: any, generator: Generator, plan: Plan) => Promise<object>} [load.extend] measures more in a round
  * @returns {Partial<import('../runner/rows.mjs').Workload>}
  */
-export const goLoad = ({ operation, callers, warmWith, sizesOf, measuredMs, servers, driver, extend }) => ({
+export const goLoad = ({ operation, callers, warmWith, sizesOf, measuredMs, servers, driver, start, extend }) => ({
   variants: ['nori', 'etcd', 'other'],
   sharesServers: true,
   run: async (common) => {
@@ -109,8 +116,10 @@ export const goLoad = ({ operation, callers, warmWith, sizesOf, measuredMs, serv
           warmUp,
         );
         await fill(cluster, plan);
-        const tuned = variant === 'etcd' ? !operation.endsWith('-latency') && 'etcd' : driver;
-        const generator = await (tuned ? fastestClient(cluster, plan, tuned, operation) : connect(cluster, plan));
+        const tuned = variant === 'etcd' ? !start && !operation.endsWith('-latency') && 'etcd' : driver;
+        const generator = await (tuned
+          ? fastestClient(cluster, plan, tuned, operation)
+          : connect(cluster, plan, start));
         sides[variant] = [cluster, generator];
       }
       // V8 discards optimized code after some idle seconds, so the variants also warm up in turns.

@@ -3,6 +3,7 @@
 import { afterIdle } from './after-idle.mjs';
 import { backup } from './backup.mjs';
 import { capacity } from './capacity.mjs';
+import { clients } from './clients.mjs';
 import { cluster } from './cluster.mjs';
 import { compression } from './compression.mjs';
 import { coordination } from './coordination.mjs';
@@ -28,6 +29,7 @@ import { ycsb } from './ycsb.mjs';
 /** @type {Record<string, import('../runner/rows.mjs').Suite>} */
 export const SUITES = {
   everyday,
+  clients,
   cluster,
   failover,
   overload,

@@ -1,4 +1,4 @@
-import { fineMilliseconds } from '../figures.mjs';
+import { fineMilliseconds, microseconds } from '../figures.mjs';
 import { costRow, rateRow, versus, withManyGroups } from '../runner/rows.mjs';
 import { goLoad } from '../sdks/rounds.mjs';
 
@@ -28,6 +28,12 @@ const latency = (id, what, operation, warmWith, targets, sizesOf) => ({
   id,
   ...goLoad({ operation, callers: 4, warmWith, sizesOf }),
   rows: [costRow(`${what}, median`, 'p50Ms', fineMilliseconds, versus('etcd', ...targets))],
+});
+
+/** @type {(workload: Workload) => Workload} The figure means nothing for etcd, which has no event loop. */
+const withBusiestLoop = (workload) => ({
+  ...workload,
+  rows: [...workload.rows, costRow("… CPU of the busiest node's main thread for each", 'loopMicros', microseconds)],
 });
 
 /** @type {import('../runner/rows.mjs').Suite} */
@@ -63,6 +69,6 @@ export const everyday = {
     throughput('get-64', 'linearizable gets', 'get-linearizable', 64, [1, 3], many),
     throughput('get-512', 'linearizable gets', 'get-linearizable', 512, [4, 15], many),
     throughput('lease-512', 'lease gets', 'get', 512, [4, 15], many),
-    throughput('stale-512', 'stale gets', 'get-stale', 512, [4, 15], many),
+    withBusiestLoop(throughput('stale-512', 'stale gets', 'get-stale', 512, [4, 15], many)),
   ],
 };

@@ -30,12 +30,11 @@ const workloadOf = ({ id, what, callers, perNodePerS }) => {
     // Batches are smaller than at the peak, which needs other code to be optimized.
     await generator.run('paced', windowMs / 2, job);
     const before = await cluster.requestBuckets();
-    const { p95Ms, othersP95Ms, failed } = await generator.run('paced', windowMs, job);
+    const { p95Ms, failed } = await generator.run('paced', windowMs, job);
     const nodeP95Ms = p95MsBetween(before, await cluster.requestBuckets());
     return {
       offeredPerS: job.perSecond,
       pacedP95Ms: p95Ms,
-      othersP95Ms,
       nodeP95Ms,
       errors: failed > 0 ? { failed } : {},
     };
@@ -49,7 +48,6 @@ const workloadOf = ({ id, what, callers, perNodePerS }) => {
       costRow("… all nodes' CPU for each", 'cpuMicros', microseconds),
       costRow('… traffic for each', 'networkKib', kibibytes),
       costRow('… p95 at a fixed rate', 'pacedP95Ms', fineMilliseconds, { summarize: median }),
-      costRow('… while DAMON occupied no core', 'othersP95Ms', fineMilliseconds, { summarize: median }),
       costRow('… inside the nodes, at most', 'nodeP95Ms', fineMilliseconds, { summarize: median }),
       rateRow('… that rate', {}, 'offeredPerS'),
     ],

@@ -2,9 +2,13 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"log"
 	"maps"
+	"os"
+	"path/filepath"
 	"strconv"
 	"time"
 
@@ -19,6 +23,12 @@ func connectEtcd(endpoints []string, failsOver bool, value func() string, count,
 		config := clientv3.Config{Endpoints: []string{endpoints[i%len(endpoints)]}, DialTimeout: 5 * time.Second}
 		if failsOver {
 			config.Endpoints, config.Logger = endpoints, zap.NewNop()
+		}
+		// The variables that NoriKV's SDK reads. The client exchanges the password for a token once.
+		if dir := os.Getenv("NORIKV_CERTS_DIR"); dir != "" {
+			config.TLS = &tls.Config{RootCAs: x509.NewCertPool()}
+			config.TLS.RootCAs.AppendCertsFromPEM(must(os.ReadFile(filepath.Join(dir, "ca.crt"))))
+			config.Username, config.Password = "bench", os.Getenv("NORIKV_TOKEN")
 		}
 		return must(clientv3.New(config))
 	}
@@ -57,6 +67,9 @@ func connectEtcd(endpoints []string, failsOver bool, value func() string, count,
 		"put-and-count": func(ctx context.Context, caller int, key string) error {
 			return compareAndSwap(ctx, clients[caller%count], "stock", clientv3.OpPut(key, value()))
 		},
+	}
+	if count == callers {
+		operations["put-separately"], operations["get-separately"] = operations["put"], operations["get"]
 	}
 	transfers(operations, keys, func(ctx context.Context, caller int, from, to string) error {
 		return swapBoth(ctx, clients[caller%count], from, to)

@@ -177,7 +177,9 @@ func (db store) run(name string, amount int, details job, callers, keys int) any
 	case "offer":
 		return offer(db.operations[details.Operation], callers, keys, details, duration)
 	case "paced":
-		return paced(db.operations[details.Operation], keys, details.PerSecond, duration)
+		return atRate(details.PerSecond, duration, func(time.Time) error {
+			return db.operations[details.Operation](context.Background(), rand.IntN(callers), keyAt(rand.IntN(keys)))
+		})
 	case "put-latency", "get-latency":
 		return medianLatency(db.operations[strings.TrimSuffix(name, "-latency")], randomKey)
 	case "key-latency":

@@ -81,6 +81,10 @@ func connectNori(endpoints []string, valueBytes, callers, keys int) store {
 		_, err := separate()[caller].Put(ctx, key, value())
 		return err
 	}
+	operations["get-separately"] = func(ctx context.Context, caller int, key string) error {
+		_, err := separate()[caller].Get(ctx, key)
+		return err
+	}
 	clientOf := watchClients(connect)
 	watch := func(ctx context.Context, watcher int, key string, isPrefix bool, onEvents func(int)) {
 		request := norikv.WatchRequest{Keys: []string{key}}

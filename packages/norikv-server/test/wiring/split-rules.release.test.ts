@@ -479,9 +479,9 @@ describe('the copy', () => {
 
   test('is deleted, and the split stops, when the disk fills', async () => {
     const cluster = await start(3);
-    await write(cluster, 'n1', ...bulk(20));
+    await write(cluster, 'n1', ...bulk(80));
     await holdBeforeSeal(cluster);
-    await fill(cluster.nodes.n3, 48 * 1024);
+    await fill(cluster.nodes.n3, 24 * 1024);
     await cluster.clock.advanceAsync(2000);
     expect(cluster.splitOf()).toMatchObject({ phase: 'stopped', reason: expect.stringMatching(/n3: .* disk has/) });
     for (const { disk } of cluster.running) expect(await disk.stat(`${STORE}/split`)).toBeUndefined();

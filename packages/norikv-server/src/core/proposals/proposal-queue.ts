@@ -94,9 +94,12 @@ export type Proposer = Pick<
  *
  * A write first waits until its group has a known leader. It then joins the group's queue, unless this node is not the
  * leader, the replica is damaged, the disk is full, the queues are full, or pacing would delay it too long. Whenever
- * the log accepts proposals, a microtask packs the queued writes of all groups into one batch. Only the steps of
- * two-phase commits may wait for a later one ({@link SharedRounds}). If the log takes less than arrives,
- * {@link Backlogs} decides which writes go first, and which are refused.
+ * the log accepts proposals, the queued writes of all groups are packed into one batch. Only the steps of two-phase
+ * commits may wait for a later one ({@link SharedRounds}). If the log takes less than arrives, {@link Backlogs} decides
+ * which writes go first, and which are refused.
+ *
+ * A batch is packed at the end of the event loop iteration, when every socket has been read, so that connections share
+ * entries. If nothing is in flight and the last batch had one request, the caller seems alone, and a microtask packs.
  *
  * A write that this class fails was never proposed, so it is certain not to be applied. Every proposal to a data group
  * passes through here, so {@link ProposalQueue.pause} holds for all of them.
@@ -125,6 +128,7 @@ export class ProposalQueue {
   /** The internal proposals that are queued or in flight. */
   readonly #internal = new Set<InternalProposal>();
   #isBatchScheduled = false;
+  #wasBatchShared = false;
   #waitingForStorage = false;
   #waitingForTime = false;
   #pauses = 0;
@@ -338,11 +342,15 @@ export class ProposalQueue {
     if (this.#isBatchScheduled || !this.#log.accepting || this.#waitingForStorage || this.#waitingForTime) return;
     if (this.#rounds.isWaiting) return;
     this.#isBatchScheduled = true;
-    queueMicrotask(() => {
-      this.#isBatchScheduled = false;
-      this.#proposeBatch();
-    });
+    if (this.#log.busy || this.#wasBatchShared) this.#clock.nextTurn(this.#onBatchDue);
+    else queueMicrotask(this.#onBatchDue);
   }
+
+  readonly #onBatchDue = (): void => {
+    this.#isBatchScheduled = false;
+    this.#wasBatchShared = this.#pending.requests > 1;
+    this.#proposeBatch();
+  };
 
   /** @param resolvesOf the batch has only the resolves of this group, and passes a pause */
   #proposeBatch(resolvesOf?: GroupId): void {

@@ -26,6 +26,14 @@ const order = async (sender: ReturnType<typeof as>): Promise<number> => {
 
 const orders = async (): Promise<number> => Number((await get(fixture.node, '{t}orders'))?.value);
 
+/** Waits until an overtaken write has been applied and its time entry proposed, then keeps its reissue queued. */
+const pauseBehindTimeEntry = async () => {
+  await put(fixture.node, '{t}other', '');
+  if (!fixture.log.busy) await new Promise(setImmediate);
+  expect(fixture.log.busy).toBe(true);
+  return fixture.store.writes.pause();
+};
+
 describe.each([{ hasGroupPerShard: false }, { hasGroupPerShard: true }])('%o', (kind) => {
   /** Sequence 2 is applied and evicted. Sequences 1 and 3 are overtaken. */
   const open = async (overtaker = (i: number) => as(5 + i)) => {
@@ -77,8 +85,7 @@ describe.each([{ hasGroupPerShard: false }, { hasGroupPerShard: true }])('%o', (
 
     // This floor arrives while the time entry is in flight, so it is not applied when the reissue is packed.
     const second = put(fixture.node, '{t}k', 'abandoned', as(3)).catch(({ code }) => code);
-    await put(fixture.node, '{t}other', '');
-    const resume = fixture.store.writes.pause();
+    const resume = await pauseBehindTimeEntry();
     const later = put(fixture.node, '{t}k', 'later', as(101, { floor: 4 }));
     await vi.waitUntil(() => !fixture.log.busy);
     resume();
@@ -90,8 +97,7 @@ describe.each([{ hasGroupPerShard: false }, { hasGroupPerShard: true }])('%o', (
   test('a queued reissue is dropped in a new term, whose log may hold that of another leader', async () => {
     await open();
     const attempt = order(as(1)).catch(({ code }) => code);
-    await put(fixture.node, '{t}other', '');
-    const resume = fixture.store.writes.pause();
+    const resume = await pauseBehindTimeEntry();
     await vi.waitUntil(() => !fixture.log.busy);
     const term = vi.spyOn(fixture.log, 'leaderTerm').mockReturnValue(9);
     resume();

@@ -206,9 +206,10 @@ export interface ReplicatedLog {
   stalenessMs(group: GroupId): number;
   /**
    * Resolves when the applied state contains every write acknowledged before the call.
+   * @param reads how many reads share it, for the metric. Default 1
    * @throws NodeError
    */
-  readBarrier(group: GroupId): Promise<void>;
+  readBarrier(group: GroupId, reads?: number): Promise<void>;
   /** The replicas stored on this node, running or not. */
   localReplicas(): Iterable<{ readonly group: GroupId; readonly replicaId: number }>;
   /**

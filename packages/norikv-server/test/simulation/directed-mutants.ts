@@ -29,6 +29,17 @@ const LEASE_MUTANTS: readonly DirectedMutant[] = [
     raft('multi/lease/freshness', 'this.#quiescence.hasAppliedAll && latestMs', 'latestMs'),
   ),
   directed(
+    'get-joins-a-running-barrier',
+    leaseReads('never joins a barrier'),
+    'A get shares a read barrier that began before it arrived.',
+    patch('core/store/read-path', 'this.#beforeBarrier.delete(group);', ''),
+    patch(
+      'core/store/read-path',
+      'await this.barrier(group, gets.length);',
+      'await this.barrier(group).finally(() => this.#beforeBarrier.delete(group));',
+    ),
+  ),
+  directed(
     'quiesced-follower-votes',
     raftLeases('a quiesced follower'),
     'The heartbeats of a quiesced group do not renew the promise not to vote.',

@@ -96,7 +96,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
     'read-without-a-barrier',
     'failover',
     'A linearizable read does not confirm that its node still leads.',
-    patch('core/store/read-path', 'await this.#log.readBarrier(group);', ''),
+    patch('core/store/read-path', 'await this.#log.readBarrier(group, reads);', ''),
   ),
   mutant(
     'log-cut-too-early',

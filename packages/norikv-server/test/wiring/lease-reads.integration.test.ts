@@ -56,3 +56,34 @@ test('a new leader serves no read before it has applied the acknowledged writes 
   const reads = [get(service, 'new'), scanAll(service), transact(service, { reads: ['new'] }).then(valuesOf)];
   expect(await cluster.settle(Promise.all(reads))).toMatchObject([{ value: '' }, { length: 2 }, ['']]);
 });
+
+test('gets that arrive together share a barrier', async () => {
+  const { cluster, leader } = await start();
+  const { service, parts } = cluster.nodes[leader];
+  const barrier = vi.spyOn(parts.opened.log, 'readBarrier');
+  const gets = ['k', 'absent', 'k'].map((key) => get(service, key, 'linearizable'));
+  expect(await cluster.settle(Promise.all(gets))).toMatchObject([{ value: '' }, undefined, { value: '' }]);
+  expect(barrier.mock.calls.filter(([group]) => group === GROUP)).toEqual([[GROUP, 3]]);
+});
+
+test('a get never joins a barrier that has begun (rule 1)', async () => {
+  const { cluster, leader, leads } = await start();
+  const { service, parts } = cluster.nodes[leader];
+  const { log } = parts.opened;
+  const barrier = log.readBarrier.bind(log);
+  let finish: (value?: unknown) => void;
+  // A quorum confirms the first barrier, but it ends only after the leader has been replaced.
+  vi.spyOn(log, 'readBarrier').mockImplementationOnce(async (group) => {
+    await barrier(group);
+    await new Promise((resolve) => (finish = resolve));
+  });
+  const early = get(service, 'new', 'linearizable');
+  await cluster.until(() => finish !== undefined);
+  const others = IDS.filter((id) => id !== leader);
+  cluster.partition(leader, others);
+  await cluster.until(() => others.some(leads));
+  await cluster.put(others.find(leads), ['new']);
+  const late = get(service, 'new', 'linearizable').catch(() => 'refused');
+  finish();
+  expect(await cluster.settle(Promise.all([early, late]))).toEqual([undefined, 'refused']);
+});

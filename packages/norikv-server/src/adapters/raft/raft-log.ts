@@ -505,12 +505,12 @@ export class RaftLog implements ReplicatedLog {
     return this.#multi.group(group)?.stalenessMs ?? Number.POSITIVE_INFINITY;
   }
 
-  async readBarrier(group: GroupId): Promise<void> {
+  async readBarrier(group: GroupId, reads: number = 1): Promise<void> {
     const replica = this.#multi.group(group);
     if (replica === undefined) throw this.notLeader(group);
     try {
       await replica.read();
-      this.#quorumReads.inc();
+      this.#quorumReads.inc(reads);
     } catch (error) {
       throw readError(group, error, () => this.deposed(group));
     }

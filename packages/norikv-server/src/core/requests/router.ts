@@ -24,7 +24,7 @@ export class Router {
 
   /** The group that replicates the key's shard. */
   groupOf(key: Uint8Array): GroupId {
-    return this.groupOfShard(this.shardOf(key));
+    return this.groupCount === 1 ? asGroupId(1) : this.groupOfShard(this.shardOf(key));
   }
 
   /** The only group that can hold keys with this prefix, if the prefix contains a whole hash tag. */

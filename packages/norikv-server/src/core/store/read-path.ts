@@ -39,7 +39,8 @@ export interface ReadPathDependencies {
  *
  *  - `stale_ok` reads storage at once.
  *  - `lease` reads storage at once if this node holds the group's leader lease. Otherwise it acts as `linearizable`.
- *  - `linearizable` first waits for a read barrier (ReadIndex).
+ *  - `linearizable` first waits for a read barrier (ReadIndex). Gets that arrive together share one, which begins after
+ *    the last of them: a barrier that has begun may miss a write that was acknowledged since.
  *
  * A value may have expired by the clock but not by its group's applied time. Except for `stale_ok`, the read then
  * commits a time entry first, so that the value cannot reappear under another leader (docs/rules.md, 8).
@@ -64,6 +65,8 @@ export class ReadPath {
   readonly #waiting: WaitingGets;
   readonly #waits: LockedKeyQueue;
   readonly #tableOf: ReadPathDependencies['tableOf'];
+  /** The gets that share a group's next barrier, which has not begun. */
+  readonly #beforeBarrier = new Map<GroupId, WaitingGet[]>();
 
   constructor(deps: ReadPathDependencies) {
     const { log, storage, clock, clocks, writes, damage } = deps;
@@ -119,10 +122,27 @@ export class ReadPath {
         return;
       }
     }
-    this.barrier(group).then(
-      () => this.#readAndRespond(group, key, consistency, deadlineMs, sink, tag),
-      (error) => sink.failed(tag, asNodeError(error)),
-    );
+    this.#joinBarrier({ group, key, consistency, deadlineMs, sink, tag });
+  }
+
+  #joinBarrier(get: WaitingGet): void {
+    const gets = this.#beforeBarrier.get(get.group);
+    if (gets === undefined) void this.#shareBarrier(get.group, [get]);
+    else gets.push(get);
+  }
+
+  async #shareBarrier(group: GroupId, gets: WaitingGet[]): Promise<void> {
+    this.#beforeBarrier.set(group, gets);
+    // The other gets of the frame join here.
+    await undefined;
+    this.#beforeBarrier.delete(group);
+    try {
+      await this.barrier(group, gets.length);
+    } catch (error) {
+      for (const { sink, tag } of gets) sink.failed(tag, asNodeError(error));
+      return;
+    }
+    for (const get of gets) this.#readAndRespond(group, get.key, get.consistency, get.deadlineMs, get.sink, get.tag);
   }
 
   #readAndRespond(
@@ -285,17 +305,23 @@ export class ReadPath {
     return this.#log.stalenessMs(group) <= maxStalenessMs;
   }
 
+  /** Whether the replica is fresh and undamaged. */
+  isCurrent(group: GroupId, maxStalenessMs: number): boolean {
+    return this.isFresh(group, maxStalenessMs) && this.#damage.of(group) === undefined;
+  }
+
   /**
    * Resolves when the applied state contains every write acknowledged before the call.
+   * @param reads how many reads share it
    * @throws NodeError
    */
-  async barrier(group: GroupId): Promise<void> {
+  async barrier(group: GroupId, reads: number = 1): Promise<void> {
     const leaderKnown = this.#log.awaitLeader(group);
     if (leaderKnown !== undefined) await leaderKnown;
     if (this.#log.leaderTerm(group) === undefined) throw this.#log.notLeader(group);
     const refusal = this.#damage.leaderRefusal(group);
     if (refusal !== undefined) throw refusal;
-    await this.#log.readBarrier(group);
+    await this.#log.readBarrier(group, reads);
   }
 
   /** Like {@link ReadPath.barrier}, for a replica that need not lead. @throws NodeError */

@@ -11,7 +11,7 @@
 import { Command, Option } from 'commander';
 import { version } from '../../package.json';
 import { refuseStrayKeyVariable } from '../adapters/credentials/stray-key-variable.js';
-import { prepareHeap } from '../adapters/process/heap-settings.js';
+import { prepareHeap, SCAVENGES_TOO_LATE } from '../adapters/process/heap-settings.js';
 import { notifyReady, notifyStatus } from '../adapters/process/notify-systemd.js';
 import { threadPoolProblem } from '../adapters/process/thread-pool.js';
 import type { RestartWatcher } from '../adapters/restart/restart-watcher.js';
@@ -118,9 +118,10 @@ const withLog = async (
 ): Promise<void> => {
   surviveBrokenPipe();
   prepareHeap(config.memoryBudgetBytes);
-  if (isSmallBudget(config.memoryBudgetBytes ?? Number.POSITIVE_INFINITY)) {
-    const { collectBuffersEarly } = await import('../adapters/process/tight-memory.js');
-    collectBuffersEarly(machineMemory().usableBytes / (config.workers ?? 1));
+  const isSmall = isSmallBudget(config.memoryBudgetBytes ?? Number.POSITIVE_INFINITY);
+  if (isSmall || SCAVENGES_TOO_LATE) {
+    const { collectBuffersEarly } = await import('../adapters/process/dead-buffers.js');
+    collectBuffersEarly(isSmall ? machineMemory().usableBytes / (config.workers ?? 1) : undefined);
   }
   const { otlpFromEnvironment } = await import('nori-observe/otlp');
   const { logs, problems, ...telemetry } = otlpFromEnvironment(process.env);

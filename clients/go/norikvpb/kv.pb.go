@@ -76,6 +76,59 @@ func (ViewKind) EnumDescriptor() ([]byte, []int) {
 	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{0}
 }
 
+// What a node can serve without forwarding. It is a hint for routing: a node accepts every request in every role.
+type NodeRole int32
+
+const (
+	// Neither of the others.
+	NodeRole_NODE_ROLE_UNSPECIFIED NodeRole = 0
+	// It leads every Raft group.
+	NodeRole_NODE_ROLE_LEADER NodeRole = 1
+	// It has an undamaged replica of every Raft group, and none is more than a second behind.
+	NodeRole_NODE_ROLE_FOLLOWER NodeRole = 2
+)
+
+// Enum value maps for NodeRole.
+var (
+	NodeRole_name = map[int32]string{
+		0: "NODE_ROLE_UNSPECIFIED",
+		1: "NODE_ROLE_LEADER",
+		2: "NODE_ROLE_FOLLOWER",
+	}
+	NodeRole_value = map[string]int32{
+		"NODE_ROLE_UNSPECIFIED": 0,
+		"NODE_ROLE_LEADER":      1,
+		"NODE_ROLE_FOLLOWER":    2,
+	}
+)
+
+func (x NodeRole) Enum() *NodeRole {
+	p := new(NodeRole)
+	*p = x
+	return p
+}
+
+func (x NodeRole) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (NodeRole) Descriptor() protoreflect.EnumDescriptor {
+	return file_norikv_v1_kv_proto_enumTypes[1].Descriptor()
+}
+
+func (NodeRole) Type() protoreflect.EnumType {
+	return &file_norikv_v1_kv_proto_enumTypes[1]
+}
+
+func (x NodeRole) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use NodeRole.Descriptor instead.
+func (NodeRole) EnumDescriptor() ([]byte, []int) {
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{1}
+}
+
 type TxnCheck_Kind int32
 
 const (
@@ -113,11 +166,11 @@ func (x TxnCheck_Kind) String() string {
 }
 
 func (TxnCheck_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_norikv_v1_kv_proto_enumTypes[1].Descriptor()
+	return file_norikv_v1_kv_proto_enumTypes[2].Descriptor()
 }
 
 func (TxnCheck_Kind) Type() protoreflect.EnumType {
-	return &file_norikv_v1_kv_proto_enumTypes[1]
+	return &file_norikv_v1_kv_proto_enumTypes[2]
 }
 
 func (x TxnCheck_Kind) Number() protoreflect.EnumNumber {
@@ -175,11 +228,11 @@ func (x TxnWrite_Kind) String() string {
 }
 
 func (TxnWrite_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_norikv_v1_kv_proto_enumTypes[2].Descriptor()
+	return file_norikv_v1_kv_proto_enumTypes[3].Descriptor()
 }
 
 func (TxnWrite_Kind) Type() protoreflect.EnumType {
-	return &file_norikv_v1_kv_proto_enumTypes[2]
+	return &file_norikv_v1_kv_proto_enumTypes[3]
 }
 
 func (x TxnWrite_Kind) Number() protoreflect.EnumNumber {
@@ -234,11 +287,11 @@ func (x TxnFailure_Reason) String() string {
 }
 
 func (TxnFailure_Reason) Descriptor() protoreflect.EnumDescriptor {
-	return file_norikv_v1_kv_proto_enumTypes[3].Descriptor()
+	return file_norikv_v1_kv_proto_enumTypes[4].Descriptor()
 }
 
 func (TxnFailure_Reason) Type() protoreflect.EnumType {
-	return &file_norikv_v1_kv_proto_enumTypes[3]
+	return &file_norikv_v1_kv_proto_enumTypes[4]
 }
 
 func (x TxnFailure_Reason) Number() protoreflect.EnumNumber {
@@ -2348,8 +2401,10 @@ type ResultFrame struct {
 	// Only in a frame without rows, on a stream with the header `norikv-size-notices`: the size of the next frame,
 	// if that has at least 64 KiB. A client that cannot see the progress of a download then knows to wait for it.
 	NextFrameBytes uint32 `protobuf:"varint,11,opt,name=next_frame_bytes,json=nextFrameBytes,proto3" json:"next_frame_bytes,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Only in a frame without rows, on a stream with the header `norikv-role-notices`: at the start and at each change.
+	Role          *NodeRole `protobuf:"varint,12,opt,name=role,proto3,enum=norikv.v1.NodeRole,oneof" json:"role,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ResultFrame) Reset() {
@@ -2457,6 +2512,13 @@ func (x *ResultFrame) GetNextFrameBytes() uint32 {
 		return x.NextFrameBytes
 	}
 	return 0
+}
+
+func (x *ResultFrame) GetRole() NodeRole {
+	if x != nil && x.Role != nil {
+		return *x.Role
+	}
+	return NodeRole_NODE_ROLE_UNSPECIFIED
 }
 
 var File_norikv_v1_kv_proto protoreflect.FileDescriptor
@@ -2663,7 +2725,7 @@ const file_norikv_v1_kv_proto_rawDesc = "" +
 	"\n" +
 	"trace_rows\x18\x18 \x03(\rR\ttraceRows\x12\"\n" +
 	"\ftraceparents\x18\x19 \x03(\tR\ftraceparents\x12\x12\n" +
-	"\x04txns\x18\x1a \x03(\fR\x04txnsJ\x04\b\x14\x10\x15J\x04\b\x15\x10\x16\"\xe3\x02\n" +
+	"\x04txns\x18\x1a \x03(\fR\x04txnsJ\x04\b\x14\x10\x15J\x04\b\x15\x10\x16\"\x9a\x03\n" +
 	"\vResultFrame\x12\x10\n" +
 	"\x03ids\x18\x01 \x03(\rR\x03ids\x12\x1a\n" +
 	"\bstatuses\x18\x02 \x01(\fR\bstatuses\x12\x16\n" +
@@ -2678,13 +2740,19 @@ const file_norikv_v1_kv_proto_rawDesc = "" +
 	"expiriesMs\x12 \n" +
 	"\tno_quorum\x18\n" +
 	" \x01(\bH\x00R\bnoQuorum\x88\x01\x01\x12(\n" +
-	"\x10next_frame_bytes\x18\v \x01(\rR\x0enextFrameBytesB\f\n" +
+	"\x10next_frame_bytes\x18\v \x01(\rR\x0enextFrameBytes\x12,\n" +
+	"\x04role\x18\f \x01(\x0e2\x13.norikv.v1.NodeRoleH\x01R\x04role\x88\x01\x01B\f\n" +
 	"\n" +
-	"_no_quorum*X\n" +
+	"_no_quorumB\a\n" +
+	"\x05_role*X\n" +
 	"\bViewKind\x12\x19\n" +
 	"\x15VIEW_KIND_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12VIEW_KIND_SNAPSHOT\x10\x01\x12\x19\n" +
-	"\x15VIEW_KIND_TRANSACTION\x10\x022\xe8\x04\n" +
+	"\x15VIEW_KIND_TRANSACTION\x10\x02*S\n" +
+	"\bNodeRole\x12\x19\n" +
+	"\x15NODE_ROLE_UNSPECIFIED\x10\x00\x12\x14\n" +
+	"\x10NODE_ROLE_LEADER\x10\x01\x12\x16\n" +
+	"\x12NODE_ROLE_FOLLOWER\x10\x022\xe8\x04\n" +
 	"\x02Kv\x124\n" +
 	"\x03Put\x12\x15.norikv.v1.PutRequest\x1a\x16.norikv.v1.PutResponse\x124\n" +
 	"\x03Get\x12\x15.norikv.v1.GetRequest\x1a\x16.norikv.v1.GetResponse\x12=\n" +
@@ -2710,98 +2778,100 @@ func file_norikv_v1_kv_proto_rawDescGZIP() []byte {
 	return file_norikv_v1_kv_proto_rawDescData
 }
 
-var file_norikv_v1_kv_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
+var file_norikv_v1_kv_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
 var file_norikv_v1_kv_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
 var file_norikv_v1_kv_proto_goTypes = []any{
 	(ViewKind)(0),             // 0: norikv.v1.ViewKind
-	(TxnCheck_Kind)(0),        // 1: norikv.v1.TxnCheck.Kind
-	(TxnWrite_Kind)(0),        // 2: norikv.v1.TxnWrite.Kind
-	(TxnFailure_Reason)(0),    // 3: norikv.v1.TxnFailure.Reason
-	(*OpenViewRequest)(nil),   // 4: norikv.v1.OpenViewRequest
-	(*OpenViewResponse)(nil),  // 5: norikv.v1.OpenViewResponse
-	(*CloseViewRequest)(nil),  // 6: norikv.v1.CloseViewRequest
-	(*CloseViewResponse)(nil), // 7: norikv.v1.CloseViewResponse
-	(*KeyRange)(nil),          // 8: norikv.v1.KeyRange
-	(*PutRequest)(nil),        // 9: norikv.v1.PutRequest
-	(*PutResponse)(nil),       // 10: norikv.v1.PutResponse
-	(*GetRequest)(nil),        // 11: norikv.v1.GetRequest
-	(*GetResponse)(nil),       // 12: norikv.v1.GetResponse
-	(*DeleteRequest)(nil),     // 13: norikv.v1.DeleteRequest
-	(*DeleteResponse)(nil),    // 14: norikv.v1.DeleteResponse
-	(*ScanRequest)(nil),       // 15: norikv.v1.ScanRequest
-	(*ScanEntry)(nil),         // 16: norikv.v1.ScanEntry
-	(*ScanResponse)(nil),      // 17: norikv.v1.ScanResponse
-	(*TxnRequest)(nil),        // 18: norikv.v1.TxnRequest
-	(*LockWait)(nil),          // 19: norikv.v1.LockWait
-	(*TxnCheck)(nil),          // 20: norikv.v1.TxnCheck
-	(*TxnWrite)(nil),          // 21: norikv.v1.TxnWrite
-	(*TxnResponse)(nil),       // 22: norikv.v1.TxnResponse
-	(*TxnFailure)(nil),        // 23: norikv.v1.TxnFailure
-	(*TxnWriteResult)(nil),    // 24: norikv.v1.TxnWriteResult
-	(*WatchRequest)(nil),      // 25: norikv.v1.WatchRequest
-	(*WatchResponse)(nil),     // 26: norikv.v1.WatchResponse
-	(*OperationFrame)(nil),    // 27: norikv.v1.OperationFrame
-	(*ResultFrame)(nil),       // 28: norikv.v1.ResultFrame
-	(*Version)(nil),           // 29: norikv.v1.Version
-	(*WriteIdentity)(nil),     // 30: norikv.v1.WriteIdentity
-	(Consistency)(0),          // 31: norikv.v1.Consistency
-	(*ErrorDetail)(nil),       // 32: norikv.v1.ErrorDetail
+	(NodeRole)(0),             // 1: norikv.v1.NodeRole
+	(TxnCheck_Kind)(0),        // 2: norikv.v1.TxnCheck.Kind
+	(TxnWrite_Kind)(0),        // 3: norikv.v1.TxnWrite.Kind
+	(TxnFailure_Reason)(0),    // 4: norikv.v1.TxnFailure.Reason
+	(*OpenViewRequest)(nil),   // 5: norikv.v1.OpenViewRequest
+	(*OpenViewResponse)(nil),  // 6: norikv.v1.OpenViewResponse
+	(*CloseViewRequest)(nil),  // 7: norikv.v1.CloseViewRequest
+	(*CloseViewResponse)(nil), // 8: norikv.v1.CloseViewResponse
+	(*KeyRange)(nil),          // 9: norikv.v1.KeyRange
+	(*PutRequest)(nil),        // 10: norikv.v1.PutRequest
+	(*PutResponse)(nil),       // 11: norikv.v1.PutResponse
+	(*GetRequest)(nil),        // 12: norikv.v1.GetRequest
+	(*GetResponse)(nil),       // 13: norikv.v1.GetResponse
+	(*DeleteRequest)(nil),     // 14: norikv.v1.DeleteRequest
+	(*DeleteResponse)(nil),    // 15: norikv.v1.DeleteResponse
+	(*ScanRequest)(nil),       // 16: norikv.v1.ScanRequest
+	(*ScanEntry)(nil),         // 17: norikv.v1.ScanEntry
+	(*ScanResponse)(nil),      // 18: norikv.v1.ScanResponse
+	(*TxnRequest)(nil),        // 19: norikv.v1.TxnRequest
+	(*LockWait)(nil),          // 20: norikv.v1.LockWait
+	(*TxnCheck)(nil),          // 21: norikv.v1.TxnCheck
+	(*TxnWrite)(nil),          // 22: norikv.v1.TxnWrite
+	(*TxnResponse)(nil),       // 23: norikv.v1.TxnResponse
+	(*TxnFailure)(nil),        // 24: norikv.v1.TxnFailure
+	(*TxnWriteResult)(nil),    // 25: norikv.v1.TxnWriteResult
+	(*WatchRequest)(nil),      // 26: norikv.v1.WatchRequest
+	(*WatchResponse)(nil),     // 27: norikv.v1.WatchResponse
+	(*OperationFrame)(nil),    // 28: norikv.v1.OperationFrame
+	(*ResultFrame)(nil),       // 29: norikv.v1.ResultFrame
+	(*Version)(nil),           // 30: norikv.v1.Version
+	(*WriteIdentity)(nil),     // 31: norikv.v1.WriteIdentity
+	(Consistency)(0),          // 32: norikv.v1.Consistency
+	(*ErrorDetail)(nil),       // 33: norikv.v1.ErrorDetail
 }
 var file_norikv_v1_kv_proto_depIdxs = []int32{
 	0,  // 0: norikv.v1.OpenViewRequest.kind:type_name -> norikv.v1.ViewKind
-	29, // 1: norikv.v1.PutRequest.if_version:type_name -> norikv.v1.Version
-	30, // 2: norikv.v1.PutRequest.identity:type_name -> norikv.v1.WriteIdentity
-	29, // 3: norikv.v1.PutResponse.version:type_name -> norikv.v1.Version
-	31, // 4: norikv.v1.GetRequest.consistency:type_name -> norikv.v1.Consistency
-	29, // 5: norikv.v1.GetResponse.version:type_name -> norikv.v1.Version
-	29, // 6: norikv.v1.DeleteRequest.if_version:type_name -> norikv.v1.Version
-	30, // 7: norikv.v1.DeleteRequest.identity:type_name -> norikv.v1.WriteIdentity
-	29, // 8: norikv.v1.DeleteResponse.version:type_name -> norikv.v1.Version
-	31, // 9: norikv.v1.ScanRequest.consistency:type_name -> norikv.v1.Consistency
-	29, // 10: norikv.v1.ScanEntry.version:type_name -> norikv.v1.Version
-	16, // 11: norikv.v1.ScanResponse.entries:type_name -> norikv.v1.ScanEntry
-	8,  // 12: norikv.v1.ScanResponse.covered:type_name -> norikv.v1.KeyRange
-	20, // 13: norikv.v1.TxnRequest.checks:type_name -> norikv.v1.TxnCheck
-	21, // 14: norikv.v1.TxnRequest.writes:type_name -> norikv.v1.TxnWrite
-	30, // 15: norikv.v1.TxnRequest.identity:type_name -> norikv.v1.WriteIdentity
-	19, // 16: norikv.v1.TxnRequest.lock:type_name -> norikv.v1.LockWait
-	8,  // 17: norikv.v1.TxnRequest.unchanged:type_name -> norikv.v1.KeyRange
+	30, // 1: norikv.v1.PutRequest.if_version:type_name -> norikv.v1.Version
+	31, // 2: norikv.v1.PutRequest.identity:type_name -> norikv.v1.WriteIdentity
+	30, // 3: norikv.v1.PutResponse.version:type_name -> norikv.v1.Version
+	32, // 4: norikv.v1.GetRequest.consistency:type_name -> norikv.v1.Consistency
+	30, // 5: norikv.v1.GetResponse.version:type_name -> norikv.v1.Version
+	30, // 6: norikv.v1.DeleteRequest.if_version:type_name -> norikv.v1.Version
+	31, // 7: norikv.v1.DeleteRequest.identity:type_name -> norikv.v1.WriteIdentity
+	30, // 8: norikv.v1.DeleteResponse.version:type_name -> norikv.v1.Version
+	32, // 9: norikv.v1.ScanRequest.consistency:type_name -> norikv.v1.Consistency
+	30, // 10: norikv.v1.ScanEntry.version:type_name -> norikv.v1.Version
+	17, // 11: norikv.v1.ScanResponse.entries:type_name -> norikv.v1.ScanEntry
+	9,  // 12: norikv.v1.ScanResponse.covered:type_name -> norikv.v1.KeyRange
+	21, // 13: norikv.v1.TxnRequest.checks:type_name -> norikv.v1.TxnCheck
+	22, // 14: norikv.v1.TxnRequest.writes:type_name -> norikv.v1.TxnWrite
+	31, // 15: norikv.v1.TxnRequest.identity:type_name -> norikv.v1.WriteIdentity
+	20, // 16: norikv.v1.TxnRequest.lock:type_name -> norikv.v1.LockWait
+	9,  // 17: norikv.v1.TxnRequest.unchanged:type_name -> norikv.v1.KeyRange
 	0,  // 18: norikv.v1.TxnRequest.open_view:type_name -> norikv.v1.ViewKind
-	1,  // 19: norikv.v1.TxnCheck.kind:type_name -> norikv.v1.TxnCheck.Kind
-	29, // 20: norikv.v1.TxnCheck.version:type_name -> norikv.v1.Version
-	2,  // 21: norikv.v1.TxnWrite.kind:type_name -> norikv.v1.TxnWrite.Kind
-	23, // 22: norikv.v1.TxnResponse.failure:type_name -> norikv.v1.TxnFailure
-	12, // 23: norikv.v1.TxnResponse.reads:type_name -> norikv.v1.GetResponse
-	24, // 24: norikv.v1.TxnResponse.writes:type_name -> norikv.v1.TxnWriteResult
-	3,  // 25: norikv.v1.TxnFailure.reason:type_name -> norikv.v1.TxnFailure.Reason
-	29, // 26: norikv.v1.TxnFailure.current:type_name -> norikv.v1.Version
-	29, // 27: norikv.v1.TxnWriteResult.version:type_name -> norikv.v1.Version
-	32, // 28: norikv.v1.ResultFrame.errors:type_name -> norikv.v1.ErrorDetail
-	9,  // 29: norikv.v1.Kv.Put:input_type -> norikv.v1.PutRequest
-	11, // 30: norikv.v1.Kv.Get:input_type -> norikv.v1.GetRequest
-	13, // 31: norikv.v1.Kv.Delete:input_type -> norikv.v1.DeleteRequest
-	15, // 32: norikv.v1.Kv.Scan:input_type -> norikv.v1.ScanRequest
-	18, // 33: norikv.v1.Kv.Txn:input_type -> norikv.v1.TxnRequest
-	25, // 34: norikv.v1.Kv.Watch:input_type -> norikv.v1.WatchRequest
-	27, // 35: norikv.v1.Kv.Batch:input_type -> norikv.v1.OperationFrame
-	27, // 36: norikv.v1.Kv.Pipeline:input_type -> norikv.v1.OperationFrame
-	4,  // 37: norikv.v1.Kv.OpenView:input_type -> norikv.v1.OpenViewRequest
-	6,  // 38: norikv.v1.Kv.CloseView:input_type -> norikv.v1.CloseViewRequest
-	10, // 39: norikv.v1.Kv.Put:output_type -> norikv.v1.PutResponse
-	12, // 40: norikv.v1.Kv.Get:output_type -> norikv.v1.GetResponse
-	14, // 41: norikv.v1.Kv.Delete:output_type -> norikv.v1.DeleteResponse
-	17, // 42: norikv.v1.Kv.Scan:output_type -> norikv.v1.ScanResponse
-	22, // 43: norikv.v1.Kv.Txn:output_type -> norikv.v1.TxnResponse
-	26, // 44: norikv.v1.Kv.Watch:output_type -> norikv.v1.WatchResponse
-	28, // 45: norikv.v1.Kv.Batch:output_type -> norikv.v1.ResultFrame
-	28, // 46: norikv.v1.Kv.Pipeline:output_type -> norikv.v1.ResultFrame
-	5,  // 47: norikv.v1.Kv.OpenView:output_type -> norikv.v1.OpenViewResponse
-	7,  // 48: norikv.v1.Kv.CloseView:output_type -> norikv.v1.CloseViewResponse
-	39, // [39:49] is the sub-list for method output_type
-	29, // [29:39] is the sub-list for method input_type
-	29, // [29:29] is the sub-list for extension type_name
-	29, // [29:29] is the sub-list for extension extendee
-	0,  // [0:29] is the sub-list for field type_name
+	2,  // 19: norikv.v1.TxnCheck.kind:type_name -> norikv.v1.TxnCheck.Kind
+	30, // 20: norikv.v1.TxnCheck.version:type_name -> norikv.v1.Version
+	3,  // 21: norikv.v1.TxnWrite.kind:type_name -> norikv.v1.TxnWrite.Kind
+	24, // 22: norikv.v1.TxnResponse.failure:type_name -> norikv.v1.TxnFailure
+	13, // 23: norikv.v1.TxnResponse.reads:type_name -> norikv.v1.GetResponse
+	25, // 24: norikv.v1.TxnResponse.writes:type_name -> norikv.v1.TxnWriteResult
+	4,  // 25: norikv.v1.TxnFailure.reason:type_name -> norikv.v1.TxnFailure.Reason
+	30, // 26: norikv.v1.TxnFailure.current:type_name -> norikv.v1.Version
+	30, // 27: norikv.v1.TxnWriteResult.version:type_name -> norikv.v1.Version
+	33, // 28: norikv.v1.ResultFrame.errors:type_name -> norikv.v1.ErrorDetail
+	1,  // 29: norikv.v1.ResultFrame.role:type_name -> norikv.v1.NodeRole
+	10, // 30: norikv.v1.Kv.Put:input_type -> norikv.v1.PutRequest
+	12, // 31: norikv.v1.Kv.Get:input_type -> norikv.v1.GetRequest
+	14, // 32: norikv.v1.Kv.Delete:input_type -> norikv.v1.DeleteRequest
+	16, // 33: norikv.v1.Kv.Scan:input_type -> norikv.v1.ScanRequest
+	19, // 34: norikv.v1.Kv.Txn:input_type -> norikv.v1.TxnRequest
+	26, // 35: norikv.v1.Kv.Watch:input_type -> norikv.v1.WatchRequest
+	28, // 36: norikv.v1.Kv.Batch:input_type -> norikv.v1.OperationFrame
+	28, // 37: norikv.v1.Kv.Pipeline:input_type -> norikv.v1.OperationFrame
+	5,  // 38: norikv.v1.Kv.OpenView:input_type -> norikv.v1.OpenViewRequest
+	7,  // 39: norikv.v1.Kv.CloseView:input_type -> norikv.v1.CloseViewRequest
+	11, // 40: norikv.v1.Kv.Put:output_type -> norikv.v1.PutResponse
+	13, // 41: norikv.v1.Kv.Get:output_type -> norikv.v1.GetResponse
+	15, // 42: norikv.v1.Kv.Delete:output_type -> norikv.v1.DeleteResponse
+	18, // 43: norikv.v1.Kv.Scan:output_type -> norikv.v1.ScanResponse
+	23, // 44: norikv.v1.Kv.Txn:output_type -> norikv.v1.TxnResponse
+	27, // 45: norikv.v1.Kv.Watch:output_type -> norikv.v1.WatchResponse
+	29, // 46: norikv.v1.Kv.Batch:output_type -> norikv.v1.ResultFrame
+	29, // 47: norikv.v1.Kv.Pipeline:output_type -> norikv.v1.ResultFrame
+	6,  // 48: norikv.v1.Kv.OpenView:output_type -> norikv.v1.OpenViewResponse
+	8,  // 49: norikv.v1.Kv.CloseView:output_type -> norikv.v1.CloseViewResponse
+	40, // [40:50] is the sub-list for method output_type
+	30, // [30:40] is the sub-list for method input_type
+	30, // [30:30] is the sub-list for extension type_name
+	30, // [30:30] is the sub-list for extension extendee
+	0,  // [0:30] is the sub-list for field type_name
 }
 
 func init() { file_norikv_v1_kv_proto_init() }
@@ -2819,7 +2889,7 @@ func file_norikv_v1_kv_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_norikv_v1_kv_proto_rawDesc), len(file_norikv_v1_kv_proto_rawDesc)),
-			NumEnums:      4,
+			NumEnums:      5,
 			NumMessages:   25,
 			NumExtensions: 0,
 			NumServices:   1,

@@ -21,6 +21,8 @@ export interface ResultColumns {
   expiriesMs?: number[] | undefined;
   /** Present only in a notice, which has no rows. {@link encodeResultFrame} ignores it. */
   noQuorum?: boolean | undefined;
+  /** Likewise. A `NodeRole`. */
+  role?: number | undefined;
 }
 
 const DELIMITED = 2;

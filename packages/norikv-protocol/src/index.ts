@@ -56,6 +56,7 @@ export {
 export { QUORUM_HEADER, QUORUM_LOST, QUORUM_NOTICES_HEADER, READY_HEADER } from './quorum.js';
 export { RESULT_STATUS, ResultFrameBuilder, ResultReader, validateResultFrame } from './result-frame.js';
 export { ResultFrameDecoder } from './result-frame-decoder.js';
+export { FOLLOWER_STALENESS_MS, ROLE_NOTICES_HEADER } from './roles.js';
 export { encodeScanRequest, type ScanRequestFields } from './scan-request.js';
 export {
   encodeScanResponse,

@@ -15,6 +15,8 @@ const FIELD_NAMES = [
   'expiry_rows',
   'expiries_ms',
   'no_quorum',
+  'next_frame_bytes',
+  'role',
 ];
 const NO_BYTES = /* @__PURE__ */ new Uint8Array(0);
 
@@ -34,6 +36,7 @@ export class ResultFrameDecoder extends FieldReader {
     expiryRows: undefined,
     expiriesMs: undefined,
     noQuorum: undefined,
+    role: undefined,
   };
 
   constructor() {
@@ -83,6 +86,9 @@ export class ResultFrameDecoder extends FieldReader {
         case 10:
           columns.noQuorum = this.uint32(wire) !== 0;
           break;
+        case 12:
+          columns.role = this.uint32(wire);
+          break;
         default:
           this.skip(wire);
       }
@@ -97,7 +103,7 @@ export class ResultFrameDecoder extends FieldReader {
     columns.indexes.length = columns.errors.length = 0;
     columns.statuses = NO_BYTES;
     columns.term = 0;
-    columns.expiryRows = columns.expiriesMs = columns.noQuorum = undefined;
+    columns.expiryRows = columns.expiriesMs = columns.noQuorum = columns.role = undefined;
   }
 
   #error(wire: number) {

@@ -1,6 +1,7 @@
 import type { Socket } from 'node:net';
 import type { Clock } from 'nori-io';
 import type { Meter, MetricRegistry } from 'nori-observe';
+import type { NodeRole } from 'norikv-protocol';
 import { HttpPort } from '../adapters/http/http-port.js';
 import { metricsPage } from '../adapters/http/metrics-page.js';
 import type { ConnectionLimits } from '../adapters/net/connection-limits.js';
@@ -19,6 +20,7 @@ import { Access } from '../core/access/access.js';
 import type { EventFeed } from '../core/access/caller.js';
 import type { Admission } from '../core/admission/admission.js';
 import type { QuorumSignal } from '../core/cluster/quorum-signal.js';
+import { RoleMonitor } from '../core/cluster/role-monitor.js';
 import type { SlowOperations } from '../core/monitoring/slow-operations.js';
 import type { BackupSource } from '../ports/backup.js';
 import type { ContentionSurvey } from '../ports/contention.js';
@@ -33,7 +35,7 @@ import type { NodeUsers } from '../ports/users.js';
 export interface ListenerDependencies {
   readonly config: NodeConfig;
   /** Serves callers that route requests to leaders themselves. */
-  readonly node: KvNode;
+  readonly node: KvNode & { role(): NodeRole };
   /** Serves all other callers, by forwarding. */
   readonly forwarder: KvOperations;
   readonly admission: Admission;
@@ -129,6 +131,7 @@ export class Listeners {
       ...common,
       address: config.rpcAddr,
       quorum: deps.quorum,
+      roles: new RoleMonitor(clock, () => node.role()),
       flushOthers,
       restartCheck,
     });

@@ -11,6 +11,7 @@ import type { Caller } from '../../core/access/caller.js';
 import type { Account } from '../../core/admission/account.js';
 import type { Admission } from '../../core/admission/admission.js';
 import { QuorumSignal } from '../../core/cluster/quorum-signal.js';
+import type { RoleMonitor } from '../../core/cluster/role-monitor.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { KvOperations } from '../../ports/kv.js';
 import type { Logger } from '../../ports/logger.js';
@@ -31,7 +32,9 @@ import type { RequestMetrics } from '../telemetry/request-metrics.js';
 import { grpcTimeoutError, grpcTimeoutMs } from './call-timeout.js';
 import { checkCluster } from './cluster-check.js';
 import { toConnectError } from './error-details.js';
+import { HEALTH_CHECK_PATH, HealthChecks } from './health-checks.js';
 import { methodEndpoint } from './method-needs.js';
+import { sendNotices } from './notices.js';
 import type { RunnerContext } from './operation-runner.js';
 import { PipelineStream } from './pipeline-stream.js';
 import { type HttpVersion, sniffProtocol } from './protocol-sniffer.js';
@@ -49,6 +52,8 @@ export interface ClientPortOptions extends ListenerOptions, GateOptions {
   readonly readiness: Readiness;
   /** Default: the node always has a quorum. */
   readonly quorum?: QuorumSignal | undefined;
+  /** Default: the node reports no role. */
+  readonly roles?: RoleMonitor | undefined;
   readonly limits?: Partial<ClientPortLimits>;
   /** Flushes the node's other workers, if it has a supervisor. */
   readonly flushOthers?: (() => Promise<void>) | undefined;
@@ -143,6 +148,7 @@ export class ClientPort implements Transport {
   readonly #handler: RpcHandler;
   readonly #gate: Gate;
   readonly #quorum: QuorumSignal;
+  readonly #healthChecks: HealthChecks;
   readonly #tcp: net.Server;
   readonly #http1: http.Server;
   readonly #http2: http2.Http2Server;
@@ -180,6 +186,7 @@ export class ClientPort implements Transport {
     setMaxListeners(0, drainSignal, shutdownSignal);
     this.#gate = new Gate(options, this.#listener);
     this.#quorum = options.quorum ?? new QuorumSignal();
+    this.#healthChecks = new HealthChecks(options.clock, options.readiness, this.#quorum);
     this.#handler = createRpcHandler({
       gate: this.#gate,
       clock,
@@ -187,6 +194,7 @@ export class ClientPort implements Transport {
       tracing,
       readiness,
       quorum: this.#quorum,
+      roles: options.roles,
       flushOthers: options.flushOthers,
       restartCheck: options.restartCheck,
       logger,
@@ -406,11 +414,18 @@ export class ClientPort implements Transport {
       this.#deadlines.add(new UnaryStream(stream, headers, method, context));
       return;
     }
-    if (headers.expect === '100-continue') stream.additionalHeaders({ ':status': 100 });
-    const request = new http2.Http2ServerRequest(stream, headers, {}, rawHeaders);
-    const response = new http2.Http2ServerResponse(stream);
-    const host = headers[':authority'] ?? headers.host;
-    if (!this.#refuse(host, headers.origin, response)) this.#handler(request, response, account, overload);
+    const serve = (): void => {
+      if (headers.expect === '100-continue') stream.additionalHeaders({ ':status': 100 });
+      const request = new http2.Http2ServerRequest(stream, headers, {}, rawHeaders);
+      const response = new http2.Http2ServerResponse(stream);
+      const host = headers[':authority'] ?? headers.host;
+      if (!this.#refuse(host, headers.origin, response)) this.#handler(request, response, account, overload);
+    };
+    if (path === HEALTH_CHECK_PATH && isUncompressedGrpcCall(headers)) {
+      // A health check is never refused, but its token admits the connection.
+      this.#gate.authenticate(session.http2, bearerToken(headers), methodEndpoint(path));
+      this.#healthChecks.add(stream, serve);
+    } else serve();
   }
 
   /** Returns the caller of a gRPC call of `Kv`, or fails the call if its token or another header is wrong. */
@@ -441,7 +456,7 @@ export class ClientPort implements Transport {
     const unwatch = caller.onRevoked((error) => pipeline.revoke(error));
     const onEnded = (ended: PipelineStream): void => {
       unwatch();
-      stopNotices?.();
+      stopNotices();
       session.pipelines.delete(ended);
       this.#pipelines.add(-1);
     };
@@ -450,9 +465,11 @@ export class ClientPort implements Transport {
     const isReady = wantsNotices && !this.#quorum.isLost && this.#options.readiness.verdict().ready;
     const response = wantsNotices ? { [READY_HEADER]: String(isReady) } : {};
     const pipeline = new PipelineStream(stream, context, timeoutMs, onEnded, response);
-    const stopNotices = wantsNotices ? this.#quorum.watch((isLost) => pipeline.sendQuorumNotice(isLost)) : undefined;
-    // nginx with TLS holds back the response headers until a frame follows them, and SDKs wait for those.
-    if (wantsNotices && !this.#quorum.isLost) pipeline.sendQuorumNotice(false);
+    const stopNotices = sendNotices(
+      { quorum: this.#quorum, roles: this.#options.roles },
+      (name) => name in headers,
+      (notice) => pipeline.sendNotice(notice),
+    );
     pipeline.announcesSizes = headers[SIZE_NOTICES_HEADER] !== undefined;
     session.pipelines.add(pipeline);
     this.#pipelines.add(1);

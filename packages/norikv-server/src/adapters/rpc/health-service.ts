@@ -13,7 +13,7 @@ import { excerpt } from '../../domain/excerpt.js';
 import type { Readiness } from '../requests/readiness.js';
 import { LatestValue } from './latest-value.js';
 
-const toStatus = (ready: boolean): ServingStatus => (ready ? ServingStatus.SERVING : ServingStatus.NOT_SERVING);
+export const toStatus = (ready: boolean): ServingStatus => (ready ? ServingStatus.SERVING : ServingStatus.NOT_SERVING);
 
 /**
  * Builds the implementation of `grpc.health.v1.Health`.

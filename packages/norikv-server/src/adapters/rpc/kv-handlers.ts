@@ -9,7 +9,6 @@ import {
   encodeWatchResponse,
   type Kv,
   type OperationFrame,
-  QUORUM_NOTICES_HEADER,
   type ResultFrame,
   TxnRequestSchema,
   TxnResponseSchema,
@@ -17,14 +16,13 @@ import {
 } from 'norikv-protocol';
 import type { Share } from '../../core/admission/budget.js';
 import { LIGHT } from '../../core/admission/limits.js';
-import type { QuorumSignal } from '../../core/cluster/quorum-signal.js';
 import type { PooledCaller } from '../../domain/kv/txn.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { CallOrigin } from '../../ports/trace.js';
 import type { WatchCall } from '../requests/watch-call.js';
 import { rpcOrigin } from '../telemetry/call-origin.js';
+import { type NoticeSources, sendNotices } from './notices.js';
 import { OperationRunner, type RunnerContext, type RunnerOutput } from './operation-runner.js';
-import { quorumNotice } from './quorum-notices.js';
 import { fromVersion } from './request-fields.js';
 import type { ResultColumns } from './result-columns.js';
 import { fromScanPage } from './scan-messages.js';
@@ -55,8 +53,8 @@ class FrameQueue implements RunnerOutput {
     this.wake();
   }
 
-  sendQuorumNotice(isLost: boolean): void {
-    this.#frames.push({ frame: quorumNotice(isLost), bytes: 0 });
+  sendNotice(frame: ResultFrame): void {
+    this.#frames.push({ frame, bytes: 0 });
     this.wake();
   }
 
@@ -95,7 +93,7 @@ const poolOf = ({ requestHeader }: HandlerContext): PooledCaller =>
   requestHeader.has(CLUSTER_ID_HEADER) ? 'retrying' : 'plain';
 
 /** Builds the implementation of `norikv.v1.Kv`. */
-export const kvService = (parts: RunnerContext, quorum: QuorumSignal): ServiceImpl<typeof Kv> => {
+export const kvService = (parts: RunnerContext, notices: NoticeSources): ServiceImpl<typeof Kv> => {
   const partsOf = (context: HandlerContext): RunnerContext =>
     parts.tracing === undefined ? parts : { ...parts, tracing: parts.tracing.within(originOf(context)) };
   const untraced = new UnaryCalls(parts);
@@ -200,9 +198,11 @@ export const kvService = (parts: RunnerContext, quorum: QuorumSignal): ServiceIm
           queue.wake();
         });
       signal.addEventListener('abort', () => queue.wake());
-      const wantsNotices = context.requestHeader.has(QUORUM_NOTICES_HEADER);
-      const stopNotices = wantsNotices ? quorum.watch((isLost) => queue.sendQuorumNotice(isLost)) : undefined;
-      if (wantsNotices && !quorum.isLost) queue.sendQuorumNotice(false);
+      const stopNotices = sendNotices(
+        notices,
+        (name) => context.requestHeader.has(name),
+        (notice) => queue.sendNotice(notice),
+      );
       try {
         while (!signal.aborted) {
           const frame = queue.take();
@@ -215,7 +215,7 @@ export const kvService = (parts: RunnerContext, quorum: QuorumSignal): ServiceIm
         }
         throw signal.reason;
       } finally {
-        stopNotices?.();
+        stopNotices();
         runner.close();
         queue.wake();
       }

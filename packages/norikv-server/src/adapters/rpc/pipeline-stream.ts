@@ -1,8 +1,14 @@
 // `Kv.Pipeline` in the gRPC wire format, directly on a node:http2 stream. This is the node's hot path.
 import { constants, type ServerHttp2Stream } from 'node:http2';
-import { create, toBinary } from '@bufbuild/protobuf';
+import { create } from '@bufbuild/protobuf';
 import type { Clock, TimerHandle } from 'nori-io';
-import { frameMessage, MESSAGE_PREFIX_BYTES, MessageSplitter, ResultFrameSchema } from 'norikv-protocol';
+import {
+  frameMessage,
+  MESSAGE_PREFIX_BYTES,
+  MessageSplitter,
+  type ResultFrame,
+  ResultFrameSchema,
+} from 'norikv-protocol';
 import type { Account } from '../../core/admission/account.js';
 import { LIGHT } from '../../core/admission/limits.js';
 import { NodeError } from '../../domain/node-error.js';
@@ -10,9 +16,9 @@ import { ArrivalTimes } from './arrival-times.js';
 import { toNodeError } from './error-details.js';
 import { grpcTrailers } from './grpc-status.js';
 import { MessageBuffers } from './message-buffers.js';
+import { framedNotice } from './notices.js';
 import { OperationFrameDecoder } from './operation-frame-decoder.js';
 import { OperationRunner, type RunnerContext, type RunnerOutput } from './operation-runner.js';
-import { framedQuorumNotice } from './quorum-notices.js';
 import type { ResultColumns } from './result-columns.js';
 
 /** More unsent bytes would add no throughput, and would delay the results of the client's next operations. */
@@ -110,8 +116,7 @@ export class PipelineStream implements RunnerOutput {
     if (this.#stream.destroyed || this.#trailers !== undefined) return;
     const message = results.toGrpcMessage(buffers);
     if (this.announcesSizes && message.length >= ANNOUNCED_BYTES_MIN) {
-      const notice = create(ResultFrameSchema, { nextFrameBytes: message.length });
-      this.#stream.write(frameMessage(toBinary(ResultFrameSchema, notice)));
+      this.sendNotice(create(ResultFrameSchema, { nextFrameBytes: message.length }));
     }
     this.#account.responses.add(message.length);
     this.#unsentBytes += message.length;
@@ -141,8 +146,8 @@ export class PipelineStream implements RunnerOutput {
     this.#endIfFinished();
   }
 
-  sendQuorumNotice(isLost: boolean): void {
-    if (this.#stream.writable && this.#trailers === undefined) this.#stream.write(framedQuorumNotice(isLost));
+  sendNotice(notice: ResultFrame): void {
+    if (this.#stream.writable && this.#trailers === undefined) this.#stream.write(framedNotice(notice));
   }
 
   /** Stops reading, completes the operations already read, and ends with `UNAVAILABLE`. */

@@ -35,6 +35,7 @@ import { Refusal } from '../../core/access/access.js';
 import type { Caller } from '../../core/access/caller.js';
 import type { Account, AccountKind } from '../../core/admission/account.js';
 import type { QuorumSignal } from '../../core/cluster/quorum-signal.js';
+import type { RoleMonitor } from '../../core/cluster/role-monitor.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { Logger } from '../../ports/logger.js';
 import type { RestartCheck } from '../../ports/restart-check.js';
@@ -71,6 +72,7 @@ export interface RpcContext {
   readonly tracing?: Tracing | undefined;
   readonly readiness: Readiness;
   readonly quorum: QuorumSignal;
+  readonly roles?: RoleMonitor | undefined;
   readonly flushOthers?: (() => Promise<void>) | undefined;
   readonly restartCheck?: RestartCheck | undefined;
   readonly logger: Logger;
@@ -202,7 +204,7 @@ const addServices = (router: ConnectRouter, context: RpcContext): void => {
   const addGuarded = <S extends DescService>(service: S, build: (caller: Caller, account: Account) => ServiceImpl<S>) =>
     router.service(service, perCaller(service, build));
   addGuarded(Kv, ({ forwarder }, account) =>
-    kvService({ node: forwarder, account, clock, metrics, logger, tracing }, quorum),
+    kvService({ node: forwarder, account, clock, metrics, logger, tracing }, context),
   );
   addGuarded(Meta, ({ node }) => metaService(node, drainSignal));
   addGuarded(Admin, (caller) =>

@@ -17,7 +17,7 @@ import { SingleMessage } from './single-message.js';
 import type { CallContext } from './unary-calls.js';
 import type { UnaryMethod } from './unary-methods.js';
 
-const PLAIN_HEAD = { ':status': 200, 'content-type': 'application/grpc+proto' };
+export const PLAIN_HEAD = { ':status': 200, 'content-type': 'application/grpc+proto' };
 /** gRPC requires the list of encodings only in the response to a request that uses one. */
 const HEAD = { ...PLAIN_HEAD, 'grpc-accept-encoding': 'identity,gzip' };
 const GZIP_HEAD = { ...HEAD, 'grpc-encoding': 'gzip' };
@@ -153,9 +153,7 @@ export class UnaryStream implements CallContext, DisconnectSignal {
     const stream = this.#stream;
     if (this.#isOver || isGone(stream)) return;
     this.#isOver = true;
-    stream.on('wantTrailers', () => stream.sendTrailers(TRAILERS_OK));
-    stream.respond(head, WITH_TRAILERS);
-    stream.end(message);
+    sendMessage(stream, head, message);
     this.#context.account.keepResponse(message.length);
   }
 
@@ -196,6 +194,13 @@ export class UnaryDeadlines {
     });
   }
 }
+
+/** Ends a gRPC call with its only message. */
+export const sendMessage = (stream: ServerHttp2Stream, head: typeof PLAIN_HEAD, message: Uint8Array): void => {
+  stream.on('wantTrailers', () => stream.sendTrailers(TRAILERS_OK));
+  stream.respond(head, WITH_TRAILERS);
+  stream.end(message);
+};
 
 /** Ends a gRPC call that has no response yet with an error, as trailers only. */
 export const failCall = (stream: ServerHttp2Stream, error: NodeError, clock: Clock): void => {

@@ -1,6 +1,6 @@
 import type { Clock } from 'nori-io';
-import { LIMITS } from 'norikv-protocol';
-import { type GroupId, SHARD_COUNT, type ShardId } from '../../domain/cluster/groups.js';
+import { FOLLOWER_STALENESS_MS, LIMITS, NodeRole } from 'norikv-protocol';
+import { asGroupId, type GroupId, SHARD_COUNT, type ShardId } from '../../domain/cluster/groups.js';
 import { keepsTtl, type Txn, type TxnResult } from '../../domain/kv/txn.js';
 import { type TxnMessage, usesView } from '../../domain/kv/txn-message.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
@@ -254,6 +254,18 @@ export class KvService implements KvNode {
 
   watch(query: WatchQuery): ChangeFeed {
     return this.#serving?.watch(query) ?? failedFeed(this.#refusal ?? starting());
+  }
+
+  /** What this node can serve without forwarding. */
+  role(): NodeRole {
+    if (this.#serving === undefined) return NodeRole.UNSPECIFIED;
+    const { router, store, leaders } = this.#serving;
+    const all = Array.from({ length: router.groupCount }, (_, at) => asGroupId(at + 1));
+    // A group exists from its first request on.
+    const groups = all.filter((group) => store.isActive(group) || leaders.leaderOf(group) !== undefined);
+    if (groups.length > 0 && groups.every((group) => store.leads(group))) return NodeRole.LEADER;
+    const isCurrent = all.every((group) => store.reads.isCurrent(group, FOLLOWER_STALENESS_MS));
+    return isCurrent ? NodeRole.FOLLOWER : NodeRole.UNSPECIFIED;
   }
 
   status(): NodeStatus {

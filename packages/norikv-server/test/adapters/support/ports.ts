@@ -1,12 +1,14 @@
 // A client port and an HTTP port around a MemoryNode, on free ports.
 import { systemClock } from 'nori-io';
 import { RecordingMeter } from 'nori-observe';
+import { NodeRole } from 'norikv-protocol';
 import { HttpPort, type HttpPortOptions } from '../../../src/adapters/http/http-port.js';
 import type { TlsFrontEnd } from '../../../src/adapters/net/tls-front-end.js';
 import { Readiness } from '../../../src/adapters/requests/readiness.js';
 import { ClientPort, type ClientPortLimits } from '../../../src/adapters/rpc/client-port.js';
 import { RequestMetrics } from '../../../src/adapters/telemetry/request-metrics.js';
 import { QuorumSignal } from '../../../src/core/cluster/quorum-signal.js';
+import { RoleMonitor } from '../../../src/core/cluster/role-monitor.js';
 import { type Logger, silentLogger } from '../../../src/ports/logger.js';
 import { type TestAccessOptions, testAccess } from './access.js';
 import { testAdmission } from './admission.js';
@@ -41,8 +43,9 @@ export const startClientPort = async (
   tls?: TlsFrontEnd,
   security: Security = {},
 ) => {
-  const parts = { ...environment(security), logger, quorum: new QuorumSignal() };
-  const transport = new ClientPort({ ...security, ...parts, address: LOOPBACK, limits, allowedOrigins, tls });
+  const parts = { ...environment(security), logger, quorum: new QuorumSignal(), state: { role: NodeRole.LEADER } };
+  const roles = new RoleMonitor(parts.clock, () => parts.state.role);
+  const transport = new ClientPort({ ...security, ...parts, roles, address: LOOPBACK, limits, allowedOrigins, tls });
   const { port } = await transport.listen();
   return { ...parts, transport, port, target: `127.0.0.1:${port}`, url: `http://127.0.0.1:${port}` };
 };

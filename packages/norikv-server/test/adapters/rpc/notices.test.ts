@@ -1,17 +1,20 @@
-// What the client port tells its callers while the node has no quorum.
-import { fromBinary } from '@bufbuild/protobuf';
+// What the client port tells its callers about the node's quorum and role.
+import { create, fromBinary } from '@bufbuild/protobuf';
 import { until } from 'nori-testkit';
 import {
   decodeWatchResponse,
   encodeWatchResponse,
+  NodeRole,
   OPERATION_KIND,
   QUORUM_HEADER,
   QUORUM_NOTICES_HEADER,
   ResultFrameDecoder,
+  ResultFrameSchema,
+  ROLE_NOTICES_HEADER,
   WatchResponseSchema,
 } from 'norikv-protocol';
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
-import { framedQuorumNotice } from '../../../src/adapters/rpc/quorum-notices.js';
+import { framedNotice } from '../../../src/adapters/rpc/notices.js';
 import { PipelineClient, utf8 } from '../support/pipeline-client.js';
 import { startClientPort } from '../support/ports.js';
 
@@ -57,6 +60,24 @@ test.each([
   expect(asking.rows.get(0).status).toBe(0);
 });
 
+test.each([
+  ['plain gRPC', {}],
+  ['connect-node', { 'grpc-encoding': 'gzip' }],
+])('the role shares the first frame, and a released client gets no further one: %s', async (_name, headers) => {
+  const released = open({ ...headers, [QUORUM_NOTICES_HEADER]: '1' });
+  const asking = open({ ...headers, [QUORUM_NOTICES_HEADER]: '1', [ROLE_NOTICES_HEADER]: '1' });
+  await until(() => asking.frames.length + released.frames.length === 2);
+  server.state.role = NodeRole.UNSPECIFIED;
+  await until(() => asking.frames.length === 2);
+  released.send(PUT);
+  await released.answered(1);
+  expect(asking.frames.map(({ role }) => role)).toEqual([NodeRole.LEADER, NodeRole.UNSPECIFIED]);
+  expect([asking, released].map(notices)).toEqual([
+    [false, undefined],
+    [false, undefined],
+  ]);
+});
+
 test('a health check keeps its status, and has a header that a page can read', async () => {
   expect((await check()).headers.get(QUORUM_HEADER)).toBeNull();
   server.quorum.set(true);
@@ -67,7 +88,10 @@ test('a health check keeps its status, and has a header that a page can read', a
 
 test('the fast codecs carry the notice', () => {
   const decoder = new ResultFrameDecoder();
-  const messages = [framedQuorumNotice(true).subarray(5), framedQuorumNotice(false).subarray(5), new Uint8Array(0)];
+  const messages = [{ noQuorum: true }, { noQuorum: false, role: 0 }, {}].map((notice) =>
+    framedNotice(create(ResultFrameSchema, notice)).subarray(5),
+  );
+  expect(messages.map((message) => decoder.decode(message).role)).toEqual([undefined, 0, undefined]);
   expect(messages.map((message) => decoder.decode(message).noQuorum)).toEqual([true, false, undefined]);
   const batch = { changes: [], cursor: 'c', synced: false, reset: false, unreachableGroups: 0, noQuorum: true };
   expect(decodeWatchResponse(encodeWatchResponse(batch))).toEqual(batch);

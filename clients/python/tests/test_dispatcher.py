@@ -4,6 +4,7 @@ import pickle
 import unittest
 import weakref
 from collections.abc import Sequence
+from functools import partial
 from typing import Any, Optional, get_type_hints
 from unittest import mock
 
@@ -14,7 +15,7 @@ from norikv import Delete, Put, Version
 from norikv._admission import Admission
 from norikv._dispatcher import TICK, Dispatcher
 from norikv._messages import OperationFrame, ResultFrame
-from norikv._nodes import Nodes, Stream
+from norikv._nodes import FOLLOWER, LEADER, Nodes, Stream
 from norikv._operations import Call, Scope
 from norikv._rows import Get, Row
 from norikv._transactions import Txn
@@ -81,6 +82,61 @@ class DispatcherTest(unittest.TestCase):
     def codes(self, call: Call) -> list[Optional[str]]:
         self.assertEqual(call.missing, 0)
         return [getattr(result, "code", None) for result in call.results]
+
+    def start_with_roles(self, *roles: int) -> list[Stream]:
+        streams = self.start(len(roles))
+        for stream, role in zip(streams, roles):
+            self.dispatcher.receive(stream, ResultFrame(role=role))
+        return streams
+
+    def test_the_leader_takes_all_but_stale_reads_which_avoid_a_lagging_node(self) -> None:
+        for row, expected in (
+            (Put("a", "1"), [True, False, False]),
+            (Get("a", "lease", None), [True, False, False]),
+            (Get("a", "stale", 0.5), [True, False, False]),
+            (Get("a", "stale", 1), [True, True, False]),
+            (Get("a", "stale", None), [True, True, False]),
+        ):
+            takes = []
+            for stream in self.start_with_roles(LEADER, FOLLOWER, 0):
+                self.submit([row])
+                takes.append(self.take(stream) is not None)
+            self.assertEqual(takes, expected)
+
+    def test_queued_operations_go_to_any_node_once_the_leader_fails(self) -> None:
+        def stall() -> None:
+            for _ in range(3):
+                self.submit(timeout=1)
+                list(iter(lambda: self.take(leader), None))
+                self.run_for(1.05, [leader, other])
+
+        for fault in (
+            lambda: self.dispatcher.receive(leader, ResultFrame(role=FOLLOWER)),
+            lambda: self.dispatcher.receive(leader, ResultFrame(no_quorum=True)),
+            lambda: self.dispatcher.lost(leader, "reset"),
+            lambda: (self.submit(), self.take(leader), self.run_for(0.8, [other])),
+            lambda: (self.submit(timeout=0.1), self.take(leader), self.run_for(0.2, [leader, other])),
+            stall,
+        ):
+            leader, other = self.start_with_roles(LEADER, 0)
+            fault()
+            self.submit([Put("put", "1")])
+            self.submit([Get("get", "stale", None)])
+            keys = [key for frame in iter(partial(self.take, other), None) for key in frame.keys]
+            self.assertEqual(keys[-2:], [b"put", b"get"])
+
+    def test_stale_reads_neither_starve_nor_stay_behind_without_a_leader(self) -> None:
+        leader, lagging = self.start_with_roles(LEADER, 0)
+        for row in (Get("first", "stale", None), Put("second", "")):
+            self.submit([row])
+            self.now += 0.001
+        self.assertEqual(list(self.take(leader).keys), [b"first"])
+        self.submit([Get("third", "stale", None)])
+        self.assertEqual((list(self.take(leader).keys), self.take(lagging)), ([b"second"], None))
+        lagging.wake = mock.Mock()
+        self.dispatcher.receive(leader, ResultFrame(role=0))
+        lagging.wake.assert_called_once()
+        self.assertEqual(list(self.take(lagging).keys), [b"third"])
 
     def test_frames_are_limited_in_rows_and_bytes(self) -> None:
         (stream,) = self.start(1)

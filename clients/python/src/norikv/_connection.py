@@ -22,7 +22,7 @@ _PIPELINE = "/norikv.v1.Kv/Pipeline"
 _WATCH_CLUSTER = "/norikv.v1.Meta/WatchCluster"
 _HEALTH_CHECK = "/grpc.health.v1.Health/Check"
 
-_NOTICES = (("norikv-quorum-notices", "1"), ("norikv-size-notices", "1"))
+_NOTICES = (("norikv-quorum-notices", "1"), ("norikv-size-notices", "1"), ("norikv-role-notices", "1"))
 
 _HANDSHAKE_TIMEOUT = 5.0
 _HANDSHAKE_TIMEOUT_MAX = 60.0

@@ -35,8 +35,8 @@ class Dispatcher:
     """The state machine behind both clients. It does no I/O: callers, connections and a timer drive it.
 
     1. Admit. ``submit`` queues a call's operations, or lets the call wait for room.
-    2. Route. Each endpoint has one stream. Whichever is idle and in the best health takes from the shared queue. The
-       client does not track leaders: any node forwards to the leader.
+    2. Route. Each endpoint has one stream. Whichever is idle and in the best health takes from the shared queue. Any
+       node forwards to the leader, but one that reports to lead every group is preferred, except for stale reads.
     3. Batch. ``take`` fills one frame, and ``receive`` matches results to operations by ID.
     4. Retry. After a transient error or a lost stream, an operation backs off and is routed to the best node. ``tick``
        also repeats the attempts of frozen and stalled nodes elsewhere; the first definitive response counts. An
@@ -73,6 +73,8 @@ class Dispatcher:
         self._identity = WriteIdentity()
         self._copies = CopyBudget()
         self._queue: OrderedDict[Operation, None] = OrderedDict()
+        self._stale_reads: OrderedDict[Operation, None] = OrderedDict()
+        """Queued apart while the leader takes all other operations."""
         self._backoff: dict[Operation, float] = {}
         self._connecting: list[Call] = []
         self._connected_at = math.inf
@@ -218,11 +220,11 @@ class Dispatcher:
             if stream.node.stream is not stream:
                 return None
             now, address = self._clock(), stream.node.address
-            queue = stream.retries or (self._queue if self.nodes.is_preferred(stream) else stream.retries)
-            taken = _dequeue_frame(queue, now)
+            queue = stream.retries or self._queue_for(stream)
+            taken = _dequeue_frame(queue, now) if queue else []
             stream.is_idle = not taken
-            was_behind, stream.is_behind = stream.is_behind, bool(self._queue)
-            if not taken and queue is stream.retries and self._queue and self.nodes.is_preferred(stream):
+            was_behind, stream.is_behind = stream.is_behind, bool(self._queue or self._stale_reads)
+            if not taken and self._queue_for(stream):
                 return self.take(stream)
             self._wake_sender()
             if not taken:
@@ -253,10 +255,8 @@ class Dispatcher:
             health.responded(self._awake)
             if frame.ids:
                 health.transferred_at = min(health.transferred_at, self._awake)
-            elif frame.HasField("no_quorum"):
-                health.note_quorum(self._clock(), frame.no_quorum)
             else:
-                health.expect_download(self._awake, frame.next_frame_bytes)
+                stream.apply_notice(frame, self._clock(), self._awake)
             successes, sent_at = 0, -1.0
             for operation, outcome in stream.frames.decode(frame):
                 is_failure = isinstance(outcome, NoriError)
@@ -375,7 +375,7 @@ class Dispatcher:
     # Queues.
 
     def _enqueue(self, call: Call) -> None:
-        queue = self._queue
+        queue = self._stale_reads if call.operations[0].suits_follower() and self.nodes.has_leader() else self._queue
         if call.affinity and (streams := [each for each in self.nodes.streams if self.nodes.is_preferred(each)]):
             stream = sorted(streams, key=attrgetter("node.address"))[zlib.crc32(call.affinity) % len(streams)]
             queue = stream.retries
@@ -383,6 +383,13 @@ class Dispatcher:
         for operation in call.operations:
             operation.queue = queue
             queue[operation] = None
+
+    def _queue_for(self, stream: Stream) -> "Optional[OrderedDict[Operation, None]]":
+        """The shared queue from which a stream may take operations now. Of two, the one that has waited longer."""
+        own = self._queue if self._queue and self.nodes.is_preferred(stream) else None
+        if not self._stale_reads or not self.nodes.is_preferred(stream, is_stale=True):
+            return own
+        return min(own, self._stale_reads, key=_queued_since) if own else self._stale_reads
 
     def _move(self, operation: Operation, queue: Optional[dict[Operation, Any]], value: object = None) -> None:
         if operation.queue is not None:
@@ -404,10 +411,10 @@ class Dispatcher:
 
     def _wake_sender(self) -> None:
         """Wakes one sender unless one is already waking, so that concurrent operations share a frame."""
-        if self._queue and self._woken is None:
+        if (self._queue or self._stale_reads) and self._woken is None:
             streams = self.nodes.streams
             for stream in streams:
-                if stream.is_idle and self.nodes.is_preferred(stream):
+                if stream.is_idle and self._queue_for(stream):
                     # In this order, a KeyboardInterrupt cannot leave a sleeping sender marked as woken.
                     stream.wake()
                     self._woken = stream
@@ -561,6 +568,11 @@ class Dispatcher:
             self._end_connecting(call, copy_error(failure))
             for operation in call.operations:
                 self._end(operation, copy_error(failure))
+
+
+def _queued_since(queue: "OrderedDict[Operation, None]") -> float:
+    call = next(iter(queue)).call
+    return 0 if call is None else call.since
 
 
 def _dequeue_frame(queue: "OrderedDict[Operation, None]", now: float) -> list[Operation]:

@@ -2,7 +2,7 @@
 
 from collections import OrderedDict
 from collections.abc import Callable, Iterator, Sequence
-from typing import Optional
+from typing import Any, Optional
 
 from ._cluster_id import is_successor
 from ._endpoints import PORT
@@ -15,6 +15,9 @@ from ._transport import Ending
 
 _UNANSWERED_MAX = 4096
 """Beyond this many on a stream, operations stay in the queue, where a timeout means that they were not applied."""
+
+LEADER, FOLLOWER = 1, 2
+"""The values of ``NodeRole``: the node leads every Raft group, or has a current replica of each."""
 
 
 class Candidate:
@@ -61,6 +64,8 @@ class Stream:
         self.probe: Callable[[], None] = lambda: None
         """Starts a health check on the stream's connection."""
         self.cancel: Callable[[], object] = lambda: None
+        self.role = 0
+        """From the node's latest notice."""
         self.is_idle = False
         self.is_behind = False
         """The last frame has left operations in the queue."""
@@ -71,6 +76,22 @@ class Stream:
 
     def owes_response(self, awake: float) -> bool:
         return any(operation.attempted_at <= awake for operation in self.frames.attempts.values())
+
+    def apply_notice(self, frame: Any, now: float, awake: float) -> None:
+        """Takes a ``ResultFrame`` without rows."""
+        if frame.HasField("role"):
+            self.role = frame.role
+        if frame.HasField("no_quorum"):
+            self.node.health.note_quorum(now, frame.no_quorum)
+        elif not frame.HasField("role"):
+            self.node.health.expect_download(awake, frame.next_frame_bytes)
+
+    def is_healthy_leader(self) -> bool:
+        health, attempts = self.node.health, self.frames.attempts
+        if self.role != LEADER or health.rank > 0 or health.is_stalled or len(attempts) >= _UNANSWERED_MAX:
+            return False
+        # A sender that is blocked without a current attempt has nothing that could become overdue and end the wait.
+        return self.is_idle or not attempts or any(self.current_attempts())
 
     def current_attempts(self) -> Iterator[Operation]:
         """The operations that wait for this stream, and for no later attempt."""
@@ -131,9 +152,18 @@ class Nodes:
 
     # Routing.
 
-    def is_preferred(self, stream: Stream) -> bool:
-        """Whether the stream takes new operations, because it has room and no other node is in better health."""
+    def has_leader(self) -> bool:
+        """Whether one of several endpoints is healthy and leads every Raft group."""
+        return len(self.streams) > 1 and any(map(Stream.is_healthy_leader, self.streams))
+
+    def is_preferred(self, stream: Stream, is_stale: bool = False) -> bool:
+        """Whether the stream takes new operations, because it has room and no other node is in better health.
+
+        Beside a healthy leader, only current followers do, and only stale reads.
+        """
         if len(stream.frames.attempts) >= _UNANSWERED_MAX or stream.node.is_replaced:
+            return False
+        if stream.role != LEADER and not (is_stale and stream.role == FOLLOWER) and self.has_leader():
             return False
         rank = stream.node.health.rank
         return rank == 0 or all(other.node.health.rank >= rank for other in self.streams)

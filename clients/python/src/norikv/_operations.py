@@ -153,6 +153,9 @@ class Operation:
     def may_be_stale(self) -> bool:
         return bool(self.rows) and getattr(self.rows[0], "consistency", None) == STALE
 
+    def suits_follower(self) -> bool:
+        return bool(self.rows) and getattr(self.rows[0], "suits_follower", False)
+
     def may_be_applied(self) -> bool:
         return self.writes and (self.ambiguous or bool(self.unanswered))
 

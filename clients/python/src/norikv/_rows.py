@@ -83,10 +83,15 @@ def _entry(key: bytes, value: bytes, version: Version, expiry_ms: float) -> Entr
     return entry
 
 
+def _suits_follower(consistency: int, max_staleness_ms: int) -> bool:
+    """Whether a node with the role of a follower, which may be a second behind, can serve a read."""
+    return consistency == STALE and not 0 < max_staleness_ms < 1000
+
+
 class Get:
     """Reads one key."""
 
-    __slots__ = ("consistency", "key", "max_staleness_ms", "size")
+    __slots__ = ("consistency", "key", "max_staleness_ms", "size", "suits_follower")
     writes = False
     has_value = True
     revision = 0
@@ -94,6 +99,7 @@ class Get:
     def __init__(self, key: Bytes, consistency: Consistency, max_staleness: Optional[Seconds]) -> None:
         self.key = to_key(key)
         self.consistency, self.max_staleness_ms = to_consistency(consistency, max_staleness)
+        self.suits_follower = _suits_follower(self.consistency, self.max_staleness_ms)
         self.size = len(self.key)
 
     def add_to(self, columns: Columns) -> None:
@@ -200,7 +206,7 @@ class ScanPage(list[Union[Entry, KeyEntry]]):
 class Scan:
     """Reads one page of a scan."""
 
-    __slots__ = ("is_current", "keys_only", "request", "size", "with_expiry")
+    __slots__ = ("is_current", "keys_only", "request", "size", "suits_follower", "with_expiry")
     writes = False
     has_value = True
     revision = 0
@@ -211,6 +217,7 @@ class Scan:
         self.with_expiry: bool = request.with_expiry
         self.keys_only: bool = request.keys_only or request.count_only
         self.is_current = not (request.view or request.open_snapshot or request.consistency == STALE)
+        self.suits_follower = _suits_follower(request.consistency, request.max_staleness_ms)
 
     def add_to(self, columns: Columns) -> None:
         columns.kinds.append(4)

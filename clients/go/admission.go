@@ -27,6 +27,8 @@ func (o *operation) payloadBytes() int { return o.bytes() - len(o.rows)*rowOverh
 // starve a large one. core.mu guards it.
 type admission struct {
 	limits, pending load
+	// staleGets counts the pending operations that any replica may serve.
+	staleGets int
 	// waiting holds the first operation of each call that has no room yet.
 	waiting queue
 }
@@ -50,6 +52,9 @@ func (c *core) admit() {
 		for _, o := range first.call.operations {
 			a.pending.operations += len(o.rows)
 			a.pending.bytes += o.payloadBytes()
+			if o.mayBeStale() {
+				a.staleGets++
+			}
 		}
 		first.call.isAdmitted = true
 		c.start(first.call)
@@ -63,5 +68,8 @@ func (c *core) release(o *operation) {
 	}
 	c.admission.pending.operations -= len(o.rows)
 	c.admission.pending.bytes -= o.payloadBytes()
+	if o.mayBeStale() {
+		c.admission.staleGets--
+	}
 	c.admit()
 }

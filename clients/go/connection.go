@@ -154,7 +154,7 @@ func (p *pipeline) lost(err error, refusal *Error, worked bool) {
 		p.candidate.cancel()
 		p.candidate = nil
 	}
-	p.lastError, p.refusal, p.tried, p.claims = err, refusal, !worked, nil
+	p.lastError, p.refusal, p.tried, p.claims, p.role = err, refusal, !worked, nil, 0
 	failure := errClosed
 	if !c.closed {
 		message := fmt.Sprintf("The connection to %s was lost: %v", p.address, err)

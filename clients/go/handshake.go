@@ -19,6 +19,8 @@ const clusterHeader = "norikv-cluster-id"
 const (
 	// quorumNoticesHeader makes a node report on the stream whether it can reach a quorum.
 	quorumNoticesHeader = "norikv-quorum-notices"
+	// roleNoticesHeader makes it report its role.
+	roleNoticesHeader = "norikv-role-notices"
 	// readyHeader is in the response to such a stream, unless the node is older.
 	readyHeader = "norikv-ready"
 	// quorumHeader is in the response to a health check while the node cannot.
@@ -48,7 +50,8 @@ func (p *pipeline) open(ctx context.Context, end context.CancelCauseFunc) (grpc.
 	}
 	views.apply(views.latest)
 	start := time.Now()
-	headers := metadata.AppendToOutgoingContext(ctx, clusterHeader, views.cluster.String(), quorumNoticesHeader, "1")
+	headers := metadata.AppendToOutgoingContext(ctx,
+		clusterHeader, views.cluster.String(), quorumNoticesHeader, "1", roleNoticesHeader, "1")
 	stream, err := p.connection.NewStream(headers, pipelineDesc, "/norikv.v1.Kv/Pipeline")
 	if err != nil {
 		return nil, nil, p.reasonOf(ctx, err)

@@ -156,7 +156,7 @@ func (c *core) leaderFor(o *operation) *pipeline {
 	if leader == nil || leader.state != healthy || (leader.isFull.Load() && leader.backlog == 0) {
 		return nil
 	}
-	return leader
+	return c.replicaFor(o, leader)
 }
 
 // leaderOfScan is like leaderOfPrefix. In a view, bounds that are one key or share a hash tag select a leader too.

@@ -179,7 +179,10 @@ func (c *core) free(s *single) {
 }
 
 // queue is an intrusive list of operations waiting to be sent.
-type queue struct{ head, tail *operation }
+type queue struct {
+	head, tail *operation
+	length     int
+}
 
 func (q *queue) push(o *operation) {
 	o.queue, o.previous, o.next = q, q.tail, nil
@@ -189,6 +192,7 @@ func (q *queue) push(o *operation) {
 		q.tail.next = o
 	}
 	q.tail = o
+	q.length++
 }
 
 func (q *queue) remove(o *operation) {
@@ -203,4 +207,5 @@ func (q *queue) remove(o *operation) {
 		o.next.previous = o.previous
 	}
 	o.queue, o.previous, o.next = nil, nil, nil
+	q.length--
 }

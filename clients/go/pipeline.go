@@ -75,7 +75,9 @@ type pipeline struct {
 	claims []uint64
 	// leadsMost means that the node reports to lead more than half of the shards, counting all its workers.
 	leadsMost bool
-	// led holds the first attempts for those shards. It is empty unless the node is healthy.
+	// role is from the node's latest notice on the stream.
+	role norikvpb.NodeRole
+	// led holds the first attempts for those shards, and its share of stale gets. It is empty unless the node is healthy.
 	led queue
 	// sent maps the ID of each in-flight row to its operation.
 	sent   map[uint32]*operation

@@ -50,9 +50,12 @@ func (p *pipeline) read(frame *norikvpb.ResultFrame) error {
 		notify(completed)
 	}()
 	p.hasNewFrame = true
+	if frame.Role != nil {
+		p.role = *frame.Role
+	}
 	if frame.NoQuorum != nil {
 		p.noteQuorum(*frame.NoQuorum)
-	} else if len(frame.Ids) == 0 {
+	} else if len(frame.Ids) == 0 && frame.Role == nil {
 		// The node reports that an upload is making progress.
 		p.transferredAt = p.clock
 	}

@@ -7,11 +7,14 @@ import static io.github.norikv.Checks.eventually;
 import com.google.protobuf.ByteString;
 import io.github.norikv.NoriException.Code;
 import io.github.norikv.v1.ClusterView;
+import io.github.norikv.v1.NodeRole;
+import io.github.norikv.v1.ResultFrame;
 import io.github.norikv.v1.ScanRequest;
 import io.github.norikv.v1.StoreView;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.Set;
@@ -88,6 +91,43 @@ final class RoutingTest {
       one.endWatch();
       awaitRoute(db, KEY_0, one, two);
       check(one.streams.size() == 1, "the connection outlives its watch");
+    }
+  }
+
+  /** Sends a notice ahead of the result for a key that the node leads. */
+  private static void announce(NoriClient db, ScriptedNode node, String key, NodeRole role) {
+    node.onRow = row -> {
+      row.stream().onNext(ResultFrame.newBuilder().setRole(role).build());
+      row.found("");
+    };
+    db.get(key);
+  }
+
+  /** How many of some concurrent gets the follower serves. */
+  private static long followerShare(NoriClient db, ScriptedNode leader, ScriptedNode follower, int count) {
+    leader.onRow = follower.onRow = leader.rows::add;
+    var gets = Stream.generate(() -> db.getAsync(KEY_0)).limit(count).toList();
+    var rows = Stream.generate(leader::next).limit(count).toList();
+    rows.forEach(row -> row.found(""));
+    gets.forEach(CompletableFuture::join);
+    return rows.stream().filter(row -> row.node() == follower).count();
+  }
+
+  static void staleGetsAreSpreadOverCurrentReplicasUnderLoad(ScriptedNode one, ScriptedNode two) {
+    try (NoriClient db = connect(one, two)) {
+      NoriClient stale = db.withConsistency(Consistency.STALE);
+      announce(db, two, KEY_1, NodeRole.NODE_ROLE_FOLLOWER);
+      check(followerShare(stale, one, two, 192) == 0, "no node leads every group");
+      announce(db, one, KEY_0, NodeRole.NODE_ROLE_LEADER);
+      check(followerShare(stale, one, two, 192) == 96, "a heavy caller");
+      check(followerShare(stale, one, two, 64) == 0, "a light caller");
+      check(followerShare(db, one, two, 192) == 0, "lease reads");
+      for (int boundMs : List.of(999, 1000)) {
+        NoriClient bounded = db.withConsistency(Consistency.staleBy(Duration.ofMillis(boundMs)));
+        check(followerShare(bounded, one, two, 192) == (boundMs < 1000 ? 0 : 96), "a bound of " + boundMs);
+      }
+      announce(db, two, KEY_1, NodeRole.NODE_ROLE_UNSPECIFIED);
+      check(followerShare(stale, one, two, 192) == 0, "a lagging replica");
     }
   }
 

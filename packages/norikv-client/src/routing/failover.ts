@@ -1,3 +1,4 @@
+import { NodeRole } from 'norikv-protocol';
 import { type ClientTimer, UNREF } from '../clock.js';
 import type { RetryBudget } from '../common/retry.js';
 import { ANY_SHARD, type Operation, STATE } from '../operation.js';
@@ -118,7 +119,9 @@ export class Failover {
     this.#leaderTimer = undefined;
     const sentBeforeMs = this.#host.now() - DEPOSED_DELAY_MS / 2;
     for (const channel of [...this.#routes.channels]) {
-      this.#move(channel, 'No response, and the leader has changed', ({ state, attemptMs, shard, noQuorum }) => {
+      this.#move(channel, 'No response, and the leader has changed', (operation) => {
+        const { state, attemptMs, shard, noQuorum, mayBeStale } = operation;
+        if (mayBeStale && channel.role === NodeRole.FOLLOWER) return false;
         if (state === STATE.sent && attemptMs > sentBeforeMs) return false;
         const leader = this.#map.leaderOf(shard);
         if (leader === undefined || leader === this.#routes.advertisedAddress(channel.address)) return false;

@@ -1,3 +1,4 @@
+import { FOLLOWER_STALENESS_MS, NodeRole } from 'norikv-protocol';
 import { type ClientTimer, UNREF } from '../clock.js';
 import type { RetryBudget } from '../common/retry.js';
 import type { Operation } from '../operation.js';
@@ -9,6 +10,12 @@ import type { Routes } from './routes.js';
 /** After this many other replicas, a read waits for the leader however long that takes. */
 const HEDGES_MAX = 2;
 const CHECK_EVERY_MS = 10;
+/** With at most this many stale reads pending, all go to the leader. */
+const LIGHT_READS = 64;
+/** A channel's load is counted in steps of this many operations, so that consecutive reads share a frame. */
+const LOAD_STEP = 32;
+
+const loadOf = ({ pending }: Channel): number => Math.floor(pending / LOAD_STEP);
 
 const isResponsive = ({ state, isUnresponsive, health }: Channel): boolean =>
   state === 'ready' && !isUnresponsive && !health.isAvoided;
@@ -17,6 +24,9 @@ const isResponsive = ({ state, isUnresponsive, health }: Channel): boolean =>
  * Hedges `stale_ok` reads. They normally go to the leader, which has the freshest data. If it exceeds its usual latency
  * (it is paused, partitioned or down), pending reads move to another replica, and new reads go there directly until the
  * leader responds again. Unlike classic hedging, the first request is cancelled.
+ *
+ * A node that leads every group would limit the reads of the whole cluster to one event loop. So while many reads are
+ * pending, they are spread over that node and the followers that report to be current.
  */
 export class HedgedReads {
   readonly #host: Resender;
@@ -53,7 +63,9 @@ export class HedgedReads {
    */
   route(operation: Operation, leader: Channel): Channel {
     // If the leader is unreachable, `leader` is an arbitrary node that may have no replica.
-    if (isResponsive(leader) && this.#map.replicasOf(operation.shard).includes(leader.address)) return leader;
+    if (isResponsive(leader) && this.#map.replicasOf(operation.shard).includes(leader.address)) {
+      return this.#maySpread(operation, leader) ? this.#leastLoaded(operation.shard, leader) : leader;
+    }
     const other = this.#otherThan(leader, operation);
     if (other === undefined) return leader;
     operation.hedges++;
@@ -64,13 +76,32 @@ export class HedgedReads {
     this.#timer?.cancel();
   }
 
+  #maySpread({ failures, maxStalenessMs }: Operation, leader: Channel): boolean {
+    if (this.#pending <= LIGHT_READS || failures > 0 || leader.role !== NodeRole.LEADER) return false;
+    return maxStalenessMs === 0 || maxStalenessMs >= FOLLOWER_STALENESS_MS;
+  }
+
+  #leastLoaded(shard: number, leader: Channel): Channel {
+    let best = leader;
+    for (const address of this.#map.replicasOf(shard)) {
+      const other = this.#responsiveAt(address);
+      if (other?.role === NodeRole.FOLLOWER && loadOf(other) < loadOf(best)) best = other;
+    }
+    return best;
+  }
+
+  /** This also connects to the replica, for a client that has needed only the leader so far. */
+  #responsiveAt(address: string): Channel | undefined {
+    const channel = this.#map.has(address) ? this.#routes.channelTo(address) : undefined;
+    return channel !== undefined && isResponsive(channel) ? channel : undefined;
+  }
+
   #otherThan(channel: Channel, { shard, hedges }: Operation): Channel | undefined {
     if (hedges >= HEDGES_MAX) return undefined;
     const others: Channel[] = [];
     for (const address of this.#map.replicasOf(shard)) {
-      // This also connects to the replica, for a client that has needed only the leader so far.
-      const other = this.#map.has(address) ? this.#routes.channelTo(address) : undefined;
-      if (other !== undefined && other !== channel && isResponsive(other)) others.push(other);
+      const other = this.#responsiveAt(address);
+      if (other !== undefined && other !== channel) others.push(other);
     }
     // Use a different replica for each hedge, and spread shards over the replicas.
     return others[(shard + hedges) % others.length];

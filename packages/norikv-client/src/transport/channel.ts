@@ -1,4 +1,4 @@
-import { LATEST_REVISION, OPERATION_KIND, type ClusterView as ViewMessage } from 'norikv-protocol';
+import { LATEST_REVISION, NodeRole, OPERATION_KIND, type ClusterView as ViewMessage } from 'norikv-protocol';
 import { type ClientClock, type ClientTimer, nextTick, UNREF } from '../clock.js';
 import { errorText, NoriError } from '../common/errors.js';
 import { backoffMs } from '../common/retry.js';
@@ -151,10 +151,10 @@ export class Channel implements OperationHolder, ReplacerHost {
       if (this.#isReceiving) this.health.transferred();
       this.#isReceiving = true;
     },
-    onFrame: (isEmpty, noQuorum) => {
+    onFrame: (isEmpty, notice) => {
       this.#isReceiving = false;
-      if (noQuorum !== undefined) {
-        this.health.lacksQuorum = noQuorum;
+      if (notice !== undefined) {
+        this.health.lacksQuorum = notice.noQuorum ?? this.health.lacksQuorum;
         return;
       }
       this.#host.startBatching();
@@ -260,6 +260,11 @@ export class Channel implements OperationHolder, ReplacerHost {
   /** The ID of the connected node if its address is not in the map. Otherwise, or while unknown, it is empty. */
   get nodeId(): string {
     return this.#nodeId;
+  }
+
+  /** From the connected node's latest notice. */
+  get role(): NodeRole {
+    return this.#current?.role ?? NodeRole.UNSPECIFIED;
   }
 
   /** Queued operations plus rows in flight. */

@@ -6,6 +6,7 @@ import {
   OPERATION_KIND,
   ProtocolError,
   RESULT_STATUS,
+  type ResultColumns,
   ResultFrameDecoder,
   ResultReader,
   ScanResponseDecoder,
@@ -16,6 +17,9 @@ import type { BatchResult, Version } from '../common/types.js';
 import { toEntry } from '../common/values.js';
 import { type AttemptFailure, type Operation, STATE } from '../operation.js';
 import type { InFlight } from './in-flight.js';
+
+/** What a node says about itself on a stream. An undefined part has not changed. */
+export type Notice = Pick<ResultColumns, 'noQuorum' | 'role'>;
 
 const NO_BYTES = new Uint8Array(0);
 
@@ -54,10 +58,10 @@ export class FrameReader {
   /**
    * Retains no reference to `message`.
    *
-   * @returns the frame's notice of whether the node lacks a quorum, if it has one
+   * @returns the frame's notice, if it is one
    * @throws ProtocolError `PROTOCOL_MALFORMED` if the frame is invalid or has a result for an unknown ID
    */
-  read(message: Uint8Array, nowMs: number): boolean | undefined {
+  read(message: Uint8Array, nowMs: number): Notice | undefined {
     const frame = this.#decoder.decode(message);
     const wrong = validateResultFrame(frame);
     if (wrong !== undefined) throw new ProtocolError('PROTOCOL_MALFORMED', `A result frame is inconsistent: ${wrong}`);
@@ -71,9 +75,9 @@ export class FrameReader {
       if (rows.status === RESULT_STATUS.failed) this.#readFailed(operation);
       else this.#readSucceeded(operation, nowMs);
     }
-    const { noQuorum } = frame;
+    const { noQuorum, role } = frame;
     this.#decoder.clear();
-    return noQuorum;
+    return noQuorum === undefined && role === undefined ? undefined : { noQuorum, role };
   }
 
   #readFailed(operation: Operation): void {

@@ -1,7 +1,8 @@
-import { CLUSTER_ID_HEADER, type ClusterView } from 'norikv-protocol';
+import { CLUSTER_ID_HEADER, type ClusterView, NodeRole } from 'norikv-protocol';
 import type { Operation, OperationHolder } from '../operation.js';
 import type { ResolvedOptions } from '../options.js';
 import { Connection } from './connection.js';
+import type { Notice } from './frame-reader.js';
 import { Pipeline, type PipelineEvents, type PipelineHost, type StreamEnd } from './pipeline.js';
 
 /** The gRPC status with which a draining node ends a stream. Any other status means that it rejected a frame. */
@@ -44,6 +45,7 @@ export class PipelineConnection implements OperationHolder, PipelineEvents {
   protocolRevision = 0;
   /** The node's latest notice says that it cannot reach a quorum. */
   lacksQuorum = false;
+  role: NodeRole = NodeRole.UNSPECIFIED;
 
   /** @param offset selects among the addresses of a host name */
   constructor(host: ConnectionHost, owner: ConnectionOwner, offset: number) {
@@ -105,9 +107,12 @@ export class PipelineConnection implements OperationHolder, PipelineEvents {
     this.owner.onData?.();
   }
 
-  onFrame(isEmpty: boolean, noQuorum: boolean | undefined): void {
-    if (noQuorum !== undefined) this.lacksQuorum = noQuorum;
-    this.owner.onFrame?.(isEmpty, noQuorum);
+  onFrame(isEmpty: boolean, notice: Notice | undefined): void {
+    if (notice !== undefined) {
+      this.lacksQuorum = notice.noQuorum ?? this.lacksQuorum;
+      this.role = notice.role ?? this.role;
+    }
+    this.owner.onFrame?.(isEmpty, notice);
   }
 
   onRoom(): void {

@@ -1,9 +1,16 @@
 import { type ClientHttp2Session, type ClientHttp2Stream, constants } from 'node:http2';
-import { LIMITS, MessageSplitter, ProtocolError, QUORUM_NOTICES_HEADER, READY_HEADER } from 'norikv-protocol';
+import {
+  LIMITS,
+  MessageSplitter,
+  ProtocolError,
+  QUORUM_NOTICES_HEADER,
+  READY_HEADER,
+  ROLE_NOTICES_HEADER,
+} from 'norikv-protocol';
 import type { ClientClock } from '../clock.js';
 import type { WriteIdentity } from '../common/write-identity.js';
 import { type Operation, STATE } from '../operation.js';
-import { FrameReader, type ResultListener } from './frame-reader.js';
+import { FrameReader, type Notice, type ResultListener } from './frame-reader.js';
 import { FrameWriter } from './frame-writer.js';
 import { statusMessage } from './grpc-status.js';
 import { InFlight } from './in-flight.js';
@@ -58,9 +65,8 @@ export interface PipelineEvents {
    * A valid result frame has arrived.
    *
    * @param isEmpty it only says that the node is still receiving a request
-   * @param noQuorum its notice of whether the node lacks a quorum, if it has one
    */
-  onFrame(isEmpty: boolean, noQuorum: boolean | undefined): void;
+  onFrame(isEmpty: boolean, notice: Notice | undefined): void;
   /** Backpressure has ended, so the queue can be flushed. */
   onRoom(): void;
   /** The stream has ended. Called at most once, and not after {@link Pipeline.close}. */
@@ -107,6 +113,7 @@ export class Pipeline {
         [constants.HTTP2_HEADER_TE]: 'trailers',
         [constants.HTTP2_HEADER_USER_AGENT]: 'norikv-client',
         [QUORUM_NOTICES_HEADER]: '1',
+        [ROLE_NOTICES_HEADER]: '1',
         ...(host.isProxy ? { 'norikv-pass-on': 'true' } : {}),
       },
       { endStream: false },

@@ -1,5 +1,9 @@
-// Stale reads are hedged to another replica when a node does not respond.
-import { expect, test } from 'vitest';
+// Stale reads are hedged to another replica when a node does not respond, and spread over the replicas under load.
+
+import { NodeRole } from 'norikv-protocol';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { Channel } from '../../src/transport/channel.js';
+import { PipelineConnection } from '../../src/transport/pipeline-connection.js';
 import { errorDetail, type FakeNode } from '../support/fake-node.js';
 import { connect, failure, sleep, startNode, text, until } from '../support/harness.js';
 
@@ -91,4 +95,46 @@ test('one unanswered write costs a client of stale reads one connection, and no 
   node.onRows = (rows, call) => void sleep(100).then(() => call.respond(rows));
   for (let i = 0; i < 60; i++) await client.get('k', STALE);
   expect(node.connections).toBe(2);
+});
+
+const { LEADER, FOLLOWER, UNSPECIFIED } = NodeRole;
+
+/** `burst` starts reads at once, and returns how many first attempts each node got. */
+const withRoles = async (roles) => {
+  const { nodes, read } = await cluster();
+  const onFrame = vi.spyOn(PipelineConnection.prototype, 'onFrame');
+  const enqueue = vi.spyOn(Channel.prototype, 'enqueue');
+  onTestFinished(() => void vi.restoreAllMocks());
+  for (const [at, role] of roles.entries()) nodes[at].notify({ role });
+  await until(() => onFrame.mock.calls.filter(([, notice]) => notice).length === roles.length);
+  const burst = async (count, options = STALE) => {
+    enqueue.mockClear();
+    const reads = Array.from({ length: count }, () => read(options));
+    const shares = nodes.map((node) => enqueue.mock.contexts.filter(({ address }) => address === node.address).length);
+    await Promise.all(reads);
+    return shares;
+  };
+  return { nodes, burst };
+};
+
+test.each([
+  ['a light caller', [LEADER, FOLLOWER, FOLLOWER], 64, STALE, [64, 0, 0]],
+  ['a heavy caller', [LEADER, FOLLOWER, FOLLOWER], 384, STALE, [128, 128, 128]],
+  ['a wide bound', [LEADER, FOLLOWER, FOLLOWER], 384, { ...STALE, maxStalenessMs: 1000 }, [128, 128, 128]],
+  ['a tight bound', [LEADER, FOLLOWER, FOLLOWER], 384, { ...STALE, maxStalenessMs: 999 }, [384, 0, 0]],
+  ['lease reads', [LEADER, FOLLOWER, FOLLOWER], 384, {}, [384, 0, 0]],
+  ['a lagging replica', [LEADER, UNSPECIFIED, FOLLOWER], 384, STALE, [192, 0, 192]],
+  ['several leaders', [FOLLOWER, FOLLOWER, FOLLOWER], 384, STALE, [384, 0, 0]],
+  ['older nodes', [], 384, STALE, [384, 0, 0]],
+])('the shares of the replicas with %s', async (_name, roles, count, options, shares) => {
+  const { burst } = await withRoles(roles);
+  expect(await burst(count, options)).toEqual(shares);
+});
+
+test('spread reads return to the leader from followers that refuse them or are silent', async () => {
+  const { nodes, burst } = await withRoles([LEADER, FOLLOWER, FOLLOWER]);
+  nodes[1].onRow = () => errorDetail('NOT_LEADER', { leaderId: 'n1', leaderAddress: nodes[0].address });
+  nodes[2].onRows = () => {};
+  expect(await burst(192)).toEqual([64, 64, 64]);
+  expect((await burst(192))[2]).toBe(0);
 });

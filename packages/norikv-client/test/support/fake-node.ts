@@ -25,6 +25,7 @@ import {
   OperationFrameSchema,
   OperationReader,
   ResultFrameBuilder,
+  ResultFrameSchema,
   ScanRequestSchema,
   ScanResponseSchema,
   HealthCheckResponse_ServingStatus as ServingStatus,
@@ -217,6 +218,12 @@ export class FakeNode {
   dropToken(token: string): void {
     this.tokens!.delete(token);
     for (const stream of [...this.#watches, ...this.#pipelines]) if (this.#isRefused(stream)) stream.end();
+  }
+
+  /** Sends a frame without rows on every pipeline. */
+  notify(notice: MessageInitShape<typeof ResultFrameSchema>): void {
+    const message = frameMessage(toBinary(ResultFrameSchema, create(ResultFrameSchema, notice)));
+    for (const stream of this.#pipelines) stream.write(message);
   }
 
   /** Stops responding to operations and new calls, as a paused process does. */

@@ -5,6 +5,7 @@ import io.github.norikv.NoriException.Code;
 import io.github.norikv.v1.ClusterView;
 import io.github.norikv.v1.KvGrpc;
 import io.github.norikv.v1.MetaGrpc;
+import io.github.norikv.v1.NodeRole;
 import io.github.norikv.v1.OperationFrame;
 import io.github.norikv.v1.ResultFrame;
 import io.github.norikv.v1.WatchClusterRequest;
@@ -39,6 +40,8 @@ final class Connection {
       Metadata.Key.of("norikv-cluster-id", Metadata.ASCII_STRING_MARSHALLER);
   private static final Metadata.Key<String> QUORUM_NOTICES =
       Metadata.Key.of("norikv-quorum-notices", Metadata.ASCII_STRING_MARSHALLER);
+  private static final Metadata.Key<String> ROLE_NOTICES =
+      Metadata.Key.of("norikv-role-notices", Metadata.ASCII_STRING_MARSHALLER);
   private static final Metadata.Key<String> IS_READY =
       Metadata.Key.of("norikv-ready", Metadata.ASCII_STRING_MARSHALLER);
   private static final long HANDSHAKE_TIMEOUT = 10_000 * Time.MS;
@@ -48,6 +51,8 @@ final class Connection {
   final Health health;
   final Pipeline pipeline;
   Claims claims = Claims.NONE;
+  /** From the node's latest notice. */
+  NodeRole role = NodeRole.NODE_ROLE_UNSPECIFIED;
   private final Dispatcher dispatcher;
   private final ManagedChannel channel;
   private final Workers workers;
@@ -226,6 +231,7 @@ final class Connection {
       protocolRevision = first.getProtocolRevision();
       Metadata headers = headers(token);
       headers.put(QUORUM_NOTICES, "1");
+      headers.put(ROLE_NOTICES, "1");
       stream.start(new StreamListener(), headers);
       stream.request(Integer.MAX_VALUE);
     }
@@ -265,9 +271,10 @@ final class Connection {
     public void onMessage(ResultFrame results) {
       if (state == State.CLOSED) return;
       health.receivedFrame();
+      if (results.hasRole()) role = results.getRole();
       // Without a notice, an empty frame reports that a slow upload is making progress.
       if (results.hasNoQuorum()) health.noteQuorum(results.getNoQuorum());
-      else if (results.getIdsCount() == 0) health.transferred();
+      else if (results.getIdsCount() == 0 && !results.hasRole()) health.transferred();
       pipeline.read(results, dispatcher::answered);
       dispatcher.wakeIfQueued();
     }

@@ -20,7 +20,7 @@ import org.jspecify.annotations.Nullable;
  * <li>Route. Each node has one {@link Connection}, and so has each of its {@link Workers}. A first attempt goes to the
  * one that {@link Claims} to lead the key's shard, while it is healthy ({@link LeaderQueues}). Everything else goes
  * round-robin to the healthiest endpoints ({@link Nodes}). Any node forwards to the leader, so a wrong claim costs only
- * a hop.
+ * a hop. Under load, {@link StaleGets} also go to followers.
  * <li>Batch. A frame takes what has been queued since the previous one, as far as its {@link Pipeline} has room. There
  * is no fixed delay.
  * <li>Retry. After a retryable error or a lost stream, the operation backs off and is queued again. If its node is
@@ -70,6 +70,7 @@ final class Dispatcher {
 
   private final Set<Operation<?>> pending = new LinkedHashSet<>();
   private final LeaderQueues routed = new LeaderQueues();
+  private final StaleGets staleGets = new StaleGets(routed);
   /** Queued for their first attempt, without a healthy leader. All can use the same connections. */
   private final Set<Operation<?>> fresh = new LinkedHashSet<>();
   /** Queued for a later attempt, or urgent. */
@@ -182,10 +183,11 @@ final class Dispatcher {
   private void readInbox() {
     for (Operation<?> operation = inbox.poll(); operation != null; operation = inbox.poll()) {
       pending.add(operation);
+      staleGets.begin(operation);
       Connection leader = nodes.healthyLeader(operation);
       if (operation.isUrgent) retries.add(operation);
       else if (leader == null) fresh.add(operation);
-      else routed.add(leader, operation);
+      else routed.add(staleGets.choose(operation, leader, nodes.connections), operation);
     }
   }
 
@@ -310,6 +312,7 @@ final class Dispatcher {
   /** Releases all that an operation holds. Returns false if it has already ended. */
   private boolean remove(Operation<?> operation) {
     if (!pending.remove(operation)) return false;
+    staleGets.end(operation);
     if (operation.current == null && !fresh.remove(operation) && !retries.remove(operation)) routed.remove(operation);
     if (operation.sequence != 0) identities.end(operation.sequence);
     for (Attempt attempt : operation.unanswered) attempt.connection.pipeline.cancel(attempt);

@@ -20,6 +20,10 @@ final class LeaderQueues {
     for (Set<Operation<?>> queue : queues.values()) queue.remove(operation);
   }
 
+  int sizeOf(Connection connection) {
+    return queues.getOrDefault(connection, Set.of()).size();
+  }
+
   boolean isEmpty() {
     for (Set<Operation<?>> queue : queues.values()) {
       if (!queue.isEmpty()) return false;

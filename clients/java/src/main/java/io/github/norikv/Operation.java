@@ -20,6 +20,7 @@ final class Operation<R> {
   final boolean isWrite;
   final boolean isTxn;
   final boolean mayBeStale;
+  final boolean suitsFollower;
   final int rows;
   final long bytes;
   final long startedAt = Time.now();
@@ -75,6 +76,7 @@ final class Operation<R> {
     isWrite = request.isWrite();
     isTxn = request.txn() != null;
     mayBeStale = request.consistency() == Consistency.STALE;
+    suitsFollower = StaleGets.suitsFollower(request);
     rows = request.rows();
     bytes = request.bytes();
     future = isAsync ? new OperationFuture<>(this::cancel) : null;

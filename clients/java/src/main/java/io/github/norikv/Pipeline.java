@@ -61,6 +61,10 @@ final class Pipeline {
     return false;
   }
 
+  int unansweredRows() {
+    return unanswered.size();
+  }
+
   long unansweredBytes() {
     return unansweredBytes;
   }

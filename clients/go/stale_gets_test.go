@@ -1,0 +1,55 @@
+package norikv
+
+import (
+	"context"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/norikv/norikv/clients/go/norikvpb"
+)
+
+func TestStaleGetsAreSpreadOverCurrentReplicasUnderLoad(t *testing.T) {
+	const none, leader, follower = 0, 1, 2
+	type roles = []norikvpb.NodeRole
+	simulate(t, threeNodes, func(w *network) {
+		db := w.connect()
+		publish(w.view(1, 1), w.nodes...)
+		for _, each := range []struct {
+			name   string
+			roles  roles
+			gets   int
+			option ReadOption
+			want   []int
+		}{
+			{"older nodes", nil, 192, Stale(0), []int{192, 0, 0}},
+			{"a heavy caller", roles{leader, follower, follower}, 192, Stale(0), []int{64, 64, 64}},
+			{"a light caller", nil, 64, Stale(0), []int{64, 0, 0}},
+			{"a wide bound", nil, 192, Stale(time.Second), []int{64, 64, 64}},
+			{"a tight bound", nil, 192, Stale(time.Second / 2), []int{192, 0, 0}},
+			{"linearizable gets", nil, 192, Linearizable(), []int{192, 0, 0}},
+			{"a lagging replica", roles{leader, none}, 192, Stale(0), []int{96, 0, 96}},
+			{"several leaders", roles{follower}, 192, Stale(0), []int{192, 0, 0}},
+		} {
+			for at, role := range each.roles {
+				w.nodes[at].results <- &norikvpb.ResultFrame{Role: &role}
+			}
+			synctest.Wait()
+			for range each.gets {
+				go func() { _, _ = db.Get(context.Background(), "key", each.option) }()
+			}
+			synctest.Wait()
+			got := make([]int, len(w.nodes))
+			for left := each.gets; left > 0; {
+				n, frame := w.arrival()
+				got[slices.Index(w.nodes, n)] += len(frame.Keys)
+				left -= len(frame.Keys)
+				n.done(frame)
+			}
+			if !slices.Equal(got, each.want) {
+				w.Errorf("with %s, the nodes got %v, want %v", each.name, got, each.want)
+			}
+		}
+	})
+}

@@ -64,6 +64,7 @@ export class ReplicaEmptier {
   #claimed: GroupId | undefined;
   /** Names the verification that the other nodes run for this one. */
   #verification: number | undefined;
+  /** Set until its poll has ended. */
   #timer: TimerHandle | undefined;
   #isClosed = false;
 
@@ -75,7 +76,8 @@ export class ReplicaEmptier {
     this.#emptied = deps.meter.counter('norikv_emptied_replicas_total', undefined, {
       help: 'Replicas that deleted their keys to make room for a snapshot.',
     });
-    void this.#poll();
+    deps.store.snapshots.incoming.onRefused = () => this.#schedule();
+    this.#schedule();
   }
 
   /** Whether the local replica has deleted its keys, or may be about to. */
@@ -106,7 +108,6 @@ export class ReplicaEmptier {
   }
 
   async #poll(): Promise<void> {
-    const { clock, random } = this.#deps;
     const wanted = this.#wanted();
     for (const group of this.#obstacles.keys()) if (!wanted.has(group)) this.#obstacles.delete(group);
     if (wanted.size === 0) this.#verification = undefined;
@@ -117,9 +118,16 @@ export class ReplicaEmptier {
       else this.#obstacles.set(group, obstacle);
     }
     this.#refused.set(this.#obstacles.size);
+    this.#timer = undefined;
+    this.#schedule(wanted.size > 0);
+  }
+
+  /** Polls while a snapshot is refused. @param wasWanted the last poll has left state to clear */
+  #schedule(wasWanted: boolean = false): void {
+    const { store, clock, random } = this.#deps;
+    if (this.#isClosed || (!wasWanted && store.snapshots.incoming.refused().size === 0)) return;
     // Two replicas that have met in step 4 must not meet again.
-    const delayMs = POLL_INTERVAL_MS * (wanted.size === 0 ? 1 : 0.5 + random());
-    this.#timer = clock.setTimer(delayMs, () => void this.#poll(), { unref: true });
+    this.#timer ??= clock.setTimer(POLL_INTERVAL_MS * (0.5 + random()), () => void this.#poll(), { unref: true });
   }
 
   /** Returns why the snapshot still has no room, as sentences. */

@@ -33,6 +33,8 @@ export class IncomingSnapshots {
   readonly #replicas: ReplicaTable;
   readonly #running = new Set<{ readonly group: GroupId; readonly origin: SnapshotOrigin }>();
   readonly #refusals = new Map<GroupId, Refusal>();
+  /** Called when a snapshot has been refused for lack of space. */
+  onRefused: (() => void) | undefined;
 
   constructor(clock: Clock, replicas: ReplicaTable) {
     this.#clock = clock;
@@ -56,6 +58,7 @@ export class IncomingSnapshots {
           this.#replicas.get(group) === machine &&
           (origin === 'repair' || machine?.index === index);
         this.#refusals.set(group, { origin, neededBytes: error.neededBytes, isCurrent });
+        this.onRefused?.();
       },
     };
   }

@@ -110,14 +110,15 @@ class DispatcherTest(unittest.TestCase):
                 list(iter(lambda: self.take(leader), None))
                 self.run_for(1.05, [leader, other])
 
-        for fault in (
+        faults = (
             lambda: self.dispatcher.receive(leader, ResultFrame(role=FOLLOWER)),
             lambda: self.dispatcher.receive(leader, ResultFrame(no_quorum=True)),
             lambda: self.dispatcher.lost(leader, "reset"),
             lambda: (self.submit(), self.take(leader), self.run_for(0.8, [other])),
             lambda: (self.submit(timeout=0.1), self.take(leader), self.run_for(0.2, [leader, other])),
             stall,
-        ):
+        )
+        for fault in faults:
             leader, other = self.start_with_roles(LEADER, 0)
             fault()
             self.submit([Put("put", "1")])

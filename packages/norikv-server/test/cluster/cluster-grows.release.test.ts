@@ -205,7 +205,7 @@ test('a default cluster grows to nine nodes and splits under faults, and its con
     });
   };
   const parts = [Load, Transfers, FencedLock];
-  // A watch does not outlast the split, and neither does the order of its changes.
+  // A watch that the faults delay does not outlast the split, and neither does the order of its changes.
   await round('one group', [...parts, WatchedKeys, WholeTransactions], {
     'three nodes': () => grow(3, [[killed], [responsesLost]]),
     'nine nodes': () => grow(9),

@@ -17,7 +17,7 @@ import { norikv } from '../cli/norikv.js';
 import { KEY_A, KEY_B } from '../encryption-keys.js';
 import type { NodeProcess, Variables } from '../node-process.js';
 import { launchNode, temporaryDir } from './launch.js';
-import { NO_BALLAST, ServerCluster } from './server-cluster.js';
+import { MANY_GROUPS, NO_BALLAST, ServerCluster } from './server-cluster.js';
 import { fetchText } from './worker-nodes.js';
 
 const LONG = { timeout: 400_000 };
@@ -99,8 +99,14 @@ const newCluster = async (members: string, env: Variables = {}) => {
 };
 
 /** Backs up a node to which `fill` has written. @returns its rows */
-const backUp = async (dir: string, destination: string, fill: (client: NoriClient) => Promise<unknown>, env = {}) => {
-  const node = await launchNode(join(dir, 'source'), SMALL);
+const backUp = async (
+  dir: string,
+  destination: string,
+  fill: (client: NoriClient) => Promise<unknown>,
+  env = {},
+  layout = [],
+) => {
+  const node = await launchNode(join(dir, 'source'), [...SMALL, ...layout]);
   try {
     await using client = await NoriClient.connect({ endpoints: [node.rpc], timeoutMs: 60_000 });
     await fill(client);
@@ -134,11 +140,12 @@ test.skipIf(skipping(!canMount, 'run as root on Linux, to mount a tmpfs'))(
     const backups = join(cluster.dir, 'backups');
     // 48 MiB that do not compress.
     const [keys, valueBytes] = [6144, 8192];
-    const rows = await backUp(cluster.dir, backups, async (client) => {
+    const fill = async (client) => {
       for (let at = 0; at < keys; at += 64) {
         await Promise.all(Array.from({ length: 64 }, (_, i) => client.put(`key ${at + i}`, randomBytes(valueBytes))));
       }
-    });
+    };
+    const rows = await backUp(cluster.dir, backups, fill, {}, MANY_GROUPS);
     for (const id of cluster.ids) cluster.mount(id, 38 * MIB);
     expect(await norikv(['restore', backups, '--data-dir', join(cluster.dir, 'db1')])).toMatchObject({
       code: 1,
@@ -159,7 +166,7 @@ test.skipIf(lacksSeaweedFs())('encrypted nodes with workers restore 24 groups as
   const env = { ...variablesFor(s3.endpoint), ...keyVariables(KEY_A) };
   const cluster = await newCluster('db1:2,db2:2,db3', env);
   const backups = `s3://${BUCKET}/many`;
-  const rows = await backUp(cluster.dir, backups, smallKeys, env);
+  const rows = await backUp(cluster.dir, backups, smallKeys, env, MANY_GROUPS);
   writeFileSync(join(cluster.dir, 'data.key'), KEY_B, { mode: 0o600 });
   const key = ['--data-encryption-key-file', join(cluster.dir, 'data.key')];
   await cluster.plan(backups, ['--at', 'b1', '--replication-groups', '72']);

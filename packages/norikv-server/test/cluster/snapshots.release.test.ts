@@ -193,7 +193,7 @@ test(`a snapshot stays exact for ${READ_FOR_MS / 1000} s of overwrites, and then
   });
   await verify();
   for (const [at, bytes] of (await totals(cluster, 'norikv_lsm_compaction_written_bytes_total')).entries()) {
-    expect(bytes - compacted[at]).toBeGreaterThan(KEYS * VALUE_BYTES);
+    expect(bytes - compacted[at]).toBeGreaterThan(rows.length * VALUE_BYTES);
   }
 
   // Without live keys, only the snapshot keeps the tables.

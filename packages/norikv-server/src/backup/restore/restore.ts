@@ -174,11 +174,14 @@ const checkFreeSpace = async ({ reader, plan, fs, dataDir, nodeId }: RestoreOpti
   const freeBytes = await fs.freeBytes(dataDir);
   if (freeBytes >= share.neededBytes) return;
   const what = `${plan.members.length === 1 ? 'Backup' : `The share of ${nodeId} in backup`} ${reader.backup.id}`;
+  const advice =
+    reader.backup.groupCount === 1
+      ? 'Free some space, or use another --data-dir. More nodes do not help: each replays all of the one Raft group.'
+      : 'Free some space, use another --data-dir, or write a plan for more nodes with --members: each of N nodes stores 3/N of the data.';
   throw new BackupError(
     'RESTORE_FAILED',
     `${what} needs ${Math.ceil(share.neededBytes / MIB)} MiB in ${dataDir}, and the disk has ` +
-      `${Math.floor(freeBytes / MIB)} MiB free. Nothing was restored. Free some space, use another --data-dir, or ` +
-      'write a plan for more nodes with --members: each of N nodes stores 3/N of the data.',
+      `${Math.floor(freeBytes / MIB)} MiB free. Nothing was restored. ${advice}`,
   );
 };
 

@@ -224,7 +224,9 @@ describe('the target', () => {
   test('is checked for free space before the backup is read', async () => {
     await using source = await smallSource();
     const fs = new MemoryFileSystem({ capacityBytes: 100 * MIB });
-    await expect(restore(fs, withGroupBytes(source, 90 * MIB))).rejects.toThrow(/needs 113 MiB .* has 100 MiB free/);
+    await expect(restore(fs, withGroupBytes(source, 90 * MIB))).rejects.toThrow(
+      /needs 113 MiB .* has 100 MiB free.*More nodes do not help/,
+    );
     expect(fs.stats().bytesWritten).toBe(0);
     expect(await fs.readdir('/')).toEqual([]);
   });

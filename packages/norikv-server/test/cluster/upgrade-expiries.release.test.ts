@@ -22,7 +22,9 @@ const expectUnimplemented = async (db: Client): Promise<void> => {
     db.update(key, () => 'new', { keepTtl: true }),
     db.txn({ writes: [{ type: 'put', key, value: 'new', keepTtl: true }] }),
   ]);
-  const codes = await Promise.all(calls.map((call) => call.then(String, ({ code }) => code)));
+  // A write whose first attempt was slow has an unknown outcome, although its copy was refused.
+  const codeOf = ({ code, details }) => (code === 'OUTCOME_UNKNOWN' ? details.attempts.at(-1).code : code);
+  const codes = await Promise.all(calls.map((call) => call.then(String, codeOf)));
   expect(new Set(codes)).toEqual(new Set(['UNIMPLEMENTED']));
   expect(await Promise.all(OLD_KEYS.map((key) => db.getString(key)))).toEqual(OLD_KEYS);
 };

@@ -184,3 +184,14 @@ describe('the log that is written during a long copy', () => {
     expect(catchUps).toHaveLength(2);
   });
 });
+
+test.each([true, false])('stores the log before a snapshot replaces it, if the nodes have it (%s)', async (hasLog) => {
+  const { cluster, writer, options, finish, list, expectWhole } = await setUp(1);
+  await finish(backUpOnce(options, undefined));
+  writer.latest.groups.get(1).logBytes = 2 ** 30;
+  cluster.write(5);
+  if (!hasLog) cluster.compact();
+  const { backup } = await finish(backUpOnce(options, undefined));
+  expect((await list()).map(({ kind }) => kind)).toEqual(hasLog ? ['full', 'incremental', 'full'] : ['full', 'full']);
+  await expectWhole(backup.id);
+});

@@ -11,6 +11,7 @@
  * - `DESTINATION_FULL`, `DESTINATION_DENIED`, `DESTINATION_UNAVAILABLE`: the object store has failed.
  * - `RESTORE_REFUSED`, `RESTORE_FAILED`: the data directory is in use or not empty; it could not be written.
  * - `RECOVERY_REFUSED`: a recovery would be unsafe or is not needed.
+ * - `ARCHIVE_GAP`: the backups lack a part of the log that a history or an undo needs.
  */
 export type BackupErrorCode =
   | 'REPOSITORY_NOT_FOUND'
@@ -27,7 +28,8 @@ export type BackupErrorCode =
   | 'DESTINATION_UNAVAILABLE'
   | 'RESTORE_REFUSED'
   | 'RESTORE_FAILED'
-  | 'RECOVERY_REFUSED';
+  | 'RECOVERY_REFUSED'
+  | 'ARCHIVE_GAP';
 
 /** A failure of a backup, restore or recovery. The message is one line for the operator. */
 export class BackupError extends Error {

@@ -3,14 +3,14 @@ import { OWNER_ONLY } from '../../adapters/storage/data-dir.js';
 import type { LsmStorage } from '../../adapters/storage/lsm-storage.js';
 import { removeTree } from '../../adapters/storage/remove-tree.js';
 import type { PendingFilter } from '../../core/state-machine/entry-expiries.js';
-import { GroupStateMachine } from '../../core/state-machine/group-state-machine.js';
+import { type ApplyResult, GroupStateMachine } from '../../core/state-machine/group-state-machine.js';
 import { splitSnapshot } from '../../core/store/snapshot-format.js';
 import { linkedController } from '../../core/time/waiting.js';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { ByteReader } from '../../domain/codec/byte-reader.js';
 import { dedupLimitsFor } from '../../domain/dedup/dedup-limits.js';
 import type { InheritedTable } from '../../domain/dedup/inherited-table.js';
-import { decodeCommands, decodeEntryFormat } from '../../domain/kv/command.js';
+import { type Command, decodeCommands, decodeEntryFormat } from '../../domain/kv/command.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { LogEntry, LogPosition } from '../../ports/backup.js';
 import { BackupError } from '../backup-error.js';
@@ -27,12 +27,21 @@ const INGESTION_BYTES = 16 * 1024 * 1024;
 /** No watch survives a restore, so puts need not look for the expired values that they replace. */
 const NO_EVENTS: PendingFilter = { mayBePending: () => false };
 
+/** Follows a replay entry by entry. It must change neither the state machine nor the storage. */
+export interface ReplayObserver {
+  /** A group is at its snapshot, or has applied an entry. The replay waits for a promise. */
+  onPosition(machine: GroupStateMachine, storage: LsmStorage): Promise<void> | undefined;
+  /** A group is about to apply an entry. The returned function receives the results. */
+  onEntry(machine: GroupStateMachine, commands: readonly Command[]): (results: readonly ApplyResult[]) => void;
+}
+
 export interface ReplayOptions extends RestoreEnvironment {
   readonly reader: BackupReader;
   /** Shared by all replays of one backup. */
   readonly txns: PreparedTxns;
   /** Receives the size of each piece of the backup that has been read. */
   readonly onRead?: (bytes: number) => void;
+  readonly observer?: ReplayObserver;
 }
 
 /**
@@ -70,7 +79,9 @@ export class GroupReplay {
     const replay = await GroupReplay.#toCut(options, dirs, groups);
     try {
       for (const machine of replay.machines.values()) {
-        for (const home of options.txns.missingHomes(machine)) await GroupReplay.#addHome(options, dirs, home);
+        for (const home of options.txns.missingHomes(machine)) {
+          await GroupReplay.pass(options, `${dirs.incoming}-home`, [home]);
+        }
         while (replay.storage.stalled) await replay.storage.whenWritable();
         options.txns.settle(machine, replay.storage);
       }
@@ -81,12 +92,13 @@ export class GroupReplay {
     }
   }
 
-  static async #addHome(options: ReplayOptions, { incoming }: StorageDirs, home: GroupId): Promise<void> {
-    const dir = `${incoming}-home`;
+  /** Runs steps 1 to 3 in a new directory, and removes that. Returns only the groups' applied states. */
+  static async pass(options: ReplayOptions, dir: string, groups: readonly GroupId[]): Promise<GroupStateMachine[]> {
     await options.fs.mkdir(dir, OWNER_ONLY);
-    const replay = await GroupReplay.#toCut(options, { tables: `${dir}/tables`, incoming: `${dir}/incoming` }, [home]);
+    const replay = await GroupReplay.#toCut(options, { tables: `${dir}/tables`, incoming: `${dir}/incoming` }, groups);
     await replay.storage.close();
     await removeTree(options.fs, dir);
+    return [...replay.machines.values()];
   }
 
   static async #toCut(options: ReplayOptions, dirs: StorageDirs, groups: readonly GroupId[]): Promise<GroupReplay> {
@@ -165,7 +177,8 @@ export class GroupReplay {
   }
 
   async #applyEntries(groups: readonly GroupId[]): Promise<void> {
-    const { reader, signal, onRead } = this.#options;
+    const { reader, signal, onRead, observer } = this.#options;
+    for (const group of groups) await observer?.onPosition(this.machines.get(group)!, this.storage);
     for await (const { group, entries } of reader.entries(groups)) {
       signal?.throwIfAborted();
       const machine = this.machines.get(group)!;
@@ -173,6 +186,8 @@ export class GroupReplay {
       for (const entry of entries) {
         while (this.storage.stalled) await this.storage.whenWritable();
         this.#apply(machine, entry);
+        const observing = observer?.onPosition(machine, this.storage);
+        if (observing !== undefined) await observing;
         bytes += entry.data.length;
       }
       onRead?.(bytes);
@@ -191,9 +206,10 @@ export class GroupReplay {
     const { timeMs, format, commands } = this.#decode(group, index, data);
     // The state machine of a group without other replicas reports a read error as a result, and continues.
     const position = { group, term, index };
-    for (const result of machine.apply(position, timeMs, format, commands, this.storage, undefined, NO_EVENTS)) {
-      if (result instanceof NodeError) throw result;
-    }
+    const onResults = this.#options.observer?.onEntry(machine, commands);
+    const results = machine.apply(position, timeMs, format, commands, this.storage, undefined, NO_EVENTS);
+    for (const result of results) if (result instanceof NodeError) throw result;
+    onResults?.(results);
   }
 
   #decode(group: GroupId, index: number, data: Uint8Array) {

@@ -13,7 +13,7 @@ import { asRestoreError } from './restore-error.js';
 import type { RestoreEnvironment } from './scratch-storage.js';
 
 /** How much of the backup is replayed at a time, unless a single group is larger. */
-const REPLAY_BYTES = 32 * 1024 * 1024;
+export const REPLAY_BYTES = 32 * 1024 * 1024;
 const BATCH_BYTES = 256 * 1024;
 const BATCH_ROWS_MAX = 1024;
 

@@ -61,6 +61,10 @@ export const takeBackup = async (options: TakeOptions): Promise<TakenBackup> => 
   }
 };
 
+interface RunOptions extends Omit<TakeOptions, 'writer'> {
+  readonly writer: Pick<BackupWriter, 'latest' | 'changesKey' | 'begin' | 'check'>;
+}
+
 interface Plan {
   readonly layout: ClusterLayout;
   readonly reservations: GroupReservations;
@@ -94,7 +98,7 @@ interface Plan {
  * which verifies that they continue the draft. `copy` returns only when every group ends exactly at the cut.
  */
 export class BackupRun {
-  readonly #options: TakeOptions;
+  readonly #options: RunOptions;
   readonly #snapshotBytesMax: number;
   readonly #session: ReadSession;
   #draft: BackupDraft;
@@ -107,7 +111,7 @@ export class BackupRun {
   #isSourceEncrypted = false;
 
   /** @param snapshotBytesMax see {@link planSnapshots} */
-  constructor(options: TakeOptions, snapshotBytesMax = Number.POSITIVE_INFINITY) {
+  constructor(options: RunOptions, snapshotBytesMax = Number.POSITIVE_INFINITY) {
     this.#options = options;
     this.#snapshotBytesMax = snapshotBytesMax;
     this.#draft = options.writer.begin();

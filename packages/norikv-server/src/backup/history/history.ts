@@ -1,0 +1,201 @@
+import { loadKeyHasher } from 'norikv-protocol';
+import { Router } from '../../core/requests/router.js';
+import { live } from '../../core/state-machine/txn-evaluation.js';
+import type { GroupId } from '../../domain/cluster/groups.js';
+import type { Backup } from '../repository/backup.js';
+import { type Archive, findSegments, timeOf } from './archive.js';
+import { ArchiveReplay, type Gap, rolledBack } from './archive-replay.js';
+import { type EventContext, type KeyEvent, type KeyState, NO_CONTEXT, type Origin } from './key-event.js';
+import { type ReportedChange, writeOfChange } from './request-writes.js';
+import type { ScratchSpace } from './scratch-space.js';
+import { type HistoryQuery, WriteRecorder } from './write-recorder.js';
+
+/** A write of a key, or the net effect of a gap on it. The key may be absent both before and after. */
+export interface KeyChange {
+  /** The same object for all changes of a key. */
+  readonly key: Uint8Array;
+  readonly kind: 'put' | 'delete' | 'touch' | 'increment';
+  readonly before: KeyState | undefined;
+  readonly after: KeyState | undefined;
+  readonly origin: Origin;
+  /** If so, the client and the transaction are unknown, and the time is approximate. */
+  readonly isInGap: boolean;
+}
+
+export interface HistoryOptions extends HistoryQuery {
+  /** Begins with the last backup before the period, if there is one. */
+  readonly archive: Archive;
+  readonly scratch: ScratchSpace;
+  /** @param share from 0 to 1 */
+  readonly onProgress?: (stage: 'replay' | 'merge', share: number) => void;
+}
+
+export const liveAt = (state: KeyState | undefined, timeMs: number): KeyState | undefined =>
+  live(state, timeMs) && state;
+
+const FROM_CLUSTER: EventContext = {
+  ...NO_CONTEXT,
+  phase: 'after',
+  source: 'cluster',
+  replay: Number.MAX_SAFE_INTEGER,
+};
+
+/**
+ * The changes of some keys in a cluster's backups, key by key.
+ *
+ * The archived logs have requests in the order of time, and not what they replaced. Looking that up would take a random
+ * read for each write, and keeping it per key would take unbounded memory. So:
+ *
+ *  1. Replay the backups as a restore does ({@link ArchiveReplay}). Record the keys at the start and after each gap,
+ *     and every write ({@link WriteRecorder}).
+ *  2. Sort these events by key, on disk.
+ *  3. Read each key's events in order, which gives the state before and after each write ({@link KeyTimeline}).
+ */
+export class History {
+  readonly gaps: readonly Gap[];
+  /** Set if the period begins before the archive does. */
+  readonly beginsMs: number | undefined;
+  readonly #options: HistoryOptions;
+  readonly #recorder: WriteRecorder;
+  readonly #router: Router;
+
+  private constructor(options: HistoryOptions, recorder: WriteRecorder, router: Router, replay: ArchiveReplay) {
+    this.gaps = replay.gaps;
+    this.beginsMs =
+      replay.beginsMs > 0 && replay.beginsMs >= timeOf(options.period.since) ? replay.beginsMs : undefined;
+    this.#options = options;
+    this.#recorder = recorder;
+    this.#router = router;
+  }
+
+  /** @throws BackupError */
+  static async read(options: HistoryOptions): Promise<History> {
+    const { archive, period, scratch, onProgress } = options;
+    const segments = await findSegments(archive);
+    const unsplit = segments.find(
+      ({ backup }, at) =>
+        backup.groupCount > 1 && backup.groupCount !== (segments[at + 1]?.backup ?? backup).groupCount,
+    );
+    if (unsplit !== undefined) throw rolledBack(unsplit);
+    const { backup: first } = await archive.read(archive.backups[0]!.id);
+    const start = typeof period.since !== 'number' || first.timeMs < period.since ? first : undefined;
+    const recorder = new WriteRecorder(options, scratch, await scratch.newSort());
+    const onRead = (doneBytes: number, totalBytes: number): void => onProgress?.('replay', doneBytes / totalBytes);
+    const replay = new ArchiveReplay({ archive, period, start, recorder, scratch, onRead });
+    const router = new Router(await loadKeyHasher(), segments.at(-1)!.backup.groupOfShard);
+    const only = options.isKey ? router.groupOf(options.prefix) : router.groupOfPrefix(options.prefix);
+    const hasKeys = ({ groupCount }: Backup, group: GroupId): boolean => groupCount === 1 || group === (only ?? group);
+    await replay.run(segments, hasKeys);
+    // The other groups have the decisions and the remaining parts.
+    if (recorder.hasParts) await replay.run(segments, (layout, group) => !hasKeys(layout, group));
+    return new History(options, recorder, router, replay);
+  }
+
+  /** The highest {@link Origin.txn}. */
+  get txnCount(): number {
+    return this.#recorder.txnCount;
+  }
+
+  /** Appends a change that a watch has reported after the last backup. */
+  addLater(change: ReportedChange): void {
+    this.#recorder.add(change.key, writeOfChange(change), FROM_CLUSTER);
+  }
+
+  /** Visits the changes in the order of the keys, and each key's in the order in which they were applied. */
+  async forEachChange(visit: (change: KeyChange) => void): Promise<void> {
+    const { scratch, onProgress } = this.#options;
+    const { events, codec, decisions } = this.#recorder;
+    let timeline: KeyTimeline | undefined;
+    let current: string | undefined;
+    let count = 0;
+    await scratch.forEach(events.sorted(), ({ key, text, data }) => {
+      if (text !== current) {
+        timeline?.end();
+        timeline = new KeyTimeline(key, this.#gapsOf(key), visit);
+        current = text;
+      }
+      const event = codec.decode(data);
+      timeline!.add(event, event.part === '' ? event : decisions.originOf(event.part));
+      onProgress?.('merge', ++count / events.count);
+    });
+    timeline?.end();
+  }
+
+  #gapsOf(key: Uint8Array): readonly Gap[] {
+    if (this.gaps.length === 0) return this.gaps;
+    const own = this.#router.groupOf(key);
+    return this.gaps.filter(({ group, groupCount }) => groupCount === 1 || group === own);
+  }
+}
+
+/** Follows the state of one key through its events and its group's gaps. */
+class KeyTimeline {
+  readonly #key: Uint8Array;
+  readonly #gaps: readonly Gap[];
+  readonly #visit: (change: KeyChange) => void;
+  #passedGaps = 0;
+  /** It may have expired. */
+  #state: KeyState | undefined;
+  #lockIndex = 0;
+  /** The last write was prepared at the cut, so the watch reports it again. */
+  #awaitsResolve = false;
+
+  constructor(key: Uint8Array, gaps: readonly Gap[], visit: (change: KeyChange) => void) {
+    this.#key = key;
+    this.#gaps = gaps;
+    this.#visit = visit;
+  }
+
+  /** @param origin undefined for a part whose decision is unknown */
+  add(event: KeyEvent & EventContext, origin: Origin | undefined): void {
+    const { kind, source } = event;
+    if (kind === 'lock') this.#lockIndex = event.index;
+    else if (kind === 'state')
+      this.#addState(event.index === this.#lockIndex ? { ...event, lock: 'yes' } : event, event.replay);
+    else if (source === 'cluster' && this.#awaitsResolve) this.#awaitsResolve = false;
+    else if (source !== 'prepared' || origin !== undefined) {
+      this.#passGaps(event.replay);
+      let before = liveAt(this.#state, event.timeMs);
+      let after: KeyState | undefined = kind === 'delete' ? undefined : event;
+      if (kind === 'touch') {
+        // The key may have expired while it was locked. The touch of a prepared part has the value for that reason.
+        const { value, lock } = this.#state ?? event;
+        after = { ...event, value, lock: event.lock === 'yes' ? 'yes' : lock };
+      }
+      // A renewal or a release shows that the key was a lock already.
+      const wasLock = kind === 'touch' ? event.lock === 'yes' : event.lock === 'maybe' && before?.lock === 'maybe';
+      if (wasLock && before?.expiresAtMs) before = { ...before, lock: 'yes' };
+      this.#state = after;
+      this.#awaitsResolve = source === 'prepared' && before !== after;
+      this.#visit({ key: this.#key, kind, before, after, origin: origin ?? event, isInGap: origin === undefined });
+    }
+  }
+
+  end(): void {
+    this.#passGaps(Number.POSITIVE_INFINITY);
+  }
+
+  #addState(state: KeyState, replay: number): void {
+    this.#passGaps(replay - 1);
+    if (this.#gaps[this.#passedGaps]?.replay === replay) this.#passGap(state);
+    else this.#state = state;
+  }
+
+  /** The snapshots after these gaps lack the key, or it would have had an event. */
+  #passGaps(replay: number): void {
+    while (this.#passedGaps < this.#gaps.length && this.#gaps[this.#passedGaps]!.replay <= replay)
+      this.#passGap(undefined);
+  }
+
+  #passGap(found: KeyState | undefined): void {
+    const { fromMs, toMs, phase } = this.#gaps[this.#passedGaps++]!;
+    const state = this.#state;
+    const hasSameVersion = state !== undefined && state.term === found?.term && state.index === found.index;
+    if (hasSameVersion && state.expiresAtMs === found.expiresAtMs) return;
+    const kind = found === undefined ? 'delete' : hasSameVersion ? 'touch' : 'put';
+    const before = liveAt(state, found === undefined ? toMs : fromMs);
+    const after = hasSameVersion ? { ...found, lock: state.lock } : found;
+    this.#state = after;
+    this.#visit({ key: this.#key, kind, before, after, origin: { ...NO_CONTEXT, timeMs: toMs, phase }, isInGap: true });
+  }
+}

@@ -1,0 +1,169 @@
+import type { LsmStorage } from '../../adapters/storage/lsm-storage.js';
+import type { ApplyResult, GroupStateMachine } from '../../core/state-machine/group-state-machine.js';
+import type { Outcome } from '../../domain/dedup/outcome.js';
+import type { Command } from '../../domain/kv/command.js';
+import { nameOf } from '../../domain/txn/step.js';
+import type { PreparedPart } from '../../domain/txn/txn-table.js';
+import type { Backup } from '../repository/backup.js';
+import { LiveKeys } from '../restore/live-keys.js';
+import { type Period, phaseOf } from './archive.js';
+import { Decisions, partName } from './decisions.js';
+import type { ExternalSort } from './external-sort.js';
+import { EventCodec, type EventContext, type KeyEvent, NO_CONTEXT } from './key-event.js';
+import { guessLock, type KeyWrite, writeOfChange, writesOfRequest } from './request-writes.js';
+import type { ScratchSpace } from './scratch-space.js';
+
+export interface HistoryQuery {
+  readonly prefix: Uint8Array;
+  /** Selects only the key that equals the prefix. */
+  readonly isKey: boolean;
+  readonly period: Period;
+  /** If false, all values are empty. */
+  readonly hasValues: boolean;
+}
+
+/** One group in one replay. */
+export interface GroupPass {
+  readonly backup: Backup;
+  readonly replay: number;
+  /** The entries up to this index are before the history, or an earlier replay has recorded them. */
+  readonly afterIndex: number;
+}
+
+/** Turns the entries of a replay into the events of the selected keys. */
+export class WriteRecorder {
+  readonly events: ExternalSort;
+  readonly codec: EventCodec;
+  readonly decisions: Decisions;
+  /** Whether a transaction over several groups has written a selected key. */
+  hasParts = false;
+  txnCount = 0;
+  readonly #query: HistoryQuery;
+  readonly #scratch: ScratchSpace;
+  /** These have more detail than the parts' own. */
+  readonly #preparedWrites = new WeakMap<PreparedPart, readonly KeyWrite[]>();
+
+  constructor(query: HistoryQuery, scratch: ScratchSpace, events: ExternalSort) {
+    this.events = events;
+    this.codec = new EventCodec(query.hasValues);
+    this.decisions = new Decisions(scratch);
+    this.#query = query;
+    this.#scratch = scratch;
+  }
+
+  add(key: Uint8Array, event: KeyEvent, context: EventContext): void {
+    if (!this.#selects(key)) return;
+    this.events.add(key, this.codec.encode(event, context));
+    this.hasParts ||= context.part !== '';
+  }
+
+  /** Records the selected keys as the group has them now. */
+  async addState({ backup, replay }: GroupPass, machine: GroupStateMachine, storage: LsmStorage): Promise<void> {
+    const { group } = machine;
+    const snapshotIndex = backup.groups.get(group)!.snapshotPosition.index;
+    const context = { ...NO_CONTEXT, replay };
+    const keys = new LiveKeys(storage.cursor(), group, machine.resolvedToMs, this.#query.prefix);
+    try {
+      await this.#scratch.forEach(keysOf(keys), (key) => {
+        const stored = keys.entry();
+        const { value, term, index, expiresAtMs } = stored;
+        const lock = index > snapshotIndex ? 'no' : guessLock(key, stored);
+        this.add(key, { kind: 'state', value, term, index, expiresAtMs, lock }, context);
+      });
+    } finally {
+      keys.close();
+    }
+  }
+
+  /** Call it before the group applies an entry, and the returned function afterwards. */
+  addEntry(
+    pass: GroupPass,
+    machine: GroupStateMachine,
+    commands: readonly Command[],
+  ): (results: readonly ApplyResult[]) => void {
+    // The stored outcome of a transaction has no position that would show a retry.
+    const retried = commands.map(({ txn, identity }) => txn && identity && machine.outcomeOf(identity));
+    const resolved = resolvedParts(machine, commands);
+    return (results) => {
+      for (const [at, result] of results.entries()) {
+        if (typeof result === 'string' || result instanceof Error || retried[at] !== undefined) continue;
+        if (result.status === 'done' ? result.index === machine.index : result.verdict?.ok) {
+          this.#addRequest(pass, machine, commands[at]!, result);
+        }
+      }
+      if (machine.index <= pass.afterIndex) return;
+      for (const [part, commits] of resolved) if (commits) this.addPart(pass, machine, part, 'log');
+    };
+  }
+
+  addPart(pass: GroupPass, machine: GroupStateMachine, prepared: PreparedPart, source: 'log' | 'prepared'): void {
+    const writes = this.#preparedWrites.get(prepared) ?? prepared.writes.map(writeOfChange);
+    if (writes.length === 0) return;
+    const part = partName(prepared.attempt, machine.group, prepared.index);
+    const context = { ...this.#contextOf(pass, machine, '', writes, false), timeMs: prepared.timeMs, source, part };
+    if (!context.isPartial) this.decisions.markRecorded(part);
+    for (const write of writes) this.add(write.key, write, context);
+  }
+
+  #addRequest(pass: GroupPass, machine: GroupStateMachine, command: Command, outcome: Outcome): void {
+    const { step, txn, identity } = command;
+    const isRecorded = machine.index > pass.afterIndex;
+    if (!isRecorded && txn === undefined) return;
+    const writes = writesOfRequest(command, outcome);
+    if (step?.kind === 'prepare') {
+      if (isRecorded) this.#preparedWrites.set(machine.txns.parts.get(nameOf(step.attempt))!, writes);
+      return;
+    }
+    const record = step?.kind === 'decide' ? machine.txns.records.get(nameOf(step.attempt)) : undefined;
+    if (!isRecorded) {
+      const [write] = writes;
+      if (write?.lock === 'yes') this.add(write.key, { ...write, kind: 'lock' }, NO_CONTEXT);
+      return;
+    }
+    if (record === undefined && !writes.some(({ key }) => this.#selects(key))) return;
+    const isTxn = record !== undefined || writes.length > 1;
+    let context = this.#contextOf(pass, machine, identity?.clientId ?? '', writes, isTxn);
+    if (record !== undefined) {
+      this.decisions.addCommit(record, context);
+      // The home's writes share the origin of the other parts.
+      const { group, index } = record.prepares[0]!;
+      context = { ...context, part: partName(record.attempt, group, index) };
+    }
+    for (const write of writes) this.add(write.key, write, context);
+  }
+
+  #contextOf(
+    { backup, replay }: GroupPass,
+    { group, index, timeMs }: GroupStateMachine,
+    clientId: string,
+    writes: readonly KeyWrite[],
+    isTxn: boolean,
+  ): EventContext {
+    const phase = phaseOf(this.#query.period, backup, group, index, timeMs);
+    const txn = isTxn && phase === 'within' ? ++this.txnCount : 0;
+    const isPartial = writes.some(({ key, isChange }) => isChange && !this.#selects(key));
+    return { timeMs, phase, clientId, txn, isPartial, source: 'log', replay, part: '' };
+  }
+
+  #selects(key: Uint8Array): boolean {
+    const { prefix, isKey } = this.#query;
+    for (let i = 0; i < prefix.length; i++) if (key[i] !== prefix[i]) return false;
+    return !isKey || key.length === prefix.length;
+  }
+}
+
+function* keysOf(keys: LiveKeys): Generator<Uint8Array, void> {
+  while (keys.next()) yield keys.key();
+}
+
+/** The parts that an entry is going to resolve, and whether each commits. The first resolve of a part counts. */
+const resolvedParts = ({ txns }: GroupStateMachine, commands: readonly Command[]): Map<PreparedPart, boolean> => {
+  const resolved = new Map<PreparedPart, boolean>();
+  for (const { step } of commands) {
+    if (step?.kind !== 'resolve') continue;
+    const part = txns.parts.get(nameOf(step.attempt));
+    if (part === undefined || resolved.has(part)) continue;
+    if (step.index === part.index || (step.index === 0 && !step.commits)) resolved.set(part, step.commits);
+  }
+  return resolved;
+};

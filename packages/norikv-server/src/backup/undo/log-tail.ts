@@ -1,0 +1,87 @@
+// Extends an archive by the nodes' logs since its latest backup, without writing to the destination.
+import { crc32c } from 'nori-io';
+import type { GroupId } from '../../domain/cluster/groups.js';
+import { timestampOf } from '../../domain/kv/timed-position.js';
+import { BackupError } from '../backup-error.js';
+import type { Archive } from '../history/archive.js';
+import type { ExternalSort } from '../history/external-sort.js';
+import type { ScratchSpace } from '../history/scratch-space.js';
+import type { ArchivedGroup, BackupDraft, BackupReader, EntryRun } from '../repository/backup.js';
+import { encodeEntries, LogDecoder } from '../repository/log-stream.js';
+import type { ReadSessionOptions } from '../take/read-session.js';
+import { BackupRun } from '../take/take-backup.js';
+
+/**
+ * Takes an incremental backup into a temporary file. It needs an admin.
+ * @throws BackupError `ARCHIVE_GAP` if the logs do not continue the archive, or what {@link BackupRun.copy} throws
+ */
+export const withLogTail = async (
+  archive: Archive,
+  scratch: ScratchSpace,
+  options: Omit<ReadSessionOptions, 'clock' | 'signal'>,
+): Promise<Archive> => {
+  const base = await archive.read(archive.backups.at(-1)!.id);
+  const { backup: latest } = base;
+  const groups = new Map(latest.groups);
+  const tail = await scratch.newSort();
+  const writer = { latest, changesKey: false, begin: () => draftOf(groups, tail), check: async () => true };
+  const run = new BackupRun({
+    ...options,
+    ...scratch.environment,
+    writer,
+    clusterId: latest.clusterId,
+    isLogOnly: true,
+  });
+  const { timeMs, featureLevel } = await run.copy().finally(() => run.close());
+  const reader: BackupReader = {
+    backup: { ...latest, id: `${latest.id} with the nodes' logs`, timeMs, featureLevel, groups },
+    snapshot: (group) => base.snapshot(group),
+    async *entries(wanted): AsyncGenerator<EntryRun, void> {
+      yield* base.entries(wanted);
+      const logs = new Map(
+        wanted.map((group) => [String(group), { group, decoder: new LogDecoder(latest.groups.get(group)!.position) }]),
+      );
+      for (const { text, data } of tail.sorted()) {
+        const log = logs.get(text);
+        if (log !== undefined) yield { group: log.group, entries: log.decoder.push(data) };
+      }
+    },
+  };
+  return {
+    backups: [...archive.backups, reader.backup],
+    read: async (id) => (id === reader.backup.id ? reader : archive.read(id)),
+  };
+};
+
+const refuse = (): never => {
+  throw new BackupError('ARCHIVE_GAP', "The nodes' logs do not continue the latest backup.");
+};
+
+/** A draft that takes only entries. */
+const draftOf = (groups: Map<GroupId, ArchivedGroup>, tail: ExternalSort): BackupDraft => ({
+  position: (group) => groups.get(group)?.position,
+  end: (group) => groups.get(group),
+  setTime(group, timeMs) {
+    const end = groups.get(group)!;
+    groups.set(group, { ...end, timeMs: end.timeMs ?? timeMs });
+  },
+  async addEntries(group, entries) {
+    const end = groups.get(group)!;
+    const bytes = encodeEntries(entries);
+    tail.add(Buffer.from(String(group)), bytes);
+    const { term, index, data } = entries.at(-1)!;
+    let { timeMs } = end;
+    if (timeMs !== undefined) for (const entry of entries) timeMs = Math.max(timeMs, timestampOf(entry.data));
+    groups.set(group, {
+      ...end,
+      position: { term, index },
+      checksum: crc32c(data),
+      timeMs,
+      logBytes: end.logBytes + bytes.length,
+    });
+  },
+  restart: refuse,
+  omit: refuse,
+  addSnapshot: refuse,
+  commit: refuse,
+});

@@ -1,0 +1,252 @@
+// Histories and plans from archives that a real cluster produces only by chance: gaps, overlaps and open transactions.
+import { systemClock } from 'nori-io';
+import { MemoryFileSystem } from 'nori-io/memory';
+import { expect, onTestFinished, test } from 'vitest';
+import { findSegments } from '../../../src/backup/history/archive.js';
+import { clientOf, countChanges, effectOf } from '../../../src/backup/history/change-counts.js';
+import { History } from '../../../src/backup/history/history.js';
+import { ScratchSpace } from '../../../src/backup/history/scratch-space.js';
+import type { BackupReader } from '../../../src/backup/repository/backup.js';
+import { UndoPlan } from '../../../src/backup/undo/plan.js';
+import { check, incrementOf, putOf, touchOf, txnOf } from '../../core/txns.js';
+import { bytesOf, operation, SourceGroups, START_MS, textOf } from '../restore/source-groups.js';
+
+const CLIENT = 'c'.repeat(32);
+
+/** A second passes before each request and backup. */
+const open = async (groupCount = 1) => {
+  const source = await SourceGroups.open(groupCount);
+  onTestFinished(() => source.storage.close());
+  const tags = Array.from({ length: groupCount }, (_, at) =>
+    Array.from({ length: 50 }, (_, i) => `{${i}}`).find((tag) => source.router.groupOf(bytesOf(tag)) === at + 1),
+  );
+  for (const tag of tags) await source.put(tag, '');
+  const readers: BackupReader[] = [];
+  let sequence = 0;
+  const identity = () => ({ clientId: CLIENT, sequence: ++sequence, floor: 1, ageMs: 0 });
+  const send = (command) => {
+    source.timeMs += 1000;
+    return source.write({ operations: [], identity: identity(), ...command });
+  };
+  const archive = () => ({
+    backups: readers.map(({ backup }) => backup),
+    read: async (id: string) => readers[Number(id.slice(1)) - 1],
+  });
+  const read = async (since: string | number, until: string | number, prefix = '') => {
+    const clock = { ...systemClock, now: () => source.timeMs };
+    const scratch = await ScratchSpace.open({ fs: new MemoryFileSystem(), clock }, '/scratch');
+    onTestFinished(() => scratch.close());
+    const bound = (given: string | number) => archive().backups.find(({ id }) => id === given) ?? given;
+    const period = { since: bound(since), until: bound(until) };
+    const backups = archive().backups.slice(typeof since === 'string' ? Number(since.slice(1)) - 1 : 0);
+    const query = { prefix: bytesOf(prefix), period, isKey: false, hasValues: true };
+    const history = await History.read({ ...query, archive: { ...archive(), backups }, scratch });
+    return {
+      history,
+      scratch,
+      async changes() {
+        const lines: string[] = [];
+        await history.forEachChange((change) =>
+          lines.push(`${textOf(change.key)} ${effectOf(change)} ${clientOf(change).slice(0, 7)}`),
+        );
+        return lines;
+      },
+      async plan(clients: string[] = []) {
+        const { steps, left, guessedKeys } = await UndoPlan.make(history, scratch, {
+          clients,
+          splitsTxns: false,
+          includesLocks: false,
+        });
+        const lines = [...steps, ...left].map(({ key, action, target }) =>
+          `${action} ${textOf(key)} ${target ? textOf(target.value) : ''}`.trim(),
+        );
+        return [...lines.sort(), guessedKeys];
+      },
+    };
+  };
+  return {
+    source,
+    tags,
+    identity,
+    send,
+    archive,
+    read,
+    write: (key: string, value?: string, ttlMs = 0) => send({ operations: [operation(key, value, { ttlMs })] }),
+    backUp() {
+      source.timeMs += 1000;
+      const archives = new Map(
+        [...source.archives].map(([group, each]) => [group, { ...each, entries: [...each.entries] }]),
+      );
+      readers.push(source.reader.call({ ...source, archives }, { id: `b${readers.length + 1}` }));
+    },
+  };
+};
+
+test('a retry is one write, and a rejected request is none', async () => {
+  const { send, identity, backUp, read } = await open();
+  backUp();
+  const put = { operations: [operation('a', '1')], identity: identity() };
+  const increment = { txn: txnOf({ writes: [incrementOf('a', 1n)] }), identity: identity() };
+  for (const command of [put, increment, put, increment]) await send(command);
+  await send({ operations: [operation('a', '9', { ifAbsent: true })] });
+  backUp();
+  expect(await (await read('b1', 'b2')).changes()).toEqual(['a created ccccccc', 'a incremented ccccccc']);
+});
+
+test('a period includes both of its times', async () => {
+  const { write, backUp, read } = await open();
+  backUp();
+  for (const key of 'abcd') await write(key, 'new');
+  backUp();
+  expect(await (await read(START_MS + 3000, START_MS + 4000)).plan()).toEqual(['remove b', 'remove c', 0]);
+});
+
+test('an old value whose TTL has ended is not restored, and one that a short TTL has removed is', async () => {
+  const { source, write, backUp, read } = await open();
+  await write('a', 'old', 60_000);
+  await write('b', 'old');
+  backUp();
+  await write('a', 'bad');
+  await write('b', 'bad', 10);
+  backUp();
+  source.timeMs += 60_000;
+  expect(await (await read('b1', 'b2')).plan()).toEqual(['remove a', 'restore b old', 0]);
+});
+
+test('a claim or a renewal before the period shows a lock (rule 26)', async () => {
+  const { send, write, backUp, read } = await open();
+  await send({ txn: txnOf({ checks: [check('a', 'absent')], writes: [putOf('a', 'host', 60_000)] }) });
+  const version = await write('b', 'host', 60_000);
+  await send({ txn: txnOf({ checks: [check('b', version)], writes: [touchOf('b', 60_000)] }) });
+  await write('c', 'session', 60_000);
+  backUp();
+  for (const key of 'abc') await write(key);
+  backUp();
+  expect(await (await read('b1', 'b2')).plan()).toEqual(['lock a', 'lock b', 'restore c session', 0]);
+});
+
+test('a gap after the period is a guess only for keys that are absent on both sides (rule 26)', async () => {
+  const { source, write, backUp, read } = await open();
+  for (const key of ['a1', 'a2', 'a3', 'b']) await write(key, 'old');
+  backUp();
+  for (const key of ['a1', 'a2', 'a3']) await write(key, 'bad');
+  await write('b');
+  backUp();
+  await write('a2', 'newer');
+  await write('a3');
+  await source.snapshot(1);
+  backUp();
+  const { history, plan } = await read('b1', 'b2', 'a');
+  expect(history.gaps).toMatchObject([{ afterId: 'b2', beforeId: 'b3', phase: 'after' }]);
+  expect(await plan()).toEqual(['changed a2', 'changed a3', 'restore a1 old', 0]);
+  expect(await (await read('b1', 'b2', 'b')).plan()).toEqual(['restore b old', 1]);
+});
+
+test('a change in a gap is a guess, and is left unless the selection covers all of the gap (rule 26)', async () => {
+  const { source, write, backUp, read } = await open();
+  for (const key of 'abc') await write(key, 'old');
+  backUp();
+  await write('a', 'bad');
+  const middleMs = source.timeMs;
+  await write('b');
+  await source.snapshot(1);
+  await write('c', 'bad');
+  backUp();
+  const { changes, plan } = await read('b1', 'b2');
+  expect(await changes()).toEqual(['a overwritten unknown', 'b deleted unknown', 'c overwritten ccccccc']);
+  expect(await plan()).toEqual(['restore a old', 'restore b old', 'restore c old', 2]);
+  expect(await plan([CLIENT])).toEqual(['gap a', 'gap b', 'restore c old', 2]);
+  expect(await (await read('b1', middleMs)).plan()).toEqual(['gap a', 'gap b', 2]);
+});
+
+test('the snapshot of a lagging replica, or one after an election, leaves no gap', async () => {
+  const { source, write, backUp, read } = await open();
+  backUp();
+  const first = source.archives.get(1);
+  await source.snapshot(1);
+  const lagging = source.archives.get(1);
+  await write('a', '1');
+  source.archives.set(1, { ...first, entries: [...first.entries, ...lagging.entries] });
+  backUp();
+  source.archives.set(1, lagging);
+  await write('a', '2');
+  backUp();
+  source.elect(1);
+  await source.snapshot(1);
+  await write('a');
+  backUp();
+  const { history, changes } = await read('b1', 'b4');
+  expect(history.gaps).toEqual([]);
+  expect(await changes()).toEqual(['a created ccccccc', 'a overwritten ccccccc', 'a deleted ccccccc']);
+});
+
+test.each([1, 2])('refuses backups after a rollback, %i entries later (rule 26)', async (entries) => {
+  const { source, write, backUp, read } = await open();
+  for (const key of 'ab') await write(key, 'abandoned');
+  backUp();
+  source.machines.get(1).index -= 2;
+  await source.snapshot(1);
+  for (let i = 0; i < entries; i++) await write('a', 'other');
+  backUp();
+  await expect(read('b1', 'b2')).rejects.toMatchObject({ code: 'ARCHIVE_GAP' });
+});
+
+test('reports a period that begins before the first snapshot', async () => {
+  const { source, backUp, read } = await open();
+  await source.snapshot(1);
+  backUp();
+  expect((await read(START_MS, 'b1')).history.beginsMs).toBe(START_MS);
+  expect((await read(START_MS + 1, 'b1')).history.beginsMs).toBeUndefined();
+});
+
+test('a part that is prepared at the last cut counts exactly if it is decided, and only once (rule 26)', async () => {
+  const { tags, send, backUp, read } = await open(2);
+  const [low, high] = tags;
+  const attempt = { home: 2, term: 2, counter: 1 };
+  const txn = (key: string) => txnOf({ writes: [putOf(key, 'bad')] });
+  backUp();
+  const vote = await send({ identity: undefined, txn: txn(`${low}a`), step: { kind: 'prepare', attempt } });
+  await send({
+    identity: undefined,
+    txn: txn(`${low}b`),
+    step: { kind: 'prepare', attempt: { ...attempt, counter: 2 } },
+  });
+  const layout = { checks: [], reads: [], writes: [0, 1] };
+  await send({ txn: txn(`${high}a`), step: { kind: 'decide', attempt, layout, votes: [{ ...vote, group: 1 }] } });
+  backUp();
+  backUp();
+  const { history, plan } = await read('b1', 'b2');
+  history.addLater({ kind: 'put', key: bytesOf(`${low}a`), value: bytesOf('bad'), version: vote });
+  expect(await plan([CLIENT])).toEqual([...[`remove ${low}a`, `remove ${high}a`].sort(), 0]);
+  for (const tag of tags) expect(await (await read('b1', 'b2', tag)).plan([CLIENT])).toEqual([`outside ${tag}a`, 0]);
+  expect(await (await read('b2', 'b3')).plan()).toEqual([0]);
+});
+
+test('finds the snapshots among many backups without reading them all', async () => {
+  const { source, backUp, archive } = await open(2);
+  for (let at = 1; at <= 1000; at++) {
+    backUp();
+    if (at % 400 === 0) await source.snapshot(at / 400);
+  }
+  const { backups, read } = archive();
+  const ids: string[] = [];
+  const segments = await findSegments({ backups, read: (id) => ids.push(id) && read(id) });
+  expect(segments.map(({ backup, groups }) => `${backup.id} ${groups}`)).toEqual(['b400 1', 'b800 2', 'b1000 1,2']);
+  expect(ids.length).toBeLessThan(25);
+});
+
+test('counts by interval and client, also with more rows than it keeps in memory', async () => {
+  const { backUp, read } = await open();
+  backUp();
+  const { scratch } = await read('b1', 'b1');
+  const forEachChange = async (visit) => {
+    for (let at = 0; at < 22_000; at++) {
+      const timeMs = 10 * (at % 11_000) + (at < 11_000 ? 7 : 2);
+      visit({ kind: 'delete', before: {}, origin: { timeMs, phase: 'within', clientId: CLIENT } });
+    }
+  };
+  const rows = [...(await countChanges({ forEachChange }, scratch, [], 10))];
+  expect(rows.map(({ firstMs, lastMs, deleted }) => `${firstMs} ${lastMs} ${deleted}`)).toEqual(
+    Array.from({ length: 11_000 }, (_, at) => `${10 * at + 2} ${10 * at + 7} 2`),
+  );
+});

@@ -8,6 +8,9 @@ import { buildProgram } from './program.js';
 const EXCESS_ADVICE: Readonly<Record<string, string>> = {
   restore: 'List --members without spaces. Give the directory with --data-dir, and put a time with spaces in quotes.',
   export: 'Give a backup with --from, put a time with spaces in quotes, and redirect the output to a file.',
+  history: 'Give the backups with --from, and put a time with spaces in quotes.',
+  undo: 'Give the backups with --from and the keys with --prefix, and put a time with spaces in quotes.',
+  usage: 'Give a prefix with --prefix.',
   txn: 'Put the JSON in single quotes, or pass a file.',
   touch: 'Give the time with --ttl.',
   recover: 'Name the lost nodes with commas, as in --lost db2,db3.',

@@ -17,6 +17,7 @@ import { deployCommand, rehearseCommand, restoreClusterCommand } from './deploy.
 import { exportCommand } from './export.js';
 import { usageFailure } from './failure.js';
 import { getCommand } from './get.js';
+import { historyCommand, undoCommand } from './history.js';
 import { importCommand } from './import.js';
 import { incrementCommand } from './increment.js';
 import { keyCommand } from './key.js';
@@ -35,6 +36,7 @@ import { statusCommand } from './status.js';
 import { topCommand } from './top.js';
 import { touchCommand } from './touch.js';
 import { txnCommand } from './txn.js';
+import { usageCommand } from './usage.js';
 import { userCommand } from './user.js';
 import { watchCommand } from './watch.js';
 
@@ -46,7 +48,7 @@ const EXIT_CODES = `Exit codes:
   4  operator action needed before the node is restarted
   5  not authenticated, or not permitted
   6  check: replicas differ
-  7  check: not all replicas were checked; compact: old values may remain
+  7  check: not all replicas were checked; compact: old values may remain; undo: a transaction was undone in part
   8  txn, increment: a condition does not hold, or a counter would leave its range
   9  watch: the changes since the cursor are no longer available
  10  lock: the lock is held, and the command was not run
@@ -73,12 +75,15 @@ export const buildProgram = (): Command => {
     importCommand(),
     backupCommand(),
     verifyCommand(),
+    historyCommand(),
+    undoCommand(),
     restoreCommand(),
     recoverCommand(),
     reinstateCommand(),
     prepareCopyCommand(),
     statusCommand(),
     topCommand(),
+    usageCommand(),
     checkCommand(),
     compactCommand(),
     splitCommand(),

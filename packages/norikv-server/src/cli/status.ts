@@ -155,7 +155,7 @@ const usageOf = (status: StatusResponse): { readonly keyId: string; readonly byt
     ? status.encryption!.keys.map(({ keyId, bytes }) => ({ keyId, bytes: Number(bytes) }))
     : [{ keyId: NO_KEY, bytes: tableBytesOf(status) + Number(status.log?.bytes ?? 0) }];
 
-const tableBytesOf = ({ storage }: StatusResponse): number =>
+export const tableBytesOf = ({ storage }: StatusResponse): number =>
   Number(storage?.tableBytes ?? 0) + Number(storage?.keyFileBytes ?? 0);
 
 const plaintextBytesOf = (status: StatusResponse): number =>

@@ -44,14 +44,21 @@ export const withBackup = async <T>(
   const selected = await selectBackup({ list }, at);
   const { id } = selected;
   const store = destination.storeOf(selected.clusterId);
+  return withPin(store, id, async () => {
+    const reader = await (await Repository.open(store)).read(id, keys.keys);
+    refusePlaintext(keys, reader.backup);
+    return use(reader, { destination, backups, selected, store, keys: keys.keys });
+  });
+};
+
+/** Keeps prunes from a backup, and thus from all later ones, while `use` runs. */
+export const withPin = async <T>(store: ObjectStore, id: string, use: () => Promise<T>): Promise<T> => {
   const pin = (): Promise<string | undefined> => pinBackup(store, id, Date.now(), randomBytes(8).toString('hex'));
   const pins = [pin()];
   const renewal = setInterval(() => pins.push(pin()), PIN_MS / 3);
   try {
     await pins[0];
-    const reader = await (await Repository.open(store)).read(id, keys.keys);
-    refusePlaintext(keys, reader.backup);
-    return await use(reader, { destination, backups, selected, store, keys: keys.keys });
+    return await use();
   } catch (error) {
     if (error instanceof BackupError && error.code === 'BACKUP_CORRUPT') await noteDamage(store, id);
     throw error;

@@ -22,8 +22,8 @@ const ZONE = /^(?:Z|UTC|GMT|(?:UTC|GMT)? ?([+-])(\d\d|\d(?!\d))(?::?(\d\d))?(?: 
 export const formatTime = (timeMs: number): string => new Date(timeMs).toISOString();
 
 /** Undefined for the latest backup. @throws CommandFailure */
-export const parseAt = (text = 'latest'): BackupSelector | undefined => {
-  const refusal = (reason: string): CommandFailure => usageFailure(`--at: ${shown(text)} ${reason}`);
+export const parseAt = (text = 'latest', option = '--at', otherForms = ''): BackupSelector | undefined => {
+  const refusal = (reason: string): CommandFailure => usageFailure(`${option}: ${shown(text)} ${reason}`);
   const clean = text.length > TEXT_CHARS_MAX ? '' : normalized(text);
   if (clean === 'LATEST') return undefined;
   const [, cluster, sequence] = ID.exec(clean) ?? [];
@@ -33,8 +33,8 @@ export const parseAt = (text = 'latest'): BackupSelector | undefined => {
   // Without a time of day, nothing may follow the date.
   if (match === null || (match[4] === undefined && match[8] !== '')) {
     throw refusal(
-      'is not allowed; allowed: a backup ID such as b17, or a time with a zone, such as 2026-03-01T14:30:00Z or ' +
-        '"2026-03-01 15:30 +01:00"',
+      `is not allowed; allowed: ${otherForms}a backup ID such as b17, or a time with a zone, such as ` +
+        '2026-03-01T14:30:00Z or "2026-03-01 15:30 +01:00"',
     );
   }
   const [, year = '', month = '', day = '', hour, minute = '0', second = '0', fraction = '', zone = ''] = match;
@@ -153,7 +153,7 @@ export const selectBackup = async <T extends Selectable>(
   return backup;
 };
 
-const describeMissing = (backups: readonly BackupSummary[], selector: BackupSelector | undefined): string => {
+export const describeMissing = (backups: readonly BackupSummary[], selector: BackupSelector | undefined): string => {
   const first = backups[0];
   const last = backups.at(-1);
   if (first === undefined || last === undefined || selector === undefined) {

@@ -1,0 +1,183 @@
+import { randomBytes } from 'node:crypto';
+import { systemClock } from 'nori-io';
+import type { NoriClient, TxnCheck, TxnWrite } from 'norikv-client';
+import { loadKeyHasher } from 'norikv-protocol';
+import type { Archive } from '../../backup/history/archive.js';
+import type { ExternalSort } from '../../backup/history/external-sort.js';
+import type { ReportedChange } from '../../backup/history/request-writes.js';
+import type { ScratchSpace } from '../../backup/history/scratch-space.js';
+import type { Backup } from '../../backup/repository/backup.js';
+import { allGroups } from '../../backup/restore/archived-groups.js';
+import type { ConditionalWrite, UndoTarget } from '../../backup/undo/apply.js';
+import { withLogTail } from '../../backup/undo/log-tail.js';
+import { Router } from '../../core/requests/router.js';
+import { within } from '../../core/time/waiting.js';
+import { encodeCursor, hashOfRanges } from '../../core/watch/cursor.js';
+import { TIMED_CURSORS_LEVEL } from '../../domain/cluster/features.js';
+import { ByteReader } from '../../domain/codec/byte-reader.js';
+import { keyText } from '../../domain/codec/byte-text.js';
+import { ByteWriter } from '../../domain/codec/byte-writer.js';
+import { hexToBytes } from '../../domain/codec/hex.js';
+import { NO_VALUE } from '../../domain/kv/read.js';
+import { decodeChange, encodeChange } from '../../domain/watch/change.js';
+import { KeyRanges } from '../../domain/watch/key-ranges.js';
+import { withBackupSource } from '../backup/remote-source.js';
+import { withRetries } from '../bulk.js';
+import { CommandFailure } from '../failure.js';
+import type { SessionOptions } from '../session.js';
+
+/** A watch that has not caught up fails after this long without a change. It outlasts a failover. */
+const STALL_MS = 30_000;
+const FOLLOW_INTERVAL_MS = 5000;
+const LOG_BYTES_PER_SECOND = 32 * 1024 * 1024;
+
+interface Connection {
+  readonly client: NoriClient;
+  readonly session: SessionOptions;
+  readonly scratch: ScratchSpace;
+}
+
+/** The cluster as an undo uses it, through an ordinary client. The user's grants therefore apply. */
+export class LiveCluster implements UndoTarget {
+  readonly #client: NoriClient;
+  readonly #prefix: Uint8Array;
+  readonly #saved: ExternalSort[] = [];
+  #cursor: string;
+
+  private constructor(client: NoriClient, prefix: Uint8Array, cursor: string) {
+    this.#client = client;
+    this.#prefix = prefix;
+    this.#cursor = cursor;
+  }
+
+  /**
+   * Connects an archive with the present. An admin's command extends it by the nodes' logs. For other users, the watch
+   * begins at the latest backup. It lacks deletes of absent keys, and the writes below feature level 6, at which a
+   * single node stays until its first watch or transaction.
+   */
+  static async attach(
+    stored: Archive,
+    prefix: Uint8Array,
+    { client, session, scratch }: Connection,
+  ): Promise<{ readonly archive: Archive; readonly cluster: LiveCluster }> {
+    // Checks the grant, and has all groups record their changes from here on.
+    for await (const _ of client.watch({ prefix })) break;
+    const archive = await withBackupSource(session, (source) =>
+      withLogTail(stored, scratch, { source, randomBytes, bytesPerSecond: LOG_BYTES_PER_SECOND }),
+    ).catch((error: { readonly code?: unknown }) => {
+      // A watch can cross a split.
+      if (error.code === 'PERMISSION_DENIED' || error.code === 'ARCHIVE_GAP') return stored;
+      throw error;
+    });
+    const { backup } = await archive.read(archive.backups.at(-1)!.id);
+    const cluster = await LiveCluster.#after(backup, client, prefix);
+    // Fails now instead of after the replay. The cursor advances only when a batch has been consumed.
+    if (archive === stored) for await (const _ of cluster.catchUp()) break;
+    return { archive, cluster };
+  }
+
+  /** The nodes refuse the cursor of a backup that their logs do not continue, with `COMPACTED`. */
+  static async #after(backup: Backup, client: NoriClient, prefix: Uint8Array): Promise<LiveCluster> {
+    const only = new Router(await loadKeyHasher(), backup.groupOfShard).groupOfPrefix(prefix);
+    const positions = (only === undefined ? allGroups(backup.groupCount) : [only]).map((group) => {
+      const { position, timeMs } = backup.groups.get(group)!;
+      return { ...position, timeMs };
+    });
+    const rangesHash = hashOfRanges(new KeyRanges([], [keyText(prefix)]));
+    const cursor = { clusterId: hexToBytes(backup.clusterId), rangesHash, positions };
+    return new LiveCluster(client, prefix, encodeCursor(cursor, backup.featureLevel >= TIMED_CURSORS_LEVEL));
+  }
+
+  /**
+   * Runs `work`, and meanwhile saves the changes on disk for the next {@link catchUp}. A long replay, or an operator who
+   * reads the plan, could otherwise outlast the nodes' log history.
+   */
+  async following<T>(scratch: ScratchSpace, work: () => Promise<T>, intervalMs = FOLLOW_INTERVAL_MS): Promise<T> {
+    const saved = await scratch.newSort();
+    this.#saved.push(saved);
+    const to = new ByteWriter();
+    const save = async (): Promise<void> => {
+      for await (const changes of this.#watch()) {
+        to.reset();
+        for (const change of changes)
+          encodeChange({ ...change, value: change.value ?? NO_VALUE, expiresAtMs: change.expiresAtMs ?? 0 }, to);
+        saved.add(NO_VALUE, to.view());
+      }
+    };
+    const result = work();
+    const settled = Promise.allSettled([result]);
+    // The cursor stays before what was not saved, so the next catch-up reports a failure that lasts.
+    while ((await within(systemClock, intervalMs, settled)) === undefined) await save().catch(() => {});
+    return result;
+  }
+
+  async *catchUp(): AsyncGenerator<readonly ReportedChange[], void> {
+    for (const saved of this.#saved.splice(0)) {
+      for (const { data } of saved.sorted()) {
+        for (const from = new ByteReader(data); from.remaining > 0; ) yield [decodeChange(from)];
+      }
+    }
+    yield* this.#watch();
+  }
+
+  /** Only a new watch passes read barriers. A running one is `synced` while it is up to 2 seconds behind. */
+  async *#watch(): AsyncGenerator<readonly ReportedChange[], void> {
+    const stall = new AbortController();
+    const timer = setTimeout(() => stall.abort(), STALL_MS);
+    try {
+      for await (const batch of this.#client.watch({
+        prefix: this.#prefix,
+        cursor: this.#cursor,
+        signal: stall.signal,
+      })) {
+        yield batch.changes;
+        this.#cursor = batch.cursor!;
+        if (batch.synced) return;
+        if (batch.changes.length > 0 && batch.unreachableGroups === 0) timer.refresh();
+      }
+    } catch (error) {
+      if (!stall.signal.aborted) throw error;
+    } finally {
+      clearTimeout(timer);
+    }
+    throw new CommandFailure('UNAVAILABLE', 'The cluster has not reported its latest writes. Check `norikv status`.');
+  }
+
+  write(writes: readonly ConditionalWrite[]): ReturnType<UndoTarget['write']> {
+    return withRetries(() => (writes.length === 1 ? this.#writeOne(writes[0]!) : this.#writeAll(writes)), systemClock);
+  }
+
+  /** As a transaction, the put of an absent key with a TTL would look like the claim of a lock. */
+  async #writeOne(write: ConditionalWrite): ReturnType<UndoTarget['write']> {
+    const { key, kind, value, ifVersion } = write;
+    const condition = ifVersion === undefined ? { ifAbsent: true } : { ifVersion };
+    try {
+      const sent =
+        kind === 'put'
+          ? this.#client.put(key, value!, { ...condition, ttlMs: ttlOf(write) })
+          : this.#client.delete(key, { ifVersion: ifVersion! });
+      return [(await sent).version];
+    } catch (error) {
+      const { code } = error as { readonly code?: unknown };
+      if (code === 'VERSION_MISMATCH' || code === 'ALREADY_EXISTS') return 0;
+      throw error;
+    }
+  }
+
+  async #writeAll(all: readonly ConditionalWrite[]): ReturnType<UndoTarget['write']> {
+    const checks = all.map(
+      ({ key, ifVersion: version }): TxnCheck => (version ? { key, version } : { key, absent: true }),
+    );
+    const writes = all.flatMap((write): TxnWrite | [] => {
+      const { kind: type, key, value } = write;
+      return type === 'check' ? [] : type === 'put' ? { type, key, value: value!, ttlMs: ttlOf(write) } : { type, key };
+    });
+    const result = await this.#client.txn({ checks, writes });
+    if (!result.ok) return result.failed.index;
+    const results = result.writes.values();
+    return all.map(({ kind }) => (kind === 'check' ? undefined : results.next().value!.version));
+  }
+}
+
+const ttlOf = ({ expiresAtMs }: ConditionalWrite): number | undefined =>
+  expiresAtMs ? Math.max(1, expiresAtMs - Date.now()) : undefined;

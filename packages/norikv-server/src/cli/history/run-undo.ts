@@ -1,0 +1,167 @@
+// Runs `norikv undo`: plans, asks, and applies.
+import type { NoriClient } from 'norikv-client';
+import { BackupError } from '../../backup/backup-error.js';
+import { UndoRun } from '../../backup/undo/apply.js';
+import { UndoPlan } from '../../backup/undo/plan.js';
+import { asWord } from '../../config/text.js';
+import { abortable } from '../../core/time/waiting.js';
+import { formatTime } from '../backup/time.js';
+import { ask } from '../deploy/terminal.js';
+import { CommandFailure, describeFailure, EXIT } from '../failure.js';
+import { exitEarly, writeError, writeJson, writeOut } from '../output.js';
+import { type SessionOptions, withClient } from '../session.js';
+import { withOutcome } from '../transfer/outcome.js';
+import { type UndoFlags, wildcardAdvice } from './flags.js';
+import { LiveCluster } from './live-cluster.js';
+import { backupAdvice, formatBound, type OpenArchive, withArchive } from './open-archive.js';
+import { countsJson, countsText, planText, planWarnings, printSteps } from './undo-report.js';
+
+const SAMPLE_KEYS = 10;
+
+export const runUndo = (flags: UndoFlags, session: SessionOptions): Promise<void> =>
+  withClient(session, (client) => new UndoCommand(flags, session, client).run());
+
+class UndoCommand {
+  readonly #flags: UndoFlags;
+  readonly #session: SessionOptions;
+  readonly #client: NoriClient;
+  /** The options that select the same period again. An age or `latest` would not. */
+  #period = '';
+  #run: UndoRun | undefined;
+
+  constructor(flags: UndoFlags, session: SessionOptions, client: NoriClient) {
+    this.#flags = flags;
+    this.#session = session;
+    this.#client = client;
+  }
+
+  async run(): Promise<void> {
+    // Other commands exit with 0 when their output is cut off, as by `head`. Here that would pass for success.
+    if (this.#flags.yes) {
+      process.stdout.prependListener('error', () => {
+        writeError(describeFailure(this.#explained(new CommandFailure('OUTPUT_FAILED', 'Stdout was closed.'))).line);
+        exitEarly(EXIT.failed);
+      });
+    }
+    try {
+      await withArchive(this.#flags, await clusterIdOf(this.#client), (archive) => this.#undo(archive));
+    } catch (error) {
+      throw this.#explained(error);
+    }
+    if (!this.#run?.hasSplitTxn) return;
+    throw new CommandFailure(
+      'UNDO_INCOMPLETE',
+      'A concurrent write has left a transaction undone in part. Its remaining keys are listed above. ' +
+        'Check them, and repeat the command with --partial-transactions to undo the rest.',
+      EXIT.incomplete,
+    );
+  }
+
+  async #undo(archive: OpenArchive): Promise<void> {
+    const { period, progress, scratch } = archive;
+    const flags = this.#flags;
+    const { output } = this.#session;
+    const since = formatBound(period.since);
+    const until = formatBound(period.until);
+    this.#period = `--since ${since} --until ${until}`;
+    const { plan, cluster } = await this.#plan(archive);
+    progress.end();
+    await printSteps(plan.steps, output, flags.verbose ? undefined : SAMPLE_KEYS);
+    await printSteps(plan.left, output);
+    if (plan.clients.size === 0) progress.note(`No write matches with ${this.#period}.${wildcardAdvice(flags.prefix)}`);
+    else if (output !== 'json') await writeOut(planText(plan, this.#period));
+    for (const warning of planWarnings(plan, flags.client)) progress.note(warning);
+
+    const keyCount = plan.counts.restore + plan.counts.remove;
+    const askOperator = (): Promise<boolean> => abortable(confirm(keyCount), scratch.environment.signal);
+    const applied = flags.yes ?? (keyCount > 0 && (await cluster.following(scratch, askOperator)));
+    if (applied) await this.#apply(archive, plan, cluster);
+    const { counts } = this.#run ?? plan;
+    if (output === 'json')
+      await writeJson({ applied, since, until, ...countsJson(counts), clients: Object.fromEntries(plan.clients) });
+    else if (applied) await writeOut(`OK ${countsText(counts)}\n`);
+    else
+      await writeOut(
+        keyCount === 0
+          ? 'There is nothing to undo.\n'
+          : 'This is only the plan: nothing was changed. Add --yes to apply it.\n',
+      );
+  }
+
+  async #plan(opened: OpenArchive): Promise<{ readonly plan: UndoPlan; readonly cluster: LiveCluster }> {
+    const { readHistory, scratch, progress } = opened;
+    const { client: clients = [], partialTransactions = false, includeLocks = false, allowGaps } = this.#flags;
+    const prefix = Buffer.from(this.#flags.prefix ?? '');
+    progress.update('Reading the writes since the latest backup');
+    const connection = { client: this.#client, session: this.#session, scratch };
+    const { archive, cluster } = await LiveCluster.attach(opened.archive, prefix, connection);
+    const history = await cluster.following(scratch, () =>
+      readHistory({ prefix, isKey: false, hasValues: true }, archive),
+    );
+    if (history.beginsMs !== undefined && !allowGaps) {
+      throw new BackupError(
+        'ARCHIVE_GAP',
+        `The period begins before the archive, so the keys' earlier values are unknown. To undo the writes that it has, use --since ${formatTime(history.beginsMs + 1)}.`,
+      );
+    }
+    for await (const changes of cluster.catchUp()) {
+      scratch.environment.signal?.throwIfAborted();
+      for (const change of changes) history.addLater(change);
+    }
+    const plan = await cluster.following(scratch, () =>
+      UndoPlan.make(history, scratch, {
+        clients,
+        splitsTxns: partialTransactions,
+        includesLocks: includeLocks,
+      }),
+    );
+    if (plan.guessedKeys === 0 || allowGaps) return { plan, cluster };
+    throw new BackupError(
+      'ARCHIVE_GAP',
+      `A gap in the archive may hide writes of ${plan.guessedKeys} of the keys. With --allow-gaps, the plan assumes that ` +
+        'the gap has no transactions, and that no absent key was written and deleted again in it. It leaves the keys whose change in the gap may be outside the selection.',
+    );
+  }
+
+  async #apply({ scratch, progress }: OpenArchive, plan: UndoPlan, cluster: LiveCluster): Promise<void> {
+    const total = plan.counts.restore + plan.counts.remove;
+    if (total === 0) return;
+    const describe = (): string => {
+      const done = run.counts.restore + run.counts.remove;
+      return `${progress.bar(done / total)}Undone ${done} of ${total} keys`;
+    };
+    const run: UndoRun = new UndoRun(plan, cluster, scratch, async (steps) => {
+      if (steps.length === 0) return;
+      progress.end();
+      await printSteps(steps, this.#session.output);
+      progress.update(describe);
+    });
+    this.#run = run;
+    progress.update(describe);
+    await run.run();
+    progress.end();
+  }
+
+  #explained(error: unknown): unknown {
+    const cause =
+      (error as { readonly code?: unknown }).code === 'COMPACTED'
+        ? new BackupError(
+            'ARCHIVE_GAP',
+            `The nodes' logs do not reach back to the latest backup, so later writes are unknown. ${backupAdvice(this.#flags)}`,
+          )
+        : error;
+    if (this.#run === undefined) return withOutcome(cause, 'Nothing was changed.');
+    return withOutcome(
+      cause,
+      `So far: ${countsText(this.#run.counts)}. To continue, repeat the command with ${this.#period}.`,
+    );
+  }
+}
+
+const clusterIdOf = async (client: NoriClient): Promise<string> => {
+  for await (const { clusterId } of client.watchCluster()) return clusterId;
+  throw new CommandFailure('UNAVAILABLE', 'The cluster has not reported its ID.');
+};
+
+const confirm = async (keyCount: number): Promise<boolean> =>
+  /^y(es)?$/.test(asWord((await ask(`Change ${keyCount} key${keyCount === 1 ? '' : 's'}? [y/N] `)) ?? ''));

@@ -1,0 +1,278 @@
+// Undoes the writes of real clients on a real node, from the backups that the command has taken.
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { systemClock } from 'nori-io';
+import { MemoryFileSystem } from 'nori-io/memory';
+import { Rng, roundsFromEnv, seedFromEnv, sleep } from 'nori-testkit';
+import { Credentials, NoriClient } from 'norikv-client';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { History } from '../../../src/backup/history/history.js';
+import { ScratchSpace } from '../../../src/backup/history/scratch-space.js';
+import { Repository } from '../../../src/backup/repository/repository.js';
+import { type ConditionalWrite, UndoRun } from '../../../src/backup/undo/apply.js';
+import { type UndoChoices, UndoPlan } from '../../../src/backup/undo/plan.js';
+import { openDestination } from '../../../src/cli/backup/destination.js';
+import { LiveCluster } from '../../../src/cli/history/live-cluster.js';
+import { startTestCluster, type TestCluster } from '../../../src/testing.js';
+import { norikv } from '../../cli/norikv.js';
+import { bytesOf, textOf } from '../restore/source-groups.js';
+import { HOUR_MS, Model, type State, type Write } from './model.js';
+
+vi.setConfig({ testTimeout: 120_000, hookTimeout: 300_000 });
+
+const dir = mkdtempSync(join(tmpdir(), 'norikv-undo-'));
+let cluster: TestCluster;
+let good: NoriClient;
+let bad: NoriClient;
+
+beforeAll(async () => {
+  cluster = await startTestCluster({ nodes: 1, replicationGroups: 3 });
+  good = cluster.client;
+  bad = await NoriClient.connect(cluster.clientOptions);
+});
+
+afterAll(async () => {
+  await bad?.close();
+  await cluster?.close();
+  rmSync(dir, { recursive: true, force: true });
+});
+
+const backUp = async (name: string): Promise<void> =>
+  expect(await norikv(['backup', join(dir, name), '--endpoints', cluster.endpoints[0]])).toMatchObject({ code: 0 });
+
+/** From b1 to b2. */
+const planOf = async (
+  name: string,
+  text: string,
+  choices: Partial<UndoChoices> = {},
+  duringReplay?: () => Promise<void>,
+) => {
+  const repository = await Repository.open(await openDestination(join(dir, name)));
+  const archive = { backups: await repository.list(), read: (id: string) => repository.read(id) };
+  const backups = await Promise.all(archive.backups.map(async ({ id }) => (await archive.read(id)).backup));
+  const scratch = await ScratchSpace.open({ fs: new MemoryFileSystem(), clock: systemClock }, '/scratch');
+  onTestFinished(() => scratch.close());
+  const prefix = bytesOf(text);
+  const period = { since: backups[0], until: backups[1] };
+  const { endpoints } = cluster;
+  const session = { endpoints, timeoutMs: 60_000, credentials: async () => new Credentials({ endpoints }, {}) };
+  const { archive: extended, cluster: live } = await LiveCluster.attach(archive, prefix, {
+    client: good,
+    session,
+    scratch,
+  });
+  if (duringReplay) await live.following(scratch, () => duringReplay().then(() => sleep(20)), 1);
+  const history = await History.read({ archive: extended, scratch, prefix, period, isKey: false, hasValues: true });
+  for await (const changes of live.catchUp()) for (const change of changes) history.addLater(change);
+  const plan = await UndoPlan.make(history, scratch, {
+    clients: [],
+    splitsTxns: false,
+    includesLocks: false,
+    ...choices,
+  });
+  const left = [...plan.left];
+  /** @param before runs just before each request */
+  const apply = async (before?: (writes: readonly ConditionalWrite[]) => Promise<unknown>) => {
+    const write = async (writes: readonly ConditionalWrite[]) => {
+      await before?.(writes);
+      return live.write(writes);
+    };
+    const run = new UndoRun(
+      plan,
+      { catchUp: () => live.catchUp(), write },
+      scratch,
+      async (steps) => void left.push(...steps),
+    );
+    await run.run();
+    return { ...run.counts, hasSplitTxn: run.hasSplitTxn, left: left.map(({ key }) => textOf(key)) };
+  };
+  return { plan, apply };
+};
+
+const stored = async (prefix: string): Promise<Map<string, State>> => {
+  const keys = new Map<string, State>();
+  for await (const { key, value, expiresAtMs } of good.scan({ prefix, withExpiry: true, as: 'text' })) {
+    keys.set(key, { value, hours: expiresAtMs ? Math.ceil((expiresAtMs - Date.now()) / HOUR_MS - 0.01) : 0 });
+  }
+  return keys;
+};
+
+class Scenario {
+  readonly model = new Model();
+  readonly rng: Rng;
+  readonly prefix: string;
+  readonly hasClient: boolean;
+  readonly splitsTxns: boolean;
+  readonly #keys: string[];
+  #value = 0;
+
+  constructor(readonly seed: number) {
+    this.rng = new Rng(seed);
+    this.prefix = `${seed}:${this.rng.chance(0.3) ? `{${seed}}` : 'in'}:`;
+    this.hasClient = this.rng.chance(0.7);
+    this.splitsTxns = this.rng.chance(0.2);
+    this.#keys = Array.from(
+      { length: this.rng.pick([12, 40, 80]) },
+      (_, at) => (at % 12 === 0 ? `${seed}:out:` : this.prefix) + at,
+    );
+  }
+
+  async write(count: number, phase: 'logged' | 'period' | 'watched'): Promise<void> {
+    const { rng } = this;
+    for (let i = 0; i < count; i++) {
+      const client = rng.chance(0.75) ? bad : good;
+      const writes = rng
+        .shuffle(this.#keys)
+        .slice(0, rng.pick([1, 1, 2, 2, 3]))
+        .map((key) => this.#writeOf(key));
+      const [{ type, key, value, ttlMs }] = writes;
+      if (rng.chance(0.1)) {
+        expect(await client.txn({ checks: [{ key: `absent${i}`, present: true }], writes })).toMatchObject({
+          ok: false,
+        });
+        continue;
+      }
+      const isPlain = writes.every((write) => write.type === 'put' || write.type === 'delete');
+      if (isPlain && writes.length === 1)
+        await (type === 'put' ? client.put(key, value, { ttlMs }) : client.delete(key));
+      else if (isPlain && writes.every((write) => write.key.includes('{'))) await client.batch(writes);
+      else expect(await client.txn({ writes })).toMatchObject({ ok: true });
+      if (writes.some((write) => write.ttlMs === 1)) await sleep(5);
+      this.model.apply(writes, phase === 'period' && (client === bad || !this.hasClient), phase !== 'watched');
+    }
+  }
+
+  #writeOf(key: string): Write {
+    const type = this.rng.pick([
+      'put',
+      'put',
+      'delete',
+      'increment',
+      this.model.keys.has(key) ? 'touch' : 'put',
+    ] as const);
+    const ttlMs = this.rng.chance(0.2) ? 1 : HOUR_MS * ++this.#value;
+    if (type !== 'put') return type === 'touch' ? { type, key, ttlMs } : { type, key };
+    return { type, key, value: String(1000 * ++this.#value), ...(this.rng.chance(0.5) && { ttlMs }) };
+  }
+}
+
+describe('random histories', () => {
+  const scenarios = Array.from({ length: roundsFromEnv(8, 200) }, (_, at) => new Scenario(seedFromEnv() + at));
+
+  beforeAll(async () => {
+    for (const [count, phase] of [
+      [25, 'logged'],
+      [25, 'period'],
+      [3, 'logged'],
+    ] as const) {
+      await Promise.all([bad.put('marker', ''), ...scenarios.map((scenario) => scenario.write(count, phase))]);
+      await backUp('random');
+    }
+  });
+
+  let badId: string | undefined;
+
+  test.each(scenarios)('an undo beside other writers equals the model, seed $seed (rule 26)', async (scenario) => {
+    const { model, rng, prefix, splitsTxns, seed } = scenario;
+    badId ??= [...(await planOf('random', 'marker')).plan.clients.keys()][0];
+    const choices = { splitsTxns, clients: scenario.hasClient ? [badId] : [] };
+    await scenario.write(2, 'logged');
+    const { apply } = await planOf('random', prefix, choices, () => scenario.write(1, 'watched'));
+    await scenario.write(1, 'watched');
+    const { left } = await apply(async (writes) => {
+      if (!rng.chance(0.15)) return;
+      const key = textOf(rng.pick(writes).key);
+      model.apply([{ type: 'put', key, value: '7' }], false, false);
+      await good.put(key, '7');
+    });
+    const expected = model.undone(prefix, splitsTxns);
+    expect(await stored(`${seed}:`)).toEqual(expected);
+    // Whatever stays damaged for the sake of a transaction is listed.
+    const split = model.undone(prefix, true);
+    for (const key of new Set([...split.keys(), ...expected.keys()])) {
+      if (!left.includes(key)) expect(expected.get(key), key).toEqual(split.get(key));
+    }
+    expect((await planOf('random', prefix, choices)).plan.counts).toMatchObject({ restore: 0, remove: 0 });
+  });
+});
+
+describe('directed histories', () => {
+  const LARGE = ['interrupted:', 'changed:', 'raced:'];
+  const LARGE_KEYS = 600;
+
+  beforeAll(async () => {
+    for (const key of ['waiting:k', 'racing:k', 'touched:k']) await good.put(key, 'old');
+    await good.lock('held:lock', { ttlMs: HOUR_MS, value: 'host' });
+    const released = await good.lock('held:released', { ttlMs: HOUR_MS, value: 'host' });
+    await good.lock('held:unnamed', { ttlMs: HOUR_MS });
+    await good.put('held:session', 'data', { ttlMs: HOUR_MS });
+    await backUp('directed');
+    await released.release();
+    for (const prefix of ['waiting:', 'racing:', 'held:']) await bad.deletePrefix(prefix);
+    await bad.lock('held:new', { ttlMs: HOUR_MS, value: 'host' });
+    await bad.put('touched:k', 'bad');
+    for (const prefix of LARGE) {
+      await bad.txn({
+        writes: Array.from({ length: LARGE_KEYS }, (_, at) => ({ type: 'put', key: prefix + at, value: 'bad' })),
+      });
+    }
+    await backUp('directed');
+  });
+
+  const putAndDelete = (key: string) => good.put(key, 'newer').then(() => good.delete(key));
+
+  test('a key that is written and deleted after the plan is not written at all (rule 26)', async () => {
+    const { apply } = await planOf('directed', 'waiting:');
+    await putAndDelete('waiting:k');
+    expect(await apply(() => Promise.reject(new Error('A write was sent')))).toMatchObject({ left: ['waiting:k'] });
+  });
+
+  test('a key that is written and deleted just before its restore ends up deleted (rule 26)', async () => {
+    const { apply } = await planOf('directed', 'racing:');
+    const result = await apply(async ([{ kind }]) => kind === 'put' && putAndDelete('racing:k'));
+    expect(result).toMatchObject({ restore: 0, left: ['racing:k'] });
+    expect(await good.get('racing:k')).toBeUndefined();
+  });
+
+  test('a key that is touched just before its restore keeps that expiry (rule 26)', async () => {
+    const { apply } = await planOf('directed', 'touched:');
+    await apply(async ([{ expiresAtMs }]) => !expiresAtMs && good.touch('touched:k', { ttlMs: 5 * HOUR_MS }));
+    expect([...(await stored('touched:')).values()]).toEqual([{ value: 'old', hours: 5 }]);
+  });
+
+  test('locks are neither revived nor removed unless they are included (rule 26)', async () => {
+    const left = ['held:lock', 'held:new', 'held:released', 'held:unnamed'];
+    expect(await (await planOf('directed', 'held:')).apply()).toMatchObject({ restore: 1, lock: 4, left });
+    expect([...(await stored('held:')).keys()]).toEqual(['held:new', 'held:session']);
+    expect(await (await planOf('directed', 'held:', { includesLocks: true })).apply()).toMatchObject({
+      restore: 3,
+      remove: 1,
+    });
+  });
+
+  test('a repeated undo completes a transaction that needs several requests', async () => {
+    const { plan, apply } = await planOf('directed', 'interrupted:');
+    expect(plan.nonAtomicKeys).toBe(LARGE_KEYS);
+    await expect(apply(async ({ length }) => length < 500 && Promise.reject(new Error('lost')))).rejects.toThrow(
+      'lost',
+    );
+    expect(await (await planOf('directed', 'interrupted:')).apply()).toMatchObject({
+      remove: 100,
+      none: 500,
+      left: [],
+    });
+    expect(await good.count({ prefix: 'interrupted:' })).toBe(0);
+  });
+
+  test('such a transaction is left whole if a key changes after the plan (rule 26)', async () => {
+    const { apply } = await planOf('directed', 'changed:');
+    await good.put('changed:99', 'newer');
+    expect(await apply()).toMatchObject({ remove: 0, changed: 1, transaction: LARGE_KEYS - 1, hasSplitTxn: false });
+  });
+
+  test('such a transaction is reported if a key changes between its requests (rule 26)', async () => {
+    const { apply } = await planOf('directed', 'raced:');
+    expect(await apply(() => good.put('raced:99', 'newer'))).toMatchObject({ remove: 500, hasSplitTxn: true });
+  });
+});

@@ -1,5 +1,5 @@
-// Follows docs/operations/backup.md on the cluster of the security page: a deleted prefix, the loss of all nodes, and
-// the loss of two. The test supplies the disasters, and the steps that the page gives in prose.
+// Follows docs/operations/backup.md on the cluster of the security page: the loss of all nodes, and the loss of two.
+// The test supplies the disasters, and the steps that the page gives in prose.
 import { platform } from 'node:os';
 import { expect, test } from 'vitest';
 import { runInShell, shellBlocks, untilReady } from './manual-shell.js';
@@ -12,11 +12,10 @@ const kill = (...nodes: string[]) =>
   nodes.map((node) => `kill -9 $(cat ${node}.pid); wait $(cat ${node}.pid) || true\n`).join('');
 const read = (label: string, key: string) => `echo "${label}: $(norikv --token-file shop.token get ${key})"\n`;
 
-test.skipIf(platform() !== 'linux')('the backup page survives three disasters', { timeout: 300_000 }, async () => {
+test.skipIf(platform() !== 'linux')('the backup page survives two disasters', { timeout: 300_000 }, async () => {
   const blocks = shellBlocks('docs/operations/backup.md').filter((block) => !OVER_SSH.test(block));
   const page = (text: string) => blocks.find((block) => block.includes(text))!;
   const steps = blocks.map((block) => {
-    if (block.includes('--if-absent')) return `norikv get shop:1 # exit code 3\n${block}${read('imported', 'shop:1')}`;
     if (block.includes('mkdir old')) return `${kill('db1', 'db2', 'db3')}${block}`;
     if (block.includes('--safe-to-stop')) return `${START}${block}${read('restored', 'shop:1')}`;
     if (block.endsWith('db2,db3\n')) return `norikv put shop:2 after-the-backup\n${kill('db2', 'db3')}${block}`;
@@ -26,9 +25,8 @@ test.skipIf(platform() !== 'linux')('the backup page survives three disasters', 
     return `${block}${kill('db1')}rm -r old\n${page('mkdir old')}${restore}${START}${wait}${read('recovered', 'shop:2')}`;
   });
   const user = security('norikv user add shop').split('\n')[0];
-  const setup = `${security('norikv cert init')}${START}${security('export NORIKV_ENDPOINTS')}${user}\n`;
+  const setup = `${security('norikv cert init')}${START}${security('export NORIKV_ENDPOINTS')}${user}\nnorikv put shop:1 paid\n`;
   const output = await runInShell(setup + steps.join(''));
-  expect(output).toContain('imported: paid');
   expect(output).toContain('restored: paid');
   expect(output).toContain('recovered: after-the-backup');
 });

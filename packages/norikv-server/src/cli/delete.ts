@@ -2,18 +2,22 @@
 
 import { Command } from 'commander';
 import type { NoriClient, NoriError } from 'norikv-client';
+import { bytesField } from '../adapters/http/bytes-field.js';
 import { formatVersion } from '../adapters/http/version-text.js';
+import { displayKey } from '../domain/display-text.js';
 import { asSentence } from '../domain/punctuation.js';
 import { parseVersion, takePrefix, takeText } from './arguments.js';
 import { isTransient, withRetries } from './bulk.js';
 import { CommandFailure, EXIT, usageFailure } from './failure.js';
 import { keyCell, writeJson, writeResult } from './output.js';
 import { type SessionOptions, sessionOptions, withClient } from './session.js';
+import { warnOfWildcard } from './slips.js';
 
 interface DeleteFlags {
   readonly ifVersion?: string;
   readonly prefix?: string;
   readonly all?: true;
+  readonly dryRun?: true;
 }
 
 export const deleteCommand = (): Command =>
@@ -23,19 +27,21 @@ export const deleteCommand = (): Command =>
     .option('--if-version <TERM.INDEX>', 'delete only if the key has this version')
     .option('--prefix <TEXT>', 'delete all keys with this prefix, without confirmation', takePrefix)
     .option('--all', 'delete all keys, without confirmation')
+    .option('--dry-run', 'with --prefix or --all: print the number of keys, the first and the last, and delete nothing')
     .action(async (key: string | undefined, flags: DeleteFlags, command: Command) => {
       const session = sessionOptions(command);
       const targets = [key, flags.prefix, flags.all].filter((target) => target !== undefined).length;
       if (targets === 0) throw usageFailure("missing required argument 'key', or --prefix");
       if (targets > 1) throw usageFailure('a key, --prefix and --all are mutually exclusive');
       if (key !== undefined) {
+        if (flags.dryRun) throw usageFailure('--dry-run requires --prefix or --all; nothing was deleted');
         await deleteKey(session, key, flags.ifVersion);
         return;
       }
       if (flags.ifVersion !== undefined) throw usageFailure('--if-version requires a key');
       // An unset shell variable must not empty the store.
       if (flags.prefix === '') throw usageFailure('--prefix is empty; to delete all keys, use --all');
-      await deleteKeys(session, flags.prefix ?? '');
+      await (flags.dryRun ? previewKeys : deleteKeys)(session, flags.prefix ?? '');
     });
 
 const deleteKey = async (session: SessionOptions, key: string, ifVersion: string | undefined): Promise<void> => {
@@ -44,12 +50,33 @@ const deleteKey = async (session: SessionOptions, key: string, ifVersion: string
   const json = { key, deleted, version };
   if (!deleted) {
     if (session.output === 'json') await writeJson(json);
+    warnOfWildcard(key);
     throw new CommandFailure('NOT_FOUND', `There is no key ${JSON.stringify(key)}.`, EXIT.notFound);
   }
   await writeResult(session.output, {
     json,
     table: { KEY: keyCell(key), DELETED: 'yes', VERSION: formatVersion(version) },
     plain: `OK ${formatVersion(version)}`,
+  });
+};
+
+/** The ends of the range show a prefix that is too short: `t:1` also has `t:10:a`. */
+const previewKeys = async (session: SessionOptions, prefix: string): Promise<void> => {
+  const [count, first, last] = await withClient(session, (client) => {
+    const end = async (reverse: boolean): Promise<Uint8Array | undefined> => {
+      for await (const { key } of client.scan({ prefix, reverse, limit: 1, keysOnly: true })) return key;
+      return undefined;
+    };
+    return Promise.all([client.count({ prefix }), end(false), end(true)]);
+  });
+  if (count === 0) warnOfWildcard(prefix);
+  const cell = (key: Uint8Array | undefined): string => (key === undefined ? '-' : displayKey(key));
+  const ends = first && last && { ...bytesField('first', first), ...bytesField('last', last) };
+  const range = ends ? `, from ${cell(first)} to ${cell(last)}` : '';
+  await writeResult(session.output, {
+    json: { prefix, dryRun: true, count, ...ends },
+    table: { PREFIX: keyCell(prefix), KEYS: String(count), FIRST: cell(first), LAST: cell(last) },
+    plain: `Would delete ${count} ${count === 1 ? 'key' : 'keys'}${range}`,
   });
 };
 
@@ -64,6 +91,7 @@ const deleteKeys = async (session: SessionOptions, prefix: string): Promise<void
     throw new CommandFailure(code ?? 'INTERNAL', `${asSentence(message)} ${count}. Run the command again to continue.`);
   }
   const { deleted } = progress;
+  if (deleted === 0) warnOfWildcard(prefix);
   await writeResult(session.output, {
     json: { prefix, deleted },
     table: { PREFIX: keyCell(prefix), DELETED: String(deleted) },

@@ -4,6 +4,7 @@ import { takePrefix } from './arguments.js';
 import { addKeyOptions, type BackupKeyFlags } from './backup/keys.js';
 import { usageFailure } from './failure.js';
 import { sessionOptions } from './session.js';
+import { warnOfEmptyPrefix } from './slips.js';
 import { parseTempDir } from './transfer/temp-dir.js';
 
 interface ExportFlags extends BackupKeyFlags {
@@ -37,6 +38,7 @@ export const exportCommand = (): Command =>
         throw usageFailure('an encryption key requires --from DEST; it decrypts a backup, and the export is plaintext');
       }
       const backup = from === undefined ? undefined : { ...keyFlags, from, at, tempDir: parseTempDir(tempDir) };
+      warnOfEmptyPrefix(flags.prefix);
       const { runExport } = await import('./transfer/run-export.js');
       await runExport(prefix, backup ?? (salvage ? 'salvage' : snapshot ? 'snapshot' : 'scan'), session);
     });

@@ -6,8 +6,9 @@ import { formatVersion } from '../adapters/http/version-text.js';
 import { takeText } from './arguments.js';
 import { CommandFailure, EXIT, usageFailure } from './failure.js';
 import { addFreshness, type FreshnessFlags, parseFreshness } from './freshness.js';
-import { bytesCell, formatTable, keyCell, writeJson, writeOut } from './output.js';
+import { bytesCell, expiryText, formatTable, keyCell, writeJson, writeOut } from './output.js';
 import { sessionOptions, withClient } from './session.js';
+import { warnOfWildcard } from './slips.js';
 
 export const getCommand = (): Command =>
   addFreshness(new Command('get'))
@@ -21,6 +22,7 @@ export const getCommand = (): Command =>
       const found = await withClient(session, (client) => client.get(key, freshness));
       if (found === undefined) {
         if (session.output === 'json') await writeJson({ key, found: false });
+        warnOfWildcard(key);
         throw new CommandFailure('NOT_FOUND', `There is no key ${JSON.stringify(key)}.`, EXIT.notFound);
       }
       const { value, version, expiresAtMs } = found;
@@ -29,8 +31,8 @@ export const getCommand = (): Command =>
       } else if (session.output === 'table') {
         await writeOut(
           formatTable([
-            ['KEY', 'VALUE', 'VERSION'],
-            [keyCell(key), bytesCell(value), formatVersion(version)],
+            ['KEY', 'VALUE', 'VERSION', 'EXPIRES'],
+            [keyCell(key), bytesCell(value), formatVersion(version), expiryText(expiresAtMs)],
           ]),
         );
       } else {

@@ -2,6 +2,7 @@
 import { Command } from 'commander';
 import { parsePath, takePrefix } from './arguments.js';
 import { sessionOptions } from './session.js';
+import { warnOfEmptyPrefix } from './slips.js';
 import { parseTempDir } from './transfer/temp-dir.js';
 
 interface ImportFlags {
@@ -28,6 +29,7 @@ export const importCommand = (): Command =>
         isDryRun: flags.dryRun === true,
         tempDir: parseTempDir(flags.tempDir),
       };
+      warnOfEmptyPrefix(flags.prefix);
       const { runImport } = await import('./transfer/run-import.js');
       await runImport(options, session);
     });

@@ -12,6 +12,7 @@ import { SignalRelay } from './lock/signal-relay.js';
 import { supervise } from './lock/supervise.js';
 import { surviveBrokenPipe } from './output.js';
 import { sessionOptions, withClient } from './session.js';
+import { parseTtlMs } from './slips.js';
 
 interface LockFlags {
   readonly ttl: string;
@@ -94,7 +95,7 @@ const parseTime = (option: string, text: string, minMs = 0): number => {
 
 const lockRequest = (key: string, { ttl, wait, value }: LockFlags): LockRequest => ({
   key,
-  ttlMs: parseTime('--ttl', ttl, TTL_MIN_MS),
+  ttlMs: parseTtlMs(ttl, (option, text) => parseTime(option, text, TTL_MIN_MS)),
   waitMs: wait === undefined ? undefined : wait === false ? 0 : parseTime('--wait', wait),
   value: value ?? `${hostname()} pid ${process.pid}`,
 });

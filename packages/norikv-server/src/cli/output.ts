@@ -8,6 +8,8 @@ import { bytesField } from '../adapters/http/bytes-field.js';
 import { displayKey, displayLine, displayLines, escapeCharacter, escapeControls } from '../domain/display-text.js';
 import { shellWord } from './shell-syntax.js';
 
+export { expiryText } from '../domain/kv/expiry-text.js';
+
 /** `plain`, the default, is meant for shell scripts. */
 export type OutputFormat = 'plain' | 'json' | 'table';
 
@@ -118,12 +120,6 @@ export const formatTable = (cells: readonly (readonly string[])[]): string => {
 
 /** Formats a key that the user has given as a table cell. */
 export const keyCell = (key: string): string => (process.stdout.isTTY ? displayKey(Buffer.from(key)) : key);
-
-const DATE_MS_MAX = 8.64e15;
-
-/** Formats when a key expires, as ISO 8601 in UTC. */
-export const expiryText = (expiresAtMs: number | undefined): string =>
-  expiresAtMs ? new Date(Math.min(expiresAtMs, DATE_MS_MAX)).toISOString() : 'never';
 
 const TAB = Buffer.from('\t');
 const NEWLINE = Buffer.from('\n');

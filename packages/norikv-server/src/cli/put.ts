@@ -3,10 +3,11 @@
 import { Command } from 'commander';
 import { formatVersion } from '../adapters/http/version-text.js';
 import { readBounded } from '../adapters/process/bounded-input.js';
-import { parseDurationMs, parseVersion, takeText } from './arguments.js';
+import { parseVersion, takeText } from './arguments.js';
 import { CommandFailure, usageFailure } from './failure.js';
-import { keyCell, writeResult } from './output.js';
+import { keyCell, writeError, writeResult } from './output.js';
 import { sessionOptions, withClient } from './session.js';
+import { parseTtlMs } from './slips.js';
 
 interface PutFlags {
   readonly ttl?: string;
@@ -32,11 +33,16 @@ export const putCommand = (): Command =>
       if (flags.keepTtl && flags.ttl !== undefined) throw usageFailure('--keep-ttl and --ttl are mutually exclusive');
       const conditions = {
         keepTtl: flags.keepTtl,
-        ...(flags.ttl === undefined ? {} : { ttlMs: parseDurationMs('--ttl', flags.ttl) }),
+        ...(flags.ttl === undefined ? {} : { ttlMs: parseTtlMs(flags.ttl) }),
         ...(flags.ifAbsent ? { ifAbsent: true } : {}),
         ...(flags.ifVersion === undefined ? {} : { ifVersion: parseVersion('--if-version', flags.ifVersion) }),
       };
       const bytes = value === '-' ? await readStdin() : value;
+      if (value === '-' && bytes.length === 0) {
+        writeError(
+          "WARNING: stdin was empty, as after a failed command, so the value is empty. If you mean that, give ''.",
+        );
+      }
       const { version } = await withClient(session, (client) => client.put(key, bytes, conditions));
       await writeResult(session.output, {
         json: { key, version },

@@ -12,6 +12,7 @@ import { usageFailure } from './failure.js';
 import { addFreshness, type FreshnessFlags, parseFreshness } from './freshness.js';
 import { bytesCell, exitEarly, formatTable, type OutputFormat, writeOut, writeResult } from './output.js';
 import { sessionOptions, withClient, withSnapshotClient } from './session.js';
+import { warnOfEmptyPrefix, warnOfWildcard } from './slips.js';
 import { StopSignal } from './stop-signal.js';
 
 interface ScanFlags extends FreshnessFlags {
@@ -57,7 +58,12 @@ export const scanCommand = (): Command =>
       if (flags.snapshot) void new StopSignal().received.then((name) => exitEarly(128 + constants.signals[name]));
       const { output } = session;
       const keysOnly = flags.keysOnly === true;
+      warnOfEmptyPrefix(flags.prefix);
       await (flags.snapshot ? withSnapshotClient : withClient)(session, async (client) => {
+        const { prefix } = flags;
+        if (prefix?.includes('*') && (await countKeys(client, { ...parseFreshness(flags), prefix, limit: 1 })) === 0) {
+          warnOfWildcard(prefix);
+        }
         if (flags.count) return writeCount(await countKeys(client, query), output);
         if (output === 'plain')
           return (process.stdout.isTTY ? writeQuoted : writePlain)(client.scan({ ...query, keysOnly }));

@@ -3,10 +3,11 @@
 import { Command } from 'commander';
 import { stateText, writeResultJson } from '../adapters/http/result-json.js';
 import { formatVersion } from '../adapters/http/version-text.js';
-import { parseDurationMs, parseVersion, takeText } from './arguments.js';
+import { parseVersion, takeText } from './arguments.js';
 import { CommandFailure, EXIT, usageFailure } from './failure.js';
 import { expiryText, keyCell, writeJson, writeResult } from './output.js';
 import { sessionOptions, withClient } from './session.js';
+import { parseTtlMs, warnOfWildcard } from './slips.js';
 
 interface TouchFlags {
   readonly ttl?: string;
@@ -26,7 +27,7 @@ export const touchCommand = (): Command =>
       if ((flags.ttl === undefined) === (flags.persist === undefined)) {
         throw usageFailure('give either --ttl TIME, or --persist to remove the expiry');
       }
-      const ttlMs = flags.ttl === undefined ? null : parseDurationMs('--ttl', flags.ttl);
+      const ttlMs = flags.ttl === undefined ? null : parseTtlMs(flags.ttl);
       const checks =
         flags.ifVersion === undefined ? [] : [{ key, version: parseVersion('--if-version', flags.ifVersion) }];
       // Unlike `touch`, a transaction also returns the version and the expiry.
@@ -38,6 +39,7 @@ export const touchCommand = (): Command =>
       }
       if (!result.ok) {
         if (session.output === 'json') await writeJson({ key, found: false });
+        warnOfWildcard(key);
         throw new CommandFailure('NOT_FOUND', `There is no key ${JSON.stringify(key)}.`, EXIT.notFound);
       }
       const written = result.writes[0]!;

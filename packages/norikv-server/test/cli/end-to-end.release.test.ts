@@ -148,7 +148,9 @@ describe('commands', () => {
       found: true,
       value: 'héllo',
     });
-    expect((await run('get', 'shown', '-o', 'table')).text).toMatch(/^KEY +VALUE +VERSION\nshown +héllo +\d+\.\d+\n$/);
+    expect((await run('get', 'shown', '-o', 'table')).text).toMatch(
+      /^KEY +VALUE +VERSION +EXPIRES\nshown +héllo +\d+\.\d+ +never\n$/,
+    );
     const absent = await run('get', 'not shown', '-o', 'json');
     expect([absent.code, JSON.parse(absent.text)]).toEqual([3, { key: 'not shown', found: false }]);
   });

@@ -10,6 +10,7 @@ import { ProgressLine } from '../backup/progress.js';
 import { CommandFailure, describeFailure } from '../failure.js';
 import { exitEarly, flushErrors, writeOut } from '../output.js';
 import { type SessionOptions, withClient, withSnapshotClient } from '../session.js';
+import { warnOfWildcard } from '../slips.js';
 import { StopSignal } from '../stop-signal.js';
 import { withOutcome } from './outcome.js';
 import { gapJson, gapLine, salvageFailure } from './salvage-report.js';
@@ -77,6 +78,7 @@ export const runExport = async (
         print(client.scan({ prefix: prefix ?? '', withExpiry: true, snapshot })),
       )
     : withBackupKeys(source, prefix, print));
+  if (keys === 0) warnOfWildcard(prefix);
   progress.note(session.output === 'json' ? JSON.stringify({ keys }) : countLine(keys));
 };
 

@@ -7,6 +7,7 @@ import { ProgressLine } from '../backup/progress.js';
 import { CommandFailure } from '../failure.js';
 import { writeError, writeResult } from '../output.js';
 import { type SessionOptions, withClient } from '../session.js';
+import { warnOfWildcard } from '../slips.js';
 import { StopSignal } from '../stop-signal.js';
 import { ImportInput } from './import-input.js';
 import { withOutcome } from './outcome.js';
@@ -148,6 +149,7 @@ class Import {
 export const runImport = async (options: ImportOptions, session: SessionOptions): Promise<void> => {
   const { rows, written, existing, expired, outsidePrefix } = await new Import(options, session).run();
   if (rows === 0) writeError('WARNING: The input has no rows. If an export wrote it, check that it succeeded.');
+  else if (outsidePrefix === rows) warnOfWildcard(options.prefix);
   const { isDryRun } = options;
   const skipped = Object.entries({ existing, expired, 'outside the prefix': outsidePrefix })
     .filter(([, count]) => count > 0)

@@ -21,6 +21,7 @@ interface BackupFlags extends BackupKeyFlags {
   readonly takeOver?: true;
   readonly intervalS: string;
   readonly keepDays?: string;
+  readonly waitS: string;
   readonly verifyHours: string;
   readonly maxMbPerS?: string;
 }
@@ -38,6 +39,11 @@ export const backupCommand = (): Command =>
     .option(
       '--max-mb-per-s <N>',
       'limit on reading from the cluster, in MiB/s; 0 is unlimited (default: 32 from each node)',
+    )
+    .option(
+      '--wait-s <N>',
+      'how long to wait for the backup of a command that has locked DEST, such as --follow',
+      '600',
     )
     .option('--take-over', "make this cluster the destination's current one again, although another has replaced it")
     .addCommand(listCommand())
@@ -96,6 +102,9 @@ const parseRequest = (flags: BackupFlags, command: Command): BackupRequest => {
   if (flags.follow === undefined && command.getOptionValueSource('intervalS') === 'cli') {
     throw usageFailure('--interval-s needs --follow');
   }
+  if ((flags.follow || flags.full) && command.getOptionValueSource('waitS') === 'cli') {
+    throw usageFailure('--wait-s excludes --follow and --full, which need the lock themselves');
+  }
   const { keepDays, maxMbPerS } = flags;
   return {
     keyFlags: flags,
@@ -103,6 +112,7 @@ const parseRequest = (flags: BackupFlags, command: Command): BackupRequest => {
     takesOver: flags.takeOver === true,
     intervalMs: flags.follow && 1000 * parseInteger('--interval-s', flags.intervalS, 1, DAY_S),
     keepMs: keepDays === undefined ? undefined : 1000 * DAY_S * parseNumber('--keep-days', keepDays, 0, 36_500),
+    waitMs: 1000 * parseInteger('--wait-s', flags.waitS, 0, 7 * DAY_S),
     verifyAgeMs: 3_600_000 * parseNumber('--verify-hours', flags.verifyHours, 0, 8760),
     isDefaultRate: maxMbPerS === undefined,
     bytesPerSecond: 1024 * 1024 * parseNumber('--max-mb-per-s', maxMbPerS ?? '32', 0, 1_000_000),

@@ -166,7 +166,8 @@ class Follower {
   }
 }
 
-const isRedundant = (cut: Cut, latest: Backup | undefined): boolean =>
+/** Whether a recent backup has exactly the state of the cut. */
+export const isRedundant = (cut: Cut, latest: Backup | undefined): boolean =>
   latest !== undefined &&
   Math.abs(cut.timeMs - latest.timeMs) < IDLE_BACKUP_MS &&
   cut.featureLevel === latest.featureLevel &&

@@ -2,13 +2,15 @@
 import { randomBytes } from 'node:crypto';
 import { readdirSync } from 'node:fs';
 import { constants, getPriority, setPriority } from 'node:os';
-import { systemClock as clock } from 'nori-io';
+import { systemClock as clock, type EncryptionKey } from 'nori-io';
 import { BackupError } from '../../backup/backup-error.js';
 import { type Backup, CLOCK_TOLERANCE_MS, type PruneReport } from '../../backup/repository/backup.js';
 import { Destination } from '../../backup/repository/destination.js';
 import { listBackups } from '../../backup/repository/layout.js';
 import { noteReplacing } from '../../backup/repository/notes.js';
+import { Repository } from '../../backup/repository/repository.js';
 import type { ObjectStore } from '../../backup/stores/object-store.js';
+import { awaitWriter, upToDateBackup } from '../../backup/take/await-writer.js';
 import { type FollowEvent, followCluster } from '../../backup/take/follow.js';
 import { backUpOnce, type OnceOptions } from '../../backup/take/once.js';
 import { explainSnapshots, type SnapshotReason } from '../../backup/take/snapshot-policy.js';
@@ -42,6 +44,8 @@ export interface BackupRequest {
   /** Set with `--follow`. */
   readonly intervalMs: number | undefined;
   readonly keepMs: number | undefined;
+  /** How long to wait while another command has the lock. */
+  readonly waitMs: number;
   readonly verifyAgeMs: number;
   readonly bytesPerSecond: number;
   /** The default applies to each node, and yields to its clients. A rate that the operator has chosen is the total. */
@@ -62,6 +66,7 @@ export const runBackup = async (session: SessionOptions, dest: string, request: 
   });
   surviveBrokenPipe();
   const line = new ProgressLine();
+  let hasFollowed = false;
   const backUp = async (source: BackupSource): Promise<void> => {
     // Nothing is created at the destination before the cluster has responded.
     const layout = await abortable(source.layout(), signal);
@@ -77,16 +82,35 @@ export const runBackup = async (session: SessionOptions, dest: string, request: 
     );
     const unsaved = isReplaced ? await destination.unsavedRestores(await destination.list()) : [];
     await abortable(checkKeysToWrite(keys, target.previous, source, layout, { mayReplaceKey: isFull }), signal);
-    const writer = await openSystemWriter(target.store, clusterId, signal, {
-      ...target.writerOptions,
-      key: keys.current,
-      keys: keys.keys,
-      verifyAgeMs,
-      onNotice: (message) => line.note(intervalMs === undefined ? message : `${formatTime(clock.now())} ${message}`),
-      onVerifying: (bytes) => {
-        if (intervalMs === undefined) line.update(() => `Verified ${formatBytes(bytes)}`);
-      },
+    const open = () =>
+      openSystemWriter(target.store, clusterId, signal, {
+        ...target.writerOptions,
+        key: keys.current,
+        keys: keys.keys,
+        verifyAgeMs,
+        onNotice: (message) => line.note(intervalMs === undefined ? message : `${formatTime(clock.now())} ${message}`),
+        onVerifying: (bytes) => {
+          if (intervalMs === undefined) line.update(() => `Verified ${formatBytes(bytes)}`);
+        },
+      });
+    const displaces = request.takesOver && destination.succession.at(-1) !== clusterId;
+    const takesSubstitute = intervalMs === undefined && !isFull && !displaces;
+    const opened = await awaitWriter({
+      clock,
+      signal,
+      open,
+      // A restore takes its cluster's first backup itself, which must not end --follow.
+      waitMs: hasFollowed ? Number.POSITIVE_INFINITY : takesSubstitute ? request.waitMs : 0,
+      substitute: takesSubstitute ? upToDateBackup(source, () => readLatest(target.store, keys.keys)) : undefined,
+      onWaiting: () => line.note(`Another command is writing to ${store.location}. Waiting for its backup or its end.`),
     });
+    if ('backup' in opened) {
+      checkSubstituteKey(opened.backup, keys.current?.id);
+      if (keepMs !== undefined) line.note('Nothing was pruned. Give that command its own --keep-days.');
+      return writeBackup(session.output, { backup: opened.backup, snapshots: new Map() }, store.readBytes);
+    }
+    const { writer } = opened;
+    hasFollowed = intervalMs !== undefined;
     const refusesEncryptedSource = keys.current === undefined && !keys.allowsPlaintext;
     const options = {
       source,
@@ -133,6 +157,23 @@ export const runBackup = async (session: SessionOptions, dest: string, request: 
   } finally {
     line.end();
   }
+};
+
+const readLatest = async (store: ObjectStore, keys: readonly EncryptionKey[]): Promise<Backup | undefined> => {
+  const repository = await Repository.open(store);
+  const latest = (await repository.list()).at(-1);
+  return latest && (await repository.read(latest.id, keys)).backup;
+};
+
+/** After a rotation, a success would suggest that the former key can be dropped. */
+const checkSubstituteKey = ({ id, keyId }: Backup, wantedId: string | undefined): void => {
+  if (keyId === wantedId) return;
+  const describe = (each: string | undefined): string => (each === undefined ? 'no key' : `key ${each}`);
+  throw new BackupError(
+    'REPOSITORY_LOCKED',
+    `The command that has locked the destination wrote backup ${id} with ${describe(keyId)}, but this one would use ` +
+      `${describe(wantedId)}. Restart that command with the current keys.`,
+  );
 };
 
 /** Lets a node on the same machine run first. On Linux each thread has a priority, also those that collect garbage. */
@@ -263,14 +304,14 @@ const clockWarnings = ({ backup, clockOffsetMs }: TakenBackup): string[] => {
 
 const writeBackup = (
   output: OutputFormat,
-  { backup, snapshots: reasons }: TakenBackup,
+  { backup, snapshots: reasons }: Pick<TakenBackup, 'backup' | 'snapshots'>,
   readBytes: number,
 ): Promise<void> => {
-  const { id, kind, timeMs, addedBytes } = backup;
+  const { id, kind, timeMs, addedBytes, verified } = backup;
   const snapshots: Partial<Record<SnapshotReason, number>> = {};
   for (const reason of reasons.values()) snapshots[reason] = (snapshots[reason] ?? 0) + 1;
   return writeResult(output, {
-    json: { ...backupJson(backup), snapshots, readBytes, verifiedSince: formatTime(backup.verified!.writerMs) },
+    json: { ...backupJson(backup), snapshots, readBytes, verifiedSince: verified && formatTime(verified.writerMs) },
     table: { ID: id, TIME: formatTime(timeMs), KIND: kind, ADDED: formatBytes(addedBytes) },
     plain: `OK ${describeBackup(backup)}`,
   });

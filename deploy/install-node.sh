@@ -55,7 +55,7 @@ trap 'exit 1' HUP INT PIPE TERM
 each_setting() {
   "$1" norikv.yaml /etc/norikv.yaml 644
   [ ! -e norikv-backup.env ] || "$1" norikv-backup.env /etc/norikv-backup.env 600
-  for unit in norikv.service norikv-backup.service norikv-backup.timer norikv*.d/*.conf; do
+  for unit in norikv.service norikv-backup.service norikv-backup.timer $continuous norikv*.d/*.conf; do
     [ ! -e "$unit" ] || "$1" "$unit" "$units/$unit" 644
   done
 }
@@ -192,7 +192,16 @@ check_program() {
   [ -z "$problem" ] || refuse "Node $id could not start: $(echo "$problem" | sed "s#$scratch/##g; s#$folder/##g")"
 }
 
-list_change() { cmp -s "$1" "$2" || echo "Would change $2"; }
+# Only an empty node reads the setting bootstrap, so a change of it alone needs no restart.
+list_change() {
+  if cmp -s "$1" "$2"; then return; fi
+  if [ "$1" = norikv.yaml ] && [ "$state" = serving ] &&
+    [ "$(grep -v '^bootstrap:' "$1")" = "$(grep -sv '^bootstrap:' "$2")" ]; then
+    echo "Would change bootstrap in $2"
+  else
+    echo "Would change $2"
+  fi
+}
 
 mount_unit=$units/norikv-backup.service.d/mount.conf
 check_machine
@@ -253,8 +262,9 @@ if [ -n "$mount" ]; then
   printf '# Written by install.sh.\n[Unit]\nWants=%s\nAfter=%s\n[Service]\nEnvironment=MOUNT=%s\n' \
     "$unit" "$unit" "$mount" > "$scratch/mount.conf"
   put "$scratch/mount.conf" $mount_unit 644
+  [ ! -e $continuous ] || put "$scratch/mount.conf" $units/$continuous.d/mount.conf 644
 else
-  rm -f $mount_unit
+  rm -f $mount_unit $units/$continuous.d/mount.conf
 fi
 chmod go+x $conf $conf/certs
 sync $conf $conf/certs
@@ -285,11 +295,30 @@ if [ "$state" = stopped ]; then
     esac
   done
 fi
+
+# The service reads its files only at its start. A needless restart would discard a full copy that is in progress.
+start_continuous_backup() {
+  systemctl disable --now --quiet norikv-backup.timer
+  systemctl enable --now --no-block $continuous
+  for file in norikv-backup.env $continuous "$continuous".d/*.conf backup.key backup.token certs/ca.crt $last/archive; do
+    [ ! -e "$file" ] || digest "$file"
+  done > "$scratch/inputs"
+  [ ! -e $last/backup-inputs ] || cmp -s "$scratch/inputs" $last/backup-inputs || systemctl restart --no-block $continuous
+  put "$scratch/inputs" $last/backup-inputs 600
+}
+
+is_continuous() (CONTINUOUS='' && [ -e norikv-backup.env ] && export_lines < norikv-backup.env && [ "$CONTINUOUS" = true ])
+
+# A service that was enabled by hand has no such record, and stays.
+if [ -e $last/backup-inputs ] && ! is_continuous; then
+  systemctl disable --now --quiet $continuous
+  rm $last/backup-inputs
+fi
 if [ -e norikv-backup.env ]; then
   if [ -n "$dest" ]; then
     [ -e "$dest" ] || install -d -o norikv -m 700 "$dest"
     as_user norikv test -w "$dest" || fail "user norikv cannot write backups. Run: chown -R norikv: $dest"
   fi
-  systemctl enable --now norikv-backup.timer
+  if is_continuous; then start_continuous_backup; else systemctl enable --now norikv-backup.timer; fi
 fi
 echo "OK node $id is installed. If it was running, new settings and encryption keys apply at its next restart."

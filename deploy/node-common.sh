@@ -5,6 +5,8 @@ conf=/etc/norikv
 # The last version of each file that install.sh has installed.
 # shellcheck disable=SC2034 # used by the scripts that include this one
 last=$conf/.installed
+# shellcheck disable=SC2034 # likewise
+continuous=norikv-continuous-backup.service
 # Root's umask must not hide directories from the service's user. Secrets get their modes explicitly.
 umask 022
 # Red Hat's sudo leaves /usr/local/bin out of the PATH, although systemd searches it.

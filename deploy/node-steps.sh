@@ -82,7 +82,8 @@ assert_running() {
   exit 1
 }
 
-# Not `start`, which would wait for the retry of a backup that has failed.
+# Not `start`, which would wait for the retry of a backup that has failed. Beside a continuous backup, the job waits
+# for that one.
 run_backup_job() {
   systemctl restart norikv-backup && return
   journalctl --unit norikv-backup --lines 6 --output cat --no-pager >&2
@@ -118,6 +119,7 @@ note_last_backup() { write_file "$1/.restore/last-backup" < /dev/null; }
 stop_for_switch() {
   echo "$2" | write_file "$1/.switching/target"
   [ ! -e /etc/systemd/system/norikv-backup.timer ] || systemctl stop norikv-backup.timer norikv-backup.service
+  [ ! -e $last/backup-inputs ] || systemctl disable --now --quiet $continuous
   [ ! -e /etc/systemd/system/norikv.service ] || systemctl disable --now --quiet norikv
 }
 

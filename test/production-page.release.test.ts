@@ -74,6 +74,36 @@ test.skipIf(lacksMachines)('a restore resumes, is undone, and follows another', 
   expect(await run('norikv get shop:1')).toBe('shipped');
 });
 
+test.skipIf(lacksMachines)('a continuous backup, a restore beside it, and a copy', { timeout: 900_000 }, async () => {
+  const { run, fails } = await startSshMachines();
+  const first = clusterIdOf(await run(`${PACK}norikv prepare db1.internal\n${START}`));
+  const scheduled = await run(`${USERS}norikv prepare --bootstrap never --continuous ${BACKUP_TO}norikv deploy`);
+  expect(scheduled).not.toContain('--restart');
+  const untilBackups = (count: number): string =>
+    `until [ "$(on db1 'grep -c ^OK /var/log/follower')" -ge ${count} ]; do sleep 1; done\n`;
+  const follower = `on db1 'cat /run/follower'`;
+  const pid = await run(untilBackups(1) + follower);
+  expect(await run(`norikv deploy > /dev/null; ${follower}`)).toBe(pid);
+  await run(`norikv put shop:1 shipped; ${BACK_UP}${restore(`--confirm ${first}`)}${untilBackups(2)}`);
+  expect(await run('norikv get shop:1')).toBe('shipped');
+  expect(
+    await run(
+      `norikv key add backup.key; norikv deploy; ${untilBackups(3)}${BACK_UP}${REHEARSAL.replace('stored', '.')}`,
+    ),
+  ).toMatch(/^shipped$/m);
+  await run('norikv prepare --no-continuous; norikv deploy; [ ! -e /srv/db1/run/follower ]');
+
+  const copy = `norikv restore-cluster --from /mnt/backups/norikv --copy --archive ${ARCHIVE}`;
+  const files = `on db1 'find /mnt/backups -type f -exec cksum {} + | sort'`;
+  const before = await run(files);
+  const staging = 'cd ../staging; . ./client.env;';
+  await run(`mkdir ../staging; cp backup.key ${ARCHIVE} ../staging; cd ../staging; norikv prepare db4.internal`);
+  expect(clusterIdOf(await run(staging + copy)).slice(16)).not.toBe(first.slice(16));
+  expect(await run(`${staging} norikv get shop:1`)).toBe('shipped');
+  await fails(`${staging} norikv --token-file ../cluster/shop.token get shop:1`, 'UNAUTHENTICATED');
+  expect(await run(files)).toBe(before);
+});
+
 const lacksRelease = lacksMachines || lacking(hasReleased('8e544579'), 'fetch the git history');
 
 test.skipIf(lacksRelease)('install.sh refuses what would harm a machine', { timeout: 600_000 }, async () => {

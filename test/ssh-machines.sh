@@ -92,6 +92,18 @@ state() {
 }
 case "$*" in
   *.timer*) ;;
+  *continuous-backup*)
+    follower=$(cat /run/follower 2> /dev/null)
+    if [ "$1" != enable ] && [ -n "$follower" ]; then
+      kill -TERM -"$follower"
+      while kill -0 -"$follower" 2> /dev/null; do sleep 0.1; done
+      rm /run/follower
+    fi
+    if [ "$1" != disable ] && [ ! -e /run/follower ]; then
+      setsid "$0" follow < /dev/null >> /var/log/follower 2>&1 &
+      echo $! > /run/follower
+    fi ;;
+  follow) while :; do (execute norikv-continuous-backup.service ExecStart /etc/norikv-backup.env); sleep 2; done ;;
   show-environment) echo "PATH=$PATH" ;;
   'show --property MainPID'*) pid ;;
   'show --property SubState'*) state ;;

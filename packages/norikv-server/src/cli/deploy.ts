@@ -51,7 +51,10 @@ export const deployCommand = (): Command =>
       const request = { starts: flags.start, restarts: flags.restart === true, downgrades: flags.downgrade === true };
       const { withFleet } = await import('./deploy/fleet.js');
       const { deploy } = await import('./deploy/deploy.js');
-      await withFleet(fleetOptions(flags), (fleet) => deploy(fleet, request));
+      await withFleet(fleetOptions(flags), (fleet) => {
+        fleet.reportStops();
+        return deploy(fleet, request);
+      });
     });
 
 const FROM = '--from <DEST>';
@@ -60,7 +63,7 @@ export const rehearseCommand = (): Command =>
   addWithout(new Command('rehearse'))
     .description('Test this directory against the cluster, and restore the latest backup into a temporary node')
     .option('--get <KEY>', 'print the value that this key has in the backup')
-    .option(FROM, "read these backups from this machine, and use no ssh (default: the nightly job's)")
+    .option(FROM, "read these backups from this machine, and use no ssh (default: the backup job's)")
     .action(async (flags: FleetFlags & { readonly get?: string; readonly from?: string }) => {
       const { rehearse } = await import('./deploy/rehearse.js');
       await rehearse(fleetOptions(flags), flags);
@@ -69,6 +72,7 @@ export const rehearseCommand = (): Command =>
 interface RestoreFlags extends FleetFlags {
   readonly at?: string;
   readonly from?: string;
+  readonly copy?: true;
   readonly confirm?: string;
   readonly lastBackup: boolean;
   readonly discardOldData?: true;
@@ -85,7 +89,8 @@ export const restoreClusterCommand = (): Command =>
   addChangeOptions(new Command('restore-cluster'))
     .description("Replace the cluster on this directory's machines by one from a backup; repeat it to resume")
     .option('--at <ID|TIME>', 'the backup with this ID, or the last one at or before this time (default: the latest)')
-    .option(FROM, "the backups, as the machines see them (default: the nightly job's)")
+    .option(FROM, "the backups, as the machines see them (default: the backup job's)")
+    .option('--copy', 'make an unrelated cluster of the backups in --from, without their users, as for staging')
     .option('--confirm <CLUSTER-ID>', 'replace this cluster without asking')
     .option('--no-last-backup', 'do not back up the cluster that still serves')
     .option('--discard-old-data', 'delete the replaced data on machines that lack room for both')
@@ -93,7 +98,7 @@ export const restoreClusterCommand = (): Command =>
       new Option(
         '--switch-to <CLUSTER-ID>',
         "restore nothing, and run this cluster's data that the machines have kept",
-      ).conflicts(['at', 'from', 'discardOldData']),
+      ).conflicts(['at', 'from', 'copy', 'discardOldData']),
     )
     .action(async (flags: RestoreFlags) => {
       const at = flags.at === undefined ? undefined : trimmed(flags.at);
@@ -102,7 +107,9 @@ export const restoreClusterCommand = (): Command =>
       if (from !== undefined && !/^(\/|s3:\/\/)/.test(from)) {
         throw usageFailure('--from: give an absolute path on the machines, or s3://BUCKET/PREFIX');
       }
+      if (flags.copy && from === undefined) throw usageFailure('--copy needs --from, with the backups of the original');
       const request = {
+        isCopy: flags.copy === true,
         at: at === 'latest' ? undefined : at,
         from,
         confirmed: parseClusterId('--confirm', flags.confirm),
@@ -113,7 +120,8 @@ export const restoreClusterCommand = (): Command =>
       const { withFleet } = await import('./deploy/fleet.js');
       const { restoreCluster } = await import('./deploy/restore-cluster.js');
       const { switchCluster } = await import('./deploy/switch-cluster.js');
-      await withFleet(fleetOptions(flags), (fleet) =>
-        target === undefined ? restoreCluster(fleet, request) : switchCluster(fleet, target, request),
-      );
+      await withFleet(fleetOptions(flags), (fleet) => {
+        fleet.reportStops();
+        return target === undefined ? restoreCluster(fleet, request) : switchCluster(fleet, target, request);
+      });
     });

@@ -13,6 +13,7 @@ import { outputFormatOf } from './session.js';
 interface PrepareFlags {
   readonly bootstrap?: string;
   readonly backupTo?: string;
+  readonly continuous?: boolean;
   readonly allowOlder?: true;
   readonly certsDir?: string;
 }
@@ -23,6 +24,8 @@ export const prepareCommand = (): Command =>
     .argument('[node...]', 'HOST, or ID=HOST; the default ID is the first part of the name (default: the same nodes)')
     .option('--bootstrap <MODE>', 'set it to allow or never for all nodes; use never once the cluster exists')
     .option('--backup-to <DEST>', 'add nightly backups to this directory or s3://BUCKET/PREFIX; needs backup.token')
+    .option('--continuous', 'take those backups every 10 s instead of nightly')
+    .option('--no-continuous', 'return to nightly backups')
     .option('--allow-older', 'accept secrets from before a rotation')
     .action(async (given: string[], flags: PrepareFlags, command: Command) => {
       const output = outputFormatOf(command);
@@ -36,18 +39,19 @@ export const prepareCommand = (): Command =>
         nodes: parseNodes(given),
         bootstrap: flags.bootstrap === undefined ? undefined : parseChoice('--bootstrap', flags.bootstrap, MODES),
         backupTo: flags.backupTo === undefined ? undefined : parseDestination(flags.backupTo),
+        isContinuous: flags.continuous,
         allowsOlder: flags.allowOlder === true,
       };
       const { prepareFolders } = await import('./prepare/node-folders.js');
       const { created, notes: remarks, nodes } = await prepareFolders(request);
       for (const remark of remarks) writeError(remark);
       if (output === 'json') return writeJson({ created, nodes });
-      const rows = nodes.map(({ nodeId, dir, endpoint, bootstrap, backups }) => [
+      const rows = nodes.map(({ nodeId, dir, endpoint, bootstrap, backups, continuous }) => [
         nodeId,
         dir,
         endpoint,
         bootstrap,
-        backups ?? '-',
+        `${backups ?? '-'}${continuous ? ' (continuous)' : ''}`,
       ]);
       const table = formatTable([['NODE', 'FOLDER', 'ENDPOINT', 'BOOTSTRAP', 'BACKUPS'], ...rows]);
       const notes = [

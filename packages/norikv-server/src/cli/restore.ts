@@ -15,7 +15,7 @@ const NODE_OPTIONS = [
   'dataUnencrypted',
 ];
 /** What a plan fixes. */
-const PLAN_OPTIONS = ['members', 'at', 'replicationGroups', 'replace', 'replaceCluster'];
+const PLAN_OPTIONS = ['members', 'at', 'replicationGroups', 'replace', 'replaceCluster', 'copy'];
 
 export const restoreCommand = (): Command =>
   addSettingOptions(addKeyOptions(new Command('restore'), 'read'), ['data-dir', 'node-id'])
@@ -34,6 +34,12 @@ export const restoreCommand = (): Command =>
     .option('--replication-groups <N>', "number of Raft groups, 1 to 1024 (default: the backup's, if it was a choice)")
     .option('--replace', "take the former cluster's place: for its clients and its backups, and stop its nodes")
     .option('--replace-cluster <ID>', 'like --replace, and names that cluster; confirms going back behind its restore')
+    .addOption(
+      new Option('--copy', "for staging: leave out the backup's users, and record nothing in DEST").conflicts([
+        'replace',
+        'replaceCluster',
+      ]),
+    )
     .option('--dry-run', 'verify the backup and check that the command would succeed, but change nothing')
     .option('--check-data-key', "with --members, also check this machine's data key, as the nodes will")
     .option('--data-encryption-key-file <FILE>', "encrypts the new directory (default: the node's encryption-key-file)")

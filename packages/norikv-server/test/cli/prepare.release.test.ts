@@ -46,6 +46,7 @@ test('a repeated run keeps secrets and edits, and a refusal changes nothing', { 
       expect(await files()).toEqual(before);
     };
     await refuses('no nodes yet');
+    await refuses('needs a destination', 'a=127.0.0.1', '--continuous');
     await refuses('need backup.token', 'a=127.0.0.1', '--backup-to', '/mnt/b');
     await run('prepare', 'a=127.0.0.1', '2=::1');
     const first = await files();
@@ -70,7 +71,7 @@ test('a repeated run keeps secrets and edits, and a refusal changes nothing', { 
     writeFileSync(path('nodes/a/norikv.yaml'), `\uFEFF${edited.replaceAll('\n', '\r\n')}`, 'utf16le');
     writeFileSync(path('backup.token'), generateToken().text);
     await run('key', 'add', 'data.key');
-    await run('prepare', 'c=127.0.0.3');
+    expect((await norikv(['prepare', 'c=127.0.0.3'], { cwd })).stderr).toMatch(/Not copied.*zone, memory-budget/);
     expect(read('nodes/c/norikv.yaml')).toContain('bootstrap: never');
     for (const dest of ['/mnt/b', 's3://b/c']) await run('prepare', '--bootstrap', 'never', '--backup-to', dest);
     expect(read('nodes/a/norikv.yaml')).toBe(`${edited}bootstrap: never\n`);
@@ -129,3 +130,26 @@ test.skipIf(lacksHistory)('the units of every release count as unedited', () => 
     }
   }
 });
+
+test('an added node gets the settings and drop-ins that all others share', { timeout: 60_000 }, () =>
+  withDirectory(async (cwd) => {
+    const path = (id: string, name = 'norikv.yaml'): string => join(cwd, 'nodes', id, name);
+    const dropIn = 'norikv.service.d/limits.conf';
+    await norikv(['prepare', 'a=127.0.0.1', 'b=127.0.0.2'], { cwd });
+    for (const [id, own] of [
+      ['a', 'history-mb: 64'],
+      ['b', 'history-mb: 32'],
+    ]) {
+      const yaml = readFileSync(path(id), 'utf8').replace(/^encryption-key-file.*/m, 'encryption-key-command: cat k');
+      writeFileSync(path(id), `${yaml.replace('/var/lib', '/ssd')}Replace-After-S: 3600 # long\nzone: z\n${own}\n`);
+      mkdirSync(path(id, 'norikv.service.d'));
+      writeFileSync(path(id, dropIn), '[Service]\n');
+    }
+    expect((await norikv(['prepare', 'c=127.0.0.3'], { cwd })).stderr).toMatch(/Not copied to c.*: zone, history-mb\./);
+    const yaml = readFileSync(path('c'), 'utf8');
+    for (const line of ['replace-after-s: 3600', 'data-dir: /ssd/norikv', 'command: cat k'])
+      expect(yaml).toContain(line);
+    expect(yaml).not.toMatch(/zone|history|expect|key-file/);
+    expect(readFileSync(path('c', dropIn), 'utf8')).toBe('[Service]\n');
+  }),
+);

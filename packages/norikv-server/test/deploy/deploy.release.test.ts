@@ -38,7 +38,8 @@ describe.skipIf(platform() !== 'linux')('the systemd units', () => {
 
   const lacksSystemd = platform() !== 'linux' || lacking(runs('systemd-analyze', '--version'), 'install systemd');
   test.skipIf(lacksSystemd)('pass systemd-analyze verify', () => {
-    const { status, stdout, stderr } = spawnSync('systemd-analyze', ['verify', UNIT, BACKUP_UNIT, BACKUP_TIMER], {
+    const units = [UNIT, BACKUP_UNIT, BACKUP_TIMER, join(dirname(UNIT), 'norikv-continuous-backup.service')];
+    const { status, stdout, stderr } = spawnSync('systemd-analyze', ['verify', ...units], {
       encoding: 'utf8',
     });
     expect({ status, output: stdout + stderr }).toEqual({ status: 0, output: '' });

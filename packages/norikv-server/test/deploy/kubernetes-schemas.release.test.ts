@@ -114,6 +114,7 @@ describe.skipIf(isSkipped)('a Kubernetes API server', { timeout: TIMEOUT_MS }, (
   });
 
   test('accepts all manifests without a warning', () => {
+    output(VALIDATE, readFileSync(join(MANIFESTS, 'continuous-backup.yaml'), 'utf8'));
     const created = output(VALIDATE, built);
     for (const kind of ['statefulset', 'service', 'poddisruptionbudget', 'cronjob', 'networkpolicy']) {
       expect(created).toMatch(new RegExp(`^${kind}[./]`, 'm'));

@@ -110,5 +110,6 @@ const decodeFields = (fields: Fields): RestorePlan => {
     members,
     groups,
     ...(fields.hasDefaultGroup === true && { hasDefaultGroup: true }),
+    ...(fields.isCopy === true && { isCopy: true }),
   };
 };

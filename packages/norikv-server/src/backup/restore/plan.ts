@@ -45,6 +45,8 @@ export interface RestorePlan {
   readonly groups: readonly (readonly MemberId[])[];
   /** Present if nobody has chosen its one group, so that the cluster splits by itself when it grows. */
   readonly hasDefaultGroup?: true;
+  /** Present if the cluster gets none of the backup's users, and its restore leaves no note in the destination. */
+  readonly isCopy?: true;
 }
 
 /** See `Replacement`. */
@@ -61,6 +63,7 @@ export interface PlanRequest {
   readonly groupCount: number;
   readonly hasDefaultGroup?: boolean;
   readonly replaces: boolean;
+  readonly isCopy?: boolean | undefined;
   /** Default: the backup's cluster. */
   readonly predecessors?: Predecessors | undefined;
   readonly nowMs: number;
@@ -90,6 +93,7 @@ export const makePlan = async (request: PlanRequest): Promise<RestorePlan> => {
     members,
     groups: placeReplicas(members, groupCount),
     ...(request.hasDefaultGroup && { hasDefaultGroup: true }),
+    ...(request.isCopy && { isCopy: true }),
   };
 };
 

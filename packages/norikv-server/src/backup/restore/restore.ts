@@ -96,7 +96,7 @@ export const restoreBackup = async (options: RestoreOptions): Promise<RestoreRep
   checkPlannedBackup(plan, backup);
   const target = new TargetDir(baseFileSystem(fs), dataDir, identityFor(options, nodeId));
   try {
-    const state = metaStateOf(plan, UserTable.decode(backup.users));
+    const state = metaStateOf(plan, plan.isCopy ? UserTable.EMPTY : UserTable.decode(backup.users));
     const share = new Share(backup, plan, workers);
     await target.open();
     await refuseSecondRun(options);

@@ -57,7 +57,7 @@ export const deploy = async (fleet: Fleet, request: DeployRequest): Promise<void
     writeError('WARNING: Each restart makes the cluster unavailable.');
   if (options.isDryRun) return say('OK This was a dry run. No machine was changed.');
 
-  fleet.outcome = 'Correct that, and repeat the command to continue.';
+  fleet.outcome = 'The deployment is unfinished. Correct any problem, and repeat the command to continue.';
   const others = machines.filter((machine) => !restarting.includes(machine));
   const idle = others.filter((machine) => upgrading.includes(machine));
   await fleet.each(idle, (machine) => machine.installArchive(archive!));
@@ -74,7 +74,7 @@ export const deploy = async (fleet: Fleet, request: DeployRequest): Promise<void
   if (changed(/\/certs\//).length > 0) await sleep(RELOAD_MS);
   if (!request.starts) await say(`OK Installed ${idsOf(machines)}. No node was started.`);
   else await say(`OK Ready in cluster ${await fleet.untilReady(machines)}: ${idsOf(machines)}.`);
-  const outdated = changed(/norikv\.yaml|norikv\.service|data\.key/);
+  const outdated = changed(/^\/etc\/norikv\.yaml|norikv\.service|data\.key/);
   if (outdated.length > 0)
     await say(`New settings and keys apply to ${idsOf(outdated)} after \`norikv deploy --restart\`.`);
   const behind = others.filter((machine) => archive && machine.lacks(archive) && !upgrading.includes(machine));

@@ -116,6 +116,16 @@ export class Fleet {
     return this.options.allowsOlder ? ['--allow-older'] : [];
   }
 
+  /** Prints the {@link outcome} when a signal ends the command, which may leave all nodes stopped. */
+  reportStops(): void {
+    for (const signal of ['SIGINT', 'SIGTERM'] as const) {
+      process.once(signal, () => {
+        writeError(`norikv: CANCELLED: Stopped by ${signal}. ${this.outcome}`);
+        process.kill(process.pid, signal);
+      });
+    }
+  }
+
   failure(problem: string, advice = ''): CommandFailure {
     return new CommandFailure('FAILED_PRECONDITION', `${asSentence(problem)} ${this.outcome} ${advice}`);
   }

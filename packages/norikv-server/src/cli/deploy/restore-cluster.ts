@@ -1,4 +1,6 @@
 // norikv restore-cluster.
+
+import { posix } from 'node:path';
 import { isSuccessorClusterId } from 'norikv-protocol';
 import { isSameLineage, newestCluster } from '../../domain/cluster/lineage.js';
 import { CommandFailure } from '../failure.js';
@@ -28,6 +30,8 @@ export interface RestoreRequest extends SwitchRequest {
   readonly at: string | undefined;
   readonly from: string | undefined;
   readonly discardsOldData: boolean;
+  /** The new cluster is unrelated to that of the backups, and has none of its users. */
+  readonly isCopy?: boolean;
 }
 
 interface Listing {
@@ -41,6 +45,15 @@ interface Undone {
   readonly backups: number;
 }
 
+interface Planned {
+  readonly record: RestoreRecord;
+  readonly undone: readonly Undone[];
+  /** Describes a change in the number of Raft groups. */
+  readonly regrouping?: string | undefined;
+}
+
+const COPY_ADVICE = 'Run it in a directory of its own, which `norikv prepare` has made for other machines.';
+
 /**
  * Replaces the cluster on the machines by one from a backup, and destroys nothing until it is sure to finish.
  *
@@ -50,7 +63,7 @@ interface Undone {
  *  4. Restore each share beside the node's data, while the old cluster still serves.
  *  5. Back that cluster up.
  *  6. Stop it, exchange the data, and start the new one ({@link switchOver}).
- *  7. Take the new cluster's first backup, which makes it the destination's latest.
+ *  7. Take the new cluster's first backup, which makes it the destination's latest. A copy gets none.
  *
  * The progress is on the machines, so any copy of the directory can resume. A machine without room for both copies does
  * step 4 within step 6, after deleting its old data.
@@ -68,6 +81,14 @@ class ClusterRestore {
     const from = request.from ?? this.#backups.destination;
     if (from === undefined) throw noBackupJob();
     this.#from = from;
+    if (request.isCopy && this.#isOwnDestination) {
+      throw fleet.failure(`--copy needs another cluster's backups, but this directory writes to ${from}`, COPY_ADVICE);
+    }
+  }
+
+  get #isOwnDestination(): boolean {
+    const { destination } = this.#backups;
+    return destination !== undefined && posix.join(destination, '/') === posix.join(this.#from, '/');
   }
 
   async run(): Promise<void> {
@@ -80,10 +101,14 @@ class ClusterRestore {
     const resumed = this.#findResumed(listing);
     const pending = machines.filter(({ state }) => state.cluster !== resumed?.clusterId);
     const old = await findReplaced(fleet, pending);
+    const original = machines.find(({ state }) => listing.backups.some(({ clusterId }) => clusterId === state.cluster));
+    if (request.isCopy && original !== undefined) {
+      throw fleet.failure(`--copy would replace its original, which ${original.id} holds`, COPY_ADVICE);
+    }
     // A command from the shell's history is refused before it reads a whole backup.
     if (request.confirmed && old.clusterId && !resumed) await confirm(fleet, old.clusterId, request);
-    const isOwn = old.clusterId !== undefined && isSameLineage(old.clusterId, listing.clusterId);
-    const { record, undone } = resumed
+    const isOwn = !request.isCopy && old.clusterId !== undefined && isSameLineage(old.clusterId, listing.clusterId);
+    const { record, undone, regrouping }: Planned = resumed
       ? { record: resumed, undone: [] }
       : await this.#plan(await this.#clusterToSucceed(listing, isOwn ? old.clusterId : undefined));
     const { clusterId } = record;
@@ -97,11 +122,18 @@ class ClusterRestore {
     const kept = pending.filter((machine) => hasData(machine) && !cramped.includes(machine));
     const latest = listing.backups.at(-1)?.id;
     const isOvertaken = resumed && request.at === undefined && pending.length > 0 && latest !== record.backup;
+    // Nothing connects this directory with these backups: it is either a new site after a disaster, or staging.
+    const mayMeanCopy = !request.isCopy && !resumed && !isOwn && !this.#isOwnDestination;
     const lines = [
       `${resumed ? 'Resuming the restore of' : 'Ready to restore'} backup ${record.backup} of ${record.time} ` +
         `(${age} ago) from ${this.#from}, as cluster ${clusterId} on ${idsOf(machines)}.`,
       isOvertaken && `There are later backups, up to ${latest}. --at selects one of them instead.`,
       pending.length > 0 && `${describeReplaced(old, record, isOwn)} Writes since the backup will be missing.`,
+      request.isCopy && `It is a copy without users, which cluster ${listing.clusterId} does not learn of.`,
+      mayMeanCopy &&
+        `WARNING: It becomes the successor of cluster ${record.replacesClusterId}, with its users, for its clients and ` +
+          'in its backups. For a staging cluster, use --copy instead.',
+      regrouping,
       ...undone.map((each) => `It goes back behind the earlier restore that created cluster ${each.clusterId}.`),
       old.isServing && (takesLastBackup ? 'A last backup is taken first.' : 'NO last backup is taken.'),
       !old.isServing &&
@@ -114,8 +146,8 @@ class ClusterRestore {
     ];
     await say(lines.filter(Boolean).join('\n'));
     if (options.isDryRun) return say('OK This was a dry run. No data was changed.');
-    if (needsConsent(pending, clusterId) || undone.length > 0) {
-      await confirm(fleet, old.clusterId ?? record.replacesClusterId, request);
+    if (needsConsent(pending, clusterId) || undone.length > 0 || (mayMeanCopy && process.stdin.isTTY)) {
+      await confirm(fleet, old.clusterId ?? record.replacesClusterId ?? listing.clusterId, request);
     }
 
     const back = old.clusterId && `\`norikv restore-cluster --switch-to ${old.clusterId}\``;
@@ -183,11 +215,13 @@ class ClusterRestore {
   }
 
   #findResumed({ backups }: Listing): RestoreRecord | undefined {
-    const { at } = this.#request;
+    const { at, isCopy = false } = this.#request;
     const states = new Map(this.#fleet.machines.map(({ id, state }) => [id, state]));
     const rerun = { states, from: this.#from, at, latest: backups.at(-1)?.id, nowMs: Date.now() };
     const all = [...states.values()];
-    const found = recordsOf(all).find((record) => resumes(record, rerun));
+    const found = recordsOf(all).find(
+      (record) => (record.replacesClusterId === null) === isCopy && resumes(record, rerun),
+    );
     const lost = this.#fleet.machines.filter(({ state }) => found && hasLostShare(found, state, all));
     if (found !== undefined && lost.length > 0) {
       if (at !== undefined) return undefined;
@@ -212,6 +246,7 @@ class ClusterRestore {
    */
   async #clusterToSucceed(copy: Listing, held: string | undefined): Promise<string | undefined> {
     const { destination, main } = this.#backups;
+    if (this.#request.isCopy) return undefined;
     if (destination === undefined || destination === this.#from) return held;
     const original = await this.#backups.run<Listing>(main, 'backup', 'list', destination).catch(ignoreFailure);
     const known = new Set(copy.backups.map(({ clusterId }) => clusterId));
@@ -221,7 +256,7 @@ class ClusterRestore {
     return missed.length === 0 ? held : newestCluster(held ?? missed[0]!, ...missed);
   }
 
-  async #plan(replaced: string | undefined): Promise<{ record: RestoreRecord; undone: Undone[] }> {
+  async #plan(replaced: string | undefined): Promise<Planned> {
     const fleet = this.#fleet;
     const backups = this.#backups;
     const { at } = this.#request;
@@ -237,7 +272,7 @@ class ClusterRestore {
       'restore',
       this.#from,
       '--dry-run',
-      '--replace',
+      this.#request.isCopy ? '--copy' : '--replace',
       `--members=${members.join()}`,
       ...(at === undefined ? [] : [`--at=${at}`]),
       ...(replaced === undefined ? [] : [`--replace-cluster=${replaced}`]),
@@ -245,7 +280,7 @@ class ClusterRestore {
     ];
     await say(`Verifying the backup on ${backups.main.id}.`);
     const result = await fleet.one(backups.main, (main) =>
-      backups.run<RestoreRecord & { behind: Undone[] }>(main, ...words),
+      backups.run<RestoreRecord & { behind: Undone[]; groups?: number; backupGroups?: number }>(main, ...words),
     );
     const states = machines.map(({ state }) => state);
     const unstarted = recordsOf(states).filter((record) => !hasSwitched(record, states));
@@ -263,7 +298,12 @@ class ClusterRestore {
         'If that cluster serves, back it up. To undo that restore, name the backup with --at.',
       );
     }
-    return { record: newRecord({ ...result, from: this.#from, requestedAt: at ?? null }), undone };
+    const regrouping =
+      result.groups === result.backupGroups
+        ? undefined
+        : `The number of Raft groups changes from ${result.backupGroups} to ${result.groups}. ` +
+          `\`replication-groups: ${result.backupGroups}\` in each norikv.yaml would keep it.`;
+    return { record: newRecord({ ...result, from: this.#from, requestedAt: at ?? null }), undone, regrouping };
   }
 
   /** Returns the machines that lack room for their share beside their data. */
@@ -305,6 +345,11 @@ class ClusterRestore {
 
   async #takeFirstBackup(clusterId: string, back: string | undefined): Promise<void> {
     const { job } = this.#backups;
+    if (this.#request.isCopy) {
+      await say("Only this directory's root token works. Create the copy's users with `norikv user add`.");
+      if (job) await say('WARNING: Its backups fail until they have a new backup.token and an empty destination.');
+      return;
+    }
     if (job === undefined) return say('WARNING: This directory has no nightly backups. Back the new cluster up now.');
     await say('Taking the first backup.');
     this.#fleet.outcome = `Cluster ${clusterId} serves, but has no backup yet. Correct that, and repeat the command.`;
@@ -317,8 +362,10 @@ const ignoreFailure = (error: unknown): undefined => {
 };
 
 const describeReplaced = ({ clusterId, isServing }: Replaced, record: RestoreRecord, isOwn: boolean): string => {
+  const isCopy = record.replacesClusterId === null;
+  if (clusterId === undefined && isCopy) return 'The machines hold no cluster.';
   if (clusterId === undefined) return `It replaces cluster ${record.replacesClusterId}, which no machine holds.`;
-  const unrelated = isOwn ? '' : ' These backups are of ANOTHER cluster.';
+  const unrelated = isOwn || isCopy ? '' : ' These backups are of ANOTHER cluster.';
   return `It replaces cluster ${clusterId}, which ${isServing ? 'IS SERVING' : 'does not serve'}.${unrelated}`;
 };
 

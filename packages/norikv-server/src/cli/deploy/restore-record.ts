@@ -17,7 +17,8 @@ export interface RestoreRecord {
   readonly time: string;
   /** Names the backup in every destination of a succession. */
   readonly at: string;
-  readonly replacesClusterId: string;
+  /** Null for a copy. */
+  readonly replacesClusterId: string | null;
   readonly clusterId: string;
   readonly plan: { readonly createdAtMs: number; readonly members: readonly { readonly id: string }[] };
 }

@@ -93,9 +93,9 @@ export class Ssh {
     return connection;
   }
 
-  /** Streams an archive of a directory's contents. */
+  /** Streams an archive of a directory by name, so a running backup's manifests are read before their objects. */
   async readDirectory(host: string, dir: string): Promise<{ tar: Readable; ended: Connection['ended'] }> {
-    const { child, ended } = await this.connect(host, `exec tar -C ${quote(dir)} -cf - .`);
+    const { child, ended } = await this.connect(host, `exec tar -C ${quote(dir)} --sort=name -cf - .`);
     child.stdin.end();
     return { tar: child.stdout, ended };
   }

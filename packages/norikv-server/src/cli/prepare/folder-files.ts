@@ -15,7 +15,17 @@ import {
 } from '../../adapters/pki/ca-directory.js';
 import type { Files } from '../../adapters/pki/secret-files.js';
 import { expiryNoticeMs } from '../../core/monitoring/security-checks.js';
-import { BACKUP_ENV, CERTS, CONFIG, type Folder, hostOf, readText, refusal, TOKEN } from './folder.js';
+import {
+  BACKUP_ENV,
+  CERTS,
+  CONFIG,
+  type Folder,
+  hasContinuousBackups,
+  hostOf,
+  readText,
+  refusal,
+  TOKEN,
+} from './folder.js';
 import { digestOf, History } from './history.js';
 
 const HISTORY = 'history';
@@ -84,19 +94,20 @@ export const certify = async ({ config }: Folder, nowMs: number): Promise<string
 };
 
 /** The drop-ins of a folder's units, such as `norikv.service.d/limits.conf`. */
-const dropInsOf = async (dir: string): Promise<string[]> => {
+export const dropInsOf = async (dir: string): Promise<string[]> => {
   const names = existsSync(dir) ? await readdir(dir, { recursive: true }) : [];
   return names.filter((name) => /^norikv[\w.-]*\.d\/[\w.@-]+\.conf$/.test(name)).sort();
 };
 
 /** Records the files in `history`. @param nodeIds of all folders */
 export const filesOf = async (
-  { dir, yaml, config, backupEnv }: Folder,
+  folder: Folder,
   history: History,
   nodeIds: readonly string[],
 ): Promise<{ readonly files: Files; readonly notes: readonly string[] }> => {
+  const { dir, yaml, config, backupEnv, dropIns } = folder;
   const shipped = (name: string): Promise<string> => readFile(new URL(name, deployDirectory()), 'utf8');
-  const files: Record<string, string | Uint8Array> = { [CONFIG]: yaml };
+  const files: Record<string, string | Uint8Array> = { [CONFIG]: yaml, ...dropIns };
   for (const name of Object.values(NODE_FILES)) {
     files[`${CERTS}/${name}`] = (await readRequired(join(CERTS, config.nodeId), name)).text;
   }
@@ -106,6 +117,7 @@ export const filesOf = async (
     files[BACKUP_ENV] = backupEnv;
     for (const name of ['backup.key', TOKEN]) files[name] = await readFile(name);
     units.push('norikv-backup.service', 'norikv-backup.timer');
+    if (hasContinuousBackups(folder)) units.push('norikv-continuous-backup.service');
   }
   const notes: string[] = [];
   const released = await shipped(RELEASED_UNITS);

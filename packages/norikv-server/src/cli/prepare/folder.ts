@@ -19,6 +19,8 @@ export interface Folder {
   readonly config: NodeConfig;
   /** Only one node takes backups. */
   readonly backupEnv: string | undefined;
+  /** The drop-ins to create in a new folder, by path. */
+  readonly dropIns?: Readonly<Record<string, string>>;
 }
 
 export const refusal = (problem: string, advice: string): CommandFailure =>
@@ -40,3 +42,5 @@ export const backupVariablesOf = ({ backupEnv = '' }: Folder): Record<string, st
       value!.trim(),
     ]),
   );
+
+export const hasContinuousBackups = (folder: Folder): boolean => backupVariablesOf(folder).CONTINUOUS === 'true';

@@ -28,6 +28,7 @@ import {
   CONFIG,
   endpointOf,
   type Folder,
+  hasContinuousBackups,
   hostOf,
   INSTALLED,
   readText,
@@ -35,6 +36,7 @@ import {
   TOKEN,
 } from './folder.js';
 import { assertNotReverted, certify, deployDirectory, filesOf, readHistory } from './folder-files.js';
+import { describeSharing, type Settings, sharedSettingsOf } from './shared-settings.js';
 
 const NODES = 'nodes';
 const CLIENT_ENV = 'client.env';
@@ -52,6 +54,8 @@ export interface PrepareRequest {
   readonly nodes: readonly NodeName[];
   readonly bootstrap: 'allow' | 'never' | undefined;
   readonly backupTo: string | undefined;
+  /** Undefined keeps the schedule of the backups. */
+  readonly isContinuous?: boolean | undefined;
   /** Accepts secrets that a rotation has replaced. */
   readonly allowsOlder: boolean;
 }
@@ -69,6 +73,7 @@ export interface Prepared {
     readonly bootstrap: string;
     /** Null on the nodes that take no backups. */
     readonly backups: string | null;
+    readonly continuous?: true;
   }[];
 }
 
@@ -78,7 +83,8 @@ export const prepareFolders = (request: PrepareRequest): Promise<Prepared> =>
 
 const prepare = async (request: PrepareRequest): Promise<Prepared> => {
   deployDirectory();
-  const folders = withBackups(await planFolders(request), request.backupTo);
+  const { planned, notes } = await planFolders(request);
+  const folders = withSchedule(withBackups(planned, request.backupTo), request.isContinuous);
   const hasBackups = folders.some(({ backupEnv }) => backupEnv !== undefined);
   if (hasBackups && (await readSavedToken(TOKEN)) === undefined) {
     throw refusal(
@@ -97,7 +103,6 @@ const prepare = async (request: PrepareRequest): Promise<Prepared> => {
     created.push(CERTS);
   }
   for (const name of KEY_FILES) if ((await createKeyFile(name)) !== undefined) created.push(name);
-  const notes: string[] = [];
   for (const folder of folders) notes.push(...(await certify(folder, Date.now())));
   const nodeIds = folders.map(({ config }) => config.nodeId);
   const contents = await Promise.all(folders.map((folder, at) => filesOf(folder, histories[at]!, nodeIds)));
@@ -110,6 +115,7 @@ const prepare = async (request: PrepareRequest): Promise<Prepared> => {
     endpoint: endpointOf(folder.config),
     bootstrap: folder.config.bootstrap ?? 'allow',
     backups: backupVariablesOf(folder).DEST ?? null,
+    ...(hasContinuousBackups(folder) && { continuous: true as const }),
   }));
   return { created, notes: [...notes, ...contents.flatMap((each) => each.notes)], folders, nodes };
 };
@@ -127,7 +133,7 @@ const folderOf = async (name: string, yaml: string): Promise<Folder> => {
 const endpointsOf = (folders: readonly Folder[]): string => folders.map(({ config }) => endpointOf(config)).join();
 
 /** Nodes that are added to existing folders can only join those. */
-const planFolders = async ({ nodes, bootstrap }: PrepareRequest): Promise<Folder[]> => {
+const planFolders = async ({ nodes, bootstrap }: PrepareRequest): Promise<{ planned: Folder[]; notes: string[] }> => {
   const withMode = (yaml: string): string => (bootstrap ? withLine(yaml, 'bootstrap:', ` ${bootstrap}`) : yaml);
   const folders: Folder[] = [];
   for (const name of existsSync(NODES) ? (await readdir(NODES)).sort() : []) {
@@ -155,20 +161,26 @@ const planFolders = async ({ nodes, bootstrap }: PrepareRequest): Promise<Folder
     ...folders.map(({ config }) => config.gossipAdvertise || formatAddress(config.gossipAddr)),
     ...added.map(({ host }) => formatAddress({ host, port: PORTS.gossip })),
   ];
-  for (const node of added) folders.push(await folderOf(node.nodeId, withMode(configOf(node, peers, isFirst))));
-  return folders.sort((a, b) => (a.dir < b.dir ? -1 : 1));
+  const initialOf = ({ config }: Folder): Settings =>
+    settingsOf({ nodeId: config.nodeId, host: hostOf(config) }, peers, false);
+  const shared = await sharedSettingsOf(added.length > 0 ? folders : [], initialOf);
+  for (const node of added) {
+    const yaml = stringify({ ...settingsOf(node, peers, isFirst), ...shared.settings }, { lineWidth: 0 });
+    folders.push({ ...(await folderOf(node.nodeId, withMode(yaml))), dropIns: shared.dropIns });
+  }
+  const notes = describeSharing(shared, added.map(({ nodeId }) => nodeId).join(', '));
+  return { planned: folders.sort((a, b) => (a.dir < b.dir ? -1 : 1)), notes };
 };
 
-const configOf = ({ nodeId, host }: NodeName, peers: readonly string[], isInitial: boolean): string =>
-  stringify({
-    'node-id': nodeId,
-    'data-dir': '/var/lib/norikv',
-    ...Object.fromEntries(Object.entries(PORTS).map(([name, port]) => [`${name}-addr`, formatAddress({ host, port })])),
-    join: peers,
-    ...(isInitial ? { expect: peers.length } : { bootstrap: 'never' }),
-    'certs-dir': `${INSTALLED}/certs`,
-    'encryption-key-file': `${INSTALLED}/data.key`,
-  });
+const settingsOf = ({ nodeId, host }: NodeName, peers: readonly string[], isInitial: boolean): Settings => ({
+  'node-id': nodeId,
+  'data-dir': '/var/lib/norikv',
+  ...Object.fromEntries(Object.entries(PORTS).map(([name, port]) => [`${name}-addr`, formatAddress({ host, port })])),
+  join: peers,
+  ...(isInitial ? { expect: peers.length } : { bootstrap: 'never' }),
+  'certs-dir': `${INSTALLED}/certs`,
+  'encryption-key-file': `${INSTALLED}/data.key`,
+});
 
 /** Replaces the line that begins with `start`, or appends one. */
 const withLine = (text: string, start: string, rest: string): string => {
@@ -187,6 +199,17 @@ const withBackups = (folders: readonly Folder[], dest: string | undefined): read
   ];
   const backupEnv = withLine(chosen.backupEnv ?? initial.join('\n'), 'DEST=', dest);
   return folders.map((folder) => (folder === chosen ? { ...folder, backupEnv } : folder));
+};
+
+const withSchedule = (folders: readonly Folder[], isContinuous: boolean | undefined): readonly Folder[] => {
+  if (isContinuous === undefined) return folders;
+  if (isContinuous && folders.every(({ backupEnv }) => backupEnv === undefined)) {
+    throw usageFailure('--continuous needs a destination; add --backup-to DEST');
+  }
+  return folders.map((folder) => ({
+    ...folder,
+    backupEnv: folder.backupEnv && withLine(folder.backupEnv, 'CONTINUOUS=', String(isContinuous)),
+  }));
 };
 
 /** A secret that has gone is not created again, and a folder's copy, which may be the last, is not overwritten. */

@@ -92,6 +92,8 @@ export const writePlanCheck = (
       backup: backup.id,
       time,
       backupClusterId: backup.clusterId,
+      backupGroups: backup.groupCount,
+      groups: plan.groups.length,
       at,
       isLatest: selected === backups.at(-1),
       replacesClusterId,

@@ -66,6 +66,7 @@ export interface RestoreFlags extends BackupKeyFlags, Readonly<Record<string, un
   readonly dataUnencrypted?: true;
   readonly replace?: boolean;
   readonly replaceCluster?: string;
+  readonly copy?: true;
   readonly dryRun?: true;
   readonly checkDataKey?: true;
 }
@@ -130,9 +131,10 @@ const restoreShare = async (request: Request, path: string): Promise<Outcome | u
     const options = { reader, plan, wasRestored: () => wasRestored(store, clusterId, nodeId) };
     if (flags.dryRun) return checkNode(request, options);
     const outcome = await restore(request, origin, options);
-    if ((await noteRestored(store, clusterId, nodeId)) === undefined) {
+    if (plan.isCopy || (await noteRestored(store, clusterId, nodeId)) === undefined) {
+      const why = plan.isCopy ? 'A copy does not' : `${store.location} is not writable, so it cannot`;
       writeError(
-        `WARNING: ${store.location} is not writable, so it cannot record that ${nodeId} is restored. ` +
+        `WARNING: ${why} record that ${nodeId} is restored. ` +
           `Never restore ${nodeId} from this plan again. If its data is lost, start it with an empty data directory.`,
       );
     }
@@ -184,7 +186,7 @@ const planFor = async (
     );
   }
   const request = { reader, members, ...groups, replaces, predecessors: replacement, nowMs: clock.now(), randomBytes };
-  return { plan: await makePlan(request), replacement };
+  return { plan: await makePlan({ ...request, isCopy: flags.copy }), replacement };
 };
 
 /**

@@ -58,7 +58,8 @@ const worldOf = (state = { service: 'serving', cluster: OLD, files: 'NORIKV' }) 
         backup,
         time: '2030-01-01T00:00:00Z',
         at: backup,
-        replacesClusterId: named,
+        replacesClusterId: words.includes('--replace') ? named : null,
+        ...world.groups,
         clusterId,
         plan,
         behind: world.successors.includes(named) ? [{ clusterId: named, backups: 0 }] : world.behind,
@@ -266,6 +267,31 @@ test('the serving cluster gets its last backup although --from has the backups o
   world.failsAt = (label) => label === 'run_backup_job db1';
   await expect(world.restore({ from: '/other', confirmed: cluster })).rejects.toThrow(`--switch-to ${cluster}`);
   expect(world.log).toContain('last backup db1');
+});
+
+const COPY = { from: '/production', isCopy: true, confirmed: undefined };
+
+test('a copy is refused in the directory and on the machines of its original', async () => {
+  await expect(async () => worldOf({}).restore({ ...COPY, from: '/backups/' })).rejects.toThrow('directory writes to');
+  await worldOf().refuses('would replace its original', { ...COPY, confirmed: OLD });
+});
+
+test.each([true, false])('an interrupted run with isCopy %s is resumed only as what it was', async (isCopy) => {
+  const world = worldOf({});
+  printed.length = 0;
+  world.failsAt = (label) => label === 'exchange_data db3';
+  await expect(world.restore({ ...COPY, isCopy })).rejects.toThrow('is unfinished');
+  expect(printed.join().includes('use --copy')).toBe(!isCopy);
+  world.failsAt = () => false;
+  await world.refuses('does not continue that', { ...COPY, isCopy: !isCopy });
+  await world.restore({ ...COPY, isCopy });
+  expect([world.plans, world.log.includes('run_backup_job db1')]).toEqual([['b1'], !isCopy]);
+});
+
+test('a change in the number of Raft groups is printed before the confirmation', async () => {
+  const world = Object.assign(worldOf(), { groups: { backupGroups: 1, groups: 24 } });
+  await world.refuses('--confirm', { confirmed: undefined });
+  expect(printed.at(-1)).toContain('changes from 1 to 24');
 });
 
 test('old data is deleted only on request, and only where there is no room', async () => {

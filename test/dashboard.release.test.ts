@@ -93,6 +93,23 @@ describe.skipIf(lacksChromium())('the dashboard', () => {
     await page.close();
   });
 
+  test('samples the busiest keys as text, and shows the expiry of a key', async () => {
+    const key = `<img src=x>${'k'.repeat(300)}`;
+    await cluster.client.put(key, 'v', { ttlMs: 600_000 });
+    const page = await open('light', 375);
+    await page.keyboard.press('3');
+    await page.getByRole('button', { name: 'Sample for' }).click();
+    const table = page.getByRole('table', { name: 'Busiest keys' });
+    await expect.poll(() => cluster.client.get(key).then(() => table.count()), { timeout: 30_000 }).toBe(1);
+    expect(await table.locator('td').last().textContent()).toBe(key);
+    expect(await faultsOf(page)).toEqual([]);
+    await page.keyboard.press('7');
+    await page.getByRole('button', { name: 'Search' }).click();
+    await page.getByRole('button', { name: key }).click();
+    await page.getByText(/, expires at \d{4}-/).waitFor();
+    await page.close();
+  });
+
   test('finds keys by prefix, tells similar ones apart, and shows their values exactly', async () => {
     const json = '{"id":1234567890123456789,"id":10.10}';
     const values = { '.': '<b>\u202e\\u202e', '..': json, '.a\nb': '1', '.a  b': '2', '.a b': '3', '.a b ': '4' };

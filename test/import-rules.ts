@@ -90,6 +90,7 @@ export const CORE_FOLDERS: readonly string[] = [
   'users',
   'placement',
   'monitoring',
+  'activity',
   // A node's replicas.
   'contention',
   'state-machine',

@@ -21,6 +21,7 @@ export * from './gen/norikv/v1/kv_pb.js';
 export * from './gen/norikv/v1/meta_pb.js';
 export * from './gen/norikv/v1/types_pb.js';
 export * from './gen/norikv/v1/users_pb.js';
+export { Activity as ActivityService } from './gen/peer/v1/activity_pb.js';
 export { Compaction as CompactionService } from './gen/peer/v1/compaction_pb.js';
 export { Contact as ContactService } from './gen/peer/v1/contact_pb.js';
 export { Pacing as PacingService } from './gen/peer/v1/pacing_pb.js';

@@ -1,5 +1,6 @@
-// The Groups view: leader distribution, hot shards, elections and snapshots.
+// The Groups view: leader distribution, busy keys, elections and snapshots.
 import { useState } from 'preact/hooks';
+import { Activity } from './activity.js';
 import { leaderlessCount, rolesOf } from '../src/core/monitoring/group-summary.js';
 import { colorOf } from './colors.js';
 import { EventList, isRaftEvent } from './events.js';
@@ -25,9 +26,6 @@ export const Groups = ({ model }: { readonly model: Model }) => {
   const isNamed = groups.length <= NAMED_MAX;
   const lost = leaderlessCount(groups);
   const moves = model.incidents.filter(isRaftEvent).slice(0, 30);
-  const hot = nodes.flatMap(({ nodeId, report }) =>
-    (report?.hotShards ?? []).map(([shard, perSecond]) => ({ nodeId, shard, perSecond })),
-  );
   return (
     <>
       <section class="card">
@@ -70,34 +68,7 @@ export const Groups = ({ model }: { readonly model: Model }) => {
           </p>
         )}
       </section>
-      <section class="card">
-        <h2>Hot shards</h2>
-        {hot.length === 0 ? (
-          <p class="dim">No writes in the last few seconds.</p>
-        ) : (
-          <table>
-            <thead>
-              <tr>
-                <th scope="col">Shard</th>
-                <th scope="col">Leader</th>
-                <th scope="col">Writes/s</th>
-              </tr>
-            </thead>
-            <tbody>
-              {hot
-                .sort((a, b) => b.perSecond - a.perSecond)
-                .slice(0, 8)
-                .map(({ nodeId, shard, perSecond }) => (
-                  <tr key={`${nodeId} ${shard}`}>
-                    <td>{shard}</td>
-                    <td>{nodeId}</td>
-                    <td>{count(perSecond)}</td>
-                  </tr>
-                ))}
-            </tbody>
-          </table>
-        )}
-      </section>
+      <Activity />
       <section class="card">
         <h2>Elections and snapshots</h2>
         <EventList model={model} incidents={moves} />

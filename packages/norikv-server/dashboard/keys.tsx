@@ -3,7 +3,7 @@ import { useEffect, useRef, useState } from 'preact/hooks';
 import { formatVersion } from '../src/adapters/http/version-text.js';
 import { displayKey } from '../src/domain/display-text.js';
 import type { Version } from '../src/domain/kv/version.js';
-import { errorOf, send } from './session.js';
+import { request } from './session.js';
 import { type ShownValue, Value } from './value.js';
 import { valueText } from './value-text.js';
 
@@ -20,6 +20,7 @@ interface Entry {
   readonly value?: string;
   readonly valueBase64?: string;
   readonly version: Version;
+  readonly expiresAtMs?: number;
 }
 
 interface Page {
@@ -38,23 +39,16 @@ const pathOf = ({ key, keyBase64 }: Entry): string =>
 
 const nameOf = ({ key, keyBase64 }: Entry): string => displayKey(bytesOf(key, keyBase64));
 
-/** @param denied explains a `PERMISSION_DENIED` response */
-const request = async (path: string, denied: string): Promise<Response> => {
-  const response = await send(path);
-  if (response.ok) return response;
-  const { code, message = `The request failed with HTTP status ${response.status}` } = await errorOf(response);
-  throw new Error(code === 'PERMISSION_DENIED' ? denied : message);
-};
-
-const read = async (entry: Entry): Promise<{ readonly data: Uint8Array; readonly version: string }> => {
+const read = async (entry: Entry): Promise<{ readonly data: Uint8Array } & Pick<ShownValue, 'version' | 'expiresAtMs'>> => {
   if (entry.key === '.' || entry.key === '..') {
     // A browser resolves these path segments, even if they are percent-encoded. A key is the first with its own prefix.
-    const [first] = ((await (await request(`kv/?prefix=${entry.key}&limit=1`, KEY_DENIED)).json()) as Page).entries;
+    const path = `kv/?prefix=${entry.key}&limit=1&with_expiry=true`;
+    const [first] = ((await (await request(path, KEY_DENIED)).json()) as Page).entries;
     if (first?.key !== entry.key) throw new Error('There is no such key');
-    return { data: bytesOf(first.value, first.valueBase64), version: formatVersion(first.version) };
+    return { data: bytesOf(first.value, first.valueBase64), version: formatVersion(first.version), expiresAtMs: first.expiresAtMs ?? 0 };
   }
   const response = await request(`kv/${pathOf(entry)}`, KEY_DENIED);
-  return { data: new Uint8Array(await response.arrayBuffer()), version: response.headers.get('norikv-version') ?? '' };
+  return { data: new Uint8Array(await response.arrayBuffer()), version: response.headers.get('norikv-version') ?? '', expiresAtMs: Number(response.headers.get('norikv-expires-at-ms')) };
 };
 
 let isCalled = false;
@@ -98,8 +92,8 @@ export const Keys = () => {
     });
   const showValue = (entry: Entry): Promise<void> =>
     attempt(async () => {
-      const { data, version } = await read(entry);
-      setValue({ name: nameOf(entry), size: data.length, version, ...valueText(data) });
+      const { data, ...state } = await read(entry);
+      setValue({ name: nameOf(entry), size: data.length, ...state, ...valueText(data) });
     });
   const search = (event: Event): void => {
     event.preventDefault();

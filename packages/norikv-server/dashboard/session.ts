@@ -45,6 +45,14 @@ export const send = (path: string, bearer = token, timeoutMs = REQUEST_MS): Prom
 export const errorOf = async (response: Response): Promise<{ readonly code?: string; readonly message?: string }> =>
   (await response.json().catch(() => undefined)) ?? {};
 
+/** Like {@link send}, but throws the message of an error. @param denied explains a `PERMISSION_DENIED` response */
+export const request = async (path: string, denied: string): Promise<Response> => {
+  const response = await send(path);
+  if (response.ok) return response;
+  const { code, message = `The request failed with HTTP status ${response.status}` } = await errorOf(response);
+  throw new Error(code === 'PERMISSION_DENIED' ? denied : message);
+};
+
 /** `pending`: the node is starting or catching up, and does not know the token yet. */
 export type AccessResult = 'accepted' | 'refused' | 'pending' | 'unreachable';
 

@@ -1,5 +1,6 @@
 // Shows one value in the Keys view.
 import { useState } from 'preact/hooks';
+import { expiryText } from '../src/domain/kv/expiry-text.js';
 import { escapeCharacter, splitAtControls } from '../src/domain/display-text.js';
 import { bytes } from './format.js';
 import type { ValueText } from './value-text.js';
@@ -9,6 +10,8 @@ export interface ShownValue extends ValueText {
   readonly name: string;
   readonly size: number;
   readonly version: string;
+  /** 0: never. */
+  readonly expiresAtMs: number;
 }
 
 /** The highlight tells an escape from the same characters in the value. */
@@ -19,7 +22,7 @@ const withVisibleControls = (text: string) =>
 
 export const Value = ({ value }: { readonly value: ShownValue }) => {
   const [isIndented, setIndented] = useState(true);
-  const { name, size, version, text, indented, isHex, shownBytes } = value;
+  const { name, size, version, expiresAtMs, text, indented, isHex, shownBytes } = value;
   return (
     <article aria-live="polite">
       <h3>{name}</h3>
@@ -27,6 +30,7 @@ export const Value = ({ value }: { readonly value: ShownValue }) => {
         {bytes(size)}, version {version}
         {isHex && ', not UTF-8'}
         {shownBytes < size && `, truncated to ${bytes(shownBytes)}`}
+        {expiresAtMs === 0 ? ', no expiry' : `, expires at ${expiryText(expiresAtMs)}`}
       </p>
       {indented !== undefined && (
         <label class="dim">

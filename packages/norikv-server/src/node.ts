@@ -10,6 +10,7 @@ import type { NodeConfig } from './config/node-config.js';
 import { Router } from './core/requests/router.js';
 import { linkedController } from './core/time/waiting.js';
 import { toHex } from './domain/codec/hex.js';
+import { NodeError } from './domain/node-error.js';
 import { encodeClockReading } from './domain/peer-calls/clock-reading.js';
 import { PEER_METHOD } from './ports/peer-calls.js';
 import { withinFileLimit } from './wiring/file-limit.js';
@@ -283,6 +284,8 @@ const listen = async (node: NodeContext, security: NodeSecurity | undefined): Pr
     node: service,
     watch: health.watcher,
     contention: async () => parts.txns?.contention.survey() ?? { keys: [], missing: [config.nodeId] },
+    activity: (durationMs) =>
+      parts.activity?.(durationMs) ?? Promise.reject(new NodeError('UNAVAILABLE', 'The node is starting.')),
     dashboardFile: DASHBOARD_FILE,
     tracing: node.telemetry.tracing,
     tls: security?.frontEnd,

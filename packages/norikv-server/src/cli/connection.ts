@@ -53,8 +53,13 @@ const statusFailure = ({ refusal }: Connection, status: number | undefined): Err
     ? refusal('The node refused the token. Ask an admin for a new one')
     : new Error(`HTTP status ${status}`);
 
-/** Fetches a page from a node's HTTP port. Accepts 503, the status of `/health` on a node that is not ready. */
-export const fetchText = async (session: SessionOptions, address: string, path: string): Promise<string> => {
+/** Fetches a page from a node's HTTP port. 503 is the status of `/health` on a node that is not ready. */
+export const fetchText = async (
+  session: SessionOptions,
+  address: string,
+  path: string,
+  accepted: readonly number[] = [200, 503],
+): Promise<string> => {
   const connection = await connectionTo(session, address);
   const [{ get }, { text }] = await Promise.all([
     connection.origin.startsWith('https:') ? import('node:https') : import('node:http'),
@@ -64,8 +69,7 @@ export const fetchText = async (session: SessionOptions, address: string, path: 
   try {
     return await new Promise<string>((resolve, reject) => {
       get(connection.origin + path, { ...connection.options, signal }, (response) => {
-        const { statusCode } = response;
-        if (statusCode === 200 || statusCode === 503) text(response).then(resolve, reject);
+        if (accepted.includes(response.statusCode!)) text(response).then(resolve, reject);
         else reject(statusFailure(connection, response.resume().statusCode));
       }).on('error', reject);
     });

@@ -1,12 +1,15 @@
 // norikv top: a live terminal view of the cluster, from the same reports as the dashboard.
 import { Command } from 'commander';
 import { MergedEvents } from '../core/monitoring/merge.js';
+import { SAMPLE_MS_MAX } from '../ports/activity.js';
 import { callAnyEndpoint, viewOf } from './admin.js';
+import { parseInteger } from './arguments.js';
 import { framesOf, wholeFrame } from './cluster-frames.js';
 import { isHandshakeFailure } from './connection.js';
-import { CommandFailure } from './failure.js';
+import { CommandFailure, usageFailure } from './failure.js';
 import { singleLine, writeJson, writeOut } from './output.js';
 import { type SessionOptions, sessionOptions } from './session.js';
+import { showKeys } from './top-keys.js';
 import { topScreen } from './top-screen.js';
 
 const RETRY_MS = 1000;
@@ -17,14 +20,25 @@ const WIDE = { columns: 200, rows: 100, hasColors: false };
 const HIDE = '\u001B[?1049h\u001B[?25l';
 const SHOW = '\u001B[?25h\u001B[?1049l';
 
+interface TopFlags {
+  readonly once?: true;
+  readonly keys?: true;
+  readonly seconds?: string;
+}
+
 export const topCommand = (): Command =>
   new Command('top')
-    .description('Show a live view of the cluster (q quits)')
+    .description('Show a live view of the cluster (q quits), or its busiest keys')
     .option('--once', 'print once and exit; implied by -o json or when output is not a terminal')
-    .action(async (flags: { readonly once?: true }, command: Command) => {
+    .option('--keys', 'sample the busiest keys and clients, conflicts and locks, and print them once; needs an admin')
+    .option('--seconds <N>', 'with --keys: how long to sample, 1 to 60 (default: 10)')
+    .action(async (flags: TopFlags, command: Command) => {
+      if (flags.seconds !== undefined && !flags.keys) throw usageFailure('--seconds needs --keys');
+      const seconds = parseInteger('--seconds', flags.seconds ?? '10', 1, SAMPLE_MS_MAX / 1000);
       const session = sessionOptions(command);
       const nodes = await httpAddresses(session);
-      if (flags.once || !process.stdout.isTTY || session.output === 'json') await showOnce(nodes, session);
+      if (flags.keys) await showKeys(nodes, session, seconds);
+      else if (flags.once || !process.stdout.isTTY || session.output === 'json') await showOnce(nodes, session);
       else await watch(nodes, session);
     });
 

@@ -1,7 +1,7 @@
-// Reports on the keys that many transactions over several Raft groups compete for.
+// Reports on the keys that many transactions compete for.
 import type { GroupId } from '../domain/cluster/groups.js';
 
-/** The longest queue for a locked key of one group. It has no key, so any user may see it. */
+/** The longest queue for a key of one group. It has no key, so any user may see it. */
 export interface Contention {
   readonly group: GroupId;
   readonly waiters: number;

@@ -7,6 +7,7 @@ import type { ReadConsistency, ScanPage, ScanSelection } from '../domain/kv/read
 import type { Txn, TxnResult } from '../domain/kv/txn.js';
 import type { TxnMessage } from '../domain/kv/txn-message.js';
 import type { NodeError } from '../domain/node-error.js';
+import type { Requester } from './activity.js';
 import type { ChangeFeed, WatchQuery } from './change-feed.js';
 import type { CheckEvent, CheckRequest } from './check.js';
 import type { CompactEvent, CompactRequest } from './compaction.js';
@@ -171,6 +172,8 @@ export interface SplitProgress {
 
 /** Reads and writes. Transports only decode; the node validates the arguments. */
 export interface KvOperations {
+  /** The client that these operations serve, if they serve only one. */
+  readonly requester?: Requester;
   /**
    * Calls `value`, `absent` or `failed` on `sink`, synchronously where possible.
    * @param maxStalenessMs see {@link ReadFreshness}; default 0

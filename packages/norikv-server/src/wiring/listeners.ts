@@ -17,9 +17,11 @@ import type { NodeConfig } from '../config/node-config.js';
 import { securityModesOf } from '../config/security-modes.js';
 import { Access } from '../core/access/access.js';
 import type { EventFeed } from '../core/access/caller.js';
+import type { ActivitySampler } from '../core/activity/activity-sampler.js';
 import type { Admission } from '../core/admission/admission.js';
 import type { QuorumSignal } from '../core/cluster/quorum-signal.js';
 import type { SlowOperations } from '../core/monitoring/slow-operations.js';
+import type { ActivitySurvey } from '../ports/activity.js';
 import type { BackupSource } from '../ports/backup.js';
 import type { ContentionSurvey } from '../ports/contention.js';
 import type { Credentials } from '../ports/credentials.js';
@@ -40,6 +42,8 @@ export interface ListenerDependencies {
   readonly users: NodeUsers;
   readonly backup: BackupSource;
   readonly contention: ContentionSurvey;
+  readonly activity: ActivitySurvey;
+  readonly sampler: ActivitySampler;
   readonly clock: Clock;
   readonly meter: Meter;
   readonly registry: MetricRegistry;
@@ -76,7 +80,9 @@ export const createAccess = (deps: ListenerDependencies): Access => {
       users: users.admin,
       backup: deps.backup,
       contention: deps.contention,
+      activity: deps.activity,
     },
+    sampler: deps.sampler,
     directory: users.directory,
     rootTokens: {
       has: (hash) => credentials?.current.rootTokenHashes.includes(hash) ?? false,

@@ -9,6 +9,7 @@ import type { DataDir } from '../adapters/storage/data-dir.js';
 import { Telemetry, type TelemetryOptions } from '../adapters/telemetry/telemetry.js';
 import { shareOfWorker, sizeForLimits } from '../config/memory-budget.js';
 import type { NodeConfig } from '../config/node-config.js';
+import { ActivitySampler } from '../core/activity/activity-sampler.js';
 import { Admission } from '../core/admission/admission.js';
 import { BackupService } from '../core/backup/backup-service.js';
 import { QuorumSignal } from '../core/cluster/quorum-signal.js';
@@ -64,6 +65,7 @@ export interface NodeContext extends NodeHealthDependencies {
   readonly events: EventHub;
   readonly telemetry: Telemetry;
   readonly slow: SlowOperations;
+  readonly sampler: ActivitySampler;
   /** Serves callers that do not route requests to leaders themselves. */
   readonly forwarder: RequestForwarder;
   readonly admission: Admission;
@@ -133,6 +135,7 @@ export const createContext = (host: NodeHost, config: NodeConfig, dependencies: 
     monitor,
     telemetry,
     slow,
+    sampler: new ActivitySampler(clock, random),
     service,
     parts,
     subsystems: new Subsystems(),

@@ -6,6 +6,7 @@ import { encodeReport } from '../core/monitoring/cluster-watcher.js';
 import { serveReadIndexes } from '../core/scan/read-index-server.js';
 import { ScanPartServer } from '../core/scan/scan-part.js';
 import { PEER_METHOD } from '../ports/peer-calls.js';
+import { serveActivity } from './activity.js';
 import { serveAdmission } from './admission.js';
 import { serveBackups } from './backup.js';
 import { serveCompaction } from './compaction.js';
@@ -70,6 +71,7 @@ export const startServices = async (node: JoinedNode, hasher: KeyHasher) => {
   const locks = subsystems.add(serveLocks(node));
   const txns = subsystems.add(serveTransactions(node));
   const txnViews = subsystems.add(serveTxnViews(node, txns));
+  const activity = subsystems.add(serveActivity(node, locks, txns.contention));
   const snapshots = subsystems.add(serveSnapshots(node, cuts));
   const { peers, leaders, features, replacement } = cluster;
   const refuseIfReplaced = (): void => {
@@ -102,5 +104,5 @@ export const startServices = async (node: JoinedNode, hasher: KeyHasher) => {
     randomBytes,
   });
   subsystems.add({ close: { waiters: () => forwarder.polls.close() } });
-  return { integrity, compaction, split, backups, watches, txns, txnViews, snapshots };
+  return { integrity, compaction, split, backups, watches, txns, txnViews, snapshots, activity };
 };

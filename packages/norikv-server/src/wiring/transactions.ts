@@ -47,6 +47,7 @@ export const serveTxnViews = (node: JoinedNode, txns: CrossGroupTxns): Served<Tx
     leaders: cluster.leaders,
     remote: viewCaller(cluster.calls ?? NO_PEERS),
   });
+  txns.contention.waitingRuns = () => views.waitingRuns();
   cluster.serve(PEER_METHOD.transactionViews, viewHandler(views.calls));
   return { part: views, close: { readers: () => views.close() } };
 };

@@ -30,6 +30,7 @@ const REQUIRED = {
     ],
     rare: ['scan index damaged while down', 'entries in the history', 'keys in the history', 'count in the history'],
   },
+  keySamples: { common: ['keys sampled'], rare: ['sample lacked a member'] },
   scanPeers: {
     common: ['part by an older peer', 'exact entries checked', 'exact count checked', 'prefix deleted'],
     rare: ['keys forwarded to an older peer', 'count forwarded to an older peer'],

@@ -68,6 +68,7 @@ export const CI_RUNS = runsOf({
 
 /** What the release run adds. */
 export const RELEASE_RUNS = runsOf({
+  keySamples: [1],
   mixed: [12],
   groupPerShard: [20],
   fiveNodes: [11, 27],

@@ -77,6 +77,8 @@ export interface Profile {
   readonly hasZones?: boolean;
   /** Each of the `nodes` is a host with up to three workers, and the oracle of workers.ts applies. */
   readonly hasWorkers?: boolean;
+  /** Runs key-samples.ts. */
+  readonly samplesKeys?: boolean;
   /** Allows the jobs of transactions.ts, and applies its oracles. */
   readonly hasTransactions?: boolean;
   /** The keys of those jobs are in several shards, and the checks of cross-group.ts apply. */
@@ -476,6 +478,7 @@ const BASIC = {
   impairedWorkers: { ...IMPAIRED, hasWorkers: true },
   stalledLeaders: { ...IMPAIRED, nodes: [3, 3, 5], faults: [['leaderStalled']] },
   stalledWorkers: { ...IMPAIRED, hasWorkers: true, faults: [['leaderStalled']] },
+  keySamples: { faults: [MIXED], callers: EVERYTHING, samplesKeys: true },
   txnLocks: LOCKS,
   txnLocksUpgrade: { ...LOCKS, upgrades: true },
   encrypted: { faults: [MIXED, MIXED, ['allRestarted']], callers: EVERYTHING, changesKeys: true },

@@ -15,6 +15,7 @@ import { Emptying } from './emptying.js';
 import { brief, type EventLog, keyViolation, lineAt, logKeyHistory } from './event-log.js';
 import { FAULTS } from './faults.js';
 import { GreedyClients } from './greedy-clients.js';
+import { sampleRepeatedly } from './key-samples.js';
 import { checkLeaders, prepareLeaders } from './leader-placement.js';
 import { stressLeases } from './leases.js';
 import { ClockSpread } from './node-clock.js';
@@ -366,6 +367,8 @@ export class Simulation {
     if (this.splits !== undefined) await Promise.race([this.splits.start(), workloads]);
     const faults = sequences.map((queue) => this.#injectFaults(queue));
     if (this.shared.hasColdReads) this.background(this.#keepFlushing(rng.fork()));
+    if (this.profile.samplesKeys)
+      this.background(sampleRepeatedly(this, rng.fork()).catch((error) => this.fail(error)));
     if (this.greedy !== undefined) this.background(this.greedy.run());
     if (userChanges !== undefined) this.background(userChanges.run());
     if (this.transactions !== undefined) faults.push(this.transactions.upgrade());

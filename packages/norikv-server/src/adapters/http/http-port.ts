@@ -30,6 +30,7 @@ import { type EventsFormat, type EventsLimits, type EventsScope, EventsSocket } 
 import { KvRoutes } from './kv-routes.js';
 import {
   healthReport,
+  sendActivity,
   sendCluster,
   sendContention,
   sendHealth,
@@ -280,6 +281,7 @@ export class HttpPort implements Transport {
       '/metrics': (response, _, caller) => sendMetrics(response, caller!.metricsPage),
       '/meta/cluster': (response, _, caller) => sendCluster(response, caller!.node),
       '/meta/contention': (response, _, caller) => sendContention(response, caller!.contention),
+      '/meta/activity': (response, query, caller) => sendActivity(response, query, caller!.activity),
       '/openapi.json': (response) => sendJson(response, 200, OPENAPI),
     };
   }

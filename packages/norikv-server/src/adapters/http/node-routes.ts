@@ -3,10 +3,12 @@ import type { ServerResponse } from 'node:http';
 import type { MetricsPage } from '../../core/access/caller.js';
 import { hostStatus, workerSummaries } from '../../core/monitoring/host-status.js';
 import { toHex } from '../../domain/codec/hex.js';
+import { type ActivityJson, type ActivitySurvey, type KeyJson, SAMPLE_MS_MAX } from '../../ports/activity.js';
 import type { ContentionSurvey } from '../../ports/contention.js';
 import type { KvNode } from '../../ports/kv.js';
 import type { Readiness, Verdict } from '../requests/readiness.js';
 import { bytesField } from './bytes-field.js';
+import { countParameter } from './query.js';
 import { sendJson, sendText } from './reply.js';
 
 /** Always 200. A supervisor that restarts on a failed liveness check must not restart a node for a lost quorum. */
@@ -66,12 +68,30 @@ export const sendCluster = (response: ServerResponse, node: KvNode): void => {
   sendJson(response, 200, { clusterId: toHex(clusterId), ...cluster });
 };
 
+const withKeyField = <Row extends { readonly key: Uint8Array }>({ key, ...rest }: Row): Omit<Row, 'key'> & KeyJson => ({
+  ...bytesField('key', key),
+  ...rest,
+});
+
 export const sendContention = async (response: ServerResponse, survey: ContentionSurvey): Promise<void> => {
   const { keys, missing } = await survey();
-  sendJson(response, 200, {
-    keys: keys.map(({ key, ...queue }) => ({ ...bytesField('key', key), ...queue })),
-    missing,
-  });
+  sendJson(response, 200, { keys: keys.map(withKeyField), missing });
+};
+
+export const sendActivity = async (
+  response: ServerResponse,
+  query: ReadonlyMap<string, string>,
+  survey: ActivitySurvey,
+): Promise<void> => {
+  const durationMs = countParameter('duration_ms', query.get('duration_ms'), SAMPLE_MS_MAX, 'omit it for one second');
+  const report = await survey(durationMs || 1000);
+  const body: ActivityJson = {
+    ...report,
+    keys: report.keys.map(withKeyField),
+    conflicts: report.conflicts.map(withKeyField),
+    locks: report.locks.map(withKeyField),
+  };
+  sendJson(response, 200, body);
 };
 
 export const sendMetrics = async (response: ServerResponse, page: MetricsPage): Promise<void> => {

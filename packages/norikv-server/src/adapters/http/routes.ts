@@ -57,6 +57,7 @@ export const NODE_ROUTES = {
   '/metrics': { GET: [] },
   '/meta/cluster': { GET: [] },
   '/meta/contention': { GET: [] },
+  '/meta/activity': { GET: ['duration_ms'] },
   '/openapi.json': { GET: [] },
 } as const satisfies Readonly<Record<string, Methods>>;
 
@@ -69,6 +70,7 @@ export const NODE_NEEDS: Readonly<Record<keyof typeof NODE_ROUTES, Need>> = {
   '/metrics': 'user',
   '/meta/cluster': 'user',
   '/meta/contention': 'admin',
+  '/meta/activity': 'admin',
   '/openapi.json': 'public',
 };
 

@@ -138,7 +138,7 @@ export class SingleOperations {
       throw error;
     } finally {
       const endMs = this.#clock.monotonic();
-      this.#metrics.record(operation, status, isTimed ? (endMs - startedMs) / 1000 : 0, trace, key);
+      this.#metrics.record(operation, status, isTimed ? (endMs - startedMs) / 1000 : 0, trace, key, this.#node);
       trace?.end(endMs, statusName(status));
     }
   }

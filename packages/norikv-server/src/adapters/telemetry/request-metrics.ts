@@ -8,12 +8,16 @@ import {
   RULE_OF_KIND,
 } from 'norikv-protocol';
 import type { SlowOperations } from '../../core/monitoring/slow-operations.js';
+import type { KvOperations } from '../../ports/kv.js';
 import type { OperationTrace } from '../../ports/trace.js';
 
 /** A value of the `operation` label. */
 export type OperationLabel = (typeof OPERATIONS)[OperationName]['label'];
 
 const OPERATION_LABELS: readonly OperationLabel[] = [...new Set(Object.values(OPERATIONS).map(({ label }) => label))];
+
+/** Names the client of an operation. It is asked only about a slow one. */
+export type Sender = Pick<KvOperations, 'requester'>;
 
 /** The status of a successful operation. */
 export const STATUS_OK = 0;
@@ -70,22 +74,43 @@ export class RequestMetrics {
    * Records one operation.
    * @param key for the slow log, if the operation has a single key
    */
-  record(operation: OperationKind, status: number, seconds: number, trace?: OperationTrace, key?: Uint8Array): void {
-    this.tally(operation, status, seconds, trace, key);
+  record(
+    operation: OperationKind,
+    status: number,
+    seconds: number,
+    trace?: OperationTrace,
+    key?: Uint8Array,
+    sender?: Sender,
+  ): void {
+    this.tally(operation, status, seconds, trace, key, sender);
     this.flush();
   }
 
   /** Records one operation; it is counted at the next {@link flush}. */
-  tally(operation: OperationKind, status: number, seconds: number, trace?: OperationTrace, key?: Uint8Array): void {
+  tally(
+    operation: OperationKind,
+    status: number,
+    seconds: number,
+    trace?: OperationTrace,
+    key?: Uint8Array,
+    sender?: Sender,
+  ): void {
     const series = FIRST_SERIES[operation]! + status;
     if (this.#tallies[series]!++ === 0) this.#tallied.push(series);
     (this.#durations[series] ?? this.#bind(series)).observe(seconds, trace?.exemplar);
-    if (seconds >= this.#slowSeconds) this.#reportSlow(operation, status, seconds, trace, key);
+    if (seconds >= this.#slowSeconds) this.#reportSlow(operation, status, seconds, trace, key, sender);
   }
 
-  #reportSlow(kind: OperationKind, status: number, seconds: number, trace?: OperationTrace, key?: Uint8Array): void {
+  #reportSlow(
+    kind: OperationKind,
+    status: number,
+    seconds: number,
+    trace?: OperationTrace,
+    key?: Uint8Array,
+    sender?: Sender,
+  ): void {
     const names = { operation: operationName(kind), status: statusName(status) };
-    this.#slow!.add({ ...names, durationMs: seconds * 1000, key, trace });
+    this.#slow!.add({ ...names, durationMs: seconds * 1000, key, trace, requester: sender?.requester });
   }
 
   /** Adds the tallies to the counters. */

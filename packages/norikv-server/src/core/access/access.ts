@@ -52,6 +52,7 @@ export interface AccessOptions {
   /** Whether plaintext requests are refused. */
   readonly requiresTls: boolean;
   readonly services: Services;
+  readonly sampler: Policy['sampler'];
   readonly directory: UserDirectory;
   readonly rootTokens: RootTokens;
   readonly sha256: Policy['sha256'];
@@ -64,7 +65,6 @@ export interface AccessOptions {
 const USER_TOKEN_PREFIX = 'nkv_';
 const CONFIRM_RETRY_MS = 100;
 const LINE_ENDINGS = ['\n', '\r\n'];
-const NO_ORIGIN: Origin = { address: '', isTls: false };
 
 /**
  * The one place that authenticates and authorizes clients.
@@ -85,7 +85,8 @@ const NO_ORIGIN: Origin = { address: '', isTls: false };
  * 4. That checks each operation against the account's current grants, before it is executed or forwarded. Peers
  *    trust each other, so the leader does not check a forwarded request again.
  *
- * Under `permissive`, what would be denied is counted and served. Under `off`, callers get the services unwrapped.
+ * Under `permissive`, what would be denied is counted and served. Under `off`, nothing is denied, and the guard only
+ * attributes operations to their connection, for the logs and for samples.
  *
  * Invariants:
  *
@@ -98,7 +99,8 @@ const NO_ORIGIN: Origin = { address: '', isTls: false };
 export class Access {
   readonly #options: AccessOptions;
   readonly #policy: Policy;
-  readonly #unguarded: Caller;
+  /** Under `off`: the caller that the requests of a connection share. */
+  readonly #anonymous = new WeakMap<Origin, Caller>();
   /**
    * The last valid token of each connection and its hash, which would cost a unary call several percent. It is a map
    * because the time that `===` takes could tell another client of a shared proxy how much of the token it has guessed.
@@ -108,17 +110,10 @@ export class Access {
   #isClosed = false;
 
   constructor(options: AccessOptions) {
-    const { mode, requiresTls, services, directory, sha256, clock, logger, meter } = options;
+    const { mode, requiresTls, services, directory, sha256, sampler, clock, logger, meter } = options;
     this.#options = options;
     const audit = new AuditLog(clock, logger, mode === 'off' && !requiresTls ? noopMeter : meter);
-    this.#policy = { mode, accounts: new Accounts(options.rootTokens, directory), directory, audit, sha256 };
-    const nobody = new GuardedCaller(services, new Guard(this.#policy, NO_ORIGIN, undefined, false));
-    this.#unguarded = {
-      ...services,
-      users: nobody.users,
-      ifAdmin: (_, call) => call(),
-      onRevoked: (listener) => nobody.onRevoked(listener),
-    };
+    this.#policy = { mode, accounts: new Accounts(options.rootTokens, directory), directory, audit, sha256, sampler };
     if (mode !== 'require') return;
     // Confirm the users as soon as there is a leader to ask, so that the first request need not be retried.
     services.node.onClusterChange(() => void this.#confirmUsers());
@@ -153,7 +148,7 @@ export class Access {
     const isEnforced = mode === 'require' || need === 'user-admin' || exposesUsers;
     const isOfUser = token?.startsWith(USER_TOKEN_PREFIX) === true;
     // A user needs a guard even under `off`, because all nodes must scope its client IDs alike.
-    if (mode === 'off' && !isEnforced && !isOfUser) return this.#unguarded;
+    if (mode === 'off' && !isEnforced && !isOfUser) return this.#anonymousCaller(origin);
     const guard = new Guard(
       this.#policy,
       origin,
@@ -177,6 +172,19 @@ export class Access {
       if (error !== undefined) return new Refusal(Promise.resolve(error));
     }
     return new GuardedCaller(services, guard);
+  }
+
+  #anonymousCaller(origin: Origin): Caller {
+    let caller = this.#anonymous.get(origin);
+    if (caller === undefined) {
+      const { services } = this.#options;
+      const guarded = new GuardedCaller(services, new Guard(this.#policy, origin, undefined, false));
+      const { node, forwarder, users } = guarded;
+      const onRevoked: Caller['onRevoked'] = (listener) => guarded.onRevoked(listener);
+      caller = { ...services, node, forwarder, users, ifAdmin: (_, call) => call(), onRevoked };
+      this.#anonymous.set(origin, caller);
+    }
+    return caller;
   }
 
   /** Retries by itself, because a node that is not ready gets no request that would. */

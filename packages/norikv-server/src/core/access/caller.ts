@@ -1,6 +1,7 @@
 // What `Access` protects, and what it gives to the transports for one request or stream.
 import type { VizEvent } from 'nori-observe';
 import type { NodeError } from '../../domain/node-error.js';
+import type { ActivitySurvey } from '../../ports/activity.js';
 import type { BackupSource } from '../../ports/backup.js';
 import type { ContentionSurvey } from '../../ports/contention.js';
 import type { KvNode, KvOperations } from '../../ports/kv.js';
@@ -40,6 +41,7 @@ export interface Services {
   readonly users: UserAdmin;
   readonly backup: BackupSource;
   readonly contention: ContentionSurvey;
+  readonly activity: ActivitySurvey;
 }
 
 /** The services, limited to what the sender of a request may do. */

@@ -1,6 +1,8 @@
 import { LIMITS } from 'norikv-protocol';
 import type { NodeError } from '../../domain/node-error.js';
+import type { Requester } from '../../ports/activity.js';
 import type { UserDirectory } from '../../ports/users.js';
+import type { ActivitySampler } from '../activity/activity-sampler.js';
 import {
   type Denied,
   DROPPED_TOKEN,
@@ -22,12 +24,16 @@ export interface Policy {
   readonly accounts: Accounts;
   readonly directory: UserDirectory;
   readonly audit: AuditLog;
+  readonly sampler: Pick<ActivitySampler, 'running'>;
   /** The SHA-256 of a text, in lower-case hex. */
   readonly sha256: (text: string) => string;
 }
 
 /** The token of one request or stream: its current account, and what happens when that lacks a permission. */
 export class Guard {
+  /** Whether the mode is `off`, in which grants need no check. */
+  readonly isOff: boolean;
+  readonly sampler: Policy['sampler'];
   readonly #policy: Policy;
   readonly #origin: Origin;
   readonly #hash: string | undefined;
@@ -37,12 +43,17 @@ export class Guard {
   /** The last client ID, and what {@link Guard.scopeClientId} made of it. */
   #clientId = '';
   #scopedId = '';
+  /** The last scoped ID that the audit log has. */
+  #loggedId = '';
+  #requester: Requester | undefined;
 
   /**
    * @param hash of the token; undefined if the request has none
    * @param isOfUser whether the token has the form of a user's
    */
   constructor(policy: Policy, origin: Origin, hash: string | undefined, isOfUser: boolean) {
+    this.isOff = policy.mode === 'off';
+    this.sampler = policy.sampler;
     this.#policy = policy;
     this.#origin = origin;
     this.#hash = hash;
@@ -58,6 +69,23 @@ export class Guard {
       this.#clientId = '';
     }
     return this.#account;
+  }
+
+  get requester(): Requester {
+    const user = this.account?.name ?? '';
+    if (this.#requester?.user !== user) this.#requester = { user, address: this.#origin.address };
+    return this.#requester;
+  }
+
+  /** Logs who writes under a scoped client ID, unless the log has that already. */
+  logClient(clientId: string): void {
+    const isLogged = clientId === this.#loggedId || this.#policy.audit.client(this.account, this.#origin, clientId);
+    // Even if it is equal, so that the other rows of the frame compare by reference.
+    if (isLogged) this.#loggedId = clientId;
+  }
+
+  logPrefixDelete(prefixBytes: number): void {
+    this.#policy.audit.prefixDelete(this.account, this.#origin, prefixBytes);
   }
 
   /** Records that the account lacks a permission. Returns the error, or undefined if the mode lets the call proceed. */

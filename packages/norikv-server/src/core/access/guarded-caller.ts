@@ -6,6 +6,7 @@ import { type TxnMessage, usesView } from '../../domain/kv/txn-message.js';
 import type { NodeError } from '../../domain/node-error.js';
 import type { UserCommand } from '../../domain/users/user.js';
 import { commandProblem } from '../../domain/users/user-validation.js';
+import type { ActivitySurvey, Requester } from '../../ports/activity.js';
 import type { BackupNode, BackupSource } from '../../ports/backup.js';
 import type { ChangeFeed, WatchQuery } from '../../ports/change-feed.js';
 import type { CheckEvent, CheckRequest } from '../../ports/check.js';
@@ -37,7 +38,10 @@ import type { Caller, EventFeed, MetricsPage, Services } from './caller.js';
 import type { Guard } from './guard.js';
 import { guardWatch } from './guarded-feed.js';
 
-/** Checks the keys of each operation against the current grants. An allowed get or write allocates nothing. */
+/**
+ * Checks the keys of each operation against the current grants, and attributes it to its sender. An allowed get or write
+ * allocates nothing.
+ */
 class GuardedNode implements KvNode {
   readonly #operations: KvOperations;
   readonly #node: KvNode;
@@ -50,6 +54,10 @@ class GuardedNode implements KvNode {
     this.#guard = guard;
   }
 
+  get requester(): Requester {
+    return this.#guard.requester;
+  }
+
   get(
     key: Uint8Array,
     consistency: ReadConsistency,
@@ -59,15 +67,28 @@ class GuardedNode implements KvNode {
     maxStalenessMs?: number,
     trace?: Trace,
   ): void {
-    const error = this.#guard.account?.grants.canRead(key) ? undefined : this.#guard.denyKeys('read', 'get', key);
+    const guard = this.#guard;
+    if (guard.sampler.running !== undefined) this.#sample('reads', key);
+    const error = guard.isOff || guard.account?.grants.canRead(key) ? undefined : guard.denyKeys('read', 'get', key);
     if (error === undefined) this.#operations.get(key, consistency, deadlineMs, sink, tag, maxStalenessMs, trace);
     else sink.failed(tag, error);
   }
 
   write(request: WriteRequest): void {
-    const error = this.#writeError(request) ?? this.#scope(request.identity);
+    const { sampler, isOff } = this.#guard;
+    if (sampler.running !== undefined) this.#sampleWrite(request);
+    const error = (isOff ? undefined : this.#writeError(request)) ?? this.#scope(request.identity);
     if (error === undefined) this.#operations.write(request);
     else failRequest(request, error);
+  }
+
+  #sample(kind: 'reads' | 'writes', key: Uint8Array): void {
+    const { sampler, requester } = this.#guard;
+    for (const sample of sampler.running!) sample.add(kind, key, requester);
+  }
+
+  #sampleWrite({ operations }: WriteRequest): void {
+    for (const { key } of operations) this.#sample('writes', key);
   }
 
   /** Replaces the client ID with the user's own, or returns why it cannot. */
@@ -76,6 +97,7 @@ class GuardedNode implements KvNode {
     const scoped = this.#guard.scopeClientId(identity.clientId);
     if (scoped === undefined) return USERS_UNCONFIRMED;
     identity.clientId = scoped;
+    this.#guard.logClient(scoped);
     return undefined;
   }
 
@@ -90,7 +112,10 @@ class GuardedNode implements KvNode {
 
   txn(request: TxnRequest<TxnMessage>): Promise<TxnResult> {
     const { txn, identity } = request;
-    const error = this.#txnError(txn) ?? (txn.writes.length > 0 ? this.#scope(identity) : undefined);
+    const { sampler, isOff } = this.#guard;
+    if (sampler.running !== undefined) for (const sample of sampler.running) sample.addTxn(txn, this.requester);
+    const error =
+      (isOff ? undefined : this.#txnError(txn)) ?? (txn.writes.length > 0 ? this.#scope(identity) : undefined);
     if (usesView(txn)) request.user = this.#user;
     return error === undefined ? this.#operations.txn(request) : Promise.reject(error);
   }
@@ -108,11 +133,22 @@ class GuardedNode implements KvNode {
     return undefined;
   }
 
-  async scan(query: ScanQuery): Promise<ScanPage> {
+  scan(query: ScanQuery): Promise<ScanPage> {
+    const { running } = this.#guard.sampler;
+    if (running !== undefined) for (const sample of running) sample.addScan(query.prefix, this.requester);
+    return this.#guard.isOff ? this.#allowedScan(query) : this.#checkedScan(query);
+  }
+
+  async #checkedScan(query: ScanQuery): Promise<ScanPage> {
     const isAllowed = this.#guard.account?.grants.canScan(query);
     const need = query.forDelete ? 'delete' : 'scan';
     const error = isAllowed ? undefined : this.#guard.denyKeys(need, need, coveredRange(query, NO_TOKEN));
     if (error !== undefined) throw error;
+    return this.#allowedScan(query);
+  }
+
+  #allowedScan(query: ScanQuery): Promise<ScanPage> {
+    if (query.forDelete && query.token.length === 0) this.#guard.logPrefixDelete(query.prefix.length);
     return this.#operations.scan(
       query.view === undefined && !query.openSnapshot ? query : { ...query, user: this.#user },
     );
@@ -271,6 +307,10 @@ export class GuardedCaller implements Caller {
 
   get contention(): ContentionSurvey {
     return () => this.#guard.asUnloggedAdmin('contention', this.#services.contention);
+  }
+
+  get activity(): ActivitySurvey {
+    return (durationMs) => this.#guard.asAdmin({ operation: 'sample keys' }, () => this.#services.activity(durationMs));
   }
 
   // Every user may read the rest. It holds no keys, values or client IDs.

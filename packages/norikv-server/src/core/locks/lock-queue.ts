@@ -83,6 +83,11 @@ export class LockQueue {
     return this.#waiters.length;
   }
 
+  /** The key as it was last read. Undefined: the lock is free. */
+  get state(): KeyState | undefined {
+    return this.#state;
+  }
+
   /** When it last had a waiter. */
   get usedMs(): number {
     return this.#usedMs;

@@ -6,6 +6,8 @@ import { keyText } from '../../domain/codec/byte-text.js';
 import { claimOf, isLongPoll, type TxnResult, txnBytes } from '../../domain/kv/txn.js';
 import { limitsOf, type MemoryLimited } from '../../domain/memory-limits.js';
 import { NodeError } from '../../domain/node-error.js';
+import { keyBytes } from '../../domain/watch/key-ranges.js';
+import type { AwaitedLock } from '../../ports/activity.js';
 import type { FeatureGate } from '../../ports/feature-gate.js';
 import type { TxnRequest, WriteRequest } from '../../ports/kv.js';
 import type { Proposal } from '../proposals/proposal.js';
@@ -127,6 +129,15 @@ export class LockService {
     if (this.#queues.size === 0 || operations.length !== 1) return;
     const { kind, key, ifVersion } = operations[0]!;
     if (kind === 'delete') this.#queues.get(keyText(key))?.onRelease(ifVersion);
+  }
+
+  /** The locks that have waiters. */
+  awaited(): AwaitedLock[] {
+    return [...this.#queues].flatMap(([text, { size: waiters, state }]) =>
+      waiters === 0
+        ? []
+        : { key: keyBytes(text), waiters, index: state?.version.index ?? 0, expiresAtMs: state?.expiresAtMs ?? 0 },
+    );
   }
 
   /** Starts the grace period of each new leadership. */

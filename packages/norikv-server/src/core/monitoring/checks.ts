@@ -331,7 +331,9 @@ const hotShard: Check = (now, before) => {
       message:
         `Shard ${hottest} receives ${Math.round((100 * most) / all)} % of the writes on this node ` +
         `(${Math.round(most / seconds)} per second).`,
-      advice: 'Spread writes over more keys and hash tags. Keys with the same tag share a shard.',
+      advice:
+        '`norikv top --keys` shows the busiest keys. ' +
+        'Spread writes over more keys and hash tags. Keys with the same tag share a shard.',
     },
   ];
 };

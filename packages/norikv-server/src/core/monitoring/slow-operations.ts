@@ -1,5 +1,6 @@
 import type { Clock } from 'nori-io';
 import type { Meter } from 'nori-observe';
+import type { Requester } from '../../ports/activity.js';
 import type { Logger } from '../../ports/logger.js';
 import type { OperationTrace } from '../../ports/trace.js';
 
@@ -13,6 +14,8 @@ export interface FinishedOperation {
   /** Only the key's shard is logged. Undefined or empty if the operation has no single key. */
   readonly key: Uint8Array | undefined;
   readonly trace: OperationTrace | undefined;
+  /** Undefined for an operation that another node has forwarded. */
+  readonly requester?: Requester | undefined;
 }
 
 export interface SlowOperationsOptions {
@@ -52,7 +55,7 @@ export class SlowOperations {
     if (this.#next === undefined || isMoreInformative(finished, this.#next)) this.#next = finished;
   }
 
-  #report({ operation, status, durationMs, key, trace }: FinishedOperation): void {
+  #report({ operation, status, durationMs, key, trace, requester }: FinishedOperation): void {
     const { clock, meter, logger, shardOf } = this.#options;
     this.#isPausing = true;
     clock.setTimer(PAUSE_MS, () => this.#endPause(), { unref: true });
@@ -67,7 +70,9 @@ export class SlowOperations {
       ...(this.#others > 0 && { others: this.#others }),
     };
     this.#others = 0;
-    logger.warn({ ...fields, trace_id: traceId, span_id: spanId }, 'Slow operation');
+    // Every user can read the events, so only the log names the sender.
+    const sender = { user: requester?.user || undefined, client: requester?.address };
+    logger.warn({ ...fields, ...sender, trace_id: traceId, span_id: spanId }, 'Slow operation');
     if (!meter.wantsEvents) return;
     meter.event({
       type: 'node.slow_operation',

@@ -1,4 +1,4 @@
-// The health checks of transactions over several Raft groups. Every user can read their messages, so they name no key.
+// The health checks of transactions. Every user can read their messages, so they name no key.
 import { SLOW_FAILOVER_MS } from '../../domain/timing.js';
 import type { Contention } from '../../ports/contention.js';
 import type { LockInDoubt } from '../../ports/txn-calls.js';
@@ -26,10 +26,10 @@ const keyContended = ({ group, waiters, waitMs }: Contention): Condition => ({
   isCritical: false,
   message:
     `${waiters} requests are waiting for one key of Raft group ${group}, the oldest for ${waitMs} ms. ` +
-    'Transactions over several groups that write it run one at a time.',
+    'Transactions that write it run one at a time.',
   advice:
-    'An admin can see the key at /meta/contention on the HTTP port. ' +
-    'Give the keys of those transactions a common hash tag, or split the key.',
+    'An admin can see the key with `norikv top --keys`, or at /meta/contention. ' +
+    'Split the key, update it with increment, or give the keys of those transactions a common hash tag.',
 });
 
 export const txnConditions = ({

@@ -21,8 +21,13 @@ export interface ContentionMonitorDependencies {
   readonly remote: (nodeId: string) => MemberTxnCalls;
 }
 
-/** Samples the queues for locked keys. Health and metrics get the group, and only a survey returns the key. */
+/**
+ * Samples the queues for locked keys, and those of callback transactions. Health and metrics get the group, and only a
+ * survey returns the key.
+ */
 export class ContentionMonitor {
+  /** The callback transactions that wait on this member. Their subsystem starts later, and sets this. */
+  waitingRuns: () => ContendedKey[] = () => [];
   readonly #deps: ContentionMonitorDependencies;
   readonly #gauges = new Map<GroupId, Gauge>();
   readonly #latest = new Map<GroupId, { readonly contended: ContendedKey; readonly atMs: number }>();
@@ -33,11 +38,18 @@ export class ContentionMonitor {
     this.#gaugeOf(groupIdAt(0)).set(0);
   }
 
+  /** The keys that requests wait for now. */
+  queues(): ContendedKey[] {
+    const { store } = this.#deps;
+    return [...store.waits.longestQueues((group) => store.reads.groupNowMs(group)), ...this.waitingRuns()];
+  }
+
   /** Updates the metrics, and returns the groups that have a contended key now. */
   sample(): Contention[] {
-    const { store, clock } = this.#deps;
-    const queues = store.waits.longestQueues((group) => store.reads.groupNowMs(group));
-    const all = queues.filter(({ waiters, waitMs }) => waiters >= WAITERS_MIN && waitMs >= WAIT_MS_MIN);
+    const { clock } = this.#deps;
+    const long = this.queues().filter(({ waiters, waitMs }) => waiters >= WAITERS_MIN && waitMs >= WAIT_MS_MIN);
+    // The last queue of each group remains, which is its longest.
+    const all = [...new Map(long.sort((a, b) => a.waiters - b.waiters).map((each) => [each.group, each])).values()];
     for (const gauge of this.#gauges.values()) gauge.set(0);
     for (const contended of all) {
       this.#gaugeOf(contended.group).set(contended.waiters);

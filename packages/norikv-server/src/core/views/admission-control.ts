@@ -8,14 +8,17 @@ import type { Txn } from '../../domain/kv/txn.js';
 import type { OpenTransactionView } from '../../domain/kv/txn-message.js';
 import { NotYetAdmitted } from '../../domain/node-error.js';
 import { type Admission, openingMemberOf, type RunEnd, type RunReport, type TxnView } from '../../domain/txn/view.js';
+import type { ContendedKey } from '../../ports/contention.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
 import type { EnterRequest, QueueCalls } from '../../ports/view-calls.js';
+import type { ActivitySampler } from '../activity/activity-sampler.js';
 import type { LeaderLocator } from '../leaders/leader-locator.js';
 import type { Router } from '../requests/router.js';
 import { compareKeys } from '../scan/scan-range.js';
 import { ContentionQueues } from './contention-queues.js';
 import { QueueAnnouncements } from './queue-announcements.js';
 import { hashOf } from './ranges.js';
+import { WaitingRuns } from './waiting-runs.js';
 
 /** Of a request's keys, only this many are considered. */
 const KEYS_MAX = 16;
@@ -31,6 +34,7 @@ export interface AdmissionControlDependencies {
   readonly peers: Pick<GroupPeers, 'nodeId' | 'reachable'>;
   readonly allowsLeaderQueues: () => boolean;
   readonly remote: (member: MemberId) => QueueCalls;
+  readonly sampler?: Pick<ActivitySampler, 'running'>;
 }
 
 const contains = ({ start, end }: KeyRange, key: Uint8Array): boolean =>
@@ -89,12 +93,14 @@ export class AdmissionControl {
    * queues that exist, so this tells a new queue whether its first conflicts were with transactions or plain writes.
    */
   readonly #recentWrites = new Map<number, number>();
+  readonly #waiting: WaitingRuns;
   readonly #queued: Counter;
 
   constructor(deps: AdmissionControlDependencies) {
     this.#deps = deps;
     this.#announcements = new QueueAnnouncements(deps);
     this.#queues = new ContentionQueues(deps.clock, (status) => this.#announcements.send(status));
+    this.#waiting = new WaitingRuns(deps.clock);
     this.#queued = deps.meter.counter('norikv_txn_views_queued_total', undefined, {
       help: 'Runs of callback transactions that first waited for conflicting ones.',
     });
@@ -144,7 +150,14 @@ export class AdmissionControl {
     const timeoutMs = Math.max(1, Math.ceil(Math.min(TIMEOUT_MS_MAX, deadlineMs - clock.monotonic())));
     const request = { queue, run, pool, timeoutMs };
     const permit = owner === peers.nodeId ? this.#enterHere(request) : this.#enterAt(owner, key, request);
-    return typeof permit === 'number' ? admitted(permit) : permit.then(admitted);
+    if (typeof permit === 'number') return admitted(permit);
+    this.#waiting.add(queue, key, permit);
+    return permit.then(admitted);
+  }
+
+  /** The keys and prefixes for which runs wait on this member. */
+  waitingRuns(): ContendedKey[] {
+    return this.#waiting.byKey().map((queue) => ({ group: this.#deps.router.groupOf(queue.key), ...queue }));
   }
 
   /** Resolves when a commit may begin. Undefined: it may begin now. */
@@ -200,6 +213,8 @@ export class AdmissionControl {
     const isInQueue = admission.permit > 0 || !admission.namesConflicts;
     if (isInQueue) this.#report(admission.owner, admission, endFor(admission.queue));
     if (key === undefined) return;
+    const running = this.#deps.sampler?.running;
+    if (running !== undefined) for (const sample of running) sample.addConflict(key);
     const name = hashOf(key);
     // The owner may run release 0.4.0, which would not announce the queue.
     if (!this.#deps.allowsLeaderQueues()) this.#announcements.receive([{ name, isLimiting: true }]);

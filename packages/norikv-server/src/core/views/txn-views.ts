@@ -12,9 +12,11 @@ import type { MemoryLimited } from '../../domain/memory-limits.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import { mergeResults, type SplitTxn, splitTxn, type TxnPart } from '../../domain/txn/parts.js';
 import type { Baseline, TxnView } from '../../domain/txn/view.js';
+import type { ContendedKey } from '../../ports/contention.js';
 import type { KvOperations, ScanPage, ScanQuery, TxnRequest } from '../../ports/kv.js';
 import type { ConflictCause, TxnViewCodec, ViewCalls } from '../../ports/view-calls.js';
 import type { TransactionViews } from '../../ports/views.js';
+import type { ActivitySampler } from '../activity/activity-sampler.js';
 import { isRetryableRefusal } from '../forwarding/forwarding-loop.js';
 import { resultOfVerdict } from '../proposals/txn-result.js';
 import { PlainTxn } from '../requests/plain-txn.js';
@@ -67,6 +69,7 @@ export interface TxnViewsDependencies extends MemoryLimited, Omit<ViewLeadersDep
   readonly txns: Pick<CrossGroupTxns, 'run' | 'onCommitted'>;
   /** The calls of another member. */
   readonly remote: (member: MemberId) => ViewCalls;
+  readonly sampler: Pick<ActivitySampler, 'running'>;
 }
 
 /**
@@ -236,6 +239,11 @@ export class TxnViews implements TransactionViews {
     else this.#admission.onRejected(view);
     if (isPartial(view)) this.#partial.forget(view.id);
     return result;
+  }
+
+  /** See {@link AdmissionControl.waitingRuns}. */
+  waitingRuns(): ContendedKey[] {
+    return this.#admission.waitingRuns();
   }
 
   close(): void {

@@ -1,5 +1,6 @@
 // Every call between nodes, one row each. docs/formats/peer-call.md has their bytes, and explains how to add one.
 import {
+  ActivityService,
   Backup,
   CompactionService,
   ContactService,
@@ -80,6 +81,8 @@ export const PEER_CALLS = {
   compaction: { method: 27, usesGroups: true, isRead: true, service: CompactionService },
   /** The progress, the seals and the reports of a split. */
   split: { method: 28, service: SplitService },
+  /** A sample of the busiest keys and clients. */
+  activity: { method: 29, isRead: true, service: ActivityService },
 } as const satisfies Readonly<Record<string, PeerCall>>;
 
 /** A node that has the new groups of a split adds this to the methods that use groups (docs/rules.md, 23). */

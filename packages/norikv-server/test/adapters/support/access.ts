@@ -4,6 +4,7 @@ import { noopMeter } from 'nori-observe';
 import { EventHub } from '../../../src/adapters/http/event-hub.js';
 import { generateToken, hashToken } from '../../../src/adapters/users/tokens.js';
 import { Access, type AccessOptions } from '../../../src/core/access/access.js';
+import { mergeActivity } from '../../../src/core/activity/activity-survey.js';
 import { BackupService } from '../../../src/core/backup/backup-service.js';
 import type { Permissions, UserChange, UserCommand } from '../../../src/domain/users/user.js';
 import { UserTable } from '../../../src/domain/users/user-table.js';
@@ -90,6 +91,10 @@ export const testAccess = (node: KvNode, options: TestAccessOptions = {}) => {
   const users = new MemoryUsers();
   const events = new EventHub();
   const contention = async () => ({ keys: [], missing: [] });
+  const activity = async (durationMs: number) => {
+    if (node.failure?.code === 'RESOURCE_EXHAUSTED') throw node.failure;
+    return mergeActivity(new Map(), durationMs);
+  };
   const metricsPage = () => ({ contentType: 'text/plain; version=0.0.4; charset=utf-8', text: 'up 1\n' });
   const watch = { since: (from: number) => ({ next: from + 1, report: { ...NO_REPORT, epoch: from } }) };
   let rootHash = hashToken(ROOT_TOKEN);
@@ -97,7 +102,18 @@ export const testAccess = (node: KvNode, options: TestAccessOptions = {}) => {
   const access = new Access({
     ...{ mode: 'off', requiresTls: false, clock: systemClock, logger: silentLogger, meter: noopMeter },
     ...options,
-    services: { node, forwarder: node, watch, events, metricsPage, users, contention, backup: new BackupService('n1') },
+    services: {
+      node,
+      forwarder: node,
+      watch,
+      events,
+      metricsPage,
+      users,
+      contention,
+      activity,
+      backup: new BackupService('n1'),
+    },
+    sampler: { running: undefined },
     directory: users,
     rootTokens: { has: (hash) => hash === rootHash, onChange: (listener) => (onRootChange = listener) },
     sha256: hashToken,

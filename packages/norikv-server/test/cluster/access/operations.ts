@@ -235,6 +235,7 @@ export const HTTP_SAMPLES: Readonly<Record<string, readonly Sample<HttpRequest>[
   'GET /metrics': empty('user'),
   'GET /meta/cluster': empty('user'),
   'GET /meta/contention': empty('admin'),
+  'GET /meta/activity': [{ allowed: 'admin', request: () => ({ search: '?duration_ms=1' }) }],
   'GET /openapi.json': empty('public'),
   'GET /ws/events': [
     { allowed: 'user', request: () => ({}) },

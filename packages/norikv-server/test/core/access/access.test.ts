@@ -1,9 +1,10 @@
 import { RecordingMeter } from 'nori-observe';
 import { VirtualClock } from 'nori-testkit';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { Readiness } from '../../../src/adapters/requests/readiness.js';
 import { generateToken, hashToken } from '../../../src/adapters/users/tokens.js';
 import { type Need, Refusal } from '../../../src/core/access/access.js';
+import { AuditLog } from '../../../src/core/access/audit-log.js';
 import type { Caller, Origin } from '../../../src/core/access/caller.js';
 import type { AccessMode } from '../../../src/core/access/guard.js';
 import type { UserChange } from '../../../src/domain/users/user.js';
@@ -12,6 +13,7 @@ import { silentLogger } from '../../../src/ports/logger.js';
 import { permissions, ROOT_TOKEN, testAccess } from '../../adapters/support/access.js';
 import { MemoryNode } from '../../adapters/support/memory-node.js';
 import { queryOf } from '../../wiring/watcher.js';
+import { scanQuery } from '../fixture.js';
 import { check, incrementOf, type TxnParts, touchOf, transact } from '../txns.js';
 
 const TLS: Origin = { address: '192.0.2.1', isTls: true };
@@ -93,11 +95,11 @@ describe('watch', () => {
 });
 
 describe('modes', () => {
-  test('off returns the node unwrapped', () => {
-    const { callerOf, node, events } = setUp('off');
+  test('off gives all requests of a connection one caller', () => {
+    const { callerOf, events } = setUp('off');
     for (const token of [undefined, 'the token of a proxy']) {
-      expect(callerOf(token).node).toBe(node);
-      expect(callerOf(token).forwarder).toBe(node);
+      expect(callerOf(token).forwarder).toBe(callerOf(undefined).forwarder);
+      expect(callerOf(token).node.requester).toEqual({ user: '', address: TLS.address });
       expect(callerOf(token).events).toBe(events);
     }
   });
@@ -416,5 +418,51 @@ describe('backups', () => {
     const { access } = testAccess(new MemoryNode(new VirtualClock()), { requiresTls: true });
     expect(access.authenticate(undefined, TLS, { name: 'endpoint', need: 'backup' })).not.toBeInstanceOf(Refusal);
     expect(await setUp('off').verdict(undefined, 'backup', PLAINTEXT)).toBe('OK');
+  });
+});
+
+describe('who did it', () => {
+  const idOf = (number: number): string => String(number).padStart(32, '0');
+
+  test.each(MODES)('%s logs a client once, with the ID that the Raft log gets', (mode) => {
+    const { callerOf, shop, node, lines } = setUp(mode);
+    const write = vi.spyOn(node, 'write');
+    for (let i = 0; i < 3; i++) put(callerOf(shop), ['shop:secret'], idOf(1));
+    const { clientId } = write.mock.lastCall[0].identity;
+    expect(lines).toMatchObject([{ audit: true, user: 'shop', client: TLS.address, clientId }]);
+    expect(JSON.stringify(lines)).not.toContain('secret');
+  });
+
+  test('a user with many clients hides no other user, and an omitted client is logged at a later write', () => {
+    const { callerOf, shop, lines, clock } = setUp('require');
+    const stream = callerOf(shop);
+    for (let i = 1; i <= 1000; i++) put(stream, ['shop:1'], idOf(i));
+    put(callerOf(ROOT_TOKEN), ['k'], idOf(0));
+    clock.advance(60_000);
+    put(stream, ['shop:1'], idOf(1000));
+    expect(lines.slice(120)).toMatchObject([{ user: 'root' }, { omitted: 880 }, { user: 'shop' }]);
+  });
+
+  test.each(MODES)('%s logs the first page of a prefix delete at a bounded rate, without the prefix', async (mode) => {
+    const { callerOf, shop, lines } = setUp(mode);
+    const { forwarder } = callerOf(mode === 'off' ? undefined : shop);
+    const scan = (fields) => forwarder.scan(scanQuery({ prefix: Buffer.from('shop:secret'), ...fields }));
+    await scan({});
+    await expect(scan({ forDelete: true, token: Buffer.from('later page') })).rejects.toThrow('scan token');
+    expect(lines).toEqual([]);
+    for (let i = 0; i < 100; i++) await scan({ forDelete: true });
+    expect(lines).toMatchObject(
+      new Array(60).fill({ operation: 'delete prefix', client: TLS.address, prefixBytes: 11 }),
+    );
+    expect(JSON.stringify(lines)).not.toContain('secret');
+  });
+
+  test("a continuous backup's calls are counted, and hide no backup on another connection", async () => {
+    const [clock, info] = [new VirtualClock(), vi.fn()];
+    const audit = new AuditLog(clock, { info }, new RecordingMeter());
+    const start = (origin) => audit.adminCall(undefined, origin, { operation: 'backup start' }, async () => {});
+    for (let i = 0; i <= 60; i++, clock.advance(10_000)) await start(TLS);
+    await start({ ...TLS });
+    expect(info.mock.calls.map(([line]) => line)).toMatchObject([{}, { repeats: 59 }, {}]);
   });
 });

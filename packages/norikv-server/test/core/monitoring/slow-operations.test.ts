@@ -53,6 +53,17 @@ test('logs a slow operation with its shard, and omits a fast one', async () => {
   expect(meter.events).toEqual([{ type: 'node.slow_operation', atMs: clock.now(), ...told }]);
 });
 
+test('names the sender in the log, but not in the event that every user can read', async () => {
+  const { clock, meter, lines, node, put } = slowNode();
+  node.requester = { user: 'shop', address: '192.0.2.1' };
+  const slow = put('k');
+  clock.advance(500);
+  node.release();
+  await slow;
+  expect(lines).toMatchObject([{ user: 'shop', client: '192.0.2.1' }]);
+  expect(JSON.stringify(meter.events)).not.toMatch(/shop|192\.0/);
+});
+
 test('logs nothing when the threshold is 0', async () => {
   const { clock, lines, node, put } = slowNode(0);
   const write = put('k');

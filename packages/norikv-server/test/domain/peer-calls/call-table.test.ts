@@ -38,6 +38,7 @@ test('proposals, forwarded writes and unknown methods are not reads', () => {
     'snapshots',
     'transactionViews',
     'compaction',
+    'activity',
   ]);
   expect(isReadCall(PEER_CALLS.forward.method, forwarded(0))).toBe(true);
   expect(isReadCall(1000, forwarded(0))).toBe(false);

@@ -330,7 +330,7 @@ export class OperationRunner implements ResultSink {
   #flush(): void {
     if (this.#results.count === 0 || this.#closed) return;
     if (this.#whole && (this.#slots.inFlight > 0 || this.#frames.rows > 0)) return;
-    const seconds = this.#slots.release(this.#clock.monotonic(), this.#metrics);
+    const seconds = this.#slots.release(this.#clock.monotonic(), this.#metrics, this.#node);
     // The SDKs would send copies of the operations that wait behind these to other nodes.
     if (seconds >= SLOW_SECONDS && this.#slots.inFlight + this.#frames.rows > LIGHT.operations)
       this.#account.keepAlive?.();

@@ -1,7 +1,7 @@
 import type { OperationKind, OperationReader } from 'norikv-protocol';
 import type { Account } from '../../core/admission/account.js';
 import type { OperationTrace } from '../../ports/trace.js';
-import { type RequestMetrics, STATUS_OK, statusName } from '../telemetry/request-metrics.js';
+import { type RequestMetrics, type Sender, STATUS_OK, statusName } from '../telemetry/request-metrics.js';
 
 /** An operation in flight that can be cancelled. */
 export interface Cancellable {
@@ -152,7 +152,7 @@ export class OperationSlots {
    * Records the metrics and ends the traces of the completed operations, and frees their slots.
    * @returns the longest time that one of them took to succeed, in seconds
    */
-  release(nowMs: number, metrics: RequestMetrics): number {
+  release(nowMs: number, metrics: RequestMetrics, sender: Sender): number {
     let longest = 0;
     for (let i = 0; i < this.#doneCount; i++) {
       const tag = this.#done[i]!;
@@ -160,7 +160,7 @@ export class OperationSlots {
       const status = this.#statuses[tag]!;
       const seconds = (nowMs - this.#startedMs[tag]!) / 1000;
       if (seconds > longest && status === STATUS_OK) longest = seconds;
-      metrics.tally(this.kindOf(tag), status, seconds, trace, this.#keys[tag]);
+      metrics.tally(this.kindOf(tag), status, seconds, trace, this.#keys[tag], sender);
       if (trace !== undefined) {
         this.#traces.delete(tag);
         trace.end(nowMs, statusName(status));

@@ -48,7 +48,9 @@ export const Activity = () => {
     setProblem(undefined);
     setStatus('Sampling.');
     try {
-      const sampled: ActivityJson = await (await request(`meta/activity?duration_ms=${1000 * SAMPLE_S}`, DENIED)).json();
+      const sampled: ActivityJson = await (
+        await request(`meta/activity?duration_ms=${1000 * SAMPLE_S}`, DENIED)
+      ).json();
       setReport(sampled);
       setProblem(describeMissing(sampled));
       setStatus(`Sampled at ${time(Date.now())}.`);

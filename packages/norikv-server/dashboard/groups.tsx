@@ -1,7 +1,7 @@
 // The Groups view: leader distribution, busy keys, elections and snapshots.
 import { useState } from 'preact/hooks';
-import { Activity } from './activity.js';
 import { leaderlessCount, rolesOf } from '../src/core/monitoring/group-summary.js';
+import { Activity } from './activity.js';
 import { colorOf } from './colors.js';
 import { EventList, isRaftEvent } from './events.js';
 import { count, plural } from './format.js';

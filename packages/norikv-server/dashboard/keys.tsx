@@ -39,16 +39,26 @@ const pathOf = ({ key, keyBase64 }: Entry): string =>
 
 const nameOf = ({ key, keyBase64 }: Entry): string => displayKey(bytesOf(key, keyBase64));
 
-const read = async (entry: Entry): Promise<{ readonly data: Uint8Array } & Pick<ShownValue, 'version' | 'expiresAtMs'>> => {
+const read = async (
+  entry: Entry,
+): Promise<{ readonly data: Uint8Array } & Pick<ShownValue, 'version' | 'expiresAtMs'>> => {
   if (entry.key === '.' || entry.key === '..') {
     // A browser resolves these path segments, even if they are percent-encoded. A key is the first with its own prefix.
     const path = `kv/?prefix=${entry.key}&limit=1&with_expiry=true`;
     const [first] = ((await (await request(path, KEY_DENIED)).json()) as Page).entries;
     if (first?.key !== entry.key) throw new Error('There is no such key');
-    return { data: bytesOf(first.value, first.valueBase64), version: formatVersion(first.version), expiresAtMs: first.expiresAtMs ?? 0 };
+    return {
+      data: bytesOf(first.value, first.valueBase64),
+      version: formatVersion(first.version),
+      expiresAtMs: first.expiresAtMs ?? 0,
+    };
   }
   const response = await request(`kv/${pathOf(entry)}`, KEY_DENIED);
-  return { data: new Uint8Array(await response.arrayBuffer()), version: response.headers.get('norikv-version') ?? '', expiresAtMs: Number(response.headers.get('norikv-expires-at-ms')) };
+  return {
+    data: new Uint8Array(await response.arrayBuffer()),
+    version: response.headers.get('norikv-version') ?? '',
+    expiresAtMs: Number(response.headers.get('norikv-expires-at-ms')),
+  };
 };
 
 let isCalled = false;

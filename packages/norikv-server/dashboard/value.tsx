@@ -1,7 +1,7 @@
 // Shows one value in the Keys view.
 import { useState } from 'preact/hooks';
-import { expiryText } from '../src/domain/kv/expiry-text.js';
 import { escapeCharacter, splitAtControls } from '../src/domain/display-text.js';
+import { expiryText } from '../src/domain/kv/expiry-text.js';
 import { bytes } from './format.js';
 import type { ValueText } from './value-text.js';
 

@@ -8,7 +8,7 @@ import { TopCounts } from './top-counts.js';
 /** The rows of each list that a member reports. */
 export const MEMBER_ROWS_MAX = 100;
 /** After this many recorded operations, the stride doubles. */
-const RECORDS_PER_STRIDE = 4_000;
+const RECORDS_PER_STRIDE = 500;
 const STRIDE_MAX = 128;
 /** With fewer records, an estimate only shows that the key happened to be picked. */
 const RECORDS_MIN = 5;

@@ -179,7 +179,7 @@ function packageViolation(
   const added = FILE_IMPORTS.filter((rule) => rule.path.test(path)).flatMap((rule) => rule.adds);
   if (![...allowed, ...added].includes(imported)) return `${name} may not import ${imported} here`;
   // Builds remove or inline these modules, so every layer may have them.
-  if (specifier === 'nori-observe/invariants' || specifier === 'nori-observe/json') return undefined;
+  if (/^nori-observe\/(invariants|json|security-options)$/.test(specifier)) return undefined;
   if (layer !== undefined && layer.packages !== 'any' && !layer.packages.includes(imported)) {
     return `${from} may not import ${imported}`;
   }

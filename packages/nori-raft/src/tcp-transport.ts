@@ -86,6 +86,11 @@ export class TcpTransport implements PeerTransport {
     return this.#context.options.nodeId;
   }
 
+  /** Whether it has the option `tls`. */
+  get isEncrypted(): boolean {
+    return this.#context.options.tls !== undefined;
+  }
+
   /** The bound address, including the assigned port. Empty before `start`. */
   get address(): string {
     return this.#address;

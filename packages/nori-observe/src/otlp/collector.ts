@@ -1,3 +1,4 @@
+import { misnamedSecurityOption } from '../security-options.js';
 import { clearTimeout, setTimeout } from '../time.js';
 import { type CollectorTls, Endpoint } from './endpoint.js';
 import type { Delivery, Send } from './library/sender.js';
@@ -58,6 +59,8 @@ export class Collector<S extends Signal> {
     const { url, headers, tls = {}, compress = false, timeoutMs = 10_000 } = this.#options;
     const endpoint = new Endpoint(url, headers);
     this.#endpoint = endpoint;
+    const problem = endpoint.url.startsWith('http:') && misnamedSecurityOption(this.#options, 'traffic', ['tls']);
+    if (problem) throw new Error(`${problem}. Use an https URL, and the option tls for certificates`);
     const { createSender } = await import('./library/sender.js').catch(({ message }: Error) => {
       throw new Error(`opentelemetry-js cannot be loaded: ${message}`);
     });

@@ -1,5 +1,7 @@
 // Options of MultiRaft and their defaults.
+
 import { type Meter, noopMeter } from 'nori-observe';
+import { misnamedSecurityOption } from 'nori-observe/security-options';
 import type { RaftOptions } from '../core/options.js';
 import { entryBytesWith } from '../entry-size.js';
 import { RaftError } from '../errors.js';
@@ -152,6 +154,7 @@ export function resolveMultiOptions(options: MultiRaftOptions): ResolvedMultiOpt
   for (const name of ['clock', 'storage', 'transport'] as const) {
     if (typeof resolved[name] !== 'object') refuse(`${name} is missing`);
   }
+  checkEncryption(options);
   if (resolved.transport.nodeId !== resolved.nodeId) {
     refuse(`the transport belongs to node ${resolved.transport.nodeId}, not to ${resolved.nodeId}`);
   }
@@ -244,4 +247,13 @@ export function coreOptions(
 
 function refuse(what: string): never {
   throw new RaftError('RAFT_INVALID_OPTION', `Cannot start: ${what}.`);
+}
+
+/** Encryption belongs to the storage and the transport. Its options may be here too, as in an object that they share. */
+function checkEncryption(options: MultiRaftOptions): void {
+  const isPlaintext = (part: object): boolean => 'isEncrypted' in part && part.isEncrypted === false;
+  const data = isPlaintext(options.storage) && misnamedSecurityOption(options, 'data', []);
+  if (data) refuse(`${data}. Pass encryptionKeys to WalStorage.open, or tls to TcpTransport`);
+  const traffic = isPlaintext(options.transport) && misnamedSecurityOption(options, 'traffic', ['encryptionKeys']);
+  if (traffic) refuse(`${traffic}. Pass tls: { ca, cert, key } to TcpTransport`);
 }

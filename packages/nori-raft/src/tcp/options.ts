@@ -1,4 +1,5 @@
 // Options of the TCP transport, their defaults and their validation.
+import { misnamedSecurityOption } from 'nori-observe/security-options';
 import { RaftError } from '../errors.js';
 import type { DriverClock, NodeId } from '../multi/ports.js';
 import { checkHandshakeString } from './handshake-codec.js';
@@ -104,6 +105,8 @@ export interface ResolvedTcpOptions extends Required<Omit<TcpTransportOptions, '
 /** @throws RaftError RAFT_INVALID_OPTION */
 export function resolveTcpOptions(options: TcpTransportOptions): ResolvedTcpOptions {
   const { tls, acceptIncarnation } = options;
+  const problem = tls === undefined && misnamedSecurityOption(options, 'traffic', ['tls']);
+  if (problem) throw new RaftError('RAFT_INVALID_OPTION', `${problem}. To encrypt, pass tls: { ca, cert, key }.`);
   const frameBytesMax = options.frameBytesMax ?? 8 * MIB;
   const resolved: ResolvedTcpOptions = {
     ...options,

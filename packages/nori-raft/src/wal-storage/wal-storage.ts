@@ -176,6 +176,11 @@ export class WalStorage implements RaftStorage {
     return new IdentityFile(this.#options.fs, this.#options.dir, this.incarnation);
   }
 
+  /** Whether the log was opened with encryption keys. */
+  get isEncrypted(): boolean {
+    return this.#options.fs.encryption !== undefined;
+  }
+
   /** The log's cluster ID; empty if none has been set. */
   get clusterId(): string {
     return this.#checkpoints.identity.clusterId;

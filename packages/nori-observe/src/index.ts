@@ -1,5 +1,6 @@
 // For instrumented components.
 export * from './events.js';
+export { InstanceMeter } from './instance-meter.js';
 export * from './meter.js';
 // For applications and exporters.
 export {
@@ -15,3 +16,4 @@ export { NoopMeter, noopMeter } from './noop-meter.js';
 export { ObserveError, type ObserveErrorCode } from './observe-error.js';
 export { RecordingMeter } from './recording-meter.js';
 export { formatTraceparent, parseTraceparent, type TraceContext } from './trace-context.js';
+export { withLabels } from './with-labels.js';

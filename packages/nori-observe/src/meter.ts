@@ -48,7 +48,7 @@ export interface HistogramOptions extends MetricOptions {
 export interface Meter {
   /** Binds a counter series; the same name and labels give the same handle. */
   counter(name: string, labels?: Labels, options?: MetricOptions): Counter;
-  /** Binds a gauge series. */
+  /** Binds a gauge series; the same name and labels give the same handle. */
   gauge(name: string, labels?: Labels, options?: MetricOptions): Gauge;
   /** Binds a histogram series. */
   histogram(name: string, labels?: Labels, options?: HistogramOptions): Histogram;

@@ -19,6 +19,9 @@ export interface OpenTelemetryMeter {
   createHistogram(name: string, options?: OpenTelemetryOptions): { record(value: number, attributes?: Labels): void };
 }
 
+/** OpenTelemetry gauges have no `add`, so the current values are kept here, for all adapters of one meter. */
+const gaugesOf = /* @__PURE__ */ new WeakMap<OpenTelemetryMeter, Map<string, Gauge>>();
+
 /**
  * Returns a {@link Meter} that records through the OpenTelemetry SDK. Labels become attributes. Events and exemplars
  * are dropped.
@@ -43,8 +46,8 @@ export function openTelemetryMeter(meter: OpenTelemetryMeter): Meter {
     }
     return instrument;
   };
-  /** OpenTelemetry gauges have no `add`, so the current values are kept here. */
-  const gauges = new Map<string, Gauge>();
+  const gauges = gaugesOf.get(meter) ?? new Map<string, Gauge>();
+  gaugesOf.set(meter, gauges);
   return {
     wantsEvents: false,
     event() {},

@@ -26,6 +26,9 @@ export interface PromClientRegistry {
   getSingleMetric(name: string): unknown;
 }
 
+/** The handles of each prom-client gauge, so that all adapters of one registry return the same ones. */
+const gaugesOf = /* @__PURE__ */ new WeakMap<object, Map<string, Gauge>>();
+
 /**
  * Returns a {@link Meter} that records into a prom-client registry. Events and exemplars are dropped. Components that
  * share a registry share metrics of the same name.
@@ -60,9 +63,14 @@ export function promClientMeter<R extends PromClientRegistry>(
     },
     gauge(name, labels = {}, options): Gauge {
       const { Gauge } = client;
-      const series = (known(Gauge, name) ?? new Gauge(described(name, labels, options?.help))).labels(labels);
+      const metric = known(Gauge, name) ?? new Gauge(described(name, labels, options?.help));
+      const series = metric.labels(labels);
       series.inc(0);
-      return { set: (value) => series.set(value), add: (delta) => series.inc(delta) };
+      const gauges = gaugesOf.get(metric) ?? new Map<string, Gauge>();
+      const key = JSON.stringify(Object.entries(labels).sort());
+      const handle: Gauge = gauges.get(key) ?? { set: (value) => series.set(value), add: (delta) => series.inc(delta) };
+      gaugesOf.set(metric, gauges.set(key, handle));
+      return handle;
     },
     histogram(name, labels = {}, options) {
       const { Histogram } = client;

@@ -8,7 +8,7 @@ import {
 } from '@opentelemetry/sdk-metrics';
 import client from 'prom-client';
 import { describe, expect, test } from 'vitest';
-import type { Meter } from '../src/index.js';
+import { InstanceMeter, type Meter, withLabels } from '../src/index.js';
 import { openTelemetryMeter } from '../src/opentelemetry.js';
 import { promClientMeter } from '../src/prom-client.js';
 
@@ -91,4 +91,22 @@ test('the OpenTelemetry SDK receives the metrics with attributes, units and buck
     },
     { name: 'job_duration_seconds', unit: 's', points: [[{}, { count: 2 }]] },
   ]);
+});
+
+test('the gauges of instances add up, also through separate adapters, unless labels separate them', async () => {
+  const register = new client.Registry();
+  const exporter = new InMemoryMetricExporter(AggregationTemporality.CUMULATIVE);
+  const provider = new MeterProvider({ readers: [new PeriodicExportingMetricReader({ exporter })] });
+  for (const adapter of [() => promClientMeter(client, register), () => openTelemetryMeter(provider.getMeter('m'))]) {
+    for (const [log, files] of [
+      ['a', 17],
+      ['a', 1],
+      ['b', 5],
+    ])
+      new InstanceMeter(withLabels(adapter(), { log })).gauge('files').set(files);
+  }
+  expect(await register.metrics()).toContain('files{log="a"} 18\nfiles{log="b"} 5');
+  await provider.forceFlush();
+  expect(exporter.getMetrics()[0].scopeMetrics[0].metrics[0].dataPoints.map(({ value }) => value)).toEqual([18, 5]);
+  await provider.shutdown();
 });

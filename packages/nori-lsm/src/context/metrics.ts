@@ -1,4 +1,4 @@
-import type { Counter, Gauge, Histogram, Meter } from 'nori-observe';
+import { type Counter, type Gauge, type Histogram, InstanceMeter, type Meter } from 'nori-observe';
 import { LEVELS } from '../base/limits.js';
 import type { TaskResult } from '../base/task.js';
 import type { Version } from '../manifest/version.js';
@@ -14,7 +14,7 @@ interface FinishedCompaction {
 
 /** The metrics of one database, and the counters behind `stats()`. */
 export class LsmMetrics {
-  readonly meter: Meter;
+  readonly meter: InstanceMeter;
   readonly memtableBytes: Gauge;
   readonly sealedMemtables: Gauge;
   readonly damagedTables: Gauge;
@@ -49,7 +49,8 @@ export class LsmMetrics {
     delayedMs: 0,
   };
 
-  constructor(meter: Meter) {
+  constructor(shared: Meter) {
+    const meter = new InstanceMeter(shared, ['lsm_l0_runs', 'lsm_async_reads_active']);
     this.meter = meter;
     this.keyFiles = new ScanIndexMetrics(meter);
     this.memtableBytes = meter.gauge('lsm_memtable_size_bytes', {}, { help: 'Bytes used in the active memtable.' });

@@ -415,6 +415,7 @@ export class Database {
     } catch (error) {
       throw toLsmError(error, `Cannot close ${this.options.dir} cleanly`);
     } finally {
+      this.engine.background.metrics.meter.close();
       await this.versions.close();
       this.options.executor.release();
       await this.#lock.release();

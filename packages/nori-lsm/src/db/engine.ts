@@ -110,7 +110,7 @@ export class Engine {
     this.compactor = new Compactor(this.background);
     this.keyFiles = new ScanIndexScheduler(this.background);
     this.keyDirectories = new KeyDirectoryScheduler(this.background, cache);
-    const disk = new DiskReads(options, () => versions.current.bytes);
+    const disk = new DiskReads({ ...options, meter: metrics.meter }, () => versions.current.bytes);
     const requestCompaction = (): void => this.compactor.maybeSchedule();
     this.garbage = new GarbageSampler({ background: this.background, state: this.#state, disk, requestCompaction });
     this.skips = new SkipTracker(this.background, this.#state, requestCompaction);
@@ -374,6 +374,7 @@ export class Engine {
     this.#pins.stop();
     for (const pin of this.#pins) if (pin.kind === 'cursor') pin.close();
     if (this.#snapshots.size > 0) this.#metrics.closedWithSnapshots(this.#snapshots.size, this.#options.clock.now());
+    this.#metrics.meter.close();
   }
 
   #collectMarks(): SealedMemtable['marks'] {

@@ -1,4 +1,4 @@
-import type { Counter, Gauge, Histogram, Meter } from 'nori-observe';
+import { type Counter, type Gauge, type Histogram, InstanceMeter, type Meter } from 'nori-observe';
 import type { Role } from '../types.js';
 import type { RaftEvent } from './ports.js';
 
@@ -29,7 +29,7 @@ interface Known {
 export class RaftMetrics {
   /** Seconds from a proposal until it is applied locally. */
   readonly commitDuration: Histogram;
-  readonly #meter: Meter;
+  readonly #meter: InstanceMeter;
   readonly #nowMs: () => number;
   readonly #groups = new Map<number, Known>();
   readonly #byRole: Readonly<Record<Role, Gauge>>;
@@ -47,7 +47,8 @@ export class RaftMetrics {
   #last: Levels | undefined;
 
   /** @param nowMs wall-clock time, for events */
-  constructor(meter: Meter, nowMs: () => number) {
+  constructor(shared: Meter, nowMs: () => number) {
+    const meter = new InstanceMeter(shared, ['raft_term_max', 'raft_staleness_max_seconds', 'raft_lease_seconds']);
     this.#meter = meter;
     this.#nowMs = nowMs;
     const counters = <Result extends string>(name: string, results: readonly Result[], help: string) =>
@@ -145,6 +146,7 @@ export class RaftMetrics {
   /** All replicas have stopped. */
   end(): void {
     for (const groupId of this.#groups.keys()) this.#forget(groupId);
+    this.#meter.close();
   }
 
   #forget(groupId: number): void {

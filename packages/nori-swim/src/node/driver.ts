@@ -124,6 +124,7 @@ export class Driver implements StreamReceiver {
     this.#loopDelay.stop();
     for (const cancel of this.#requests.values()) cancel();
     this.#requests.clear();
+    this.metrics.closed();
   }
 
   /** Closes the sockets. */

@@ -1,5 +1,5 @@
 // Counters for `Swim.stats()`, mirrored to the meter.
-import type { Counter, Gauge, Histogram, Meter } from 'nori-observe';
+import { type Counter, type Gauge, type Histogram, InstanceMeter, type Meter } from 'nori-observe';
 import type { CoreAction, IgnoredReason } from '../core/step.js';
 import type { SwimErrorCode } from '../errors.js';
 import type { MemberState } from '../member.js';
@@ -51,7 +51,7 @@ const STATES: readonly MemberState[] = ['alive', 'suspect', 'dead', 'left'];
 const RTT_BUCKETS_SECONDS = [0.0001, 0.0002, 0.0005, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.25, 0.5, 1];
 
 export class Metrics {
-  readonly #meter: Meter;
+  readonly #meter: InstanceMeter;
   readonly #nowMs: () => number;
   readonly #counts = { packetsSent: 0, packetsReceived: 0, bytesSent: 0, bytesReceived: 0, plaintextReceived: 0 };
   readonly #dropped = Object.fromEntries(REASONS.map((reason) => [reason, 0])) as Record<DropReason, number>;
@@ -69,7 +69,8 @@ export class Metrics {
   readonly #health: Gauge;
   readonly #rtt: Histogram;
 
-  constructor(meter: Meter, nowMs: () => number, hasKeys = false) {
+  constructor(shared: Meter, nowMs: () => number, hasKeys = false) {
+    const meter = new InstanceMeter(shared, ['swim_local_health']);
     this.#meter = meter;
     this.#nowMs = nowMs;
     const packets = { help: 'Gossip datagrams sent and received.' };
@@ -93,6 +94,10 @@ export class Metrics {
     this.#health = meter.gauge('swim_local_health', undefined, health);
     const rtt = { help: 'Round-trip time of direct pings.', buckets: RTT_BUCKETS_SECONDS };
     this.#rtt = meter.histogram('swim_rtt_seconds', undefined, rtt);
+  }
+
+  closed(): void {
+    this.#meter.close();
   }
 
   sent(bytes: number): void {

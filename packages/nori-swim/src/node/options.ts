@@ -1,5 +1,6 @@
 import { types } from 'node:util';
 import type { Meter } from 'nori-observe';
+import { misnamedSecurityOption } from 'nori-observe/security-options';
 import type { AdmissionPolicy } from '../core/realms.js';
 import { SwimError, shown } from '../errors.js';
 import type { Address, NodeId } from '../member.js';
@@ -7,7 +8,9 @@ import { METADATA_BYTES_MAX, type ProtocolOptions, resolveProtocol } from '../pr
 import { CLUSTER_BYTES_MAX, ID_BYTES_MAX, REALM_BYTES_MAX, ZONE_BYTES_MAX } from '../wire/limits.js';
 import { isValidId } from '../wire/message-codec.js';
 import { utf8Bytes } from '../wire/msgpack-writer.js';
+import type { JoinAttempt } from './joins.js';
 import type { KeyMismatch } from './key-mismatch.js';
+import { checkSeed } from './resolver.js';
 
 /** Options of `Swim.start`. */
 export interface SwimOptions {
@@ -20,6 +23,18 @@ export interface SwimOptions {
    * the default is the first external address.
    */
   readonly advertise?: Address;
+  /**
+   * Members to join through, as `host:port`. All members can have the same list, and start in any order: this node
+   * skips itself, and retries each seed while it is not a live member. Default: none.
+   */
+  readonly seeds?: readonly string[] | undefined;
+  /** Interval between those retries, which also cover the seeds of a successful `join`. 0 for none. Default 2,000. */
+  readonly seedRetryMs?: number | undefined;
+  /**
+   * Called when a retry of a seed fails, and for each seed if none responds to `start`. Must not throw. Default: a
+   * process warning for a seed that cannot be resolved or refuses this node.
+   */
+  readonly onSeedError?: ((attempt: JoinAttempt) => void) | undefined;
   /**
    * For members that bind and advertise the same hosts as this one: the bound port for each advertised port. This node
    * contacts them directly instead of through the NAT.
@@ -59,6 +74,31 @@ export interface SwimOptions {
   readonly meter?: Meter;
 }
 
+const NAMES: readonly string[] = Object.keys({
+  id: true,
+  bind: true,
+  advertise: true,
+  seeds: true,
+  seedRetryMs: true,
+  onSeedError: true,
+  localPorts: true,
+  onProbe: true,
+  zone: true,
+  metadata: true,
+  cluster: true,
+  admission: true,
+  keys: true,
+  encryptOutgoing: true,
+  requireEncrypted: true,
+  onKeyMismatch: true,
+  stateFile: true,
+  connectionsMax: true,
+  protocol: true,
+  meter: true,
+} satisfies Record<keyof SwimOptions, true>);
+
+const SEED_RETRY_MS_MAX = 86_400_000;
+
 /** A lone surrogate, which UTF-8 cannot encode. */
 const SURROGATE = /\p{Surrogate}/u;
 
@@ -67,6 +107,9 @@ export interface ResolvedOptions {
   readonly id: NodeId;
   readonly bind: string;
   readonly advertise: Address | undefined;
+  readonly seeds: readonly string[];
+  readonly seedRetryMs: number;
+  readonly onSeedError: SwimOptions['onSeedError'];
   readonly zone: string;
   readonly metadata: Uint8Array;
   readonly cluster: string;
@@ -115,7 +158,10 @@ export function resolveOptions(options: SwimOptions): ResolvedOptions {
   if (keys.length === 0 && (options.encryptOutgoing || options.requireEncrypted)) {
     throw new SwimError('SWIM_INVALID_OPTION', 'encryptOutgoing and requireEncrypted need keys.');
   }
+  const requireEncrypted = options.requireEncrypted ?? encryptOutgoing;
+  checkNames(options, keys.length > 0 && encryptOutgoing && requireEncrypted);
   return Object.freeze({
+    ...resolveSeeds(options),
     id,
     bind: options.bind ?? '127.0.0.1:7449',
     advertise: options.advertise,
@@ -125,10 +171,41 @@ export function resolveOptions(options: SwimOptions): ResolvedOptions {
     admission,
     keys,
     encryptOutgoing,
-    requireEncrypted: options.requireEncrypted ?? encryptOutgoing,
+    requireEncrypted,
     stateFile,
     protocol: resolveProtocol(options.protocol),
   });
+}
+
+/** Refuses an unknown option that asks for encryption, and warns of any other: `seed` would leave the node alone. */
+function checkNames(options: SwimOptions, isEncrypted: boolean): void {
+  if (!isEncrypted) {
+    const problem =
+      misnamedSecurityOption(options, 'traffic', NAMES) ??
+      misnamedSecurityOption(options.protocol ?? {}, 'traffic', []);
+    if (problem)
+      throw new SwimError('SWIM_INVALID_OPTION', `${problem}. To encrypt, call Swim.start({ keys: [key] }).`);
+  }
+  const unknown = Object.keys(options).filter((name) => !NAMES.includes(name));
+  if (unknown.length === 0) return;
+  const message = `nori-swim: Swim.start ignores ${unknown.map(shown).join(', ')}. It takes ${NAMES.join(', ')}.`;
+  process.emitWarning(message, { type: 'NoriWarning', code: 'SWIM_INVALID_OPTION' });
+}
+
+function resolveSeeds(options: SwimOptions): Pick<ResolvedOptions, 'seeds' | 'seedRetryMs' | 'onSeedError'> {
+  const { seeds: given = [], seedRetryMs = 2_000, onSeedError } = options;
+  if (!Array.isArray(given)) throw new SwimError('SWIM_INVALID_OPTION', `seeds must be an array, not ${shown(given)}.`);
+  // A list that was split at commas may have spaces and empty items.
+  const seeds = given.map((seed) => String(seed).trim()).filter((seed) => seed !== '');
+  for (const seed of seeds) checkSeed(seed);
+  if (!Number.isInteger(seedRetryMs) || seedRetryMs < 0 || seedRetryMs > SEED_RETRY_MS_MAX) {
+    const what = `an integer from 0 to ${SEED_RETRY_MS_MAX}`;
+    throw new SwimError('SWIM_INVALID_OPTION', `seedRetryMs must be ${what}, not ${shown(seedRetryMs)}.`);
+  }
+  if (onSeedError !== undefined && typeof onSeedError !== 'function') {
+    throw new SwimError('SWIM_INVALID_OPTION', 'onSeedError must be a function.');
+  }
+  return { seeds, seedRetryMs, onSeedError };
 }
 
 /** @throws SwimError SWIM_METADATA_TOO_LARGE, SWIM_INVALID_OPTION */

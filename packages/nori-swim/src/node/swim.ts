@@ -9,19 +9,20 @@ import type { Address, Member, NodeId, SwimView } from '../member.js';
 import type { MembershipEvent } from '../membership-events.js';
 import { conflictError, Driver } from './driver.js';
 import { EventStream } from './event-stream.js';
-import { Join, type JoinResult } from './joins.js';
+import { Join, type JoinResult, SwimJoinError } from './joins.js';
 import { Keyring } from './keyring.js';
 import { LocalRoutes } from './local-routes.js';
 import { Metrics, type SwimStats } from './metrics.js';
-import { checkMetadata, resolveOptions, type SwimOptions } from './options.js';
+import { checkMetadata, type ResolvedOptions, resolveOptions, type SwimOptions } from './options.js';
 import { checkSeed, resolveAdvertised, resolveBind, resolveSeed } from './resolver.js';
+import { SeedRetrier } from './seed-retrier.js';
 import { listen } from './sockets.js';
 import { StateFile } from './state-file.js';
 import { StreamServer } from './stream-server.js';
 
 /**
- * A cluster member that runs SWIM with Lifeguard over UDP and TCP. Create it with {@link Swim.start}, connect it with
- * {@link Swim.join}, and observe the cluster through {@link Swim.members} and {@link Swim.events}. Membership is
+ * A cluster member that runs SWIM with Lifeguard over UDP and TCP. Create it with {@link Swim.start} and a list of
+ * seeds, and observe the cluster through {@link Swim.members} and {@link Swim.events}. Membership is
  * eventually consistent. The protocol itself is in `SwimCore`.
  */
 export class Swim implements AsyncDisposable {
@@ -32,17 +33,32 @@ export class Swim implements AsyncDisposable {
   readonly #streams = new Set<EventStream>();
   /** By ticket. */
   readonly #joins = new Map<number, Join>();
+  /** Also has those that are still resolving their seeds. */
+  readonly #pendingJoins = new Set<Join>();
+  readonly #retrier: SeedRetrier;
+  /** Collects events from before `start` joined, for the first call of `events`. */
+  #firstStream: AsyncIterableIterator<MembershipEvent> | undefined;
   readonly #leaving: (() => void)[] = [];
   #ticket = 0;
   /** Set if the node stopped itself. */
   #failure: SwimError | undefined;
   #closed: Promise<void> | undefined;
 
-  private constructor(driver: Driver, keyring: Keyring | undefined, bindHost: string, admission?: AdmissionPolicy) {
-    this.#admission = admission;
+  private constructor(driver: Driver, keyring: Keyring | undefined, bindHost: string, options: ResolvedOptions) {
+    this.#admission = options.admission;
     this.#driver = driver;
     this.#keyring = keyring;
     this.#bindHost = bindHost;
+    this.#retrier = new SeedRetrier(
+      {
+        intervalMs: options.seedRetryMs,
+        onError: options.onSeedError,
+        members: () => this.members(),
+        resolve: (seed) => resolveSeed(seed, bindHost),
+        join: async (address) => (await this.#join([address])).contacted[0]?.id ?? this.id,
+      },
+      options.seeds,
+    );
     driver.start({
       event: (event) => this.#emit(event),
       joined: (ticket, id) => {
@@ -54,17 +70,25 @@ export class Swim implements AsyncDisposable {
       joinFailed: (ticket, error) => this.#joins.get(ticket)?.failed(ticket, error),
       left: () => {
         for (const resolve of this.#leaving.splice(0)) resolve();
+        this.#endStreams();
       },
     });
   }
 
   /**
-   * Starts listening. The node is a cluster of one until it joins another.
+   * Starts listening. With `seeds`, resolves when one has responded or all have failed. The node is a cluster of one
+   * until it meets another.
    * @throws SwimError SWIM_INVALID_OPTION, SWIM_METADATA_TOO_LARGE, SWIM_BAD_KEY, SWIM_ADDRESS_IN_USE,
-   * SWIM_LISTEN_FAILED, SWIM_CORRUPT_STATE, SWIM_STATE_FAILED
+   * SWIM_LISTEN_FAILED, SWIM_CORRUPT_STATE, SWIM_STATE_FAILED, SWIM_ID_CONFLICT
    */
   static async start(given: SwimOptions): Promise<Swim> {
     const options = resolveOptions(given);
+    const swim = await Swim.#listen(given, options);
+    if (options.seeds.length > 0) await swim.#joinAtStart(options.seeds);
+    return swim;
+  }
+
+  static async #listen(given: SwimOptions, options: ResolvedOptions): Promise<Swim> {
     const { keys, encryptOutgoing: sealsOutgoing, requireEncrypted: requiresSealed } = options;
     const keyring = keys.length === 0 ? undefined : new Keyring({ keys, sealsOutgoing, requiresSealed });
     const stateFile = options.stateFile === undefined ? undefined : new StateFile(options.stateFile);
@@ -87,7 +111,7 @@ export class Swim implements AsyncDisposable {
       const routes = given.localPorts && new LocalRoutes(address, bind.host, given.localPorts);
       const network = { sockets, server, routes, onProbe: given.onProbe };
       const driver = new Driver({ core, protocol, cluster, hasRealms, ...encryption, ...network, metrics, state });
-      return new Swim(driver, keyring, bind.host, admission);
+      return new Swim(driver, keyring, bind.host, options);
     } catch (error) {
       sockets.udp.close();
       await server.close(sockets.server);
@@ -107,17 +131,38 @@ export class Swim implements AsyncDisposable {
   /**
    * Joins a cluster through `seeds`, and resolves when the first one responds. A seed is `host:port`. A name can
    * resolve to several addresses, which may include this node's own. A failure has each seed's error in `attempts`.
+   * After a success, each seed is retried whenever it is not a live member.
    * @throws SwimJoinError SWIM_JOIN_FAILED if no seed responds, SWIM_ID_CONFLICT if a live node has this node's ID;
-   * SwimError SWIM_CLOSED
+   * SwimError SWIM_CLOSED after `leave` or `close`
    */
   async join(seeds: readonly string[], options: { readonly signal?: AbortSignal } = {}): Promise<JoinResult> {
+    const result = await this.#join(seeds, options.signal);
+    this.#retrier.add(seeds);
+    return result;
+  }
+
+  async #joinAtStart(seeds: readonly string[]): Promise<void> {
+    this.#firstStream = this.events();
+    try {
+      await this.#join(seeds);
+    } catch (error) {
+      if (!(error instanceof SwimJoinError) || error.code !== 'SWIM_JOIN_FAILED') {
+        await this.close();
+        throw error;
+      }
+      for (const attempt of error.attempts) this.#retrier.report(attempt);
+    }
+  }
+
+  async #join(seeds: readonly string[], signal?: AbortSignal): Promise<JoinResult> {
     this.#assertOpen();
-    const { signal } = options;
+    if (this.#driver.core.phase !== 'running') throw hasLeft();
     if (signal?.aborted) throw reasonOf(signal);
     if (!Array.isArray(seeds))
       throw new SwimError('SWIM_INVALID_OPTION', `seeds must be an array, not ${shown(seeds)}.`);
     for (const seed of seeds) checkSeed(seed);
     const join = new Join();
+    this.#pendingJoins.add(join);
     const abort = () => join.abandon(signal === undefined ? undefined : reasonOf(signal));
     signal?.addEventListener('abort', abort, { once: true });
     // A response or an abort settles the join even while other seeds are still being resolved.
@@ -128,6 +173,7 @@ export class Swim implements AsyncDisposable {
     try {
       return await join.result;
     } finally {
+      this.#pendingJoins.delete(join);
       signal?.removeEventListener('abort', abort);
       for (const [ticket, each] of this.#joins) if (each === join) this.#joins.delete(ticket);
     }
@@ -142,10 +188,14 @@ export class Swim implements AsyncDisposable {
     if (this.#driver.core.phase === 'running') this.#driver.step({ type: 'inspect', to: address });
   }
 
-  /** Gossips a graceful departure, so that the others do not declare this node dead. Call `close` afterwards. */
+  /**
+   * Gossips a graceful departure, so that the others do not declare this node dead. Rejects pending joins with
+   * SWIM_CLOSED, and finally ends the event streams. Call `close` afterwards.
+   */
   async leave(): Promise<void> {
     this.#assertOpen();
     if (this.#driver.core.phase === 'left') return;
+    this.#stopJoining(hasLeft());
     const left = new Promise<void>((resolve) => this.#leaving.push(resolve));
     this.#driver.step({ type: 'leave' });
     await left;
@@ -169,10 +219,16 @@ export class Swim implements AsyncDisposable {
     return core.entry(id)?.isActive ?? false;
   }
 
-  /** Iterates over future events until the node closes. A slow reader gets a `lost` event for what it missed. */
+  /**
+   * Iterates over future events until the node has left or closes. With the option `seeds`, the first iterator has the
+   * events since the start. A slow reader gets a `lost` event for what it missed.
+   */
   events(): AsyncIterableIterator<MembershipEvent> {
+    const first = this.#firstStream;
+    this.#firstStream = undefined;
+    if (first !== undefined) return first;
     const stream = new EventStream((ended) => this.#streams.delete(ended));
-    if (this.#closed === undefined) this.#streams.add(stream);
+    if (this.#closed === undefined && this.#driver.core.phase !== 'left') this.#streams.add(stream);
     else stream.end();
     return stream;
   }
@@ -278,9 +334,18 @@ export class Swim implements AsyncDisposable {
   async #close(): Promise<void> {
     const error = this.#failure ?? new SwimError('SWIM_CLOSED', 'This node was closed.');
     this.#driver.stop();
-    for (const join of this.#joins.values()) join.abandon(error);
+    this.#stopJoining(error);
     for (const resolve of this.#leaving.splice(0)) resolve();
     await this.#driver.close();
+    this.#endStreams();
+  }
+
+  #stopJoining(error: SwimError): void {
+    this.#retrier.stop();
+    for (const join of this.#pendingJoins) join.abandon(error);
+  }
+
+  #endStreams(): void {
     for (const stream of this.#streams) stream.end();
     this.#streams.clear();
   }
@@ -296,6 +361,9 @@ export class Swim implements AsyncDisposable {
     if (this.#closed !== undefined) throw new SwimError('SWIM_CLOSED', 'This node was closed: start another one.');
   }
 }
+
+const hasLeft = (): SwimError =>
+  new SwimError('SWIM_CLOSED', 'This node has left. To join again, close it and start another one.');
 
 /** A polyfilled signal may have no `reason`. */
 const reasonOf = (signal: AbortSignal) => signal.reason ?? new DOMException('This operation was aborted', 'AbortError');

@@ -1,3 +1,4 @@
+export type { FollowOptions } from './log-follower.js';
 export type { WalRecord } from './log-reader.js';
 export { type LogReading, type ReadLogOptions, readLog } from './read-log.js';
 export type { RecordParts } from './record-compression.js';

@@ -99,6 +99,8 @@ export class LogWriter {
   #groups = 0;
   /** Readers can read up to this position, the end of the last completed group. */
   visibleEnd: number;
+  /** Wakes each follower that waits at the end of the log. */
+  readonly followers = new Set<() => void>();
 
   constructor(store: SegmentStore, options: ResolvedWalOptions, metrics: WalMetrics) {
     this.#store = store;
@@ -168,6 +170,7 @@ export class LogWriter {
    */
   async finish(): Promise<void> {
     this.#closing = true;
+    this.#wakeFollowers();
     this.#syncTimer?.cancel();
     const wasReported = this.#isFailureReported;
     try {
@@ -211,6 +214,7 @@ export class LogWriter {
       this.#plannedId = this.#store.writableId;
       this.#plannedOffset = this.#store.writeOffset;
       this.visibleEnd = this.#store.end;
+      this.#wakeFollowers();
       if (this.#failure) this.#failAll();
       else this.#admit();
     }
@@ -296,6 +300,7 @@ export class LogWriter {
       if (this.#queue.length === 0) this.#plannedOffset += group.bytes;
       await this.#write(group);
       this.#done(group);
+      this.#wakeFollowers();
       if (this.#failure) this.#failAll();
       else this.#admit();
       for (let passed = 0; passed < GATHER_MICROTASKS; passed++) await undefined;
@@ -392,6 +397,7 @@ export class LogWriter {
         this.#isSyncingBehind = false;
         this.#metrics.synced(this.#clock.monotonic() - started);
         this.#syncLater();
+        this.#wakeFollowers();
       },
       (error: unknown) => {
         this.#isSyncingBehind = false;
@@ -453,6 +459,11 @@ export class LogWriter {
       file === undefined ? { cause } : { cause, file },
     );
     this.#metrics.poisoned(this.#failure.message);
+    this.#wakeFollowers();
+  }
+
+  #wakeFollowers(): void {
+    if (this.followers.size > 0) for (const wake of this.followers) wake();
   }
 
   #failAll(): void {

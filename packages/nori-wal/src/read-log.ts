@@ -35,7 +35,10 @@ export interface ReadLogOptions {
   readonly encryptionKeys?: EncryptionKeys | undefined;
   /** Maximum record size in bytes, as passed to `Wal.open`. Default: 64 MiB. */
   readonly recordBytesMax?: number;
-  /** Position of the first record passed to `onRecords`. Default: the start of the log. */
+  /**
+   * Position of the first record passed to `onRecords`. Reading starts at a sync shortly before it, and the records
+   * before that are neither verified nor counted. Default: the start of the log.
+   */
   readonly from?: number;
   /**
    * Receives the records in order, in arrays. A returned promise is awaited. If the callback throws, `readLog` rejects
@@ -75,7 +78,13 @@ export async function readLog(options: ReadLogOptions): Promise<LogReading> {
     if (directory.kind !== 'directory') {
       throw new WalError('WAL_NOT_A_LOG', `Cannot read the log: ${dir} is not a directory`, { file: dir });
     }
-    const found = await inspect(fs, dir, { recordBytesMax, sink, sinkFrom, hasConcurrentWriter: true });
+    const found = await inspect(fs, dir, {
+      recordBytesMax,
+      sink,
+      sinkFrom,
+      skipsEarlier: true,
+      hasConcurrentWriter: true,
+    });
     await checkStillThere(fs, dir, found);
     return readingOf(found);
   };

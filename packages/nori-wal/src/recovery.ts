@@ -67,21 +67,28 @@ export async function inspect(fs: FileSystem, dir: string, options: ScanOptions)
   checkNeighbours(dir, headers);
   const segments: Segment[] = [];
   const overlong: Segment[] = [];
+  const from = options.skipsEarlier ? (options.sinkFrom ?? 0) : 0;
   let records = 0;
   let bytes = 0;
   let cut: RecoveryCut | undefined;
   let syncedOffset = HEADER_BYTES;
   for (const [index, header] of headers.entries()) {
     const path = segmentPath(dir, header.id);
+    const { id, base, previousEnd } = header;
+    const segment = { id, path, base, previousEnd, endOffset: 0, readers: 0, leaving: false };
+    segments.push(segment);
+    const next = headers[index + 1];
+    if (next && next.previousEnd <= from) {
+      segment.endOffset = next.previousEnd - base;
+      continue;
+    }
     const file = await fs.open(path, 'read');
     try {
-      const next = headers[index + 1];
       const scan = new SegmentVerifier(file, header, options);
+      if (from > base) await scan.skipTowards(from);
       if (next) await scan.whole(next.previousEnd - header.base, beginsAtCut(next));
       else await scan.tail();
-      const { id, base, previousEnd } = header;
-      const segment = { id, path, base, previousEnd, endOffset: scan.endOffset, readers: 0, leaving: false };
-      segments.push(segment);
+      segment.endOffset = scan.endOffset;
       if (scan.hasTail) overlong.push(segment);
       records += scan.records;
       bytes += scan.bytes;

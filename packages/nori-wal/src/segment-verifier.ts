@@ -17,6 +17,7 @@ import { corruptRecord, WalError } from './wal-error.js';
 const CHUNK_BYTES = 1024 * 1024;
 /** A chunk can hold tens of thousands of small records, which would all survive minor garbage collections. */
 const DELIVERED_RECORDS_MAX = 1024;
+const SEEK_CHUNK_BYTES = 64 * 1024;
 const PAGE_BYTES = 4096;
 const zeroPage = new Uint8Array(PAGE_BYTES);
 /** Maximum number of attempts to read a segment that a concurrent writer keeps trimming. */
@@ -43,6 +44,8 @@ export interface ScanOptions {
   /** Receives the records from position `sinkFrom` on. */
   readonly sink?: RecordSink | undefined;
   readonly sinkFrom?: number | undefined;
+  /** True if the records before `sinkFrom` need no verification. The result then cannot be used for repairs. */
+  readonly skipsEarlier?: boolean;
   /** True if another process may be writing the last segment. See read-log.ts. */
   readonly hasConcurrentWriter?: boolean;
 }
@@ -79,6 +82,26 @@ export class SegmentVerifier {
     this.#salt = segmentSalt(header.id);
     this.#recycled = header.recycled;
     this.#options = options;
+  }
+
+  /**
+   * Lets the scan start at the synced position of the last marker before `position`. A write group starts there, and
+   * no torn write lies before it. Neither is certain of `position` itself.
+   */
+  async skipTowards(position: number): Promise<void> {
+    const chunk = new Uint8Array(SEEK_CHUNK_BYTES);
+    let to = Math.min(Math.floor(position) - this.#base, this.#file.sizeSync());
+    while (to >= HEADER_BYTES + MARKER_BYTES) {
+      const from = Math.max(HEADER_BYTES, to - chunk.length);
+      const filled = await this.#file.read(chunk.subarray(0, to - from), from);
+      for (let at = filled - MARKER_BYTES; at >= 0; at--) {
+        const synced = readMarker(chunk, at, this.#salt, this.#base + from + at);
+        if (synced < 0) continue;
+        this.endOffset = Math.max(HEADER_BYTES, synced - this.#base);
+        return;
+      }
+      to = from + MARKER_BYTES - 1;
+    }
   }
 
   /**

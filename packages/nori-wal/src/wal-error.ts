@@ -26,7 +26,7 @@ export type WalErrorCode =
   | 'WAL_RECORD_TOO_LARGE'
   /** No record begins at this position. */
   | 'WAL_INVALID_POSITION'
-  /** `truncateBefore` or `truncateAfter` removed the position. */
+  /** `dropSegmentsBefore` or `truncateFrom` removed the position. */
   | 'WAL_TRUNCATED'
   /** The writer removed or recycled a file while `readLog` was reading it. */
   | 'WAL_CHANGED'

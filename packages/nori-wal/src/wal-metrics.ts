@@ -1,11 +1,11 @@
 import type { Clock } from 'nori-io';
-import type { Counter, Gauge, Histogram, Meter } from 'nori-observe';
+import { type Counter, type Gauge, type Histogram, InstanceMeter, type Meter } from 'nori-observe';
 
 const MS_PER_SECOND = 1000;
 
 /** Metrics and events of one log. Instruments are bound once. Events are built only if the meter wants them. */
 export class WalMetrics {
-  readonly #meter: Meter;
+  readonly #meter: InstanceMeter;
   readonly #clock: Clock;
   readonly #slowSyncMs: number;
   readonly #records: Counter;
@@ -16,7 +16,8 @@ export class WalMetrics {
   readonly #syncSeconds: Histogram;
   readonly #segments: Gauge;
 
-  constructor(meter: Meter, clock: Clock, slowSyncMs: number) {
+  constructor(shared: Meter, clock: Clock, slowSyncMs: number) {
+    const meter = new InstanceMeter(shared);
     this.#meter = meter;
     this.#clock = clock;
     this.#slowSyncMs = slowSyncMs;
@@ -80,6 +81,10 @@ export class WalMetrics {
     if (this.#meter.wantsEvents) {
       this.#meter.event({ type: 'wal.cut', atMs: this.#clock.now(), position, bytes });
     }
+  }
+
+  closed(): void {
+    this.#meter.close();
   }
 
   poisoned(message: string): void {

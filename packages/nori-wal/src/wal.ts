@@ -1,5 +1,6 @@
 import { bytesByKey, type DirectoryLock, type FileSystem, nodeFileSystem, syncParents, waitForLock } from 'nori-io';
 import { LateRekeyer, rekeySegments, requireSegmentKeys } from './encryption.js';
+import { type FollowOptions, LogFollower } from './log-follower.js';
 import { type ReadSource, readBatches, readRecords, type WalRecord } from './log-reader.js';
 import { LogWriter } from './log-writer.js';
 import type { RecordParts } from './record-compression.js';
@@ -55,7 +56,7 @@ export interface AppendOptions {
   readonly durability?: Durability;
 }
 
-/** Options of {@link Wal.truncateBefore}. */
+/** Options of {@link Wal.dropSegmentsBefore}. */
 export interface TruncateOptions {
   /** If false, also deletes the files kept for recycling, which suits a log that will be idle. Default: true. */
   readonly keepSpares?: boolean;
@@ -203,6 +204,18 @@ export class Wal {
   }
 
   /**
+   * Yields the durable records from `position` on, and waits for new ones until the log closes. `position` is a
+   * record's `position` or `next`, {@link start} or {@link end}. It never skips a record. Each `data` is a copy.
+   * @throws WalError `WAL_TRUNCATED` if {@link dropSegmentsBefore} removed the next record, or {@link truncateFrom}
+   * an earlier one; `WAL_POISONED`; the errors of {@link readFrom}; the reason of `signal`
+   */
+  follow(position: WalPosition, options: FollowOptions = {}): AsyncGenerator<WalRecord, void, undefined> {
+    const isClosed = (): boolean => this.#closing !== undefined;
+    const log = { ...this.#source, writer: this.#writer, clock: this.#options.clock, isClosed };
+    return new LogFollower(log, position, options.signal).iterate(() => this.#checkReadable(position));
+  }
+
+  /**
    * Fills `buffer` with the raw log bytes at `position`. Blocks the calling thread and verifies nothing. Intended for
    * callers that keep the location ({@link payloadPosition}) and checksum of a part of a record.
    * @throws WalError `WAL_INVALID_POSITION`, `WAL_TRUNCATED` (the range is not entirely in the log), `WAL_IO_FAILED`,
@@ -216,7 +229,7 @@ export class Wal {
 
   /**
    * Rotates to a new segment, unless the last one is empty. Resolves to that segment's start position. Passing it to
-   * {@link truncateBefore} drops everything appended before this call.
+   * {@link dropSegmentsBefore} drops everything appended before this call.
    * @throws WalError `WAL_NO_SPACE` (nothing changed; retry), `WAL_POISONED`, `WAL_CLOSED`
    */
   beginSegment(): Promise<WalPosition> {
@@ -225,13 +238,19 @@ export class Wal {
   }
 
   /**
-   * Drops the segments that lie entirely below `position`. The last segment is always kept.
+   * Frees space by dropping the segments that lie entirely below `position`. The last segment is always kept, and
+   * earlier records in the remaining segments stay readable.
    * @throws WalError `WAL_INVALID_POSITION`, `WAL_IO_FAILED` (retry), `WAL_CLOSED`
    */
-  truncateBefore(position: WalPosition, { keepSpares = true }: TruncateOptions = {}): Promise<void> {
+  dropSegmentsBefore(position: WalPosition, { keepSpares = true }: TruncateOptions = {}): Promise<void> {
     if (this.#closing) return Promise.reject(closed());
     if (!isPosition(position)) return Promise.reject(noPosition(position));
     return this.#afterTruncations(() => this.#removeBefore(position, keepSpares));
+  }
+
+  /** The older name of {@link dropSegmentsBefore}. */
+  truncateBefore(position: WalPosition, options?: TruncateOptions): Promise<void> {
+    return this.dropSegmentsBefore(position, options);
   }
 
   /**
@@ -241,10 +260,15 @@ export class Wal {
    * @throws WalError `WAL_INVALID_POSITION`, `WAL_TRUNCATED` (already dropped), `WAL_NO_SPACE` (nothing was dropped;
    * retry), `WAL_POISONED`, `WAL_CLOSED`
    */
-  truncateAfter(position: WalPosition): Promise<void> {
+  truncateFrom(position: WalPosition): Promise<void> {
     if (this.#closing) return Promise.reject(closed());
     if (!isPosition(position)) return Promise.reject(noPosition(position));
     return this.#writer.exclusive(() => this.#afterTruncations(() => this.#cutAt(position)));
+  }
+
+  /** @deprecated Use {@link truncateFrom}, which does the same: it also drops the record at `position`. */
+  truncateAfter(position: WalPosition): Promise<void> {
+    return this.truncateFrom(position);
   }
 
   /**
@@ -303,6 +327,7 @@ export class Wal {
     } catch (error) {
       throw asWalError(error);
     } finally {
+      this.#metrics.closed();
       await this.#lock?.release();
     }
   }
@@ -344,7 +369,11 @@ export class Wal {
 /** Checked before any comparison: `null` would compare as 0, and `truncateAfter(null)` would drop everything. */
 const isPosition = (position: unknown): boolean => Number.isSafeInteger(position) && (position as number) >= 0;
 
-const noPosition = (position: unknown): WalError => invalidPosition(position, 'a position is a non-negative integer');
+const noPosition = (position: unknown): WalError =>
+  invalidPosition(
+    position,
+    `a position is a non-negative integer${typeof position === 'string' ? ', not a string' : ''}`,
+  );
 
 const isDurability = (durability: unknown): boolean =>
   durability === 'batch' || durability === 'sync' || durability === 'os';

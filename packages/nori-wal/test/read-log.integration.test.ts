@@ -46,7 +46,7 @@ describe('readLog without a writer', () => {
     expect(all.found).toEqual(await texts(wal));
     expect(all).toMatchObject({ ...wal.recovery });
     expect(all.found.slice(-middle.found.length)).toEqual(middle.found);
-    expect(middle).toEqual({ ...all, found: middle.found });
+    expect(middle).toEqual({ ...all, found: middle.found, records: middle.records, bytes: middle.bytes });
     expect(middle.found.length).toBeLessThan(all.found.length);
     await wal.close();
   });

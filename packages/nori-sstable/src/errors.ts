@@ -72,13 +72,13 @@ export function damagedPart(
   });
 }
 
-/** Checks `fs` and `path`. `fs` has no default and is easy to forget. */
+/** Checks `fs` and `path`. */
 export function checkLocation(options: { readonly fs: FileSystem; readonly path: string }): void {
   if (typeof options?.fs?.open !== 'function') {
     throw new SSTableError('SSTABLE_INVALID_OPTION', 'fs must be a file system, such as nodeFileSystem of nori-io');
   }
   if (typeof options.path === 'string' && options.path !== '') return;
-  throw new SSTableError('SSTABLE_INVALID_OPTION', 'path must be the path of a file');
+  throw new SSTableError('SSTABLE_INVALID_OPTION', "path must be the path of a file, as in { path: 'names.sst' }");
 }
 
 /** Rejects strings and detached arrays, which would otherwise match nothing or corrupt the table. */

@@ -2,14 +2,18 @@ import type { File, FileSystem } from 'nori-io';
 import type { Meter } from 'nori-observe';
 import type { BlockCache } from '../cache/block-cache.js';
 import { copyOut } from '../copy.js';
-import { checkBytes, checkLocation, type SSTableError } from '../errors.js';
+import { checkBytes, type SSTableError } from '../errors.js';
+import { KIND_PUT } from '../format/constants.js';
 import { EntryView } from '../format/data-block.js';
 import { hashKey, KeyHash } from '../format/key-hash.js';
 import { copyProperties } from '../format/properties-block.js';
+import { fileSystemOf, type TableLocation } from '../location.js';
+import { type BytesOrText, toBytes, toText } from '../text.js';
 import type { TableEntry, TableProperties } from '../types.js';
 import type { BlockDamage } from './block-damage.js';
 import { BLOCKING_SOURCE, type BlockSource, type READ_DEFERRED } from './block-source.js';
 import { dumpTable, type TableDumpItem } from './dump.js';
+import { ENTRIES_CURSOR, type Entries, type EntryRange, entriesOf } from './entries.js';
 import { findEntry } from './find-entry.js';
 import { openTableFile, openTableFileSync } from './open-file.js';
 import { scrubTable } from './scrub.js';
@@ -19,9 +23,7 @@ import { loadMetadata, metadataOf, type TableLayout, type TableMetadata } from '
 import { type TableVerification, verifyTable } from './verify.js';
 
 /** Options of {@link SSTableReader.open}. */
-export interface SSTableReaderOptions {
-  readonly fs: FileSystem;
-  readonly path: string;
+export interface SSTableReaderOptions extends TableLocation {
   /** A cache that any number of tables can share. Without one, every lookup reads its block from the file. */
   readonly cache?: BlockCache;
   readonly meter?: Meter;
@@ -87,10 +89,10 @@ export class SSTableReader {
    * `SSTABLE_CORRUPT_*`; IoError
    */
   static async open(options: SSTableReaderOptions): Promise<SSTableReader> {
-    checkLocation(options);
-    const file = await openTableFile(options.fs, options.path);
+    const fs = fileSystemOf(options);
+    const file = await openTableFile(fs, options.path);
     try {
-      if (options.layout) return SSTableReader.#of(file, metadataOf(options.layout), options);
+      if (options.layout) return SSTableReader.#of(fs, file, metadataOf(options.layout), options);
       const steps = loadMetadata(options.path, file.sizeSync(), options.tolerateDamage);
       let step = steps.next();
       while (!step.done) {
@@ -98,7 +100,7 @@ export class SSTableReader {
         const count = await file.read(bytes, step.value.offset);
         step = steps.next(bytes.subarray(0, count));
       }
-      return SSTableReader.#of(file, step.value, options);
+      return SSTableReader.#of(fs, file, step.value, options);
     } catch (error) {
       await file.close();
       throw error;
@@ -107,10 +109,10 @@ export class SSTableReader {
 
   /** Synchronous {@link SSTableReader.open}, for worker threads. */
   static openSync(options: SSTableReaderOptions): SSTableReader {
-    checkLocation(options);
-    const file = openTableFileSync(options.fs, options.path);
+    const fs = fileSystemOf(options);
+    const file = openTableFileSync(fs, options.path);
     try {
-      if (options.layout) return SSTableReader.#of(file, metadataOf(options.layout), options);
+      if (options.layout) return SSTableReader.#of(fs, file, metadataOf(options.layout), options);
       const steps = loadMetadata(options.path, file.sizeSync(), options.tolerateDamage);
       let step = steps.next();
       while (!step.done) {
@@ -118,7 +120,7 @@ export class SSTableReader {
         const count = file.readSync(bytes, step.value.offset);
         step = steps.next(bytes.subarray(0, count));
       }
-      return SSTableReader.#of(file, step.value, options);
+      return SSTableReader.#of(fs, file, step.value, options);
     } catch (error) {
       file.closeSync();
       throw error;
@@ -130,8 +132,8 @@ export class SSTableReader {
     return this.#table.encryptionKeyId;
   }
 
-  static #of(file: File, metadata: TableMetadata, options: SSTableReaderOptions): SSTableReader {
-    return new SSTableReader(new TableFile(file, metadata, options), options.fs);
+  static #of(fs: FileSystem, file: File, metadata: TableMetadata, options: SSTableReaderOptions): SSTableReader {
+    return new SSTableReader(new TableFile(file, metadata, options), fs);
   }
 
   /** For its scan index. @internal */
@@ -141,6 +143,33 @@ export class SSTableReader {
 
   get path(): string {
     return this.#table.path;
+  }
+
+  /** A copy of the key's newest value; undefined if the key is absent or deleted. Expiry times are not applied. */
+  getValue(key: BytesOrText): Uint8Array | undefined {
+    const entry = this.get(toBytes('key', key));
+    return entry?.kind === KIND_PUT ? new Uint8Array(entry.value) : undefined;
+  }
+
+  /** Like {@link SSTableReader.getValue}, but decodes the value as UTF-8. */
+  getString(key: BytesOrText): string | undefined {
+    const value = this.getValue(key);
+    return value && toText(value);
+  }
+
+  /**
+   * Yields `[key, value]` in key order, with the values of {@link SSTableReader.getValue}. They can be kept.
+   * @throws SSTableError `SSTABLE_INVALID_OPTION`, `SSTABLE_CORRUPT_BLOCK`, `SSTABLE_CLOSED`; IoError
+   */
+  entries(range: EntryRange & { readonly as: 'text' }): Entries<string>;
+  entries(range?: EntryRange & { readonly as?: 'bytes' | undefined }): Entries<Uint8Array>;
+  entries(range: EntryRange): Entries<BytesOrText>;
+  entries(range: EntryRange = {}): Entries<BytesOrText> {
+    return entriesOf(this.cursor(ENTRIES_CURSOR), range);
+  }
+
+  [Symbol.iterator](): Entries<Uint8Array> {
+    return this.entries();
   }
 
   /**

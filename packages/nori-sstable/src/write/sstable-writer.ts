@@ -19,6 +19,7 @@ import { hashKey, KeyHash } from '../format/key-hash.js';
 import { encodeProperties } from '../format/properties-block.js';
 import { KeyCollector } from '../keys/key-collector.js';
 import { checksumsOf } from '../read/table-metadata.js';
+import { type BytesOrText, toBytes } from '../text.js';
 import type { EntryKind, TableProperties } from '../types.js';
 import { BlockCompressor } from './block-compressor.js';
 import { TableOutput } from './table-output.js';
@@ -87,7 +88,7 @@ export class SSTableWriter {
     file: File,
     { isSync }: { readonly isSync: boolean },
   ) {
-    this.#fs = options.fs;
+    this.#fs = settings.fs;
     this.#path = options.path;
     this.#settings = settings;
     this.#file = file;
@@ -96,8 +97,8 @@ export class SSTableWriter {
     this.#compressor = new BlockCompressor(settings.codec, this.#output);
     this.#index = new IndexBuilder(settings.indexPartitionBytes);
     if (settings.bloomBitsPerKey > 0) this.#filter = new BloomFilterBuilder(settings.bloomBitsPerKey);
-    const { fs, keyFile } = options;
-    this.#scanIndex = keyFile && new KeyCollector(fs, keyFile.path, keyFile.entryBytesMin ?? 0);
+    const { keyFile } = options;
+    this.#scanIndex = keyFile && new KeyCollector(settings.fs, keyFile.path, keyFile.entryBytesMin ?? 0);
   }
 
   /**
@@ -106,13 +107,21 @@ export class SSTableWriter {
    */
   static async create(options: SSTableWriterOptions): Promise<SSTableWriter> {
     const settings = resolveWriterOptions(options);
-    return new SSTableWriter(options, settings, await options.fs.open(options.path, 'create'), { isSync: false });
+    return new SSTableWriter(options, settings, await settings.fs.open(options.path, 'create'), { isSync: false });
   }
 
   /** Synchronous {@link SSTableWriter.create}, for worker threads. `add` then also writes synchronously. */
   static createSync(options: SSTableWriterOptions): SSTableWriter {
     const settings = resolveWriterOptions(options);
-    return new SSTableWriter(options, settings, options.fs.openSync(options.path, 'create'), { isSync: true });
+    return new SSTableWriter(options, settings, settings.fs.openSync(options.path, 'create'), { isSync: true });
+  }
+
+  /**
+   * Appends a key and its value. Keys must be unique and ascend bytewise.
+   * @throws SSTableError as {@link SSTableWriter.add}
+   */
+  put(key: BytesOrText, value: BytesOrText): void {
+    this.add(toBytes('key', key), 0, KIND_PUT, 0, toBytes('value', value));
   }
 
   /**
@@ -450,7 +459,9 @@ export class SSTableWriter {
   }
 
   #outOfOrder(): SSTableError {
-    const message = 'Entries must be sorted by key ascending, then seq descending. Sort the input';
+    const message =
+      `Entry ${this.#entries + 1} is out of order. Keys must ascend bytewise, and repeat only with a lower seq. ` +
+      'Sort the input, or let writeTable sort it';
     return new SSTableError('SSTABLE_OUT_OF_ORDER', message, { file: this.#path });
   }
 }

@@ -1,7 +1,8 @@
 import { type Codec, type Compression, codecFor, type FileSystem } from 'nori-io';
-import { checkBytes, checkLocation, SSTableError } from '../errors.js';
+import { checkBytes, SSTableError } from '../errors.js';
 import { BLOCK_BYTES_MAX, COMPRESSION_NAMES, RESTART_INTERVAL_MAX } from '../format/constants.js';
 import { isUserPropertyName } from '../format/properties-block.js';
+import { fileSystemOf, type TableLocation } from '../location.js';
 
 const BLOCK_BYTES_DEFAULT = 4096;
 const BLOCK_BYTES_MIN = 64;
@@ -14,10 +15,7 @@ const INDEX_PARTITION_OPTION_MIN = 64;
 const INDEX_PARTITION_OPTION_MAX = 1024 * 1024;
 
 /** Options of `SSTableWriter.create`. */
-export interface SSTableWriterOptions {
-  readonly fs: FileSystem;
-  /** Path of the file to create. */
-  readonly path: string;
+export interface SSTableWriterOptions extends TableLocation {
   /**
    * Target size of a data block, 64 B to 16 MiB. Default 4,096. A block is larger only when it holds a single entry.
    */
@@ -50,6 +48,7 @@ export interface SSTableWriterOptions {
 
 /** Validated {@link SSTableWriterOptions} with defaults applied. */
 export interface WriterSettings {
+  readonly fs: FileSystem;
   readonly blockBytes: number;
   readonly restartInterval: number;
   readonly bloomBitsPerKey: number;
@@ -64,15 +63,7 @@ export interface WriterSettings {
  * `SSTABLE_UNSUPPORTED_COMPRESSION`
  */
 export function resolveWriterOptions(options: SSTableWriterOptions): WriterSettings {
-  checkLocation(options);
-  if (options.fs.encryption === undefined) {
-    // Other unknown options are ignored, but this one would leave the table in plaintext.
-    for (const [name, value] of Object.entries(options)) {
-      if (!/^encrypt/i.test(name) || value === undefined || value === false) continue;
-      const message = `There is no option ${JSON.stringify(name)}. To encrypt, pass fs: encryptedFileSystem(fs, [key])`;
-      throw new SSTableError('SSTABLE_INVALID_OPTION', message);
-    }
-  }
+  const fs = fileSystemOf(options);
   if (options.keyFile !== undefined) {
     const { path, entryBytesMin = 0 } = options.keyFile ?? {};
     if (typeof path !== 'string' || path === '' || path === options.path || !(entryBytesMin >= 0)) {
@@ -90,6 +81,7 @@ export function resolveWriterOptions(options: SSTableWriterOptions): WriterSetti
     extra.set(name, new Uint8Array(value.subarray()));
   }
   return {
+    fs,
     blockBytes: integer('blockBytes', options.blockBytes ?? BLOCK_BYTES_DEFAULT, BLOCK_BYTES_MIN, BLOCK_BYTES_MAX),
     restartInterval: integer(
       'restartInterval',

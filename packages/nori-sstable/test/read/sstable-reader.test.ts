@@ -32,6 +32,7 @@ test('the package exports what it promises', () => {
     'isDeviceError',
     'placeAlike',
     'salvageTable',
+    'writeTable',
   ]);
 });
 

@@ -139,13 +139,13 @@ describe('limits', () => {
     }
     for (const options of [
       undefined,
-      { path: PATH },
+      { fs: {}, path: PATH },
       { fs },
       { fs, path: PATH, properties: [['mine', 'text']] },
     ] as never[]) {
       await expect(SSTableWriter.create(options)).rejects.toMatchObject({ code: 'SSTABLE_INVALID_OPTION' });
     }
-    for (const options of [undefined, { path: PATH }, { fs }] as never[]) {
+    for (const options of [undefined, { fs: {}, path: PATH }, { fs }] as never[]) {
       await expect(SSTableReader.open(options)).rejects.toMatchObject({ code: 'SSTABLE_INVALID_OPTION' });
     }
     expect(await fs.readdir('/')).toEqual([]);

@@ -154,7 +154,9 @@ export class SwimMembership implements Membership {
     try {
       const hooks = { admission: admission(policy, foreignNodes), onKeyMismatch, onProbe };
       const location = { zone: given.zone ?? '', localPorts, ...(advertise === undefined ? {} : { advertise }) };
-      const swim = await Swim.start({ ...options, ...location, ...encryption(security), ...hooks, connectionsMax });
+      // The node decides itself when to contact its seeds.
+      const limits = { connectionsMax, seedRetryMs: 0 };
+      const swim = await Swim.start({ ...options, ...location, ...encryption(security), ...hooks, ...limits });
       membership = new SwimMembership(swim, foreignNodes);
       membership.#inside = inside;
       membership.#warnUntilReached(given);

@@ -7,6 +7,7 @@ import { readWorkDone } from './adapters/telemetry/monitoring-input.js';
 import { type Address, parseAddress } from './config/address.js';
 import { ConfigError } from './config/config-error.js';
 import type { NodeConfig } from './config/node-config.js';
+import { checkSecurityNames } from './config/security-names.js';
 import { Router } from './core/requests/router.js';
 import { linkedController } from './core/time/waiting.js';
 import { toHex } from './domain/codec/hex.js';
@@ -62,6 +63,7 @@ export interface RunningNode {
  *   was opened is closed again.
  */
 export const startNode = async (config: NodeConfig, dependencies: NodeDependencies): Promise<RunningNode> => {
+  checkSecurityNames(config, dependencies);
   if ((config.workers ?? 1) === 1) return startNodeOn(withinFileLimit(systemHost), config, dependencies);
   throw new ConfigError('INVALID_CONFIG', ['workers: only the command `norikv start` can run several; set it to 1']);
 };

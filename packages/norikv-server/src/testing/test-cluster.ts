@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { join, resolve } from 'node:path';
 import { inspect } from 'node:util';
+import { misnamedSecurityOption } from 'nori-observe/security-options';
 import { type PortReservation, reservePorts } from 'nori-testkit';
 import { NoriClient, type NoriClientOptions } from 'norikv-client';
 import { ZONE_PATTERN } from '../config/settings.js';
@@ -73,6 +74,8 @@ export const startTestCluster = async (options: TestClusterOptions = {}): Promis
     ...unknown
   } = options;
   reportUnknown(Object.keys(unknown));
+  const misnamed = !options.secure && misnamedSecurityOption(unknown, 'traffic', []);
+  if (misnamed) throw invalid(`${misnamed}. Pass secure: true, or encrypted: true for the files.`);
   if (nodes !== undefined && !isCount(nodes, NODES_MAX)) {
     throw invalid(`nodes must be from 1 to ${NODES_MAX}, but is ${String(nodes)}.`);
   }

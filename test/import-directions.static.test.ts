@@ -11,8 +11,9 @@ test.each(workspacePackages())('the imports of $folder point the right way', ({ 
     wrong.push(...violations(path, imports));
     for (const specifier of imports) {
       const name = /^(nori(?:kv)?-[a-z-]+)(\/|$)/.exec(specifier)?.[1];
-      // A private package cannot be a dependency, so the build inlines it.
-      if (name !== undefined && name !== 'nori-testkit' && manifest.dependencies?.[name] === undefined) {
+      // The build inlines these. A private package cannot be a dependency.
+      const isInlined = name === 'nori-testkit' || specifier === 'nori-observe/security-options';
+      if (name !== undefined && !isInlined && manifest.dependencies?.[name] === undefined) {
         wrong.push(`${path} imports ${specifier}: not among the dependencies of ${folder}`);
       }
     }

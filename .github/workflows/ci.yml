@@ -49,6 +49,10 @@ jobs:
           init-shell: none
           generate-run-shell: false
           post-cleanup: none
+      - name: Fetch etcd's recorded Raft tests
+        run: |
+          sh scripts/etcd-testdata.sh "$RUNNER_TEMP/etcd-raft-testdata"
+          echo "NORI_ETCD_TESTDATA=$RUNNER_TEMP/etcd-raft-testdata" >>"$GITHUB_ENV"
       - run: .ci/run ${{ matrix.suite }}
 
   # The checks that the release run repeats under Wine.

@@ -5,6 +5,7 @@ import type { DirectoryLock, File, FileStat, FileSystem, OpenMode } from './file
 import { fromNodeError, IoError } from './io-error.js';
 import { acquireLock } from './lock/lock-file.js';
 import { NodeFile } from './node-file.js';
+import { openHandle } from './open-handle.js';
 import { parentOf } from './parent-directories.js';
 import { linkWhileBusy, whileBusy, whileBusySync } from './while-busy.js';
 
@@ -161,7 +162,7 @@ export const nodeFileSystem: FileSystem = Object.freeze({
 
   syncDir: (target: string): Promise<void> =>
     guarded('sync directory', target, async () => {
-      const directory = await fs.promises.open(target, 'r').catch((error: unknown) => {
+      const directory = await openHandle(target, 'r').catch((error: unknown) => {
         // Windows would refuse the sync anyway, so a directory that is busy or cannot be opened loses nothing.
         if (process.platform !== 'win32' || (error as NodeJS.ErrnoException).code === 'ENOENT') throw error;
       });

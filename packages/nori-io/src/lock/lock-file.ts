@@ -2,6 +2,7 @@ import fs from 'node:fs';
 import { basename, dirname } from 'node:path';
 import type { DirectoryLock } from '../file-system.js';
 import { fromNodeError, IoError } from '../io-error.js';
+import { openHandle } from '../open-handle.js';
 import { now } from '../time.js';
 import { stayedBusy, whileBusy } from '../while-busy.js';
 import { createClaim, linked, readClaim, removeClaim, removeIfExists, removeLeftover } from './claims.js';
@@ -141,7 +142,7 @@ class OwnLock implements DirectoryLock {
   /** Starts the liveness signals and writes the temporary record. */
   static async prepare(path: string, nonce: string, own: OwnProcess): Promise<OwnLock> {
     const temporary = temporaryPath(path, nonce);
-    const file = await whileBusy(() => fs.promises.open(temporary, 'wx', 0o644));
+    const file = await whileBusy(() => openHandle(temporary, 'wx', 0o644));
     let socket: ListeningSocket | undefined;
     let held: HeldFile | undefined;
     try {

@@ -1,7 +1,8 @@
 // Persists a node's ID, boot number and an upper bound of its incarnation across restarts.
-import { createReadStream } from 'node:fs';
+import { createReadStream, fsync } from 'node:fs';
 import { open, rename } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
+import { promisify } from 'node:util';
 import { setTimeout } from 'nori-observe/time';
 import { SwimError } from '../errors.js';
 
@@ -74,7 +75,8 @@ export class StateFile {
       const file = await open(temporary, 'w');
       try {
         await file.writeFile(`${JSON.stringify({ format: FORMAT, ...state })}\n`);
-        await file.sync();
+        // The handles of Yarn's Plug'n'Play cannot sync.
+        await promisify(fsync)(file.fd);
       } finally {
         await file.close();
       }
@@ -123,7 +125,7 @@ async function syncDirectory(path: string): Promise<void> {
   try {
     const directory = await open(path, 'r');
     try {
-      await directory.sync();
+      await promisify(fsync)(directory.fd);
     } finally {
       await directory.close();
     }

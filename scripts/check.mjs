@@ -5,13 +5,16 @@
 //   node scripts/check.mjs --except …   all other steps
 //   node scripts/check.mjs --no-languages   all but the linters of Go, Java, Python and shell, which `SDK files` selects
 //   node scripts/check.mjs package      the archives of the built packages, which are not checked by default
+
 import { spawn } from 'node:child_process';
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { availableParallelism, tmpdir } from 'node:os';
 import { delimiter, join, resolve } from 'node:path';
 import { languageSteps } from './check-languages.mjs';
 import { protocolStep } from './check-protocol.mjs';
 import { surfaceStep } from './check-surface.mjs';
+import { PACKAGES } from './packaging/packages.mjs';
+import { stage } from './packaging/stage.mjs';
 
 const root = resolve(import.meta.dirname, '..');
 /** Bounds memory on machines with many cores. */
@@ -34,14 +37,6 @@ function run(command, args, cwd = root) {
   });
 }
 
-/** The packages that are published, with their manifests. */
-function publicPackages() {
-  return readdirSync(join(root, 'packages'))
-    .map((name) => ({ name, dir: join(root, 'packages', name) }))
-    .filter(({ dir }) => existsSync(join(dir, 'package.json')))
-    .filter(({ dir }) => JSON.parse(readFileSync(join(dir, 'package.json'), 'utf8')).private !== true);
-}
-
 /** Guarded assertions (nori-observe/src/invariants.ts) are for tests, and may be published only in source maps. */
 async function findInvariants(tarball) {
   const { code, output } = await run('tar', ['-xzOf', tarball, '--exclude=*.map']);
@@ -50,14 +45,16 @@ async function findInvariants(tarball) {
 }
 
 /** Packs a package as it would be published, and checks the archive. */
-async function checkPackage(dir) {
+async function checkPackage(name) {
   const target = mkdtempSync(join(scratch, 'pack-'));
-  const into = ['--pack-destination', target];
-  const packed = await (dir === root ? run('npm', ['pack', ...into]) : run('pnpm', ['pack', ...into], dir));
+  const bundled = name === 'norikv' && (await run(process.execPath, ['scripts/bundle.mjs']));
+  if (bundled && bundled.code !== 0) return bundled;
+  stage(name, target, { target: 'registry' });
+  const packed = await run('npm', ['pack'], target);
   if (packed.code !== 0) return packed;
   const tarball = join(
     target,
-    readdirSync(target).find((name) => name.endsWith('.tgz')),
+    readdirSync(target).find((file) => file.endsWith('.tgz')),
   );
   const results = await Promise.all([
     run('publint', ['run', tarball, '--strict']),
@@ -95,11 +92,7 @@ const sourceSteps = [
   protocolStep({ root, run }),
   surfaceStep({ root }),
 ];
-const steps = [
-  ...sourceSteps,
-  ['package norikv', () => checkPackage(root)],
-  ...publicPackages().map(({ name, dir }) => [`package ${name}`, () => checkPackage(dir)]),
-];
+const steps = [...sourceSteps, ...Array.from(PACKAGES.keys(), (name) => [`package ${name}`, () => checkPackage(name)])];
 
 const wanted = process.argv.slice(2);
 const isWanted = ([name]) => wanted.some((word) => name.toLowerCase().includes(word.toLowerCase()));

@@ -1,8 +1,9 @@
-// Installs an example from package archives, as a user would, and runs it. Workspace packages are packed as for
-// publication, and third-party packages as they are installed. Only the first build needs the network.
+// Installs an example from package archives, as a user would, and runs it. Workspace packages are packed as by
+// `npm run pack`, and third-party packages as they are installed. Only the first build needs the network.
 //
 // node scripts/examples.mjs NAME [DIR]
 // This installs examples/NAME into DIR (default: a temporary folder) and runs `npm start` there.
+
 import { spawn, spawnSync } from 'node:child_process';
 import {
   cpSync,
@@ -16,8 +17,9 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { basename, delimiter, dirname, join, resolve } from 'node:path';
+import { basename, dirname, join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { writeArchives } from './packaging/archives.mjs';
 
 const root = resolve(import.meta.dirname, '..');
 /** Files that running an example leaves in its folder. */
@@ -77,7 +79,6 @@ function folderOf(name) {
  * @returns {Promise<Map<string, string>>} the archive of each, by name
  */
 export async function packAll(target, ...names) {
-  const path = [join(root, 'node_modules/.bin'), process.env.PATH].join(delimiter);
   const ours = [];
   const others = [];
   const found = new Map(names.map((name) => [name, folderOf(name)]));
@@ -96,17 +97,11 @@ export async function packAll(target, ...names) {
     }
   }
   const into = ['--json', '--pack-destination', target];
-  const [packedOurs, packedOthers] = await Promise.all([
-    // Only pnpm understands `workspace:`; it substitutes the versions when it packs.
-    ours.length === 0
-      ? '[]'
-      : run('pnpm', [...ours.flatMap((each) => ['--filter', each]), 'pack', ...into], {
-          env: { ...process.env, PATH: path },
-        }),
-    others.length === 0 ? '[]' : run('npm', ['pack', '--ignore-scripts', ...into, ...others]),
+  const packed = others.length === 0 ? '[]' : await run('npm', ['pack', '--ignore-scripts', ...into, ...others]);
+  return new Map([
+    ...writeArchives(ours, target).map((archive, at) => [ours[at], archive]),
+    ...JSON.parse(packed).map(({ name, filename }) => [name, resolve(target, filename)]),
   ]);
-  const packed = [...JSON.parse(packedOurs), ...JSON.parse(packedOthers)];
-  return new Map(packed.map(({ name, filename }) => [name, resolve(target, filename)]));
 }
 
 /** Packages that an example depends on. */

@@ -50,6 +50,7 @@ export const SUBSYSTEMS = {
   mutants: ['.mutants.'],
   packaging: [
     'test/install.',
+    'test/pack.',
     'test/publish.',
     'first-start',
     'surroundings',

@@ -1,19 +1,21 @@
-// Follows docs/release.md against a registry on loopback, installs each package from it into an empty folder, and runs
+// Runs the publish workflow's command against a registry on loopback, installs each package from it, and runs
 // the first example of its README. Needs the npm registry for third-party packages.
+
 import { type ChildProcess, spawn } from 'node:child_process';
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { build } from 'esbuild';
 import { freePort, freePorts } from 'nori-testkit';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { parse } from 'yaml';
 import { NodeProcess } from '../packages/norikv-server/test/node-process.js';
 import { commandRunner } from './command-runner.js';
 import { IS_CI, skipping } from './prerequisites.js';
 import { readText, root, workspacePackages } from './workspace.js';
 
 const run = commandRunner();
-const TIMEOUT_MS = 300_000;
+const TIMEOUT_MS = 600_000;
 const packages = workspacePackages().filter(({ manifest }) => manifest.private !== true);
 const isSkipped = skipping(!IS_CI, 'set CI=true (needs the npm registry, and takes minutes)');
 
@@ -27,6 +29,7 @@ const startRegistry = async (dir: string): Promise<string> => {
   const { stdout } = await run('npm', ['config', 'get', 'registry']);
   await run('npm', ['install', '--no-audit', '--no-fund', '--prefix', dir, 'verdaccio@6'], { cwd: dir });
   const config = {
+    max_body_size: '50mb',
     storage: join(dir, 'storage'),
     uplinks: { others: { url: stdout.trim() } },
     packages: { 'nori*': { access: '$all', publish: '$all' }, '**': { access: '$all', proxy: 'others' } },
@@ -48,6 +51,12 @@ const startRegistry = async (dir: string): Promise<string> => {
   }
 };
 
+const publish = () => {
+  const { steps } = parse(readText('.github/workflows/publish.yml')).jobs.publish;
+  const github = { GITHUB_SERVER_URL: 'https://git.example', GITHUB_REPOSITORY: 'owner/name', GITHUB_SHA: 'abc' };
+  return run('sh', ['-euc', `exec ${steps.at(-1).run}`], { cwd: root, env: { ...env, ...github }, maxBuffer: 1 << 26 });
+};
+
 beforeAll(async () => {
   if (isSkipped) return;
   scratch = mkdtempSync(join(tmpdir(), 'norikv-release-'));
@@ -57,14 +66,10 @@ beforeAll(async () => {
   const userConfig = join(scratch, 'npmrc');
   // Publishing needs a token, but any token is accepted.
   const anybody = Buffer.from('anybody:anybody').toString('base64');
-  writeFileSync(
-    userConfig,
-    `registry=http://${address}/\n//${address}/:_auth=${anybody}\ngit-checks=false\nfund=false\naudit=false\n`,
-  );
+  writeFileSync(userConfig, `registry=http://${address}/\n//${address}/:_auth=${anybody}\nfund=false\naudit=false\n`);
   env = { ...process.env, NPM_CONFIG_USERCONFIG: userConfig, npm_config_cache: join(scratch, 'cache') };
-  const [commands = ''] = /(?<=```sh\n).*?(?= *```)/s.exec(readText('docs/release.md')) ?? [];
-  expect(commands).toContain('publish');
-  await run('sh', ['-euc', commands], { cwd: root, env, maxBuffer: 1 << 26 });
+  env.NPM_REGISTRY = `http://${address}/`;
+  await publish();
 }, TIMEOUT_MS);
 
 afterAll(async () => {
@@ -82,6 +87,7 @@ const runExample = async (folder: string, dir: string): Promise<string> => {
     const ports = await freePorts(4);
     contents = contents.replace(/\b[78]00\d\b/g, () => String(ports.pop()));
   }
+  if (folder === 'nori-swim') contents = contents.replace('7449', String(await freePort()));
   await build({
     stdin: { contents, loader: 'ts' },
     outfile: join(dir, 'main.mjs'),
@@ -128,6 +134,11 @@ test.skipIf(isSkipped).each(packages.filter(({ folder }) => folder !== 'norikv-s
     const dir = join(scratch, folder);
     mkdirSync(dir);
     await run('npm', ['install', folder], { cwd: dir, env });
+    const { repository } = JSON.parse(readFileSync(join(dir, 'node_modules', folder, 'package.json'), 'utf8'));
+    expect(repository).toMatchObject({
+      url: 'git+https://git.example/owner/name.git',
+      directory: `packages/${folder}`,
+    });
     await runExample(folder, dir);
   },
   TIMEOUT_MS,
@@ -143,3 +154,8 @@ test.skipIf(isSkipped)(
   },
   TIMEOUT_MS,
 );
+
+test.skipIf(isSkipped)('a second run publishes nothing', { timeout: TIMEOUT_MS }, async () => {
+  const { stdout, stderr } = await publish();
+  expect(stdout + stderr).toContain('No unpublished projects');
+});

@@ -7,10 +7,10 @@
 /** The second branch is "encryption" with letters swapped or missing. */
 const ENCRYPTION = /encrypt|^[ein][ceinoprty]{6,}[keys]{3}|^(enc|crypto?|cipher)key/;
 const KEY =
-  /^(aes|data|master|secret|(pre)?shared)?(keys?|kyes?|kesy|keyss|keyring)(file|path|command|hex|base)?$|^(secrets?|password|passphrase)(file)?$/;
+  /^(aes|data|master|secret|(pre)?shared)?(keys?|kyes?|kesy|keyss|keyring)(file|path|command|hex|base)?$|^(secrets?|password|passphrase|psk)(file)?$/;
 const CIPHER = /^(aes(gcm)?|ciphers?|crypto?|en[cr]{1,2}[iprty]{3,}(ion|ed)?)$/;
 const NETWORK =
-  /^(use|enable|require|with|peer|mutual|[dm])?(tls|tsl|ssl|https)|^(secure|security)|^(root|client|server|peer|node)?(cas?|(ca)?(certs?|crt|certificates?)|pfx|pem)(file|path|dir|pem)?$|^(gossip|swim|cluster|private|primary|auth|shared)(key|secret)|^(psk|credentials|auth)$/;
+  /^(use|enable|require|with|peer|mutual|[dm])?(tls|tsl|ssl|https)|^(secure|security)|^(root|client|server|peer|node)?(cas?|(ca)?(certs?|crt|certificates?)|pfx|pem)(file|path|dir|pem)?$|^(gossip|swim|cluster|private|primary|auth|shared)(key|secret)|^(credentials|auth)$/;
 
 /** What a component would leave in plaintext. Names such as `ssl` concern only traffic. */
 export type Exposed = 'data' | 'traffic';

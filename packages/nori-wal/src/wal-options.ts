@@ -143,12 +143,23 @@ export function resolveOptions(options: WalOptions): ResolvedWalOptions {
   if (!COMPRESSIONS.includes(resolved.compression))
     invalidOption(`compression must be one of ${COMPRESSIONS.join(', ')}`);
   writingCodec(resolved.compression);
+  if (typeof resolved.meter.counter !== 'function') invalidOption('meter must be a Meter, such as a MetricRegistry');
+  warnOfUnknown(options, [...Object.keys(resolved).filter((name) => name !== 'durability'), 'fsync', 'encryptionKeys']);
   return Object.freeze(resolved);
+}
+
+function warnOfUnknown(options: WalOptions, names: readonly string[]): void {
+  const unknown = Object.keys(options).filter((name) => !names.includes(name));
+  if (unknown.length === 0) return;
+  const message = `nori-wal: Wal.open ignores ${JSON.stringify(unknown).slice(1, -1)}. It takes ${names.join(', ')}.`;
+  process.emitWarning(message, { type: 'NoriWarning', code: 'WAL_INVALID_OPTION' });
 }
 
 function checkRange(name: string, value: number, min: number, max: number): void {
   if (!Number.isSafeInteger(value) || value < min || value > max) {
-    invalidOption(`${name} must be an integer from ${min} to ${max}, not ${String(value)}`);
+    invalidOption(
+      `${name} must be an integer from ${min} to ${max}, not ${typeof value === 'string' ? 'a string' : String(value)}`,
+    );
   }
 }
 

@@ -242,15 +242,20 @@ export class Wal {
    * earlier records in the remaining segments stay readable.
    * @throws WalError `WAL_INVALID_POSITION`, `WAL_IO_FAILED` (retry), `WAL_CLOSED`
    */
-  dropSegmentsBefore(position: WalPosition, { keepSpares = true }: TruncateOptions = {}): Promise<void> {
+  dropSegmentsBefore(position: WalPosition, options?: TruncateOptions): Promise<void> {
+    // Such a position is another log's, and would drop records that no consumer has read.
+    if (!this.#closing && position > this.#store.end) {
+      const message = `Position ${position} is past the end of the log, ${this.#store.end}. Nothing was dropped`;
+      return Promise.reject(new WalError('WAL_INVALID_POSITION', message));
+    }
+    return this.truncateBefore(position, options);
+  }
+
+  /** The older name of {@link dropSegmentsBefore}. It also accepts a position past the end. */
+  truncateBefore(position: WalPosition, { keepSpares = true }: TruncateOptions = {}): Promise<void> {
     if (this.#closing) return Promise.reject(closed());
     if (!isPosition(position)) return Promise.reject(noPosition(position));
     return this.#afterTruncations(() => this.#removeBefore(position, keepSpares));
-  }
-
-  /** The older name of {@link dropSegmentsBefore}. */
-  truncateBefore(position: WalPosition, options?: TruncateOptions): Promise<void> {
-    return this.dropSegmentsBefore(position, options);
   }
 
   /**

@@ -2,7 +2,7 @@ import { generateEncryptionKey } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
 import { Rng, sleep } from 'nori-testkit';
 import { readLog } from 'nori-wal';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { bytes, DIR, openMemory, readAll, replaceAll, segmentFiles } from './helpers.js';
 
 const TRUNCATED = { code: 'WAL_TRUNCATED' };
@@ -148,3 +148,22 @@ test.each([[undefined], [[generateEncryptionKey()]]])(
     }
   },
 );
+
+test('a stored position past the end drops nothing, except under the released name', async () => {
+  const { wal, positions } = await filled(9);
+  await expect(wal.dropSegmentsBefore(wal.end + 1)).rejects.toMatchObject({ code: 'WAL_INVALID_POSITION' });
+  expect(await take(wal.follow(positions[0]))).toBe('0');
+  await wal.truncateBefore(wal.end + 1);
+  expect(wal.start).toBeGreaterThan(positions[0]);
+  await wal.dropSegmentsBefore(await wal.beginSegment());
+});
+
+test('a wrong option is named', async () => {
+  const warn = vi.spyOn(process, 'emitWarning').mockReturnValue();
+  onTestFinished(() => warn.mockRestore());
+  await filled(0, { durability: 'sync' });
+  expect(warn.mock.calls.map(([text]) => text)).toEqual([expect.stringContaining('ignores "durability". It takes')]);
+  await expect(filled(0, { segmentBytesMax: '4096' })).rejects.toThrow('not a string');
+  await expect(filled(0, { meter: {} })).rejects.toThrow('meter must be');
+  await expect(filled(0, { psk: [generateEncryptionKey()] })).rejects.toThrow('plaintext');
+});

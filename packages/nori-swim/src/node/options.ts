@@ -186,6 +186,10 @@ function checkNames(options: SwimOptions, isEncrypted: boolean): void {
     if (problem)
       throw new SwimError('SWIM_INVALID_OPTION', `${problem}. To encrypt, call Swim.start({ keys: [key] }).`);
   }
+  if (options.keys?.length === 0) {
+    const message = 'nori-swim: keys is empty, so gossip is in plaintext. If that is meant, leave the option out.';
+    process.emitWarning(message, { type: 'NoriWarning', code: 'SWIM_INVALID_OPTION' });
+  }
   const unknown = Object.keys(options).filter((name) => !NAMES.includes(name));
   if (unknown.length === 0) return;
   const message = `nori-swim: Swim.start ignores ${unknown.map(shown).join(', ')}. It takes ${NAMES.join(', ')}.`;

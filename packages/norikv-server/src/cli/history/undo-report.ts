@@ -9,7 +9,7 @@ import { inPages } from './pages.js';
 const CLIENTS_SHOWN = 10;
 
 const REASONS: Readonly<Record<LeftReason, readonly [text: string, remedy?: string]>> = {
-  changed: ['written again later'],
+  changed: ['written, deleted or touched later'],
   outside: ['its transaction also wrote outside the selection', 'widen --prefix, or add --partial-transactions'],
   transaction: ['another key of its transaction has changed or is left', '--partial-transactions undoes it'],
   lock: ['looks like a lock', '--include-locks undoes it'],

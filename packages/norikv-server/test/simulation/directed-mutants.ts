@@ -12,6 +12,7 @@ import { SPLIT_MUTANTS } from './split-mutants.js';
 import { SUCCESSION_MUTANTS } from './succession-mutants.js';
 import { TWO_PHASE_COMMIT_MUTANTS } from './two-phase-commit-mutants.js';
 import { TXN_VIEW_MUTANTS } from './txn-view-mutants.js';
+import { UNDO_MUTANTS } from './undo-mutants.js';
 
 const leaseReads = testsOf('wiring/lease-reads.integration');
 const raftLeases = testsOf('../../nori-raft/test/core/leases');
@@ -366,4 +367,5 @@ export const DIRECTED_MUTANTS: readonly DirectedMutant[] = [
   ...SPLIT_MUTANTS,
   ...SUCCESSION_MUTANTS,
   ...EMPTYING_MUTANTS,
+  ...UNDO_MUTANTS,
 ];

@@ -32,6 +32,7 @@ export const SUBSYSTEMS = {
     'full-disk',
     'full-volumes',
     '/leaks/',
+    '/cluster/large-values.',
     '/cluster/leader-progress.',
   ],
   membership: [

@@ -48,7 +48,7 @@ const scratch = mkdtempSync(join(tmpdir(), 'nori-clients-'));
 // Lets a scripted node behave like the releases that do not know the cluster ID header.
 vi.mock(import('../../packages/norikv-server/src/adapters/rpc/cluster-check.js'), async (original) => {
   const { checkCluster } = await original();
-  const ignores = ({ node }: Caller) => (node as Partial<ScriptedNode>).ignoresClusterHeader;
+  const ignores = ({ node }: Caller) => (node.cluster() as Partial<ScriptedNode>).ignoresClusterHeader;
   return { checkCluster: (headers, caller) => (ignores(caller) ? undefined : checkCluster(headers, caller)) };
 });
 
@@ -63,7 +63,7 @@ vi.mock(import('../../packages/norikv-server/src/adapters/rpc/meta-service.js'),
       }
     },
   });
-  const isOlder = (node: object) => (node as Partial<ScriptedNode>).lacksTxns;
+  const isOlder = (node) => (node.cluster() as Partial<ScriptedNode>).lacksTxns;
   return { metaService: (node, drainSignal) => (isOlder(node) ? olderService : metaService)(node, drainSignal) };
 });
 

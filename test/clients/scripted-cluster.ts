@@ -244,7 +244,8 @@ export class ScriptedNode extends MemoryNode {
   }
 
   override cluster(): ClusterSnapshot {
-    return this.#cluster.view();
+    // The mocks see this node only through its guard.
+    return { ...this.#cluster.view(), ignoresClusterHeader: this.ignoresClusterHeader, lacksTxns: this.lacksTxns };
   }
 
   #tracing(origin?: CallOrigin): Tracing {

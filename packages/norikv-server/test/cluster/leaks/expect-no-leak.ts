@@ -18,6 +18,8 @@ export const keptForWrites = (snapshots: number): Census => ({
     ),
   ),
   Promise: snapshots,
+  // Each repetition also has one new client, whose ID the audit log remembers.
+  'Set entry': snapshots,
 });
 
 /**

@@ -6,6 +6,7 @@ import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
 import { bindImportsPlugin } from './test/runner/bind-imports.js';
 import { LANES, type Lane, startRank } from './test/runner/lanes.js';
+import { passedFiles, progressReporter } from './test/runner/progress.js';
 import { type TestFile, TIERS, type Tier, testFiles } from './test/runner/suites.js';
 
 const local = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
@@ -63,8 +64,11 @@ class LongestFirst extends BaseSequencer {
   }
 }
 
+const passed = new Set(NORI_REPORTS ? passedFiles(NORI_REPORTS) : []);
+
 const isSelected = ({ path, tier, lane, soaks }: TestFile): boolean =>
   path.startsWith(NORI_TEST_FOLDER) &&
+  !passed.has(path) &&
   (!NORI_LANE || lane === NORI_LANE) &&
   (tiers.includes(tier) || (soaks && tiers.includes('soak')));
 
@@ -79,7 +83,9 @@ const projects = [...kinds].map(([name, kind]) =>
 
 export default defineConfig({
   test: {
-    reporters: NORI_REPORTS ? ['default', ['json', { outputFile: `${NORI_REPORTS}/vitest.json` }]] : ['default'],
+    reporters: NORI_REPORTS
+      ? ['default', ['json', { outputFile: `${NORI_REPORTS}/vitest.json` }], progressReporter(NORI_REPORTS)]
+      : ['default'],
     sequence: { sequencer: LongestFirst },
     // Vitest needs a project even if nothing is selected.
     projects: projects.length > 0 ? projects : [{ test: { include: [] } }],

@@ -1,8 +1,10 @@
 // The long tests. Unlike the tiers, which repeat fixed seeds, the soak starts from a fresh one unless `--seed` is
 // given.
 //
-//   npm run soak
-//     runs the tier `soak`, and the long rounds of all other tests
+//   npm run soak [-- WORD…]
+//     runs the tier `soak` and the long rounds of all other tests, or only the files with a word in their path
+//   npm run soak -- --failed
+//     resumes the last whole soak with its seed: only the files that failed or did not finish
 //   npm run soak -- --hours N [--nodes 3,5] [--groups 1] [--faults identity]
 //     injects faults into clusters of real nodes (packages/norikv-server/test/cluster), until the first failure
 //   npm run soak -- --quiet --hours N [--nodes 1,3]
@@ -11,25 +13,22 @@
 //     runs N seeds of the cluster, multi-Raft and Raft core simulations
 //   npm run soak -- --random N
 //     runs the long forms of the unit and integration tests N times, each time with other seeds
-//   npm run soak -- --mutants raft|cluster|all
-//     checks that the tests find every known bug, and records the cluster's seeds that have changed
-//   npm run soak -- --crashes N
-//     runs the crash, kill and model tests of the storage layers with N times the rounds of their long forms
-//   npm run soak -- --membership
-//     runs the long forms of the tests that add, replace and decommission real nodes
 import { spawnSync } from 'node:child_process';
 import { randomInt } from 'node:crypto';
-import { existsSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 
-const USAGE = `usage: npm run soak [-- --seed S]
+const USAGE = `usage: npm run soak -- [WORD…] [--seed S]
+       npm run soak -- --failed
        npm run soak -- --hours N [--nodes 3,5] [--groups 1] [--faults identity] [--seed S]
        npm run soak -- --quiet --hours N [--nodes 1,3] [--seed S]
-       npm run soak -- [--simulations N] [--random N] [--mutants raft|cluster|all] [--crashes N] [--membership] [--seed S]`;
+       npm run soak -- [--simulations N] [--random N] [--seed S]`;
 const COUNT = /^[1-9]\d*$/;
 
 /** Between the first seeds of two runs of `--random`. No test uses so many. */
 const SEED_STEP = 100_000;
+
+const SEED_FILE = '.reports/soak-seed';
 
 const wrong = (text) => {
   console.error(`${text}\n${USAGE}`);
@@ -37,10 +36,11 @@ const wrong = (text) => {
 };
 
 const read = () => {
-  const strings = ['hours', 'nodes', 'groups', 'seed', 'faults', 'simulations', 'random', 'mutants', 'crashes'];
+  const strings = ['hours', 'nodes', 'groups', 'seed', 'faults', 'simulations', 'random'];
   const options = Object.fromEntries(strings.map((name) => [name, { type: 'string' }]));
   try {
-    return parseArgs({ options: { ...options, membership: { type: 'boolean' }, quiet: { type: 'boolean' } } }).values;
+    const flags = { failed: { type: 'boolean' }, quiet: { type: 'boolean' } };
+    return parseArgs({ options: { ...options, ...flags }, allowPositionals: true });
   } catch (error) {
     return wrong(error.message);
   }
@@ -87,45 +87,29 @@ const randomSteps = (times) => {
   return Array.from({ length: Number(times) }, (_, run) => step({ ...env, NORI_FIRST_SEED: first + run * SEED_STEP }));
 };
 
-const mutantSteps = (which) => {
-  const raft = step({}, 'nori-raft/raft.mutants');
-  const cluster = step({ NORI_WORLD_RECORD: 1 }, 'norikv-server/simulation/cluster.mutants');
-  const directed = step({}, 'norikv-server/simulation/directed.mutants');
-  const steps = new Map(Object.entries({ raft: [raft], cluster: [cluster], all: [raft, cluster, directed] }));
-  return steps.get(which) ?? wrong('--mutants must be raft, cluster or all');
-};
-
-/** The tests give their variables different meanings, so each gets its own run. */
-const crashSteps = (times) => {
-  if (!COUNT.test(times)) wrong('--crashes must be a whole factor, such as 10');
-  return [
-    step({ NORI_ROUNDS: 60 * times }, 'nori-wal/crash'),
-    step({ NORI_CRASHES: 25 * times }, 'nori-raft/wal-storage/crash'),
-    step({ NORI_CRASHES: 4000 * times, NORI_ROUNDS: 500 * times }, 'nori-lsm/recovery/crash', 'nori-lsm/metamorphic'),
-    step({ NORI_KILL_ROUNDS: 4 * times }, 'nori-lsm/recovery/sigkill', 'norikv-server/cluster/sigkill'),
-  ];
-};
-
-const membershipSteps = () => [
-  step({ NORI_LONG: 1 }, 'norikv-server/cluster/cluster-grows', 'norikv-server/cluster/cluster-placement'),
-];
-
-const { seed, simulations, random, mutants, crashes, membership, ...faultOptions } = read();
+const { values, positionals: words } = read();
+const { seed, simulations, random, failed: isRerun, ...faultOptions } = values;
+if (isRerun && process.argv.length > 3) wrong('--failed takes no other arguments');
+if (isRerun && !existsSync(SEED_FILE)) wrong('--failed resumes a soak, but none has run in this clone');
 if (seed !== undefined && !/^\d{1,15}$/.test(seed)) wrong('--seed must be a whole number');
-const first = seed === undefined ? randomInt(1, 2 ** 32) : Number(seed);
+const first = Number(isRerun ? readFileSync(SEED_FILE, 'utf8') : (seed ?? randomInt(1, 2 ** 32)));
 const steps = [
   ...(simulations === undefined ? [] : simulationSteps(simulations)),
   ...(random === undefined ? [] : randomSteps(random)),
-  ...(mutants === undefined ? [] : mutantSteps(mutants)),
-  ...(crashes === undefined ? [] : crashSteps(crashes)),
-  ...(membership === undefined ? [] : membershipSteps()),
 ];
 if (Object.keys(faultOptions).length > 0) steps.push(...faultSteps(faultOptions));
 if (steps.length === 0) {
-  console.log(`soak  NORI_FIRST_SEED=${first} sh scripts/test.sh soak`);
-  const env = { ...process.env, NORI_FIRST_SEED: first };
-  process.exit(spawnSync('sh', ['scripts/test.sh', 'soak'], { stdio: 'inherit', env }).status ?? 1);
+  if (words.length === 0) {
+    mkdirSync('.reports', { recursive: true });
+    writeFileSync(SEED_FILE, String(first));
+  }
+  const args = ['scripts/test.sh', 'soak', ...(isRerun ? ['--failed'] : words)];
+  console.log(`soak  NORI_FIRST_SEED=${first} sh ${args.join(' ')}`);
+  process.exit(
+    spawnSync('sh', args, { stdio: 'inherit', env: { ...process.env, NORI_FIRST_SEED: first } }).status ?? 1,
+  );
 }
+if (words.length > 0) wrong(`${words[0]} would select files, but these options run their own`);
 
 // Every step runs even if one fails, so that a long run reports everything.
 const failed = [];

@@ -14,6 +14,8 @@ import { failedIn, summarize } from './test-summary.mjs';
 /** @typedef {import('./test-suites.mjs').Step} Step */
 
 const root = resolve(import.meta.dirname, '..');
+/** Vitest leaves out the files that this lists: see test/runner/progress.ts. */
+const PASSED_FILES = 'passed.txt';
 /** Linux may schedule by session first, and each node of a test has its own. So a session needs a low priority too. */
 const AT_LOW_PRIORITY = ['sh', '-c', 'echo 19 2>/dev/null >/proc/self/autogroup; exec nice -n 19 "$@"', 'sh'];
 
@@ -62,6 +64,7 @@ const commandOf = (step) => {
   const { checks, files } = failedIn(folderOf(step), root);
   if (kind === 'checks' && checks.length > 0) return [...command.slice(0, 2), ...checks];
   // Without a failed file, such as after an unhandled error, the whole step runs again.
+  if (files.length === 0) rmSync(join(folderOf(step), PASSED_FILES), { force: true });
   return kind === 'tests' ? [...command, ...files] : command;
 };
 
@@ -84,8 +87,10 @@ const outcomes = [];
 async function run(step) {
   const { name, kind, command, isBackground = false } = step;
   const folder = folderOf(step);
-  rmSync(folder, { recursive: true, force: true });
   mkdirSync(folder, { recursive: true });
+  for (const file of readdirSync(folder)) {
+    if (file !== PASSED_FILES) rmSync(join(folder, file), { recursive: true });
+  }
   const log = join(folder, 'output.log');
   const output = isBackground ? openSync(log, 'w') : 'inherit';
   const [program, ...rest] = isBackground ? [...AT_LOW_PRIORITY, ...command] : command;

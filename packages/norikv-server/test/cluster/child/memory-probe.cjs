@@ -1,10 +1,10 @@
 // Preloaded into a process (node --require) to measure it from the inside. It answers one question per connection, on
 // a Unix socket that is named by its process ID: "usage" or "census".
 'use strict';
-const { existsSync, readdirSync } = require('node:fs');
+const { existsSync, readdirSync, rmSync } = require('node:fs');
 const { createServer } = require('node:net');
 const { setImmediate: nextTurn } = require('node:timers/promises');
-const { setFlagsFromString } = require('node:v8');
+const { getHeapCodeStatistics, setFlagsFromString } = require('node:v8');
 const { runInNewContext } = require('node:vm');
 const { isMainThread } = require('node:worker_threads');
 
@@ -23,7 +23,10 @@ const usage = async () => {
   await collectGarbage();
   const { heapUsed, external, rss } = process.memoryUsage();
   const descriptors = readdirSync(existsSync('/proc/self/fd') ? '/proc/self/fd' : '/dev/fd').length;
-  return { heap: heapUsed, buffers: external, rss, descriptors };
+  // V8 keeps compiling for hours under a light load, which would hide the growth of the data.
+  const compiled = getHeapCodeStatistics();
+  const code = compiled.code_and_metadata_size + compiled.bytecode_and_metadata_size;
+  return { heap: heapUsed - code, code, buffers: external, rss, descriptors };
 };
 
 /**
@@ -82,8 +85,11 @@ const census = async () => {
 
 if (isMainThread && process.env.NORI_TEST_PROBE_DIR !== undefined) {
   const answer = (socket) => async (question) => socket.end(JSON.stringify(await { usage, census }[question]()));
+  const path = `${process.env.NORI_TEST_PROBE_DIR}/${process.pid}`;
+  // `norikv start` may replace its process, which keeps the ID and loads this file again.
+  rmSync(path, { force: true });
   createServer((socket) => socket.on('error', () => {}).once('data', answer(socket)))
-    .listen(`${process.env.NORI_TEST_PROBE_DIR}/${process.pid}`)
+    .listen(path)
     .unref();
 }
 

@@ -37,7 +37,7 @@ export const probeProcesses = () => {
     return json(socket) as Promise<Record<string, number>>;
   };
   return {
-    /** Bytes of `heap`, `buffers` and `rss` after a full collection, and the number of `descriptors`. */
+    /** Bytes of `heap` without `code`, `buffers` and `rss` after a full collection, and the number of `descriptors`. */
     usage: (pid: number) => ask(pid, 'usage'),
     census: (pid: number): Promise<Census> => ask(pid, 'census'),
   };

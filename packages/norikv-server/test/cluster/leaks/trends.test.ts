@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { trendsOf } from './trends.js';
 
 const MIB = 2 ** 20;
-const FLAT = { heap: 20 * MIB, buffers: 10 * MIB, rss: 100 * MIB, descriptors: 30, tables: 0, log: MIB };
+const FLAT = { heap: 20 * MIB, code: MIB, buffers: 10 * MIB, rss: 100 * MIB, descriptors: 30, tables: 0, log: MIB };
 
 const leaksOf = (hours: number, change: (hours: number, at: number) => object) => {
   const samples = Array.from({ length: 41 }, (_, at) => {

@@ -11,6 +11,7 @@ export type Sample = Readonly<Record<'hours' | keyof typeof ALLOWANCES, number>>
  */
 const ALLOWANCES = {
   heap: { noise: 4 * MIB, perHour: 6 * MIB, total: 32 * MIB },
+  code: { noise: 4 * MIB, perHour: 6 * MIB, total: 32 * MIB },
   buffers: { noise: 4 * MIB, perHour: 16 * MIB, total: 128 * MIB },
   rss: { noise: 64 * MIB, perHour: 32 * MIB, total: 256 * MIB },
   descriptors: { noise: 16, perHour: 4, total: 64 },

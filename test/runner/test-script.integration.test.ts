@@ -5,9 +5,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { root } from '../workspace.js';
+import { passedFiles } from './progress.js';
 
 /** Logs its arguments. A step fails while a file has its name with `.broken`, and reports its file `bad` for that. */
 const STEP = `echo "$*" >> ran
+[ ! -e "$NORI_REPORTS/passed.txt" ] || echo resumed >> ran
+if [ -e "$1.interrupted.broken" ]; then echo good > "$NORI_REPORTS/passed.txt"; kill $PPID; exec sleep 60; fi
 status=passed; [ ! -e "$1.broken" ] || status=failed
 file() { echo "{\\"name\\":\\"$PWD/$1\\",\\"status\\":\\"$2\\",\\"assertionResults\\":[{\\"status\\":\\"$2\\"}]}"; }
 [ "$1" = build ] || echo "{\\"testResults\\":[$(file good passed),$(file bad $status)]}" > "$NORI_REPORTS/vitest.json"
@@ -33,9 +36,9 @@ const createRepository = () => {
   writeFileSync(join(dir, 'scripts/test-suites.mjs'), `export const SUITES = ${suites}, selectionOf = undefined;`);
   return (broken, ...args) => {
     writeFileSync(join(dir, 'ran'), '');
-    for (const { name } of STEPS) rmSync(join(dir, `${name}.broken`), { force: true });
     for (const name of broken) writeFileSync(join(dir, `${name}.broken`), '');
     const { status, stdout } = spawnSync(process.execPath, ['scripts/test.mjs', 'all', ...args], { cwd: dir });
+    for (const name of broken) rmSync(join(dir, `${name}.broken`));
     const ran = readFileSync(join(dir, 'ran'), 'utf8').match(/.+/g) ?? [];
     return { status, ran, last: stdout.toString().trimEnd().split('\n').at(-1) };
   };
@@ -55,4 +58,31 @@ test('a failed build ends the run, and --failed runs the steps that it did not r
   expect(run([]).status).toBe(0);
   expect(run(['build'])).toEqual({ status: 1, ran: ['build'], last: '0 passed, 1 failed' });
   expect(run([], '--failed')).toEqual({ status: 0, ran: ['build', 'a', 'b', 'c'], last: '6 passed, 0 failed' });
+});
+
+test('--failed resumes an interrupted step, and a new run forgets what had passed', () => {
+  const run = createRepository();
+  expect(run(['a.interrupted'])).toMatchObject({ status: 130, ran: ['build', 'a'] });
+  expect(run([], '--failed')).toMatchObject({ status: 0, ran: ['build', 'a', 'resumed', 'b', 'c'] });
+  expect(run([]).ran).toEqual(['build', 'a', 'b', 'c']);
+});
+
+test('vitest records only the files without a failure or an unhandled error', () => {
+  const dir = mkdtempSync(join(tmpdir(), 'norikv-progress-'));
+  onTestFinished(() => rmSync(dir, { recursive: true }));
+  const bodies = {
+    good: '',
+    bad: 'throw 1',
+    stray: 'Promise.reject(1); await new Promise((go) => setTimeout(go, 20))',
+  };
+  for (const [name, body] of Object.entries(bodies)) {
+    writeFileSync(join(dir, `${name}.test.mjs`), `test('it', async () => { ${body} });`);
+  }
+  writeFileSync(
+    join(dir, 'vitest.config.mjs'),
+    `import { progressReporter } from ${JSON.stringify(join(root, 'test/runner/progress.ts'))};
+    export default { test: { globals: true, maxWorkers: 1, reporters: [progressReporter('.')] } };`,
+  );
+  spawnSync(process.execPath, [join(root, 'node_modules/vitest/vitest.mjs'), 'run'], { cwd: dir });
+  expect(passedFiles(dir)).toEqual(['good.test.mjs']);
 });

@@ -1,8 +1,9 @@
 // Writes the files of a certificate directory, encryption key files and token files.
 import { randomBytes } from 'node:crypto';
-import type { Stats } from 'node:fs';
+import { fsync, type Stats } from 'node:fs';
 import { link, mkdir, open, rm, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
+import { promisify } from 'node:util';
 import { nodeFileSystem } from 'nori-io';
 import { PkiError } from './pki-error.js';
 
@@ -61,7 +62,8 @@ const writeNew = async (
     if (uid !== own.uid || gid !== own.gid) await file.chown(uid, gid);
     if (ignoresUmask && (own.mode & 0o777) !== access.mode) await file.chmod(access.mode);
     await file.writeFile(content);
-    await file.sync();
+    // The handles of Yarn's Plug'n'Play cannot sync.
+    await promisify(fsync)(file.fd);
   } catch (error) {
     await rm(path, { force: true });
     throw error;

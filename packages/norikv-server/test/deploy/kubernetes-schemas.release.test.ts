@@ -10,6 +10,7 @@ import { fileURLToPath } from 'node:url';
 import { freePort } from 'nori-testkit';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { lacking, runs } from '../../../../test/prerequisites.js';
+import manifest from '../../package.json' with { type: 'json' };
 import { type ApiServer, HollowKubelet } from './kubernetes/hollow-kubelet.js';
 
 const MANIFESTS = fileURLToPath(new URL('../../../../deploy/kubernetes', import.meta.url));
@@ -269,7 +270,7 @@ describe.skipIf(isSkipped)('a Kubernetes API server', { timeout: TIMEOUT_MS }, (
         /has chosen the backup c1.b7.*to resume.*exit 1$/s,
       );
       const image = output('get job switch-norikv-2 --output jsonpath={..image}');
-      expect(image).toBe('registry.example/norikv:0.5.0');
+      expect(image).toBe(`registry.example/norikv:${manifest.version}`);
       expect(await run('restore.sh b5')).toMatch(/is unfinished.*exit 1$/s);
       kubelet.failingJob = undefined;
       expect(await run('restore.sh latest')).toMatch(/Resuming.*OK restored b7.*exit 0$/s);

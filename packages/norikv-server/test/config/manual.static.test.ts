@@ -10,6 +10,8 @@ const defaultOf = (setting: Setting): string =>
 const valuesOf = (setting: Setting): string =>
   allowedOf(setting)
     .replace('a whole number from ', '')
+    .replace(/^1 to 63 letters.*/, 'NAME')
+    .replace('the path of a ', '')
     .replace(/(HOST:PORT) with .*/, '$1')
     .replace(/two ports from .*/, 'PORT-PORT');
 

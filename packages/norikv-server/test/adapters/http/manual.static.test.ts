@@ -38,25 +38,46 @@ const valuesOf = ({ type, enum: choices, minimum, maximum, examples, default: in
   return [allowed, fallback].filter(Boolean).join('; ');
 };
 
-const parameterTable = (...ids) => {
-  const parameters = new Set(ids.flatMap((id) => operations.find((operation) => operation.id === id).parameters));
-  const rows = [...parameters].map(({ name, description, schema }) => [code(name), description, valuesOf(schema)]);
+const parametersOf = (...ids) => [
+  ...new Set(ids.flatMap((id) => operations.find((operation) => operation.id === id).parameters)),
+];
+const namesOf = (parameters) => parameters.map(({ name }) => code(name)).join(', ');
+
+/** Parameters that the table of keys has described share one row. */
+const parameterTable = (parameters, described = []) => {
+  const shared = parameters.filter((parameter) => described.includes(parameter));
+  const rows = parameters
+    .filter((parameter) => !shared.includes(parameter))
+    .map(({ name, description, schema }) => [code(name), description, valuesOf(schema)]);
+  if (shared.length > 0) rows.push([namesOf(shared), 'As for [keys](#keys).', '']);
   return table(['Parameter', 'Description', 'Values'], rows);
 };
+
+/** The routes whose many parameters have a table of their own. */
+const SECTIONS = { listKeys: '[Scans](#scans)', watch: '[Watch](#watch)' };
 
 test('docs/rest-api.md has the routes and parameters of openapi.json', async () => {
   const routes = operations
     .filter(({ request }) => !request.includes('OPTIONS'))
-    .map(({ request, summary, parameters }) => [request, summary, parameters.map(({ name }) => code(name)).join(', ')]);
+    .map(({ id, request, summary, parameters }) => [request, summary, SECTIONS[id] ?? namesOf(parameters)]);
+  const ofKeys = parametersOf('putKey', 'getKey', 'deleteKey');
   await expectBlocks('docs/rest-api.md', {
     routes: table(['Request', 'Purpose', 'Parameters'], routes),
-    keys: parameterTable('putKey', 'getKey', 'deleteKey'),
-    scans: parameterTable('listKeys'),
-    increment: parameterTable('incrementKey'),
-    touch: parameterTable('touchKey'),
-    watch: parameterTable('watch'),
+    keys: parameterTable(ofKeys),
+    scans: parameterTable(parametersOf('listKeys'), ofKeys),
+    increment: parameterTable(parametersOf('incrementKey')),
+    touch: parameterTable(parametersOf('touchKey')),
+    watch: parameterTable(parametersOf('watch')),
   });
 });
+
+/** Lists the labels, unless the help text names them already. */
+const describeMetric = (help, labels) => {
+  if (labels.length === 0) return help;
+  const mention = new RegExp(`(?<=\\b(?:by|per) )${labels.join(' and ')}\\b`);
+  const names = labels.map(code);
+  return mention.test(help) ? help.replace(mention, names.join(' and ')) : `${help} Labels: ${names.join(', ')}`;
+};
 
 /** Starts a node with gossip, and makes it create the metrics that appear on first use. Returns their rows. */
 const metricsOf = async (extraFlags) => {
@@ -82,7 +103,7 @@ const metricsOf = async (extraFlags) => {
   const rows = [...page.matchAll(/^# HELP (\S+) (.*)$/gm)].map(([, name, help]) => {
     const [, series = ''] = new RegExp(`^${name}(?:_bucket)?\\{(.*)\\}`, 'm').exec(page) ?? [];
     const labels = [...series.matchAll(/(\w+)="/g)].map(([, label]) => label).filter((label) => label !== 'le');
-    return [code(name), labels.length === 0 ? help : `${help} Labels: ${labels.map(code).join(', ')}`];
+    return [code(name), describeMetric(help, labels)];
   });
   return rows.sort(([a], [b]) => (a < b ? -1 : 1));
 };

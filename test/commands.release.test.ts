@@ -11,7 +11,9 @@ import { NodeProcess } from '../packages/norikv-server/test/node-process.js';
 import { filesBelow, readText, root } from './workspace.js';
 
 const run = promisify(execFile);
-const SECURE_PAGES = ['security', 'backup', 'kubernetes', 'production'].map((name) => `docs/operations/${name}.md`);
+const SECURE_PAGES = ['security', 'backup', 'kubernetes', 'production', 'incidents'].map(
+  (name) => `docs/operations/${name}.md`,
+);
 const documents = ['README.md', 'packages/norikv-server/README.md', ...filesBelow('docs')].filter(
   (path) => path.endsWith('.md') && !SECURE_PAGES.includes(path),
 );

@@ -72,7 +72,7 @@ test('vitest records only the files without a failure or an unhandled error', ()
   onTestFinished(() => rmSync(dir, { recursive: true }));
   const bodies = {
     good: '',
-    bad: 'throw 1',
+    bad: 'throw new Error("wrong")',
     stray: 'Promise.reject(1); await new Promise((go) => setTimeout(go, 20))',
   };
   for (const [name, body] of Object.entries(bodies)) {
@@ -85,4 +85,5 @@ test('vitest records only the files without a failure or an unhandled error', ()
   );
   spawnSync(process.execPath, [join(root, 'node_modules/vitest/vitest.mjs'), 'run'], { cwd: dir });
   expect(passedFiles(dir)).toEqual(['good.test.mjs']);
+  expect(readFileSync(join(dir, 'failures.txt'), 'utf8')).toMatch(/^bad.test.mjs: it\nError: wrong/);
 });

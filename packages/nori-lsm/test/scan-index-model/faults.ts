@@ -5,7 +5,7 @@ import type { Rng } from 'nori-testkit';
 export const SCAN_INDEX_FAULTS = ['deleted', 'stale', 'flipped', 'zeroed', 'truncated'] as const;
 export type ScanIndexFault = (typeof SCAN_INDEX_FAULTS)[number];
 
-/** Undefined if the file has just been deleted. */
+/** Undefined if the file has just been deleted. On Windows, its name is then busy until it is closed. */
 const readWhole = (fs: FileSystem, path: string): Uint8Array | undefined => {
   try {
     const file = fs.openSync(path, 'read');
@@ -14,7 +14,7 @@ const readWhole = (fs: FileSystem, path: string): Uint8Array | undefined => {
     file.closeSync();
     return bytes;
   } catch (error) {
-    if ((error as { code?: string }).code === 'IO_NOT_FOUND') return undefined;
+    if (error.code === 'IO_NOT_FOUND' || error.isBusy) return undefined;
     throw error;
   }
 };

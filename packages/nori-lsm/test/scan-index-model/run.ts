@@ -52,6 +52,7 @@ export class Run {
   store!: KeyedStore;
   /** In a run without faults, the database must discard no scan index. */
   readonly #hasFaults: boolean;
+  readonly #isWindows: boolean;
   readonly #keyspace: string | undefined;
   readonly #valueBytes: readonly number[];
   readonly #ttlShare: number;
@@ -61,6 +62,7 @@ export class Run {
 
   constructor(rng: Rng, count: Run['count'], wantsDirectories: boolean, platform?: 'posix' | 'windows') {
     this.#fs = new MemoryFileSystem({ platform });
+    this.#isWindows = platform === 'windows';
     this.wantsDirectories = wantsDirectories;
     this.rng = rng;
     this.count = count;
@@ -109,7 +111,8 @@ export class Run {
     this.count('discarded', keyFiles.discarded);
     this.count('directory discarded', keyDirectories.discarded);
     expect(this.store.damage()).toEqual([]);
-    expect(keyFiles.failedBuilds).toBe(0);
+    // On Windows, a discarded file keeps its name while the build of a key directory reads it. The next scan retries.
+    expect(keyFiles.failedBuilds).toBeLessThanOrEqual(this.#isWindows ? keyFiles.discarded : 0);
     expect(backgroundError).toBeUndefined();
     if (!this.#hasFaults) expect(keyFiles.discarded).toBe(0);
     this.snapshots.length = 0;

@@ -110,7 +110,9 @@ export class Views {
     prefix?: string,
   ): Promise<boolean> {
     const callAt = this.#histories.now();
-    const snapshot = await caller.client!.snapshot({ prefix }).catch((error) => void this.#codeOf(error));
+    const snapshot = await caller
+      .client!.snapshot(prefix === undefined ? {} : { prefix })
+      .catch((error) => void this.#codeOf(error));
     if (snapshot === undefined) return false;
     const pinners = this.#sim.nodes.filter((node) => pinProblem(node) !== undefined || node.harmedAtMs >= callAt);
     const reader = new ViewReader(snapshot, history, this.#histories.now);

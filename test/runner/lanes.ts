@@ -98,6 +98,7 @@ const PER_CORE: readonly string[] = [
 
 /** The files that start first in their lane, the longest first. `.reports/SUITE/times.txt` has the times of a run. */
 const LONGEST: readonly string[] = [
+  '/long-series.soak.',
   'encrypted-storage/crashes.',
   '/directed.mutants.',
   'test/site.',

@@ -105,7 +105,8 @@ class Repair {
     } catch (error) {
       if (!(error instanceof Corruption)) throw error;
     } finally {
-      hosted.replacements--;
+      // The core of a failed group never learns of the new state. As after a crash, the next start does.
+      if ((hosted.group as GroupDriver).failure === undefined) hosted.replacements--;
     }
   }
 

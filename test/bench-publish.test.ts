@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { collect } from '../bench/src/publish/collect.mjs';
 import { benchmarkBlocks, charts, readmeBlocks, resultOf } from '../bench/src/publish/pages.mjs';
-import { ROWS } from '../bench/src/publish/rows.mjs';
+import { ROWS, TARGET_ROWS } from '../bench/src/publish/rows.mjs';
 import { TARGETS } from '../bench/src/suites/targets.mjs';
 import { TARGETS as CHECKED } from '../packages/norikv-server/src/cli/bench/targets.js';
 import { readText } from './workspace.js';
@@ -78,9 +78,21 @@ test.each([
   expect(headline.includes('load of 2 GB')).toBe(isShown);
 });
 
-test('the README names a workload once a peer wins it', () => {
+test.each([
+  [20, 'met: 20.0 ms'],
+  [21, '**missed**: 21.0 ms'],
+])('a design target is judged per node, with a p95 of %i ms', (pacedP95Ms, verdict) => {
+  const samples = { ...published.samples };
+  for (const [figure, value] of Object.entries({ perSecond: 75_000, pacedP95Ms })) {
+    samples[TARGET_ROWS.find((row) => row.workload === 'put' && row.figure === figure).id] = { nori: [value] };
+  }
+  const { verdicts } = benchmarkBlocks({ ...published, samples });
+  expect(verdicts).toContain(`| puts: 50,000/s, p95 20 ms | 25.0k/s, 50 % of that rate | ${verdict} |`);
+});
+
+test('the table of losses names a workload once a peer wins it', () => {
   const { what } = ROWS.find(({ id }) => id === 'lock');
-  const lossesWith = (lock) => readmeBlocks({ ...published, samples: { ...published.samples, lock } }).losses;
+  const lossesWith = (lock) => benchmarkBlocks({ ...published, samples: { ...published.samples, lock } }).losses;
   expect(lossesWith({ nori: [99], etcd: [100] })).toContain(`| ${what} (measured once) | 99/s | etcd: 100/s |`);
   expect(lossesWith({ nori: [101], etcd: [100] })).not.toContain(what);
 });
@@ -93,16 +105,16 @@ test('24 groups fill their own table, are no peer of the default, and are named 
   const { cluster, groups } = benchmarkBlocks(withMany(600));
   expect(cluster).toContain('| puts, 16 callers | 900/s | 300/s | 3.00 ± 0.00 |');
   expect(groups).toContain('| puts, 16 callers | 900/s | 600/s | 300/s | 2.00 ± 0.00 |');
-  expect(readmeBlocks(withMany(600)).losses).not.toContain('puts, 16 callers');
-  expect(readmeBlocks(withMany(150)).losses).toContain('| 24 Raft groups: puts, 16 callers | 150/s | etcd: 300/s |');
+  expect(benchmarkBlocks(withMany(600)).losses).not.toContain('puts, 16 callers');
+  expect(benchmarkBlocks(withMany(150)).losses).toContain('| 24 Raft groups: puts, 16 callers | 150/s | etcd: 300/s |');
 });
 
-test('a comparison with NoriKV itself fills its own table, and is no loss in the README', () => {
+test('a comparison with NoriKV itself fills its own table, and is no loss', () => {
   const runs = { encrypted: [{ perSecond: 800 }], plaintext: [{ perSecond: 900 }] };
   const encrypted = { ...record, suite: 'encryption', id: 'put-512', variants: Object.keys(runs), runs };
   const next = collect(published, [encrypted]).published;
   expect(benchmarkBlocks(next).encryption).toContain('| puts, 512 callers | 800/s | 900/s | **0.89** |');
-  expect(readmeBlocks(next).losses).not.toContain('800/s');
+  expect(benchmarkBlocks(next).losses).not.toContain('800/s');
 });
 
 test('rows select their variants from one run, and a new peer needs no results for other rows', () => {
@@ -116,7 +128,9 @@ test('rows select their variants from one run, and a new peer needs no results f
   expect(blocks.raft).toContain('| commits at the leader, 64 callers | 800/s | 400/s | 100/s | 2.00 |');
   expect(blocks['multi-raft']).toContain('| 800/s | 900/s | **0.89** |');
   expect(blocks['raft-sizes']).toContain('| log on disk after 5 million commands | 32 MiB |');
-  expect(readmeBlocks(next).losses).toContain('| nori-raft: commits at a follower, 64 callers (measured once) | 200/s');
+  expect(benchmarkBlocks(next).losses).toContain(
+    '| nori-raft: commits at a follower, 64 callers (measured once) | 200/s',
+  );
 });
 
 test('the rows of nori-raft may come from another processor, which the page names', () => {

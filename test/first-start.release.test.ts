@@ -8,8 +8,8 @@ import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { environment } from '../packages/norikv-server/test/node-process.js';
 import { IS_CI, skipping } from './prerequisites.js';
+import { readmeExample } from './readme-examples.js';
 import { copyWorkingTree } from './working-tree.js';
-import { readText } from './workspace.js';
 
 const WAIT = { timeout: 100_000, interval: 5 };
 let clone: string;
@@ -58,7 +58,7 @@ describe.skipIf(skipping(!IS_CI, 'set CI=true (needs the npm registry)'))('npm s
     const { rpc, http } = await npmStart().ready();
     await node('bin/norikv.js', 'put', 'user:42', 'ann', '--endpoints', rpc);
     expect(await node('bin/norikv.js', 'get', 'user:42', '--endpoints', rpc)).toBe('ann\n');
-    const example = /```ts\n(.*?)```/s.exec(readText('README.md'))![1]!;
+    const example = readmeExample('Import a client').bundled;
     writeFileSync(join(clone, 'example.mjs'), example.replace('127.0.0.1:7447', rpc));
     expect(await node('example.mjs')).toBe('alice\n');
     expect(await (await fetch(http, { headers: { accept: 'text/html' } })).text()).toContain('<title>NoriKV');

@@ -12,6 +12,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 
 import { environment } from '../packages/norikv-server/test/node-process.js';
 import { namedPrograms, shellBlocks } from './manual-shell.js';
 import { IS_CI, skipping } from './prerequisites.js';
+import { readmeExample } from './readme-examples.js';
 import { copyWorkingTree } from './working-tree.js';
 import { readText, root } from './workspace.js';
 
@@ -99,7 +100,7 @@ describe.skipIf(skipping(!IS_CI, 'set CI=true (needs the npm registry)'))(PAGE, 
     const [start, ...commands] = shellBlocks('README.md')[0].replace(/ +#.*/g, '').trim().split('\n');
     const rpc = await startNode(`${start} --`, clone, FIRST_START_MS);
     for (const command of commands) await run(`${command} --endpoints ${rpc}`, clone);
-    const [, program] = /```ts\n(.*?)```/s.exec(readText('README.md'));
+    const program = readmeExample('Import a client').bundled;
     writeFileSync(join(clone, 'example.mjs'), program.replace('127.0.0.1:7447', rpc));
     const output = await run('node example.mjs', clone);
     await stopNode();

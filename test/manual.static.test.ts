@@ -15,6 +15,21 @@ test('the benchmark page and the README show the saved result', async () => {
   }
 });
 
+test("the README's summary of the losses names every peer that wins", () => {
+  const [summary] = /\*\*Where a peer wins.*?\n\n/s.exec(readText('README.md'));
+  const rows = benchmarkBlocks(published).losses.split('\n').slice(2);
+  for (const row of rows) expect(summary).toContain(row.split(' | ')[2].split(/[,:]/)[0]);
+});
+
+test("the manual's section on the libraries lists all their guides", () => {
+  const [section] = /^## Libraries.*?^## /ms.exec(readText('docs/README.md'));
+  const guides = filesBelow('packages').filter((path) =>
+    /^packages\/nori-(?!testkit)\w+\/(?!CHANGELOG)[^/]+\.md$/.test(path),
+  );
+  expect(guides).toContain('packages/nori-raft/README.md');
+  expect(guides.filter((path) => !section.includes(`(../${path})`))).toEqual([]);
+});
+
 test('every table has a header, and no row with other columns', () => {
   const columnsOf = (row) => row.replaceAll('\\|', '').split('|').length;
   const isBroken = (rows) =>

@@ -5,11 +5,13 @@ import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join, posix } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { NodeProcess } from '../packages/norikv-server/test/node-process.js';
 import { writeArchives } from '../scripts/packaging/archives.mjs';
 import { PACKAGES } from '../scripts/packaging/packages.mjs';
 import { bareEnvironment } from './bare-environment.js';
 import { commandRunner } from './command-runner.js';
 import { IS_CI, skipping } from './prerequisites.js';
+import { readmeExample } from './readme-examples.js';
 import { copyWorkingTree } from './working-tree.js';
 import { root } from './workspace.js';
 
@@ -115,4 +117,16 @@ describe.skipIf(skipping(!IS_CI, 'set CI=true (needs the npm registry)'))('compo
     expect((await shell(`${node} main.mjs`)).stdout).toBe('record true,true\n');
     expect(requests).toEqual([]);
   });
+
+  test.each(['Import a client', 'Embed nori-lsm', 'Install one component'])(
+    'work as in the README: %s',
+    async (heading) => {
+      const { install, program, output } = readmeExample(heading);
+      const cwd = (await run('sh', ['-ec', `${install}pwd`], { cwd: clone })).stdout.trim().split('\n').at(-1);
+      const node = program.includes('127.0.0.1:7447') ? await NodeProcess.start(join(scratch, 'data')) : undefined;
+      onTestFinished(async () => void (await node?.stop()));
+      writeFileSync(join(cwd, 'example.mjs'), program.replace('127.0.0.1:7447', node?.rpc));
+      expect((await run(process.execPath, ['example.mjs'], { cwd })).stdout).toBe(output);
+    },
+  );
 });

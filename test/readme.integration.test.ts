@@ -1,7 +1,7 @@
 // Runs the README's examples, and a transaction and a watch of the manual, against a real node and a real directory.
 // The release run repeats them on other runtimes.
 import { execFile } from 'node:child_process';
-import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -10,19 +10,17 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { NodeProcess } from '../packages/norikv-server/test/node-process.js';
 import { namedPrograms } from './manual-shell.js';
 import { lacking, runs } from './prerequisites.js';
+import { readmeExample } from './readme-examples.js';
 import { readText, root } from './workspace.js';
 
 /** Inside the repository, so that the examples can import packages by name. */
 const SCRATCH = join(root, '.reports');
 const run = promisify(execFile);
 
-let blocks: string[];
 let dir: string;
 let env: NodeJS.ProcessEnv;
 
 beforeAll(async () => {
-  const readme = await readFile(join(root, 'README.md'), 'utf8');
-  blocks = [...readme.matchAll(/```ts\n(.*?)```/gs)].map(([, code]) => code!);
   dir = await mkdtemp(join(tmpdir(), 'norikv-readme-'));
   env = { ...process.env, NO_COLOR: '1', DENO_DIR: join(dir, 'deno'), DENO_NO_UPDATE_CHECK: '1' };
   await mkdir(SCRATCH, { recursive: true });
@@ -56,8 +54,9 @@ for (const [runtime, [command, ...flags], isMissing] of RUNTIMES) {
     test('the SDK examples run against a node', async () => {
       const node = await NodeProcess.start(join(dir, runtime, 'node'));
       try {
-        expect(blocks[0]).toContain('127.0.0.1:7447');
-        const output = await runBlock('sdk', blocks[0]!.replace('127.0.0.1:7447', node.rpc));
+        const { bundled } = readmeExample('Import a client');
+        expect(bundled).toContain('127.0.0.1:7447');
+        const output = await runBlock('sdk', bundled.replace('127.0.0.1:7447', node.rpc));
         expect(output).toBe('alice\n');
         const programs = new Map(namedPrograms('docs/getting-started.md'));
         const transfer = ['db', 'bank', 'transfer']
@@ -82,10 +81,10 @@ for (const [runtime, [command, ...flags], isMissing] of RUNTIMES) {
       for (const count of [1, 2]) expect(await runBlock('embedded-mode', code)).toBe(`start number ${count}\n`);
     });
 
-    test('the embedded example runs on a directory', async () => {
-      expect(blocks[1]).toContain('./my-data');
-      const output = await runBlock('embedded', blocks[1]!.replace('./my-data', join(dir, runtime, 'embedded')));
-      expect(output).toContain('Uint8Array');
+    test.each(['Embed nori-lsm', 'Install one component'])('"%s" runs on a directory', async (heading) => {
+      const { bundled, output } = readmeExample(heading);
+      expect(bundled).toContain('./my-');
+      expect(await runBlock('library', bundled.replace('./my-', join(dir, runtime, 'my-')))).toBe(output);
     });
   });
 }

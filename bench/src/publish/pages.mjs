@@ -195,6 +195,7 @@ const projectionOf = (published) => {
 
 /** @type {(published: Published) => Record<string, string>} */
 const targetBlocks = (published) => {
+  const verdicts = [];
   const measured = [];
   const projected = [];
   for (const { id, what, perNodePerS, p95Ms } of TARGETS) {
@@ -206,6 +207,12 @@ const targetBlocks = (published) => {
       ]),
     );
     const clusterPerS = NODES * perNodePerS;
+    const target = `${what}: ${perNodePerS.toLocaleString('en')}/s, p95 ${p95Ms} ms`;
+    verdicts.push([
+      target,
+      `${rate(perSecond / NODES)}, ${Math.round((100 * perSecond) / clusterPerS)} % of that rate`,
+      `${pacedP95Ms <= p95Ms ? 'met' : '**missed**'}: ${milliseconds(pacedP95Ms)}`,
+    ]);
     measured.push([
       what,
       rate(perSecond),
@@ -216,13 +223,14 @@ const targetBlocks = (published) => {
       sourceOf(published, rows[0]).commit,
     ]);
     projected.push([
-      `${what}: ${perNodePerS.toLocaleString('en')}/s, p95 ${p95Ms} ms`,
+      target,
       rate(clusterPerS),
       ((clusterPerS * cpuMicros) / 1e6).toFixed(1),
       `${((clusterPerS * networkKib * 1024 * 8) / 1e9).toFixed(1)} Gbit/s`,
     ]);
   }
   return {
+    verdicts: grid(['Target per node', 'Measured peak per node', 'p95 at a tenth of the target rate'], verdicts),
     targets: gridOf(
       published,
       ['Measured', 'Peak rate', 'p95', 'In the nodes', 'CPU of each', 'Traffic of each'],
@@ -230,6 +238,23 @@ const targetBlocks = (published) => {
     ),
     needs: grid(['Target per node', 'Rate of the cluster', 'Projected cores', 'Projected traffic'], projected),
   };
+};
+
+/** @type {(published: Published) => string} */
+const lossesOf = (published) => {
+  const results = resultsOf(published, ...Object.keys(TABLES));
+  /** @type {(result: Result, own: string, prefix: string) => string[][]} Empty unless another store wins. */
+  const lossOf = (result, own, prefix) => {
+    const { what, peer, ratio, rounds } = result;
+    if (ratio >= 1 || !(peer in STORES)) return [];
+    const label = `${prefix}${what}${rounds === 1 ? ' (measured once)' : ''}`;
+    return [[label, cell(result, own), `${NAMES[peer]}: ${cell(result, peer)}`, sourceOf(published, result).commit]];
+  };
+  const losses = [
+    ...results.flatMap((result) => lossOf(result, 'nori', LIBRARIES[result.suite] ?? '')),
+    ...manyGroupsResults(published).flatMap((result) => lossOf(result, MANY_GROUPS, '24 Raft groups: ')),
+  ];
+  return gridOf(published, ['Where a peer wins', 'NoriKV', 'Peer'], losses);
 };
 
 /** @type {(published: Published) => Record<string, string>} */
@@ -241,6 +266,7 @@ export const benchmarkBlocks = (published) => ({
   overload: hasOverload(published) ? overloadBlock(published) : unpublished('overload'),
   curve: hasCurve(published) ? curveBlock(published) : unpublished('clients'),
   projection: projectionOf(published),
+  losses: lossesOf(published),
   ...targetBlocks(published),
 });
 
@@ -256,21 +282,7 @@ export const readmeBlocks = (published) => {
       `${NAMES[result.peer]} ${versions[result.peer]}: ${cell(result, result.peer)}`,
       sourceOf(published, result).commit,
     ]);
-  /** @type {(result: Result, own: string, prefix: string) => string[][]} Empty unless another store wins. */
-  const lossOf = (result, own, prefix) => {
-    const { what, peer, ratio, rounds } = result;
-    if (ratio >= 1 || !(peer in STORES)) return [];
-    const label = `${prefix}${what}${rounds === 1 ? ' (measured once)' : ''}`;
-    return [[label, cell(result, own), `${NAMES[peer]}: ${cell(result, peer)}`, sourceOf(published, result).commit]];
-  };
-  const losses = [
-    ...results.flatMap((result) => lossOf(result, 'nori', LIBRARIES[result.suite] ?? '')),
-    ...manyGroupsResults(published).flatMap((result) => lossOf(result, MANY_GROUPS, '24 Raft groups: ')),
-  ];
-  return {
-    headline: gridOf(published, ['Workload', 'NoriKV', 'Peer'], headline),
-    losses: gridOf(published, ['Where a peer wins', 'NoriKV', 'Peer'], losses),
-  };
+  return { headline: gridOf(published, ['Workload', 'NoriKV', 'Peer'], headline) };
 };
 
 /** @type {(published: Published) => Record<string, string>} By file name. */

@@ -15,6 +15,9 @@ import { filesBelow, readText } from './workspace.js';
 
 const BASE = '/some/manual/';
 const SLOW_MS = 600_000;
+const DESKTOP = { width: 1440, height: 900 };
+const PHONE = { width: 375, height: 740 };
+const USES = ['Run the server', 'Import a client', 'Embed nori-lsm', 'Install one component'];
 const POLL = { timeout: 30_000 };
 const PLACEHOLDERS = 'Use <id>, {{ 1 + 1 }}, user:100:name, <b>this</b>, import.meta.env.MODE and {tag}';
 const CODE = `${PLACEHOLDERS} [a](b) <!-- c --> &amp;`;
@@ -150,6 +153,18 @@ describe.skipIf(skipping(!IS_CI, 'set CI=true (needs the npm registry)') || lack
       expect(first).toContainEqual(expect.stringMatching(`^docs/(${expected})\\.html`));
     });
 
+    test.each([
+      ['libraries', 'docs/libraries.html'],
+      ['nori-raft', 'packages/nori-raft/#'],
+      ['nori-raft snapshot', 'packages/nori-raft/'],
+      ['nori-lsm backup', 'packages/nori-lsm/'],
+      ['leveldb', 'packages/nori-lsm/'],
+      ['write-ahead log', 'packages/nori-wal/'],
+      ['swim', 'packages/nori-swim/'],
+    ])('has a library among the first three for "%s"', async (query, expected) => {
+      expect((await resultsOf(query)).slice(0, 3)).toContainEqual(expect.stringContaining(expected));
+    });
+
     test.each(['snapshot', 'checksum', 'lease', 'compaction', 'timeout'])(
       'lists the guides for "%s", then the internals, and last the formats, the API and the changelogs',
       async (query) => {
@@ -183,9 +198,21 @@ describe.skipIf(skipping(!IS_CI, 'set CI=true (needs the npm registry)') || lack
     await page.close();
   });
 
+  test('fits each of the four uses into the screen of a laptop', async () => {
+    const page = await browser.newPage({ viewport: { width: 1280, height: 800 } });
+    await page.goto(url);
+    const bar = await page.locator('.VPNav').boundingBox();
+    for (const name of USES) {
+      const heading = page.getByRole('heading', { name });
+      const next = await heading.locator('xpath=following-sibling::h2[1]').boundingBox();
+      expect(next.y - (await heading.boundingBox()).y, name).toBeLessThan(800 - bar.height);
+    }
+    await page.close();
+  });
+
   describe.each([
-    ['desktop', { width: 1440, height: 900 }],
-    ['phone', { width: 375, height: 740 }],
+    ['desktop', DESKTOP],
+    ['phone', PHONE],
   ])('on a %s', (device, viewport) => {
     let page: Page;
     const problems = [];
@@ -198,7 +225,7 @@ describe.skipIf(skipping(!IS_CI, 'set CI=true (needs the npm registry)') || lack
     const screenshot = (name) => saveScreenshot(page, `${device}-${name}`);
 
     beforeAll(async () => {
-      page = await browser.newPage({ viewport });
+      page = await browser.newPage({ viewport, reducedMotion: 'reduce' });
       page.on('pageerror', (error) => problems.push(`${page.url()}: ${error}`));
       page.on('console', (message) => message.type() === 'error' && problems.push(`${page.url()}: ${message.text()}`));
       page.on('request', (request) => request.url().startsWith(url) || problems.push(`requested ${request.url()}`));
@@ -219,16 +246,41 @@ describe.skipIf(skipping(!IS_CI, 'set CI=true (needs the npm registry)') || lack
       }
     });
 
-    test('fits the pages into the window', { timeout: SLOW_MS }, async () => {
-      // Every document, the client's classes, and a sample of the other generated pages.
-      const isGenerated = (path) => /^api\/(?!norikv\/classes)|\.source\.html$/.test(path);
-      const tooWide = [];
-      for (const path of pages.filter((each, index) => !isGenerated(each) || index % 40 === 0)) {
-        await open(path);
-        if ((await page.evaluate('document.documentElement.scrollWidth')) > viewport.width) tooWide.push(path);
-        if (device === 'desktop' && (await clippedCode(page)).length > 0) tooWide.push(`code of ${path}`);
+    if (device === 'desktop') {
+      // Loading a page costs much more than resizing it.
+      test("fits the pages into the window, and into a phone's", { timeout: SLOW_MS }, async () => {
+        // Every document, the client's classes, and a sample of the other generated pages.
+        const isGenerated = (path) => /^api\/(?!norikv\/classes)|\.source\.html$/.test(path);
+        const tooWide = [];
+        for (const path of pages.filter((each, index) => !isGenerated(each) || index % 40 === 0)) {
+          await open(path);
+          if ((await clippedCode(page)).length > 0) tooWide.push(`code of ${path}`);
+          for (const size of [PHONE, DESKTOP]) {
+            await page.setViewportSize(size);
+            const width = await page.evaluate('document.documentElement.scrollWidth');
+            if (width > size.width) tooWide.push(`${path} at ${size.width}`);
+          }
+        }
+        expect(tooWide).toEqual([]);
+      });
+    }
+
+    test('offers the four uses on the first screen', async () => {
+      await open('');
+      for (const name of USES) {
+        const { y, height } = await page.locator('main').getByRole('link', { name, exact: true }).boundingBox();
+        expect(y + height, name).toBeLessThan(viewport.height);
       }
-      expect(tooWide).toEqual([]);
+    });
+
+    test('leads from the navigation to a library', async () => {
+      await open('');
+      if (device === 'phone') await page.locator('.VPNavBarHamburger').click();
+      await page.locator('.VPNav').getByRole('link', { name: 'Libraries' }).click();
+      await expectTitle('Libraries');
+      await screenshot('libraries');
+      await click('nori-raft');
+      await expectTitle('nori-raft');
     });
 
     test.each([
@@ -281,23 +333,27 @@ describe.skipIf(skipping(!IS_CI, 'set CI=true (needs the npm registry)') || lack
     });
   });
 
-  test.each([
-    [
-      'a broken link or anchor',
+  test('is not built with a broken link or anchor', { timeout: SLOW_MS }, async () => {
+    writeFileSync(
+      join(clone, 'docs/added.md'),
       '[a](absent.md) [b](locks.md#absent) [c](#absent) [d](../deploy/absent.yaml) ![e](https://example.com/e.png)',
-      [
-        'absent.md does not exist',
-        '/docs/locks.md#absent names no heading',
-        '#absent names no heading',
-        '../deploy/absent.yaml does not exist',
-        'https://example.com/e.png is an image on another host',
-      ],
-    ],
-    ['an invalid diagram', '```mermaid\nflowchart LR\n  a --> [\n```', ['diagram 1 is invalid']],
-  ])('is not built with %s', async (_, markdown, messages) => {
-    writeFileSync(join(clone, 'docs/added.md'), markdown);
+    );
     const { code, stderr } = await run('npm', 'run', 'site', '--', '--base', BASE).catch((error) => error);
     expect(code).toBe(1);
+    const messages = [
+      'absent.md does not exist',
+      '/docs/locks.md#absent names no heading',
+      '#absent names no heading',
+      '../deploy/absent.yaml does not exist',
+      'https://example.com/e.png is an image on another host',
+    ];
     for (const message of messages) expect(stderr).toContain(`docs/added.md: ${message}`);
+  });
+
+  test('rejects an invalid diagram', async () => {
+    writeFileSync(join(clone, 'docs/added.md'), '```mermaid\nflowchart LR\n  a --> [\n```');
+    // Only this step of the build, which would first generate the API reference again.
+    const step = "import('./site/src/pages.mjs').then(({ collectPages }) => collectPages(new Map()))";
+    await expect(run(process.execPath, '-e', step)).rejects.toThrow('docs/added.md: diagram 1 is invalid');
   });
 });

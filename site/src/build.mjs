@@ -10,6 +10,8 @@ import { pageOf, SETTINGS, SITE, STAGE } from './paths.mjs';
 
 const CONTENTS = 'docs/README.md';
 const API_INDEX = 'docs/api.md';
+/** On the pages with these prefixes, the sidebar opens only the libraries. */
+const LIBRARY_PATHS = ['/docs/libraries', '/packages/nori-'];
 
 /** @type {(base: string) => Promise<void>} */
 export const buildSite = async (base) => {
@@ -23,11 +25,15 @@ export const buildSite = async (base) => {
   }
 
   const manual = { text: 'Manual', link: `/${pageOf(CONTENTS)}` };
+  const libraries = { text: 'Libraries', link: '/docs/libraries.md', activeMatch: LIBRARY_PATHS.join('|') };
   const reference = { text: 'API reference', link: `/${API_INDEX}` };
+  const groups = navigationOf(String(staged.get(pageOf(CONTENTS))));
+  const libraryGroups = groups.map((group) => ({ ...group, collapsed: group.text !== libraries.text }));
   const sidebar = {
     '/api/': [{ ...reference, items: api.entryPoints }],
-    '/': navigationOf(String(staged.get(pageOf(CONTENTS)))),
+    ...Object.fromEntries(LIBRARY_PATHS.map((path) => [path, libraryGroups])),
+    '/': groups,
   };
-  writeFileSync(SETTINGS, JSON.stringify({ base, nav: [manual, reference], sidebar }));
+  writeFileSync(SETTINGS, JSON.stringify({ base, nav: [manual, libraries, reference], sidebar }));
   await build(SITE, { onAfterConfigResolve: checkLinks });
 };

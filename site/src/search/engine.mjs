@@ -14,6 +14,8 @@ const RESULTS_MAX = 16;
 const RESERVED = 3;
 const BOOST = { title: 4, definitions: 4, text: 2, titles: 1 };
 const SYNONYM_WEIGHT = 0.6;
+/** The weight of a library's pages if the query has its name. Otherwise the server's guides count more. */
+const NAMED_LIBRARY_WEIGHT = 2;
 /** A section may lack some topics of a query, if it has this share of what the most complete one has. */
 const COVERAGE_MIN = 0.6;
 
@@ -24,6 +26,7 @@ const LAST = 2;
 const RANKS = [
   [/\/api\/norikv\/|\/docs\/formats\/|CHANGELOG/, LAST, 1],
   [/\/docs\/(architecture|multi-raft|membership|rules|decisions|glossary|release)\.html/, INTERNALS, 1],
+  [/\/packages\/nori-(?!testkit)\w+\/(?!test\/|SPEC|TRANSCRIPTS)/, GUIDES, 0.5],
   [/\/(test|bench|packages\/nori-\w+|norikv-protocol)\/|\/clients\/(#|\w+\.html)|CONTRIBUTING|AGENTS/, INTERNALS, 1],
   [/\/(packages|clients|examples|deploy)\/|\/docs\/#|\/older-builds\.html/, GUIDES, 0.5],
   [/\/docs\/(cli|configuration|errors|metrics|telemetry|rest-api|sdks\/(?!failures)\w+)\.html/, GUIDES, 0.7],
@@ -103,7 +106,10 @@ const search = (index, query) => {
     const [, tier, weight] = RANKS.find(([pattern]) => pattern.test(result.id));
     const isPage = result.titles.length === 0;
     const isAskedFor = isPage && tier === INTERNALS && String(termsOf(result.title)) === String(terms);
-    return { ...result, tier: isAskedFor ? GUIDES : tier, score: result.score * weight * (isPage ? 1.5 : 1) };
+    const library = /\/packages\/(nori-\w+)\//.exec(result.id)?.[1];
+    const isOfNamedLibrary = library !== undefined && termsOf(library).every((term) => terms.includes(term));
+    const score = result.score * (isOfNamedLibrary ? NAMED_LIBRARY_WEIGHT : weight) * (isPage ? 1.5 : 1);
+    return { ...result, tier: isAskedFor ? GUIDES : tier, score };
   });
   const earlier = new Map();
   for (const result of weighted.sort(byScore)) {

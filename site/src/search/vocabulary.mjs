@@ -72,4 +72,8 @@ export const SYNONYMS = {
   'javascript, nodejs': 'TypeScript',
   redis: 'Valkey',
   'ui, gui, console': 'dashboard',
+  // Libraries
+  'leveldb, rocksdb, embedded database': 'nori-lsm',
+  'memberlist, serf': 'nori-swim',
+  'component, standalone': 'library',
 };

@@ -228,6 +228,8 @@ export const SCENARIOS = {
     stage.limit(rng.range(7, 9) * KIB);
     slow.delaySyncs(rng.range(20, 50));
     await stage.restart(120_000);
+    // Pacing has ended, and the slowest link carries no more than the full load.
+    stage.limit(12 * KIB);
     await stage.catchUp(60_000);
     isFlushing = false;
     slow.delaySyncs(0);

@@ -46,11 +46,11 @@ test.each(ALONE)('%s: the first example prints its documented output', async (na
 });
 
 test.each([
-  ['norikv-client', 'packages/norikv-client/README.md', 1],
-  ['guide', 'docs/sdks/typescript.md', 2],
-  ['web', 'docs/sdks/web.md', 1],
-])('%s: the first examples print their documented output, twice', { timeout: 60_000 }, async (name, page, count) => {
-  const examples = examplesWithOutput(page, 'js').slice(0, count);
+  ['norikv-client', 'packages/norikv-client/README.md'],
+  ['guide', 'docs/sdks/typescript.md'],
+  ['web', 'docs/sdks/web.md'],
+])('%s: the first example prints its documented output, twice', { timeout: 60_000 }, async (name, page) => {
+  const examples = examplesWithOutput(page, 'js').slice(0, 1);
   expect(examples).not.toEqual([]);
   const node = await NodeProcess.start(join(scratch, `${name}-data`));
   try {

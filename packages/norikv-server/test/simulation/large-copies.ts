@@ -42,8 +42,8 @@ export const LARGE_COPY_SCENARIOS = {
   movedOnSmallDisk: async (stage, rng) => {
     const move = await startMove(stage, rng.range(32, 36) * KIB);
     await finishMove(stage, move);
-    // A sender that is leaving soon has no replica that another node leads.
-    const leaders = stage.sim.profile.settings.leaderPlacement === 'spread' && !move.isSenderLeaving ? 3 : 1;
+    // A sender that is leaving soon has no replica that another node leads. The new node may lead nothing yet.
+    const leaders = stage.sim.profile.settings.leaderPlacement === 'spread' && !move.isSenderLeaving ? 2 : 1;
     if (move.pacingMax < leaders) throw new Error(`Only ${move.pacingMax} nodes have paced their writes`);
   },
 

@@ -18,8 +18,14 @@ export const progressReporter = (reports: string): Reporter => {
   return {
     onInit: () => void mkdirSync(reports, { recursive: true }),
     onTestCaseResult: (test) => {
-      for (const { stack, diff = '', cause } of test.result().errors ?? []) {
-        const lines = [`${test.module.relativeModuleId}: ${test.fullName}`, stack, diff, cause && inspect(cause)];
+      for (const { message, stack, diff = '', cause } of test.result().errors ?? []) {
+        const lines = [
+          `${test.module.relativeModuleId}: ${test.fullName}`,
+          message,
+          stack,
+          diff,
+          cause && inspect(cause),
+        ];
         appendFileSync(join(reports, 'failures.txt'), `${lines.join('\n')}\n`);
       }
     },

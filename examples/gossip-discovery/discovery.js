@@ -11,10 +11,9 @@ const server = createServer((request, response) => {
   const urls = all.filter((each) => `/${each.service}` === request.url).map((each) => each.url);
   response.end(JSON.stringify(urls.sort()));
 }).listen(httpPort, '127.0.0.1', () => console.log(`${id} listens on ${url}`));
-for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => swim.leave());
+for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => swim.leave().then(() => swim.close()));
 
 for await (const event of swim.events()) {
   if (event.type === 'conflict') throw new Error(`${id} already runs at ${event.otherAddress}`);
 }
 server.close();
-await swim.close();

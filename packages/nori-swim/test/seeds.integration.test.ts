@@ -100,13 +100,26 @@ test('no call hangs during or after leave', async () => {
   onTestFinished(() => void silent.close());
   const seeds = [(await start('a')).address];
   const b = await start('b', { seeds });
-  const events = b.events();
   const codeOf = (joining) => joining.catch(({ code }) => code);
   const before = codeOf(b.join([`127.0.0.1:${silent.address().port}`]));
   await once(silent, 'connection');
   const [, , during] = await Promise.all([b.leave(), b.leave(), codeOf(b.join(seeds))]);
   expect([await before, during, await codeOf(b.join(seeds))]).toEqual(new Array(3).fill('SWIM_CLOSED'));
-  for await (const _ of events);
   expect(await b.events().next()).toMatchObject({ done: true });
   await b.leave();
+});
+
+test('a loop over the events outlasts leave, because a program may exit after the loop', async () => {
+  const b = await start('b', { seeds: [(await start('a')).address] });
+  const steps = [];
+  const loop = (async () => {
+    for await (const _ of b.events());
+    steps.push('loop ended');
+  })();
+  await b.leave();
+  await new Promise(setImmediate);
+  steps.push('cleaned up');
+  await b.close();
+  await loop;
+  expect(steps).toEqual(['cleaned up', 'loop ended']);
 });

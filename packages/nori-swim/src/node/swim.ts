@@ -70,7 +70,6 @@ export class Swim implements AsyncDisposable {
       joinFailed: (ticket, error) => this.#joins.get(ticket)?.failed(ticket, error),
       left: () => {
         for (const resolve of this.#leaving.splice(0)) resolve();
-        this.#endStreams();
       },
     });
   }
@@ -190,7 +189,7 @@ export class Swim implements AsyncDisposable {
 
   /**
    * Gossips a graceful departure, so that the others do not declare this node dead. Rejects pending joins with
-   * SWIM_CLOSED, and finally ends the event streams. Call `close` afterwards.
+   * SWIM_CLOSED. Call `close` afterwards.
    */
   async leave(): Promise<void> {
     this.#assertOpen();
@@ -220,15 +219,16 @@ export class Swim implements AsyncDisposable {
   }
 
   /**
-   * Iterates over future events until the node has left or closes. With the option `seeds`, the first iterator has the
-   * events since the start. A slow reader gets a `lost` event for what it missed.
+   * Iterates over future events until the node closes. With the option `seeds`, the first iterator has the events since
+   * the start. One that is created after `leave` is empty. A slow reader gets a `lost` event for what it missed.
    */
   events(): AsyncIterableIterator<MembershipEvent> {
     const first = this.#firstStream;
     this.#firstStream = undefined;
-    if (first !== undefined) return first;
+    const isLeft = this.#driver.core.phase === 'left';
+    if (first !== undefined && !isLeft) return first;
     const stream = new EventStream((ended) => this.#streams.delete(ended));
-    if (this.#closed === undefined && this.#driver.core.phase !== 'left') this.#streams.add(stream);
+    if (this.#closed === undefined && !isLeft) this.#streams.add(stream);
     else stream.end();
     return stream;
   }
@@ -337,17 +337,13 @@ export class Swim implements AsyncDisposable {
     this.#stopJoining(error);
     for (const resolve of this.#leaving.splice(0)) resolve();
     await this.#driver.close();
-    this.#endStreams();
+    for (const stream of this.#streams) stream.end();
+    this.#streams.clear();
   }
 
   #stopJoining(error: SwimError): void {
     this.#retrier.stop();
     for (const join of this.#pendingJoins) join.abandon(error);
-  }
-
-  #endStreams(): void {
-    for (const stream of this.#streams) stream.end();
-    this.#streams.clear();
   }
 
   #openKeyring(): Keyring {

@@ -2,7 +2,7 @@
 // given.
 //
 //   npm run soak [-- WORD…]
-//     runs the tier `soak` and the long rounds of all other tests, or only the files with a word in their path
+//     runs the tier `soak` and the randomized tests with long rounds, or only the files with a word in their path
 //   npm run soak -- --failed
 //     resumes the last whole soak with its seed: only the files that failed or did not finish
 //   npm run soak -- --hours N [--nodes 3,5] [--groups 1] [--faults identity]
@@ -11,8 +11,6 @@
 //     keeps real nodes under a light load, and fails if their memory, descriptors or disk space leak
 //   npm run soak -- --simulations N
 //     runs N seeds of the cluster, multi-Raft and Raft core simulations
-//   npm run soak -- --random N
-//     runs the long forms of the unit and integration tests N times, each time with other seeds
 import { spawnSync } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -22,11 +20,8 @@ const USAGE = `usage: npm run soak -- [WORD…] [--seed S]
        npm run soak -- --failed
        npm run soak -- --hours N [--nodes 3,5] [--groups 1] [--faults identity] [--seed S]
        npm run soak -- --quiet --hours N [--nodes 1,3] [--seed S]
-       npm run soak -- [--simulations N] [--random N] [--seed S]`;
+       npm run soak -- --simulations N [--seed S]`;
 const COUNT = /^[1-9]\d*$/;
-
-/** Between the first seeds of two runs of `--random`. No test uses so many. */
-const SEED_STEP = 100_000;
 
 const SEED_FILE = '.reports/soak-seed';
 
@@ -36,7 +31,7 @@ const wrong = (text) => {
 };
 
 const read = () => {
-  const strings = ['hours', 'nodes', 'groups', 'seed', 'faults', 'simulations', 'random'];
+  const strings = ['hours', 'nodes', 'groups', 'seed', 'faults', 'simulations'];
   const options = Object.fromEntries(strings.map((name) => [name, { type: 'string' }]));
   try {
     const flags = { failed: { type: 'boolean' }, quiet: { type: 'boolean' } };
@@ -81,22 +76,13 @@ const simulationSteps = (seeds) => {
   ];
 };
 
-const randomSteps = (times) => {
-  if (!COUNT.test(times)) wrong('--random must be a number of runs, such as 5');
-  const env = { NORI_SOAK: 1, NORI_TIERS: 'unit,integration' };
-  return Array.from({ length: Number(times) }, (_, run) => step({ ...env, NORI_FIRST_SEED: first + run * SEED_STEP }));
-};
-
 const { values, positionals: words } = read();
-const { seed, simulations, random, failed: isRerun, ...faultOptions } = values;
+const { seed, simulations, failed: isRerun, ...faultOptions } = values;
 if (isRerun && process.argv.length > 3) wrong('--failed takes no other arguments');
 if (isRerun && !existsSync(SEED_FILE)) wrong('--failed resumes a soak, but none has run in this clone');
 if (seed !== undefined && !/^\d{1,15}$/.test(seed)) wrong('--seed must be a whole number');
 const first = Number(isRerun ? readFileSync(SEED_FILE, 'utf8') : (seed ?? randomInt(1, 2 ** 32)));
-const steps = [
-  ...(simulations === undefined ? [] : simulationSteps(simulations)),
-  ...(random === undefined ? [] : randomSteps(random)),
-];
+const steps = simulations === undefined ? [] : simulationSteps(simulations);
 if (Object.keys(faultOptions).length > 0) steps.push(...faultSteps(faultOptions));
 if (steps.length === 0) {
   if (words.length === 0) {

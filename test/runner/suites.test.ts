@@ -63,6 +63,12 @@ test('the soak runs the files that have more rounds there', () => {
   expect(classified({ [FILE]: IMPORTS, [HELPER]: `rounds${'FromEnv'}(1, 9)` }).soaks).toBe(true);
 });
 
+test('the soak gives a fresh seed to the quick tests that have one', () => {
+  for (const helper of [`seed${'FromEnv'}()`, `import fc from '${'fast-check'}';`]) {
+    expect(classified({ [FILE]: IMPORTS, [HELPER]: helper }).soaks).toBe(true);
+  }
+});
+
 test('a plain file shares a worker, whatever the product code does', () => {
   const texts = { [FILE]: `${IMPORTS}afterEach(close);`, 'packages/p/src/a.ts': "import 'node:worker_threads';" };
   expect(classified(texts).sharesWorker).toBe(true);

@@ -26,6 +26,9 @@ const NEEDS_PROCESS: readonly RegExp[] = [
 /** A helper is evaluated once per process, so its top-level hooks would apply only to the first file. */
 const TOP_LEVEL_HOOK = /^(before|after)(Each|All)\(/m;
 
+const HAS_ROUNDS = /\broundsFromEnv\(|\bIS_SOAK\b/;
+const HAS_SEED = /\bseedFromEnv\(|from 'fast-check'/;
+
 export interface TestFile {
   /** Relative to the repository root. */
   readonly path: string;
@@ -35,7 +38,7 @@ export interface TestFile {
   readonly sharesWorker: boolean;
   /** Whether it may use package registries. */
   readonly downloads: boolean;
-  /** Whether the soak runs it: it is in that tier, or has more rounds there. */
+  /** Whether the soak runs it: it is in that tier, has more rounds there, or is a quick test with a seed. */
   readonly soaks: boolean;
 }
 
@@ -72,7 +75,7 @@ export const classify = (path: string, read: (path: string) => string = textOf):
     sharesWorker: !needsProcess && lane === 'per-core',
     // The tests of a package install only from archives.
     downloads: path.startsWith('test/') && (!isQuick || modules.has('test/working-tree.ts')),
-    soaks: tier === 'soak' || sources.some((text) => /\broundsFromEnv\(|\bIS_SOAK\b/.test(text)),
+    soaks: tier === 'soak' || sources.some((text) => HAS_ROUNDS.test(text) || (isQuick && HAS_SEED.test(text))),
   };
 };
 

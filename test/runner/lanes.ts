@@ -46,6 +46,7 @@ const ALONE: readonly string[] = [
   '/cluster/counters.',
   '/cluster/upgrade.',
   '/nine-nodes.',
+  '/cluster/file-limit.',
   // The SDKs' timers must fire in time.
   '.sdks.test.',
   'test/clients/workers.',

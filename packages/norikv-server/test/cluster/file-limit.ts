@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto';
 import { readdirSync } from 'node:fs';
 import { Agent, get } from 'node:http';
 import { connect } from 'node:net';
-import { connect as connectTls } from 'node:tls';
+import { connect as connectTls, createSecureContext } from 'node:tls';
 import { expect, onTestFinished } from 'vitest';
 
 export const FILES_MAX = 256;
@@ -26,6 +26,9 @@ export const observe = async (node) => {
       ).once('error', reject);
     });
   await read('/livez');
+  // The node closes an idle connection, and its full port would refuse the next one.
+  const keepAlive = setInterval(() => read('/livez').catch(() => {}), 10_000);
+  onTestFinished(() => clearInterval(keepAlive));
   const health = async () => JSON.parse(await read('/health'));
   return {
     health,
@@ -49,10 +52,12 @@ export const observe = async (node) => {
  */
 export const fill = (ports, count) => {
   const held = ports.map(() => new Set());
+  // A context for each connection would keep this process too busy for the test's own client.
+  const contexts = ports.map(({ ca }) => ca && createSecureContext({ ca }));
   const topUp = () => {
-    for (const [at, { isHttp, ...target }] of ports.entries()) {
+    for (const [at, { isHttp, ca, ...target }] of ports.entries()) {
       while (held[at].size < count) {
-        const socket = (target.ca ? connectTls : connect)({ host: '127.0.0.1', ...target });
+        const socket = (ca ? connectTls : connect)({ host: '127.0.0.1', secureContext: contexts[at], ...target });
         held[at].add(socket);
         socket
           .on('error', () => {})

@@ -7,8 +7,7 @@ const FOLLOW = { mode: 'follow', groups: 24, intervalMs: 10_000, keepMs: 7 * DAY
 
 test.each([
   ['a week of --follow', { ...FOLLOW, durationMs: 7 * DAY_MS }],
-  // Each hourly prune reads all kept manifests, so a week's retention would take seven times as long.
-  ['a month of --follow', { ...FOLLOW, groups: 3, durationMs: 30 * DAY_MS, keepMs: DAY_MS }],
+  ['a month of --follow', { ...FOLLOW, groups: 3, durationMs: 30 * DAY_MS }],
   ['an encrypted day of --follow', { ...FOLLOW, durationMs: DAY_MS, key: Keyring.from(KEY_A).current }],
   ['a month of backups from a timer', { ...FOLLOW, mode: 'once', intervalMs: 900_000, durationMs: 30 * DAY_MS }],
 ])('%s keeps one copy of the data, in few objects', { timeout: 1_800_000 }, async (_, series) => {

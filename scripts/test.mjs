@@ -55,17 +55,19 @@ const selection = readSelection();
 /** A selection has its own folder, so that a look at one failure does not erase the record of the others. */
 const folderOf = ({ name }) => join(selection === undefined ? reports : `${reports}-selection`, name);
 
-/** @type {(step: Step) => readonly string[] | undefined} Undefined if this run leaves the step out. */
-const commandOf = (step) => {
+/** @type {(step: Step) => Step | undefined} What is left to run of a step. */
+const remainderOf = (step) => {
   const { kind, command } = step;
   const exitCodeFile = join(folderOf(step), 'exit-code');
-  if (!isRerun || kind === 'build' || !existsSync(exitCodeFile)) return command;
+  if (!isRerun || kind === 'build' || !existsSync(exitCodeFile)) return step;
   if (readFileSync(exitCodeFile, 'utf8') === '0') return undefined;
   const { checks, files } = failedIn(folderOf(step), root);
-  if (kind === 'checks' && checks.length > 0) return [...command.slice(0, 2), ...checks];
+  if (kind === 'checks' && checks.length > 0) return { ...step, command: [...command.slice(0, 2), ...checks] };
   // Without a failed file, such as after an unhandled error, the whole step runs again.
   if (files.length === 0) rmSync(join(folderOf(step), PASSED_FILES), { force: true });
-  return kind === 'tests' ? [...command, ...files] : command;
+  if (kind !== 'tests' || files.length === 0) return step;
+  // The fix may have moved a file to another lane.
+  return { ...step, command: [...command, ...files], env: { ...step.env, NORI_LANE: '' } };
 };
 
 /** The process IDs of the running steps. A background step has a negative one, which stands for its group. */
@@ -119,8 +121,8 @@ async function run(step) {
 
 if (!isRerun) rmSync(folderOf({ name: '' }), { recursive: true, force: true });
 const plan = (selection === undefined ? suite.steps : selectionOf(suite.steps, selection))
-  .map((step) => ({ ...step, command: commandOf(step) }))
-  .filter(({ command }) => command !== undefined);
+  .map(remainderOf)
+  .filter((step) => step !== undefined);
 if (plan.every(({ kind }) => kind === 'build')) {
   console.log('The last run left nothing to repeat.\n0 passed, 0 failed');
   process.exit(0);

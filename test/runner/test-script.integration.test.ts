@@ -8,7 +8,7 @@ import { root } from '../workspace.js';
 import { passedFiles } from './progress.js';
 
 /** Logs its arguments. A step fails while a file has its name with `.broken`, and reports its file `bad` for that. */
-const STEP = `echo "$*" >> ran
+const STEP = `echo "$*$NORI_LANE" >> ran
 [ ! -e "$NORI_REPORTS/passed.txt" ] || echo resumed >> ran
 if [ -e "$1.interrupted.broken" ]; then echo good > "$NORI_REPORTS/passed.txt"; kill $PPID; exec sleep 60; fi
 status=passed; [ ! -e "$1.broken" ] || status=failed
@@ -16,7 +16,13 @@ file() { echo "{\\"name\\":\\"$PWD/$1\\",\\"status\\":\\"$2\\",\\"assertionResul
 [ "$1" = build ] || echo "{\\"testResults\\":[$(file good passed),$(file bad $status)]}" > "$NORI_REPORTS/vitest.json"
 [ $status = passed ]`;
 
-const step = (name, more) => ({ name, kind: 'tests', command: ['sh', 'step.sh', name], ...more });
+const step = (name, more) => ({
+  name,
+  kind: 'tests',
+  command: ['sh', 'step.sh', name],
+  env: { NORI_LANE: '' },
+  ...more,
+});
 const STEPS = [
   step('build', { kind: 'build' }),
   step('a'),
@@ -24,7 +30,7 @@ const STEPS = [
   step('c', { after: 'b' }),
 ];
 
-const createRepository = () => {
+const createRepository = (steps = STEPS) => {
   const dir = mkdtempSync(join(tmpdir(), 'norikv-test-script-'));
   onTestFinished(() => rmSync(dir, { recursive: true }));
   for (const name of ['test', 'test-summary', 'subsystems']) {
@@ -32,7 +38,7 @@ const createRepository = () => {
   }
   mkdirSync(join(dir, 'packages'));
   writeFileSync(join(dir, 'step.sh'), STEP);
-  const suites = JSON.stringify({ all: { steps: STEPS } });
+  const suites = JSON.stringify({ all: { steps } });
   writeFileSync(join(dir, 'scripts/test-suites.mjs'), `export const SUITES = ${suites}, selectionOf = undefined;`);
   return (broken, ...args) => {
     writeFileSync(join(dir, 'ran'), '');
@@ -50,6 +56,12 @@ test('every step runs despite failures, and --failed repeats the failed files un
   expect(run(['b'], '--failed')).toMatchObject({ status: 1, ran: ['build', 'a bad', 'b bad'] });
   expect(run([], '--failed')).toMatchObject({ status: 0, ran: ['build', 'b bad'] });
   expect(run([], '--failed')).toEqual({ status: 0, ran: [], last: '0 passed, 0 failed' });
+});
+
+test('--failed repeats a file in any lane, because the fix may have moved it', () => {
+  const run = createRepository([step('a', { env: { NORI_LANE: '-alone' } })]);
+  expect(run(['a']).ran).toEqual(['a-alone']);
+  expect(run([], '--failed').ran).toEqual(['a bad']);
 });
 
 test('a failed build ends the run, and --failed runs the steps that it did not reach', () => {
@@ -85,5 +97,5 @@ test('vitest records only the files without a failure or an unhandled error', ()
   );
   spawnSync(process.execPath, [join(root, 'node_modules/vitest/vitest.mjs'), 'run'], { cwd: dir });
   expect(passedFiles(dir)).toEqual(['good.test.mjs']);
-  expect(readFileSync(join(dir, 'failures.txt'), 'utf8')).toMatch(/^bad.test.mjs: it\nError: wrong/);
+  expect(readFileSync(join(dir, 'failures.txt'), 'utf8')).toMatch(/^bad.test.mjs: it\nwrong\nError: wrong/);
 });

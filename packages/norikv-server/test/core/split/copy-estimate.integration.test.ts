@@ -1,8 +1,8 @@
 // The estimate of a split's copy, against the copy of a real tree.
-import { systemClock as clock } from 'nori-io';
+import { systemClock } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
 import { noopMeter } from 'nori-observe';
-import { Rng } from 'nori-testkit';
+import { Rng, VirtualClock } from 'nori-testkit';
 import { loadKeyHasher } from 'norikv-protocol';
 import { expect, onTestFinished, test } from 'vitest';
 import { COPY_HOOKS } from '../../../src/adapters/storage/lsm-split-copy.js';
@@ -15,14 +15,15 @@ import { ONLY_GROUP } from '../../../src/domain/cluster/split-state.js';
 import { silentLogger } from '../../../src/ports/logger.js';
 
 const WAIT = { timeout: 60_000 };
+const SLICE_MS = 2;
 const rng = new Rng(1);
 const related = (i) => new Rng(i >> 4).bytes(200);
 const random = () => rng.bytes(200);
 const keyAt = (i) => Buffer.from(`order:${String(i).padStart(8, '0')}`);
 
-const open = async (valueAt, count) => {
+const open = async (valueAt, count, { clock = systemClock, loopBusyMs = () => 0, memtableBytes = 1 << 20 } = {}) => {
   const fs = new MemoryFileSystem();
-  const sizes = { memtableBytes: 1 << 20, blockCacheBytes: 0, compression: 'lz4', paceBackground: false };
+  const sizes = { memtableBytes, blockCacheBytes: 0, compression: 'lz4', paceBackground: false };
   const storage = await LsmStorage.open(
     { ...sizes, fs, clock, meter: noopMeter, dir: '/tables', snapshotsDir: '/snapshots' },
     COPY_HOOKS,
@@ -32,10 +33,10 @@ const open = async (valueAt, count) => {
     storage.commit();
     await storage.flush();
   }
-  const files = splitFiles({ fs, clock, dir: '' }, storage, () => clock.monotonic() * load.share);
+  const files = splitFiles({ fs, clock, dir: '' }, storage, loopBusyMs);
   const hasher = await loadKeyHasher();
   const estimate = new CopyEstimate(files, hasher, clock);
-  const [load, machine, stops] = [{ share: 0 }, {}, []];
+  const [machine, stops] = [{}, []];
   const damage = { of: () => undefined };
   const copier = new ReplicaCopier({
     ...{ store: { damage, settledMachine: () => machine }, files, hasher, estimate, clock, logger: silentLogger },
@@ -44,7 +45,7 @@ const open = async (valueAt, count) => {
     onNoRoom: () => stops.push(copier.copy?.tree.copiedShare),
   });
   onTestFinished(() => copier.close().then(() => storage.close()));
-  return { fs, storage, files, estimate, damage, copier, stops, load };
+  return { fs, storage, files, estimate, damage, copier, stops };
 };
 
 test.each([
@@ -75,11 +76,21 @@ test('a copy that outgrows its estimate stops early, and the next waits for more
 });
 
 test('the copy outruns rising keys on a saturated event loop', async () => {
-  const { storage, copier, load } = await open(() => Uint8Array.of(1), 40_000);
-  load.share = 1;
+  // In real time, the machine's load would decide how many writes fit into each pause.
+  const clock = new VirtualClock();
+  let ticking = setImmediate(function tick() {
+    clock.advance(1);
+    ticking = setImmediate(tick);
+  });
+  onTestFinished(() => clearImmediate(ticking));
+  let readings = 0;
+  const loopBusyMs = () => clock.monotonic() + SLICE_MS * readings++;
+  // The writer ignores stalls, so all its keys must fit into a memtable.
+  const options = { clock, loopBusyMs, memtableBytes: 32 << 20 };
+  const { storage, copier } = await open(() => Uint8Array.of(1), 40_000, options);
   copier.wake();
-  await expect.poll(() => copier.copy, WAIT).toBeDefined();
-  for (let i = 40_000; !copier.copy.tree.isComplete; await new Promise((resolve) => setTimeout(resolve, 1))) {
+  while (copier.copy === undefined) await sleep(clock, 1);
+  for (let i = 40_000; !copier.copy.tree.isComplete; await sleep(clock, 1)) {
     expect(i).toBeLessThan(200_000);
     for (const end = i + 300; i < end; i++) storage.stagePut(ONLY_GROUP, keyAt(i), Uint8Array.of(1), 1, i, 0);
     storage.commit();
@@ -102,7 +113,7 @@ test('slow sampling delays the copy, but not a survey', async () => {
   files.sampleCopy = () => new Promise((resolve) => (endSampling = () => resolve([1])));
   fs.capacityBytes = 1.5e6;
   copier.wake();
-  const surveyed = await Promise.race([copier.lackOfRoom(), sleep(clock, 2000).then(() => 'no response')]);
+  const surveyed = await Promise.race([copier.lackOfRoom(), sleep(systemClock, 2000).then(() => 'no response')]);
   endSampling();
   expect(surveyed).toBeUndefined();
   await expect.poll(() => stops, WAIT).toEqual([undefined]);

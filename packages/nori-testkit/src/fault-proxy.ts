@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
+import { type AddressInfo, createServer, type Server, Socket } from 'node:net';
 
 /**
  * - `open`: traffic passes.
@@ -24,6 +24,8 @@ export interface FaultProxyOptions {
 const QUEUE_BYTES_MAX = 256 * 1024;
 /** A connection whose sender is still unknown after this many bytes is closed. */
 const HEAD_BYTES_MAX = 4096;
+/** A test may replace this method to redirect its clients to the proxy, which would then dial itself without end. */
+const connectDirectly: (this: Socket, address: { host: string; port: number }) => Socket = Socket.prototype.connect;
 
 /** The connections from one sender to the target, in both directions. */
 export class FaultLink {
@@ -165,7 +167,8 @@ export class FaultProxy {
       return;
     }
     const colon = this.target.lastIndexOf(':');
-    const to = connect(Number(this.target.slice(colon + 1)), this.target.slice(0, colon));
+    const address = { host: this.target.slice(0, colon), port: Number(this.target.slice(colon + 1)) };
+    const to = connectDirectly.call(new Socket(), address);
     link.carry(from, to, head);
     const { onBytes } = this.#options;
     if (onBytes === undefined) return;

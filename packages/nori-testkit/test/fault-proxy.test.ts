@@ -1,6 +1,6 @@
 import { once } from 'node:events';
-import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { type AddressInfo, connect, createServer, type Server, Socket } from 'node:net';
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { FaultProxy } from '../src/index.js';
 
 /** What is sent begins with the name of the sender, up to a colon. */
@@ -219,4 +219,13 @@ test('without senderOf, all connections share one link', async () => {
   } finally {
     await plain.close();
   }
+});
+
+test('the proxy does not dial itself in a process that redirects connections to it', async () => {
+  const peer = new Peer();
+  const redirected = vi.spyOn(Socket.prototype, 'connect');
+  onTestFinished(() => redirected.mockRestore());
+  peer.send('a:1');
+  await peer.hears('a:1');
+  expect(redirected).not.toHaveBeenCalled();
 });

@@ -18,7 +18,7 @@ const SOAK_MINUTES = Number(process.env.NORI_SOAK_MINUTES ?? 0);
 const NODES = (process.env.NORI_SOAK_NODES ?? (SOAK_MINUTES > 0 ? '3,5' : '3')).split(',').map(Number);
 const KINDS = process.env.NORI_SOAK_FAULTS === 'identity' ? IDENTITY_KINDS : SOAK_MINUTES > 0 ? SOAK_KINDS : undefined;
 /** A number, `auto`, or `many`, which is two for each worker. */
-const LAYOUTS = process.env.NORI_SOAK_GROUPS?.split(',') ?? ['auto', 'many'];
+const LAYOUTS = process.env.NORI_SOAK_GROUPS?.split(',') ?? (IS_LONG || SOAK_MINUTES > 0 ? ['auto', 'many'] : ['auto']);
 const CASES = NODES.flatMap((nodes) => LAYOUTS.map((groups) => [nodes, groups] as const));
 /** The `leader-placement` of all clusters. */
 const PLACEMENT = process.env.NORI_SOAK_PLACEMENT;

@@ -153,6 +153,11 @@ export class Lsm extends KeyedStore {
     return this.#database.engine.writeController.isStalled;
   }
 
+  /** The error with which `whenWritable` would reject now, because the work that would end the stall is failing. */
+  get stallError(): LsmError | undefined {
+    return this.#database.engine.writeController.blockingError();
+  }
+
   /**
    * Resolves when writes are not stalled.
    * @throws LsmError `LSM_NO_SPACE` or `LSM_BACKGROUND_ERROR` if the flush or compaction that would end the stall is

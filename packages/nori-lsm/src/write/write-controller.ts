@@ -117,20 +117,20 @@ export class WriteController {
     if (before === undefined && this.#reason !== undefined) this.#begin(this.#reason);
     if (!isBacklog(before) && isBacklog(this.#reason)) this.#count();
     if (before !== undefined && this.#reason === undefined) this.#end();
-    const error = this.#blockingError();
+    const error = this.blockingError();
     if (error !== undefined) this.#fail(error);
   }
 
   /** Resolves when the stall ends. Rejects if background errors prevent that. */
   wait(): Promise<void> {
-    const error = this.#blockingError();
+    const error = this.blockingError();
     if (error !== undefined) return Promise.reject(error);
     if (!this.isStalled) return Promise.resolve();
     return new Promise((resolve, reject) => this.#waiters.push({ resolve, reject }));
   }
 
   /** The error that prevents the current stall from ending, if any. */
-  #blockingError(): LsmError | undefined {
+  blockingError(): LsmError | undefined {
     const { flushError, compactionError, isCompactionStuck } = this.#background;
     if (this.#reason === undefined || this.#reason === 'ingest') return undefined;
     // Only the error behind the stall's cause counts. During an L0 stall, a failing flush still leaves room in memory.

@@ -84,6 +84,8 @@ describe.skipIf(lacking(runs('prlimit', '--version'), 'use Linux with util-linux
       expect(await metric('process_resident_memory_bytes')).toBeGreaterThan(0);
       setLimit(FILES_MAX);
       await writing;
+      // Until a failed flush has been retried, the node accepts only what fits into its memtables.
+      await expect.poll(() => metric('norikv_lsm_sealed_memtables'), WAIT).toBe(0);
       await expect.poll(readiness, WAIT).toBe(200);
       await writeAndRead(client, 8);
       expect(await node.stop()).toBe(0);

@@ -408,9 +408,10 @@ export class LsmStorage implements Storage {
       if (!this.isStalledByDamage) return undefined;
       return `Writes are stalled because compaction cannot read a table. ${describeDamage(error)}`;
     }
-    return error.code === 'LSM_NO_SPACE'
-      ? 'The disk that holds the SSTables is full, so writes are not applied. Free some space to resume them.'
-      : `Cannot write SSTables: ${error.message}`;
+    if (error.code === 'LSM_NO_SPACE') {
+      return 'The disk that holds the SSTables is full, so writes are not applied. Free some space to resume them.';
+    }
+    return this.#lsm.stallError === undefined ? undefined : `Cannot write SSTables: ${error.message}`;
   }
 
   /** Stalls for a flush or an ingestion end by themselves, whatever compaction has met. */

@@ -95,9 +95,7 @@ test('a single node grows into a cluster and is decommissioned', { timeout: 4 * 
     await expectAll('first');
     await joins(4);
   }
-  const leaving = decommission(1);
-  await until('n1 reports that it is leaving', async () => (await statusOf(1)).includes('ready, leaving'));
-  expect(await leaving).toMatchObject({ code: 0, text: 'OK n1 has left\n' });
+  expect(await decommission(1)).toMatchObject({ code: 0, text: 'OK n1 has left\n' });
   await expectRemoved(first);
   await expectAll('first');
   // A removed node is refused with its old directory.

@@ -11,6 +11,13 @@ const QUIET_BYTES = 256 * 1024;
 /** Full collections start early once the process has this share of its memory. */
 const RESIDENT_SHARE = 0.55;
 
+/** Frees the buffers on this thread. On a busy machine, V8's own threads are too late to prevent a full collection. */
+const scavengeAndSweep = (): void => {
+  setFlagsFromString('--no-concurrent-array-buffer-sweeping');
+  garbageCollector()({ type: 'minor' });
+  setFlagsFromString('--concurrent-array-buffer-sweeping');
+};
+
 /**
  * Scavenges whenever buffers have accumulated. Call before any thread starts. The timer does not keep the process alive.
  * @param usableBytes if memory is tight. A full collection then frees the buffers that outlive the scavenges
@@ -19,7 +26,7 @@ export const collectBuffersEarly = (usableBytes: number = Number.POSITIVE_INFINI
   const collect = garbageCollector();
   // nori-lsm's threads then collect their own.
   if (Number.isFinite(usableBytes)) setFlagsFromString('--expose-gc');
-  /** The least size since each kind of collection, which frees buffers in the background. */
+  /** The least size since each kind of collection. A full one frees buffers in the background. */
   const leastBytes = { scavenge: Number.POSITIVE_INFINITY, full: Number.POSITIVE_INFINITY };
   let lastBytes = 0;
   let quietChecks = 0;
@@ -31,8 +38,8 @@ export const collectBuffersEarly = (usableBytes: number = Number.POSITIVE_INFINI
       collectIncrementally(collect, { compacts: false });
       leastBytes.full = leastBytes.scavenge = bytes;
     } else if (bytes > leastBytes.scavenge + GROWTH_BYTES_MAX.scavenge) {
-      collect({ type: 'minor' });
-      leastBytes.scavenge = bytes;
+      scavengeAndSweep();
+      leastBytes.scavenge = getHeapStatistics().external_memory;
     }
     quietChecks = Math.abs(bytes - lastBytes) < QUIET_BYTES ? quietChecks + 1 : 0;
     lastBytes = bytes;

@@ -68,9 +68,11 @@ test('without a WAL, a full disk rejects stalled writers with LSM_NO_SPACE until
     await wait();
   }
   await expect(db.whenWritable()).rejects.toMatchObject({ code: 'LSM_NO_SPACE' });
+  expect(db.stallError).toMatchObject({ code: 'LSM_NO_SPACE' });
   expect(db.getEntry(utf8('key0'))?.value.length).toBe(500);
   fs.capacityBytes = 1_000_000;
   await until(() => !db.stalled);
+  expect(db.stallError).toBeUndefined();
   await db.whenWritable();
   await db.flush();
   await db.close();

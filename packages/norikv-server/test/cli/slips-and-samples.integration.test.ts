@@ -64,10 +64,8 @@ test('an empty prefix exports and imports all keys, with a warning', { timeout: 
   expect(imported.text).toContain('5 of 5');
 });
 
-test('a sample names the busy key, its conflicts, and the holder of a lock', { timeout: 90_000 }, async () => {
+test('a sample names the busy key and its conflicts', { timeout: 90_000 }, async () => {
   const db = cluster.client;
-  const held = await db.lock('lock:job', { ttlMs: 3000 });
-  const waiter = db.lock('lock:job');
   let isOver = false;
   const callers = Array.from({ length: 24 }, async () => {
     while (!isOver) {
@@ -81,12 +79,25 @@ test('a sample names the busy key, its conflicts, and the holder of a lock', { t
       expect(text).toMatch(/^Busiest keys\n.*\n.* 127\.0\.0\.1 +busy\n/);
       expect(text).toContain("$'\\x1b\\xff'");
       expect(text).toMatch(/Transaction conflicts\n.*\n(?!0 )[\d.]+ +[1-9]\d* +busy\n/);
-      expect(text).toMatch(/Locks with waiters\n.*\n1 +\S+Z +127\.0\.0\.1 +lock:job\n/);
       const { keys } = await (await fetch(`${cluster.httpEndpoints[0]}/meta/contention`)).json();
       expect(keys).toMatchObject([{ key: 'busy' }]);
     }, 30_000);
   } finally {
     isOver = true;
-    await Promise.all([...callers, held.release(), waiter.then((lock) => lock.release())]);
+    await Promise.all(callers);
+  }
+});
+
+// Without other load, which on a slow machine could delay a renewal until the lock is lost.
+test('a sample names the holder of a lock that has a waiter', { timeout: 90_000 }, async () => {
+  const held = await cluster.client.lock('lock:job', { ttlMs: 3000 });
+  const waiter = cluster.client.lock('lock:job');
+  try {
+    await vi.waitFor(async () => {
+      const text = await run('top', '--keys', '--seconds', '2');
+      expect(text).toMatch(/Locks with waiters\n.*\n1 +\S+Z +127\.0\.0\.1 +lock:job\n/);
+    }, 30_000);
+  } finally {
+    await Promise.all([held.release(), waiter.then((lock) => lock.release())]);
   }
 });

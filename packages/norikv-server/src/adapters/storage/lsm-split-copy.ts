@@ -139,8 +139,7 @@ export class LsmSplitCopy implements SplitCopy, StorageFollower {
 
   async advance(): Promise<void> {
     this.check();
-    // The stall of a backlog would hold up the clients' writes too.
-    if (this.#target.hasBacklog) return sleepUnref(this.#clock, BACKLOG_PAUSE_MS);
+    if (this.#mustWait) return sleepUnref(this.#clock, BACKLOG_PAUSE_MS);
     globalThis.NORI_CHECKS && mustHold('one range is copied at a time', this.#waiting === undefined);
     const cursor = this.#source.cursor({ fillCache: false });
     const waiting = new Map<string, Write>();
@@ -155,6 +154,15 @@ export class LsmSplitCopy implements SplitCopy, StorageFollower {
       this.#waiting = undefined;
       cursor.close();
     }
+  }
+
+  /**
+   * The copy waits out a backlog of the second tree, whose throttle would slow the clients' writes too. Once it is a
+   * whole range behind the writes ahead of it, it goes on, because only that throttle slows their writers.
+   */
+  get #mustWait(): boolean {
+    const isBehind = this.#owedBytes >= RANGE_SLICES_MAX * SLICE_BYTES;
+    return isBehind ? this.#target.stalled : this.#target.hasBacklog;
   }
 
   async #copyRange(cursor: StorageCursor, waiting: ReadonlyMap<string, Write>): Promise<void> {

@@ -7,6 +7,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { COPY_HOOKS } from '../../../src/adapters/storage/lsm-split-copy.js';
 import { LsmStorage } from '../../../src/adapters/storage/lsm-storage.js';
 import { splitFiles } from '../../../src/adapters/storage/split-files.js';
+import { sleep } from '../../../src/core/time/waiting.js';
 import { groupIdAt } from '../../../src/domain/cluster/groups.js';
 import { ONLY_GROUP } from '../../../src/domain/cluster/split-state.js';
 import { text, utf8 } from '../../core/fixture.js';
@@ -20,11 +21,17 @@ const LABEL_BYTES = 8;
 
 const groupOf = (key: Uint8Array) => GROUPS[key.at(-1) % GROUPS.length];
 
-const open = async (rng: Rng) => {
+/** @param compactionMs how long each compaction of the second tree takes */
+const open = async (rng: Rng, compactionMs = 0) => {
   const [fs, clock] = [new MemoryFileSystem(), new VirtualClock()];
   const openTree = (on: MemoryFileSystem, dir: string): Promise<LsmStorage> => {
     const sizes = { memtableBytes: 4 * 2 ** 20, blockCacheBytes: 0, diskReads: 'async', compression: 'lz4' };
-    const options = { ...sizes, fs: on, clock, meter: noopMeter, executor: inlineExecutor(on), paceBackground: false };
+    const inline = inlineExecutor(on);
+    const run = (task) =>
+      compactionMs > 0 && task.kind === 'compact' && task.dir.includes('/split/')
+        ? sleep(clock, compactionMs).then(() => inline.run(task))
+        : inline.run(task);
+    const options = { ...sizes, fs: on, clock, meter: noopMeter, executor: { ...inline, run }, paceBackground: false };
     return LsmStorage.open({ ...options, dir: `/store-0/${dir}`, snapshotsDir: '/snapshots' }, COPY_HOOKS);
   };
   const settle = async <T>(promise: Promise<T>): Promise<T> => {
@@ -145,4 +152,47 @@ test('a copy that has missed a write cannot be stored, and the first tree goes o
   await expect(settle(copy.store(STATES))).rejects.toBe(failure);
   expect(await contentOf(source)).toEqual(model);
   await settle(copy.close());
+});
+
+/** Starts a copy of 128 MiB whose compactions are slow. `append` puts the next key, as soon as writes may proceed. */
+const openSlowCopy = async () => {
+  const { clock, source, files, settle } = await open(new Rng(1), 1000);
+  const value = new Uint8Array(VALUE_BYTES);
+  let keys = 0;
+  const append = async (bytes = VALUE_BYTES) => {
+    while (source.stalled) await source.whenWritable();
+    source.stagePut(ONLY_GROUP, utf8(String(++keys).padStart(6, '0')), value.subarray(0, bytes), 1, keys, 0);
+    source.commit();
+    return keys;
+  };
+  while (keys < 1024) await settle(append());
+  const copy = await settle(files.openCopy(groupOf));
+  onTestFinished(() => settle(copy.close()));
+  const isCopied = async (write: () => Promise<boolean>) => {
+    let isWriting = true;
+    const copying = async () => {
+      while (isWriting && !copy.isComplete) await copy.advance();
+    };
+    const writing = async () => {
+      while (isWriting && !copy.isComplete) isWriting = await write();
+    };
+    await settle(Promise.all([copying(), writing()]));
+    return copy.isComplete;
+  };
+  return { clock, source, append, isCopied };
+};
+
+test('a writer of rising keys that is faster than the second tree is slowed until the copy ends', async () => {
+  const { clock, append, isCopied } = await openSlowCopy();
+  expect(await isCopied(() => sleep(clock, 2).then(async () => (await append()) < 3000))).toBe(true);
+});
+
+test('a slow writer is not held up by the backlog of the second tree', async () => {
+  const { clock, source, append, isCopied } = await openSlowCopy();
+  const staysWritable = async () => {
+    await append(LABEL_BYTES);
+    await sleep(clock, 2);
+    return !source.stalled;
+  };
+  expect(await isCopied(staysWritable)).toBe(true);
 });

@@ -1,5 +1,6 @@
 // The split of a cluster's only Raft group (docs/rules.md, 23), on real nodes in virtual time.
 import { afterEach, expect, test } from 'vitest';
+import { sleep } from '../../src/core/time/waiting.js';
 import { ATTEMPTS_MAX } from '../../src/domain/cluster/split-state.js';
 import { SplitCluster } from './split-cluster.js';
 import { isReady } from './virtual-cluster.js';
@@ -43,6 +44,27 @@ test('the new groups take writes before a restarted replica could vote', async (
   await cluster.until(() => cluster.nodes.n1.parts.router?.groupCount > 1 && cluster.nodes.n1.service.isOpen, 5);
   await cluster.put('n1', keysOf('key', 50));
   expect(cluster.clock.monotonic() - committedMs).toBeLessThan(1500);
+});
+
+test.each([
+  ['begins between the short pauses of a throttled replica', 50, 'done'],
+  ['waits for a stalled replica', 60_000, 'copying'],
+])('an attempt %s', async (_, pauseMs, phase) => {
+  cluster = await SplitCluster.start(3);
+  await cluster.put('n1', ['first']);
+  await cluster.begin();
+  await cluster.until(() => cluster.splitOf('n2').phase === 'copying', 5);
+  // As under a bulk load, the next pause begins as soon as the waiting writers have had their turn.
+  const { storage } = cluster.nodes.n2.parts.opened.store;
+  let stalled = true;
+  Object.defineProperty(storage, 'stalled', { get: () => stalled });
+  storage.whenWritable = async () => {
+    await sleep(cluster.clock, pauseMs);
+    stalled = false;
+    cluster.clock.setTimer(0, () => (stalled = true));
+  };
+  await cluster.clock.advanceAsync(10_000);
+  expect(cluster.splitOf()).toMatchObject({ phase, failedAttempts: 0 });
 });
 
 /** Begins a split, and aborts so many attempts that the next is two minutes away. */

@@ -152,13 +152,15 @@ export class SplitParticipant implements SplitMember {
     }
     // If the flush is slow, the attempt begins anyway. The rest is flushed while the replica is sealed, which lengthens
     // the pause.
-    const flushed = options?.isLast && within(clock, FLUSH_WAIT_MS, tree.prepareStore());
+    const flushed = options?.isLast ? within(clock, FLUSH_WAIT_MS, tree.prepareStore()) : Promise.resolve();
+    // A throttled storage is in a short pause most of the time, so only a stall that lasts delays the attempt.
+    const writable = flushed.then(() => store.storage.whenWritable());
     // A replica that is far behind would keep the others sealed while it catches up.
-    const barrier = Promise.all([log.readBarrier(ONLY_GROUP), flushed]).then(
+    const barrier = Promise.all([log.readBarrier(ONLY_GROUP), writable]).then(
       () => true,
       () => false,
     );
-    const isReady = (await within(clock, FLUSH_WAIT_MS + RETRY_MS, barrier)) === true && !store.storage.stalled;
+    const isReady = (await within(clock, FLUSH_WAIT_MS + RETRY_MS, barrier)) === true;
     return { obstacle, copiedBytes: totalBytes, totalBytes, isReady };
   }
 

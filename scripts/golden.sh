@@ -19,6 +19,7 @@
 #     backups-2-level-12-305757dd-split-successor
 #   sh scripts/golden.sh 305757dd packages/norikv-server/test/cli prepared-305757dd
 #   sh scripts/golden.sh 305757dd packages/nori-raft/test/wal-storage map-305757dd
+#   sh scripts/golden.sh 5df5dea6 packages/nori-raft/test/node value-5df5dea6 stream-5df5dea6
 #
 # Existing golden data is never overwritten: remove it first.
 set -eu

@@ -1,13 +1,16 @@
-// Two members' directories of format 1. NORI_UPDATE_GOLDEN=1 writes them if they are missing.
+// Members' directories. NORI_UPDATE_GOLDEN=1 writes v1 if it is missing. With value-NAME or stream-NAME, it writes a
+// set with that kind of snapshot, and `scripts/golden.sh` does that with a release. Existing sets are never changed.
 import assert from 'node:assert/strict';
 import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
-import { buffer } from 'node:stream/consumers';
+import { Readable } from 'node:stream';
+import { buffer, text } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
 import { readRange, writeFile } from '../../src/node/storage/checked-file.js';
-import { Cluster, DIR } from './cluster.js';
+import { Cluster, DIR, listMachine } from './cluster.js';
 
-const FOLDER = fileURLToPath(new URL('./golden/v1', import.meta.url));
+const SETS = fileURLToPath(new URL('./golden', import.meta.url));
+const FOLDER = `${SETS}/v1`;
 const EVERY_TYPE = [
   [undefined, null, -0, 1.5, 2n ** 70n, '\uD800', new Date(1)],
   [Uint8Array.of(1), Buffer.of(2), new Map([[1, new Set([2])]]), JSON.parse('{"__proto__":1}'), Object.create(null)],
@@ -18,7 +21,7 @@ const COMMANDS = [EVERY_TYPE, 'x'.repeat(2000), EVERY_TYPE];
 async function save(fs, from, to) {
   if ((await fs.stat(from)).kind === 'file') return writeFileSync(to, await buffer(readRange(fs, from, 0, 2 ** 20)));
   mkdirSync(to, { recursive: true });
-  for (const name of await fs.readdir(from)) await save(fs, `${from}/${name}`, `${to}/${name}`);
+  for (const name of await fs.readdir(from)) if (name !== 'LOCK') await save(fs, `${from}/${name}`, `${to}/${name}`);
 }
 
 async function load(fs, from, to) {
@@ -53,3 +56,68 @@ test('directories of format 1 open whole, and continue', async () => {
     expect(host.members).toEqual(['n1', 'n2']);
   }
 });
+
+const NUMBERED = Array.from({ length: 24 }, (_, i) => `command ${i}`.padEnd(300, '.'));
+const TAIL = ['tail from n1', 'tail from n2', 'tail from n4'];
+
+/** The machine and commands of a set. The machine records the index of the snapshot that it restores. */
+function kindOf(name) {
+  const isStream = name.startsWith('stream-');
+  const machine = (host) =>
+    listMachine(host, {
+      snapshot: () => (isStream ? Readable.from(host.list.map((command) => `${command}\n`)) : host.list),
+      async restore(state, index) {
+        host.list = isStream ? (await text(state)).split('\n').slice(0, -1) : state;
+        host.restoredIndex = index;
+      },
+    });
+  return { machine, commands: isStream ? NUMBERED : [EVERY_TYPE, ...NUMBERED, EVERY_TYPE] };
+}
+
+/** n4 replaces n3, and so receives a snapshot. Then each member proposes a command of the tail, and is killed. */
+async function writeSet(name) {
+  const { machine, commands } = kindOf(name);
+  const [cluster, n1, n2, n3] = await Cluster.start(3, { machine });
+  for (const [i, command] of commands.entries()) await [n1, n2, n3][i % 3].propose(command);
+  await n1.remove('n3');
+  n3.kill();
+  const n4 = cluster.host('n4');
+  await n1.add(await n4.start({ peers: { n1: n1.address, n2: n2.address } }));
+  const members = [n1, n2, n4];
+  for (const [i, host] of members.entries()) await host.propose(TAIL[i]);
+  await cluster.advance(100);
+  for (const host of members) host.kill();
+  for (const { id, fs } of members) await save(fs, DIR, `${SETS}/${name}/${id}`);
+}
+
+const isSet = (name) => /^(value|stream)-/.test(name);
+const set = process.env.NORI_UPDATE_GOLDEN ?? '';
+if (isSet(set) && !existsSync(`${SETS}/${set}`)) await writeSet(set);
+
+test.each(readdirSync(SETS).filter(isSet))(
+  '%s restores its snapshots, applies its logs, and continues',
+  async (name) => {
+    const { machine, commands } = kindOf(name);
+    const cluster = new Cluster(0, { machine }, 2);
+    const hosts = ['n1', 'n2', 'n4'].map((id) => cluster.host(id));
+    cluster.peers = Object.fromEntries(hosts.map(({ id, address }) => [id, address]));
+    for (const host of hosts) {
+      await load(host.fs, `${SETS}/${name}/${host.id}`, DIR);
+      await host.start();
+      expect(host.restoredIndex).toBeGreaterThan(NUMBERED.length / 2);
+      expect(host.restoredIndex).toBeLessThanOrEqual(commands.length);
+      // Alone, so that no other member can supply what this directory has lost.
+      await host.kill().recover();
+      assert.deepEqual(await (await host.start({ peers: {} })).read(), [...commands, ...TAIL]);
+      await load(host.wipe().fs, `${SETS}/${name}/${host.id}`, DIR);
+    }
+    for (const round of [['new'], ['new', 'after a restart']]) {
+      for (const host of hosts) await host.kill().start();
+      await hosts[2].propose(round.at(-1));
+      for (const host of hosts) {
+        assert.deepEqual(await host.read(), [...commands, ...TAIL, ...round]);
+        expect(host.members).toEqual(['n1', 'n2', 'n4']);
+      }
+    }
+  },
+);

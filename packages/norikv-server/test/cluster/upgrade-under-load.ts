@@ -139,7 +139,7 @@ const holdAndRollBack = async ({ one, released, features }: ReleasedCluster, lev
 const upgradeUnderLoad = async (commit: string, releaseLevel: number): Promise<void> => {
   // Only with many groups do both builds lead at once. Such a cluster never needs the level of a split.
   const args = releaseLevel >= SPLIT_LEVEL ? ['--replication-groups', '24'] : [];
-  const level = releaseLevel === SPLIT_LEVEL ? VIEWS_LEVEL : releaseLevel;
+  const level = releaseLevel >= SPLIT_LEVEL ? VIEWS_LEVEL : releaseLevel;
   const { binary, one, features } = await startReleased(commit, args);
   const hasTransactions = level >= TRANSACTIONS_LEVEL;
   const hasNewFormats = level < AUTOMATIC_LEVEL_MAX;

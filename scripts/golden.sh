@@ -1,6 +1,6 @@
 #!/bin/sh
 # Generates golden data in an earlier version's formats: builds that commit in a temporary worktree, and runs today's
-# golden test there.
+# golden test there. The second argument is the folder of a `golden` test, or another test file beside such data.
 #
 #   sh scripts/golden.sh COMMIT packages/nori-lsm/test v1-in-use
 #   sh scripts/golden.sh COMMIT packages/norikv-server/test/cluster level-1
@@ -20,12 +20,22 @@
 #   sh scripts/golden.sh 305757dd packages/norikv-server/test/cli prepared-305757dd
 #   sh scripts/golden.sh 305757dd packages/nori-raft/test/wal-storage map-305757dd
 #   sh scripts/golden.sh 5df5dea6 packages/nori-raft/test/node value-5df5dea6 stream-5df5dea6
+#   sh scripts/golden.sh 5df5dea6 packages/nori-raft/test/wal-storage map-5df5dea6
+#   sh scripts/golden.sh 5df5dea6 packages/norikv-server/test/cluster level-13
+#   sh scripts/golden.sh 5df5dea6 packages/norikv-server/test/wiring boundary-5df5dea6
+#   sh scripts/golden.sh 5df5dea6 packages/norikv-server/test/wiring/emptying.integration.test.ts level-13-5df5dea6
+#   sh scripts/golden.sh 5df5dea6 packages/norikv-server/test/wiring/encryption.integration.test.ts encrypted-5df5dea6
+#   sh scripts/golden.sh 5df5dea6 packages/norikv-server/test/backup/repository backups-1-level-13-5df5dea6-split \
+#     backups-2-level-13-5df5dea6-split-successor
+#   sh scripts/golden.sh 5df5dea6 packages/norikv-server/test/cli prepared-5df5dea6
 #
 # Existing golden data is never overwritten: remove it first.
 set -eu
 cd "$(dirname "$0")/.."
 commit=$1 tests=$2
 shift 2
+files="$tests/*golden.*test.ts"
+if [ -f "$tests" ]; then files=$tests tests=$(dirname "$tests"); fi
 here=$PWD
 folder=$(mktemp -d)
 trap 'cd "$here" && git worktree remove --force "$folder/norikv"; rm -rf "$folder"' EXIT
@@ -34,6 +44,7 @@ cd "$folder/norikv"
 rm -rf "$tests/golden"
 mkdir -p "$tests"
 cp -R "$here/$tests"/*golden* "$tests/"
+[ ! -f "$here/$files" ] || cp "$here/$files" "$tests/"
 if grep -q -e --no-declarations scripts/build.sh; then sh scripts/build.sh --no-declarations; else sh scripts/build.sh; fi
 # The support code that today's tests import.
 cp -R "$here/packages/nori-testkit/src" packages/nori-testkit/
@@ -46,7 +57,8 @@ case "$tests" in "$server"/*)
 esac
 . scripts/setup.sh
 for name in "$@"; do
-  NORI_UPDATE_GOLDEN=$name vitest run "$tests"/*golden.*test.ts -t "^${name}[ /.]"
+  # shellcheck disable=SC2086 # It may be a pattern.
+  NORI_UPDATE_GOLDEN=$name vitest run $files -t "^${name}[ /.]"
   [ -e "$tests/golden/$name" ] || name=$name.br
   cp -R "$tests/golden/$name" "$here/$tests/golden/"
 done

@@ -126,6 +126,9 @@ export const send = async (
   throw new Error(`No node took ${JSON.stringify(rows)}`);
 };
 
+const keyFlags = (key?: string): string[] =>
+  key === undefined ? [] : ['--encryption-key-command', 'printenv GOLDEN_KEY'];
+
 /** Starts the nodes whose directories are in `dir`: n1, n2, … Only a single node may have workers, and then a key. */
 export const launchAll = async (dir: string, count: number, workers = 1, key?: string): Promise<NodeProcess[]> => {
   if (workers > 1) {
@@ -133,7 +136,7 @@ export const launchAll = async (dir: string, count: number, workers = 1, key?: s
     const flags = [
       ...['--peer-addr', `127.0.0.1:${peer}`, '--gossip-addr', `127.0.0.1:${gossip}`, '--memory-budget', '1GiB'],
       ...['--workers', String(workers), '--worker-ports', `${ports[0]}-${ports.at(-1)}`],
-      ...(key === undefined ? [] : ['--encryption-key-command', 'printenv GOLDEN_KEY']),
+      ...keyFlags(key),
     ];
     return [await launchNode(join(dir, 'n1'), flags, { GOLDEN_KEY: key ?? '' })];
   }
@@ -158,12 +161,17 @@ const writeAll = async (
 };
 
 /** Writes to a new cluster that has the default group, splits that group, and stops the cluster. */
-const writeAndSplit = async (dir: string, count: number, rows: readonly (readonly Row[])[]): Promise<GoldenWrite[]> => {
+const writeAndSplit = async (
+  dir: string,
+  count: number,
+  rows: readonly (readonly Row[])[],
+  key?: string,
+): Promise<GoldenWrite[]> => {
   const dataDirs = Array.from({ length: count }, (_, i) => join(dir, `n${i + 1}`));
   const args = NO_BALLAST;
   const nodes =
     count === 1
-      ? [await launchNode(dataDirs[0]!, args)]
+      ? [await launchNode(dataDirs[0]!, [...args, ...keyFlags(key)], { GOLDEN_KEY: key ?? '' })]
       : (await ServerCluster.start({ nodes: count, plain: true, dataDirs, args })).running;
   try {
     const writes = await writeAll(nodes, 1, rows);
@@ -175,16 +183,17 @@ const writeAndSplit = async (dir: string, count: number, rows: readonly (readonl
 };
 
 /**
- * Creates the directories of a cluster of `count` nodes in `dir`, and packs them into the file `path`. Those of level 11
- * are encrypted, unless the set's name ends in `-plain`. From level 12 on, a split follows the first writes. Only a
- * single node uses the features of levels 6 to 11.
+ * Creates the directories of a cluster of `count` nodes in `dir`, and packs them into the file `path`. A single node of
+ * level 11, or from 13 on, is encrypted, unless the set's name ends in `-plain`. From level 12 on, a split follows the
+ * first writes. Only a single node uses the features of levels 6 to 11.
  */
 export const makeGolden = async (dir: string, count: number, path: string, level: number): Promise<void> => {
   const uses = (feature: number): boolean => count === 1 && level >= feature;
   const [withTxns, withSideFiles, withExpiries] = [uses(6), uses(7), uses(8)];
   const workers = uses(9) ? 2 : 1;
-  const key = level === 11 && !dirname(path).endsWith('-plain') ? randomBytes(32).toString('base64') : undefined;
-  const writes = level >= 12 ? await writeAndSplit(dir, count, FIRST) : [];
+  const isEncrypted = uses(11) && level !== 12 && !dirname(path).endsWith('-plain');
+  const key = isEncrypted ? randomBytes(32).toString('base64') : undefined;
+  const writes = level >= 12 ? await writeAndSplit(dir, count, FIRST, key) : [];
   let nodes = await launchAll(dir, count, workers, key);
   if (workers > 1) await untilWorkersLead(nodes[0]);
   const first = withSideFiles ? [...FIRST, ...LARGE] : FIRST;

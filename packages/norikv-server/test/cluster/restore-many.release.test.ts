@@ -246,7 +246,7 @@ test('a recovery from quorum loss is restored into three nodes', LONG, async () 
 /** The oldest repository, and the latest plain and encrypted ones. golden.integration.test.ts restores them all. */
 const RESTORED = IS_SOAK
   ? readdirSync(GOLDEN)
-  : ['backups-1.br', 'backups-1-level-12-305757dd-split.br', 'backups-2-level-12-305757dd-split-successor.br'];
+  : ['backups-1.br', 'backups-1-level-13-5df5dea6-split.br', 'backups-2-level-13-5df5dea6-split-successor.br'];
 
 test.each(RESTORED)('the golden %s is restored into four nodes', LONG, async (name) => {
   const cluster = await newCluster('db1,db2,db3,db4', keyVariables(keyOfGolden(name)));

@@ -1,5 +1,5 @@
 // Encryption at rest in whole nodes, in virtual time: changes of the key, power loss during them, and refused starts.
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { brotliCompressSync, brotliDecompressSync } from 'node:zlib';
 import { bytesByKey, encryptedFileSystem, parentOf } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
@@ -228,10 +228,15 @@ test.each([
   expect(await cluster.keys('n1', 'stale_ok')).toEqual(KEYS);
 });
 
-// NORI_UPDATE_GOLDEN=encrypted writes the file if it is missing.
-test('a golden directory of format 3, with files under two keys, keeps its data', async () => {
-  const golden = new URL('./golden/encrypted.br', import.meta.url);
-  if (process.env.NORI_UPDATE_GOLDEN === 'encrypted' && !existsSync(golden)) {
+// NORI_UPDATE_GOLDEN=encrypted-NAME writes a missing file; existing files are never changed.
+const FOLDER = new URL('./golden/', import.meta.url);
+const GOLDEN = [...new Set([...readdirSync(FOLDER), `${process.env.NORI_UPDATE_GOLDEN}.br`])].filter((name) =>
+  name.startsWith('encrypted'),
+);
+
+test.each(GOLDEN)('%s: a directory of format 3, with files under two keys, keeps its data', async (name) => {
+  const golden = new URL(name, FOLDER);
+  if (!existsSync(golden)) {
     const cluster = await loadedCluster(1, [KEY_A], { historyBytes: 0 });
     const { disk } = cluster.start('n1', { disk: cluster.nodes.n1.kill(), encryptionKeys: [KEY_B, KEY_A] });
     let midway: MemoryFileSystem | undefined;

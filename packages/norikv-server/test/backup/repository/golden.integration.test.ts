@@ -42,7 +42,7 @@ const decodeRow = (line: string): unknown[] => {
 };
 
 /** Starting a node takes most of the time, so the short form does it for the oldest and the newest repository. */
-const STARTED = ['backups-1.br', 'backups-2-level-12-305757dd-split-successor.br'];
+const STARTED = ['backups-1.br', 'backups-2-level-13-5df5dea6-split-successor.br'];
 
 test.each(readdirSync(FOLDER))('%s: is whole, and restores every key and user', (name) =>
   withDirectory(async (dir) => {

@@ -1,5 +1,6 @@
 // The split of a cluster's only Raft group (docs/rules.md, 23), on real nodes in virtual time.
-import { afterEach, expect, test } from 'vitest';
+import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
+import { SplitParticipant } from '../../src/core/split/split-participant.js';
 import { sleep } from '../../src/core/time/waiting.js';
 import { ATTEMPTS_MAX } from '../../src/domain/cluster/split-state.js';
 import { SplitCluster } from './split-cluster.js';
@@ -65,6 +66,30 @@ test.each([
   };
   await cluster.clock.advanceAsync(10_000);
   expect(cluster.splitOf()).toMatchObject({ phase, failedAttempts: 0 });
+});
+
+test('an attempt does not begin after the copy has failed during the survey', async () => {
+  cluster = await SplitCluster.start(3);
+  await cluster.put('n1', ['first']);
+  await cluster.begin();
+  await cluster.until(() => cluster.splitOf('n2').phase === 'copying', 5);
+  const { storage } = cluster.nodes.n2.parts.opened.store;
+  const survey = SplitParticipant.prototype.survey;
+  let isLast = false;
+  const spy = vi.spyOn(SplitParticipant.prototype, 'survey').mockImplementation(function (options) {
+    isLast = options?.isLast === true;
+    return survey.call(this, options);
+  });
+  onTestFinished(() => spy.mockRestore());
+  let failures = 0;
+  storage.whenWritable = async () => {
+    if (!isLast || failures++ > 0) return;
+    storage.follower.check = () => {
+      throw new Error('Injected failure');
+    };
+  };
+  await cluster.untilSplit();
+  expect([failures > 0, cluster.splitOf().failedAttempts]).toEqual([true, 0]);
 });
 
 /** Begins a split, and aborts so many attempts that the next is two minutes away. */

@@ -383,8 +383,11 @@ export class LsmStorage implements Storage {
     return this.#lsm.stalled || this.follower?.isStalled === true;
   }
 
+  /** Waits once for each tree. Under a throttle, a caller behind other writers might never find both free at once. */
   whenWritable(): Promise<void> {
-    return this.#lsm.stalled || !this.follower?.isStalled ? this.#lsm.whenWritable() : this.follower.whenWritable();
+    const first = this.#lsm.whenWritable();
+    if (this.follower === undefined) return first;
+    return first.then(() => (this.follower?.isStalled ? this.follower.whenWritable() : undefined));
   }
 
   /** Whether flushes or compactions are behind, so that writes which can wait should do so. */

@@ -156,10 +156,13 @@ export class SplitParticipant implements SplitMember {
     // A throttled storage is in a short pause most of the time, so only a stall that lasts delays the attempt.
     const writable = flushed.then(() => store.storage.whenWritable());
     // A replica that is far behind would keep the others sealed while it catches up.
-    const barrier = Promise.all([log.readBarrier(ONLY_GROUP), writable]).then(
-      () => true,
-      () => false,
-    );
+    const barrier = Promise.all([log.readBarrier(ONLY_GROUP), writable])
+      // The wait also ends if the copy fails, and an attempt would then pause the clients in vain.
+      .then(() => tree.check())
+      .then(
+        () => true,
+        () => false,
+      );
     const isReady = (await within(clock, FLUSH_WAIT_MS + RETRY_MS, barrier)) === true;
     return { obstacle, copiedBytes: totalBytes, totalBytes, isReady };
   }

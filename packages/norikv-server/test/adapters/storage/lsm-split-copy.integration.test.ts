@@ -21,15 +21,15 @@ const LABEL_BYTES = 8;
 
 const groupOf = (key: Uint8Array) => GROUPS[key.at(-1) % GROUPS.length];
 
-/** @param compactionMs how long each compaction of the second tree takes */
-const open = async (rng: Rng, compactionMs = 0) => {
+/** @param taskMs how long each task of the kind `slow` takes in the second tree */
+const open = async (rng: Rng, taskMs = 0, slow = 'compact') => {
   const [fs, clock] = [new MemoryFileSystem(), new VirtualClock()];
   const openTree = (on: MemoryFileSystem, dir: string): Promise<LsmStorage> => {
     const sizes = { memtableBytes: 4 * 2 ** 20, blockCacheBytes: 0, diskReads: 'async', compression: 'lz4' };
     const inline = inlineExecutor(on);
     const run = (task) =>
-      compactionMs > 0 && task.kind === 'compact' && task.dir.includes('/split/')
-        ? sleep(clock, compactionMs).then(() => inline.run(task))
+      taskMs > 0 && task.kind === slow && task.dir.includes('/split/')
+        ? sleep(clock, taskMs).then(() => inline.run(task))
         : inline.run(task);
     const options = { ...sizes, fs: on, clock, meter: noopMeter, executor: { ...inline, run }, paceBackground: false };
     return LsmStorage.open({ ...options, dir: `/store-0/${dir}`, snapshotsDir: '/snapshots' }, COPY_HOOKS);
@@ -195,4 +195,18 @@ test('a slow writer is not held up by the backlog of the second tree', async () 
     return !source.stalled;
   };
   expect(await isCopied(staysWritable)).toBe(true);
+});
+
+test('whenWritable waits for the second tree too, if the stall of the first one ends earlier', async () => {
+  const { source, files, settle } = await open(new Rng(1), 1000, 'flush');
+  const copy = await settle(files.openCopy(groupOf));
+  onTestFinished(() => settle(copy.close()));
+  await settle(copy.advance());
+  for (let index = 1; index <= 3; index++) {
+    source.stagePut(ONLY_GROUP, utf8('key'), new Uint8Array(4 * 2 ** 20), 1, index, 0);
+    source.commit();
+  }
+  expect(copy.isStalled).toBe(true);
+  await settle(source.whenWritable());
+  expect(source.stalled).toBe(false);
 });

@@ -10,7 +10,7 @@ import { openSystemWriter } from '../../src/cli/backup/writer.js';
 import { loadNodeConfig } from '../../src/cli/node-options.js';
 import { startCommand as startCommandLine } from '../../src/cli/start.js';
 import { MetaGroup } from '../../src/core/meta/meta-group.js';
-import { SourceGroups } from '../backup/restore/source-groups.js';
+import { relatedValue, SourceGroups } from '../backup/restore/source-groups.js';
 import { KEY_A } from '../encryption-keys.js';
 import { norikv, withDirectory } from './norikv.js';
 
@@ -24,15 +24,20 @@ const writeRepository = async (
 ): Promise<void> => {
   await using source = await SourceGroups.open(groupCount);
   await source.put('key', value);
+  await commitBackup(dir, source, { isSourceEncrypted, hasDefaultGroup });
+};
+
+/** Writes the first group that has a key. */
+const commitBackup = async (dir: string, source: SourceGroups, header = {}): Promise<void> => {
   const [group] = source.machines.keys();
   await source.snapshot(group!);
   const reader = source.reader();
   const writer = await openSystemWriter(new DirectoryStore(nodeFileSystem, dir), reader.backup.clusterId);
   const draft = writer.begin();
-  for (const each of allGroups(groupCount)) draft.omit(each);
+  for (const each of allGroups(reader.backup.groupCount)) draft.omit(each);
   draft.restart(group!, reader.backup.groups.get(group!)!.snapshotPosition);
   await draft.addSnapshot(group!, reader.snapshot(group!));
-  await draft.commit({ ...reader.backup, isSourceEncrypted, hasDefaultGroup }, { isRecovery: true });
+  await draft.commit({ ...reader.backup, ...header }, { isRecovery: true });
   await writer.close();
 };
 
@@ -152,6 +157,18 @@ test('a dry run proves a restore over a node that still has its data, and change
     const [again, next] = await Promise.all([run(...withKey, '--dry-run'), choose()]);
     expect(again.stderr).toContain('already been restored');
     expect(JSON.parse(next.text)).toMatchObject({ behind: [{ clusterId: facts.clusterId }], plan: { restorePlan: 2 } });
+  }));
+
+test('a dry run does not understate keys that compress less well in more groups', () =>
+  withDirectory(async (dir) => {
+    const [backups, data] = [join(dir, 'backups'), join(dir, 'data')];
+    await using source = await SourceGroups.open(1, 'lz4');
+    for (let i = 0; i < 4000; i++) await source.put(`order:${1e6 + i}`, relatedValue(i));
+    await commitBackup(backups, source);
+    const flags = ['--data-dir', data, '--node-id', 'n1', '--replication-groups', '24', '-o', 'json'];
+    const { neededBytes } = JSON.parse((await norikv(['restore', backups, ...flags, '--dry-run'])).text);
+    expect(existsSync(data)).toBe(false);
+    expect(neededBytes).toBeGreaterThan(JSON.parse((await norikv(['restore', backups, ...flags])).text).bytes);
   }));
 
 test('a member starts with the printed command, and a lost backup is explained by the plan', () =>

@@ -14,6 +14,7 @@ const TABLES_MAX = 1 << 20;
  * @param chunks the bytes after the applied state
  * @param pathPrefix is followed by the table's number and `.sst`
  * @param beforeWriting receives the approximate size of all tables
+ * @param afterWriting receives each table before the next one is read
  * @throws NodeError `CORRUPTION` if the bytes are truncated
  */
 export const receiveTables = async (
@@ -21,6 +22,7 @@ export const receiveTables = async (
   chunks: AsyncIterable<Uint8Array>,
   pathPrefix: string,
   beforeWriting?: (bytes: number) => Promise<void>,
+  afterWriting?: (path: string) => Promise<void>,
 ): Promise<string[]> => {
   const source = new ChunkReader(chunks);
   const count = (await source.exactly(4)).getUint32(0);
@@ -29,6 +31,7 @@ export const receiveTables = async (
     if (paths.length >= TABLES_MAX) throw tooManyTables(TABLES_MAX + 1);
     paths.push(`${pathPrefix}${paths.length}.sst`);
     await writeTable(fs, paths.at(-1)!, bytes, source);
+    if (afterWriting !== undefined) await afterWriting(paths.at(-1)!);
   };
   if (count === IN_PARTS) {
     const approximateBytes = await source.length();

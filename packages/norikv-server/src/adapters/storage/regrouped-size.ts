@@ -20,7 +20,7 @@ const PREFIX_BYTES_MAX = 256;
 /** Entries between two turns of the event loop. */
 const STRIDE = 512;
 
-type Entry = readonly [key: Uint8Array, stored: StoredValue];
+export type Entry = readonly [key: Uint8Array, stored: StoredValue];
 type Pause = () => Promise<void>;
 
 /** Returns, for equal parts of the group in key order, their new size as a multiple of their uncompressed size. */
@@ -98,7 +98,8 @@ const readFrom = async (
   }
 };
 
-const tableBytesOf = async (
+/** The size of the tables that would hold these entries, which ascend. */
+export const tableBytesOf = async (
   entries: readonly Entry[],
   group: GroupId,
   compression: TableCompression,

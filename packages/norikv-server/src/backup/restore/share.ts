@@ -9,6 +9,12 @@ import { Regrouping } from './regroup.js';
 /** Space that must be free beside the data, for compactions and for the node's log. Less for a small share. */
 const HEADROOM_BYTES_MAX = 128 * 1024 * 1024;
 
+/** What a share's keys take in the new groups, by their origin in the backup. */
+export interface ShareSize {
+  readonly snapshotBytes: number;
+  readonly logBytes: number;
+}
+
 /** The groups of a plan that one node restores, and what that takes. */
 export class Share {
   /** Ascending. */
@@ -53,8 +59,16 @@ export class Share {
     );
   }
 
-  /** An estimate of the most disk space that the restore takes. Regrouping assumes that a group's shards are even. */
+  /**
+   * An estimate of the most disk space that the restore takes, from the backup's sizes alone. A regrouping can take
+   * several times as much (measure-share.ts).
+   */
   get neededBytes(): number {
+    return this.neededBytesFor({ snapshotBytes: 0, logBytes: 0 });
+  }
+
+  /** Never less than {@link neededBytes}, without which a restore does not begin. */
+  neededBytesFor(measured: ShareSize): number {
     const backup = this.#backup;
     let dataBytes = 0;
     let logBytes = 0;
@@ -62,6 +76,8 @@ export class Share {
       dataBytes += part * archivedBytes(backup, [source]);
       logBytes += part * backup.groups.get(source)!.logBytes;
     }
+    dataBytes = Math.max(dataBytes, measured.snapshotBytes + measured.logBytes);
+    logBytes = Math.max(logBytes, measured.logBytes);
     const roundBytes = Math.max(0, ...(this.regrouping?.roundBytes ?? []));
     // The homes of prepared transactions in other shares are replayed one at a time.
     const mayHaveHomes = backup.featureLevel >= CROSS_SHARD_LEVEL || backup.kind === 'recovery';

@@ -5,6 +5,7 @@ import { isAllowedWhenBlank, RESTORE_MARKER, readIdentity } from '../../adapters
 import { BackupError } from '../../backup/backup-error.js';
 import type { BackupReader } from '../../backup/repository/backup.js';
 import { verifyRepository } from '../../backup/repository/verify.js';
+import { type MeasureOptions, measureShare } from '../../backup/restore/measure-share.js';
 import type { Share } from '../../backup/restore/share.js';
 import { missingDirectories, restoredNames } from '../../backup/restore/target-dir.js';
 import type { ObjectStore } from '../../backup/stores/object-store.js';
@@ -42,6 +43,15 @@ export const verifyBackup = async (store: ObjectStore, id: string, keys: readonl
     `Backup ${id} cannot be restored: ${file} in ${store.location} ${problem}. Nothing was changed. ` +
       '`norikv verify` shows which backups are whole; choose one with --at.',
   );
+};
+
+/** Returns the space that a regrouped share needs. It reads and decrypts as much as {@link readShare}. */
+export const measureNeededBytes = async (options: Omit<MeasureOptions, 'onRead'>): Promise<number> => {
+  let bytes = 0;
+  const size = await withProgress((onBytes) =>
+    measureShare({ ...options, onRead: (more) => onBytes((bytes += more)) }),
+  );
+  return options.share.neededBytesFor(size);
 };
 
 /** Reads and decrypts what this machine will need of the backup. */

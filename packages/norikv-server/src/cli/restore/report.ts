@@ -61,6 +61,9 @@ export const describePlan = (plan: RestorePlan, backup: Backup, source: string):
     `Planned cluster ${clusterIdOf(plan)} from backup ${backup.id} of ${formatTime(backup.timeMs)}, ` +
       `with ${counted(groups.length, 'Raft group')}. Nothing is restored yet.`,
     formatTable([['NODE', 'ZONE', 'WORKERS', 'GROUPS', 'FREE SPACE NEEDED'], ...rows]).trimEnd(),
+    ...(groups.length === backup.groupCount
+      ? []
+      : ['In another number of groups, the keys can need much more space. --dry-run on a node measures its share.']),
     ...(workers > groups.length && !plan.hasDefaultGroup
       ? [`Only ${groups.length} of ${workers} workers can lead: see --replication-groups.`]
       : []),

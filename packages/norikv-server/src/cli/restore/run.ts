@@ -41,7 +41,7 @@ import { CommandFailure, usageFailure } from '../failure.js';
 import { loadNodeConfig } from '../node-options.js';
 import { type OutputFormat, quoted, writeError, writeJson, writeOut } from '../output.js';
 import { StopSignal } from '../stop-signal.js';
-import { inspectDirectory, readShare, verifyBackup } from './dry-run.js';
+import { type DirectoryState, inspectDirectory, measureNeededBytes, readShare, verifyBackup } from './dry-run.js';
 import { compareSettings, parseMembers, sourceOf } from './members.js';
 import {
   describePlan,
@@ -214,14 +214,23 @@ const checkNode = async (request: Request, { reader, plan, wasRestored }: NodeRe
   const { dataDir, nodeId } = request.loaded.config;
   checkFeatureLevel(backup);
   checkPlannedBackup(plan, backup);
-  await loadDataKeys(request, backup);
+  const fs = encryptedFileSystem(nodeFileSystem, await loadDataKeys(request, backup));
   const share = new Share(backup, plan, workersOf(checkPlan(plan, nodeId, clock.now())));
   const clusterId = clusterIdOf(plan);
-  const directory = await inspectDirectory(dataDir, { clusterId, nodeId }, share.neededBytes);
-  if (directory.state !== 'restored') {
+  const inspect = (bytes: number): Promise<DirectoryState> => inspectDirectory(dataDir, { clusterId, nodeId }, bytes);
+  // A refusal before the measurement would name too little space.
+  let directory = await inspect(share.regrouping === undefined ? share.neededBytes : 0);
+  if (directory.state === 'restored') directory = { ...directory, neededBytes: share.neededBytes };
+  else {
     await refuseSecondRun({ wasRestored, nodeId });
-    // Without --plan, the whole backup has just been verified.
-    if (request.flags.plan !== undefined) await readShare(reader, share);
+    if (share.regrouping !== undefined) {
+      const compression = tableCompressionOf(request.loaded.config.compression, fs);
+      const groupCount = plan.groups.length;
+      directory = await inspect(await measureNeededBytes({ reader, share, groupCount, compression, clock }));
+    } else if (request.flags.plan !== undefined) {
+      // Without --plan, the whole backup has just been verified.
+      await readShare(reader, share);
+    }
   }
   const { id, timeMs } = backup;
   await writeNodeCheck(request.output, {

@@ -2,6 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { type FileSystem, systemClock } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
+import { Rng } from 'nori-testkit';
 import { loadKeyHasher } from 'norikv-protocol';
 import type { LsmStorage } from '../../../src/adapters/storage/lsm-storage.js';
 import type { KeyRow } from '../../../src/backup/key-row.js';
@@ -33,6 +34,9 @@ const CONFIG = votersOnly([4, 5, 6]);
 
 export const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text);
 export const textOf = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);
+
+/** Sixteen neighbours have the same value, which compresses only while they are in one group. */
+export const relatedValue = (i: number): string => Buffer.from(new Rng(i >> 4).bytes(150)).toString('base64');
 
 export const operation = (key: string, value: string | undefined, more?: Partial<WriteOperation>): WriteOperation => ({
   kind: value === undefined ? 'delete' : 'put',

@@ -266,8 +266,10 @@ type GetLayoutResponse struct {
 	IsReplaced bool `protobuf:"varint,9,opt,name=is_replaced,json=isReplaced,proto3" json:"is_replaced,omitempty"`
 	// Whether the cluster has one Raft group by default, and not by the operator's choice.
 	HasDefaultGroup bool `protobuf:"varint,10,opt,name=has_default_group,json=hasDefaultGroup,proto3" json:"has_default_group,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Whether all members mark the client IDs that they assign to forwarded writes.
+	MarksAssignedIds bool `protobuf:"varint,11,opt,name=marks_assigned_ids,json=marksAssignedIds,proto3" json:"marks_assigned_ids,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *GetLayoutResponse) Reset() {
@@ -366,6 +368,13 @@ func (x *GetLayoutResponse) GetIsReplaced() bool {
 func (x *GetLayoutResponse) GetHasDefaultGroup() bool {
 	if x != nil {
 		return x.HasDefaultGroup
+	}
+	return false
+}
+
+func (x *GetLayoutResponse) GetMarksAssignedIds() bool {
+	if x != nil {
+		return x.MarksAssignedIds
 	}
 	return false
 }
@@ -2667,7 +2676,7 @@ const file_norikv_v1_backup_proto_rawDesc = "" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\"C\n" +
 	"\x10GetLayoutRequest\x12/\n" +
-	"\x06target\x18\x01 \x01(\v2\x17.norikv.v1.BackupTargetR\x06target\"\xff\x02\n" +
+	"\x06target\x18\x01 \x01(\v2\x17.norikv.v1.BackupTargetR\x06target\"\xad\x03\n" +
 	"\x11GetLayoutResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x1d\n" +
 	"\n" +
@@ -2682,7 +2691,8 @@ const file_norikv_v1_backup_proto_rawDesc = "" +
 	"\vis_replaced\x18\t \x01(\bR\n" +
 	"isReplaced\x12*\n" +
 	"\x11has_default_group\x18\n" +
-	" \x01(\bR\x0fhasDefaultGroupB\x11\n" +
+	" \x01(\bR\x0fhasDefaultGroup\x12,\n" +
+	"\x12marks_assigned_ids\x18\v \x01(\bR\x10marksAssignedIdsB\x11\n" +
 	"\x0f_last_backup_ms\"E\n" +
 	"\x12StartGroupsRequest\x12/\n" +
 	"\x06target\x18\x01 \x01(\v2\x17.norikv.v1.BackupTargetR\x06target\"\x15\n" +

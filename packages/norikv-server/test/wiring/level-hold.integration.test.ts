@@ -1,6 +1,6 @@
 // The setting hold-feature-level, on real nodes in virtual time.
 import { afterEach, expect, test } from 'vitest';
-import { FEATURE_LEVEL, TIMED_CURSORS_LEVEL } from '../../src/domain/cluster/features.js';
+import { FEATURE_LEVEL, MARKED_IDS_LEVEL, TIMED_CURSORS_LEVEL } from '../../src/domain/cluster/features.js';
 import { META_GROUP, SHARD_COUNT } from '../../src/domain/cluster/groups.js';
 import { requestOf, transact, txnOf } from '../core/txns.js';
 import { add } from '../domain/users/samples.js';
@@ -51,6 +51,7 @@ const RAISES: Record<number, (hold: number) => Promise<unknown>> = {
   11: () => cluster.settle(node('n1').forwarder.txn(requestOf({}, { txn: { ...txnOf({}), openView: 'transaction' } }))),
   12: () => cluster.settle(node('n1').parts.cluster.metaClient.propose({ type: 'raise-level', level: 12 }, 5000)),
   13: () => cluster.settle(node('n1').parts.cluster.metaClient.propose({ type: 'raise-level', level: 13 }, 5000)),
+  14: async (hold) => expect((await node('n1').backup.layout()).marksAssignedIds ?? false).toBe(hold >= 14),
 };
 
 test('a hold at each level allows that level, and refuses every higher one', async () => {
@@ -65,7 +66,7 @@ test('a hold at each level allows that level, and refuses every higher one', asy
       );
     }
     await cluster.put('n1', [`at ${hold}`]);
-    const current = hold === TIMED_CURSORS_LEVEL ? hold - 1 : hold;
+    const current = hold === TIMED_CURSORS_LEVEL || hold === MARKED_IDS_LEVEL ? hold - 1 : hold;
     expect(statusOf('n1')).toMatchObject({ current, heldAt: hold, supported: FEATURE_LEVEL });
   }
 });

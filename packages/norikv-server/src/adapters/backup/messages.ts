@@ -287,6 +287,7 @@ export const backupClient = (call: BackupCall): BackupSource => ({
       isEncrypted,
       isReplaced,
       hasDefaultGroup,
+      marksAssignedIds,
     } = await call('getLayout', {});
     return {
       nodeId,
@@ -299,6 +300,7 @@ export const backupClient = (call: BackupCall): BackupSource => ({
       ...(isEncrypted && { isEncrypted }),
       ...(isReplaced && { isReplaced }),
       ...(hasDefaultGroup && { hasDefaultGroup }),
+      ...(marksAssignedIds && { marksAssignedIds }),
     };
   },
   async startGroups() {

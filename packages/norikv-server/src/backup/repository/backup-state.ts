@@ -65,6 +65,7 @@ export const applyManifest = (
     featureLevel,
     isSourceEncrypted,
     hasDefaultGroup,
+    markedSinceMs: manifest.markedSinceMs,
     verified,
     groupCount,
     groupOfShard,

@@ -152,6 +152,7 @@ export class Draft implements BackupDraft {
       ...content,
       isSourceEncrypted: header.isSourceEncrypted,
       hasDefaultGroup: header.hasDefaultGroup,
+      markedSinceMs: header.markedSinceMs,
     };
     const isFull = this.#inherited.size === 0;
     const kind = isRecovery ? 'recovery' : isFull ? 'full' : 'incremental';

@@ -59,6 +59,7 @@ export interface Manifest extends EncryptionFields {
   readonly featureLevel: number;
   readonly isSourceEncrypted?: boolean | undefined;
   readonly hasDefaultGroup?: boolean | undefined;
+  readonly markedSinceMs?: number | undefined;
   readonly verified?: Verification | undefined;
   readonly parent: ListedBackup | undefined;
   readonly layout: ShardLayout | undefined;
@@ -96,6 +97,7 @@ export const encodeManifest = ({ sequence, timeMs, kind }: Identity, manifest: M
     featureLevel,
     sourceEncrypted: manifest.isSourceEncrypted || undefined,
     defaultGroup: manifest.hasDefaultGroup || undefined,
+    markedSinceMs: manifest.markedSinceMs,
     verified: verified && [verified.writerMs, verified.clusterMs],
     parent: parent?.name,
     groupCount: layout?.groupCount,
@@ -125,6 +127,7 @@ export const readManifest = async (store: ObjectStore, listed: ListedBackup): Pr
       featureLevel,
       ...(fields.sourceEncrypted === true && { isSourceEncrypted: true }),
       ...(fields.defaultGroup === true && { hasDefaultGroup: true }),
+      markedSinceMs: optional(fields.markedSinceMs, asCount),
       verified: optional(fields.verified, decodeVerification),
       parent: optional(fields.parent, (name) => decodeParent(name, listed)),
       layout: optional(fields.groupCount, (groupCount) => decodeLayout(groupCount, fields.groupOfShard)),

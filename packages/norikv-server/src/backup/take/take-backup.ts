@@ -163,7 +163,8 @@ export class BackupRun {
     const { layout, reservations } = this.#plan!;
     const { groupOfShard, groupCount, hasDefaultGroup } = layout;
     const { timeMs, featureLevel, users } = cut;
-    const header = { timeMs, featureLevel, groupOfShard, groupCount, hasDefaultGroup, users };
+    const markedSinceMs = layout.marksAssignedIds ? (this.#options.writer.latest?.markedSinceMs ?? timeMs) : undefined;
+    const header = { timeMs, featureLevel, groupOfShard, groupCount, hasDefaultGroup, markedSinceMs, users };
     const backup = await this.#draft.commit({ ...header, isSourceEncrypted: this.#isSourceEncrypted });
     await this.record(cut);
     return { backup, cut, clockOffsetMs: this.#clockOffsetMs, snapshots: reservations.reasons };

@@ -1,3 +1,4 @@
+import { MARKED_IDS_LEVEL } from '../../domain/cluster/features.js';
 import type { GroupConfig } from '../../domain/cluster/group-config.js';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import type { MetaState } from '../../domain/cluster/meta-state.js';
@@ -85,6 +86,7 @@ export class BackupService implements BackupSource {
     const { clusterId, meta, lastBackup, isEncrypted, replacement } = this.#opened();
     const { level, groupOfShard, groups, nodes, split, hasDefaultGroup } = meta.state;
     const members = [...nodes.keys()].sort();
+    const marksAssignedIds = [...nodes.values()].every(({ capabilities }) => capabilities.level >= MARKED_IDS_LEVEL);
     return {
       nodeId: this.#nodeId,
       clusterId,
@@ -97,6 +99,7 @@ export class BackupService implements BackupSource {
       ...(replacement.replacedBy.length > 0 && { isReplaced: true }),
       // An operator who has turned the automatic split off has chosen one group.
       ...(hasDefaultGroup && !split.wasCancelled && { hasDefaultGroup }),
+      ...(marksAssignedIds && { marksAssignedIds }),
       ...(split.phase === 'done' && { isSplit: true }),
     };
   }

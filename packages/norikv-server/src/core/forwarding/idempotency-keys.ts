@@ -4,9 +4,8 @@
 // The node acts as a separate client of each group, so a write that is stuck in one group does not hold back the floor
 // in the others. A group's deduplication table gains one client for each forwarding process, and the writes in flight.
 // Large writes form a second client, so that small ones can overtake them on the leader (docs/rules.md, 24).
-import { LIMITS } from 'norikv-protocol';
 import type { GroupId } from '../../domain/cluster/groups.js';
-import { toHex } from '../../domain/codec/hex.js';
+import { newAssignedId } from '../../domain/kv/assigned-id.js';
 import type { WriteIdentity } from '../../domain/kv/operation.js';
 import { LIGHT } from '../admission/limits.js';
 
@@ -50,7 +49,7 @@ export class IdempotencyKeys {
   }
 
   #openSession(group: GroupId, sessions: Map<GroupId, Session>): Session {
-    const clientId = toHex(this.#randomBytes(LIMITS.clientIdBytes));
+    const clientId = newAssignedId(this.#randomBytes);
     const session: Session = { clientId, open: new Set(), floor: 1, next: 1 };
     sessions.set(group, session);
     return session;

@@ -28,6 +28,8 @@
 // - Level 13: emptied replicas (applied state format 10, and the repair step `report`). A node stores that format only
 //   until its next snapshot, so the cluster does not rise to this level for it. Also the boundary of a split, at which
 //   watches continue (meta state format 8).
+// - Level 14: assigned client IDs that differ from a client's own. Every release reads them, so the cluster does not rise
+//   to this level: backups record since when all members have it.
 //
 // A cluster rises to level 3 as soon as all members have it. It rises to a higher level only when it first uses a
 // feature of that level. Until then it can still be rolled back, and admits nodes of level 3.
@@ -40,7 +42,7 @@
 // is a setting because an older release could not read a new command, so releasing it takes a rolling restart.
 
 /** The level of this build. */
-export const FEATURE_LEVEL = 13;
+export const FEATURE_LEVEL = 14;
 /** The highest level that a cluster reaches by upgrades alone. */
 export const AUTOMATIC_LEVEL_MAX = 3;
 /** The level that allows entry format 2. */
@@ -71,3 +73,5 @@ export const SPLIT_LEVEL = 12;
 export const EMPTIED_REPLICAS_LEVEL = 13;
 /** The level that allows watches to continue across a split. */
 export const SPLIT_BOUNDARY_LEVEL = 13;
+/** The level of nodes that mark the client IDs which they assign. */
+export const MARKED_IDS_LEVEL = 14;

@@ -174,6 +174,14 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
     return this.#dispatcher.link.connectionError;
   }
 
+  /**
+   * Gives the next write this sequence number, by which `norikv undo` marks its writes. No write may be in flight.
+   * @internal
+   */
+  skipToSequence(sequence: number): void {
+    this.#dispatcher.identity.skipTo(sequence);
+  }
+
   /** Returns counters and latencies since `connect`, and the current state of queues and connections. */
   stats(): ClientStats {
     return this.#dispatcher.stats();

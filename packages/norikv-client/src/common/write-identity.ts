@@ -34,6 +34,13 @@ export class WriteIdentity {
     return this.#next++;
   }
 
+  /** Makes `sequence` the next one. @throws RangeError if it is too low, or a write is unresolved */
+  skipTo(sequence: number): void {
+    if (this.#floor !== this.#next) throw new RangeError('Sequences cannot be skipped while a write is in flight');
+    if (!Number.isSafeInteger(sequence) || sequence < this.#next) throw new RangeError(`Cannot skip to ${sequence}`);
+    this.#floor = this.#next = sequence;
+  }
+
   /** Marks a write as completed or abandoned. Call it once per sequence. */
   resolve(sequence: number): void {
     const mask = this.#resolved.length - 1;

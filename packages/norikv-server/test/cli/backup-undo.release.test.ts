@@ -3,8 +3,14 @@ import { once } from 'node:events';
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { nodeFileSystem } from 'nori-io';
+import { inlineExecutor } from 'nori-lsm';
+import { freePorts } from 'nori-testkit';
 import { NoriClient } from 'norikv-client';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { loadConfig } from '../../src/config/load.js';
+import { startNode } from '../../src/node.js';
+import { silentLogger } from '../../src/ports/logger.js';
 import { startTestCluster, type TestClusterOptions } from '../../src/testing.js';
 import { BUCKET, lacksSeaweedFs, startSeaweedFs, variablesFor } from '../backup/stores/seaweedfs.js';
 import { launch, norikv } from './norikv.js';
@@ -29,6 +35,7 @@ const start = async (options: TestClusterOptions = {}, variables = {}) => {
     db,
     cwd,
     env,
+    urls: cluster.httpEndpoints,
     run: (line: string, code = 0) => attempt(line, code).then(({ stderr, text }) => stderr + text),
     json: async (line: string) =>
       (await attempt(`${line} -o json`)).text
@@ -100,6 +107,30 @@ test('undo refuses slips, other clusters and a period before the archive (rule 2
   expect(await run('get t:0')).toBe('bad\n');
 });
 
+test.each([
+  [' --replace', 'run `norikv backup b` now'],
+  ['', 'back it up to another destination'],
+])('after a restore%s, undo says that the cluster lacks a backup', async (option, advice) => {
+  const { cwd, env, run, fill } = await start();
+  await fill(1, 'old');
+  await run('backup b');
+  await run(`restore b --node-id n1 --data-dir restored${option}`);
+  const [rpc, peer, gossip] = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
+  const flags = {
+    ...{ 'node-id': 'n1', 'data-dir': join(cwd, 'restored'), 'rpc-addr': rpc, 'peer-addr': peer },
+    ...{ 'gossip-addr': gossip, 'http-addr': '127.0.0.1:0', 'ballast-mb': '0', 'drain-timeout-ms': '0' },
+  };
+  const { config } = await loadConfig({ flags, env: {}, readText: async () => '' });
+  const node = await startNode(config, { logger: silentLogger, executor: inlineExecutor(nodeFileSystem) });
+  onTestFinished(() => node.stop('the test is over'));
+  env.NORIKV_ENDPOINTS = rpc;
+  const undo = 'undo --from b --all --since b1 --until latest';
+  expect(await run(undo, 1)).toMatch(new RegExp(`REPOSITORY_FOREIGN: Cluster \\w+ was restored.*${advice}`));
+  if (option === '') return;
+  await run('backup b');
+  expect(await run(undo, 1)).toContain('only the writes after its own first backup, b2');
+});
+
 test('an interrupted undo removes its files, and a second one completes it', async () => {
   const { db, cwd, env, run, fill } = await start();
   await fill(30_000, 'old');
@@ -116,6 +147,54 @@ test('an interrupted undo removes its files, and a second one completes it', asy
   const missing = 30_000 - (await db.count({ prefix: 't:' }));
   expect(await run(undo)).toContain(`OK ${missing} restored, 0 removed, 0 left`);
   expect(await db.count({ prefix: 't:' })).toBe(30_000);
+});
+
+test('every repeat fails over a torn transaction, until the printed command takes it back (rule 26)', async () => {
+  const { db, cwd, env, run, json } = await start({ secure: true, replicationGroups: 3 });
+  const add = (by: number, keys: string[]) => db.txn({ writes: keys.map((key) => ({ type: 'increment', key, by })) });
+  await run('user add operator --write t: --save-token operator.token');
+  await add(1, ['t:sum']);
+  await run('backup b');
+  for (let at = 0; at < 20_000; at += 500)
+    await add(1, ['t:sum', ...Array.from({ length: 500 }, (_, i) => `t:${at + i}`)]);
+  await run('backup b');
+  const undo = 'undo --yes --from b --prefix t: --since b1 --until b2 --token-file operator.token';
+  const child = launch(undo.split(' '), env, cwd);
+  const closed = once(child, 'close');
+  for await (const { changes } of db.watch({ key: 't:0' })) if (changes.length > 0) break;
+  child.kill('SIGKILL');
+  await closed;
+  expect(await run(undo, 7)).toMatch(
+    /Transaction \d+ \(with the key t:0\) may be undone in part.*run `norikv backup b`/,
+  );
+  await run('backup b');
+  expect(await run(undo.replace(' --yes', ''), 7)).toContain('is undone in part. To finish, add --yes');
+
+  await add(5, ['t:sum']);
+  const count = await db.count({ prefix: 't:' });
+  const output = await run(undo, 7);
+  expect(output).toMatch(/UNDO_INCOMPLETE: .* is undone in part. .*--partial-transactions.*\nINCOMPLETE 0 restored/s);
+  expect(await run(`${undo} -o json`, 7)).toMatch(/"incomplete":\[\d+\]/);
+  expect(await db.count({ prefix: 't:' })).toBe(count);
+  await run(`${/and then `norikv (undo .*)`/.exec(output)[1]} --yes`);
+  expect(await db.count({ prefix: 't:' })).toBe(20_001);
+  await run('backup b');
+  expect((await json(undo)).at(-1)).toMatchObject({ restored: 0, removed: 0, left: 20_001 });
+});
+
+test('the plan says whose writes the client none has (rule 26)', async () => {
+  const { db, urls, run, json } = await start({ nodes: 3 });
+  await db.put('t:0', 'old');
+  await run('backup b');
+  for (const [at, url] of urls.entries()) await fetch(`${url}/kv/t:${at}`, { method: 'PUT', body: 'bad' });
+  await db.put('t:own', 'new');
+  await run('backup b');
+  const clients = (await json('history --from b --since b1')).map(({ client }) => client);
+  const own = clients.find((client) => client !== 'none');
+  expect(new Set(clients)).toEqual(new Set(['none', own]));
+  const undo = 'undo --yes --from b --prefix t: --since b1 --client';
+  expect(await run(`${undo} none`)).toMatch(/WARNING: Client none is not one program.*OK 1 restored, 2 removed/s);
+  expect(await run(`${undo} ${own}`)).not.toContain('WARNING');
 });
 
 test.each([false, true])('undo works across a split (with a write in its gap: %s) (rule 26)', async (hasGap) => {

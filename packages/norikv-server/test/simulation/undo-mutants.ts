@@ -8,4 +8,16 @@ export const UNDO_MUTANTS: readonly DirectedMutant[] = [
     'The plan does not report what it assumes about a gap.',
     patch('backup/undo/plan', 'this.guessedKeys++;', ';'),
   ),
+  directed(
+    'shared-ids-unreported',
+    testsOf('backup/history/history.integration')('a client ID may be shared'),
+    'The plan does not report that an older node may have assigned a client ID.',
+    patch('backup/undo/plan', 'this.mayShareIds ||= this.#history.mayShareId(change);', ';'),
+  ),
+  directed(
+    'undo-hidden-in-gap',
+    testsOf('backup/history/history.integration')('a gap may hide the beginning of an undo'),
+    'The plan does not report that a gap may hide a part of an undo.',
+    patch('backup/undo/plan', 'this.#hiddenInGaps.push(txn);', ';'),
+  ),
 ];

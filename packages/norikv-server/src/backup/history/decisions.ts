@@ -29,10 +29,12 @@ export class Decisions {
     this.#attempts = scratch.newMap();
   }
 
-  addCommit({ attempt, prepares }: CommitRecord, { timeMs, phase, clientId, txn, isPartial }: Origin): void {
+  addCommit({ attempt, prepares }: CommitRecord, context: Origin): void {
+    const { timeMs, phase, clientId, txn, isPartial, undo, setId } = context;
+    const origin = { timeMs, phase, clientId, txn, isPartial, undo, setId };
     const key = keyBytes(nameOf(attempt));
     const parts = prepares.map(({ group, index }) => partName(attempt, group, index));
-    this.#attempts.set(key, { origin: { timeMs, phase, clientId, txn, isPartial }, parts, ...this.#attempts.get(key) });
+    this.#attempts.set(key, { origin, parts, ...this.#attempts.get(key) });
   }
 
   markRecorded(part: string): void {

@@ -8,6 +8,7 @@ import { ArchiveReplay, type Gap, rolledBack } from './archive-replay.js';
 import { type EventContext, type KeyEvent, type KeyState, NO_CONTEXT, type Origin } from './key-event.js';
 import { type ReportedChange, writeOfChange } from './request-writes.js';
 import type { ScratchSpace } from './scratch-space.js';
+import { isUndo, MAYBE_UNDO } from './undo-mark.js';
 import { type HistoryQuery, WriteRecorder } from './write-recorder.js';
 
 /** A write of a key, or the net effect of a gap on it. The key may be absent both before and after. */
@@ -35,6 +36,7 @@ export const liveAt = (state: KeyState | undefined, timeMs: number): KeyState | 
 
 const FROM_CLUSTER: EventContext = {
   ...NO_CONTEXT,
+  ...MAYBE_UNDO,
   phase: 'after',
   source: 'cluster',
   replay: Number.MAX_SAFE_INTEGER,
@@ -55,11 +57,21 @@ export class History {
   readonly gaps: readonly Gap[];
   /** Set if the period begins before the archive does. */
   readonly beginsMs: number | undefined;
+  /** Whether {@link mayShareId} holds for a visited change of the period. */
+  mayShareIds = false;
   readonly #options: HistoryOptions;
   readonly #recorder: WriteRecorder;
   readonly #router: Router;
+  readonly #markedSinceMs: number;
 
-  private constructor(options: HistoryOptions, recorder: WriteRecorder, router: Router, replay: ArchiveReplay) {
+  private constructor(
+    options: HistoryOptions,
+    recorder: WriteRecorder,
+    router: Router,
+    replay: ArchiveReplay,
+    latest: Backup,
+  ) {
+    this.#markedSinceMs = latest.markedSinceMs ?? Number.POSITIVE_INFINITY;
     this.gaps = replay.gaps;
     this.beginsMs =
       replay.beginsMs > 0 && replay.beginsMs >= timeOf(options.period.since) ? replay.beginsMs : undefined;
@@ -88,12 +100,22 @@ export class History {
     await replay.run(segments, hasKeys);
     // The other groups have the decisions and the remaining parts.
     if (recorder.hasParts) await replay.run(segments, (layout, group) => !hasKeys(layout, group));
-    return new History(options, recorder, router, replay);
+    return new History(options, recorder, router, replay, segments.at(-1)!.backup);
   }
 
   /** The highest {@link Origin.txn}. */
   get txnCount(): number {
     return this.#recorder.txnCount;
+  }
+
+  /** See {@link WriteRecorder.setsOutside}. */
+  get setsOutside(): ReadonlySet<number> {
+    return this.#recorder.setsOutside;
+  }
+
+  /** Whether the client ID may be one that a node of an older release has assigned, and that many programs share. */
+  mayShareId({ origin }: KeyChange): boolean {
+    return origin.clientId !== '' && origin.timeMs < this.#markedSinceMs && !isUndo(origin);
   }
 
   /** Appends a change that a watch has reported after the last backup. */
@@ -108,10 +130,14 @@ export class History {
     let timeline: KeyTimeline | undefined;
     let current: string | undefined;
     let count = 0;
+    const onChange = (change: KeyChange): void => {
+      this.mayShareIds ||= change.origin.phase === 'within' && this.mayShareId(change);
+      visit(change);
+    };
     await scratch.forEach(events.sorted(), ({ key, text, data }) => {
       if (text !== current) {
         timeline?.end();
-        timeline = new KeyTimeline(key, this.#gapsOf(key), visit);
+        timeline = new KeyTimeline(key, this.#gapsOf(key), onChange);
         current = text;
       }
       const event = codec.decode(data);

@@ -6,6 +6,7 @@ import { toHex } from '../../domain/codec/hex.js';
 import { NO_VALUE } from '../../domain/kv/read.js';
 import type { StoredValue } from '../../ports/stored-value.js';
 import { PHASES, type Phase } from './archive.js';
+import { NO_UNDO, UNDO_KINDS, type UndoMark } from './undo-mark.js';
 
 /** Two are no writes. `state`: the key where the replay begins, or after a gap. `lock`: this version is a lock. */
 const KINDS = ['put', 'delete', 'touch', 'increment', 'state', 'lock'] as const;
@@ -24,10 +25,10 @@ export interface KeyEvent extends KeyState {
 }
 
 /** The request that made a write. */
-export interface Origin {
+export interface Origin extends UndoMark {
   readonly timeMs: number;
   readonly phase: Phase;
-  /** As hex. Empty if the request had none, or is unknown. */
+  /** As hex. Empty if the request had none of its own, or is unknown. */
   readonly clientId: string;
   /** Numbers the requests that changed several keys, from 1. Otherwise 0. */
   readonly txn: number;
@@ -49,6 +50,7 @@ export const NO_CONTEXT: EventContext = {
   clientId: '',
   txn: 0,
   isPartial: false,
+  ...NO_UNDO,
   source: 'log',
   replay: 0,
   part: '',
@@ -80,6 +82,8 @@ export class EventCodec {
     to.hex(context.clientId);
     to.varint(context.txn);
     to.u8(Number(context.isPartial));
+    to.u8(UNDO_KINDS.indexOf(context.undo));
+    to.varint(context.setId);
     to.u8(SOURCES.indexOf(context.source));
     to.varint(context.replay);
     if (context.part !== '') writeText(context.part, to);
@@ -100,6 +104,8 @@ export class EventCodec {
       clientId: this.#readClientId(from),
       txn: from.varint(),
       isPartial: from.u8() === 1,
+      undo: UNDO_KINDS[from.u8()]!,
+      setId: from.varint(),
       source: SOURCES[from.u8()]!,
       replay: from.varint(),
       part: from.remaining > 0 ? readText(from) : '',

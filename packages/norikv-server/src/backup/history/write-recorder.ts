@@ -1,6 +1,7 @@
 import type { LsmStorage } from '../../adapters/storage/lsm-storage.js';
 import type { ApplyResult, GroupStateMachine } from '../../core/state-machine/group-state-machine.js';
 import type { Outcome } from '../../domain/dedup/outcome.js';
+import { isAssignedId } from '../../domain/kv/assigned-id.js';
 import type { Command } from '../../domain/kv/command.js';
 import { nameOf } from '../../domain/txn/step.js';
 import type { PreparedPart } from '../../domain/txn/txn-table.js';
@@ -12,6 +13,7 @@ import type { ExternalSort } from './external-sort.js';
 import { EventCodec, type EventContext, type KeyEvent, NO_CONTEXT } from './key-event.js';
 import { guessLock, type KeyWrite, writeOfChange, writesOfRequest } from './request-writes.js';
 import type { ScratchSpace } from './scratch-space.js';
+import { markOf, NO_UNDO, type UndoMark } from './undo-mark.js';
 
 export interface HistoryQuery {
   readonly prefix: Uint8Array;
@@ -35,9 +37,11 @@ export class WriteRecorder {
   readonly events: ExternalSort;
   readonly codec: EventCodec;
   readonly decisions: Decisions;
-  /** Whether a transaction over several groups has written a selected key. */
+  /** Whether a transaction over several groups, or an undo in several requests, has written a selected key. */
   hasParts = false;
   txnCount = 0;
+  /** The set IDs of the undos that have written other keys than the selected ones. */
+  readonly setsOutside = new Set<number>();
   readonly #query: HistoryQuery;
   readonly #scratch: ScratchSpace;
   /** These have more detail than the parts' own. */
@@ -54,7 +58,7 @@ export class WriteRecorder {
   add(key: Uint8Array, event: KeyEvent, context: EventContext): void {
     if (!this.#selects(key)) return;
     this.events.add(key, this.codec.encode(event, context));
-    this.hasParts ||= context.part !== '';
+    this.hasParts ||= context.part !== '' || context.setId !== 0;
   }
 
   /** Records the selected keys as the group has them now. */
@@ -100,7 +104,12 @@ export class WriteRecorder {
     const writes = this.#preparedWrites.get(prepared) ?? prepared.writes.map(writeOfChange);
     if (writes.length === 0) return;
     const part = partName(prepared.attempt, machine.group, prepared.index);
-    const context = { ...this.#contextOf(pass, machine, '', writes, false), timeMs: prepared.timeMs, source, part };
+    const context = {
+      ...this.#contextOf(pass, machine, '', NO_UNDO, writes, false),
+      timeMs: prepared.timeMs,
+      source,
+      part,
+    };
     if (!context.isPartial) this.decisions.markRecorded(part);
     for (const write of writes) this.add(write.key, write, context);
   }
@@ -120,9 +129,12 @@ export class WriteRecorder {
       if (write?.lock === 'yes') this.add(write.key, { ...write, kind: 'lock' }, NO_CONTEXT);
       return;
     }
+    const mark = markOf(command);
+    if (mark.setId !== 0 && writes.some(({ key }) => !this.#selects(key))) this.setsOutside.add(mark.setId);
     if (record === undefined && !writes.some(({ key }) => this.#selects(key))) return;
-    const isTxn = record !== undefined || writes.length > 1;
-    let context = this.#contextOf(pass, machine, identity?.clientId ?? '', writes, isTxn);
+    const isTxn = record !== undefined || writes.length > 1 || mark.setId !== 0;
+    const clientId = identity === undefined || isAssignedId(identity.clientId) ? '' : identity.clientId;
+    let context = this.#contextOf(pass, machine, clientId, mark, writes, isTxn);
     if (record !== undefined) {
       this.decisions.addCommit(record, context);
       // The home's writes share the origin of the other parts.
@@ -136,13 +148,14 @@ export class WriteRecorder {
     { backup, replay }: GroupPass,
     { group, index, timeMs }: GroupStateMachine,
     clientId: string,
+    { undo, setId }: UndoMark,
     writes: readonly KeyWrite[],
     isTxn: boolean,
   ): EventContext {
     const phase = phaseOf(this.#query.period, backup, group, index, timeMs);
     const txn = isTxn && phase === 'within' ? ++this.txnCount : 0;
     const isPartial = writes.some(({ key, isChange }) => isChange && !this.#selects(key));
-    return { timeMs, phase, clientId, txn, isPartial, source: 'log', replay, part: '' };
+    return { timeMs, phase, clientId, txn, isPartial, undo, setId, source: 'log', replay, part: '' };
   }
 
   #selects(key: Uint8Array): boolean {

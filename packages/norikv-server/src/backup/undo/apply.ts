@@ -3,6 +3,7 @@ import { keyText } from '../../domain/codec/byte-text.js';
 import type { Version } from '../../domain/kv/version.js';
 import type { ReportedChange } from '../history/request-writes.js';
 import type { ScratchMap, ScratchSpace } from '../history/scratch-space.js';
+import type { Position } from '../history/undo-mark.js';
 import type { UndoPlan } from './plan.js';
 import { type Action, actionAt, type Step } from './step.js';
 import { REQUEST_WEIGHT, weightOf } from './txn-sets.js';
@@ -21,12 +22,22 @@ export interface ConditionalWrite {
   readonly expiresAtMs?: number | undefined;
 }
 
+/** One of the requests that undo a set in order. */
+export interface Part {
+  readonly position: Exclude<Position, 'whole'>;
+  readonly setId: number;
+}
+
 /** The running cluster. */
 export interface UndoTarget {
   /** The selected keys' changes since the previous call, or since the last backup, up to at least the present. */
   catchUp(): AsyncIterable<readonly ReportedChange[]>;
-  /** Atomic. Resolves to the new versions, or to the position of a condition that does not hold. */
-  write(writes: readonly ConditionalWrite[]): Promise<readonly (Version | undefined)[] | number>;
+  /**
+   * Atomic. Resolves to the new versions, or to the position of a condition that does not hold.
+   * @param part if set, no other write is in flight
+   */
+  write(writes: readonly ConditionalWrite[], part?: Part): Promise<readonly (Version | undefined)[] | number>;
+  newSetId(): number;
 }
 
 interface Written {
@@ -46,13 +57,12 @@ interface Written {
  *  2. Send a round of writes, one request for each key or set of transactions.
  *  3. Catch up again. If such a change slipped in just before a write, apply it again on top of that write.
  *
- * A failure or an abort ends the run only after step 3.
+ * A failure or an abort ends the run only after step 3. The requests for a large set go one by one, and stop at the
+ * first conflict. From the first to the last of them, the set is among the plan's torn ones.
  */
 export class UndoRun {
   /** What has been done, and left by the plan or since. */
   readonly counts: Record<Action, number>;
-  /** Whether a concurrent write has stopped one of the requests of a large set of transactions. */
-  hasSplitTxn = false;
   readonly #plan: UndoPlan;
   readonly #target: UndoTarget;
   readonly #scratch: ScratchSpace;
@@ -62,6 +72,8 @@ export class UndoRun {
   readonly #left: Step[] = [];
   readonly #lookahead: Iterator<Step, undefined>;
   #ahead: Step | undefined;
+  /** The keys that remain to be written, in the set whose requests go one by one. */
+  #unwritten = 0;
 
   /** @param onLeft receives the keys that are left against the plan */
   constructor(
@@ -81,17 +93,18 @@ export class UndoRun {
 
   /** @throws an error of the target, or the reason of an abort */
   async run(): Promise<void> {
-    const { steps, sets } = this.#plan;
+    const plan = this.#plan;
     await this.#catchUp();
     let round: Step[][] = [];
     let roundWeight = 0;
     let requestWeight = 0;
     let txn = 0;
-    for (const step of steps) {
+    for (const step of plan.steps) {
       const weight = weightOf(step);
       if (step.txn === 0 || step.txn !== txn || requestWeight + weight > REQUEST_WEIGHT) {
-        const beginsLargeSet = step.txn !== txn && sets.isLarge(step.txn);
-        if (roundWeight >= ROUND_WEIGHT || beginsLargeSet) {
+        const beginsLargeSet = step.txn !== txn && plan.isInParts(step.txn);
+        const endsLargeSet = step.txn !== txn && plan.isInParts(txn);
+        if (roundWeight >= ROUND_WEIGHT || beginsLargeSet || endsLargeSet) {
           await this.#send(round);
           round = [];
           roundWeight = 0;
@@ -111,8 +124,11 @@ export class UndoRun {
   /** Leaves all of a set if any of its keys has changed, because no single request checks them all. */
   #checkLargeSet(txn: number): void {
     this.#ahead ??= this.#lookahead.next().value;
+    this.#unwritten = 0;
     for (; this.#ahead !== undefined && this.#ahead.txn <= txn; this.#ahead = this.#lookahead.next().value) {
-      if (this.#ahead.txn === txn && this.#changed.get(this.#ahead.key)) this.#plan.sets.mark(txn, 'left');
+      if (this.#ahead.txn !== txn) continue;
+      if (this.#changed.get(this.#ahead.key)) this.#plan.sets.mark(txn, 'left');
+      if (this.#ahead.action !== 'none') this.#unwritten++;
     }
   }
 
@@ -124,7 +140,8 @@ export class UndoRun {
     const work = async (): Promise<void> => {
       for (const steps of requests) if (errors.length === 0) await this.#undo(steps).catch(fail);
     };
-    await Promise.all(Array.from({ length: Math.min(round.length, CONCURRENT_REQUESTS) }, work));
+    const concurrency = this.#plan.isInParts(round[0]?.[0]?.txn ?? 0) ? 1 : CONCURRENT_REQUESTS;
+    await Promise.all(Array.from({ length: Math.min(round.length, concurrency) }, work));
     await this.#catchUp().catch(fail);
     await this.#onLeft(this.#left.splice(0));
     if (errors.length > 0) throw errors[0];
@@ -137,7 +154,7 @@ export class UndoRun {
       return this.#leave(steps);
     const nowMs = clock.now();
     const writes = steps.map((step) => writeOf(step, nowMs));
-    const result = writes.every(({ kind }) => kind === 'check') ? [] : await this.#target.write(writes);
+    const result = await this.#write(steps, writes);
     if (typeof result === 'number') {
       const hasJustExpired = writes[result]!.ifVersion !== undefined && !live(steps[result]!.expected, clock.now());
       return hasJustExpired ? this.#undo(steps) : this.#leave(steps, steps[result]);
@@ -149,12 +166,49 @@ export class UndoRun {
     }
   }
 
+  async #write(steps: readonly Step[], writes: readonly ConditionalWrite[]): ReturnType<UndoTarget['write']> {
+    const { torn, setIds } = this.#plan;
+    const { txn, key } = steps[0]!;
+    const unwritten = this.#plan.isInParts(txn)
+      ? this.#unwritten - steps.filter(({ action }) => action !== 'none').length
+      : 0;
+    if (writes.some(({ kind }) => kind !== 'check')) {
+      const part = this.#partOf(txn, unwritten === 0);
+      const wasTorn = torn.has(txn);
+      // If the request fails, it may have been applied.
+      if (part !== undefined && !wasTorn) torn.set(txn, { isCertain: false, key: key.slice() });
+      const result = await this.#target.write(writes, part);
+      if (typeof result === 'number') {
+        if (!wasTorn) torn.delete(txn);
+        return result;
+      }
+      if (part !== undefined) {
+        setIds.set(txn, part.setId);
+        torn.get(txn)!.isCertain = true;
+      }
+      this.#advance(txn, unwritten);
+      return result;
+    }
+    this.#advance(txn, unwritten);
+    return [];
+  }
+
+  #partOf(txn: number, isLast: boolean): Part | undefined {
+    const setId = this.#plan.setIds.get(txn);
+    if (setId !== undefined) return { position: isLast ? 'last' : 'middle', setId };
+    return isLast ? undefined : { position: 'first', setId: this.#target.newSetId() };
+  }
+
+  #advance(txn: number, unwritten: number): void {
+    this.#unwritten = unwritten;
+    if (unwritten === 0) this.#plan.torn.delete(txn);
+  }
+
   #leave(steps: readonly Step[], rejected?: Step): void {
-    const { sets } = this.#plan;
+    this.#plan.sets.mark(steps[0]!.txn, 'left');
     for (const step of steps) {
       if (step.action === 'none') continue;
       const action = step === rejected || this.#changed.get(step.key) ? 'changed' : 'transaction';
-      this.hasSplitTxn ||= sets.isLarge(step.txn) && sets.reasonToLeave(step.txn) === undefined;
       this.counts[action]++;
       this.#left.push({ ...step, action });
     }

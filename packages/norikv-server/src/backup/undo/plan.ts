@@ -2,11 +2,11 @@ import { clientOf, mayBeSelected } from '../history/change-counts.js';
 import { type History, type KeyChange, liveAt } from '../history/history.js';
 import type { KeyState } from '../history/key-event.js';
 import type { ScratchSpace } from '../history/scratch-space.js';
+import { areAlike, Damage, RESTORED_EXPIRY_TOLERANCE_MS } from './damage.js';
+import { EarlierUndos } from './earlier-undos.js';
 import { type Action, isLeft, noCounts, type Step, StepList } from './step.js';
-import { TxnSets } from './txn-sets.js';
+import { type Fate, TxnSets } from './txn-sets.js';
 
-/** A put takes a TTL, so the expiry that an undo restores is off by its latency and by the skew of its clock. */
-const RESTORED_EXPIRY_TOLERANCE_MS = 60_000;
 const CLIENTS_MAX = 1000;
 
 export interface UndoChoices {
@@ -16,28 +16,24 @@ export interface UndoChoices {
   readonly includesLocks: boolean;
 }
 
-/** The selected writes of one key, since the last other write that replaced it. */
-interface Damage {
-  /** The key before the first of them. */
-  readonly target: KeyState | undefined;
-  txn: number;
-  /** What other writes have done to it since. An increment or a touch has `extended` the damaged value. */
-  later: 'nothing' | 'extended' | 'replaced';
-  /** It changed in a gap, possibly by a selected write. */
-  isUnattributed: boolean;
-  /** It was absent throughout a gap, or written and deleted there. */
-  wasAbsentInGap: boolean;
+/** A set with a transaction that is undone in part. */
+export interface TornSet {
+  /** False if that depends on writes of unknown origin. */
+  isCertain: boolean;
+  /** One of its keys. */
+  key?: Uint8Array;
 }
 
 /**
  * Decides what an undo does to each key (docs/rules.md, 26).
  *
- *  1. For each key, find the selected writes at the end of its history. The state before them is its target. If another
- *     write follows them, the key is left.
+ *  1. For each key, find the selected writes at the end of its history ({@link Damage}). The state before them is its
+ *     target. If an undo has set them back, the key is done. If another write follows them, the key is left.
  *  2. Join the transactions among those writes into sets ({@link TxnSets}).
- *  3. When all keys are known, leave every set that has a key which is left, or which is outside the selection.
+ *  3. When all keys are known, leave every set that has a key which is left, or which is outside the selection. Find
+ *     the transactions of which an earlier undo has set back only a part.
  *
- * The plan has no state outside the backups and the cluster. When an undo is repeated, its own writes are later writes.
+ * The plan has no state outside the backups and the cluster: the log shows which writes are an undo's.
  */
 export class UndoPlan {
   /** The keys to write, and those that a transaction only checks. */
@@ -52,6 +48,22 @@ export class UndoPlan {
   /** The keys to write whose transactions are too large to be undone atomically. */
   nonAtomicKeys = 0;
   hasIncrements = false;
+  /** Whether a selected write has a client ID that several programs may share. */
+  mayShareIds = false;
+  /** By root. The run keeps it current. */
+  readonly torn = new Map<number, TornSet>();
+  /** The ID of each set that an undo in several requests has begun, by root. */
+  readonly setIds = new Map<number, number>();
+  /** The clients of the undos that have set back selected transactions. */
+  readonly undoClients = new Set<string>();
+  /** Whether the selection has an undo that the history shows as unfinished. */
+  selectsUnfinishedUndo = false;
+  readonly #history: History;
+  readonly #earlier: EarlierUndos;
+  /** A transaction of each set that an undo has begun, by set ID. */
+  readonly #begun = new Map<number, number>();
+  /** For each key on which a gap may hide an undo's write, its transaction. */
+  readonly #hiddenInGaps: number[] = [];
   readonly #choices: UndoChoices;
   readonly #nowMs: number;
   /** The steps that wait for step 3. */
@@ -61,14 +73,16 @@ export class UndoPlan {
   #hasChangedInGap = false;
 
   private constructor(
+    history: History,
     choices: UndoChoices,
     nowMs: number,
-    sets: TxnSets,
     lists: readonly [StepList, StepList, StepList],
   ) {
+    this.#history = history;
     this.#choices = choices;
     this.#nowMs = nowMs;
-    this.sets = sets;
+    this.sets = new TxnSets(history.txnCount);
+    this.#earlier = new EarlierUndos(this.sets);
     [this.steps, this.left, this.#ofTxns] = lists;
   }
 
@@ -76,48 +90,54 @@ export class UndoPlan {
   static async make(history: History, scratch: ScratchSpace, choices: UndoChoices): Promise<UndoPlan> {
     const list = async (): Promise<StepList> => new StepList(await scratch.newSort());
     const lists = [await list(), await list(), await list()] as const;
-    const sets = new TxnSets(history.txnCount);
-    const plan = new UndoPlan(choices, scratch.environment.clock.now(), sets, lists);
+    const plan = new UndoPlan(history, choices, scratch.environment.clock.now(), lists);
     await history.forEachChange((change) => plan.#addChange(change));
     plan.#endKey();
-    await scratch.forEach(plan.#ofTxns, (step) => {
-      const reason = sets.reasonToLeave(step.txn);
-      const isWrite = step.action === 'restore' || step.action === 'remove';
-      if (isWrite && reason === undefined && sets.isLarge(step.txn)) plan.nonAtomicKeys++;
-      const txn = reason !== undefined && step.action === 'none' ? 0 : sets.rootOf(step.txn);
-      plan.#addStep({ ...step, txn, action: (isWrite && reason) || step.action });
-    });
+    const unfinished = plan.#endSets();
+    await scratch.forEach(plan.#ofTxns, (step) => plan.#addStepOfSet(step, unfinished));
     return plan;
+  }
+
+  /** Whether the requests for a set go one by one, with its set ID. */
+  isInParts(txn: number): boolean {
+    return txn !== 0 && (this.sets.isLarge(txn) || this.setIds.has(txn));
   }
 
   #addChange(change: KeyChange): void {
     if (change.key !== this.#last?.key) this.#endKey();
     this.#last = change;
     const { kind, before, after, origin, isInGap } = change;
-    const { clients } = this.#choices;
+    const { clients, splitsTxns } = this.#choices;
     const damage = this.#damage;
     const isAttributed = !isInGap || (origin.phase === 'within' && clients.length === 0);
     if (isInGap && before === after) {
       if (damage !== undefined && !isAttributed) damage.wasAbsentInGap = true;
-    } else if (mayBeSelected(change, clients)) {
-      if (before !== after) this.#addSelected(change, isAttributed);
+      return;
+    }
+    const isReversal = damage?.follow(change) ?? false;
+    const isSelected = mayBeSelected(change, clients);
+    if (!splitsTxns) this.#earlier.add(origin, isSelected ? (isReversal ? 'reversal' : 'selected') : 'other');
+    if (isSelected) {
+      if (before !== after) this.#addSelected(change, isAttributed, isReversal);
     } else if (damage !== undefined && damage.later !== 'replaced') {
       // That includes the delete of an absent key: without the damage, it would have deleted the old value.
       damage.later = kind === 'put' || kind === 'delete' ? 'replaced' : 'extended';
     }
   }
 
-  #addSelected(change: KeyChange, isAttributed: boolean): void {
+  #addSelected(change: KeyChange, isAttributed: boolean, isReversal: boolean): void {
     const { kind, before, origin, isInGap } = change;
-    if (this.#damage?.later === 'replaced') {
-      this.sets.mark(this.#damage.txn, 'left');
-      this.#damage = undefined;
-    }
-    this.#damage ??= { target: before, txn: 0, later: 'nothing', isUnattributed: false, wasAbsentInGap: false };
-    this.#damage.isUnattributed ||= !isAttributed;
+    const earlier = this.#damage;
+    const isNew = earlier === undefined || earlier.later === 'replaced' || (earlier.isUndone && !isReversal);
+    if (isNew && earlier !== undefined) this.#endDamage(earlier, true);
+    const damage = isNew ? new Damage(before, this.#nowMs) : earlier;
+    this.#damage = damage;
+    if (isNew || !isReversal) damage.addSelected(change);
+    damage.isUnattributed ||= !isAttributed;
     this.#hasChangedInGap ||= isInGap;
     this.hasIncrements ||= kind === 'increment';
-    if (!this.#choices.splitsTxns) this.#damage.txn = this.sets.join(this.#damage.txn, origin.txn);
+    this.mayShareIds ||= this.#history.mayShareId(change);
+    if (!this.#choices.splitsTxns) damage.txn = this.sets.join(damage.txn, origin.txn);
     if (origin.isPartial) this.sets.mark(origin.txn, 'outside');
     const client = this.clients.size < CLIENTS_MAX || this.clients.has(clientOf(change)) ? clientOf(change) : 'others';
     this.clients.set(client, (this.clients.get(client) ?? 0) + 1);
@@ -138,13 +158,57 @@ export class UndoPlan {
       this.#addStep(step);
       return;
     }
-    if (isLeft(action)) this.sets.mark(txn, 'left');
-    else if (damage.later !== 'nothing') this.sets.mark(txn, 'reverted');
-    this.sets.addStep(step);
+    this.#endDamage(damage, isLeft(action) || damage.later !== 'nothing');
+    if (action !== 'undone') this.sets.addStep(step);
     this.#ofTxns.add(step);
   }
 
-  #actionFor({ later, isUnattributed }: Damage, current: KeyState | undefined, target: KeyState | undefined): Action {
+  /** Records what has become of the transactions that wrote a key. */
+  #endDamage(damage: Damage, isKeyLeft: boolean): void {
+    const { txn, txns, undone, isInDoubt, setId } = damage;
+    if (txn === 0) return;
+    if (isKeyLeft && !damage.isUndone) this.sets.mark(txn, 'left');
+    if (damage.isNil) return;
+    if (damage.mayHideUndo) this.#hiddenInGaps.push(txn);
+    if (damage.isUndone && setId !== 0) this.#begun.set(setId, txn);
+    if (undone !== 'none' && !isInDoubt && this.undoClients.size < CLIENTS_MAX) this.undoClients.add(damage.undoClient);
+    if (undone === 'none' && damage.mayHideUndo) return;
+    const fate: Fate = undone === 'none' ? (isInDoubt ? 'maybeKept' : 'kept') : isInDoubt ? 'maybeUndone' : 'undone';
+    for (const each of undone === 'last' ? txns.slice(-1) : txns) this.sets.addFate(each, fate);
+  }
+
+  /** Returns the roots of the sets that belong to an unfinished undo. */
+  #endSets(): Set<number> {
+    const { sets } = this;
+    for (const [setId, txn] of this.#begun) this.setIds.set(sets.rootOf(txn), setId);
+    // A set that fits into one request is undone atomically.
+    this.guessedKeys += this.#hiddenInGaps.filter((txn) => this.isInParts(sets.rootOf(txn))).length;
+    sets.forEachTorn((root, isCertain) => {
+      if (isCertain || (this.isInParts(root) && !this.torn.has(root))) this.torn.set(root, { isCertain });
+    });
+    return this.#earlier.end(this.#history.setsOutside);
+  }
+
+  #addStepOfSet(step: Step, unfinished: ReadonlySet<number>): void {
+    const root = this.sets.rootOf(step.txn);
+    const reason = this.sets.reasonToLeave(root);
+    const isWrite = step.action === 'restore' || step.action === 'remove';
+    if (isWrite && reason === undefined && this.sets.isLarge(root)) this.nonAtomicKeys++;
+    if ((isWrite || isLeft(step.action)) && unfinished.has(root)) {
+      this.selectsUnfinishedUndo = true;
+      if (!this.torn.has(root)) this.torn.set(root, { isCertain: true });
+    }
+    const torn = this.torn.get(root);
+    if (torn !== undefined) torn.key ??= step.key.slice();
+    const isChecked = isWrite || isLeft(step.action) || (step.action === 'none' && reason === undefined);
+    this.#addStep({ ...step, txn: isChecked ? root : 0, action: (isWrite && reason) || step.action });
+  }
+
+  #actionFor(damage: Damage, current: KeyState | undefined, target: KeyState | undefined): Action {
+    const { later, isUnattributed } = damage;
+    if (damage.isUndone) return 'undone';
+    // The operator must see which key keeps the transaction from being undone.
+    if (later !== 'nothing' && damage.txn !== 0 && !damage.isInDoubt && !damage.isNil) return 'changed';
     if (later !== 'nothing') return areAlike(current, target, RESTORED_EXPIRY_TOLERANCE_MS) ? 'none' : 'changed';
     if (isUnattributed) return 'gap';
     if (areAlike(current, target, 0)) return 'none';
@@ -155,11 +219,6 @@ export class UndoPlan {
   #addStep(step: Step): void {
     this.counts[step.action]++;
     if (isLeft(step.action)) this.left.add(step);
-    else if (step.action !== 'none' || step.txn !== 0) this.steps.add(step);
+    else if (step.action === 'restore' || step.action === 'remove' || step.txn !== 0) this.steps.add(step);
   }
 }
-
-const areAlike = (a: KeyState | undefined, b: KeyState | undefined, toleranceMs: number): boolean =>
-  a === undefined || b === undefined
-    ? a === b
-    : Math.abs(a.expiresAtMs - b.expiresAtMs) <= toleranceMs && Buffer.compare(a.value, b.value) === 0;

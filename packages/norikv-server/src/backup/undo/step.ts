@@ -17,17 +17,18 @@ import type { ExternalSort } from '../history/external-sort.js';
 export const LEFT_REASONS = ['changed', 'outside', 'transaction', 'lock', 'gap'] as const;
 export type LeftReason = (typeof LEFT_REASONS)[number];
 
-/** `none`: the key is as it was before already. */
-const ACTIONS = ['restore', 'remove', 'none', ...LEFT_REASONS] as const;
+/** `none`: the key is as it was before already. `undone`: an earlier undo has set it back. */
+const ACTIONS = ['restore', 'remove', 'none', 'undone', ...LEFT_REASONS] as const;
 export type Action = (typeof ACTIONS)[number];
 
 export const isLeft = (action: Action): action is LeftReason =>
-  action !== 'restore' && action !== 'remove' && action !== 'none';
+  action !== 'restore' && action !== 'remove' && action !== 'none' && action !== 'undone';
 
 export const noCounts = (): Record<Action, number> => ({
   restore: 0,
   remove: 0,
   none: 0,
+  undone: 0,
   changed: 0,
   outside: 0,
   transaction: 0,

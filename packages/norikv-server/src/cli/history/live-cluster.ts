@@ -1,4 +1,4 @@
-import { randomBytes } from 'node:crypto';
+import { randomBytes, randomInt } from 'node:crypto';
 import { systemClock } from 'nori-io';
 import type { NoriClient, TxnCheck, TxnWrite } from 'norikv-client';
 import { loadKeyHasher } from 'norikv-protocol';
@@ -6,9 +6,10 @@ import type { Archive } from '../../backup/history/archive.js';
 import type { ExternalSort } from '../../backup/history/external-sort.js';
 import type { ReportedChange } from '../../backup/history/request-writes.js';
 import type { ScratchSpace } from '../../backup/history/scratch-space.js';
+import { SET_ID_LIMIT, undoSequence } from '../../backup/history/undo-mark.js';
 import type { Backup } from '../../backup/repository/backup.js';
 import { allGroups } from '../../backup/restore/archived-groups.js';
-import type { ConditionalWrite, UndoTarget } from '../../backup/undo/apply.js';
+import type { ConditionalWrite, Part, UndoTarget } from '../../backup/undo/apply.js';
 import { withLogTail } from '../../backup/undo/log-tail.js';
 import { Router } from '../../core/requests/router.js';
 import { within } from '../../core/time/waiting.js';
@@ -37,12 +38,18 @@ interface Connection {
   readonly scratch: ScratchSpace;
 }
 
-/** The cluster as an undo uses it, through an ordinary client. The user's grants therefore apply. */
+/**
+ * The cluster as an undo uses it, through an ordinary client. The user's grants therefore apply. That client must make
+ * no other writes, because they would count as the undo's.
+ */
 export class LiveCluster implements UndoTarget {
   readonly #client: NoriClient;
   readonly #prefix: Uint8Array;
   readonly #saved: ExternalSort[] = [];
   #cursor: string;
+  #block = 0;
+  /** Whether the client's next sequence marks a request as `whole`. */
+  #isMarkingWhole = false;
 
   private constructor(client: NoriClient, prefix: Uint8Array, cursor: string) {
     this.#client = client;
@@ -143,8 +150,17 @@ export class LiveCluster implements UndoTarget {
     throw new CommandFailure('UNAVAILABLE', 'The cluster has not reported its latest writes. Check `norikv status`.');
   }
 
-  write(writes: readonly ConditionalWrite[]): ReturnType<UndoTarget['write']> {
-    return withRetries(() => (writes.length === 1 ? this.#writeOne(writes[0]!) : this.#writeAll(writes)), systemClock);
+  write(writes: readonly ConditionalWrite[], part?: Part): ReturnType<UndoTarget['write']> {
+    return withRetries(() => {
+      if (part !== undefined || !this.#isMarkingWhole)
+        this.#client.skipToSequence(undoSequence(this.#block++, part?.position ?? 'whole', part?.setId ?? 0));
+      this.#isMarkingWhole = part === undefined;
+      return writes.length === 1 ? this.#writeOne(writes[0]!) : this.#writeAll(writes);
+    }, systemClock);
+  }
+
+  newSetId(): number {
+    return randomInt(1, SET_ID_LIMIT);
   }
 
   /** As a transaction, the put of an absent key with a TTL would look like the claim of a lock. */

@@ -8,8 +8,11 @@ import { ScratchSpace } from '../../backup/history/scratch-space.js';
 import type { HistoryQuery } from '../../backup/history/write-recorder.js';
 import type { Backup, BackupReader, BackupSummary } from '../../backup/repository/backup.js';
 import { Destination } from '../../backup/repository/destination.js';
+import { listRestores } from '../../backup/repository/notes.js';
 import { Repository } from '../../backup/repository/repository.js';
 import { type BackupSelector, findBackup } from '../../backup/select-backup.js';
+import type { ObjectStore } from '../../backup/stores/object-store.js';
+import { isSameLineage } from '../../domain/cluster/lineage.js';
 import { openDestination } from '../backup/destination.js';
 import { keyFlagsOf, loadBackupKeys, refusePlaintext } from '../backup/keys.js';
 import { ProgressLine } from '../backup/progress.js';
@@ -37,7 +40,7 @@ export interface OpenArchive {
 /** As `--since` and `--until` take it. */
 export const formatBound = (bound: Bound): string => (typeof bound === 'number' ? formatTime(bound) : bound.id);
 
-const backupCommand = (flags: ArchiveFlags): string =>
+export const backupCommand = (flags: ArchiveFlags): string =>
   `\`${['norikv backup', quoted(flags.from), ...keyFlagsOf(flags)].join(' ')}\``;
 
 export const backupAdvice = (flags: ArchiveFlags): string => `Run ${backupCommand(flags)}, and repeat this command.`;
@@ -61,11 +64,13 @@ export const withArchive = async (
   if (all.length === 0) throw new BackupError('BACKUP_NOT_FOUND', describeMissing(all, undefined));
   const clusterId = liveClusterId ?? (findBackup(all, end) ?? all.at(-1)!).clusterId;
   const backups = all.filter((backup) => backup.clusterId === clusterId);
-  if (backups.length === 0) {
-    throw new BackupError(
-      'REPOSITORY_FOREIGN',
-      `${top.location} has the backups of cluster ${all.at(-1)!.clusterId}, but the endpoints belong to cluster ${clusterId}. Check --from and --endpoints.`,
-    );
+  if (backups.length === 0) throw await foreignCluster(flags, top, all.at(-1)!.clusterId, clusterId);
+  const progress = new ProgressLine();
+  if (liveClusterId !== undefined && all[0]!.clusterId !== clusterId) {
+    const start = parseMoment('--since', flags.since!);
+    const { id, timeMs } = backups[0]!;
+    if (start !== undefined && ('timeMs' in start ? start.timeMs < timeMs : findBackup(backups, start) === undefined))
+      progress.note(`This cluster was restored. An undo reaches only the writes after its own first backup, ${id}.`);
   }
   const store = destination.storeOf(clusterId);
   const repository = await Repository.open(store);
@@ -89,7 +94,6 @@ export const withArchive = async (
     flags.since === undefined
       ? Math.min(timeOf(until), latest.timeMs) - DAY_MS
       : await boundOf(parseMoment('--since', flags.since));
-  const progress = new ProgressLine();
   checkCoverage(flags, { since, until }, latest, progress);
   // An undo must select no write that the history could not show.
   const period = { since, until: typeof until === 'number' && until >= latest.timeMs ? latest : until };
@@ -114,6 +118,29 @@ export const withArchive = async (
       };
       return use({ period, archive, scratch, progress, readHistory }).finally(() => progress.end());
     }),
+  );
+};
+
+/** A restored cluster has a new ID, so its own backups begin after the restore. */
+const foreignCluster = async (
+  flags: ArchiveFlags,
+  store: ObjectStore,
+  archivedId: string,
+  clusterId: string,
+): Promise<BackupError> => {
+  const isSuccessor = isSameLineage(clusterId, archivedId);
+  if (!isSuccessor && !(await listRestores(store)).some((restore) => restore.clusterId === clusterId)) {
+    return new BackupError(
+      'REPOSITORY_FOREIGN',
+      `${store.location} has the backups of cluster ${archivedId}, but the endpoints belong to cluster ${clusterId}. ` +
+        'Check --from and --endpoints. A cluster that was restored needs backups of its own.',
+    );
+  }
+  return new BackupError(
+    'REPOSITORY_FOREIGN',
+    `Cluster ${clusterId} was restored, and has no backup of its own in ${store.location}. An undo reaches only the ` +
+      `writes after its first one, so ${isSuccessor ? `run ${backupCommand(flags)}` : 'back it up to another destination'} now. ` +
+      'For earlier values, use `norikv history` and `norikv export --from`, or restore an earlier backup.',
   );
 };
 

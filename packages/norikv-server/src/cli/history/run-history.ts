@@ -8,6 +8,7 @@ import { displayLine } from '../../domain/display-text.js';
 import { NO_VALUE } from '../../domain/kv/read.js';
 import { formatTime } from '../backup/time.js';
 import { expiryText, formatTable, type OutputFormat, writeOut } from '../output.js';
+import { NO_ID_WARNING, SHARED_ID_WARNING } from './client-warnings.js';
 import { type ArchiveFlags, wildcardAdvice } from './flags.js';
 import { formatBound, type OpenArchive, withArchive } from './open-archive.js';
 import { inPages } from './pages.js';
@@ -32,6 +33,8 @@ export const runHistory = (
     const hasRows = isKey
       ? await printValues(history, archive, clients, output)
       : await printCounts(history, archive, clients, output, intervalMs ?? (isLong ? HOUR_MS : MINUTE_MS));
+    if (clients.includes('none')) archive.progress.note(`WARNING: ${NO_ID_WARNING}`);
+    if (hasRows && history.mayShareIds) archive.progress.note(SHARED_ID_WARNING);
     if (hasRows) return;
     const advice = isKey ? ' For the keys that begin with this text, use --prefix.' : wildcardAdvice(prefix);
     archive.progress.note(`No write matches from ${formatBound(since)} to ${formatBound(until)}.${advice}`);

@@ -14,12 +14,20 @@ import { withOutcome } from '../transfer/outcome.js';
 import { type UndoFlags, wildcardAdvice } from './flags.js';
 import { LiveCluster } from './live-cluster.js';
 import { backupAdvice, formatBound, type OpenArchive, withArchive } from './open-archive.js';
+import { describeTorn, tornJson, undoIncomplete } from './torn-report.js';
 import { countsJson, countsText, planText, planWarnings, printSteps } from './undo-report.js';
 
 const SAMPLE_KEYS = 10;
 
 export const runUndo = (flags: UndoFlags, session: SessionOptions): Promise<void> =>
   withClient(session, (client) => new UndoCommand(flags, session, client).run());
+
+interface Prepared {
+  readonly plan: UndoPlan;
+  readonly cluster: LiveCluster;
+  /** Whether the history has the clients of the writes after the latest backup. */
+  readonly hasLogs: boolean;
+}
 
 class UndoCommand {
   readonly #flags: UndoFlags;
@@ -28,6 +36,8 @@ class UndoCommand {
   /** The options that select the same period again. An age or `latest` would not. */
   #period = '';
   #run: UndoRun | undefined;
+  #torn: UndoPlan['torn'] = new Map();
+  #failure: CommandFailure | undefined;
 
   constructor(flags: UndoFlags, session: SessionOptions, client: NoriClient) {
     this.#flags = flags;
@@ -48,13 +58,7 @@ class UndoCommand {
     } catch (error) {
       throw this.#explained(error);
     }
-    if (!this.#run?.hasSplitTxn) return;
-    throw new CommandFailure(
-      'UNDO_INCOMPLETE',
-      'A concurrent write has left a transaction undone in part. Its remaining keys are listed above. ' +
-        'Check them, and repeat the command with --partial-transactions to undo the rest.',
-      EXIT.incomplete,
-    );
+    if (this.#failure !== undefined) throw this.#failure;
   }
 
   async #undo(archive: OpenArchive): Promise<void> {
@@ -64,23 +68,38 @@ class UndoCommand {
     const since = formatBound(period.since);
     const until = formatBound(period.until);
     this.#period = `--since ${since} --until ${until}`;
-    const { plan, cluster } = await this.#plan(archive);
+    const { plan, cluster, hasLogs } = await this.#plan(archive);
+    this.#torn = plan.torn;
     progress.end();
     await printSteps(plan.steps, output, flags.verbose ? undefined : SAMPLE_KEYS);
     await printSteps(plan.left, output);
     if (plan.clients.size === 0) progress.note(`No write matches with ${this.#period}.${wildcardAdvice(flags.prefix)}`);
     else if (output !== 'json') await writeOut(planText(plan, this.#period));
     for (const warning of planWarnings(plan, flags.client)) progress.note(warning);
+    if (plan.selectsUnfinishedUndo && !hasLogs) {
+      progress.note(
+        'WARNING: The selected undo was unfinished at the latest backup. If it has been repeated since, take another backup, and select that client too.',
+      );
+    }
 
     const keyCount = plan.counts.restore + plan.counts.remove;
     const askOperator = (): Promise<boolean> => abortable(confirm(keyCount), scratch.environment.signal);
     const applied = flags.yes ?? (keyCount > 0 && (await cluster.following(scratch, askOperator)));
     if (applied) await this.#apply(archive, plan, cluster);
     const { counts } = this.#run ?? plan;
-    if (output === 'json')
-      await writeJson({ applied, since, until, ...countsJson(counts), clients: Object.fromEntries(plan.clients) });
-    else if (applied) await writeOut(`OK ${countsText(counts)}\n`);
-    else
+    const isTorn = plan.torn.size > 0;
+    if (isTorn)
+      this.#failure = undoIncomplete(plan, {
+        flags,
+        since,
+        hasLogs,
+        hasWritten: counts !== plan.counts && counts.restore + counts.remove > 0,
+      });
+    if (output === 'json') {
+      const clients = Object.fromEntries(plan.clients);
+      await writeJson({ applied, since, until, ...countsJson(counts), clients, ...tornJson(plan.torn) });
+    } else if (applied) await writeOut(`${isTorn ? 'INCOMPLETE' : 'OK'} ${countsText(counts)}\n`);
+    else if (keyCount > 0 || !isTorn)
       await writeOut(
         keyCount === 0
           ? 'There is nothing to undo.\n'
@@ -88,7 +107,7 @@ class UndoCommand {
       );
   }
 
-  async #plan(opened: OpenArchive): Promise<{ readonly plan: UndoPlan; readonly cluster: LiveCluster }> {
+  async #plan(opened: OpenArchive): Promise<Prepared> {
     const { readHistory, scratch, progress } = opened;
     const { client: clients = [], partialTransactions = false, includeLocks = false, allowGaps } = this.#flags;
     const prefix = Buffer.from(this.#flags.prefix ?? '');
@@ -115,11 +134,11 @@ class UndoCommand {
         includesLocks: includeLocks,
       }),
     );
-    if (plan.guessedKeys === 0 || allowGaps) return { plan, cluster };
+    if (plan.guessedKeys === 0 || allowGaps) return { plan, cluster, hasLogs: archive !== opened.archive };
     throw new BackupError(
       'ARCHIVE_GAP',
       `A gap in the archive may hide writes of ${plan.guessedKeys} of the keys. With --allow-gaps, the plan assumes that ` +
-        'the gap has no transactions, and that no absent key was written and deleted again in it. It leaves the keys whose change in the gap may be outside the selection.',
+        'the gap has no transaction and no part of an undo, and that no absent key was written and deleted again in it. It leaves the keys whose change in the gap may be outside the selection.',
     );
   }
 
@@ -153,7 +172,7 @@ class UndoCommand {
     if (this.#run === undefined) return withOutcome(cause, 'Nothing was changed.');
     return withOutcome(
       cause,
-      `So far: ${countsText(this.#run.counts)}. To continue, repeat the command with ${this.#period}.`,
+      `So far: ${countsText(this.#run.counts)}. ${describeTorn(this.#torn)}To continue, repeat the command with ${this.#period}.`,
     );
   }
 }

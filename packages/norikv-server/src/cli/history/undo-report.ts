@@ -4,13 +4,14 @@ import type { UndoPlan } from '../../backup/undo/plan.js';
 import { type Action, isLeft, LEFT_REASONS, type LeftReason, type Step } from '../../backup/undo/step.js';
 import { displayKey } from '../../domain/display-text.js';
 import { formatTable, type OutputFormat, writeOut } from '../output.js';
+import { NO_ID_WARNING, SHARED_ID_WARNING } from './client-warnings.js';
 import { inPages } from './pages.js';
 
 const CLIENTS_SHOWN = 10;
 
 const REASONS: Readonly<Record<LeftReason, readonly [text: string, remedy?: string]>> = {
   changed: ['written, deleted or touched later'],
-  outside: ['its transaction also wrote outside the selection', 'widen --prefix, or add --partial-transactions'],
+  outside: ['its transaction also wrote outside the selection', 'widen the selection, or add --partial-transactions'],
   transaction: ['another key of its transaction has changed or is left', '--partial-transactions undoes it'],
   lock: ['looks like a lock', '--include-locks undoes it'],
   gap: ['changed in a gap, at an unknown time and by an unknown client'],
@@ -53,7 +54,7 @@ const leftOf = (counts: Counts): number => LEFT_REASONS.reduce((sum, reason) => 
 export const countsJson = (counts: Counts): object => ({
   restored: counts.restore,
   removed: counts.remove,
-  unchanged: counts.none,
+  unchanged: counts.none + counts.undone,
   left: leftOf(counts),
 });
 
@@ -70,6 +71,7 @@ export const planText = ({ counts, clients }: UndoPlan, period: string): string 
     ['', String(counts.restore), 'to restore'],
     ['', String(counts.remove), 'to remove'],
     ...(counts.none > 0 ? [['', String(counts.none), 'as before already']] : []),
+    ...(counts.undone > 0 ? [['', String(counts.undone), 'undone already']] : []),
     ...LEFT_REASONS.filter((reason) => counts[reason] > 0).map((reason) => [
       '',
       String(counts[reason]),
@@ -80,7 +82,7 @@ export const planText = ({ counts, clients }: UndoPlan, period: string): string 
 };
 
 export const planWarnings = (
-  { clients, hasIncrements, nonAtomicKeys }: UndoPlan,
+  { clients, hasIncrements, nonAtomicKeys, mayShareIds }: UndoPlan,
   chosen: readonly string[] | undefined,
 ): string[] => {
   const ids = [...clients.keys()];
@@ -88,6 +90,8 @@ export const planWarnings = (
   return [
     ...idle.map((start) => `Client ${start} has no write in the selection.`),
     chosen === undefined && clients.size > 1 && 'This undoes the writes of several clients. --client selects some.',
+    clients.has('none') && NO_ID_WARNING,
+    chosen !== undefined && mayShareIds && SHARED_ID_WARNING,
     hasIncrements && 'The writes include increments. A counter that is set back returns the same numbers again.',
     nonAtomicKeys > 0 &&
       `The transactions of ${nonAtomicKeys} keys are too large or too connected for one request. Readers can see them undone in part while the command runs.`,

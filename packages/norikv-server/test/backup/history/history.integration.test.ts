@@ -8,6 +8,7 @@ import { History } from '../../../src/backup/history/history.js';
 import { ScratchSpace } from '../../../src/backup/history/scratch-space.js';
 import type { BackupReader } from '../../../src/backup/repository/backup.js';
 import { UndoPlan } from '../../../src/backup/undo/plan.js';
+import { newAssignedId } from '../../../src/domain/kv/assigned-id.js';
 import { check, incrementOf, putOf, touchOf, txnOf } from '../../core/txns.js';
 import { bytesOf, operation, SourceGroups, START_MS, textOf } from '../restore/source-groups.js';
 
@@ -72,12 +73,12 @@ const open = async (groupCount = 1) => {
     archive,
     read,
     write: (key: string, value?: string, ttlMs = 0) => send({ operations: [operation(key, value, { ttlMs })] }),
-    backUp() {
+    backUp(header = {}) {
       source.timeMs += 1000;
       const archives = new Map(
         [...source.archives].map(([group, each]) => [group, { ...each, entries: [...each.entries] }]),
       );
-      readers.push(source.reader.call({ ...source, archives }, { id: `b${readers.length + 1}` }));
+      readers.push(source.reader.call({ ...source, archives }, { id: `b${readers.length + 1}`, ...header }));
     },
   };
 };
@@ -91,6 +92,42 @@ test('a retry is one write, and a rejected request is none', async () => {
   await send({ operations: [operation('a', '9', { ifAbsent: true })] });
   backUp();
   expect(await (await read('b1', 'b2')).changes()).toEqual(['a created ccccccc', 'a incremented ccccccc']);
+});
+
+test('a client ID may be shared until all nodes mark those that they assign (rule 26)', async () => {
+  const { source, send, write, backUp, read } = await open();
+  const mayShareIds = async (since: string, until: string) => {
+    const { history, scratch } = await read(since, until);
+    const choices = { clients: [CLIENT], splitsTxns: false, includesLocks: false };
+    return (await UndoPlan.make(history, scratch, choices)).mayShareIds;
+  };
+  backUp();
+  await write('a', 'bad');
+  backUp();
+  expect(await mayShareIds('b1', 'b2')).toBe(true);
+  const markedSinceMs = source.timeMs;
+  await write('b', 'bad');
+  const clientId = newAssignedId((length) => new Uint8Array(length).fill(7));
+  await send({ operations: [operation('c', 'bad')], identity: { clientId, sequence: 1, floor: 1, ageMs: 0 } });
+  backUp({ markedSinceMs });
+  expect([await mayShareIds('b1', 'b3'), await mayShareIds('b2', 'b3')]).toEqual([true, false]);
+  expect(await (await read('b2', 'b3')).changes()).toEqual(['b created ccccccc', 'c created none']);
+});
+
+test('a gap may hide the beginning of an undo of a large set (rule 26)', async () => {
+  const { source, send, write, backUp, read } = await open();
+  backUp();
+  for (const [prefix, length] of [
+    ['large', 501],
+    ['small', 500],
+  ] as const)
+    await send({ txn: txnOf({ writes: Array.from({ length }, (_, at) => putOf(prefix + at, 'bad')) }) });
+  backUp();
+  for (const key of ['large0', 'small0']) await write(key, 'newer');
+  await source.snapshot(1);
+  backUp();
+  const guesses = async (prefix: string) => (await (await read('b1', 'b2', prefix)).plan()).at(-1);
+  expect([await guesses('large'), await guesses('small')]).toEqual([1, 0]);
 });
 
 test('a period includes both of its times', async () => {

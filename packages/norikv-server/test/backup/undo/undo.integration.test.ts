@@ -1,93 +1,19 @@
-// Undoes the writes of real clients on a real node, from the backups that the command has taken.
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { systemClock } from 'nori-io';
-import { MemoryFileSystem } from 'nori-io/memory';
+// Undoes the writes of real clients on real nodes, from the backups that the command has taken.
 import { Rng, roundsFromEnv, seedFromEnv, sleep } from 'nori-testkit';
-import { Credentials, NoriClient } from 'norikv-client';
-import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
-import { History } from '../../../src/backup/history/history.js';
-import { ScratchSpace } from '../../../src/backup/history/scratch-space.js';
-import { Repository } from '../../../src/backup/repository/repository.js';
-import { type ConditionalWrite, UndoRun } from '../../../src/backup/undo/apply.js';
-import { type UndoChoices, UndoPlan } from '../../../src/backup/undo/plan.js';
-import { openDestination } from '../../../src/cli/backup/destination.js';
-import { LiveCluster } from '../../../src/cli/history/live-cluster.js';
-import { startTestCluster, type TestCluster } from '../../../src/testing.js';
-import { norikv } from '../../cli/norikv.js';
-import { bytesOf, textOf } from '../restore/source-groups.js';
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { textOf } from '../restore/source-groups.js';
+import { backUp, bad, cluster, good, planOf, start, stop } from './harness.js';
 import { HOUR_MS, Model, type State, type Write } from './model.js';
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 300_000 });
+beforeAll(start);
+afterAll(stop);
 
-const dir = mkdtempSync(join(tmpdir(), 'norikv-undo-'));
-let cluster: TestCluster;
-let good: NoriClient;
-let bad: NoriClient;
-
-beforeAll(async () => {
-  cluster = await startTestCluster({ nodes: 1, replicationGroups: 3 });
-  good = cluster.client;
-  bad = await NoriClient.connect(cluster.clientOptions);
-});
-
-afterAll(async () => {
-  await bad?.close();
-  await cluster?.close();
-  rmSync(dir, { recursive: true, force: true });
-});
-
-const backUp = async (name: string): Promise<void> =>
-  expect(await norikv(['backup', join(dir, name), '--endpoints', cluster.endpoints[0]])).toMatchObject({ code: 0 });
-
-/** From b1 to b2. */
-const planOf = async (
-  name: string,
-  text: string,
-  choices: Partial<UndoChoices> = {},
-  duringReplay?: () => Promise<void>,
-) => {
-  const repository = await Repository.open(await openDestination(join(dir, name)));
-  const archive = { backups: await repository.list(), read: (id: string) => repository.read(id) };
-  const backups = await Promise.all(archive.backups.map(async ({ id }) => (await archive.read(id)).backup));
-  const scratch = await ScratchSpace.open({ fs: new MemoryFileSystem(), clock: systemClock }, '/scratch');
-  onTestFinished(() => scratch.close());
-  const prefix = bytesOf(text);
-  const period = { since: backups[0], until: backups[1] };
-  const { endpoints } = cluster;
-  const session = { endpoints, timeoutMs: 60_000, credentials: async () => new Credentials({ endpoints }, {}) };
-  const { archive: extended, cluster: live } = await LiveCluster.attach(archive, prefix, {
-    client: good,
-    session,
-    scratch,
-  });
-  if (duringReplay) await live.following(scratch, () => duringReplay().then(() => sleep(20)), 1);
-  const history = await History.read({ archive: extended, scratch, prefix, period, isKey: false, hasValues: true });
-  for await (const changes of live.catchUp()) for (const change of changes) history.addLater(change);
-  const plan = await UndoPlan.make(history, scratch, {
-    clients: [],
-    splitsTxns: false,
-    includesLocks: false,
-    ...choices,
-  });
-  const left = [...plan.left];
-  /** @param before runs just before each request */
-  const apply = async (before?: (writes: readonly ConditionalWrite[]) => Promise<unknown>) => {
-    const write = async (writes: readonly ConditionalWrite[]) => {
-      await before?.(writes);
-      return live.write(writes);
-    };
-    const run = new UndoRun(
-      plan,
-      { catchUp: () => live.catchUp(), write },
-      scratch,
-      async (steps) => void left.push(...steps),
-    );
-    await run.run();
-    return { ...run.counts, hasSplitTxn: run.hasSplitTxn, left: left.map(({ key }) => textOf(key)) };
-  };
-  return { plan, apply };
+/** A write without a client ID, which two of the three nodes forward. */
+const writeOverRest = async (node: number, { type, key, value, ttlMs }: Write): Promise<void> => {
+  const url = `${cluster.httpEndpoints[node]}/kv/${encodeURIComponent(key)}${ttlMs ? `?ttl_ms=${ttlMs}` : ''}`;
+  const response = await fetch(url, { method: type.toUpperCase(), body: value });
+  expect(type === 'put' ? [200] : [200, 404], await response.text()).toContain(response.status);
 };
 
 const stored = async (prefix: string): Promise<Map<string, State>> => {
@@ -102,7 +28,7 @@ class Scenario {
   readonly model = new Model();
   readonly rng: Rng;
   readonly prefix: string;
-  readonly hasClient: boolean;
+  readonly selects: 'all' | 'bad' | 'rest';
   readonly splitsTxns: boolean;
   readonly #keys: string[];
   #value = 0;
@@ -110,7 +36,7 @@ class Scenario {
   constructor(readonly seed: number) {
     this.rng = new Rng(seed);
     this.prefix = `${seed}:${this.rng.chance(0.3) ? `{${seed}}` : 'in'}:`;
-    this.hasClient = this.rng.chance(0.7);
+    this.selects = (['bad', 'rest', 'bad', 'all'] as const)[seed % 4];
     this.splitsTxns = this.rng.chance(0.2);
     this.#keys = Array.from(
       { length: this.rng.pick([12, 40, 80]) },
@@ -134,12 +60,15 @@ class Scenario {
         continue;
       }
       const isPlain = writes.every((write) => write.type === 'put' || write.type === 'delete');
-      if (isPlain && writes.length === 1)
+      const isRest = isPlain && writes.length === 1 && rng.chance(this.selects === 'rest' ? 0.8 : 0.3);
+      if (isRest) await writeOverRest(rng.pick([0, 1, 2]), writes[0]);
+      else if (isPlain && writes.length === 1)
         await (type === 'put' ? client.put(key, value, { ttlMs }) : client.delete(key));
       else if (isPlain && writes.every((write) => write.key.includes('{'))) await client.batch(writes);
       else expect(await client.txn({ writes })).toMatchObject({ ok: true });
       if (writes.some((write) => write.ttlMs === 1)) await sleep(5);
-      this.model.apply(writes, phase === 'period' && (client === bad || !this.hasClient), phase !== 'watched');
+      const writer = isRest ? 'rest' : client === bad ? 'bad' : 'good';
+      this.model.apply(writes, phase === 'period' && [writer, 'all'].includes(this.selects), phase !== 'watched');
     }
   }
 
@@ -153,7 +82,8 @@ class Scenario {
     ] as const);
     const ttlMs = this.rng.chance(0.2) ? 1 : HOUR_MS * ++this.#value;
     if (type !== 'put') return type === 'touch' ? { type, key, ttlMs } : { type, key };
-    return { type, key, value: String(1000 * ++this.#value), ...(this.rng.chance(0.5) && { ttlMs }) };
+    // Few values, so that keys return to earlier ones.
+    return { type, key, value: String(this.rng.pick([0, 1, 2])), ...(this.rng.chance(0.5) && { ttlMs }) };
   }
 }
 
@@ -176,7 +106,7 @@ describe('random histories', () => {
   test.each(scenarios)('an undo beside other writers equals the model, seed $seed (rule 26)', async (scenario) => {
     const { model, rng, prefix, splitsTxns, seed } = scenario;
     badId ??= [...(await planOf('random', 'marker')).plan.clients.keys()][0];
-    const choices = { splitsTxns, clients: scenario.hasClient ? [badId] : [] };
+    const choices = { splitsTxns, clients: { all: [], bad: [badId], rest: ['none'] }[scenario.selects] };
     await scenario.write(2, 'logged');
     const { apply } = await planOf('random', prefix, choices, () => scenario.write(1, 'watched'));
     await scenario.write(1, 'watched');
@@ -198,7 +128,7 @@ describe('random histories', () => {
 });
 
 describe('directed histories', () => {
-  const LARGE = ['interrupted:', 'changed:', 'raced:'];
+  const LARGE = ['interrupted:', 'changed:', 'raced:', 'unmarked:'];
   const LARGE_KEYS = 600;
 
   beforeAll(async () => {
@@ -259,7 +189,8 @@ describe('directed histories', () => {
     );
     expect(await (await planOf('directed', 'interrupted:')).apply()).toMatchObject({
       remove: 100,
-      none: 500,
+      undone: 500,
+      torn: '',
       left: [],
     });
     expect(await good.count({ prefix: 'interrupted:' })).toBe(0);
@@ -268,11 +199,20 @@ describe('directed histories', () => {
   test('such a transaction is left whole if a key changes after the plan (rule 26)', async () => {
     const { apply } = await planOf('directed', 'changed:');
     await good.put('changed:99', 'newer');
-    expect(await apply()).toMatchObject({ remove: 0, changed: 1, transaction: LARGE_KEYS - 1, hasSplitTxn: false });
+    expect(await apply()).toMatchObject({ remove: 0, changed: 1, transaction: LARGE_KEYS - 1, torn: '' });
   });
 
   test('such a transaction is reported if a key changes between its requests (rule 26)', async () => {
     const { apply } = await planOf('directed', 'raced:');
-    expect(await apply(() => good.put('raced:99', 'newer'))).toMatchObject({ remove: 500, hasSplitTxn: true });
+    expect(await apply(() => good.put('raced:99', 'newer'))).toMatchObject({ remove: 500, torn: 'yes' });
+  });
+
+  test('a set that the undo of release 0.6.0 has begun is reported (rule 26)', async () => {
+    const { entries } = await good.page({ prefix: 'unmarked:', limit: 500, as: 'text' });
+    await good.txn({
+      checks: entries.map(({ key, version }) => ({ key, version })),
+      writes: entries.map(({ key }) => ({ type: 'delete', key })),
+    });
+    expect(await (await planOf('directed', 'unmarked:')).apply()).toMatchObject({ remove: 0, torn: 'maybe' });
   });
 });

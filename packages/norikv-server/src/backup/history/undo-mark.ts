@@ -1,0 +1,53 @@
+// How the log shows that a request is an undo's (docs/formats/log-entry.md).
+//
+// An undo is an ordinary client, and nodes hash a user's client IDs. But they log sequence numbers unchanged, and a
+// client may skip any. So an undo uses a range of sequences that counting never reaches, and encodes its mark in them.
+import { LIMITS } from 'norikv-protocol';
+import type { Command } from '../../domain/kv/command.js';
+import { txnBytes } from '../../domain/kv/txn.js';
+
+/** A request sets back all keys of a set of transactions, or is one of several that do so in order. */
+const POSITIONS = ['whole', 'first', 'middle', 'last'] as const;
+export type Position = (typeof POSITIONS)[number];
+
+/** `no`: another client's request. `maybe`: the history cannot tell. */
+export const UNDO_KINDS = ['no', 'maybe', ...POSITIONS] as const;
+
+export interface UndoMark {
+  readonly undo: (typeof UNDO_KINDS)[number];
+  /** Common to the requests for one set, also after an interruption. 0 unless the request is one of several. */
+  readonly setId: number;
+}
+
+export const NO_UNDO: UndoMark = { undo: 'no', setId: 0 };
+export const MAYBE_UNDO: UndoMark = { undo: 'maybe', setId: 0 };
+
+export const SET_ID_LIMIT = 2 ** 28;
+const BLOCK = POSITIONS.length * SET_ID_LIMIT;
+const FIRST_SEQUENCE = 7 * 2 ** 50;
+
+/**
+ * The sequence of a request. Further `whole` ones may count up from it.
+ * @param block higher than that of the client's previous sequence, and below 2^20
+ */
+export const undoSequence = (block: number, position: Position, setId: number): number =>
+  FIRST_SEQUENCE + block * BLOCK + POSITIONS.indexOf(position) * SET_ID_LIMIT + setId;
+
+export const isUndo = ({ undo }: UndoMark): boolean => undo !== 'no' && undo !== 'maybe';
+
+export const markOf = (command: Command): UndoMark => {
+  const sequence = command.identity?.sequence ?? 0;
+  if (sequence < FIRST_SEQUENCE) return isLikeUnmarkedUndo(command) ? MAYBE_UNDO : NO_UNDO;
+  const undo = POSITIONS[Math.floor((sequence % BLOCK) / SET_ID_LIMIT)]!;
+  return { undo, setId: undo === 'whole' ? 0 : sequence % SET_ID_LIMIT };
+};
+
+/** Release 0.6.0 marks nothing. It fills all but the last request for a set, and checks each key that it writes. */
+const isLikeUnmarkedUndo = ({ txn, step }: Command): boolean => {
+  if (txn === undefined) return false;
+  const { checks, writes } = step?.kind === 'decide' ? step.layout : txn;
+  if (checks.length < writes.length) return false;
+  const votes = step?.kind === 'decide' ? step.votes : [];
+  const bytes = votes.reduce((sum, vote) => sum + vote.bytes, txnBytes(txn));
+  return checks.length >= LIMITS.txnOperationsMax / 8 || bytes >= LIMITS.requestBytesMax / 4;
+};

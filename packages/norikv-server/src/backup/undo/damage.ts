@@ -1,0 +1,106 @@
+import { type KeyChange, liveAt } from '../history/history.js';
+import type { KeyState } from '../history/key-event.js';
+import { isUndo } from '../history/undo-mark.js';
+
+/** A put takes a TTL, so the expiry that an undo restores is off by its latency and by the skew of its clock. */
+export const RESTORED_EXPIRY_TOLERANCE_MS = 60_000;
+
+export const areAlike = (a: KeyState | undefined, b: KeyState | undefined, toleranceMs: number): boolean =>
+  a === undefined || b === undefined
+    ? a === b
+    : Math.abs(a.expiresAtMs - b.expiresAtMs) <= toleranceMs && Buffer.compare(a.value, b.value) === 0;
+
+/**
+ * The selected writes of one key since the last other write that replaced it, and what has happened to them since.
+ *
+ * A later write may return the key to its old value for two reasons. An earlier undo has set it back, and the rest of
+ * its transaction must follow. Or an application has paid 10 into an account that was wrongly charged 10, and undoing
+ * the rest of the charge would lose that payment. So a write counts as an undo's only by its mark. If the history does
+ * not show who made it, the key is in doubt.
+ */
+export class Damage {
+  /** The key before the first selected write. */
+  readonly target: KeyState | undefined;
+  /** A member of their set of transactions, or 0. */
+  txn = 0;
+  /** The transaction of each selected write, or 0. Repetitions are left out. */
+  readonly txns: number[] = [];
+  /** What other writes have done to the key since. An increment or a touch has `extended` the damaged value. */
+  later: 'nothing' | 'extended' | 'replaced' = 'nothing';
+  /** It changed in a gap, possibly by a selected write. */
+  isUnattributed = false;
+  /** It was absent throughout a gap, or written and deleted there. */
+  wasAbsentInGap = false;
+  /** Which selected writes an undo has set back. After `last`, that is unknown for the earlier ones. */
+  undone: 'none' | 'last' | 'all' = 'none';
+  /** Whether {@link undone} holds only if a write of unknown origin was an undo's. */
+  isInDoubt = false;
+  /** Whether a gap may hide an undo's write, because another followed it there. */
+  mayHideUndo = false;
+  /** The client and the set ID of the latest undo that wrote the key. */
+  undoClient = '';
+  setId = 0;
+  readonly #nowMs: number;
+  /** The key after the last selected write, or after an undo that brought that state back. */
+  #end: KeyState | undefined;
+  /** Whether another client's write lies between two selected ones. */
+  #isMixed = false;
+  #hasFollower = false;
+
+  constructor(target: KeyState | undefined, nowMs: number) {
+    this.target = target;
+    this.#nowMs = nowMs;
+  }
+
+  /** Later writes then build on the right value, so they do not concern the transactions. */
+  get isUndone(): boolean {
+    return this.undone === 'all' && !this.isInDoubt;
+  }
+
+  /** Whether the selected writes cancel each other, so that no undo writes the key. */
+  get isNil(): boolean {
+    return !this.#isMixed && areAlike(liveAt(this.#end, this.#nowMs), liveAt(this.target, this.#nowMs), 0);
+  }
+
+  addSelected({ after, origin }: KeyChange): void {
+    if (this.undone === 'last') this.txns.pop();
+    if (origin.txn !== this.txns.at(-1)) this.txns.push(origin.txn);
+    this.undone = 'none';
+    this.isInDoubt = this.#hasFollower = false;
+    this.undoClient = isUndo(origin) ? origin.clientId : '';
+    this.#end = after;
+    this.#isMixed ||= this.later !== 'nothing';
+  }
+
+  /** Call it for each later change, selected or not. Returns whether an undo has set back, or redone, the writes. */
+  follow({ before, after, origin, isInGap }: KeyChange): boolean {
+    const isNext = !this.#hasFollower;
+    this.#hasFollower = true;
+    const isUnknown = isInGap || origin.undo === 'maybe';
+    if (!isUnknown && !isUndo(origin)) return false;
+    // An undo writes a key again to repeat a touch or a delete that it has overtaken.
+    if (!isUnknown && origin.clientId === this.undoClient) return this.undone !== 'none';
+    // An undo's condition is the version, so a touch may precede its write.
+    const isAtEnd = isNext || before?.index === liveAt(this.#end, before === undefined ? this.#nowMs : 0)?.index;
+    if (this.undone !== 'none' && this.#restores(after, this.#end)) {
+      this.undone = 'none';
+      this.#end = after;
+      this.#hasFollower = false;
+    } else if (this.undone === 'none' && isAtEnd && !this.#isMixed && this.#restores(after, this.target)) {
+      this.undone = 'all';
+    } else if (this.undone === 'none' && isNext && !isUnknown) this.undone = 'last';
+    else {
+      this.mayHideUndo ||= isInGap;
+      return false;
+    }
+    this.isInDoubt = isUnknown;
+    if (isUnknown) return false;
+    this.undoClient = origin.clientId;
+    this.setId = origin.setId;
+    return true;
+  }
+
+  #restores(after: KeyState | undefined, state: KeyState | undefined): boolean {
+    return areAlike(after, after === undefined ? liveAt(state, this.#nowMs) : state, RESTORED_EXPIRY_TOLERANCE_MS);
+  }
+}

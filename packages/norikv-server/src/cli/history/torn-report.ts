@@ -1,0 +1,65 @@
+// What `norikv undo` says about transactions that are undone in part.
+import type { UndoPlan } from '../../backup/undo/plan.js';
+import { displayKey } from '../../domain/display-text.js';
+import { keyFlagsOf } from '../backup/keys.js';
+import { CommandFailure, EXIT } from '../failure.js';
+import { quoted } from '../output.js';
+import type { UndoFlags } from './flags.js';
+import { backupCommand } from './open-archive.js';
+
+const SETS_NAMED = 5;
+
+interface Situation {
+  readonly flags: UndoFlags;
+  /** The beginning of the period, as `--since` takes it. */
+  readonly since: string;
+  /** Whether the history has the clients of the writes after the latest backup. */
+  readonly hasLogs: boolean;
+  /** Whether this run has set back keys. Its client is then not in the plan. */
+  readonly hasWritten: boolean;
+}
+
+export const tornJson = (torn: UndoPlan['torn']): object => (torn.size === 0 ? {} : { incomplete: [...torn.keys()] });
+
+const isCertain = (torn: UndoPlan['torn']): boolean => [...torn.values()].every((set) => set.isCertain);
+
+/** A sentence with a space after it, or nothing. */
+export const describeTorn = (torn: UndoPlan['torn']): string => {
+  if (torn.size === 0) return '';
+  const names = [...torn]
+    .slice(0, SETS_NAMED)
+    .map(([txn, { key }]) => (key === undefined ? String(txn) : `${txn} (with the key ${displayKey(key)})`));
+  const more = torn.size > SETS_NAMED ? ` and ${torn.size - SETS_NAMED} more` : '';
+  const verb = isCertain(torn) ? (torn.size === 1 ? 'is' : 'are') : 'may be';
+  return `Transaction${torn.size === 1 ? '' : 's'} ${names.join(', ')}${more} ${verb} undone in part. `;
+};
+
+export const undoIncomplete = (plan: UndoPlan, situation: Situation): CommandFailure =>
+  new CommandFailure('UNDO_INCOMPLETE', describeTorn(plan.torn) + adviceFor(plan, situation), EXIT.incomplete);
+
+const adviceFor = (plan: UndoPlan, situation: Situation): string => {
+  const { torn, sets } = plan;
+  if ([...torn.keys()].every((txn) => sets.reasonToLeave(txn) === undefined))
+    return `To finish, add --yes. ${howToGoBack(plan, situation)}`;
+  const finish =
+    'repeat the command with --partial-transactions, and correct the keys that it leaves, which have later writes.';
+  if (isCertain(torn)) return `To finish, ${finish} ${howToGoBack(plan, situation)}`;
+  const unknown =
+    'A later write has set a key back, and the history does not show whether an undo or an application made it.';
+  const otherwise = `If an undo was interrupted, ${finish} If none was, the transaction is whole, and is left.`;
+  return situation.hasLogs
+    ? `${unknown} That write is in a gap, was made a moment ago, or may be by the undo of release 0.6.0. ${otherwise}`
+    : `${unknown} To find out and finish, run ${backupCommand(situation.flags)} and repeat this command, or repeat it with an admin's token.`;
+};
+
+const howToGoBack = (
+  { undoClients, selectsUnfinishedUndo }: UndoPlan,
+  { flags, since, hasWritten }: Situation,
+): string => {
+  if (selectsUnfinishedUndo) return 'Or repeat the undo that you have selected.';
+  const backUp = `To go back instead, run ${backupCommand(flags)}, and then`;
+  if (hasWritten) return `${backUp} repeat this command without --yes, which prints the command for that.`;
+  const keys = flags.all ? '--all' : `--prefix ${quoted(flags.prefix!)}`;
+  const undo = ['norikv undo --from', quoted(flags.from), ...keyFlagsOf(flags), keys, `--since ${since}`];
+  return `${backUp} \`${undo.join(' ')} --client ${[...undoClients].join()}\`.`;
+};

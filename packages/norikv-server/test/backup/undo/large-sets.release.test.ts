@@ -1,0 +1,98 @@
+// Undoes sets of transactions that take several requests, with interruptions and other writers.
+import { roundsFromEnv, seedFromEnv } from 'nori-testkit';
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { backUp, bad, good, interruptAfter, planOf, start, stop, tornOf } from './harness.js';
+import { Ledger } from './ledger.js';
+
+vi.setConfig({ testTimeout: 300_000, hookTimeout: 300_000 });
+beforeAll(start);
+afterAll(stop);
+
+describe('random interruptions of large sets', () => {
+  const ledgers = Array.from({ length: roundsFromEnv(8, 64) }, (_, at) => new Ledger(seedFromEnv() + at));
+  const all = (work: (ledger: Ledger) => Promise<unknown>) => Promise.all(ledgers.map(work));
+  const interrupt = async (requests: number, ...selection: Parameters<typeof planOf>) => {
+    const { apply } = await planOf(...selection);
+    await apply(interruptAfter(requests)).catch((error) => expect(error.message).toBe('lost'));
+  };
+
+  test('no good write is lost, and a result is complete only if the transactions are whole (rule 26)', async () => {
+    await all((ledger) => ledger.open(good));
+    await backUp('large');
+    await all((ledger) => ledger.charge(bad));
+    await backUp('large');
+
+    await all(async (ledger) => {
+      const { prefix, steps } = ledger;
+      const disturb = async () => {
+        await ledger.pay(good, steps.before);
+        await interrupt(steps.requests, 'large', prefix);
+        await ledger.pay(good, steps.between);
+      };
+      // Only the watch sees what happens during the replay, as for a user who is no admin.
+      const watched = await planOf('large', prefix, {}, disturb);
+      const before = await ledger.read(good);
+      const { torn } = await watched.apply();
+      expect(await ledger.read(good), prefix).toEqual(
+        before.undone === 0 && before.isFree ? expect.anything() : before,
+      );
+      if (before.isTorn) expect(torn, prefix).toBe('maybe');
+      for (let repeat = 0; repeat < 2; repeat++) {
+        const { isFree, isTorn } = await ledger.read(good);
+        const result = await (await planOf('large', prefix)).apply();
+        expect(result.torn, prefix).toBe(isTorn && !isFree ? 'yes' : '');
+        expect(await ledger.read(good), prefix).toMatchObject(isFree ? { kept: 0 } : { undone: before.undone });
+      }
+    });
+
+    await backUp('large');
+    await all(async (ledger) => {
+      const { prefix, steps } = ledger;
+      const { undoClients } = (await planOf('large', prefix)).plan;
+      if (undoClients.size === 0) return;
+      const back = { from: 1, to: 2, clients: [...undoClients] };
+      await ledger.pay(good, steps.afterwards);
+      await interrupt(steps.requests, 'large', prefix, back);
+      const { undone, mayGoBack } = await ledger.read(good);
+      const { torn } = await (await planOf('large', prefix, back)).apply();
+      const after = await ledger.read(good);
+      expect(after.undone, prefix).toBe(mayGoBack ? 0 : undone);
+      expect(torn, prefix).toBe(after.isTorn ? 'yes' : '');
+      expect(tornOf((await planOf('large', prefix)).plan), prefix).toBe(torn);
+    });
+  });
+});
+
+test('an undo of only some requests of an earlier undo is left (rule 26)', async () => {
+  const keys = ['a', 'b'].flatMap((name) => Array.from({ length: 500 }, (_, at) => `runs:${name}${at}`));
+  await backUp('runs');
+  await bad.txn({ writes: keys.map((key) => ({ type: 'put', key, value: 'bad' })) });
+  await backUp('runs');
+  await expect((await planOf('runs', 'runs:')).apply(interruptAfter(1))).rejects.toThrow('lost');
+  await backUp('runs');
+  await (await planOf('runs', 'runs:')).apply();
+  await backUp('runs');
+  const clients = [...(await planOf('runs', 'runs:')).plan.undoClients];
+  for (const [prefix, choices] of [
+    ['runs:', { from: 1, to: 2 }],
+    ['runs:', { from: 2, to: 3 }],
+    ['runs:', { from: 1, to: 3, clients: [clients[0]] }],
+    ['runs:a', { from: 1, to: 3 }],
+  ] as const) {
+    expect((await planOf('runs', prefix, choices)).plan.counts).toMatchObject({ restore: 0, outside: 500 });
+  }
+  expect((await planOf('runs', 'runs:', { from: 1, to: 3, clients })).plan.counts.restore).toBe(1000);
+  // A period that also covers the undo has nothing left to do.
+  expect(await (await planOf('runs', 'runs:', { to: 3 })).apply()).toMatchObject({ undone: 1000, torn: '' });
+});
+
+test('a complete undo of the later of two transactions tears neither', async () => {
+  const add = (keys: string) => bad.txn({ writes: [...keys].map((key) => ({ type: 'increment', key: `two:${key}` })) });
+  await backUp('two');
+  await add('ab');
+  await backUp('two');
+  await add('bc');
+  await backUp('two');
+  await (await planOf('two', 'two:', { from: 1, to: 2 })).apply();
+  expect(await (await planOf('two', 'two:', { to: 2 })).apply()).toMatchObject({ remove: 0, torn: '' });
+});

@@ -413,6 +413,26 @@ export abstract class KeyedStore {
   }
 
   /**
+   * Estimates the share of `approximateSize` that no newer table overwrites or deletes, from up to 512 entries. It errs
+   * on the high side by about 4 % of that size. Flush first to count the writes in the memtables.
+   */
+  async sampleLiveShare(range: KeyBounds = {}): Promise<number> {
+    this.#assertOpen();
+    checkRange(range, { ...SIZE_RANGE, title: 'sampleLiveShare' });
+    return this.#database.sampleLiveShare(this.#scope.keys.toStoredRange(rangeOf(range)));
+  }
+
+  /**
+   * Estimates the bytes of tables that compaction would free after a deletion of the range, on a disk with `freeBytes`.
+   * A table that also holds other keys counts only if it would be rewritten, and the rewrite fits. Does no I/O.
+   */
+  freeableSize(range: KeyBounds, freeBytes: number): number {
+    this.#assertOpen();
+    checkRange(range, { ...SIZE_RANGE, title: 'freeableSize' });
+    return this.#database.freeableSize(this.#scope.keys.toStoredRange(rangeOf(range)), freeBytes);
+  }
+
+  /**
    * Returns the known table corruption that affects this keyspace. Reads, compactions, exports, `verify` and `scrub`
    * record what they find, until the database is closed. A range disappears once it is deleted or replaced, and
    * compaction then removes the table. Does no I/O.

@@ -185,7 +185,7 @@ export const EXPORT: CallShape<keyof ExportOptions> = {
 
 export const INGEST: CallShape<keyof IngestOptions> = {
   title: 'ingest',
-  names: { level: true, replace: true, marks: true, verify: true },
+  names: { level: true, replace: true, marks: true, verify: true, flush: true },
   refused: ['condition'],
 };
 

@@ -562,6 +562,14 @@ export interface IngestOptions {
   readonly marks?: Iterable<readonly [id: number, mark: Uint8Array]>;
   /** Verify every block first. Default false: index, filter and properties are checked now, and blocks when read. */
   readonly verify?: boolean;
+  /**
+   * Default true. Only with `wal: false` and no tables: false stores the deletion of `replace` and the `marks` without
+   * flushing first, so that it can free a full disk. The marks then describe no unflushed write outside of `replace`.
+   * Covered tables are dropped at once, and partly covered ones are rewritten once the memtables are flushed.
+   * With `tolerateDamage`, if not even the manifest can be written, covered tables are deleted first. A crash in
+   * between leaves them reported as damage.
+   */
+  readonly flush?: boolean;
 }
 
 /** The result of {@link Lsm.ingest}. */

@@ -36,6 +36,7 @@ import { ManualCompaction, type StepRunner, type Unflushed } from './manual-comp
 import { LOOKUPS_MIN, lookupsWorth, outputBoundaries, pickBySize, pickForReads } from './size-picker.js';
 import { pickForSkips } from './skip-picker.js';
 import { pickSmall } from './small-picker.js';
+import { pickForSpace } from './space-picker.js';
 import { TableBackoff } from './table-backoff.js';
 
 /** Bounds of the delay until an idle compactor checks for expired entries. */
@@ -54,7 +55,8 @@ const SPLIT_PIECE_SHARE = 1 / 4;
  * the tables form levels of growing size, and a compaction merges a small piece into the level below. For example, a
  * table with the keys `d` to `f` is merged with only those tables of the next level that overlap that range.
  *
- * 1. Pick. Exclusive callers (manual compaction, ingestion) go first. Then come damaged tables whose unreadable
+ * 1. Pick. Exclusive callers (manual compaction, ingestion) go first, and on a full disk the tables that range
+ *    tombstones cover (space-picker.ts). Then come damaged tables whose unreadable
  *    keys were deleted (`DamageTracker`), level sizes (size-picker.ts), reclaimable space (garbage-picker.ts,
  *    hidden-picker.ts), entries that cursors skip (skip-picker.ts), L0 seeks (`pickForReads`), small tables
  *    (small-picker.ts) and tables with an old encryption key.
@@ -187,7 +189,7 @@ export class Compactor {
       this.#blocked.size > 0 && this.#blocked.isBlocked(meta.number, nowMs);
     this.#isHeldBySnapshot = false;
     const view = { version, shape: options, boundaries: this.#background.boundaries, isBlocked };
-    const urgent = this.#pickDamaged(isBlocked) ?? pickBySize(view);
+    const urgent = this.#pickForSpace() ?? this.#pickDamaged(isBlocked) ?? pickBySize(view);
     if (urgent !== undefined) return urgent;
     const garbage = {
       ...view,
@@ -196,6 +198,7 @@ export class Compactor {
       hasMappedKeys: versions.manifest.state.mappedKeys,
       ranges: versions.rangeSet(snapshots.sequences()),
       snapshots: snapshots.sequences(),
+      hasEarlyRanges: versions.hasEarlyRanges,
       backoffOf: ({ meta }: Table) => this.#reclaimBackoffs.get(meta.number),
     };
     const { base } = levelTargets(version, options);
@@ -212,6 +215,19 @@ export class Compactor {
       pickSmall({ ...garbage, splitKey: this.#background.splitKey }) ??
       this.#pickOldKey(isBlocked)
     );
+  }
+
+  /** Undefined unless a flush or a compaction has found the disk full. */
+  #pickForSpace(): Compaction | undefined {
+    const { versions, snapshots, clock, flushError, compactionError } = this.#background;
+    if (flushError?.code !== 'LSM_NO_SPACE' && compactionError?.code !== 'LSM_NO_SPACE') return undefined;
+    return pickForSpace({
+      version: versions.current,
+      ranges: versions.rangeSet(snapshots.sequences()),
+      snapshots: snapshots.sequences(),
+      hasEarlyRanges: versions.hasEarlyRanges,
+      isBlocked: ({ meta }) => this.#blocked.isBlocked(meta.number, clock.monotonic()),
+    });
   }
 
   /** Picks a table to rewrite with the current encryption key. The deepest go first, as they are compacted least. */
@@ -345,6 +361,10 @@ export class Compactor {
         throw new LsmError('LSM_CANCELLED', 'The compaction gave way to a manual one.');
       }
       failed(error);
+      const freeing = this.#pickForSpace();
+      if (error.code === 'LSM_NO_SPACE' && freeing !== undefined && !isSamePick(freeing, pick)) {
+        throw new LsmError('LSM_CANCELLED', 'The compaction gave way to one that frees space.');
+      }
     };
     // The inputs stay on disk while this version is retained.
     const version = versions.current;
@@ -446,6 +466,9 @@ export class Compactor {
     if (backoff !== undefined) for (const { number } of tables) this.#reclaimBackoffs.set(number, backoff);
   }
 }
+
+const isSamePick = (a: Compaction, b: Compaction): boolean =>
+  a.reason === b.reason && a.kind === b.kind && a.upper[0] === b.upper[0];
 
 const mergedBytesOf = ({ kind, upper, lower }: Compaction): number =>
   kind === 'merge' ? bytesOf(upper) + bytesOf(lower) : 0;

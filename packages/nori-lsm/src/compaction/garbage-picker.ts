@@ -53,6 +53,8 @@ export interface GarbageView {
   readonly ranges: FragmentedRangeTombstones;
   /** Sequence numbers of the open snapshots, ascending. */
   readonly snapshots: readonly number[];
+  /** A range tombstone is newer than the last flush. A rewritten table would not count as clean of it. */
+  readonly hasEarlyRanges: boolean;
   readonly isBlocked: (table: Table) => boolean;
   readonly backoffOf: (table: Table) => ReclaimBackoff | undefined;
 }
@@ -72,7 +74,7 @@ export const pickGarbage = (view: GarbageView, base: number): GarbageFound => {
     for (const table of view.version.tablesIn(level)) {
       const range = rangeGarbage(view.ranges, view.snapshots, table);
       if (range === 'held') isHeldBySnapshot = true;
-      else if (range !== 'none' && !view.isBlocked(table)) {
+      else if ((range === 'all' || (range === 'much' && !view.hasEarlyRanges)) && !view.isBlocked(table)) {
         const pick =
           range === 'all' ? pickDrop('ranges', level, whollyHidden(view, level)) : pickRewrite('ranges', level, table);
         return { pick, isHeldBySnapshot };

@@ -1,6 +1,7 @@
 import type { TimerHandle } from 'nori-io';
 import { type BlockSource, hashKey, KeyHash, READ_DEFERRED } from 'nori-sstable';
 import { compareKeys, compareRange } from '../base/bytes.js';
+import type { KeyRange } from '../base/key-range.js';
 import { KIND_PUT, LEVELS } from '../base/limits.js';
 import { RangeTombstoneCursor } from '../base/range-tombstones.js';
 import { stripeOf } from '../base/snapshot-stripes.js';
@@ -32,6 +33,8 @@ const AWAITED = { pauseFactor: 0, shareMin: PAYOFF_MIN };
 /** A table's first sample is small. It is replaced by a full one if any of it is hidden. */
 const FIRST_SAMPLES = 8;
 const SAMPLES = 32;
+/** For all tables of a key range together. The standard error is then about 2 % of their size. */
+const RANGE_SAMPLES = 512;
 /** A flush must free this many bytes of tables per byte of the memtable. */
 const FREED_PER_WRITTEN = 1 / 8;
 /** A memtable that is half garbage is flushed from this fraction of `memtableBytes` on. */
@@ -119,11 +122,54 @@ export class GarbageSampler {
 
   /** Examines the tables at once, for a caller that waits. Requests no flush. */
   sampleNow(): Promise<void> {
+    return this.#awaited().#round();
+  }
+
+  /** See `Lsm.sampleLiveShare`. */
+  liveShare(range: KeyRange): Promise<number> {
+    const version = this.#deps.background.versions.current;
+    version.retain();
+    return this.#awaited()
+      .#liveShare(version, range)
+      .finally(() => version.release());
+  }
+
+  #awaited(): GarbageSampler {
     // A round of this sampler may be paused, with half-updated samples.
     const sampler = new GarbageSampler(this.#deps);
     sampler.#mode = AWAITED;
     sampler.#sliceStartMs = this.#deps.background.clock.monotonic();
-    return sampler.#round();
+    return sampler;
+  }
+
+  async #liveShare(version: Version, { lower, upper }: KeyRange): Promise<number> {
+    const ranges = this.#deps.background.ranges.set;
+    const parts = version.levels.flatMap((_, level) =>
+      version.overlappingRange(level, lower, upper ?? new Uint8Array(0)).map((table) => {
+        const end = upper === undefined ? table.dataBytes : table.approximateOffset(upper);
+        return { level, table, start: table.approximateOffset(lower), end };
+      }),
+    );
+    const totalBytes = parts.reduce((sum, { start, end }) => sum + end - start, 0);
+    if (totalBytes === 0) return 1;
+    let passedBytes = 0;
+    let drawn = 0;
+    let hidden = 0;
+    for (const { level, table, start, end } of parts) {
+      passedBytes += end - start;
+      const count = Math.round((RANGE_SAMPLES * passedBytes) / totalBytes) - drawn;
+      drawn += count;
+      const searched = [...(table.meta.shadowed > 0 ? [table] : []), ...newerTables(version, level, table)];
+      if (count === 0 || table.isDamaged || (searched.length === 0 && !mayHide(ranges, table))) continue;
+      const entries = await sampleEntries(table, count, (read) => this.#read(read), [start, end]);
+      const sample = { entries, newer: new Map() };
+      await this.#findNewer(sample, searched);
+      const isInRange = ({ key, seq }: SampledEntry): boolean =>
+        !ranges.isEmpty && ranges.oldestAbove(ranges.intervalOf(key, 0, key.length), seq) > 0;
+      hidden += entries.filter((entry) => sample.newer.has(entry) || isInRange(entry)).length;
+    }
+    const share = 1 - hidden / RANGE_SAMPLES;
+    return Math.min(1, share + 2 * Math.sqrt((share * (1 - share)) / RANGE_SAMPLES) + 1 / RANGE_SAMPLES);
   }
 
   /** A round that is paused never continues. */

@@ -214,7 +214,9 @@ export class BackgroundContext {
     const { versions, ranges, clock } = this;
     if (versions.ranges.size === 0) return;
     const pause = (): Promise<void> => new Promise((resolve) => void clock.nextTurn(() => resolve()));
-    const obsolete = await ranges.findObsolete([...versions.ranges.values()], () => versions.current, pause);
+    // A tombstone after the last flush may still cover entries of the memtables.
+    const flushed = [...versions.ranges.values()].filter(({ seq }) => seq <= versions.flushedSeq);
+    const obsolete = await ranges.findObsolete(flushed, () => versions.current, pause);
     if (obsolete.length === 0 || this.isStopping) return;
     try {
       await versions.install({ removedRanges: obsolete.map(({ seq }) => seq) });

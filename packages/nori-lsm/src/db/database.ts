@@ -5,6 +5,7 @@ import { closedError, invalid, LsmError, toLsmError } from '../base/errors.js';
 import { DEFAULT_KEYS, type KeyCodec, PLAIN_KEYS } from '../base/key-codec.js';
 import type { KeyRange } from '../base/key-range.js';
 import { checkEntrySize, KIND_PUT, LEVELS } from '../base/limits.js';
+import { FragmentedRangeTombstones } from '../base/range-tombstones.js';
 import type {
   BatchOperation,
   CompactOptions,
@@ -19,6 +20,7 @@ import type {
   VerifyReport,
   WriteOptions,
 } from '../base/types.js';
+import { freedBytesOf } from '../compaction/space-picker.js';
 import { absolutePath, checkDurability, type ResolvedOptions } from '../context/options.js';
 import { KeyspaceRegistry, type KeyspaceState } from '../manifest/keyspace-registry.js';
 import type { VersionEdit } from '../manifest/version-edit.js';
@@ -365,6 +367,22 @@ export class Database {
       }
     }
     return bytes;
+  }
+
+  async sampleLiveShare(range: KeyRange): Promise<number> {
+    this.assertOpen();
+    try {
+      return await this.#track(this.engine.garbage.liveShare(range));
+    } catch (error) {
+      throw toLsmError(error, 'Cannot sample the tables');
+    }
+  }
+
+  freeableSize({ lower, upper }: KeyRange, freeBytes: number): number {
+    this.assertOpen();
+    const deletion = { seq: this.engine.lastSeq + 1, start: lower, end: upper ?? new Uint8Array(0) };
+    const ranges = FragmentedRangeTombstones.of([...this.versions.ranges.values(), deletion], []);
+    return freedBytesOf(this.versions.current, ranges, freeBytes);
   }
 
   /**

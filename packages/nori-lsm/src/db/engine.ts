@@ -152,6 +152,7 @@ export class Engine {
   /** Called after WAL replay. Continues after every sequence number that the manifest records as used. */
   replayed(): void {
     this.#state.lastSeq = Math.max(this.#state.lastSeq, this.#versions.manifest.state.usedSeq);
+    if (!this.#options.readOnly && this.#hasUnsealedRanges) this.seal();
   }
 
   /** Applies a batch, giving its operations the next sequence numbers. */
@@ -232,7 +233,8 @@ export class Engine {
   }
 
   /**
-   * Seals the active memtable and queues it for flushing. An empty one is queued only to record marks or a WAL segment.
+   * Seals the active memtable and queues it for flushing. An empty one is queued only to record marks or a WAL segment,
+   * or to pass an ingestion without a flush.
    * @param segmentStart position of a WAL segment that was just started, after all applied writes
    * @throws LsmError `LSM_INTERNAL` if `collectMarks` throws; nothing is changed then
    */
@@ -250,7 +252,7 @@ export class Engine {
     }
     // Records that are not logged yet must not reach a table. They are inserted again when they are applied.
     for (const record of this.#ahead.splice(0)) rollBackLogRecord(record, readLogHeader(record), memtable);
-    if (memtable.isEmpty && marks.length === 0 && segmentStart === undefined) {
+    if (memtable.isEmpty && marks.length === 0 && segmentStart === undefined && !this.#hasUnsealedRanges) {
       next.release();
       if (!memtable.isUnused) this.#renewActive();
       return;
@@ -375,6 +377,12 @@ export class Engine {
     for (const pin of this.#pins) if (pin.kind === 'cursor') pin.close();
     if (this.#snapshots.size > 0) this.#metrics.closedWithSnapshots(this.#snapshots.size, this.#options.clock.now());
     this.#metrics.meter.close();
+  }
+
+  /** Whether no queued flush will pass the range tombstones of an ingestion without a flush. */
+  get #hasUnsealedRanges(): boolean {
+    const isSealed = this.flusher.sealed.at(-1)?.lastSeq === this.#state.lastSeq;
+    return !this.#options.wal && !isSealed && this.#versions.hasEarlyRanges;
   }
 
   #collectMarks(): SealedMemtable['marks'] {

@@ -1,12 +1,15 @@
 import type { Wal } from 'nori-wal';
-import { invalid, LsmError } from '../base/errors.js';
+import { invalid, LsmError, toLsmError } from '../base/errors.js';
 import type { KeyCodec } from '../base/key-codec.js';
 import { LEVELS } from '../base/limits.js';
 import { describeValue } from '../base/quote.js';
+import { FragmentedRangeTombstones, type RangeTombstone } from '../base/range-tombstones.js';
 import type { IngestOptions, IngestReport } from '../base/types.js';
+import { rangeGarbage } from '../compaction/range-garbage.js';
 import { absolutePath, type ResolvedOptions } from '../context/options.js';
 import { copiedMarks, type VersionEdit } from '../manifest/version-edit.js';
 import type { VersionSet } from '../manifest/version-set.js';
+import type { Table } from '../table/table.js';
 import { deletedRange } from '../write/operations.js';
 import type { WritePipeline } from '../write/write-pipeline.js';
 import type { Engine } from './engine.js';
@@ -59,6 +62,9 @@ export const ingest = async (
   }
   const marks = copiedMarks(options.marks ?? []);
   if (marks.length > 0 && target.options.wal) throw new LsmError('LSM_INVALID_ARGUMENT', 'marks require wal: false.');
+  const { flush = true } = options;
+  if (!flush && (paths.length > 0 || target.options.wal))
+    throw invalid('flush: false requires wal: false and no tables');
   const { keys } = target;
   const bounds = options.replace === undefined ? [] : [options.replace].flat();
   const replace = bounds.map((each) => deletedRange(each, keys)).filter((range) => range !== undefined);
@@ -70,7 +76,7 @@ export const ingest = async (
   try {
     await target.engine.compactor.exclusive(() =>
       withoutWrites(target, async () => {
-        report = await install(target, step);
+        report = await (flush ? install(target, step) : deleteAhead(target, step));
       }),
     );
   } catch (error) {
@@ -101,6 +107,47 @@ const withoutWrites = async ({ pipeline, engine }: IngestTarget, work: () => Pro
   } finally {
     engine.writeController.setHeld(false);
   }
+};
+
+/** Installs the range tombstones and the marks ahead of the memtables, so that it needs no room for their flush. */
+const deleteAhead = async (target: IngestTarget, { replace, marks }: IngestStep): Promise<IngestReport> => {
+  const { versions, engine } = target;
+  target.assertKeyspaceExists?.();
+  // Collects the pending marks now, so that the new ones supersede them.
+  engine.seal();
+  const first = target.takeSequence(replace.length + 1);
+  const sequence = first + replace.length;
+  const addedRanges = replace.map(([start, end], i) => ({ seq: first + i, start, end }));
+  const edit = { usedSeq: sequence, addedRanges, marks, ...(engine.isFlushed && { flushedSeq: sequence }) };
+  const expendable = expendableTables(target, addedRanges);
+  const installEdit = async (): Promise<void> => {
+    try {
+      await versions.install(edit, () => engine.ingested(sequence, addedRanges));
+    } catch (error) {
+      const table = toLsmError(error, 'Cannot write the manifest').code === 'LSM_NO_SPACE' && expendable.pop();
+      if (!table) throw error;
+      await removeFiles(target.options.fs, target.options.dir, [table.meta.number]);
+      target.options.openFiles.evict(1);
+      await installEdit();
+    }
+  };
+  await engine.flusher.overtake(
+    marks.map(([id]) => id),
+    installEdit,
+  );
+  engine.seal();
+  engine.background.changed();
+  return { sequence, tables: 0, entries: 0, bytes: 0, levels: new Array<number>(LEVELS).fill(0) };
+};
+
+/**
+ * The covered tables, whose files may be deleted to make room for the manifest edit itself. A crash then leaves them
+ * missing, so the caller must be one that repairs damage.
+ */
+const expendableTables = ({ options, versions, engine }: IngestTarget, ranges: readonly RangeTombstone[]): Table[] => {
+  if (!options.tolerateDamage || engine.background.snapshots.size > 0) return [];
+  const covering = FragmentedRangeTombstones.of([...versions.ranges.values(), ...ranges], []);
+  return versions.current.levels.flat().filter((table) => rangeGarbage(covering, [], table) === 'all');
 };
 
 const install = async (target: IngestTarget, step: IngestStep): Promise<IngestReport> => {

@@ -20,7 +20,8 @@ export interface SealedMemtable {
   readonly logPosition: number | undefined;
   /** A new WAL segment starts after this memtable. */
   readonly endsSegment: boolean;
-  readonly marks: readonly (readonly [id: number, mark: Uint8Array])[];
+  /** Without those that {@link Flusher.overtake} has superseded. */
+  marks: readonly (readonly [id: number, mark: Uint8Array])[];
 }
 
 /** The WAL operations that the flusher uses. */
@@ -57,6 +58,8 @@ export class Flusher {
   #hasBegun = false;
   readonly #installed: () => void;
   #running: Promise<void> | undefined;
+  /** Settles after the last manifest edit of a flush or of {@link Flusher.overtake}. */
+  #lastEdit: Promise<unknown> = Promise.resolve();
   #waiters: { readonly number: number; readonly resolve: () => void; readonly reject: (error: LsmError) => void }[] =
     [];
 
@@ -100,6 +103,21 @@ export class Flusher {
     const done = new Promise<void>((resolve, reject) => this.#waiters.push({ number, resolve, reject }));
     this.#background.retrier.wake();
     this.#background.changed();
+    return done;
+  }
+
+  /** Stores marks ahead of the queued memtables, whose older marks of these IDs are then never stored. */
+  overtake(ids: readonly number[], install: () => Promise<void>): Promise<void> {
+    const overtaken = [...this.#queue];
+    return this.#inTurn(async () => {
+      await install();
+      for (const sealed of overtaken) sealed.marks = sealed.marks.filter(([id]) => !ids.includes(id));
+    });
+  }
+
+  #inTurn(edit: () => Promise<void>): Promise<void> {
+    const done = this.#lastEdit.then(edit);
+    this.#lastEdit = done.catch(() => {});
     return done;
   }
 
@@ -163,14 +181,17 @@ export class Flusher {
     const edit: VersionEdit = {
       addedRanges: background.ranges.needed(ranges, versions.current, result?.tables ?? []),
       added,
-      marks: sealed.marks,
       ...(sealed.logPosition === undefined ? {} : { logPosition: sealed.logPosition }),
     };
     const install = (): Promise<void> => {
       // An ingestion can advance flushedSeq while an empty memtable is queued.
-      return versions.install({ ...edit, flushedSeq: Math.max(sealed.lastSeq, versions.flushedSeq) });
+      return versions.install({
+        ...edit,
+        marks: sealed.marks,
+        flushedSeq: Math.max(sealed.lastSeq, versions.flushedSeq),
+      });
     };
-    await retrier.run('Cannot write the manifest', install, failed);
+    await retrier.run('Cannot write the manifest', () => this.#inTurn(install), failed);
     this.#queue.shift();
     background.ranges.flushed(sealed.lastSeq, versions.ranges);
     background.flushError = undefined;

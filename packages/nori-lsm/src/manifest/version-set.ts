@@ -119,6 +119,13 @@ export class VersionSet {
     return this.#installed.flushedSeq;
   }
 
+  /** Whether an ingestion without a flush has added a range tombstone that is still newer than the last flush. */
+  get hasEarlyRanges(): boolean {
+    if (this.#installed.usedSeq <= this.flushedSeq) return false;
+    for (const seq of this.#installed.ranges.keys()) if (seq > this.flushedSeq) return true;
+    return false;
+  }
+
   /** The open table with this number, if there is one. */
   tableNumbered(number: number): Table | undefined {
     return this.#open.get(number);

@@ -28,10 +28,16 @@ interface Span {
 /**
  * Returns `count` entries in key order, each of which stands for the same share of the table. An entry that is larger
  * than that share is repeated. No block is read twice.
+ * @param offsets the part of the table to draw from. Default: all of it
  * @throws SSTableError, IoError
  */
-export const sampleEntries = async (table: Table, count: number, step: ReadStep): Promise<SampledEntry[]> => {
-  const { keyFile, dataBytes } = table;
+export const sampleEntries = async (
+  table: Table,
+  count: number,
+  step: ReadStep,
+  [start, end]: readonly [start: number, end: number] = [0, table.dataBytes],
+): Promise<SampledEntry[]> => {
+  const { keyFile } = table;
   let span: Span | undefined;
   if (keyFile !== undefined && keyFile.blockCount <= KEY_BLOCKS_MAX) {
     // Scans deal with a bad scan index.
@@ -39,7 +45,7 @@ export const sampleEntries = async (table: Table, count: number, step: ReadStep)
   }
   const sample: SampledEntry[] = [];
   for (let i = 0; i < count; i++) {
-    const offset = Math.floor(((i + (((i + 1) * GOLDEN_RATIO) % 1)) / count) * dataBytes);
+    const offset = start + Math.floor(((i + (((i + 1) * GOLDEN_RATIO) % 1)) / count) * (end - start));
     if (span === undefined || offset >= span.end) span = await step((source) => readBlock(table, offset, source));
     sample.push(entryAt(span, offset));
   }

@@ -36,7 +36,7 @@ import { type RaftOptions, resolveOptions } from './options.js';
 import type { FollowerProgress } from './progress.js';
 import { propose, proposeConfChange, throwNotLeader } from './proposals.js';
 import { canQuiesceAsFollower, canQuiesceAsLeader, resumeFollower, resumeLeader } from './quiescence.js';
-import { adoptConfig, applyConfChange, autoLeave, restoreConfig } from './reconfigure.js';
+import { adoptConfig, applyConfChange, autoLeave, configAt, restoreConfig } from './reconfigure.js';
 import { type Payload, Replica } from './replica.js';
 import { sendAppend, sendNewEntries } from './replicate.js';
 import { step, tick } from './step.js';
@@ -740,6 +740,13 @@ export class RaftCore {
     this.rewindApplying();
     adoptConfig(this.#r, snapshot);
     this.#appliedTo(snapshot.index);
+  }
+
+  /** The last committed entry up to `indexMax`, with the configuration after it. No snapshot may be pending. */
+  lastCommitted(indexMax: number): EntryId & { readonly config: ConfState } {
+    const { log } = this.#r;
+    const index = Math.max(log.applied, Math.min(log.committed, indexMax));
+    return { term: log.term(index)!, index, config: configAt(this.#r, index) };
   }
 
   /** A copy of the replica's state, for monitoring. */

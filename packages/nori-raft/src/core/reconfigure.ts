@@ -1,6 +1,7 @@
 // Applying a new configuration, and leaving a joint one. A leadership transfer postpones the latter.
 import { mustAscend, mustHold } from 'nori-observe/invariants';
 import type { ConfChange, ConfState, Snapshot } from '../types.js';
+import { decodeConfChange } from './conf-change-codec.js';
 import { applyChange, configProblem, type Membership, restoreMembership } from './membership.js';
 import type { Replica } from './replica.js';
 import { broadcastAppend, sendNewEntries } from './replicate.js';
@@ -15,6 +16,19 @@ export function applyConfChange(r: Replica, index: number, change: ConfChange): 
     mustAscend('a configuration takes effect only once it is committed', index, r.log.committed);
   r.configIndex = index;
   return switchTo(r, applyChange(r, r.log.lastIndex, r.options.inflight, change));
+}
+
+/** The configuration after the committed entries up to `index`, without applying them. */
+export function configAt(r: Replica, index: number): ConfState {
+  const first = Math.max(r.log.applied, r.configIndex) + 1;
+  const changes: ConfChange[] = [];
+  for (let at = r.log.lastConfChangeIn(first, index); at > 0; at = r.log.lastConfChangeIn(first, at - 1)) {
+    changes.unshift(decodeConfChange(r.log.slice(at, at + 1, 0)![0]!.data));
+  }
+  if (changes.length === 0) return r.config;
+  let membership = restoreMembership(r.config, index, r.options.inflight);
+  for (const change of changes) membership = applyChange(membership, index, r.options.inflight, change);
+  return membership.config;
 }
 
 /** Applies the configuration of a snapshot. */

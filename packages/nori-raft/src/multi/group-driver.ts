@@ -1,4 +1,6 @@
+import { blankMessage } from '../core/message.js';
 import { RaftCore } from '../core/raft-core.js';
+import { entriesBytes, payloadBytes } from '../entry-size.js';
 import { RaftError } from '../errors.js';
 import type { ConfChange, ConfState, DropReason, Entry, EntryId, Message, RaftStatus, Role } from '../types.js';
 import { warn } from '../warn.js';
@@ -452,6 +454,7 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     if (this.failure !== undefined) return undefined;
     // Backpressure: a leader pauses when its appends are not acknowledged.
     if (message.type === 'append' && message.entries.length > 0 && this.#host.backlog.isFull) return undefined;
+    if (this.applyControl.isSuspended && this.#lacksRoomFor(message)) return undefined;
     const core = this.quiescence.wakeAndAdvance(tick);
     let reason: DropReason | undefined;
     try {
@@ -473,11 +476,33 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     }
     // Learn a replica's node only from messages that the core accepted.
     if (reason === undefined && this.#peers.get(message.from) !== from) this.setPeer(message.from, from);
+    if (message.type === 'heartbeat' && message.commit + 1 < this.#log.firstIndex()) {
+      // Only the leader that has written an entry is sure to have it.
+      if (this.#log.term(this.#log.firstIndex() - 1) === message.term) this.acknowledgeLogStart(message);
+    }
     if (core.hasReady()) this.#host.scheduler.wake(this);
     else if (message.type === 'heartbeat' && reason === undefined && this.#canQuiesce) {
       this.quiescence.quiesceAsFollower(from, message, tick);
     }
     return reason;
+  }
+
+  /**
+   * Tells a leader where the log starts. After `ApplyPause.replace`, that can be far beyond what the leader knows. It
+   * would send a needless snapshot instead of a probe, and no entries until then.
+   * @param leader one whose log has that entry, or has compacted it
+   */
+  acknowledgeLogStart(leader: Pick<Message, 'from' | 'term'>): void {
+    if (this.failure !== undefined || this.#snapshots.isInstalling || leader.term !== this.#core.term) return;
+    const response = blankMessage('append-response', this.replicaId, leader.from, leader.term);
+    response.index = this.#log.firstIndex() - 1;
+    this.send(response);
+  }
+
+  /** An append that does not continue the log stores nothing, and its rejection ends the leader's stream of entries. */
+  #lacksRoomFor({ type, index, logTerm, entries }: Message): boolean {
+    if (type !== 'append' || this.#core.termAt(index) !== logTerm) return false;
+    return this.machine.admitsAppend?.(payloadBytes(entries) === 0 ? 0 : entriesBytes(entries)) === false;
   }
 
   /** Once the read index is applied, the replica has all writes acknowledged before now. */

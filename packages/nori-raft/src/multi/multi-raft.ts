@@ -44,6 +44,8 @@ export interface MultiRaftStats {
   readonly leading: number;
   readonly proposalBytes: number;
   readonly unappliedBytes: number;
+  /** Entry data that waits for the log, or is being written. */
+  readonly unstoredBytes: number;
   readonly turns: number;
   readonly writes: number;
   readonly framesSent: number;
@@ -421,6 +423,7 @@ export class MultiRaft {
       leading: this.#metrics.leading,
       proposalBytes: backlog.proposalBytes,
       unappliedBytes: backlog.unappliedBytes,
+      unstoredBytes: log.bytes,
       turns: scheduler.count,
       writes: log.writes,
       framesSent: outbox.framesSent,

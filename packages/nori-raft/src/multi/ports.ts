@@ -214,6 +214,12 @@ export interface StateMachine<Result = unknown> {
   /** Validates a proposal at the leader. Return an error for data on which every replica would fail. */
   refuses?(data: Uint8Array): RaftError | undefined;
   /**
+   * While the replica is paused or halted: whether its log may take an append of this size. If not, the append is
+   * dropped without an acknowledgement, and the leader sends it again. Refuse size 0 too from then on, until there is
+   * room: the leader then only probes.
+   */
+  admitsAppend?(bytes: number): boolean;
+  /**
    * Called before each `apply`. While it returns a promise, applying waits for it. Unlike a wait inside `apply`, this
    * one does not delay a pause or a snapshot.
    */

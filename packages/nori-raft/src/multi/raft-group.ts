@@ -52,6 +52,19 @@ export interface ApplyPause {
    * @returns false, without a change, if the replica is not a follower, is installing a snapshot or has stopped
    */
   abandonState(): boolean;
+  /**
+   * The last entry that is committed and on this replica's disk. Undefined while a snapshot replaces the log.
+   * @param indexMax a limit, which has no effect below the applied index
+   */
+  lastCommitted(indexMax?: number): Mark | undefined;
+  /**
+   * After `abandonState`: treats the entries up to a mark of `lastCommitted` as applied, so that the log can drop them.
+   * The replica stays halted, and then needs a snapshot at or after that mark. Ends the pause.
+   * @param store must durably move the state machine's mark there
+   * @returns false, without calling `store`, if the replica has stopped or has a state again
+   * @throws RaftError RAFT_MISUSE if the pause has ended
+   */
+  skipTo(mark: Mark, store: () => Promise<void>): Promise<boolean>;
   /** Ends the pause, but not a halt. Does nothing if the pause has ended. */
   resume(): void;
 }

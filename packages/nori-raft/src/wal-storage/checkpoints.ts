@@ -19,6 +19,9 @@ const SPAN_RECORDS_MAX = 64 * 1024;
 /** Limit of carried bytes, because a checkpoint is a single record. */
 const CARRIED_BYTES_MAX = 256 * 1024 * 1024;
 
+/** What a group may carry while space is being freed. */
+const FEW_BYTES = 128 * 1024;
+
 /** Retention for other replicas and readers may use this fraction of the space available to the log. */
 const KEPT_SHARE = 1 / 4;
 /** Retention also ends at this many entries, each of which takes 32 bytes of memory. */
@@ -177,6 +180,22 @@ export class Checkpoints {
     await this.write(carried);
   }
 
+  /** See `WalStorage.freeSpace`. */
+  async freeSpace(): Promise<void> {
+    const { groups, wal } = this.#source;
+    const truncate = async (carried?: ReadonlyMap<GroupMemory, readonly Entry[]>): Promise<void> => {
+      await this.write(carried);
+      await wal.sync();
+      await wal.truncateBefore(this.#neededFrom, { keepSpares: false });
+    };
+    this.dropKept();
+    // The first checkpoint frees the room for a new segment, and the second one frees the present segment.
+    await truncate();
+    await wal.beginSegment();
+    const few = [...groups.values()].filter((group) => group.entryCount > 0 && group.bytes <= FEW_BYTES);
+    await truncate(new Map(few.map((group) => [group, group.allEntries()])));
+  }
+
   /** The entries of a group that are reserved for replicas. */
   reservation(group: GroupMemory): LogReservation | undefined {
     const span = group.reservedSpan('reservedFrom');
@@ -281,7 +300,8 @@ export class Checkpoints {
       // Carrying entries out of the history would free nothing.
       if (span === undefined || span >= this.#history.from) continue;
       const position = this.#positionOf(span);
-      if (position !== undefined && end - position > options.pinnedBytesMax) pinning.push({ group, span });
+      const bytesMax = group.isCarriedEarly ? options.segmentBytesMax : options.pinnedBytesMax;
+      if (position !== undefined && end - position > bytesMax) pinning.push({ group, span });
     }
     pinning.sort((a, b) => a.span - b.span);
     const carried = new Map<GroupMemory, readonly Entry[]>();

@@ -56,6 +56,8 @@ export class GroupMemory implements GroupLog {
   reservedFrom: number = Number.POSITIVE_INFINITY;
   /** See {@link RaftStorage.reserveForPins}. */
   pinReservedFrom: number = Number.POSITIVE_INFINITY;
+  /** See `WalStorage.carryEarly`. */
+  isCarriedEarly: boolean = false;
   #startTerm: number;
   #startIndex: number;
   #stored: StoredEntries;

@@ -336,6 +336,24 @@ export class WalStorage implements RaftStorage {
     });
   }
 
+  /**
+   * Like {@link dropKept}, but resolves once the files that no group needs are deleted, spare ones too. Unlike
+   * {@link shrink}, it needs almost no free space.
+   * @throws RaftError as {@link write}
+   */
+  async freeSpace(): Promise<void> {
+    this.#checkOpen();
+    await this.#checkpoints.freeSpace().catch((error: unknown) => {
+      throw noSpace(error) ?? asRaftError(error);
+    });
+  }
+
+  /** Lets a group pin one segment instead of `pinnedBytesMax`. For a group whose entries no flush will release. */
+  carryEarly(groupId: number, isEarly: boolean): void {
+    const group = this.#groups.get(groupId);
+    if (group) group.isCarriedEarly = isEarly;
+  }
+
   stalledMs(): number {
     const startedMs = this.#queue.oldestStartedMs;
     return startedMs === undefined ? 0 : Math.max(0, this.#options.clock.monotonic() - startedMs);

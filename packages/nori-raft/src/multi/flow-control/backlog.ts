@@ -14,9 +14,9 @@ export class Backlog {
     this.#log = log;
   }
 
-  /** Whether appends from leaders must be dropped. */
+  /** Whether appends from leaders must be dropped. On a full disk, they would take whatever space is freed. */
   get isFull(): boolean {
-    return this.unappliedBytes + this.#log.bytes > this.#limits.unappliedBytesMax;
+    return this.#log.isWaitingForSpace || this.unappliedBytes + this.#log.bytes > this.#limits.unappliedBytesMax;
   }
 
   /** Whether leaders should pause. The appends already in flight will fill the remaining space. */

@@ -39,9 +39,13 @@ export class LogQueue {
   readonly #host: LogQueueHost;
   #pending: Queued[] = [];
   #writing = false;
+  /** How many writes go singly, after their merged write has found no space. Together they might never fit. */
+  #singleWrites = 0;
   #end: RaftError | undefined;
   /** Bytes of entry data that are not durable yet. */
   bytes = 0;
+  /** From a write that found no space until the next one succeeds. */
+  isWaitingForSpace = false;
   /** Number of completed writes. */
   writes = 0;
 
@@ -93,6 +97,7 @@ export class LogQueue {
         continue;
       }
       this.writes++;
+      this.isWaitingForSpace = false;
       for (const { bytes } of batch) this.bytes -= bytes;
       globalThis.NORI_CHECKS && mustAscend('0 <= bytes to be written', 0, this.bytes);
       for (const { done } of batch) done();
@@ -104,7 +109,9 @@ export class LogQueue {
   async #notWritten(batch: readonly Queued[], error: unknown): Promise<void> {
     const isNoSpace = error instanceof RaftError && error.code === 'RAFT_NO_SPACE';
     if (this.#end === undefined && isNoSpace) {
+      this.isWaitingForSpace = true;
       this.#pending = [...batch, ...this.#pending];
+      this.#singleWrites = this.#pending.length;
       await this.#host.waitForSpace(error);
       return;
     }
@@ -116,6 +123,10 @@ export class LogQueue {
   /** Takes the oldest queued writes, up to `WRITE_BYTES_MAX`. */
   #take(): Queued[] {
     const pending = this.#pending;
+    if (this.#singleWrites > 0) {
+      this.#singleWrites--;
+      return pending.splice(0, 1);
+    }
     if (pending.length > 1) {
       let count = 1;
       for (let { bytes } = pending[0]!; count < pending.length; count++) {

@@ -15,10 +15,13 @@ const REPLAY_BYTES_MAX = 1024 * 1024;
 /** The same for one turn of a replay after a restart. By `entryBytes`, that is at most 4,096 entries. */
 const TURN_BYTES_MAX = 64 * 1024;
 
+/** What a paused replica gets: another replica's state, or only a later mark for a state that it lacks. */
+export type Replacement = 'state' | 'mark';
+
 interface Installer {
   readonly isInstalling: boolean;
   readonly replacing: Promise<unknown> | undefined;
-  replace(mark: Mark, staged: StagedSnapshot): Promise<boolean>;
+  replace(mark: Mark, staged: StagedSnapshot, content: Replacement): Promise<boolean>;
 }
 
 interface Replay {
@@ -43,7 +46,8 @@ export interface ControlledGroup extends ScheduledGroup {
  *
  *  1. The core stops emitting committed entries, and the applier drops those that it has queued.
  *  2. Pending requests fail, because they would wait for entries that are not being applied.
- *  3. The replica keeps voting, appending and acknowledging. The log evicts committed entries from memory.
+ *  3. The replica keeps voting, appending and acknowledging. The log evicts committed entries from memory. It
+ *     drops the appends for which `StateMachine.admitsAppend` has no room.
  *  4. When the last pause ends and the replica is not halted, the core emits the entries after the applied index again.
  *     They come from disk in small batches until the replica has caught up.
  *
@@ -150,18 +154,27 @@ export class ApplyControl implements ReplayingGroup {
       globalThis.NORI_CHECKS && mustAscend('each pause ends once', 0, this.#pauses);
       this.#resumeUnlessSuspended();
     };
+    const replace = async (mark: Mark, staged: StagedSnapshot, content: Replacement): Promise<boolean> => {
+      if (isSpent) {
+        await staged.discard();
+        throw new RaftError('RAFT_MISUSE', 'Cannot replace the state: the pause has ended. Pause the replica again.');
+      }
+      isSpent = true;
+      try {
+        return await this.#installer.replace(mark, staged, content);
+      } finally {
+        end();
+      }
+    };
     return {
-      replace: async (mark, staged) => {
-        if (isSpent) {
-          await staged.discard();
-          throw new RaftError('RAFT_MISUSE', 'Cannot replace the state: the pause has ended. Pause the replica again.');
-        }
-        isSpent = true;
-        try {
-          return await this.#installer.replace(mark, staged);
-        } finally {
-          end();
-        }
+      replace: (mark, staged) => replace(mark, staged, 'state'),
+      skipTo: (mark, install) => replace(mark, { install, discard: async () => {} }, 'mark'),
+      lastCommitted: (indexMax = Number.POSITIVE_INFINITY) => {
+        const core = this.#group.quiescence.peek;
+        const isReplaced = this.#installer.isInstalling || core.termAt(core.appliedIndex) === undefined;
+        return isReplaced || this.#group.failure !== undefined
+          ? undefined
+          : core.lastCommitted(Math.min(indexMax, core.stableIndex));
       },
       abandonState: () => {
         const { failure, quiescence } = this.#group;

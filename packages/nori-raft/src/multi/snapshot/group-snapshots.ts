@@ -7,7 +7,7 @@ import type { GroupWrites } from '../log/group-writes.js';
 import type { Mark, NodeId, StagedSnapshot, StateMachine } from '../ports.js';
 import type { QuiescibleCore } from '../quiescence/quiescible-core.js';
 import type { Applier } from '../ready/applier.js';
-import type { ApplyControl } from '../ready/apply-control.js';
+import type { ApplyControl, Replacement } from '../ready/apply-control.js';
 import type { ScheduledGroup } from '../ready/ready-cycle.js';
 import type { PendingRequests } from '../requests/pending-requests.js';
 import type { OpenedSnapshot, SlotWaiter } from './snapshot-slots.js';
@@ -157,16 +157,16 @@ export class GroupSnapshots implements SlotWaiter {
   }
 
   /** See {@link ApplyPause.replace}. Applying must be paused until this settles. */
-  async replace(mark: Mark, staged: StagedSnapshot): Promise<boolean> {
+  async replace(mark: Mark, staged: StagedSnapshot, content: Replacement): Promise<boolean> {
     while (this.replacing !== undefined) await this.replacing;
-    const replaced = this.#replace(mark, staged).finally(() => {
+    const replaced = this.#replace(mark, staged, content).finally(() => {
       this.replacing = undefined;
     });
     this.replacing = replaced.catch(() => {});
     return replaced;
   }
 
-  async #replace(mark: Mark, staged: StagedSnapshot): Promise<boolean> {
+  async #replace(mark: Mark, staged: StagedSnapshot, content: Replacement): Promise<boolean> {
     const group = this.#group;
     const { groupId, quiescence } = group;
     const { term, index, config } = mark;
@@ -176,6 +176,8 @@ export class GroupSnapshots implements SlotWaiter {
       await staged.discard();
       return false;
     }
+    const isStored = index <= Math.min(quiescence.peek.commitIndex, quiescence.peek.stableIndex);
+    if (content === 'mark' && !(group.applyControl.lacksState && isStored)) return false;
     if (index <= quiescence.peek.commitIndex && quiescence.peek.termAt(index) !== term) {
       await staged.discard();
       throw new RaftError(
@@ -207,7 +209,7 @@ export class GroupSnapshots implements SlotWaiter {
     if (group.failure !== undefined) return false;
     quiescence.wakeAndAdvance(this.#host.tick).skipApplyingTo(snapshot);
     group.releasePins();
-    this.#stateReplaced(index);
+    if (content === 'state') this.#stateReplaced(index);
     return true;
   }
 

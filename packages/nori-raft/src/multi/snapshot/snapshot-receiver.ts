@@ -133,6 +133,8 @@ export class SnapshotReceiver {
       if (stream.failure === undefined) {
         const { message } = error as Error;
         this.#options.onEvent({ type: 'raft.snapshot_failed', groupId: head.groupId, to: node, message });
+        // The sender has committed more than this replica has applied, so their logs agree up to there.
+        if (head.snapshot.index > group.appliedIndex) group.acknowledgeLogStart(head);
       }
     }
     if (this.#streams.get(head.groupId) === stream) this.#streams.delete(head.groupId);

@@ -403,3 +403,20 @@ test('a leader that cannot read its log for a transfer target fails without thro
   expect(leader.events.at(-1)).toMatchObject({ type: 'raft.group_failed', code: 'RAFT_STORAGE_FAILED' });
   await c.close();
 });
+
+test('a follower with a full disk queues no further entries, and catches up later (rule 25)', async () => {
+  const c = await MultiCluster.start();
+  await c.run(500);
+  const leader = c.leader(0)!;
+  const [full] = others(c, leader);
+  const value = bytes('x'.repeat(16 * 1024));
+  const free = full.fillDisk();
+  for (let i = 0; i < 10; i++) {
+    await c.settled(leader.group(0).propose(value));
+    await c.run(20);
+  }
+  expect(full.multi.stats().unstoredBytes).toBe(value.length);
+  free();
+  await c.until(() => full.machine(0).list.length === 10);
+  await c.close();
+});

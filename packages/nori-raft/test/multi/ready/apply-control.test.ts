@@ -150,6 +150,59 @@ describe('a paused replica', () => {
   });
 });
 
+describe('a replica without state', () => {
+  test('skips its committed entries and their configuration changes, and stays halted (rule 25)', async () => {
+    await start();
+    const node = c.node(2);
+    const paused = await pause(node);
+    expect(paused.abandonState()).toBe(true);
+    await write('a');
+    const leader = c.node(1).group(0);
+    for (const id of [4, 5])
+      await c.settled(leader.changeConfig({ transition: 'auto', steps: [{ type: 'add-learner', id }] }));
+    await write('b');
+    await c.run(500);
+    const mark = paused.lastCommitted();
+    expect(mark).toEqual(c.node(1).machine(0).mark);
+    const store = vi.fn(async () => {});
+    expect(await c.settled(paused.skipTo(mark, store))).toBe(true);
+    expect(node.group(0)).toMatchObject({
+      applyState: 'halted',
+      appliedIndex: mark.index,
+      config: { learners: [4, 5] },
+    });
+    await write('c');
+    expect(await c.settled((await pause(node)).replace(...(await copy(c.node(1), node))))).toBe(true);
+    await expectEverywhere(['a', 'b', 'c']);
+    const again = await pause(node);
+    expect(await c.settled(again.skipTo(again.lastCommitted(), store))).toBe(false);
+    expect(store).toHaveBeenCalledTimes(1);
+  });
+});
+
+describe('a replica that has fetched a state while its leader could not send one', () => {
+  test.each(['the same term', 'a later term'])('continues with the entries of %s (rule 25)', async (term) => {
+    await start();
+    const node = c.node(2);
+    await node.kill();
+    await write('a', 'b');
+    const compact = (each: TestNode) => each.log.compact(0, each.group(0).appliedIndex);
+    await c.run(500);
+    for (const id of [1, 3]) compact(c.node(id));
+    await restart(node);
+    const state = await copy(c.node(3), node);
+    const stage = vi.spyOn(node.machine(0), 'stage').mockRejectedValue(new Error('No room.'));
+    if (term === 'a later term') c.node(1).group(0).transferLeader(3);
+    await c.run(20_000);
+    await write('c');
+    stage.mockClear();
+    await c.settled((await pause(node)).replace(...state));
+    await c.run(term === 'the same term' ? 1000 : 15_000);
+    expect(node.machine(0).list).toEqual(['a', 'b', 'c']);
+    expect(stage).toHaveBeenCalledTimes(term === 'the same term' ? 0 : 1);
+  });
+});
+
 describe('corruption', () => {
   test.each(['throws', 'rejects'] as const)('halts only its replica when apply %s', async (how) => {
     await start();

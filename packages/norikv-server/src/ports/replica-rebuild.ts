@@ -3,7 +3,21 @@ import type { GroupConfig } from '../domain/cluster/group-config.js';
 import type { GroupId } from '../domain/cluster/groups.js';
 import type { GroupPosition, StagedGroup } from './replicated-log.js';
 
-/** A replica that applies no entries. It still votes, and stores and acknowledges entries. */
+export type ConfiguredPosition = GroupPosition & { readonly config: GroupConfig };
+
+/** The disk space that the log holds, as far as it concerns one replica. */
+export interface LogSpace {
+  /** The replica's entries that are not in tables. */
+  readonly unflushedBytes: number;
+  /** What {@link ReplicaRebuild.freeLog} would free now. */
+  readonly retainedBytes: number;
+  /** The entries of all replicas that wait to be written. */
+  readonly unstoredBytes: number;
+  /** The size of a released ballast. */
+  readonly ballastBytes: number;
+}
+
+/** A replica that applies no entries. It still votes, and stores and acknowledges the entries that fit. */
 export interface PausedReplica {
   /** The index of the last entry that its state contains. */
   readonly appliedIndex: number;
@@ -12,9 +26,18 @@ export interface PausedReplica {
    * after that position are kept.
    * @returns false if the replica was removed meanwhile, or is past that position; `staged` is then discarded
    */
-  replace(position: GroupPosition & { readonly config: GroupConfig }, staged: StagedGroup): Promise<boolean>;
+  replace(position: ConfiguredPosition, staged: StagedGroup): Promise<boolean>;
   /** Halts it, and keeps it from leading until its state is replaced. False: it is not a follower, or has changed. */
   abandonState(): boolean;
+  /** It can be ahead of the disk, while that is full. */
+  readonly commitIndex: number;
+  /** The last entry up to `indexMax` that is committed and on its disk. Undefined while a snapshot is being installed. */
+  lastCommitted(indexMax: number): ConfiguredPosition | undefined;
+  /**
+   * After `abandonState`: gives up the entries through a position of `lastCommitted`, and ends the pause.
+   * @param store durably moves the group's applied state there
+   */
+  skipTo(position: ConfiguredPosition, store: () => Promise<void>): Promise<void>;
   /** Resumes applying without a change. Does nothing after `replace`. */
   resume(): void;
 }
@@ -32,4 +55,9 @@ export interface ReplicaRebuild {
   isHalted(group: GroupId): boolean;
   /** Resolves once no apply is in progress. Undefined: this node has no replica of the group. */
   pause(group: GroupId): Promise<PausedReplica | undefined>;
+  logSpace(group: GroupId): LogSpace;
+  /** Deletes the log that no local replica needs, although it is kept for other nodes or as history. */
+  freeLog(): Promise<void>;
+  /** Gives up a part of what a released ballast still holds back for the log. */
+  releaseReserve(): Promise<unknown>;
 }

@@ -92,6 +92,8 @@ export interface StoreStateMachine extends ReplicatedStateMachine {
   activeGroups(): Iterable<GroupId>;
   /** Whether the group has a position but no keys, so that it needs a snapshot before it applies or leads. */
   isEmptied(group: GroupId): boolean;
+  /** Whether the log of a paused or halted replica may grow by this much, beside the snapshot that it needs. */
+  admitsAppend(group: GroupId, bytes: number): boolean;
   /** Durably deletes all state of the group. */
   drop(group: GroupId): Promise<void>;
   /** {@link ReplicatedLog.refusal} or {@link ReplicatedLog.isBlocked} may have changed. */

@@ -89,25 +89,48 @@ export interface CacheStats {
   readonly pinnedBytes: number;
 }
 
+/** The size that an export announces: that of the group's tables, or a sampled one without overwritten values. */
+export type AnnouncedSize = 'stored' | 'live';
+
+/** The disk space of the tables, as far as it concerns one group. */
+export interface TableSpace {
+  readonly freeBytes: number;
+  /** About how much of the tables is the group's. */
+  readonly groupBytes: number;
+  /** What deleting the group would free. Tables that it shares with others may stay. */
+  readonly freeableBytes: number;
+  /** The size of the memtables if their flush waits for room, or else 0. No snapshot can be installed before it. */
+  readonly blockedBytes: number;
+}
+
 /** Operations on the data of a whole group. */
 export interface StorageSnapshots {
   /**
    * Captures a group as it is committed now. The bytes can be read later.
    * @param inParts whether all nodes can read an export that is sent in parts
+   * @param size default: `stored`
    */
-  export(group: GroupId, inParts: boolean): GroupExport;
+  export(group: GroupId, inParts: boolean, size?: AnnouncedSize): GroupExport;
   /** The approximate size of an export. */
   bytesOf(group: GroupId): number;
   /**
    * Receives another node's {@link GroupExport} without changing the group.
-   * @throws NodeError `CORRUPTION` if the chunks are truncated or corrupt
+   * @param onRoom called before the first write, with the free space beyond what the snapshot needs
+   * @throws NodeError `CORRUPTION` if the chunks are truncated or corrupt; `NoRoomForSnapshot`
    */
-  receive(group: GroupId, chunks: AsyncIterable<Uint8Array>): Promise<ReceivedGroup>;
+  receive(
+    group: GroupId,
+    chunks: AsyncIterable<Uint8Array>,
+    onRoom?: (spareBytes: number) => void,
+  ): Promise<ReceivedGroup>;
+  /** The size that a {@link GroupExport} announces. Reads only its first bytes. */
+  announcedBytes(chunks: AsyncIterable<Uint8Array>): Promise<number>;
+  /** Lets the group's next snapshot go on while its tables fit, whatever size it announces. */
+  ignoreAnnouncedSize(group: GroupId): void;
   /** Deletes a group's keys and applied state, atomically and durably. */
   drop(group: GroupId): Promise<void>;
-  /** The free space of the disk, and about how much of the tables is the group's. */
-  spaceOf(group: GroupId): Promise<{ readonly freeBytes: number; readonly groupBytes: number }>;
-  /** Deletes a group's keys and marks its applied state as emptied, atomically and durably. */
+  spaceOf(group: GroupId): Promise<TableSpace>;
+  /** Deletes a group's keys and marks its applied state as emptied, atomically and durably. It needs no flush. */
   empty(group: GroupId, appliedState: Uint8Array): Promise<void>;
   /** From the call of `empty` until a snapshot is installed or the group is dropped. Reads of these groups fail. */
   readonly emptied: ReadonlySet<GroupId>;
@@ -124,6 +147,8 @@ export const SHOW_EXPIRED = true;
 
 /** The key-value storage of a node. */
 export interface Storage {
+  /** The free space of its disk. */
+  freeBytes(): Promise<number>;
   /** The durable applied states, as found when the storage was opened. */
   appliedStates(): ReadonlyMap<GroupId, Uint8Array>;
   /**

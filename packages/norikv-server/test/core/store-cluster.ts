@@ -22,6 +22,8 @@ export interface TrackedWrite {
 
 export class StoreCluster {
   level = FEATURE_LEVEL;
+  /** Overrides the settings of the nodes that start from now on. */
+  settings: Partial<StoreSettings> = {};
   readonly clock = new VirtualClock();
   readonly network = new MemoryNodeNetwork({ schedule: (deliver) => void this.clock.setTimer(1, deliver) });
   /** Bytes per second of entries and snapshots that reach a node from each other node. Default: no limit. */
@@ -75,6 +77,7 @@ export class StoreCluster {
       ballastBytes: 0,
       fsync: 'batch',
       hasGroupPerShard: false,
+      ...this.settings,
     };
     const random = (): number => 0.5;
     return openStore(

@@ -132,6 +132,30 @@ export class BallastedStorage implements RaftStorage {
     return this.#wal.shrink();
   }
 
+  /** See `WalStorage.freeSpace`. It may use the whole reserve. */
+  freeSpace(): Promise<void> {
+    return this.#wal.freeSpace().catch(async (error: unknown) => {
+      if (!isFull(error)) throw error;
+      await this.releaseBallast();
+      await this.#releasingMore(() => this.#wal.freeSpace());
+    });
+  }
+
+  /** See `Ballast.releaseMore`. */
+  releaseMore(): Promise<boolean> {
+    return this.#ballast.releaseMore();
+  }
+
+  /** See `WalStorage.carryEarly`. */
+  carryEarly(groupId: number, isEarly: boolean): void {
+    this.#wal.carryEarly(groupId, isEarly);
+  }
+
+  /** The size of a released ballast, which takes its space back before the node accepts writes. Otherwise 0. */
+  get releasedBytes(): number {
+    return this.#ballast.isReleased ? this.#ballast.bytes : 0;
+  }
+
   compact(groupId: number, index: number, wantedFrom?: number, storedTo?: number): void {
     this.#wal.compact(groupId, index, wantedFrom, storedTo);
   }

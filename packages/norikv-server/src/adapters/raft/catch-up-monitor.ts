@@ -28,10 +28,12 @@ interface StaleReplica {
 
 export class CatchUpMonitor {
   readonly #startedMs: number;
+  readonly #isEmptied: (groupId: number) => boolean;
   #stale = new Map<number, StaleReplica>();
   #isBehind = true;
 
-  constructor(startedMs: number) {
+  constructor(startedMs: number, isEmptied: (groupId: number) => boolean = () => false) {
+    this.#isEmptied = isEmptied;
     this.#startedMs = startedMs;
   }
 
@@ -51,6 +53,11 @@ export class CatchUpMonitor {
     for (const replica of replicas) {
       const { groupId, role, leader, stalenessMs } = replica;
       if (role === 'leader' || stalenessMs < FRESH_MS) continue;
+      // It must also apply the entries after its snapshot before the node is ready again.
+      if (replica.applyState === 'halted' && this.#isEmptied(groupId)) {
+        this.#isBehind = true;
+        count++;
+      }
       // A replica that is being repaired must not take the node's other groups out of service.
       if (replica.applyState === 'paused' || replica.applyState === 'halted') continue;
       const before = this.#stale.get(groupId);

@@ -127,6 +127,9 @@ export class RaftLog implements ReplicatedLog {
   readonly rebuild = new RaftRebuild({
     replicaOf: (group) => this.#multi?.group(group),
     stateIndex: (group) => this.machineOf(group).position(group)?.index ?? 0,
+    durableIndex: (group) => this.machineOf(group).durableIndex(group),
+    storage: () => this.#deps.storage,
+    unstoredBytes: () => this.#multi.stats().unstoredBytes,
   });
   /** Called about twice a second while the other leaders should limit their writes to this node's groups. */
   onWriteLimit: (bytesPerSecond: number) => void = () => {};
@@ -235,7 +238,7 @@ export class RaftLog implements ReplicatedLog {
     });
     void this.#multi.failed.then((error) => this.#stop(error));
     this.#open = true;
-    this.#catchUp = new CatchUpMonitor(clock.monotonic());
+    this.#catchUp = new CatchUpMonitor(clock.monotonic(), (group) => store.isEmptied(asGroupId(group)));
     if (this.#ineligibility.size > 0) this.#multi.setLeaderEligible(false);
     const groups = new Set([...(this.#deps.meta === undefined ? [] : [META_GROUP]), ...store.activeGroups()]);
     for (const group of groups) this.#touched.add(group);
@@ -659,9 +662,10 @@ export class RaftLog implements ReplicatedLog {
 
   #scheduleSample(): void {
     if (!this.#open) return;
-    const { clock } = this.#deps;
+    const { clock, storage } = this.#deps;
     const sample = (): void => {
       this.#catchUp.sample(this.#multi.groups, clock.monotonic());
+      for (const { groupId, applyState } of this.#multi.groups) storage.carryEarly(groupId, applyState !== 'running');
       this.#samplePacing();
       this.#scheduleSample();
     };

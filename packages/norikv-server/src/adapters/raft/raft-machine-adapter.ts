@@ -35,6 +35,10 @@ export class RaftMachineAdapter implements StateMachine<unknown> {
     return this.#initialConfig.voters.length === 0 ? { term: 0, index: 0, config } : { ...BOOTSTRAP_POSITION, config };
   }
 
+  admitsAppend(bytes: number): boolean {
+    return this.#store.admitsAppend(this.#group, bytes);
+  }
+
   backpressure(): Promise<void> | undefined {
     return this.#store.writable();
   }

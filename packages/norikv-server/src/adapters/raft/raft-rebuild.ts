@@ -1,6 +1,7 @@
 import { type ApplyPause, RaftError, type RaftGroup } from 'nori-raft';
 import type { GroupId } from '../../domain/cluster/groups.js';
-import type { PausedReplica, ReplicaRebuild } from '../../ports/replica-rebuild.js';
+import type { LogSpace, PausedReplica, ReplicaRebuild } from '../../ports/replica-rebuild.js';
+import type { BallastedStorage } from './ballasted-storage.js';
 import { replicaError } from './raft-errors.js';
 
 /** The replicas of a node. */
@@ -9,6 +10,10 @@ export interface RebuiltReplicas {
   replicaOf(group: GroupId): RaftGroup | undefined;
   /** The index of the last entry that the group's state contains. */
   stateIndex(group: GroupId): number;
+  /** The same for its durable state. */
+  durableIndex(group: GroupId): number;
+  storage(): BallastedStorage;
+  unstoredBytes(): number;
 }
 
 /** {@link ReplicaRebuild} on nori-raft's groups. */
@@ -44,6 +49,26 @@ export class RaftRebuild implements ReplicaRebuild {
     return this.#replicas.replicaOf(group)?.applyState === 'halted';
   }
 
+  logSpace(group: GroupId): LogSpace {
+    const storage = this.#replicas.storage();
+    const { bytes, neededBytes } = storage.stats();
+    const log = this.#replicas.replicaOf(group) && storage.log(group);
+    return {
+      unflushedBytes: log?.dataBytes?.(this.#replicas.durableIndex(group) + 1, log.lastIndex() + 1) ?? 0,
+      retainedBytes: Math.max(0, bytes - neededBytes),
+      unstoredBytes: this.#replicas.unstoredBytes(),
+      ballastBytes: storage.releasedBytes,
+    };
+  }
+
+  freeLog(): Promise<void> {
+    return this.#replicas.storage().freeSpace();
+  }
+
+  releaseReserve(): Promise<unknown> {
+    return this.#replicas.storage().releaseMore();
+  }
+
   async pause(group: GroupId): Promise<PausedReplica | undefined> {
     const replica = this.#replicas.replicaOf(group);
     if (replica === undefined) return undefined;
@@ -73,6 +98,14 @@ export class RaftRebuild implements ReplicaRebuild {
         }
       },
       abandonState: () => pause.abandonState(),
+      get commitIndex() {
+        return replica.commitIndex;
+      },
+      lastCommitted: (indexMax) => pause.lastCommitted(indexMax),
+      skipTo: async (position, store) => {
+        // Makes the entries droppable at once, instead of with the replica's next compaction.
+        if (await pause.skipTo(position, store)) this.#replicas.storage().compact(group, position.index);
+      },
       resume: () => pause.resume(),
     };
   }

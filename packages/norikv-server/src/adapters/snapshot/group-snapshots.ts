@@ -5,22 +5,36 @@ import type { GroupId } from '../../domain/cluster/groups.js';
 import { NodeError } from '../../domain/node-error.js';
 import { inMib, NoRoomForSnapshot, roomForSnapshot } from '../../domain/snapshot-room.js';
 import {
+  type AnnouncedSize,
   type GroupExport,
   INHERITED_TABLE_ID,
   type ReceivedGroup,
   type StorageSnapshots,
+  type TableSpace,
 } from '../../ports/storage.js';
 import { emptiedMark, readAppliedMarks } from '../storage/applied-marks.js';
 import { effectRangeOf, type LsmEffects } from '../storage/lsm-effects.js';
 import { indexRangeOf, type LsmExpiryIndex } from '../storage/lsm-expiry-index.js';
 import type { LsmIntegrity } from '../storage/lsm-integrity.js';
-import { prefixOf, rangeOf } from '../storage/stored-entry.js';
+import { prefixOf, rangeOf, readFailure } from '../storage/stored-entry.js';
 import type { TableCompression } from '../storage/table-compression.js';
-import { receiveTables, verifyReceived } from './receive-tables.js';
+import { announcedBytes, receiveTables, verifyReceived } from './receive-tables.js';
 import { type Directories, SnapshotExport } from './snapshot-export.js';
 
 /** How often a full disk is tried again. */
 const RETRY_AFTER_MS = 200;
+/** A snapshot whose announced size is ignored must leave this share of the usual headroom. */
+const UNANNOUNCED_HEADROOM_SHARE = 1 / 4;
+
+interface Replacement {
+  readonly inherited?: Uint8Array | undefined;
+  /** Whether the memtables are flushed first. Default: true. */
+  readonly flush?: boolean;
+}
+
+const isNoSpace = (error: unknown): boolean =>
+  (error instanceof IoError && error.code === 'IO_NO_SPACE') ||
+  (error instanceof LsmError && error.code === 'LSM_NO_SPACE');
 
 export interface GroupSnapshotsDependencies {
   readonly lsm: Lsm;
@@ -65,6 +79,8 @@ export class GroupSnapshots implements StorageSnapshots, Directories {
   readonly #compression: TableCompression;
   /** The numbers of the temporary directories in use. An emptied directory is reused. */
   readonly #used = new Set<number>();
+  /** See {@link StorageSnapshots.ignoreAnnouncedSize}. */
+  readonly #unannounced = new Set<GroupId>();
 
   constructor({ lsm, integrity, effects, expiryIndex, fs, clock, dir, compression }: GroupSnapshotsDependencies) {
     this.emptied = readAppliedMarks(lsm).emptied;
@@ -85,10 +101,30 @@ export class GroupSnapshots implements StorageSnapshots, Directories {
   }
 
   /** @param inParts whether the receiver can read an export that is sent in parts */
-  export(group: GroupId, inParts: boolean): GroupExport {
+  export(group: GroupId, inParts: boolean, size: AnnouncedSize = 'stored'): GroupExport {
     this.assertHasKeys(group);
     const exported = { lsm: this.#lsm, fs: this.#fs, dirs: this, prefix: prefixOf(group) };
-    return new SnapshotExport({ ...exported, approximateBytes: this.bytesOf(group) }, inParts);
+    const liveBytes = size === 'live' ? () => this.#liveBytesOf(group) : undefined;
+    return new SnapshotExport({ ...exported, approximateBytes: this.bytesOf(group), liveBytes }, inParts);
+  }
+
+  /** Under steady overwrites, the tables can be twice as large as their export. */
+  async #liveBytesOf(group: GroupId): Promise<number> {
+    try {
+      // The export flushes anyway.
+      await this.#lsm.flush();
+      return Math.ceil(this.bytesOf(group) * (await this.#lsm.sampleLiveShare({ prefix: prefixOf(group) })));
+    } catch (error) {
+      throw readFailure(error);
+    }
+  }
+
+  announcedBytes(chunks: AsyncIterable<Uint8Array>): Promise<number> {
+    return announcedBytes(chunks);
+  }
+
+  ignoreAnnouncedSize(group: GroupId): void {
+    this.#unannounced.add(group);
   }
 
   /** The approximate size of an export. It has this node's compression, which older tables may not have. */
@@ -96,21 +132,42 @@ export class GroupSnapshots implements StorageSnapshots, Directories {
     return this.#lsm.approximateSize({ prefix: prefixOf(group) }, { uncompressed: this.#compression === 'none' });
   }
 
-  async receive(group: GroupId, chunks: AsyncIterable<Uint8Array>): Promise<ReceivedGroup> {
+  async receive(
+    group: GroupId,
+    chunks: AsyncIterable<Uint8Array>,
+    onRoom?: (spareBytes: number) => void,
+  ): Promise<ReceivedGroup> {
     const dir = this.allocate();
+    const isUnannounced = this.#unannounced.delete(group);
     let neededBytes = 0;
-    await this.#fs.mkdir(dir);
+    let receivedBytes = 0;
+    const beforeWriting = async (bytes: number): Promise<void> => {
+      neededBytes = roomForSnapshot(bytes);
+      if (this.#isFlushBlocked) throw new NoRoomForSnapshot(neededBytes, 'the disk is full');
+      const freeBytes = await this.#assertRoom(isUnannounced ? 0 : neededBytes, neededBytes);
+      onRoom?.(freeBytes - neededBytes);
+    };
+    const beforeTable = async (bytes: number): Promise<void> => {
+      receivedBytes += bytes;
+      neededBytes = Math.max(neededBytes, roomForSnapshot(receivedBytes));
+      const headroomBytes = UNANNOUNCED_HEADROOM_SHARE * (roomForSnapshot(receivedBytes) - receivedBytes);
+      if (isUnannounced) await this.#assertRoom(bytes + headroomBytes, neededBytes);
+    };
     try {
-      const paths = await receiveTables(this.#fs, chunks, `${dir}/`, (bytes) => {
-        neededBytes = roomForSnapshot(bytes);
-        return this.#assertRoom(dir, neededBytes);
-      });
+      await this.#fs.mkdir(dir);
+      const paths = await receiveTables(this.#fs, chunks, `${dir}/`, beforeWriting, beforeTable);
       for (const path of paths) await verifyReceived(this.#fs, path, group);
       await this.#fs.syncDir(dir);
+      // The installation flushes, and could then only wait for the room that these tables have taken.
+      const unflushedBytes = this.#unflushedBytes;
+      if (unflushedBytes > 0 && (await this.#fs.freeBytes(dir)) < 2 * unflushedBytes) {
+        neededBytes += unflushedBytes;
+        await this.#lsm.flush();
+      }
       return {
         install: async (appliedState, inheritedTable) => {
           this.#integrity.setMayHaveKeys(group, true);
-          await this.#replace(group, paths, appliedState, inheritedTable);
+          await this.#replace(group, paths, appliedState, { inherited: inheritedTable });
           this.emptied.delete(group);
           await this.remove(dir);
         },
@@ -118,15 +175,19 @@ export class GroupSnapshots implements StorageSnapshots, Directories {
       };
     } catch (error) {
       await this.remove(dir);
-      if (error instanceof IoError && error.code === 'IO_NO_SPACE')
-        throw new NoRoomForSnapshot(neededBytes, 'the disk is full');
+      if (isNoSpace(error)) throw new NoRoomForSnapshot(neededBytes, 'the disk is full');
       if (error instanceof LsmError) throw new NodeError('CORRUPTION', error.diagnosis, { cause: error });
       throw error;
     }
   }
 
   /** Waits for space, because a full disk must not fail the replica. */
-  async #replace(group: GroupId, paths: readonly string[], state: Uint8Array, inherited?: Uint8Array): Promise<void> {
+  async #replace(
+    group: GroupId,
+    paths: readonly string[],
+    state: Uint8Array,
+    { inherited, flush = true }: Replacement = {},
+  ): Promise<void> {
     const marks: [GroupId, Uint8Array][] = [[group, state]];
     if (inherited !== undefined) marks.push([INHERITED_TABLE_ID, inherited]);
     this.#effects.forget(group);
@@ -134,10 +195,10 @@ export class GroupSnapshots implements StorageSnapshots, Directories {
     if (this.#expiryIndex.forget(group)) replace.push(indexRangeOf(group));
     for (;;) {
       try {
-        await this.#lsm.ingest(paths, { replace, marks });
+        await this.#lsm.ingest(paths, { replace, marks, flush });
         return;
       } catch (error) {
-        if (!(error instanceof LsmError && error.code === 'LSM_NO_SPACE')) throw error;
+        if (!isNoSpace(error)) throw error;
       }
       await sleepUnref(this.#clock, RETRY_AFTER_MS);
     }
@@ -152,7 +213,7 @@ export class GroupSnapshots implements StorageSnapshots, Directories {
 
   empty(group: GroupId, appliedState: Uint8Array): Promise<void> {
     this.emptied.add(group);
-    return this.#replace(group, [], emptiedMark(appliedState));
+    return this.#replace(group, [], emptiedMark(appliedState), { flush: false });
   }
 
   /** For a read that passed its checks before the group was emptied. @throws NodeError `UNAVAILABLE` */
@@ -162,15 +223,28 @@ export class GroupSnapshots implements StorageSnapshots, Directories {
     throw new NodeError('UNAVAILABLE', message, { retryAfterMs: RETRY_AFTER_MS });
   }
 
-  async spaceOf(group: GroupId): Promise<{ freeBytes: number; groupBytes: number }> {
-    const groupBytes = this.#lsm.approximateSize({ prefix: prefixOf(group) });
-    return { freeBytes: await this.#fs.freeBytes(this.#dir), groupBytes };
+  async spaceOf(group: GroupId): Promise<TableSpace> {
+    const freeBytes = await this.#fs.freeBytes(this.#dir);
+    const range = { prefix: prefixOf(group) };
+    const groupBytes = this.#lsm.approximateSize(range);
+    const freeableBytes = this.#lsm.freeableSize(range, freeBytes);
+    return { freeBytes, groupBytes, freeableBytes, blockedBytes: this.#isFlushBlocked ? this.#unflushedBytes : 0 };
   }
 
-  /** Fails before gigabytes are written in vain. The sender retries later. */
-  async #assertRoom(dir: string, neededBytes: number): Promise<void> {
-    const freeBytes = await this.#fs.freeBytes(dir);
-    if (freeBytes >= neededBytes) return;
+  get #unflushedBytes(): number {
+    const { memtableBytes, sealedBytes } = this.#lsm.stats();
+    return memtableBytes + sealedBytes;
+  }
+
+  get #isFlushBlocked(): boolean {
+    const { sealedMemtables, backgroundError } = this.#lsm.stats();
+    return sealedMemtables > 0 && isNoSpace(backgroundError);
+  }
+
+  /** Fails before gigabytes are written in vain. The sender retries later. @returns the free space */
+  async #assertRoom(freeBytesMin: number, neededBytes: number): Promise<number> {
+    const freeBytes = await this.#fs.freeBytes(this.#dir);
+    if (freeBytes >= freeBytesMin) return freeBytes;
     throw new NoRoomForSnapshot(
       neededBytes,
       `it needs ${inMib(neededBytes)} free, and the disk has ${inMib(freeBytes)}`,

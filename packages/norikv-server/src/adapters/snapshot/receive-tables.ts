@@ -14,6 +14,7 @@ const TABLES_MAX = 1 << 20;
  * @param chunks the bytes after the applied state
  * @param pathPrefix is followed by the table's number and `.sst`
  * @param beforeWriting receives the approximate size of all tables
+ * @param beforeTable receives the exact size of each
  * @param afterWriting receives each table before the next one is read
  * @throws NodeError `CORRUPTION` if the bytes are truncated
  */
@@ -22,29 +23,38 @@ export const receiveTables = async (
   chunks: AsyncIterable<Uint8Array>,
   pathPrefix: string,
   beforeWriting?: (bytes: number) => Promise<void>,
+  beforeTable?: (bytes: number) => Promise<void>,
   afterWriting?: (path: string) => Promise<void>,
 ): Promise<string[]> => {
   const source = new ChunkReader(chunks);
-  const count = (await source.exactly(4)).getUint32(0);
+  const { bytes: approximateBytes, lengths } = await readSizes(source);
   const paths: string[] = [];
   const receive = async (bytes: number): Promise<void> => {
     if (paths.length >= TABLES_MAX) throw tooManyTables(TABLES_MAX + 1);
+    await beforeTable?.(bytes);
     paths.push(`${pathPrefix}${paths.length}.sst`);
     await writeTable(fs, paths.at(-1)!, bytes, source);
     if (afterWriting !== undefined) await afterWriting(paths.at(-1)!);
   };
-  if (count === IN_PARTS) {
-    const approximateBytes = await source.length();
-    await beforeWriting?.(approximateBytes);
+  await beforeWriting?.(approximateBytes);
+  if (lengths === undefined) {
     for (let bytes = await source.length(); bytes > 0; bytes = await source.length()) await receive(bytes);
-  } else {
-    if (count > TABLES_MAX) throw tooManyTables(count);
-    const lengths: number[] = [];
-    for (let i = 0; i < count; i++) lengths.push(await source.length());
-    await beforeWriting?.(lengths.reduce((sum, bytes) => sum + bytes, 0));
-    for (const bytes of lengths) await receive(bytes);
-  }
+  } else for (const bytes of lengths) await receive(bytes);
   return paths;
+};
+
+/** The approximate size of all tables. @throws NodeError `CORRUPTION` if the bytes are truncated */
+export const announcedBytes = async (chunks: AsyncIterable<Uint8Array>): Promise<number> =>
+  (await readSizes(new ChunkReader(chunks))).bytes;
+
+/** An export in parts has no `lengths`: each precedes its table. */
+const readSizes = async (source: ChunkReader): Promise<{ bytes: number; lengths?: number[] }> => {
+  const count = (await source.exactly(4)).getUint32(0);
+  if (count === IN_PARTS) return { bytes: await source.length() };
+  if (count > TABLES_MAX) throw tooManyTables(count);
+  const lengths: number[] = [];
+  for (let i = 0; i < count; i++) lengths.push(await source.length());
+  return { bytes: lengths.reduce((sum, bytes) => sum + bytes, 0), lengths };
 };
 
 /**

@@ -27,6 +27,8 @@ export interface ExportedGroup {
   readonly prefix: Uint8Array;
   /** The size of all tables, by which the receiver checks its free space. */
   readonly approximateBytes: number;
+  /** Estimates a closer size, to be announced instead. */
+  readonly liveBytes?: (() => Promise<number>) | undefined;
   /** The size of a part. Default: 8 MiB. */
   readonly partBytes?: number;
 }
@@ -138,8 +140,8 @@ export class SnapshotExport implements GroupExport {
   }
 
   async *#multipleParts(): AsyncGenerator<Part> {
-    const { approximateBytes, partBytes = PART_BYTES } = this.#group;
-    yield { pieces: [u32(IN_PARTS), u64(approximateBytes)] };
+    const { approximateBytes, liveBytes, partBytes = PART_BYTES } = this.#group;
+    yield { pieces: [u32(IN_PARTS), u64(liveBytes === undefined ? approximateBytes : await liveBytes())] };
     let next: Uint8Array | undefined;
     do {
       const part = await this.#export(partBytes, next);

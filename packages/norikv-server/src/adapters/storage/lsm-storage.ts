@@ -428,6 +428,10 @@ export class LsmStorage implements Storage {
     return stalled !== 'ingest' && memtableBytes + sealedBytes < 2 * this.#options.memtableBytes + OVERFILL_BYTES_MAX;
   }
 
+  freeBytes(): Promise<number> {
+    return this.#options.fs.freeBytes(this.#options.dir);
+  }
+
   get isFull(): boolean {
     return this.#lsm.backgroundError?.code === 'LSM_NO_SPACE';
   }

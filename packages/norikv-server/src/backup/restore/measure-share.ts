@@ -73,7 +73,7 @@ const measureSnapshot = async (options: MeasureOptions, source: GroupId, targetO
     await fs.syncDir('/');
   };
   try {
-    await receiveTables(fs, (await splitSnapshot(source, chunks)).keys, '/', undefined, measure);
+    await receiveTables(fs, (await splitSnapshot(source, chunks)).keys, '/', undefined, undefined, measure);
     return bytes;
   } finally {
     await chunks.return(undefined);

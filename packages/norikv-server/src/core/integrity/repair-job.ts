@@ -1,6 +1,7 @@
 import type { Clock } from 'nori-io';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
+import { NoRoomForSnapshot } from '../../domain/snapshot-room.js';
 import { ELECTION_TIMEOUT_MS } from '../../domain/timing.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
 import type { DamagedReplica } from '../../ports/integrity.js';
@@ -18,8 +19,11 @@ import type { RepairSlots } from './repair-slots.js';
 const RETRY_MIN_MS = 100;
 /** Applies while there is no source, when an attempt costs only a probe. */
 const PROBE_INTERVAL_MAX_MS = 2_000;
+const ROOM_POLL_MS = 500;
 /** Applies after failed copies, each of which pauses the replica and loads the source. */
 const RETRY_MAX_MS = 30_000;
+/** Applies instead if the copy had no room, which the sender's compactions and `ReplicaEmptier` can change. */
+const NO_ROOM_RETRY_MAX_MS = 10_000;
 /** How long a copy waits for the leadership transfer, and then for this node's last proposals. */
 const HANDOVER_MS = ELECTION_TIMEOUT_MS;
 
@@ -122,18 +126,23 @@ export class RepairJob implements Damage {
         if (source !== undefined) this.#client.noteFailure(source);
         reporter.failed();
         this.#block('waiting', `the copy from node ${source} failed (${asNodeError(error).message})`);
-        delayMs = Math.min(RETRY_MIN_MS * 2 ** failures++, RETRY_MAX_MS);
+        delayMs = Math.min(
+          RETRY_MIN_MS * 2 ** failures++,
+          error instanceof NoRoomForSnapshot ? NO_ROOM_RETRY_MAX_MS : RETRY_MAX_MS,
+        );
       }
       await this.#backOff(delayMs).catch(() => {});
     }
     return undefined;
   }
 
-  /** Ends early if the replica is emptied meanwhile: the copy then fits, and the node is not ready without it. */
+  /** Ends early if the replica makes room meanwhile: the copy then fits, and the node is not ready without it. */
   async #backOff(delayMs: number): Promise<void> {
-    const { isEmptied } = this.status();
-    for (let leftMs = delayMs; leftMs > 0 && this.status().isEmptied === isEmptied; leftMs -= PROBE_INTERVAL_MAX_MS) {
-      await sleep(this.#deps.clock, Math.min(leftMs, PROBE_INTERVAL_MAX_MS), this.#abort.signal);
+    const progress = (): string => `${this.status().isEmptied} ${this.#deps.store.position(this.group)?.index}`;
+    const before = progress();
+    const hasMadeRoom = (): boolean => this.status().isEmptied === true && progress() !== before;
+    for (let leftMs = delayMs; leftMs > 0 && !hasMadeRoom(); leftMs -= ROOM_POLL_MS) {
+      await sleep(this.#deps.clock, Math.min(leftMs, ROOM_POLL_MS), this.#abort.signal);
     }
   }
 
@@ -149,6 +158,11 @@ export class RepairJob implements Damage {
     if (this.#deps.store.snapshots.incoming.awaitsLeader(this.group)) {
       this.#state = 'repairing';
       this.#reason = '';
+      return undefined;
+    }
+    // The write that waits for space would take it from the copy.
+    if (this.#deps.log.isBlocked && this.status().isEmptied) {
+      this.#block('waiting', 'the disk is full');
       return undefined;
     }
     const choice = await this.#client.choose(this.#candidates(), this.#deps.store.position(this.group)?.index ?? 0);

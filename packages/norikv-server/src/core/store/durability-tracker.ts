@@ -45,6 +45,13 @@ export class DurabilityTracker implements StorageHooks {
     this.#durableTimesMs[machine.group] = machine.horizonMs;
     this.#durableIndexes[machine.group] = machine.index;
     this.inherited ??= machine.inherited;
+    // An emptied state is stored ahead of the memtables that wait for a flush.
+    for (const [number, sealed] of this.#seals) {
+      this.#seals.set(
+        number,
+        sealed.filter(({ group }) => group !== machine.group),
+      );
+    }
   }
 
   /** Resets a group whose data has been deleted. */

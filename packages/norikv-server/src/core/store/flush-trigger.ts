@@ -14,11 +14,13 @@ export const UNFLUSHED_ENTRIES_MAX = 100_000;
 const RARE_FLUSHES = { afterMs: 20_000, share: 0.4 };
 /** Limits the replay of a quiet node, whose deletes and conditional writes may each have to read from a cold disk. */
 export const UNFLUSHED_AGE_MS_MAX = 3_600_000;
+/** The share of the free space that the unflushed log may take. */
+const FREE_SHARE_MAX = 1 / 4;
 const INTERVAL_MS = 1_000;
 
 export interface FlushTriggerDependencies {
   readonly log: Pick<ReplicatedLog, 'stats'>;
-  readonly storage: Pick<Storage, 'flush' | 'stats'>;
+  readonly storage: Pick<Storage, 'flush' | 'freeBytes' | 'stats'>;
   readonly durability: Pick<DurabilityTracker, 'durableSeal' | 'unflushedEntries'>;
   readonly clock: Clock;
 }
@@ -26,7 +28,8 @@ export interface FlushTriggerDependencies {
 /**
  * Limits what a restart has to replay. The storage flushes by the bytes in its memtable, but a replay's cost follows
  * the number of entries, including those that overwrite a key or write nothing. So once a second this class flushes if
- * the applied entries that are not in tables are too many, too old or too large.
+ * the applied entries that are not in tables are too many, too old or too large. It also flushes before
+ * overwrites, which fill no memtable, fill a small disk with log.
  *
  * It also runs during a replay, which therefore keeps its progress if it is interrupted. A flush proposes no entry, so
  * an idle node flushes at most once.
@@ -58,11 +61,30 @@ export class FlushTrigger {
   };
 
   readonly #run = (): void => {
+    const bytes = this.#releasableBytes();
+    const flushIfTight = (freeBytes: number): void => {
+      if (bytes > FREE_SHARE_MAX * freeBytes) this.#flush();
+      else this.#schedule();
+    };
+    if (this.#isDue()) this.#flush();
+    else if (bytes === 0) this.#schedule();
+    else this.#deps.storage.freeBytes().then(flushIfTight, this.#schedule);
+  };
+
+  #flush(): void {
     const { storage } = this.#deps;
     // A running flush will shorten the log, and a second one behind it would stall writes.
-    if (this.#isDue() && storage.stats().memtables === 1) storage.flush().then(this.#schedule, this.#schedule);
+    if (!this.#isStopped && storage.stats().memtables === 1) storage.flush().then(this.#schedule, this.#schedule);
     else this.#schedule();
-  };
+  }
+
+  /** The log that a flush would release, if that is over a segment and much more than the flush writes. Otherwise 0. */
+  #releasableBytes(): number {
+    const { log, storage, durability } = this.#deps;
+    if (durability.unflushedEntries === 0) return 0;
+    const { bytes, neededBytes, segments } = log.stats();
+    return neededBytes > bytes / segments && neededBytes > 2 * storage.stats().memtableBytes ? neededBytes : 0;
+  }
 
   #isDue(): boolean {
     const { log, durability, clock } = this.#deps;

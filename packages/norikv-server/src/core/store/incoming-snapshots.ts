@@ -3,6 +3,7 @@ import type { GroupId } from '../../domain/cluster/groups.js';
 import { NodeError } from '../../domain/node-error.js';
 import { NoRoomForSnapshot } from '../../domain/snapshot-room.js';
 import type { ReplicaTable } from './replica-table.js';
+import { ReservedRoom } from './reserved-room.js';
 
 /** A leader offers a refused snapshot again within 10 s, and a repair retries within 30 s. */
 const RETRIED_WITHIN_MS = { leader: 15_000, repair: 60_000 } as const;
@@ -13,6 +14,8 @@ export type SnapshotOrigin = keyof typeof RETRIED_WITHIN_MS;
 /** One snapshot, from its first byte until it is installed or discarded. */
 export interface Transfer {
   readonly chunks: AsyncIterable<Uint8Array>;
+  /** The snapshot fits, with so much to spare. */
+  onRoom(spareBytes: number): void;
   /** @param error why it could not be staged */
   end(error?: unknown): void;
 }
@@ -29,14 +32,16 @@ interface Refusal {
  * has room for only one. It prefers its leader's, because the leader keeps the log that follows it.
  */
 export class IncomingSnapshots {
+  readonly room: ReservedRoom;
   readonly #clock: Clock;
   readonly #replicas: ReplicaTable;
   readonly #running = new Set<{ readonly group: GroupId; readonly origin: SnapshotOrigin }>();
   readonly #refusals = new Map<GroupId, Refusal>();
-  /** Called when a snapshot has been refused for lack of space. */
-  onRefused: (() => void) | undefined;
+  /** Called when a snapshot has been refused for lack of space, and every second while the disk is full. */
+  onNoRoom: (() => void) | undefined;
 
   constructor(clock: Clock, replicas: ReplicaTable) {
+    this.room = new ReservedRoom(replicas);
     this.#clock = clock;
     this.#replicas = replicas;
   }
@@ -45,11 +50,18 @@ export class IncomingSnapshots {
     const transfer = { group, origin };
     const machine = this.#replicas.get(group);
     const index = machine?.index;
+    let hadRoom = false;
     this.#running.add(transfer);
     return {
       chunks: origin === 'repair' ? this.#untilLeaderSends(group, chunks) : chunks,
+      onRoom: (spareBytes) => {
+        hadRoom = true;
+        this.room.reserve(group, spareBytes);
+      },
       end: (error) => {
         this.#running.delete(transfer);
+        if (hadRoom && error instanceof NoRoomForSnapshot) this.room.starve(group);
+        if (!this.isReceiving(group)) this.room.release(group);
         if (!(error instanceof NoRoomForSnapshot)) return;
         const untilMs = this.#clock.monotonic() + RETRIED_WITHIN_MS[origin];
         // A replica that applies entries needs no snapshot from its leader.
@@ -58,7 +70,7 @@ export class IncomingSnapshots {
           this.#replicas.get(group) === machine &&
           (origin === 'repair' || machine?.index === index);
         this.#refusals.set(group, { origin, neededBytes: error.neededBytes, isCurrent });
-        this.onRefused?.();
+        this.onNoRoom?.();
       },
     };
   }

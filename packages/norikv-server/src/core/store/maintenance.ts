@@ -19,7 +19,9 @@ const RECLAIM_EVERY_ROUNDS = 5;
 const AHEAD_WARNING_MS = 5_000;
 
 export interface MaintenanceDependencies {
-  readonly log: Pick<ReplicatedLog, 'leaderTerm' | 'releaseBallast'>;
+  readonly log: Pick<ReplicatedLog, 'leaderTerm' | 'refusal' | 'releaseBallast'>;
+  /** Called in each round while the disk is full. */
+  readonly onDiskFull: () => void;
   readonly logHistory: () => LogHistory;
   readonly storage: Storage;
   readonly clock: Clock;
@@ -83,7 +85,11 @@ export class Maintenance {
     if (writes.isStopped) return;
     clocks.advanceAll();
     this.#reportClockLag();
-    if (storage.isFull) log.releaseBallast();
+    if (storage.isFull || log.refusal !== undefined) {
+      // This also drops the log that flushes have made unnecessary since the disk filled.
+      log.releaseBallast();
+      this.#deps.onDiskFull();
+    }
     if (++this.#rounds % RECLAIM_EVERY_ROUNDS === 0) {
       this.#reclaimer.run();
       this.#ageInheritance();

@@ -6,8 +6,9 @@ import { ByteWriter } from '../../domain/codec/byte-writer.js';
 import { InheritedTable } from '../../domain/dedup/inherited-table.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { Logger } from '../../ports/logger.js';
+import type { ConfiguredPosition } from '../../ports/replica-rebuild.js';
 import type { GroupPosition, GroupSnapshot, StagedGroup } from '../../ports/replicated-log.js';
-import { INHERITED_TABLE_ID, type Storage } from '../../ports/storage.js';
+import { type AnnouncedSize, INHERITED_TABLE_ID, type Storage } from '../../ports/storage.js';
 import type { LockedKeyQueue } from '../contention/locked-key-queue.js';
 import type { Expiries } from '../expiry/expiries.js';
 import type { GroupTimelines } from '../history/group-timelines.js';
@@ -84,12 +85,13 @@ export class ReplicaSnapshots {
     group: GroupId,
     position: GroupPosition & { readonly config: GroupConfig },
     inParts: boolean = this.#deps.level() >= SNAPSHOT_PARTS_LEVEL,
+    size?: AnnouncedSize,
   ): GroupSnapshot {
     const { term, index, config } = position;
     const machine = this.#deps.replicas.getOrCreate(group);
     // A group that has applied nothing yet has no position of its own.
     if (machine.index < index) machine.moveTo(term, index, config);
-    const snapshot = takeSnapshot(machine, config, this.#storage, { inParts });
+    const snapshot = takeSnapshot(machine, config, this.#storage, { inParts, size });
     // The snapshot is read later, when more of its keys may have expired.
     const unpin = this.#deps.replicas.durability.pin(group);
     return {
@@ -126,14 +128,17 @@ export class ReplicaSnapshots {
   ): Promise<StagedGroup> {
     const transfer = this.incoming.begin(group, origin, chunks);
     if (this.#emptying.has(group)) await this.#emptying.get(group);
-    const { appliedState, received } = await receiveSnapshot(group, transfer.chunks, this.#storage).catch(
-      (error: unknown) => {
-        transfer.end(error);
-        if (error instanceof NodeError && error.code === 'RESOURCE_EXHAUSTED')
-          this.#deps.logger.warn({ group }, error.message);
-        throw error;
-      },
-    );
+    const { appliedState, received } = await receiveSnapshot(
+      group,
+      transfer.chunks,
+      this.#storage,
+      transfer.onRoom,
+    ).catch((error: unknown) => {
+      transfer.end(error);
+      if (error instanceof NodeError && error.code === 'RESOURCE_EXHAUSTED')
+        this.#deps.logger.warn({ group }, error.message);
+      throw error;
+    });
     return {
       install: async () => {
         const { replicas, expiries, timelines, listeners } = this.#deps;
@@ -145,6 +150,7 @@ export class ReplicaSnapshots {
           if (machine.inherited === undefined) await received.install(appliedState);
           else await received.install(withoutInherited(machine), stored ? undefined : machine.inherited.bytes);
           this.#restoreGroup(machine);
+          this.incoming.room.forget(group);
           timelines.onStateReplaced(machine);
         } finally {
           transfer.end();
@@ -157,11 +163,23 @@ export class ReplicaSnapshots {
     };
   }
 
-  /** Durably deletes the group's keys, and keeps its position. The replica must be halted, and receive no snapshot. */
-  async empty(group: GroupId): Promise<void> {
+  /**
+   * Durably deletes the group's keys, if it has any, and moves it to `position`. The replica must be halted, and receive
+   * no snapshot.
+   */
+  async empty(group: GroupId, { term, index, config }: ConfiguredPosition): Promise<void> {
     const { replicas, expiries, reads, listeners } = this.#deps;
     expiries.remove(group);
-    const deletion = this.#storage.snapshots.empty(group, withoutInherited(replicas.get(group)!));
+    const machine = replicas.get(group)!;
+    // Until the deletion is durable, a flush must still store the position that describes the keys.
+    const moved = GroupStateMachine.fromAppliedState(group, withoutInherited(machine), replicas.durability.inherited);
+    moved.moveTo(term, index, config);
+    const deletion = this.#storage.snapshots.empty(group, withoutInherited(moved)).then(() => {
+      machine.moveTo(term, index, config);
+      // A flush would store the state without the mark of an emptied replica.
+      machine.dirty = false;
+      replicas.durability.restored(machine);
+    });
     this.#emptying.set(
       group,
       deletion.catch(() => {}),
@@ -184,6 +202,7 @@ export class ReplicaSnapshots {
       // Keep the state machine until the keys are gone: a concurrent flush still stores its applied state.
       await this.#storage.snapshots.drop(group);
       replicas.delete(group);
+      this.incoming.room.forget(group);
       for (const listener of listeners) listener.onStateReplaced?.(group);
     } finally {
       replicas.dropping.delete(group);

@@ -6,7 +6,7 @@ import type { GroupId } from '../../domain/cluster/groups.js';
 import { ByteWriter } from '../../domain/codec/byte-writer.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { GroupSnapshot } from '../../ports/replicated-log.js';
-import type { ReceivedGroup, Storage } from '../../ports/storage.js';
+import type { AnnouncedSize, ReceivedGroup, Storage } from '../../ports/storage.js';
 import type { GroupStateMachine } from '../state-machine/group-state-machine.js';
 
 const LENGTH_BYTES = 4;
@@ -16,7 +16,7 @@ export const takeSnapshot = (
   machine: GroupStateMachine,
   config: GroupConfig,
   storage: Storage,
-  { inParts }: { readonly inParts: boolean },
+  { inParts, size }: { readonly inParts: boolean; readonly size?: AnnouncedSize | undefined },
 ): GroupSnapshot => {
   const { term, index } = machine;
   const writer = new ByteWriter(256);
@@ -28,7 +28,7 @@ export const takeSnapshot = (
   new DataView(head.buffer).setUint32(0, appliedState.length + inherited.length);
   head.set(appliedState, LENGTH_BYTES);
   const keysAt = head.length + inherited.length;
-  const keys = storage.snapshots.export(machine.group, inParts);
+  const keys = storage.snapshots.export(machine.group, inParts, size);
   return {
     term,
     index,
@@ -51,9 +51,10 @@ export const receiveSnapshot = async (
   group: GroupId,
   chunks: AsyncIterable<Uint8Array>,
   storage: Storage,
+  onRoom?: (spareBytes: number) => void,
 ): Promise<{ readonly appliedState: Uint8Array; readonly received: ReceivedGroup }> => {
   const { appliedState, keys } = await splitSnapshot(group, chunks);
-  return { appliedState, received: await storage.snapshots.receive(group, keys) };
+  return { appliedState, received: await storage.snapshots.receive(group, keys, onRoom) };
 };
 
 /**

@@ -171,7 +171,7 @@ export class Store {
     this.#clocks = clocks;
     this.#writes = writes;
     this.#expiries = expiries;
-    this.#maintenance = new Maintenance(parts);
+    this.#maintenance = new Maintenance({ ...parts, onDiskFull: () => this.snapshots.incoming.onNoRoom?.() });
     this.#flushTrigger = new FlushTrigger({ ...base, durability: replicas.durability });
   }
 
@@ -216,6 +216,7 @@ export class Store {
       snapshotBytes: (group) => snapshots.bytesOf(group),
       stage: (group, chunks) => snapshots.stage(group, chunks),
       isEmptied: (group) => this.#replicas.emptied.has(group),
+      admitsAppend: (group, bytes) => snapshots.incoming.room.admitsAppend(group, bytes),
       drop: (group) => snapshots.drop(group),
       onCapacity: () => this.#writes.wake(),
       onRefusalChanged: () => this.#onRefusalChanged(),

@@ -4,8 +4,8 @@ import { CatchUpMonitor } from '../../../src/adapters/raft/catch-up-monitor.js';
 import { votersOnly } from '../../../src/domain/cluster/group-config.js';
 
 /** A node with one follower, sampled twice a second. */
-const follower = (voters = [1, 2, 3]) => {
-  const monitor = new CatchUpMonitor(0);
+const follower = (voters = [1, 2, 3], isEmptied?: () => boolean) => {
+  const monitor = new CatchUpMonitor(0, isEmptied);
   const status = () => ({ config: votersOnly(voters) }) as RaftStatus;
   const replica = { groupId: 1, replicaId: 1, role: 'follower' as Role, leader: 2, stalenessMs: 0, status };
   let nowMs = 0;
@@ -42,6 +42,17 @@ test('a node that falls more than 5 s behind is unready until it is below 2 s ag
   expect(run(500, () => 5_500)).toEqual(['behind']);
   expect(run(20_000, () => 3_000)).toEqual(['behind']);
   expect(run(500, () => 1_000)).toEqual(['ready']);
+});
+
+test('an emptied node is not ready before it has applied the entries after its snapshot (rule 25)', () => {
+  let isEmptied = true;
+  const { replica, run } = follower(undefined, () => isEmptied);
+  Object.assign(replica, { applyState: 'halted' });
+  run(20_000, () => Number.POSITIVE_INFINITY);
+  isEmptied = false;
+  Object.assign(replica, { applyState: 'running' });
+  expect(run(5_000, () => 20_000)).toEqual(['behind']);
+  expect(run(500, () => 300)).toEqual(['ready']);
 });
 
 test('staleness that swings under load does not change readiness', () => {

@@ -60,8 +60,8 @@ const until = async (isDone) => {
   }
 };
 
-const put = async (key, value) => {
-  const write = cluster.put(GROUP, value, Infinity, Uint8Array.of(key));
+const put = async (key, value, group = GROUP) => {
+  const write = cluster.put(group, value, Infinity, Uint8Array.of(key));
   await until(() => write.outcome === 'written');
 };
 
@@ -74,9 +74,10 @@ const hasAllKeys = (nodeId) =>
 const isHealed = (nodeId) => !isEmptied(nodeId) && !parts.get(nodeId).repair.isDamaged(GROUP);
 const obstacleOf = (nodeId) => parts.get(nodeId).emptier.status()[0]?.reason;
 
-const start = async (count = 3) => {
+const start = async (count = 3, settings = {}) => {
   hosts = Array.from({ length: count }, (_, i) => `n${i + 1}`);
   [cluster, parts, beforeCall, levelRefusal] = [new StoreCluster(() => hosts), new Map(), () => {}, undefined];
+  cluster.settings = settings;
   await cluster.start(...hosts);
   hosts.forEach(serve);
   for (const [key, value] of VALUES.entries()) await put(key, value);
@@ -84,11 +85,18 @@ const start = async (count = 3) => {
   for (const nodeId of hosts) await cluster.complete(storeOf(nodeId).storage.flush());
 };
 
-/** Requests the repair of a replica whose disk has room for only a part of a second copy. */
-const needCopy = async (nodeId, freeBytes = MIB / 2) => {
+const shrinkDisk = async (nodeId, freeBytes) => {
+  // The log learns of a flush once a second.
+  await cluster.pass(1500);
+  await cluster.complete(cluster.node(nodeId).rebuild.freeLog());
   const fs = cluster.disk(nodeId);
   fs.capacityBytes = 1024 * MIB;
   fs.capacityBytes += freeBytes - (await fs.freeBytes('/'));
+};
+
+/** Requests the repair of a replica whose disk has room for only a part of a second copy. */
+const needCopy = async (nodeId, freeBytes = MIB / 2) => {
+  await shrinkDisk(nodeId, freeBytes);
   parts.get(nodeId).repair.rebuild(GROUP);
 };
 
@@ -183,10 +191,14 @@ test('two replicas of five that ask at the same moment are emptied one after the
   await start(5);
   const arrived = new Set();
   for (const nodeId of ['n4', 'n5']) {
-    // The flush comes just before the last round of reports.
-    vi.spyOn(storeOf(nodeId).storage, 'flush').mockImplementationOnce(async () => {
+    const { rebuild } = cluster.node(nodeId);
+    const pause = rebuild.pause.bind(rebuild);
+    // The emptier's pause comes just before the last round of reports. A repair pauses only while it is `repairing`.
+    vi.spyOn(rebuild, 'pause').mockImplementation(async (group) => {
+      if (parts.get(nodeId).repair.status().damaged[0]?.state === 'repairing') return pause(group);
       arrived.add(nodeId);
       while (arrived.size < 2) await sleep(cluster.clock, 1);
+      return pause(group);
     });
   }
   beforeCall = () => sleep(cluster.clock, 20);
@@ -203,9 +215,9 @@ test.each([false, true])(
   async (restarts) => {
     await start();
     await emptyWithoutCopy();
-    if (restarts) await restart('n3');
     cluster.network.disconnect('n1', 'n2');
     await put(100, Uint8Array.of(7));
+    if (restarts) await restart('n3');
     cluster.network.disconnect('n1', 'n3');
     for (let i = 0; i < 300; i++) {
       await cluster.pass(100);
@@ -234,6 +246,145 @@ test('a survivor that has restarted still supplies an emptied replica with a lon
   beforeCall = (_, to) => to === 'n1' && fail();
   await until(() => storeOf('n2').storage.get(GROUP, Uint8Array.of(101)) !== undefined);
   expect(hasAllKeys('n3')).toBe(true);
+});
+
+/** Logs and memtables in proportion to the data. */
+const SMALL = { logSegmentBytes: MIB / 8, memtableBytes: MIB / 2 };
+const statusOf = (nodeId) => cluster.node(nodeId).log.control(GROUP).group.status();
+const isCurrent = (nodeId) =>
+  isHealed(nodeId) &&
+  storeOf(nodeId).refusal === undefined &&
+  storeOf(nodeId).position(GROUP).index === storeOf('n1').position(GROUP).index;
+const overwrite = async (times) => {
+  for (let i = 0; i < times; i++) await put(0, VALUES[0]);
+};
+
+test.each([false, true])(
+  'an emptied replica acknowledges only the entries that fit beside its snapshot (restart: %s) (rule 25)',
+  async (restarts) => {
+    await start(3, SMALL);
+    await emptyWithoutCopy();
+    if (restarts) await restart('n3');
+    await overwrite(16);
+    await cluster.pass(1000);
+    expect(await cluster.disk('n3').freeBytes('/')).toBeGreaterThan((9 / 8) * MIB);
+    const { match, state } = statusOf('n1').progress.find(({ id }) => id === 3);
+    expect([match, state]).toEqual([statusOf('n3').durableIndex, 'probe']);
+    beforeCall = () => {};
+    await until(() => isCurrent('n3'));
+    expect(hasAllKeys('n3')).toBe(true);
+  },
+);
+
+/** Fills the disk of the emptied n3 with log, as release 0.6.0 did. */
+const fillWithLog = async () => {
+  beforeCall = fail;
+  vi.spyOn(storeOf('n3').snapshots.incoming.room, 'admitsAppend').mockReturnValue(true);
+  await overwrite(8);
+  await cluster.pass(500);
+  await restart('n3');
+  await shrinkDisk('n3', MIB / 4);
+  beforeCall = () => {};
+};
+
+test('an emptied replica whose log has taken the room deletes that log, and heals (rule 25)', async () => {
+  await start(3, SMALL);
+  await emptyWithoutCopy();
+  await fillWithLog();
+  await until(() => isCurrent('n3'));
+  expect(hasAllKeys('n3')).toBe(true);
+});
+
+test('an emptied replica keeps the entries that another replica lacks (rule 25)', async () => {
+  await start(3, SMALL);
+  await emptyWithoutCopy();
+  cluster.network.disconnect('n1', 'n2');
+  const { lastIndex } = statusOf('n2');
+  await fillWithLog();
+  await until(() => obstacleOf('n3')?.includes('node n2 is behind'));
+  await cluster.pass(5000);
+  expect(statusOf('n3').firstIndex).toBeLessThanOrEqual(lastIndex + 1);
+});
+
+/** Fills the disk of n3 with new keys, until it can neither flush nor store entries. */
+const fillDisk = async (groups = [GROUP]) => {
+  await shrinkDisk('n3', 1.25 * MIB);
+  for (let key = 100; key < 124; key++) await put(key, rng.bytes(MIB / 8), groups[key % groups.length]);
+  await cluster.pass(2000);
+  expect([storeOf('n3').storage.isFull, cluster.node('n3').log.isBlocked]).toEqual([true, true]);
+};
+const shrinkValues = async (groups = [GROUP]) => {
+  for (let key = 100; key < 124; key++) await put(key, Uint8Array.of(1), groups[key % groups.length]);
+};
+
+test.each([
+  ['damaged', 0],
+  ['damaged', MIB / 16],
+  ['intact', 0],
+  ['intact', MIB / 16],
+])(
+  'a replica that is %s cures its full disk once the others are smaller (ballast: %i) (rule 25)',
+  async (state, ballastBytes) => {
+    await start(3, { ...SMALL, ballastBytes });
+    await cluster.pass(2000);
+    await fillDisk();
+    if (state === 'damaged') parts.get('n3').repair.rebuild(GROUP);
+    await cluster.pass(20_000);
+    expect([isEmptied('n3'), hasAllKeys('n3')]).toEqual([false, true]);
+    await shrinkValues();
+    await until(() => isCurrent('n3'));
+    expect(hasAllKeys('n3')).toBe(true);
+  },
+);
+
+test('a full disk is cured although its groups share all tables', async () => {
+  const groups = [1, 2, 3, 4, 5, 6].map(asGroupId);
+  await start(3, SMALL);
+  await fillDisk(groups);
+  await shrinkValues(groups);
+  const isApplied = (group) => storeOf('n3').settledMachine(group)?.index === storeOf('n1').position(group).index;
+  await until(() => isCurrent('n3') && groups.every(isApplied));
+  expect(hasAllKeys('n3')).toBe(true);
+});
+
+test('after a power failure at any step on a full disk, a replica has all its keys or serves none (rule 25)', async () => {
+  await start(3, SMALL);
+  await fillDisk();
+  await shrinkValues();
+  const fs = cluster.disk('n3');
+  const crashes = [];
+  fs.onOperation = ({ kind }) =>
+    void (isEmptied('n3') && (kind !== 'write' || crashes.length === 0) && crashes.push(fs.crash(rng)));
+  await until(() => isCurrent('n3'));
+  fs.onOperation = undefined;
+  const found = new Set();
+  for (const crashed of crashes.filter((_, i) => i < 12 || i % 8 === 0)) {
+    await restart('n3', crashed);
+    found.add(isEmptied('n3'));
+    expect(isEmptied('n3') || hasAllKeys('n3')).toBe(true);
+  }
+  expect(found.size).toBe(2);
+}, 60_000);
+
+test('overwrites that fill no memtable do not fill a small disk with log', async () => {
+  await start(3, SMALL);
+  await shrinkDisk('n3', 2 * MIB);
+  for (let i = 0; i < 100; i++) {
+    await put(50, VALUES[0].subarray(0, MIB / 32));
+    await cluster.pass(200);
+    expect(storeOf('n3').refusal).toBeUndefined();
+  }
+});
+
+test("the other replicas' overwritten values do not count against a snapshot", async () => {
+  await start();
+  for (const [key, value] of VALUES.entries()) await put(key, value);
+  await cluster.pass(500);
+  for (const nodeId of hosts) await cluster.complete(storeOf(nodeId).storage.flush());
+  await cluster.complete(storeOf('n3').storage.compact({ expiredByMs: 0 }));
+  await needCopy('n3');
+  await until(() => isHealed('n3'));
+  expect(storeOf('n1').snapshots.bytesOf(GROUP)).toBeGreaterThan(2 * MIB);
 });
 
 test.each([

@@ -151,6 +151,10 @@ const REQUIRED = {
       'keys kept for an older member',
     ],
   },
+  emptiedUnderLoad: {
+    common: ['emptied while full', 'append refused for a snapshot'],
+    rare: ['full and corrupt', 'unapplied log deleted'],
+  },
   ageing: AGEING,
   ageingOneNode: AGEING,
   'split*': {

@@ -15,6 +15,16 @@ const KEYS = Array.from({ length: 96 }, (_, i) => `bulk ${i}`);
 const VALUE_BYTES = 8192;
 /** What a disk has free when its replica begins to need a snapshot. */
 const FREE_BYTES = 0.6 * KEYS.length * VALUE_BYTES;
+/** Together they exceed that room. */
+const JUNK_KEYS = Array.from({ length: 96 }, (_, i) => `junk ${i}`);
+/** At this pace, a copy takes longer than the writes need to fill the spare room. */
+const OVERWRITE_MS = 10;
+/** A run must stay short, so that pace lasts for only so many writes after a deletion. Then this one follows. */
+const FAST_WRITES = 150;
+const SLOW_OVERWRITE_MS = 400;
+/** What an emptied replica's log may take of the spare room, besides the entries that it was writing already. */
+const SPARE_SHARE_MAX = 1 / 2;
+const IN_FLIGHT_BYTES = 8 * VALUE_BYTES;
 const POLL_MS = 20;
 /** Without further faults, a replica must heal within this time. A failed repair waits for up to 30 s. */
 const HEALING_MS = 120_000;
@@ -23,12 +33,15 @@ const USUAL_FAULTS: readonly FaultName[] = [
   ...(['slowLink', 'slowDisk', 'slowFlushes', 'jitter'] as const),
 ];
 
-type Cause = 'behind' | 'corrupt';
+type Cause = 'behind' | 'corrupt' | 'full';
 
 /**
  * Every node has a replica of the only group. In one round the largest minority falls behind the log, and in another
  * its tables are corrupted. Until they have healed, those nodes have no room for a second copy. Random faults meet the
  * exchange of reports, and one is aimed at each replica that deletes its keys.
+ *
+ * With `writesDuringRepair`, a caller overwrites large values until they have healed. In a third round, new keys fill
+ * their disks, and are then deleted.
  */
 export class Emptying {
   readonly #sim: Simulation;
@@ -40,12 +53,15 @@ export class Emptying {
   #cause: Cause | undefined;
   /** A member without the feature level. It is upgraded once it has kept a replica from deleting its keys. */
   #older: SimulatedNode | undefined;
+  /** The victims are still healthy, but their disks must stay small. */
+  #isFilling = false;
+  #fastWrites = 0;
 
   constructor(sim: Simulation, rng: Rng) {
     this.#sim = sim;
     this.#rng = rng;
-    // `Transactions` would upgrade it at once.
-    if (!rng.chance(0.3) || sim.profile.hasTransactions) return;
+    // `Transactions` would upgrade it at once, and a node whose log is blocked would not learn of the upgrade.
+    if (!rng.chance(0.3) || sim.profile.hasTransactions || sim.profile.writesDuringRepair) return;
     this.#older = rng.pick(sim.nodes);
     this.#older[rng.pick(['featureLevel', 'holdFeatureLevel'] as const)] = EMPTIED_REPLICAS_LEVEL - 1;
   }
@@ -71,12 +87,17 @@ export class Emptying {
 
   async run(): Promise<void> {
     const [sim, rng] = [this.#sim, this.#rng];
-    for (const cause of rng.shuffle<Cause>(['behind', 'corrupt'])) {
+    const isLoaded = sim.profile.writesDuringRepair === true;
+    for (const cause of rng.shuffle<Cause>(['behind', 'corrupt', ...(isLoaded ? ['full' as const] : [])])) {
       this.#cause = cause;
       const victims = rng.shuffle(sim.nodes).slice(0, sim.nodes.length >> 1);
       sim.log(`${victims.map(({ nodeId }) => nodeId).join(' and ')} will be ${cause}`);
       await Promise.all(sim.nodes.map((node) => node.flushTables()));
-      await (cause === 'behind' ? this.#leaveBehind(victims) : this.#corrupt(victims));
+      if (cause === 'full') await this.#fill(victims);
+      else await (cause === 'behind' ? this.#leaveBehind(victims) : this.#corrupt(victims));
+      const load = new AbortController();
+      const overwriting = isLoaded ? this.#overwrite(load.signal) : undefined;
+      if (overwriting !== undefined) sim.background(overwriting);
       await this.#upgrade();
       for (let faults = rng.int(3); faults > 0; faults--) {
         await sim.pause(rng.int(3000));
@@ -86,7 +107,9 @@ export class Emptying {
         await Promise.all(this.#strikes.splice(0));
         await sim.eventually(HEALING_MS, () => this.#unhealed());
       } while (this.#strikes.length > 0);
+      load.abort();
       for (const { disk } of sim.nodes) disk.capacityBytes = Number.POSITIVE_INFINITY;
+      if (overwriting !== undefined) await overwriting;
     }
     this.#cause = undefined;
   }
@@ -98,10 +121,13 @@ export class Emptying {
     if (snapshots.emptied.has(GROUP)) sim.count('started emptied');
     const empty = snapshots.empty.bind(snapshots);
     snapshots.empty = (...args) => {
+      const wasEmptied = snapshots.emptied.has(GROUP);
       const deletion = empty(...args);
-      this.#onEmptied(node);
+      if (wasEmptied) sim.count('unapplied log deleted');
+      else this.#onEmptied(node);
       return deletion;
     };
+    this.#watchRoom(node);
     const calls = cluster.calls!;
     const call = calls.call.bind(calls);
     calls.call = (...args) => {
@@ -117,13 +143,66 @@ export class Emptying {
     if (sim.selfRepair!.copies.isCorrupt(node, GROUP)) void sim.selfRepair!.scrub(node);
   }
 
+  /** Fails the run if an emptied replica's log outgrows its part of the spare room during a transfer. */
+  #watchRoom(node: SimulatedNode): void {
+    const sim = this.#sim;
+    const { store, log } = node.parts!.opened;
+    const { room } = store.snapshots.incoming;
+    const admitsAppend = room.admitsAppend.bind(room);
+    room.admitsAppend = (group, bytes) => {
+      const isAdmitted = admitsAppend(group, bytes);
+      if (!isAdmitted) sim.count('append refused for a snapshot');
+      return isAdmitted;
+    };
+    const { snapshots } = store.storage;
+    const receive = snapshots.receive.bind(snapshots);
+    snapshots.receive = (group, chunks, onRoom) => {
+      let bytesMax = Number.POSITIVE_INFINITY;
+      const unflushedBytes = () => log.rebuild.logSpace(group).unflushedBytes;
+      const noteRoom = (spareBytes: number) => {
+        if (snapshots.emptied.has(group))
+          bytesMax = unflushedBytes() + SPARE_SHARE_MAX * Math.max(0, spareBytes) + IN_FLIGHT_BYTES;
+        onRoom?.(spareBytes);
+      };
+      return receive(group, chunks, noteRoom).finally(() => {
+        if (node.parts?.opened.log === log && unflushedBytes() > bytesMax)
+          sim.fail(new Error(`The log of the emptied replica on ${node.nodeId} outgrows the room beside its snapshot`));
+      });
+    };
+  }
+
+  async #overwrite(signal: AbortSignal): Promise<void> {
+    const caller = this.#sim.newCaller('forwarded');
+    for (let i = 0; !signal.aborted && !this.#sim.isOver; i++) {
+      await caller.sendUntilDone({ kind: 'put', key: KEYS[i % 6]!, value: this.#value() });
+      await this.#sim.pause(this.#fastWrites-- > 0 ? OVERWRITE_MS : SLOW_OVERWRITE_MS);
+    }
+  }
+
+  /** Leaves the victims with a full disk, and with keys that the others have deleted. */
+  async #fill(victims: readonly SimulatedNode[]): Promise<void> {
+    const sim = this.#sim;
+    this.#isFilling = true;
+    await this.#shrinkDisks(victims);
+    await this.#write(JUNK_KEYS);
+    if (this.#rng.chance(0.5)) {
+      sim.count('full and corrupt');
+      for (const node of victims) await this.#damage(node);
+      for (const node of victims) void sim.selfRepair!.scrub(node);
+    }
+    const caller = sim.newCaller('forwarded');
+    for (const key of JUNK_KEYS) await caller.sendUntilDone({ kind: 'delete', key });
+    this.#isFilling = false;
+  }
+
+  #value(): string {
+    return Buffer.from(this.#rng.bytes(0.75 * VALUE_BYTES)).toString('base64');
+  }
+
   /** The values do not compress, so a snapshot is as large as the data. */
   async #write(keys: readonly string[]): Promise<void> {
     const caller = this.#sim.newCaller('forwarded');
-    for (const key of keys) {
-      const value = Buffer.from(this.#rng.bytes(0.75 * VALUE_BYTES)).toString('base64');
-      await caller.sendUntilDone({ kind: 'put', key, value });
-    }
+    for (const key of keys) await caller.sendUntilDone({ kind: 'put', key, value: this.#value() });
   }
 
   async #shrinkDisks(victims: readonly SimulatedNode[]): Promise<void> {
@@ -151,16 +230,21 @@ export class Emptying {
   async #corrupt(victims: readonly SimulatedNode[]): Promise<void> {
     const sim = this.#sim;
     for (const node of victims) {
-      await sim.eventually(HEALING_MS, async () => {
-        const table = this.#rng.shuffle(await listTables(node.disk)).find(({ groups }) => groups.includes(GROUP));
-        if (table === undefined || !(await node.disk.stat(table.path))) return `${node.nodeId} has no table`;
-        await damageTable(node.disk, table.path, 'data flipped', this.#rng);
-        sim.selfRepair!.copies.add(node, table.path, table.groups);
-        await this.#shrinkDisks([node]);
-        return undefined;
-      });
+      await this.#damage(node);
+      await this.#shrinkDisks([node]);
     }
     await Promise.all(victims.map((node) => sim.selfRepair!.scrub(node)));
+  }
+
+  #damage(node: SimulatedNode): Promise<void> {
+    const sim = this.#sim;
+    return sim.eventually(HEALING_MS, async () => {
+      const table = this.#rng.shuffle(await listTables(node.disk)).find(({ groups }) => groups.includes(GROUP));
+      if (table === undefined || !(await node.disk.stat(table.path))) return `${node.nodeId} has no table`;
+      await damageTable(node.disk, table.path, 'data flipped', this.#rng);
+      sim.selfRepair!.copies.add(node, table.path, table.groups);
+      return undefined;
+    });
   }
 
   async #upgrade(): Promise<void> {
@@ -184,6 +268,7 @@ export class Emptying {
     this.#check();
     if (this.#cause === undefined) return;
     sim.count(`emptied while ${this.#cause}`);
+    this.#fastWrites = FAST_WRITES;
     const strike = this.#strike(node, this.#rng.fork());
     sim.background(strike);
     this.#strikes.push(strike);
@@ -218,7 +303,7 @@ export class Emptying {
       this.#check();
       // A source exports several megabytes at a time, which here is all the data.
       for (const node of this.#sim.nodes) {
-        if (Number.isFinite(node.disk.capacityBytes) && this.#isHealed(node))
+        if (!this.#isFilling && Number.isFinite(node.disk.capacityBytes) && this.#isHealed(node))
           node.disk.capacityBytes = Number.POSITIVE_INFINITY;
       }
     }
@@ -246,6 +331,8 @@ export class Emptying {
       node.parts?.integrity.status().repair.damaged.length === 0 &&
       !sim.selfRepair!.copies.isCorrupt(node, GROUP) &&
       (raftStatus(node, GROUP)?.applied ?? 0) + 1 >= firstIndex &&
+      // A full disk has moments in which it takes a write.
+      !node.parts.opened.store.storage.isFull &&
       node.service!.status().ready
     );
   }

@@ -169,4 +169,5 @@ export const RELEASE_RUNS = runsOf({
   splitFullDisks: [17],
   emptied: [4],
   emptiedTxns: [4],
+  emptiedUnderLoad: [4],
 });

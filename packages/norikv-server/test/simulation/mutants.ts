@@ -2,6 +2,7 @@
 import { AGEING_MUTANTS } from './ageing-mutants.js';
 import { CROSS_GROUP_MUTANTS } from './cross-group-mutants.js';
 import { CUT_MUTANTS } from './cut-mutants.js';
+import { SMALL_DISK_MUTANTS } from './emptying-mutants.js';
 import { EXPIRY_MUTANTS } from './expiry-mutants.js';
 import { IMPAIRMENT_MUTANTS } from './impairment-mutants.js';
 import { LEASE_MUTANTS } from './lease-mutants.js';
@@ -380,6 +381,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   ),
   ...SCAN_MUTANTS,
   ...SELF_REPAIR_MUTANTS,
+  ...SMALL_DISK_MUTANTS,
   ...TRANSACTION_MUTANTS,
   ...EXPIRY_MUTANTS,
   ...IMPAIRMENT_MUTANTS,

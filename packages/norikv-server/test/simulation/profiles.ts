@@ -106,6 +106,8 @@ export interface Profile {
   readonly budgets?: AdmissionLimits;
   /** Snapshots do not fit, with the faults and oracles of emptying.ts. Needs `repairsItself` and one group. */
   readonly emptiesReplicas?: boolean;
+  /** With `emptiesReplicas`: large values are overwritten throughout, and a further round fills the small disks. */
+  readonly writesDuringRepair?: boolean;
   /** Runs with scaled-down size limits. */
   readonly scenario?: Scenario;
 }
@@ -700,6 +702,12 @@ export const PROFILES = {
   ...SPLITS,
   greedy: GREEDY,
   emptied: EMPTIED,
+  emptiedUnderLoad: {
+    ...EMPTIED,
+    nodes: [3],
+    settings: { snapshotBytesPerSecond: 192 * KIB },
+    writesDuringRepair: true,
+  },
   emptiedTxns: { ...EMPTIED, callers: FEW_TXNS, historyBytes: [0, 32 * KIB], hasTransactions: true },
 };
 

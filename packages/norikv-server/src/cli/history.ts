@@ -52,6 +52,7 @@ export const undoCommand = (): Command =>
     .requiredOption('--since <WHEN>', `the first write to undo: ${MOMENTS}`)
     .option('--until <WHEN>', 'the last write to undo, or `latest`; optional with --client')
     .option('--partial-transactions', 'also undo keys whose transactions cannot be undone as a whole')
+    .option('--finish-transactions', 'the same, but only for transactions that are undone in part')
     .option('--include-locks', 'also restore and remove keys that look like locks')
     .option('--allow-gaps', 'proceed although the backups lack a part of the log')
     .option('--verbose', 'list all keys of the plan, not only the first ten and those that are left')

@@ -108,8 +108,8 @@ test('undo refuses slips, other clusters and a period before the archive (rule 2
 });
 
 test.each([
-  [' --replace', 'run `norikv backup b` now'],
-  ['', 'back it up to another destination'],
+  [' --replace', 'was restored.*run `norikv backup b` now'],
+  ['', 'If it was restored, it has no backup of its own'],
 ])('after a restore%s, undo says that the cluster lacks a backup', async (option, advice) => {
   const { cwd, env, run, fill } = await start();
   await fill(1, 'old');
@@ -125,7 +125,7 @@ test.each([
   onTestFinished(() => node.stop('the test is over'));
   env.NORIKV_ENDPOINTS = rpc;
   const undo = 'undo --from b --all --since b1 --until latest';
-  expect(await run(undo, 1)).toMatch(new RegExp(`REPOSITORY_FOREIGN: Cluster \\w+ was restored.*${advice}`));
+  expect(await run(undo, 1)).toMatch(new RegExp(`REPOSITORY_FOREIGN: .*${advice}`));
   if (option === '') return;
   await run('backup b');
   expect(await run(undo, 1)).toContain('only the writes after its own first backup, b2');
@@ -168,18 +168,45 @@ test('every repeat fails over a torn transaction, until the printed command take
     /Transaction \d+ \(with the key t:0\) may be undone in part.*run `norikv backup b`/,
   );
   await run('backup b');
-  expect(await run(undo.replace(' --yes', ''), 7)).toContain('is undone in part. To finish, add --yes');
+  expect(await run(undo.replace(' --yes', ''), 7)).toContain(
+    'is undone in part. To finish, repeat the command with --yes',
+  );
 
   await add(5, ['t:sum']);
   const count = await db.count({ prefix: 't:' });
   const output = await run(undo, 7);
-  expect(output).toMatch(/UNDO_INCOMPLETE: .* is undone in part. .*--partial-transactions.*\nINCOMPLETE 0 restored/s);
+  expect(output).toMatch(/UNDO_INCOMPLETE: .* is undone in part. .*--finish-transactions.*\nINCOMPLETE 0 restored/s);
   expect(await run(`${undo} -o json`, 7)).toMatch(/"incomplete":\[\d+\]/);
   expect(await db.count({ prefix: 't:' })).toBe(count);
   await run(`${/and then `norikv (undo .*)`/.exec(output)[1]} --yes`);
   expect(await db.count({ prefix: 't:' })).toBe(20_001);
   await run('backup b');
   expect((await json(undo)).at(-1)).toMatchObject({ restored: 0, removed: 0, left: 20_001 });
+});
+
+test('an undo fails if another has torn a transaction since its plan (rule 26)', async () => {
+  const { db, cwd, env, run } = await start();
+  await db.put('t:sum', '0');
+  await run('backup b');
+  for (let at = 0; at < 10_000; at += 500) {
+    const keys = ['t:sum', ...Array.from({ length: 500 }, (_, i) => `t:${at + i}`)];
+    await db.txn({ writes: keys.map((key) => ({ type: 'increment', key })) });
+  }
+  await run('backup b');
+  const undo = 'undo --yes --from b --prefix t: --since b1 --until b2'.split(' ');
+  // Its list of keys exceeds the buffers of the pipe, so it waits until that is read.
+  await Promise.all(Array.from({ length: 600 }, (_, at) => db.put(`t:${'x'.repeat(1000)}${at}`, '')));
+  await run('backup b');
+  const waiting = launch([...undo, '--until', 'b3', '--verbose'], env, cwd);
+  await once(waiting.stdout, 'readable');
+  const killed = launch(undo, env, cwd);
+  const closed = once(killed, 'close');
+  for await (const { changes } of db.watch({ key: 't:0' })) if (changes.length > 0) break;
+  killed.kill('SIGKILL');
+  await closed;
+  const exited = once(waiting, 'close');
+  waiting.stdout.resume();
+  expect((await exited)[0]).toBe(7);
 });
 
 test('the plan says whose writes the client none has (rule 26)', async () => {

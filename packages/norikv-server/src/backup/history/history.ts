@@ -113,6 +113,11 @@ export class History {
     return this.#recorder.setsOutside;
   }
 
+  /** Whether an undo has sent some of its requests for a set, but not the last. */
+  isUnfinished(setId: number): boolean {
+    return setId !== 0 && !this.#recorder.finishedSets.has(setId);
+  }
+
   /** Whether the client ID may be one that a node of an older release has assigned, and that many programs share. */
   mayShareId({ origin }: KeyChange): boolean {
     return origin.clientId !== '' && origin.timeMs < this.#markedSinceMs && !isUndo(origin);
@@ -126,13 +131,16 @@ export class History {
   /** Visits the changes in the order of the keys, and each key's in the order in which they were applied. */
   async forEachChange(visit: (change: KeyChange) => void): Promise<void> {
     const { scratch, onProgress } = this.#options;
-    const { events, codec, decisions } = this.#recorder;
+    const { events, codec, decisions, likeUndos } = this.#recorder;
     let timeline: KeyTimeline | undefined;
     let current: string | undefined;
     let count = 0;
     const onChange = (change: KeyChange): void => {
       this.mayShareIds ||= change.origin.phase === 'within' && this.mayShareId(change);
-      visit(change);
+      const { origin } = change;
+      // The last request of an unmarked undo can be of any size.
+      const isLikeUndo = origin.undo === 'no' && likeUndos.has(origin.clientId);
+      visit(isLikeUndo ? { ...change, origin: { ...origin, ...MAYBE_UNDO } } : change);
     };
     await scratch.forEach(events.sorted(), ({ key, text, data }) => {
       if (text !== current) {

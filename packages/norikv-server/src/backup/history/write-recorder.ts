@@ -42,6 +42,10 @@ export class WriteRecorder {
   txnCount = 0;
   /** The set IDs of the undos that have written other keys than the selected ones. */
   readonly setsOutside = new Set<number>();
+  /** The set IDs whose last request the log has. */
+  readonly finishedSets = new Set<number>();
+  /** The clients with a request like those of an unmarked undo. */
+  readonly likeUndos = new Set<string>();
   readonly #query: HistoryQuery;
   readonly #scratch: ScratchSpace;
   /** These have more detail than the parts' own. */
@@ -130,10 +134,12 @@ export class WriteRecorder {
       return;
     }
     const mark = markOf(command);
+    const clientId = identity === undefined || isAssignedId(identity.clientId) ? '' : identity.clientId;
+    if (mark.undo === 'last') this.finishedSets.add(mark.setId);
+    if (mark.undo === 'maybe' && clientId !== '') this.likeUndos.add(clientId);
     if (mark.setId !== 0 && writes.some(({ key }) => !this.#selects(key))) this.setsOutside.add(mark.setId);
     if (record === undefined && !writes.some(({ key }) => this.#selects(key))) return;
     const isTxn = record !== undefined || writes.length > 1 || mark.setId !== 0;
-    const clientId = identity === undefined || isAssignedId(identity.clientId) ? '' : identity.clientId;
     let context = this.#contextOf(pass, machine, clientId, mark, writes, isTxn);
     if (record !== undefined) {
       this.decisions.addCommit(record, context);

@@ -63,6 +63,8 @@ interface Written {
 export class UndoRun {
   /** What has been done, and left by the plan or since. */
   readonly counts: Record<Action, number>;
+  /** Whether a change since the plan has stopped a large set. It may be another undo's, so only a new plan can tell. */
+  hasLeftLargeSet = false;
   readonly #plan: UndoPlan;
   readonly #target: UndoTarget;
   readonly #scratch: ScratchSpace;
@@ -173,7 +175,7 @@ export class UndoRun {
       ? this.#unwritten - steps.filter(({ action }) => action !== 'none').length
       : 0;
     if (writes.some(({ kind }) => kind !== 'check')) {
-      const part = this.#partOf(txn, unwritten === 0);
+      const part = this.#partOf(txn, unwritten === 0 && !this.#plan.forced.has(txn));
       const wasTorn = torn.has(txn);
       // If the request fails, it may have been applied.
       if (part !== undefined && !wasTorn) torn.set(txn, { isCertain: false, key: key.slice() });
@@ -206,6 +208,7 @@ export class UndoRun {
 
   #leave(steps: readonly Step[], rejected?: Step): void {
     this.#plan.sets.mark(steps[0]!.txn, 'left');
+    this.hasLeftLargeSet ||= this.#plan.isInParts(steps[0]!.txn);
     for (const step of steps) {
       if (step.action === 'none') continue;
       const action = step === rejected || this.#changed.get(step.key) ? 'changed' : 'transaction';

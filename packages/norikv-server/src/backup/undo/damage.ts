@@ -23,24 +23,22 @@ export class Damage {
   readonly target: KeyState | undefined;
   /** A member of their set of transactions, or 0. */
   txn = 0;
-  /** The transaction of each selected write, or 0. Repetitions are left out. */
-  readonly txns: number[] = [];
   /** What other writes have done to the key since. An increment or a touch has `extended` the damaged value. */
   later: 'nothing' | 'extended' | 'replaced' = 'nothing';
   /** It changed in a gap, possibly by a selected write. */
   isUnattributed = false;
   /** It was absent throughout a gap, or written and deleted there. */
   wasAbsentInGap = false;
-  /** Which selected writes an undo has set back. After `last`, that is unknown for the earlier ones. */
-  undone: 'none' | 'last' | 'all' = 'none';
+  /** Which selected writes an undo has set back. One with a narrower selection sets back only `some`. */
+  undone: 'none' | 'some' | 'all' = 'none';
   /** Whether {@link undone} holds only if a write of unknown origin was an undo's. */
   isInDoubt = false;
   /** Whether a gap may hide an undo's write, because another followed it there. */
   mayHideUndo = false;
-  /** The client and the set ID of the latest undo that wrote the key. */
-  undoClient = '';
+  /** Of the latest undo that has set back, or redone, the selected writes. */
   setId = 0;
   readonly #nowMs: number;
+  #undoClient = '';
   /** The key after the last selected write, or after an undo that brought that state back. */
   #end: KeyState | undefined;
   /** Whether another client's write lies between two selected ones. */
@@ -63,11 +61,10 @@ export class Damage {
   }
 
   addSelected({ after, origin }: KeyChange): void {
-    if (this.undone === 'last') this.txns.pop();
-    if (origin.txn !== this.txns.at(-1)) this.txns.push(origin.txn);
+    this.setId = 0;
     this.undone = 'none';
     this.isInDoubt = this.#hasFollower = false;
-    this.undoClient = isUndo(origin) ? origin.clientId : '';
+    this.#undoClient = isUndo(origin) ? origin.clientId : '';
     this.#end = after;
     this.#isMixed ||= this.later !== 'nothing';
   }
@@ -79,7 +76,7 @@ export class Damage {
     const isUnknown = isInGap || origin.undo === 'maybe';
     if (!isUnknown && !isUndo(origin)) return false;
     // An undo writes a key again to repeat a touch or a delete that it has overtaken.
-    if (!isUnknown && origin.clientId === this.undoClient) return this.undone !== 'none';
+    if (!isUnknown && origin.clientId === this.#undoClient) return this.undone !== 'none';
     // An undo's condition is the version, so a touch may precede its write.
     const isAtEnd = isNext || before?.index === liveAt(this.#end, before === undefined ? this.#nowMs : 0)?.index;
     if (this.undone !== 'none' && this.#restores(after, this.#end)) {
@@ -88,14 +85,14 @@ export class Damage {
       this.#hasFollower = false;
     } else if (this.undone === 'none' && isAtEnd && !this.#isMixed && this.#restores(after, this.target)) {
       this.undone = 'all';
-    } else if (this.undone === 'none' && isNext && !isUnknown) this.undone = 'last';
+    } else if (this.undone === 'none' && isNext && !isUnknown) this.undone = 'some';
     else {
       this.mayHideUndo ||= isInGap;
       return false;
     }
     this.isInDoubt = isUnknown;
     if (isUnknown) return false;
-    this.undoClient = origin.clientId;
+    this.#undoClient = origin.clientId;
     this.setId = origin.setId;
     return true;
   }

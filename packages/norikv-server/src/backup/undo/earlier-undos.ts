@@ -1,52 +1,61 @@
-import type { Origin } from '../history/key-event.js';
+import type { History, KeyChange } from '../history/history.js';
 import type { TxnSets } from './txn-sets.js';
 
 interface Requests {
   /** A member of the set of the selected ones. 0: none is selected. */
   txn: number;
   hasFirst: boolean;
-  hasLast: boolean;
   hasUnselected: boolean;
+  /** One for each run. */
+  readonly clients: Set<string>;
 }
 
 /**
  * Keeps the transactions whole in an undo of an undo.
  *
  * The earlier undo has set back a large set with several requests, possibly in several runs. They share no key, so each
- * would be a set of its own, and leaving one of them would tear the original transactions. Their set ID joins them.
+ * would be a set of its own, and leaving one of them would tear the original transactions. Their set ID joins them. The
+ * undo of release 0.6.0 has none, so all transactions of its client form one set.
  */
 export class EarlierUndos {
+  readonly #history: History;
   readonly #sets: TxnSets;
   readonly #bySetId = new Map<number, Requests>();
+  readonly #unmarked = new Map<string, number>();
 
-  constructor(sets: TxnSets) {
+  constructor(history: History, sets: TxnSets) {
+    this.#history = history;
     this.#sets = sets;
   }
 
   /** Call it for each change. @param role `reversal` if it sets back selected writes, whose set it belongs to */
-  add({ undo, setId, txn }: Origin, role: 'selected' | 'reversal' | 'other'): void {
+  add(change: KeyChange, role: 'selected' | 'reversal' | 'other'): void {
+    const { undo, setId, txn, clientId } = change.origin;
+    if (undo === 'maybe' && role === 'selected' && this.#history.mayShareId(change))
+      this.#unmarked.set(clientId, this.#sets.join(this.#unmarked.get(clientId) ?? 0, txn));
     if (setId === 0) return;
     let requests = this.#bySetId.get(setId);
     if (requests === undefined) {
-      requests = { txn: 0, hasFirst: false, hasLast: false, hasUnselected: false };
+      requests = { txn: 0, hasFirst: false, hasUnselected: false, clients: new Set() };
       this.#bySetId.set(setId, requests);
     }
+    requests.clients.add(clientId);
     requests.hasFirst ||= undo === 'first';
-    requests.hasLast ||= undo === 'last';
     requests.hasUnselected ||= role === 'other';
     if (role === 'selected') requests.txn = this.#sets.join(requests.txn, txn);
   }
 
-  /**
-   * Marks the sets of which only some requests are selected. Returns the roots of those whose undo has not finished.
-   * @param outside the IDs of the sets with writes that the history lacks
-   */
-  end(outside: ReadonlySet<number>): Set<number> {
-    const unfinished = new Set<number>();
-    for (const [setId, { txn, hasFirst, hasLast, hasUnselected }] of this.#bySetId) {
+  clientsOf(setId: number): ReadonlySet<string> {
+    return this.#bySetId.get(setId)!.clients;
+  }
+
+  /** Marks the sets of which only some requests are selected. Returns the roots of those whose undo is unfinished. */
+  end(): number[] {
+    const unfinished: number[] = [];
+    for (const [setId, { txn, hasFirst, hasUnselected }] of this.#bySetId) {
       if (txn === 0) continue;
-      if (!hasFirst || hasUnselected || outside.has(setId)) this.#sets.mark(txn, 'outside');
-      if (!hasLast && !outside.has(setId)) unfinished.add(this.#sets.rootOf(txn));
+      if (!hasFirst || hasUnselected || this.#history.setsOutside.has(setId)) this.#sets.mark(txn, 'outside');
+      if (this.#history.isUnfinished(setId)) unfinished.push(this.#sets.rootOf(txn));
     }
     return unfinished;
   }

@@ -5,7 +5,7 @@ import type { ScratchSpace } from '../history/scratch-space.js';
 import { areAlike, Damage, RESTORED_EXPIRY_TOLERANCE_MS } from './damage.js';
 import { EarlierUndos } from './earlier-undos.js';
 import { type Action, isLeft, noCounts, type Step, StepList } from './step.js';
-import { type Fate, TxnSets } from './txn-sets.js';
+import { TxnSets } from './txn-sets.js';
 
 const CLIENTS_MAX = 1000;
 
@@ -13,6 +13,8 @@ export interface UndoChoices {
   /** The beginnings of client IDs. Empty: all clients. */
   readonly clients: readonly string[];
   readonly splitsTxns: boolean;
+  /** Like `splitsTxns`, but only for the sets that are undone in part. */
+  readonly finishesTxns?: boolean;
   readonly includesLocks: boolean;
 }
 
@@ -54,14 +56,19 @@ export class UndoPlan {
   readonly torn = new Map<number, TornSet>();
   /** The ID of each set that an undo in several requests has begun, by root. */
   readonly setIds = new Map<number, number>();
-  /** The clients of the undos that have set back selected transactions. */
+  /** The sets that are undone as far as possible on the operator's word. Their undo stays unfinished. */
+  readonly forced = new Set<number>();
+  /** The clients of the unfinished undos of the torn sets. */
   readonly undoClients = new Set<string>();
   /** Whether the selection has an undo that the history shows as unfinished. */
   selectsUnfinishedUndo = false;
+  restoresDeletedKeys = false;
   readonly #history: History;
   readonly #earlier: EarlierUndos;
   /** A transaction of each set that an undo has begun, by set ID. */
   readonly #begun = new Map<number, number>();
+  /** The sets of the keys whose latest undo is unfinished, by its set ID. */
+  readonly #unfinished = new Map<number, Set<number>>();
   /** For each key on which a gap may hide an undo's write, its transaction. */
   readonly #hiddenInGaps: number[] = [];
   readonly #choices: UndoChoices;
@@ -82,7 +89,7 @@ export class UndoPlan {
     this.#choices = choices;
     this.#nowMs = nowMs;
     this.sets = new TxnSets(history.txnCount);
-    this.#earlier = new EarlierUndos(this.sets);
+    this.#earlier = new EarlierUndos(history, this.sets);
     [this.steps, this.left, this.#ofTxns] = lists;
   }
 
@@ -93,21 +100,21 @@ export class UndoPlan {
     const plan = new UndoPlan(history, choices, scratch.environment.clock.now(), lists);
     await history.forEachChange((change) => plan.#addChange(change));
     plan.#endKey();
-    const unfinished = plan.#endSets();
-    await scratch.forEach(plan.#ofTxns, (step) => plan.#addStepOfSet(step, unfinished));
+    plan.#endSets();
+    await scratch.forEach(plan.#ofTxns, (step) => plan.#addStepOfSet(step));
     return plan;
   }
 
   /** Whether the requests for a set go one by one, with its set ID. */
   isInParts(txn: number): boolean {
-    return txn !== 0 && (this.sets.isLarge(txn) || this.setIds.has(txn));
+    return txn !== 0 && (this.sets.isLarge(txn) || this.setIds.has(txn) || this.forced.has(txn));
   }
 
   #addChange(change: KeyChange): void {
     if (change.key !== this.#last?.key) this.#endKey();
     this.#last = change;
     const { kind, before, after, origin, isInGap } = change;
-    const { clients, splitsTxns } = this.#choices;
+    const { clients } = this.#choices;
     const damage = this.#damage;
     const isAttributed = !isInGap || (origin.phase === 'within' && clients.length === 0);
     if (isInGap && before === after) {
@@ -116,10 +123,13 @@ export class UndoPlan {
     }
     const isReversal = damage?.follow(change) ?? false;
     const isSelected = mayBeSelected(change, clients);
-    if (!splitsTxns) this.#earlier.add(origin, isSelected ? (isReversal ? 'reversal' : 'selected') : 'other');
+    this.#earlier.add(change, isSelected ? (isReversal ? 'reversal' : 'selected') : 'other');
     if (isSelected) {
       if (before !== after) this.#addSelected(change, isAttributed, isReversal);
     } else if (damage !== undefined && damage.later !== 'replaced') {
+      // A complete undo of an undo is a later write like any other. After an interrupted one, either may be repeated.
+      if (isReversal && (damage.isUndone || (damage.undone === 'none' && this.#history.isUnfinished(damage.setId))))
+        return;
       // That includes the delete of an absent key: without the damage, it would have deleted the old value.
       damage.later = kind === 'put' || kind === 'delete' ? 'replaced' : 'extended';
     }
@@ -137,7 +147,7 @@ export class UndoPlan {
     this.#hasChangedInGap ||= isInGap;
     this.hasIncrements ||= kind === 'increment';
     this.mayShareIds ||= this.#history.mayShareId(change);
-    if (!this.#choices.splitsTxns) damage.txn = this.sets.join(damage.txn, origin.txn);
+    damage.txn = this.sets.join(damage.txn, origin.txn);
     if (origin.isPartial) this.sets.mark(origin.txn, 'outside');
     const client = this.clients.size < CLIENTS_MAX || this.clients.has(clientOf(change)) ? clientOf(change) : 'others';
     this.clients.set(client, (this.clients.get(client) ?? 0) + 1);
@@ -163,52 +173,73 @@ export class UndoPlan {
     this.#ofTxns.add(step);
   }
 
-  /** Records what has become of the transactions that wrote a key. */
+  /** Records in the key's set what has become of the selected writes. */
   #endDamage(damage: Damage, isKeyLeft: boolean): void {
-    const { txn, txns, undone, isInDoubt, setId } = damage;
+    const { txn, undone, isInDoubt, setId } = damage;
     if (txn === 0) return;
     if (isKeyLeft && !damage.isUndone) this.sets.mark(txn, 'left');
     if (damage.isNil) return;
     if (damage.mayHideUndo) this.#hiddenInGaps.push(txn);
     if (damage.isUndone && setId !== 0) this.#begun.set(setId, txn);
-    if (undone !== 'none' && !isInDoubt && this.undoClients.size < CLIENTS_MAX) this.undoClients.add(damage.undoClient);
-    if (undone === 'none' && damage.mayHideUndo) return;
-    const fate: Fate = undone === 'none' ? (isInDoubt ? 'maybeKept' : 'kept') : isInDoubt ? 'maybeUndone' : 'undone';
-    for (const each of undone === 'last' ? txns.slice(-1) : txns) this.sets.addFate(each, fate);
+    if (!isInDoubt && this.#history.isUnfinished(setId))
+      this.#unfinished.set(setId, (this.#unfinished.get(setId) ?? new Set<number>()).add(this.sets.rootOf(txn)));
+    if (undone === 'all') this.sets.mark(txn, isInDoubt ? 'maybeUndone' : 'undone');
+    else if (isInDoubt) this.sets.mark(txn, 'maybeRedone');
+    else if (!damage.mayHideUndo) this.sets.mark(txn, 'kept');
   }
 
-  /** Returns the roots of the sets that belong to an unfinished undo. */
-  #endSets(): Set<number> {
-    const { sets } = this;
+  /** Finds the torn sets. One that fits into a request is undone atomically, so it is torn only on purpose. */
+  #endSets(): void {
+    const { sets, torn } = this;
+    const { splitsTxns, finishesTxns } = this.#choices;
     for (const [setId, txn] of this.#begun) this.setIds.set(sets.rootOf(txn), setId);
-    // A set that fits into one request is undone atomically.
-    this.guessedKeys += this.#hiddenInGaps.filter((txn) => this.isInParts(sets.rootOf(txn))).length;
-    sets.forEachTorn((root, isCertain) => {
-      if (isCertain || (this.isInParts(root) && !this.torn.has(root))) this.torn.set(root, { isCertain });
-    });
-    return this.#earlier.end(this.#history.setsOutside);
+    if (!splitsTxns) this.guessedKeys += this.#hiddenInGaps.filter((txn) => this.isInParts(sets.rootOf(txn))).length;
+    for (const root of this.#earlier.end()) {
+      if (!sets.has(root, 'kept')) continue;
+      this.selectsUnfinishedUndo = true;
+      torn.set(root, { isCertain: true });
+    }
+    for (const [setId, txns] of this.#unfinished) {
+      for (const txn of txns) {
+        if (!sets.has(txn, 'kept')) continue;
+        torn.set(sets.rootOf(txn), { isCertain: true });
+        for (const client of this.#earlier.clientsOf(setId)) this.undoClients.add(client);
+      }
+    }
+    for (const root of sets.rootsInDoubt()) {
+      if (this.isInParts(root)) torn.set(root, { isCertain: false });
+    }
+    if (!splitsTxns && !finishesTxns) return;
+    for (const root of torn.keys()) {
+      if (sets.reasonToLeave(root) === undefined) continue;
+      sets.release(root);
+      this.forced.add(root);
+      torn.delete(root);
+    }
   }
 
-  #addStepOfSet(step: Step, unfinished: ReadonlySet<number>): void {
+  #addStepOfSet(step: Step): void {
     const root = this.sets.rootOf(step.txn);
+    const torn = this.torn.get(root);
+    if (torn !== undefined) torn.key ??= step.key.slice();
+    else if (this.#choices.splitsTxns && !this.forced.has(root)) {
+      this.#addStep({ ...step, txn: 0 });
+      return;
+    }
     const reason = this.sets.reasonToLeave(root);
     const isWrite = step.action === 'restore' || step.action === 'remove';
     if (isWrite && reason === undefined && this.sets.isLarge(root)) this.nonAtomicKeys++;
-    if ((isWrite || isLeft(step.action)) && unfinished.has(root)) {
-      this.selectsUnfinishedUndo = true;
-      if (!this.torn.has(root)) this.torn.set(root, { isCertain: true });
-    }
-    const torn = this.torn.get(root);
-    if (torn !== undefined) torn.key ??= step.key.slice();
-    const isChecked = isWrite || isLeft(step.action) || (step.action === 'none' && reason === undefined);
-    this.#addStep({ ...step, txn: isChecked ? root : 0, action: (isWrite && reason) || step.action });
+    const isChecked = step.action === 'none' && reason === undefined && !this.forced.has(root);
+    const txn = isWrite || isLeft(step.action) || isChecked ? root : 0;
+    this.#addStep({ ...step, txn, action: (isWrite && reason) || step.action });
   }
 
   #actionFor(damage: Damage, current: KeyState | undefined, target: KeyState | undefined): Action {
     const { later, isUnattributed } = damage;
     if (damage.isUndone) return 'undone';
     // The operator must see which key keeps the transaction from being undone.
-    if (later !== 'nothing' && damage.txn !== 0 && !damage.isInDoubt && !damage.isNil) return 'changed';
+    const holdsUpSet = damage.txn !== 0 && !this.#choices.splitsTxns && !damage.isInDoubt && !damage.isNil;
+    if (later !== 'nothing' && holdsUpSet) return 'changed';
     if (later !== 'nothing') return areAlike(current, target, RESTORED_EXPIRY_TOLERANCE_MS) ? 'none' : 'changed';
     if (isUnattributed) return 'gap';
     if (areAlike(current, target, 0)) return 'none';
@@ -218,6 +249,7 @@ export class UndoPlan {
 
   #addStep(step: Step): void {
     this.counts[step.action]++;
+    this.restoresDeletedKeys ||= step.action === 'restore' && step.expected === undefined;
     if (isLeft(step.action)) this.left.add(step);
     else if (step.action === 'restore' || step.action === 'remove' || step.txn !== 0) this.steps.add(step);
   }

@@ -10,30 +10,33 @@ const STEP_OVERHEAD_BYTES = 64;
 export const weightOf = ({ key, target }: Step): number =>
   Math.max(WEIGHT_MIN, STEP_OVERHEAD_BYTES + 2 * key.length + (target?.value.length ?? 0));
 
-/** `outside`: it wrote outside the selection. `left`: a key has a later write, or is left for another reason. */
-const MARKS = { outside: 1, left: 2 } as const;
-
-/** What has become of a transaction's writes. */
-const FATES = { undone: 1, kept: 2, maybeUndone: 4, maybeKept: 8 } as const;
-export type Fate = keyof typeof FATES;
+const MARKS = {
+  /** It wrote outside the selection. */
+  outside: 1,
+  /** A key has a later write, or is left for another reason. */
+  left: 2,
+  /** An undo has set a key back, or a write of unknown origin has. */
+  undone: 4,
+  maybeUndone: 8,
+  /** A key still has its selected writes, or has them again after a write of unknown origin. */
+  kept: 16,
+  maybeRedone: 32,
+} as const;
 
 /**
  * The selected transactions, in disjoint sets (union-find). Setting a key back undoes all its selected writes, so the
- * transactions that share a key are undone together or not at all. Takes 10 bytes for each.
+ * transactions that share a key are undone together or not at all. Takes 9 bytes for each.
  */
 export class TxnSets {
   /** 0 for the root of a set. */
   readonly #parents: Uint32Array;
   readonly #marks: Uint8Array;
   readonly #weights: Float32Array;
-  /** By transaction, not by set: an undo of fewer transactions may have been complete. */
-  readonly #fates: Uint8Array;
 
   constructor(txnCount: number) {
     this.#parents = new Uint32Array(txnCount + 1);
     this.#marks = new Uint8Array(txnCount + 1);
     this.#weights = new Float32Array(txnCount + 1);
-    this.#fates = new Uint8Array(txnCount + 1);
   }
 
   rootOf(txn: number): number {
@@ -74,16 +77,22 @@ export class TxnSets {
     return marks & MARKS.left ? 'transaction' : undefined;
   }
 
-  addFate(txn: number, fate: Fate): void {
-    if (txn !== 0) this.#fates[txn]! |= FATES[fate];
+  has(txn: number, mark: keyof typeof MARKS): boolean {
+    return (this.#marks[this.rootOf(txn)]! & MARKS[mark]) !== 0;
   }
 
-  /** Visits the set of each transaction that has, or may have, both writes that are undone and writes that are not. */
-  forEachTorn(visit: (root: number, isCertain: boolean) => void): void {
-    for (let txn = 1; txn < this.#fates.length; txn++) {
-      const fates = this.#fates[txn]!;
-      if (!(fates & (FATES.undone | FATES.maybeUndone) && fates & (FATES.kept | FATES.maybeKept))) continue;
-      visit(this.rootOf(txn), (fates & FATES.undone) !== 0 && (fates & FATES.kept) !== 0);
+  /** Removes the reasons to leave a set. */
+  release(txn: number): void {
+    this.#marks[this.rootOf(txn)]! &= ~(MARKS.outside | MARKS.left);
+  }
+
+  /** The sets in which writes of unknown origin, if they are an undo's, have set back some keys and not others. */
+  *rootsInDoubt(): Generator<number, void> {
+    for (let txn = 1; txn < this.#parents.length; txn++) {
+      if (this.#parents[txn] !== 0 || !(this.#marks[txn]! & (MARKS.maybeUndone | MARKS.maybeRedone))) continue;
+      const isUndone = this.has(txn, 'undone') || this.has(txn, 'maybeUndone');
+      const isKept = this.has(txn, 'maybeRedone') || this.has(txn, 'kept');
+      if (isUndone && isKept) yield txn;
     }
   }
 }

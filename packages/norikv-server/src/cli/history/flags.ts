@@ -18,6 +18,7 @@ export interface ArchiveFlags extends BackupKeyFlags {
 export interface UndoFlags extends ArchiveFlags {
   readonly all?: true;
   readonly partialTransactions?: true;
+  readonly finishTransactions?: true;
   readonly includeLocks?: true;
   readonly allowGaps?: true;
   readonly verbose?: true;

@@ -133,7 +133,8 @@ const foreignCluster = async (
     return new BackupError(
       'REPOSITORY_FOREIGN',
       `${store.location} has the backups of cluster ${archivedId}, but the endpoints belong to cluster ${clusterId}. ` +
-        'Check --from and --endpoints. A cluster that was restored needs backups of its own.',
+        'If it was restored, it has no backup of its own yet, and an undo reaches only the writes after its first one. ' +
+        'Otherwise check --from and --endpoints.',
     );
   }
   return new BackupError(

@@ -15,12 +15,14 @@ import { type UndoFlags, wildcardAdvice } from './flags.js';
 import { LiveCluster } from './live-cluster.js';
 import { backupAdvice, formatBound, type OpenArchive, withArchive } from './open-archive.js';
 import { describeTorn, tornJson, undoIncomplete } from './torn-report.js';
-import { countsJson, countsText, planText, planWarnings, printSteps } from './undo-report.js';
+import { countsJson, countsText, planText, planWarnings, printSteps, watchWarnings } from './undo-report.js';
 
 const SAMPLE_KEYS = 10;
 
 export const runUndo = (flags: UndoFlags, session: SessionOptions): Promise<void> =>
   withClient(session, (client) => new UndoCommand(flags, session, client).run());
+
+type Choices = { readonly [Name in keyof UndoFlags]?: UndoFlags[Name] | undefined };
 
 interface Prepared {
   readonly plan: UndoPlan;
@@ -68,7 +70,7 @@ class UndoCommand {
     const since = formatBound(period.since);
     const until = formatBound(period.until);
     this.#period = `--since ${since} --until ${until}`;
-    const { plan, cluster, hasLogs } = await this.#plan(archive);
+    const { plan, cluster, hasLogs } = await this.#plan(archive, flags);
     this.#torn = plan.torn;
     progress.end();
     await printSteps(plan.steps, output, flags.verbose ? undefined : SAMPLE_KEYS);
@@ -76,28 +78,23 @@ class UndoCommand {
     if (plan.clients.size === 0) progress.note(`No write matches with ${this.#period}.${wildcardAdvice(flags.prefix)}`);
     else if (output !== 'json') await writeOut(planText(plan, this.#period));
     for (const warning of planWarnings(plan, flags.client)) progress.note(warning);
-    if (plan.selectsUnfinishedUndo && !hasLogs) {
-      progress.note(
-        'WARNING: The selected undo was unfinished at the latest backup. If it has been repeated since, take another backup, and select that client too.',
-      );
-    }
+    if (!hasLogs) for (const warning of watchWarnings(plan)) progress.note(`${warning} ${backupAdvice(flags)}`);
 
     const keyCount = plan.counts.restore + plan.counts.remove;
     const askOperator = (): Promise<boolean> => abortable(confirm(keyCount), scratch.environment.signal);
     const applied = flags.yes ?? (keyCount > 0 && (await cluster.following(scratch, askOperator)));
     if (applied) await this.#apply(archive, plan, cluster);
     const { counts } = this.#run ?? plan;
-    const isTorn = plan.torn.size > 0;
-    if (isTorn)
-      this.#failure = undoIncomplete(plan, {
-        flags,
-        since,
-        hasLogs,
-        hasWritten: counts !== plan.counts && counts.restore + counts.remove > 0,
-      });
+    const outcome = this.#run?.hasLeftLargeSet
+      ? await this.#plan(archive, { ...flags, partialTransactions: undefined, finishTransactions: undefined })
+      : { plan, hasLogs };
+    progress.end();
+    const { torn } = outcome.plan;
+    const isTorn = torn.size > 0;
+    if (isTorn) this.#failure = undoIncomplete(outcome.plan, { flags, since, hasLogs: outcome.hasLogs });
     if (output === 'json') {
       const clients = Object.fromEntries(plan.clients);
-      await writeJson({ applied, since, until, ...countsJson(counts), clients, ...tornJson(plan.torn) });
+      await writeJson({ applied, since, until, ...countsJson(counts), clients, ...tornJson(torn) });
     } else if (applied) await writeOut(`${isTorn ? 'INCOMPLETE' : 'OK'} ${countsText(counts)}\n`);
     else if (keyCount > 0 || !isTorn)
       await writeOut(
@@ -107,9 +104,9 @@ class UndoCommand {
       );
   }
 
-  async #plan(opened: OpenArchive): Promise<Prepared> {
+  async #plan(opened: OpenArchive, flags: Choices): Promise<Prepared> {
     const { readHistory, scratch, progress } = opened;
-    const { client: clients = [], partialTransactions = false, includeLocks = false, allowGaps } = this.#flags;
+    const { client: clients = [], partialTransactions = false, includeLocks = false, allowGaps } = flags;
     const prefix = Buffer.from(this.#flags.prefix ?? '');
     progress.update('Reading the writes since the latest backup');
     const connection = { client: this.#client, session: this.#session, scratch };
@@ -131,6 +128,7 @@ class UndoCommand {
       UndoPlan.make(history, scratch, {
         clients,
         splitsTxns: partialTransactions,
+        finishesTxns: flags.finishTransactions === true,
         includesLocks: includeLocks,
       }),
     );

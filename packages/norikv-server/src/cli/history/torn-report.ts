@@ -15,8 +15,6 @@ interface Situation {
   readonly since: string;
   /** Whether the history has the clients of the writes after the latest backup. */
   readonly hasLogs: boolean;
-  /** Whether this run has set back keys. Its client is then not in the plan. */
-  readonly hasWritten: boolean;
 }
 
 export const tornJson = (torn: UndoPlan['torn']): object => (torn.size === 0 ? {} : { incomplete: [...torn.keys()] });
@@ -40,9 +38,9 @@ export const undoIncomplete = (plan: UndoPlan, situation: Situation): CommandFai
 const adviceFor = (plan: UndoPlan, situation: Situation): string => {
   const { torn, sets } = plan;
   if ([...torn.keys()].every((txn) => sets.reasonToLeave(txn) === undefined))
-    return `To finish, add --yes. ${howToGoBack(plan, situation)}`;
+    return `To finish, repeat the command with --yes. ${howToGoBack(plan, situation)}`;
   const finish =
-    'repeat the command with --partial-transactions, and correct the keys that it leaves, which have later writes.';
+    'repeat the command with --finish-transactions, and correct the keys that it leaves. (--partial-transactions would also split those that are whole.)';
   if (isCertain(torn)) return `To finish, ${finish} ${howToGoBack(plan, situation)}`;
   const unknown =
     'A later write has set a key back, and the history does not show whether an undo or an application made it.';
@@ -52,14 +50,14 @@ const adviceFor = (plan: UndoPlan, situation: Situation): string => {
     : `${unknown} To find out and finish, run ${backupCommand(situation.flags)} and repeat this command, or repeat it with an admin's token.`;
 };
 
-const howToGoBack = (
-  { undoClients, selectsUnfinishedUndo }: UndoPlan,
-  { flags, since, hasWritten }: Situation,
-): string => {
+const howToGoBack = ({ undoClients, selectsUnfinishedUndo }: UndoPlan, { flags, since }: Situation): string => {
   if (selectsUnfinishedUndo) return 'Or repeat the undo that you have selected.';
-  const backUp = `To go back instead, run ${backupCommand(flags)}, and then`;
-  if (hasWritten) return `${backUp} repeat this command without --yes, which prints the command for that.`;
-  const keys = flags.all ? '--all' : `--prefix ${quoted(flags.prefix!)}`;
-  const undo = ['norikv undo --from', quoted(flags.from), ...keyFlagsOf(flags), keys, `--since ${since}`];
-  return `${backUp} \`${undo.join(' ')} --client ${[...undoClients].join()}\`.`;
+  const undo = [
+    'norikv undo --from',
+    quoted(flags.from),
+    ...keyFlagsOf(flags),
+    flags.all ? '--all' : `--prefix ${quoted(flags.prefix!)}`,
+    `--since ${since} --client ${[...undoClients].join()} --include-locks`,
+  ];
+  return `To take back all writes of the unfinished undo instead, run ${backupCommand(flags)}, and then \`${undo.join(' ')}\`.`;
 };

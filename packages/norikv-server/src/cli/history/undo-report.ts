@@ -82,7 +82,7 @@ export const planText = ({ counts, clients }: UndoPlan, period: string): string 
 };
 
 export const planWarnings = (
-  { clients, hasIncrements, nonAtomicKeys, mayShareIds }: UndoPlan,
+  { clients, hasIncrements, nonAtomicKeys, mayShareIds, forced }: UndoPlan,
   chosen: readonly string[] | undefined,
 ): string[] => {
   const ids = [...clients.keys()];
@@ -93,7 +93,17 @@ export const planWarnings = (
     clients.has('none') && NO_ID_WARNING,
     chosen !== undefined && mayShareIds && SHARED_ID_WARNING,
     hasIncrements && 'The writes include increments. A counter that is set back returns the same numbers again.',
+    forced.size > 0 &&
+      'The keys that are left keep their part of a transaction whose other keys are undone. Correct them.',
     nonAtomicKeys > 0 &&
       `The transactions of ${nonAtomicKeys} keys are too large or too connected for one request. Readers can see them undone in part while the command runs.`,
   ].flatMap((warning) => (warning ? `WARNING: ${warning}` : []));
 };
+
+/** For a plan whose history after the latest backup comes from a watch. */
+export const watchWarnings = ({ restoresDeletedKeys, selectsUnfinishedUndo }: UndoPlan): string[] =>
+  [
+    restoresDeletedKeys && 'If an application has deleted an absent key after the latest backup, the plan restores it.',
+    selectsUnfinishedUndo &&
+      'If the selected undo was repeated after the latest backup, that run must be selected too.',
+  ].flatMap((warning) => (warning ? `WARNING: ${warning}` : []));

@@ -130,6 +130,24 @@ test('a gap may hide the beginning of an undo of a large set (rule 26)', async (
   expect([await guesses('large'), await guesses('small')]).toEqual([1, 0]);
 });
 
+test('the requests of an unmarked undo are undone together or not at all (rule 26)', async () => {
+  const { send, write, backUp, read } = await open();
+  backUp();
+  for (const [prefix, length] of [
+    ['a', 500],
+    ['b', 2],
+  ] as const) {
+    const keys = Array.from({ length }, (_, at) => prefix + at);
+    await send({
+      txn: txnOf({ checks: keys.map((key) => check(key, 'absent')), writes: keys.map((key) => putOf(key, 'old')) }),
+    });
+  }
+  backUp();
+  await write('a7', 'newer');
+  backUp();
+  expect(await (await read('b1', 'b2')).plan()).toContain('transaction b0');
+});
+
 test('a period includes both of its times', async () => {
   const { write, backUp, read } = await open();
   backUp();

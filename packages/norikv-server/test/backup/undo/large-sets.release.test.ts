@@ -1,5 +1,6 @@
 // Undoes sets of transactions that take several requests, with interruptions and other writers.
 import { roundsFromEnv, seedFromEnv } from 'nori-testkit';
+import type { NoriClient } from 'norikv-client';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { backUp, bad, good, interruptAfter, planOf, start, stop, tornOf } from './harness.js';
 import { Ledger } from './ledger.js';
@@ -7,6 +8,15 @@ import { Ledger } from './ledger.js';
 vi.setConfig({ testTimeout: 300_000, hookTimeout: 300_000 });
 beforeAll(start);
 afterAll(stop);
+
+/** Takes `by` from one key for each of the others. */
+const move = (db: NoriClient, from: string, to: readonly string[], by = 1) =>
+  db.txn({
+    writes: [
+      { type: 'increment', key: from, by: -by * to.length },
+      ...to.map((key) => ({ type: 'increment', key, by })),
+    ],
+  });
 
 describe('random interruptions of large sets', () => {
   const ledgers = Array.from({ length: roundsFromEnv(8, 64) }, (_, at) => new Ledger(seedFromEnv() + at));
@@ -46,11 +56,14 @@ describe('random interruptions of large sets', () => {
     });
 
     await backUp('large');
+    const clientsOf = async (prefix: string) => [
+      ...(await planOf('large', prefix, { from: 1, to: 2 })).plan.clients.keys(),
+    ];
+    const [payer] = await clientsOf('payer');
     await all(async (ledger) => {
       const { prefix, steps } = ledger;
-      const { undoClients } = (await planOf('large', prefix)).plan;
-      if (undoClients.size === 0) return;
-      const back = { from: 1, to: 2, clients: [...undoClients] };
+      const back = { from: 1, to: 2, clients: (await clientsOf(prefix)).filter((client) => client !== payer) };
+      if (back.clients.length === 0) return;
       await ledger.pay(good, steps.afterwards);
       await interrupt(steps.requests, 'large', prefix, back);
       const { undone, mayGoBack } = await ledger.read(good);
@@ -72,7 +85,7 @@ test('an undo of only some requests of an earlier undo is left (rule 26)', async
   await backUp('runs');
   await (await planOf('runs', 'runs:')).apply();
   await backUp('runs');
-  const clients = [...(await planOf('runs', 'runs:')).plan.undoClients];
+  const clients = [...(await planOf('runs', 'runs:', { from: 1, to: 3 })).plan.clients.keys()];
   for (const [prefix, choices] of [
     ['runs:', { from: 1, to: 2 }],
     ['runs:', { from: 2, to: 3 }],
@@ -86,13 +99,57 @@ test('an undo of only some requests of an earlier undo is left (rule 26)', async
   expect(await (await planOf('runs', 'runs:', { to: 3 })).apply()).toMatchObject({ undone: 1000, torn: '' });
 });
 
-test('a complete undo of the later of two transactions tears neither', async () => {
-  const add = (keys: string) => bad.txn({ writes: [...keys].map((key) => ({ type: 'increment', key: `two:${key}` })) });
-  await backUp('two');
-  await add('ab');
-  await backUp('two');
-  await add('bc');
-  await backUp('two');
-  await (await planOf('two', 'two:', { from: 1, to: 2 })).apply();
-  expect(await (await planOf('two', 'two:', { to: 2 })).apply()).toMatchObject({ remove: 0, torn: '' });
+test('a complete undo of the last of three transactions tears none', async () => {
+  await backUp('narrow');
+  await move(bad, 'narrow:d', ['narrow:a']);
+  await move(bad, 'narrow:a', ['narrow:e']);
+  await backUp('narrow');
+  await move(bad, 'narrow:a', ['narrow:b']);
+  await backUp('narrow');
+  await move(good, 'elsewhere', ['narrow:d']);
+  await (await planOf('narrow', 'narrow:', { from: 1, to: 2 })).apply();
+  expect(await (await planOf('narrow', 'narrow:', { to: 2 })).apply()).toMatchObject({ remove: 0, torn: '' });
+});
+
+describe('a set that is connected through a key which returns to its old value', () => {
+  const PREFIXES = ['finish:', 'split:', 'back:'];
+  const keysOf = (prefix: string) => Array.from({ length: 500 }, (_, at) => prefix + at);
+  const interrupt = async (prefix: string, choices = {}) =>
+    expect((await planOf('clearing', prefix, choices)).apply(interruptAfter(1))).rejects.toThrow('lost');
+
+  beforeAll(async () => {
+    for (const prefix of PREFIXES) await good.put(`${prefix}z`, '0');
+    await backUp('clearing');
+    for (const prefix of PREFIXES) {
+      await move(bad, `${prefix}z`, keysOf(`${prefix}a`), -1);
+      await move(bad, `${prefix}z`, keysOf(`${prefix}b`));
+    }
+    await move(bad, 'finish:whole', ['elsewhere']);
+    await backUp('clearing');
+  });
+
+  test.each([
+    ['finish:', { finishesTxns: true }, ['finish:b7', 'finish:whole']],
+    ['split:', { splitsTxns: true }, ['split:b7']],
+  ])(
+    'is reported as torn, also after it was finished with a key left (%s) (rule 26)',
+    async (prefix, choices, left) => {
+      await interrupt(prefix);
+      await good.put(`${prefix}b7`, '7');
+      expect(await (await planOf('clearing', prefix)).apply()).toMatchObject({ remove: 0, torn: 'yes' });
+      const finished = await (await planOf('clearing', prefix, choices)).apply();
+      expect({ ...finished, left: finished.left.sort() }).toMatchObject({ remove: 499, torn: '', left });
+      const { plan } = await planOf('clearing', prefix);
+      expect([tornOf(plan), plan.undoClients.size]).toEqual(['yes', 2]);
+    },
+  );
+
+  test('can be undone again after an interrupted undo of its undo (rule 26)', async () => {
+    await (await planOf('clearing', 'back:')).apply();
+    await backUp('clearing');
+    await interrupt('back:', { from: 1, to: 2 });
+    expect(tornOf((await planOf('clearing', 'back:')).plan)).toBe('yes');
+    expect(await (await planOf('clearing', 'back:')).apply()).toMatchObject({ remove: 500, torn: '' });
+    expect(await good.count({ prefix: 'back:' })).toBe(1);
+  });
 });

@@ -178,7 +178,9 @@ test('every repeat fails over a torn transaction, until the printed command take
   expect(output).toMatch(/UNDO_INCOMPLETE: .* is undone in part. .*--finish-transactions.*\nINCOMPLETE 0 restored/s);
   expect(await run(`${undo} -o json`, 7)).toMatch(/"incomplete":\[\d+\]/);
   expect(await db.count({ prefix: 't:' })).toBe(count);
-  await run(`${/and then `norikv (undo .*)`/.exec(output)[1]} --yes`);
+  const goBack = `${/and then `norikv (undo .*)`/.exec(output)[1]} --yes`;
+  expect(await run(`${goBack} --token-file operator.token`, 1)).toContain('may have continued it');
+  await run(goBack);
   expect(await db.count({ prefix: 't:' })).toBe(20_001);
   await run('backup b');
   expect((await json(undo)).at(-1)).toMatchObject({ restored: 0, removed: 0, left: 20_001 });

@@ -37,6 +37,9 @@ export class Damage {
   mayHideUndo = false;
   /** Of the latest undo that has set back, or redone, the selected writes. */
   setId = 0;
+  /** Of the latest, and the first, undo in several requests that has set them back. */
+  setBackId = 0;
+  firstSetBackId = 0;
   readonly #nowMs: number;
   #undoClient = '';
   /** The key after the last selected write, or after an undo that brought that state back. */
@@ -61,7 +64,7 @@ export class Damage {
   }
 
   addSelected({ after, origin }: KeyChange): void {
-    this.setId = 0;
+    this.setId = this.setBackId = this.firstSetBackId = 0;
     this.undone = 'none';
     this.isInDoubt = this.#hasFollower = false;
     this.#undoClient = isUndo(origin) ? origin.clientId : '';
@@ -94,6 +97,10 @@ export class Damage {
     if (isUnknown) return false;
     this.#undoClient = origin.clientId;
     this.setId = origin.setId;
+    if (this.undone === 'all' && origin.setId !== 0) {
+      this.setBackId = origin.setId;
+      this.firstSetBackId ||= origin.setId;
+    }
     return true;
   }
 

@@ -6,6 +6,7 @@ interface Requests {
   txn: number;
   hasFirst: boolean;
   hasUnselected: boolean;
+  firstMs: number;
   /** One for each run. */
   readonly clients: Set<string>;
 }
@@ -30,33 +31,37 @@ export class EarlierUndos {
 
   /** Call it for each change. @param role `reversal` if it sets back selected writes, whose set it belongs to */
   add(change: KeyChange, role: 'selected' | 'reversal' | 'other'): void {
-    const { undo, setId, txn, clientId } = change.origin;
+    const { undo, setId, txn, clientId, timeMs } = change.origin;
     if (undo === 'maybe' && role === 'selected' && this.#history.mayShareId(change))
       this.#unmarked.set(clientId, this.#sets.join(this.#unmarked.get(clientId) ?? 0, txn));
     if (setId === 0) return;
     let requests = this.#bySetId.get(setId);
     if (requests === undefined) {
-      requests = { txn: 0, hasFirst: false, hasUnselected: false, clients: new Set() };
+      requests = { txn: 0, hasFirst: false, hasUnselected: false, firstMs: timeMs, clients: new Set() };
       this.#bySetId.set(setId, requests);
     }
     requests.clients.add(clientId);
+    requests.firstMs = Math.min(requests.firstMs, timeMs);
     requests.hasFirst ||= undo === 'first';
     requests.hasUnselected ||= role === 'other';
     if (role === 'selected') requests.txn = this.#sets.join(requests.txn, txn);
   }
 
-  clientsOf(setId: number): ReadonlySet<string> {
-    return this.#bySetId.get(setId)!.clients;
+  requestsOf(setId: number): Readonly<Pick<Requests, 'clients' | 'firstMs'>> {
+    return this.#bySetId.get(setId)!;
   }
 
-  /** Marks the sets of which only some requests are selected. Returns the roots of those whose undo is unfinished. */
+  /** Marks the sets of which only some requests are selected. Returns the roots of the torn ones. */
   end(): number[] {
-    const unfinished: number[] = [];
+    const torn: number[] = [];
     for (const [setId, { txn, hasFirst, hasUnselected }] of this.#bySetId) {
       if (txn === 0) continue;
       if (!hasFirst || hasUnselected || this.#history.setsOutside.has(setId)) this.#sets.mark(txn, 'outside');
-      if (this.#history.isUnfinished(setId)) unfinished.push(this.#sets.rootOf(txn));
+      const isUnfinished = this.#history.isUnfinished(setId) && this.#sets.has(txn, 'kept');
+      // That undo has gone on while its selected requests were taken back.
+      const isOverlapped = hasUnselected && this.#sets.has(txn, 'undone');
+      if (isUnfinished || isOverlapped) torn.push(this.#sets.rootOf(txn));
     }
-    return unfinished;
+    return torn;
   }
 }

@@ -2,6 +2,7 @@ import { clientOf, mayBeSelected } from '../history/change-counts.js';
 import { type History, type KeyChange, liveAt } from '../history/history.js';
 import type { KeyState } from '../history/key-event.js';
 import type { ScratchSpace } from '../history/scratch-space.js';
+import { isUndo } from '../history/undo-mark.js';
 import { areAlike, Damage, RESTORED_EXPIRY_TOLERANCE_MS } from './damage.js';
 import { EarlierUndos } from './earlier-undos.js';
 import { type Action, isLeft, noCounts, type Step, StepList } from './step.js';
@@ -58,17 +59,21 @@ export class UndoPlan {
   readonly setIds = new Map<number, number>();
   /** The sets that are undone as far as possible on the operator's word. Their undo stays unfinished. */
   readonly forced = new Set<number>();
-  /** The clients of the unfinished undos of the torn sets. */
+  /** The clients of the undos that have torn them. */
   readonly undoClients = new Set<string>();
   /** Whether the selection has an undo that the history shows as unfinished. */
   selectsUnfinishedUndo = false;
   restoresDeletedKeys = false;
+  /** The time of the first write of {@link undoClients} in those sets. */
+  undoSinceMs = Number.POSITIVE_INFINITY;
   readonly #history: History;
   readonly #earlier: EarlierUndos;
   /** A transaction of each set that an undo has begun, by set ID. */
   readonly #begun = new Map<number, number>();
-  /** The sets of the keys whose latest undo is unfinished, by its set ID. */
+  /** The sets of the keys that an unfinished undo has written, by its set ID. */
   readonly #unfinished = new Map<number, Set<number>>();
+  /** The set IDs of the undos of which a key has been redone. */
+  readonly #redone = new Set<number>();
   /** For each key on which a gap may hide an undo's write, its transaction. */
   readonly #hiddenInGaps: number[] = [];
   readonly #choices: UndoChoices;
@@ -111,7 +116,8 @@ export class UndoPlan {
   }
 
   #addChange(change: KeyChange): void {
-    if (change.key !== this.#last?.key) this.#endKey();
+    const previous = change.key === this.#last?.key ? this.#last.origin : undefined;
+    if (previous === undefined) this.#endKey();
     this.#last = change;
     const { kind, before, after, origin, isInGap } = change;
     const { clients } = this.#choices;
@@ -126,10 +132,12 @@ export class UndoPlan {
     this.#earlier.add(change, isSelected ? (isReversal ? 'reversal' : 'selected') : 'other');
     if (isSelected) {
       if (before !== after) this.#addSelected(change, isAttributed, isReversal);
+      // It has taken back an unfinished undo, so undoing it would tear the transactions again.
+      if (damage === undefined && isUndo(origin) && this.#history.isUnfinished(previous?.setId ?? 0))
+        this.sets.mark(origin.txn, 'outside');
     } else if (damage !== undefined && damage.later !== 'replaced') {
-      // A complete undo of an undo is a later write like any other. After an interrupted one, either may be repeated.
-      if (isReversal && (damage.isUndone || (damage.undone === 'none' && this.#history.isUnfinished(damage.setId))))
-        return;
+      // The writes of an undo, and of an undo of that, are no later writes.
+      if (isReversal && damage.undone !== 'some') return;
       // That includes the delete of an absent key: without the damage, it would have deleted the old value.
       damage.later = kind === 'put' || kind === 'delete' ? 'replaced' : 'extended';
     }
@@ -175,14 +183,17 @@ export class UndoPlan {
 
   /** Records in the key's set what has become of the selected writes. */
   #endDamage(damage: Damage, isKeyLeft: boolean): void {
-    const { txn, undone, isInDoubt, setId } = damage;
+    const { txn, undone, isInDoubt, setId, setBackId, firstSetBackId } = damage;
     if (txn === 0) return;
     if (isKeyLeft && !damage.isUndone) this.sets.mark(txn, 'left');
     if (damage.isNil) return;
     if (damage.mayHideUndo) this.#hiddenInGaps.push(txn);
-    if (damage.isUndone && setId !== 0) this.#begun.set(setId, txn);
-    if (!isInDoubt && this.#history.isUnfinished(setId))
-      this.#unfinished.set(setId, (this.#unfinished.get(setId) ?? new Set<number>()).add(this.sets.rootOf(txn)));
+    if (setBackId !== 0 && damage.isUndone) this.#begun.set(setBackId, txn);
+    else if (setBackId !== 0 && !isInDoubt) this.#redone.add(setBackId);
+    for (const id of isInDoubt ? [] : [setId, damage.isUndone ? firstSetBackId : 0]) {
+      if (this.#history.isUnfinished(id))
+        this.#unfinished.set(id, (this.#unfinished.get(id) ?? new Set<number>()).add(this.sets.rootOf(txn)));
+    }
     if (undone === 'all') this.sets.mark(txn, isInDoubt ? 'maybeUndone' : 'undone');
     else if (isInDoubt) this.sets.mark(txn, 'maybeRedone');
     else if (!damage.mayHideUndo) this.sets.mark(txn, 'kept');
@@ -195,17 +206,13 @@ export class UndoPlan {
     for (const [setId, txn] of this.#begun) this.setIds.set(sets.rootOf(txn), setId);
     if (!splitsTxns) this.guessedKeys += this.#hiddenInGaps.filter((txn) => this.isInParts(sets.rootOf(txn))).length;
     for (const root of this.#earlier.end()) {
-      if (!sets.has(root, 'kept')) continue;
       this.selectsUnfinishedUndo = true;
       torn.set(root, { isCertain: true });
     }
     for (const [setId, txns] of this.#unfinished) {
-      for (const txn of txns) {
-        if (!sets.has(txn, 'kept')) continue;
-        torn.set(sets.rootOf(txn), { isCertain: true });
-        for (const client of this.#earlier.clientsOf(setId)) this.undoClients.add(client);
-      }
+      for (const txn of txns) if (sets.has(txn, 'kept')) this.#addTorn(txn, setId);
     }
+    for (const [setId, txn] of this.#begun) if (this.#redone.has(setId)) this.#addTorn(txn, setId);
     for (const root of sets.rootsInDoubt()) {
       if (this.isInParts(root)) torn.set(root, { isCertain: false });
     }
@@ -216,6 +223,13 @@ export class UndoPlan {
       this.forced.add(root);
       torn.delete(root);
     }
+  }
+
+  #addTorn(txn: number, setId: number): void {
+    const { clients, firstMs } = this.#earlier.requestsOf(setId);
+    this.torn.set(this.sets.rootOf(txn), { isCertain: true });
+    for (const client of clients) this.undoClients.add(client);
+    this.undoSinceMs = Math.min(this.undoSinceMs, firstMs);
   }
 
   #addStepOfSet(step: Step): void {

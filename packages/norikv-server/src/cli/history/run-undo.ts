@@ -15,9 +15,10 @@ import { type UndoFlags, wildcardAdvice } from './flags.js';
 import { LiveCluster } from './live-cluster.js';
 import { backupAdvice, formatBound, type OpenArchive, withArchive } from './open-archive.js';
 import { describeTorn, tornJson, undoIncomplete } from './torn-report.js';
-import { countsJson, countsText, planText, planWarnings, printSteps, watchWarnings } from './undo-report.js';
+import { countsJson, countsText, planText, planWarnings, printSteps } from './undo-report.js';
 
 const SAMPLE_KEYS = 10;
+const UNSEEN_DELETES = 'If an application has deleted an absent key after the latest backup, the plan restores it.';
 
 export const runUndo = (flags: UndoFlags, session: SessionOptions): Promise<void> =>
   withClient(session, (client) => new UndoCommand(flags, session, client).run());
@@ -29,6 +30,8 @@ interface Prepared {
   readonly cluster: LiveCluster;
   /** Whether the history has the clients of the writes after the latest backup. */
   readonly hasLogs: boolean;
+  /** Whether it lacks them, and there are such writes. */
+  readonly hasUnknownWrites: boolean;
 }
 
 class UndoCommand {
@@ -70,28 +73,37 @@ class UndoCommand {
     const since = formatBound(period.since);
     const until = formatBound(period.until);
     this.#period = `--since ${since} --until ${until}`;
-    const { plan, cluster, hasLogs } = await this.#plan(archive, flags);
+    const { plan, cluster, hasLogs, hasUnknownWrites } = await this.#plan(archive, flags);
+    if (plan.selectsUnfinishedUndo && hasUnknownWrites) {
+      throw new BackupError(
+        'ARCHIVE_GAP',
+        `The selected undo was unfinished at the latest backup, and the writes since then may have continued it. ${backupAdvice(flags)} If other programs keep writing, use an admin's token.`,
+      );
+    }
     this.#torn = plan.torn;
+    // Another command may be working on a torn set too, from its other end.
+    const mayOverlap = plan.torn.size > 0 && !flags.partialTransactions && !flags.finishTransactions;
     progress.end();
     await printSteps(plan.steps, output, flags.verbose ? undefined : SAMPLE_KEYS);
     await printSteps(plan.left, output);
     if (plan.clients.size === 0) progress.note(`No write matches with ${this.#period}.${wildcardAdvice(flags.prefix)}`);
     else if (output !== 'json') await writeOut(planText(plan, this.#period));
     for (const warning of planWarnings(plan, flags.client)) progress.note(warning);
-    if (!hasLogs) for (const warning of watchWarnings(plan)) progress.note(`${warning} ${backupAdvice(flags)}`);
+    if (!hasLogs && plan.restoresDeletedKeys) progress.note(`WARNING: ${UNSEEN_DELETES} ${backupAdvice(flags)}`);
 
     const keyCount = plan.counts.restore + plan.counts.remove;
     const askOperator = (): Promise<boolean> => abortable(confirm(keyCount), scratch.environment.signal);
     const applied = flags.yes ?? (keyCount > 0 && (await cluster.following(scratch, askOperator)));
     if (applied) await this.#apply(archive, plan, cluster);
     const { counts } = this.#run ?? plan;
-    const outcome = this.#run?.hasLeftLargeSet
-      ? await this.#plan(archive, { ...flags, partialTransactions: undefined, finishTransactions: undefined })
-      : { plan, hasLogs };
+    const outcome =
+      this.#run !== undefined && (this.#run.hasLeftLargeSet || mayOverlap)
+        ? await this.#plan(archive, { ...flags, partialTransactions: undefined, finishTransactions: undefined })
+        : { plan, hasLogs };
     progress.end();
     const { torn } = outcome.plan;
     const isTorn = torn.size > 0;
-    if (isTorn) this.#failure = undoIncomplete(outcome.plan, { flags, since, hasLogs: outcome.hasLogs });
+    if (isTorn) this.#failure = undoIncomplete(outcome.plan, { flags, hasLogs: outcome.hasLogs });
     if (output === 'json') {
       const clients = Object.fromEntries(plan.clients);
       await writeJson({ applied, since, until, ...countsJson(counts), clients, ...tornJson(torn) });
@@ -120,7 +132,10 @@ class UndoCommand {
         `The period begins before the archive, so the keys' earlier values are unknown. To undo the writes that it has, use --since ${formatTime(history.beginsMs + 1)}.`,
       );
     }
+    const hasLogs = archive !== opened.archive;
+    let hasUnknownWrites = false;
     for await (const changes of cluster.catchUp()) {
+      hasUnknownWrites ||= !hasLogs && changes.length > 0;
       scratch.environment.signal?.throwIfAborted();
       for (const change of changes) history.addLater(change);
     }
@@ -132,7 +147,7 @@ class UndoCommand {
         includesLocks: includeLocks,
       }),
     );
-    if (plan.guessedKeys === 0 || allowGaps) return { plan, cluster, hasLogs: archive !== opened.archive };
+    if (plan.guessedKeys === 0 || allowGaps) return { plan, cluster, hasLogs, hasUnknownWrites };
     throw new BackupError(
       'ARCHIVE_GAP',
       `A gap in the archive may hide writes of ${plan.guessedKeys} of the keys. With --allow-gaps, the plan assumes that ` +

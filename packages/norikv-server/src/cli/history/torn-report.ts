@@ -1,7 +1,9 @@
 // What `norikv undo` says about transactions that are undone in part.
 import type { UndoPlan } from '../../backup/undo/plan.js';
+import { LEFT_REASONS } from '../../backup/undo/step.js';
 import { displayKey } from '../../domain/display-text.js';
 import { keyFlagsOf } from '../backup/keys.js';
+import { formatTime } from '../backup/time.js';
 import { CommandFailure, EXIT } from '../failure.js';
 import { quoted } from '../output.js';
 import type { UndoFlags } from './flags.js';
@@ -11,8 +13,6 @@ const SETS_NAMED = 5;
 
 interface Situation {
   readonly flags: UndoFlags;
-  /** The beginning of the period, as `--since` takes it. */
-  readonly since: string;
   /** Whether the history has the clients of the writes after the latest backup. */
   readonly hasLogs: boolean;
 }
@@ -39,6 +39,8 @@ const adviceFor = (plan: UndoPlan, situation: Situation): string => {
   const { torn, sets } = plan;
   if ([...torn.keys()].every((txn) => sets.reasonToLeave(txn) === undefined))
     return `To finish, repeat the command with --yes. ${howToGoBack(plan, situation)}`;
+  if (plan.selectsUnfinishedUndo && LEFT_REASONS.every((reason) => plan.counts[reason] === 0))
+    return 'The undo that you have selected has gone on meanwhile. Repeat that one.';
   const finish =
     'repeat the command with --finish-transactions, and correct the keys that it leaves. (--partial-transactions would also split those that are whole.)';
   if (isCertain(torn)) return `To finish, ${finish} ${howToGoBack(plan, situation)}`;
@@ -50,14 +52,14 @@ const adviceFor = (plan: UndoPlan, situation: Situation): string => {
     : `${unknown} To find out and finish, run ${backupCommand(situation.flags)} and repeat this command, or repeat it with an admin's token.`;
 };
 
-const howToGoBack = ({ undoClients, selectsUnfinishedUndo }: UndoPlan, { flags, since }: Situation): string => {
+const howToGoBack = ({ undoClients, undoSinceMs, selectsUnfinishedUndo }: UndoPlan, { flags }: Situation): string => {
   if (selectsUnfinishedUndo) return 'Or repeat the undo that you have selected.';
   const undo = [
     'norikv undo --from',
     quoted(flags.from),
     ...keyFlagsOf(flags),
     flags.all ? '--all' : `--prefix ${quoted(flags.prefix!)}`,
-    `--since ${since} --client ${[...undoClients].join()} --include-locks`,
+    `--since ${formatTime(undoSinceMs)} --client ${[...undoClients].join()} --include-locks`,
   ];
-  return `To take back all writes of the unfinished undo instead, run ${backupCommand(flags)}, and then \`${undo.join(' ')}\`.`;
+  return `To go back instead, run ${backupCommand(flags)}, and then \`${undo.join(' ')}\`.`;
 };

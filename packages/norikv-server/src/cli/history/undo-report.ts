@@ -99,11 +99,3 @@ export const planWarnings = (
       `The transactions of ${nonAtomicKeys} keys are too large or too connected for one request. Readers can see them undone in part while the command runs.`,
   ].flatMap((warning) => (warning ? `WARNING: ${warning}` : []));
 };
-
-/** For a plan whose history after the latest backup comes from a watch. */
-export const watchWarnings = ({ restoresDeletedKeys, selectsUnfinishedUndo }: UndoPlan): string[] =>
-  [
-    restoresDeletedKeys && 'If an application has deleted an absent key after the latest backup, the plan restores it.',
-    selectsUnfinishedUndo &&
-      'If the selected undo was repeated after the latest backup, that run must be selected too.',
-  ].flatMap((warning) => (warning ? `WARNING: ${warning}` : []));

@@ -39,6 +39,9 @@ export const stop = async (): Promise<void> => {
 export const backUp = async (name: string): Promise<void> =>
   expect(await norikv(['backup', join(dir, name), '--endpoints', cluster.endpoints[0]])).toMatchObject({ code: 0 });
 
+export const backupCount = async (name: string): Promise<number> =>
+  (await (await Repository.open(await openDestination(join(dir, name)))).list()).length;
+
 /** From b1 to b2, unless `from` and `to` give other positions. */
 export const planOf = async (
   name: string,

@@ -2,7 +2,7 @@
 import { roundsFromEnv, seedFromEnv } from 'nori-testkit';
 import type { NoriClient } from 'norikv-client';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
-import { backUp, bad, good, interruptAfter, planOf, start, stop, tornOf } from './harness.js';
+import { backUp, backupCount, bad, good, interruptAfter, planOf, start, stop, tornOf } from './harness.js';
 import { Ledger } from './ledger.js';
 
 vi.setConfig({ testTimeout: 300_000, hookTimeout: 300_000 });
@@ -112,10 +112,19 @@ test('a complete undo of the last of three transactions tears none', async () =>
 });
 
 describe('a set that is connected through a key which returns to its old value', () => {
-  const PREFIXES = ['finish:', 'split:', 'back:'];
+  const PREFIXES = ['finish:', 'split:', 'back:', 'again:', 'cross:'];
   const keysOf = (prefix: string) => Array.from({ length: 500 }, (_, at) => prefix + at);
   const interrupt = async (prefix: string, choices = {}) =>
     expect((await planOf('clearing', prefix, choices)).apply(interruptAfter(1))).rejects.toThrow('lost');
+
+  /** Returns the new backup's position. */
+  const backUpAgain = async () => {
+    await backUp('clearing');
+    return (await backupCount('clearing')) - 1;
+  };
+  const undoAfter = async (from: number) => [
+    ...(await planOf('clearing', 'again:', { from, to: from + 1 })).plan.clients.keys(),
+  ];
 
   beforeAll(async () => {
     for (const prefix of PREFIXES) await good.put(`${prefix}z`, '0');
@@ -151,5 +160,30 @@ describe('a set that is connected through a key which returns to its old value',
     expect(tornOf((await planOf('clearing', 'back:')).plan)).toBe('yes');
     expect(await (await planOf('clearing', 'back:')).apply()).toMatchObject({ remove: 500, torn: '' });
     expect(await good.count({ prefix: 'back:' })).toBe(1);
+  });
+
+  test('is not torn again by an undo of going back, and can then be undone (rule 26)', async () => {
+    await interrupt('again:');
+    const last = await backUpAgain();
+    await (await planOf('clearing', 'again:', { from: last - 1, to: last })).apply();
+    await backUpAgain();
+    const { plan } = await planOf('clearing', 'again:', {
+      from: last - 1,
+      to: last + 1,
+      clients: await undoAfter(last),
+    });
+    expect(plan.counts).toMatchObject({ remove: 0, outside: 500 });
+    expect(await (await planOf('clearing', 'again:')).apply()).toMatchObject({ remove: 1000, torn: '' });
+  });
+
+  test('is reported after a repeat and an undo of the first run have overlapped (rule 26)', async () => {
+    await interrupt('cross:');
+    const last = await backUpAgain();
+    const back = { from: last - 1, to: last };
+    const repeat = await planOf('clearing', 'cross:');
+    await (await planOf('clearing', 'cross:', back)).apply();
+    await repeat.apply();
+    for (const choices of [back, {}]) expect(tornOf((await planOf('clearing', 'cross:', choices)).plan)).toBe('yes');
+    expect(await (await planOf('clearing', 'cross:')).apply()).toMatchObject({ remove: 500, torn: '' });
   });
 });

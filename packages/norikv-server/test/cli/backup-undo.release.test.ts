@@ -179,7 +179,7 @@ test('every repeat fails over a torn transaction, until the printed command take
   expect(await run(`${undo} -o json`, 7)).toMatch(/"incomplete":\[\d+\]/);
   expect(await db.count({ prefix: 't:' })).toBe(count);
   const goBack = `${/and then `norikv (undo .*)`/.exec(output)[1]} --yes`;
-  expect(await run(`${goBack} --token-file operator.token`, 1)).toContain('may have continued it');
+  expect(await run(`${goBack} --token-file operator.token`, 1)).toContain("Use an admin's token");
   await run(goBack);
   expect(await db.count({ prefix: 't:' })).toBe(20_001);
   await run('backup b');

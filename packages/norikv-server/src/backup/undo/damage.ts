@@ -40,6 +40,8 @@ export class Damage {
   /** Of the latest, and the first, undo in several requests that has set them back. */
   setBackId = 0;
   firstSetBackId = 0;
+  /** Of the last selected write, if that is an undo's. */
+  selectedSetId = 0;
   readonly #nowMs: number;
   #undoClient = '';
   /** The key after the last selected write, or after an undo that brought that state back. */
@@ -65,6 +67,7 @@ export class Damage {
 
   addSelected({ after, origin }: KeyChange): void {
     this.setId = this.setBackId = this.firstSetBackId = 0;
+    this.selectedSetId = origin.setId;
     this.undone = 'none';
     this.isInDoubt = this.#hasFollower = false;
     this.#undoClient = isUndo(origin) ? origin.clientId : '';

@@ -136,8 +136,10 @@ export class UndoPlan {
       if (damage === undefined && isUndo(origin) && this.#history.isUnfinished(previous?.setId ?? 0))
         this.sets.mark(origin.txn, 'outside');
     } else if (damage !== undefined && damage.later !== 'replaced') {
-      // The writes of an undo, and of an undo of that, are no later writes.
-      if (isReversal && damage.undone !== 'some') return;
+      // The writes of an undo, and of an undo of that, are no later writes. But those of a new undo of the same
+      // keys belong to a set of their own.
+      const isNewUndo = damage.undone === 'none' && damage.selectedSetId !== 0 && damage.selectedSetId !== origin.setId;
+      if (isReversal && damage.undone !== 'some' && !isNewUndo) return;
       // That includes the delete of an absent key: without the damage, it would have deleted the old value.
       damage.later = kind === 'put' || kind === 'delete' ? 'replaced' : 'extended';
     }
@@ -218,7 +220,9 @@ export class UndoPlan {
     }
     if (!splitsTxns && !finishesTxns) return;
     for (const root of torn.keys()) {
-      if (sets.reasonToLeave(root) === undefined) continue;
+      const reason = sets.reasonToLeave(root);
+      // The plan cannot list what lies outside the selection.
+      if (reason === undefined || (reason === 'outside' && !splitsTxns)) continue;
       sets.release(root);
       this.forced.add(root);
       torn.delete(root);

@@ -30,8 +30,6 @@ interface Prepared {
   readonly cluster: LiveCluster;
   /** Whether the history has the clients of the writes after the latest backup. */
   readonly hasLogs: boolean;
-  /** Whether it lacks them, and there are such writes. */
-  readonly hasUnknownWrites: boolean;
 }
 
 class UndoCommand {
@@ -73,16 +71,15 @@ class UndoCommand {
     const since = formatBound(period.since);
     const until = formatBound(period.until);
     this.#period = `--since ${since} --until ${until}`;
-    const { plan, cluster, hasLogs, hasUnknownWrites } = await this.#plan(archive, flags);
-    if (plan.selectsUnfinishedUndo && hasUnknownWrites) {
+    const { plan, cluster, hasLogs } = await this.#plan(archive, flags);
+    if (plan.selectsUnfinishedUndo && !hasLogs) {
       throw new BackupError(
         'ARCHIVE_GAP',
-        `The selected undo was unfinished at the latest backup, and the writes since then may have continued it. ${backupAdvice(flags)} If other programs keep writing, use an admin's token.`,
+        `The selected undo was unfinished at the latest backup, and only the nodes' logs show whether it has gone on. Use an admin's token. ${backupAdvice(flags)}`,
       );
     }
     this.#torn = plan.torn;
-    // Another command may be working on a torn set too, from its other end.
-    const mayOverlap = plan.torn.size > 0 && !flags.partialTransactions && !flags.finishTransactions;
+    const wasTorn = plan.torn.size > 0;
     progress.end();
     await printSteps(plan.steps, output, flags.verbose ? undefined : SAMPLE_KEYS);
     await printSteps(plan.left, output);
@@ -96,6 +93,8 @@ class UndoCommand {
     const applied = flags.yes ?? (keyCount > 0 && (await cluster.following(scratch, askOperator)));
     if (applied) await this.#apply(archive, plan, cluster);
     const { counts } = this.#run ?? plan;
+    // Another command may have redone the first keys of a set while this one wrote the last.
+    const mayOverlap = (wasTorn || plan.setIds.size > 0) && !flags.partialTransactions && plan.forced.size === 0;
     const outcome =
       this.#run !== undefined && (this.#run.hasLeftLargeSet || mayOverlap)
         ? await this.#plan(archive, { ...flags, partialTransactions: undefined, finishTransactions: undefined })
@@ -133,9 +132,7 @@ class UndoCommand {
       );
     }
     const hasLogs = archive !== opened.archive;
-    let hasUnknownWrites = false;
     for await (const changes of cluster.catchUp()) {
-      hasUnknownWrites ||= !hasLogs && changes.length > 0;
       scratch.environment.signal?.throwIfAborted();
       for (const change of changes) history.addLater(change);
     }
@@ -147,7 +144,7 @@ class UndoCommand {
         includesLocks: includeLocks,
       }),
     );
-    if (plan.guessedKeys === 0 || allowGaps) return { plan, cluster, hasLogs, hasUnknownWrites };
+    if (plan.guessedKeys === 0 || allowGaps) return { plan, cluster, hasLogs };
     throw new BackupError(
       'ARCHIVE_GAP',
       `A gap in the archive may hide writes of ${plan.guessedKeys} of the keys. With --allow-gaps, the plan assumes that ` +

@@ -41,6 +41,8 @@ const adviceFor = (plan: UndoPlan, situation: Situation): string => {
     return `To finish, repeat the command with --yes. ${howToGoBack(plan, situation)}`;
   if (plan.selectsUnfinishedUndo && LEFT_REASONS.every((reason) => plan.counts[reason] === 0))
     return 'The undo that you have selected has gone on meanwhile. Repeat that one.';
+  if ([...torn.keys()].some((txn) => sets.reasonToLeave(txn) === 'outside'))
+    return `The selection has only a part of it. Run ${backupCommand(situation.flags)}, and widen --prefix, or select all runs of the undo, which \`norikv history\` shows.`;
   const finish =
     'repeat the command with --finish-transactions, and correct the keys that it leaves. (--partial-transactions would also split those that are whole.)';
   if (isCertain(torn)) return `To finish, ${finish} ${howToGoBack(plan, situation)}`;

@@ -173,7 +173,10 @@ describe('a set that is connected through a key which returns to its old value',
       clients: await undoAfter(last),
     });
     expect(plan.counts).toMatchObject({ remove: 0, outside: 500 });
-    expect(await (await planOf('clearing', 'again:')).apply()).toMatchObject({ remove: 1000, torn: '' });
+    await interrupt('again:');
+    // The first command for going back does not apply to the second undo.
+    expect((await planOf('clearing', 'again:', { from: last - 1, to: last })).plan.counts.restore).toBe(0);
+    expect(await (await planOf('clearing', 'again:')).apply()).toMatchObject({ remove: 500, torn: '' });
   });
 
   test('is reported after a repeat and an undo of the first run have overlapped (rule 26)', async () => {
@@ -183,6 +186,7 @@ describe('a set that is connected through a key which returns to its old value',
     const repeat = await planOf('clearing', 'cross:');
     await (await planOf('clearing', 'cross:', back)).apply();
     await repeat.apply();
+    expect((await planOf('clearing', 'cross:', { ...back, finishesTxns: true })).plan.torn.size).toBe(1);
     for (const choices of [back, {}]) expect(tornOf((await planOf('clearing', 'cross:', choices)).plan)).toBe('yes');
     expect(await (await planOf('clearing', 'cross:')).apply()).toMatchObject({ remove: 500, torn: '' });
   });

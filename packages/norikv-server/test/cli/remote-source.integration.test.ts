@@ -113,6 +113,7 @@ afterAll(async () => {
 
 test('describes the cluster and each member through one endpoint', SLOW, async () => {
   await through(['n2'], async (source) => {
+    await vi.waitFor(async () => expect((await source.layout()).marksAssignedIds).toBe(true), WAIT);
     expect(await source.layout()).toEqual({
       nodeId: 'n2',
       clusterId: expect.stringMatching(/^[0-9a-f]{32}$/),
@@ -120,6 +121,7 @@ test('describes the cluster and each member through one endpoint', SLOW, async (
       groupOfShard: new Uint16Array(1024).fill(GROUP),
       groupCount: 1,
       members: IDS,
+      marksAssignedIds: true,
     });
     await vi.waitFor(async () => {
       for (const id of IDS) {

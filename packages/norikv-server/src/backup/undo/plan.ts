@@ -6,6 +6,7 @@ import { isUndo } from '../history/undo-mark.js';
 import { areAlike, Damage, RESTORED_EXPIRY_TOLERANCE_MS } from './damage.js';
 import { EarlierUndos } from './earlier-undos.js';
 import { type Action, isLeft, noCounts, type Step, StepList } from './step.js';
+import { TornSearch } from './torn-search.js';
 import { TxnSets } from './txn-sets.js';
 
 const CLIENTS_MAX = 1000;
@@ -34,7 +35,7 @@ export interface TornSet {
  *     target. If an undo has set them back, the key is done. If another write follows them, the key is left.
  *  2. Join the transactions among those writes into sets ({@link TxnSets}).
  *  3. When all keys are known, leave every set that has a key which is left, or which is outside the selection. Find
- *     the transactions of which an earlier undo has set back only a part.
+ *     the transactions of which an earlier undo has set back only a part ({@link TornSearch}).
  *
  * The plan has no state outside the backups and the cluster: the log shows which writes are an undo's.
  */
@@ -68,14 +69,7 @@ export class UndoPlan {
   undoSinceMs = Number.POSITIVE_INFINITY;
   readonly #history: History;
   readonly #earlier: EarlierUndos;
-  /** A transaction of each set that an undo has begun, by set ID. */
-  readonly #begun = new Map<number, number>();
-  /** The sets of the keys that an unfinished undo has written, by its set ID. */
-  readonly #unfinished = new Map<number, Set<number>>();
-  /** The set IDs of the undos of which a key has been redone. */
-  readonly #redone = new Set<number>();
-  /** For each key on which a gap may hide an undo's write, its transaction. */
-  readonly #hiddenInGaps: number[] = [];
+  readonly #search: TornSearch;
   readonly #choices: UndoChoices;
   readonly #nowMs: number;
   /** The steps that wait for step 3. */
@@ -95,6 +89,7 @@ export class UndoPlan {
     this.#nowMs = nowMs;
     this.sets = new TxnSets(history.txnCount);
     this.#earlier = new EarlierUndos(history, this.sets);
+    this.#search = new TornSearch(history, this.sets);
     [this.steps, this.left, this.#ofTxns] = lists;
   }
 
@@ -149,7 +144,7 @@ export class UndoPlan {
     const { kind, before, origin, isInGap } = change;
     const earlier = this.#damage;
     const isNew = earlier === undefined || earlier.later === 'replaced' || (earlier.isUndone && !isReversal);
-    if (isNew && earlier !== undefined) this.#endDamage(earlier, true);
+    if (isNew && earlier !== undefined) this.#search.add(earlier, true);
     const damage = isNew ? new Damage(before, this.#nowMs) : earlier;
     this.#damage = damage;
     if (isNew || !isReversal) damage.addSelected(change);
@@ -178,43 +173,23 @@ export class UndoPlan {
       this.#addStep(step);
       return;
     }
-    this.#endDamage(damage, isLeft(action) || damage.later !== 'nothing');
+    this.#search.add(damage, isLeft(action) || damage.later !== 'nothing');
     if (action !== 'undone') this.sets.addStep(step);
     this.#ofTxns.add(step);
-  }
-
-  /** Records in the key's set what has become of the selected writes. */
-  #endDamage(damage: Damage, isKeyLeft: boolean): void {
-    const { txn, undone, isInDoubt, setId, setBackId, firstSetBackId } = damage;
-    if (txn === 0) return;
-    if (isKeyLeft && !damage.isUndone) this.sets.mark(txn, 'left');
-    if (damage.isNil) return;
-    if (damage.mayHideUndo) this.#hiddenInGaps.push(txn);
-    if (setBackId !== 0 && damage.isUndone) this.#begun.set(setBackId, txn);
-    else if (setBackId !== 0 && !isInDoubt) this.#redone.add(setBackId);
-    for (const id of isInDoubt ? [] : [setId, damage.isUndone ? firstSetBackId : 0]) {
-      if (this.#history.isUnfinished(id))
-        this.#unfinished.set(id, (this.#unfinished.get(id) ?? new Set<number>()).add(this.sets.rootOf(txn)));
-    }
-    if (undone === 'all') this.sets.mark(txn, isInDoubt ? 'maybeUndone' : 'undone');
-    else if (isInDoubt) this.sets.mark(txn, 'maybeRedone');
-    else if (!damage.mayHideUndo) this.sets.mark(txn, 'kept');
   }
 
   /** Finds the torn sets. One that fits into a request is undone atomically, so it is torn only on purpose. */
   #endSets(): void {
     const { sets, torn } = this;
     const { splitsTxns, finishesTxns } = this.#choices;
-    for (const [setId, txn] of this.#begun) this.setIds.set(sets.rootOf(txn), setId);
-    if (!splitsTxns) this.guessedKeys += this.#hiddenInGaps.filter((txn) => this.isInParts(sets.rootOf(txn))).length;
+    const { begun, hiddenInGaps } = this.#search;
+    for (const [setId, txn] of begun) this.setIds.set(sets.rootOf(txn), setId);
+    if (!splitsTxns) this.guessedKeys += hiddenInGaps.filter((txn) => this.isInParts(sets.rootOf(txn))).length;
     for (const root of this.#earlier.end()) {
       this.selectsUnfinishedUndo = true;
       torn.set(root, { isCertain: true });
     }
-    for (const [setId, txns] of this.#unfinished) {
-      for (const txn of txns) if (sets.has(txn, 'kept')) this.#addTorn(txn, setId);
-    }
-    for (const [setId, txn] of this.#begun) if (this.#redone.has(setId)) this.#addTorn(txn, setId);
+    for (const { txn, setId } of this.#search.torn()) this.#addTorn(txn, setId);
     for (const root of sets.rootsInDoubt()) {
       if (this.isInParts(root)) torn.set(root, { isCertain: false });
     }

@@ -49,6 +49,8 @@ export class Damage {
   /** Whether another client's write lies between two selected ones. */
   #isMixed = false;
   #hasFollower = false;
+  /** Since the undo, an application has written the damaged value. An undo that restores it then redoes nothing. */
+  #isRewritten = false;
 
   constructor(target: KeyState | undefined, nowMs: number) {
     this.target = target;
@@ -69,7 +71,7 @@ export class Damage {
     this.setId = this.setBackId = this.firstSetBackId = 0;
     this.selectedSetId = origin.setId;
     this.undone = 'none';
-    this.isInDoubt = this.#hasFollower = false;
+    this.isInDoubt = this.#hasFollower = this.#isRewritten = false;
     this.#undoClient = isUndo(origin) ? origin.clientId : '';
     this.#end = after;
     this.#isMixed ||= this.later !== 'nothing';
@@ -80,12 +82,15 @@ export class Damage {
     const isNext = !this.#hasFollower;
     this.#hasFollower = true;
     const isUnknown = isInGap || origin.undo === 'maybe';
-    if (!isUnknown && !isUndo(origin)) return false;
+    if (!isUnknown && !isUndo(origin)) {
+      this.#isRewritten ||= this.isUndone && before !== after && this.#restores(after, this.#end);
+      return false;
+    }
     // An undo writes a key again to repeat a touch or a delete that it has overtaken.
     if (!isUnknown && origin.clientId === this.#undoClient) return this.undone !== 'none';
     // An undo's condition is the version, so a touch may precede its write.
     const isAtEnd = isNext || before?.index === liveAt(this.#end, before === undefined ? this.#nowMs : 0)?.index;
-    if (this.undone !== 'none' && this.#restores(after, this.#end)) {
+    if (this.undone !== 'none' && !this.#isRewritten && this.#restores(after, this.#end)) {
       this.undone = 'none';
       this.#end = after;
       this.#hasFollower = false;

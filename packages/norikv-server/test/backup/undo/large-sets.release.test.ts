@@ -191,3 +191,19 @@ describe('a set that is connected through a key which returns to its old value',
     expect(await (await planOf('clearing', 'cross:')).apply()).toMatchObject({ remove: 500, torn: '' });
   });
 });
+
+test("a later undo that restores an application's value redoes nothing, though that equals the damage", async () => {
+  const keys = Array.from({ length: 600 }, (_, at) => `twice:${at}`);
+  await backUp('twice');
+  const first = (await backupCount('twice')) - 1;
+  await bad.txn({ writes: keys.map((key) => ({ type: 'put', key, value: 'closed' })) });
+  await backUp('twice');
+  const incident = { from: first, to: first + 1 };
+  await (await planOf('twice', 'twice:', incident)).apply();
+  await good.put('twice:7', 'closed');
+  await backUp('twice');
+  await bad.put('twice:7', 'bad');
+  await backUp('twice');
+  await (await planOf('twice', 'twice:', { from: first + 2, to: first + 3 })).apply();
+  expect(await (await planOf('twice', 'twice:', incident)).apply()).toMatchObject({ undone: 600, torn: '' });
+});

@@ -35,9 +35,11 @@ export class Damage {
   isInDoubt = false;
   /** Whether a gap may hide an undo's write, because another followed it there. */
   mayHideUndo = false;
+  /** An undo has restored the key over another client's touch or delete, and has not made that change again. */
+  isOvertaken = false;
   /** Of the latest undo that has set back, or redone, the selected writes. */
   setId = 0;
-  /** Of the latest, and the first, undo in several requests that has set them back. */
+  /** Of the latest undo in several requests that has set them all back, and of the first that has set any back. */
   setBackId = 0;
   firstSetBackId = 0;
   /** Of the last selected write, if that is an undo's. */
@@ -46,11 +48,15 @@ export class Damage {
   #undoClient = '';
   /** The key after the last selected write, or after an undo that brought that state back. */
   #end: KeyState | undefined;
+  /** The key as an undo has found it. A touch may have given it another expiry than that of `#end`. */
+  #found: KeyState | undefined;
   /** Whether another client's write lies between two selected ones. */
   #isMixed = false;
   #hasFollower = false;
   /** Since the undo, an application has written the damaged value. An undo that restores it then redoes nothing. */
   #isRewritten = false;
+  /** What {@link later} was before an undo set back `some`, while nothing else has followed. */
+  #laterAtUndo: Damage['later'] | undefined;
 
   constructor(target: KeyState | undefined, nowMs: number) {
     this.target = target;
@@ -71,7 +77,8 @@ export class Damage {
     this.setId = this.setBackId = this.firstSetBackId = 0;
     this.selectedSetId = origin.setId;
     this.undone = 'none';
-    this.isInDoubt = this.#hasFollower = this.#isRewritten = false;
+    this.#laterAtUndo = undefined;
+    this.isInDoubt = this.isOvertaken = this.#hasFollower = this.#isRewritten = false;
     this.#undoClient = isUndo(origin) ? origin.clientId : '';
     this.#end = after;
     this.#isMixed ||= this.later !== 'nothing';
@@ -80,24 +87,32 @@ export class Damage {
   /** Call it for each later change, selected or not. Returns whether an undo has set back, or redone, the writes. */
   follow({ before, after, origin, isInGap }: KeyChange): boolean {
     const isNext = !this.#hasFollower;
+    const laterAtUndo = this.#laterAtUndo;
     this.#hasFollower = true;
+    this.#laterAtUndo = undefined;
+    this.isOvertaken = false;
     const isUnknown = isInGap || origin.undo === 'maybe';
     if (!isUnknown && !isUndo(origin)) {
-      this.#isRewritten ||= this.isUndone && before !== after && this.#restores(after, this.#end);
+      this.#isRewritten ||= this.isUndone && before !== after && this.#isDamaged(after);
       return false;
     }
     // An undo writes a key again to repeat a touch or a delete that it has overtaken.
     if (!isUnknown && origin.clientId === this.#undoClient) return this.undone !== 'none';
     // An undo's condition is the version, so a touch may precede its write.
     const isAtEnd = isNext || before?.index === liveAt(this.#end, before === undefined ? this.#nowMs : 0)?.index;
-    if (this.undone !== 'none' && !this.#isRewritten && this.#restores(after, this.#end)) {
+    if (this.undone !== 'none' && !this.#isRewritten && this.#isDamaged(after)) {
       this.undone = 'none';
       this.#end = after;
       this.#hasFollower = false;
+      if (!isUnknown) this.later = laterAtUndo ?? this.later;
     } else if (this.undone === 'none' && isAtEnd && !this.#isMixed && this.#restores(after, this.target)) {
       this.undone = 'all';
-    } else if (this.undone === 'none' && isNext && !isUnknown) this.undone = 'some';
-    else {
+      this.isOvertaken = !isNext && !isUnknown && after !== undefined;
+      this.#found = before;
+    } else if (this.undone === 'none' && isNext && !isUnknown) {
+      this.undone = 'some';
+      this.#laterAtUndo = this.later;
+    } else {
       this.mayHideUndo ||= isInGap;
       return false;
     }
@@ -105,11 +120,13 @@ export class Damage {
     if (isUnknown) return false;
     this.#undoClient = origin.clientId;
     this.setId = origin.setId;
-    if (this.undone === 'all' && origin.setId !== 0) {
-      this.setBackId = origin.setId;
-      this.firstSetBackId ||= origin.setId;
-    }
+    if (this.undone === 'all' && origin.setId !== 0) this.setBackId = origin.setId;
+    if (this.undone !== 'none') this.firstSetBackId ||= origin.setId;
     return true;
+  }
+
+  #isDamaged(state: KeyState | undefined): boolean {
+    return this.#restores(state, this.#end) || (this.undone === 'all' && this.#restores(state, this.#found));
   }
 
   #restores(after: KeyState | undefined, state: KeyState | undefined): boolean {

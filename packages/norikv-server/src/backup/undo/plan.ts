@@ -65,6 +65,8 @@ export class UndoPlan {
   /** Whether the selection has an undo that the history shows as unfinished. */
   selectsUnfinishedUndo = false;
   restoresDeletedKeys = false;
+  /** Whether a key is left because an undo with another selection has written it. */
+  meetsOtherUndo = false;
   /** The time of the first write of {@link undoClients} in those sets. */
   undoSinceMs = Number.POSITIVE_INFINITY;
   readonly #history: History;
@@ -103,6 +105,12 @@ export class UndoPlan {
     plan.#endSets();
     await scratch.forEach(plan.#ofTxns, (step) => plan.#addStepOfSet(step));
     return plan;
+  }
+
+  /** Whether an unfinished undo under another prefix may have set back a part of the transactions that are left. */
+  get mayBeTornOutside(): boolean {
+    const history = this.#history;
+    return this.counts.outside > 0 && [...history.setsOutside].some((setId) => history.isUnfinished(setId));
   }
 
   /** Whether the requests for a set go one by one, with its set ID. */
@@ -166,6 +174,7 @@ export class UndoPlan {
     const action = this.#actionFor(damage, liveAt(expected, this.#nowMs), liveAt(target, this.#nowMs));
     const isInDoubt = damage.later === 'nothing' && this.#hasChangedInGap;
     if (isInDoubt || (damage.wasAbsentInGap && action === 'restore')) this.guessedKeys++;
+    this.meetsOtherUndo ||= action === 'changed' && damage.undone === 'some';
     this.#damage = undefined;
     this.#hasChangedInGap = false;
     const step = { key, action, txn, expected, target };
@@ -174,7 +183,7 @@ export class UndoPlan {
       return;
     }
     this.#search.add(damage, isLeft(action) || damage.later !== 'nothing');
-    if (action !== 'undone') this.sets.addStep(step);
+    if (!damage.isUndone) this.sets.addStep(step);
     this.#ofTxns.add(step);
   }
 
@@ -229,7 +238,7 @@ export class UndoPlan {
 
   #actionFor(damage: Damage, current: KeyState | undefined, target: KeyState | undefined): Action {
     const { later, isUnattributed } = damage;
-    if (damage.isUndone) return 'undone';
+    if (damage.isUndone) return damage.isOvertaken ? 'overtaken' : 'undone';
     // The operator must see which key keeps the transaction from being undone.
     const holdsUpSet = damage.txn !== 0 && !this.#choices.splitsTxns && !damage.isInDoubt && !damage.isNil;
     if (later !== 'nothing' && holdsUpSet) return 'changed';

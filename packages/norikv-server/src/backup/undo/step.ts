@@ -13,8 +13,9 @@ import type { ExternalSort } from '../history/external-sort.js';
  * - `transaction`: another key of its transaction is left.
  * - `lock`: it is a lock whose TTL has not ended.
  * - `gap`: it changed in a gap, and that change may not belong to the selection.
+ * - `overtaken`: an earlier undo has restored it over a touch or a delete, and has not made that change again.
  */
-export const LEFT_REASONS = ['changed', 'outside', 'transaction', 'lock', 'gap'] as const;
+export const LEFT_REASONS = ['changed', 'outside', 'transaction', 'lock', 'gap', 'overtaken'] as const;
 export type LeftReason = (typeof LEFT_REASONS)[number];
 
 /** `none`: the key is as it was before already. `undone`: an earlier undo has set it back. */
@@ -34,6 +35,7 @@ export const noCounts = (): Record<Action, number> => ({
   transaction: 0,
   lock: 0,
   gap: 0,
+  overtaken: 0,
 });
 
 export interface Step {

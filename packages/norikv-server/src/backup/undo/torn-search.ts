@@ -16,8 +16,10 @@ export class TornSearch {
   readonly hiddenInGaps: number[] = [];
   readonly #history: History;
   readonly #sets: TxnSets;
-  /** The sets of the keys that an unfinished undo has written, by its set ID. */
-  readonly #unfinished = new Map<number, Set<number>>();
+  /** The sets with a key that an unfinished undo has written. Another undo may have set that key back again since. */
+  readonly #unfinished = new Map<string, { setId: number; againId: number; txn: number }>();
+  /** The undos that were the first to set a key back. Any other has only repeated an earlier one's requests. */
+  readonly #firstSetBackIds = new Set<number>();
   /** The set IDs of the undos of which a key has been redone. */
   readonly #redone = new Set<number>();
 
@@ -36,19 +38,27 @@ export class TornSearch {
     if (damage.mayHideUndo) this.hiddenInGaps.push(txn);
     if (setBackId !== 0 && damage.isUndone) this.begun.set(setBackId, txn);
     else if (setBackId !== 0 && !isInDoubt) this.#redone.add(setBackId);
-    for (const id of isInDoubt ? [] : [setId, damage.isUndone ? firstSetBackId : 0]) {
-      if (this.#history.isUnfinished(id))
-        this.#unfinished.set(id, (this.#unfinished.get(id) ?? new Set<number>()).add(sets.rootOf(txn)));
-    }
+    if (firstSetBackId !== 0) this.#firstSetBackIds.add(firstSetBackId);
+    if (!isInDoubt) this.#addUnfinished(setId, 0, txn);
+    if (damage.isUndone && firstSetBackId !== setId) this.#addUnfinished(firstSetBackId, setId, txn);
     if (undone === 'all') sets.mark(txn, isInDoubt ? 'maybeUndone' : 'undone');
     else if (isInDoubt) sets.mark(txn, 'maybeRedone');
     else if (!damage.mayHideUndo) sets.mark(txn, 'kept');
   }
 
+  #addUnfinished(setId: number, againId: number, txn: number): void {
+    if (!this.#history.isUnfinished(setId)) return;
+    this.#unfinished.set(`${setId} ${againId} ${this.#sets.rootOf(txn)}`, { setId, againId, txn });
+  }
+
   /** A transaction of each torn set, with the set ID of the undo that has torn it. */
   *torn(): Generator<{ txn: number; setId: number }, void> {
-    for (const [setId, txns] of this.#unfinished) {
-      for (const txn of txns) if (this.#sets.has(txn, 'kept')) yield { txn, setId };
+    const sets = this.#sets;
+    for (const { setId, againId, txn } of this.#unfinished.values()) {
+      if (this.#firstSetBackIds.has(againId)) continue;
+      // With a narrower prefix, the remaining keys lie outside the selection.
+      const isCut = againId === 0 && sets.has(txn, 'outside') && sets.has(txn, 'undone');
+      if (sets.has(txn, 'kept') || isCut) yield { txn, setId };
     }
     for (const [setId, txn] of this.begun) if (this.#redone.has(setId)) yield { txn, setId };
   }

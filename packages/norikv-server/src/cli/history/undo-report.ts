@@ -15,6 +15,7 @@ const REASONS: Readonly<Record<LeftReason, readonly [text: string, remedy?: stri
   transaction: ['another key of its transaction has changed or is left', '--partial-transactions undoes it'],
   lock: ['looks like a lock', '--include-locks undoes it'],
   gap: ['changed in a gap, at an unknown time and by an unknown client'],
+  overtaken: ['deleted or touched just before an earlier undo restored it', 'if that was intended, do it again'],
 };
 
 type Counts = Readonly<Record<Action, number>>;
@@ -82,7 +83,7 @@ export const planText = ({ counts, clients }: UndoPlan, period: string): string 
 };
 
 export const planWarnings = (
-  { clients, hasIncrements, nonAtomicKeys, mayShareIds, forced }: UndoPlan,
+  { clients, hasIncrements, nonAtomicKeys, mayShareIds, forced, meetsOtherUndo, mayBeTornOutside }: UndoPlan,
   chosen: readonly string[] | undefined,
 ): string[] => {
   const ids = [...clients.keys()];
@@ -95,6 +96,10 @@ export const planWarnings = (
     hasIncrements && 'The writes include increments. A counter that is set back returns the same numbers again.',
     forced.size > 0 &&
       'The keys that are left keep their part of a transaction whose other keys are undone. Correct them.',
+    meetsOtherUndo &&
+      'Some keys are left because an undo with another selection has written them. To widen that one, undo it first.',
+    mayBeTornOutside &&
+      'An interrupted undo has written outside this prefix, so the transactions that are left may be undone in part. Repeat that undo.',
     nonAtomicKeys > 0 &&
       `The transactions of ${nonAtomicKeys} keys are too large or too connected for one request. Readers can see them undone in part while the command runs.`,
   ].flatMap((warning) => (warning ? `WARNING: ${warning}` : []));

@@ -1,0 +1,81 @@
+// Undoes writes that earlier undos have already set back or redone.
+import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { backUp, backupCount, bad, good, interruptAfter, planOf, start, stop, tornOf } from './harness.js';
+
+vi.setConfig({ testTimeout: 300_000, hookTimeout: 300_000 });
+beforeAll(start);
+afterAll(stop);
+
+const HOUR_MS = 3_600_000;
+
+/** Returns the period between two new backups, in which `work` has run. */
+const during = async (name: string, work: () => Promise<unknown>) => {
+  await backUp(name);
+  await work();
+  await backUp(name);
+  const to = (await backupCount(name)) - 1;
+  return { from: to - 1, to };
+};
+const undo = async (name: string, period: object, before?: () => Promise<unknown>) =>
+  (await planOf(name, `${name}:`, period)).apply(before);
+const putAll = (keys: readonly string[], value: string) =>
+  bad.txn({ writes: keys.map((key) => ({ type: 'put', key, value })) });
+const valuesOf = async (name: string) =>
+  (await good.page({ prefix: `${name}:`, as: 'text' })).entries.map(({ value }) => value);
+
+test('a redo is known as one after the undo has overtaken a touch (rule 26)', async () => {
+  const keys = ['touch:a', 'touch:b'];
+  await putAll(keys, 'old');
+  const incident = await during('touch', () => putAll(keys, 'bad'));
+  let touching: Promise<unknown> | undefined;
+  const touch = () => (touching ??= good.touch('touch:b', { ttlMs: HOUR_MS }).then(() => backUp('touch')));
+  const { to } = await during('touch', () => undo('touch', incident, touch));
+  await undo('touch', { from: to - 1, to });
+  expect(await undo('touch', incident)).toMatchObject({ undone: 0, changed: 1, transaction: 1 });
+  expect(await valuesOf('touch')).toEqual(['bad', 'bad']);
+});
+
+test('a repeat lists the changes that a killed undo has overtaken and not made again (rule 26)', async () => {
+  const keys = ['killed:deleted', 'killed:touched'];
+  await putAll(keys, 'old');
+  const writes = [
+    { type: 'delete', key: keys[0] },
+    { type: 'put', key: keys[1], value: 'bad' },
+  ];
+  const incident = await during('killed', () => bad.txn({ writes }));
+  const interrupt = interruptAfter(1);
+  const race = async () => {
+    await interrupt();
+    await good.put(keys[0], 'good');
+    await good.delete(keys[0]);
+    await good.touch(keys[1], { ttlMs: HOUR_MS });
+  };
+  await expect(undo('killed', incident, race)).rejects.toThrow('lost');
+  expect(await undo('killed', incident)).toMatchObject({ overtaken: 2, left: keys });
+  await good.delete(keys[0]);
+  expect(await undo('killed', incident)).toMatchObject({ left: [keys[1]] });
+});
+
+test('a period that began too late is widened after an undo of its undo', async () => {
+  await good.put('late:k', 'old');
+  const { from } = await during('late', () => bad.put('late:k', 'bad 1'));
+  const narrow = await during('late', () => bad.put('late:k', 'bad 2'));
+  const first = await during('late', () => undo('late', narrow));
+  const { plan } = await planOf('late', 'late:', { ...narrow, from });
+  expect([plan.counts.changed, plan.meetsOtherUndo]).toEqual([1, true]);
+  await undo('late', first);
+  await undo('late', { ...narrow, from });
+  expect(await valuesOf('late')).toEqual(['old']);
+});
+
+test('an interrupted undo tears its set under any prefix, until a later run has undone all of it (rule 26)', async () => {
+  const keysOf = (name: string) => Array.from({ length: 300 }, (_, at) => `wide:${name}${at}`);
+  const { from } = await during('wide', () => putAll(['wide:first', 'wide:z'], 'bad 1'));
+  const narrow = await during('wide', () => putAll([...keysOf('a'), ...keysOf('b'), 'wide:z'], 'bad 2'));
+  const interrupted = await during('wide', () => undo('wide', narrow, interruptAfter(1)).catch(() => {}));
+  expect(tornOf((await planOf('wide', 'wide:a', narrow)).plan)).toBe('yes');
+  expect((await planOf('wide', 'wide:z', narrow)).plan.mayBeTornOutside).toBe(true);
+  await undo('wide', interrupted);
+  await undo('wide', narrow);
+  expect(await undo('wide', { ...narrow, from })).toMatchObject({ torn: '', changed: 1 });
+});

@@ -26,6 +26,40 @@ export interface Waiting<T> {
   reject(error: unknown): void;
 }
 
+/**
+ * The pending requests of one signal. They share a listener, because adding one takes time for each that the signal
+ * already has.
+ */
+class SignalWaiters {
+  static readonly #bySignal = new WeakMap<AbortSignal, SignalWaiters>();
+  readonly #signal: AbortSignal;
+  readonly #waiters = new Set<{ abort(reason: unknown): void }>();
+
+  private constructor(signal: AbortSignal) {
+    this.#signal = signal;
+  }
+
+  static of(signal: AbortSignal): SignalWaiters {
+    let waiters = SignalWaiters.#bySignal.get(signal);
+    if (waiters === undefined) SignalWaiters.#bySignal.set(signal, (waiters = new SignalWaiters(signal)));
+    return waiters;
+  }
+
+  add(waiter: { abort(reason: unknown): void }): void {
+    if (this.#waiters.size === 0) this.#signal.addEventListener('abort', this.#onAbort, { once: true });
+    this.#waiters.add(waiter);
+  }
+
+  delete(waiter: { abort(reason: unknown): void }): void {
+    this.#waiters.delete(waiter);
+    if (this.#waiters.size === 0) this.#signal.removeEventListener('abort', this.#onAbort);
+  }
+
+  readonly #onAbort = (): void => {
+    for (const waiter of this.#waiters) waiter.abort(reasonOf(this.#signal));
+  };
+}
+
 /** A pending request that settles a promise. */
 export class Waiter<T> implements Waiting<T> {
   readonly deadlineMs: number;
@@ -33,8 +67,8 @@ export class Waiter<T> implements Waiting<T> {
   sent = false;
   readonly #resolve: (value: T) => void;
   readonly #reject: (error: unknown) => void;
-  #signal: AbortSignal | undefined;
-  #onAbort: (() => void) | undefined;
+  #sharing: SignalWaiters | undefined;
+  #onAbort: ((waiter: Waiter<T>, reason: unknown) => void) | undefined;
 
   private constructor(
     resolve: (value: T) => void,
@@ -47,9 +81,9 @@ export class Waiter<T> implements Waiting<T> {
     this.#reject = reject;
     this.deadlineMs = deadlineMs;
     if (signal !== undefined) {
-      this.#signal = signal;
-      this.#onAbort = () => onAbort(this, reasonOf(signal));
-      signal.addEventListener('abort', this.#onAbort, { once: true });
+      this.#onAbort = onAbort;
+      this.#sharing = SignalWaiters.of(signal);
+      this.#sharing.add(this);
     }
   }
 
@@ -75,10 +109,15 @@ export class Waiter<T> implements Waiting<T> {
     if (this.#settle()) this.#reject(error);
   }
 
+  /** Called when the signal fires. */
+  abort(reason: unknown): void {
+    this.#onAbort!(this, reason);
+  }
+
   #settle(): boolean {
     if (this.settled) return false;
     this.settled = true;
-    if (this.#signal !== undefined) this.#signal.removeEventListener('abort', this.#onAbort!);
+    this.#sharing?.delete(this);
     return true;
   }
 }

@@ -2,7 +2,8 @@
 export { RaftError, type RaftErrorCode } from './errors.js';
 export type { CallOptions } from './multi/requests/waiter.js';
 export { type CommandCodec, CommandRejected, type Machine } from './node/machine.js';
-export type { NodeOptions, RaftNodeOptions, RecoverOptions } from './node/options.js';
+export type { CloseOptions, NodeOptions, RaftNodeOptions, RecoverOptions, RewindOptions } from './node/options.js';
 export { RaftNode, type RaftNodeEvents } from './node/raft-node.js';
-export type { MemberStatus, RaftNodeStatus } from './node/status.js';
+export type { SnapshotInfo } from './node/snapshot-requests.js';
+export type { KeptSnapshot, MemberStatus, RaftNodeStatus } from './node/status.js';
 export type { PeerCertificates, PeerTlsOptions } from './tcp/options.js';

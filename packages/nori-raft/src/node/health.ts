@@ -1,4 +1,5 @@
 import type { GroupDriver } from '../multi/group-driver.js';
+import type { MemberComparison } from './checks/member-comparison.js';
 import type { PeerNetwork } from './cluster/peer-network.js';
 import type { MachineRunner } from './commands/machine-runner.js';
 import { memberById } from './members.js';
@@ -8,8 +9,13 @@ import type { NodeSettings } from './options.js';
 const STALL_TIMEOUTS = 3;
 /** Election timeouts for which a problem lasts before it becomes a warning. An election after a start takes up to 4. */
 const WARN_AFTER_TIMEOUTS = { joining: 2, member: 6 };
+/** Election timeouts by which a machine may lag behind the committed commands. */
+const LAG_TIMEOUTS = 5;
+/** Election timeouts for which a member may be down without a warning, as during its restart. */
+const DOWN_TIMEOUTS = 30;
 
 interface MonitoredNode {
+  readonly comparison: MemberComparison;
   readonly settings: NodeSettings;
   readonly network: PeerNetwork;
   readonly runner: MachineRunner;
@@ -26,25 +32,49 @@ export class Health {
   #position = 0;
   #stalledTimeouts = 0;
   #problemTimeouts = 0;
+  #peerListTimeouts = 0;
+  /** The commit index at the latest samples, oldest first. */
+  readonly #commitIndexes: number[] = [];
+  /** By the member's ID. */
+  #downTimeouts = new Map<string, number>();
 
   constructor(node: MonitoredNode) {
     this.#node = node;
   }
 
-  /** Call it once per election timeout. @returns a problem that has lasted long enough for a warning */
-  sample(): string | undefined {
+  /** Call it once per election timeout. @returns the problems that have lasted long enough for a warning */
+  sample(): string[] {
     const { group } = this.#node;
     this.#stalledTimeouts = this.#isBehind ? (this.#hasAdvanced ? 1 : this.#stalledTimeouts + 1) : 0;
     this.#position = this.#currentPosition;
-    const problem = this.unavailability ?? this.#peerListProblem;
+    if (this.#commitIndexes.push(group?.commitIndex ?? 0) > LAG_TIMEOUTS + 1) this.#commitIndexes.shift();
+    const problem = this.unavailability;
+    const listProblem = problem === undefined ? this.#peerListProblem : undefined;
     this.#problemTimeouts = problem === undefined ? 0 : this.#problemTimeouts + 1;
-    return this.#problemTimeouts >= WARN_AFTER_TIMEOUTS[group ? 'member' : 'joining'] ? problem : undefined;
+    this.#peerListTimeouts = listProblem === undefined ? 0 : this.#peerListTimeouts + 1;
+    const isLasting =
+      this.#problemTimeouts + this.#peerListTimeouts >= WARN_AFTER_TIMEOUTS[group ? 'member' : 'joining'];
+    const lost = this.#sampleMembers();
+    return [...(isLasting ? [(problem ?? listProblem)!] : []), ...(problem === undefined ? lost : [])];
+  }
+
+  /** A lost member is no `problem` of this node, or a readiness check would take the remaining ones out of service. */
+  #sampleMembers(): string[] {
+    const { network } = this.#node;
+    const down = network.table.members.filter((member) => !network.isUp(member));
+    this.#downTimeouts = new Map(down.map(({ id }) => [id, (this.#downTimeouts.get(id) ?? 0) + 1]));
+    return down
+      .filter(({ id }) => this.#downTimeouts.get(id)! >= DOWN_TIMEOUTS)
+      .map(
+        ({ id, address }) =>
+          `The member ${id} at ${address} is down, so the cluster survives fewer failures. Start or replace it.`,
+      );
   }
 
   get problem(): string | undefined {
-    const { network, runner } = this.#node;
+    const { comparison, network, runner } = this.#node;
     const finding = network.table.members.map(({ incarnation }) => this.findings.get(incarnation)).find(Boolean);
-    return this.unavailability ?? network.rivalry ?? finding ?? runner.snapshots.problem;
+    return this.unavailability ?? network.rivalry ?? finding ?? comparison.problem ?? runner.problem;
   }
 
   /** Why the node serves no calls. */
@@ -55,7 +85,12 @@ export class Health {
     const problem = group.diskRefusal?.message ?? this.#leaderProblem(group);
     if (problem !== undefined) return problem;
     if (group.appliedIndex === 0) return 'This node is waiting for its first snapshot from the leader.';
-    if (!this.#isStalled) return undefined;
+    if (!this.#isStalled) {
+      const isLagging = this.#commitIndexes.length > LAG_TIMEOUTS && group.appliedIndex < this.#commitIndexes[0]!;
+      return isLagging
+        ? 'This node lags behind: its machine applies commands more slowly than they arrive.'
+        : undefined;
+    }
     return "This node makes no progress: it waits for the leader's entries or snapshot, or for a majority to store them.";
   }
 
@@ -107,7 +142,11 @@ export class Health {
       !!memberById(table, id) || table.removed.some((former) => former.id === id);
     const strangers = [...peers.keys()].filter((id) => !isKnown(id)).join(', ');
     if (strangers) return `peers lists nodes that are not members, and have no data: ${strangers}. Call addMember.`;
-    if (peers.size > 1 || table.members.length === 1) return undefined;
-    return 'peers lists only this node. Add the other members, or it could start a new cluster if it lost its directory.';
+    const missing = table.members.filter(({ id, isLeaving }) => !peers.has(id) && !isLeaving).map(({ id }) => id);
+    if (missing.length === 0) return undefined;
+    if (peers.size === 1) {
+      return 'peers lists only this node. Add the other members, or it could start a new cluster if it lost its directory.';
+    }
+    return `peers lacks the members ${missing.join(', ')}. Add them, or the listed nodes could start a new cluster if they lost their directories.`;
   }
 }

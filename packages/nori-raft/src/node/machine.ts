@@ -15,17 +15,19 @@ export interface Machine<Command = unknown, Result = unknown, State = unknown> {
    */
   apply(command: Command, index: number): Result | Promise<Result>;
   /**
-   * Returns the whole state: a value of the types that commands may have, or an async iterable of bytes, such as a
-   * stream. No command is applied until the value is encoded or the stream has ended.
+   * Returns the whole state: a value of the types that commands may have, or a stream, which is any async iterable. A
+   * stream yields such values, or else bytes and strings, as its first item shows. No command is applied until the value
+   * is encoded or the stream has ended.
    * @param resume lets commands continue earlier. Call it once they can no longer change what the stream yields
    */
   snapshot(resume: () => void): State | Promise<State>;
   /**
    * Replaces the whole state with a snapshot, possibly from another member. A stream arrives as an async iterable of
-   * its bytes, in chunks of other sizes.
+   * its values, or of its bytes in chunks of other sizes.
    * @param index of the last command in the snapshot
+   * @param snapshotVersion of the machine that took the snapshot. It is never higher than this machine's
    */
-  restore(state: State extends AsyncIterable<unknown> ? AsyncIterable<Uint8Array> : State, index: number): unknown;
+  restore(state: Restored<State>, index: number, snapshotVersion: number): unknown;
   /**
    * For a machine with its own disk: the `index` that it has stored in the same transaction as its last command, or 0.
    * A start then continues after that command. Without it, each start restores a snapshot and applies the rest again.
@@ -33,10 +35,23 @@ export interface Machine<Command = unknown, Result = unknown, State = unknown> {
   appliedIndex?(): number | Promise<number>;
   /**
    * Raise this when the format of your snapshots changes. Within one version, the node checks that `snapshot` returns
-   * the value that was just restored, and that members have equal values. Default 0.
+   * the value that was just restored, and that members have equal values. After restoring an older version, it warns if
+   * the state has shrunk. Default 0.
    */
   readonly snapshotVersion?: number;
+  /**
+   * Raise this when `apply` learns a command, and propose that command once `status().clusterVersion` has reached it.
+   * Default 0.
+   */
+  readonly applyVersion?: number;
+  /** Set this if the results of `apply` may differ between members. Only rejections are then compared. Default false. */
+  readonly hasLocalResults?: boolean;
 }
+
+/** What `restore` receives for what `snapshot` returns. */
+type Restored<State> = State extends AsyncIterable<infer Item> ? AsyncIterable<RestoredItem<Item>> : State;
+/** A Node.js stream has items of any type, and is taken for bytes. */
+type RestoredItem<Item> = unknown extends Item ? Uint8Array : [Item] extends [string | Uint8Array] ? Uint8Array : Item;
 
 /** Converts commands to bytes and back. All members need the same one, for as long as their logs hold its commands. */
 export interface CommandCodec<Command> {
@@ -52,6 +67,10 @@ export class CommandRejected extends RaftError {
     super('RAFT_COMMAND_REJECTED', String(message), 0, options?.cause);
   }
 }
+
+/** By code, because a program may load two copies of the class. */
+export const isRejection = (value: unknown): boolean =>
+  (value as RaftError | undefined)?.code === 'RAFT_COMMAND_REJECTED' && (value as RaftError).name === 'RaftError';
 
 /** The message of anything that the application may throw. */
 export function messageOf(error: unknown): string {

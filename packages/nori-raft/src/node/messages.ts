@@ -6,8 +6,18 @@ import { isBytes } from '../realms.js';
 import type { MemberChange, MemberTable } from './members.js';
 import { checkAddress, isId } from './options.js';
 
-/** An encoded command, or a change of the members. */
-export type BatchItem = Uint8Array | MemberChange;
+/** Makes members compare their states at this entry. To 0.6.0 it is a change of no member, which has no effect. */
+export interface StateCheck {
+  readonly type: 'leave';
+  readonly replicaId: 0;
+  /** The replicas that compute a checksum. */
+  readonly check: readonly number[];
+  /** All members begin a new digest of the log, because the proposer's snapshot had none. */
+  readonly restartsDigest: boolean;
+}
+
+/** An encoded command, a change of the members, or a check. */
+export type BatchItem = Uint8Array | MemberChange | StateCheck;
 
 /** Concurrent proposals of one member. It is an entry, and also the frame that forwards this entry to the leader. */
 export interface Batch {
@@ -58,6 +68,51 @@ export const NO_PROGRESS: ReplicaProgress = {
   snapshotChecksum: 0,
 };
 
+export type StateChecksum = readonly [index: number, commands: number, snapshotVersion: number, checksum: number];
+
+/** What members compare. */
+export interface MachineReport {
+  readonly applyVersion: number;
+  readonly snapshotVersion: number;
+  /** The last command whose outcome it has. */
+  readonly commands: number;
+  /** Of the entries from `since` to `index`. */
+  readonly digest: readonly [since: number, index: number, value: number];
+  /** The first command whose outcome it wants from each member. */
+  readonly wanted: readonly (readonly [id: string, from: number])[];
+  /** The latest ones, oldest first. */
+  readonly states: readonly StateChecksum[];
+}
+
+/** Describes the state with which an empty node has started; see `initial-state.ts`. */
+export interface InitialState {
+  readonly origin: 'values' | 'bytes' | 'backup';
+  readonly checksum: number;
+  /** The number of values, or of bytes, that are not empty or zero. */
+  readonly size: number;
+  /** It may be no more than what every new machine has. */
+  readonly mayBeBlank: boolean;
+  /** A hash of all values that ignores seeds and times, and the hashes of the first ones. */
+  readonly shape: number;
+  readonly samples: readonly number[];
+  /** Its option `bootstrapFrom`; empty if it has none. */
+  readonly source: string;
+}
+
+/** The outcomes of consecutive commands, 4 bytes each. */
+export interface Outcomes {
+  readonly kind: 'outcomes';
+  readonly from: number;
+  readonly outcomes: Uint8Array;
+}
+
+/** Asks the leader of `term` to transfer its leadership. */
+export interface TransferRequest {
+  readonly kind: 'transfer';
+  readonly term: number;
+  readonly replicaId: number;
+}
+
 /** What each node regularly reports about itself to its peers. */
 export interface Announcement {
   readonly kind: 'announcement';
@@ -69,11 +124,15 @@ export interface Announcement {
   /** The newest one that it has applied or heard of. */
   readonly table: MemberTable;
   readonly progress: ReplicaProgress;
+  /** Absent from 0.6.0. */
+  readonly machine?: MachineReport | undefined;
+  /** Present while it belongs to no cluster, once it has read its machine. */
+  readonly initial?: InitialState | undefined;
 }
 
-export type NodeMessage = Batch | Recovery | Announcement;
+export type NodeMessage = Batch | Recovery | Announcement | Outcomes | TransferRequest;
 
-const KIND = { batch: 1, recovery: 2, announcement: 3 } as const;
+const KIND = { batch: 1, recovery: 2, announcement: 3, outcomes: 4, transfer: 5 } as const;
 const encoder = new Encoder();
 // The decoder allocates an array before it reads the elements.
 const decoder = new Decoder({ maxArrayLength: 4096 });
@@ -86,7 +145,18 @@ export function encodeMessage(m: NodeMessage): Uint8Array {
     return encoder.encode([KIND.batch, m.replicaId, m.session, m.replaces, m.sequence, m.after, m.items]);
   }
   if (m.kind === 'recovery') return encoder.encode([KIND.recovery, m.table]);
-  return encoder.encode([KIND.announcement, m.address, m.peers, m.clusterId, m.table, m.progress]);
+  if (m.kind === 'outcomes') return encoder.encode([KIND.outcomes, m.from, m.outcomes]);
+  if (m.kind === 'transfer') return encoder.encode([KIND.transfer, m.term, m.replicaId]);
+  return encoder.encode([
+    KIND.announcement,
+    m.address,
+    m.peers,
+    m.clusterId,
+    m.table,
+    m.progress,
+    m.machine,
+    m.initial,
+  ]);
 }
 
 /** @returns undefined if it is malformed, or of an unknown kind */
@@ -100,30 +170,45 @@ export function decodeMessage(bytes: Uint8Array): NodeMessage | undefined {
       return isValid ? { kind: 'batch', replicaId, session, replaces, sequence, after, items } : undefined;
     }
     if (fields[0] === KIND.recovery) return isTable(fields[1]) ? { kind: 'recovery', table: fields[1] } : undefined;
-    const [kind, address, peers, clusterId, table, progress] = fields;
-    const isValid =
-      kind === KIND.announcement &&
-      isAddress(address) &&
-      isList(peers, isId) &&
-      (clusterId === '' || isId(clusterId)) &&
-      isTable(table) &&
-      Object.keys(NO_PROGRESS).every((name) => name === 'hasLeader' || isCount(progress[name]));
-    return isValid ? { kind: 'announcement', address, peers, clusterId, table, progress } : undefined;
+    if (fields[0] === KIND.announcement) return decodeAnnouncement(fields as never[]);
+    return decodeRequest(fields as never[]);
   } catch {
     return undefined;
   }
 }
 
+function decodeAnnouncement(fields: readonly never[]): Announcement | undefined {
+  const [, address, peers, clusterId, table, progress] = fields as [never, never, never, never, never, never];
+  const machine = fields[6] ?? undefined;
+  const initial = fields[7] ?? undefined;
+  const isValid =
+    isAddress(address) &&
+    isList(peers, isId) &&
+    (clusterId === '' || isId(clusterId)) &&
+    isTable(table) &&
+    Object.keys(NO_PROGRESS).every((name) => name === 'hasLeader' || isCount(progress[name])) &&
+    (machine === undefined || isMachineReport(machine)) &&
+    (initial === undefined || isInitialState(initial));
+  return isValid ? { kind: 'announcement', address, peers, clusterId, table, progress, machine, initial } : undefined;
+}
+
+function decodeRequest([kind, first, second]: readonly unknown[]): Outcomes | TransferRequest | undefined {
+  if (!isCount(first)) return undefined;
+  if (kind === KIND.transfer && isCount(second)) return { kind: 'transfer', term: first, replicaId: second };
+  const isOutcomes = kind === KIND.outcomes && isBytes(second) && second.length % 4 === 0;
+  return isOutcomes ? { kind: 'outcomes', from: first, outcomes: second } : undefined;
+}
+
 /** @throws RaftError RAFT_UNSUPPORTED_FORMAT: newer members apply such an entry, so this one must not skip it */
 export function decodeEntry(data: Uint8Array): Batch | Recovery {
   const message = decodeMessage(data);
-  if (message !== undefined && message.kind !== 'announcement') return message;
+  if (message?.kind === 'batch' || message?.kind === 'recovery') return message;
   throw new RaftError('RAFT_UNSUPPORTED_FORMAT', 'The log has an entry from a newer version. Upgrade this node.');
 }
 
 // These checks may also throw, which `decodeMessage` treats like false.
 
-const isCount = (value: unknown): boolean => Number.isSafeInteger(value) && (value as number) >= 0;
+const isCount = (value: unknown): value is number => Number.isSafeInteger(value) && (value as number) >= 0;
 
 function isList<T>(list: readonly T[], isValid: (element: T) => boolean): boolean {
   return Array.isArray(list) && list.every(isValid);
@@ -136,9 +221,30 @@ function isAddress(address: string): true {
 
 function isItem(item: BatchItem): boolean {
   if (isBytes(item)) return true;
+  if ('check' in item && !isList(item.check, isCount)) return false;
   if (item.type === 'add') return isId(item.id) && isId(item.incarnation) && isAddress(item.address);
   if (item.type === 'move') return isCount(item.replicaId) && isAddress(item.address);
   return (item.type === 'leave' || item.type === 'remove') && isCount(item.replicaId);
+}
+
+function isMachineReport({ applyVersion, snapshotVersion, commands, digest, wanted, states }: MachineReport): boolean {
+  const isCounts = (list: readonly number[], length: number): boolean =>
+    isList(list, isCount) && list.length === length;
+  return (
+    [applyVersion, snapshotVersion, commands].every(isCount) &&
+    isCounts(digest, 3) &&
+    isList(wanted, (each) => Array.isArray(each) && isId(each[0]) && isCount(each[1])) &&
+    isList(states, (state) => isCounts(state, 4))
+  );
+}
+
+function isInitialState({ origin, checksum, size, shape, samples, source }: InitialState): boolean {
+  return (
+    isId(origin) &&
+    [checksum, size, shape].every(isCount) &&
+    isList(samples, isCount) &&
+    (source === '' || isId(source))
+  );
 }
 
 function isTable({ version, nextReplicaId, members, removed }: MemberTable): boolean {

@@ -1,10 +1,13 @@
-import { resolve } from 'node:path';
 import { RaftError } from '../errors.js';
 import type { GroupDriver } from '../multi/group-driver.js';
 import { MultiRaft } from '../multi/multi-raft.js';
 import type { RaftEvent } from '../multi/ports.js';
+import { MemberComparison } from './checks/member-comparison.js';
+import { StateChecks } from './checks/state-checks.js';
+import { FirstStart } from './cluster/first-start.js';
 import { type JoinStep, nextJoinStep } from './cluster/joining.js';
 import { MemberReconciler } from './cluster/member-reconciler.js';
+import { MemberVersions } from './cluster/member-versions.js';
 import { checkOtherCluster, checkSameCluster } from './cluster/peer-checks.js';
 import { PeerNetwork, type PeerReport } from './cluster/peer-network.js';
 import { RestorePins } from './cluster/restore-pins.js';
@@ -15,18 +18,19 @@ import { Reader } from './commands/reader.js';
 import { Health } from './health.js';
 import { type CommandCodec, type Machine, messageOf } from './machine.js';
 import { FIRST_REPLICA_ID, type MemberTable, memberById } from './members.js';
-import { NO_PROGRESS, type ReplicaProgress } from './messages.js';
-import { type NodeSettings, randomId } from './options.js';
+import { NO_PROGRESS, type ReplicaProgress, type TransferRequest } from './messages.js';
+import type { NodeSettings } from './options.js';
 import { REPLACE_MEMBER } from './storage/checked-file.js';
 import { GROUP_ID, type NodeDirectory } from './storage/node-directory.js';
 import { COMMAND_BYTES_MAX } from './values.js';
-import { Waits } from './waits.js';
+import { type Deadline, Waits } from './waits.js';
 
 const TICKS_PER_TIMEOUT = 20;
 /** Election timeouts between the retries of a failed snapshot. */
 const SNAPSHOT_RETRY_TIMEOUTS = 60;
 /** Members that return within this time catch up from the log, as far as its size limit allows. */
 const KEEP_LOG_MS = 30_000;
+const TIMER_MS_MAX = 2 ** 31 - 1;
 
 export interface DriverListener {
   /** The leader, or whether this node leads, may have changed. */
@@ -51,11 +55,18 @@ export class NodeDriver implements ProposerHost {
   readonly proposer: Proposer;
   readonly reader: Reader;
   readonly waits: Waits;
+  readonly directory: NodeDirectory;
+  readonly comparison: MemberComparison;
+  readonly versions: MemberVersions;
+  readonly warn: (message: string) => void;
   readonly health: Health = new Health(this);
   group: GroupDriver | undefined;
   /** Why the node has stopped. */
   stopped: RaftError | undefined;
-  readonly #directory: NodeDirectory;
+  readonly #firstStart: FirstStart;
+  readonly #stateChecks: StateChecks;
+  /** Ends the proposed checks, for which `close` must not wait. */
+  readonly #checksEnd = new AbortController();
   readonly #listener: DriverListener;
   readonly #forwarded = new ForwardedBatches();
   readonly #restorePins = new RestorePins();
@@ -64,7 +75,12 @@ export class NodeDriver implements ProposerHost {
   #timer: { cancel(): void } | undefined;
   #ticks = 0;
   #isEligible = true;
+  /** The step of the first start that is in progress. */
   #joining: Promise<void> | undefined;
+  #isGraceful = false;
+  #expire!: () => void;
+  /** Resolves when a stopping node no longer waits for its machine. */
+  readonly #expired = new Promise<void>((resolve) => (this.#expire = resolve));
   #closing: Promise<void> | undefined;
 
   constructor(
@@ -76,7 +92,9 @@ export class NodeDriver implements ProposerHost {
   ) {
     const { warn } = listener;
     this.settings = settings;
-    this.#directory = directory;
+    this.directory = directory;
+    this.warn = warn;
+    directory.warn = warn;
     this.#listener = listener;
     this.waits = new Waits(settings);
     this.reader = new Reader(this, this.waits);
@@ -85,24 +103,41 @@ export class NodeDriver implements ProposerHost {
       onBatch: (batch, results) => this.proposer.applied(batch, results),
       onInstalled: () => this.proposer.installed(),
       onChange: () => this.#onChange(),
+      onApplied: () => this.comparison.compareLogs(),
       warn,
     });
+    this.comparison = new MemberComparison(this, directory);
+    this.#stateChecks = new StateChecks(settings, this, this.comparison, (check) =>
+      this.proposer.propose(check, { signal: this.#checksEnd.signal }),
+    );
+    this.#firstStart = new FirstStart(settings, this.runner, directory, warn);
+    this.versions = new MemberVersions(directory, this.runner.snapshots.applyVersion);
     this.network = new PeerNetwork(settings, directory.log.incarnation, {
       progress: () => this.#progress(),
+      describe: () => ({
+        machine: this.comparison.report(),
+        initial: this.group ? undefined : this.#firstStart.initial,
+      }),
       onReport: (report) => this.#onReport(report),
+      onMessage: (from, message) => {
+        if (this.group === undefined || this.stopped !== undefined) return;
+        if (message.kind === 'outcomes') this.comparison.onOutcomes(from, message);
+        else this.onTransferRequest(message);
+      },
       onBatch: (batch, data) => this.group && this.#forwarded.append(this.group, this.runner.state, batch, data),
       onTable: (table) => this.#storeTable(table),
-      onRemoved: (by) => this.#fence(removed(settings, this.network.table, by)),
+      onRemoved: (by) => this.fence(removed(settings, this.network.table, by)),
       // By now `MultiRaft.close` has ended the group. It closes the log next, whose lock must outlast all writes.
-      onClose: () => this.runner.close().then(() => directory.settled()),
+      onClose: () => this.runner.close(this.#isGraceful, this.#expired).then(() => directory.settled()),
       warn,
     });
   }
 
   async start(): Promise<void> {
     const { id, clock, random, meter, timeoutMs, electionTimeoutMs } = this.settings;
-    const { identity, log } = this.#directory;
+    const { identity, log } = this.directory;
     if (identity?.fence) throw new RaftError(identity.fence.code, identity.fence.message);
+    await this.#firstStart.checkBackup();
     await this.runner.start();
     // Before it listens: a member must never announce that it is empty.
     if (identity !== undefined) this.#adoptIdentity();
@@ -127,14 +162,14 @@ export class NodeDriver implements ProposerHost {
   }
 
   #adoptIdentity(): void {
-    const { clusterId, table } = this.#directory.identity!;
+    const { clusterId, table } = this.directory.identity!;
     this.network.clusterId = clusterId;
     this.network.learn(table);
     this.network.learn(this.runner.state.table);
   }
 
   async #openGroup(): Promise<void> {
-    const { replicaId } = this.#directory.identity!;
+    const { replicaId } = this.directory.identity!;
     const bootstrap = replicaId === FIRST_REPLICA_ID;
     const options = { groupId: GROUP_ID, replicaId, bootstrap, stateMachine: this.runner, peers: new Map() };
     const group = (await this.#raft!.createGroup(options)) as GroupDriver;
@@ -145,23 +180,42 @@ export class NodeDriver implements ProposerHost {
     this.#onChange();
   }
 
-  async #join(step: Exclude<JoinStep, { type: 'wait' }>): Promise<void> {
-    const { settings } = this;
-    const { table } = step;
-    const clusterId = step.type === 'join' ? step.clusterId : randomId(settings).toString(16);
-    this.health.joinProblem = 'The node is joining its cluster.';
+  /** @param ageMs by ticks, because a blocked event loop accepts no connections */
+  #tickEmpty(ageMs: number): void {
+    const { initial } = this.#firstStart;
+    // The machine is not called before `open` has resolved.
+    if (this.#joining !== undefined || ageMs === 0) return;
+    if (initial === undefined) {
+      this.health.joinProblem = "Waiting for snapshot() to return the machine's state.";
+      this.#joining = this.#attempt('form or join', () => this.#firstStart.describe());
+      return;
+    }
+    const step = nextJoinStep(
+      this.settings,
+      this.network,
+      { incarnation: this.directory.log.incarnation, initial },
+      ageMs,
+    );
+    this.health.joinProblem = step.type === 'wait' ? step.reason : 'The node is joining its cluster.';
+    if (step.type !== 'wait') this.#joining = this.#attempt(step.type, () => this.#join(step));
+  }
+
+  async #attempt(verb: string, step: () => Promise<void>): Promise<void> {
     try {
-      if (step.type === 'bootstrap') await this.runner.bootstrap(table);
-      await this.#directory.createIdentity({ clusterId, table, replicaId: memberById(table, settings.id)!.replicaId });
-      this.#adoptIdentity();
-      await this.#openGroup();
-      this.network.announce();
-      // Nothing else reveals a wrong path on all nodes, such as a relative one from another working directory.
-      if (step.type === 'bootstrap') this.#listener.warn(`Formed a new cluster, as ${resolve(settings.dir)} had none.`);
+      await step();
+      this.#joining = undefined;
+      if (this.stopped === undefined) this.network.announce();
     } catch (error) {
-      const message = `Cannot ${step.type} the cluster: ${messageOf(error)}. Fix the cause, and restart the node.`;
+      const message = `Cannot ${verb} the cluster: ${messageOf(error)}. Fix the cause, and restart the node.`;
       this.fail(new RaftError('RAFT_GROUP_FAILED', message, 0, error));
     }
+  }
+
+  async #join(step: Exclude<JoinStep, { type: 'wait' }>): Promise<void> {
+    await this.#firstStart.join(step);
+    this.#adoptIdentity();
+    await this.#openGroup();
+    if (step.type === 'bootstrap') this.warn(this.#firstStart.formed);
   }
 
   #tick(): void {
@@ -174,20 +228,18 @@ export class NodeDriver implements ProposerHost {
       if (group.term === 1 && group.replicaId === FIRST_REPLICA_ID) group.campaign();
       this.#updateEligibility(group);
       this.#reconciler!.tick(this.runner.state.table, this.isLeader);
-    } else if (this.#joining === undefined) {
-      // By ticks: a blocked event loop accepts no connections.
-      const step = nextJoinStep(settings, network, this.#directory.log.incarnation, this.#ticks * tickMs);
-      if (step.type === 'wait') this.health.joinProblem = step.reason;
-      else this.#joining = this.#join(step);
-    }
+      this.#stateChecks.tick(1 / TICKS_PER_TIMEOUT);
+      this.runner.flushOutcomes();
+    } else this.#tickEmpty(this.#ticks * tickMs);
     network.tick(nowMs);
     this.proposer.tick(nowMs);
     this.waits.tick(nowMs);
     if (++this.#ticks % (SNAPSHOT_RETRY_TIMEOUTS * TICKS_PER_TIMEOUT) === 0) this.runner.retrySnapshot();
     if (this.#ticks % TICKS_PER_TIMEOUT !== 0) return;
-    if (group !== undefined) this.#restorePins.update(group, network, this.runner.durableIndex());
-    const problem = this.health.sample();
-    if (problem !== undefined && (group !== undefined || this.#joining === undefined)) this.#listener.warn(problem);
+    if (group !== undefined) this.#restorePins.update(group, network, this.runner.snapshotIndex);
+    this.directory.ageHold();
+    const problems = this.health.sample();
+    if (group !== undefined || this.#joining === undefined) for (const problem of problems) this.warn(problem);
   }
 
   /** A leader whose machine has stalled would soon refuse the proposals of all members. */
@@ -199,9 +251,9 @@ export class NodeDriver implements ProposerHost {
 
   /** So that the next start knows the removed members before it has replayed its log. */
   #storeTable(table: MemberTable): void {
-    const stored = this.#directory.identity?.table;
+    const stored = this.directory.identity?.table;
     if (this.stopped !== undefined || stored === undefined || stored.version >= table.version) return;
-    this.#directory.updateIdentity({ table }).catch(() => {});
+    this.directory.updateIdentity({ table }).catch(() => {});
   }
 
   /** Whether this node leads, and has applied the commands of all earlier leaders. */
@@ -230,7 +282,7 @@ export class NodeDriver implements ProposerHost {
     const { group } = this;
     if (group === undefined || this.stopped !== undefined) return NO_PROGRESS;
     const { appliedIndex, commitIndex, history } = group;
-    const { latest } = this.#directory.snapshots;
+    const { latest } = this.directory.snapshots;
     // Equal states may be streamed as different bytes.
     const compared = latest?.meta.isStream ? undefined : latest;
     const commitTerm = history.termAt(commitIndex);
@@ -250,17 +302,29 @@ export class NodeDriver implements ProposerHost {
 
   #onReport(report: PeerReport): void {
     const { group, network } = this;
+    if (group === undefined) this.#firstStart.onAnnounced(report.id, report.initial);
     if (group === undefined || this.stopped !== undefined || report.clusterId === '') return;
-    const own = this.#progress();
-    const finding =
-      report.clusterId === network.clusterId
-        ? checkSameCluster(group, own, report)
-        : checkOtherCluster(this.settings, network, report);
-    if (finding instanceof RaftError) this.#fence(finding);
+    const isOwn = report.clusterId === network.clusterId;
+    const finding = isOwn
+      ? checkSameCluster(group, this.#progress(), report)
+      : checkOtherCluster(this.settings, network, report);
+    if (finding instanceof RaftError) this.fence(finding);
     else if (finding !== undefined) {
       this.health.findings.set(report.incarnation, finding);
       this.#listener.warn(finding);
-    } else if (report.progress.snapshotIndex === own.snapshotIndex) this.health.findings.delete(report.incarnation);
+    } else {
+      this.health.findings.delete(report.incarnation);
+      this.versions.onReport(report, network.table);
+      this.comparison.onReport(report);
+    }
+  }
+
+  /** The term keeps a late request from undoing a later change. */
+  onTransferRequest({ term, replicaId }: TransferRequest): void {
+    const group = this.group!;
+    if (group.role === 'leader' && group.term === term && group.config.voters.includes(replicaId)) {
+      group.transferLeader(replicaId);
+    }
   }
 
   #onEvent(event: RaftEvent): void {
@@ -276,16 +340,16 @@ export class NodeDriver implements ProposerHost {
       if (error.code !== 'RAFT_ENTRIES_LOST') this.fail(error);
       else {
         const diagnosis = `${this.settings.dir} lacks commands that it had: it is an older copy, or has lost writes.`;
-        this.#fence(new RaftError(error.code, { diagnosis, remedy: `Check the path first. ${REPLACE_MEMBER}` }));
+        this.fence(new RaftError(error.code, { diagnosis, remedy: `Check the path first. ${REPLACE_MEMBER}` }));
       }
     }
   }
 
   /** Stops the node, and keeps it from starting again, when its peers may not be there to refuse it. */
-  #fence(error: RaftError): void {
+  fence(error: RaftError): void {
     if (this.stopped !== undefined) return;
     const fence = { code: error.code, message: error.message };
-    if (this.#directory.identity !== undefined) this.#directory.updateIdentity({ fence }).catch(() => {});
+    if (this.directory.identity !== undefined) this.directory.updateIdentity({ fence }).catch(() => {});
     this.fail(error);
   }
 
@@ -297,29 +361,64 @@ export class NodeDriver implements ProposerHost {
       );
   }
 
-  /** Gives calls in flight an election timeout to complete, and then transfers the leadership. */
-  async drain(): Promise<void> {
-    const deadline = this.waits.deadline({}, this.settings.electionTimeoutMs);
+  /** Completes the calls in flight, catches up, transfers the leadership, takes a snapshot, and stops. */
+  async close(error: RaftError, timeoutMs: number): Promise<void> {
+    const { clock, electionTimeoutMs } = this.settings;
+    const endMs = clock.monotonic() + timeoutMs;
+    // The later steps keep some of the time.
+    const reservedMs = Math.min(2 * electionTimeoutMs, timeoutMs / 4);
+    const deadline = this.waits.deadline({ timeoutMs: timeoutMs - reservedMs });
+    this.#checksEnd.abort();
     // One of the waits is this one.
     const isIdle = (): boolean => this.proposer.isIdle && this.waits.size <= 1;
     await this.waits.until(deadline, isIdle, () => '').catch(() => {});
-    if (this.stopped === undefined) await this.#raft!.handOver();
+    await this.#catchUp(deadline).catch(() => {});
+    const leftMs = (): number => Math.max(0, endMs - clock.monotonic());
+    if (this.stopped === undefined) await this.#raft!.handOver(Math.min(electionTimeoutMs, leftMs() / 2));
+    await this.stop(error, leftMs(), true);
   }
 
-  /** Rejects all calls with `error`, and releases everything. Idempotent. */
-  stop(error: RaftError): Promise<void> {
+  /** Applies the commands that others have acknowledged, which would otherwise be left to the next start's code. */
+  async #catchUp(deadline: Deadline): Promise<void> {
+    const { group, network } = this;
+    if (group === undefined) return;
+    let isRead = false;
+    const hasQuorum = (): boolean => {
+      const { voters } = group.config;
+      const up = network.table.members.filter((member) => voters.includes(member.replicaId) && network.isUp(member));
+      return group.leader !== 0 && 2 * up.length > voters.length;
+    };
+    if (!hasQuorum()) return;
+    const { clock, electionTimeoutMs } = this.settings;
+    const readDeadline = { ...deadline, atMs: Math.min(deadline.atMs, clock.monotonic() + electionTimeoutMs) };
+    const read = this.reader.read(() => {}, readDeadline).finally(() => (isRead = true));
+    await Promise.race([
+      read,
+      this.waits.until(
+        deadline,
+        () => isRead || !hasQuorum(),
+        () => '',
+      ),
+    ]);
+  }
+
+  /** Rejects all calls with `error`, and releases everything. It waits `timeoutMs` for the machine. Idempotent. */
+  stop(error: RaftError, timeoutMs = this.settings.timeoutMs, isGraceful = false): Promise<void> {
     this.stopped ??= error;
-    this.#closing ??= this.#stop(error);
-    return this.#closing;
+    // A later call may have less time than the first.
+    const timer = timeoutMs <= TIMER_MS_MAX ? this.settings.clock.setTimer(timeoutMs, () => this.#expire()) : undefined;
+    this.#closing ??= this.#stop(error, isGraceful);
+    return this.#closing.finally(() => timer?.cancel());
   }
 
-  async #stop(error: RaftError): Promise<void> {
+  async #stop(error: RaftError, isGraceful: boolean): Promise<void> {
+    this.#isGraceful = isGraceful;
     this.#timer?.cancel();
     this.proposer.end(error);
     this.waits.end(error);
     this.#listener.onLeader();
     // This also leaves the callback of the group or the transport that has reported a failure.
-    await this.#joining;
+    await Promise.race([this.#joining, this.#expired]);
     await (this.#raft ?? this.network).close();
   }
 }

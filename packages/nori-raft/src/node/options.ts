@@ -32,6 +32,23 @@ export interface NodeOptions {
    * whose state is larger than this less often. Default 16 MiB, at least 1 KiB.
    */
   readonly snapshotEveryBytes?: number | undefined;
+  /**
+   * Bytes of log that are kept after a kept snapshot, so that `RaftNode.rewind` can apply those commands again. Default
+   * 128 MiB.
+   */
+  readonly keptLogBytes?: number | undefined;
+  /**
+   * For the first start: the ID of the node whose machine has the cluster's data. Needed only if several have data.
+   * Default: the one that has data.
+   */
+  readonly bootstrapFrom?: string | undefined;
+  /** For the first start: a file of `node.backup`, with which the new cluster begins. One node needs it. */
+  readonly restoreFrom?: string | undefined;
+  /**
+   * Whether one member of a new cluster tests `snapshot` and `restore`, by applying 32 of the first commands a second
+   * time. Default true.
+   */
+  readonly testRestore?: boolean | undefined;
   /** Receives metrics. Default: none. */
   readonly meter?: Meter | undefined;
   /** Default: the real file system. */
@@ -55,19 +72,38 @@ export interface RaftNodeOptions<Command = unknown, Result = unknown, State = un
 export interface RecoverOptions extends NodeOptions {
   /** Also recovers from a directory that was removed from its cluster, or found to be an older copy. Default false. */
   readonly force?: boolean | undefined;
+  /** The IDs of lost members at whose addresses something else responds, such as a proxy. Default: none. */
+  readonly lost?: readonly string[] | undefined;
+}
+
+/** Options of `RaftNode.rewind`, which also accepts and ignores the others of `RaftNode.open`. */
+export interface RewindOptions extends NodeOptions {
+  /** The name or path of a kept snapshot. Needed if the directory has several. */
+  readonly to?: string | undefined;
+}
+
+/** Options of `RaftNode.close`. */
+export interface CloseOptions {
+  /** Default: the node's `timeoutMs`. */
+  readonly timeoutMs?: number | undefined;
 }
 
 /** Options with every default filled in. */
 export type NodeSettings = {
-  readonly [Name in Exclude<keyof NodeOptions, 'peers' | 'tls'>]-?: NonNullable<NodeOptions[Name]>;
+  readonly [Name in Exclude<keyof NodeOptions, 'peers' | 'tls' | 'bootstrapFrom' | 'restoreFrom'>]-?: NonNullable<
+    NodeOptions[Name]
+  >;
 } & {
   readonly peers: ReadonlyMap<string, string>;
   readonly address: string;
   readonly tls: PeerTlsOptions | undefined;
+  readonly bootstrapFrom: string | undefined;
+  readonly restoreFrom: string | undefined;
 };
 
 const NAMES = (
-  'id dir peers machine codec listen tls timeoutMs electionTimeoutMs snapshotEveryBytes meter fs clock random net' as const
+  'id dir peers machine codec listen tls timeoutMs electionTimeoutMs snapshotEveryBytes keptLogBytes bootstrapFrom ' +
+  'restoreFrom testRestore meter fs clock random net'
 ).split(' ');
 const CALL_NAMES = ['timeoutMs', 'signal'];
 const PRINTABLE = /^[!-~]{1,255}$/;
@@ -75,23 +111,30 @@ const PRINTABLE = /^[!-~]{1,255}$/;
 /** @throws RaftError RAFT_INVALID_OPTION */
 export function resolveSettings(options: NodeOptions, ...furtherNames: string[]): NodeSettings {
   checkNames(options, [...NAMES, ...furtherNames]);
-  const { id, dir, tls, clock = systemClock } = options;
+  const { id, dir, tls, bootstrapFrom, restoreFrom, testRestore = true, clock = systemClock } = options;
   checkId(id);
   if (typeof dir !== 'string' || dir === '') refuse('dir must be the path of a directory');
   const peers = resolvePeers(options.peers);
   const address =
     peers.get(id) ?? refuse(`peers must include this node, ${id}; it has ${[...peers.keys()].join(', ')}`);
   if (tls !== undefined && !(tls?.ca && tls.cert && tls.key)) refuse('tls needs ca, cert and key, each as PEM');
+  if (bootstrapFrom !== undefined) checkId(bootstrapFrom);
+  if (restoreFrom !== undefined) checkPath('restoreFrom', restoreFrom);
+  if (typeof testRestore !== 'boolean') refuse('testRestore must be true or false');
   return {
     id,
     dir,
     peers,
     address,
     tls,
+    bootstrapFrom,
+    restoreFrom,
+    testRestore,
     listen: options.listen ?? address,
     timeoutMs: atLeast('timeoutMs', options.timeoutMs ?? 10_000, 1),
     electionTimeoutMs: atLeast('electionTimeoutMs', options.electionTimeoutMs ?? 1000, 20),
     snapshotEveryBytes: atLeast('snapshotEveryBytes', options.snapshotEveryBytes ?? 16 * 1024 * 1024, 1024),
+    keptLogBytes: atLeast('keptLogBytes', options.keptLogBytes ?? 128 * 1024 * 1024, 0),
     meter: options.meter ?? noopMeter,
     fs: options.fs ?? nodeFileSystem,
     clock,
@@ -134,8 +177,10 @@ export function checkMachine({ machine, codec }: RaftNodeOptions): void {
   if (machine.appliedIndex !== undefined && typeof machine.appliedIndex !== 'function') {
     refuse('machine.appliedIndex must be a function');
   }
-  const { snapshotVersion: version = 0 } = machine;
-  if (!Number.isSafeInteger(version) || version < 0) refuse('machine.snapshotVersion must be an integer of at least 0');
+  for (const name of ['snapshotVersion', 'applyVersion'] as const) {
+    const { [name]: version = 0 } = machine;
+    if (!Number.isSafeInteger(version) || version < 0) refuse(`machine.${name} must be an integer of at least 0`);
+  }
   if (codec !== undefined && (typeof codec?.encode !== 'function' || typeof codec.decode !== 'function')) {
     refuse('codec needs the functions encode and decode');
   }
@@ -166,6 +211,11 @@ export function checkCall(options: CallOptions): void {
   if (signal?.aborted) throw signal.reason;
 }
 
+/** @throws RaftError RAFT_INVALID_OPTION */
+export function checkPath(name: string, path: string): void {
+  if (typeof path !== 'string' || path === '') refuse(`${name} must be the path of a file, not ${shown(path)}`);
+}
+
 function checkNames(options: object, names: readonly string[]): void {
   if (typeof options !== 'object' || options === null) refuse(`The options must be an object, not ${shown(options)}`);
   for (const name in options) {
@@ -180,7 +230,7 @@ function atLeast(name: string, value: number, min: number): number {
 
 const shown = (value: unknown): string => (typeof value === 'string' ? JSON.stringify(value) : String(value));
 
-function refuse(what: string): never {
+export function refuse(what: string): never {
   throw new RaftError('RAFT_INVALID_OPTION', `${what}.`);
 }
 

@@ -2,21 +2,27 @@ import { RaftError } from '../errors.js';
 import type { CallOptions } from '../multi/requests/waiter.js';
 import type { PeerCertificates } from '../tcp/options.js';
 import { warn } from '../warn.js';
+import { transferLeadership } from './leadership-transfer.js';
 import type { CommandCodec } from './machine.js';
 import { addMember, removeMember } from './member-changes.js';
 import { NodeDriver } from './node-driver.js';
 import {
+  type CloseOptions,
   checkAddress,
   checkCall,
   checkId,
   checkMachine,
+  checkPath,
   type NodeSettings,
   type RaftNodeOptions,
   type RecoverOptions,
+  type RewindOptions,
   resolveSettings,
 } from './options.js';
 import { recover } from './recovery.js';
-import { memberStatuses, type RaftNodeStatus } from './status.js';
+import { rewind } from './rewind.js';
+import { backup, type SnapshotInfo, takeSnapshot } from './snapshot-requests.js';
+import { keptSnapshots, memberStatuses, type RaftNodeStatus } from './status.js';
 import { NodeDirectory } from './storage/node-directory.js';
 import { commandCodec } from './values.js';
 
@@ -56,6 +62,8 @@ export class RaftNode<Command = unknown, Result = unknown> {
   readonly #emitted: Omit<RaftNodeEvents, 'warning'> = { leadership: false, leader: undefined };
   readonly #warnedMs = new Map<string, number>();
   readonly #failed: Promise<RaftError>;
+  /** The warnings of `open`, which wait until its caller has had the chance to add a listener. */
+  #earlyWarnings: string[] | undefined = [];
   #isFailureAwaited = false;
   #closing: Promise<void> | undefined;
 
@@ -89,10 +97,12 @@ export class RaftNode<Command = unknown, Result = unknown> {
     try {
       node = new RaftNode(options as RaftNodeOptions, settings, directory);
       await node.#driver.start();
+      settings.clock.nextTurn(() => node!.#releaseWarnings());
       return node;
     } catch (error) {
       if (node !== undefined) await node.#driver.stop(closed()).catch(() => {});
       await directory.log.close().catch(() => {});
+      if (node !== undefined) node.#releaseWarnings();
       throw error;
     }
   }
@@ -105,8 +115,19 @@ export class RaftNode<Command = unknown, Result = unknown> {
    * commands or refuses the connection
    */
   static async recover(options: RecoverOptions): Promise<void> {
-    const settings = resolveSettings(options, 'force');
-    await recover(settings, { force: options.force === true });
+    const settings = resolveSettings(options, 'force', 'lost');
+    await recover(settings, options);
+  }
+
+  /**
+   * Takes a stopped node back to a kept snapshot, after wrong code has run. Its next start restores that snapshot and
+   * applies all later commands again, so none is lost. The node remains a member. Repeating the call is safe.
+   * @throws RaftError RAFT_INVALID_OPTION if there is no such snapshot, or the log no longer continues from it
+   */
+  static async rewind(options: RewindOptions): Promise<void> {
+    const settings = resolveSettings(options, 'to');
+    if (options.to !== undefined) checkPath('to', options.to);
+    await rewind(settings, options.to);
   }
 
   /**
@@ -162,6 +183,36 @@ export class RaftNode<Command = unknown, Result = unknown> {
     await removeMember(this.#driver, id, options);
   }
 
+  /**
+   * Makes a voter the leader, by default any other than the present one, and resolves with its ID.
+   * @throws RaftError RAFT_CONF_CHANGE_INVALID if there is no such voter; RAFT_TIMEOUT
+   */
+  async transferLeadership(id?: string, options: CallOptions = NO_OPTIONS): Promise<string> {
+    this.#check(options);
+    if (id !== undefined) checkId(id);
+    return transferLeadership(this.#driver, id, options);
+  }
+
+  /**
+   * Resolves once this node has stored a snapshot with all commands that completed before the call. Without
+   * `timeoutMs`, writing it may take 10 minutes.
+   * @throws RaftError RAFT_TIMEOUT; RAFT_STORAGE_FAILED if it cannot be written, which does not stop the node
+   */
+  async snapshot(options: CallOptions = NO_OPTIONS): Promise<SnapshotInfo> {
+    this.#check(options);
+    return takeSnapshot(this.#driver, options);
+  }
+
+  /**
+   * Takes such a snapshot, and copies it to a file, which it replaces atomically. The option `restoreFrom` starts a new
+   * cluster from that file.
+   * @throws RaftError as {@link RaftNode.snapshot}
+   */
+  async backup(path: string, options: CallOptions = NO_OPTIONS): Promise<SnapshotInfo> {
+    this.#check(options);
+    return backup(this.#driver, path, options);
+  }
+
   /** Whether this node leads. After a pause or a partition it can take two election timeouts to turn false. */
   get isLeader(): boolean {
     return this.#driver.isLeader;
@@ -177,11 +228,19 @@ export class RaftNode<Command = unknown, Result = unknown> {
   }
 
   status(): RaftNodeStatus {
-    const { group, health, leader, network, runner, stopped } = this.#driver;
-    const problem = stopped?.message ?? health.problem;
-    const members = memberStatuses(group, network, stopped === undefined);
-    const appliedIndex = runner.state.commands;
-    return { id: this.id, role: this.#role, leader, term: group?.term ?? 0, appliedIndex, members, problem };
+    const { group, health, leader, runner, stopped } = this.#driver;
+    const members = memberStatuses(this.#driver);
+    return {
+      id: this.id,
+      role: this.#role,
+      leader,
+      term: group?.term ?? 0,
+      appliedIndex: runner.state.commands,
+      members,
+      clusterVersion: members.length === 0 ? 0 : Math.min(...members.map(({ applyVersion }) => applyVersion)),
+      keptSnapshots: keptSnapshots(this.#driver),
+      problem: stopped?.message ?? health.problem,
+    };
   }
 
   get #role(): RaftNodeStatus['role'] {
@@ -212,12 +271,19 @@ export class RaftNode<Command = unknown, Result = unknown> {
   }
 
   /**
-   * Refuses new calls, gives pending ones an election timeout to complete, transfers the leadership, and stops. When it
-   * resolves, the node no longer uses the machine, its directory or its port, so it waits for a running call of the
-   * machine. The node remains a member. Idempotent.
+   * Refuses new calls, completes pending ones, transfers the leadership, takes a snapshot, and stops. When it resolves,
+   * the node no longer uses its directory or its port, and makes no more calls of the machine. If one is still running
+   * at the timeout, it warns and resolves. The node remains a member. Idempotent.
    */
-  close(): Promise<void> {
-    this.#closing ??= this.#driver.drain().then(() => this.#driver.stop(closed()));
+  close(options?: CloseOptions): Promise<void> {
+    // It may be a listener, whose argument is the name of a signal or an event.
+    const timeoutMs = options?.timeoutMs ?? this.#driver.settings.timeoutMs;
+    try {
+      checkCall({ timeoutMs });
+    } catch (error) {
+      return Promise.reject(error);
+    }
+    this.#closing ??= this.#driver.close(closed(), timeoutMs);
     return this.#closing;
   }
 
@@ -251,7 +317,14 @@ export class RaftNode<Command = unknown, Result = unknown> {
     if (isLeader !== emitted.leadership) this.#emit('leadership', (emitted.leadership = isLeader));
   }
 
+  #releaseWarnings(): void {
+    const warnings = this.#earlyWarnings ?? [];
+    this.#earlyWarnings = undefined;
+    for (const message of warnings) this.#warn(message);
+  }
+
   #warn(message: string): void {
+    if (this.#earlyWarnings?.push(message)) return;
     const { clock } = this.#driver.settings;
     const nowMs = clock.monotonic();
     for (const [text, atMs] of this.#warnedMs) if (nowMs - atMs >= WARNING_INTERVAL_MS) this.#warnedMs.delete(text);

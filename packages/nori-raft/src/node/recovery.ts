@@ -7,7 +7,7 @@ import { asRaftError } from '../wal-storage/storage-error.js';
 import { PeerNetwork } from './cluster/peer-network.js';
 import { changeMembers, type MemberTable } from './members.js';
 import { decodeEntry, encodeMessage, NO_PROGRESS } from './messages.js';
-import { type NodeSettings, randomId } from './options.js';
+import { type NodeSettings, type RecoverOptions, randomId, refuse } from './options.js';
 import { ReplicatedState } from './replicated-state.js';
 import { GROUP_ID, type Identity, NodeDirectory } from './storage/node-directory.js';
 import type { SnapshotMeta } from './storage/snapshot-store.js';
@@ -24,7 +24,10 @@ const SURVEY_ROUNDS = 4;
  * 3. Appends entries that remove all others, and commits the whole log. Its uncommitted end may have been acknowledged.
  * 4. Lifts the fence. The table lists the former members as removed, so they stop when they reach this node.
  */
-export async function recover(settings: NodeSettings, { force }: { readonly force: boolean }): Promise<void> {
+export async function recover(settings: NodeSettings, options: Pick<RecoverOptions, 'force' | 'lost'>): Promise<void> {
+  const { lost = [] } = options;
+  const force = options.force === true;
+  if (!Array.isArray(lost)) refuse('lost must be an array of IDs');
   const noData = `${settings.dir} has no data to recover. Check the path, or use another member`;
   if ((await settings.fs.stat(settings.dir)) === undefined) throw refused(noData);
   const directory = await NodeDirectory.open(settings);
@@ -43,7 +46,7 @@ export async function recover(settings: NodeSettings, { force }: { readonly forc
     const continues = meta.mark.index <= log.lastIndex() && log.term(meta.mark.index) === meta.mark.term;
     const last = continues ? { term: log.term(log.lastIndex())!, index: log.lastIndex() } : meta.mark;
     const logged = membersAt(last.index, log, meta);
-    const table = withOnlySelf(settings, identity, await survey(settings, identity, logged, last));
+    const table = withOnlySelf(settings, identity, await survey(settings, identity, logged, last, lost));
 
     const fence = { code: 'RAFT_CORRUPT_STATE', message: 'RaftNode.recover was interrupted. Run it again.' } as const;
     await directory.updateIdentity({ clusterId: randomId(settings).toString(16), table, fence });
@@ -86,6 +89,7 @@ async function survey(
   identity: Identity,
   { table: logged, voters }: LoggedMembers,
   last: EntryId,
+  lost: readonly string[],
 ): Promise<MemberTable> {
   let removedBy: string | undefined;
   const ignore = (): void => {};
@@ -109,10 +113,11 @@ async function survey(
     if (removedBy !== undefined) throw refused(`The cluster continues at ${removedBy}, without this node`);
     const table = logged.version > network.table.version ? logged : network.table;
     const others = network.reports.filter(({ clusterId }) => clusterId === identity.clusterId);
-    const { refusingPeer } = network;
+    const refusingPeer = network.refusingPeers.find((id) => !lost.includes(id));
     if (refusingPeer !== undefined) {
       throw refused(
-        `${network.describe(refusingPeer)} runs, but cannot be asked. Use the options of open, including tls`,
+        `${network.describe(refusingPeer)} runs, but cannot be asked. Use the options of open, including tls. If ` +
+          `only a proxy responds there, pass lost: ['${refusingPeer}']`,
       );
     }
     const responding = [identity, ...others].map(({ incarnation }) => incarnation);
@@ -120,13 +125,20 @@ async function survey(
       (member) => voters.has(member.replicaId) && responding.includes(member.incarnation),
     );
     const isMajority = others.length > 0 && 2 * up.length > voters.size;
-    if (isMajority || others.some(({ progress }) => progress.hasLeader)) {
+    const continues = isMajority || others.some(({ progress }) => progress.hasLeader);
+    const ahead = others.find(({ progress }) => (progress.lastTerm - last.term || progress.lastIndex - last.index) > 0);
+    if (identity.fence !== null && (continues || ahead !== undefined)) {
+      throw refused(
+        `This node cannot rejoin ${others.map(({ id }) => id).join(', ')}, which may have other commands. To keep ` +
+          "theirs, replace this node. To keep this node's instead, stop them, and run RaftNode.recover again",
+      );
+    }
+    if (continues) {
       throw refused(
         `The cluster has a majority with ${others.map(({ id }) => id).join(', ')}. Open this node as usual, and ` +
           'replace the lost members. That loses no command',
       );
     }
-    const ahead = others.find(({ progress }) => (progress.lastTerm - last.term || progress.lastIndex - last.index) > 0);
     if (ahead !== undefined) throw refused(`${ahead.id} has newer commands than this node. Recover there`);
     return table;
   } finally {

@@ -10,6 +10,9 @@ export interface StoredState {
   readonly sessions: readonly Session[];
   readonly commands: number;
   readonly logBytes: number;
+  /** Absent from the snapshots of 0.6.0. */
+  readonly digest?: number;
+  readonly digestSince?: number;
 }
 
 export const EMPTY_STATE: StoredState = { table: NO_MEMBERS, sessions: [], commands: 0, logBytes: 0 };
@@ -28,11 +31,16 @@ export class ReplicatedState {
   table: MemberTable;
   /** The index of the last command. */
   commands: number;
-  /** The size of all entries so far. It schedules snapshots, so that all members take theirs at the same entries. */
+  /** The size of all entries so far. It schedules snapshots, so that members can compare theirs. */
   logBytes: number;
+  /** A hash of the entries after the one at `digestSince`. That is 0 while there is none. */
+  digest: number;
+  digestSince: number;
   readonly #sessions: Map<number, Session>;
 
-  constructor({ table, sessions, commands, logBytes }: StoredState) {
+  constructor({ table, sessions, commands, logBytes, digest = 0, digestSince = 0 }: StoredState) {
+    this.digest = digest;
+    this.digestSince = digestSince;
     this.table = table;
     this.commands = commands;
     this.logBytes = logBytes;
@@ -40,9 +48,9 @@ export class ReplicatedState {
   }
 
   get stored(): StoredState {
-    const { table, commands, logBytes } = this;
+    const { table, commands, logBytes, digest, digestSince } = this;
     const sessions = table.members.flatMap(({ replicaId }) => this.#sessions.get(replicaId) ?? []);
-    return { table, sessions, commands, logBytes };
+    return { table, sessions, commands, logBytes, digest, digestSince };
   }
 
   sessionOf(replicaId: number): Session | undefined {

@@ -1,6 +1,5 @@
 // What a node reports about itself and its cluster.
-import type { RaftGroup } from '../multi/raft-group.js';
-import type { PeerNetwork } from './cluster/peer-network.js';
+import type { NodeDriver } from './node-driver.js';
 
 /** A member, as one node sees it. */
 export interface MemberStatus {
@@ -10,6 +9,19 @@ export interface MemberStatus {
   readonly role: 'voter' | 'learner' | 'leaving';
   /** It runs with its data, is connected to this node, and was heard within two election timeouts. */
   readonly isUp: boolean;
+  /** Its `machine.applyVersion` when this node last heard from it; 0 if it never has. */
+  readonly applyVersion: number;
+}
+
+/** A snapshot from before a deploy or a divergence. It is also a backup. */
+export interface KeptSnapshot {
+  readonly path: string;
+  /** The index of its last command. */
+  readonly appliedIndex: number;
+  readonly applyVersion: number;
+  readonly snapshotVersion: number;
+  /** The log still has all later commands, so `RaftNode.rewind` can use it. */
+  readonly hasLog: boolean;
 }
 
 /** One node's view of itself and its cluster. It may be out of date. */
@@ -23,14 +35,26 @@ export interface RaftNodeStatus {
   /** The index of the last command that this node has passed to `apply` or restored. */
   readonly appliedIndex: number;
   readonly members: readonly MemberStatus[];
+  /** The lowest `applyVersion` of the members, including those that are down. */
+  readonly clusterVersion: number;
+  /** Oldest first. */
+  readonly keptSnapshots: readonly KeptSnapshot[];
   /** Why the node cannot serve calls, that its snapshots fail, or that its state differs from a member's. */
   readonly problem: string | undefined;
 }
 
-export function memberStatuses(group: RaftGroup | undefined, network: PeerNetwork, isRunning: boolean): MemberStatus[] {
+export function memberStatuses({ group, network, stopped, versions }: NodeDriver): MemberStatus[] {
   return network.table.members.map((member) => {
-    const { id, address, replicaId, isLeaving } = member;
+    const { id, address, incarnation, replicaId, isLeaving } = member;
     const role = group?.config.voters.includes(replicaId) ? 'voter' : 'learner';
-    return { id, address, role: isLeaving ? 'leaving' : role, isUp: isRunning && network.isUp(member) };
+    const isUp = stopped === undefined && network.isUp(member);
+    return { id, address, role: isLeaving ? 'leaving' : role, isUp, applyVersion: versions.of(incarnation) };
+  });
+}
+
+export function keptSnapshots({ directory: { kept } }: NodeDriver): KeptSnapshot[] {
+  return kept.files.map((file) => {
+    const { state, applyVersion = 0, machineVersion: snapshotVersion } = file.meta;
+    return { path: file.path, appliedIndex: state.commands, applyVersion, snapshotVersion, hasLog: kept.hasLog(file) };
   });
 }

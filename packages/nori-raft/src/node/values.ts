@@ -52,6 +52,25 @@ class Unencodable extends Error {
   path = '';
 }
 
+/** Adds the key of an enclosing value to the path of an error. */
+export function within(key: unknown, error: unknown): unknown {
+  const shown = typeof key === 'string' || typeof key === 'number' ? JSON.stringify(key) : '…';
+  if (error instanceof Unencodable) error.path = `[${shown}]${error.path}`;
+  return error;
+}
+
+/** The name of an object's class, which also works across realms. Undefined: it has no prototype. */
+export function kindOf(value: object): string | undefined {
+  const prototype: object | null = Object.getPrototypeOf(value);
+  if (prototype === null) return undefined;
+  return Object.hasOwn(prototype, 'constructor') ? prototype.constructor.name : '';
+}
+
+export const hasSpecialKey = (keys: readonly string[]): boolean =>
+  keys.some((key) => key === '__proto__' || CHANGED_BY_UTF8.test(key));
+
+export const extensionType = (name: keyof typeof EXTENSIONS): number => EXTENSION_NAMES.indexOf(name);
+
 class ValueEncoder {
   readonly #encoder = new Encoder({ maxDepth: Number.POSITIVE_INFINITY });
   readonly #name: string;
@@ -64,15 +83,24 @@ class ValueEncoder {
 
   encode(value: unknown): Uint8Array {
     try {
-      return this.#bytesOf(this.#prepare(value, 0));
+      return this.bytesOf(this.prepare(value, 0));
     } catch (error) {
-      if (!(error instanceof Unencodable)) throw error;
-      throw new TypeError(`${this.#name}${error.path.slice(0, 200)} ${error.message}`);
+      throw this.explain(error);
     }
   }
 
+  /** The error to report for one that `prepare` has thrown. */
+  explain(error: unknown): unknown {
+    if (!(error instanceof Unencodable)) return error;
+    return new TypeError(`${this.#name}${error.path.slice(0, 200)} ${error.message}`);
+  }
+
+  checkDepth(depth: number): void {
+    if (depth > this.#depthMax) throw new Unencodable(`is circular, or nested more than ${this.#depthMax} levels deep`);
+  }
+
   /** A copy in which extensions replace whatever MessagePack would change. */
-  #prepare(value: unknown, depth: number): unknown {
+  prepare(value: unknown, depth: number): unknown {
     switch (typeof value) {
       case 'string':
         return CHANGED_BY_UTF8.test(value) ? this.#extension('text', JSON.stringify(value)) : value;
@@ -92,11 +120,9 @@ class ValueEncoder {
   }
 
   #prepareObject(value: object, depth: number): unknown {
-    if (depth > this.#depthMax) throw new Unencodable(`is circular, or nested more than ${this.#depthMax} levels deep`);
-    const prototype: object | null = Object.getPrototypeOf(value);
-    if (prototype === null) return this.#extension('nullPrototype', this.#pairs(Object.entries(value), depth));
-    // By name, which also works across realms.
-    const kind = Object.hasOwn(prototype, 'constructor') ? prototype.constructor.name : '';
+    this.checkDepth(depth);
+    const kind = kindOf(value);
+    if (kind === undefined) return this.#extension('nullPrototype', this.#pairs(Object.entries(value), depth));
     switch (kind) {
       case 'Object':
         return this.#prepareFields(value as Record<string, unknown>, depth);
@@ -119,50 +145,59 @@ class ValueEncoder {
 
   #prepareFields(fields: Record<string, unknown>, depth: number): unknown {
     const keys = Object.keys(fields);
-    if (keys.some((key) => key === '__proto__' || CHANGED_BY_UTF8.test(key))) {
+    if (hasSpecialKey(keys)) {
       return this.#extension('object', this.#pairs(Object.entries(fields), depth));
     }
     const copy: Record<string, unknown> = {};
-    for (const key of keys) copy[key] = this.#child(key, fields[key], depth);
+    for (const key of keys) copy[key] = this.child(key, fields[key], depth);
     return copy;
   }
 
   #elements(elements: Iterable<unknown>, depth: number): unknown[] {
     const copy: unknown[] = [];
-    for (const element of elements) copy.push(this.#child(copy.length, element, depth));
+    for (const element of elements) copy.push(this.child(copy.length, element, depth));
     return copy;
   }
 
   #pairs(pairs: Iterable<readonly [unknown, unknown]>, depth: number): unknown[] {
     const copy: unknown[] = [];
-    for (const [key, value] of pairs) copy.push([this.#prepare(key, depth), this.#child(key, value, depth)]);
+    for (const [key, value] of pairs) copy.push([this.prepare(key, depth), this.child(key, value, depth)]);
     return copy;
   }
 
-  #child(key: unknown, value: unknown, depth: number): unknown {
+  child(key: unknown, value: unknown, depth: number): unknown {
     try {
-      return this.#prepare(value, depth);
+      return this.prepare(value, depth);
     } catch (error) {
-      const shown = typeof key === 'string' || typeof key === 'number' ? JSON.stringify(key) : '…';
-      if (error instanceof Unencodable) error.path = `[${shown}]${error.path}`;
-      throw error;
+      throw within(key, error);
     }
   }
 
   #extension(name: keyof typeof EXTENSIONS, payload: unknown): ExtData {
-    return new ExtData(EXTENSION_NAMES.indexOf(name), isBytes(payload) ? payload : this.#bytesOf(payload));
+    return new ExtData(extensionType(name), isBytes(payload) ? payload : this.bytesOf(payload));
   }
 
   /** Small Buffers share a pool, which saves an allocation outside the heap for each command. */
-  #bytesOf(prepared: unknown): Uint8Array {
+  bytesOf(prepared: unknown): Uint8Array {
     return Buffer.from(this.#encoder.encodeSharedRef(prepared));
   }
 }
 
+export const stateValueEncoder = (): ValueEncoder => new ValueEncoder('state', STATE_DEPTH_MAX);
+
 /** @throws TypeError, which names the part that is not plain data */
-export const encodeState = (state: unknown): Uint8Array => new ValueEncoder('state', STATE_DEPTH_MAX).encode(state);
+export const encodeState = (state: unknown): Uint8Array => stateValueEncoder().encode(state);
 
 export const decodeValue = (bytes: Uint8Array): unknown => decode(bytes, { extensionCodec });
+
+/** Decodes consecutive values, which may span chunks. */
+export const decodeValues = (chunks: AsyncIterable<Uint8Array>): AsyncIterable<unknown> =>
+  new Decoder({ extensionCodec }).decodeStream(chunks);
+
+/** Whether two encoded values are equal. The order of keys may differ. */
+export function isSameValue(a: Uint8Array, b: Uint8Array): boolean {
+  return Buffer.compare(a, b) === 0 || isDeepStrictEqual(decodeValue(a), decodeValue(b));
+}
 
 /** The codec of a node. Its `encode` throws RAFT_INVALID_COMMAND or RAFT_ENTRY_TOO_LARGE. */
 export function commandCodec(given: CommandCodec<unknown> | undefined): CommandCodec<unknown> {

@@ -28,6 +28,14 @@ export function issuerOf(chain: string, bundle: string): string {
   return (leaf && issuers.find((issuer) => isIssuedBy(leaf, issuer))?.fingerprint256) ?? '';
 }
 
+/** Whether `bundle` has a certificate of `chain`, or a CA that signed one. */
+export function isTrusted(chain: string, bundle: string): boolean {
+  const [own, trusted] = [chain, bundle].map((text) =>
+    (text.match(CERTIFICATE) ?? []).flatMap((block) => parse(block) ?? []),
+  );
+  return own!.some((each) => trusted!.some((ca) => ca.raw.equals(each.raw) || isIssuedBy(each, ca)));
+}
+
 function isIssuedBy(certificate: X509Certificate, issuer: X509Certificate | undefined): boolean {
   return issuer !== undefined && certificate.checkIssued(issuer) && certificate.verify(issuer.publicKey);
 }

@@ -1,5 +1,7 @@
 // RaftNodes in virtual time, with their real log and transport over simulated disks and sockets.
 import assert from 'node:assert/strict';
+import { Readable } from 'node:stream';
+import { text } from 'node:stream/consumers';
 import { MemoryFileSystem } from 'nori-io/memory';
 import { Rng, VirtualClock, VirtualNet, Wires } from 'nori-testkit';
 import { CommandRejected, RaftNode } from '../../src/node.js';
@@ -20,11 +22,35 @@ export function listMachine(host, overrides = {}) {
   };
 }
 
+/** The option `machine` for a list machine with the functions that `overrides(host)` returns. */
+export const using = (overrides) => ({ machine: (host) => ({ ...listMachine(host), ...overrides(host) }) });
+
+/** A list machine with its own disk. */
+export const withOwnDisk = (apply = (list, command) => list.push(command)) =>
+  using((host) => {
+    const { disk } = host;
+    host.list = disk.list ??= [];
+    return {
+      appliedIndex: () => disk.index,
+      apply(command, index) {
+        disk.index = index;
+        return apply(disk.list, command, host);
+      },
+      snapshot: () => Readable.from([JSON.stringify(disk.list)]),
+      async restore(chunks, index) {
+        host.list = disk.list = JSON.parse(await text(chunks));
+        disk.index = index;
+      },
+    };
+  });
+
 export class Host {
   fs = new MemoryFileSystem();
   /** What a machine keeps on its own disk. */
   disk = {};
   warnings = [];
+  /** The class, which may be that of a release. */
+  build = RaftNode;
 
   constructor(cluster, id, name) {
     Object.assign(this, { cluster, id, name });
@@ -84,7 +110,7 @@ export class Host {
   async open(options) {
     const resolved = this.spawn(options);
     const { process } = this;
-    const node = await RaftNode.open(resolved);
+    const node = await this.build.open(resolved);
     if (process.hasEnded) return this;
     this.node = node.on('warning', (message) => this.warnings.push(message));
     node.failed.then((error) => this.node === node && (this.failure = error));
@@ -97,6 +123,23 @@ export class Host {
 
   recover(options) {
     return this.cluster.run(RaftNode.recover(this.spawn(options)));
+  }
+
+  rewind(options) {
+    return this.cluster.run(RaftNode.rewind(this.spawn(options)));
+  }
+
+  /** Closes the node, and ends its process. */
+  async close(options) {
+    await this.cluster.run(this.node.close(options));
+    return this.kill();
+  }
+
+  /** Restarts it gracefully, and waits until it serves reads. */
+  async deploy(options) {
+    await (await this.close()).start(options);
+    await this.cluster.run(this.node.read());
+    return this;
   }
 
   kill({ losesPower = false } = {}) {

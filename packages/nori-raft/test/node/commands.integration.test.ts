@@ -1,7 +1,8 @@
+import { getEventListeners } from 'node:events';
 import { MetricRegistry } from 'nori-observe';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { CommandRejected, RaftNode } from '../../src/node.js';
-import { Cluster, errorOf, listMachine } from './cluster.js';
+import { Cluster, errorOf, listMachine, using } from './cluster.js';
 
 const numbers = (count) => Array.from({ length: count }, (_, i) => i);
 
@@ -151,15 +152,127 @@ test('close completes pending calls, and transfers the leadership without an ele
   ]);
 });
 
-test('close waits for a lone read and for a running apply', async () => {
+test('close waits for a lone read, and for the calls behind a slow machine', async () => {
   const apply = (host) => (command) => host.sleep(3000).then(() => host.list.push(command));
   const [cluster, n1, , n3] = await Cluster.start(3, { machine: (host) => listMachine(host, { apply: apply(host) }) });
   await cluster.run(Promise.all([n3.node.read(), n3.node.close()]));
-  Promise.allSettled([n1.node.propose('a'), n1.node.propose('b')]);
-  await cluster.run(n1.node.close());
-  expect(n1.list).toEqual(['a']);
-  await cluster.advance(4000);
-  expect(n1.list).toEqual(['a']);
+  const calls = [n1.node.propose('a'), n1.node.propose('b'), n1.node.close()];
+  expect(await cluster.run(Promise.all(calls))).toEqual([1, 2, undefined]);
+});
+
+test.each(['apply', 'snapshot', 'restore'])('close ends at its timeout if %s hangs', async (name) => {
+  const releases = [];
+  const hanging = (host) => {
+    const machine = listMachine(host);
+    const hang = (...args) => new Promise((resolve) => releases.push(() => resolve(machine[name](...args))));
+    // With its own disk, a restore is followed by a write of the identity.
+    return {
+      ...machine,
+      ...(name === 'restore' && { appliedIndex: () => 0 }),
+      [name]: (...args) => (host.hangs ? hang : machine[name])(...args),
+    };
+  };
+  const [cluster, n1, n2] = await Cluster.start(3, { machine: hanging });
+  n2.hangs = true;
+  if (name === 'restore') cluster.isolate(n2);
+  await cluster.fill(n1, 100);
+  cluster.net.unblock();
+  await cluster.until(() => releases.length > 0);
+  const startMs = cluster.clock.monotonic();
+  await cluster.run(n2.node.close({ timeoutMs: 500 }));
+  expect(cluster.clock.monotonic() - startMs).toBeLessThan(600);
+  expect(n2.warnings.at(-1)).toContain(`without waiting longer for ${name}()`);
+  n2.onOperation = vi.fn();
+  releases.pop()();
+  await cluster.advance(1000);
+  expect([releases, n2.onOperation.mock.calls]).toEqual([[], []]);
+  n2.hangs = false;
+  expect(await (await n2.start()).read()).toEqual(n1.list);
+});
+
+test('a snapshot that is being written at the timeout of close is not stored afterwards', async () => {
+  for (let timeoutMs = 1; timeoutMs < 9; timeoutMs++) {
+    const [cluster, n1] = await Cluster.start(1, { electionTimeoutMs: 100 });
+    await n1.propose('a');
+    const { onOperation } = n1.fs;
+    n1.fs.onOperation = (operation) => (/snapshot/.test(operation.path) ? n1.sleep(10) : onOperation(operation));
+    await cluster.run(n1.node.close({ timeoutMs: 8 * timeoutMs }));
+    n1.fs.onOperation = undefined;
+    const atClose = (await n1.fs.readdir('/data')).filter((name) => !name.endsWith('.tmp'));
+    await cluster.advance(200);
+    expect(await n1.fs.readdir('/data')).toEqual(atClose);
+  }
+});
+
+test('a node whose apply throws beside a hung snapshot still closes', async () => {
+  const broken = using((host) => ({
+    apply: (command) => (command === 'bad' ? JSON.parse('{') : host.list.push(command)),
+    snapshot: (resume) => (host.list.length === 0 ? [] : new Promise(resume)),
+  }));
+  const [cluster, n1] = await Cluster.start(1, { ...broken, timeoutMs: 1e6 });
+  await n1.propose('x'.repeat(1000));
+  await errorOf(n1.propose('bad'));
+  await cluster.run(n1.node.close({ timeoutMs: 100 }));
+  expect((await n1.node.failed).code).toBe('RAFT_GROUP_FAILED');
+});
+
+test('calls with one signal share a listener, which goes with the last of them', async () => {
+  const [cluster, n1] = await Cluster.start(1);
+  const controller = new AbortController();
+  const { signal } = controller;
+  const calls = () => numbers(20).map((i) => n1.node.propose(i, { signal }));
+  const first = calls();
+  expect(getEventListeners(signal, 'abort')).toHaveLength(1);
+  await cluster.run(Promise.all(first));
+  expect(getEventListeners(signal, 'abort')).toHaveLength(0);
+  const second = Promise.allSettled(calls());
+  controller.abort('reason');
+  expect((await second).map(({ reason }) => reason)).toEqual(new Array(20).fill('reason'));
+});
+
+test('a member that stays down causes a warning, but no problem', async () => {
+  const [cluster, n1, , n3] = await Cluster.start(3, { electionTimeoutMs: 100 });
+  n3.kill();
+  await cluster.advance(2500);
+  expect(n1.warnings).toEqual([]);
+  await cluster.advance(1500);
+  expect([n1.warnings, n1.node.status().problem]).toEqual([
+    [expect.stringMatching(/n3 at n3:7000 is down/)],
+    undefined,
+  ]);
+});
+
+test('a member whose machine lags has a problem until it has caught up', async () => {
+  const slow = using((host) => ({ apply: () => (host.id === 'n2' ? host.sleep(100) : undefined) }));
+  const [cluster, n1, n2] = await Cluster.start(3, slow);
+  await cluster.run(Promise.all(numbers(100).map((i) => n1.node.propose(i))));
+  expect(await errorOf(n2.read({ timeoutMs: 7000 }))).toMatch(/^RAFT_TIMEOUT.*lags behind/);
+  expect([n1, n2].map(({ node }) => node.status().problem)).toEqual([undefined, expect.stringMatching(/lags/)]);
+  await n2.read();
+  expect(n2.node.status().problem).toBeUndefined();
+});
+
+test('any member transfers the leadership, to a voter that is up', async () => {
+  const [cluster, n1, n2, n3] = await Cluster.start(3);
+  const transfer = (host, ...args) => cluster.run(host.node.transferLeadership(...args));
+  expect([await transfer(n2, 'n3'), await transfer(n3, 'n3'), n3.node.status().term]).toEqual(['n3', 'n3', 3]);
+  n1.kill();
+  expect(await transfer(n3)).toBe('n2');
+  expect(await errorOf(transfer(n3, 'n1', { timeoutMs: 2000 }))).toMatch(/^RAFT_TIMEOUT: n1 has not become/);
+  expect(await errorOf(transfer(n3, 'n9'))).toMatch(/^RAFT_CONF_CHANGE_INVALID: n9 is not a member/);
+  expect(await n3.propose('a', { timeoutMs: 50 })).toBe(1);
+});
+
+test('a late request for a transfer is ignored', async () => {
+  const [cluster, n1, n2] = await Cluster.start(3);
+  const request = errorOf(n2.node.transferLeadership('n2', { timeoutMs: 200 }));
+  cluster.wires.hold('n1', 'n2', 20);
+  await cluster.advance(10);
+  cluster.wires.hold('n2', 'n1', 900);
+  await cluster.run(request);
+  for (const id of ['n3', 'n1']) await cluster.run(n1.node.transferLeadership(id));
+  await cluster.advance(2000);
+  expect([n1.node.isLeader, n1.node.status().term]).toEqual([true, 4]);
 });
 
 test('records metrics', async () => {
@@ -180,6 +293,8 @@ test.each([
   [{ peers: { n1: '0.0.0.0:7000' } }, /cannot dial/],
   [{ peers: { n1: 'n1:7000', n2: 'n1:7000' } }, /same address/],
   [{ machine: { apply() {}, snapshot() {} } }, /machine.restore must be a function/],
+  [{ restoreFrom: true }, /must be the path of a file/],
+  [{ machine: listMachine({}, { applyVersion: '2' }) }, /applyVersion must be an integer/],
   [{ timeoutMs: '5000' }, /must be a number/],
 ])('open refuses %j before it creates anything', async (options, message) => {
   const [n1] = new Cluster(1).hosts;

@@ -4,12 +4,17 @@ import fc from 'fast-check';
 import { MemoryFileSystem } from 'nori-io/memory';
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { describe, expect, test } from 'vitest';
+import { decodeRecords, encodeRecord } from '../../src/node/checks/outcome-log.js';
+import { ACCEPTED, hashResult } from '../../src/node/checks/outcomes.js';
+import { RecentValues } from '../../src/node/checks/recent-values.js';
 import { changeMembers, NO_MEMBERS } from '../../src/node/members.js';
 import { decodeEntry, decodeMessage, encodeMessage, NO_PROGRESS } from '../../src/node/messages.js';
 import { EMPTY_STATE, ReplicatedState } from '../../src/node/replicated-state.js';
+import { StateEncoder } from '../../src/node/state-encoder.js';
 import { verifyFile, withTrailer, writeFile } from '../../src/node/storage/checked-file.js';
-import { commandCodec } from '../../src/node/values.js';
+import { commandCodec, encodeState } from '../../src/node/values.js';
 import { flipByte } from './cluster.js';
+import { LATER_MESSAGES } from './messages.js';
 
 const add = { type: 'add', id: 'n1', address: 'n1:7000', incarnation: 'aa' };
 const table = changeMembers(NO_MEMBERS, add);
@@ -86,16 +91,117 @@ test('a damaged message is refused, or decodes to a well-formed one', () => {
     table,
     progress: NO_PROGRESS,
   };
-  for (const message of [batch, { kind: 'recovery', table }, announcement]) {
+  for (const message of [batch, { kind: 'recovery', table }, announcement, ...LATER_MESSAGES]) {
     const bytes = encodeMessage(message);
     expect(decodeMessage(bytes)).toEqual(message);
-    for (let i = 0; i < 500; i++) {
+    for (let i = 0; i < 200; i++) {
       expect(decodeMessage(bytes.subarray(0, rng.int(bytes.length)))).toBeUndefined();
       const decoded = decodeMessage(bytes.with(rng.int(bytes.length), rng.int(256)));
       if (decoded !== undefined) expect(decodeMessage(encodeMessage(decoded))).toEqual(decoded);
     }
   }
   expect(() => decodeEntry(Uint8Array.of(0x91, 9))).toThrow('newer version');
+});
+
+describe('a state that is encoded in slices', () => {
+  const sliced = (state) => {
+    const encoder = new StateEncoder();
+    const slices = [...encoder.add(state)].length;
+    return { bytes: Buffer.concat(encoder.take()), slices };
+  };
+  const many = (count, value) => Array.from({ length: count }, (_, i) => [`k${i}`, value]);
+  const CONTAINERS = [
+    (pairs) => pairs,
+    (pairs) => new Map(pairs),
+    (pairs) => new Map([[pairs, 1]]),
+    (pairs) => new Set(pairs),
+    (pairs) => Object.fromEntries(pairs),
+    (pairs) => Object.fromEntries([...pairs, ['__proto__', 1]]),
+    (pairs) => Object.setPrototypeOf(Object.fromEntries(pairs), null),
+  ];
+
+  test('has the bytes of one that is encoded at once', () => {
+    const container = fc.constantFrom(...CONTAINERS);
+    const value = fc.anything({
+      withBigInt: true,
+      withMap: true,
+      withSet: true,
+      withNullPrototype: true,
+      maxDepth: 1,
+      maxKeys: 2,
+    });
+    const property = fc.property(
+      container,
+      container,
+      fc.constantFrom(0, 15, 16, 400, 1100),
+      value,
+      (outer, inner, count, leaf) => {
+        const state = outer([
+          ['inner', inner(many(count, leaf))],
+          ['leaf', leaf],
+          ['long', 'x'.repeat(70 * count)],
+        ]);
+        return sliced(state).bytes.equals(encodeState(state));
+      },
+    );
+    fc.assert(property, { seed: seedFromEnv(), numRuns: 40 });
+    const large = new Set(new Array(66_000).keys());
+    expect([sliced(large).bytes.equals(encodeState(large)), sliced(large).slices]).toEqual([true, 8]);
+  });
+
+  test('names the part that cannot be encoded', () => {
+    const map = new Map([...many(2000, 1), ['bad', { f() {} }]]);
+    expect(() => sliced({ map })).toThrow('state["map"]["bad"]["f"] is a function');
+    const circular = [];
+    circular.push(circular);
+    expect(() => sliced(circular)).toThrow('is circular');
+  });
+});
+
+test('a result has the same hash in every version, and no result makes hashing fail', () => {
+  const results = [undefined, null, 0, 1.5, '1', 1n, [1], { a: 1 }, new Map([[1, 2]]), new Date(1), Buffer.of(1)];
+  expect(results.map(hashResult)).toMatchInlineSnapshot(`
+    [
+      1118515,
+      283776,
+      409845,
+      1502566,
+      992585,
+      1444249,
+      893530,
+      654321,
+      722054,
+      893530,
+      1226055,
+    ]
+  `);
+  const circular = {};
+  circular.self = circular;
+  expect(hashResult(circular)).toBeGreaterThan(ACCEPTED);
+  const throwing = Object.defineProperty({}, 'a', { enumerable: true, get: () => JSON.parse('{') });
+  expect([throwing, { ...new Array(300).fill(1) }].map(hashResult)).toEqual([ACCEPTED, ACCEPTED]);
+});
+
+test('recent values are unknown once they are overwritten, and before a gap', () => {
+  const recent = new RecentValues(3);
+  const known = () => [1, 2, 3, 4, 5, 6].map((index) => recent.get(index));
+  for (const index of [1, 2, 3, 4, 1]) recent.set(index, index);
+  expect(known()).toEqual([0, 2, 3, 4, 0, 0]);
+  recent.set(6, 6);
+  expect(known()).toEqual([0, 0, 0, 0, 0, 6]);
+});
+
+test('a damaged file of outcomes yields the records before the damage', () => {
+  const records = [1, 3].map((from) => ({ kind: 'outcomes', from, outcomes: new Uint8Array(8).fill(from) }));
+  const [first, second] = records.map(encodeRecord);
+  const bytes = Uint8Array.of(...first, ...second);
+  expect([...decodeRecords(bytes)]).toEqual(records);
+  const rng = new Rng(seedFromEnv());
+  for (let at = 0; at < bytes.length; at++) {
+    for (const damaged of [bytes.subarray(0, at), bytes.with(at, bytes[at] ^ (1 + rng.int(255)))]) {
+      expect([...decodeRecords(damaged)]).toEqual(records.slice(0, Number(at >= first.length)));
+    }
+  }
 });
 
 test('a change to any byte of a file is detected', async () => {

@@ -1,13 +1,15 @@
-// Members' directories. NORI_UPDATE_GOLDEN=1 writes v1 if it is missing. With value-NAME or stream-NAME, it writes a
-// set with that kind of snapshot, and `scripts/golden.sh` does that with a release. Existing sets are never changed.
+// Members' directories. NORI_UPDATE_GOLDEN=1 writes v1 and deploys if they are missing. With value-NAME or
+// stream-NAME, it writes a set with that kind of snapshot, and `scripts/golden.sh` does that with a release. Existing sets are never changed.
 import assert from 'node:assert/strict';
 import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { Readable } from 'node:stream';
 import { buffer, text } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
+import { decodeMessage, encodeMessage } from '../../src/node/messages.js';
 import { readRange, writeFile } from '../../src/node/storage/checked-file.js';
-import { Cluster, DIR, listMachine } from './cluster.js';
+import { Cluster, DIR, listMachine, using } from './cluster.js';
+import { LATER_MESSAGES } from './messages.js';
 
 const SETS = fileURLToPath(new URL('./golden', import.meta.url));
 const FOLDER = `${SETS}/v1`;
@@ -55,6 +57,56 @@ test('directories of format 1 open whole, and continue', async () => {
     assert.deepEqual(await host.read(), [...COMMANDS, 'new']);
     expect(host.members).toEqual(['n1', 'n2']);
   }
+});
+
+const DEPLOYS = `${SETS}/deploys`;
+const streamsValues = (overrides) =>
+  using((host) => ({
+    snapshot: () => Readable.from(host.list),
+    restore: async (values) => void (host.list = await Readable.from(values).toArray()),
+    ...overrides,
+  }));
+
+/** A cluster of one that was restored over its own data, got new code, and crashed. */
+async function writeDeploys() {
+  const [cluster, n1] = await Cluster.start(1, streamsValues());
+  await n1.propose(EVERY_TYPE);
+  await cluster.run(n1.node.backup('/backup'));
+  mkdirSync(DEPLOYS);
+  await save(n1.fs, '/backup', `${DEPLOYS}/backup`);
+  await load(n1.wipe().fs, `${DEPLOYS}/backup`, '/backup');
+  const starting = n1.open({ restoreFrom: '/backup' });
+  n1.list = [['initial']];
+  await cluster.run(starting);
+  await n1.propose(['first code']);
+  await (await n1.deploy(streamsValues({ applyVersion: 1 }))).propose(['second code']);
+  await cluster.advance(100);
+  await save(n1.kill().fs, DIR, `${DEPLOYS}/n1`);
+  for (const [i, message] of LATER_MESSAGES.entries()) writeFileSync(`${DEPLOYS}/message-${i}`, encodeMessage(message));
+}
+
+test('the files and messages of deploys keep their meaning', async () => {
+  if (process.env.NORI_UPDATE_GOLDEN === '1' && !existsSync(DEPLOYS)) await writeDeploys();
+  for (const [i, message] of LATER_MESSAGES.entries()) {
+    expect(decodeMessage(new Uint8Array(readFileSync(`${DEPLOYS}/message-${i}`)))).toEqual(message);
+  }
+  const [n1] = new Cluster(1, { ...streamsValues(), electionTimeoutMs: 100 }).hosts;
+  for (const [file, list] of [
+    ['backup', [EVERY_TYPE]],
+    ['n1/raft-initial', [['initial']]],
+  ]) {
+    await load(n1.wipe().fs, `${DEPLOYS}/${file}`, '/backup');
+    assert.deepEqual(await (await n1.start({ restoreFrom: '/backup' })).read(), list);
+  }
+  const commands = [EVERY_TYPE, ['first code'], ['second code']];
+  await load(n1.wipe().fs, `${DEPLOYS}/n1`, DIR);
+  assert.deepEqual(await (await n1.start()).read(), commands);
+  expect(n1.warnings.join()).not.toMatch(/differ/);
+  await n1.kill().rewind();
+  assert.deepEqual(await (await n1.start()).read(), commands);
+  await load(n1.wipe().fs, `${DEPLOYS}/n1`, DIR);
+  await (await n1.start(streamsValues({ apply: () => 0 }))).read();
+  expect(n1.warnings.join()).toMatch(/another result for command 3/);
 });
 
 const NUMBERED = Array.from({ length: 24 }, (_, i) => `command ${i}`.padEnd(300, '.'));

@@ -63,6 +63,51 @@ describe('an empty directory', () => {
   });
 });
 
+test('the first nodes of a grown cluster warn about their peers, and form no second one', async () => {
+  const [cluster, n1, n2] = await Cluster.start(2);
+  const n3 = await cluster.host('n3').start();
+  await n1.add(n3);
+  await cluster.until(() => /peers lacks the members n3/.test(n1.warnings));
+  for (const host of [n1, n2]) host.wipe();
+  await cluster.advance(3000);
+  for (const host of [n1, n2]) await host.start();
+  await cluster.advance(900);
+  n3.kill();
+  expect(await errorOf(n1.propose('a', SHORT))).toMatch(/^RAFT_TIMEOUT.*knows n1 with data/);
+});
+
+test('members of two clusters with the same IDs exchange their addresses', async () => {
+  const options = { electionTimeoutMs: 200 };
+  const [cluster, ...first] = await Cluster.start(3, options);
+  const second = first.map(({ id }) => cluster.host(id, `other-${id}`));
+  const peersOf = (hosts) => Object.fromEntries(hosts.map(({ id, address }) => [id, address]));
+  for (const host of second) await host.start({ peers: peersOf(second) });
+  for (const host of second) await host.read();
+  const [a, b] = [first[1], second[1]];
+  for (let round = 0; round < 8; round++) {
+    [a.name, b.name] = [b.kill().name, a.kill().name];
+    await cluster.advance(37 * round);
+    await cluster.run(Promise.all([a.open({ peers: peersOf(first) }), b.open({ peers: peersOf(second) })]));
+    for (const host of [a, b]) await host.read({ timeoutMs: 2000 });
+  }
+});
+
+test("a node of another cluster gets neither a member's connections nor its place among the addresses", async () => {
+  const [cluster, n1, n2] = await Cluster.start(2);
+  const stranger = await cluster.host('n2', 'stranger').start({ peers: {} });
+  await stranger.read();
+  cluster.net.block('n1', 'n2', 'refused');
+  cluster.net.reset('n1', 'n2');
+  await cluster.advance(100);
+  await stranger.kill().start();
+  await cluster.advance(1000);
+  expect(n1.warnings.join()).not.toMatch(/another cluster/);
+  n2.kill();
+  await cluster.until(() => /another cluster/.test(n1.warnings));
+  await cluster.advance(3000);
+  expect(n1.node.status().problem).toMatch(/misses n2 at n2:7000/);
+});
+
 test('editing peers adds no member, and addMember does', async () => {
   const [cluster, n1] = await Cluster.start(1);
   await n1.propose('old');
@@ -219,6 +264,10 @@ describe('a copy of a directory', () => {
     await n1.start();
     expect((await cluster.run(n1.node.failed)).message).toMatch(/committed different commands/);
     expect([...n2.warnings, ...n3.warnings].join()).toMatch(/Only n1 has the overwritten commands/);
+    expect(await errorOf(n1.recover())).toMatch(/cannot rejoin n2, n3.*stop them, and run RaftNode.recover again/);
+    for (const host of [n2, n3]) host.kill();
+    await n1.recover();
+    expect(await (await n1.start()).read()).toEqual([...'abcde']);
   });
 });
 

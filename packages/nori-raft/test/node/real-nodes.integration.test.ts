@@ -1,8 +1,10 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { systemClock } from 'nori-io';
 import { eventually, freePorts } from 'nori-testkit';
 import { expect, onTestFinished, test } from 'vitest';
 import { lacking } from '../../../../test/prerequisites.js';
@@ -65,4 +67,48 @@ test.skipIf(lacking(hasOpenssl(), 'install openssl'))('TLS admits a node only wi
   await n2.close();
   const withoutTls = { id: 'n2', dir: join(dir, 'n2'), peers };
   expect(await errorOf(RaftNode.recover(withoutTls))).toMatch(/n1 .* runs, but cannot be asked/);
+});
+
+const tlsTest = test.skipIf(lacking(hasOpenssl(), 'install openssl'));
+
+tlsTest('a node warns about its own certificate, at its start and when it gets another', async () => {
+  const extensions = { server: 'subjectAltName=DNS:n1\nextendedKeyUsage=serverAuth' };
+  const { n1, localhost, server } = makeCertificates(['n1', 'localhost', 'server'], extensions);
+  const [port] = await freePorts(1);
+  let aheadMs = 0;
+  const node = await RaftNode.open({
+    id: 'n1',
+    dir: scratch(),
+    peers: { n1: `127.0.0.1:${port}` },
+    tls: { ...localhost, mode: 'allow' },
+    machine: listMachine({}),
+    clock: { ...systemClock, now: () => Date.now() + aheadMs },
+  });
+  onTestFinished(() => node.close());
+  const warnings = [];
+  node.on('warning', (message) => /certificate/.test(message) && warnings.push(message));
+  for (const each of [n1, server, { ...n1, ca: makeCertificates(['n1']).n1.ca }]) node.setCertificates(each);
+  aheadMs = 3 * 86_400_000;
+  node.setCertificates(n1);
+  const expected = [/needs the name DNS:n1/, /lacks clientAuth/, /no CA/, /is valid from/];
+  await eventually(() => expect(warnings).toEqual(expected.map((pattern) => expect.stringMatching(pattern))));
+});
+
+tlsTest('recover succeeds behind proxies, once the one that responds is named as lost', async () => {
+  const dir = scratch();
+  const ids = ['n1', 'n2', 'n3'];
+  const certificates = makeCertificates(ids);
+  const ports = await freePorts(3);
+  const peers = Object.fromEntries(ids.map((id, i) => [id, `127.0.0.1:${ports[i]}`]));
+  const optionsOf = (id) => ({ id, dir: join(dir, id), peers, tls: certificates[id], electionTimeoutMs: 300 });
+  const nodes = await Promise.all(ids.map((id) => RaftNode.open({ ...optionsOf(id), machine: listMachine({}) })));
+  const reads = nodes.map((node) => node.on('warning', () => {}).read({ timeoutMs: 30_000 }));
+  await Promise.all(reads).finally(() => Promise.all(nodes.map((node) => node.close())));
+  const proxies = [(socket) => socket.destroy(), (socket) => socket.resume().end('HTTP/1.1 503 No upstream\r\n\r\n')];
+  for (const [i, respond] of proxies.entries()) {
+    const proxy = createServer((socket) => respond(socket.on('error', () => {}))).listen(ports[i + 1], '127.0.0.1');
+    onTestFinished(() => void proxy.close());
+  }
+  expect(await errorOf(RaftNode.recover(optionsOf('n1')))).toMatch(/pass lost: \['n3'\]/);
+  await RaftNode.recover({ ...optionsOf('n1'), lost: ['n3'] });
 });

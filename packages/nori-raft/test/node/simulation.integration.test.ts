@@ -1,5 +1,6 @@
 import { roundsFromEnv, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
+import { MISTAKES, simulateMistake } from './mistake-simulation.js';
 import { Simulation } from './simulation.js';
 
 const count = process.env.NORI_SEED ? 1 : roundsFromEnv(8, 300, 'NORI_SEEDS');
@@ -12,6 +13,10 @@ test.each(Array.from({ length: count }, (_, i) => seedFromEnv() + i))(
       totals[name] = (totals[name] ?? 0) + value;
   },
 );
+
+test.each(
+  Array.from({ length: count }, (_, i) => [MISTAKES[(seedFromEnv() + i) % MISTAKES.length], seedFromEnv() + i]),
+)('%s is neither silent nor permanent with seed %i', simulateMistake);
 
 test.runIf(count >= 8)('the seeds cover every kind of event', () => {
   if (process.env.NORI_VERBOSE) console.log(totals);

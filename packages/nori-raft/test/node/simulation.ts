@@ -1,5 +1,5 @@
 // One seed of RaftNodes under faults. Callers at all nodes increment and read counters, while an operator adds, removes,
-// moves and replaces members. The history must be linearizable, and the cluster must heal.
+// moves and replaces members, and deploys new code. The history must be linearizable, and the cluster must heal.
 import assert from 'node:assert/strict';
 import { checkLinearizability, FAILED, registerMap, UNKNOWN } from 'nori-testkit';
 import { CommandRejected } from '../../src/node.js';
@@ -23,26 +23,36 @@ export class Simulation {
     removed: 0,
     wiped: 0,
     moved: 0,
+    deployed: 0,
+    newCommands: 0,
+    converted: 0,
+    transfers: 0,
   };
   time = 0;
   isFaulty = true;
+  /** Of the latest code. Each version has a new command, and a new format of snapshots. */
+  version = 0;
 
   constructor(seed) {
     const machine = (host) => this.#machine(host);
     this.cluster = new Cluster(seed % 5 === 0 ? 5 : 3, { machine, snapshotEveryBytes: 1024 }, seed);
     this.rng = this.cluster.rng.fork();
     this.isAsync = seed % 2 === 0;
+    this.streamsValues = seed % 4 === 0;
     this.hasOwnDisk = seed % 3 === 0;
     this.members = new Set(this.cluster.hosts);
   }
 
   #machine(host) {
     const { process, sleep } = host;
+    const { streamsValues } = this;
     const store = this.hasOwnDisk ? host.disk : {};
     store.state ??= { index: 0, values: {} };
     const write = (state) => process.hasEnded || (store.state = state);
     host.state = () => store.state;
-    const apply = ({ id, key, isRejected }, index) => {
+    const version = (host.version ??= this.version);
+    const apply = ({ id, key, isRejected, needs = 0 }, index) => {
+      assert(needs <= version, 'a command is proposed only once all members know it');
       assert.equal(this.commands.get(index) ?? id, id, 'one command per index');
       assert.equal(this.indexes.get(id) ?? index, index, 'one index per command');
       this.commands.set(index, id);
@@ -52,7 +62,10 @@ export class Simulation {
       write({ index, values: { ...values, [key]: (values[key] ?? 0) + 1 } });
       return store.state.values[key];
     };
-    const restore = (state) => {
+    const snapshot = () => ({ [`format ${version}`]: store.state });
+    const restore = (saved, _, savedVersion) => {
+      const state = saved[`format ${savedVersion}`];
+      if (savedVersion < version) this.counts.converted++;
       if (host.node !== undefined && store.state.index > 0) this.counts.installs++;
       write(state);
     };
@@ -60,18 +73,20 @@ export class Simulation {
       apply: (...args) => sleep(this.rng.next() * 3).then(() => apply(...args)),
       async *snapshot() {
         await sleep(20);
-        yield JSON.stringify(store.state);
+        yield streamsValues ? snapshot() : JSON.stringify(snapshot());
       },
-      async restore(chunks, index) {
+      restore: async (chunks, index, savedVersion) => {
         write({ index, values: {} });
-        let text = '';
-        for await (const chunk of chunks) text += chunk;
+        const items = [];
+        for await (const chunk of chunks) items.push(chunk);
         await sleep(200);
-        restore(JSON.parse(text));
+        restore(streamsValues ? items[0] : JSON.parse(items.join('')), index, savedVersion);
       },
     };
     return {
-      ...(this.isAsync ? streaming : { apply, snapshot: () => store.state, restore }),
+      ...(this.isAsync ? streaming : { apply, snapshot, restore }),
+      applyVersion: version,
+      snapshotVersion: version,
       ...(this.hasOwnDisk && { appliedIndex: () => store.state.index }),
     };
   }
@@ -99,6 +114,8 @@ export class Simulation {
     const input = isRead ? { f: 'get', key } : { f: 'increment', key, by: 1 };
     const operation = { process, input, output: UNKNOWN, callAt: ++this.time, node: host.node };
     const command = { id: operation.callAt, key, isRejected: rng.chance(0.05), padding: ' '.repeat(rng.int(300)) };
+    command.needs = host.node.status().clusterVersion;
+    if (command.needs > 0) counts.newCommands++;
     const options = { timeoutMs: rng.pick([20, 1000, 15_000]) };
     if (rng.chance(0.1)) {
       const controller = new AbortController();
@@ -198,6 +215,21 @@ export class Simulation {
     this.counts.removed++;
   }
 
+  /** Restarts each member with the next version. The nemesis may kill it meanwhile. */
+  async #deploy() {
+    this.version++;
+    for (const host of this.rng.shuffle([...this.members])) {
+      const { node, process } = host;
+      let isClosed = !host.isRunning || process.paused !== undefined || this.rng.chance(0.3);
+      if (!isClosed) node.close({ timeoutMs: 3000 }).then(() => (isClosed = true));
+      while (!isClosed && !process.hasEnded) await this.#sleep(20);
+      host.kill().version = this.version;
+      this.#revive(host);
+      this.counts.deployed++;
+      await this.#sleep(this.rng.int(2000));
+    }
+  }
+
   async #operator() {
     const { rng, cluster, members, counts } = this;
     while (this.isFaulty) {
@@ -206,8 +238,14 @@ export class Simulation {
       const isSettled = (host) => host.isRunning && host.members.join() === [...members].map(({ id }) => id).join();
       if (![...members].every(isSettled)) continue;
       const host = rng.pick([...members]);
-      const choice = rng.int(4);
-      if (choice === 0 && members.size < 5) await this.#add(cluster.host(`n${cluster.hosts.length + 1}`));
+      const choice = rng.int(7);
+      if (choice === 4)
+        host.node.transferLeadership().then(
+          () => counts.transfers++,
+          () => {},
+        );
+      else if (choice > 4) await this.#deploy();
+      else if (choice === 0 && members.size < 5) await this.#add(cluster.host(`n${cluster.hosts.length + 1}`));
       else if (choice === 1 && members.size > 2) await this.#remove(host);
       else if (choice === 2 && members.size > 2) {
         counts.wiped++;
@@ -260,7 +298,7 @@ export class Simulation {
     }
     for (const { failure, warnings } of cluster.hosts) {
       assert.equal(failure?.code ?? 'RAFT_REPLICA_REMOVED', 'RAFT_REPLICA_REMOVED');
-      assert.doesNotMatch(warnings.join('\n'), /different|with other data|snapshot failed/);
+      assert.doesNotMatch(warnings.join('\n'), /differ|shrunk|test restore|with other data|snapshot failed/);
     }
   }
 

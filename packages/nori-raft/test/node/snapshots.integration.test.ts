@@ -2,9 +2,9 @@ import { readFileSync } from 'node:fs';
 import { Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { describe, expect, test } from 'vitest';
-import { Cluster, DIR, errorOf, flipByte, listMachine } from './cluster.js';
+import { RaftNode } from '../../src/node.js';
+import { Cluster, DIR, errorOf, flipByte, using } from './cluster.js';
 
-const using = (overrides) => ({ machine: (host) => ({ ...listMachine(host), ...overrides(host) }) });
 const restoreLines = (host) => async (chunks) => void (host.list = (await text(chunks)).split('\n').slice(0, -1));
 
 async function diskBytes(fs, path = DIR) {
@@ -102,10 +102,10 @@ describe('a faulty machine', () => {
   });
 
   test('whose restore keeps old state stops', async () => {
-    const [cluster, n1, n2] = await Cluster.start(
-      3,
-      using((host) => ({ restore: (list) => host.list.push(...list) })),
-    );
+    const [cluster, n1, n2] = await Cluster.start(3, {
+      ...using((host) => ({ restore: (list) => host.list.push(...list) })),
+      testRestore: false,
+    });
     await n2.propose('a');
     cluster.isolate(n2);
     await cluster.fill(n1, 100);
@@ -238,15 +238,96 @@ test('a stream may split its text anywhere', async () => {
   expect(await (await n1.kill().start()).read()).toEqual(['🍙'.repeat(300)]);
 });
 
-test("the README's streaming machine restores any text", async () => {
+test("the README's streaming machine restores any value", async () => {
   const readme = readFileSync(new URL('../../README.md', import.meta.url), 'utf8');
   const [, source] = /## Large states.*?```js\n(.*?)```/s.exec(readme);
-  const map = new Map([['a', '\u2028\r\n🍙\uD800']]);
-  const [machine, state] = new Function('map', 'apply', `${source}; return [machine, () => map];`)(map);
-  const bytes = Buffer.from(await text(machine.snapshot(() => {})));
-  await machine.restore([...bytes].map((byte) => Buffer.of(byte)));
-  expect(state()).not.toBe(map);
-  expect(state()).toEqual(map);
+  const create = new Function(`let map = new Map(); const apply = (pair) => map.set(...pair).size; ${source}
+    return { ...machine, map: () => map };`);
+  const [cluster, n1, n2] = await Cluster.start(2, { machine: (host) => (host.machine = create()) });
+  const pairs = [
+    ['a', { text: '\u2028🍙\uD800', at: new Date(5), roles: new Set([1n]), salt: Buffer.of(1) }],
+    // It spans the chunks in which the file is read.
+    [2, Array.from({ length: 40_000 }, (_, i) => `value ${i}`)],
+  ];
+  for (const pair of pairs) await n1.propose(pair);
+  await (await n2.close()).start();
+  expect(n2.machine.map()).toEqual(new Map(pairs));
+  await cluster.advance(5000);
+  expect([n1.warnings, n2.warnings]).toEqual([[], []]);
+});
+
+describe('a stream of values', () => {
+  const streaming = (restore) =>
+    using((host) => ({ snapshot: () => Readable.from(host.list), restore: (values) => restore(host, values) }));
+
+  test('warns if restore changes it, and does not start if restore stops early', async () => {
+    const [cluster, n1] = await Cluster.start(
+      1,
+      streaming(async (host, values) => {
+        for await (const value of values) host.list.push(JSON.parse(JSON.stringify(value)));
+      }),
+    );
+    for (const command of [{ at: new Date(1) }, 2]) await n1.propose(command);
+    await n1.deploy();
+    await cluster.advance(10);
+    expect(n1.warnings).toEqual([expect.stringMatching(/yields different values than restore.*raft-kept/)]);
+    const first = streaming((_, values) => values[Symbol.asyncIterator]().next());
+    expect(await errorOf(n1.kill().start(first))).toMatch(/before it had read the whole stream/);
+  });
+
+  test('that begins with a string is refused, and loses nothing', async () => {
+    const [cluster, n1] = await Cluster.start(
+      1,
+      streaming(() => {}),
+    );
+    for (const command of ['text', {}]) await n1.propose(command);
+    expect(await errorOf(cluster.run(n1.node.snapshot()))).toMatch(/^RAFT_STORAGE_FAILED.*must yield only those/);
+    expect(await (await n1.kill().start()).read()).toEqual(['text', {}]);
+  });
+});
+
+test('members read a large state at different commands, and still compare it', async () => {
+  const calls = new Map();
+  const large = using((host) => ({
+    apply: () => host.list.push(host.isWrong ? 1 : 0),
+    snapshot() {
+      if (host.list.length > 0) calls.set(host.list.length, (calls.get(host.list.length) ?? 0) + 1);
+      return { list: host.list, ballast: new Uint8Array(1_100_000) };
+    },
+    restore: ({ list }) => void (host.list = list),
+  }));
+  const [cluster, n1, , n3] = await Cluster.start(3, large);
+  for (let i = 0; i < 25; i++) await n1.propose(new Uint8Array(100_000));
+  expect([calls.size > 4, Math.max(...calls.values())]).toEqual([true, 1]);
+  n3.isWrong = true;
+  await n1.propose(1);
+  await cluster.until(() => calls.has(26));
+  await cluster.advance(1000);
+  expect(calls.get(26)).toBe(2);
+  await cluster.until(() => /different states/.test(n3.warnings));
+});
+
+test('a value is encoded over several event loop iterations, during which commands wait', async () => {
+  const [cluster, n1] = await Cluster.start(1);
+  const options = n1.kill().spawn();
+  const { nextTurn } = options.clock;
+  let turns = 0;
+  options.clock.nextTurn = (fn) => (turns > 0 ? n1.sleep(10 * Math.sign(turns++)).then(fn) : nextTurn(fn));
+  const node = await cluster.run(RaftNode.open(options));
+  await cluster.run(node.propose(new Array(200_000).fill(1)).then(() => (turns = 1)));
+  await cluster.run(node.propose('b'));
+  expect(turns).toBeGreaterThan(20);
+  await cluster.advance(1000);
+  expect(await (await n1.kill().start()).read()).toHaveLength(2);
+});
+
+test('a snapshot that holds up the commands for long warns', async () => {
+  const [, n1] = await Cluster.start(
+    1,
+    using((host) => ({ snapshot: () => host.sleep(host.list.length * 1500).then(() => host.list) })),
+  );
+  for (const command of ['x'.repeat(1000), 'b']) await n1.propose(command);
+  expect(n1.warnings).toEqual([expect.stringMatching(/snapshot held up the commands/)]);
 });
 
 test('the leader keeps its log during a long restore', async () => {
@@ -268,7 +349,7 @@ test('a failed snapshot leaves no file, and an idle node retries it', async () =
   await n1.propose('x'.repeat(1000));
   await cluster.until(() => n1.node.status().problem);
   await cluster.until(() => !n1.node.status().problem);
-  expect(await n1.fs.readdir(DIR)).toEqual(['raft-identity', 'raft-log', 'raft-snapshot-3']);
+  expect(await n1.fs.readdir(DIR)).toEqual(['raft-identity', 'raft-log', 'raft-outcomes', 'raft-snapshot-3']);
 });
 
 test('a restore that loses the state does not start, and a new format needs a new version', async () => {

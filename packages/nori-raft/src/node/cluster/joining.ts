@@ -1,6 +1,8 @@
 import { changeMembers, type MemberTable, memberById, NO_MEMBERS } from '../members.js';
+import type { InitialState } from '../messages.js';
 import type { NodeSettings } from '../options.js';
-import type { PeerNetwork } from './peer-network.js';
+import { chooseSource } from './initial-state.js';
+import type { PeerNetwork, PeerReport } from './peer-network.js';
 
 export type JoinStep =
   | { readonly type: 'bootstrap'; readonly table: MemberTable }
@@ -12,7 +14,7 @@ export type JoinStep =
  *
  * It cannot tell a first start from a lost disk, or from a list of peers that was edited. If a majority of empty nodes
  * could form a cluster, it would hide the data of the rest. So it joins only a cluster whose table names this very
- * directory. A new cluster forms only when all listed nodes are empty and agree on the list. The first of them
+ * directory. A new cluster forms only when all listed nodes are empty and agree on the list. The one with data
  * bootstraps it, and the others then find themselves in its table.
  *
  * @param ageMs how long the node has been listening
@@ -20,13 +22,14 @@ export type JoinStep =
 export function nextJoinStep(
   settings: NodeSettings,
   network: PeerNetwork,
-  incarnation: string,
+  { incarnation, initial }: { readonly incarnation: string; readonly initial: InitialState },
   ageMs: number,
 ): JoinStep {
   const { id, address, dir, peers, electionTimeoutMs } = settings;
   const members = network.reports.filter(({ clusterId }) => clusterId !== '');
-  // Nothing else would keep a node that lists only itself from bootstrapping when that member goes down.
-  if (peers.size === 1 && network.lastMemberReport !== undefined) members.push(network.lastMemberReport);
+  // Nothing else would keep this node from bootstrapping when a member that it does not list goes down.
+  const last = network.lastMemberReport;
+  if (last !== undefined && !peers.has(last.id)) members.push(last);
   const inviter = members.find(({ table }) => memberById(table, id)?.incarnation === incarnation);
   if (inviter !== undefined) return { type: 'join', table: inviter.table, clusterId: inviter.clusterId };
   const add = `addMember('${id}', '${address}')`;
@@ -50,13 +53,24 @@ export function nextJoinStep(
     const lists = `${differing.id} lists ${differing.peers.join(', ')}, and ${id} lists ${ids.join(', ')}`;
     return wait(`A new cluster needs the same peers on all nodes, but ${lists}.`);
   }
-  // A node that lists only itself may have grown into a cluster, whose members dial it within this time.
-  const isEarly = others.length === 0 && ageMs < electionTimeoutMs;
-  if (ids[0] !== id || isEarly) return wait(`Waiting for ${ids[0]} to form the cluster.`);
+  const source = sourceOf(id, initial, reports);
+  if ('problem' in source) return wait(source.problem);
+  // The listed nodes may have grown into a larger cluster, whose members dial them within this time.
+  if (source.id !== id || ageMs < electionTimeoutMs) return wait(`Waiting for ${source.id} to form the cluster.`);
   let table = NO_MEMBERS;
   for (const member of [{ id, address, incarnation }, ...reports])
     table = changeMembers(table, { ...member, type: 'add' });
   return { type: 'bootstrap', table };
+}
+
+function sourceOf(id: string, initial: InitialState, reports: readonly PeerReport[]): ReturnType<typeof chooseSource> {
+  const nodes = [{ id, initial, isOld: false }, ...reports.map((each) => ({ ...each, isOld: !each.machine }))];
+  nodes.sort((a, b) => (a.id < b.id ? -1 : 1));
+  // A node of 0.6.0 describes no state, and bootstraps if its ID is the first.
+  if (nodes[0]!.isOld) return nodes[0]!;
+  const reading = nodes.find((node) => !node.isOld && node.initial === undefined);
+  if (reading !== undefined) return { problem: `Waiting for ${reading.id} to read its machine's state.` };
+  return chooseSource(new Map(nodes.flatMap((node) => (node.initial ? [[node.id, node.initial] as const] : []))));
 }
 
 const wait = (reason: string): JoinStep => ({ type: 'wait', reason });

@@ -35,14 +35,12 @@ export function checkSameCluster(group: RaftGroup, own: ReplicaProgress, { id, p
     const diagnosis =
       `${id} and this node have committed different commands: a member has run on an older copy of its directory, or ` +
       'its disk has lost writes.';
-    const holder = isBehind ? 'this node' : id;
-    const remedy = `Only ${holder} has the overwritten commands. Continue from it with RaftNode.recover, or replace it.`;
+    const remedy = overwrittenRemedy(isBehind ? 'this node' : id);
     return isBehind ? corruptState(diagnosis, remedy) : `${diagnosis} ${remedy}`;
   }
-  const isComparable = progress.snapshotIndex === own.snapshotIndex && progress.snapshotVersion === own.snapshotVersion;
-  if (!isComparable || progress.snapshotChecksum === own.snapshotChecksum) return undefined;
-  return (
-    `${id} and this node have different states after the same commands. apply() must be deterministic, nothing else ` +
-    'may change the state, and snapshots must hold all of it. Fix the code, then replace the members that are wrong.'
-  );
+  return undefined;
 }
+
+export const overwrittenRemedy = (holder: string): string =>
+  `Only ${holder} has the overwritten commands. Replace it to keep those of the other members. To keep its own ` +
+  'instead, stop the others, and run RaftNode.recover on it.';

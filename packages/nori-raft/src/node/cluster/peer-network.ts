@@ -1,4 +1,5 @@
 import type { Lane, PeerReceiver, PeerTransport } from '../../multi/ports.js';
+import { ownCertificateProblem } from '../../tcp/own-certificate.js';
 import { type PeerCertificates, type PeerEvent, TcpTransport } from '../../tcp-transport.js';
 import { isRemoved, type Member, type MemberTable, memberById, NO_MEMBERS } from '../members.js';
 import {
@@ -7,7 +8,9 @@ import {
   decodeMessage,
   encodeMessage,
   isNodeFrame,
+  type Outcomes,
   type ReplicaProgress,
+  type TransferRequest,
 } from '../messages.js';
 import { type NodeSettings, randomId } from '../options.js';
 
@@ -41,7 +44,10 @@ interface Peer {
 
 export interface NetworkListener {
   progress(): ReplicaProgress;
+  /** The parts of an announcement that describe the machine. */
+  describe?(): Pick<Announcement, 'machine' | 'initial'>;
   onReport(report: PeerReport): void;
+  onMessage?(from: string, message: Outcomes | TransferRequest): void;
   onTable?(table: MemberTable): void;
   /** A member has forwarded this entry. */
   onBatch(batch: Batch, data: Uint8Array): void;
@@ -106,6 +112,7 @@ export class PeerNetwork implements PeerTransport {
 
   async start(receiver: PeerReceiver): Promise<void> {
     await this.#tcp.start({ ...receiver, onFrame: (from, lane, frame) => this.#receive(receiver, from, lane, frame) });
+    this.#checkCertificates(this.#settings.tls);
     this.announce();
   }
 
@@ -128,6 +135,16 @@ export class PeerNetwork implements PeerTransport {
 
   setCertificates(certificates: PeerCertificates): void {
     this.#tcp.setCertificates(certificates);
+    this.#checkCertificates(certificates);
+  }
+
+  /** It only warns, because the peers may have other options, and because a running node may never use TLS. */
+  #checkCertificates(certificates: PeerCertificates | undefined): void {
+    if (certificates === undefined) return;
+    const { ca, cert, key } = certificates;
+    const { tls, clock } = this.#settings;
+    const problem = ownCertificateProblem(this.nodeId, { ...tls, ca, cert, key }, clock.now());
+    if (problem !== undefined) this.#listener.warn(`Peers will refuse this node's TLS certificate: ${problem}.`);
   }
 
   async close(): Promise<void> {
@@ -167,9 +184,9 @@ export class PeerNetwork implements PeerTransport {
     return `${id} (its directory ${report.clusterId === '' ? 'is empty' : 'belongs to another cluster or member'})`;
   }
 
-  /** A node that runs, but with which the handshake fails. */
-  get refusingPeer(): string | undefined {
-    return [...this.#peers].find(([, { refusal }]) => refusal === 'handshake')?.[0];
+  /** The nodes that run, but with which the handshake fails. */
+  get refusingPeers(): string[] {
+    return [...this.#peers].filter(([, { refusal }]) => refusal === 'handshake').map(([id]) => id);
   }
 
   /** Describes a second cluster that has split off from this one. */
@@ -219,15 +236,22 @@ export class PeerNetwork implements PeerTransport {
       clusterId: this.clusterId,
       table: this.table,
       progress: this.#listener.progress(),
+      ...this.#listener.describe?.(),
     });
     for (const id of ids) this.send(id, 'control', frame);
   }
 
+  /** Whether a process has a member's ID, but belongs to another cluster. It must not divert that member's traffic. */
+  #isStranger({ id, clusterId }: PeerReport): boolean {
+    return clusterId !== '' && clusterId !== this.clusterId && memberById(this.table, id) !== undefined;
+  }
+
   #addressesOf(id: string): string[] {
+    const report = this.reportOf(id);
     const addresses = [
       ...[...this.candidates].filter((candidate) => candidate.id === id).map(({ address }) => address),
       this.#settings.peers.get(id),
-      this.reportOf(id)?.address,
+      report === undefined || this.#isStranger(report) ? undefined : report.address,
       memberById(this.table, id)?.address,
     ];
     return [...new Set(addresses)].filter((address) => address !== undefined);
@@ -237,7 +261,9 @@ export class PeerNetwork implements PeerTransport {
     const addresses = this.#addressesOf(id);
     const position = addresses.indexOf(peer.address!);
     const { out } = peer.processes;
-    const isWrong = out === undefined ? peer.hasDialFailed : (this.reportOf(id)?.process ?? out) !== out;
+    const report = this.reportOf(id);
+    const isOther = report !== undefined && (report.process === out) === this.#isStranger(report);
+    const isWrong = out === undefined ? peer.hasDialFailed : isOther;
     if (isWrong || position < 0) peer.address = addresses[(position + 1) % addresses.length];
     peer.hasDialFailed = false;
   }
@@ -257,11 +283,21 @@ export class PeerNetwork implements PeerTransport {
       return;
     }
     const message = decodeMessage(frame);
-    if (message?.kind === 'batch' && isOfCluster) this.#listener.onBatch(message, frame);
-    if (message?.kind !== 'announcement') return;
-    const report = { ...message, id: from, process, incarnation: incarnationOf(process) };
+    if (message?.kind === 'announcement') {
+      this.#receiveReport(peer, { ...message, id: from, process, incarnation: incarnationOf(process) });
+    } else if (message !== undefined && isOfCluster) {
+      if (message.kind === 'batch') this.#listener.onBatch(message, frame);
+      else if (message.kind !== 'recovery') this.#listener.onMessage?.(from, message);
+    }
+  }
+
+  #receiveReport(peer: Peer, report: PeerReport): void {
+    const from = report.id;
     // Do not wait for a dial to its old address, which may take seconds to fail.
-    const hasMoved = peer.processes.out === undefined && !this.#addressesOf(from).includes(report.address);
+    const hasMoved =
+      peer.processes.out === undefined &&
+      !this.#isStranger(report) &&
+      !this.#addressesOf(from).includes(report.address);
     if (hasMoved && (this.clusterId !== '' || !this.#settings.peers.has(from))) peer.address = report.address;
     peer.report = report;
     if (report.clusterId !== '') this.lastMemberReport = report;
@@ -275,7 +311,11 @@ export class PeerNetwork implements PeerTransport {
   /** A process must not take the connections of a running member. */
   #conflictOf(id: string, process: string, connected: string | undefined): string | undefined {
     const member = memberById(this.table, id);
-    if (process === connected || member === undefined || !this.isUp(member)) return undefined;
+    if (member === undefined) return undefined;
+    // Another directory must not even while this node dials a wrong address, or the member could never correct that.
+    const isHeard = this.reportOf(id)?.incarnation === member.incarnation;
+    const isDisplacing = isHeard && incarnationOf(process) !== member.incarnation;
+    if (!isDisplacing && (process === connected || !this.isUp(member))) return undefined;
     if (isRemoved(this.table, incarnationOf(process))) return undefined;
     return `another process is connected as ${id}, from ${this.reportOf(id)?.address}`;
   }
@@ -290,7 +330,9 @@ export class PeerNetwork implements PeerTransport {
     if (event.type === 'refused' || event.type === 'dial-failed') {
       if (event.type === 'refused' && event.direction === 'in') return;
       peer.hasDialFailed = true;
-      const isRefusal = event.tlsProblem !== undefined || (event.type === 'refused' && event.reason === 'deferred');
+      // A proxy without a member behind it also closes the connection.
+      const isRefusal =
+        (event.tlsProblem ?? 'closed') !== 'closed' || (event.type === 'refused' && event.reason === 'deferred');
       peer.refusal = isRival ? 'rival' : isRefusal ? 'handshake' : undefined;
       const detail = event.tlsProblem === 'no-tls' ? 'it does not use TLS' : event.detail.replace(/\p{C}/gu, ' ');
       peer.problem = event.tlsProblem ? `TLS, ${event.tlsProblem}: ${detail}` : detail;

@@ -1,16 +1,20 @@
+import { Buffer } from 'node:buffer';
+import { crc32c } from 'nori-io';
 import { EMPTY_CONFIG } from '../../core/membership.js';
 import { corruptState, RaftError } from '../../errors.js';
 import type { Mark, SnapshotSource, StagedSnapshot, StateMachine } from '../../multi/ports.js';
 import { isBytes, isPromise } from '../../realms.js';
 import type { Entry, EntryId } from '../../types.js';
-import { type CommandCodec, type Machine, messageOf } from '../machine.js';
-import type { MemberTable } from '../members.js';
-import { type Batch, decodeEntry } from '../messages.js';
+import { AppliedHistory } from '../checks/applied-history.js';
+import { LAST_TESTED_COMMAND, RestoreTest } from '../checks/restore-test.js';
+import { type CommandCodec, isRejection, type Machine, messageOf } from '../machine.js';
+import { FIRST_REPLICA_ID, type MemberChange } from '../members.js';
+import { type Batch, type BatchItem, decodeEntry, type StateCheck } from '../messages.js';
 import type { NodeSettings } from '../options.js';
 import { EMPTY_STATE, ReplicatedState } from '../replicated-state.js';
-import { GROUP_ID, type NodeDirectory } from '../storage/node-directory.js';
+import { GROUP_ID, type MachineCode, type NodeDirectory } from '../storage/node-directory.js';
 import type { SnapshotFile } from '../storage/snapshot-store.js';
-import { MachineSnapshots } from './machine-snapshots.js';
+import { LARGE_STATE_BYTES, MachineSnapshots } from './machine-snapshots.js';
 
 /** Applying yields to the event loop after this long, so that a slow machine does not delay heartbeats. */
 const YIELD_AFTER_MS = 8;
@@ -24,12 +28,9 @@ export interface RunnerListener {
   onInstalled(): void;
   /** The members, the configuration or the term of the last applied entry have changed. */
   onChange(): void;
+  onApplied(): void;
   warn(message: string): void;
 }
-
-/** By code, because a program may load two copies of the class. */
-export const isRejection = (value: unknown): boolean =>
-  (value as RaftError | undefined)?.code === 'RAFT_COMMAND_REJECTED' && (value as RaftError).name === 'RaftError';
 
 /**
  * Runs the application's `Machine` as the `StateMachine` of a group.
@@ -42,13 +43,21 @@ export const isRejection = (value: unknown): boolean =>
  * 2. Each entry passes `ReplicatedState`, which drops duplicates. Its commands go to the machine one at a time.
  * 3. `MachineSnapshots` writes a new file from time to time. Only then may the log be compacted.
  * 4. A follower that lacks compacted entries receives that file, stores it, and restores it.
+ * 5. A graceful stop writes a last file, so that the next start, perhaps with other code, replays nothing.
  */
 export class MachineRunner implements StateMachine<undefined> {
   mark: Mark = { term: 0, index: 0, config: EMPTY_CONFIG };
   state = new ReplicatedState(EMPTY_STATE);
   /** Of the leader's snapshot that is being installed; 0: none. */
   restoringIndex = 0;
+  /** Of the snapshot that the start found. */
+  startIndex = 0;
+  /** This member's place among the members, from 0 to 1. */
+  phase = 0;
   readonly snapshots: MachineSnapshots;
+  readonly history: AppliedHistory;
+  readonly code: MachineCode;
+  readonly #restoreTest: RestoreTest;
   readonly #settings: NodeSettings;
   readonly #machine: Machine;
   readonly #codec: CommandCodec<unknown>;
@@ -59,12 +68,18 @@ export class MachineRunner implements StateMachine<undefined> {
   #lastAtStart: EntryId = this.mark;
   /** From the start of an apply or an install until the state matches the mark again. */
   #isAheadOfMark = false;
+  /** The last entry that the state includes. Undefined while it includes a part of one, or of a snapshot. */
+  #boundary: Mark | undefined;
+  /** The current entry asks this member for the checksum of its state. */
+  #isCheckDue = false;
   /** Set while an asynchronous `apply` or `restore` may have changed half of the state. */
   #queries: (() => void)[] | undefined;
   readonly #running = new Set<Promise<unknown>>();
   #busyMs = 0;
   #isChecking = false;
   #needsSnapshot = false;
+  /** The current entry is the last one; the current command is. */
+  #isClosing = false;
   #isClosed = false;
 
   constructor(
@@ -79,7 +94,28 @@ export class MachineRunner implements StateMachine<undefined> {
     this.#codec = codec;
     this.#directory = directory;
     this.#listener = listener;
-    this.snapshots = new MachineSnapshots(machine, directory, settings.snapshotEveryBytes, listener.warn);
+    this.snapshots = new MachineSnapshots(settings, machine, directory, listener.warn);
+    this.history = new AppliedHistory(settings, machine, directory, listener.warn);
+    this.#restoreTest = new RestoreTest(machine, codec, () => this.#mayTestRestore, listener.warn);
+    const hash = (text: string): number => crc32c(Buffer.from(text));
+    this.code = {
+      apply: `${this.snapshots.applyVersion} ${hash(`${machine.apply}`)}`,
+      format: `${this.snapshots.version} ${hash(`${machine.snapshot} ${machine.restore}`)}`,
+    };
+  }
+
+  get problem(): string | undefined {
+    return this.#restoreTest.problem ?? this.snapshots.problem;
+  }
+
+  /** One member suffices. It must not be the first, whose machine may never have expected a `restore` after `open`. */
+  get #mayTestRestore(): boolean {
+    const { snapshots } = this;
+    const { replicaId } = this.#directory.identity!;
+    const isChosen = replicaId !== FIRST_REPLICA_ID && replicaId === this.state.table.members.at(-1)?.replicaId;
+    const isSmall = snapshots.stateBytes + this.state.logBytes <= LARGE_STATE_BYTES / 2;
+    const isInMemory = this.#machine.appliedIndex === undefined;
+    return this.#settings.testRestore && isChosen && isSmall && isInMemory && snapshots.isSynchronous;
   }
 
   /** Brings the machine to a state from which the log continues. */
@@ -87,13 +123,22 @@ export class MachineRunner implements StateMachine<undefined> {
     const { identity, log, snapshots } = this.#directory;
     const { latest } = snapshots;
     this.#storedIndex = identity?.isRestoring ? 0 : await this.#readStoredIndex();
+    const former = identity?.code;
+    const isDeploy = former?.apply !== this.code.apply || former.format !== this.code.format;
     if (latest !== undefined) {
-      this.#adopt(latest);
+      this.adoptLatest();
+      this.startIndex = this.mark.index;
+      await this.history.outcomes.load();
+      this.history.hasCodeChanged = former?.apply !== this.code.apply;
       if (this.#storedIndex === 0 || this.#storedIndex < this.state.commands) {
         await snapshots.verify(latest);
         await this.snapshots.restore();
       }
+      if (isDeploy) await this.#directory.keep(latest);
+      else this.#directory.holdLatest();
     }
+    // A full disk must not prevent the start.
+    if (identity !== undefined && isDeploy) await this.#directory.updateIdentity({ code: this.code }).catch(() => {});
     if (log.storedGroups.length > 0) {
       const entries = log.log(GROUP_ID);
       this.#lastAtStart = { index: entries.lastIndex(), term: entries.term(entries.lastIndex())! };
@@ -119,16 +164,24 @@ export class MachineRunner implements StateMachine<undefined> {
     );
   }
 
-  /** Stores the machine's present state as that of a new cluster. */
-  async bootstrap(table: MemberTable): Promise<void> {
-    const config = { ...EMPTY_CONFIG, voters: table.members.map(({ replicaId }) => replicaId) };
-    await this.snapshots.write({ term: 1, index: 1, config }, { ...EMPTY_STATE, table });
-    this.#adopt(this.#directory.snapshots.latest!);
+  /** The machine has the state of the latest snapshot. */
+  adoptLatest(): void {
+    const { meta } = this.#directory.snapshots.latest!;
+    this.mark = meta.mark;
+    this.#boundary = meta.mark;
+    this.state = new ReplicatedState(meta.state);
+    this.history.reached(this.state, meta.mark.index);
+    this.snapshots.onLatest();
+    this.#updatePhase();
   }
 
-  #adopt({ meta }: SnapshotFile): void {
-    this.mark = meta.mark;
-    this.state = new ReplicatedState(meta.state);
+  #updatePhase(): void {
+    const { members } = this.state.table;
+    this.phase =
+      Math.max(
+        0,
+        members.findIndex(({ id }) => id === this.#settings.id),
+      ) / members.length;
   }
 
   apply(entries: readonly Entry[]): Promise<undefined[]> {
@@ -141,46 +194,114 @@ export class MachineRunner implements StateMachine<undefined> {
     const { clock } = this.#settings;
     let sinceMs = clock.monotonic() - this.#busyMs;
     for (const { term, index, data } of entries) {
-      if (snapshots.pause !== undefined) await snapshots.pause;
+      if (snapshots.pause !== undefined) await this.#awaitSnapshot();
+      if (this.#isClosing) return [];
       this.#checkStoredIndex(term, index);
-      const { table, logBytes } = state;
+      const { table } = state;
       const entry = decodeEntry(data);
+      this.#boundary = undefined;
+      this.history.beginEntry(state, index, data);
       const items = state.admit(entry);
       const results: unknown[] = [];
       for (const item of items ?? []) {
         if (this.#isClosed) return [];
-        let result: unknown;
-        if (!isBytes(item)) state.changeMembers(item);
-        else if (++state.commands > this.#storedIndex) {
-          try {
-            result = this.#machine.apply(this.#codec.decode(item), state.commands);
-            if (result != null && isPromise(result)) {
-              this.#queries ??= [];
-              result = await result;
-            }
-          } catch (error) {
-            if (!isRejection(error)) throw applyFailed(state.commands, error);
-            result = error;
-          }
-          this.#runQueries();
-        }
-        results.push(result);
+        const result = this.#applyItem(item, index);
+        results.push(this.#queries === undefined ? result : await result);
         if (clock.monotonic() - sinceMs < YIELD_AFTER_MS) continue;
         await new Promise<void>((resolve) => clock.nextTurn(resolve));
         sinceMs = clock.monotonic();
       }
       if (items !== undefined) this.#listener.onBatch(entry as Batch, results);
-      if (state.table !== table) this.#listener.onChange();
-      state.logBytes += data.length + ENTRY_OVERHEAD_BYTES;
-      if (snapshots.isDue(logBytes, state.logBytes)) this.#takeSnapshot({ term, index, config: this.mark.config });
+      if (state.table !== table) {
+        this.#updatePhase();
+        this.#listener.onChange();
+      }
+      this.#endEntry({ term, index, config: this.mark.config }, data.length);
     }
     this.#busyMs = clock.monotonic() - sinceMs;
     return entries.map(() => undefined);
   }
 
+  async #awaitSnapshot(): Promise<void> {
+    const { clock, electionTimeoutMs } = this.#settings;
+    const startMs = clock.monotonic();
+    await this.snapshots.pause;
+    if (clock.monotonic() - startMs <= electionTimeoutMs) return;
+    this.#listener.warn(
+      'A snapshot held up the commands at this node for more than an election timeout. To avoid that, return a ' +
+        'stream from snapshot(), and call resume.',
+    );
+  }
+
+  /** @returns the item's result. While `#queries` is set, that is a promise of it */
+  #applyItem(item: BatchItem, entryIndex: number): unknown {
+    if (!isBytes(item)) return this.#applyChange(item, entryIndex);
+    const index = ++this.state.commands;
+    if (index <= this.#storedIndex) return undefined;
+    let result: unknown;
+    try {
+      result = this.#machine.apply(this.#codec.decode(item), index);
+      if (result != null && isPromise(result)) {
+        this.#queries ??= [];
+        return this.#awaitResult(result, index);
+      }
+    } catch (error) {
+      if (!isRejection(error)) throw applyFailed(index, error);
+      result = error;
+    }
+    this.#record(index, result);
+    if (index <= LAST_TESTED_COMMAND) this.#restoreTest.afterCommand(index, item, result);
+    return result;
+  }
+
+  async #awaitResult(promise: PromiseLike<unknown>, index: number): Promise<unknown> {
+    let result: unknown;
+    this.#restoreTest.abandon();
+    try {
+      result = await promise;
+    } catch (error) {
+      if (!isRejection(error)) throw applyFailed(index, error);
+      result = error;
+    }
+    this.#record(index, result);
+    this.#runQueries();
+    return result;
+  }
+
+  #record(index: number, result: unknown): void {
+    const error = this.history.record(index, this.history.outcomeOf(result, isRejection(result)));
+    if (error === undefined) return;
+    // A machine with its own disk has stored the wrong effect, and the next start would skip the command.
+    this.#directory.updateIdentity({ isRestoring: true }).catch(() => {});
+    throw error;
+  }
+
+  #applyChange(change: MemberChange | StateCheck, index: number): undefined {
+    if (!('check' in change)) return void this.state.changeMembers(change);
+    if (change.restartsDigest) this.history.restartDigest(this.state, index);
+    // The peers have forgotten the checks that a start replays.
+    this.#isCheckDue ||= index > this.#lastAtStart.index && change.check.includes(this.#directory.identity!.replicaId);
+    return undefined;
+  }
+
+  #endEntry(mark: Mark, dataBytes: number): void {
+    const { state, snapshots } = this;
+    const { logBytes } = state;
+    state.logBytes += dataBytes + ENTRY_OVERHEAD_BYTES;
+    this.#boundary = mark;
+    this.history.reached(state, mark.index);
+    if (snapshots.isDue(logBytes, state.logBytes, this.phase)) this.#takeSnapshot(mark);
+    if (this.#isCheckDue && this.#isAtMachine && !this.#isClosing) snapshots.check(mark.index, state.commands);
+    this.#isCheckDue = false;
+  }
+
+  /** While the replay skips commands, the machine is ahead of the state. */
+  get #isAtMachine(): boolean {
+    return this.state.commands >= this.#storedIndex;
+  }
+
   #takeSnapshot(mark: Mark): void {
-    // While the replay skips commands, the machine is ahead of the mark.
-    if (this.#isClosed || this.state.commands < this.#storedIndex) return;
+    if (this.#isClosing || !this.#isAtMachine) return;
     this.#needsSnapshot = false;
     this.snapshots.start(mark, this.state.stored);
   }
@@ -189,8 +310,11 @@ export class MachineRunner implements StateMachine<undefined> {
     this.#checkStoredIndex(term, index + 1);
     const hasChanged = term !== this.mark.term || config !== this.mark.config;
     this.mark = { term, index, config };
+    this.#boundary = this.mark;
     this.#isAheadOfMark = false;
+    this.history.reached(this.state, index);
     if (this.#needsSnapshot) this.#takeSnapshot(this.mark);
+    this.#listener.onApplied();
     if (hasChanged) this.#listener.onChange();
   }
 
@@ -214,8 +338,20 @@ export class MachineRunner implements StateMachine<undefined> {
     for (const query of queries) query();
   }
 
-  durableIndex(): number {
+  get snapshotIndex(): number {
     return this.#directory.snapshots.latest?.meta.mark.index ?? 0;
+  }
+
+  durableIndex(): number {
+    return this.#directory.droppableIndex(this.state.logBytes);
+  }
+
+  flushOutcomes(): void {
+    this.history.outcomes.flush(this.#snapshotCommands);
+  }
+
+  get #snapshotCommands(): number {
+    return this.#directory.snapshots.latest?.meta.state.commands ?? 0;
   }
 
   snapshot(): SnapshotSource {
@@ -226,7 +362,7 @@ export class MachineRunner implements StateMachine<undefined> {
   async checkSnapshot(): Promise<void> {
     const { snapshots } = this.#directory;
     const { latest } = snapshots;
-    if (this.#isChecking || this.#isClosed || latest === undefined) return;
+    if (this.#isChecking || this.#isClosing || latest === undefined) return;
     this.#isChecking = true;
     try {
       await this.#track(snapshots.verify(latest));
@@ -234,17 +370,17 @@ export class MachineRunner implements StateMachine<undefined> {
       if (latest !== snapshots.latest) return;
       const why = error instanceof RaftError ? error.diagnosis : `${messageOf(error)}.`;
       this.#listener.warn(`${why} This node writes a new snapshot. Check its disk.`);
-      this.#requestSnapshot();
+      this.requestSnapshot();
     } finally {
       this.#isChecking = false;
     }
   }
 
   retrySnapshot(): void {
-    if (this.snapshots.problem !== undefined) this.#requestSnapshot();
+    if (this.snapshots.problem !== undefined) this.requestSnapshot();
   }
 
-  #requestSnapshot(): void {
+  requestSnapshot(): void {
     this.#needsSnapshot = true;
     if (!this.#isAheadOfMark) this.#takeSnapshot(this.mark);
   }
@@ -258,13 +394,17 @@ export class MachineRunner implements StateMachine<undefined> {
   async #install(staged: SnapshotFile): Promise<void> {
     this.#isAheadOfMark = true;
     this.restoringIndex = staged.meta.mark.index;
-    await this.snapshots.cancel();
+    this.#boundary = undefined;
+    this.#restoreTest.abandon();
+    await this.snapshots.cancel(false);
+    if (this.#isClosed) return this.#directory.snapshots.release(staged);
     await this.#directory.snapshots.commit(staged);
     this.#queries ??= [];
     await this.snapshots.restore();
     this.restoringIndex = 0;
     this.#storedIndex = 0;
-    this.#adopt(staged);
+    this.history.clear();
+    this.adoptLatest();
     this.#isAheadOfMark = false;
     this.#runQueries();
     this.#listener.onInstalled();
@@ -278,10 +418,33 @@ export class MachineRunner implements StateMachine<undefined> {
     return work;
   }
 
-  /** Call it once the group has ended. Resolves when nothing uses the machine or the snapshot files any more. */
-  async close(): Promise<void> {
+  /**
+   * Call it once the group has ended. Resolves when nothing uses the machine or the snapshot files any more.
+   * @param expired ends the wait for the machine, whose later results are ignored
+   */
+  async close(isGraceful: boolean, expired: Promise<void>): Promise<void> {
+    this.#isClosing = true;
+    const isIdle = await Promise.race([this.#finish(isGraceful).then(() => true), expired]);
     this.#isClosed = true;
-    await Promise.allSettled([this.snapshots.cancel(), ...this.#running]);
+    if (!isIdle) {
+      void this.snapshots.cancel(true);
+      this.#listener.warn(
+        `The node has stopped without waiting longer for ${this.pendingCall ?? 'snapshot()'}, which may still be ` +
+          'running. Its next start replays the commands since its last snapshot.',
+      );
+    }
+    await this.history.outcomes.close(this.#snapshotCommands);
+  }
+
+  async #finish(isGraceful: boolean): Promise<void> {
+    const { snapshots } = this;
+    // A machine with its own disk replays nothing anyway.
+    const takesSnapshot = isGraceful && this.#machine.appliedIndex === undefined && this.snapshotIndex > 0;
+    this.#isClosed = !takesSnapshot;
+    await Promise.allSettled([takesSnapshot ? snapshots.task : snapshots.cancel(true), ...this.#running]);
+    if (this.#isClosed || this.#boundary === undefined || this.state.commands <= this.#snapshotCommands) return;
+    snapshots.start(this.#boundary, this.state.stored);
+    await snapshots.task;
   }
 }
 

@@ -3,9 +3,10 @@ import type { RaftGroup } from '../../multi/raft-group.js';
 import { type CallOptions, Waiter } from '../../multi/requests/waiter.js';
 import { isBytes } from '../../realms.js';
 import type { PeerNetwork } from '../cluster/peer-network.js';
+import { isRejection } from '../machine.js';
 import { type Batch, type BatchItem, encodeMessage } from '../messages.js';
 import { type NodeSettings, randomId } from '../options.js';
-import { isRejection, type MachineRunner } from './machine-runner.js';
+import type { MachineRunner } from './machine-runner.js';
 
 const MIB = 1024 * 1024;
 /** Each proposal counts this much besides its bytes, so the limits below also bound their number. */

@@ -5,7 +5,8 @@ import { decode, encode } from '@msgpack/msgpack';
 import { crc32c, type File, type FileSystem, parentOf, readU32LE, writeU32LE } from 'nori-io';
 import { corruptState, RaftError } from '../../errors.js';
 
-const VERSION = 1;
+/** Format 2 is only for a snapshot of streamed values, which a reader of format 1 would take for bytes. */
+const VERSIONS = [1, 2];
 /** "nrnd" */
 const MAGIC = 0x646e726e;
 const FOOTER_BYTES = 12;
@@ -15,8 +16,9 @@ const CHUNK_BYTES = 256 * 1024;
 const SYNC_EVERY_BYTES = 16 * 1024 * 1024;
 
 export const REPLACE_MEMBER =
-  "Replace this node: delete its directory and the machine's own files, start it, and call removeMember and then " +
-  'addMember at another member.';
+  "If other members have the data, replace this node: move its directory and the machine's own files away, start it, " +
+  'and call removeMember and then addMember at another member. Otherwise keep those files, and start a new cluster ' +
+  'with restoreFrom, from a backup or an intact raft-snapshot file.';
 
 export type Chunks = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 
@@ -28,7 +30,7 @@ export interface Trailer<Meta> {
 }
 
 /** Yields `content`, followed by its trailer and footer. */
-export async function* withTrailer(content: Chunks, meta: unknown): AsyncGenerator<Uint8Array> {
+export async function* withTrailer(content: Chunks, meta: unknown, version = 1): AsyncGenerator<Uint8Array> {
   let contentBytes = 0;
   let contentChecksum = 0;
   for await (const chunk of content) {
@@ -36,7 +38,7 @@ export async function* withTrailer(content: Chunks, meta: unknown): AsyncGenerat
     contentChecksum = crc32c(chunk, 0, chunk.length, contentChecksum);
     yield chunk;
   }
-  const trailer = encode({ version: VERSION, contentBytes, contentChecksum, meta } satisfies Trailer<unknown>);
+  const trailer = encode({ version, contentBytes, contentChecksum, meta } satisfies Trailer<unknown>);
   const footer = new Uint8Array(FOOTER_BYTES);
   writeU32LE(footer, 0, trailer.length);
   writeU32LE(footer, 4, crc32c(trailer));
@@ -80,6 +82,18 @@ async function writeChunks(file: File, chunks: Chunks): Promise<void> {
 export async function renameDurably(fs: FileSystem, from: string, to: string): Promise<void> {
   await fs.rename(from, to);
   await fs.syncDir(parentOf(to));
+}
+
+/** Gives the contents of a file that never changes a second name, which must be new. Its directory is not synced. */
+export async function duplicate(fs: FileSystem, from: string, to: string): Promise<void> {
+  try {
+    await fs.link(from, to);
+  } catch {
+    // Some file systems have no hard links.
+    await discard(fs, `${to}.tmp`);
+    await writeFile(fs, `${to}.tmp`, scanRange(fs, from, 0, Number.POSITIVE_INFINITY));
+    await fs.rename(`${to}.tmp`, to);
+  }
 }
 
 /** Deletes a file that nothing needs. If that fails, the next start deletes it. */
@@ -130,7 +144,7 @@ export async function readTrailer<Meta>(fs: FileSystem, path: string): Promise<T
     await file.read(bytes, at);
     if (crc32c(bytes) !== readU32LE(footer, 4)) throw damaged(path, at, 'its trailer fails the checksum');
     const trailer = decode(bytes) as Trailer<Meta>;
-    if (trailer.version !== VERSION) {
+    if (!VERSIONS.includes(trailer.version)) {
       throw new RaftError('RAFT_UNSUPPORTED_FORMAT', `${path} has the format ${trailer.version}. Upgrade this node.`);
     }
     if (trailer.contentBytes !== at) throw damaged(path, at, `its content should end at ${trailer.contentBytes}`);

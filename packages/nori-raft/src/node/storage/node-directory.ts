@@ -1,15 +1,19 @@
 import { corruptState, RaftError, type RaftErrorCode } from '../../errors.js';
 import { asRaftError } from '../../wal-storage/storage-error.js';
 import { WalStorage } from '../../wal-storage/wal-storage.js';
+import { messageOf } from '../machine.js';
 import { FIRST_REPLICA_ID, type MemberTable } from '../members.js';
 import type { NodeSettings } from '../options.js';
 import { discard, REPLACE_MEMBER, readTrailer, renameDurably, withTrailer, writeFile } from './checked-file.js';
-import { SnapshotStore } from './snapshot-store.js';
+import { KeptSnapshots } from './kept-snapshots.js';
+import { type SnapshotFile, SnapshotStore } from './snapshot-store.js';
 
 /** The only group in a node's log. */
 export const GROUP_ID = 1;
 const IDENTITY = 'raft-identity';
 const LOG = 'raft-log';
+/** Election timeouts after a member's restart in which a divergence is expected to show. */
+const HOLD_TIMEOUTS = 30;
 const SEGMENT_BYTES_MIN = 4096;
 const SEGMENT_BYTES_MAX = 16 * 1024 * 1024;
 
@@ -25,21 +29,38 @@ export interface Identity {
   readonly isRestoring: boolean;
   /** Why the node must not start again. */
   readonly fence: { readonly code: RaftErrorCode; readonly message: string } | null;
+  /** The code of the last start. Absent from 0.6.0. */
+  readonly code?: MachineCode;
+  /** The last `applyVersion` that each member has announced, by its incarnation. */
+  readonly applyVersions?: readonly (readonly [string, number])[];
+}
+
+/** Texts that change with the declared version or the source of `apply`, and with those of `snapshot` and `restore`. */
+export interface MachineCode {
+  readonly apply: string;
+  readonly format: string;
 }
 
 /** The files of a node: its identity, log and snapshots. The log's lock covers all of them. */
 export class NodeDirectory {
   readonly log: WalStorage;
   readonly snapshots: SnapshotStore;
+  readonly kept: KeptSnapshots;
+  /** Receives the failures of work in the background. */
+  warn: (message: string) => void = () => {};
   /** Undefined until the node belongs to a cluster. */
   identity: Identity | undefined;
   readonly #settings: NodeSettings;
   #writing: Promise<unknown> = Promise.resolve();
+  #isClosed = false;
+  /** The snapshot from before the latest restarts of members. */
+  #held: { readonly file: SnapshotFile; readonly release: () => Promise<void>; timeouts: number } | undefined;
 
   private constructor(settings: NodeSettings, log: WalStorage, snapshots: SnapshotStore) {
     this.#settings = settings;
     this.log = log;
     this.snapshots = snapshots;
+    this.kept = new KeptSnapshots(settings, log, GROUP_ID);
   }
 
   /** @throws RaftError as `WalStorage.open`; RAFT_CORRUPT_STATE also if some of the files are missing */
@@ -64,6 +85,7 @@ export class NodeDirectory {
       const directory = new NodeDirectory(settings, log, await SnapshotStore.open(fs, dir, names));
       if (names.includes(IDENTITY)) directory.identity = (await readTrailer<Identity>(fs, `${dir}/${IDENTITY}`)).meta;
       await directory.#checkComplete();
+      await directory.kept.load(names);
       return directory;
     } catch (error) {
       await log?.close().catch(() => {});
@@ -90,13 +112,13 @@ export class NodeDirectory {
   }
 
   /** Stores the identity of a node that has bootstrapped or joined a cluster. */
-  createIdentity(member: Pick<Identity, 'clusterId' | 'replicaId' | 'table'>): Promise<void> {
+  createIdentity(member: Pick<Identity, 'clusterId' | 'replicaId' | 'table' | 'code'>): Promise<void> {
     return this.updateIdentity({ ...member, incarnation: this.log.incarnation, isRestoring: false, fence: null });
   }
 
   updateIdentity(change: Partial<Identity>): Promise<void> {
     const { fs, dir } = this.#settings;
-    const written = this.#writing.then(async () => {
+    return this.#enqueue(async () => {
       const identity = { ...this.identity!, ...change };
       const temporary = `${dir}/${IDENTITY}.tmp`;
       await discard(fs, temporary);
@@ -104,13 +126,71 @@ export class NodeDirectory {
       await renameDurably(fs, temporary, `${dir}/${IDENTITY}`);
       this.identity = identity;
     });
+  }
+
+  /**
+   * A member has restarted, perhaps with code whose change no version or source text reveals. Holds the latest snapshot
+   * and its log for a while, so that `keepBefore` finds them even if a newer one is written before the divergence shows.
+   */
+  holdLatest(): void {
+    const file = this.snapshots.latest;
+    if (file === undefined) return;
+    this.#held ??= { file, release: this.snapshots.hold(file), timeouts: 0 };
+    this.#held.timeouts = 0;
+  }
+
+  /** Call it once per election timeout. */
+  ageHold(): void {
+    if (this.#held === undefined || ++this.#held.timeouts < HOLD_TIMEOUTS) return;
+    void this.#enqueue(this.#held.release);
+    this.#held = undefined;
+  }
+
+  /**
+   * The last entry that the log may drop.
+   * @param logBytes the size of all applied entries
+   */
+  droppableIndex(logBytes: number): number {
+    let index = this.snapshots.latest?.meta.mark.index ?? 0;
+    for (const file of this.#held === undefined ? this.kept.files : [...this.kept.files, this.#held.file]) {
+      const isNeeded = logBytes - file.meta.state.logBytes <= this.#settings.keptLogBytes && this.kept.hasLog(file);
+      if (isNeeded) index = Math.min(index, file.meta.mark.index);
+    }
+    return index;
+  }
+
+  /** Keeps a snapshot and the log after it, so that other code can apply those commands again. */
+  keep(file: SnapshotFile): Promise<void> {
+    const release = this.snapshots.hold(file);
+    const kept = this.kept.add(file);
+    return this.#enqueue(() => this.kept.store(file, kept).finally(release)).catch((error: unknown) =>
+      this.warn(`Cannot keep a copy of ${file.path}: ${messageOf(error)}.`),
+    );
+  }
+
+  /** Keeps a snapshot from before a command that may have had a wrong effect. @returns advice for the warning */
+  keepBefore(command: number): string {
+    const isUsable = (file: SnapshotFile | undefined): boolean =>
+      file !== undefined && file.meta.state.commands < command && this.kept.hasLog(file);
+    const candidate = [this.#held?.file, this.snapshots.latest].find(isUsable);
+    if (candidate !== undefined && !this.kept.files.some(isUsable)) void this.keep(candidate);
+    const file = this.kept.files.findLast(isUsable);
+    if (file === undefined) return 'If this node is wrong, fix the code and replace it.';
+    return `If this node is wrong, RaftNode.rewind lets correct code rebuild its state from ${file.path}.`;
+  }
+
+  #enqueue(write: () => Promise<void>): Promise<void> {
+    if (this.#isClosed) return Promise.reject(new RaftError('RAFT_CLOSED', 'The node was closed.'));
+    const written = this.#writing.then(write);
     this.#writing = written.catch(() => {});
     return written;
   }
 
-  /** Resolves once the identity is not being written. */
+  /** Resolves once no file is being renamed, and refuses later changes to the identity and the kept snapshots. */
   async settled(): Promise<void> {
-    await this.#writing;
+    this.#isClosed = true;
+    await Promise.all([this.#writing, this.snapshots.committed]);
+    await this.#held?.release();
   }
 }
 

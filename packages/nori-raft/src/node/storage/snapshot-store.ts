@@ -10,16 +10,26 @@ import {
   scanRange,
   type Trailer,
   verifyFile,
+  withTrailer,
   writeFile,
 } from './checked-file.js';
 
 export interface SnapshotMeta {
   readonly mark: Mark;
   readonly state: StoredState;
-  /** The content is the machine's own bytes, not an encoded value. */
+  /** The content is not one encoded value. */
   readonly isStream: boolean;
+  /** The stream consists of encoded values, not of the machine's own bytes. */
+  readonly hasValues?: boolean;
+  /** The machine's `snapshotVersion`. */
   readonly machineVersion: number;
+  /** Absent from 0.6.0. */
+  readonly applyVersion?: number;
 }
+
+/** The bytes of a snapshot file. */
+export const snapshotBytes = (content: Chunks, meta: SnapshotMeta): Chunks =>
+  withTrailer(content, meta, meta.hasValues ? 2 : 1);
 
 export interface SnapshotFile extends Trailer<SnapshotMeta> {
   readonly path: string;
@@ -28,13 +38,15 @@ export interface SnapshotFile extends Trailer<SnapshotMeta> {
 const COMPLETE = /^raft-snapshot-(\d+)$/;
 const INCOMPLETE = /^raft-snapshot-\d+\.tmp$/;
 
-/** The snapshot files of a node. It keeps the newest one, and older ones while they are being sent. */
+/** The snapshot files of a node. It keeps the newest one, and older ones while they are being sent or copied. */
 export class SnapshotStore {
   /** Durable. Undefined until a joining node has received one. */
   latest: SnapshotFile | undefined;
+  /** Resolves once no file is being made the latest one. */
+  committed: Promise<void> = Promise.resolve();
   readonly #fs: FileSystem;
   readonly #dir: string;
-  readonly #transfers = new Set<{ readonly path: string }>();
+  readonly #holds = new Set<{ readonly path: string }>();
   #written = 0;
 
   private constructor(fs: FileSystem, dir: string) {
@@ -68,7 +80,13 @@ export class SnapshotStore {
   }
 
   /** Makes a staged file the latest one. */
-  async commit(staged: SnapshotFile): Promise<void> {
+  commit(staged: SnapshotFile): Promise<void> {
+    const committing = this.#commit(staged);
+    this.committed = committing.catch(() => {});
+    return committing;
+  }
+
+  async #commit(staged: SnapshotFile): Promise<void> {
     const path = `${this.#dir}/raft-snapshot-${staged.meta.mark.index}`;
     await renameDurably(this.#fs, staged.path, path).finally(() => discard(this.#fs, staged.path));
     const previous = this.latest;
@@ -76,9 +94,9 @@ export class SnapshotStore {
     if (previous !== undefined) await this.release(previous);
   }
 
-  /** Deletes a file, unless it is the latest one or is being sent. */
+  /** Deletes a file, unless it is the latest one or is held. */
   async release({ path }: { readonly path: string }): Promise<void> {
-    if (path === this.latest?.path || [...this.#transfers].some((transfer) => transfer.path === path)) return;
+    if (path === this.latest?.path || [...this.#holds].some((hold) => hold.path === path)) return;
     await discard(this.#fs, path);
   }
 
@@ -91,18 +109,24 @@ export class SnapshotStore {
     return readRange(this.#fs, path, 0, contentBytes);
   }
 
+  /** Keeps a file from being deleted, until the returned function is called. */
+  hold({ path }: SnapshotFile): () => Promise<void> {
+    const hold = { path };
+    this.#holds.add(hold);
+    return () => {
+      this.#holds.delete(hold);
+      return this.release(hold);
+    };
+  }
+
   /** The latest file, to be sent as it is. Its receiver checks it. */
   source(): SnapshotSource {
     const { path, meta } = this.latest!;
-    const transfer = { path };
-    this.#transfers.add(transfer);
+    const release = this.hold(this.latest!);
     return {
       ...meta.mark,
       read: (offset) => scanRange(this.#fs, path, offset, Number.POSITIVE_INFINITY),
-      release: () => {
-        this.#transfers.delete(transfer);
-        void this.release(transfer);
-      },
+      release: () => void release(),
     };
   }
 }

@@ -1,0 +1,213 @@
+import { readU32LE } from 'nori-io';
+import { corruptState, type RaftError } from '../../errors.js';
+import type { RaftGroup } from '../../multi/raft-group.js';
+import { overwrittenRemedy } from '../cluster/peer-checks.js';
+import type { PeerNetwork, PeerReport } from '../cluster/peer-network.js';
+import type { MachineRunner } from '../commands/machine-runner.js';
+import { memberById } from '../members.js';
+import { encodeMessage, type MachineReport, type Outcomes, type StateChecksum } from '../messages.js';
+import type { NodeDirectory } from '../storage/node-directory.js';
+import { type Difference, differenceOf, wasRejected } from './outcomes.js';
+
+const OUTCOMES_PER_FRAME = 2 ** 16;
+/** Announcements for which a contradicted member, having warned, waits for the outcomes that name the first command. */
+const NAMING_ROUNDS = 2;
+
+/** The comparison with one process of a peer. */
+interface Compared {
+  readonly id: string;
+  readonly process: string;
+  readonly incarnation: string;
+  /** The outcomes up to this command have been compared. Those of an earlier run count, until a replay confirms them. */
+  commands: number;
+  /** The first command with each kind of difference. */
+  readonly firstWith: Partial<Record<Difference, number>>;
+  /** Its digest at an entry that this node has not reached yet. */
+  digest?: MachineReport['digest'] | undefined;
+  /** How often its digest has differed. */
+  mismatches: number;
+  /** The entry at which the states were last compared, and the last command at which they were equal. */
+  stateIndex: number;
+  equalCommands?: number;
+  readonly problems: { log?: string | undefined; rejection?: string; state?: string | undefined };
+}
+
+export interface ComparisonHost {
+  readonly group: RaftGroup | undefined;
+  readonly network: PeerNetwork;
+  readonly runner: MachineRunner;
+  warn(message: string): void;
+  /** Stops the node for good. */
+  fence(error: RaftError): void;
+}
+
+/**
+ * Notices that members have diverged, which Raft alone would not. Each announcement leads to three comparisons:
+ *
+ * | What     | How                                          | A difference                                   |
+ * |----------|----------------------------------------------|------------------------------------------------|
+ * | log      | a running digest of the entries              | warns, and stops a member that a majority contradicts |
+ * | outcomes | 32 bits per command, which the peer requests | warns, and names the command                   |
+ * | state    | checksums of snapshots and of state checks   | warns                                          |
+ *
+ * Only a differing log stops a member. With differing outcomes or states, the minority may be the one with correct code.
+ */
+export class MemberComparison {
+  /** The last command after which this process has compared its state with a peer's; -1: none. */
+  stateCommands = -1;
+  readonly #host: ComparisonHost;
+  readonly #directory: NodeDirectory;
+  readonly #peers = new Map<string, Compared>();
+
+  constructor(host: ComparisonHost, directory: NodeDirectory) {
+    this.#host = host;
+    this.#directory = directory;
+  }
+
+  get problem(): string | undefined {
+    const problems = this.#members.map(({ problems: { log, rejection, state } }) => log ?? rejection ?? state);
+    return problems.find(Boolean);
+  }
+
+  get #members(): Compared[] {
+    const { table } = this.#host.network;
+    return [...this.#peers.values()].filter(
+      ({ id, incarnation }) => memberById(table, id)?.incarnation === incarnation,
+    );
+  }
+
+  /** This node's part of an announcement. */
+  report(): MachineReport {
+    const { history, snapshots, state } = this.#host.runner;
+    const { digests, outcomes } = history;
+    const wantedFrom = (id: string): number =>
+      Math.max((this.#peers.get(id)?.commands ?? 0) + 1, outcomes.recent.first);
+    return {
+      applyVersion: snapshots.applyVersion,
+      snapshotVersion: snapshots.version,
+      commands: outcomes.recent.last,
+      digest: [state.digestSince, digests.last, digests.get(digests.last)],
+      wanted: this.#host.network.table.members.map(({ id }) => [id, wantedFrom(id)]),
+      states: snapshots.checksums,
+    };
+  }
+
+  /** An announcement of a node of this cluster. */
+  onReport(report: PeerReport): void {
+    const { id, process, incarnation, machine, progress } = report;
+    let peer = this.#peers.get(id);
+    if (peer?.process !== process) {
+      if (peer !== undefined) this.#directory.holdLatest();
+      peer = { id, process, incarnation, commands: 0, firstWith: {}, mismatches: 0, stateIndex: 0, problems: {} };
+      this.#peers.set(id, peer);
+    }
+    const { snapshotIndex, snapshotVersion, snapshotChecksum } = progress;
+    this.#compareStates(peer, machine?.states ?? [[snapshotIndex, 0, snapshotVersion, snapshotChecksum]]);
+    if (machine === undefined) return;
+    this.#sendOutcomes(id, machine);
+    peer.digest ??= machine.digest;
+    this.compareLogs();
+  }
+
+  #sendOutcomes(id: string, { wanted, commands }: MachineReport): void {
+    const { network, runner } = this.#host;
+    const { recent } = runner.history.outcomes;
+    const wantedFrom = wanted.find(([member]) => member === network.nodeId)?.[1];
+    if (wantedFrom === undefined || network.queuedBytes(id, 'bulk') > 4 * OUTCOMES_PER_FRAME) return;
+    const from = Math.max(wantedFrom, recent.first);
+    const to = Math.min(commands, recent.last, from + OUTCOMES_PER_FRAME - 1);
+    if (from <= to)
+      network.send(id, 'bulk', encodeMessage({ kind: 'outcomes', from, outcomes: recent.bytes(from, to) }));
+  }
+
+  onOutcomes(id: string, { from, outcomes }: Outcomes): void {
+    const { recent } = this.#host.runner.history.outcomes;
+    const peer = this.#peers.get(id);
+    if (peer === undefined) return;
+    const to = Math.min(from + outcomes.length / 4 - 1, recent.last);
+    for (let index = Math.max(from, peer.commands + 1); index <= to; index++) {
+      const own = recent.get(index);
+      const difference = differenceOf(own, readU32LE(outcomes, 4 * (index - from)));
+      if (difference === undefined || peer.firstWith[difference] !== undefined) continue;
+      peer.firstWith[difference] = index;
+      if (peer.firstWith.command === undefined) this.#reportOutcome(peer, difference, index, own);
+    }
+    peer.commands = Math.max(peer.commands, to);
+  }
+
+  #reportOutcome({ id, problems }: Compared, difference: Difference, index: number, own: number): void {
+    if (problems.rejection !== undefined) return;
+    const kept = this.#directory.keepBefore(index);
+    if (difference === 'result') {
+      this.#host.warn(
+        `${id} and this node have different results, first at command ${index}. Their states or versions of apply() ` +
+          `differ, unless results hold local values, in which case set machine.hasLocalResults. ${kept}`,
+      );
+      return;
+    }
+    problems.rejection =
+      `${id} and this node have different outcomes, first at command ${index}: only ` +
+      `${wasRejected(own) ? 'this node' : id} has rejected it. Propose a new kind of command only once ` +
+      `status().clusterVersion shows that all members know it. ${kept}`;
+    this.#host.warn(problems.rejection);
+  }
+
+  #compareStates(peer: Compared, theirs: readonly StateChecksum[]): void {
+    for (const [index, commands, version, checksum] of this.#host.runner.snapshots.checksums) {
+      const other = theirs.find((each) => each[0] === index && each[2] === version);
+      if (other === undefined || index <= peer.stateIndex) continue;
+      peer.stateIndex = index;
+      if (index > this.#host.runner.startIndex) this.stateCommands = Math.max(this.stateCommands, commands);
+      if (other[3] === checksum) {
+        peer.equalCommands = commands;
+        peer.problems.state = undefined;
+      } else if (peer.problems.state === undefined) {
+        const equal = peer.equalCommands === undefined ? '' : `, and had equal ones after ${peer.equalCommands}`;
+        peer.problems.state =
+          `${peer.id} and this node have different states after command ${commands}${equal}. apply() must be ` +
+          'deterministic and give old commands their old effect, nothing else may change the state, and snapshots ' +
+          `must hold all of it. ${this.#directory.keepBefore(commands)}`;
+        this.#host.warn(peer.problems.state);
+      }
+    }
+  }
+
+  /** Call it after applying entries, so that a member which catches up notices a difference before it serves reads. */
+  compareLogs(): void {
+    const { history, state } = this.#host.runner;
+    for (const peer of this.#peers.values()) {
+      if (peer.digest === undefined) continue;
+      const [since, index, digest] = peer.digest;
+      if (since === state.digestSince && index > history.digests.last) continue;
+      peer.digest = undefined;
+      const own = history.digests.get(index);
+      if (since !== state.digestSince || own === 0 || digest === 0) continue;
+      if (own === digest) peer.problems.log = undefined;
+      else this.#reportLog(peer);
+    }
+  }
+
+  #reportLog(peer: Compared): void {
+    const { group, network, runner } = this.#host;
+    const first = this.#members.map(({ firstWith }) => firstWith.command).find(Boolean);
+    const where =
+      first === undefined ? `at or before command ${runner.state.commands + 1}` : `first at command ${first}`;
+    const cause = `${where}: a member has run on an older copy of its directory, or its disk has lost writes.`;
+    const isNew = peer.problems.log === undefined;
+    peer.problems.log ??=
+      `${peer.id} and this node have committed different commands, ${cause} The member that a majority contradicts ` +
+      'stops. Without a majority, replace one of them.';
+    const voters = group?.config.voters ?? [];
+    const opposed = this.#members.filter(
+      ({ id, problems }) => problems.log !== undefined && voters.includes(memberById(network.table, id)!.replicaId),
+    );
+    const mayWait = ++peer.mismatches <= NAMING_ROUNDS && first === undefined;
+    if (2 * opposed.length > voters.length && !mayWait) {
+      const diagnosis = `${opposed
+        .map(({ id }) => id)
+        .sort()
+        .join(', ')} and this node have committed different commands, ${cause}`;
+      this.#host.fence(corruptState(diagnosis, overwrittenRemedy('this node')));
+    } else if (isNew) this.#host.warn(peer.problems.log);
+  }
+}

@@ -1,0 +1,225 @@
+import { text } from 'node:stream/consumers';
+import { describe, expect, test } from 'vitest';
+import { CommandRejected, RaftNode } from '../../src/node.js';
+import { Cluster, DIR, errorOf, flipByte, using, withOwnDisk } from './cluster.js';
+
+const reject = () => {
+  throw new CommandRejected('unknown');
+};
+/** It returns the right results. */
+const WRONG = using((host) => ({ apply: () => host.list.push('wrong') }));
+const kept = (host) => host.node.status().keptSnapshots;
+
+async function crashedAfter(commands, size = 1, options = {}) {
+  const [cluster, ...hosts] = await Cluster.start(size, options);
+  for (const command of commands) await hosts[0].propose(command);
+  await cluster.advance(300);
+  return [cluster, hosts[0].kill(), ...hosts.slice(1)];
+}
+
+describe('a graceful deploy', () => {
+  test('gives new code no old command, also at a follower that had not learned of the last commit', async () => {
+    const [cluster, n1, n2] = await Cluster.start(3);
+    for (const host of [n2, n1]) {
+      await n1.propose(host.id);
+      await host.deploy(WRONG);
+      expect(host.list.at(-1)).toBe(host.id);
+      await host.deploy();
+    }
+    await cluster.advance(5000);
+    expect([await n1.read(), n1.warnings, n2.warnings]).toEqual([['n2', 'n1'], [], []]);
+  });
+
+  test('stores no half of a batch', async () => {
+    const slow = using((host) => ({ apply: (command) => host.sleep(400).then(() => host.list.push(command)) }));
+    for (const timeoutMs of [1000, 1500]) {
+      const [cluster, n1] = await Cluster.start(1, slow);
+      for (const command of 'abc') n1.node.propose(command).catch(() => {});
+      await n1.close({ timeoutMs });
+      await cluster.advance(1000);
+      await n1.start();
+      expect([n1.list.length, await n1.read()]).toEqual([timeoutMs === 1000 ? 0 : 3, [...'abc']]);
+    }
+  });
+
+  test('stores nothing after an apply that throws while the node closes', async () => {
+    const failing = using((host) => ({
+      apply: (command) => host.list.push(command) && host.sleep(900).then(JSON.parse),
+    }));
+    const [, n1] = await Cluster.start(1);
+    await n1.deploy(failing);
+    n1.node.propose('a').catch(() => {});
+    await n1.close({ timeoutMs: 1000 });
+    expect([[...(await n1.start()).list], await n1.read()]).toEqual([[], ['a']]);
+  });
+});
+
+describe('a replay after a crash', () => {
+  test('is silent with the same code, also if its record is damaged', async () => {
+    const [, n1] = await crashedAfter('ab');
+    await (await n1.start()).read();
+    flipByte(n1.kill().fs, `${DIR}/raft-outcomes`, -1);
+    expect([await (await n1.start()).read(), n1.warnings, kept(n1)]).toEqual([['a', 'b'], [], []]);
+  });
+
+  test('warns about the first other result, and keeps the files to undo it', async () => {
+    const local = using((host) => ({ apply: (command) => (command === host.skipped ? 0 : host.list.push(command)) }));
+    const [, n1] = await crashedAfter('abc', 1, local);
+    n1.skipped = 'b';
+    await (await n1.start()).read();
+    expect(n1.warnings).toEqual([expect.stringMatching(/another result for command 2.*rewind.*raft-kept-1-v0/)]);
+    n1.skipped = undefined;
+    await (await n1.close()).rewind();
+    expect([await (await n1.start()).read(), n1.warnings.length]).toEqual([[...'abc'], 1]);
+  });
+
+  test('warns if apply has changed, though its results have not', async () => {
+    const [, n1] = await crashedAfter('ab');
+    await (await n1.start(WRONG)).read();
+    expect(n1.warnings).toEqual([expect.stringMatching(/changed apply\(\) replays the commands from 1 on/)]);
+  });
+
+  test('stops at a command that is now rejected, until the former code runs or rewind accepts that', async () => {
+    const [, n1] = await crashedAfter('ab');
+    const rejecting = using(() => ({ apply: reject }));
+    const attempt = async () => (await n1.kill().start(rejecting)).read();
+    for (let i = 0; i < 2; i++)
+      expect(await errorOf(attempt())).toMatch(/now rejects command 1, which it had accepted/);
+    expect(await (await n1.kill().start()).read()).toEqual(['a', 'b']);
+    await n1.kill().rewind();
+    expect(await attempt()).toEqual([]);
+  });
+
+  test('that has stopped is not skipped by a machine with its own disk', async () => {
+    const [cluster, n1] = await crashedAfter('a', 1, withOwnDisk());
+    n1.disk = {};
+    await errorOf(n1.start(withOwnDisk(reject)).then(() => n1.read()));
+    await cluster.advance(100);
+    expect(await (await n1.kill().start()).read()).toEqual(['a']);
+  });
+});
+
+test('clusterVersion is the lowest version, and counts members that are down', async () => {
+  const [cluster, n1, n2, n3] = await Cluster.start(3);
+  const version2 = using(() => ({ applyVersion: 2 }));
+  const seen = [];
+  for (const host of [n1, n2, n3]) {
+    await host.deploy(version2);
+    seen.push(n1.node.status().clusterVersion);
+  }
+  await cluster.advance(100);
+  n3.kill();
+  seen.push((await n1.deploy(version2)).node.status().clusterVersion);
+  await (await n3.start()).read();
+  const { clusterVersion, members } = n1.node.status();
+  expect([seen, clusterVersion, members.map(({ applyVersion }) => applyVersion)]).toEqual([[0, 0, 2, 2], 0, [2, 2, 0]]);
+});
+
+describe('a new format of snapshots', () => {
+  const format1 = (convert) =>
+    using((host) => ({
+      snapshotVersion: 1,
+      snapshot: () => ({ list: host.list }),
+      restore: (state, _, version) => void (host.list = version === 0 ? convert(state) : state.list),
+    }));
+
+  test('is converted by restore, which learns the version', async () => {
+    const [, n1] = await Cluster.start(1);
+    for (const command of 'ab') {
+      await n1.propose(command);
+      await n1.deploy(format1((list) => list));
+    }
+    expect([n1.list, n1.warnings]).toEqual([['a', 'b'], []]);
+  });
+
+  test('that loses data warns, and rewind brings back the earlier and the later commands', async () => {
+    const [cluster, ...hosts] = await Cluster.start(3);
+    const [n1] = hosts;
+    await cluster.fill(n1, 5);
+    for (const host of hosts) await host.deploy(format1((list) => list.slice(3)));
+    expect(n1.warnings[0]).toMatch(/has shrunk from \d+ to \d+ bytes.*raft-kept/);
+    await cluster.fill(n1, 60);
+    await cluster.advance(12_000);
+    expect(await errorOf((await n1.close()).start())).toMatch(/needs machine.snapshotVersion 1.*RaftNode.rewind/);
+    for (const host of hosts) {
+      await host.kill().rewind();
+      await host.rewind();
+      expect(await (await host.start()).read()).toHaveLength(85);
+    }
+  });
+
+  test('is checked for a stream of bytes too', async () => {
+    const [cluster, n1] = await Cluster.start(1, withOwnDisk());
+    await cluster.fill(n1, 1);
+    n1.kill().disk = {};
+    const machine = (host) => ({ ...withOwnDisk().machine(host), snapshotVersion: 1, restore: text });
+    await (await n1.start({ machine })).read();
+    expect(n1.warnings[0]).toMatch(/has shrunk/);
+  });
+});
+
+describe('kept snapshots', () => {
+  const version = (applyVersion) => using(() => ({ applyVersion }));
+
+  test('are the last three from before a change of the code, and rewind asks for one', async () => {
+    const [, n1] = await Cluster.start(1);
+    for (const next of [1, 2, 2, 3, 4]) {
+      await n1.propose(next);
+      await n1.deploy(version(next));
+    }
+    expect(kept(n1).map(({ applyVersion, appliedIndex }) => [applyVersion, appliedIndex])).toEqual([
+      [1, 2],
+      [2, 4],
+      [3, 5],
+    ]);
+    expect((await n1.fs.readdir(DIR)).filter((name) => name.includes('kept'))).toHaveLength(3);
+    const [{ path }] = kept(n1);
+    await n1.close();
+    for (const to of [undefined, 'typo'])
+      expect(await errorOf(n1.rewind({ to }))).toMatch(/-v1' \(command 2,.*changed nothing/);
+    await n1.rewind({ to: path });
+    await n1.start(using((host) => ({ apply: (command) => host.list.push(-command) })));
+    expect(await n1.read()).toEqual([1, 2, -2, -3, -4]);
+  });
+
+  test('hold the log only up to keptLogBytes, and then serve as backups', async () => {
+    const [cluster, n1] = await Cluster.start(1, { keptLogBytes: 5000 });
+    await n1.propose('a');
+    await cluster.fill(await n1.deploy(version(1)), 60);
+    const [{ path, hasLog }] = kept(n1);
+    expect([hasLog, await errorOf(n1.kill().rewind())]).toEqual([
+      false,
+      expect.stringMatching(/no longer has.*restoreFrom/),
+    ]);
+    expect(await (await n1.start({ dir: '/new', restoreFrom: path })).read()).toEqual(['a']);
+  });
+
+  test('are copied if the file system has no hard links', async () => {
+    const [, n1] = await Cluster.start(1);
+    await n1.propose('a');
+    await n1.close();
+    n1.fs.inject({ on: 'link', times: Number.POSITIVE_INFINITY });
+    await (await n1.start(WRONG)).propose('b');
+    await (await n1.close()).rewind();
+    expect(await (await n1.start()).read()).toEqual(['a', 'b']);
+  });
+
+  test('rebuild a machine with its own disk, also after a power cut at any step of rewind', async () => {
+    const [cluster, n1] = await Cluster.start(1, { ...withOwnDisk(), electionTimeoutMs: 100 });
+    await n1.propose('a');
+    await n1.deploy({
+      machine: (host) => ({ ...withOwnDisk((list) => list.push('wrong')).machine(host), applyVersion: 1 }),
+    });
+    await n1.propose('b');
+    await cluster.run(n1.node.snapshot());
+    const disks = [];
+    (await n1.close()).onOperation = ({ path }) => path.includes('raft-log') || disks.push(n1.fs.crash(cluster.rng));
+    await cluster.run(RaftNode.rewind(n1.spawn()));
+    n1.onOperation = undefined;
+    for (const fs of disks) {
+      Object.assign(n1.kill(), { fs, disk: { index: 2, list: ['a', 'wrong'] } });
+      await n1.rewind();
+      expect(await (await n1.start()).read()).toEqual(['a', 'b']);
+    }
+  });
+});

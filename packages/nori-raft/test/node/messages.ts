@@ -1,0 +1,34 @@
+// One of each message that release 0.6.0 lacks. The golden set `deploys` has their bytes, so only append.
+import { NO_MEMBERS } from '../../src/node/members.js';
+import { NO_PROGRESS } from '../../src/node/messages.js';
+
+export const LATER_MESSAGES = [
+  {
+    kind: 'announcement',
+    address: 'n1:1',
+    peers: ['n1'],
+    clusterId: '',
+    table: NO_MEMBERS,
+    progress: NO_PROGRESS,
+    machine: {
+      applyVersion: 2,
+      snapshotVersion: 1,
+      commands: 9,
+      digest: [1, 5, 77],
+      wanted: [['n2', 8]],
+      states: [[5, 9, 1, 88]],
+    },
+    initial: { origin: 'values', checksum: 1, size: 2, mayBeBlank: false, shape: 3, samples: [4, 5], source: 'n1' },
+  },
+  {
+    kind: 'batch',
+    replicaId: 1,
+    session: 7,
+    replaces: 0,
+    sequence: 1,
+    after: 0,
+    items: [{ type: 'leave', replicaId: 0, check: [1, 2], restartsDigest: true }],
+  },
+  { kind: 'outcomes', from: 8, outcomes: Uint8Array.of(1, 0, 32, 0) },
+  { kind: 'transfer', term: 3, replicaId: 2 },
+];

@@ -1,6 +1,6 @@
 // Runs the examples of nori-raft, installed by npm from packed archives without network or install scripts.
 import { type ChildProcess, spawn } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { freePorts } from 'nori-testkit';
@@ -139,6 +139,43 @@ sqliteTest.concurrent('replicated-sqlite: counts exactly across kills, and in a 
   expect(await n4.stop('SIGTERM')).toBe(0);
   expect(n4.output).toMatch(/restored a snapshot of [1-9]/);
 });
+
+sqliteTest('replicated-sqlite: rejects what SQLite cannot run, and continues', async () => {
+  const program = `
+    import { SqliteMachine } from './sqlite-machine.js';
+    const statements = { add: 'INSERT INTO t VALUES (?) RETURNING x', json: 'SELECT json(?)', named: 'SELECT :a' };
+    const machine = new SqliteMachine('unsuitable', 'CREATE TABLE t (x INTEGER PRIMARY KEY)', statements);
+    const values = [['list'], true, undefined, new Date(), 'text', 2n ** 70n, 2n ** 60n];
+    const commands = [...values.map((value) => ['add', value]), ['add', 1, 2], ['json', '{'], ['named', { b: 1 }]];
+    for (const command of [...commands, ['toString'], 'add', null, ['add', 1], ['named', { a: 1 }]]) {
+      try {
+        console.log(machine.apply(command, machine.appliedIndex() + 1).length);
+      } catch (error) {
+        console.log(error.code);
+      }
+    }
+    console.log(machine.appliedIndex());`;
+  const options = { cwd: join(scratch, 'replicated-sqlite'), env };
+  const output = await examples.run('node', ['--input-type=module', '-e', program], options);
+  expect(output).toBe(`${'RAFT_COMMAND_REJECTED\n'.repeat(13)}1\n1\n15\n`);
+});
+
+sqliteTest.concurrent(
+  'replicated-sqlite: an existing database on the last node becomes that of all',
+  TIMEOUT,
+  async () => {
+    const all = (await freePorts(3)).map((port, i) => new Service('replicated-sqlite', `m${i + 1}`, port));
+    const dir = join(scratch, 'replicated-sqlite/data/m3');
+    mkdirSync(dir, { recursive: true });
+    const db = new (process.getBuiltinModule('node:sqlite').DatabaseSync)(join(dir, 'state.sqlite'));
+    db.exec(`
+    CREATE TABLE counters (name TEXT PRIMARY KEY CHECK (name <> ''), value INTEGER) STRICT;
+    INSERT INTO counters VALUES ('a', 7)`);
+    db.close();
+    await Promise.all(all.map((each) => each.start(all)));
+    for (const each of all) expect(await each.ask('GET', '/counters')).toBe('200 [{"name":"a","value":7}]');
+  },
+);
 
 sqliteTest('replicated-sqlite: a snapshot omits commands after resume, and a broken one changes nothing', async () => {
   const program = `

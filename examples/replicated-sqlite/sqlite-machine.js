@@ -5,8 +5,20 @@ import { join } from 'node:path';
 import { backup, DatabaseSync } from 'node:sqlite';
 import { CommandRejected } from 'nori-raft/node';
 
-/** The low byte of the error code, for every kind of constraint. */
-const SQLITE_CONSTRAINT = 19;
+/** Low bytes of SQLite's error codes: ERROR, as for malformed JSON, and TOOBIG, CONSTRAINT, MISMATCH and RANGE. */
+const COMMAND_ERRORS = new Set([1, 18, 19, 20, 25]);
+/** What node:sqlite itself throws for a parameter, or for an integer in a row that no number can hold. */
+const VALUE_ERRORS = /^ERR_(INVALID_ARG_|INVALID_STATE|OUT_OF_RANGE)/;
+
+const isValue = (value) =>
+  value === null || value instanceof Uint8Array || ['string', 'number', 'bigint'].includes(typeof value);
+
+/** Versions of Node.js bind other types differently, and every node must do the same. */
+function checkParameters(parameters) {
+  const [first, ...rest] = parameters;
+  const values = first?.constructor === Object ? [...Object.values(first), ...rest] : parameters;
+  if (!values.every(isValue)) throw new CommandRejected('A parameter must be null, a string, a number or bytes');
+}
 
 export class SqliteMachine {
   /** Query it inside `node.read`. Only commands may write. */
@@ -35,19 +47,24 @@ export class SqliteMachine {
   }
 
   /** Commits the rows and the index together, so that a crash can neither repeat nor skip a command. */
-  apply([name, ...parameters], index) {
+  apply(command, index) {
     const { db } = this;
     const storeIndex = () => db.prepare('UPDATE raft SET applied_index = ?').run(index);
     db.exec('BEGIN');
     try {
+      const [name, ...parameters] = Array.isArray(command) ? command : [];
+      const isKnown = typeof name === 'string' && Object.hasOwn(this.#statements, name);
+      if (!isKnown) throw new CommandRejected('A command must begin with the name of a statement');
+      checkParameters(parameters);
       const rows = db.prepare(this.#statements[name]).all(...parameters);
       storeIndex();
       db.exec('COMMIT');
       return rows;
     } catch (error) {
       if (db.isTransaction) db.exec('ROLLBACK');
-      // A constraint fails on every node. Other errors, such as a full disk, may not, so they must stop this node.
-      if ((error.errcode & 0xff) !== SQLITE_CONSTRAINT) throw error;
+      // These fail on every node. Other errors, such as a full disk, may not, so they must stop this node.
+      const isOfCommand = COMMAND_ERRORS.has(error.errcode & 0xff) || VALUE_ERRORS.test(error.code);
+      if (!isOfCommand && !(error instanceof CommandRejected)) throw error;
       storeIndex();
       throw new CommandRejected(error.message, { cause: error });
     }

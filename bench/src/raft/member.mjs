@@ -2,16 +2,17 @@
 import { randomBytes } from 'node:crypto';
 import { createInterface } from 'node:readline';
 import { MultiRaft } from 'nori-raft';
-import { RaftNode } from 'nori-raft/node';
 import { TcpTransport } from 'nori-raft/tcp-transport';
 import { systemClock as clock, WalStorage } from 'nori-raft/wal-storage';
+import { watchEventLoop } from '../event-loop.mjs';
 
 /** @typedef {{ propose(command: Uint8Array): Promise<unknown>, status(): { leader?: string } }} Replica */
 
 /** As a file stream yields them. */
 const CHUNK_BYTES = 64 * 1024;
 
-const { kind, id, dir, peers, commandBytes } = JSON.parse(process.argv[2]);
+const { kind, id, dir, peers, commandBytes, build } = JSON.parse(process.argv[2]);
+const { RaftNode } = await import(build);
 const command = new Uint8Array(randomBytes(commandBytes));
 let count = 0;
 let streamBytes = 0;
@@ -33,6 +34,19 @@ const streaming = {
   async restore(chunks) {
     for await (const chunk of chunks) restoredBytes += chunk.length;
   },
+};
+
+let records = new Map();
+
+/** @type {import('nori-raft/node').Machine} A command adds that many small records. */
+const recordMap = {
+  apply(added) {
+    for (let i = records.size, end = i + added; i < end; i++) {
+      records.set(`user:${i}`, { name: `name ${i}`, age: i % 90, tags: ['a'] });
+    }
+  },
+  snapshot: () => records,
+  restore: (state) => (records = state),
 };
 
 /** @type {() => Promise<Replica>} The least that commits durably: it stores no state, and never compacts its log. */
@@ -64,7 +78,7 @@ const openMultiRaft = async () => {
   return { propose: (data) => group.propose(data), status: () => ({ leader: replicas.get(group.leader) }) };
 };
 
-const machine = kind === 'streaming' ? streaming : counter;
+const machine = { streaming, records: recordMap }[kind] ?? counter;
 const replica = await (kind === 'multi-raft' ? openMultiRaft() : RaftNode.open({ id, dir, peers, machine }));
 
 /** @type {(request: { callers: number, durationMs?: number, commands?: number }) => Promise<object>} */
@@ -86,10 +100,30 @@ const load = async ({ callers, durationMs = Number.POSITIVE_INFINITY, commands =
   return { perSecond, p50Ms: sorted[sorted.length >> 1], p99Ms: sorted[Math.floor(sorted.length * 0.99)] };
 };
 
+/** @type {() => Promise<object>} */
+const timeSnapshot = async () => {
+  await replica.propose(1);
+  const stop = watchEventLoop();
+  const startMs = performance.now();
+  await replica.snapshot();
+  return { stallMs: stop().max, snapshotMs: performance.now() - startMs };
+};
+
+/** @type {(request: { commands: number, hasSignal: boolean }) => Promise<object>} */
+const burst = async ({ commands, hasSignal }) => {
+  const options = hasSignal ? { signal: new AbortController().signal } : {};
+  const before = process.cpuUsage();
+  await Promise.all(Array.from({ length: commands }, () => replica.propose(command, options)));
+  const { user, system } = process.cpuUsage(before);
+  return { cpuMs: (user + system) / 1000 };
+};
+
 const HANDLERS = {
   load,
+  burst,
+  timeSnapshot,
+  propose: (request) => replica.propose(request.command),
   status: () => replica.status(),
-  grow: ({ bytes }) => replica.propose(bytes),
   add: (member) => replica.addMember(member.id, member.address),
   restoredBytes: () => replica.read(() => restoredBytes),
 };

@@ -5,7 +5,7 @@
 //   { type: 'load', callers, durationMs }   →  { perSecond, p50Ms, p99Ms }
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { fileURLToPath } from 'node:url';
+import { fileURLToPath, pathToFileURL } from 'node:url';
 import { hashicorpMember } from '../cluster/go-programs.mjs';
 import { assertAlive, freePorts, startProcess, until } from '../cluster/servers.mjs';
 import { inEmptyDirectory } from '../storage/directories.mjs';
@@ -17,18 +17,20 @@ import { inEmptyDirectory } from '../storage/directories.mjs';
  */
 
 const MEMBER = fileURLToPath(new URL('./member.mjs', import.meta.url));
+const BUILT_NODE = 'packages/nori-raft/dist/node.js';
 /** The variants that run hashicorp/raft, named after their log stores. */
 export const HASHICORP = ['raft-wal', 'raft-boltdb'];
 
 /** @type {<T>(plan: Plan, work: (start: Start) => Promise<T>) => Promise<T>} Removes all that `work` has started. */
-export const withMembers = ({ commandBytes }, work) =>
+export const withMembers = ({ commandBytes, other }, work) =>
   inEmptyDirectory('raft', async (root) => {
     const servers = [];
     /** @type {Start} */
     const start = async (kind, id, peers) => {
       const dir = join(root, kind, id);
       const [program, ...args] = HASHICORP.includes(kind) ? [await hashicorpMember()] : [process.execPath, MEMBER];
-      args.push(JSON.stringify({ kind, id, dir, peers, commandBytes }));
+      const build = kind === 'other' ? pathToFileURL(join(other.root, BUILT_NODE)).href : 'nori-raft/node';
+      args.push(JSON.stringify({ kind, id, dir, peers, commandBytes, build }));
       const server = startProcess(`${kind} ${id}`, program, args, { stdio: 'pipe' });
       servers.push(server);
       const lines = createInterface({ input: server.child.stdout })[Symbol.asyncIterator]();

@@ -1,7 +1,7 @@
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { until } from '../cluster/servers.mjs';
-import { fineMilliseconds, mebibytes } from '../figures.mjs';
+import { fineMilliseconds, mebibytes, milliseconds } from '../figures.mjs';
 import { peakResidentMibOf, residentMibOf } from '../process-stats.mjs';
 import { freePeers, HASHICORP, leaderOf, startThree, withMembers } from '../raft/members.mjs';
 import { inRounds, sum } from '../runner/compare.mjs';
@@ -19,6 +19,9 @@ const MEMORY = { floor: 100, goal: 100 };
 /** In MiB. A log of steady size varies by one segment. */
 const LOG_GROWTH = { floor: 16, goal: 0 };
 const LOG_SAMPLE_MS = 50;
+const RECORDS_PER_COMMAND = 10_000;
+const BURSTS = 8;
+const longest = (samples) => Math.max(...samples);
 
 /** @type {(callers: number) => Workload['run']} The rounds share their clusters. */
 const commitsOf = (callers) => (plan) =>
@@ -56,7 +59,7 @@ const measureSnapshot = async (start, { megabytes }) => {
   const sender = await leaderOf([await start('streaming', 'n1', { n1: peers.n1 })]);
   const receiver = await start('streaming', 'n2', peers);
   const [senderIdleMib, receiverIdleMib] = [sender, receiver].map(({ pid }) => residentMibOf(pid));
-  await sender.ask({ type: 'grow', bytes });
+  await sender.ask({ type: 'propose', command: bytes });
   await until('the snapshot is stored', [sender], async () => {
     await sender.ask({ type: 'load', callers: 1, commands: 1 });
     return bytesIn(sender.dir, /^raft-snapshot-\d+$/) >= bytes;
@@ -88,11 +91,45 @@ const measureLog = async (start, plan) => {
   return { firstMib, lastMib, peakMib: Math.max(peakMib, firstMib, lastMib) };
 };
 
+/** @type {Workload['run']} One node snapshots a `Map` of small records, once per round. */
+const runStall = (plan) =>
+  withMembers(plan, async (start) => {
+    const node = await leaderOf([await start('records', 'n1', await freePeers(1))]);
+    for (let left = plan.records; left > 0; left -= RECORDS_PER_COMMAND) {
+      await node.ask({ type: 'propose', command: Math.min(left, RECORDS_PER_COMMAND) });
+    }
+    await node.ask({ type: 'timeSnapshot' });
+    return inRounds(plan, () => node.ask({ type: 'timeSnapshot' }));
+  });
+
+/** @type {Workload['run']} A round has several bursts, because one is shorter than the garbage collector's cycle. */
+const runBursts = (plan) =>
+  withMembers(plan, async (start) => {
+    const node = await leaderOf([await start('nori', 'n1', await freePeers(1))]);
+    const measure = async (variant) => {
+      const request = { type: 'burst', commands: plan.burst, hasSignal: variant === 'nori' };
+      let cpuMs = 0;
+      for (let i = 0; i < BURSTS; i++) cpuMs += (await node.ask(request)).cpuMs / BURSTS;
+      return { cpuMs };
+    };
+    for (const variant of plan.variants) await measure(variant);
+    return inRounds(plan, measure);
+  });
+
 /** @type {import('../runner/rows.mjs').Suite} */
 export const raft = {
-  about: "RaftNode beside MultiRaft and hashicorp/raft; a streamed snapshot's memory, and the size of the log",
-  full: { rounds: 5, warmupMs: 7500, windowMs: 1000, commandBytes: 100, megabytes: 500, commands: 500_000 },
-  quick: { rounds: 1, warmupMs: 300, windowMs: 300, megabytes: 20, commands: 5000 },
+  about: 'RaftNode beside MultiRaft and hashicorp/raft; snapshots, the size of the log, and a shared signal',
+  full: {
+    rounds: 5,
+    warmupMs: 7500,
+    windowMs: 1000,
+    commandBytes: 100,
+    megabytes: 500,
+    commands: 500_000,
+    records: 600_000,
+    burst: 25_000,
+  },
+  quick: { rounds: 1, warmupMs: 300, windowMs: 300, megabytes: 20, commands: 5000, records: 20_000, burst: 1000 },
   workloads: [
     {
       id: 'commit-64',
@@ -110,6 +147,42 @@ export const raft = {
       rows: HASHICORP.map((peer) =>
         costRow(`one caller's median latency, beside ${peer}`, 'p50Ms', fineMilliseconds, versus(peer, 1.5, 1)),
       ),
+    },
+    {
+      id: 'against-64',
+      variants: ['nori', 'other'],
+      isOptIn: true,
+      run: commitsOf(64),
+      rows: [rateRow('commits, 64 callers', versus('other', 0.9, 1))],
+    },
+    {
+      id: 'against-1',
+      variants: ['nori', 'other'],
+      isOptIn: true,
+      run: commitsOf(1),
+      rows: [costRow("one caller's median latency", 'p50Ms', fineMilliseconds, versus('other', 1.11, 1))],
+    },
+    {
+      id: 'stall',
+      isOptIn: true,
+      run: runStall,
+      rows: [
+        costRow('longest event loop stall in a snapshot of small records', 'stallMs', milliseconds, {
+          floor: 200,
+          goal: 50,
+          summarize: longest,
+        }),
+        costRow('duration of that snapshot', 'snapshotMs', milliseconds),
+      ],
+    },
+    {
+      id: 'signal',
+      variants: ['nori', 'no-signal'],
+      isOptIn: true,
+      run: runBursts,
+      rows: [
+        costRow('CPU for a burst of proposals with one signal', 'cpuMs', milliseconds, versus('no-signal', 1.3, 1)),
+      ],
     },
     {
       id: 'snapshot',

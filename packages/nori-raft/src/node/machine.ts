@@ -16,8 +16,8 @@ export interface Machine<Command = unknown, Result = unknown, State = unknown> {
   apply(command: Command, index: number): Result | Promise<Result>;
   /**
    * Returns the whole state: a value of the types that commands may have, or a stream, which is any async iterable. A
-   * stream yields such values, or else bytes and strings, as its first item shows. No command is applied until the value
-   * is encoded or the stream has ended.
+   * stream yields such values, or else bytes and strings, as its first item shows. No command is applied until the
+   * value is encoded or the stream has ended.
    * @param resume lets commands continue earlier. Call it once they can no longer change what the stream yields
    */
   snapshot(resume: () => void): State | Promise<State>;
@@ -44,7 +44,9 @@ export interface Machine<Command = unknown, Result = unknown, State = unknown> {
    * Default 0.
    */
   readonly applyVersion?: number;
-  /** Set this if the results of `apply` may differ between members. Only rejections are then compared. Default false. */
+  /**
+   * Set this if the results of `apply` may differ between members. Only rejections are then compared. Default false.
+   */
   readonly hasLocalResults?: boolean;
 }
 

@@ -8,8 +8,8 @@ import { NodeDirectory } from './storage/node-directory.js';
 import type { SnapshotFile } from './storage/snapshot-store.js';
 
 /**
- * Makes a kept snapshot the latest one of a stopped member, so that its next start applies the later commands again. The
- * log, the vote and the membership stay as they are, so this is safe for Raft.
+ * Makes a kept snapshot the latest one of a stopped member, so that its next start applies the later commands again.
+ * The log, the vote and the membership stay as they are, so this is safe for Raft.
  *
  * 1. Marks the machine's own disk as invalid, and deletes the recorded outcomes, which the replay may contradict.
  * 2. Gives the kept file the name of a snapshot. A start would still prefer the newer one.

@@ -6,7 +6,9 @@ import { extensionType, hasSpecialKey, kindOf, stateValueEncoder, within } from 
 const LARGE_WEIGHT = 1024;
 /** A few milliseconds of work. */
 const SLICE_WEIGHT = 8192;
-/** The first byte of MessagePack's headers for up to 15 elements, and for a length of 16 bits. That for 32 follows it. */
+/**
+ * The first byte of MessagePack's headers for up to 15 elements, and for a length of 16 bits. That for 32 follows it.
+ */
 const ARRAY = [0x90, 0xdc] as const;
 const MAP = [0x80, 0xde] as const;
 const EXTENSION_16 = 0xc8;
@@ -21,8 +23,8 @@ interface Container {
 
 /**
  * Encodes states in slices, so that a large one does not block the event loop. The bytes equal those of `encodeState`,
- * because members of all versions compare their checksums. The library encodes runs of small values, and this class only
- * writes the headers of the large containers around them.
+ * because members of all versions compare their checksums. The library encodes runs of small values, and this class
+ * only writes the headers of the large containers around them.
  */
 export class StateEncoder {
   /** The size of what has been added and not taken. */

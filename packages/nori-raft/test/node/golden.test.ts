@@ -1,5 +1,6 @@
 // Members' directories. NORI_UPDATE_GOLDEN=1 writes v1 and deploys if they are missing. With value-NAME or
-// stream-NAME, it writes a set with that kind of snapshot, and `scripts/golden.sh` does that with a release. Existing sets are never changed.
+// stream-NAME, it writes a set with that kind of snapshot, and `scripts/golden.sh` does that with a release. Existing
+// sets are never changed.
 import assert from 'node:assert/strict';
 import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { Readable } from 'node:stream';

@@ -18,7 +18,9 @@ interface Compared {
   readonly id: string;
   readonly process: string;
   readonly incarnation: string;
-  /** The outcomes up to this command have been compared. Those of an earlier run count, until a replay confirms them. */
+  /**
+   * The outcomes up to this command have been compared. Those of an earlier run count, until a replay confirms them.
+   */
   commands: number;
   /** The first command with each kind of difference. */
   readonly firstWith: Partial<Record<Difference, number>>;
@@ -50,7 +52,8 @@ export interface ComparisonHost {
  * | outcomes | 32 bits per command, which the peer requests | warns, and names the command                   |
  * | state    | checksums of snapshots and of state checks   | warns                                          |
  *
- * Only a differing log stops a member. With differing outcomes or states, the minority may be the one with correct code.
+ * Only a differing log stops a member. With differing outcomes or states, the minority may be the one with correct
+ * code.
  */
 export class MemberComparison {
   /** The last command after which this process has compared its state with a peer's; -1: none. */

@@ -5,7 +5,9 @@ import type { StateCheck } from '../messages.js';
 import type { NodeSettings } from '../options.js';
 import type { ComparisonHost, MemberComparison } from './member-comparison.js';
 
-/** Election timeouts between two checks, for each of these many bytes of state. Checks then take about 1% of the time. */
+/**
+ * Election timeouts between two checks, for each of these many bytes of state. Checks then take about 1% of the time.
+ */
 const INTERVAL_TIMEOUTS = 3;
 const INTERVAL_PER_BYTES = 512 * 1024;
 /** A machine whose `snapshot` is slow gets this multiple of the last check's duration instead. */

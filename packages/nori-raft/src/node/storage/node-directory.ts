@@ -130,7 +130,8 @@ export class NodeDirectory {
 
   /**
    * A member has restarted, perhaps with code whose change no version or source text reveals. Holds the latest snapshot
-   * and its log for a while, so that `keepBefore` finds them even if a newer one is written before the divergence shows.
+   * and its log for a while, so that `keepBefore` finds them even if a newer one is written before the divergence
+   * shows.
    */
   holdLatest(): void {
     const file = this.snapshots.latest;

@@ -265,7 +265,12 @@ export class MultiRaft {
    * storage. The replica then replays its committed entries in the background, in small batches.
    * @throws RaftError RAFT_GROUP_EXISTS, RAFT_CORRUPT_STATE, RAFT_REPLICA_REFUSED, RAFT_CLOSED
    */
-  async createGroup<Result>(options: GroupOptions<Result>): Promise<RaftGroup<Result>> {
+  createGroup<Result>(options: GroupOptions<Result>): Promise<RaftGroup<Result>> {
+    return this.createDriver(options) as Promise<RaftGroup> as Promise<RaftGroup<Result>>;
+  }
+
+  /** @internal */
+  async createDriver<Result>(options: GroupOptions<Result>): Promise<GroupDriver> {
     const { groupId } = options;
     this.#checkOpen();
     if (this.#inbox.isParking(groupId)) throw groupExists(groupId, 'it is being created');
@@ -278,7 +283,7 @@ export class MultiRaft {
     }
   }
 
-  async #create<Result>(options: GroupOptions<Result>): Promise<RaftGroup<Result>> {
+  async #create<Result>(options: GroupOptions<Result>): Promise<GroupDriver> {
     const { groupId, replicaId, bootstrap = false } = options;
     const { storage } = this.options;
     const stored = this.#stored.get(groupId);
@@ -321,7 +326,7 @@ export class MultiRaft {
     if (group.isSoleVoter || (fresh && bootstrap && options.preferredLeader === replicaId)) group.campaign();
     this.#host.scheduler.wake(group);
     this.#guard?.add(group, start?.warning);
-    return group as RaftGroup as RaftGroup<Result>;
+    return group;
   }
 
   /**

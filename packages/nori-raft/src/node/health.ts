@@ -1,8 +1,8 @@
-import type { GroupDriver } from '../multi/group-driver.js';
 import type { MemberComparison } from './checks/member-comparison.js';
 import type { PeerNetwork } from './cluster/peer-network.js';
 import type { MachineRunner } from './commands/machine-runner.js';
 import { memberById } from './members.js';
+import type { NodeGroup } from './node-group.js';
 import type { NodeSettings } from './options.js';
 
 /** Election timeouts without progress until a replica counts as stalled. */
@@ -19,7 +19,7 @@ interface MonitoredNode {
   readonly settings: NodeSettings;
   readonly network: PeerNetwork;
   readonly runner: MachineRunner;
-  readonly group: GroupDriver | undefined;
+  readonly group: NodeGroup | undefined;
 }
 
 /** Finds out why a running node does not serve its calls, for its status, its errors and its warnings. */
@@ -121,7 +121,7 @@ export class Health {
     );
   }
 
-  #leaderProblem(group: GroupDriver): string | undefined {
+  #leaderProblem(group: NodeGroup): string | undefined {
     const { network } = this.#node;
     const down = network.table.members.filter((member) => !network.isUp(member));
     // A learner never times out on its leader.

@@ -1,5 +1,4 @@
 import { RaftError } from '../errors.js';
-import type { GroupDriver } from '../multi/group-driver.js';
 import { MultiRaft } from '../multi/multi-raft.js';
 import type { RaftEvent } from '../multi/ports.js';
 import { MemberComparison } from './checks/member-comparison.js';
@@ -19,6 +18,7 @@ import { Health } from './health.js';
 import { type CommandCodec, type Machine, messageOf } from './machine.js';
 import { FIRST_REPLICA_ID, type MemberTable, memberById } from './members.js';
 import { NO_PROGRESS, type ReplicaProgress, type TransferRequest } from './messages.js';
+import type { NodeGroup } from './node-group.js';
 import type { NodeSettings } from './options.js';
 import { REPLACE_MEMBER } from './storage/checked-file.js';
 import { GROUP_ID, type NodeDirectory } from './storage/node-directory.js';
@@ -60,7 +60,7 @@ export class NodeDriver implements ProposerHost {
   readonly versions: MemberVersions;
   readonly warn: (message: string) => void;
   readonly health: Health = new Health(this);
-  group: GroupDriver | undefined;
+  group: NodeGroup | undefined;
   /** Why the node has stopped. */
   stopped: RaftError | undefined;
   readonly #firstStart: FirstStart;
@@ -172,7 +172,7 @@ export class NodeDriver implements ProposerHost {
     const { replicaId } = this.directory.identity!;
     const bootstrap = replicaId === FIRST_REPLICA_ID;
     const options = { groupId: GROUP_ID, replicaId, bootstrap, stateMachine: this.runner, peers: new Map() };
-    const group = (await this.#raft!.createGroup(options)) as GroupDriver;
+    const group: NodeGroup = await this.#raft!.createDriver(options);
     this.group = group;
     this.#reconciler = new MemberReconciler(group, this.network, this.settings.address, (change) =>
       this.proposer.propose(change, {}),
@@ -243,7 +243,7 @@ export class NodeDriver implements ProposerHost {
   }
 
   /** A leader whose machine has stalled would soon refuse the proposals of all members. */
-  #updateEligibility(group: GroupDriver): void {
+  #updateEligibility(group: NodeGroup): void {
     const isEligible = !this.health.isMachineStalled && !memberById(this.network.table, this.settings.id)?.isLeaving;
     if (isEligible !== this.#isEligible) group.setLeaderEligible(isEligible);
     this.#isEligible = isEligible;

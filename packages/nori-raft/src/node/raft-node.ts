@@ -22,7 +22,7 @@ import {
 import { recover } from './recovery.js';
 import { rewind } from './rewind.js';
 import { backup, type SnapshotInfo, takeSnapshot } from './snapshot-requests.js';
-import { keptSnapshots, memberStatuses, type RaftNodeStatus } from './status.js';
+import { type KeptSnapshot, keptSnapshots, memberStatuses, type RaftNodeStatus } from './status.js';
 import { NodeDirectory } from './storage/node-directory.js';
 import { commandCodec } from './values.js';
 
@@ -122,12 +122,13 @@ export class RaftNode<Command = unknown, Result = unknown> {
   /**
    * Takes a stopped node back to a kept snapshot, after wrong code has run. Its next start restores that snapshot and
    * applies all later commands again, so none is lost. The node remains a member. Repeating the call is safe.
+   * @returns that snapshot
    * @throws RaftError RAFT_INVALID_OPTION if there is no such snapshot, or the log no longer continues from it
    */
-  static async rewind(options: RewindOptions): Promise<void> {
+  static async rewind(options: RewindOptions): Promise<KeptSnapshot> {
     const settings = resolveSettings(options, 'to');
     if (options.to !== undefined) checkPath('to', options.to);
-    await rewind(settings, options.to);
+    return rewind(settings, options.to);
   }
 
   /**

@@ -1,9 +1,10 @@
-import { basename } from 'node:path';
 import { RaftError } from '../errors.js';
 import { asRaftError } from '../wal-storage/storage-error.js';
 import { OUTCOMES_FILE } from './checks/outcome-log.js';
 import type { NodeSettings } from './options.js';
+import { type KeptSnapshot, keptSnapshotOf } from './status.js';
 import { duplicate } from './storage/checked-file.js';
+import { describeKept, isRewound } from './storage/kept-snapshots.js';
 import { NodeDirectory } from './storage/node-directory.js';
 import type { SnapshotFile } from './storage/snapshot-store.js';
 
@@ -13,9 +14,9 @@ import type { SnapshotFile } from './storage/snapshot-store.js';
  *
  * 1. Marks the machine's own disk as invalid, and deletes the recorded outcomes, which the replay may contradict.
  * 2. Gives the kept file the name of a snapshot. A start would still prefer the newer one.
- * 3. Deletes the newer one.
+ * 3. Deletes the newer one, and marks the kept ones in between.
  */
-export async function rewind(settings: NodeSettings, to: string | undefined): Promise<void> {
+export async function rewind(settings: NodeSettings, to: string | undefined): Promise<KeptSnapshot> {
   const { fs, dir } = settings;
   if ((await fs.stat(dir)) === undefined) throw refused(`${dir} does not exist`);
   const directory = await NodeDirectory.open(settings);
@@ -37,7 +38,9 @@ export async function rewind(settings: NodeSettings, to: string | undefined): Pr
     await fs.rename(`${path}.tmp`, path);
     await fs.syncDir(dir);
     if (latest.path !== path) await fs.unlink(latest.path);
+    await directory.kept.markRewound(file);
     await fs.syncDir(dir);
+    return keptSnapshotOf(file, true);
   } catch (error) {
     throw asRaftError(error);
   } finally {
@@ -49,14 +52,13 @@ function choose({ identity, kept, snapshots }: NodeDirectory, dir: string, to: s
   if (identity === undefined || snapshots.latest === undefined || kept.files.length === 0) {
     throw refused(`${dir} has no kept snapshot. Check the path, or replace this member`);
   }
-  const file = to === undefined ? kept.files.length === 1 && kept.files[0] : kept.find(to);
+  const unmarked = kept.files.filter((each) => !isRewound(each));
+  const file = to === undefined ? unmarked.length === 1 && unmarked[0] : kept.find(to);
   if (file) return file;
-  const choices = kept.files.map(
-    ({ path, meta }) =>
-      `'${basename(path)}' (command ${meta.state.commands}, applyVersion ${meta.applyVersion ?? 0}, ` +
-      `snapshotVersion ${meta.machineVersion})`,
+  const choices = kept.files.map((each) => describeKept(each) + (kept.hasLog(each) ? '' : ' without its log'));
+  throw refused(
+    `Set the option "to" to the last of these that was taken before any wrong code ran: ${choices.join(', ')}`,
   );
-  throw refused(`Set the option "to" to the last snapshot that correct code has taken: ${choices.join(', ')}`);
 }
 
 function refused(why: string): RaftError {

@@ -1,5 +1,6 @@
 // What a node reports about itself and its cluster.
 import type { NodeDriver } from './node-driver.js';
+import type { SnapshotFile } from './storage/snapshot-store.js';
 
 /** A member, as one node sees it. */
 export interface MemberStatus {
@@ -13,11 +14,13 @@ export interface MemberStatus {
   readonly applyVersion: number;
 }
 
-/** A snapshot from before a deploy or a divergence. It is also a backup. */
+/** A snapshot from which the node has started, or from before a divergence. It is also a backup. */
 export interface KeptSnapshot {
   readonly path: string;
   /** The index of its last command. */
   readonly appliedIndex: number;
+  /** In milliseconds since the epoch. Undefined if 0.6.0 has taken it. */
+  readonly takenAtMs: number | undefined;
   readonly applyVersion: number;
   readonly snapshotVersion: number;
   /** The log still has all later commands, so `RaftNode.rewind` can use it. */
@@ -52,9 +55,11 @@ export function memberStatuses({ group, network, stopped, versions }: NodeDriver
   });
 }
 
+export function keptSnapshotOf({ path, meta }: SnapshotFile, hasLog: boolean): KeptSnapshot {
+  const { state, applyVersion = 0, machineVersion: snapshotVersion, takenAtMs } = meta;
+  return { path, appliedIndex: state.commands, takenAtMs, applyVersion, snapshotVersion, hasLog };
+}
+
 export function keptSnapshots({ directory: { kept } }: NodeDriver): KeptSnapshot[] {
-  return kept.files.map((file) => {
-    const { state, applyVersion = 0, machineVersion: snapshotVersion } = file.meta;
-    return { path: file.path, appliedIndex: state.commands, applyVersion, snapshotVersion, hasLog: kept.hasLog(file) };
-  });
+  return kept.files.map((file) => keptSnapshotOf(file, kept.hasLog(file)));
 }

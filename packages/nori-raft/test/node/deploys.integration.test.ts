@@ -59,7 +59,7 @@ describe('a replay after a crash', () => {
     const [, n1] = await crashedAfter('ab');
     await (await n1.start()).read();
     flipByte(n1.kill().fs, `${DIR}/raft-outcomes`, -1);
-    expect([await (await n1.start()).read(), n1.warnings, kept(n1)]).toEqual([['a', 'b'], [], []]);
+    expect([await (await n1.start()).read(), n1.warnings]).toEqual([['a', 'b'], []]);
   });
 
   test('warns about the first other result, and keeps the files to undo it', async () => {
@@ -67,7 +67,7 @@ describe('a replay after a crash', () => {
     const [, n1] = await crashedAfter('abc', 1, local);
     n1.skipped = 'b';
     await (await n1.start()).read();
-    expect(n1.warnings).toEqual([expect.stringMatching(/another result for command 2.*rewind.*raft-kept-1-v0/)]);
+    expect(n1.warnings).toEqual([expect.stringMatching(/another result for command 2.*rewind.*raft-kept-0-v0/)]);
     n1.skipped = undefined;
     await (await n1.close()).rewind();
     expect([await (await n1.start()).read(), n1.warnings.length]).toEqual([[...'abc'], 1]);
@@ -161,25 +161,50 @@ describe('a new format of snapshots', () => {
 describe('kept snapshots', () => {
   const version = (applyVersion) => using(() => ({ applyVersion }));
 
-  test('are the last three from before a change of the code, and rewind asks for one', async () => {
+  test('undo a change that no version or source text shows, after many restarts', async () => {
+    const viaHelper = using((host) => ({ apply: (command) => host.list.push(host.helper(command)) }));
+    const [cluster, n1] = await Cluster.start(1, viaHelper);
+    n1.helper = (command) => command;
+    await n1.propose(0);
+    await n1.close();
+    n1.helper = () => 'wrong';
+    for (let command = 1; command <= 12; command++) {
+      await (await n1.start()).propose(command);
+      await cluster.advance(100);
+      await n1.close();
+    }
+    expect((await n1.fs.readdir(DIR)).filter((name) => name.includes('kept'))).toHaveLength(10);
+    for (const to of [undefined, 'typo'])
+      expect(await errorOf(n1.rewind({ to }))).toMatch(/: raft-kept-1-v0 \(taken \d{4}-.*changed nothing/);
+    n1.helper = (command) => command;
+    expect(await n1.rewind({ to: 'raft-kept-1-v0' })).toMatchObject({ appliedIndex: 1 });
+    expect(await (await n1.start()).read()).toEqual([...new Array(13).keys()]);
+  });
+
+  test('include the last one of each version when restarts push out others', async () => {
     const [, n1] = await Cluster.start(1);
-    for (const next of [1, 2, 2, 3, 4]) {
-      await n1.propose(next);
+    for (const next of [0, 1, 1, 2, ...new Array(10).fill(2)]) {
+      await n1.propose('x'.repeat(next === 2 && kept(n1).length > 3 ? 100 : 1));
       await n1.deploy(version(next));
     }
-    expect(kept(n1).map(({ applyVersion, appliedIndex }) => [applyVersion, appliedIndex])).toEqual([
-      [1, 2],
-      [2, 4],
-      [3, 5],
-    ]);
-    expect((await n1.fs.readdir(DIR)).filter((name) => name.includes('kept'))).toHaveLength(3);
-    const [{ path }] = kept(n1);
-    await n1.close();
-    for (const to of [undefined, 'typo'])
-      expect(await errorOf(n1.rewind({ to }))).toMatch(/-v1' \(command 2,.*changed nothing/);
-    await n1.rewind({ to: path });
-    await n1.start(using((host) => ({ apply: (command) => host.list.push(-command) })));
-    expect(await n1.read()).toEqual([1, 2, -2, -3, -4]);
+    const older = kept(n1).filter(({ applyVersion }) => applyVersion < 2);
+    expect(older.map(({ path }) => path.slice(DIR.length))).toEqual(
+      ['1-v0', '2-v0', '4-v1'].map((name) => `/raft-kept-${name}`),
+    );
+  });
+
+  test('of wrong code are not the advice after a rollback, and do not hide correct ones after a rewind', async () => {
+    const [cluster, n1, n2] = await Cluster.start(3);
+    await n1.propose('a');
+    await (await n2.deploy(WRONG)).propose('b');
+    await n2.deploy();
+    await cluster.advance(5000);
+    expect(n2.node.status().problem).toMatch(/(ran:|from) raft-kept-1-v0 /);
+    await (await n2.close()).rewind({ to: 'raft-kept-1-v0' });
+    await (await n2.start()).read();
+    await n2.deploy();
+    await (await n2.close()).rewind({ to: 'raft-kept-2-v0' });
+    expect(await (await n2.start()).read()).toEqual(['a', 'b']);
   });
 
   test('hold the log only up to keptLogBytes, and then serve as backups', async () => {

@@ -162,17 +162,17 @@ test('a result has the same hash in every version, and no result makes hashing f
   const results = [undefined, null, 0, 1.5, '1', 1n, [1], { a: 1 }, new Map([[1, 2]]), new Date(1), Buffer.of(1)];
   expect(results.map(hashResult)).toMatchInlineSnapshot(`
     [
-      1118515,
-      283776,
-      409845,
-      1502566,
-      992585,
-      1444249,
-      893530,
-      654321,
-      722054,
-      893530,
-      1226055,
+      1550359,
+      620681,
+      3,
+      1209051,
+      174564,
+      621248,
+      1117580,
+      692389,
+      208771,
+      1117580,
+      1771092,
     ]
   `);
   const circular = {};

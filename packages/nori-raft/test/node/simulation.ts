@@ -35,7 +35,9 @@ export class Simulation {
 
   constructor(seed) {
     const machine = (host) => this.#machine(host);
-    this.cluster = new Cluster(seed % 5 === 0 ? 5 : 3, { machine, snapshotEveryBytes: 1024 }, seed);
+    // Without a kept log, a member that returns needs a snapshot.
+    const options = { machine, snapshotEveryBytes: 1024, keptLogBytes: seed % 2 === 0 ? 0 : undefined };
+    this.cluster = new Cluster(seed % 5 === 0 ? 5 : 3, options, seed);
     this.rng = this.cluster.rng.fork();
     this.isAsync = seed % 2 === 0;
     this.streamsValues = seed % 4 === 0;
@@ -238,13 +240,14 @@ export class Simulation {
       const isSettled = (host) => host.isRunning && host.members.join() === [...members].map(({ id }) => id).join();
       if (![...members].every(isSettled)) continue;
       const host = rng.pick([...members]);
-      const choice = rng.int(7);
-      if (choice === 4)
+      if (rng.chance(0.5)) {
         host.node.transferLeadership().then(
           () => counts.transfers++,
           () => {},
         );
-      else if (choice > 4) await this.#deploy();
+      }
+      const choice = rng.int(6);
+      if (choice > 3) await this.#deploy();
       else if (choice === 0 && members.size < 5) await this.#add(cluster.host(`n${cluster.hosts.length + 1}`));
       else if (choice === 1 && members.size > 2) await this.#remove(host);
       else if (choice === 2 && members.size > 2) {

@@ -5,7 +5,7 @@ import type { NodeSettings } from '../options.js';
 import type { ReplicatedState } from '../replicated-state.js';
 import type { NodeDirectory } from '../storage/node-directory.js';
 import { OutcomeLog } from './outcome-log.js';
-import { ACCEPTED, differenceOf, hashResult, mix, outcomeOf, REJECTED, wasRejected } from './outcomes.js';
+import { ACCEPTED, differenceOf, entryTagOf, hashResult, mix, REJECTED, wasRejected } from './outcomes.js';
 import { RecentValues } from './recent-values.js';
 
 const ENTRIES_MAX = 2 ** 16;
@@ -25,7 +25,7 @@ export class AppliedHistory {
   readonly #hasLocalResults: boolean;
   readonly #directory: NodeDirectory;
   readonly #warn: (message: string) => void;
-  #entryChecksum = 0;
+  #entryTag = 0;
   #hasWarned = false;
 
   constructor({ fs, dir }: NodeSettings, machine: Machine, directory: NodeDirectory, warn: (message: string) => void) {
@@ -38,8 +38,9 @@ export class AppliedHistory {
   /** Adds the next entry with data to the digest of `state`. */
   beginEntry(state: ReplicatedState, index: number, data: Uint8Array): void {
     this.reached(state, index - 1);
-    this.#entryChecksum = crc32c(data);
-    state.digest = mix(mix(state.digest, index), this.#entryChecksum);
+    const checksum = crc32c(data);
+    this.#entryTag = entryTagOf(checksum);
+    state.digest = mix(mix(state.digest, index), checksum);
   }
 
   /** `state` includes the entries up to `index`. */
@@ -55,15 +56,15 @@ export class AppliedHistory {
     this.digests.clear();
   }
 
-  /** The outcome of a command of the current entry. */
+  /** The outcome of a command of the current entry. It is signed, because a larger number would be allocated. */
   outcomeOf(result: unknown, isRejected: boolean): number {
-    if (isRejected) return outcomeOf(this.#entryChecksum, REJECTED);
-    return outcomeOf(this.#entryChecksum, this.#hasLocalResults ? ACCEPTED : hashResult(result));
+    if (isRejected) return this.#entryTag | REJECTED;
+    return this.#entryTag | (this.#hasLocalResults ? ACCEPTED : hashResult(result));
   }
 
   /** @returns the error with which the node must stop */
   record(index: number, outcome: number): RaftError | undefined {
-    const before = this.outcomes.recent.get(index);
+    const before = this.outcomes.recent.get(index) | 0;
     const error = before === 0 ? undefined : this.#checkReplay(index, before, outcome);
     if (error === undefined && before !== outcome) this.outcomes.record(index, outcome);
     return error;

@@ -24,10 +24,8 @@ export function mix(hash: number, value: number): number {
   return (Math.imul(mixed ^ (mixed >>> 15), 0x85ebca6b) + 1) >>> 0;
 }
 
-/** @param result {@link REJECTED}, {@link ACCEPTED} or a {@link hashResult} */
-export function outcomeOf(entryChecksum: number, result: number): number {
-  return ((((entryChecksum % ENTRY_TAGS) + 1) << RESULT_BITS) | result) >>> 0;
-}
+/** The high bits of the outcomes of an entry's commands. Add {@link REJECTED}, {@link ACCEPTED} or a {@link hashResult}. */
+export const entryTagOf = (entryChecksum: number): number => ((entryChecksum % ENTRY_TAGS) + 1) << RESULT_BITS;
 
 export function differenceOf(a: number, b: number): Difference | undefined {
   if (a === b || a === 0 || b === 0) return undefined;
@@ -45,12 +43,15 @@ const float = new DataView(new ArrayBuffer(8));
 let valuesLeft = 0;
 let isComparable = true;
 
+const resultBits = (hash: number): number => Math.max(ACCEPTED + 1, hash >>> (32 - RESULT_BITS));
+
 export function hashResult(result: unknown): number {
+  if (typeof result !== 'object') return resultBits(hashScalar(0, result));
   valuesLeft = VALUES_MAX;
   isComparable = true;
   try {
     const hash = hashValue(0, result);
-    return isComparable ? ACCEPTED + 1 + (hash % (RESULT_MASK - ACCEPTED)) : ACCEPTED;
+    return isComparable ? resultBits(hash) : ACCEPTED;
   } catch {
     // A getter has thrown.
     return ACCEPTED;
@@ -59,7 +60,9 @@ export function hashResult(result: unknown): number {
 
 /** Hashes a value that has no fields or elements. */
 export function hashScalar(hash: number, value: unknown): number {
+  if (value === undefined) return mix(hash, -2);
   if (typeof value === 'number') {
+    if (value === (value | 0)) return mix(hash, value);
     float.setFloat64(0, Number.isNaN(value) ? 0.1 : value);
     return mix(mix(hash, float.getUint32(0)), float.getUint32(4));
   }

@@ -29,8 +29,14 @@ export class RecentValues {
 
   /** The values from `from` to `to`, both included, as little-endian bytes. */
   bytes(from: number, to: number): Uint8Array {
+    const values = this.#values;
     const view = new DataView(new ArrayBuffer(4 * (to - from + 1)));
-    for (let index = from; index <= to; index++) view.setUint32(4 * (index - from), this.get(index), true);
+    const first = Math.max(from, this.first);
+    const last = Math.min(to, this.last);
+    for (let index = first, at = first % values.length; index <= last; index++) {
+      view.setUint32(4 * (index - from), values[at]!, true);
+      if (++at === values.length) at = 0;
+    }
     return new Uint8Array(view.buffer);
   }
 }

@@ -1,5 +1,5 @@
-import type { GroupDriver } from '../../multi/group-driver.js';
 import type { Batch } from '../messages.js';
+import type { NodeGroup } from '../node-group.js';
 import type { ReplicatedState } from '../replicated-state.js';
 
 /**
@@ -9,7 +9,7 @@ import type { ReplicatedState } from '../replicated-state.js';
 export class ForwardedBatches {
   readonly #unapplied = new Set<string>();
 
-  append(group: GroupDriver, state: ReplicatedState, batch: Batch, data: Uint8Array): void {
+  append(group: NodeGroup, state: ReplicatedState, batch: Batch, data: Uint8Array): void {
     const { replicaId, session, sequence } = batch;
     const applied = state.sessionOf(replicaId);
     if (group.role !== 'leader' || (applied?.session === session && sequence <= applied.sequence)) return;

@@ -12,7 +12,7 @@ import { FIRST_REPLICA_ID, type MemberChange } from '../members.js';
 import { type Batch, type BatchItem, decodeEntry, type StateCheck } from '../messages.js';
 import type { NodeSettings } from '../options.js';
 import { EMPTY_STATE, ReplicatedState } from '../replicated-state.js';
-import { GROUP_ID, type MachineCode, type NodeDirectory } from '../storage/node-directory.js';
+import { GROUP_ID, type NodeDirectory } from '../storage/node-directory.js';
 import type { SnapshotFile } from '../storage/snapshot-store.js';
 import { LARGE_STATE_BYTES, MachineSnapshots } from './machine-snapshots.js';
 
@@ -56,7 +56,8 @@ export class MachineRunner implements StateMachine<undefined> {
   phase = 0;
   readonly snapshots: MachineSnapshots;
   readonly history: AppliedHistory;
-  readonly code: MachineCode;
+  /** Changes with the declared version or the source text of `apply`. */
+  readonly code: string;
   readonly #restoreTest: RestoreTest;
   readonly #settings: NodeSettings;
   readonly #machine: Machine;
@@ -97,11 +98,7 @@ export class MachineRunner implements StateMachine<undefined> {
     this.snapshots = new MachineSnapshots(settings, machine, directory, listener.warn);
     this.history = new AppliedHistory(settings, machine, directory, listener.warn);
     this.#restoreTest = new RestoreTest(machine, codec, () => this.#mayTestRestore, listener.warn);
-    const hash = (text: string): number => crc32c(Buffer.from(text));
-    this.code = {
-      apply: `${this.snapshots.applyVersion} ${hash(`${machine.apply}`)}`,
-      format: `${this.snapshots.version} ${hash(`${machine.snapshot} ${machine.restore}`)}`,
-    };
+    this.code = `${this.snapshots.applyVersion} ${crc32c(Buffer.from(`${machine.apply}`))}`;
   }
 
   get problem(): string | undefined {
@@ -123,19 +120,17 @@ export class MachineRunner implements StateMachine<undefined> {
     const { identity, log, snapshots } = this.#directory;
     const { latest } = snapshots;
     this.#storedIndex = identity?.isRestoring ? 0 : await this.#readStoredIndex();
-    const former = identity?.code;
-    const isDeploy = former?.apply !== this.code.apply || former.format !== this.code.format;
+    const isDeploy = identity?.code !== this.code;
     if (latest !== undefined) {
       this.adoptLatest();
       this.startIndex = this.mark.index;
       await this.history.outcomes.load();
-      this.history.hasCodeChanged = former?.apply !== this.code.apply;
+      this.history.hasCodeChanged = isDeploy;
       if (this.#storedIndex === 0 || this.#storedIndex < this.state.commands) {
         await snapshots.verify(latest);
         await this.snapshots.restore();
       }
-      if (isDeploy) await this.#directory.keep(latest);
-      else this.#directory.holdLatest();
+      await this.#directory.keep(latest);
     }
     // A full disk must not prevent the start.
     if (identity !== undefined && isDeploy) await this.#directory.updateIdentity({ code: this.code }).catch(() => {});

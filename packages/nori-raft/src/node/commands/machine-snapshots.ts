@@ -161,7 +161,7 @@ export class MachineSnapshots {
     const { version: machineVersion, applyVersion } = this;
     const isStreamed = kind !== 'value';
     const meta = { mark, state, isStream: isStreamed, hasValues: kind === 'values', machineVersion, applyVersion };
-    return snapshotBytes(chunks, meta);
+    return snapshotBytes(chunks, { ...meta, takenAtMs: Math.floor(this.#settings.clock.now()) });
   }
 
   /** Passes the machine's current state to `consume`. Commands wait until it is read, or the machine calls `resume`. */

@@ -4,12 +4,27 @@ import type { NodeSettings } from '../options.js';
 import { discard, duplicate, readTrailer } from './checked-file.js';
 import type { SnapshotFile, SnapshotMeta } from './snapshot-store.js';
 
-const NAME = /^raft-kept-\d+-v\d+$/;
-const FILES_MAX = 3;
+const NAME = /^raft-kept-\d+-v\d+(-rewound)?$/;
+const REWOUND = '-rewound';
+const FILES_MAX = 10;
+/** Beyond this total size, fewer files are kept. */
+const BYTES_MAX = 128 * 1024 * 1024;
+const LARGE_FILES_MAX = 3;
+
+/** A rewind has gone back to before this snapshot, so it probably holds the damage. */
+export const isRewound = ({ path }: SnapshotFile): boolean => path.endsWith(REWOUND);
+
+/** What an operator needs to tell whether correct code has taken it. */
+export function describeKept({ path, meta }: SnapshotFile): string {
+  // biome-ignore lint/style/noRestrictedGlobals: it only formats
+  const time = meta.takenAtMs === undefined ? 'by 0.6.0' : new Date(meta.takenAtMs).toISOString();
+  return `${basename(path)} (taken ${time}, snapshotVersion ${meta.machineVersion})`;
+}
 
 /**
- * Snapshots from before a change of the code, or before a divergence. New code may damage the state, and its next
- * snapshot would then replace the last good one. So these stay, and for a while also the log after them.
+ * The snapshots from which a node has started, and those from before a divergence. Any start may run new code, because
+ * a change in a function that `apply` calls cannot be seen. If that code damages the state, its next snapshot would
+ * replace the last good one. So these stay, and for a while also the log after them.
  */
 export class KeptSnapshots {
   /** Oldest first. A file is listed from the moment it is chosen, so that its log is never dropped. */
@@ -37,7 +52,7 @@ export class KeptSnapshots {
 
   /** Lists a snapshot. @returns what to pass to `store`; undefined if it is listed already */
   add(file: SnapshotFile): SnapshotFile | undefined {
-    const path = `${this.#settings.dir}/raft-kept-${file.meta.mark.index}-v${file.meta.applyVersion ?? 0}`;
+    const path = `${this.#settings.dir}/raft-kept-${file.meta.state.commands}-v${file.meta.applyVersion ?? 0}`;
     if (this.files.some((kept) => kept.path === path)) return undefined;
     const kept = { ...file, path };
     this.#insert(kept);
@@ -48,7 +63,7 @@ export class KeptSnapshots {
     this.files = [...this.files, file].sort((a, b) => a.meta.mark.index - b.meta.mark.index);
   }
 
-  /** Creates the file, and deletes the oldest other one if there are too many. */
+  /** Creates the file, and deletes others if there are too many. */
   async store(source: SnapshotFile, kept: SnapshotFile | undefined): Promise<void> {
     const { fs, dir } = this.#settings;
     if (kept === undefined) return;
@@ -59,9 +74,44 @@ export class KeptSnapshots {
       this.files = this.files.filter((file) => file !== kept);
       throw error;
     }
-    const dropped = this.files.filter((file) => file !== kept).slice(0, -(FILES_MAX - 1));
-    this.files = this.files.filter((file) => !dropped.includes(file));
-    for (const { path } of dropped) await discard(fs, path);
+    while (this.files.length > this.#filesMax) {
+      const dropped = this.#leastUseful(kept);
+      this.files = this.files.filter((file) => file !== dropped);
+      await discard(fs, dropped.path);
+    }
+  }
+
+  get #filesMax(): number {
+    return this.files.reduce((sum, file) => sum + file.contentBytes, 0) > BYTES_MAX ? LARGE_FILES_MAX : FILES_MAX;
+  }
+
+  /**
+   * Nobody knows which snapshots are correct, so a series of restarts must not push out the older ones. The oldest one
+   * with a log can rebuild all later states, and stays. Next in value is the last one of each version. Among equals,
+   * the one that follows its predecessor most closely goes, because that one can replace it for the longest time.
+   */
+  #leastUseful(added: SnapshotFile): SnapshotFile {
+    const rewound = this.files.find(isRewound);
+    if (rewound !== undefined) return rewound;
+    const oldestWithLog = this.files.find((file) => this.hasLog(file));
+    const candidates = this.files.map((file, at) => {
+      const { applyVersion, machineVersion, state } = file.meta;
+      const next = this.files[at + 1]?.meta;
+      const isLastOfVersion = next?.applyVersion !== applyVersion || next?.machineVersion !== machineVersion;
+      const gapBytes = this.hasLog(file) ? state.logBytes - (this.files[at - 1]?.meta.state.logBytes ?? 0) : -1;
+      return { file, isLastOfVersion, gapBytes };
+    });
+    return candidates
+      .filter(({ file }) => file !== added && file !== oldestWithLog)
+      .sort((a, b) => Number(a.isLastOfVersion) - Number(b.isLastOfVersion) || a.gapBytes - b.gapBytes)[0]!.file;
+  }
+
+  /** Renames the snapshots after `target`, so that no advice names them and correct code can reuse their names. */
+  async markRewound(target: SnapshotFile): Promise<void> {
+    for (const file of this.files) {
+      if (file.meta.mark.index <= target.meta.mark.index || isRewound(file)) continue;
+      await this.#settings.fs.rename(file.path, file.path + REWOUND);
+    }
   }
 
   find(nameOrPath: string): SnapshotFile | undefined {

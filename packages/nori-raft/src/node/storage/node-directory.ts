@@ -5,7 +5,7 @@ import { messageOf } from '../machine.js';
 import { FIRST_REPLICA_ID, type MemberTable } from '../members.js';
 import type { NodeSettings } from '../options.js';
 import { discard, REPLACE_MEMBER, readTrailer, renameDurably, withTrailer, writeFile } from './checked-file.js';
-import { KeptSnapshots } from './kept-snapshots.js';
+import { describeKept, isRewound, KeptSnapshots } from './kept-snapshots.js';
 import { type SnapshotFile, SnapshotStore } from './snapshot-store.js';
 
 /** The only group in a node's log. */
@@ -29,16 +29,10 @@ export interface Identity {
   readonly isRestoring: boolean;
   /** Why the node must not start again. */
   readonly fence: { readonly code: RaftErrorCode; readonly message: string } | null;
-  /** The code of the last start. Absent from 0.6.0. */
-  readonly code?: MachineCode;
+  /** Identifies the `apply` of the last start. Absent from 0.6.0. */
+  readonly code?: string;
   /** The last `applyVersion` that each member has announced, by its incarnation. */
   readonly applyVersions?: readonly (readonly [string, number])[];
-}
-
-/** Texts that change with the declared version or the source of `apply`, and with those of `snapshot` and `restore`. */
-export interface MachineCode {
-  readonly apply: string;
-  readonly format: string;
 }
 
 /** The files of a node: its identity, log and snapshots. The log's lock covers all of them. */
@@ -129,9 +123,8 @@ export class NodeDirectory {
   }
 
   /**
-   * A member has restarted, perhaps with code whose change no version or source text reveals. Holds the latest snapshot
-   * and its log for a while, so that `keepBefore` finds them even if a newer one is written before the divergence
-   * shows.
+   * Another member has restarted, perhaps with new code. Holds the latest snapshot and its log for a while, so that
+   * `keepBefore` finds them even if a newer one is written before the divergence shows.
    */
   holdLatest(): void {
     const file = this.snapshots.latest;
@@ -172,12 +165,15 @@ export class NodeDirectory {
   /** Keeps a snapshot from before a command that may have had a wrong effect. @returns advice for the warning */
   keepBefore(command: number): string {
     const isUsable = (file: SnapshotFile | undefined): boolean =>
-      file !== undefined && file.meta.state.commands < command && this.kept.hasLog(file);
+      file !== undefined && file.meta.state.commands < command && this.kept.hasLog(file) && !isRewound(file);
     const candidate = [this.#held?.file, this.snapshots.latest].find(isUsable);
     if (candidate !== undefined && !this.kept.files.some(isUsable)) void this.keep(candidate);
-    const file = this.kept.files.findLast(isUsable);
-    if (file === undefined) return 'If this node is wrong, fix the code and replace it.';
-    return `If this node is wrong, RaftNode.rewind lets correct code rebuild its state from ${file.path}.`;
+    const files = this.kept.files.filter(isUsable);
+    if (files.length === 0) return 'If this node is wrong, fix the code and replace it.';
+    // The latest one may be wrong code's: a rollback keeps that too.
+    const choice = files.length === 1 ? '' : 'the last of these that was taken before any wrong code ran: ';
+    const list = files.map(describeKept).join(', ');
+    return `If this node is wrong, RaftNode.rewind lets correct code rebuild its state from ${choice}${list}.`;
   }
 
   #enqueue(write: () => Promise<void>): Promise<void> {

@@ -25,6 +25,8 @@ export interface SnapshotMeta {
   readonly machineVersion: number;
   /** Absent from 0.6.0. */
   readonly applyVersion?: number;
+  /** By the clock of the member that took it. Absent from 0.6.0. */
+  readonly takenAtMs?: number;
 }
 
 /** The bytes of a snapshot file. */

@@ -95,6 +95,8 @@ export interface InitialState {
   /** A hash of all values that ignores seeds and times, and the hashes of the first ones. */
   readonly shape: number;
   readonly samples: readonly number[];
+  /** How many values inside collections have counted as seeds. */
+  readonly seedItems: number;
   /** Its option `bootstrapFrom`; empty if it has none. */
   readonly source: string;
 }
@@ -238,10 +240,10 @@ function isMachineReport({ applyVersion, snapshotVersion, commands, digest, want
   );
 }
 
-function isInitialState({ origin, checksum, size, shape, samples, source }: InitialState): boolean {
+function isInitialState({ origin, checksum, size, shape, samples, seedItems, source }: InitialState): boolean {
   return (
     isId(origin) &&
-    [checksum, size, shape].every(isCount) &&
+    [checksum, size, shape, seedItems].every(isCount) &&
     isList(samples, isCount) &&
     (source === '' || isId(source))
   );

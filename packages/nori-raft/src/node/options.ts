@@ -34,7 +34,7 @@ export interface NodeOptions {
   readonly snapshotEveryBytes?: number | undefined;
   /**
    * Bytes of log that are kept after a kept snapshot, so that `RaftNode.rewind` can apply those commands again. Default
-   * 128 MiB.
+   * 8 times `snapshotEveryBytes`, and at least 4 MiB.
    */
   readonly keptLogBytes?: number | undefined;
   /**
@@ -78,7 +78,7 @@ export interface RecoverOptions extends NodeOptions {
 
 /** Options of `RaftNode.rewind`, which also accepts and ignores the others of `RaftNode.open`. */
 export interface RewindOptions extends NodeOptions {
-  /** The name or path of a kept snapshot. Needed if the directory has several. */
+  /** The name or path of a kept snapshot. Without it, the error lists them. */
   readonly to?: string | undefined;
 }
 
@@ -121,6 +121,7 @@ export function resolveSettings(options: NodeOptions, ...furtherNames: string[])
   if (bootstrapFrom !== undefined) checkId(bootstrapFrom);
   if (restoreFrom !== undefined) checkPath('restoreFrom', restoreFrom);
   if (typeof testRestore !== 'boolean') refuse('testRestore must be true or false');
+  const snapshotEveryBytes = atLeast('snapshotEveryBytes', options.snapshotEveryBytes ?? 16 * 1024 * 1024, 1024);
   return {
     id,
     dir,
@@ -133,8 +134,8 @@ export function resolveSettings(options: NodeOptions, ...furtherNames: string[])
     listen: options.listen ?? address,
     timeoutMs: atLeast('timeoutMs', options.timeoutMs ?? 10_000, 1),
     electionTimeoutMs: atLeast('electionTimeoutMs', options.electionTimeoutMs ?? 1000, 20),
-    snapshotEveryBytes: atLeast('snapshotEveryBytes', options.snapshotEveryBytes ?? 16 * 1024 * 1024, 1024),
-    keptLogBytes: atLeast('keptLogBytes', options.keptLogBytes ?? 128 * 1024 * 1024, 0),
+    snapshotEveryBytes,
+    keptLogBytes: atLeast('keptLogBytes', options.keptLogBytes ?? Math.max(8 * snapshotEveryBytes, 2 ** 22), 0),
     meter: options.meter ?? noopMeter,
     fs: options.fs ?? nodeFileSystem,
     clock,

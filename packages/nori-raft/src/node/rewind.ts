@@ -4,7 +4,7 @@ import { OUTCOMES_FILE } from './checks/outcome-log.js';
 import type { NodeSettings } from './options.js';
 import { type KeptSnapshot, keptSnapshotOf } from './status.js';
 import { duplicate } from './storage/checked-file.js';
-import { describeKept, isRewound } from './storage/kept-snapshots.js';
+import { describeKept } from './storage/kept-snapshots.js';
 import { NodeDirectory } from './storage/node-directory.js';
 import type { SnapshotFile } from './storage/snapshot-store.js';
 
@@ -52,12 +52,11 @@ function choose({ identity, kept, snapshots }: NodeDirectory, dir: string, to: s
   if (identity === undefined || snapshots.latest === undefined || kept.files.length === 0) {
     throw refused(`${dir} has no kept snapshot. Check the path, or replace this member`);
   }
-  const unmarked = kept.files.filter((each) => !isRewound(each));
-  const file = to === undefined ? unmarked.length === 1 && unmarked[0] : kept.find(to);
-  if (file) return file;
+  const file = to === undefined ? undefined : kept.find(to);
+  if (file !== undefined) return file;
   const choices = kept.files.map((each) => describeKept(each) + (kept.hasLog(each) ? '' : ' without its log'));
   throw refused(
-    `Set the option "to" to the last of these that was taken before any wrong code ran: ${choices.join(', ')}`,
+    `Set the option "to" to the last of these that was taken before any wrong code ran, or replace this member if none was: ${choices.join(', ')}`,
   );
 }
 

@@ -125,8 +125,12 @@ export class Host {
     return this.cluster.run(RaftNode.recover(this.spawn(options)));
   }
 
-  rewind(options) {
-    return this.cluster.run(RaftNode.rewind(this.spawn(options)));
+  /** By default to the snapshot of the first restart, or else to the initial one. */
+  async rewind(options) {
+    const names = (await this.fs.readdir(DIR)).sort((a, b) => a.localeCompare(b, 'en', { numeric: true }));
+    const to =
+      names.find((name) => /^raft-kept-\d+-v\d+$/.test(name)) ?? names.find((name) => /-v\d+-initial/.test(name));
+    return this.cluster.run(RaftNode.rewind(this.spawn({ to, ...options })));
   }
 
   /** Closes the node, and ends its process. */

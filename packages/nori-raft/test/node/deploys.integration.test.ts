@@ -173,12 +173,25 @@ describe('kept snapshots', () => {
       await cluster.advance(100);
       await n1.close();
     }
-    expect((await n1.fs.readdir(DIR)).filter((name) => name.includes('kept'))).toHaveLength(10);
+    expect((await n1.fs.readdir(DIR)).filter((name) => name.includes('kept'))).toHaveLength(11);
     for (const to of [undefined, 'typo'])
-      expect(await errorOf(n1.rewind({ to }))).toMatch(/: raft-kept-1-v0 \(taken \d{4}-.*changed nothing/);
+      expect(await errorOf(n1.rewind({ to }))).toMatch(/, raft-kept-1-v0 \(taken \d{4}-.*changed nothing/);
     n1.helper = (command) => command;
     expect(await n1.rewind({ to: 'raft-kept-1-v0' })).toMatchObject({ appliedIndex: 1 });
     expect(await (await n1.start()).read()).toEqual([...new Array(13).keys()]);
+  });
+
+  test('bring back what the first version of snapshot has omitted', async () => {
+    const [cluster, ...hosts] = await Cluster.start(3, {
+      ...using(() => ({ snapshot: () => [] })),
+      testRestore: false,
+      snapshotEveryBytes: 2 ** 14,
+    });
+    await cluster.fill(hosts[0], 10);
+    for (const host of hosts) await host.close();
+    for (const host of hosts) await host.rewind();
+    for (const host of hosts) await host.start(using(() => ({})));
+    for (const host of hosts) expect(await host.read()).toHaveLength(20);
   });
 
   test('include the last one of each version when restarts push out others', async () => {
@@ -189,7 +202,7 @@ describe('kept snapshots', () => {
     }
     const older = kept(n1).filter(({ applyVersion }) => applyVersion < 2);
     expect(older.map(({ path }) => path.slice(DIR.length))).toEqual(
-      ['1-v0', '2-v0', '4-v1'].map((name) => `/raft-kept-${name}`),
+      ['0-v0-initial', '1-v0', '2-v0', '4-v1'].map((name) => `/raft-kept-${name}`),
     );
   });
 
@@ -199,7 +212,7 @@ describe('kept snapshots', () => {
     await (await n2.deploy(WRONG)).propose('b');
     await n2.deploy();
     await cluster.advance(5000);
-    expect(n2.node.status().problem).toMatch(/(ran:|from) raft-kept-1-v0 /);
+    expect(n2.node.status().problem).toMatch(/before any wrong code ran.*raft-kept-1-v0 /);
     await (await n2.close()).rewind({ to: 'raft-kept-1-v0' });
     await (await n2.start()).read();
     await n2.deploy();
@@ -211,7 +224,7 @@ describe('kept snapshots', () => {
     const [cluster, n1] = await Cluster.start(1, { keptLogBytes: 5000 });
     await n1.propose('a');
     await cluster.fill(await n1.deploy(version(1)), 60);
-    const [{ path, hasLog }] = kept(n1);
+    const { path, hasLog } = kept(n1).at(-1);
     expect([hasLog, await errorOf(n1.kill().rewind())]).toEqual([
       false,
       expect.stringMatching(/no longer has.*restoreFrom/),
@@ -239,7 +252,7 @@ describe('kept snapshots', () => {
     await cluster.run(n1.node.snapshot());
     const disks = [];
     (await n1.close()).onOperation = ({ path }) => path.includes('raft-log') || disks.push(n1.fs.crash(cluster.rng));
-    await cluster.run(RaftNode.rewind(n1.spawn()));
+    await cluster.run(RaftNode.rewind(n1.spawn({ to: 'raft-kept-0-v0' })));
     n1.onOperation = undefined;
     for (const fs of disks) {
       Object.assign(n1.kill(), { fs, disk: { index: 2, list: ['a', 'wrong'] } });

@@ -1,3 +1,5 @@
+import { Readable } from 'node:stream';
+import { json } from 'node:stream/consumers';
 import { describe, expect, test } from 'vitest';
 import { CommandRejected } from '../../src/node.js';
 import { Cluster, errorOf, using, withOwnDisk } from './cluster.js';
@@ -112,10 +114,32 @@ test("a member that has installed the leader's snapshot no longer differs", asyn
   expect(n2.warnings).toEqual([]);
 });
 
+test.each([
+  [
+    'once they have been equal',
+    () => '',
+    [expect.stringMatching(/n2 and this node stream different bytes after command 3/)],
+  ],
+  ['unless they have always differed', (host) => ' '.repeat(host.list.length && host.id.at(-1)), []],
+])('streamed bytes that differ behind equal results warn %s', async (_, padding, warnings) => {
+  const streaming = using((host) => ({
+    apply: (command) => host.list.push(host.wrong ?? command),
+    snapshot: () => Readable.from([JSON.stringify(host.list) + padding(host)]),
+    restore: async (chunks) => void (host.list = await json(chunks)),
+  }));
+  const [cluster, n1, n2] = await matureCluster(3, streaming);
+  for (const command of 'ab') {
+    await n1.propose(command);
+    await cluster.advance(5000);
+    n2.wrong = 'wrong';
+  }
+  expect([n1.warnings, n1.node.status().problem]).toEqual([warnings, undefined]);
+});
+
 test('a slow snapshot is checked rarely', async () => {
   let calls = 0;
   const slow = using((host) => ({ snapshot: () => host.sleep(++calls && 800).then(() => host.list) }));
-  const [cluster, n1] = await matureCluster(2, slow);
+  const [cluster, n1] = await matureCluster(2, { ...slow, testRestore: false });
   await cluster.advance(5000);
   calls = 0;
   for (let i = 0; i < 20; i++) await n1.propose(i).then(() => cluster.advance(1000));
@@ -195,6 +219,24 @@ describe('the test of restore in a new cluster', () => {
     ]);
   });
 
+  test.each([
+    ['values', (list) => Readable.from(list), (values) => Readable.from(values).toArray()],
+    ['bytes', (list) => Readable.from([JSON.stringify(list)]), json],
+  ])('finds it in a stream of %s, while reads wait', async (_, write, read) => {
+    const lengths = [];
+    const machine = (host) => ({
+      ...forgetful.machine(host),
+      snapshot: () => write(host.list),
+      async restore(state) {
+        host.list = await read(state);
+        if (host.list.length === 8) void host.node.read(() => lengths.push(host.list.length));
+        await host.sleep(50);
+      },
+    });
+    const [n1, , n3] = await run({ machine });
+    expect([n3.warnings, n3.list, lengths]).toEqual([[expect.stringMatching(/snapshot\(\) omits/)], n1.list, [16]]);
+  });
+
   test('stops a member whose restore cannot return to its state', async () => {
     const [, , n3] = await run(using((host) => ({ restore: (list) => host.list.push(...list) })));
     expect(n3.node.status().problem).toMatch(/must replace the whole state. Fix the cause/);
@@ -203,11 +245,6 @@ describe('the test of restore in a new cluster', () => {
   test.each([
     ['if it is turned off', { ...forgetful, testRestore: false }, 3],
     ['on the only member', forgetful, 1],
-    [
-      'if a reader could see it',
-      { machine: (host) => ({ ...forgetful.machine(host), restore: async (list) => void (host.list = list) }) },
-      3,
-    ],
   ])('does not run %s', async (_, options, size) => {
     const last = (await run(options, size)).at(-1);
     expect([last.calls, last.warnings, last.node.status().problem]).toEqual([16, [], undefined]);

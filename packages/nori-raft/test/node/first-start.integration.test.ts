@@ -53,8 +53,19 @@ describe('a new cluster', () => {
   ])('begins with the state of %s', async (_, states, source) => {
     for (const host of await started(states)) {
       expect(await host.cluster.run(host.node.read(() => host.state))).toEqual(states[source]);
-      expect(host.warnings.join()).not.toMatch(/replaces/);
     }
+  });
+
+  test.each([
+    ['nothing', [new Map(), new Map(), records(100)], []],
+    ['only seeds', [seeded(0.1), seeded(0.2, records(100)), seeded(0.3)], []],
+    ['what another node has too', [pages(''), pages(''), pages('a row')], []],
+    ['a count', [{ count: 0 }, { count: 5 }, { count: 9 }], ['n3']],
+    ['a short row', [pages('a'), pages('b'), pages('c')], ['n2', 'n3']],
+  ])('warns only where it may replace data: %s', async (_, states, warned) => {
+    const hosts = await started(states);
+    for (const host of hosts) await host.propose('a');
+    expect(hosts.filter(({ warnings }) => /replaces/.test(warnings)).map(({ id }) => id)).toEqual(warned);
   });
 
   test.each([
@@ -65,6 +76,8 @@ describe('a new cluster', () => {
     ['other streamed values', [new Set([['a', 1]]), new Set([['b', 1]])]],
     ['other bytes', [Buffer.alloc(900, 1), Buffer.alloc(1000, 2)]],
     ['other rows', [pages('a'.repeat(100)), pages('b'.repeat(200)), pages('')]],
+    ['one row each', [pages('alice has 100'), pages('bob has 200'), pages('')]],
+    ['one random ID each', [new Set([['id-12345678']]), new Set([['id-87654321']]), new Set()]],
     ['few bytes beside none', [Buffer.from('a'), Buffer.from('bb'), Buffer.alloc(0)]],
   ])('waits if nodes have %s', async (_, states) => {
     const hosts = await started(states);

@@ -103,7 +103,7 @@ test('the files and messages of deploys keep their meaning', async () => {
   await load(n1.wipe().fs, `${DEPLOYS}/n1`, DIR);
   assert.deepEqual(await (await n1.start()).read(), commands);
   expect(n1.warnings.join()).not.toMatch(/differ/);
-  await n1.kill().rewind();
+  await n1.kill().rewind({ to: 'raft-kept-2-v0' });
   assert.deepEqual(await (await n1.start()).read(), commands);
   await load(n1.wipe().fs, `${DEPLOYS}/n1`, DIR);
   await (await n1.start(streamsValues({ apply: () => 0 }))).read();

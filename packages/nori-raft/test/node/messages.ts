@@ -18,7 +18,16 @@ export const LATER_MESSAGES = [
       wanted: [['n2', 8]],
       states: [[5, 9, 1, 88]],
     },
-    initial: { origin: 'values', checksum: 1, size: 2, mayBeBlank: false, shape: 3, samples: [4, 5], source: 'n1' },
+    initial: {
+      origin: 'values',
+      checksum: 1,
+      size: 2,
+      mayBeBlank: false,
+      shape: 3,
+      samples: [4, 5],
+      seedItems: 1,
+      source: 'n1',
+    },
   },
   {
     kind: 'batch',

@@ -78,7 +78,7 @@ async function deployWrongCode({ hosts, rng, load, stop, start, reports }, mista
   assert.match(reports(), /differ|shrunk/);
   for (const host of deployed) {
     await stop(host);
-    await host.rewind({ to: (await host.fs.readdir('/data')).find((name) => /^raft-kept-\d+-v0$/.test(name)) });
+    await host.rewind();
     await start(host);
     await load(500);
   }

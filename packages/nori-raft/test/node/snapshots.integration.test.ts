@@ -349,7 +349,13 @@ test('a failed snapshot leaves no file, and an idle node retries it', async () =
   await n1.propose('x'.repeat(1000));
   await cluster.until(() => n1.node.status().problem);
   await cluster.until(() => !n1.node.status().problem);
-  expect(await n1.fs.readdir(DIR)).toEqual(['raft-identity', 'raft-log', 'raft-outcomes', 'raft-snapshot-3']);
+  expect(await n1.fs.readdir(DIR)).toEqual([
+    'raft-identity',
+    'raft-kept-0-v0-initial',
+    'raft-log',
+    'raft-outcomes',
+    'raft-snapshot-3',
+  ]);
 });
 
 test('a restore that loses the state does not start, and a new format needs a new version', async () => {

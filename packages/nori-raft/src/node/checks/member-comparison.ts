@@ -58,6 +58,8 @@ export interface ComparisonHost {
 export class MemberComparison {
   /** The last command after which this process has compared its state with a peer's; -1: none. */
   stateCommands = -1;
+  /** What the comparisons of a machine's own bytes have shown. Only those that were `equal` are expected to stay so. */
+  bytes: 'unknown' | 'equal' | 'varying' = 'unknown';
   readonly #host: ComparisonHost;
   readonly #directory: NodeDirectory;
   readonly #peers = new Map<string, Compared>();
@@ -161,7 +163,8 @@ export class MemberComparison {
       if (other === undefined || index <= peer.stateIndex) continue;
       peer.stateIndex = index;
       if (index > this.#host.runner.startIndex) this.stateCommands = Math.max(this.stateCommands, commands);
-      if (other[3] === checksum) {
+      if (this.#host.runner.snapshots.streamsBytes) this.#compareBytes(peer, commands, other[3] === checksum);
+      else if (other[3] === checksum) {
         peer.equalCommands = commands;
         peer.problems.state = undefined;
       } else if (peer.problems.state === undefined) {
@@ -173,6 +176,20 @@ export class MemberComparison {
         this.#host.warn(peer.problems.state);
       }
     }
+  }
+
+  #compareBytes({ id }: Compared, commands: number, isEqual: boolean): void {
+    if (isEqual) {
+      if (this.bytes === 'unknown' && commands > 0) this.bytes = 'equal';
+      return;
+    }
+    if (this.bytes === 'equal') {
+      this.#host.warn(
+        `${id} and this node stream different bytes after command ${commands}, and streamed equal ones before. Their ` +
+          `states differ, unless snapshot() has several forms for one. ${this.#directory.keepBefore(commands)}`,
+      );
+    }
+    this.bytes = 'varying';
   }
 
   /** Call it after applying entries, so that a member which catches up notices a difference before it serves reads. */

@@ -53,7 +53,8 @@ export class StateChecks {
     this.#comparedCommands = stateCommands;
     if (group === undefined || group.leader === 0 || runner.mark.term !== group.term) return;
     const restartsDigest = state.digestSince === 0;
-    const needsCheck = snapshots.isComparable && state.commands > Math.max(stateCommands, 0);
+    const isComparable = snapshots.isComparable && this.#comparison.bytes !== 'varying';
+    const needsCheck = isComparable && state.commands > Math.max(stateCommands, 0);
     // The leader goes first, so that one check usually serves all. The others follow one by one.
     const base = restartsDigest ? INTERVAL_TIMEOUTS : this.#intervalTimeouts;
     const interval = group.role === 'leader' ? base : base * (1.25 + runner.phase);

@@ -11,7 +11,7 @@ import { EMPTY_STATE } from '../replicated-state.js';
 import { discard, renameDurably, verifyFile, writeFile } from '../storage/checked-file.js';
 import type { NodeDirectory } from '../storage/node-directory.js';
 import { type SnapshotFile, type SnapshotMeta, snapshotBytes } from '../storage/snapshot-store.js';
-import { type Description, describeState, isBlankBeside, NO_STATE } from './initial-state.js';
+import { describeState, NO_STATE, needsNoWarning, type OwnDescription } from './initial-state.js';
 import type { JoinStep } from './joining.js';
 
 const INITIAL_FILE = 'raft-initial';
@@ -32,7 +32,7 @@ export class FirstStart {
   readonly #runner: MachineRunner;
   readonly #directory: NodeDirectory;
   readonly #warn: (message: string) => void;
-  #own: Description = NO_STATE;
+  #own: OwnDescription = NO_STATE;
   #backup: SnapshotFile | undefined;
   /** The other nodes' states, as they last announced them. */
   readonly #others = new Map<string, InitialState>();
@@ -64,7 +64,9 @@ export class FirstStart {
   async describe(): Promise<void> {
     const backup = this.#backup;
     this.#own = await describeState(this.#runner.snapshots);
-    const state = backup ? { ...NO_STATE, origin: 'backup' as const, checksum: backup.contentChecksum } : this.#own;
+    const { hasOnlySeeds: _, ...state } = backup
+      ? { ...NO_STATE, origin: 'backup' as const, checksum: backup.contentChecksum }
+      : this.#own;
     this.initial = { ...state, source: this.#settings.bootstrapFrom ?? '' };
   }
 
@@ -86,8 +88,10 @@ export class FirstStart {
     });
     if (backup !== undefined) await this.#runner.snapshots.restore();
     this.#runner.history.clear();
-    if (step.type === 'bootstrap') this.#runner.adoptLatest();
-    else if (this.#backup !== undefined && this.#others.get(table.members[0]!.id)?.origin !== 'backup') {
+    if (step.type === 'bootstrap') {
+      this.#runner.adoptLatest();
+      await this.#directory.keepInitial();
+    } else if (this.#backup !== undefined && this.#others.get(table.members[0]!.id)?.origin !== 'backup') {
       this.#warn('restoreFrom is ignored, because this node has joined a cluster with other data.');
     }
   }
@@ -123,7 +127,7 @@ export class FirstStart {
     await discard(fs, `${path}.tmp`);
     await snapshots.read((content) => writeFile(fs, `${path}.tmp`, snapshots.fileOf(content, NO_MARK, EMPTY_STATE)));
     await renameDurably(fs, `${path}.tmp`, path);
-    if (source === undefined ? own.mayBeBlank : isBlankBeside(source, own)) return;
+    if (needsNoWarning(own, source, [...this.#others.values()])) return;
     this.#warn(
       `The cluster's state replaces the one with which this node started. If that had data, ${path} is its backup.`,
     );

@@ -16,18 +16,25 @@ const SAMPLES_MAX = 64;
 /** Bytes that may be an empty state: a short text, or a database's pages with only its schema. */
 const BLANK_TEXT_BYTES = 256;
 const BLANK_PAGES_BYTES = 16 * 1024;
-/** Streams of bytes that differ only in a seed have sizes within this. */
-const SEED_BYTES = 32;
+/** Streams of bytes that differ only in a seed have sizes within this. A row of a database adds more. */
+const SEED_BYTES = 8;
 
-export type Description = Omit<InitialState, 'source'>;
+type Description = Omit<InitialState, 'source'>;
 
-export const NO_STATE: Description = {
+export interface OwnDescription extends Description {
+  /** All its values look random, and lie outside any collection. */
+  readonly hasOnlySeeds: boolean;
+}
+
+export const NO_STATE: OwnDescription = {
   origin: 'values',
   checksum: 0,
   size: 0,
   mayBeBlank: true,
   shape: 0,
   samples: [],
+  seedItems: 0,
+  hasOnlySeeds: true,
 };
 
 /** Hashes each value with its path. Of a possible seed, only the path counts. */
@@ -36,7 +43,8 @@ class Shape {
   hash = 0;
   readonly seeds: number[] = [];
   readonly records: number[] = [];
-  #seedsInCollections = 0;
+  seedItems = 0;
+  randomFields = 0;
 
   add(value: unknown, path: number, isInCollection: boolean): void {
     if (typeof value !== 'object' || value === null || isBytes(value) || types.isDate(value)) {
@@ -58,7 +66,9 @@ class Shape {
   }
 
   #addScalar(value: unknown, path: number, isInCollection: boolean): void {
-    const isSeed = !isInCollection || (looksRandom(value) && this.#seedsInCollections++ < SEEDS_IN_COLLECTIONS_MAX);
+    const isSeed = !isInCollection || (looksRandom(value) && this.seedItems < SEEDS_IN_COLLECTIONS_MAX);
+    if (isSeed && isInCollection) this.seedItems++;
+    else if (isSeed && looksRandom(value)) this.randomFields++;
     if (isSeed) this.#count(path, this.seeds);
     else this.#count(hashScalar(path, value), this.records);
   }
@@ -76,7 +86,7 @@ function looksRandom(value: unknown): boolean {
   return typeof value !== 'boolean';
 }
 
-export async function describeState(snapshots: MachineSnapshots): Promise<Description> {
+export async function describeState(snapshots: MachineSnapshots): Promise<OwnDescription> {
   const shape = new Shape();
   const values: unknown[] = [];
   let checksum = 0;
@@ -93,11 +103,12 @@ export async function describeState(snapshots: MachineSnapshots): Promise<Descri
         }
         if (kind === 'bytes') {
           const mayBeBlank = nonZero <= BLANK_TEXT_BYTES || (nonZero <= BLANK_PAGES_BYTES && 2 * nonZero < bytes);
-          return { ...NO_STATE, origin: 'bytes', checksum, size: nonZero, mayBeBlank };
+          return { ...NO_STATE, origin: 'bytes', checksum, size: nonZero, mayBeBlank, hasOnlySeeds: false };
         }
-        const { size, hash, seeds, records } = shape;
+        const { size, hash, seeds, records, seedItems, randomFields } = shape;
         const samples = [...seeds, ...records];
-        return { origin: 'values', checksum, size, mayBeBlank: records.length === 0, shape: hash, samples };
+        const findings = { mayBeBlank: records.length === 0, hasOnlySeeds: randomFields === size };
+        return { origin: 'values', checksum, size, shape: hash, samples, seedItems, ...findings };
       },
       (value) => values.push(value),
     );
@@ -113,10 +124,14 @@ function countNonZero(bytes: Uint8Array): number {
   return count;
 }
 
-/** Whether replacing `other` by `source` loses no data. @param sizeMin of the smallest state among the nodes */
-function includes(source: Description, other: Description, sizeMin: number): boolean {
+/**
+ * Whether replacing `other` by `source` loses no data. Every new machine has its seeds, so what exceeds the least that
+ * any node has is data.
+ */
+function includes(source: Description, other: Description, least: Pick<Description, 'size' | 'seedItems'>): boolean {
   if (other.size === 0 || other.checksum === source.checksum) return true;
-  if (other.origin === 'bytes') return other.mayBeBlank && sizeMin > 0 && other.size <= sizeMin + SEED_BYTES;
+  if (other.origin === 'bytes') return other.mayBeBlank && least.size > 0 && other.size <= least.size + SEED_BYTES;
+  if (other.seedItems > least.seedItems) return false;
   if (source.origin !== 'values') return other.mayBeBlank;
   if (other.shape === source.shape) return true;
   const unmatched = [...source.samples];
@@ -127,12 +142,20 @@ function includes(source: Description, other: Description, sizeMin: number): boo
   return other.samples.length === other.size && other.samples.every(isMatched);
 }
 
-/** Whether a replaced state needs no warning. Nothing tells a few rows from an empty database, so those get one. */
-export function isBlankBeside(source: Description, own: Description): boolean {
-  if (source.origin === 'backup') return own.mayBeBlank;
-  return own.origin === 'bytes'
-    ? own.mayBeBlank && Math.abs(source.size - own.size) <= SEED_BYTES
-    : includes(source, own, 0);
+/**
+ * Whether a replaced state is surely no loss. Nothing tells a count from a seed, or a few rows from an empty database,
+ * unless another node has the same.
+ * @param source undefined if the cluster existed before
+ */
+export function needsNoWarning(
+  own: OwnDescription,
+  source: Description | undefined,
+  others: readonly Description[],
+): boolean {
+  if (own.hasOnlySeeds) return true;
+  const hasTwin = others.some(({ checksum }) => checksum === own.checksum);
+  if (source === undefined || source.origin === 'backup') return own.mayBeBlank;
+  return hasTwin && (own.mayBeBlank || includes(source, own, own));
 }
 
 /**
@@ -155,9 +178,12 @@ export function chooseSource(states: ReadonlyMap<string, InitialState>): { id: s
   const candidates = backups.length > 0 ? backups : nodes;
   // Among states of one size, equal ones are what a new machine has.
   const source = candidates.toSorted((a, b) => b.size - a.size || copies(a.checksum) - copies(b.checksum))[0]!;
-  const sizeMin = Math.min(...nodes.map(({ size }) => size));
+  const least = {
+    size: Math.min(...nodes.map(({ size }) => size)),
+    seedItems: Math.min(...nodes.map(({ seedItems }) => seedItems)),
+  };
   const isLost = (node: Description): boolean =>
-    node.origin === 'backup' ? node.checksum !== source.checksum : !includes(source, node, sizeMin);
+    node.origin === 'backup' ? node.checksum !== source.checksum : !includes(source, node, least);
   const rivals = candidates.filter(isLost);
   if (rivals.length === 0) return { id: source.id };
   const ids = [source, ...rivals].map((node) => node.id).sort();

@@ -97,7 +97,13 @@ export class MachineRunner implements StateMachine<undefined> {
     this.#listener = listener;
     this.snapshots = new MachineSnapshots(settings, machine, directory, listener.warn);
     this.history = new AppliedHistory(settings, machine, directory, listener.warn);
-    this.#restoreTest = new RestoreTest(machine, codec, () => this.#mayTestRestore, listener.warn);
+    this.#restoreTest = new RestoreTest({
+      machine,
+      codec,
+      snapshots: this.snapshots,
+      mayStart: () => this.#mayTestRestore,
+      warn: listener.warn,
+    });
     this.code = `${this.snapshots.applyVersion} ${crc32c(Buffer.from(`${machine.apply}`))}`;
   }
 
@@ -112,7 +118,8 @@ export class MachineRunner implements StateMachine<undefined> {
     const isChosen = replicaId !== FIRST_REPLICA_ID && replicaId === this.state.table.members.at(-1)?.replicaId;
     const isSmall = snapshots.stateBytes + this.state.logBytes <= LARGE_STATE_BYTES / 2;
     const isInMemory = this.#machine.appliedIndex === undefined;
-    return this.#settings.testRestore && isChosen && isSmall && isInMemory && snapshots.isSynchronous;
+    const isQuick = snapshots.restoreMs < this.#settings.electionTimeoutMs;
+    return this.#settings.testRestore && isChosen && isSmall && isQuick && isInMemory;
   }
 
   /** Brings the machine to a state from which the log continues. */
@@ -245,7 +252,14 @@ export class MachineRunner implements StateMachine<undefined> {
       result = error;
     }
     this.#record(index, result);
-    if (index <= LAST_TESTED_COMMAND) this.#restoreTest.afterCommand(index, item, result);
+    const test = index <= LAST_TESTED_COMMAND ? this.#restoreTest.afterCommand(index, item, result) : undefined;
+    return test === undefined ? result : this.#awaitTest(test, result);
+  }
+
+  async #awaitTest(test: Promise<void>, result: unknown): Promise<unknown> {
+    this.#queries ??= [];
+    await test;
+    this.#runQueries();
     return result;
   }
 
@@ -393,7 +407,9 @@ export class MachineRunner implements StateMachine<undefined> {
     this.#restoreTest.abandon();
     await this.snapshots.cancel(false);
     if (this.#isClosed) return this.#directory.snapshots.release(staged);
+    const isFirst = this.#directory.snapshots.latest === undefined;
     await this.#directory.snapshots.commit(staged);
+    if (isFirst) await this.#directory.keepInitial();
     this.#queries ??= [];
     await this.snapshots.restore();
     this.restoringIndex = 0;

@@ -29,8 +29,9 @@ export class MachineSnapshots {
   /** Why the last snapshot failed; undefined if it was stored. */
   problem: string | undefined;
   failures = 0;
-  /** The duration of the last check. */
+  /** The duration of the last check, and of the last restore. */
   checkMs = 0;
+  restoreMs = 0;
   /** The snapshot or the check in progress. It never rejects. */
   task: Promise<void> | undefined;
   readonly version: number;
@@ -41,12 +42,13 @@ export class MachineSnapshots {
   readonly #warn: (message: string) => void;
   #checksums: StateChecksum[] = [];
   #checkedBytes = 0;
+  #streamsBytes = false;
   #stream: NodeStream;
   #isCancelled = false;
   #isEnded = false;
   /** A snapshot became due while the previous one was being written. */
   #isOverdue = false;
-  readonly #wasSynchronous = { snapshot: false, restore: false };
+  #wasSynchronous = false;
 
   constructor(settings: NodeSettings, machine: Machine, directory: NodeDirectory, warn: (message: string) => void) {
     this.#settings = settings;
@@ -62,15 +64,24 @@ export class MachineSnapshots {
     return this.#checkedBytes || (this.#directory.snapshots.latest?.contentBytes ?? 0);
   }
 
-  /** Whether equal states have equal checksums. A machine may stream them as different bytes. */
+  /** Whether checksums tell anything. The files of a machine with its own disk differ for equal states. */
   get isComparable(): boolean {
     const { latest } = this.#directory.snapshots;
-    return latest !== undefined && (hasValues(latest.meta) || latest.contentBytes === 0);
+    return latest !== undefined && (this.#compares(hasValues(latest.meta)) || latest.contentBytes === 0);
   }
 
-  /** Whether the state is one value, and the last calls of `snapshot` and `restore` have returned no promise. */
+  #compares(isValues: boolean): boolean {
+    return isValues || this.#machine.appliedIndex === undefined;
+  }
+
+  /** Whether the machine streams its own bytes, which may differ for equal states. */
+  get streamsBytes(): boolean {
+    return this.#streamsBytes;
+  }
+
+  /** Whether the state is one value, and the last call of `snapshot` has returned no promise. */
   get isSynchronous(): boolean {
-    return this.#wasSynchronous.snapshot && this.#wasSynchronous.restore;
+    return this.#wasSynchronous;
   }
 
   /** Of the latest snapshots and checks, oldest first. */
@@ -119,7 +130,8 @@ export class MachineSnapshots {
     const checking = this.read(measure).then(({ kind, bytes, checksum }) => {
       this.checkMs = clock.monotonic() - startMs;
       this.#checkedBytes = bytes;
-      if (kind !== 'bytes' || bytes === 0) this.#addChecksum([index, commands, this.version, checksum]);
+      this.#streamsBytes = kind === 'bytes' && bytes > 0;
+      if (this.#compares(!this.#streamsBytes)) this.#addChecksum([index, commands, this.version, checksum]);
     });
     this.#run(checking, () => {});
   }
@@ -140,9 +152,10 @@ export class MachineSnapshots {
 
   /** The latest file has changed. */
   onLatest(): void {
-    const { meta, contentChecksum } = this.#directory.snapshots.latest!;
+    const { meta, contentBytes, contentChecksum } = this.#directory.snapshots.latest!;
     this.#checkedBytes = 0;
-    if (hasValues(meta))
+    this.#streamsBytes = !hasValues(meta) && contentBytes > 0;
+    if (this.#compares(hasValues(meta)))
       this.#addChecksum([meta.mark.index, meta.state.commands, meta.machineVersion, contentChecksum]);
   }
 
@@ -171,7 +184,7 @@ export class MachineSnapshots {
     let items: AsyncIterator<unknown> | undefined;
     try {
       const returned = this.#machine.snapshot(resume);
-      this.#wasSynchronous.snapshot = !isAsynchronous(returned) && !isStream(returned);
+      this.#wasSynchronous = !isAsynchronous(returned) && !isStream(returned);
       const state = await returned;
       if (state === undefined) throw new UndefinedState('snapshot() returned undefined instead of the state');
       if (isStream(state)) {
@@ -222,9 +235,11 @@ export class MachineSnapshots {
     const file = directory.snapshots.latest!;
     this.checkVersion(file, directory.kept.files.length > 0 ? ', or go back with RaftNode.rewind' : '');
     if (this.#machine.appliedIndex !== undefined) await directory.updateIdentity({ isRestoring: true });
+    const startMs = this.#settings.clock.monotonic();
     try {
       const bytes = await (file.meta.isStream ? this.#restoreStream(file) : this.#restoreValue(file));
       await this.#checkRestored(file, bytes);
+      this.restoreMs = this.#settings.clock.monotonic() - startMs;
     } catch (error) {
       const message = `restore() failed for ${file.path}: ${messageOf(error)}. Fix the cause, and restart the node.`;
       throw new RaftError('RAFT_GROUP_FAILED', message, 0, error);
@@ -240,9 +255,7 @@ export class MachineSnapshots {
   }
 
   #callRestore(state: unknown, { state: { commands }, machineVersion }: SnapshotMeta): unknown {
-    const returned = this.#machine.restore(state, commands, machineVersion);
-    this.#wasSynchronous.restore = !isAsynchronous(returned);
-    return returned;
+    return this.#machine.restore(state, commands, machineVersion);
   }
 
   async #restoreStream(file: SnapshotFile): Promise<undefined> {

@@ -4,7 +4,8 @@ import type { NodeSettings } from '../options.js';
 import { discard, duplicate, readTrailer } from './checked-file.js';
 import type { SnapshotFile, SnapshotMeta } from './snapshot-store.js';
 
-const NAME = /^raft-kept-\d+-v\d+(-rewound)?$/;
+const NAME = /^raft-kept-\d+-v\d+(-initial|-rewound)?$/;
+export const INITIAL = '-initial';
 const REWOUND = '-rewound';
 const FILES_MAX = 10;
 /** Beyond this total size, fewer files are kept. */
@@ -14,15 +15,18 @@ const LARGE_FILES_MAX = 3;
 /** A rewind has gone back to before this snapshot, so it probably holds the damage. */
 export const isRewound = ({ path }: SnapshotFile): boolean => path.endsWith(REWOUND);
 
+/** The snapshot with which the node has become a member. */
+export const isInitial = ({ path }: SnapshotFile): boolean => path.endsWith(INITIAL);
+
 /** What an operator needs to tell whether correct code has taken it. */
 export function describeKept({ path, meta }: SnapshotFile): string {
   // biome-ignore lint/style/noRestrictedGlobals: it only formats
   const time = meta.takenAtMs === undefined ? 'by 0.6.0' : new Date(meta.takenAtMs).toISOString();
-  return `${basename(path)} (taken ${time}, snapshotVersion ${meta.machineVersion})`;
+  return `${basename(path)} (taken ${time}, applyVersion ${meta.applyVersion ?? 0}, snapshotVersion ${meta.machineVersion})`;
 }
 
 /**
- * The snapshots from which a node has started, and those from before a divergence. Any start may run new code, because
+ * A node's first snapshot, those from which it has restarted, and those from before a divergence. Any start may run new code, because
  * a change in a function that `apply` calls cannot be seen. If that code damages the state, its next snapshot would
  * replace the last good one. So these stay, and for a while also the log after them.
  */
@@ -51,8 +55,8 @@ export class KeptSnapshots {
   }
 
   /** Lists a snapshot. @returns what to pass to `store`; undefined if it is listed already */
-  add(file: SnapshotFile): SnapshotFile | undefined {
-    const path = `${this.#settings.dir}/raft-kept-${file.meta.state.commands}-v${file.meta.applyVersion ?? 0}`;
+  add(file: SnapshotFile, suffix: string): SnapshotFile | undefined {
+    const path = `${this.#settings.dir}/raft-kept-${file.meta.state.commands}-v${file.meta.applyVersion ?? 0}${suffix}`;
     if (this.files.some((kept) => kept.path === path)) return undefined;
     const kept = { ...file, path };
     this.#insert(kept);
@@ -74,11 +78,16 @@ export class KeptSnapshots {
       this.files = this.files.filter((file) => file !== kept);
       throw error;
     }
-    while (this.files.length > this.#filesMax) {
-      const dropped = this.#leastUseful(kept);
+    while (this.#limited.length > this.#filesMax) {
+      const dropped = this.#leastUseful(this.#limited, kept);
       this.files = this.files.filter((file) => file !== dropped);
       await discard(fs, dropped.path);
     }
+  }
+
+  /** The initial snapshot does not count while it has a log, because that ends too soon to replace a later one. */
+  get #limited(): SnapshotFile[] {
+    return this.files.filter((file) => !(isInitial(file) && this.hasLog(file)));
   }
 
   get #filesMax(): number {
@@ -90,15 +99,15 @@ export class KeptSnapshots {
    * with a log can rebuild all later states, and stays. Next in value is the last one of each version. Among equals,
    * the one that follows its predecessor most closely goes, because that one can replace it for the longest time.
    */
-  #leastUseful(added: SnapshotFile): SnapshotFile {
-    const rewound = this.files.find(isRewound);
+  #leastUseful(files: readonly SnapshotFile[], added: SnapshotFile): SnapshotFile {
+    const rewound = files.find(isRewound);
     if (rewound !== undefined) return rewound;
-    const oldestWithLog = this.files.find((file) => this.hasLog(file));
-    const candidates = this.files.map((file, at) => {
+    const oldestWithLog = files.find((file) => this.hasLog(file));
+    const candidates = files.map((file, at) => {
       const { applyVersion, machineVersion, state } = file.meta;
-      const next = this.files[at + 1]?.meta;
+      const next = files[at + 1]?.meta;
       const isLastOfVersion = next?.applyVersion !== applyVersion || next?.machineVersion !== machineVersion;
-      const gapBytes = this.hasLog(file) ? state.logBytes - (this.files[at - 1]?.meta.state.logBytes ?? 0) : -1;
+      const gapBytes = this.hasLog(file) ? state.logBytes - (files[at - 1]?.meta.state.logBytes ?? 0) : -1;
       return { file, isLastOfVersion, gapBytes };
     });
     return candidates
@@ -116,6 +125,12 @@ export class KeptSnapshots {
 
   find(nameOrPath: string): SnapshotFile | undefined {
     return this.files.find(({ path }) => basename(path) === basename(nameOrPath));
+  }
+
+  /** How much log may follow a snapshot. For the initial one, that is what any cluster's log takes anyway. */
+  logBytesMax(file: SnapshotFile): number {
+    const { keptLogBytes, snapshotEveryBytes } = this.#settings;
+    return isInitial(file) ? Math.min(keptLogBytes, 2 * snapshotEveryBytes) : keptLogBytes;
   }
 
   /** Whether the log continues from this snapshot. */

@@ -5,7 +5,7 @@ import { messageOf } from '../machine.js';
 import { FIRST_REPLICA_ID, type MemberTable } from '../members.js';
 import type { NodeSettings } from '../options.js';
 import { discard, REPLACE_MEMBER, readTrailer, renameDurably, withTrailer, writeFile } from './checked-file.js';
-import { describeKept, isRewound, KeptSnapshots } from './kept-snapshots.js';
+import { describeKept, INITIAL, isInitial, isRewound, KeptSnapshots } from './kept-snapshots.js';
 import { type SnapshotFile, SnapshotStore } from './snapshot-store.js';
 
 /** The only group in a node's log. */
@@ -147,19 +147,24 @@ export class NodeDirectory {
   droppableIndex(logBytes: number): number {
     let index = this.snapshots.latest?.meta.mark.index ?? 0;
     for (const file of this.#held === undefined ? this.kept.files : [...this.kept.files, this.#held.file]) {
-      const isNeeded = logBytes - file.meta.state.logBytes <= this.#settings.keptLogBytes && this.kept.hasLog(file);
+      const isNeeded = logBytes - file.meta.state.logBytes <= this.kept.logBytesMax(file) && this.kept.hasLog(file);
       if (isNeeded) index = Math.min(index, file.meta.mark.index);
     }
     return index;
   }
 
   /** Keeps a snapshot and the log after it, so that other code can apply those commands again. */
-  keep(file: SnapshotFile): Promise<void> {
+  keep(file: SnapshotFile, suffix = ''): Promise<void> {
     const release = this.snapshots.hold(file);
-    const kept = this.kept.add(file);
+    const kept = this.kept.add(file, suffix);
     return this.#enqueue(() => this.kept.store(file, kept).finally(release)).catch((error: unknown) =>
       this.warn(`Cannot keep a copy of ${file.path}: ${messageOf(error)}.`),
     );
+  }
+
+  /** Keeps a new member's first snapshot. Each later one may lack what the first version of `snapshot` omits. */
+  keepInitial(): Promise<void> {
+    return this.keep(this.snapshots.latest!, INITIAL);
   }
 
   /** Keeps a snapshot from before a command that may have had a wrong effect. @returns advice for the warning */
@@ -167,13 +172,16 @@ export class NodeDirectory {
     const isUsable = (file: SnapshotFile | undefined): boolean =>
       file !== undefined && file.meta.state.commands < command && this.kept.hasLog(file) && !isRewound(file);
     const candidate = [this.#held?.file, this.snapshots.latest].find(isUsable);
-    if (candidate !== undefined && !this.kept.files.some(isUsable)) void this.keep(candidate);
+    // The log of the initial snapshot ends too soon.
+    const isKept = this.kept.files.some((file) => isUsable(file) && !isInitial(file));
+    if (candidate !== undefined && !isKept) void this.keep(candidate);
     const files = this.kept.files.filter(isUsable);
     if (files.length === 0) return 'If this node is wrong, fix the code and replace it.';
-    // The latest one may be wrong code's: a rollback keeps that too.
-    const choice = files.length === 1 ? '' : 'the last of these that was taken before any wrong code ran: ';
-    const list = files.map(describeKept).join(', ');
-    return `If this node is wrong, RaftNode.rewind lets correct code rebuild its state from ${choice}${list}.`;
+    // Any of them may be wrong code's: a rollback keeps one too, and so does a member that has joined meanwhile.
+    return (
+      'If this node is wrong, use RaftNode.rewind with the last of these that was taken before any wrong code ran, ' +
+      `or replace the node if none was: ${files.map(describeKept).join(', ')}.`
+    );
   }
 
   #enqueue(write: () => Promise<void>): Promise<void> {

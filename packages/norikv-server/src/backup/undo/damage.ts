@@ -37,6 +37,8 @@ export class Damage {
   mayHideUndo = false;
   /** An undo has restored the key over another client's touch or delete, and has not made that change again. */
   isOvertaken = false;
+  /** An application has written the key since an undo set it back. */
+  isBuiltUpon = false;
   /** Of the latest undo that has set back, or redone, the selected writes. */
   setId = 0;
   /** Of the latest undo in several requests that has set them all back, and of the first that has set any back. */
@@ -78,7 +80,7 @@ export class Damage {
     this.selectedSetId = origin.setId;
     this.undone = 'none';
     this.#laterAtUndo = undefined;
-    this.isInDoubt = this.isOvertaken = this.#hasFollower = this.#isRewritten = false;
+    this.isInDoubt = this.isOvertaken = this.isBuiltUpon = this.#hasFollower = this.#isRewritten = false;
     this.#undoClient = isUndo(origin) ? origin.clientId : '';
     this.#end = after;
     this.#isMixed ||= this.later !== 'nothing';
@@ -93,6 +95,7 @@ export class Damage {
     this.isOvertaken = false;
     const isUnknown = isInGap || origin.undo === 'maybe';
     if (!isUnknown && !isUndo(origin)) {
+      this.isBuiltUpon ||= this.undone !== 'none' && !this.isInDoubt;
       this.#isRewritten ||= this.isUndone && before !== after && this.#isDamaged(after);
       return false;
     }

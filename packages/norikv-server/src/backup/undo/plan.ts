@@ -72,6 +72,8 @@ export class UndoPlan {
   readonly #history: History;
   readonly #earlier: EarlierUndos;
   readonly #search: TornSearch;
+  /** An unfinished undo has written under another prefix, perhaps the other keys of the selected transactions. */
+  readonly #hasUnfinishedOutside: boolean;
   readonly #choices: UndoChoices;
   readonly #nowMs: number;
   /** The steps that wait for step 3. */
@@ -91,6 +93,7 @@ export class UndoPlan {
     this.#nowMs = nowMs;
     this.sets = new TxnSets(history.txnCount);
     this.#earlier = new EarlierUndos(history, this.sets);
+    this.#hasUnfinishedOutside = [...history.setsOutside].some((setId) => history.isUnfinished(setId));
     this.#search = new TornSearch(history, this.sets);
     [this.steps, this.left, this.#ofTxns] = lists;
   }
@@ -105,12 +108,6 @@ export class UndoPlan {
     plan.#endSets();
     await scratch.forEach(plan.#ofTxns, (step) => plan.#addStepOfSet(step));
     return plan;
-  }
-
-  /** Whether an unfinished undo under another prefix may have set back a part of the transactions that are left. */
-  get mayBeTornOutside(): boolean {
-    const history = this.#history;
-    return this.counts.outside > 0 && [...history.setsOutside].some((setId) => history.isUnfinished(setId));
   }
 
   /** Whether the requests for a set go one by one, with its set ID. */
@@ -169,12 +166,12 @@ export class UndoPlan {
   #endKey(): void {
     const damage = this.#damage;
     if (damage === undefined) return;
-    const { key, after: expected } = this.#last!;
+    const { key, after: expected, origin } = this.#last!;
     const { txn, target } = damage;
     const action = this.#actionFor(damage, liveAt(expected, this.#nowMs), liveAt(target, this.#nowMs));
     const isInDoubt = damage.later === 'nothing' && this.#hasChangedInGap;
     if (isInDoubt || (damage.wasAbsentInGap && action === 'restore')) this.guessedKeys++;
-    this.meetsOtherUndo ||= action === 'changed' && damage.undone === 'some';
+    this.meetsOtherUndo ||= action === 'changed' && isUndo(origin);
     this.#damage = undefined;
     this.#hasChangedInGap = false;
     const step = { key, action, txn, expected, target };
@@ -230,6 +227,8 @@ export class UndoPlan {
     }
     const reason = this.sets.reasonToLeave(root);
     const isWrite = step.action === 'restore' || step.action === 'remove';
+    if (torn === undefined && reason === 'outside' && this.#hasUnfinishedOutside)
+      this.torn.set(root, { isCertain: false, key: step.key.slice() });
     if (isWrite && reason === undefined && this.sets.isLarge(root)) this.nonAtomicKeys++;
     const isChecked = step.action === 'none' && reason === undefined && !this.forced.has(root);
     const txn = isWrite || isLeft(step.action) || isChecked ? root : 0;

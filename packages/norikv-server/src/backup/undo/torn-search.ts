@@ -34,6 +34,7 @@ export class TornSearch {
     const { txn, undone, isInDoubt, setId, setBackId, firstSetBackId } = damage;
     if (txn === 0) return;
     if (isKeyLeft && !damage.isUndone) sets.mark(txn, 'left');
+    if (damage.isBuiltUpon) sets.mark(txn, 'builtUpon');
     if (damage.isNil) return;
     if (damage.mayHideUndo) this.hiddenInGaps.push(txn);
     if (setBackId !== 0 && damage.isUndone) this.begun.set(setBackId, txn);

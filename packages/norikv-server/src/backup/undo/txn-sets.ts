@@ -21,6 +21,8 @@ const MARKS = {
   /** A key still has its selected writes, or has them again after a write of unknown origin. */
   kept: 16,
   maybeRedone: 32,
+  /** A key has been written since an undo set it back, so that undo can no longer be taken back. */
+  builtUpon: 64,
 } as const;
 
 /**

@@ -54,8 +54,11 @@ const adviceFor = (plan: UndoPlan, situation: Situation): string => {
     : `${unknown} To find out and finish, run ${backupCommand(situation.flags)} and repeat this command, or repeat it with an admin's token.`;
 };
 
-const howToGoBack = ({ undoClients, undoSinceMs, selectsUnfinishedUndo }: UndoPlan, { flags }: Situation): string => {
+const howToGoBack = (plan: UndoPlan, { flags }: Situation): string => {
+  const { torn, sets, undoClients, undoSinceMs, selectsUnfinishedUndo } = plan;
   if (selectsUnfinishedUndo) return 'Or repeat the undo that you have selected.';
+  if ([...torn.keys()].every((txn) => sets.has(txn, 'builtUpon')))
+    return 'Going back is no longer possible, because an application has written a key that was set back.';
   const undo = [
     'norikv undo --from',
     quoted(flags.from),

@@ -83,7 +83,7 @@ export const planText = ({ counts, clients }: UndoPlan, period: string): string 
 };
 
 export const planWarnings = (
-  { clients, hasIncrements, nonAtomicKeys, mayShareIds, forced, meetsOtherUndo, mayBeTornOutside }: UndoPlan,
+  { clients, hasIncrements, nonAtomicKeys, mayShareIds, forced, meetsOtherUndo }: UndoPlan,
   chosen: readonly string[] | undefined,
 ): string[] => {
   const ids = [...clients.keys()];
@@ -97,9 +97,7 @@ export const planWarnings = (
     forced.size > 0 &&
       'The keys that are left keep their part of a transaction whose other keys are undone. Correct them.',
     meetsOtherUndo &&
-      'Some keys are left because an undo with another selection has written them. To widen that one, undo it first.',
-    mayBeTornOutside &&
-      'An interrupted undo has written outside this prefix, so the transactions that are left may be undone in part. Repeat that undo.',
+      'Some keys are left because an undo with another selection has written them. Undo that one first, and then select its writes too.',
     nonAtomicKeys > 0 &&
       `The transactions of ${nonAtomicKeys} keys are too large or too connected for one request. Readers can see them undone in part while the command runs.`,
   ].flatMap((warning) => (warning ? `WARNING: ${warning}` : []));

@@ -1,5 +1,6 @@
 // Undoes writes that earlier undos have already set back or redone.
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { undoIncomplete } from '../../../src/cli/history/torn-report.js';
 import { backUp, backupCount, bad, good, interruptAfter, planOf, start, stop, tornOf } from './harness.js';
 
 vi.setConfig({ testTimeout: 300_000, hookTimeout: 300_000 });
@@ -74,8 +75,19 @@ test('an interrupted undo tears its set under any prefix, until a later run has 
   const narrow = await during('wide', () => putAll([...keysOf('a'), ...keysOf('b'), 'wide:z'], 'bad 2'));
   const interrupted = await during('wide', () => undo('wide', narrow, interruptAfter(1)).catch(() => {}));
   expect(tornOf((await planOf('wide', 'wide:a', narrow)).plan)).toBe('yes');
-  expect((await planOf('wide', 'wide:z', narrow)).plan.mayBeTornOutside).toBe(true);
+  expect(tornOf((await planOf('wide', 'wide:z', narrow)).plan)).toBe('maybe');
   await undo('wide', interrupted);
   await undo('wide', narrow);
   expect(await undo('wide', { ...narrow, from })).toMatchObject({ torn: '', changed: 1 });
+});
+
+test('going back is offered only until an application writes a key that was set back', async () => {
+  const keys = Array.from({ length: 600 }, (_, at) => `offer:${at}`);
+  const incident = await during('offer', () => putAll(keys, 'bad'));
+  await expect(undo('offer', incident, interruptAfter(1))).rejects.toThrow('lost');
+  const situation = { flags: { from: 'backups', prefix: 'offer:' }, hasLogs: true };
+  const advice = async () => undoIncomplete((await planOf('offer', 'offer:', incident)).plan, situation).message;
+  expect(await advice()).toMatch(/To go back instead/);
+  await good.put('offer:0', 'good');
+  expect(await advice()).toMatch(/To finish, repeat.*Going back is no longer possible/);
 });

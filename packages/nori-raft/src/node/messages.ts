@@ -82,6 +82,7 @@ export interface MachineReport {
   readonly wanted: readonly (readonly [id: string, from: number])[];
   /** The latest ones, oldest first. */
   readonly states: readonly StateChecksum[];
+  readonly disputed: readonly Dispute[];
 }
 
 /** Describes the state with which an empty node has started; see `initial-state.ts`. */
@@ -100,6 +101,9 @@ export interface InitialState {
   /** Its option `bootstrapFrom`; empty if it has none. */
   readonly source: string;
 }
+
+/** A node's outcome of a command that only some members have rejected. */
+export type Dispute = readonly [index: number, outcome: number];
 
 /** The outcomes of consecutive commands, 4 bytes each. */
 export interface Outcomes {
@@ -229,14 +233,23 @@ function isItem(item: BatchItem): boolean {
   return (item.type === 'leave' || item.type === 'remove') && isCount(item.replicaId);
 }
 
-function isMachineReport({ applyVersion, snapshotVersion, commands, digest, wanted, states }: MachineReport): boolean {
+function isMachineReport({
+  applyVersion,
+  snapshotVersion,
+  commands,
+  digest,
+  wanted,
+  states,
+  disputed,
+}: MachineReport): boolean {
   const isCounts = (list: readonly number[], length: number): boolean =>
     isList(list, isCount) && list.length === length;
   return (
     [applyVersion, snapshotVersion, commands].every(isCount) &&
     isCounts(digest, 3) &&
     isList(wanted, (each) => Array.isArray(each) && isId(each[0]) && isCount(each[1])) &&
-    isList(states, (state) => isCounts(state, 4))
+    isList(states, (state) => isCounts(state, 4)) &&
+    isList(disputed, (dispute) => isCounts(dispute, 2))
   );
 }
 

@@ -26,11 +26,11 @@ export async function rewind(settings: NodeSettings, to: string | undefined): Pr
     if (!directory.kept.hasLog(file)) {
       throw refused(
         `The log no longer has the commands after ${file.path}. Rewind another member, and replace this one. If none ` +
-          'has them, start a new cluster from that file with restoreFrom, which loses those commands',
+          `has them, the file is only a backup for restoreFrom, without any command after ${file.meta.state.commands}`,
       );
     }
     await directory.snapshots.verify(file);
-    await directory.updateIdentity({ isRestoring: true });
+    await directory.updateIdentity({ isRestoring: true, isRewound: true, disputed: [] });
     const outcomes = `${dir}/${OUTCOMES_FILE}`;
     if ((await fs.stat(outcomes)) !== undefined) await fs.unlink(outcomes);
     const path = `${dir}/raft-snapshot-${file.meta.mark.index}`;

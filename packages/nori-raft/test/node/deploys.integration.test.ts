@@ -1,3 +1,4 @@
+import { Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { describe, expect, test } from 'vitest';
 import { CommandRejected, RaftNode } from '../../src/node.js';
@@ -240,6 +241,21 @@ describe('kept snapshots', () => {
     await (await n1.start(WRONG)).propose('b');
     await (await n1.close()).rewind();
     expect(await (await n1.start()).read()).toEqual(['a', 'b']);
+  });
+
+  test("replace a machine's own disk only after it is saved, with what their code had omitted", async () => {
+    const [n1] = new Cluster(1).hosts;
+    n1.disk.list = ['existing'];
+    const omitting = { machine: (host) => ({ ...withOwnDisk().machine(host), snapshot: () => Readable.from(['[]']) }) };
+    await (await n1.start(omitting)).propose('a');
+    for (let i = 0; i < 2; i++) {
+      await (await n1.close()).rewind();
+      expect(await (await n1.start(withOwnDisk())).read()).toEqual(['a']);
+    }
+    expect(n1.warnings.at(-1)).toMatch(/raft-replaced-1 is their backup/);
+    n1.kill().disk = {};
+    await n1.start({ ...withOwnDisk(), dir: '/new', restoreFrom: `${DIR}/raft-replaced-1` });
+    expect(await n1.read()).toEqual(['existing', 'a']);
   });
 
   test('rebuild a machine with its own disk, also after a power cut at any step of rewind', async () => {

@@ -13,6 +13,30 @@ async function matureCluster(size, options) {
 }
 
 describe('members whose machines have their own disks and stream bytes', () => {
+  test('still report a command that only some have rejected after their restarts, until a rewind', async () => {
+    const picky = withOwnDisk((list, command, host) => {
+      if (host.isOld) throw new CommandRejected('unknown');
+      return list.push(command);
+    });
+    const [cluster, n1, n2] = await matureCluster(2, picky);
+    const problems = async () => {
+      await cluster.advance(3000);
+      return [n1, n2].map(({ node }) => /first at command 2/.test(node.status().problem));
+    };
+    n2.isOld = true;
+    await n1.propose('new');
+    await problems();
+    n2.isOld = false;
+    await cluster.fill(n1, 70);
+    await cluster.run(n1.node.snapshot());
+    await n1.propose('later');
+    for (const host of [n1, n2]) await host.deploy();
+    expect(await problems()).toEqual([true, true]);
+    await (await n2.close()).rewind();
+    await n2.start();
+    expect(await problems()).toEqual([false, false]);
+  });
+
   test('name the first command that only some reject, and rewind repairs those', async () => {
     const knowing = (kinds) =>
       withOwnDisk((list, command) => {

@@ -17,6 +17,7 @@ export const LATER_MESSAGES = [
       digest: [1, 5, 77],
       wanted: [['n2', 8]],
       states: [[5, 9, 1, 88]],
+      disputed: [[3, 77]],
     },
     initial: {
       origin: 'values',

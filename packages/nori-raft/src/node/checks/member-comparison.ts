@@ -5,13 +5,14 @@ import { overwrittenRemedy } from '../cluster/peer-checks.js';
 import type { PeerNetwork, PeerReport } from '../cluster/peer-network.js';
 import type { MachineRunner } from '../commands/machine-runner.js';
 import { memberById } from '../members.js';
-import { encodeMessage, type MachineReport, type Outcomes, type StateChecksum } from '../messages.js';
+import { type Dispute, encodeMessage, type MachineReport, type Outcomes, type StateChecksum } from '../messages.js';
 import type { NodeDirectory } from '../storage/node-directory.js';
 import { type Difference, differenceOf, wasRejected } from './outcomes.js';
 
 const OUTCOMES_PER_FRAME = 2 ** 16;
 /** Announcements for which a contradicted member, having warned, waits for the outcomes that name the first command. */
 const NAMING_ROUNDS = 2;
+const DISPUTES_MAX = 8;
 
 /** The comparison with one process of a peer. */
 interface Compared {
@@ -31,7 +32,9 @@ interface Compared {
   /** The entry at which the states were last compared, and the last command at which they were equal. */
   stateIndex: number;
   equalCommands?: number;
-  readonly problems: { log?: string | undefined; rejection?: string; state?: string | undefined };
+  /** The command of `problems.rejection`. */
+  rejectionIndex: number;
+  readonly problems: { log?: string | undefined; rejection?: string | undefined; state?: string | undefined };
 }
 
 export interface ComparisonHost {
@@ -74,6 +77,10 @@ export class MemberComparison {
     return problems.find(Boolean);
   }
 
+  get #disputed(): readonly Dispute[] {
+    return this.#directory.identity?.disputed ?? [];
+  }
+
   get #members(): Compared[] {
     const { table } = this.#host.network;
     return [...this.#peers.values()].filter(
@@ -94,6 +101,7 @@ export class MemberComparison {
       digest: [state.digestSince, digests.last, digests.get(digests.last)],
       wanted: this.#host.network.table.members.map(({ id }) => [id, wantedFrom(id)]),
       states: snapshots.checksums,
+      disputed: this.#disputed,
     };
   }
 
@@ -103,12 +111,28 @@ export class MemberComparison {
     let peer = this.#peers.get(id);
     if (peer?.process !== process) {
       if (peer !== undefined) this.#directory.holdLatest();
-      peer = { id, process, incarnation, commands: 0, firstWith: {}, mismatches: 0, stateIndex: 0, problems: {} };
+      peer = {
+        id,
+        process,
+        incarnation,
+        commands: 0,
+        firstWith: {},
+        mismatches: 0,
+        stateIndex: 0,
+        rejectionIndex: 0,
+        problems: {},
+      };
       this.#peers.set(id, peer);
     }
     const { snapshotIndex, snapshotVersion, snapshotChecksum } = progress;
     this.#compareStates(peer, machine?.states ?? [[snapshotIndex, 0, snapshotVersion, snapshotChecksum]]);
     if (machine === undefined) return;
+    for (const [index, own] of this.#disputed) {
+      const theirs = machine.disputed.find((dispute) => dispute[0] === index)?.[1] ?? 0;
+      // Equal states since then show that the command has left no trace.
+      if (index > (peer.equalCommands ?? 0) && differenceOf(own, theirs) === 'rejection')
+        this.#reportOutcome(peer, 'rejection', index, own);
+    }
     this.#sendOutcomes(id, machine);
     peer.digest ??= machine.digest;
     this.compareLogs();
@@ -140,7 +164,8 @@ export class MemberComparison {
     peer.commands = Math.max(peer.commands, to);
   }
 
-  #reportOutcome({ id, problems }: Compared, difference: Difference, index: number, own: number): void {
+  #reportOutcome(peer: Compared, difference: Difference, index: number, own: number): void {
+    const { id, problems } = peer;
     if (problems.rejection !== undefined) return;
     const kept = this.#directory.keepBefore(index);
     if (difference === 'result') {
@@ -150,11 +175,15 @@ export class MemberComparison {
       );
       return;
     }
+    peer.rejectionIndex = index;
     problems.rejection =
       `${id} and this node have different outcomes, first at command ${index}: only ` +
       `${wasRejected(own) ? 'this node' : id} has rejected it. Propose a new kind of command only once ` +
       `status().clusterVersion shows that all members know it. ${kept}`;
     this.#host.warn(problems.rejection);
+    if (this.#disputed.some((dispute) => dispute[0] === index)) return;
+    const disputed = [...this.#disputed, [index, own] as const].slice(-DISPUTES_MAX);
+    this.#directory.updateIdentity({ disputed }).catch(() => {});
   }
 
   #compareStates(peer: Compared, theirs: readonly StateChecksum[]): void {
@@ -167,6 +196,7 @@ export class MemberComparison {
       else if (other[3] === checksum) {
         peer.equalCommands = commands;
         peer.problems.state = undefined;
+        if (commands >= peer.rejectionIndex) peer.problems.rejection = undefined;
       } else if (peer.problems.state === undefined) {
         const equal = peer.equalCommands === undefined ? '' : `, and had equal ones after ${peer.equalCommands}`;
         peer.problems.state =

@@ -1,21 +1,19 @@
 import { resolve } from 'node:path';
 import { EMPTY_CONFIG } from '../../core/membership.js';
 import { RaftError } from '../../errors.js';
-import type { Mark } from '../../multi/ports.js';
 import type { MachineRunner } from '../commands/machine-runner.js';
 import { messageOf } from '../machine.js';
 import { type MemberTable, memberById } from '../members.js';
 import type { InitialState } from '../messages.js';
 import { type NodeSettings, randomId, refuse } from '../options.js';
 import { EMPTY_STATE } from '../replicated-state.js';
-import { discard, renameDurably, verifyFile, writeFile } from '../storage/checked-file.js';
+import { verifyFile } from '../storage/checked-file.js';
 import type { NodeDirectory } from '../storage/node-directory.js';
 import { type SnapshotFile, type SnapshotMeta, snapshotBytes } from '../storage/snapshot-store.js';
 import { describeState, NO_STATE, needsNoWarning, type OwnDescription } from './initial-state.js';
 import type { JoinStep } from './joining.js';
 
 const INITIAL_FILE = 'raft-initial';
-const NO_MARK: Mark = { term: 0, index: 0, config: EMPTY_CONFIG };
 
 /**
  * Makes an empty node a member, without losing what its machine held before.
@@ -118,15 +116,11 @@ export class FirstStart {
   }
 
   async #saveOwnState(table: MemberTable): Promise<void> {
-    const { fs, dir } = this.#settings;
-    const { snapshots } = this.#runner;
     const own = this.#own;
     const source = this.#others.get(table.members[0]!.id);
     if (own.size === 0 || own.checksum === source?.checksum) return;
-    const path = `${dir}/${INITIAL_FILE}`;
-    await discard(fs, `${path}.tmp`);
-    await snapshots.read((content) => writeFile(fs, `${path}.tmp`, snapshots.fileOf(content, NO_MARK, EMPTY_STATE)));
-    await renameDurably(fs, `${path}.tmp`, path);
+    const path = `${this.#settings.dir}/${INITIAL_FILE}`;
+    await this.#runner.snapshots.saveAs(path);
     if (needsNoWarning(own, source, [...this.#others.values()])) return;
     this.#warn(
       `The cluster's state replaces the one with which this node started. If that had data, ${path} is its backup.`,

@@ -127,6 +127,7 @@ export class MachineRunner implements StateMachine<undefined> {
     const { identity, log, snapshots } = this.#directory;
     const { latest } = snapshots;
     this.#storedIndex = identity?.isRestoring ? 0 : await this.#readStoredIndex();
+    if (identity?.isRewound) await this.#saveReplacedState();
     const isDeploy = identity?.code !== this.code;
     if (latest !== undefined) {
       this.adoptLatest();
@@ -146,6 +147,24 @@ export class MachineRunner implements StateMachine<undefined> {
       this.#lastAtStart = { index: entries.lastIndex(), term: entries.term(entries.lastIndex())! };
     }
     this.#checkStoredIndex(this.mark.term, this.mark.index + 1);
+  }
+
+  /** A machine's own disk may hold the only copy of what an earlier `snapshot` has omitted. */
+  async #saveReplacedState(): Promise<void> {
+    const { fs, dir } = this.#settings;
+    if (this.#machine.appliedIndex !== undefined) {
+      try {
+        const path = `${dir}/raft-replaced-${await this.#readStoredIndex()}`;
+        if ((await fs.stat(path)) === undefined) await this.snapshots.saveAs(path);
+        this.#listener.warn(`The rewind replaces the machine's files. Until you delete it, ${path} is their backup.`);
+      } catch (error) {
+        const message =
+          `Cannot save the machine's files before the rewind replaces them: ${messageOf(error)}. Fix the cause, or ` +
+          'move those files away, and restart the node.';
+        throw new RaftError('RAFT_GROUP_FAILED', message, 0, error);
+      }
+    }
+    await this.#directory.updateIdentity({ isRewound: false });
   }
 
   async #readStoredIndex(): Promise<number> {
@@ -415,6 +434,7 @@ export class MachineRunner implements StateMachine<undefined> {
     this.restoringIndex = 0;
     this.#storedIndex = 0;
     this.history.clear();
+    if (this.#directory.identity!.disputed?.length) this.#directory.updateIdentity({ disputed: [] }).catch(() => {});
     this.adoptLatest();
     this.#isAheadOfMark = false;
     this.#runQueries();

@@ -1,12 +1,14 @@
 import { Buffer } from 'node:buffer';
 import { crc32c } from 'nori-io';
+import { EMPTY_CONFIG } from '../../core/membership.js';
 import { RaftError } from '../../errors.js';
 import type { Mark } from '../../multi/ports.js';
 import { isPromise } from '../../realms.js';
 import { type Machine, messageOf } from '../machine.js';
 import type { StateChecksum } from '../messages.js';
 import type { NodeSettings } from '../options.js';
-import type { StoredState } from '../replicated-state.js';
+import { EMPTY_STATE, type StoredState } from '../replicated-state.js';
+import { discard, renameDurably, writeFile } from '../storage/checked-file.js';
 import type { NodeDirectory } from '../storage/node-directory.js';
 import { type SnapshotFile, type SnapshotMeta, snapshotBytes } from '../storage/snapshot-store.js';
 import { decodeValue, decodeValues, isSameValue } from '../values.js';
@@ -17,6 +19,7 @@ const INTERVAL_BYTES_MIN = 1024;
 /** Members do not all read a state of this size at the same entry, because commands wait meanwhile. */
 export const LARGE_STATE_BYTES = 1024 * 1024;
 const CHECKSUMS_MAX = 4;
+const NO_MARK: Mark = { term: 0, index: 0, config: EMPTY_CONFIG };
 /** A state that a new format leaves below this share of its size may have lost data. */
 const SHRUNK_SHARE = 0.9;
 
@@ -162,7 +165,7 @@ export class MachineSnapshots {
   /** Stores the machine's current state. */
   async write(mark: Mark, state: StoredState): Promise<void> {
     const { snapshots } = this.#directory;
-    const staged = await this.read((content) => snapshots.stage(this.fileOf(content, mark, state)));
+    const staged = await this.read((content) => snapshots.stage(this.#fileOf(content, mark, state)));
     if (this.#isCancelled) await snapshots.release(staged);
     this.#checkCancelled();
     await snapshots.commit(staged);
@@ -170,7 +173,15 @@ export class MachineSnapshots {
     this.problem = undefined;
   }
 
-  fileOf({ kind, chunks }: Content, mark: Mark, state: StoredState): ReturnType<typeof snapshotBytes> {
+  /** Stores the machine's current state in the format of a backup. */
+  async saveAs(path: string): Promise<void> {
+    const { fs } = this.#settings;
+    await discard(fs, `${path}.tmp`);
+    await this.read((content) => writeFile(fs, `${path}.tmp`, this.#fileOf(content, NO_MARK, EMPTY_STATE)));
+    await renameDurably(fs, `${path}.tmp`, path);
+  }
+
+  #fileOf({ kind, chunks }: Content, mark: Mark, state: StoredState): ReturnType<typeof snapshotBytes> {
     const { version: machineVersion, applyVersion } = this;
     const isStreamed = kind !== 'value';
     const meta = { mark, state, isStream: isStreamed, hasValues: kind === 'values', machineVersion, applyVersion };

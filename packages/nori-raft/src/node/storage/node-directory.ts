@@ -3,6 +3,7 @@ import { asRaftError } from '../../wal-storage/storage-error.js';
 import { WalStorage } from '../../wal-storage/wal-storage.js';
 import { messageOf } from '../machine.js';
 import { FIRST_REPLICA_ID, type MemberTable } from '../members.js';
+import type { Dispute } from '../messages.js';
 import type { NodeSettings } from '../options.js';
 import { discard, REPLACE_MEMBER, readTrailer, renameDurably, withTrailer, writeFile } from './checked-file.js';
 import { describeKept, INITIAL, isInitial, isRewound, KeptSnapshots } from './kept-snapshots.js';
@@ -31,6 +32,10 @@ export interface Identity {
   readonly fence: { readonly code: RaftErrorCode; readonly message: string } | null;
   /** Identifies the `apply` of the last start. Absent from 0.6.0. */
   readonly code?: string;
+  /** A rewind is due to overwrite a machine with its own disk, which the next start saves first. */
+  readonly isRewound?: boolean;
+  /** This node's outcomes of commands that only some members have rejected, so that a restart does not forget them. */
+  readonly disputed?: readonly Dispute[];
   /** The last `applyVersion` that each member has announced, by its incarnation. */
   readonly applyVersions?: readonly (readonly [string, number])[];
 }

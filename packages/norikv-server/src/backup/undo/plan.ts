@@ -197,7 +197,10 @@ export class UndoPlan {
     }
     for (const { txn, setId } of this.#search.torn()) this.#addTorn(txn, setId);
     for (const root of sets.rootsInDoubt()) {
-      if (this.isInParts(root)) torn.set(root, { isCertain: false });
+      // The plan knows the size neither of a redo, which writes the bad values, nor of what lies outside.
+      const mayBeLarge =
+        this.isInParts(root) || (!splitsTxns && (sets.has(root, 'maybeRedone') || sets.has(root, 'outside')));
+      if (mayBeLarge) torn.set(root, { isCertain: false });
     }
     if (!splitsTxns && !finishesTxns) return;
     for (const root of torn.keys()) {

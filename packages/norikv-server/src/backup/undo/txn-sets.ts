@@ -88,12 +88,15 @@ export class TxnSets {
     this.#marks[this.rootOf(txn)]! &= ~(MARKS.outside | MARKS.left);
   }
 
-  /** The sets in which writes of unknown origin, if they are an undo's, have set back some keys and not others. */
+  /**
+   * The sets in which writes of unknown origin, if they are an undo's, have set back some keys and not others. The
+   * others may lie outside the selection.
+   */
   *rootsInDoubt(): Generator<number, void> {
     for (let txn = 1; txn < this.#parents.length; txn++) {
       if (this.#parents[txn] !== 0 || !(this.#marks[txn]! & (MARKS.maybeUndone | MARKS.maybeRedone))) continue;
       const isUndone = this.has(txn, 'undone') || this.has(txn, 'maybeUndone');
-      const isKept = this.has(txn, 'maybeRedone') || this.has(txn, 'kept');
+      const isKept = this.has(txn, 'maybeRedone') || this.has(txn, 'kept') || this.has(txn, 'outside');
       if (isUndone && isKept) yield txn;
     }
   }

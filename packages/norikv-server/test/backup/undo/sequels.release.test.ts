@@ -91,3 +91,17 @@ test('going back is offered only until an application writes a key that was set 
   await good.put('offer:0', 'good');
   expect(await advice()).toMatch(/To finish, repeat.*Going back is no longer possible/);
 });
+
+test('without the logs, a set may be torn under a narrower prefix, or by a large redo (rule 26)', async () => {
+  const keys = Array.from({ length: 600 }, (_, at) => `blind:${at < 500 ? 'a' : 'b'}${at}`);
+  const interrupt = (prefix: string, period: object) => async () =>
+    expect((await planOf('blind', prefix, period)).apply(interruptAfter(1))).rejects.toThrow('lost');
+  const incident = await during('blind', async () => {
+    await putAll(keys, 'bad');
+    for (const name of 'abc') await putAll([`redo:${name}`, 'redo:z'], name.repeat(700_000));
+  });
+  // Only the watch sees what happens during the replay, as for a user who is no admin.
+  expect(tornOf((await planOf('blind', 'blind:a', incident, interrupt('blind:', incident))).plan)).toBe('maybe');
+  const undone = await during('blind', async () => (await planOf('blind', 'redo:', incident)).apply());
+  expect(tornOf((await planOf('blind', 'redo:', incident, interrupt('redo:', undone))).plan)).toBe('maybe');
+});

@@ -17,6 +17,7 @@ const { NORI_DECLARATIONS } = process.env;
 const PATHS = {
   'nori-observe/invariants': ['../nori-observe/src/invariants.ts'],
   'nori-observe/json': ['../nori-observe/src/json.ts'],
+  'nori-observe/option-names': ['../nori-observe/src/option-names.ts'],
   'nori-observe/security-options': ['../nori-observe/src/security-options.ts'],
 };
 

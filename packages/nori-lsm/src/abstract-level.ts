@@ -24,7 +24,7 @@ import {
 import { type Clock, systemClock } from 'nori-io';
 import type { LsmError } from './base/errors.js';
 import { rangeOf } from './base/key-range.js';
-import { checkOptions } from './base/option-check.js';
+import { checkOptions, hasKnownNames } from './base/option-check.js';
 import type { BatchOperation, Bytes, LsmOptions, Snapshot, WriteOptions } from './base/types.js';
 import { LevelChainedBatch } from './level-adapter/chained-batch.js';
 import type { Format, Stored } from './level-adapter/encoding.js';
@@ -237,7 +237,6 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
     options: AbstractDelOptions<K> & Omit<NoriLevelWriteOptions, 'ttlMs'>,
   ): Promise<void>;
   override del(...call: unknown[]): Promise<void> {
-    if (call.length > 1 && this.#isPlain) checkOptions(call[1], LEVEL_WRITE);
     return super.del(...(this.#kept(call) as Parameters<AbstractLevel<Stored, KDefault, VDefault>['del']>));
   }
 
@@ -277,7 +276,7 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
       const batch = plainBatch(operations, this.keyEncoding(), this.valueEncoding());
       return batch && this.#writes.of(this.lsm.batch(batch, writeOptions(settings)));
     } catch {
-      // An encoding threw. Fall back to abstract-level, which reports the error in its usual form.
+      // An encoding threw, or an option was refused. Fall back to abstract-level, which reports the error in its usual form.
       return undefined;
     }
   }
@@ -300,14 +299,21 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
   #plainSettings(options: unknown): NoriLevelWriteOptions | undefined {
     if (!this.#isPlain) return undefined;
     if (typeof options !== 'object' || options === null) return NO_SETTINGS;
-    checkOptions(options, LEVEL_WRITE);
-    return arePlainOptions(options) ? options : undefined;
+    return arePlainOptions(options) && hasKnownNames(options, LEVEL_WRITE) ? options : undefined;
+  }
+
+  /** Checks the options of a write, or one of its operations. A prewrite hook may implement any option. */
+  readonly #checkWrite = (options: object): void => {
+    if (!this.#hasPrewriteHook) checkOptions(options, LEVEL_WRITE);
+  };
+
+  get #hasPrewriteHook(): boolean {
+    return (this.hooks.prewrite as unknown as { readonly noop?: boolean }).noop !== true;
   }
 
   /** True if the database is open and no hook or listener observes writes. */
   get #isPlain(): boolean {
-    const { noop } = this.hooks.prewrite as unknown as { readonly noop?: boolean };
-    return noop === true && this.status === 'open' && this.listenerCount('write') === 0;
+    return !this.#hasPrewriteHook && this.status === 'open' && this.listenerCount('write') === 0;
   }
 
   /**
@@ -390,16 +396,20 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
 
   /** @internal */
   _put(key: Stored, value: Stored, options: NoriLevelWriteOptions): Promise<void> {
+    this.#checkWrite(options);
     return this.#writes.of(this.lsm.put(keyOf(key), value, writeOptions(options)));
   }
 
   /** @internal */
   _del(key: Stored, options: NoriLevelWriteOptions): Promise<void> {
+    this.#checkWrite(options);
     return this.#writes.of(this.lsm.delete(keyOf(key), writeOptions(options)));
   }
 
   /** @internal */
   _batch(operations: readonly PrivateOperation[], options: NoriLevelWriteOptions): Promise<void> {
+    this.#checkWrite(options);
+    operations.forEach(this.#checkWrite);
     const batch = operations.map(
       ({ type, key, value, ttlMs }): BatchOperation => (type === 'del' ? deletionOf(key) : putOf(key, value, ttlMs)),
     );
@@ -408,7 +418,7 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
 
   /** @internal */
   _chainedBatch(): LevelChainedBatch<this, KDefault, VDefault, NoriLevelWriteOptions> {
-    return new LevelChainedBatch(this, (operations, options: NoriLevelWriteOptions) =>
+    return new LevelChainedBatch(this, this.#checkWrite, (operations, options: NoriLevelWriteOptions) =>
       this.#writes.of(this.lsm.batch(operations, writeOptions(options))),
     );
   }

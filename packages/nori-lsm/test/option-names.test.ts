@@ -199,14 +199,14 @@ describe('NoriLevel', () => {
     await level.sublevel('s').keys({ highWaterMarkBytes: 1, fillCache: true, plugin: 1 }).all();
     await level.clear({ limit: 1, reverse: true });
     level.hooks.prewrite.add(() => {});
-    await level.put('a', 'b', { ttl: 5 });
+    await level.put('a', 'b', { ttl: 5, ifAbsent: true });
     expect(warnings).toEqual([]);
   });
 
   test('refuses to clear an open range, and warns of other mistakes', async () => {
     const level = await openLevel({ readonly: true });
     await level.put('a', 'b', { ttl: 5 });
-    await level.batch([{ ...PUT, ifAbsent: true }]);
+    await level.batch([{ ...PUT, version: 3 }]);
     await expect(level.clear({ start: 'x' })).rejects.toMatchObject({ code: 'LSM_INVALID_ARGUMENT' });
     expect(await level.keys({ end: 'b' }).all()).toHaveLength(2);
     expect(warnings).toEqual(['readOnly', 'ttlMs', 'db.lsm', 'lte'].map((name) => expect.stringContaining(name)));

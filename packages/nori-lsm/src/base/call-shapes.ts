@@ -26,6 +26,8 @@ export interface CallShape<Name extends string = string> {
   readonly names: Readonly<Record<Name, true>>;
   /** What an unknown name must not stand for. */
   readonly refused?: readonly Hazard[];
+  /** Names that may stand for a condition, but cause only a warning. */
+  readonly tolerated?: RegExp;
   /** What to do about an option that the call does not have. Default: depends on the option. */
   readonly advice?: string;
   /** Names that resemble no option are legitimate, and cause no warning. */

@@ -2,6 +2,7 @@
 // gives a wrong result: a bound that leaves a range open, a limit on a range delete, or a condition. Any other causes
 // one process warning.
 import { isBytes } from 'nori-io';
+import { isSwitchedOff } from 'nori-observe/option-names';
 import { type CallShape, DELETE, GET, KEY_OPERATION } from './call-shapes.js';
 import { invalid } from './errors.js';
 import { adviceFor, type Meaning, meaningOf } from './option-meanings.js';
@@ -154,9 +155,7 @@ const leavesOpen = (range: KeyBounds & { readonly reverse?: unknown }, option: s
 };
 
 const losesCondition = (options: Properties, name: string, option: string, call: CallShape): boolean => {
-  const value = options[name];
-  // The condition is switched off. A null version is not: in Deno KV it requires an absent key.
-  if (value === /^overwrite$/i.test(name) || (value === null && option !== 'ifVersion')) return false;
+  if (isSwitchedOff(name, options[name], option) || call.tolerated?.test(name)) return false;
   // Deleting an absent key changes nothing.
   if (option === 'ifExists') return call !== DELETE && options.type !== 'delete' && !options.ifVersion;
   // The right option is there too, as in { ...entry, ifVersion: entry.version }.

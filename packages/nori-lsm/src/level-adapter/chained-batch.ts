@@ -9,22 +9,26 @@ type Write<Options> = (operations: readonly BatchOperation[], options: Options) 
 /**
  * A chained batch that copies its arguments immediately, as classic-level does. Callers reuse one Buffer for many keys.
  */
-export class LevelChainedBatch<TDatabase, K, V, Options> extends AbstractChainedBatch<TDatabase, K, V> {
+export class LevelChainedBatch<TDatabase, K, V, Options extends object> extends AbstractChainedBatch<TDatabase, K, V> {
+  readonly #checkOptions: (options: object) => void;
   readonly #writeAll: Write<Options>;
   #operations: BatchOperation[] = [];
 
-  constructor(db: TDatabase, write: Write<Options>) {
+  constructor(db: TDatabase, checkOptions: (options: object) => void, write: Write<Options>) {
     super(db);
+    this.#checkOptions = checkOptions;
     this.#writeAll = write;
   }
 
   /** @internal */
-  _put(key: Stored, value: Stored, { ttlMs }: { readonly ttlMs?: number }): void {
-    this.#operations.push(putOf(ownBytes(key), ownBytes(value), ttlMs));
+  _put(key: Stored, value: Stored, options: { readonly ttlMs?: number }): void {
+    this.#checkOptions(options);
+    this.#operations.push(putOf(ownBytes(key), ownBytes(value), options.ttlMs));
   }
 
   /** @internal */
-  _del(key: Stored): void {
+  _del(key: Stored, options: object): void {
+    this.#checkOptions(options);
     this.#operations.push(deletionOf(ownBytes(key)));
   }
 
@@ -35,6 +39,7 @@ export class LevelChainedBatch<TDatabase, K, V, Options> extends AbstractChained
 
   /** @internal */
   _write(options: Options): Promise<void> {
+    this.#checkOptions(options);
     return this.#writeAll(this.#operations, options);
   }
 }

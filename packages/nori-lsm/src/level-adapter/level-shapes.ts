@@ -1,5 +1,6 @@
 // The option names of NoriLevel. abstract-level forwards unknown options to hooks and plugins, so only a name that
-// stands for one of ours causes a warning. Only `clear` refuses one, because it would delete too much.
+// stands for one of ours causes a warning. Only a write's condition and a bound of `clear` are refused, because
+// ignoring them destroys data.
 import { type CallShape, OPEN } from '../base/call-shapes.js';
 
 const ENCODINGS = { keyEncoding: true, valueEncoding: true } as const;
@@ -34,6 +35,9 @@ export const LEVEL_OPEN: CallShape = {
 export const LEVEL_WRITE: CallShape = {
   title: 'a write of NoriLevel',
   names: { ...ENCODINGS, type: true, key: true, value: true, sublevel: true, sync: true, ttlMs: true },
+  refused: ['condition'],
+  // A sublevel's hook or a listener may use these for data of its own.
+  tolerated: /^(version|rev(ision)?|etag|checks?)$/,
   advice: 'For conditions and ranges, use the methods of db.lsm',
   isExtensible: true,
 };

@@ -195,7 +195,7 @@ describe('writes', () => {
     const db = await open();
     const sublevel = db.sublevel('sub');
     await db.lsm.openKeyspace('users');
-    for (const more of [{ keyspace: 'users' }, { ifAbsent: true }, { ifVersion: undefined }]) {
+    for (const more of [{ keyspace: 'users' }, { ifAbsent: false }, { ifVersion: undefined }]) {
       for (const store of [db, sublevel]) {
         await store.put('a', 'old');
         await store.batch([{ type: 'put', key: 'a', value: 'new', ...more }]);

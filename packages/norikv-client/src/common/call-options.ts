@@ -1,70 +1,23 @@
 // Checks the property names of a call's options. An unknown property is rejected if ignoring it would give a wrong
 // result: a condition, TTL or range under another name or in the wrong place. Any other is ignored, with one warning.
 // Strict calls reject every unknown property, because each of their options changes the result.
+import {
+  intendedOption,
+  isSwitchedOff,
+  type KnownOption,
+  misspelledOption,
+  OTHER_CONDITION,
+} from 'nori-observe/option-names';
 import { invalidArgument, valueText } from './errors.js';
 
 export const NO_OPTIONS = Object.freeze({});
 
-/** Matches a whole name that has one of these forms. */
-const anyOf = (...forms: string[]): RegExp => new RegExp(`^(${forms.join('|')})$`);
+/** An option whose loss changes a result. */
+type Meaning = KnownOption | typeof OTHER_CONDITION;
 
-/** The options whose loss changes a result, with their other names in lower case and without punctuation. */
-const NAMES = {
-  ttlMs: anyOf(
-    '(with|cache|key)?ttl.*|timetolive.*|lifetime.*|lease(id|ms)?|maxage(ms)?',
-    'p?expir[eya].*|exp|[ep]x(at)?|validuntil',
-  ),
-  keepTtl: /^(keep|preserve|retain)(ttl|expir).*$/,
-  ifAbsent: anyOf(
-    '(only|put|set|create)?if(absent|not?exists?|missing|new|nonematch)',
-    '(set)?nx|absent|create(only)?|(no)?overwrite|(mustnot|unless|prev)exists?',
-  ),
-  ifVersion: anyOf(
-    '(expect(ed)?|prev(ious)?|old|match|mod|cas)?(version|rev(ision)?)|versionstamp|cas|etag|term|prev(value|index)',
-    'if((eq|match|value|version|rev|generation|unchanged|unmodified).*)?|condition(s|expression)?',
-  ),
-  ifExists: /^(xx|(only)?if(exists?|present))$/,
-  prefix: /^((key|with)?prefix|(starts|begins)with|match|pattern|recurs(iv)?e)$/,
-  gte: anyOf(
-    '(range|exclusive)?(start|begin|from|min|lower)(key|at|after|from|bound)?|starting(at|after)',
-    'gte?|ge|greaterthan.*|after(key)?|cursor|offset|skip|range',
-  ),
-  lt: /^(lte?|le|lessthan.*|(range)?(end|stop|to|max|upper)(key|at|before|bound)?|(ending)?before(key)?|until)$/,
-  limit: /^(count|take|max(count|keys|results|entries|items))$/,
-  reverse: /^(rev|desc(ending)?|backwards?|(sort)?order|sort|direction)$/,
-  withExpiry: /^(with|include)(ttl|expir.*)$/,
-  maxStalenessMs: /^(max)?staleness/,
-  snapshot: /^(use|with)?snapshot$/,
-};
-
-/** An option whose loss changes a result. NoriKV has no `ifExists`, but other stores do. */
-type Meaning = keyof typeof NAMES;
-
-/** Whether at most `edits` insertions, deletions, replacements or swaps of letters turn `a` into `b`. */
-const isWithin = (a: string, b: string, edits: number): boolean => {
-  if (a === b) return true;
-  if (a[0] === b[0]) return isWithin(a.slice(1), b.slice(1), edits);
-  const skip = (inA: number, inB: number): boolean => isWithin(a.slice(inA), b.slice(inB), edits - 1);
-  return edits > 0 && (skip(1, 1) || skip(1, 0) || skip(0, 1) || (a[0] === b[1] && a[1] === b[0] && skip(2, 2)));
-};
-
-const plain = (name: string): string => name.toLowerCase().replace(/[^a-z\d]/g, '');
-
-/** Whether `name` is `option` in another case or with a typo. Short names allow fewer edits: `items` is not `ttlMs`. */
-const resembles = (name: string, option: string): boolean => {
-  const given = plain(name);
-  const wanted = plain(option);
-  const allowsTwo = given[0] === wanted[0] && (wanted.length > 5 || name.endsWith('Ms'));
-  return isWithin(given, wanted, wanted.length < 3 ? 0 : allowsTwo ? 2 : 1);
-};
-
-/**
- * Returns the first of `candidates` that `name` stands for: another spelling, a name from another SDK or store, or a
- * typo. A known name takes precedence over a typo.
- */
+/** A version that is passed in place of the options has a `term`. */
 const meaningOf = (name: string, candidates: readonly Meaning[]): Meaning | undefined =>
-  candidates.find((option) => NAMES[option].test(plain(name))) ??
-  candidates.find((option) => resembles(name, option === 'lt' ? 'lte' : option));
+  intendedOption(name, candidates, (option) => (option === 'ifVersion' ? ['term'] : undefined));
 
 /** The options of one kind of call. */
 export interface CallShape {
@@ -80,9 +33,9 @@ export interface CallShape {
   readonly isStrict?: boolean;
 }
 
-const CONDITIONS: readonly Meaning[] = ['ifAbsent', 'ifVersion', 'ifExists'];
+const CONDITIONS: readonly Meaning[] = ['ifAbsent', 'ifVersion', 'ifExists', OTHER_CONDITION];
 const WRITE: readonly Meaning[] = ['ttlMs', 'keepTtl', ...CONDITIONS];
-const RANGE: readonly Meaning[] = ['prefix', 'gte', 'lt'];
+const RANGE: readonly Meaning[] = ['prefix', 'gte', 'lte', 'offset'];
 
 const shape = (
   form: string,
@@ -108,10 +61,10 @@ export const PUT = shape(
 export const GET = shape(
   "get(key, { consistency: 'stale' })",
   'consistency maxStalenessMs as timeoutMs signal',
-  ['maxStalenessMs', 'snapshot', ...WRITE, ...RANGE],
+  ['maxStalenessMs', 'snapshot', 'ttlMs', 'keepTtl', 'ifVersion', ...RANGE],
   'Conditions and TTLs belong to put, and ranges to scan',
   // Programs pass one object to get and put. Common words such as `from` mean a range only in a scan or delete.
-  /^(ttlMs|keepTtl|ifAbsent|ifVersion|from|to|min|max)$/,
+  /^(ttlMs|keepTtl|(if|onlyIf).*|checks?|expectedValue|from|to|min|max)$/,
 );
 export const DELETE = shape(
   'delete(key, { ifVersion: version })',
@@ -211,7 +164,7 @@ const RIGHT_FORMS: Partial<Record<Meaning, string>> = {
   ifVersion: '{ ifVersion: version }',
   prefix: "{ prefix: 'user:' }",
   gte: '{ gte: key } or { gt: key }',
-  lt: '{ lt: key } or { lte: key }',
+  lte: '{ lt: key } or { lte: key }',
   limit: '{ limit: 100 }',
   maxStalenessMs: '{ maxStalenessMs: 1000 }',
 };
@@ -226,10 +179,12 @@ export const methodOf = ({ form }: CallShape): string => form.slice(0, form.inde
 
 /** Whether ignoring a property that stands for `meaning` leaves the result as the caller intends it. */
 const isHarmless = (options: Properties, name: string, meaning: Meaning, { names }: CallShape): boolean => {
-  const value = options[name];
-  if (value === (name === 'overwrite') || (value === null && meaning !== 'ifVersion')) return true;
+  if (isSwitchedOff(name, options[name], meaning)) return true;
   // The caller also passes the right option, as in { ...entry, ifVersion: entry.version }.
-  if (names.has(meaning) && options[meaning] !== undefined) return true;
+  const rightNames = meaning === 'lte' ? ['lt', 'lte'] : [meaning === 'offset' ? 'gte' : meaning];
+  const isGiven = (right: string): boolean =>
+    CONDITIONS.includes(meaning) ? Boolean(options[right]) : options[right] !== undefined;
+  if (rightNames.some((right) => names.has(right) && isGiven(right))) return true;
   // An entry of a scan or get that is spread into a batch operation brings its version and expiry along.
   const isEntry = 'value' in options && (ArrayBuffer.isView(options.key) || ArrayBuffer.isView(options.value));
   if (name === 'expiresAtMs') return isEntry && 'version' in options;
@@ -238,6 +193,7 @@ const isHarmless = (options: Properties, name: string, meaning: Meaning, { names
 
 const adviceFor = (meaning: Meaning, { names, advice }: CallShape): string => {
   if (names.has(meaning)) return `Use ${RIGHT_FORMS[meaning] ?? `{ ${meaning}: true }`}`;
+  if (meaning === 'offset' && names.has('gt')) return 'To continue a scan, pass its last key as gt, or use page';
   if (meaning === 'snapshot') return 'Open one with snapshot(), and call its get or getMany';
   return advice || 'Read the key and pass { ifVersion: version }, or use update';
 };
@@ -319,7 +275,7 @@ const checkKind = (options: unknown, { form }: CallShape): void => {
 export const checkConnectNames = (options: object, names: readonly string[]): void => {
   for (const [name, value] of Object.entries(options)) {
     if (value === undefined || names.includes(name)) continue;
-    const nearest = names.find((option) => resembles(name, option));
+    const nearest = misspelledOption(name, names);
     let advice = nearest === undefined ? '' : `. Did you mean ${nearest}?`;
     if (advice === '' && meaningOf(name.replace(/^default/, ''), [...WRITE, 'prefix']) !== undefined) {
       advice = `. Pass conditions, TTLs and ranges to each call, as in ${PUT.form}`;

@@ -1,5 +1,6 @@
 // Normalizes settings and command line options. Real input has Windows line endings, trailing newlines from secret
 // files, and invisible characters from copy and paste.
+import { isWithinEdits } from 'nori-observe/option-names';
 
 /** Invisible characters: white space, byte order marks, and zero-width and control characters. */
 const INVISIBLE = '[\\s\\p{Cc}\\p{Cf}]';
@@ -63,20 +64,9 @@ const encodingOf = ([first, second]: Uint8Array): string => {
 export const nearestName = (given: string, names: readonly string[]): string | undefined => {
   const bare = (name: string): string => name.toLowerCase().replace(/^norikv_|[^a-z0-9]/g, '');
   const text = bare(given.slice(0, SHOWN_CHARS_MAX));
-  const distances = names.map((name) => editDistance(text, bare(name)));
-  const least = Math.min(...distances);
-  if (least <= Math.min(3, text.length / 3)) return names[distances.indexOf(least)];
-  return names.find((name) => text.length >= 4 && (bare(name).startsWith(text) || text.startsWith(bare(name))));
-};
-
-const editDistance = (from: string, to: string): number => {
-  let row = [...new Array(to.length + 1).keys()];
-  for (const letter of from) {
-    const next = [row[0]! + 1];
-    for (let at = 0; at < to.length; at++) {
-      next.push(Math.min(next[at]! + 1, row[at + 1]! + 1, row[at]! + Number(letter !== to[at])));
-    }
-    row = next;
+  for (let edits = 0; edits <= Math.min(3, text.length / 3); edits++) {
+    const nearest = names.find((name) => isWithinEdits(text, bare(name), edits));
+    if (nearest !== undefined) return nearest;
   }
-  return row[to.length]!;
+  return names.find((name) => text.length >= 4 && (bare(name).startsWith(text) || text.startsWith(bare(name))));
 };

@@ -1,0 +1,103 @@
+// Finds what a caller meant by an unknown option name: a name of another store, or a typo. Released calls ignore unknown
+// names, so they use this to refuse those whose loss gives a wrong result. New calls refuse every unknown name instead,
+// and need no row here.
+//
+// Like invariants.ts, this is no entry point. Each package's build inlines it.
+
+/**
+ * The options whose loss changes a result, with their other names: patterns over names in lower case and without
+ * punctuation. Some, such as `ifExists`, exist only in other stores.
+ */
+const ALIASES = {
+  ifAbsent: [
+    '(only|put|set|create|insert|add)?if(absent|not?(exists?|present)|missing|new|nonematch)',
+    '(set)?nx|absent|create|(create|insert)only|(no|allow)?overwrite|nodupdata',
+    '(mustnot|not|unless|errorif|failif|prev)exists?',
+  ],
+  ifExists: ['xx|(only)?if(exists?|present)|mustexists?|updateonly|upsert'],
+  ifVersion: [
+    '(expect(ed)?|prev(ious)?|old|match|mod|cas)?(version|rev(ision)?)|versionstamp|cas|etag',
+    '(prev|expected)value|previndex|condition(s|expression)?|checks?',
+    '(only)?if((eq|ne|match|value|ver|rev|seq|generation|unchanged|unmodified).*)?',
+  ],
+  ttlMs: [
+    '(with|cache|key)?ttl.*|timetolive.*|lifetime.*|lease(id|ms)?|maxage(ms)?',
+    'p?expir[eya].*|exp|[ep]x(at)?|validuntil',
+  ],
+  keepTtl: ['(keep|preserve|retain)(ttl|expir).*'],
+  prefix: ['(key|with)?pre?fi?x|(starts|begins)with|match|pattern|recurs(iv)?e|range'],
+  gte: [
+    '(range|exclusive)?(start|begin|from|min|lower)(key|at|after|from|bound)?|starting(at|after)',
+    'gte?|ge|greaterthan.*|after(key)?|cursor',
+  ],
+  lte: ['(range)?(end|stop|to|max|upper)(key|at|before|bound)?|(ending)?before(key)?', 'lte?|le|lessthan.*|until'],
+  limit: ['count|take|max(count|keys|results|entries|items)'],
+  offset: ['skip'],
+  reverse: ['rev|desc(ending)?|backwards?|(sort)?order|sort|direction'],
+  withExpiry: ['(with|include)(ttl|expir.*)'],
+  maxStalenessMs: ['(max)?staleness.*'],
+  snapshot: ['(use|with)?snapshot'],
+} as const;
+
+/** An option of the shared table. */
+export type KnownOption = keyof typeof ALIASES;
+
+/** Stands for any condition that NoriKV lacks, such as `ifEmpty`. */
+export const OTHER_CONDITION = 'if';
+
+/** A name in lower case and without punctuation. */
+export const plainName = (name: string): string => name.toLowerCase().replace(/[^a-z\d]/g, '');
+
+/** Whether at most `edits` insertions, deletions, replacements or swaps of letters turn `a` into `b`. */
+export const isWithinEdits = (a: string, b: string, edits: number): boolean => {
+  if (a === b) return true;
+  if (a[0] === b[0]) return isWithinEdits(a.slice(1), b.slice(1), edits);
+  const skip = (inA: number, inB: number): boolean => isWithinEdits(a.slice(inA), b.slice(inB), edits - 1);
+  return edits > 0 && (skip(1, 1) || skip(1, 0) || skip(0, 1) || (a[0] === b[1] && a[1] === b[0] && skip(2, 2)));
+};
+
+/** Short names allow fewer edits: `id` is not `lt`, `items` is not `ttlMs`, and `prefs` is not `prefix`. */
+const isTypoOf = (name: string, option: string): boolean => {
+  const given = plainName(name);
+  const allowsTwo = given[0] === option[0] && (option.length > 6 || name.endsWith('Ms'));
+  return option.length > 2 && isWithinEdits(given, plainName(option), allowsTwo ? 2 : 1);
+};
+
+/** Returns the first of `options` that `name` spells in another case or with a typo. */
+export const misspelledOption = <Option extends string>(name: string, options: readonly Option[]): Option | undefined =>
+  options.find((option) => plainName(name)[0] === option[0] && isTypoOf(name, option)) ??
+  options.find((option) => isTypoOf(name, option));
+
+/**
+ * Returns the first of `options` that `name` stands for. An alias takes precedence over a typo. If `options` include
+ * {@link OTHER_CONDITION}, that is the result for any other name that reads like a condition.
+ *
+ * @param ownAliases further patterns, for names that have this meaning only in the caller's package
+ */
+export const intendedOption = <Option extends string>(
+  name: string,
+  options: readonly Option[],
+  ownAliases: (option: Option) => readonly string[] | undefined,
+): Option | undefined => {
+  const given = plainName(name);
+  const isAlias = (option: Option): boolean => {
+    const patterns = [plainName(option), ...(ALIASES[option as KnownOption] ?? []), ...(ownAliases(option) ?? [])];
+    return new RegExp(`^(${patterns.join('|')})$`).test(given);
+  };
+  const readsLikeCondition = /^([iI]f|only_?[iI]f|unless)[A-Z_-]|[a-z]If[A-Z]|_if_/.test(name);
+  return (
+    options.find(isAlias) ??
+    misspelledOption(name, options) ??
+    options.find((option) => readsLikeCondition && option === OTHER_CONDITION)
+  );
+};
+
+/** Whether the value of a misnamed option asks for nothing, so that ignoring it is right. */
+export const isSwitchedOff = (name: string, value: unknown, option: string): boolean => {
+  // In Deno KV, a null version requires an absent key.
+  if (value === null) return option !== 'ifVersion';
+  const given = plainName(name);
+  // In etcd, each of its two values is a condition.
+  if (given.startsWith('prevexist')) return false;
+  return value === /^((allow)?overwrite|upsert)$/.test(given);
+};

@@ -35,6 +35,12 @@ var (
 	errNoView     = errors.New("the node has not reported its cluster; it is starting or has stopped responding")
 )
 
+// accepted is a node's response to a new stream.
+type accepted struct {
+	header    metadata.MD
+	roundTrip time.Duration
+}
+
 // open verifies the node's cluster, opens a stream and makes the pipeline available. It also returns the views.
 // end cancels ctx. Reading the cluster ID from the first view costs a round trip, but also works with
 // older nodes.
@@ -49,21 +55,22 @@ func (p *pipeline) open(ctx context.Context, end context.CancelCauseFunc) (grpc.
 		return nil, nil, err
 	}
 	views.apply(views.latest)
-	start := time.Now()
 	headers := metadata.AppendToOutgoingContext(ctx,
 		clusterHeader, views.cluster.String(), quorumNoticesHeader, "1", roleNoticesHeader, "1")
-	stream, err := p.connection.NewStream(headers, pipelineDesc, "/norikv.v1.Kv/Pipeline")
+	stream, response, err := hedged(headers, func(ctx context.Context) (grpc.ClientStream, error) {
+		return p.connection.NewStream(ctx, pipelineDesc, "/norikv.v1.Kv/Pipeline")
+	}, func(stream grpc.ClientStream) (accepted, error) {
+		start := time.Now()
+		header, err := stream.Header()
+		if err == nil && header == nil {
+			err = stream.RecvMsg(new(norikvpb.ResultFrame))
+		}
+		return accepted{header, time.Since(start)}, err
+	})
 	if err != nil {
 		return nil, nil, p.reasonOf(ctx, err)
 	}
-	header, err := stream.Header()
-	if err == nil && header == nil {
-		err = stream.RecvMsg(new(norikvpb.ResultFrame))
-	}
-	if err != nil {
-		return nil, nil, p.reasonOf(ctx, err)
-	}
-	roundTrip := time.Since(start)
+	header, roundTrip := response.header, response.roundTrip
 	if err := p.checkCandidate(ctx, header[readyHeader], roundTrip); err != nil {
 		return nil, nil, err
 	}
@@ -78,24 +85,15 @@ func (p *pipeline) open(ctx context.Context, end context.CancelCauseFunc) (grpc.
 
 // openViews opens Meta.WatchCluster and reads the first view. A node sends none until it has joined a cluster.
 func (p *pipeline) openViews(ctx context.Context) (*viewStream, error) {
-	stream, err := p.connection.NewStream(ctx, viewsDesc, "/norikv.v1.Meta/WatchCluster")
-	if err != nil {
-		if refusal := p.handshaker.refusal.Load(); refusal != nil {
-			return nil, refusal
-		}
-		return nil, p.reasonOf(ctx, err)
+	stream, response, err := hedged(ctx, p.requestViews,
+		func(stream grpc.ClientStream) (*norikvpb.WatchClusterResponse, error) {
+			response := new(norikvpb.WatchClusterResponse)
+			return response, stream.RecvMsg(response)
+		})
+	if refusal := p.handshaker.refusal.Load(); stream == nil && refusal != nil {
+		return nil, refusal
 	}
-	// Another address of the host name may have failed its TLS handshake.
-	p.handshaker.refusal.Store(nil)
-	p.client.mu.Lock()
-	if p.refusal == nil {
-		p.lastError = errNoView
-	}
-	p.client.mu.Unlock()
-	// RecvMsg reports why a send has failed.
-	_ = stream.SendMsg(new(norikvpb.WatchClusterRequest))
-	response := new(norikvpb.WatchClusterResponse)
-	if err := stream.RecvMsg(response); context.Cause(ctx) == errNoResponse {
+	if stream != nil && context.Cause(ctx) == errNoResponse {
 		return nil, errNoView
 	} else if err != nil {
 		return nil, p.reasonOf(ctx, err)
@@ -108,4 +106,22 @@ func (p *pipeline) openViews(ctx context.Context) (*viewStream, error) {
 	p.revision = response.View.ProtocolRevision
 	p.client.mu.Unlock()
 	return &viewStream{pipeline: p, ctx: ctx, stream: stream, cluster: clusterID(id), latest: response.View}, nil
+}
+
+// requestViews waits for the connection, and calls Meta.WatchCluster.
+func (p *pipeline) requestViews(ctx context.Context) (grpc.ClientStream, error) {
+	stream, err := p.connection.NewStream(ctx, viewsDesc, "/norikv.v1.Meta/WatchCluster")
+	if err != nil {
+		return nil, err
+	}
+	// Another address of the host name may have failed its TLS handshake.
+	p.handshaker.refusal.Store(nil)
+	p.client.mu.Lock()
+	if p.refusal == nil {
+		p.lastError = errNoView
+	}
+	p.client.mu.Unlock()
+	// RecvMsg reports why a send has failed.
+	_ = stream.SendMsg(new(norikvpb.WatchClusterRequest))
+	return stream, nil
 }

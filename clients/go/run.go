@@ -193,7 +193,8 @@ func (c *core) withdraw(k *call, cause error) {
 	}
 }
 
-// retryable returns the operations that can be retried before the deadline, and the delay before the retry.
+// retryable returns the operations that can be retried before the deadline, and the delay before the retry. It follows
+// the table "Retries" in the README of norikv-protocol.
 func (c *core) retryable(operations []*operation, attempt int, deadline time.Time) ([]*operation, time.Duration) {
 	var again []*operation
 	var longest time.Duration
@@ -219,7 +220,7 @@ func (c *core) retryable(operations []*operation, attempt int, deadline time.Tim
 			if delay == 0 {
 				delay = backoffOf(attempt, retryMin, retryMax)
 			}
-		case ErrQuorumUnavailable, ErrResourceExhausted:
+		case ErrQuorumUnavailable, ErrResourceExhausted, ErrCancelled:
 			// This attempt was not applied, but an earlier one may have been. Only a retry reveals the outcome.
 			if delay == 0 && o.ambiguous {
 				delay = backoffOf(attempt+1, retryMin, retryMax)

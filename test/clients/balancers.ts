@@ -62,16 +62,22 @@ export class TcpBalancer extends Balancer {
   }
 }
 
+/** Below a node's limit on streams. */
+const CALLS_PER_CONNECTION = 100;
+
 /** Like nginx's `grpc_pass`, it chooses a node for each call, health checks too, and answers pings itself. */
 export class GrpcProxy extends Balancer {
   /** Gets the health checks instead of `target`. */
   healthTarget: string | undefined;
+  /** Chooses the node of each call instead. `connection` identifies the client's connection. */
+  choose: ((path: string, connection: object) => string) | undefined;
+  readonly #upstreams: { readonly target: string; readonly session: http2.ClientHttp2Session; calls: number }[] = [];
   protected readonly server = http2.createServer().on('stream', (near, headers) => this.#relay(near, headers));
 
   #relay(near: http2.ServerHttp2Stream, headers: http2.IncomingHttpHeaders): void {
-    const target = (headers[':path']!.includes('Health') && this.healthTarget) || this.target;
-    const session = http2.connect(`http://${target}`).on('error', () => near.destroy());
-    const far = session.request(headers).on('error', () => near.destroy());
+    const path = headers[':path']!;
+    const target = this.choose?.(path, near.session!) ?? ((path.includes('Health') && this.healthTarget) || this.target);
+    const far = this.#sessionTo(target).request(headers).on('error', () => near.destroy());
     let trailers = {};
     far.on('trailers', (received) => (trailers = received));
     far.on('response', (response, flags) => {
@@ -80,7 +86,23 @@ export class GrpcProxy extends Balancer {
       near.respond(response, { endStream, waitForTrailers: !endStream });
       if (!endStream) far.pipe(near.on('wantTrailers', () => near.sendTrailers(trailers)));
     });
-    near.on('error', () => {}).on('close', () => setImmediate(() => session.destroy()));
+    near.on('error', () => {}).on('close', () => setImmediate(() => far.close(http2.constants.NGHTTP2_CANCEL)));
     near.pipe(far);
+  }
+
+  /** A connection for each call would cost so much time that healthy nodes would look frozen. */
+  #sessionTo(target: string): http2.ClientHttp2Session {
+    let upstream = this.#upstreams.findLast((each) => each.target === target);
+    if (!upstream || upstream.calls === CALLS_PER_CONNECTION || upstream.session.closed || upstream.session.destroyed) {
+      upstream = { target, session: http2.connect(`http://${target}`).on('error', () => {}), calls: 0 };
+      this.#upstreams.push(upstream);
+    }
+    upstream.calls++;
+    return upstream.session;
+  }
+
+  override close(): Promise<void> {
+    for (const { session } of this.#upstreams) session.destroy();
+    return super.close();
   }
 }

@@ -32,6 +32,7 @@ import { LOCK_FAULTS } from './scenarios/locks.js';
 import { ONE_CLUSTER } from './scenarios/one-cluster.js';
 import { OUTCOMES } from './scenarios/outcomes.js';
 import { RANGE_PAGES } from './scenarios/ranges.js';
+import { RETRIES } from './scenarios/retries.js';
 import { Fixture, SCENARIO_TIMEOUT_MS } from './scenarios/scenario.js';
 import { TRANSACTION_FAULTS } from './scenarios/transactions.js';
 import { UNHEALTHY_NODES } from './scenarios/unhealthy-nodes.js';
@@ -227,7 +228,7 @@ describe.concurrent('scripted clusters', () => {
   for (const { name, needs, run } of [
     ...[...UNHEALTHY_NODES, ...BALANCER_FAULTS, ...ONE_CLUSTER, ...LOCK_FAULTS, ...WATCH_FAULTS],
     ...[...OUTCOMES, ...TRANSACTION_FAULTS, ...UPDATES, ...CALLS, ...RANGE_PAGES, ...VIEW_FAULTS],
-    ...LAZY,
+    ...[...LAZY, ...RETRIES],
   ]) {
     testEach(name, { timeout: SCENARIO_TIMEOUT_MS, needs }, async (client, driver) => {
       const fixture = new Fixture(client, driver);

@@ -53,6 +53,7 @@ const ALONE: readonly string[] = [
   '-coordination.release.',
   '/lock-order.',
   'test/clients/split.',
+  'test/clients/frozen-behind-proxy.',
   // Each build of the Java driver deletes the classes that a running one still loads.
   'test/clients/pages.',
   'test/clients/ranges.',

@@ -38,6 +38,15 @@ final class RetryTest {
     return new Operation<>(db.session.dispatcher, request, Time.after(600_000), null, true);
   }
 
+  static void retriesBackOffToASecond(ScriptedNode node) {
+    try (NoriClient db = builder(node).connect()) {
+      var put = put(db);
+      put.failures = 20;
+      long ms = RetryPolicy.backoff(put) / Time.MS;
+      check(ms >= 500 && ms <= 1_000, "a delay of 500 to 1,000 ms, not " + ms);
+    }
+  }
+
   static void overloadBacksOffButAShortHintDoesNot(ScriptedNode node) {
     try (NoriClient db = builder(node).connect()) {
       var put = put(db);

@@ -3,7 +3,7 @@ import type { ClientClock } from './clock.js';
 import { ClusterLink, type LinkHost } from './cluster-link.js';
 import { AbortRegistry } from './common/abort-registry.js';
 import { errorText, NoriError, type NoriErrorCode, type NoriErrorDetails, withoutStack } from './common/errors.js';
-import { isDefinitive, OVERLOAD_MS, overloadBackoffMs, RetryBudget, retryDelayMs } from './common/retry.js';
+import { isDefinitive, isTransient, OVERLOAD_MS, overloadBackoffMs, RetryBudget, retryDelayMs } from './common/retry.js';
 import type { ClientStats } from './common/types.js';
 import { withKeys } from './common/values.js';
 import { WriteIdentity } from './common/write-identity.js';
@@ -411,8 +411,16 @@ export class Dispatcher implements LinkHost {
     via?: Channel,
   ): void {
     const details = detailsOf(reported);
+    if (delayMs === undefined && !this.#closed) {
+      if (TENTATIVE.has(reported.code) && this.#awaitEarlier(operation, reported)) return;
+      const mayBeApplied = operation.ambiguous || (operation.write && operation.earlier !== undefined);
+      // Only a retry reveals the outcome. It asks every node again, because any of them may regain a quorum.
+      if (mayBeApplied && isTransient(reported.code)) {
+        operation.noQuorum = undefined;
+        delayMs = retryDelayMs(TRANSIENT, operation.failures, this.options.random);
+      }
+    }
     if (delayMs === undefined || this.#closed) {
-      if (!this.#closed && TENTATIVE.has(reported.code) && this.#awaitEarlier(operation, reported)) return;
       this.#fail(operation, reported.code, reported.message, details, undefined);
       return;
     }

@@ -88,6 +88,20 @@ export const BALANCER_FAULTS: readonly Scenario[] = [
   leaves(TcpBalancer, 'is frozen'),
   leaves(GrpcProxy, 'is frozen'),
   leaves(GrpcProxy, 'says that it has no quorum'),
+  behind(GrpcProxy, 'a new connection repeats the calls that the proxy sends to a frozen node', async (fixture) => {
+    const { cluster, balancer, db } = await fixture.balanced(GrpcProxy);
+    const paths = new Map<object, Set<string>>();
+    // On each connection, the first call of each method hangs.
+    balancer.choose = (path, connection) => {
+      const seen = paths.get(connection) ?? new Set();
+      const isRepeated = seen.has(path);
+      paths.set(connection, seen.add(path));
+      return cluster.endpoints[isRepeated ? 1 : 0]!;
+    };
+    FAULTS['is frozen'](cluster.nodes[0]!);
+    expectCode(await db.send(put('a', { ifAbsent: true })), 'OK');
+    expectOneWrite(cluster.attemptsOf('a'));
+  }),
   behind(TcpBalancer, 'a denied copy does not mean that the write was not applied', async (fixture) => {
     const { response } = await refuseCopy(fixture, 'PERMISSION_DENIED');
     expectCode(await response, 'OUTCOME_UNKNOWN');

@@ -12,6 +12,7 @@ import grpc
 
 from ._dispatcher import Dispatcher
 from ._health import SILENCE
+from ._hedge import hedged
 from ._messages import HealthCheckResponse, ResultFrame, WatchClusterResponse
 from ._nodes import Candidate, Node, Stream
 from ._process import Process, Signal
@@ -155,11 +156,9 @@ class Connection(threading.Thread):
     def _exchange(
         self, channel: Any, cluster_id: str, revision: int, metadata: tuple[tuple[str, str], ...]
     ) -> tuple[Ending, bool]:
-        work, started = Signal(), time.monotonic()
-        stream = Stream(self._node, work.set, revision)
         headers = (*metadata, *_NOTICES, ("norikv-cluster-id", cluster_id))
-        call = channel.stream_stream(_PIPELINE)(self._requests(stream, work), metadata=headers)
-        stream.probe, stream.cancel = partial(self._probe, stream), call.cancel
+        call, stream, started = self._open_stream(channel, revision, headers)
+        stream.probe = partial(self._probe, stream)
         ending, is_open = Ending("the node ended the stream"), False
         try:
             response = dict(call.initial_metadata() or ())
@@ -186,8 +185,32 @@ class Connection(threading.Thread):
             # These references would form cycles that keep gRPC running.
             stream.probe = stream.cancel = lambda: None
             call.cancel()
-            work.set()
+            stream.wake()
         return ending, is_open
+
+    def _open_stream(
+        self, channel: Any, revision: int, headers: tuple[tuple[str, str], ...]
+    ) -> tuple[Any, Stream, float]:
+        """Returns the first call that a node has responded to, its stream, and when it began."""
+        opened: list[tuple[Any, Stream, float]] = []
+
+        def start() -> Any:
+            work, started = Signal(), time.monotonic()
+            stream = Stream(self._node, work.set, revision)
+            call = channel.stream_stream(_PIPELINE)(self._requests(stream, work), metadata=headers)
+            stream.cancel = call.cancel
+            opened.append((call, stream, started))
+            return call
+
+        chosen = None
+        try:
+            chosen = hedged(start)
+            return next(each for each in opened if each[0] is chosen)
+        finally:
+            for call, stream, _ in opened:
+                if call is not chosen:
+                    stream.cancel = lambda: None
+                    stream.wake()
 
     def _is_better(self, channel: Any, response: dict[str, str], round_trip: float) -> bool:
         """Whether a candidate's node is ready. Any node that responds is better than a frozen one.
@@ -225,7 +248,7 @@ class Connection(threading.Thread):
 
 def _handshake(channel: Any, metadata: tuple[tuple[str, str], ...], timeout: float) -> tuple[str, int]:
     """Returns the node's cluster ID and protocol revision."""
-    views = channel.unary_stream(_WATCH_CLUSTER)(b"", metadata=metadata, timeout=timeout)
+    views = hedged(partial(channel.unary_stream(_WATCH_CLUSTER), b"", metadata=metadata, timeout=timeout))
     try:
         view = WatchClusterResponse.FromString(next(views)).view
     finally:

@@ -17,7 +17,7 @@ from ._foreign_errors import contextmanager
 from ._frames import FRAME_BYTES, FRAME_ROWS
 from ._health import SILENCE, STALL, transfer_time
 from ._nodes import Candidate, Node, Nodes, Stream
-from ._operations import AMBIGUOUS, DEFINITIVE, REFUSALS, Call, Operation, Outcome, WriteIdentity, is_transient
+from ._operations import AMBIGUOUS, DEFINITIVE, REFUSALS, Call, Operation, Outcome, WriteIdentity
 from ._overload import SUCCESSES_PER_COPY, TOO_LATE, CopyBudget
 from ._transport import Ending
 
@@ -486,15 +486,14 @@ class Dispatcher:
             return
         if operation.node != node.address and failure.code not in DEFINITIVE:
             return  # A later attempt has taken over.
+        is_retryable = operation.is_retryable(failure)
         if failure.code == "QUORUM_UNAVAILABLE":
-            if not self.nodes.may_have_quorum(operation) and self._await_last_resort(operation, node, failure):
+            if self.nodes.may_have_quorum(operation):
+                is_retryable = True
+            elif self._await_last_resort(operation, node, failure):
                 return
-            # If an earlier attempt may have been applied, only a retry reveals the outcome.
-            is_retryable = self.nodes.may_have_quorum(operation) or operation.may_be_applied()
-            if not self.nodes.may_have_quorum(operation):
+            else:
                 operation.no_quorum = ()
-        else:
-            is_retryable = is_transient(failure)
         deadline = operation.call.scope.deadline
         if is_retryable and (due := now + operation.backoff(failure, deadline - now)) < deadline:
             self._move(operation, self._backoff, due)

@@ -17,7 +17,8 @@ _OVERLOAD_DELAY = 0.5
 """An overloaded node requests at least this delay."""
 _OVERLOAD_DELAY_MAX = 4.0
 # UNAUTHENTICATED for one operation means that the stream is about to end. The next one may have a new token.
-_RETRYABLE = frozenset(("UNAVAILABLE", "NOT_LEADER", "COMMIT_TIMEOUT", "UNAUTHENTICATED"))
+_RETRYABLE = frozenset(("UNAVAILABLE", "NOT_LEADER", "COMMIT_TIMEOUT", "DEADLINE_EXCEEDED", "UNAUTHENTICATED"))
+_RETRYABLE_IF_AMBIGUOUS = frozenset(("QUORUM_UNAVAILABLE", "RESOURCE_EXHAUSTED", "CANCELLED"))
 
 DEFINITIVE = frozenset(
     (
@@ -159,6 +160,13 @@ class Operation:
     def may_be_applied(self) -> bool:
         return self.writes and (self.ambiguous or bool(self.unanswered))
 
+    def is_retryable(self, failure: NoriError) -> bool:
+        """Follows the table "Retries" in the README of norikv-protocol."""
+        if failure.code in _RETRYABLE or (failure.code == "RESOURCE_EXHAUSTED" and failure.retry_after):
+            return True
+        # If an earlier attempt may have been applied, only a retry reveals the outcome.
+        return failure.code in _RETRYABLE_IF_AMBIGUOUS and self.may_be_applied()
+
     def verdict(self, failure: NoriError) -> NoriError:
         """Returns the error for the caller if the operation ends with ``failure``."""
         # transact itself names the key of a conflict.
@@ -185,10 +193,6 @@ class Operation:
 def jittered(shortest: float, longest: float, failures: int) -> float:
     """Returns an exponential backoff delay."""
     return min(longest, shortest * 2.0 ** min(failures - 1, 10)) * random.uniform(0.5, 1)
-
-
-def is_transient(failure: NoriError) -> bool:
-    return failure.code in _RETRYABLE or (failure.code == "RESOURCE_EXHAUSTED" and bool(failure.retry_after))
 
 
 class WriteIdentity:

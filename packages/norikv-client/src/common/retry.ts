@@ -1,13 +1,7 @@
-// The retry policy.
+// The retry policy. The table "Retries" in the README of norikv-protocol specifies it for every SDK.
 //
-//   NOT_LEADER           follow the hint immediately, up to three times; otherwise wait 10 to 100 ms for a newer view
-//   UNAVAILABLE          not applied; exponential backoff, or the delay that the node requests
-//   COMMIT_TIMEOUT       the same backoff; the write keeps its sequence, so it cannot be applied twice
-//   RESOURCE_EXHAUSTED   only if the node requests a delay and the deadline allows it; overload adds a backoff
-//   QUORUM_UNAVAILABLE   not retried on the same node; each client tries the other nodes first
-//   connection lost      like UNAVAILABLE; a write that was sent keeps its sequence
-//   stream rejected      the same, because another operation's frame may have caused the status
-//   anything else        returned to the caller
+// The client follows up to three hints of NOT_LEADER immediately, and otherwise waits 10 to 100 ms for a newer view. A
+// rejected stream counts as a lost connection, because another operation's frame may have caused the status.
 //
 // Delayed retries caused by a node's response take tokens from a budget that successes refill. While it is empty, each
 // retry waits at least a second, which protects a struggling cluster from a retry storm. In the Node.js client,
@@ -39,6 +33,7 @@ export const retryDelayMs = (failure: Failure, failures: number, random: () => n
       return 10 + random() * 90;
     case 'UNAVAILABLE':
     case 'COMMIT_TIMEOUT':
+    case 'DEADLINE_EXCEEDED':
       return failure.retryAfterMs > 0 ? failure.retryAfterMs : backoffMs(failures, DELAY_MIN_MS, DELAY_MAX_MS, random);
     case 'RESOURCE_EXHAUSTED':
       return failure.retryAfterMs > 0 ? failure.retryAfterMs * (1 + random() * 0.2) : undefined;
@@ -79,7 +74,7 @@ const TRANSIENT: ReadonlySet<string> = new Set([
   'CANCELLED',
 ]);
 
-/** Whether an error may end with an outage. Watches and locks outlast those. */
+/** Whether an error may end with an outage. Watches, locks and ambiguous writes outlast those. */
 export const isTransient = (code: string): boolean => TRANSIENT.has(code);
 
 const REDIAL_MAX_MS = 8_000;

@@ -7,6 +7,7 @@ import { createGrpcTransport } from '@connectrpc/connect-node';
 import {
   Admin,
   type ClusterView,
+  type WatchClusterResponse,
   Health,
   LIMITS,
   Meta,
@@ -17,6 +18,7 @@ import {
 import { type ClientClock, type ClientTimer, UNREF } from '../clock.js';
 import { errorText, NoriError } from '../common/errors.js';
 import type { ResolvedOptions } from '../options.js';
+import { hedge } from './hedge.js';
 
 const WINDOW_BYTES = 8 * 1024 * 1024;
 const STREAM_WINDOW_BYTES = 4 * 1024 * 1024;
@@ -27,6 +29,13 @@ const WATCH_RETRY_MS = 200;
  * reconnect at once, handshakes queue at the node. Abandoning and repeating them would keep that queue from draining.
  */
 const TLS_TIMEOUTS = 10;
+
+/** A cluster watch whose first response, or error, has arrived. */
+interface OpenedWatch {
+  readonly chosen: AbortController;
+  readonly views: AsyncIterator<WatchClusterResponse>;
+  readonly first: Promise<IteratorResult<WatchClusterResponse>>;
+}
 
 /** Callbacks of a {@link Connection}. */
 export interface ConnectionEvents {
@@ -69,6 +78,8 @@ export class Connection {
   #refused = false;
   #ended = false;
   #isDraining = false;
+  /** Resolves when the other side speaks HTTP/2. Until then, a repeated call could not reach another node. */
+  readonly #established: Promise<void>;
 
   /**
    * @param offset selects among the addresses of a host name
@@ -104,6 +115,7 @@ export class Connection {
       // The event is emitted a tick late, so the session may already be destroyed.
       if (!this.#session.destroyed) this.#session.setLocalWindowSize(WINDOW_BYTES);
     });
+    this.#established = new Promise((resolve) => this.#session.once('remoteSettings', () => resolve()));
     this.#session.on('error', (error) => this.#end(error));
     this.#session.on('goaway', () => this.#drain());
     this.#session.on('close', () => this.#end(new Error('The connection was closed')));
@@ -233,7 +245,6 @@ export class Connection {
   }
 
   async #watch(): Promise<void> {
-    const meta = createClient(Meta, this.#transport);
     const { credentials } = this.#options;
     let refusal: NoriError | undefined;
     while (!this.#ended) {
@@ -243,9 +254,7 @@ export class Connection {
           if (this.#ended) return;
           if (refusal !== undefined && !hasChanged) throw refusal;
         }
-        // Epoch 0 requests the current cluster map even if its epoch is known, because leaders change within an epoch.
-        const views = meta.watchCluster({ knownEpoch: 0n }, { signal: this.#aborted.signal });
-        for await (const { view } of views) {
+        for await (const { view } of this.#views()) {
           this.noteReceived();
           if (view !== undefined) this.#accept(view);
         }
@@ -265,6 +274,43 @@ export class Connection {
       }
       // Only the watch has ended. A session failure is reported by the session's own events.
       if (!this.#ended) await new Promise<void>((resolve) => this.#clock.setTimer(WATCH_RETRY_MS, resolve, UNREF));
+    }
+  }
+
+  /** The responses of one cluster watch: the first to respond, if the call had to be repeated. */
+  async *#views(): AsyncGenerator<WatchClusterResponse> {
+    const meta = createClient(Meta, this.#transport);
+    const calls = new Set<AbortController>();
+    let repeats: ClientTimer | undefined;
+    let isChosen = false;
+    const abortAll = (): void => {
+      for (const call of calls) call.abort();
+    };
+    this.#aborted.signal.addEventListener('abort', abortAll);
+    try {
+      const { chosen, views, first } = await new Promise<OpenedWatch>((resolve) => {
+        const open = (): void => {
+          const call = new AbortController();
+          if (this.#aborted.signal.aborted) call.abort();
+          calls.add(call);
+          // Epoch 0 requests the current cluster map even if its epoch is known, because leaders change within an epoch.
+          const views = meta.watchCluster({ knownEpoch: 0n }, { signal: call.signal })[Symbol.asyncIterator]();
+          const first = views.next();
+          const choose = (): void => resolve({ chosen: call, views, first });
+          first.then(choose, choose);
+        };
+        open();
+        void this.#established.then(() => {
+          if (!isChosen && !this.#ready) repeats = hedge(this.#clock, open);
+        });
+      });
+      isChosen = true;
+      repeats?.cancel();
+      // Deferred for the same reason as in `close`.
+      for (const call of calls) if (call !== chosen) this.#clock.nextTurn(() => call.abort());
+      for (let next = await first; !next.done; next = await views.next()) yield next.value;
+    } finally {
+      this.#aborted.signal.removeEventListener('abort', abortAll);
     }
   }
 

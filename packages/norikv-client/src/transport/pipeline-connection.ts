@@ -1,8 +1,10 @@
 import { CLUSTER_ID_HEADER, type ClusterView, NodeRole } from 'norikv-protocol';
+import type { ClientTimer } from '../clock.js';
 import type { Operation, OperationHolder } from '../operation.js';
 import type { ResolvedOptions } from '../options.js';
 import { Connection } from './connection.js';
 import type { Notice } from './frame-reader.js';
+import { hedge } from './hedge.js';
 import { Pipeline, type PipelineEvents, type PipelineHost, type StreamEnd } from './pipeline.js';
 
 /** The gRPC status with which a draining node ends a stream. Any other status means that it rejected a frame. */
@@ -16,7 +18,9 @@ export interface ConnectionHost extends PipelineHost {
 }
 
 /** Receives the events of a {@link PipelineConnection}. */
-export interface ConnectionOwner extends Partial<Omit<PipelineEvents, 'onEnd'>> {
+export interface ConnectionOwner extends Partial<Omit<PipelineEvents, 'onEnd' | 'onOpen'>> {
+  /** A node has accepted the pipeline. An owner with this callback must send nothing before, so it can be repeated. */
+  onOpen?(isReady: boolean | undefined): void;
   /** Throwing rejects the node. */
   onView?(view: ClusterView): void;
   /** The first view was accepted, and the pipeline takes operations. */
@@ -46,6 +50,9 @@ export class PipelineConnection implements OperationHolder, PipelineEvents {
   /** The node's latest notice says that it cannot reach a quorum. */
   lacksQuorum = false;
   role: NodeRole = NodeRole.UNSPECIFIED;
+  /** Further pipelines, and the timer that opens them, until a node has accepted one. */
+  readonly #spares: Pipeline[] = [];
+  #repeats: ClientTimer | undefined;
 
   /** @param offset selects among the addresses of a host name */
   constructor(host: ConnectionHost, owner: ConnectionOwner, offset: number) {
@@ -63,7 +70,14 @@ export class PipelineConnection implements OperationHolder, PipelineEvents {
         onReady: (session, headers) => {
           this.handshakeMs = host.now() - startedMs;
           // A load balancer may send this stream to another node than the cluster watch.
-          this.pipeline = new Pipeline(session, { ...headers, [CLUSTER_ID_HEADER]: host.clusterId }, host, this);
+          const open = (): Pipeline =>
+            new Pipeline(session, { ...headers, [CLUSTER_ID_HEADER]: host.clusterId }, host, this);
+          this.pipeline = open();
+          if (this.owner.onOpen !== undefined) {
+            this.#repeats = hedge(host.clock, () => {
+              if (!session.closed && !session.destroyed) this.#spares.push(open());
+            });
+          }
           this.owner.onReady?.();
         },
         onDraining: () => this.owner.onDraining?.(),
@@ -90,15 +104,23 @@ export class PipelineConnection implements OperationHolder, PipelineEvents {
   /** Closes the connection without calling `onEnd`. Returns the operations and earlier attempts that were in flight. */
   close(): Operation[] {
     const sent = this.pipeline?.inFlight.takeAll() ?? [];
+    this.#keepOnly(this.pipeline);
     this.pipeline?.close();
     this.connection.close();
     this.owner = { onEnd: () => {} };
     return sent;
   }
 
+  #keepOnly(chosen: Pipeline | undefined): void {
+    this.#repeats?.cancel();
+    for (const each of [this.pipeline, ...this.#spares.splice(0)]) if (each !== chosen) each?.close();
+    this.pipeline = chosen;
+  }
+
   // PipelineEvents.
 
-  onOpen(isReady: boolean | undefined): void {
+  onOpen(isReady: boolean | undefined, pipeline: Pipeline): void {
+    this.#keepOnly(pipeline);
     this.owner.onOpen?.(isReady);
   }
 

@@ -58,7 +58,7 @@ export interface PipelineHost extends ResultListener {
 /** What happens on the stream of a {@link Pipeline}. */
 export interface PipelineEvents {
   /** A node has accepted the stream. An older one does not say whether it is ready. */
-  onOpen(isReady: boolean | undefined): void;
+  onOpen(isReady: boolean | undefined, pipeline: Pipeline): void;
   /** Bytes have arrived, possibly only part of a frame. */
   onData(): void;
   /**
@@ -126,7 +126,7 @@ export class Pipeline {
       if (status !== 200) this.#end(`The node responded with HTTP status ${status}`);
       else this.#readStatus(headers);
       const ready = headers[READY_HEADER];
-      if (!this.#ended && this.#status === undefined) events.onOpen(ready === undefined ? undefined : ready === 'true');
+      if (!this.#ended && this.#status === undefined) events.onOpen(ready === undefined ? undefined : ready === 'true', this);
     });
     this.#stream.on('trailers', (headers) => this.#readStatus(headers));
     this.#stream.on('data', (chunk: Buffer) => {

@@ -1,5 +1,5 @@
 import { errorText, NoriError, type NoriErrorCode, type NoriErrorDetails } from '../common/errors.js';
-import { isDefinitive } from '../common/retry.js';
+import { isDefinitive, isTransient, retryDelayMs } from '../common/retry.js';
 import { withKeys } from '../common/values.js';
 import type { CallContext, PendingCall } from './call-context.js';
 import type { Endpoint } from './endpoints.js';
@@ -112,7 +112,8 @@ export class Call<Result> implements PendingCall {
   /** Fails the call unless it has settled. A write that may have been applied gets `OUTCOME_UNKNOWN`. */
   fail(code: NoriErrorCode, message: string, details: Partial<NoriErrorDetails> = {}, cause?: unknown): void {
     if (this.#isSettled) return;
-    const isUnknown = this.#ambiguous > 0 && !isDefinitive(code) && code !== 'INTERNAL';
+    // INTERNAL from the only attempt reaches the caller unchanged: that code also means "possibly applied".
+    const isUnknown = this.#ambiguous > (code === 'INTERNAL' ? 1 : 0) && !isDefinitive(code);
     const { method, key } = this.#rpc;
     // The sender of a transaction names its keys.
     const text = withKeys(message, method === 'Txn' || method === 'Scan' || this.#isEndpointWrong ? [] : [key]);
@@ -191,7 +192,8 @@ export class Call<Result> implements PendingCall {
       const mayWait = failure.code === 'QUORUM_UNAVAILABLE' || failure.isUnready;
       const delayMs =
         failover.delayMs(endpoint, failure, this.#timeoutMs - this.#elapsedMs(), this.#rpc.queuedMs) ??
-        (mayWait && this.#attemptAt(endpoint) !== undefined ? EARLIER_ATTEMPT_MS : undefined);
+        (mayWait && this.#attemptAt(endpoint) !== undefined ? EARLIER_ATTEMPT_MS : undefined) ??
+        this.#ambiguousDelayMs(failure, attempt);
       if (delayMs === undefined) {
         const refused = this.#token;
         const mayRenew: boolean = !isTokenRenewed && failover.conclude(failure).code === 'UNAUTHENTICATED';
@@ -208,6 +210,13 @@ export class Call<Result> implements PendingCall {
       }
       await this.#fetchToken();
     }
+  }
+
+  /** Only a retry reveals the outcome of a write that may have been applied, so it outlasts a node's refusals. */
+  #ambiguousDelayMs(failure: Failure, attempt: number): number | undefined {
+    const isRefusedByNode = failure.isFromNode || failure.isUnready || this.#failover.outageCode === 'QUORUM_UNAVAILABLE';
+    if (this.#ambiguous === 0 || !isRefusedByNode || !isTransient(this.#failover.conclude(failure).code)) return undefined;
+    return retryDelayMs({ code: 'UNAVAILABLE', retryAfterMs: 0, leaderAddress: '' }, attempt, Math.random);
   }
 
   /** The earliest attempt that is in flight at an endpoint. */
@@ -280,7 +289,7 @@ export class Call<Result> implements PendingCall {
           report(result);
           // This may be the late response to a stalled attempt, which the loop no longer waits for.
           const endsWait = result.code === 'QUORUM_UNAVAILABLE' && this.#inFlight.size === 0 && failover.isHopeless;
-          if (endsWait || isDefinitive(result.code)) this.#giveUp(result, '');
+          if ((endsWait && this.#ambiguous === 0) || isDefinitive(result.code)) this.#giveUp(result, '');
         }
       });
     });

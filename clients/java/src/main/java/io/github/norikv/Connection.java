@@ -13,6 +13,7 @@ import io.github.norikv.v1.WatchClusterResponse;
 import io.grpc.CallOptions;
 import io.grpc.ClientCall;
 import io.grpc.ClientStreamTracer;
+import io.grpc.ConnectivityState;
 import io.grpc.Grpc;
 import io.grpc.ManagedChannel;
 import io.grpc.Metadata;
@@ -56,8 +57,8 @@ final class Connection {
   private final Dispatcher dispatcher;
   private final ManagedChannel channel;
   private final Workers workers;
-  private final ClientCall<WatchClusterRequest, WatchClusterResponse> watch;
-  private final ClientCall<OperationFrame, ResultFrame> stream;
+  private final HedgedCall<WatchClusterRequest, WatchClusterResponse> watch;
+  private final HedgedCall<OperationFrame, ResultFrame> stream;
   private final long createdAt;
   private State state = State.HANDSHAKE;
   private boolean isCandidate;
@@ -75,8 +76,9 @@ final class Connection {
     health = new Health(channel, dispatcher.detection.clock());
     workers = new Workers(dispatcher, this, channel);
     createdAt = health.now();
-    watch = channel.newCall(MetaGrpc.getWatchClusterMethod(), CallOptions.DEFAULT);
-    stream = channel.newCall(KvGrpc.getPipelineMethod(), CallOptions.DEFAULT.withStreamTracerFactory(new Progress()));
+    watch = new HedgedCall<>(() -> channel.newCall(MetaGrpc.getWatchClusterMethod(), CallOptions.DEFAULT));
+    var withProgress = CallOptions.DEFAULT.withStreamTracerFactory(new Progress());
+    stream = new HedgedCall<>(() -> channel.newCall(KvGrpc.getPipelineMethod(), withProgress));
     pipeline = new Pipeline(this, stream, dispatcher.identities);
   }
 
@@ -161,6 +163,9 @@ final class Connection {
       workers.dialIfDue(Time.now());
     } else if (health.now() - Math.max(createdAt, health.excusedUntil()) >= HANDSHAKE_TIMEOUT) {
       close(new NoriException(Code.UNAVAILABLE, NO_RESPONSE, null));
+    } else if (state == State.HANDSHAKE && channel.getState(false) == ConnectivityState.READY) {
+      watch.tick(health.now());
+      stream.tick(health.now());
     }
   }
 

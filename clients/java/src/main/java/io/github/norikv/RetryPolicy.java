@@ -3,7 +3,7 @@ package io.github.norikv;
 import io.github.norikv.NoriException.Code;
 import java.util.concurrent.ThreadLocalRandom;
 
-/** What each error of an attempt means for its operation. */
+/** What each error of an attempt means for its operation. See "Retries" in the README of norikv-protocol. */
 final class RetryPolicy {
   static final long NEVER = -1;
   /** Each node's stream may still have the dropped token. A new stream is checked during its handshake. */
@@ -50,6 +50,7 @@ final class RetryPolicy {
       case QUORUM_UNAVAILABLE -> 0;
       // If an earlier attempt may have been applied, only a retry reveals the outcome.
       case RESOURCE_EXHAUSTED -> requested > 0 ? requested : operation.mayBeApplied() ? backoff(operation) : NEVER;
+      case CANCELLED -> operation.mayBeApplied() ? backoff(operation) : NEVER;
       case UNAUTHENTICATED -> operation.failures <= TOKEN_RETRIES_MAX
           || operation.lastFailure.code() != Code.UNAUTHENTICATED ? 0 : NEVER;
       default -> NEVER;
@@ -58,6 +59,6 @@ final class RetryPolicy {
 
   /** The first retry is immediate. */
   static long backoff(Operation<?> operation) {
-    return operation.failures <= 1 ? 0 : Time.backoff(operation.failures - 1, 10, 500);
+    return operation.failures <= 1 ? 0 : Time.backoff(operation.failures - 1, 10, 1_000);
   }
 }

@@ -70,6 +70,12 @@ const SOCKETS = [
   'packages/norikv-client/src/transport/connection.ts',
 ];
 
+const REFUSAL = `import { NodeError } from './e.js';
+export const x = new NodeError('RESOURCE_EXHAUSTED', 'Full.', { retryAfterMs: 50 });`;
+const REFUSING = ['adapters/raft/queue', 'core/store/queue', 'core/admission/refusals'].map(
+  (name) => `packages/norikv-server/src/${name}.ts`,
+);
+
 interface Report {
   readonly diagnostics: readonly { readonly category: string; readonly location: { readonly path: string } }[];
 }
@@ -92,6 +98,7 @@ beforeAll(async () => {
   }
   for (const path of SOCKETS) write(path, "export * from 'node:net';\nexport const x = Date.now();");
   for (const path of ADAPTERS) write(path, FORBIDDEN.map(([code]) => code.replace('const x', 'let x')).join('\n'));
+  for (const path of REFUSING) write(path, REFUSAL);
   const stdout = await new Promise<string>((done) => {
     const biome = join(root, 'node_modules/.bin/biome');
     const args = ['lint', '--vcs-enabled=false', '--max-diagnostics=none', '--reporter=json', 'packages'];
@@ -115,6 +122,10 @@ test.each(FORBIDDEN.map(([code, rule], i) => ({ code, rule, i })))('lint refuses
 test.each(ADAPTERS)('%s may do all of it', (path) => {
   const injected = ['lint/style/noRestrictedGlobals', 'lint/style/noRestrictedImports', 'plugin'];
   expect((categoriesByPath.get(path) ?? []).filter((category) => injected.includes(category))).toEqual([]);
+});
+
+test('only Refusals may refuse for overload', () => {
+  expect(REFUSING.map((path) => categoriesByPath.get(path))).toEqual([['plugin'], ['plugin'], undefined]);
 });
 
 test.each(SOCKETS)('%s may open sockets, but takes its time by injection', (path) => {

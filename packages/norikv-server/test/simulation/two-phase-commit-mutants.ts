@@ -301,9 +301,10 @@ export const TWO_PHASE_COMMIT_MUTANTS: readonly DirectedMutant[] = [
     oneStore('paced writes fill the queue'),
     'A resolve is refused while paced writes wait.',
     patch(
-      'core/proposals/proposal-queue',
-      'if (isInternal(request)) return undefined;',
-      'if (isInternal(request) && !request.step) return undefined;',
+      'core/proposals/backlogs',
+      'if (isInternal(request) || leftMs <= 0)',
+      'if (request.step && pacedMsPerByte > 0) refused.set(request, this.#refusals.paced(group, 0)); ' +
+        'else if (isInternal(request) || leftMs <= 0)',
     ),
   ),
   directed(

@@ -112,7 +112,7 @@ export class WatchRoute {
   #open(response: ServerResponse, caller: Caller, { account }: RouteContext): WatchCall {
     if (this.#watches.open.size >= this.#streamsMax) {
       const message = `This node has its limit of ${this.#streamsMax} watches over REST; use another node or an SDK`;
-      throw new NodeError('RESOURCE_EXHAUSTED', message, { retryAfterMs: 1000 });
+      throw account.host.refusals.full(message, 1000);
     }
     const call = new WatchCall(this.#watches, response.req.socket, caller, account);
     response.once('close', () => call.close());

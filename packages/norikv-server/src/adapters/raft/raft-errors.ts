@@ -1,9 +1,19 @@
 // Maps nori-raft's errors to the node's error codes, which state whether a request was or may still be applied.
+
 import { RaftError } from 'nori-raft';
+import type { Refusals } from '../../core/admission/refusals.js';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 
 const RETRY_AFTER_MS = 50;
+
+/** What the mapping needs to know of the log. */
+export interface ErrorContext {
+  readonly refusals: Refusals;
+  readonly isDiskStalled: boolean;
+  /** The error for a request that began while this node led the group. */
+  deposed(group: GroupId): NodeError;
+}
 
 /** The group has just lost its leader. A retry waits for the election, or learns that there is no quorum. */
 export const leaderChanging = (group: GroupId): NodeError =>
@@ -19,13 +29,22 @@ const underRepair = (group: GroupId, cause: RaftError): NodeError =>
     { cause, retryAfterMs: RETRY_AFTER_MS },
   );
 
+/** nori-raft has reached one of its limits, or cannot write. */
+const busy = (group: GroupId, what: 'writes' | 'reads', log: ErrorContext): NodeError => {
+  const outcome = 'The request was not applied. Retry later.';
+  if (!log.isDiskStalled) return log.refusals.full(`Too many ${what} are waiting for Raft group ${group}. ${outcome}`);
+  const message = `The disk of the leader of Raft group ${group} is stalled. ${outcome}`;
+  // biome-ignore lint/plugin: no overload. Another replica is about to lead, so clients should not back off.
+  return new NodeError('RESOURCE_EXHAUSTED', message, { retryAfterMs: RETRY_AFTER_MS });
+};
+
 /** The error for a write that was proposed. */
-export const writeError = (group: GroupId, cause: unknown, notLeader: () => NodeError): NodeError => {
+export const writeError = (group: GroupId, cause: unknown, log: ErrorContext): NodeError => {
   if (!(cause instanceof RaftError))
     return new NodeError('INTERNAL', String((cause as Error)?.message ?? cause), { cause });
   switch (cause.code) {
     case 'RAFT_NOT_LEADER':
-      return notLeader();
+      return log.deposed(group);
     case 'RAFT_TRANSFER_IN_PROGRESS':
     case 'RAFT_PROPOSAL_LOST':
     case 'RAFT_PROPOSAL_DROPPED':
@@ -38,14 +57,7 @@ export const writeError = (group: GroupId, cause: unknown, notLeader: () => Node
     case 'RAFT_APPLY_SUSPENDED':
       return underRepair(group, cause);
     case 'RAFT_BUSY':
-      return new NodeError(
-        'RESOURCE_EXHAUSTED',
-        `Too many writes are waiting for Raft group ${group}. The write was not applied. Retry later.`,
-        {
-          cause,
-          retryAfterMs: RETRY_AFTER_MS,
-        },
-      );
+      return busy(group, 'writes', log);
     case 'RAFT_NO_SPACE':
       return noSpace(cause);
     case 'RAFT_OUTCOME_UNKNOWN':
@@ -77,9 +89,10 @@ export const replicaError = (cause: unknown): NodeError => {
 };
 
 /** The error for a failed read barrier. */
-export const readError = (group: GroupId, cause: unknown, notLeader: () => NodeError): NodeError => {
-  if (cause instanceof RaftError && cause.code === 'RAFT_NOT_LEADER') return notLeader();
+export const readError = (group: GroupId, cause: unknown, log: ErrorContext): NodeError => {
+  if (cause instanceof RaftError && cause.code === 'RAFT_NOT_LEADER') return log.deposed(group);
   if (cause instanceof RaftError && cause.code === 'RAFT_APPLY_SUSPENDED') return underRepair(group, cause);
+  if (cause instanceof RaftError && cause.code === 'RAFT_BUSY') return busy(group, 'reads', log);
   if (cause instanceof RaftError && cause.code === 'RAFT_TIMEOUT') {
     const message = `Raft group ${group} did not reach a quorum in time for the read. Retry when more nodes are up.`;
     return new NodeError('QUORUM_UNAVAILABLE', message, { cause });

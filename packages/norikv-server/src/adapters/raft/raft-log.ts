@@ -8,6 +8,7 @@ import {
   type RaftEvent,
   type RaftGroup,
 } from 'nori-raft';
+import { Refusals } from '../../core/admission/refusals.js';
 import { votersOnly } from '../../domain/cluster/group-config.js';
 import {
   asGroupId,
@@ -134,6 +135,7 @@ export class RaftLog implements ReplicatedLog {
   /** Called about twice a second while the other leaders should limit their writes to this node's groups. */
   onWriteLimit: (bytesPerSecond: number) => void = () => {};
   readonly firstElections: FirstElections;
+  readonly refusals: Refusals;
   /** The pause in which the replica of `sealedGroup` opens. */
   readonly pauseAtStart = {
     resume: (): void => {
@@ -182,6 +184,7 @@ export class RaftLog implements ReplicatedLog {
     this.#deps = deps;
     this.#sealedGroup = deps.sealedGroup;
     this.firstElections = new FirstElections(deps.clock, (group) => this.#multi.group(group));
+    this.refusals = new Refusals(deps.clock, deps.meter);
     this.#leaderWaiters = new LeaderWaiters(deps.clock);
     const { clock, meter, logger, pacingFloorPercent: floorPercent = PACING_FLOOR_PERCENT } = deps;
     this.#pacer = new WritePacer({ clock, meter, logger, floorPercent, onCredit: () => this.#wakeHeldWrites() });
@@ -515,7 +518,7 @@ export class RaftLog implements ReplicatedLog {
       await replica.read();
       this.#quorumReads.inc(reads);
     } catch (error) {
-      throw readError(group, error, () => this.deposed(group));
+      throw readError(group, error, this);
     }
   }
 
@@ -682,9 +685,13 @@ export class RaftLog implements ReplicatedLog {
     return this.#open ? this.#multi.groups : [];
   }
 
+  get isDiskStalled(): boolean {
+    return this.#open && this.#multi.isDiskStalled;
+  }
+
   /** How long the oldest write to the log has been in flight, if the disk is stalled. Otherwise 0. */
   get diskStalledMs(): number {
-    const ms = this.#open && this.#multi.isDiskStalled ? this.#deps.storage.stalledMs() : 0;
+    const ms = this.isDiskStalled ? this.#deps.storage.stalledMs() : 0;
     return ms >= DISK_STALLED_MS ? ms : 0;
   }
 
@@ -808,7 +815,7 @@ class InFlightProposal implements ProposalOutcome<unknown> {
   }
 
   failed(error: Error): void {
-    this.refused(writeError(this.#group, error, () => this.#log.deposed(this.#group)));
+    this.refused(writeError(this.#group, error, this.#log));
   }
 
   refused(error: NodeError): void {

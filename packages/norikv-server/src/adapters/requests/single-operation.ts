@@ -128,7 +128,7 @@ export class SingleOperations {
     let status = STATUS_OK;
     try {
       const result = await run(trace);
-      if (operation === OPERATION_KIND.put) this.#account.host.hasWritten = true;
+      if (operation === OPERATION_KIND.put || operation === OPERATION_KIND.delete) this.#account.host.hasWritten = true;
       if (!found(result)) status = STATUS_NOT_FOUND;
       return result;
     } catch (error) {
@@ -222,14 +222,16 @@ export class SingleOperations {
     deadlineMs: number,
     disconnect: DisconnectSignal,
   ): Promise<TxnResult> {
-    const run = (trace: Trace | undefined): Promise<TxnResult> => {
+    const run = async (trace: Trace | undefined): Promise<TxnResult> => {
       const request: TxnRequest<TxnMessage> = { txn, identity, deadlineMs, trace, cancelled: disconnect.aborted };
       const cancel = (): void => {
         request.cancelled = true;
         request.onCancel?.();
       };
       disconnect.addEventListener('abort', cancel, { once: true });
-      return admitTxn(this.#account, this.#node, request);
+      const result = await admitTxn(this.#account, this.#node, request);
+      if (txn.writes.length > 0) this.#account.host.hasWritten = true;
+      return result;
     };
     const key = txn.writes[0]?.key ?? txn.reads[0] ?? txn.checks[0]?.key;
     return this.measure(OPERATION_KIND.txn, run, () => true, key, !isLongPoll(txn));

@@ -6,6 +6,7 @@ import type { PreparedPart, TxnTable } from '../../domain/txn/txn-table.js';
 import { keyBytes } from '../../domain/watch/key-ranges.js';
 import type { ContendedKey } from '../../ports/contention.js';
 import type { ReplicatedLog } from '../../ports/replicated-log.js';
+import type { Refusals } from '../admission/refusals.js';
 import { GroupWaiters, type KeyWaiter } from './group-waiters.js';
 import { Lockers } from './lockers.js';
 
@@ -38,6 +39,7 @@ interface Usage {
 
 export interface LockedKeyQueueDependencies extends MemoryLimited {
   readonly clock: Clock;
+  readonly refusals: Refusals;
   readonly log: Pick<ReplicatedLog, 'leaderTerm'>;
   readonly tableOf: (group: GroupId) => TxnTable | undefined;
 }
@@ -47,12 +49,9 @@ export const leaderChanged = (group: GroupId): NodeError =>
     retryAfterMs: RETRY_AFTER_MS,
   });
 
-const tooManyWaiters = (group: GroupId): NodeError => {
-  const message =
-    `Too many requests are waiting for keys of Raft group ${group} that transactions have locked. ` +
-    'The request was not applied. Retry later.';
-  return new NodeError('RESOURCE_EXHAUSTED', message, { retryAfterMs: RETRY_AFTER_MS });
-};
+const tooManyWaiters = (group: GroupId): string =>
+  `Too many requests are waiting for keys of Raft group ${group} that transactions have locked. ` +
+  'The request was not applied. Retry later.';
 
 /**
  * The requests that wait for keys which transactions over several groups have locked (docs/rules.md, 18). Every prepare
@@ -101,7 +100,7 @@ export class LockedKeyQueue {
     this.#notifyDemand(waiter.group);
     if (this.#closed !== undefined) waiter.fail(this.#closed);
     else if (waiters.admits(waiter)) waiter.run();
-    else if (this.#isFull(waiter)) waiter.fail(tooManyWaiters(waiter.group));
+    else if (this.#isFull(waiter)) waiter.fail(this.#deps.refusals.full(tooManyWaiters(waiter.group)));
     else {
       this.#takePlace(waiter);
       waiters.add(waiter);

@@ -5,6 +5,7 @@
 //     └───────────────────────────── another node leads ─────────────────────────────┘
 //
 // The target never forwards the request again (forwarded-request-handler.ts).
+
 import type { Clock } from 'nori-io';
 import type { Counter } from 'nori-observe';
 import type { GroupId } from '../../domain/cluster/groups.js';
@@ -12,6 +13,7 @@ import { asNodeError, type LeaderHint, NodeError } from '../../domain/node-error
 import { isCongestion } from '../../domain/peer-calls/congestion.js';
 import { decodeResults, type ForwardedResult } from '../../domain/peer-calls/forwarded-operation.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
+import type { Refusals } from '../admission/refusals.js';
 import { type LeaderLocator, LeaderReplaced } from '../leaders/leader-locator.js';
 import type { ForwardingBudget, Reservation } from './forwarding-budget.js';
 
@@ -66,9 +68,18 @@ export class ForwardingLoop {
   readonly #clock: Clock;
   readonly #forwarded: Counter;
   readonly #budget: ForwardingBudget;
+  readonly #refusals: Refusals;
   readonly #leaders: LeaderLocator;
 
-  constructor(leaders: LeaderLocator, peers: GroupPeers, clock: Clock, forwarded: Counter, budget: ForwardingBudget) {
+  constructor(
+    leaders: LeaderLocator,
+    peers: GroupPeers,
+    clock: Clock,
+    forwarded: Counter,
+    budget: ForwardingBudget,
+    refusals: Refusals,
+  ) {
+    this.#refusals = refusals;
     this.#budget = budget;
     this.#peers = peers;
     this.#clock = clock;
@@ -83,7 +94,7 @@ export class ForwardingLoop {
       const message =
         `Too many forwarded requests are waiting for Raft group ${request.group} or its leader. ` +
         'The request was not applied. Try again later.';
-      request.fail(new NodeError('RESOURCE_EXHAUSTED', message, { retryAfterMs: RETRY_DELAY_MS }));
+      request.fail(this.#refusals.full(message));
       return;
     }
     this.#run(request, refusal, reservation).then(reservation.release, (error: unknown) => {

@@ -18,6 +18,7 @@ import type {
   WriteRequest,
 } from '../../ports/kv.js';
 import type { Trace } from '../../ports/trace.js';
+import { Refusals } from '../admission/refusals.js';
 import type { LeaderLocator } from '../leaders/leader-locator.js';
 import { proposalBytes } from '../proposals/proposal.js';
 import { ForwardedPolls } from './forwarded-polls.js';
@@ -151,12 +152,14 @@ export class RequestForwarder implements KvOperations {
   readonly #node: KvOperations;
   readonly #clock: Clock;
   readonly #forwarded: Counter;
+  readonly #refusals: Refusals;
   #forwarding: Forwarding | undefined;
 
   constructor(node: KvOperations, clock: Clock, meter: Meter) {
     this.polls = new ForwardedPolls(this, clock);
     this.#node = node;
     this.#clock = clock;
+    this.#refusals = new Refusals(clock, meter);
     this.#forwarded = meter.counter(
       'kv_passed_on_total',
       {},
@@ -167,7 +170,14 @@ export class RequestForwarder implements KvOperations {
   /** Enables forwarding. Until then every request is served locally. */
   connect(peers: GroupPeers, { leaders, groupOf, hasOneGroup, randomBytes }: ForwardingDependencies): void {
     this.#forwarding = {
-      loop: new ForwardingLoop(leaders, peers, this.#clock, this.#forwarded, new ForwardingBudget(hasOneGroup)),
+      loop: new ForwardingLoop(
+        leaders,
+        peers,
+        this.#clock,
+        this.#forwarded,
+        new ForwardingBudget(hasOneGroup),
+        this.#refusals,
+      ),
       keys: new IdempotencyKeys(randomBytes),
       groupOf,
     };

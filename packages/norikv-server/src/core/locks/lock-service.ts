@@ -22,7 +22,6 @@ const TICK_MS = 50;
 /** An empty queue stays this long, because it is also empty for a moment while two clients take turns. */
 const IDLE_MS = 200;
 const KEY_WAITERS_MAX = 10_000;
-const RETRY_AFTER_MS = 250;
 const RAISE_INTERVAL_MS = 1_000;
 
 export interface LockServiceDependencies extends MemoryLimited {
@@ -36,11 +35,6 @@ export interface LockServiceDependencies extends MemoryLimited {
 
 export const shuttingDown = (): NodeError =>
   new NodeError('UNAVAILABLE', 'The node is shutting down. Nothing was written. Wait for the lock on another node.');
-
-const tooMany = (what: string): NodeError =>
-  new NodeError('RESOURCE_EXHAUSTED', `${what}, which is the limit. Nothing was written. Retry later.`, {
-    retryAfterMs: RETRY_AFTER_MS,
-  });
 
 const isRejected = (result: ApplyResult): boolean =>
   typeof result === 'object' && !(result instanceof NodeError) && result.verdict?.ok === false;
@@ -113,7 +107,7 @@ export class LockService {
     const bytes = isLongPoll(txn) ? txnBytes(txn) : 0;
     const { lockWaiterBytes } = limitsOf(this.#deps);
     if (this.#pollBytes + bytes > lockWaiterBytes)
-      throw tooMany(`Lock waiters hold ${lockWaiterBytes} bytes on this node`);
+      throw this.#tooMany(`Lock waiters hold ${lockWaiterBytes} bytes on this node`);
     // A free lock needs no place.
     if (lock.waiter.length > 0 && !queue.has(id) && (state !== undefined || queue.size > 0)) this.#admit(queue);
     this.#pollBytes += bytes;
@@ -178,9 +172,9 @@ export class LockService {
   }
 
   #admit(queue: LockQueue): void {
-    if (queue.size >= KEY_WAITERS_MAX) throw tooMany(`The lock has ${KEY_WAITERS_MAX} waiters`);
+    if (queue.size >= KEY_WAITERS_MAX) throw this.#tooMany(`The lock has ${KEY_WAITERS_MAX} waiters`);
     const { lockWaiters } = limitsOf(this.#deps);
-    if (this.#waiters >= lockWaiters) throw tooMany(`This node has ${lockWaiters} lock waiters`);
+    if (this.#waiters >= lockWaiters) throw this.#tooMany(`This node has ${lockWaiters} lock waiters`);
     this.#waiters++;
   }
 
@@ -239,5 +233,9 @@ export class LockService {
     }
     this.#gauge.set(this.#waiters);
     if (this.#queues.size > 0) this.#schedule();
+  }
+
+  #tooMany(what: string): NodeError {
+    return this.#deps.store.refusals.full(`${what}, which is the limit. Nothing was written. Retry later.`);
   }
 }

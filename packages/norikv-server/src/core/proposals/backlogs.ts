@@ -1,4 +1,6 @@
 import type { GroupId } from '../../domain/cluster/groups.js';
+import type { NodeError } from '../../domain/node-error.js';
+import type { ReplicatedLog } from '../../ports/replicated-log.js';
 import { LIGHT } from '../admission/limits.js';
 import type { Refusals } from '../admission/refusals.js';
 import type { GroupQueues } from './group-queues.js';
@@ -21,7 +23,9 @@ const MEMORY_MS = 1_000;
 const RATE_MS = 2_000;
 /** A write is refused early only if even this part of its expected wait is too long. Each review judges it again. */
 const WAIT_PART = 0.75;
-
+/** A paced write is refused if it would wait for more than this part of the time to its deadline, or the maximum. */
+const PACED_WAIT_PART = 0.75;
+const PACED_WAIT_MS_MAX = 10_000;
 /** A rate predicts at most this many times as far ahead as the backlog is old. */
 const HORIZON_FACTOR = 2;
 
@@ -52,32 +56,37 @@ const clientOf = (request: Proposal): string =>
  * 1. moves the writes of clients that have few to the front;
  * 2. refuses each write whose time would not last for the writes ahead of it and for its commit.
  *
+ * The wait follows from the measured rate of the log. While a group is paced, it also follows from the pacer's rate,
+ * which is known at once.
+ *
  * A group whose log takes all its writes at once has no state here.
  */
 export class Backlogs {
   readonly #queues: GroupQueues;
   readonly #refusals: Refusals;
-  readonly #commitMs: (group: GroupId) => number;
+  readonly #log: Pick<ReplicatedLog, 'commitMs' | 'pacedRate'>;
   readonly #byGroup = new Map<GroupId, Backlog>();
 
-  /** @param commitMs how long the group's recent entries took from their proposal to their result */
-  constructor(queues: GroupQueues, refusals: Refusals, commitMs: (group: GroupId) => number) {
+  constructor(queues: GroupQueues, refusals: Refusals, log: Pick<ReplicatedLog, 'commitMs' | 'pacedRate'>) {
     this.#queues = queues;
     this.#refusals = refusals;
-    this.#commitMs = commitMs;
+    this.#log = log;
   }
 
   /** Call when the log does not take the queued writes. */
   onHeld(nowMs: number): void {
-    for (const group of this.#queues.byGroup.keys()) {
-      let backlog = this.#byGroup.get(group);
-      if (backlog === undefined) {
-        backlog = { sinceMs: nowMs, overloadedMs: nowMs, reviewedMs: 0, waitingSinceMs: nowMs, cost: 0, elapsedMs: 0 };
-        this.#byGroup.set(group, backlog);
-      }
-      backlog.overloadedMs = nowMs;
-      backlog.waitingSinceMs ??= nowMs;
+    for (const group of this.#queues.byGroup.keys()) this.onWaiting(group, nowMs);
+  }
+
+  /** Call when a group's writes must wait, even if the log takes those of other groups. */
+  onWaiting(group: GroupId, nowMs: number): void {
+    let backlog = this.#byGroup.get(group);
+    if (backlog === undefined) {
+      backlog = { sinceMs: nowMs, overloadedMs: nowMs, reviewedMs: 0, waitingSinceMs: nowMs, cost: 0, elapsedMs: 0 };
+      this.#byGroup.set(group, backlog);
     }
+    backlog.overloadedMs = nowMs;
+    backlog.waitingSinceMs ??= nowMs;
   }
 
   /** Call when writes have left a group's queue for the log. */
@@ -90,17 +99,6 @@ export class Backlogs {
     backlog.cost = backlog.cost * kept + requests * REQUEST_COST + bytes;
     backlog.elapsedMs = backlog.elapsedMs * kept + elapsedMs;
     backlog.waitingSinceMs = this.#queues.byGroup.has(group) ? nowMs : undefined;
-  }
-
-  /** Whether a new write would overtake the group's queue. */
-  isLight(group: GroupId, request: Proposal): boolean {
-    const queue = this.#queues.byGroup.get(group) ?? [];
-    const client = clientOf(request);
-    let cost = costOf(request);
-    for (let i = queue.length - 1; i >= 0 && cost <= LIGHT_COST; i--) {
-      if (clientOf(queue[i]!) === client) cost += costOf(queue[i]!);
-    }
-    return cost <= LIGHT_COST;
   }
 
   /** Call before a batch is packed. */
@@ -128,22 +126,32 @@ export class Backlogs {
     const lightCost = Math.max(LIGHT_COST, (LIGHT_PART * totalCost) / costs.size);
     const msPerCost = backlog.elapsedMs < RATE_MS / 10 ? 0 : backlog.elapsedMs / backlog.cost;
     // Twice, for the variance and for the way to the client and back.
-    const commitMs = Math.min(2 * this.#commitMs(group), MEMORY_MS);
+    const commitMs = Math.min(2 * this.#log.commitMs(group), MEMORY_MS);
     const horizonMs = HORIZON_FACTOR * (nowMs - backlog.sinceMs);
+    const pacedMsPerByte = 1000 / this.#log.pacedRate(group);
+    const otherBytes = this.#queues.bytes - (totalCost - queue.length * REQUEST_COST);
     const first: Proposal[] = [];
     const others: Proposal[] = [];
-    const refused = new Map<Proposal, number>();
+    const refused = new Map<Proposal, NodeError>();
     let overtaking = 0;
     let ahead = 0;
+    let aheadBytes = 0;
     for (const request of queue) {
       const overtakes = overtaking < OVERTAKING_COST_MAX && costs.get(clientOf(request))! <= lightCost;
       const waitMs = Math.min(WAIT_PART * (overtakes ? overtaking : ahead) * msPerCost, horizonMs);
       // A light client gets the benefit of the doubt.
       const neededMs = overtakes ? waitMs : waitMs + commitMs;
+      // The groups take turns, so each of the others sends as many bytes first, if it has them.
+      const pacedBytes = aheadBytes + Math.min(otherBytes, aheadBytes * (this.#queues.byGroup.size - 1));
+      const pacedMs = overtakes ? 0 : pacedBytes * pacedMsPerByte;
+      const leftMs = request.deadlineMs - nowMs;
       // The packer fails a write whose deadline has passed already, and needs no allowance for that.
-      if (isInternal(request) || request.deadlineMs <= nowMs) first.push(request);
-      else if (request.deadlineMs - nowMs < neededMs) refused.set(request, neededMs);
+      if (isInternal(request) || leftMs <= 0) first.push(request);
+      else if (pacedMs > Math.min(PACED_WAIT_MS_MAX, PACED_WAIT_PART * leftMs)) {
+        refused.set(request, this.#refusals.paced(group, pacedMs));
+      } else if (leftMs < neededMs) refused.set(request, this.#refusals.late(neededMs));
       else {
+        aheadBytes += proposalBytes(request);
         ahead += costOf(request);
         if (overtakes) overtaking += costOf(request);
         (overtakes ? first : others).push(request);
@@ -151,6 +159,6 @@ export class Backlogs {
     }
     this.#queues.replace(group, first.concat(others), refused.keys());
     if (refused.size > 0) backlog.overloadedMs = nowMs;
-    for (const [request, neededMs] of refused) failRequest(request, this.#refusals.late(neededMs));
+    for (const [request, error] of refused) failRequest(request, error);
   }
 }

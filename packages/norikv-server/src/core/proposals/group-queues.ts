@@ -40,11 +40,6 @@ export class GroupQueues {
     return this.#requests > REQUESTS_MAX;
   }
 
-  /** About how many bytes leave before a new write to `group` does, given that groups take turns. */
-  bytesAhead(group: GroupId): number {
-    return Math.min(this.#bytes, this.#bytesOf[group]! * this.#byGroup.size);
-  }
-
   /** Internal proposals go first: reads wait for them, and they are not held back with the writes of their group. */
   add(group: GroupId, request: Proposal): void {
     const queue = this.#byGroup.get(group);

@@ -25,11 +25,6 @@ import {
 import { failRequest } from './respond.js';
 import { SharedRounds } from './shared-rounds.js';
 
-const RETRY_AFTER_MS = 50;
-/** A paced write is refused if its expected wait exceeds this share of the time to its deadline, or the maximum. */
-const PACED_WAIT_SHARE = 0.75;
-const PACED_WAIT_MAX_MS = 10_000;
-const PACED_RETRY_AFTER_MS = 250;
 /** The timestamp while the time is unknown. At time 0, a new group would treat every retry as evicted. */
 const UNKNOWN_TIME_MS = 86_400_000;
 
@@ -93,10 +88,10 @@ export type Proposer = Pick<
  * 100 puts of different keys in two groups. They become two log entries, which share one fsync.
  *
  * A write first waits until its group has a known leader. It then joins the group's queue, unless this node is not the
- * leader, the replica is damaged, the disk is full, the queues are full, or pacing would delay it too long. Whenever
- * the log accepts proposals, the queued writes of all groups are packed into one batch. Only the steps of two-phase
- * commits may wait for a later one ({@link SharedRounds}). If the log takes less than arrives, {@link Backlogs} decides
- * which writes go first, and which are refused.
+ * leader, the replica is damaged, the disk is full, or the queues are full. Whenever the log accepts proposals, the
+ * queued writes of all groups are packed into one batch. Only the steps of two-phase commits may wait for a later one
+ * ({@link SharedRounds}). If the log takes less than arrives, or paces the group, {@link Backlogs} decides which writes
+ * go first, and which are refused.
  *
  * A batch is packed at the end of the event loop iteration, when every socket has been read, so that connections share
  * entries. If nothing is in flight and the last batch had one request, the caller seems alone, and a microtask packs.
@@ -123,6 +118,7 @@ export class ProposalQueue {
   readonly #groupsAwaitingLeader = new Set<GroupId>();
   readonly #clocks: GroupClocks;
   readonly #loaded: LoadedBytes;
+  readonly #refusals: Refusals;
   readonly #backlogs: Backlogs;
   readonly #rounds: SharedRounds;
   /** The internal proposals that are queued or in flight. */
@@ -155,7 +151,8 @@ export class ProposalQueue {
     this.#screen = screen;
     this.#onWrite = onWrite;
     this.#loaded = new LoadedBytes(storage);
-    this.#backlogs = new Backlogs(this.#pending, new Refusals(clock, meter), (group) => log.commitMs(group));
+    this.#refusals = new Refusals(clock, meter);
+    this.#backlogs = new Backlogs(this.#pending, this.#refusals, log);
     this.#rounds = new SharedRounds(clock, () => this.wake());
     this.#pendingGauge = meter.gauge('kv_pending_writes', undefined, { help: 'Writes queued for the Raft log.' });
   }
@@ -287,11 +284,13 @@ export class ProposalQueue {
   }
 
   #write(group: GroupId, request: Proposal): void {
-    const refusal = this.#refusalOf(group, request) ?? this.#pacingRefusalOf(group, request);
+    const refusal = this.#refusalOf(group, request);
     if (refusal !== undefined) {
       failRequest(request, refusal);
       return;
     }
+    const isPaced = !isInternal(request) && this.#log.pacedRate(group) !== Number.POSITIVE_INFINITY;
+    if (isPaced) this.#backlogs.onWaiting(group, this.#clock.monotonic());
     this.#rounds.onQueued(request, this.#pending.requests === 0);
     this.#enqueue(this.#pending, group, request);
     this.#pendingGauge.set(this.#pending.requests);
@@ -312,8 +311,7 @@ export class ProposalQueue {
     // An internal proposal has no bytes, so a queue that is full of large writes has room for it.
     if (isInternal(request) ? queues.hasTooManyRequests : queues.isFull) refused.push(request);
     else queues.add(group, request);
-    const error = new NodeError('RESOURCE_EXHAUSTED', message, { retryAfterMs: RETRY_AFTER_MS });
-    for (const each of refused) failRequest(each, error);
+    for (const each of refused) failRequest(each, this.#refusals.full(message));
   }
 
   #refusalOf(group: GroupId, request: Proposal): NodeError | undefined {
@@ -321,21 +319,6 @@ export class ProposalQueue {
     if (this.#log.leaderTerm(group) === undefined) return this.#log.notLeader(group);
     if (this.#log.isBlocked) return this.#log.refusal;
     return this.#screen.refusalOf(group, request) ?? (unblocksReads(request) ? undefined : this.readOnlyReason(group));
-  }
-
-  /** A write that timed out in the queue would leave its client unsure whether it was applied. A refusal does not. */
-  #pacingRefusalOf(group: GroupId, request: Proposal): NodeError | undefined {
-    if (isInternal(request)) return undefined;
-    const rate = this.#log.pacedRate(group);
-    if (rate === Number.POSITIVE_INFINITY) return undefined;
-    const waitMs = (1000 * this.#pending.bytesAhead(group)) / rate;
-    const remainingMs = Math.max(0, request.deadlineMs - this.#clock.monotonic());
-    if (waitMs <= Math.min(PACED_WAIT_MAX_MS, PACED_WAIT_SHARE * remainingMs)) return undefined;
-    if (this.#backlogs.isLight(group, request)) return undefined;
-    const message =
-      `Writes to Raft group ${group} are paced while a lagging node catches up, and this one would wait about ` +
-      `${Math.round(waitMs)} ms. It was not applied. Retry later.`;
-    return new NodeError('RESOURCE_EXHAUSTED', message, { retryAfterMs: PACED_RETRY_AFTER_MS });
   }
 
   #scheduleBatch(): void {

@@ -1,6 +1,8 @@
 // Turns the state machine's results into responses to the proposers.
+
 import type { Outcome } from '../../domain/dedup/outcome.js';
 import { NodeError } from '../../domain/node-error.js';
+import type { Refusals } from '../admission/refusals.js';
 import type { ApplyResult } from '../state-machine/group-state-machine.js';
 import { isInternal, isWrite, type Proposal, type WriteProposal } from './proposal.js';
 import { sequenceReused } from './txn-result.js';
@@ -15,7 +17,7 @@ export const failRequest = (proposal: Proposal, error: NodeError): void => {
 };
 
 /** Reports the result of an applied proposal. */
-export const respond = (proposal: Proposal, result: Exclude<ApplyResult, 'locked'>): void => {
+export const respond = (proposal: Proposal, result: Exclude<ApplyResult, 'locked' | 'full'>): void => {
   if (result instanceof NodeError) failRequest(proposal, result);
   else if (isInternal(proposal)) proposal.settled(undefined);
   else if (typeof result === 'string') failRequest(proposal, REFUSALS[result]());
@@ -61,17 +63,14 @@ const staleSequence = () =>
     "The sequence is below the client's floor (its lowest unacknowledged sequence). The write was not applied.",
   );
 
-export const tooManyPrepared = (where: string): NodeError =>
-  new NodeError(
-    'RESOURCE_EXHAUSTED',
+export const tooManyPrepared = (refusals: Refusals, where: string): NodeError =>
+  refusals.full(
     `Too many transactions over several Raft groups are in progress ${where}. This one was not applied. Retry later.`,
-    { retryAfterMs: RETRY_AFTER_MS },
   );
 
 const REFUSALS = {
   unknown: outcomeUnknown,
   below_floor: staleSequence,
-  full: () => tooManyPrepared('in one of its groups'),
   void: () =>
     new NodeError('UNAVAILABLE', 'The leader changed during the transaction. It was not applied. Retry it.', {
       retryAfterMs: RETRY_AFTER_MS,

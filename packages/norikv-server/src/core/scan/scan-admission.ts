@@ -1,12 +1,12 @@
 import type { Clock, TimerHandle } from 'nori-io';
 import { NodeError } from '../../domain/node-error.js';
 import type { ScanQuery } from '../../ports/kv.js';
+import type { Refusals } from '../admission/refusals.js';
 
 const RUNNING_MAX = 4;
 const WAITING_MAX = 1024;
 /** The most scans that may wait without a slot. Each may hold a cursor, and a part on every other member. */
 const BLOCKED_MAX = 100;
-const RETRY_AFTER_MS = 100;
 
 interface Waiting {
   readonly start: () => void;
@@ -21,6 +21,7 @@ interface Waiting {
  */
 export class ScanAdmission {
   readonly #clock: Clock;
+  readonly #refusals: Refusals;
   readonly #runningMax: number;
   readonly #waiting = new Set<Waiting>();
   /** The scans that were blocked and need a slot again. They go first. */
@@ -28,7 +29,8 @@ export class ScanAdmission {
   #running = 0;
   #blocked = 0;
 
-  constructor(clock: Clock, runningMax = RUNNING_MAX) {
+  constructor(clock: Clock, refusals: Refusals, runningMax = RUNNING_MAX) {
+    this.#refusals = refusals;
     this.#runningMax = runningMax;
     this.#clock = clock;
   }
@@ -83,7 +85,7 @@ export class ScanAdmission {
   #wait({ deadlineMs, signal }: Pick<ScanQuery, 'deadlineMs' | 'signal'>): Promise<void> {
     if (this.#waiting.size >= WAITING_MAX) {
       const message = `Too many scans are queued on this node (${this.#waiting.size}). Retry later or on another node.`;
-      return Promise.reject(new NodeError('RESOURCE_EXHAUSTED', message, { retryAfterMs: RETRY_AFTER_MS }));
+      return Promise.reject(this.#refusals.full(message));
     }
     return new Promise((resolve, reject) => {
       let timer: TimerHandle | undefined;

@@ -3,6 +3,7 @@ import { type GroupId, groupIdAt } from '../../domain/cluster/groups.js';
 import type { ScanRange } from '../../domain/kv/read.js';
 import type { ReadIndex } from '../../domain/peer-calls/read-indexes.js';
 import type { ScanPage, ScanQuery } from '../../ports/kv.js';
+import type { Refusals } from '../admission/refusals.js';
 import { freshnessProblem } from '../requests/validation.js';
 import { within } from '../time/waiting.js';
 import { FollowerReads, type Round } from './follower-reads.js';
@@ -44,11 +45,14 @@ export interface ScanContext extends PlanContext {
 }
 
 /** Adds the state that the scans of one node share. */
-export const scanContextOf = <Context extends CoordinatorContext>(context: Context): Context & ScanContext => ({
+export const scanContextOf = <Context extends CoordinatorContext>(
+  context: Context,
+  refusals: Refusals,
+): Context & ScanContext => ({
   ...context,
   allGroups: Array.from({ length: context.router.groupCount }, (_, at) => groupIdAt(at)),
-  admission: new ScanAdmission(context.clock),
-  delegatingAdmission: new ScanAdmission(context.clock, DELEGATING_MAX),
+  admission: new ScanAdmission(context.clock, refusals),
+  delegatingAdmission: new ScanAdmission(context.clock, refusals, DELEGATING_MAX),
   followerReads: new FollowerReads(context),
   avoidedUntilMs: new Map(),
 });

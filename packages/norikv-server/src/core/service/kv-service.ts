@@ -104,7 +104,7 @@ export class KvService implements KvNode {
 
   /** Starts serving requests. */
   open(backend: KvBackend): void {
-    this.#backend = scanContextOf({ ...backend, clock: this.#clock });
+    this.#backend = scanContextOf({ ...backend, clock: this.#clock }, backend.store.refusals);
     this.#views = new ViewDispatcher(backend, () => this.cluster().clusterId);
     this.#serving = this.#refusal === undefined ? this.#backend : undefined;
     this.clusterChanged();

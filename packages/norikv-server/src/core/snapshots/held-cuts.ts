@@ -178,6 +178,7 @@ export class HeldCuts {
       ? `This user has ${perUserMax} snapshots open, which is the limit (max-snapshots-per-user).`
       : `The cluster has ${CUTS_MAX} snapshots open, which is the limit.`;
     const message = `${limit} Close snapshots after use; an abandoned one ends after ${IDLE_MS / 1000} s.`;
+    // biome-ignore lint/plugin: a quota, with a counter and a health warning of its own.
     return new NodeError('RESOURCE_EXHAUSTED', message, { retryAfterMs: Math.min(RETRY_AFTER_MS, Math.ceil(waitMs)) });
   }
 

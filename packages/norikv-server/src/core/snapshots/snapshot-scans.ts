@@ -57,7 +57,7 @@ export class SnapshotScans {
 
   constructor(deps: SnapshotScansDependencies) {
     this.#deps = deps;
-    this.#admission = new ScanAdmission(deps.clock);
+    this.#admission = new ScanAdmission(deps.clock, deps.store.refusals);
     this.#allGroups = Array.from({ length: deps.router.groupCount }, (_, at) => groupIdAt(at));
   }
 

@@ -2,7 +2,8 @@ import type { Clock } from 'nori-io';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { hostOf } from '../../domain/cluster/hosts.js';
 import type { WriteIdentity } from '../../domain/kv/operation.js';
-import { NodeError } from '../../domain/node-error.js';
+import type { NodeError } from '../../domain/node-error.js';
+import type { Refusals } from '../admission/refusals.js';
 import type { DedupHealth, DedupRoom } from '../monitoring/memory-checks.js';
 import type { ReplicaTable } from './replica-table.js';
 
@@ -12,10 +13,10 @@ const NEW_CLIENTS_SHARE = 0.9;
 const WRITES_PER_SAMPLE = 256;
 /** The interval between the exceptions of one group. All groups together make at most five each second. */
 const EXCEPTION_MS = { min: 1000, perGroup: 200 };
-const RETRY_AFTER_MS = { client: 1000, outcome: 100 };
 
 export interface DedupGuardDependencies {
   readonly clock: Clock;
+  readonly refusals: Refusals;
   readonly replicas: Pick<ReplicaTable, 'get' | 'activeGroups'>;
 }
 
@@ -74,7 +75,7 @@ export class DedupGuard {
     const message =
       `Node ${hostOf(memberId)} has no memory left to deduplicate ${what}. ` +
       'The write was not applied. Retry later, reuse clients, or give the node more memory.';
-    return new NodeError('RESOURCE_EXHAUSTED', message, { retryAfterMs: RETRY_AFTER_MS[growth] });
+    return this.#deps.refusals.full(message, growth === 'client' ? EXCEPTION_MS.min : undefined);
   }
 
   #makesException(group: GroupId): boolean {

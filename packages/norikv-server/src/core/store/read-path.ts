@@ -1,4 +1,3 @@
-import type { Clock } from 'nori-io';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { keyText } from '../../domain/codec/byte-text.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
@@ -12,15 +11,14 @@ import type { ProposalQueue } from '../proposals/proposal-queue.js';
 import type { GroupClocks } from '../state-machine/group-clocks.js';
 import type { ReplicaDamage } from './replica-damage.js';
 import { TxnReadPath } from './txn-read-path.js';
-import { type WaitingGet, WaitingGets } from './waiting-gets.js';
+import { type WaitingGet, WaitingGets, type WaitingGetsDependencies } from './waiting-gets.js';
 
 /** A promise: the disk is being read. `NOT_CACHED`: it must be read, but too many reads are in flight. */
 type Lookup = StoredValue | undefined | Promise<StoredValue | undefined> | typeof NOT_CACHED;
 
-export interface ReadPathDependencies {
+export interface ReadPathDependencies extends WaitingGetsDependencies {
   readonly log: ReplicatedLog;
   readonly storage: Storage;
-  readonly clock: Clock;
   readonly clocks: GroupClocks;
   /** Commits the time entries that make an expiry final. */
   readonly writes: Pick<ProposalQueue, 'advanceTime'>;
@@ -69,7 +67,7 @@ export class ReadPath {
   readonly #beforeBarrier = new Map<GroupId, WaitingGet[]>();
 
   constructor(deps: ReadPathDependencies) {
-    const { log, storage, clock, clocks, writes, damage } = deps;
+    const { log, storage, clocks, writes, damage } = deps;
     this.txns = new TxnReadPath(deps, this);
     this.#log = log;
     this.#storage = storage;
@@ -78,11 +76,8 @@ export class ReadPath {
     this.#damage = damage;
     this.#waits = deps.waits;
     this.#tableOf = deps.tableOf;
-    this.#waiting = new WaitingGets(
-      clock,
-      ({ group, key, consistency, deadlineMs, sink, tag }) =>
-        this.#readAndRespond(group, key, consistency, deadlineMs, sink, tag),
-      storage.sizes,
+    this.#waiting = new WaitingGets(deps, ({ group, key, consistency, deadlineMs, sink, tag }) =>
+      this.#readAndRespond(group, key, consistency, deadlineMs, sink, tag),
     );
   }
 

@@ -2,11 +2,12 @@ import type { GroupId } from '../../domain/cluster/groups.js';
 import { keyText } from '../../domain/codec/byte-text.js';
 import { keysOf, readOnlyKeysOf } from '../../domain/kv/txn.js';
 import type { NodeError } from '../../domain/node-error.js';
+import type { Refusals } from '../admission/refusals.js';
 import type { LockedKeyQueue } from '../contention/locked-key-queue.js';
 import type { OvertakenWrites } from '../proposals/overtaken-writes.js';
 import { type ClientProposal, isWithdrawn, type Proposal, proposalBytes } from '../proposals/proposal.js';
 import type { ProposalQueue } from '../proposals/proposal-queue.js';
-import { failRequest, respond } from '../proposals/respond.js';
+import { failRequest, respond, tooManyPrepared } from '../proposals/respond.js';
 import type { ApplyResult } from '../state-machine/group-state-machine.js';
 import type { StoreListener } from './store-listener.js';
 
@@ -14,6 +15,7 @@ export interface ResponderDependencies {
   readonly writes: Pick<ProposalQueue, 'write' | 'onApplied'>;
   readonly waits: Pick<LockedKeyQueue, 'add'>;
   readonly overtaken: Pick<OvertakenWrites, 'complete'>;
+  readonly refusals: Refusals;
   readonly listeners: readonly StoreListener[];
 }
 
@@ -41,6 +43,7 @@ export class Responder {
       const each = results[i]!;
       if (each === 'unknown') this.#deps.overtaken.complete(requests[i]!, results);
       else if (each === 'locked') this.writeWhenUnlocked(this.#lockedIn.get(results)!, requests[i] as ClientProposal);
+      else if (each === 'full') failRequest(requests[i]!, tooManyPrepared(this.#deps.refusals, 'in one of its groups'));
       else respond(requests[i]!, each);
     }
     this.#deps.writes.onApplied();

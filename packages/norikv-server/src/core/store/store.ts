@@ -14,6 +14,7 @@ import type { Logger } from '../../ports/logger.js';
 import type { MetaFile } from '../../ports/meta-file.js';
 import type { GroupPosition, ReplayReport, ReplicatedLog, StoreStateMachine } from '../../ports/replicated-log.js';
 import type { Storage, StorageHooks } from '../../ports/storage.js';
+import { Refusals } from '../admission/refusals.js';
 import { LockedKeyQueue } from '../contention/locked-key-queue.js';
 import { Expiries } from '../expiry/expiries.js';
 import { GroupTimelines } from '../history/group-timelines.js';
@@ -102,6 +103,7 @@ export interface StoreDependencies extends MemoryLimited {
  */
 export class Store {
   readonly storage: Storage;
+  readonly refusals: Refusals;
   readonly reads: ReadPath;
   readonly waits: LockedKeyQueue;
   readonly history: ChangeHistory;
@@ -127,7 +129,9 @@ export class Store {
     const clocks = new GroupClocks(deps.clock, deps.time);
     replicas.emptied = storage.snapshots.emptied;
     const damage = new ReplicaDamage(deps.log, deps.clock, replicas.emptied);
-    const base = { ...deps, storage, replicas, clocks, damage, tableOf: this.tableOf, listeners: this.#listeners };
+    const refusals = new Refusals(deps.clock, deps.meter);
+    const { tableOf } = this;
+    const base = { ...deps, storage, replicas, clocks, damage, refusals, tableOf, listeners: this.#listeners };
     this.dedupGuard = new DedupGuard(base);
     const writes = new ProposalQueue({
       ...base,
@@ -158,6 +162,7 @@ export class Store {
     const changes = new ReplicaChanges({ ...base, groups: this, effects: storage.effects, expiries });
     const parts = { ...base, writes, overtaken, waits, reads, expiries, timelines, changes };
     this.storage = storage;
+    this.refusals = refusals;
     this.reads = reads;
     this.waits = waits;
     this.history = changes;
@@ -414,6 +419,7 @@ export type TxnStore = Pick<
   | 'leads'
   | 'log'
   | 'reads'
+  | 'refusals'
   | 'responder'
   | 'settledMachine'
   | 'subscribe'
@@ -426,5 +432,5 @@ export type TxnStore = Pick<
 /** What the lock queues use of the store. */
 export type LockStore = Pick<
   Store,
-  'activeGroups' | 'hasReached' | 'log' | 'reads' | 'settledMachine' | 'subscribe' | 'writes'
+  'activeGroups' | 'hasReached' | 'log' | 'reads' | 'refusals' | 'settledMachine' | 'subscribe' | 'writes'
 >;

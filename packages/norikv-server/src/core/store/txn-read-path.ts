@@ -1,4 +1,3 @@
-import type { Clock } from 'nori-io';
 import { LIMITS } from 'norikv-protocol';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { forEachLookup, keysOf, type Txn, type TxnResult, type TxnVerdict, txnBytes } from '../../domain/kv/txn.js';
@@ -11,7 +10,7 @@ import { resultOfVerdict } from '../proposals/txn-result.js';
 import type { GroupClocks } from '../state-machine/group-clocks.js';
 import { evaluateTxn, live } from '../state-machine/txn-evaluation.js';
 import type { ReplicaDamage } from './replica-damage.js';
-import { WaitingGets, type WaitingRead } from './waiting-gets.js';
+import { WaitingGets, type WaitingGetsDependencies, type WaitingRead } from './waiting-gets.js';
 
 const NO_VALUE = new Uint8Array(0);
 /** A read-only transaction has no writes that would receive a version. */
@@ -51,9 +50,8 @@ class KeySnapshot {
   }
 }
 
-interface TxnReadPathDependencies {
+interface TxnReadPathDependencies extends WaitingGetsDependencies {
   readonly storage: Storage;
-  readonly clock: Clock;
   readonly clocks: GroupClocks;
   readonly damage: ReplicaDamage;
   readonly waits: LockedKeyQueue;
@@ -95,7 +93,7 @@ export class TxnReadPath {
   constructor(deps: TxnReadPathDependencies, reads: ReadSteps) {
     this.#deps = deps;
     this.#reads = reads;
-    this.#waiting = new WaitingGets(deps.clock, (waiting) => this.#start(waiting), deps.storage.sizes);
+    this.#waiting = new WaitingGets(deps, (waiting) => this.#start(waiting));
   }
 
   /** @throws NodeError */

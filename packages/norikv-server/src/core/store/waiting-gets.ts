@@ -4,13 +4,13 @@ import { NodeError } from '../../domain/node-error.js';
 import type { ReadConsistency, ResultSink } from '../../ports/kv.js';
 import type { ValueSizes } from '../../ports/value-sizes.js';
 import { READING_BYTES_MAX } from '../admission/limits.js';
+import type { Refusals } from '../admission/refusals.js';
 
 /** Enough to keep the storage's concurrent reads busy. The reads of an apply wait behind at most this many. */
 export const READING_GETS_MAX = 128;
 export const QUEUED_GETS_MAX = 16_384;
 /** A waiting get fails at most this long after its deadline. */
 const DEADLINE_CHECK_MS = 20;
-const RETRY_AFTER_MS = 50;
 /** Gets whose keys are cached by now take no slot, so a long queue could otherwise hold the event loop. */
 const STARTS_PER_SLICE = 256;
 
@@ -28,6 +28,12 @@ export interface WaitingGet extends WaitingRead {
   readonly sink: ResultSink;
 }
 
+export interface WaitingGetsDependencies {
+  readonly clock: Clock;
+  readonly refusals: Refusals;
+  readonly storage: { readonly sizes: ValueSizes };
+}
+
 /**
  * Admission control for gets that wait for the disk.
  *
@@ -42,8 +48,9 @@ export interface WaitingGet extends WaitingRead {
  */
 export class WaitingGets<Get extends WaitingRead = WaitingGet> {
   readonly #clock: Clock;
+  readonly #refusals: Refusals;
   readonly #start: (get: Get) => void;
-  readonly #sizes: ValueSizes | undefined;
+  readonly #sizes: ValueSizes;
   readonly #reading = new Set<Get>();
   #queued: Get[] = [];
   /** The gets before this position in `#queued` have left the queue. */
@@ -54,16 +61,17 @@ export class WaitingGets<Get extends WaitingRead = WaitingGet> {
   #deadlineTimer: TimerHandle | undefined;
 
   /** @param start looks up the key of a get that leaves the queue */
-  constructor(clock: Clock, start: (get: Get) => void, sizes?: ValueSizes) {
-    this.#sizes = sizes;
+  constructor({ clock, refusals, storage }: WaitingGetsDependencies, start: (get: Get) => void) {
+    this.#sizes = storage.sizes;
     this.#clock = clock;
+    this.#refusals = refusals;
     this.#start = start;
   }
 
   /** Whether another disk read may start now. */
   get hasFreeSlot(): boolean {
     const reads = this.#readsInFlight;
-    return reads < READING_GETS_MAX && reads * (this.#sizes?.expectedBytes ?? 0) < READING_BYTES_MAX;
+    return reads < READING_GETS_MAX && reads * this.#sizes.expectedBytes < READING_BYTES_MAX;
   }
 
   /** Takes a slot for `read`, and calls `complete` or `fail` with its result unless the get has failed by then. */
@@ -93,7 +101,7 @@ export class WaitingGets<Get extends WaitingRead = WaitingGet> {
   enqueue(get: Get): void {
     if (this.#queued.length - this.#head >= QUEUED_GETS_MAX) {
       const message = `Too many reads are waiting for the disk of this node (${QUEUED_GETS_MAX}). Retry later.`;
-      get.sink.failed(get.tag, new NodeError('RESOURCE_EXHAUSTED', message, { retryAfterMs: RETRY_AFTER_MS }));
+      get.sink.failed(get.tag, this.#refusals.full(message));
       return;
     }
     this.#queued.push(get);

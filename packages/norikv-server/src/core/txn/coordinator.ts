@@ -188,7 +188,7 @@ export class Coordinator {
     const bytes = txnBytes(txn);
     const { coordinatedParts, coordinatedBytes } = limitsOf(this.#deps);
     if (this.#parts >= coordinatedParts || this.#bytes > coordinatedBytes) {
-      throw tooManyPrepared('on its coordinating node');
+      throw tooManyPrepared(this.#deps.store.refusals, 'on its coordinating node');
     }
     this.#parts += parts.length;
     this.#bytes += bytes;

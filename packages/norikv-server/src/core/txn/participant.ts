@@ -59,7 +59,8 @@ export class Participant implements Pick<TxnCalls, 'prepare' | 'resolve'> {
   async prepare(request: PrepareRequest): Promise<Vote | 'busy'> {
     const { store, clock, preparedBytes } = this.#deps;
     const { group, attempt, timeoutMs } = request;
-    if (preparedBytes() > limitsOf(this.#deps).preparedBytes) throw tooManyPrepared('on one of its nodes');
+    if (preparedBytes() > limitsOf(this.#deps).preparedBytes)
+      throw tooManyPrepared(this.#deps.store.refusals, 'on one of its nodes');
     this.#noteTerm(attempt.home, attempt.term);
     const name = `${group} ${nameOf(attempt)}`;
     const pending = { deadlineMs: clock.monotonic() + timeoutMs, isAborted: false };

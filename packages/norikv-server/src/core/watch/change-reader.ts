@@ -29,7 +29,7 @@ const NO_POSITION: TimedPosition = { term: 0, index: 0 };
 export interface ChangeReaderDependencies {
   readonly history: ChangeHistory;
   readonly log: Pick<LogHistory, 'lastPosition' | 'termAt'>;
-  readonly store: Pick<Store, 'reads' | 'timelines' | 'tableOf'>;
+  readonly store: Pick<Store, 'reads' | 'refusals' | 'timelines' | 'tableOf'>;
   readonly features: WatchGate;
   readonly clock: Clock;
 }
@@ -80,7 +80,7 @@ export class ChangeReader {
 
   constructor(deps: ChangeReaderDependencies) {
     this.#deps = deps;
-    this.#admission = new ScanAdmission(deps.clock);
+    this.#admission = new ScanAdmission(deps.clock, deps.store.refusals);
   }
 
   /** Resolves with one result for each requested group, in their order. @throws NodeError */

@@ -25,7 +25,7 @@ const LOCATE_WAIT_MS = 100;
 const CONFIRMED_MS = 500;
 
 export interface ChangeServerDependencies extends ChangeReaderDependencies {
-  readonly store: Pick<Store, 'reads' | 'timelines' | 'tableOf' | 'leads' | 'isBlank' | 'log'>;
+  readonly store: Pick<Store, 'reads' | 'refusals' | 'timelines' | 'tableOf' | 'leads' | 'isBlank' | 'log'>;
 }
 
 /**

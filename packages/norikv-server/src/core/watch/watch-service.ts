@@ -8,6 +8,7 @@ import { asNodeError, NodeError } from '../../domain/node-error.js';
 import { FAILOVER_MS } from '../../domain/timing.js';
 import type { ChangeBatch, ChangeFeed, WatchQuery } from '../../ports/change-feed.js';
 import type { KvOperations } from '../../ports/kv.js';
+import { Refusals } from '../admission/refusals.js';
 import type { QuorumSignal } from '../cluster/quorum-signal.js';
 import type { LeaderLocator } from '../leaders/leader-locator.js';
 import type { Router } from '../requests/router.js';
@@ -97,11 +98,13 @@ export class WatchService {
   #unreadySeconds = 0;
   #pinnedNodes: readonly string[] = [];
   #hasNewPins = false;
+  readonly #refusals: Refusals;
   #closedError: NodeError | undefined;
 
   constructor(deps: WatchServiceDependencies) {
     const { router, clusterId, client, routes, operations, clock, meter } = deps;
     this.#deps = deps;
+    this.#refusals = new Refusals(clock, meter);
     this.#planner = new WatchPlanner(router, clusterId, deps.boundary);
     this.#openGauge = meter.gauge('kv_watches', {}, { help: 'Open watches that this node serves.' });
     this.#openGauge.set(0);
@@ -172,7 +175,7 @@ export class WatchService {
       const message =
         `This node has reached its limit of ${watches} watches, or of ${Math.floor(watchedKeyBytes / 2 ** 20)} MiB of ` +
         'watched keys and prefixes. Close some watches, or use another node.';
-      throw new NodeError('RESOURCE_EXHAUSTED', message, { retryAfterMs: RETRY_AFTER_MS });
+      throw this.#refusals.full(message);
     }
     const gate = plan.expiries ? features.requireExpiries() : features.requireTransactions();
     const watch = new Watch(this.#context, plan, positions);

@@ -70,14 +70,16 @@ test('a paced write that would miss its deadline is refused at once', { timeout:
   for (let second = 0; second < 10 && !lagOf('n3').isPaced; second++) await loadOneSecond([]);
   const deadlineMs = cluster.clock.monotonic() + 4_000;
   const writes = Array.from({ length: 100 }, () => cluster.put(asGroupId(1), VALUE, deadlineMs));
-  const refused = writes.filter(({ outcome }) => outcome === 'RESOURCE_EXHAUSTED');
-  expect(refused.length).toBeGreaterThan(50);
   // The other group has a queue of its own.
   const other = cluster.put(asGroupId(2), VALUE, deadlineMs);
+  await cluster.pass(1);
+  const refused = writes.filter(({ outcome }) => outcome === 'RESOURCE_EXHAUSTED');
+  expect(refused.length).toBeGreaterThan(50);
   await cluster.pass(4_500);
   expect(other.outcome).toBe('written');
-  expect(writes.filter(({ outcome }) => outcome === 'written')).toHaveLength(writes.length - refused.length);
-  expect(refused.length).toBeLessThan(90);
+  // Later reviews refuse a few more if the rate falls.
+  expect(new Set(writes.map(({ outcome }) => outcome))).toEqual(new Set(['written', 'RESOURCE_EXHAUSTED']));
+  expect(writes.filter(({ outcome }) => outcome === 'written').length).toBeGreaterThan(10);
 });
 
 test('a leader reports the learners of a group until it has three voters', async () => {

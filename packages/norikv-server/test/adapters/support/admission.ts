@@ -4,11 +4,14 @@ import type { BudgetName } from '../../../src/core/admission/account.js';
 import { Admission } from '../../../src/core/admission/admission.js';
 import { Share } from '../../../src/core/admission/budget.js';
 import { admissionLimits } from '../../../src/core/admission/limits.js';
+import { Refusals } from '../../../src/core/admission/refusals.js';
 import { silentLogger } from '../../../src/ports/logger.js';
 
 /** By default, that of a node with ample memory. */
 export const testAdmission = (clock = systemClock, limits = {}, meter = noopMeter, logger = silentLogger) =>
   new Admission({ ...admissionLimits(), ...limits }, clock, meter, logger);
+
+export const testRefusals = (clock = systemClock) => new Refusals(clock, noopMeter);
 
 /** The link of a client that reads everything at once. */
 export const testLink = () => ({

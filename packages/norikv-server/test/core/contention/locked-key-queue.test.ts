@@ -1,8 +1,10 @@
 // The order in which waiters get locked keys. The test applies prepares and resolves to a real table.
+
 import { Rng, seedFromEnv, VirtualClock } from 'nori-testkit';
 import { beforeEach, expect, test } from 'vitest';
 import { KEY_WAITERS_MAX, LockedKeyQueue } from '../../../src/core/contention/locked-key-queue.js';
 import { TxnTable } from '../../../src/domain/txn/txn-table.js';
+import { testRefusals } from '../../adapters/support/admission.js';
 
 const group = 1;
 let clock: VirtualClock;
@@ -15,7 +17,12 @@ let counter = 0;
 
 beforeEach(() => {
   [clock, table, ended, proposed] = [new VirtualClock(), new TxnTable(), [], []];
-  queue = new LockedKeyQueue({ clock, log: { leaderTerm: () => 1 }, tableOf: () => table });
+  queue = new LockedKeyQueue({
+    clock,
+    refusals: testRefusals(clock),
+    log: { leaderTerm: () => 1 },
+    tableOf: () => table,
+  });
 });
 
 const applyPrepares = () => {

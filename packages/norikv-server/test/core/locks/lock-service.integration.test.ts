@@ -343,5 +343,5 @@ test('refuses malformed claims, and waiters beyond the limit', async () => {
   await expect(send({ ...claimOf('a'), reads: [key], lock })).rejects.toThrow('must only check');
   await expect(claim('a', { waiter: utf8('a') })).rejects.toThrow('must have 16');
   await done(Promise.all(Array.from({ length: 10_000 }, (_, i) => claim(`w${i}`))));
-  await expect(done(claim('a'))).rejects.toMatchObject({ code: 'RESOURCE_EXHAUSTED' });
+  await expect(done(claim('a'))).rejects.toMatchObject({ code: 'RESOURCE_EXHAUSTED', retryAfterMs: 500 });
 });

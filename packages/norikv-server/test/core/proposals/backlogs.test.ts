@@ -87,11 +87,12 @@ test('a backlog that can meet its deadlines loses no write (rule 24)', async () 
   expect(proposed).toHaveLength(100);
 });
 
-test('a paced group does not refuse a light write for the bytes that it overtakes (rule 24)', () => {
-  const { log, write, refused } = setUp();
+test('a paced group does not refuse a light write for the bytes that it overtakes (rule 24)', async () => {
+  const { clock, log, write, refused } = setUp();
   write(1, 50, undefined, 100_000);
   log.pacedRate = () => 1000;
   const [busy, light] = [...write(1, 1), ...write(2, 1)];
+  await clock.advanceAsync(0);
   expect([refused.has(busy), refused.has(light)]).toEqual([true, false]);
 });
 

@@ -1,7 +1,9 @@
 // Admission control for cluster-wide scans.
+
 import { systemClock } from 'nori-io';
 import { expect, test } from 'vitest';
 import { ScanAdmission } from '../../../src/core/scan/scan-admission.js';
+import { testRefusals } from '../../adapters/support/admission.js';
 
 const FOREVER = { deadlineMs: Number.POSITIVE_INFINITY, signal: undefined };
 
@@ -15,7 +17,7 @@ const held = () => {
 };
 
 test('a few scans run at once and the others follow in FIFO order', async () => {
-  const admission = new ScanAdmission(systemClock);
+  const admission = new ScanAdmission(systemClock, testRefusals());
   const started: number[] = [];
   const all = Array.from({ length: 10 }, (_, i) => {
     const { release, read } = held();
@@ -34,7 +36,7 @@ test('a few scans run at once and the others follow in FIFO order', async () => 
 });
 
 test('a failed scan frees its slot', async () => {
-  const admission = new ScanAdmission(systemClock);
+  const admission = new ScanAdmission(systemClock, testRefusals());
   for (let i = 0; i < 20; i++) {
     await expect(admission.run(FOREVER, () => Promise.reject(new Error('no')))).rejects.toThrow('no');
   }
@@ -42,7 +44,7 @@ test('a failed scan frees its slot', async () => {
 });
 
 test('a queued scan leaves the queue at its deadline or on cancellation', async () => {
-  const admission = new ScanAdmission(systemClock);
+  const admission = new ScanAdmission(systemClock, testRefusals());
   const running = Array.from({ length: 4 }, () => {
     const { release, read } = held();
     return { release, done: admission.run(FOREVER, read) };
@@ -63,7 +65,7 @@ test('a queued scan leaves the queue at its deadline or on cancellation', async 
 });
 
 test('a scan is refused with a retryable error when the queue is full (rule 13)', async () => {
-  const admission = new ScanAdmission(systemClock);
+  const admission = new ScanAdmission(systemClock, testRefusals());
   const { release, read } = held();
   const all = Array.from({ length: 4 + 1024 }, () => admission.run(FOREVER, read));
   await expect(admission.run(FOREVER, read)).rejects.toMatchObject({ code: 'RESOURCE_EXHAUSTED' });

@@ -12,6 +12,7 @@ import type { Store } from '../../../src/core/store/store.js';
 import { evenRanges, type GroupId, SHARD_COUNT } from '../../../src/domain/cluster/groups.js';
 import { decodePartRequest, encodePartResponse, GroupSet } from '../../../src/domain/peer-calls/scan-part.js';
 import type { GroupPeers } from '../../../src/ports/group-peers.js';
+import { testRefusals } from '../../adapters/support/admission.js';
 import { type Fixture, HeldClock, locatorOf, openFixture, put, remove, scanQuery, text, utf8 } from '../fixture.js';
 
 const OTHERS = ['n2', 'n3', 'n4'];
@@ -112,7 +113,10 @@ test('a paged scan returns every live key once, with hedged and overlapping part
   for (let round = 0; round < 24; round++) {
     const local = restrictedTo(store, new Set(used.filter(() => rng.chance(0.25))));
     const clock = steppingClock(0);
-    const context = scanContextOf({ router, store: local, peers, leaders: locatorOf(peers, undefined, clock), clock });
+    const context = scanContextOf(
+      { router, store: local, peers, leaders: locatorOf(peers, undefined, clock), clock },
+      testRefusals(clock),
+    );
     const consistency = (['stale_ok', 'lease', 'linearizable'] as const)[round % 3]!;
     const reverse = round % 2 === 1;
     const limit = rng.pick([2, 7, 1000]);

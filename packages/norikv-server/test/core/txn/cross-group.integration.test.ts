@@ -455,7 +455,7 @@ describe('a locked key', () => {
     clock.advance(910);
     expect(await late).toMatchObject(failure('DEADLINE_EXCEEDED', `Raft group ${HOME} has a quorum`));
     const gets = Array.from({ length: KEY_WAITERS_MAX }, () => get(node, A));
-    await expect(get(node, A)).rejects.toMatchObject({ code: 'RESOURCE_EXHAUSTED', retryAfterMs: 50 });
+    await expect(get(node, A)).rejects.toMatchObject({ code: 'RESOURCE_EXHAUSTED', retryAfterMs: 500 });
     await end(false);
     expect(new Set(await Promise.all(gets))).toEqual(new Set([undefined]));
   });
@@ -705,7 +705,7 @@ test('a group refuses prepared state beyond its bound with a retryable error, an
   const large = { writes: [putOf(keys[3]!, value), incrementOf(D)] };
   await expect(transact(node, large, { identity: IDENTITY })).rejects.toMatchObject({
     ...failure('RESOURCE_EXHAUSTED', 'not applied'),
-    retryAfterMs: 50,
+    retryAfterMs: 500,
   });
   await parts[0]!.end(false);
   expect(await transact(node, large, { identity: IDENTITY })).toMatchObject({ writes: [{}, { value: 1n }] });

@@ -43,6 +43,7 @@ test('counts the open watches, and refuses those beyond the limit until one is c
   const open = () => service.open(queryOf({ keys: ['k'] }));
   const [first] = [open(), open()];
   await expect(open().next()).rejects.toMatchObject({ code: 'RESOURCE_EXHAUSTED' });
+  expect(meter.value('admission_refused_total', { reason: 'full' })).toBe(1);
   const pending = first.next();
   first.close();
   await expect(pending).rejects.toMatchObject({ code: 'CANCELLED' });

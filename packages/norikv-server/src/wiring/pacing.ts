@@ -1,4 +1,4 @@
-// Carries the write limits of adapters/raft/copy-pace.ts between nodes (docs/formats/peer-call.md).
+// Carries the write limits of adapters/raft/snapshot-rate-controller.ts between nodes (docs/formats/peer-call.md).
 import { protobufCaller, protobufHandler } from '../adapters/peer/protobuf-call.js';
 import type { RaftLog } from '../adapters/raft/raft-log.js';
 import { PEER_CALLS } from '../domain/peer-calls/call-table.js';

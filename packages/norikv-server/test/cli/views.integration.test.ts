@@ -11,7 +11,7 @@ import { Kv, ViewKind } from 'norikv-protocol';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { ViewDispatcher } from '../../src/core/service/view-dispatcher.js';
 import { SnapshotCuts } from '../../src/core/snapshots/snapshot-cuts.js';
-import { AdmissionControl } from '../../src/core/views/admission-control.js';
+import { ContentionControl } from '../../src/core/views/contention-control.js';
 import { type RunningNode, startNode } from '../../src/node.js';
 import { silentLogger } from '../../src/ports/logger.js';
 import { testConfig } from '../../src/testing/test-config.js';
@@ -232,7 +232,7 @@ test('a REST scan returns expiries on request, also in a transaction view', asyn
 
 describe('contended transactions over a single connection', () => {
   const CALLS = 16;
-  const entries = vi.spyOn(AdmissionControl.prototype, 'admit');
+  const entries = vi.spyOn(ContentionControl.prototype, 'admit');
   afterAll(() => entries.mockRestore());
   const poolsOf = () => new Set(entries.mock.calls.splice(0).map(([{ pool }]) => pool));
   const oneAtATime = (request) => {

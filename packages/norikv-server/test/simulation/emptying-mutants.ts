@@ -9,7 +9,7 @@ const disk = testsOf('../../nori-raft/test/multi/log/disk');
 const applyControl = testsOf('../../nori-raft/test/multi/ready/apply-control');
 
 const NO_RESERVATION = patch('core/store/reserved-room', 'if (allowance === undefined) return true;', 'return true;');
-const FLUSH_FIRST = patch('adapters/snapshot/group-snapshots', '{ flush: false }', '{ flush: true }');
+const FLUSH_FIRST = patch('adapters/raft-snapshot/group-snapshots', '{ flush: false }', '{ flush: true }');
 const NO_SURVEY = patch('core/integrity/full-disk-survey', 'this.plan = await this.#survey();', '');
 
 export const SMALL_DISK_MUTANTS: readonly WorldMutant[] = [
@@ -57,7 +57,7 @@ export const EMPTYING_MUTANTS: readonly DirectedMutant[] = [
     'emptied-without-a-mark',
     emptying('after a power failure'),
     'A restart takes the deleted keys for absent (rule 25).',
-    patch('adapters/snapshot/group-snapshots', 'emptiedMark(appliedState)', 'appliedState'),
+    patch('adapters/raft-snapshot/group-snapshots', 'emptiedMark(appliedState)', 'appliedState'),
   ),
   directed(
     'emptied-replica-leads',

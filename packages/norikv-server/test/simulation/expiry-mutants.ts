@@ -78,7 +78,7 @@ export const EXPIRY_MUTANTS: readonly WorldMutant[] = [
     'index-not-rebuilt',
     'txnExpiries',
     'A replica keeps its former expiry index when it installs a snapshot (rule 16).',
-    patch('adapters/snapshot/group-snapshots', 'this.#expiryIndex.forget(group)', 'false'),
+    patch('adapters/raft-snapshot/group-snapshots', 'this.#expiryIndex.forget(group)', 'false'),
   ),
   mutant(
     'cursor-before-the-activation',

@@ -234,7 +234,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
     'paced-for-a-dead-node',
     'returningFollower',
     'Leaders slow writes for a node that acknowledges nothing.',
-    patch('adapters/raft/peer-pace', 'this.#isFarBehind && acknowledgedBytes > 0', 'this.#isFarBehind'),
+    patch('adapters/raft/catch-up-rate-controller', 'this.#isFarBehind && acknowledgedBytes > 0', 'this.#isFarBehind'),
   ),
   mutant(
     'probes-carry-entries',
@@ -295,7 +295,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
     'write-limit-never-ends',
     'pacedMove',
     'A leader keeps to a write limit that its peer no longer requests.',
-    patch('adapters/raft/peer-pace', 'nowMs + REQUEST_MS', 'Infinity'),
+    patch('adapters/raft/catch-up-rate-controller', 'nowMs + REQUEST_MS', 'Infinity'),
   ),
   mutant(
     'pacing-counts-only-voters',

@@ -301,7 +301,7 @@ export const TWO_PHASE_COMMIT_MUTANTS: readonly DirectedMutant[] = [
     oneStore('paced writes fill the queue'),
     'A resolve is refused while paced writes wait.',
     patch(
-      'core/proposals/backlogs',
+      'core/proposals/load-shedder',
       'if (isInternal(request) || leftMs <= 0)',
       'if (request.step && pacedMsPerByte > 0) refused.set(request, this.#refusals.paced(group, 0)); ' +
         'else if (isInternal(request) || leftMs <= 0)',

@@ -9,7 +9,7 @@ const queues = testsOf('core/views/contention-queues');
 
 const PARTIAL = 'core/views/partial-views';
 const QUEUES = 'core/views/contention-queues';
-const ADMISSION = 'core/views/admission-control';
+const CONTENTION = 'core/views/contention-control';
 const VIEWS = 'core/views/txn-views';
 const BASELINES = 'core/views/baselines';
 const DETECTOR = 'core/views/change-detector';
@@ -102,7 +102,7 @@ const CONTENTION_QUEUE_MUTANTS: readonly DirectedMutant[] = [
     'first-runs-queue',
     contention('a client without conflicts'),
     'A client that has had no conflict waits in a queue.',
-    patch(ADMISSION, 'run !== 1 || contended !== undefined', 'true'),
+    patch(CONTENTION, 'run !== 1 || contended !== undefined', 'true'),
   ),
   directed(
     'first-runs-wait-for-slow-runs',
@@ -115,7 +115,7 @@ const CONTENTION_QUEUE_MUTANTS: readonly DirectedMutant[] = [
     contention('whatever they read first'),
     'A rerun joins the queue of its first read.',
     patch(
-      ADMISSION,
+      CONTENTION,
       'conflictKey = run > 1 ? (contended?.subarray(0, LIMITS.keyBytesMax) ?? NO_VALUE)',
       'conflictKey = run > 1 ? firstKeys[0]',
     ),
@@ -154,25 +154,25 @@ const CONTENTION_QUEUE_MUTANTS: readonly DirectedMutant[] = [
     'no-giving-way',
     contention('does not starve the others'),
     'A commit without a permit overtakes an admitted run.',
-    patch(ADMISSION, 'keys.length === 0', 'true'),
+    patch(CONTENTION, 'keys.length === 0', 'true'),
   ),
   directed(
     'queue-per-opening-member',
     contention('wherever their own keys are'),
     'Each member that opens views has its own queue for a key.',
-    patch(ADMISSION, 'if (!allowsLeaderQueues()) return fallback;', 'return fallback;'),
+    patch(CONTENTION, 'if (!allowsLeaderQueues()) return fallback;', 'return fallback;'),
   ),
   directed(
     'queues-not-announced',
     contention('wherever their own keys are'),
     'A member does not learn that a key of another leader is contended.',
-    patch(ADMISSION, 'this.#announcements.receive(queues)', 'undefined'),
+    patch(CONTENTION, 'this.#announcements.receive(queues)', 'undefined'),
   ),
   directed(
     'ranges-have-no-name',
     contention('queue at the'),
     'A commit in a range counts for its queue only if it has joined that.',
-    patch(ADMISSION, 'keys.concat(writtenRangesOf(txn))', 'keys'),
+    patch(CONTENTION, 'keys.concat(writtenRangesOf(txn))', 'keys'),
   ),
 ];
 

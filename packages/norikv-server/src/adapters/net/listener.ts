@@ -7,8 +7,8 @@ import type { Gauge } from 'nori-observe';
 import { formatAddress } from '../../config/address.js';
 import type { Logger } from '../../ports/logger.js';
 import { type ListenAddress, ListenError } from '../../ports/transport.js';
-import { AdmissionQueue } from './admission-queue.js';
 import type { ConnectionLimits } from './connection-limits.js';
+import { HandshakeLimiter } from './handshake-limiter.js';
 import { HostPolicy } from './host-policy.js';
 import { type Connection, isTls } from './is-tls.js';
 import { RequestTracker } from './request-tracker.js';
@@ -53,7 +53,7 @@ export class Listener {
   readonly #options: ListenerOptions;
   readonly #connections: Gauge;
   /** The port's own, so that a probe waits neither for TLS handshakes nor for a storm on the other port. */
-  readonly #plaintextQueue: AdmissionQueue;
+  readonly #plaintextQueue: HandshakeLimiter;
   readonly #queued = new Set<Socket>();
   #onEmpty: (() => void) | undefined;
 
@@ -61,7 +61,7 @@ export class Listener {
     this.#name = name;
     this.#options = options;
     this.#connections = connections;
-    this.#plaintextQueue = new AdmissionQueue(options.clock);
+    this.#plaintextQueue = new HandshakeLimiter(options.clock);
     this.hosts = new HostPolicy(options.address.host, options.allowedHosts ?? [], options.allowedOrigins);
   }
 

@@ -5,7 +5,7 @@ import type { Clock } from 'nori-io';
 import type { Meter } from 'nori-observe';
 import type { TlsCredentials } from '../../ports/credentials.js';
 import type { Logger } from '../../ports/logger.js';
-import { AdmissionQueue } from './admission-queue.js';
+import { HandshakeLimiter } from './handshake-limiter.js';
 import type { Connection } from './is-tls.js';
 import { peek } from './peek.js';
 import { type PortName, TlsReporter } from './tls-reporter.js';
@@ -50,7 +50,7 @@ interface Handshake {
  * 1. The first byte of a connection tells TLS from plaintext. Plaintext is passed on in every mode, because probes use
  *    it, and because a refusal must be sent in the client's protocol.
  * 2. A TLS connection waits for its whole first record, so that its handshake does its work when it is admitted.
- * 3. `AdmissionQueue`, which the ports share, admits the handshake.
+ * 3. `HandshakeLimiter`, which the ports share, admits the handshake.
  * 4. The port gets the `TLSSocket`. From then on, no code of the front end is in the data path.
  *
  * Only the time in the queue has no timeout: the queue always moves, and a client that was dropped from it would come
@@ -62,7 +62,7 @@ interface Handshake {
 export class TlsFrontEnd {
   readonly covers: (host: string) => boolean;
   readonly #options: TlsFrontEndOptions;
-  readonly #queue: AdmissionQueue;
+  readonly #queue: HandshakeLimiter;
   readonly #reporter: TlsReporter;
   readonly #servers = new Map<PortName, { readonly credentials: TlsCredentials; readonly server: Server }>();
   /** By TCP endpoints: Node.js offers no public link from a `TLSSocket` to the socket that it wraps. */
@@ -71,7 +71,7 @@ export class TlsFrontEnd {
   constructor(options: TlsFrontEndOptions) {
     this.covers = options.covers;
     this.#options = options;
-    this.#queue = new AdmissionQueue(options.clock);
+    this.#queue = new HandshakeLimiter(options.clock);
     this.#reporter = new TlsReporter(options);
   }
 

@@ -15,8 +15,8 @@ const TIMEOUT_MS = 2_000;
 const POOLS = [undefined, 'plain', 'retrying'] as const;
 
 export const txnViewCodec: TxnViewCodec = {
-  encode({ baselines, id, admission }) {
-    const { queue, prefixBytes, owner, permit, openedMs, namesConflicts, givesWay } = admission;
+  encode({ baselines, id, place }) {
+    const { queue, prefixBytes, owner, permit, openedMs, namesConflicts, givesWay } = place;
     const queueOwner = owner === baselines[0]!.member ? '' : owner;
     const admitted = { queue, prefixBytes, queueOwner, ticket: permit, openedMs, namesConflicts, givesWay };
     const fields =
@@ -32,8 +32,8 @@ export const txnViewCodec: TxnViewCodec = {
       const baselines = id.length > 0 ? view.firstBaselines : view.baselines;
       if (baselines.length === 0) throw new RangeError('the view has no baseline');
       const owner = view.queueOwner || baselines[0]!.member;
-      const admission = { queue, prefixBytes, owner, permit, openedMs, namesConflicts, givesWay };
-      return id.length > 0 ? { baselines, id, admission } : { baselines, admission };
+      const place = { queue, prefixBytes, owner, permit, openedMs, namesConflicts, givesWay };
+      return id.length > 0 ? { baselines, id, place } : { baselines, place };
     } catch (cause) {
       throw malformedView(cause);
     }

@@ -41,7 +41,6 @@ import type { EntryTimeline } from '../../ports/trace.js';
 import type { BallastedStorage } from './ballasted-storage.js';
 import { CatchUpMonitor } from './catch-up-monitor.js';
 import { CommitTimes } from './commit-times.js';
-import { CopyPace } from './copy-pace.js';
 import { FirstElections } from './first-elections.js';
 import { InFlightBudget } from './in-flight-budget.js';
 import { LeaderWaiters } from './leader-waiters.js';
@@ -51,6 +50,7 @@ import { RaftGroupControl } from './raft-group-control.js';
 import { RaftHistory } from './raft-history.js';
 import { RaftMachineAdapter } from './raft-machine-adapter.js';
 import { RaftRebuild } from './raft-rebuild.js';
+import { SnapshotRateController } from './snapshot-rate-controller.js';
 import { WritePacer } from './write-pacer.js';
 
 /** Concurrent snapshots. The time for a small group is mostly overhead, and snapshot bytes have their own limit. */
@@ -164,7 +164,7 @@ export class RaftLog implements ReplicatedLog {
   readonly #budget = new InFlightBudget();
   readonly #commitTimes: CommitTimes;
   readonly #pacer: WritePacer;
-  readonly #copyPace: CopyPace;
+  readonly #snapshotRate: SnapshotRateController;
   readonly #missingVoters = new MissingVoters();
   #catchUp!: CatchUpMonitor;
   #sampleTimer: TimerHandle | undefined;
@@ -188,7 +188,7 @@ export class RaftLog implements ReplicatedLog {
     this.#leaderWaiters = new LeaderWaiters(deps.clock);
     const { clock, meter, logger, pacingFloorPercent: floorPercent = PACING_FLOOR_PERCENT } = deps;
     this.#pacer = new WritePacer({ clock, meter, logger, floorPercent, onCredit: () => this.#wakeHeldWrites() });
-    this.#copyPace = new CopyPace(floorPercent / 100);
+    this.#snapshotRate = new SnapshotRateController(floorPercent / 100);
     const reads = (by: 'lease' | 'quorum') =>
       deps.meter.counter(
         'raft_reads_total',
@@ -632,13 +632,13 @@ export class RaftLog implements ReplicatedLog {
 
   #samplePacing(): void {
     const { nodeId, clock } = this.#deps;
-    this.#copyPace.update(this.#multi.replicaCopies(), clock.monotonic());
-    const { limit } = this.#copyPace;
+    this.#snapshotRate.update(this.#multi.replicaCopies(), clock.monotonic());
+    const { limit } = this.#snapshotRate;
     if (Number.isFinite(limit)) {
       this.limitWrites(nodeId, limit);
       this.onWriteLimit(limit);
     }
-    // This node's own account has no debt, and only enforces that limit.
+    // This node's own bucket has no debt, and only enforces that limit.
     const groups: number[] = [];
     for (const { groupId } of this.#multi.groups) if (this.#led[groupId] === 1) groups.push(groupId);
     this.#pacer.sample(new Map(this.#multi.peerLag()).set(nodeId, { debtBytes: 0, acknowledgedBytes: 0, groups }));
@@ -649,7 +649,7 @@ export class RaftLog implements ReplicatedLog {
     if (!this.#open) return [];
     return this.#multi
       .replicaCopies()
-      .filter(({ node, overruns }) => overruns > 0 || node === this.#copyPace.pacedFor)
+      .filter(({ node, overruns }) => overruns > 0 || node === this.#snapshotRate.pacedFor)
       .map(({ node, groupId, overruns }) => ({ nodeId: node, group: asGroupId(groupId), overruns }));
   }
 

@@ -1,11 +1,11 @@
-// Enforces the write rates that peer-pace.ts decides: a token bucket for each paced peer, from which proposals to the
+// Enforces the write rates that catch-up-rate-controller.ts decides: a token bucket for each paced peer, from which proposals to the
 // groups with a replica on that peer are paid. While no peer is paced, a proposal costs one addition.
 import type { Clock, TimerHandle } from 'nori-io';
 import type { Gauge, Meter } from 'nori-observe';
 import { asGroupId, GROUP_COUNT_MAX, type GroupId, META_GROUP } from '../../domain/cluster/groups.js';
 import type { Logger } from '../../ports/logger.js';
 import type { PeerLag } from '../../ports/replicated-log.js';
-import { PeerPace } from './peer-pace.js';
+import { CatchUpRateController } from './catch-up-rate-controller.js';
 
 /** Credit arrives in steps, so that held writes leave in batches rather than one by one. */
 const REFILL_MS = 20;
@@ -32,8 +32,8 @@ export interface WritePacerOptions {
   readonly onCredit: () => void;
 }
 
-interface Account {
-  readonly pace: PeerPace;
+interface Bucket {
+  readonly pace: CatchUpRateController;
   acknowledgedBytes: number;
   /** Negative after a request that was larger than the credit. */
   creditBytes: number;
@@ -42,11 +42,11 @@ interface Account {
 
 export class WritePacer {
   readonly #options: WritePacerOptions;
-  readonly #accounts = new Map<string, Account>();
+  readonly #buckets = new Map<string, Bucket>();
   /** Bytes proposed to each group since the last sample. */
   readonly #writtenBytes = new Float64Array(GROUP_COUNT_MAX);
-  /** For each group with a replica on a paced peer, the accounts of those peers. */
-  readonly #pacedGroups = new Map<GroupId, Account[]>();
+  /** For each group with a replica on a paced peer, the buckets of those peers. */
+  readonly #pacedGroups = new Map<GroupId, Bucket[]>();
   readonly #pacedGauge: Gauge;
   readonly #abandonedGauge: Gauge;
   readonly #rateGauge: Gauge;
@@ -70,23 +70,23 @@ export class WritePacer {
   allowance(group: GroupId, packedBytes: number): number {
     let bytes = Number.POSITIVE_INFINITY;
     if (this.#pacedGroups.size === 0) return bytes;
-    for (const account of this.#pacedGroups.get(group) ?? []) {
-      if (account.creditBytes <= 0) account.hasHeldWrites = true;
-      bytes = Math.min(bytes, account.creditBytes - packedBytes);
+    for (const bucket of this.#pacedGroups.get(group) ?? []) {
+      if (bucket.creditBytes <= 0) bucket.hasHeldWrites = true;
+      bytes = Math.min(bytes, bucket.creditBytes - packedBytes);
     }
     return bytes;
   }
 
   /** Bytes per second; Infinity: the group is not paced. */
   rateOf(group: GroupId): number {
-    const accounts = this.#pacedGroups.size === 0 ? undefined : this.#pacedGroups.get(group);
-    return accounts === undefined ? Number.POSITIVE_INFINITY : Math.min(...accounts.map(({ pace }) => pace.rate));
+    const buckets = this.#pacedGroups.size === 0 ? undefined : this.#pacedGroups.get(group);
+    return buckets === undefined ? Number.POSITIVE_INFINITY : Math.min(...buckets.map(({ pace }) => pace.rate));
   }
 
   spend(group: GroupId, bytes: number): void {
     this.#writtenBytes[group]! += bytes;
     if (this.#pacedGroups.size === 0) return;
-    for (const account of this.#pacedGroups.get(group) ?? []) account.creditBytes -= bytes;
+    for (const bucket of this.#pacedGroups.get(group) ?? []) bucket.creditBytes -= bytes;
   }
 
   /** From the next sample on, writes are not slowed for these peers. */
@@ -96,12 +96,12 @@ export class WritePacer {
 
   /** Limits the writes to a node's groups for a few seconds, from the next sample on. */
   requestLimit(nodeId: string, bytesPerSecond: number): void {
-    this.#accounts.get(nodeId)?.pace.requestLimit(bytesPerSecond, this.#options.clock.monotonic());
+    this.#buckets.get(nodeId)?.pace.requestLimit(bytesPerSecond, this.#options.clock.monotonic());
   }
 
   /** The pacing state of a peer as of the last sample. */
   stateOf(nodeId: string): Omit<PeerLag, 'nodeId' | 'bytes'> {
-    const pace = this.#accounts.get(nodeId)?.pace;
+    const pace = this.#buckets.get(nodeId)?.pace;
     return {
       isPaced: pace?.isPaced ?? false,
       isAbandoned: pace?.isAbandoned ?? false,
@@ -117,7 +117,7 @@ export class WritePacer {
     this.#sampledMs = nowMs;
     const wasPacing = this.#pacedGroups.size > 0;
     if (wasPacing) this.#pacedGroups.clear();
-    for (const nodeId of this.#accounts.keys()) if (!peers.has(nodeId)) this.#accounts.delete(nodeId);
+    for (const nodeId of this.#buckets.keys()) if (!peers.has(nodeId)) this.#buckets.delete(nodeId);
     for (const [nodeId, progress] of peers) this.#samplePeer(nodeId, progress, nowMs, elapsedMs);
     this.#writtenBytes.fill(0);
     this.#updateMetrics();
@@ -127,27 +127,27 @@ export class WritePacer {
 
   #samplePeer(nodeId: string, progress: PeerProgress, nowMs: number, elapsedMs: number): void {
     const { debtBytes, acknowledgedBytes, groups } = progress;
-    let account = this.#accounts.get(nodeId);
-    if (account === undefined) {
-      const pace = new PeerPace(this.#options.floorPercent / 100, nowMs);
-      account = { pace, acknowledgedBytes, creditBytes: 0, hasHeldWrites: false };
-      this.#accounts.set(nodeId, account);
+    let bucket = this.#buckets.get(nodeId);
+    if (bucket === undefined) {
+      const pace = new CatchUpRateController(this.#options.floorPercent / 100, nowMs);
+      bucket = { pace, acknowledgedBytes, creditBytes: 0, hasHeldWrites: false };
+      this.#buckets.set(nodeId, bucket);
     }
     const before = this.stateOf(nodeId);
     let writtenBytes = 0;
     for (const group of groups) writtenBytes += this.#writtenBytes[group]!;
-    account.pace.isExempt = this.#exempt.includes(nodeId);
-    account.pace.update({
+    bucket.pace.isExempt = this.#exempt.includes(nodeId);
+    bucket.pace.update({
       nowMs,
       elapsedMs,
       debtBytes,
-      acknowledgedBytes: Math.max(0, acknowledgedBytes - account.acknowledgedBytes),
+      acknowledgedBytes: Math.max(0, acknowledgedBytes - bucket.acknowledgedBytes),
       writtenBytes,
       groups: groups.length,
-      hasHeldWrites: account.hasHeldWrites,
+      hasHeldWrites: bucket.hasHeldWrites,
     });
-    account.acknowledgedBytes = acknowledgedBytes;
-    account.hasHeldWrites = false;
+    bucket.acknowledgedBytes = acknowledgedBytes;
+    bucket.hasHeldWrites = false;
     const { isPaced, isAbandoned } = this.stateOf(nodeId);
     const { logger } = this.#options;
     const fields = { peer: nodeId, debtBytes };
@@ -159,16 +159,16 @@ export class WritePacer {
         isPaced ? `Pacing writes until node ${nodeId} catches up` : `Stopped pacing for node ${nodeId}`,
       );
     }
-    if (!Number.isFinite(account.pace.rate)) account.creditBytes = 0;
-    else for (const group of groups) this.#pace(asGroupId(group), account);
+    if (!Number.isFinite(bucket.pace.rate)) bucket.creditBytes = 0;
+    else for (const group of groups) this.#pace(asGroupId(group), bucket);
   }
 
-  #pace(group: GroupId, account: Account): void {
-    if (group !== META_GROUP) this.#pacedGroups.set(group, [...(this.#pacedGroups.get(group) ?? []), account]);
+  #pace(group: GroupId, bucket: Bucket): void {
+    if (group !== META_GROUP) this.#pacedGroups.set(group, [...(this.#pacedGroups.get(group) ?? []), bucket]);
   }
 
   #updateMetrics(): void {
-    const paces = Array.from(this.#accounts.values(), ({ pace }) => pace);
+    const paces = Array.from(this.#buckets.values(), ({ pace }) => pace);
     const rates = paces.map(({ rate }) => rate).filter(Number.isFinite);
     this.#pacedGauge.set(rates.length);
     this.#abandonedGauge.set(paces.filter(({ isAbandoned }) => isAbandoned).length);
@@ -184,12 +184,12 @@ export class WritePacer {
   }
 
   #refill(elapsedMs: number): void {
-    for (const account of this.#accounts.values()) {
-      const { rate } = account.pace;
+    for (const bucket of this.#buckets.values()) {
+      const { rate } = bucket.pace;
       if (!Number.isFinite(rate)) continue;
       const earned = (rate * elapsedMs) / 1000;
       const capacity = Math.max(earned, Math.min(CREDIT_BYTES_MAX, (rate * BURST_MS) / 1000));
-      account.creditBytes = Math.min(capacity, account.creditBytes + earned);
+      bucket.creditBytes = Math.min(capacity, bucket.creditBytes + earned);
     }
     this.#scheduleRefill();
     this.#options.onCredit();

@@ -241,14 +241,18 @@ export const createRpcHandler = (context: RpcContext): RpcHandler => {
     const writer = new ResponseWriter(response, account);
     if ('stream' in request) closeAfterResponse(request, context.clock);
     const connection = connectionOf(request);
-    const admission = gate.authenticate(connection, bearerToken(request.headers), methodEndpoint(handler.requestPath));
-    const isKvCall = handler.service === Kv && admission !== undefined && !(admission instanceof Refusal);
-    const check = isKvCall ? checkCluster(request.headers, admission) : undefined;
+    const authentication = gate.authenticate(
+      connection,
+      bearerToken(request.headers),
+      methodEndpoint(handler.requestPath),
+    );
+    const isKvCall = handler.service === Kv && authentication !== undefined && !(authentication instanceof Refusal);
+    const check = isKvCall ? checkCluster(request.headers, authentication) : undefined;
     if (check?.clusterId) response.setHeader(CLUSTER_ID_HEADER, check.clusterId);
     const verdict =
       check?.error ??
       (isKvCall ? overload : undefined) ??
-      (admission instanceof Refusal ? await admission.error : admission);
+      (authentication instanceof Refusal ? await authentication.error : authentication);
     // Connect builds a URL from the authority, but gRPC clients may send a list of nodes there. Only the path matters.
     request.headers['stream' in request ? ':authority' : 'host'] = 'node';
     const values = createContextValues().set(VERDICT, verdict).set(ACCOUNT, account);
@@ -256,7 +260,7 @@ export const createRpcHandler = (context: RpcContext): RpcHandler => {
       const call = new WatchCall(
         context.watches,
         'stream' in request ? request.stream : request.socket,
-        admission,
+        authentication,
         account,
       );
       (response as ServerResponse).once('close', () => call.close());

@@ -21,7 +21,7 @@ import {
 import type { StorageChanges } from '../../ports/storage-changes.js';
 import type { StorageCursor } from '../../ports/storage-cursor.js';
 import type { StoredValue } from '../../ports/stored-value.js';
-import { GroupSnapshots } from '../snapshot/group-snapshots.js';
+import { GroupSnapshots } from '../raft-snapshot/group-snapshots.js';
 import { readAppliedMarks } from './applied-marks.js';
 import { openGroupCursor } from './group-cursor.js';
 import { lsmChanges } from './lsm-changes.js';

@@ -1,6 +1,6 @@
 import { MemoryFileSystem } from 'nori-io/memory';
 import { SSTableError, SSTableReader } from 'nori-sstable';
-import { IN_PARTS } from '../../adapters/snapshot/snapshot-export.js';
+import { IN_PARTS } from '../../adapters/raft-snapshot/snapshot-export.js';
 
 /** The next field of a snapshot. */
 interface Field {

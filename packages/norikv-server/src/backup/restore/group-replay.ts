@@ -1,4 +1,4 @@
-import { receiveTables } from '../../adapters/snapshot/receive-tables.js';
+import { receiveTables } from '../../adapters/raft-snapshot/receive-tables.js';
 import { OWNER_ONLY } from '../../adapters/storage/data-dir.js';
 import type { LsmStorage } from '../../adapters/storage/lsm-storage.js';
 import { removeTree } from '../../adapters/storage/remove-tree.js';

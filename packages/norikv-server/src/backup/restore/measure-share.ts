@@ -2,7 +2,7 @@ import type { Clock } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
 import { SSTableReader } from 'nori-sstable';
 import { loadKeyHasher } from 'norikv-protocol';
-import { receiveTables } from '../../adapters/snapshot/receive-tables.js';
+import { receiveTables } from '../../adapters/raft-snapshot/receive-tables.js';
 import { type Entry, tableBytesOf } from '../../adapters/storage/regrouped-size.js';
 import { decodeStored, GROUP_BYTES } from '../../adapters/storage/stored-entry.js';
 import type { TableCompression } from '../../adapters/storage/table-compression.js';

@@ -13,11 +13,11 @@ import {
   USERS_NEED_TLS,
   USERS_UNCONFIRMED,
 } from './access-errors.js';
-import { Accounts, type RootTokens } from './accounts.js';
 import { AuditLog, type DenialReason } from './audit-log.js';
 import type { Caller, Origin, Services } from './caller.js';
 import { type AccessMode, Guard, type Policy } from './guard.js';
 import { GuardedCaller } from './guarded-caller.js';
+import { Principals, type RootTokens } from './principals.js';
 
 /**
  * What an endpoint requires of its caller.
@@ -80,9 +80,9 @@ const LINE_ENDINGS = ['\n', '\r\n'];
  * The ports call {@link Access.authenticate} for each request or stream:
  *
  * 1. The transport passes the token and the endpoint before it reads a body. The token is hashed once at most.
- * 2. `Accounts` finds the hash among root's tokens and the users of the meta state.
+ * 2. `Principals` finds the hash among root's tokens and the users of the meta state.
  * 3. A caller that does not meet the endpoint's need gets a {@link Refusal}. Any other gets a `GuardedCaller`.
- * 4. That checks each operation against the account's current grants, before it is executed or forwarded. Peers
+ * 4. That checks each operation against the principal's current grants, before it is executed or forwarded. Peers
  *    trust each other, so the leader does not check a forwarded request again.
  *
  * Under `permissive`, what would be denied is counted and served. Under `off`, nothing is denied, and the guard only
@@ -113,7 +113,14 @@ export class Access {
     const { mode, requiresTls, services, directory, sha256, sampler, clock, logger, meter } = options;
     this.#options = options;
     const audit = new AuditLog(clock, logger, mode === 'off' && !requiresTls ? noopMeter : meter);
-    this.#policy = { mode, accounts: new Accounts(options.rootTokens, directory), directory, audit, sha256, sampler };
+    this.#policy = {
+      mode,
+      principals: new Principals(options.rootTokens, directory),
+      directory,
+      audit,
+      sha256,
+      sampler,
+    };
     if (mode !== 'require') return;
     // Confirm the users as soon as there is a leader to ask, so that the first request need not be retried.
     services.node.onClusterChange(() => void this.#confirmUsers());
@@ -155,20 +162,20 @@ export class Access {
       token === undefined ? undefined : this.#hashOf(token, origin),
       isOfUser,
     );
-    const { account } = guard;
+    const { principal } = guard;
     if (!isEnforced) {
       // The guard counts the operations of the other endpoints.
-      if (account === undefined && need === 'user') guard.deny('read', endpoint.name);
+      if (principal === undefined && need === 'user') guard.deny('read', endpoint.name);
     } else if (need === 'probe' || need === 'public') {
-      if (account === undefined || !origin.isTls) return undefined;
-    } else if (account === undefined) {
+      if (principal === undefined || !origin.isTls) return undefined;
+    } else if (principal === undefined) {
       if (isOfUser) return new Refusal(this.#explain(guard, origin, endpoint));
       return this.#refuse(origin, endpoint, 'unauthenticated', token === undefined ? NO_TOKEN : INVALID_TOKEN);
     } else if (need !== 'user') {
       // The guard confirms an admin before each call that manages users.
-      const isStale = need !== 'user-admin' && !account.isRoot && !directory.isCaughtUp;
+      const isStale = need !== 'user-admin' && !principal.isRoot && !directory.isCaughtUp;
       if (isStale) return new Refusal(this.#explain(guard, origin, endpoint));
-      const error = need === 'keys' || account.isAdmin ? undefined : guard.deny('admin', endpoint.name, 'require');
+      const error = need === 'keys' || principal.isAdmin ? undefined : guard.deny('admin', endpoint.name, 'require');
       if (error !== undefined) return new Refusal(Promise.resolve(error));
     }
     return new GuardedCaller(services, guard);
@@ -196,13 +203,13 @@ export class Access {
   }
 
   #hashOf(token: string, origin: Origin): string {
-    const { accounts } = this.#policy;
+    const { principals } = this.#policy;
     const known = this.#lastTokens.get(origin)?.get(token);
-    if (accounts.find(known) !== undefined) return known!;
+    if (principals.find(known) !== undefined) return known!;
     const { sha256, rootTokens } = this.#options;
     const plain = sha256(token);
     // `sha256sum root.token` includes the file's line ending.
-    const hash = accounts.find(plain)
+    const hash = principals.find(plain)
       ? plain
       : LINE_ENDINGS.map((ending) => sha256(token + ending)).find((each) => rootTokens.has(each));
     if (hash === undefined) return plain;
@@ -220,7 +227,7 @@ export class Access {
     if (!(await this.#policy.directory.refresh())) {
       return endpoint.need === 'backup' ? BACKUP_USERS_UNCONFIRMED : USERS_UNCONFIRMED;
     }
-    if (guard.account !== undefined) return TOKEN_JUST_LEARNED;
+    if (guard.principal !== undefined) return TOKEN_JUST_LEARNED;
     return this.#refuse(origin, endpoint, 'unauthenticated', INVALID_TOKEN).error;
   }
 }

@@ -3,9 +3,9 @@ import type { Counter, Meter } from 'nori-observe';
 import { LIMITS } from 'norikv-protocol';
 import { asNodeError } from '../../domain/node-error.js';
 import type { Logger } from '../../ports/logger.js';
-import type { Account } from './accounts.js';
 import type { Origin } from './caller.js';
 import { LineBudget, type LineLimits } from './line-budget.js';
+import type { Principal } from './principals.js';
 
 /** The values of the `reason` label. */
 export type DenialReason = 'unauthenticated' | 'permission_denied' | 'plaintext';
@@ -22,14 +22,14 @@ const LOOPBACK: ReadonlySet<string> = new Set(['127.0.0.1', '::1', '::ffff:127.0
 
 type Fields = Readonly<Record<string, unknown>>;
 
-const actor = (account: Account | undefined, { address }: Origin): Fields => ({
+const actor = (principal: Principal | undefined, { address }: Origin): Fields => ({
   audit: true,
-  ...(account !== undefined && { user: account.name }),
-  ...(account?.tokenId !== undefined && { tokenId: account.tokenId }),
+  ...(principal !== undefined && { user: principal.name }),
+  ...(principal?.tokenId !== undefined && { tokenId: principal.tokenId }),
   client: address,
 });
 
-const sourceOf = (account: Account | undefined, { address }: Origin): string => account?.name ?? address;
+const sourceOf = (principal: Principal | undefined, { address }: Origin): string => principal?.name ?? address;
 
 /**
  * Logs admin calls, denials, prefix deletes and new clients, with the field `audit`, and counts denials. It never
@@ -74,44 +74,44 @@ export class AuditLog {
 
   /** Allocates nothing unless it logs, because `auth=permissive` may call it for every operation. */
   denied(
-    account: Account | undefined,
+    principal: Principal | undefined,
     origin: Origin,
     operation: string,
     reason: DenialReason,
     isEnforced = true,
   ): void {
     (isEnforced ? this.#enforced : this.#permitted)[reason].inc();
-    if (!this.#denials.take(sourceOf(account, origin))) return;
+    if (!this.#denials.take(sourceOf(principal, origin))) return;
     this.#logger.warn(
-      { ...actor(account, origin), operation, reason },
+      { ...actor(principal, origin), operation, reason },
       isEnforced ? 'Denied a request' : 'Allowed a request that auth=require would deny',
     );
   }
 
   /** Logs the start of a prefix delete. Its deletes arrive as ordinary ones. */
-  prefixDelete(account: Account | undefined, origin: Origin, prefixBytes: number): void {
-    if (!this.#prefixDeletes.take(sourceOf(account, origin))) return;
-    this.#logger.info({ ...actor(account, origin), operation: 'delete prefix', prefixBytes }, 'Prefix delete');
+  prefixDelete(principal: Principal | undefined, origin: Origin, prefixBytes: number): void {
+    if (!this.#prefixDeletes.take(sourceOf(principal, origin))) return;
+    this.#logger.info({ ...actor(principal, origin), operation: 'delete prefix', prefixBytes }, 'Prefix delete');
   }
 
   /**
    * Logs who uses a client ID, as the Raft log and the backups have it.
    * @returns false if the budget is used up, so that the client's next write must try again
    */
-  client(account: Account | undefined, origin: Origin, clientId: string): boolean {
+  client(principal: Principal | undefined, origin: Origin, clientId: string): boolean {
     // Neither line would identify a writer. The node refuses an ID of another length.
-    if (account === undefined && LOOPBACK.has(origin.address)) return true;
+    if (principal === undefined && LOOPBACK.has(origin.address)) return true;
     if (clientId.length !== 2 * LIMITS.clientIdBytes || this.#clientIds.has(clientId)) return true;
-    if (!this.#newClients.take(sourceOf(account, origin))) return false;
+    if (!this.#newClients.take(sourceOf(principal, origin))) return false;
     if (this.#clientIds.size >= REMEMBERED_MAX) this.#clientIds.clear();
     this.#clientIds.add(clientId);
-    this.#logger.info({ ...actor(account, origin), clientId }, 'New client');
+    this.#logger.info({ ...actor(principal, origin), clientId }, 'New client');
     return true;
   }
 
   /** Runs an admin call and logs it with its status, which is `OK` or the error code. */
   async adminCall<T>(
-    account: Account | undefined,
+    principal: Principal | undefined,
     origin: Origin,
     fields: { readonly operation: string } & Fields,
     call: () => Promise<T>,
@@ -123,7 +123,7 @@ export class AuditLog {
       status = asNodeError(error).code;
       throw error;
     } finally {
-      const line = { ...actor(account, origin), ...fields, status };
+      const line = { ...actor(principal, origin), ...fields, status };
       if (ROUTINE_CALLS.has(fields.operation)) this.#logRoutine(origin, line);
       else this.#logger.info(line, 'Admin call');
     }

@@ -11,9 +11,9 @@ import {
   USERS_NEED_TLS,
   USERS_UNCONFIRMED,
 } from './access-errors.js';
-import type { Account, Accounts } from './accounts.js';
 import type { AuditLog } from './audit-log.js';
 import type { Origin } from './caller.js';
+import type { Principal, Principals } from './principals.js';
 
 /** The `auth` setting. */
 export type AccessMode = 'off' | 'permissive' | 'require';
@@ -21,7 +21,7 @@ export type AccessMode = 'off' | 'permissive' | 'require';
 /** What the guards of a node share. */
 export interface Policy {
   readonly mode: AccessMode;
-  readonly accounts: Accounts;
+  readonly principals: Principals;
   readonly directory: UserDirectory;
   readonly audit: AuditLog;
   readonly sampler: Pick<ActivitySampler, 'running'>;
@@ -29,7 +29,7 @@ export interface Policy {
   readonly sha256: (text: string) => string;
 }
 
-/** The token of one request or stream: its current account, and what happens when that lacks a permission. */
+/** The token of one request or stream: its current principal, and what happens when that lacks a permission. */
 export class Guard {
   /** Whether the mode is `off`, in which grants need no check. */
   readonly isOff: boolean;
@@ -38,7 +38,7 @@ export class Guard {
   readonly #origin: Origin;
   readonly #hash: string | undefined;
   readonly #isOfUser: boolean;
-  #account: Account | undefined;
+  #principal: Principal | undefined;
   #generation = -1;
   /** The last client ID, and what {@link Guard.scopeClientId} made of it. */
   #clientId = '';
@@ -61,42 +61,42 @@ export class Guard {
   }
 
   /** Undefined if the token is missing, unknown or dropped. Costs one comparison unless the users have changed. */
-  get account(): Account | undefined {
-    const { accounts } = this.#policy;
-    if (this.#generation !== accounts.generation) {
-      this.#generation = accounts.generation;
-      this.#account = accounts.find(this.#hash);
+  get principal(): Principal | undefined {
+    const { principals } = this.#policy;
+    if (this.#generation !== principals.generation) {
+      this.#generation = principals.generation;
+      this.#principal = principals.find(this.#hash);
       this.#clientId = '';
     }
-    return this.#account;
+    return this.#principal;
   }
 
   get requester(): Requester {
-    const user = this.account?.name ?? '';
+    const user = this.principal?.name ?? '';
     if (this.#requester?.user !== user) this.#requester = { user, address: this.#origin.address };
     return this.#requester;
   }
 
   /** Logs who writes under a scoped client ID, unless the log has that already. */
   logClient(clientId: string): void {
-    const isLogged = clientId === this.#loggedId || this.#policy.audit.client(this.account, this.#origin, clientId);
+    const isLogged = clientId === this.#loggedId || this.#policy.audit.client(this.principal, this.#origin, clientId);
     // Even if it is equal, so that the other rows of the frame compare by reference.
     if (isLogged) this.#loggedId = clientId;
   }
 
   logPrefixDelete(prefixBytes: number): void {
-    this.#policy.audit.prefixDelete(this.account, this.#origin, prefixBytes);
+    this.#policy.audit.prefixDelete(this.principal, this.#origin, prefixBytes);
   }
 
-  /** Records that the account lacks a permission. Returns the error, or undefined if the mode lets the call proceed. */
+  /** Records that the principal lacks a permission. Returns the error, or undefined if the mode lets the call proceed. */
   deny(permission: Permission, operation: string, mode = this.#policy.mode, denied?: Denied): NodeError | undefined {
     if (mode === 'off') return undefined;
-    const { account } = this;
-    const reason = account === undefined ? 'unauthenticated' : 'permission_denied';
-    this.#policy.audit.denied(account, this.#origin, operation, reason, mode === 'require');
+    const { principal } = this;
+    const reason = principal === undefined ? 'unauthenticated' : 'permission_denied';
+    this.#policy.audit.denied(principal, this.#origin, operation, reason, mode === 'require');
     if (mode === 'permissive') return undefined;
-    if (account === undefined) return DROPPED_TOKEN;
-    return permissionDenied(account.name, permission, operation, denied);
+    if (principal === undefined) return DROPPED_TOKEN;
+    return permissionDenied(principal.name, permission, operation, denied);
   }
 
   /** {@link Guard.deny} for a missing grant. Only the error names the keys, and the audit log does not. */
@@ -113,15 +113,15 @@ export class Guard {
    * retry would be applied a second time.
    */
   scopeClientId(clientId: string): string | undefined {
-    const { account } = this;
-    if (account === undefined) {
-      const { mode, accounts } = this.#policy;
-      const isInDoubt = mode === 'permissive' && this.#isOfUser && !accounts.isConfirmedWrong(this.#hash!);
+    const { principal } = this;
+    if (principal === undefined) {
+      const { mode, principals } = this.#policy;
+      const isInDoubt = mode === 'permissive' && this.#isOfUser && !principals.isConfirmedWrong(this.#hash!);
       return isInDoubt ? undefined : clientId;
     }
-    if (account.isRoot) return clientId;
+    if (principal.isRoot) return clientId;
     if (clientId !== this.#clientId) {
-      this.#scopedId = this.#policy.sha256(`${account.name} ${clientId}`).slice(0, 2 * LIMITS.clientIdBytes);
+      this.#scopedId = this.#policy.sha256(`${principal.name} ${clientId}`).slice(0, 2 * LIMITS.clientIdBytes);
     }
     // Even if it is equal, so that the other rows of the frame compare by reference.
     this.#clientId = clientId;
@@ -130,7 +130,7 @@ export class Guard {
 
   /** Runs and logs an admin call. @throws NodeError */
   asAdmin<T>(fields: AuditFields, call: () => Promise<T>, mode = this.#policy.mode): Promise<T> {
-    const logged = () => this.#policy.audit.adminCall(this.account, this.#origin, fields, call);
+    const logged = () => this.#policy.audit.adminCall(this.principal, this.#origin, fields, call);
     return this.asUnloggedAdmin(fields.operation, logged, mode);
   }
 
@@ -139,15 +139,15 @@ export class Guard {
    * `permissive` makes no exception. The users on disk may predate a revocation, and count only once confirmed.
    */
   async ifAdmin<T>(fields: AuditFields, call: () => Promise<T>): Promise<T | undefined> {
-    const { account } = this;
+    const { principal } = this;
     const { mode, directory } = this.#policy;
-    const isAdmin = account?.isAdmin === true && (account.isRoot || directory.isCaughtUp);
+    const isAdmin = principal?.isAdmin === true && (principal.isRoot || directory.isCaughtUp);
     return isAdmin || mode === 'off' ? this.asAdmin(fields, call) : undefined;
   }
 
   /** Runs an admin call that is too frequent for the audit log. A denial is still logged. @throws NodeError */
   async asUnloggedAdmin<T>(operation: string, call: () => Promise<T>, mode = this.#policy.mode): Promise<T> {
-    const error = this.account?.isAdmin ? undefined : this.deny('admin', operation, mode);
+    const error = this.principal?.isAdmin ? undefined : this.deny('admin', operation, mode);
     if (error !== undefined) throw error;
     return call();
   }
@@ -157,8 +157,8 @@ export class Guard {
    * so that a token dropped a moment ago cannot create another admin on a follower.
    */
   async asConfirmedAdmin<T>(fields: AuditFields, call: () => Promise<T>, mode = this.#policy.mode): Promise<T> {
-    const { account } = this;
-    const needsRefresh = mode === 'require' && account?.isAdmin === true && !account.isRoot;
+    const { principal } = this;
+    const needsRefresh = mode === 'require' && principal?.isAdmin === true && !principal.isRoot;
     if (needsRefresh && !(await this.#policy.directory.refresh())) {
       return this.asAdmin(fields, () => Promise.reject(USERS_UNCONFIRMED), mode);
     }
@@ -177,13 +177,13 @@ export class Guard {
   }
 
   /** Calls `listener` after any token or grant may have changed. Returns the function that unsubscribes. */
-  onAccountsChange(listener: () => void): () => void {
-    return this.#policy.accounts.onChange(listener);
+  onPrincipalsChange(listener: () => void): () => void {
+    return this.#policy.principals.onChange(listener);
   }
 
   onRevoked(listener: (error: NodeError) => void): () => void {
     if (this.#policy.mode !== 'require' || this.#hash === undefined) return ignore;
-    return this.#policy.accounts.watch(this.#hash, () => listener(DROPPED_TOKEN));
+    return this.#policy.principals.watch(this.#hash, () => listener(DROPPED_TOKEN));
   }
 }
 

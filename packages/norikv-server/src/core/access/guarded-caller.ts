@@ -69,7 +69,7 @@ class GuardedNode implements KvNode {
   ): void {
     const guard = this.#guard;
     if (guard.sampler.running !== undefined) this.#sample('reads', key);
-    const error = guard.isOff || guard.account?.grants.canRead(key) ? undefined : guard.denyKeys('read', 'get', key);
+    const error = guard.isOff || guard.principal?.grants.canRead(key) ? undefined : guard.denyKeys('read', 'get', key);
     if (error === undefined) this.#operations.get(key, consistency, deadlineMs, sink, tag, maxStalenessMs, trace);
     else sink.failed(tag, error);
   }
@@ -102,7 +102,7 @@ class GuardedNode implements KvNode {
   }
 
   #writeError({ operations }: WriteRequest): NodeError | undefined {
-    const grants = this.#guard.account?.grants;
+    const grants = this.#guard.principal?.grants;
     for (let i = 0; i < operations.length; i++) {
       const { kind, key } = operations[i]!;
       if (!grants?.canWrite(key)) return this.#guard.denyKeys('write', kind, key);
@@ -121,7 +121,7 @@ class GuardedNode implements KvNode {
   }
 
   #txnError({ checks, reads, writes, unchanged, openView }: TxnMessage): NodeError | undefined {
-    const grants = this.#guard.account?.grants;
+    const grants = this.#guard.principal?.grants;
     for (const { key } of writes) if (!grants?.canWrite(key)) return this.#guard.denyKeys('write', 'txn', key);
     for (const { key } of checks) if (!grants?.canRead(key)) return this.#guard.denyKeys('read', 'txn', key);
     for (const key of reads) if (!grants?.canRead(key)) return this.#guard.denyKeys('read', 'txn', key);
@@ -140,7 +140,7 @@ class GuardedNode implements KvNode {
   }
 
   async #checkedScan(query: ScanQuery): Promise<ScanPage> {
-    const isAllowed = this.#guard.account?.grants.canScan(query);
+    const isAllowed = this.#guard.principal?.grants.canScan(query);
     const need = query.forDelete ? 'delete' : 'scan';
     const error = isAllowed ? undefined : this.#guard.denyKeys(need, need, coveredRange(query, NO_TOKEN));
     if (error !== undefined) throw error;
@@ -156,8 +156,8 @@ class GuardedNode implements KvNode {
 
   /** Root has no name here, because a node without access control does not recognize it. */
   get #user(): string | undefined {
-    const { account } = this.#guard;
-    return account?.isRoot ? undefined : account?.name;
+    const { principal } = this.#guard;
+    return principal?.isRoot ? undefined : principal?.name;
   }
 
   watch(query: WatchQuery): ChangeFeed {

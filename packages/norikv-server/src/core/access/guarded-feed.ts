@@ -6,7 +6,7 @@ import type { Guard } from './guard.js';
 
 /** A grant covers all keys with a prefix exactly if it covers the prefix as a key. */
 const watchError = (guard: Guard, ranges: readonly Uint8Array[]): NodeError | undefined => {
-  const grants = guard.account?.grants;
+  const grants = guard.principal?.grants;
   const denied = ranges.find((each) => !grants?.canRead(each));
   return grants && denied === undefined ? undefined : guard.denyKeys('watch', 'watch', denied);
 };
@@ -29,7 +29,7 @@ const closeOnRevocation = (feed: ChangeFeed, guard: Guard, ranges: readonly Uint
     unsubscribe();
     feed.close(reason);
   };
-  const unsubscribe = guard.onAccountsChange(() => {
+  const unsubscribe = guard.onPrincipalsChange(() => {
     const error = watchError(guard, ranges);
     if (error !== undefined) close(error);
   });

@@ -15,7 +15,7 @@ import { decodeResults, type ForwardedResult } from '../../domain/peer-calls/for
 import type { GroupPeers } from '../../ports/group-peers.js';
 import type { Refusals } from '../admission/refusals.js';
 import { type LeaderLocator, LeaderReplaced } from '../leaders/leader-locator.js';
-import type { ForwardingBudget, Reservation } from './forwarding-budget.js';
+import type { ForwardingBulkhead, Reservation } from './forwarding-bulkhead.js';
 
 /** The longest that a request is retried, whatever its deadline. */
 const TIMEOUT_MS = 30_000;
@@ -67,7 +67,7 @@ export class ForwardingLoop {
   readonly #peers: GroupPeers;
   readonly #clock: Clock;
   readonly #forwarded: Counter;
-  readonly #budget: ForwardingBudget;
+  readonly #budget: ForwardingBulkhead;
   readonly #refusals: Refusals;
   readonly #leaders: LeaderLocator;
 
@@ -76,7 +76,7 @@ export class ForwardingLoop {
     peers: GroupPeers,
     clock: Clock,
     forwarded: Counter,
-    budget: ForwardingBudget,
+    budget: ForwardingBulkhead,
     refusals: Refusals,
   ) {
     this.#refusals = refusals;

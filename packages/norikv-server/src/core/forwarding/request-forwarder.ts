@@ -23,7 +23,7 @@ import type { LeaderLocator } from '../leaders/leader-locator.js';
 import { proposalBytes } from '../proposals/proposal.js';
 import { ForwardedPolls } from './forwarded-polls.js';
 import { ForwardedTxn, homeKeyOf } from './forwarded-txn.js';
-import { ForwardingBudget } from './forwarding-budget.js';
+import { ForwardingBulkhead } from './forwarding-bulkhead.js';
 import { type ForwardedRequest, ForwardingLoop, isRetryableRefusal, missingResult } from './forwarding-loop.js';
 import { IdempotencyKeys } from './idempotency-keys.js';
 import { Attempts, WriteAttempts } from './write-attempts.js';
@@ -137,7 +137,7 @@ const noop = (): undefined => {};
  * table, and returns the original version.
  *
  * 1. Try the request on this node. Any result goes straight to the caller, except "not the leader" and "no leader yet".
- * 2. Reserve room in the forwarding budget, or fail with `RESOURCE_EXHAUSTED`.
+ * 2. Reserve room in the forwarding bulkhead, or fail with `RESOURCE_EXHAUSTED`.
  * 3. Forward the request to the leader, following redirects and failovers, and retry until the deadline
  *    ({@link ForwardingLoop}).
  *
@@ -175,7 +175,7 @@ export class RequestForwarder implements KvOperations {
         peers,
         this.#clock,
         this.#forwarded,
-        new ForwardingBudget(hasOneGroup),
+        new ForwardingBulkhead(hasOneGroup),
         this.#refusals,
       ),
       keys: new IdempotencyKeys(randomBytes),

@@ -8,10 +8,10 @@ import type { ReplicatedLog } from '../../ports/replicated-log.js';
 import type { Storage } from '../../ports/storage.js';
 import { Refusals } from '../admission/refusals.js';
 import type { GroupClocks } from '../state-machine/group-clocks.js';
-import { Backlogs } from './backlogs.js';
 import { EntryPacker } from './entry-packer.js';
 import type { FullDisks } from './full-disks.js';
 import { GroupQueues } from './group-queues.js';
+import { LoadShedder } from './load-shedder.js';
 import { LoadedBytes } from './loaded-bytes.js';
 import {
   type ClientProposal,
@@ -90,7 +90,7 @@ export type Proposer = Pick<
  * A write first waits until its group has a known leader. It then joins the group's queue, unless this node is not the
  * leader, the replica is damaged, the disk is full, or the queues are full. Whenever the log accepts proposals, the
  * queued writes of all groups are packed into one batch. Only the steps of two-phase commits may wait for a later one
- * ({@link SharedRounds}). If the log takes less than arrives, or paces the group, {@link Backlogs} decides which writes
+ * ({@link SharedRounds}). If the log takes less than arrives, or paces the group, {@link LoadShedder} decides which writes
  * go first, and which are refused.
  *
  * A batch is packed at the end of the event loop iteration, when every socket has been read, so that connections share
@@ -119,7 +119,7 @@ export class ProposalQueue {
   readonly #clocks: GroupClocks;
   readonly #loaded: LoadedBytes;
   readonly #refusals: Refusals;
-  readonly #backlogs: Backlogs;
+  readonly #shedder: LoadShedder;
   readonly #rounds: SharedRounds;
   /** The internal proposals that are queued or in flight. */
   readonly #internal = new Set<InternalProposal>();
@@ -152,7 +152,7 @@ export class ProposalQueue {
     this.#onWrite = onWrite;
     this.#loaded = new LoadedBytes(storage);
     this.#refusals = new Refusals(clock, meter);
-    this.#backlogs = new Backlogs(this.#pending, this.#refusals, log);
+    this.#shedder = new LoadShedder(this.#pending, this.#refusals, log);
     this.#rounds = new SharedRounds(clock, () => this.wake());
     this.#pendingGauge = meter.gauge('kv_pending_writes', undefined, { help: 'Writes queued for the Raft log.' });
   }
@@ -290,7 +290,7 @@ export class ProposalQueue {
       return;
     }
     const isPaced = !isInternal(request) && this.#log.pacedRate(group) !== Number.POSITIVE_INFINITY;
-    if (isPaced) this.#backlogs.onWaiting(group, this.#clock.monotonic());
+    if (isPaced) this.#shedder.onWaiting(group, this.#clock.monotonic());
     this.#rounds.onQueued(request, this.#pending.requests === 0);
     this.#enqueue(this.#pending, group, request);
     this.#pendingGauge.set(this.#pending.requests);
@@ -345,7 +345,7 @@ export class ProposalQueue {
     const nowMs = this.#clocks.cluster.now() || UNKNOWN_TIME_MS;
     const monotonicMs = this.#clock.monotonic();
     let hasTaken = false;
-    this.#backlogs.review(monotonicMs);
+    this.#shedder.review(monotonicMs);
     const pending = resolvesOf === undefined ? this.#pending.byGroup : this.#pending.detachResolves(resolvesOf);
     const batch = this.#packer.pack(pending, {
       monotonicMs,
@@ -358,10 +358,10 @@ export class ProposalQueue {
         this.proposed.writes += requests;
         this.proposed.writtenBytes += bytes;
         this.#pending.removed(group, requests, bytes);
-        this.#backlogs.onTaken(group, requests, bytes, monotonicMs);
+        this.#shedder.onTaken(group, requests, bytes, monotonicMs);
       },
     });
-    if (!hasTaken) this.#backlogs.onHeld(monotonicMs);
+    if (!hasTaken) this.#shedder.onHeld(monotonicMs);
     this.#pending.renewIfEmpty();
     this.#pendingGauge.set(this.#pending.requests);
     if (batch.length > 0) this.#log.propose(batch);
@@ -400,7 +400,7 @@ export class ProposalQueue {
     this.#waitingForStorage = true;
     this.#storage.whenWritable().then(
       () => {
-        this.#backlogs.onHeld(this.#clock.monotonic());
+        this.#shedder.onHeld(this.#clock.monotonic());
         this.#waitingForStorage = false;
         this.#scheduleBatch();
       },

@@ -95,7 +95,7 @@ interface Queue {
   readonly name: number;
   /** How many transactions may run at once. */
   window: number;
-  /** A moving average of the time from admission to commit. */
+  /** A moving average of the time from a permit to the commit. */
   durationMs: number;
   usedMs: number;
   /** The last commit of a transaction of this queue, or of one that wrote its key. */
@@ -127,7 +127,7 @@ interface Queue {
 }
 
 /**
- * The contention queues that this member owns. admission-control.ts decides which run joins which queue.
+ * The contention queues that this member owns. contention-control.ts decides which run joins which queue.
  *
  * A queue must decide how many transactions on its key or prefix may run at once. A mutex would be the obvious answer,
  * but it fails twice. First, the right number is not always one: 64 transactions that increment one counter should run

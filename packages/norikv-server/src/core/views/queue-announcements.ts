@@ -22,7 +22,7 @@ export interface QueueAnnouncementsDependencies {
 /**
  * Tells the other members which contention queues this one has, and remembers theirs. A member can therefore tell
  * without a round trip that a key is not contended. A queue in use is announced again and again, so a lost announcement
- * only delays admission control, and nothing is sent while no transaction conflicts.
+ * only delays contention control, and nothing is sent while no transaction conflicts.
  */
 export class QueueAnnouncements {
   readonly #deps: QueueAnnouncementsDependencies;

@@ -22,10 +22,10 @@ import { resultOfVerdict } from '../proposals/txn-result.js';
 import { PlainTxn } from '../requests/plain-txn.js';
 import { coveredRange, successor } from '../scan/covered-range.js';
 import type { CrossGroupTxns } from '../txn/cross-group-txns.js';
-import { AdmissionControl } from './admission-control.js';
 import { Baselines } from './baselines.js';
 import { ChangeDetector } from './change-detector.js';
 import { CommitsInFlight } from './commits-in-flight.js';
+import { ContentionControl } from './contention-control.js';
 import { CurrentValues } from './current-values.js';
 import { PartialViews, type RegisteredRead } from './partial-views.js';
 import { isOneKey, taggedPrefixOf } from './ranges.js';
@@ -93,7 +93,7 @@ export interface TxnViewsDependencies extends MemoryLimited, Omit<ViewLeadersDep
  * The baselines of a run are its *view*, with one for each *member* (a node, or one of its workers) that leads a key of
  * it. The client stores it as opaque bytes, and sends it with each request.
  *
- *  1. Open: if the keys are contended, wait for a permit ({@link AdmissionControl}). Then take a baseline of each
+ *  1. Open: if the keys are contended, wait for a permit ({@link ContentionControl}). Then take a baseline of each
  *     leader of the first read ({@link ViewLeaders}, {@link Baselines}).
  *  2. Read: add the baselines of further leaders ({@link PartialViews}), and do an ordinary get or scan. *Then* let the
  *     leaders confirm that what it covered has not changed since their baselines ({@link ChangeDetector}). A read waits
@@ -115,7 +115,7 @@ export class TxnViews implements TransactionViews {
   readonly #detector: ChangeDetector;
   readonly #leaders: ViewLeaders;
   readonly #partial: PartialViews;
-  readonly #admission: AdmissionControl;
+  readonly #contention: ContentionControl;
   readonly #inFlight: CommitsInFlight;
   readonly #current: CurrentValues;
   readonly #opened: Counter;
@@ -131,7 +131,7 @@ export class TxnViews implements TransactionViews {
     const callsOf = (member: MemberId): ViewCalls => this.#callsOf(member);
     this.#leaders = new ViewLeaders({ ...deps, groups, callsOf });
     this.#partial = new PartialViews({ ...deps, member: peers.nodeId, baselines, leaders: this.#leaders, callsOf });
-    this.#admission = new AdmissionControl(deps);
+    this.#contention = new ContentionControl(deps);
     this.#inFlight = new CommitsInFlight(clock);
     this.#current = new CurrentValues(store, router, baselines);
     this.calls = {
@@ -139,7 +139,7 @@ export class TxnViews implements TransactionViews {
       validate: (request) => this.#detector.validate(request),
       extend: (request) => this.#partial.extend(request),
       recheck: (request) => this.#partial.recheck(request),
-      ...this.#admission.calls,
+      ...this.#contention.calls,
     };
     txns.onCommitted((group, part) => baselines.onCommitted(group, part));
     this.#opened = meter.counter('norikv_txn_views_total', undefined, {
@@ -155,13 +155,13 @@ export class TxnViews implements TransactionViews {
     request: TxnRequest,
   ): Promise<TxnSuccess & { readonly view: Uint8Array }> {
     const { txn, deadlineMs } = request;
-    const admitting = this.#admission.admit(open, deadlineMs);
+    const admitting = this.#contention.admit(open, deadlineMs);
     this.#opened.inc();
     if (admitting instanceof Promise) request.onQueued?.();
-    const admission = admitting instanceof Promise ? await admitting : admitting;
+    const place = admitting instanceof Promise ? await admitting : admitting;
     const groups = this.#firstGroupsOf(open);
     for (let reopens = 0; ; reopens++) {
-      if (admission.permit > 0) await this.#inFlight.after(txn.reads, IN_FLIGHT_WAIT_MS, async () => {});
+      if (place.permit > 0) await this.#inFlight.after(txn.reads, IN_FLIGHT_WAIT_MS, async () => {});
       const round = this.#leaders.baselinesFor(groups);
       const remote = round === undefined ? [] : await round;
       const { cachedBaselines } = this.#partial;
@@ -176,12 +176,12 @@ export class TxnViews implements TransactionViews {
       if (typeof result !== 'string') {
         const view: TxnView =
           groups === undefined || this.#leaders.areComplete(baselines)
-            ? { baselines, admission }
-            : { baselines, id: this.#partial.open(baselines, txn.reads.map(rangeOfKey), cachedBaselines), admission };
+            ? { baselines, place }
+            : { baselines, id: this.#partial.open(baselines, txn.reads.map(rangeOfKey), cachedBaselines), place };
         return { ...result, view: this.#deps.codec.encode(view) };
       }
       if (reopens === REOPENS_MAX || request.cancelled) {
-        throw this.#readConflict({ baselines, admission }, result, txn.reads[0]);
+        throw this.#readConflict({ baselines, place }, result, txn.reads[0]);
       }
     }
   }
@@ -194,7 +194,7 @@ export class TxnViews implements TransactionViews {
         (isPartial(view) ? await this.#registerRead(view, reads.map(rangeOfKey), request) : view).baselines,
         request,
       );
-    const result = await (view.admission.permit > 0 ? this.#inFlight.after(reads, IN_FLIGHT_WAIT_MS, get) : get());
+    const result = await (view.place.permit > 0 ? this.#inFlight.after(reads, IN_FLIGHT_WAIT_MS, get) : get());
     if (typeof result === 'string') throw this.#readConflict(view, result, reads[0]);
     return result;
   }
@@ -225,8 +225,8 @@ export class TxnViews implements TransactionViews {
   async commit({ state }: View, request: TxnRequest): Promise<TxnResult> {
     const view = this.#deps.codec.decode(state);
     const { txn } = request;
-    const { permit } = view.admission;
-    const waiting = txn.writes.length > 0 ? this.#admission.giveWay(view, txn) : undefined;
+    const { permit } = view.place;
+    const waiting = txn.writes.length > 0 ? this.#contention.giveWay(view, txn) : undefined;
     if (waiting !== undefined) await waiting;
     const isContended = (permit > 0 && txn.writes.length > 0) || waiting !== undefined;
     const result = await (isContended ? this.#commitContended(view, request) : this.#commit(view, request));
@@ -234,22 +234,22 @@ export class TxnViews implements TransactionViews {
       this.#conflicts[result.reason === 'check' ? 'check' : 'range'].inc();
       const { index } = result;
       const key = result.reason === 'check' ? txn.checks[index]?.key : txn.unchanged?.[index]?.start;
-      this.#admission.onConflict(view, key);
-    } else if (result.ok) this.#admission.onCommit(view, txn);
-    else this.#admission.onRejected(view);
+      this.#contention.onConflict(view, key);
+    } else if (result.ok) this.#contention.onCommit(view, txn);
+    else this.#contention.onRejected(view);
     if (isPartial(view)) this.#partial.forget(view.id);
     return result;
   }
 
-  /** See {@link AdmissionControl.waitingRuns}. */
+  /** See {@link ContentionControl.waitingRuns}. */
   waitingRuns(): ContendedKey[] {
-    return this.#admission.waitingRuns();
+    return this.#contention.waitingRuns();
   }
 
   close(): void {
     this.#baselines.close();
     this.#partial.close();
-    this.#admission.close();
+    this.#contention.close();
   }
 
   /** The groups of a view's first read. Undefined: it may need any, so the view gets the baselines of all leaders. */
@@ -363,7 +363,7 @@ export class TxnViews implements TransactionViews {
   #readConflict(view: TxnView, cause: keyof typeof CAUSES, key?: Uint8Array): NodeError {
     this.#conflicts.read.inc();
     // A contention queue would not prevent an expiry or a change of leader.
-    if (cause === 'written' || cause === 'outdated') this.#admission.onConflict(view, key);
+    if (cause === 'written' || cause === 'outdated') this.#contention.onConflict(view, key);
     return new NodeError('CONFLICT', `${CAUSES[cause]} Nothing was written. Run it again.`);
   }
 

@@ -34,7 +34,7 @@ export interface Inheritance {
 }
 
 /** What {@link DedupTable.admit} decides. */
-export type Admission = Outcome | 'new' | 'below_floor' | 'unknown';
+export type DedupVerdict = Outcome | 'new' | 'below_floor' | 'unknown';
 
 interface ClientRecord {
   readonly clientId: string;
@@ -154,7 +154,7 @@ export class DedupTable {
    * unless it could not be evaluated. The state in between must lead to the same decision again: it can be persisted,
    * and the entry replayed on top of it.
    */
-  admit(identity: WriteIdentity, timeMs: number): Admission {
+  admit(identity: WriteIdentity, timeMs: number): DedupVerdict {
     const { clientId, sequence, floor, ageMs } = identity;
     const isRetry = ageMs > 0;
     const firstSentMs = timeMs - ageMs;
@@ -195,7 +195,7 @@ export class DedupTable {
    * @returns for a write that was never applied, `overtaken` if the table refuses its sequence for good, and `new` if
    * it refuses only its age
    */
-  reconsider(identity: WriteIdentity, timeMs: number): Admission | 'overtaken' {
+  reconsider(identity: WriteIdentity, timeMs: number): DedupVerdict | 'overtaken' {
     const { clientId, sequence } = identity;
     const client = this.#find(clientId);
     const inherited = this.inheritance?.table.responseTo(identity, timeMs);

@@ -15,8 +15,8 @@ export interface Baseline {
   readonly serial: number;
 }
 
-/** How one run of a transaction has passed admission control (core/views/admission-control.ts). */
-export interface Admission {
+/** How one run of a transaction has passed contention control (core/views/contention-control.ts). */
+export interface QueuePlace {
   /** The name of its contention queue: a hash of a key or prefix. */
   readonly queue: number;
   /** The length of that prefix. 0: it is a key. Only release 0.4.0 uses it. */
@@ -44,7 +44,7 @@ export interface Admission {
  */
 export type RunEnd = 'conflict' | 'overtaken' | 'write' | 'commit' | 'unrelated';
 
-export type RunReport = Pick<Admission, 'queue' | 'permit' | 'openedMs'>;
+export type RunReport = Pick<QueuePlace, 'queue' | 'permit' | 'openedMs'>;
 
 export interface QueueStatus {
   readonly name: number;
@@ -58,7 +58,7 @@ export interface TxnView {
   readonly baselines: readonly Baseline[];
   /** Only a *partial* view has one. It has the baselines for its first read, and the members keep any further ones. */
   readonly id?: Uint8Array;
-  readonly admission: Admission;
+  readonly place: QueuePlace;
 }
 
 /** The member that has served the first read. */

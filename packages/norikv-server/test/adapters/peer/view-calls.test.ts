@@ -3,8 +3,8 @@ import { txnViewCodec, viewCaller, viewHandler } from '../../../src/adapters/pee
 import { NotYetAdmitted } from '../../../src/domain/node-error.js';
 
 test('the view of a transaction keeps its bytes', () => {
-  const admission = { queue: 5, permit: 6, owner: 'n1' };
-  const view = { baselines: [{ member: 'n1', anchor: 1, seq: 2, serial: 4 }], admission };
+  const place = { queue: 5, permit: 6, owner: 'n1' };
+  const view = { baselines: [{ member: 'n1', anchor: 1, seq: 2, serial: 4 }], place };
   const golden = '0a1f0a026e3111000000000000f03f19000000000000004021000000000000104015050000001806';
   expect(Buffer.from(txnViewCodec.encode(view)).toString('hex')).toBe(golden);
   expect(txnViewCodec.decode(Buffer.from(golden, 'hex'))).toMatchObject(view);

@@ -1,12 +1,12 @@
 import { VirtualClock } from 'nori-testkit';
 import { expect, test } from 'vitest';
-import { CopyPace } from '../../../src/adapters/raft/copy-pace.js';
 import { RaftGroupControl } from '../../../src/adapters/raft/raft-group-control.js';
+import { SnapshotRateController } from '../../../src/adapters/raft/snapshot-rate-controller.js';
 import { RateShares } from '../../../src/core/cluster/rate-shares.js';
 
 /** The log after a transfer of 1,000 s, with leaders that would write 100 bytes/s. @param older ignore limits */
 const logAfterTransfer = (bytesMax, { overruns = 0, older = [] } = {}) => {
-  const pace = new CopyPace(0.25);
+  const pace = new SnapshotRateController(0.25);
   let usedBytes = 0;
   for (let nowMs = 0; nowMs < 1e6; nowMs += 500) {
     for (const rate of [10, 30, 60])

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { ByteReader } from '../../../src/domain/codec/byte-reader.js';
 import { ByteWriter } from '../../../src/domain/codec/byte-writer.js';
 import { MULTI_SHARD_LIMITS } from '../../../src/domain/dedup/dedup-limits.js';
-import { type Admission, DedupTable } from '../../../src/domain/dedup/dedup-table.js';
+import { DedupTable, type DedupVerdict } from '../../../src/domain/dedup/dedup-table.js';
 import type { Outcome } from '../../../src/domain/dedup/outcome.js';
 
 const START_MS = 1_700_000_000_000;
@@ -47,7 +47,7 @@ const apply = (group: DedupTable, client: string, sequences: readonly number[], 
 
 /** How many of these retries do not return the first outcome. */
 const lost = (group: DedupTable, client: string, sequences: readonly number[]): number => {
-  const isAnswer = (admission: Admission) => typeof admission !== 'string';
+  const isAnswer = (verdict: DedupVerdict) => typeof verdict !== 'string';
   return sequences.filter((sequence) => !isAnswer(group.admit(write(client, sequence, 1, 9000), START_MS + 9000)))
     .length;
 };

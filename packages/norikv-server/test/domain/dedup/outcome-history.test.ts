@@ -7,7 +7,7 @@ import { expect, test } from 'vitest';
 import { ByteReader } from '../../../src/domain/codec/byte-reader.js';
 import { ByteWriter } from '../../../src/domain/codec/byte-writer.js';
 import { type DedupLimits, MULTI_SHARD_LIMITS, SINGLE_SHARD_LIMITS } from '../../../src/domain/dedup/dedup-limits.js';
-import { type Admission, DedupTable } from '../../../src/domain/dedup/dedup-table.js';
+import { DedupTable, type DedupVerdict } from '../../../src/domain/dedup/dedup-table.js';
 import type { Outcome } from '../../../src/domain/dedup/outcome.js';
 import type { WriteIdentity } from '../../../src/domain/kv/operation.js';
 
@@ -106,10 +106,10 @@ const run = (seed: number, bounds: DedupLimits): Map<string, number> => {
     });
   };
 
-  const isRight = (admission: Admission, { sequence }: Copy, { applied, floorSeen }: Caller): boolean => {
-    if (admission === 'new') return !applied.has(sequence);
-    if (admission === 'below_floor') return sequence < floorSeen;
-    return admission === 'unknown' ? wasCrowded : isDeepStrictEqual(admission, applied.get(sequence));
+  const isRight = (verdict: DedupVerdict, { sequence }: Copy, { applied, floorSeen }: Caller): boolean => {
+    if (verdict === 'new') return !applied.has(sequence);
+    if (verdict === 'below_floor') return sequence < floorSeen;
+    return verdict === 'unknown' ? wasCrowded : isDeepStrictEqual(verdict, applied.get(sequence));
   };
 
   for (let index = 1; index <= ENTRIES; index++) {
@@ -131,9 +131,9 @@ const run = (seed: number, bounds: DedupLimits): Map<string, number> => {
     if (!isDeepStrictEqual(again, admissions)) throw new Error(`entry ${index}: the replicas differ`);
     for (const [i, copy] of entry.entries()) {
       const caller = callers[Number.parseInt(copy.clientId, 16) - 1]!;
-      const admission = admissions[i]!;
-      const what = typeof admission === 'string' ? admission : 'answered';
-      if (!isRight(admission, copy, caller)) throw new Error(`entry ${index}, write ${copy.sequence}: ${what}`);
+      const verdict = admissions[i]!;
+      const what = typeof verdict === 'string' ? verdict : 'answered';
+      if (!isRight(verdict, copy, caller)) throw new Error(`entry ${index}, write ${copy.sequence}: ${what}`);
       counts.set(what, (counts.get(what) ?? 0) + 1);
       if (what === 'new') {
         const outcome = outcomeOf(rng, index, nowMs);

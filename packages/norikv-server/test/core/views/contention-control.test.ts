@@ -1,7 +1,7 @@
 // What one member asks of, and reports to, the member that owns the contention queues.
 import { VirtualClock } from 'nori-testkit';
 import { expect, test, vi } from 'vitest';
-import { AdmissionControl } from '../../../src/core/views/admission-control.js';
+import { ContentionControl } from '../../../src/core/views/contention-control.js';
 import { hashOf } from '../../../src/core/views/ranges.js';
 
 const [HOT, OTHER] = ['hot', 'other'].map((text) => new TextEncoder().encode(text));
@@ -17,7 +17,7 @@ const member = ({ allowsLeaderQueues = true } = {}) => {
     finish: vi.fn(async () => {}),
     announce: async () => {},
   };
-  const control = new AdmissionControl({
+  const control = new ContentionControl({
     clock,
     meter: { counter: () => ({ inc: () => {} }) },
     router: { groupOf: () => 1 },
@@ -29,7 +29,7 @@ const member = ({ allowsLeaderQueues = true } = {}) => {
   if (allowsLeaderQueues) void control.calls.announce([{ name: hashOf(HOT), isLimiting: true }]);
   const open = async (hints, openedBy = 'self') => ({
     baselines: [{ member: openedBy }],
-    admission: await control.admit({ reads: [OTHER], ...hints }, DEADLINE_MS),
+    place: await control.admit({ reads: [OTHER], ...hints }, DEADLINE_MS),
   });
   const reports = () => owner.finish.mock.calls.splice(0).map(([{ queue, permit }, end]) => ({ queue, permit, end }));
   return { clock, control, owner, open, reports };
@@ -39,8 +39,8 @@ const writing = (key) => ({ checks: [], reads: [], writes: [{ kind: 'put', key }
 
 test('a first run that reads a contended key queues only if its client has just had a conflict', async () => {
   const { open } = member();
-  expect((await open({ reads: [HOT], run: 1 })).admission.permit).toBe(0);
-  expect((await open({ reads: [HOT], run: 1, contended: OTHER })).admission.permit).toBe(PERMIT);
+  expect((await open({ reads: [HOT], run: 1 })).place.permit).toBe(0);
+  expect((await open({ reads: [HOT], run: 1, contended: OTHER })).place.permit).toBe(PERMIT);
 });
 
 test('a write of a contended key is reported, also without a permit', async () => {
@@ -84,7 +84,7 @@ test('beside release 0.4.0, a view that is opened while runs wait tells its comm
   const { control, open } = member({ allowsLeaderQueues: false });
   for (let i = 0; i < 50; i++) await control.calls.finish({ queue: hashOf(HOT), permit: 0, openedMs: 0 }, 'overtaken');
   await open({ run: 2, contended: HOT });
-  expect((await open({ run: 1 })).admission.givesWay).toBe(false);
+  expect((await open({ run: 1 })).place.givesWay).toBe(false);
   void open({ run: 2, contended: HOT });
-  expect((await open({ run: 1 })).admission.givesWay).toBe(true);
+  expect((await open({ run: 1 })).place.givesWay).toBe(true);
 });

@@ -22,7 +22,7 @@ const LIMIT_SHARE_MIN = 0.01;
 const growthFor = ({ reservation, remainingMs }: ReplicaCopy, share: number): number =>
   (1000 * (share * reservation!.bytesMax - reservation!.usedBytes)) / (remainingMs! + INSTALL_MS);
 
-export class CopyPace {
+export class SnapshotRateController {
   /** The write rate that each leader should keep to; Infinity: none. */
   limit: number = Number.POSITIVE_INFINITY;
   /** The node whose copy sets the limit. */

@@ -15,7 +15,7 @@ const ACTIVE_MS = 1_000;
  * - Stalled handshakes accumulate at no more than `ACTIVE_MAX` per `ACTIVE_MS` until they time out. That bounds
  *   OpenSSL's memory; a waiting connection has none of it.
  */
-export class AdmissionQueue {
+export class HandshakeLimiter {
   readonly #clock: Clock;
   readonly #waiting = new Set<() => void>();
   #active = 0;

@@ -7,7 +7,7 @@ import type { KeyRange } from '../../domain/kv/scan-range.js';
 import type { Txn } from '../../domain/kv/txn.js';
 import type { OpenTransactionView } from '../../domain/kv/txn-message.js';
 import { NotYetAdmitted } from '../../domain/node-error.js';
-import { type Admission, openingMemberOf, type RunEnd, type RunReport, type TxnView } from '../../domain/txn/view.js';
+import { openingMemberOf, type QueuePlace, type RunEnd, type RunReport, type TxnView } from '../../domain/txn/view.js';
 import type { ContendedKey } from '../../ports/contention.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
 import type { EnterRequest, QueueCalls } from '../../ports/view-calls.js';
@@ -26,7 +26,7 @@ const RECENT_WRITES_MAX = 8_192;
 /** Longer than any queue holds a run. */
 const TIMEOUT_MS_MAX = 15_000;
 
-export interface AdmissionControlDependencies {
+export interface ContentionControlDependencies {
   readonly clock: Clock;
   readonly meter: Meter;
   readonly router: Pick<Router, 'groupOf'>;
@@ -53,11 +53,11 @@ const writtenKeysOf = (txn: Txn): Uint8Array[] => {
   return txn.unchanged === undefined ? keys : keys.concat(writtenRangesOf(txn));
 };
 
-const writesQueueKey = (txn: Txn, { queue }: Admission): boolean =>
+const writesQueueKey = (txn: Txn, { queue }: QueuePlace): boolean =>
   txn.writes.some(({ key }) => hashOf(key) === queue) || writtenRangesOf(txn).some((start) => hashOf(start) === queue);
 
 /**
- * Admission control for callback transactions (docs/rules.md, 21).
+ * Contention control for callback transactions (docs/rules.md, 21).
  *
  * They are optimistic: a conflict is found only after the work is done, and the client then runs its function again.
  * Of ten runs that update one counter at once, one commits and nine are wasted. Backing off in the clients is the
@@ -82,10 +82,10 @@ const writesQueueKey = (txn: Txn, { queue }: Admission): boolean =>
  * Release 0.4.0 serves no queues to its peers. While any node is on that release, the member that opens a view is the
  * owner.
  */
-export class AdmissionControl {
+export class ContentionControl {
   /** What this member serves to its peers. */
   readonly calls: QueueCalls;
-  readonly #deps: AdmissionControlDependencies;
+  readonly #deps: ContentionControlDependencies;
   readonly #queues: ContentionQueues;
   readonly #announcements: QueueAnnouncements;
   /**
@@ -96,7 +96,7 @@ export class AdmissionControl {
   readonly #waiting: WaitingRuns;
   readonly #queued: Counter;
 
-  constructor(deps: AdmissionControlDependencies) {
+  constructor(deps: ContentionControlDependencies) {
     this.#deps = deps;
     this.#announcements = new QueueAnnouncements(deps);
     this.#queues = new ContentionQueues(deps.clock, (status) => this.#announcements.send(status));
@@ -122,7 +122,7 @@ export class AdmissionControl {
    *    queue of its first read, if that is limiting or is on this member. A view that is opened with neither a key nor
    *    a prefix uses this member's queue for the empty key, so that unrelated clients elsewhere cause no RPCs.
    */
-  admit(open: OpenTransactionView, deadlineMs: number): Admission | Promise<Admission> {
+  admit(open: OpenTransactionView, deadlineMs: number): QueuePlace | Promise<QueuePlace> {
     const { clock, peers } = this.#deps;
     const { reads, scanPrefix = NO_VALUE, run = 0, contended, pool } = open;
     const firstKeys = reads.length > 0 ? reads.slice(0, KEYS_MAX) : [scanPrefix];
@@ -136,7 +136,7 @@ export class AdmissionControl {
     // The run of an older SDK reports its end to this queue even without a permit, so it always needs the owner.
     const needsOwner = run === 0 ? key.length > 0 : joins;
     const owner = needsOwner ? this.#ownerOf(key, peers.nodeId) : peers.nodeId;
-    const admitted = (permit: number): Admission => ({
+    const admitted = (permit: number): QueuePlace => ({
       queue,
       prefixBytes: reads.length === 0 && queue === hashOf(scanPrefix) ? scanPrefix.length : 0,
       owner,
@@ -162,22 +162,22 @@ export class AdmissionControl {
 
   /** Resolves when a commit may begin. Undefined: it may begin now. */
   giveWay(view: TxnView, txn: Txn): Promise<unknown> | undefined {
-    const { admission } = view;
-    if (admission.permit > 0) return undefined;
-    const keys = writtenKeysOf(txn).filter((key) => admission.givesWay || this.#isLimiting(hashOf(key)));
+    const { place } = view;
+    if (place.permit > 0) return undefined;
+    const keys = writtenKeysOf(txn).filter((key) => place.givesWay || this.#isLimiting(hashOf(key)));
     if (keys.length === 0) return undefined;
     const owners = keys.map((key) => this.#ownerOf(key, openingMemberOf(view)));
     const waits = [...new Set(owners)].flatMap((owner) => {
       const owned = keys.filter((_, at) => owners[at] === owner);
-      return this.#giveWayAt(owner, owned, admission.openedMs) ?? [];
+      return this.#giveWayAt(owner, owned, place.openedMs) ?? [];
     });
     return waits.length > 0 ? Promise.all(waits) : undefined;
   }
 
   /** Reports the commit to the run's own queue, and to the queues of the other contended keys that it writes. */
   onCommit(view: TxnView, txn: Txn): void {
-    const { admission } = view;
-    const { queue, permit, openedMs, namesConflicts } = admission;
+    const { place } = view;
+    const { queue, permit, openedMs, namesConflicts } = place;
     const isInQueue = permit > 0 || (!namesConflicts && this.#exists(queue));
     let writesContendedKey = false;
     if (this.#recentWrites.size >= RECENT_WRITES_MAX) this.#recentWrites.clear();
@@ -190,15 +190,15 @@ export class AdmissionControl {
     }
     if (!isInQueue) return;
     const otherEnd = writesContendedKey || writtenRangesOf(txn).length > 0 ? 'commit' : 'unrelated';
-    this.#report(admission.owner, admission, writesQueueKey(txn, admission) ? 'write' : otherEnd);
+    this.#report(place.owner, place, writesQueueKey(txn, place) ? 'write' : otherEnd);
   }
 
   /**
    * A commit has failed a condition that no rerun would repair, such as the bounds of a counter. For the queue, that
    * run has ended like one that committed.
    */
-  onRejected({ admission }: TxnView): void {
-    if (admission.permit > 0) this.#report(admission.owner, admission, 'commit');
+  onRejected({ place }: TxnView): void {
+    if (place.permit > 0) this.#report(place.owner, place, 'commit');
   }
 
   /**
@@ -206,19 +206,19 @@ export class AdmissionControl {
    * @param key the key or prefix of the conflict, if it is known
    */
   onConflict(view: TxnView, key: Uint8Array | undefined): void {
-    const { admission } = view;
-    const { openedMs } = admission;
+    const { place } = view;
+    const { openedMs } = place;
     const endFor = (name: number): RunEnd =>
       (this.#recentWrites.get(name) ?? Number.NEGATIVE_INFINITY) >= openedMs ? 'overtaken' : 'conflict';
-    const isInQueue = admission.permit > 0 || !admission.namesConflicts;
-    if (isInQueue) this.#report(admission.owner, admission, endFor(admission.queue));
+    const isInQueue = place.permit > 0 || !place.namesConflicts;
+    if (isInQueue) this.#report(place.owner, place, endFor(place.queue));
     if (key === undefined) return;
     const running = this.#deps.sampler?.running;
     if (running !== undefined) for (const sample of running) sample.addConflict(key);
     const name = hashOf(key);
     // The owner may run release 0.4.0, which would not announce the queue.
     if (!this.#deps.allowsLeaderQueues()) this.#announcements.receive([{ name, isLimiting: true }]);
-    if (isInQueue && name === admission.queue) return;
+    if (isInQueue && name === place.queue) return;
     this.#report(this.#ownerOf(key, openingMemberOf(view)), { queue: name, permit: 0, openedMs }, endFor(name));
   }
 

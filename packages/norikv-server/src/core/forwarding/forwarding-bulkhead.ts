@@ -36,7 +36,7 @@ const charge = (usage: Usage, requests: 1 | -1, bytes: number): void => {
   globalThis.NORI_CHECKS && mustAscend('0 <= forwarded bytes', 0, usage.bytes);
 };
 
-export class ForwardingBudget {
+export class ForwardingBulkhead {
   readonly #total: Usage = { requests: 0, bytes: 0 };
   readonly #groups = new Map<GroupId, Usage>();
   readonly #nodes = new Map<string | undefined, Usage>();

@@ -8,7 +8,7 @@
 //   at floor   the debt has not shrunk during one trend window: rate = floor
 //   abandoned  nor during a window at the floor: unpaced, with occasional retries if the peer is faster than the floor
 //
-// A peer may also request a limit, when its disk is short of space for its log (copy-pace.ts).
+// A peer may also request a limit, when its disk is short of space for its log (snapshot-rate-controller.ts).
 //
 // The floor is a share of the write rate before pacing began. Rates are bytes per second.
 import { ELECTION_MS } from '../../domain/timing.js';
@@ -65,7 +65,7 @@ export interface PeerSample {
   readonly hasHeldWrites: boolean;
 }
 
-export class PeerPace {
+export class CatchUpRateController {
   /** Writes are not slowed for the peer. It is still abandoned if its debt keeps growing. */
   isExempt = false;
   readonly #floorShare: number;

@@ -1,13 +1,13 @@
 import { systemClock } from 'nori-io';
 import { VirtualClock } from 'nori-testkit';
 import { expect, test } from 'vitest';
-import { AdmissionQueue } from '../../../src/adapters/net/admission-queue.js';
+import { HandshakeLimiter } from '../../../src/adapters/net/handshake-limiter.js';
 
 /** Queues `count` handshakes that never end by themselves. */
 const queued = (count: number) => {
   const timers = new VirtualClock();
   const turns: (() => void)[] = [];
-  const queue = new AdmissionQueue({
+  const queue = new HandshakeLimiter({
     ...systemClock,
     setTimer: (delayMs, fn) => timers.setTimer(delayMs, fn),
     nextTurn: (fn) => turns.push(fn),

@@ -61,7 +61,7 @@ const clientOf = (request: Proposal): string =>
  *
  * A group whose log takes all its writes at once has no state here.
  */
-export class Backlogs {
+export class LoadShedder {
   readonly #queues: GroupQueues;
   readonly #refusals: Refusals;
   readonly #log: Pick<ReplicatedLog, 'commitMs' | 'pacedRate'>;

@@ -11,7 +11,7 @@ export interface RootTokens {
 }
 
 /** The owner of a token, with its permissions at one moment. */
-export interface Account {
+export interface Principal {
   readonly name: string;
   /** Undefined for root. */
   readonly tokenId: string | undefined;
@@ -20,7 +20,7 @@ export interface Account {
   readonly grants: Grants;
 }
 
-const ROOT: Account = {
+const ROOT: Principal = {
   name: ROOT_USER,
   tokenId: undefined,
   isRoot: true,
@@ -30,14 +30,14 @@ const ROOT: Account = {
 
 const UNKNOWN_TOKENS_MAX = 1_024;
 
-/** Finds the account of a token by its hash, among root and the cluster's users, and reports dropped tokens. */
-export class Accounts {
-  /** Grows whenever a result of {@link Accounts.find} may have changed. */
+/** Finds the principal of a token by its hash, among root and the cluster's users, and reports dropped tokens. */
+export class Principals {
+  /** Grows whenever a result of {@link Principals.find} may have changed. */
   generation = 0;
   readonly #root: RootTokens;
   readonly #directory: UserDirectory;
   /** Holds only valid tokens, so wrong ones cannot fill it. */
-  readonly #found = new Map<string, Account>();
+  readonly #found = new Map<string, Principal>();
   readonly #grants = new WeakMap<User, Grants>();
   readonly #listeners = new Set<() => void>();
   /** By hash: true if a refresh did not find the token, and false while one runs. */
@@ -50,12 +50,12 @@ export class Accounts {
     directory.onChange(() => this.#changed());
   }
 
-  find(hash: string | undefined): Account | undefined {
+  find(hash: string | undefined): Principal | undefined {
     if (hash === undefined) return undefined;
     return this.#found.get(hash) ?? (this.#root.has(hash) ? ROOT : this.#findUser(hash));
   }
 
-  /** Whether a token without an account is wrong, and not just newer than this node's users. If unsure, finds out. */
+  /** Whether a token without a principal is wrong, and not just newer than this node's users. If unsure, finds out. */
   isConfirmedWrong(hash: string): boolean {
     const isConfirmed = this.#unknown.get(hash);
     if (isConfirmed !== undefined) return isConfirmed;
@@ -78,21 +78,21 @@ export class Accounts {
     return unsubscribe;
   }
 
-  /** Calls `listener` after each change of {@link Accounts.generation}. Returns the function that unsubscribes. */
+  /** Calls `listener` after each change of {@link Principals.generation}. Returns the function that unsubscribes. */
   onChange(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => void this.#listeners.delete(listener);
   }
 
-  #findUser(hash: string): Account | undefined {
+  #findUser(hash: string): Principal | undefined {
     const user = this.#directory.table.userOfToken(hash);
     if (user === undefined) return undefined;
     const grants = this.#grants.get(user) ?? new Grants(user);
     this.#grants.set(user, grants);
     const tokenId = user.tokens.find((token) => token.hash === hash)?.id;
-    const account = { name: user.name, tokenId, isRoot: false, isAdmin: user.isAdmin, grants };
-    this.#found.set(hash, account);
-    return account;
+    const principal = { name: user.name, tokenId, isRoot: false, isAdmin: user.isAdmin, grants };
+    this.#found.set(hash, principal);
+    return principal;
   }
 
   #changed(): void {

@@ -22,10 +22,13 @@ import {
   type AbstractValueIteratorOptions,
 } from 'abstract-level';
 import { type Clock, systemClock } from 'nori-io';
+import type { Bytes } from './base/bytes.js';
 import type { LsmError } from './base/errors.js';
 import { rangeOf } from './base/key-range.js';
 import { checkOptions } from './base/option-check.js';
-import type { BatchOperation, Bytes, LsmOptions, Snapshot, WriteOptions } from './base/types.js';
+import type { LsmOptions } from './base/options.js';
+import type { Snapshot } from './base/read-types.js';
+import type { BatchOperation, WriteOptions } from './base/write-types.js';
 import { LevelChainedBatch } from './level-adapter/chained-batch.js';
 import type { Format, Stored } from './level-adapter/encoding.js';
 import { decode, keyOf, ownArgument, ownBytes, ownOperations } from './level-adapter/encoding.js';

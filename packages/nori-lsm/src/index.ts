@@ -1,3 +1,4 @@
+export type { Bytes } from './base/bytes.js';
 export type {
   CompactionFilter,
   CompactionFilterDecision,
@@ -7,6 +8,48 @@ export type {
 } from './base/compaction-filter.js';
 export { LsmError, type LsmErrorCode, type LsmErrorDetails } from './base/errors.js';
 export { BATCH_BYTES_MAX, BATCH_OPERATIONS_MAX, KEY_BYTES_MAX, VALUE_BYTES_MAX } from './base/limits.js';
+export type {
+  CompactOptions,
+  CompactProgress,
+  CompactReport,
+  DamagedRange,
+  DamagedTable,
+  ExpiringTable,
+  ExportedTable,
+  ExportOptions,
+  ExportReport,
+  IngestOptions,
+  IngestReport,
+  ScrubOptions,
+  VerifyReport,
+} from './base/maintenance-types.js';
+export type {
+  DiskReadMode,
+  Durability,
+  ExpirySource,
+  KeyFileMode,
+  KeyspaceOptions,
+  KeyspaceSettings,
+  LsmOptions,
+} from './base/options.js';
+export type {
+  As,
+  Cursor,
+  CursorOptions,
+  Decoded,
+  Format,
+  FoundEntry,
+  KeyBounds,
+  LastWrite,
+  MergedCursor,
+  MergedCursorOptions,
+  RangeOptions,
+  ReadOptions,
+  ScanOptions,
+  Snapshot,
+} from './base/read-types.js';
+export { NOT_CACHED } from './base/read-types.js';
+export type { KeyDirectoryStats, KeyFileStats, LevelStats, LsmStats } from './base/stats.js';
 export { type TableMeta, tableName } from './base/table-meta.js';
 // For applications that supply their own threads or file system.
 export type {
@@ -22,52 +65,7 @@ export type {
   TaskInput,
   TaskResult,
 } from './base/task.js';
-export type {
-  As,
-  BatchOperation,
-  Bytes,
-  CompactOptions,
-  CompactProgress,
-  CompactReport,
-  ConditionalWriteOptions,
-  Cursor,
-  CursorOptions,
-  DamagedRange,
-  DamagedTable,
-  Decoded,
-  DiskReadMode,
-  Durability,
-  ExpiringTable,
-  ExpirySource,
-  ExportedTable,
-  ExportOptions,
-  ExportReport,
-  Format,
-  FoundEntry,
-  IngestOptions,
-  IngestReport,
-  KeyBounds,
-  KeyDirectoryStats,
-  KeyFileMode,
-  KeyFileStats,
-  KeyspaceOptions,
-  KeyspaceSettings,
-  LastWrite,
-  LevelStats,
-  LsmOptions,
-  LsmStats,
-  MergedCursor,
-  MergedCursorOptions,
-  RangeOptions,
-  ReadOptions,
-  ScanOptions,
-  ScrubOptions,
-  Snapshot,
-  VerifyReport,
-  WriteConditions,
-  WriteOptions,
-} from './base/types.js';
-export { NOT_CACHED } from './base/types.js';
+export type { BatchOperation, ConditionalWriteOptions, WriteConditions, WriteOptions } from './base/write-types.js';
 export { KeyedStore } from './keyed-store.js';
 export { Keyspace } from './keyspace.js';
 export { Lsm } from './lsm.js';

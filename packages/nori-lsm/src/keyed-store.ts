@@ -1,3 +1,4 @@
+import type { Bytes } from './base/bytes.js';
 import {
   AFTER_RANGE,
   BATCH,
@@ -18,23 +19,22 @@ import { assertObject, invalid, LsmError, replacingRemedy } from './base/errors.
 import { decodeValue, encodeJson } from './base/formats.js';
 import { rangeOf, withOwnBounds } from './base/key-range.js';
 import { KIND_PUT, KIND_TOMBSTONE } from './base/limits.js';
+import type {
+  DamagedTable,
+  ExportOptions,
+  ExportReport,
+  IngestOptions,
+  IngestReport,
+} from './base/maintenance-types.js';
 import { checkOptions, checkRange, checkReadOptions, checkWriteOptions, hasKnownNames } from './base/option-check.js';
 import { describeValue } from './base/quote.js';
 import type {
   As,
-  BatchOperation,
-  Bytes,
-  ConditionalWriteOptions,
   Cursor,
   CursorOptions,
-  DamagedTable,
   Decoded,
-  ExportOptions,
-  ExportReport,
   Format,
   FoundEntry,
-  IngestOptions,
-  IngestReport,
   KeyBounds,
   LastWrite,
   MergedCursor,
@@ -43,8 +43,8 @@ import type {
   ReadOptions,
   ScanOptions,
   Snapshot,
-  WriteOptions,
-} from './base/types.js';
+} from './base/read-types.js';
+import type { BatchOperation, ConditionalWriteOptions, WriteOptions } from './base/write-types.js';
 import type { Database } from './db/database.js';
 import { damageIn } from './db/integrity.js';
 import type { KeyspaceState } from './manifest/keyspace-registry.js';

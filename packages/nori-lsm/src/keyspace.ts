@@ -1,4 +1,4 @@
-import type { KeyspaceSettings } from './base/types.js';
+import type { KeyspaceSettings } from './base/options.js';
 import type { Database } from './db/database.js';
 import { KeyedStore } from './keyed-store.js';
 import { type KeyspaceState, scopes } from './manifest/keyspace-registry.js';

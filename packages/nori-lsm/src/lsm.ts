@@ -11,18 +11,17 @@ import {
 } from './base/call-shapes.js';
 import { assertObject, LsmError, toLsmError } from './base/errors.js';
 import { LEVELS } from './base/limits.js';
-import { checkOptions } from './base/option-check.js';
 import type {
   CompactOptions,
   CompactReport,
   ExpiringTable,
-  KeyspaceOptions,
-  LsmOptions,
-  LsmStats,
   ScrubOptions,
-  Snapshot,
   VerifyReport,
-} from './base/types.js';
+} from './base/maintenance-types.js';
+import { checkOptions } from './base/option-check.js';
+import type { KeyspaceOptions, LsmOptions } from './base/options.js';
+import type { Snapshot } from './base/read-types.js';
+import type { LsmStats } from './base/stats.js';
 import { sampleExpiries } from './compaction/expiry-sampler.js';
 import { retainedBytes } from './compaction/retained-bytes.js';
 import type { Database } from './db/database.js';

@@ -1,20 +1,9 @@
 // The option names of each public call. The type check fails if a list and its interface differ.
 import type { CompactionFilterOptions } from './compaction-filter.js';
-import type {
-  CompactOptions,
-  ConditionalWriteOptions,
-  CursorOptions,
-  ExportOptions,
-  IngestOptions,
-  KeyBounds,
-  KeyspaceOptions,
-  LsmOptions,
-  MergedCursorOptions,
-  ReadOptions,
-  ScanOptions,
-  ScrubOptions,
-  WriteOptions,
-} from './types.js';
+import type { CompactOptions, ExportOptions, IngestOptions, ScrubOptions } from './maintenance-types.js';
+import type { KeyspaceOptions, LsmOptions } from './options.js';
+import type { CursorOptions, KeyBounds, MergedCursorOptions, ReadOptions, ScanOptions } from './read-types.js';
+import type { ConditionalWriteOptions, WriteOptions } from './write-types.js';
 
 /** The kinds of option whose loss gives a wrong result. */
 export type Hazard = 'bound' | 'limit' | 'condition';

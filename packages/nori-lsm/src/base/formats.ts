@@ -1,9 +1,10 @@
 // Converts keys and values to and from text and JSON, by the rules of norikv-client.
 import { Buffer, isUtf8 } from 'node:buffer';
 import { parseJson, stringifyJson } from 'nori-observe/json';
+import type { Bytes } from './bytes.js';
 import { invalid, LsmError } from './errors.js';
 import { quote } from './quote.js';
-import type { Bytes, Format } from './types.js';
+import type { Format } from './read-types.js';
 
 const HEX_BYTES_MAX = 50;
 

@@ -1,6 +1,7 @@
 import { isBytes } from 'nori-io';
+import type { Bytes } from './bytes.js';
 import { checkBytes, compareKeys, copyOf, keyAfter, prefixEnd, toBytes } from './bytes.js';
-import type { Bytes, KeyBounds } from './types.js';
+import type { KeyBounds } from './read-types.js';
 
 /** A half-open range of keys. */
 export interface KeyRange {

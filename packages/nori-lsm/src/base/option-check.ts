@@ -6,7 +6,7 @@ import { type CallShape, DELETE, GET, KEY_OPERATION } from './call-shapes.js';
 import { invalid } from './errors.js';
 import { adviceFor, type Meaning, meaningOf } from './option-meanings.js';
 import { quote } from './quote.js';
-import type { KeyBounds } from './types.js';
+import type { KeyBounds } from './read-types.js';
 
 type Properties = Readonly<Record<string, unknown>>;
 

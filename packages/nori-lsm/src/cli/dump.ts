@@ -1,6 +1,6 @@
 // nori-lsm dump: prints the entries of a range, one per line.
 
-import type { Cursor, CursorOptions } from '../base/types.js';
+import type { Cursor, CursorOptions } from '../base/read-types.js';
 import type { KeyedStore } from '../keyed-store.js';
 import type { Arguments, Command } from './command.js';
 import { encodingOf, read, show, type TextEncoding } from './encoding.js';

@@ -2,7 +2,7 @@
 import { type FileSystem, nodeFileSystem } from 'nori-io';
 import { compareKeys } from '../base/bytes.js';
 import { LsmError } from '../base/errors.js';
-import type { BatchOperation } from '../base/types.js';
+import type { BatchOperation } from '../base/write-types.js';
 import { isIgnorable } from '../fs/foreign-files.js';
 import { Lsm } from '../lsm.js';
 import { openSource, type Source } from './classic-level.js';

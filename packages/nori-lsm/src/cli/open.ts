@@ -2,8 +2,8 @@
 import type { FileSystem } from 'nori-io';
 import { SSTableReader } from 'nori-sstable';
 import { compareKeys } from '../base/bytes.js';
+import type { ExpirySource, LsmOptions } from '../base/options.js';
 import { tableName } from '../base/table-meta.js';
-import type { ExpirySource, LsmOptions } from '../base/types.js';
 import { Lsm } from '../lsm.js';
 import type { ManifestState } from '../manifest/version-edit.js';
 import { findManifest } from '../repair/find-manifest.js';

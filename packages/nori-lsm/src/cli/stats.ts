@@ -1,7 +1,8 @@
 // nori-lsm stats: prints levels, sizes, the last sequence number, keyspaces, range tombstones and marks.
 import { nodeFileSystem } from 'nori-io';
 import { toBytes } from '../base/bytes.js';
-import type { KeyspaceSettings, LsmStats } from '../base/types.js';
+import type { KeyspaceSettings } from '../base/options.js';
+import type { LsmStats } from '../base/stats.js';
 import { LOG_DIR } from '../manifest/directory.js';
 import type { Command } from './command.js';
 import { show } from './encoding.js';

@@ -2,7 +2,7 @@
 
 import { closedError } from '../base/errors.js';
 import { LEVELS } from '../base/limits.js';
-import type { ExpiringTable } from '../base/types.js';
+import type { ExpiringTable } from '../base/maintenance-types.js';
 import type { BackgroundContext } from '../context/background.js';
 import { type ReadStep, sampleEntries } from '../table/entry-sample.js';
 import { ExpirySample } from '../table/expiry-sample.js';

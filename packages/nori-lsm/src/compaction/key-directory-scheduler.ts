@@ -1,7 +1,7 @@
 import type { BlockCache } from 'nori-sstable';
+import type { KeyDirectoryStats } from '../base/stats.js';
 import { keyDirectoryName } from '../base/table-meta.js';
 import type { KeyDirectoryTask } from '../base/task.js';
-import type { KeyDirectoryStats } from '../base/types.js';
 import type { BackgroundContext } from '../context/background.js';
 import { taskKeys } from '../fs/encryption.js';
 import type { KeyDirectories } from '../read/merged/directory-chooser.js';

@@ -1,5 +1,5 @@
 import type { Counter, Gauge, Meter } from 'nori-observe';
-import type { KeyFileStats } from '../base/types.js';
+import type { KeyFileStats } from '../base/stats.js';
 import type { Version } from '../manifest/version.js';
 
 /** The metrics of scan indexes and key directories, and `stats().keyFiles`. */

@@ -5,21 +5,18 @@ import { closedError, invalid, LsmError, toLsmError } from '../base/errors.js';
 import { DEFAULT_KEYS, type KeyCodec, PLAIN_KEYS } from '../base/key-codec.js';
 import type { KeyRange } from '../base/key-range.js';
 import { checkEntrySize, KIND_PUT, LEVELS } from '../base/limits.js';
-import { FragmentedRangeTombstones } from '../base/range-tombstones.js';
 import type {
-  BatchOperation,
   CompactOptions,
   CompactReport,
-  ConditionalWriteOptions,
-  Durability,
   ExportOptions,
   ExportReport,
   IngestOptions,
   IngestReport,
-  KeyspaceSettings,
   VerifyReport,
-  WriteOptions,
-} from '../base/types.js';
+} from '../base/maintenance-types.js';
+import type { Durability, KeyspaceSettings } from '../base/options.js';
+import { FragmentedRangeTombstones } from '../base/range-tombstones.js';
+import type { BatchOperation, ConditionalWriteOptions, WriteOptions } from '../base/write-types.js';
 import { freedBytesOf } from '../compaction/space-picker.js';
 import { absolutePath, checkDurability, type ResolvedOptions } from '../context/options.js';
 import { KeyspaceRegistry, type KeyspaceState } from '../manifest/keyspace-registry.js';

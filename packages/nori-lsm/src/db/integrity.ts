@@ -4,7 +4,7 @@ import { type BoundedRange, intersect } from '../base/coverage.js';
 import { closedError, invalid } from '../base/errors.js';
 import type { KeyCodec } from '../base/key-codec.js';
 import { EVERY_KEY } from '../base/key-range.js';
-import type { DamagedRange, DamagedTable, ScrubOptions } from '../base/types.js';
+import type { DamagedRange, DamagedTable, ScrubOptions } from '../base/maintenance-types.js';
 import type { BackgroundContext } from '../context/background.js';
 import type { StoredDamage } from '../context/damage-tracker.js';
 import type { Table } from '../table/table.js';

@@ -2,8 +2,8 @@
 import { compareKeys } from '../base/bytes.js';
 import { LsmError, toLsmError } from '../base/errors.js';
 import { LEVELS } from '../base/limits.js';
+import type { VerifyReport } from '../base/maintenance-types.js';
 import { tableName } from '../base/table-meta.js';
-import type { VerifyReport } from '../base/types.js';
 import type { DamageTracker } from '../context/damage-tracker.js';
 import type { Version } from '../manifest/version.js';
 import { verifyScanIndex } from '../table/verify-scan-index.js';

@@ -1,5 +1,5 @@
 import { AbstractChainedBatch } from 'abstract-level';
-import type { BatchOperation } from '../base/types.js';
+import type { BatchOperation } from '../base/write-types.js';
 import { ownBytes, type Stored } from './encoding.js';
 import { deletionOf, putOf } from './plain-batch.js';
 

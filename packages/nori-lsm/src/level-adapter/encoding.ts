@@ -1,7 +1,7 @@
 // Converts between bytes and the formats of abstract-level: strings, Buffers and Uint8Arrays.
 import { Buffer } from 'node:buffer';
 import { isBytes } from 'nori-io';
-import type { Bytes } from '../base/types.js';
+import type { Bytes } from '../base/bytes.js';
 
 /** The formats that the store supports natively. abstract-level transcodes all other encodings to these. */
 export type Format = 'utf8' | 'buffer' | 'view';

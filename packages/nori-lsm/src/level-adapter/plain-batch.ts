@@ -2,7 +2,7 @@
 // each operation twice to support those.
 
 import { checkKeyOperation } from '../base/option-check.js';
-import type { BatchOperation } from '../base/types.js';
+import type { BatchOperation } from '../base/write-types.js';
 import { keyOf, type Stored } from './encoding.js';
 import { LEVEL_WRITE } from './level-shapes.js';
 

@@ -3,9 +3,9 @@ import { type Compression, codecFor } from 'nori-io';
 import { LONE_SURROGATE } from '../base/bytes.js';
 import { LsmError } from '../base/errors.js';
 import { KEYSPACE_ID_MAX } from '../base/key-codec.js';
+import type { KeyspaceSettings } from '../base/options.js';
 import { describeValue } from '../base/quote.js';
 import type { TableSettings } from '../base/task.js';
-import type { KeyspaceSettings } from '../base/types.js';
 
 const NAME_BYTES_MAX = 255;
 

@@ -1,6 +1,6 @@
 import { LsmError } from '../base/errors.js';
 import { type KeyCodec, namedKeys } from '../base/key-codec.js';
-import type { KeyspaceSettings } from '../base/types.js';
+import type { KeyspaceSettings } from '../base/options.js';
 import type { KeyspaceMeta } from './keyspace-meta.js';
 
 /** One keyspace of an open database. */

@@ -5,9 +5,9 @@ import type { Compression } from 'nori-io';
 import { readVarint, VarintCursor, varintSize, writeVarint } from 'nori-io';
 import { compareKeys } from '../base/bytes.js';
 import { LsmError, RESTORE_FILE, withRemedy } from '../base/errors.js';
+import type { KeyspaceSettings } from '../base/options.js';
 import type { RangeTombstone } from '../base/range-tombstones.js';
 import type { TableMeta } from '../base/table-meta.js';
-import type { KeyspaceSettings } from '../base/types.js';
 import type { KeyspaceMeta } from './keyspace-meta.js';
 import type { AddedTable, RemovedTable, VersionEdit } from './version-edit.js';
 

@@ -1,11 +1,12 @@
 import { isTaken } from 'nori-io';
+import type { Bytes } from '../base/bytes.js';
 import { compareKeys, compareRange, copyBytes, keyAfter } from '../base/bytes.js';
 import type { InternalIterator } from '../base/internal-iterator.js';
 import type { KeyCodec } from '../base/key-codec.js';
 import { boundOf, type KeyRange } from '../base/key-range.js';
 import { KIND_PUT } from '../base/limits.js';
 import { type FragmentedRangeTombstones, RangeTombstoneCursor } from '../base/range-tombstones.js';
-import type { Bytes, Cursor } from '../base/types.js';
+import type { Cursor } from '../base/read-types.js';
 import type { BlockLoader } from './block-loader.js';
 import type { MergingIterator } from './merging-iterator.js';
 import { Pin, type PinList } from './pins.js';

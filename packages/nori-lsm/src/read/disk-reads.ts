@@ -1,7 +1,7 @@
 import type { Clock, FileSystem } from 'nori-io';
 import type { Counter, Gauge, Histogram, Meter } from 'nori-observe';
 import type { BlockFile, BlockSource } from 'nori-sstable';
-import type { DiskReadMode } from '../base/types.js';
+import type { DiskReadMode } from '../base/options.js';
 import { isRealFileSystem } from '../fs/encryption.js';
 import { type ReadQueue, readQueueFor, readThreadQueue } from '../fs/read-queue.js';
 import { AsyncRead, ReadSet } from './async-read.js';

@@ -1,7 +1,8 @@
 import { type Clock, isTaken } from 'nori-io';
+import type { Bytes } from '../base/bytes.js';
 import { copyBytes } from '../base/bytes.js';
+import type { Snapshot } from '../base/read-types.js';
 import { TimeSlice } from '../base/time-slice.js';
-import type { Bytes, Snapshot } from '../base/types.js';
 import { checkedKey } from '../write/operations.js';
 import type { Reader, VisibleEntry } from './reader.js';
 

@@ -14,15 +14,15 @@ import type { InternalIterator } from '../base/internal-iterator.js';
 import { type KeyCodec, keyCodecOf, keyspaceOf } from '../base/key-codec.js';
 import type { KeyRange } from '../base/key-range.js';
 import { KIND_PUT } from '../base/limits.js';
+import type { ExpirySource } from '../base/options.js';
 import type { FragmentedRangeTombstones } from '../base/range-tombstones.js';
 import {
   type CursorOptions,
-  type ExpirySource,
   type LastWrite,
   type MergedCursorOptions,
   NOT_CACHED,
   type Snapshot,
-} from '../base/types.js';
+} from '../base/read-types.js';
 import type { Version } from '../manifest/version.js';
 import type { VersionSet } from '../manifest/version-set.js';
 import type { Memtable } from '../memtable/memtable.js';

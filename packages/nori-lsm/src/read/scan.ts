@@ -4,8 +4,8 @@ import type { Clock } from 'nori-io';
 import { assertObject, closedError, LsmError } from '../base/errors.js';
 import { decodeEntry, decodeKey, toFormat } from '../base/formats.js';
 import { describeValue } from '../base/quote.js';
+import type { As, CursorOptions, MergedCursor, ScanOptions } from '../base/read-types.js';
 import { TimeSlice } from '../base/time-slice.js';
-import type { As, CursorOptions, MergedCursor, ScanOptions } from '../base/types.js';
 import type { DbCursor } from './db-cursor.js';
 
 /** Entries examined between two checks of the time slice, which bounds the time spent skipping deleted entries. */

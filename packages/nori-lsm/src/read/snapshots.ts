@@ -1,5 +1,5 @@
 import { invalid } from '../base/errors.js';
-import type { Snapshot } from '../base/types.js';
+import type { Snapshot } from '../base/read-types.js';
 import { Pin, type PinList } from './pins.js';
 
 /** The open snapshots of a database. Flushes and compactions must keep the versions that they can see. */

@@ -4,7 +4,7 @@ import { assertObject, invalid, LsmError } from '../base/errors.js';
 import type { KeyCodec } from '../base/key-codec.js';
 import { KIND_PUT } from '../base/limits.js';
 import { describeValue } from '../base/quote.js';
-import type { WriteConditions } from '../base/types.js';
+import type { WriteConditions } from '../base/write-types.js';
 import type { LogRecord } from './log-record.js';
 
 /**

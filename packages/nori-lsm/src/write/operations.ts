@@ -1,4 +1,6 @@
 // Validates and encodes the arguments of `put`, `delete` and `batch`.
+
+import type { Bytes } from '../base/bytes.js';
 import { checkBytes, toBytes, valueToBytes } from '../base/bytes.js';
 import { DELETED_RANGE } from '../base/call-shapes.js';
 import { assertObject, invalid } from '../base/errors.js';
@@ -13,7 +15,9 @@ import {
   KIND_TOMBSTONE,
 } from '../base/limits.js';
 import { checkKeyOperation, checkRange } from '../base/option-check.js';
-import type { BatchOperation, Bytes, KeyBounds, KeyspaceSettings } from '../base/types.js';
+import type { KeyspaceSettings } from '../base/options.js';
+import type { KeyBounds } from '../base/read-types.js';
+import type { BatchOperation } from '../base/write-types.js';
 import type { KeyspaceState } from '../manifest/keyspace-registry.js';
 import { type Condition, conditionOf } from './conditions.js';
 import { WriteBatch } from './write-batch.js';

@@ -1,5 +1,5 @@
 import { closedError, LsmError, withContext } from '../base/errors.js';
-import type { LsmStats } from '../base/types.js';
+import type { LsmStats } from '../base/stats.js';
 import type { BackgroundContext } from '../context/background.js';
 import { delayMsPerByte, WriteThrottle } from './write-throttle.js';
 

@@ -1,6 +1,6 @@
 import { copyOf } from '../base/bytes.js';
 import { closedError, type LsmError, toLsmError } from '../base/errors.js';
-import type { Durability } from '../base/types.js';
+import type { Durability } from '../base/options.js';
 import { type Condition, ConditionEvaluator, type ConditionSource } from './conditions.js';
 import { LogRecord, operationBytes } from './log-record.js';
 

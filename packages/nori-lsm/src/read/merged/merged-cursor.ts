@@ -3,7 +3,7 @@ import { invalid, LsmError } from '../../base/errors.js';
 import type { KeyCodec } from '../../base/key-codec.js';
 import { KIND_PUT } from '../../base/limits.js';
 import { RangeTombstoneCursor } from '../../base/range-tombstones.js';
-import type { MergedCursor } from '../../base/types.js';
+import type { MergedCursor } from '../../base/read-types.js';
 import { MergeKey } from '../../table/merge-key.js';
 import { type CursorContext, SKIP_AFTER } from '../db-cursor.js';
 import { DirectorySource } from './directory-source.js';

@@ -152,13 +152,13 @@ export class NodeHealth {
       nodes: clusterMap.nodes,
       replaceAfterMs: config.replaceAfterMs,
       replication: replicationHealth(clusterMap, this.watcher.groupsOf(clusterMap)),
-      lags: opened?.log.peerLag() ?? [],
-      troubledCopies: opened?.log.troubledCopies(),
+      lags: opened?.log.health.peerLag() ?? [],
+      troubledCopies: opened?.log.health.troubledCopies(),
       clock: time.status,
       fitness: cluster?.fitness,
       refusals: refusal === undefined ? [] : [refusal],
       isDiskFull: opened !== undefined && isDiskFull(opened),
-      diskStalledMs: opened?.log.diskStalledMs ?? 0,
+      diskStalledMs: opened?.log.health.diskStalledMs ?? 0,
       cutOffFrom: cluster?.contact?.cutOffFrom ?? [],
       udpBlocked: cluster?.udpBlocked ?? [],
       isFenced: cluster?.fence.isActive ?? false,
@@ -234,7 +234,7 @@ export class NodeHealth {
       ready: reason === undefined,
       reasons: reason === undefined ? [] : [reason],
       problems: this.join.problem === undefined ? monitor.problems : [this.join.problem],
-      votingShards: opened && cluster && shardBounds(cluster.groupOfShard, (group) => opened.log.votesIn(group)),
+      votingShards: opened && cluster && shardBounds(cluster.groupOfShard, (group) => opened.log.health.votesIn(group)),
       unlinkedMembers: cluster?.links?.unlinked,
       clusterId: hexToBytes(cluster?.clusterId ?? ''),
       featureLevel: cluster?.featureLevel,
@@ -269,7 +269,7 @@ export class NodeHealth {
 
   #diskOrLinkFault(): string | undefined {
     const { cluster, opened } = this.#deps.parts;
-    if (opened?.log.diskStalledMs) return "The node's disk is stalled: a write to the log does not complete";
+    if (opened?.log.health.diskStalledMs) return "The node's disk is stalled: a write to the log does not complete";
     const members = cluster?.contact?.cutOffFrom ?? [];
     return members.length === 0 ? undefined : cutOffReason(members);
   }
@@ -286,7 +286,7 @@ export class NodeHealth {
     if (!this.#deps.service.isOpen) return 'The node is starting';
     if (cluster.isReplacing) return 'The node is copying the data of the node that it replaces, and does not vote yet';
     if (opened.store.storage.snapshots.emptied.size > 0) return 'The node is replacing its data with a snapshot';
-    if (opened.log.catchingUp > 0) return 'The node is catching up with the leaders of its Raft groups';
+    if (opened.log.health.catchingUp > 0) return 'The node is catching up with the leaders of its Raft groups';
     return cluster.contact?.isConnecting ? 'The node is connecting to the other nodes' : undefined;
   }
 }

@@ -10,13 +10,13 @@ export const servePacing = (nodeId: string, log: RaftLog, cluster: ClusterRuntim
   const { calls } = cluster;
   if (calls === undefined) return;
   const call = protobufCaller(PEER_CALLS.pacing, calls);
-  log.onWriteLimit = (bytesPerSecond) => {
+  log.flow.onWriteLimit = (bytesPerSecond) => {
     // The request is repeated, and an older node does not know the method.
     for (const peer of calls.reachable())
       call(peer, 'limitWrites', { nodeId, bytesPerSecond }, TIMEOUT_MS).catch(() => {});
   };
   const limitWrites = async (request: { nodeId: string; bytesPerSecond: number }): Promise<object> => {
-    log.limitWrites(request.nodeId, request.bytesPerSecond);
+    log.flow.limitWrites(request.nodeId, request.bytesPerSecond);
     return {};
   };
   const handler = protobufHandler(PEER_CALLS.pacing, { limitWrites }, 'This node does not know that pacing call.');

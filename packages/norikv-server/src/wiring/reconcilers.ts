@@ -85,8 +85,8 @@ const monitorContact = (
     links,
     state,
     expectedLeader: (group) => meta.placement.expectedLeader(group),
-    replicas: () => log.observedReplicas(),
-    isDiskStalled: () => log.diskStalledMs > 0,
+    replicas: () => log.health.observedReplicas(),
+    isDiskStalled: () => log.health.diskStalledMs > 0,
   });
   links.subscribe(contact);
   const quorum = new QuorumMonitor({ clock: options.clock, links, log, signal: options.quorum });

@@ -176,7 +176,10 @@ export const openStore = async (
       level: cluster.level,
       signal,
       onReplay: (opening) =>
-        replayMonitor?.onReplay({ remainingEntries: () => log.entriesToReplay, obstacle: () => opening.refusal }),
+        replayMonitor?.onReplay({
+          remainingEntries: () => log.health.entriesToReplay,
+          obstacle: () => opening.refusal,
+        }),
       dedupLimits: settings.hasGroupPerShard ? SINGLE_SHARD_LIMITS : MULTI_SHARD_LIMITS,
       openStorage: (hooks) =>
         LsmStorage.open(

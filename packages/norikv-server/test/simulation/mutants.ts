@@ -283,13 +283,13 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
     'no-pacing-for-a-snapshot',
     'pacedMoveGathered',
     'Writes are not slowed when the log outgrows the disk during a snapshot.',
-    patch('adapters/raft/raft-log', 'if (Number.isFinite(limit))', 'if (false)'),
+    patch('adapters/raft/write-flow-control', 'if (Number.isFinite(limit))', 'if (false)'),
   ),
   mutant(
     'only-the-sender-paces',
     'pacedMove',
     "The other leaders keep filling the log of a snapshot's sender.",
-    patch('adapters/raft/raft-log', 'this.onWriteLimit(limit);', ''),
+    patch('adapters/raft/write-flow-control', 'this.onWriteLimit(limit);', ''),
   ),
   mutant(
     'write-limit-never-ends',

@@ -364,7 +364,7 @@ export class SimulatedNode {
   }
 
   troubledCopies() {
-    return this.#current?.parts?.opened?.log.troubledCopies() ?? [];
+    return this.#current?.parts?.opened?.log.health.troubledCopies() ?? [];
   }
 
   #newProcess(): NodeProcess {

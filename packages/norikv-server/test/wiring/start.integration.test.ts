@@ -11,7 +11,7 @@ let cluster: VirtualCluster;
 
 afterEach(() => cluster.close());
 
-const replicasOf = (id) => [...(cluster.nodes[id].parts.opened?.log.observedReplicas() ?? [])];
+const replicasOf = (id) => [...(cluster.nodes[id].parts.opened?.log.health.observedReplicas() ?? [])];
 const hasLeader = ({ leaderNode }) => leaderNode !== undefined;
 
 const timeUntil = async (holds) => {

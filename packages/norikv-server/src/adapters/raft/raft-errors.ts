@@ -10,7 +10,7 @@ const RETRY_AFTER_MS = 50;
 /** What the mapping needs to know of the log. */
 export interface ErrorContext {
   readonly refusals: Refusals;
-  readonly isDiskStalled: boolean;
+  readonly health: { readonly isDiskStalled: boolean };
   /** The error for a request that began while this node led the group. */
   deposed(group: GroupId): NodeError;
 }
@@ -32,7 +32,8 @@ const underRepair = (group: GroupId, cause: RaftError): NodeError =>
 /** nori-raft has reached one of its limits, or cannot write. */
 const busy = (group: GroupId, what: 'writes' | 'reads', log: ErrorContext): NodeError => {
   const outcome = 'The request was not applied. Retry later.';
-  if (!log.isDiskStalled) return log.refusals.full(`Too many ${what} are waiting for Raft group ${group}. ${outcome}`);
+  if (!log.health.isDiskStalled)
+    return log.refusals.full(`Too many ${what} are waiting for Raft group ${group}. ${outcome}`);
   const message = `The disk of the leader of Raft group ${group} is stalled. ${outcome}`;
   // biome-ignore lint/plugin: no overload. Another replica is about to lead, so clients should not back off.
   return new NodeError('RESOURCE_EXHAUSTED', message, { retryAfterMs: RETRY_AFTER_MS });

@@ -1,5 +1,5 @@
-import type { Clock, TimerHandle } from 'nori-io';
-import type { Counter, Meter } from 'nori-observe';
+import type { TimerHandle } from 'nori-io';
+import type { Counter } from 'nori-observe';
 import {
   type ApplyPause,
   MultiRaft,
@@ -20,38 +20,30 @@ import {
 import { limitsOf, type MemoryLimited } from '../../domain/memory-limits.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import { dataOutdated } from '../../domain/startup-error.js';
-import { ELECTION_TIMEOUT_MS, FAILOVER_MS, HEARTBEAT_MS, QUORUM_TIMEOUT_MS } from '../../domain/timing.js';
-import type { ObservedReplica } from '../../ports/contact.js';
+import { ELECTION_TIMEOUT_MS, HEARTBEAT_MS, QUORUM_TIMEOUT_MS } from '../../domain/timing.js';
 import type { Standing } from '../../ports/leader-fitness.js';
 import type { LogHistory } from '../../ports/log-history.js';
-import type { Logger } from '../../ports/logger.js';
 import type { Placement } from '../../ports/placement.js';
 import type {
   KnownLeader,
   LogStats,
-  PeerLag,
   ProposedEntry,
   ReplayReport,
   ReplicatedLog,
   ReplicatedStateMachine,
   StoreStateMachine,
-  TroubledCopy,
 } from '../../ports/replicated-log.js';
 import type { EntryTimeline } from '../../ports/trace.js';
 import type { BallastedStorage } from './ballasted-storage.js';
-import { CatchUpMonitor } from './catch-up-monitor.js';
-import { CommitTimes } from './commit-times.js';
 import { FirstElections } from './first-elections.js';
-import { InFlightBudget } from './in-flight-budget.js';
 import { LeaderWaiters } from './leader-waiters.js';
-import { MissingVoters } from './missing-voters.js';
+import { LogHealth } from './log-health.js';
 import { leaderChanging, noSpace, readError, replicaError, writeError } from './raft-errors.js';
 import { RaftGroupControl } from './raft-group-control.js';
 import { RaftHistory } from './raft-history.js';
 import { RaftMachineAdapter } from './raft-machine-adapter.js';
 import { RaftRebuild } from './raft-rebuild.js';
-import { SnapshotRateController } from './snapshot-rate-controller.js';
-import { WritePacer } from './write-pacer.js';
+import { type Flight, WriteFlowControl, type WriteFlowControlDependencies } from './write-flow-control.js';
 
 /** Concurrent snapshots. The time for a small group is mostly overhead, and snapshot bytes have their own limit. */
 const SNAPSHOTS_MAX = 8;
@@ -61,25 +53,16 @@ const ENTRY_BYTES_MAX = 6 * 1024 * 1024;
 const PENDING_READS_MAX = 65_536;
 /** How often the lag of peers and of this node's own replicas is sampled. */
 const SAMPLE_INTERVAL_MS = 500;
-/** Leaders step down earlier. The longer wait keeps one slow write from making the node unready. */
-const DISK_STALLED_MS = FAILOVER_MS;
-const PACING_FLOOR_PERCENT = 25;
 
 /** Why a node must not lead: its clock is skewed, its storage cannot write, or its disk is full. */
 type IneligibilityReason = 'clock' | 'storage' | 'space';
 
-export interface RaftLogDependencies extends MemoryLimited {
-  readonly nodeId: string;
+export interface RaftLogDependencies extends MemoryLimited, WriteFlowControlDependencies {
   readonly storage: BallastedStorage;
   readonly transport: PeerTransport;
   readonly placement: Placement;
-  readonly clock: Clock;
   /** Source of randomness in [0, 1). */
   readonly random: () => number;
-  readonly meter: Meter;
-  readonly logger: Logger;
-  /** Share of the earlier write rate that pacing always admits. Default: 25. */
-  readonly pacingFloorPercent?: number | undefined;
   /** Rate limit for all outgoing snapshots together. Default: nori-raft's. */
   readonly snapshotBytesPerSecond?: number | undefined;
   /** This worker's current part of that rate. Default: all of it. */
@@ -99,16 +82,10 @@ export interface RaftLogDependencies extends MemoryLimited {
 /**
  * {@link ReplicatedLog} on nori-raft's `MultiRaft`.
  *
- * Raft commits as fast as the quickest majority stores entries, and knows nothing about the placement of groups.
- * Passing every write straight to it would let entries pile up in memory, and would leave a slow third replica ever
- * further behind. For example, a follower returns from a restart under full load, and can only just keep up with new
- * writes. This adapter slows the writes to its groups until it has caught up.
- *
  * The life of a proposal:
  *
- *  1. The store asks for an `allowance`. {@link InFlightBudget} limits the bytes that are proposed but not applied, and
- *     {@link WritePacer} limits the rate while a follower catches up.
- *  2. `propose` charges both and passes the entry to the group's local replica.
+ *  1. The store asks for an `allowance`, which {@link WriteFlowControl} decides.
+ *  2. `propose` charges it and passes the entry to the group's local replica.
  *  3. nori-raft persists, replicates and commits the entry. Every replica then applies it through a
  *     {@link RaftMachineAdapter}.
  *  4. {@link InFlightProposal} reports the result or failure to the state machine, and releases the budget.
@@ -132,8 +109,8 @@ export class RaftLog implements ReplicatedLog {
     storage: () => this.#deps.storage,
     unstoredBytes: () => this.#multi.stats().unstoredBytes,
   });
-  /** Called about twice a second while the other leaders should limit their writes to this node's groups. */
-  onWriteLimit: (bytesPerSecond: number) => void = () => {};
+  readonly flow: WriteFlowControl;
+  readonly health: LogHealth;
   readonly firstElections: FirstElections;
   readonly refusals: Refusals;
   /** The pause in which the replica of `sealedGroup` opens. */
@@ -155,25 +132,14 @@ export class RaftLog implements ReplicatedLog {
   /** Groups of which this node has or had a replica. */
   readonly #touched = new Set<GroupId>();
   readonly #controls = new Map<GroupId, RaftGroupControl>();
-  /** The commit index at the start, of the replicas that may not have applied it yet. */
-  readonly #replayTargets = new Map<RaftGroup, number>();
   readonly #leaseReads: Counter;
   readonly #quorumReads: Counter;
   readonly #dataSnapshots: Counter;
   readonly #metaSnapshots: Counter;
-  readonly #budget = new InFlightBudget();
-  readonly #commitTimes: CommitTimes;
-  readonly #pacer: WritePacer;
-  readonly #snapshotRate: SnapshotRateController;
-  readonly #missingVoters = new MissingVoters();
-  #catchUp!: CatchUpMonitor;
   #sampleTimer: TimerHandle | undefined;
   #store!: StoreStateMachine;
   #multi!: MultiRaft;
   #open = false;
-  #inFlight = 0;
-  /** The store has writes that wait for the in-flight budget or for the pacer. */
-  #hasHeldWrites = false;
   readonly #ineligibility = new Set<IneligibilityReason>();
   #hasPenalty = false;
   #refusal: NodeError | undefined;
@@ -186,16 +152,14 @@ export class RaftLog implements ReplicatedLog {
     this.firstElections = new FirstElections(deps.clock, (group) => this.#multi.group(group));
     this.refusals = new Refusals(deps.clock, deps.meter);
     this.#leaderWaiters = new LeaderWaiters(deps.clock);
-    const { clock, meter, logger, pacingFloorPercent: floorPercent = PACING_FLOOR_PERCENT } = deps;
-    this.#pacer = new WritePacer({ clock, meter, logger, floorPercent, onCredit: () => this.#wakeHeldWrites() });
-    this.#snapshotRate = new SnapshotRateController(floorPercent / 100);
+    this.flow = new WriteFlowControl(deps, () => this.#store.onCapacity());
+    this.health = new LogHealth(deps, this.flow, () => (this.#open ? this.#multi : undefined));
     const reads = (by: 'lease' | 'quorum') =>
       deps.meter.counter(
         'raft_reads_total',
         { by },
         { help: 'Linearizable reads, by method: leader lease or quorum (ReadIndex).' },
       );
-    this.#commitTimes = new CommitTimes(deps.clock);
     this.#leaseReads = reads('lease');
     this.#quorumReads = reads('quorum');
     const help = 'Raft snapshots received from other nodes and installed.';
@@ -241,7 +205,7 @@ export class RaftLog implements ReplicatedLog {
     });
     void this.#multi.failed.then((error) => this.#stop(error));
     this.#open = true;
-    this.#catchUp = new CatchUpMonitor(clock.monotonic(), (group) => store.isEmptied(asGroupId(group)));
+    this.health.onOpened((group) => store.isEmptied(asGroupId(group)));
     if (this.#ineligibility.size > 0) this.#multi.setLeaderEligible(false);
     const groups = new Set([...(this.#deps.meta === undefined ? [] : [META_GROUP]), ...store.activeGroups()]);
     for (const group of groups) this.#touched.add(group);
@@ -258,19 +222,8 @@ export class RaftLog implements ReplicatedLog {
     await Promise.all([...groups].map((group) => this.#openReplica(group)));
     if (this.#open) this.firstElections.start(this.#multi.groups);
     this.#scheduleSample();
-    for (const replica of this.#multi.groups) this.#replayTargets.set(replica, replica.commitIndex);
+    this.health.onReplayBegun();
     return { groups: groups.size, entriesReplayed, cut: storage.cut };
-  }
-
-  /** Entries that were committed before the start and are not applied yet, except those of suspended replicas. */
-  get entriesToReplay(): number {
-    let count = 0;
-    for (const [replica, index] of this.#replayTargets) {
-      const isRunning = this.#multi.group(replica.groupId) === replica && replica.applyState === 'running';
-      if (isRunning && replica.appliedIndex < index) count += index - replica.appliedIndex;
-      else this.#replayTargets.delete(replica);
-    }
-    return count;
   }
 
   async awaitReplay(): Promise<void> {
@@ -361,64 +314,43 @@ export class RaftLog implements ReplicatedLog {
   }
 
   get accepting(): boolean {
-    return this.#open && !this.#budget.isExhausted;
+    return this.#open && !this.flow.isExhausted;
   }
 
   allowance(group: GroupId, packedBytes: number): number {
     // These writes are about to be refused, and their callers can go to the new leader at once.
     if (this.#led[group] === 0 && this.leaderTerm(group) === undefined) return Number.POSITIVE_INFINITY;
-    const inFlight = this.#budget.allowance(group, packedBytes, this.#commitTimes.poolPartOf(group));
-    const bytes = Math.min(inFlight, this.#pacer.allowance(group, packedBytes));
-    if (bytes > 0) return bytes;
-    this.#hasHeldWrites = true;
-    return 0;
+    return this.flow.allowance(group, packedBytes);
   }
 
   commitMs(group: GroupId): number {
-    return this.#commitTimes.of(group);
+    return this.flow.commitMs(group);
   }
 
   pacedRate(group: GroupId): number {
-    return this.#pacer.rateOf(group);
-  }
-
-  #wakeHeldWrites(): void {
-    if (!this.#hasHeldWrites || this.#budget.isExhausted) return;
-    this.#hasHeldWrites = false;
-    this.#store.onCapacity();
+    return this.flow.pacedRate(group);
   }
 
   get busy(): boolean {
-    return this.#inFlight > 0;
+    return this.flow.isBusy;
   }
 
   propose(batch: readonly ProposedEntry[]): void {
-    this.#inFlight += batch.length;
+    this.flow.beforeBatch(batch.length);
     for (let i = 0; i < batch.length; i++) {
       const { group, data, context, timeline, loadedBytes = 0 } = batch[i]!;
-      const bytes = data.length + loadedBytes;
-      if (this.#led[group] === 1) this.#pacer.spend(group, data.length);
-      const epoch = this.#budget.acquire(group, bytes);
-      const outcome = new InFlightProposal(this, group, context, bytes, epoch, timeline);
-      this.#commitTimes.onProposed(group, outcome);
+      const outcome = new InFlightProposal(this, group, context, data.length + loadedBytes, timeline);
+      outcome.epoch = this.flow.onProposed(outcome, this.#led[group] === 1 ? data.length : 0);
       const replica = this.#multi.group(group);
       if (replica !== undefined) replica.proposeDirect(data, outcome);
       else outcome.refused(this.notLeader(group));
     }
-    if (this.#budget.isExhausted) this.#hasHeldWrites = true;
+    this.flow.afterBatch();
   }
 
   /** The state machine that applies a group's entries. */
   machineOf(group: GroupId): ReplicatedStateMachine {
     return group === META_GROUP ? (this.#deps.meta ?? this.#store) : this.#store;
-  }
-
-  /** Called when a proposal is no longer in flight. */
-  done(proposal: object, group: GroupId, bytes: number, epoch: number, isApplied: boolean): void {
-    this.#commitTimes.onDone(group, proposal, isApplied);
-    this.#budget.release(group, bytes, epoch);
-    if (--this.#inFlight === 0) this.#store.onCapacity();
-    else this.#wakeHeldWrites();
   }
 
   awaitLeader(group: GroupId): Promise<void> | undefined {
@@ -588,10 +520,7 @@ export class RaftLog implements ReplicatedLog {
       this.#led[group] = event.role === 'leader' ? 1 : 0;
       // Replicas give up their roles as the log closes, which must start no work.
       if (!this.#open) return;
-      if (event.role !== 'leader') {
-        this.#budget.releaseGroup(group);
-        this.#wakeHeldWrites();
-      }
+      if (event.role !== 'leader') this.flow.onSteppedDown(group);
       if (event.leader !== 0) {
         this.#leaderWaiters.settle(group);
         this.firstElections.onLeader(group);
@@ -621,93 +550,24 @@ export class RaftLog implements ReplicatedLog {
     this.#open = false;
     this.#sampleTimer?.cancel();
     this.firstElections.close();
-    this.#pacer.close();
+    this.flow.close();
     this.#leaderWaiters.settleAll();
-  }
-
-  /** See {@link WritePacer.requestLimit}. */
-  limitWrites(nodeId: string, bytesPerSecond: number): void {
-    this.#pacer.requestLimit(nodeId, bytesPerSecond);
-  }
-
-  #samplePacing(): void {
-    const { nodeId, clock } = this.#deps;
-    this.#snapshotRate.update(this.#multi.replicaCopies(), clock.monotonic());
-    const { limit } = this.#snapshotRate;
-    if (Number.isFinite(limit)) {
-      this.limitWrites(nodeId, limit);
-      this.onWriteLimit(limit);
-    }
-    // This node's own bucket has no debt, and only enforces that limit.
-    const groups: number[] = [];
-    for (const { groupId } of this.#multi.groups) if (this.#led[groupId] === 1) groups.push(groupId);
-    this.#pacer.sample(new Map(this.#multi.peerLag()).set(nodeId, { debtBytes: 0, acknowledgedBytes: 0, groups }));
-  }
-
-  /** The nodes whose snapshots need more log than this node's disk allows. */
-  troubledCopies(): readonly TroubledCopy[] {
-    if (!this.#open) return [];
-    return this.#multi
-      .replicaCopies()
-      .filter(({ node, overruns }) => overruns > 0 || node === this.#snapshotRate.pacedFor)
-      .map(({ node, groupId, overruns }) => ({ nodeId: node, group: asGroupId(groupId), overruns }));
-  }
-
-  /** Whether the replica that the placement assigns to this node is a voter, as far as it knows. */
-  votesIn(group: GroupId): boolean {
-    const assigned = this.#open ? this.#deps.placement.replicaOf(group) : undefined;
-    if (assigned === undefined) return false;
-    const replica = this.#multi.group(group);
-    // An initial voter is created on first use.
-    if (replica?.replicaId !== assigned.replicaId) return assigned.bootstrap;
-    return replica.config.voters.includes(replica.replicaId);
   }
 
   #scheduleSample(): void {
     if (!this.#open) return;
     const { clock, storage } = this.#deps;
     const sample = (): void => {
-      this.#catchUp.sample(this.#multi.groups, clock.monotonic());
+      this.health.sample();
       for (const { groupId, applyState } of this.#multi.groups) storage.carryEarly(groupId, applyState !== 'running');
-      this.#samplePacing();
+      const groups = Array.from(this.#multi.groups, ({ groupId }) => groupId);
+      this.flow.sample(
+        this.#multi,
+        groups.filter((group) => this.#led[group] === 1),
+      );
       this.#scheduleSample();
     };
     this.#sampleTimer = clock.setTimer(SAMPLE_INTERVAL_MS, sample, { unref: true });
-  }
-
-  /** How many replicas keep this node from being ready: after a start, and when it has fallen far behind later. */
-  get catchingUp(): number {
-    if (!this.#open || !this.#catchUp.isBehind) return 0;
-    return this.#catchUp.sample(this.#multi.groups, this.#deps.clock.monotonic());
-  }
-
-  observedReplicas(): Iterable<ObservedReplica> {
-    return this.#open ? this.#multi.groups : [];
-  }
-
-  get isDiskStalled(): boolean {
-    return this.#open && this.#multi.isDiskStalled;
-  }
-
-  /** How long the oldest write to the log has been in flight, if the disk is stalled. Otherwise 0. */
-  get diskStalledMs(): number {
-    const ms = this.isDiskStalled ? this.#deps.storage.stalledMs() : 0;
-    return ms >= DISK_STALLED_MS ? ms : 0;
-  }
-
-  /** The nodes that have a voter in a group that this node leads, or that such a group needs as one. */
-  peerLag(): readonly PeerLag[] {
-    if (!this.#open) return [];
-    const lags = this.#multi.peerLag();
-    const missing = this.#missingVoters.byNode(this.#multi.groups, this.#deps.placement);
-    const reachable = new Set(this.#deps.transport.reachable?.() ?? [...lags.keys(), ...missing.keys()]);
-    return Array.from(new Set([...lags.keys(), ...missing.keys()]), (nodeId) => ({
-      nodeId,
-      bytes: lags.get(nodeId)?.debtBytes ?? 0,
-      isDisconnected: !reachable.has(nodeId),
-      missingVoters: missing.get(nodeId) ?? 0,
-      ...this.#pacer.stateOf(nodeId),
-    }));
   }
 
   /**
@@ -727,7 +587,7 @@ export class RaftLog implements ReplicatedLog {
     this.#hasPenalty = standings.some((standing) => standing.nodeId === nodeId);
     const penalties = new Map(standings.map((standing) => [standing.nodeId, standing.penalty]));
     this.#multi.setLeaderPenalties(penalties, { declinesTransfers });
-    this.#pacer.exempt(standings.flatMap((standing) => (standing.waivesPacing ? [standing.nodeId] : [])));
+    this.flow.exempt(standings.flatMap((standing) => (standing.waivesPacing ? [standing.nodeId] : [])));
   }
 
   /** Whether this node leads any group. */
@@ -747,7 +607,7 @@ export class RaftLog implements ReplicatedLog {
 
   /** Whether this node is ineligible, impaired, far behind, or has a damaged replica. */
   get avoidsLeading(): boolean {
-    return this.#ineligibility.size > 0 || this.#hasPenalty || this.#catchUp.isBehind || this.rebuild.hasDamage;
+    return this.#ineligibility.size > 0 || this.#hasPenalty || this.health.isBehind || this.rebuild.hasDamage;
   }
 
   stats(): LogStats {
@@ -785,41 +645,33 @@ function* branded<T extends { readonly groupId: number }>(
 }
 
 /** Receives the outcome of one proposal. */
-class InFlightProposal implements ProposalOutcome<unknown> {
-  readonly #log: RaftLog;
-  readonly #group: GroupId;
-  readonly #context: unknown;
-  readonly #bytes: number;
-  readonly #epoch: number;
+class InFlightProposal implements ProposalOutcome<unknown>, Flight {
+  readonly group: GroupId;
+  readonly bytes: number;
   readonly timeline: EntryTimeline | undefined;
+  epoch = 0;
+  readonly #log: RaftLog;
+  readonly #context: unknown;
 
-  constructor(
-    log: RaftLog,
-    group: GroupId,
-    context: unknown,
-    bytes: number,
-    epoch: number,
-    timeline: EntryTimeline | undefined,
-  ) {
+  constructor(log: RaftLog, group: GroupId, context: unknown, bytes: number, timeline: EntryTimeline | undefined) {
     this.#log = log;
-    this.#group = group;
+    this.group = group;
     this.#context = context;
-    this.#bytes = bytes;
-    this.#epoch = epoch;
+    this.bytes = bytes;
     this.timeline = timeline;
   }
 
   applied(result: unknown): void {
-    this.#log.machineOf(this.#group).onApplied(this.#context, result);
-    this.#log.done(this, this.#group, this.#bytes, this.#epoch, true);
+    this.#log.machineOf(this.group).onApplied(this.#context, result);
+    this.#log.flow.onDone(this, this.epoch, true);
   }
 
   failed(error: Error): void {
-    this.refused(writeError(this.#group, error, this.#log));
+    this.refused(writeError(this.group, error, this.#log));
   }
 
   refused(error: NodeError): void {
-    this.#log.machineOf(this.#group).onRefused(this.#context, error);
-    this.#log.done(this, this.#group, this.#bytes, this.#epoch, false);
+    this.#log.machineOf(this.group).onRefused(this.#context, error);
+    this.#log.flow.onDone(this, this.epoch, false);
   }
 }

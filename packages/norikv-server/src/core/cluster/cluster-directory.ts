@@ -2,7 +2,8 @@ import { capabilitiesOf, type KeyUse } from '../../domain/cluster/capabilities.j
 import type { MemberId } from '../../domain/cluster/hosts.js';
 import { effectiveHold, type NodeVersion } from '../../domain/cluster/level-gate.js';
 import type { NodeDescription } from '../../domain/cluster/meta-command.js';
-import type { MetaNode, MetaState } from '../../domain/cluster/meta-state.js';
+import type { MetaNode } from '../../domain/cluster/meta-records.js';
+import type { MetaState } from '../../domain/cluster/meta-state.js';
 import {
   clusterOf,
   decodeDescriptor,

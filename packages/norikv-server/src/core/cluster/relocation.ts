@@ -8,7 +8,8 @@
 // worker that has moved contacts only its main worker, and so follows that one's decision. A main worker that has moved
 // waits for its own workers to contact it.
 import { hostOf, isMainWorker, type MemberId, mainWorkerOf } from '../../domain/cluster/hosts.js';
-import type { MetaNode, MetaState } from '../../domain/cluster/meta-state.js';
+import type { MetaNode } from '../../domain/cluster/meta-records.js';
+import type { MetaState } from '../../domain/cluster/meta-state.js';
 import { hasSharedName, type SeedSettings } from '../../domain/cluster/seeds.js';
 import type { Logger } from '../../ports/logger.js';
 import type { Membership } from '../../ports/membership.js';

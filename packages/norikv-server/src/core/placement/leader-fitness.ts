@@ -37,7 +37,7 @@ export interface LeaderFitnessDependencies extends QuorumProbationDependencies {
   readonly links: LinkMonitor;
   readonly source: Pick<LoadSource, 'syncs'>;
   readonly log: Pick<ReplicatedLog, 'isBlank' | 'awaitLeader'> & {
-    readonly catchingUp: number;
+    readonly health: { readonly catchingUp: number };
     readonly isLeading: boolean;
     stalledPeers(): ReadonlySet<string>;
     giveWay(blocked: ReadonlySet<string>, isUp: (nodeId: string) => boolean): void;
@@ -154,7 +154,7 @@ export class LeaderFitness {
       nodeId: standing.nodeId,
       penalty: Math.max(0, ...this.status.impairments.map(({ reason }) => PENALTIES[reason])),
       // A disk that is only busy with a backlog needs pacing in order to recover.
-      waivesPacing: isSlow && (standing.waivesPacing || this.#deps.log.catchingUp === 0),
+      waivesPacing: isSlow && (standing.waivesPacing || this.#deps.log.health.catchingUp === 0),
     };
   }
 

@@ -2,7 +2,8 @@ import { TOPOLOGY_LEVEL } from '../../domain/cluster/features.js';
 import type { GroupConfig } from '../../domain/cluster/group-config.js';
 import { type GroupId, groupIndexOf, META_GROUP, REPLICATION_FACTOR } from '../../domain/cluster/groups.js';
 import { canHold, countHosts, hostOf, sharingHosts } from '../../domain/cluster/hosts.js';
-import type { GroupDescriptor, GroupReplica, MetaState } from '../../domain/cluster/meta-state.js';
+import type { GroupDescriptor, GroupReplica } from '../../domain/cluster/meta-records.js';
+import type { MetaState } from '../../domain/cluster/meta-state.js';
 import {
   hasSurplus,
   type LeaderGoal,
@@ -39,7 +40,7 @@ const STEPS_MAX = 100;
 /** The replicated log, with control over its groups. */
 export interface ControllableLog extends ReplicatedLog {
   control(group: GroupId): GroupControl | undefined;
-  peerLag?(): readonly PeerLag[];
+  readonly health?: { peerLag(): readonly PeerLag[] };
 }
 
 export interface LeaderPlacer {
@@ -123,7 +124,7 @@ export class PlacementReconciler extends PeriodicTask {
     if (state.settings === undefined) return;
     this.#sampleNodes(state);
     const isPresent = (id: string): boolean => (this.#downtime.downtimeMs(id) ?? 0) < DOWN_AFTER_MS;
-    const lags = this.#deps.log.peerLag?.() ?? [];
+    const lags = this.#deps.log.health?.peerLag() ?? [];
     this.#slowNodes.update(lags, isPresent);
     const goal = this.#leaderGoal(state, lags);
     // Skip the pass over all groups while the inputs are unchanged, which they nearly always are.

@@ -1,7 +1,4 @@
 import { mustAscend } from 'nori-observe/invariants';
-import { ByteReader } from '../codec/byte-reader.js';
-import { readText, writeText } from '../codec/byte-text.js';
-import { ByteWriter } from '../codec/byte-writer.js';
 import type { UserCommand } from '../users/user.js';
 import { type UserRefusal, UserTable } from '../users/user-table.js';
 import { type NodeCapabilities, UNKNOWN_CAPABILITIES } from './capabilities.js';
@@ -22,35 +19,14 @@ import { isApplicant, logOf, mayFollow, successorNumber, withSuccessorNumber } f
 import { initialLayout } from './layout.js';
 import {
   type ClusterSettings,
-  decodeNode,
-  encodeNode,
   isSameNode,
   type MetaCommand,
   type NodeDescription,
   type ZonedBootstrap,
 } from './meta-command.js';
-import { NO_SPLIT, readSplit, type SplitCommand, type SplitState, splitAfter, writeSplit } from './split-state.js';
-
-/** A member of the cluster. */
-export interface MetaNode extends NodeDescription {
-  /** Its replica id in the meta group, which is never reused. */
-  readonly number: number;
-}
-
-/** One replica of a group. */
-export interface GroupReplica {
-  /** Unique in the group for all time. */
-  readonly replicaId: number;
-  readonly nodeId: MemberId;
-}
-
-/** The placement of a group. The first replica is the preferred leader. */
-export interface GroupDescriptor {
-  readonly replicas: readonly GroupReplica[];
-  /** The ids of the replicas that the group was created with. */
-  readonly initialReplicas: readonly number[];
-  readonly nextReplicaId: number;
-}
+import type { GroupDescriptor, MetaNode } from './meta-records.js';
+import { decodeMetaState, encodeMetaState, encodeWithoutUsers, type StoredMetaState } from './meta-state-codec.js';
+import { NO_SPLIT, type SplitCommand, type SplitState, splitAfter } from './split-state.js';
 
 /** The members of a restored cluster, and their replicas. */
 export interface RestoredCluster {
@@ -80,20 +56,6 @@ export type MetaRefusal =
   | 'INVALID'
   | UserRefusal['code'];
 
-/** The format of a cluster with one group per shard. */
-const FORMAT = 2;
-/** The format that includes the map from shards to groups. */
-const FORMAT_WITH_GROUPS = 3;
-/** The format of a cluster that has had a user: the users, then the rest in one of the formats above. */
-const FORMAT_WITH_USERS = 4;
-/** Format 4 with the zones at its end, for a cluster at {@link TOPOLOGY_LEVEL}. Older releases must refuse it. */
-const FORMAT_WITH_ZONES = 5;
-/** Format 5 with the feature level at its end, for a cluster above {@link TOPOLOGY_LEVEL}. */
-const FORMAT_WITH_LEVEL = 6;
-/** Format 6 with the split at its end, for a cluster that has begun or cancelled one. */
-const FORMAT_WITH_SPLIT = 7;
-/** Format 7 with the boundary of the split at its end. */
-const FORMAT_WITH_BOUNDARY = 8;
 const DONE: MetaResult = Object.freeze({ ok: true });
 const refuse = (code: MetaRefusal, why: string): MetaResult => ({ ok: false, code, why });
 
@@ -111,9 +73,9 @@ export class MetaState {
   #epoch = 0;
   #settings: ClusterSettings | undefined;
   #nextNumber = 1;
-  readonly #nodes = new Map<MemberId, MetaNode>();
-  readonly #removed = new Map<MemberId, number>();
-  readonly #leaving = new Set<MemberId>();
+  #nodes = new Map<MemberId, MetaNode>();
+  #removed = new Map<MemberId, number>();
+  #leaving = new Set<MemberId>();
   #groups: GroupDescriptor[] = [];
   #groupOfShard: Uint16Array = new Uint16Array(0);
   #users = UserTable.EMPTY;
@@ -559,61 +521,29 @@ export class MetaState {
 
   /** The whole state (docs/formats/meta-group.md). */
   encode(): Uint8Array {
-    const rest = this.encodeWithoutUsers();
-    if (this.#users.revision === 0 && this.#zones === undefined) return rest;
-    const to = new ByteWriter();
-    if (this.#split.boundary !== undefined) to.u8(FORMAT_WITH_BOUNDARY);
-    else if (this.#split !== NO_SPLIT) to.u8(FORMAT_WITH_SPLIT);
-    else if (this.#raisedLevel !== undefined) to.u8(FORMAT_WITH_LEVEL);
-    else to.u8(this.#zones === undefined ? FORMAT_WITH_USERS : FORMAT_WITH_ZONES);
-    to.blob(this.#users.encode());
-    to.bytes(rest);
-    return to.view().slice();
+    return encodeMetaState(this.#stored);
   }
 
   /** For peer calls, whose callers need no users. An older node can read it, and so learns why it is refused. */
   encodeWithoutUsers(): Uint8Array {
-    const to = new ByteWriter(16 * 1024);
-    const settings = this.#settings;
-    const hasGroups = settings !== undefined && settings.groupCount !== settings.shardCount;
-    to.u8(hasGroups ? FORMAT_WITH_GROUPS : FORMAT);
-    to.varint(this.#epoch);
-    to.u8(settings === undefined ? 0 : 1);
-    if (settings === undefined) return to.view().slice();
-    const { shardCount, groupCount, replicationFactor, protocolVersion } = settings;
-    for (const number of [shardCount, replicationFactor, protocolVersion, this.#nextNumber]) to.varint(number);
-    if (hasGroups) {
-      to.varint(groupCount);
-      for (const group of this.#groupOfShard) to.varint(group);
-    }
-    to.varint(this.#nodes.size);
-    for (const node of this.#nodes.values()) {
-      to.varint(node.number);
-      encodeNode(node, to);
-    }
-    to.varint(this.#removed.size);
-    for (const [id, number] of this.#removed) {
-      writeText(id, to);
-      to.varint(number);
-    }
-    const numberOf = (id: MemberId): number => this.#nodes.get(id)!.number;
-    to.varint(this.#leaving.size);
-    for (const id of this.#leaving) to.varint(numberOf(id));
-    for (const { replicas, initialReplicas, nextReplicaId } of this.#groups) {
-      to.varint(nextReplicaId);
-      to.varint(initialReplicas.length);
-      for (const id of initialReplicas) to.varint(id);
-      to.varint(replicas.length);
-      for (const { replicaId, nodeId } of replicas) {
-        to.varint(replicaId);
-        to.varint(numberOf(nodeId));
-      }
-    }
-    // Last, where older releases do not look.
-    if (this.#zones !== undefined) for (const id of this.#nodes.keys()) writeText(this.zoneOf(id), to);
-    if (this.#raisedLevel !== undefined) to.varint(this.#raisedLevel);
-    if (this.#split !== NO_SPLIT) writeSplit(this.#split, to);
-    return to.view().slice();
+    return encodeWithoutUsers(this.#stored);
+  }
+
+  get #stored(): StoredMetaState {
+    return {
+      epoch: this.#epoch,
+      settings: this.#settings,
+      nextNumber: this.#nextNumber,
+      nodes: this.#nodes,
+      removed: this.#removed,
+      leaving: this.#leaving,
+      groups: this.#groups,
+      groupOfShard: this.#groupOfShard,
+      users: this.#users,
+      zones: this.#zones,
+      raisedLevel: this.#raisedLevel,
+      split: this.#split,
+    };
   }
 
   /**
@@ -643,53 +573,21 @@ export class MetaState {
 
   /** @throws RangeError if the bytes are malformed */
   static decode(bytes: Uint8Array, hasDefaultGroup = false): MetaState {
-    const from = new ByteReader(bytes);
+    const stored = decodeMetaState(bytes);
     const state = new MetaState();
     state.#tookDefaultGroup = hasDefaultGroup;
-    let format = from.u8();
-    if (format >= FORMAT_WITH_USERS && format <= FORMAT_WITH_BOUNDARY) {
-      state.#users = UserTable.decode(from.blob());
-      format = from.u8();
-    }
-    if (format !== FORMAT && format !== FORMAT_WITH_GROUPS) throw new RangeError(`unknown meta state format ${format}`);
-    state.#epoch = from.varint();
-    if (from.u8() === 0) return state;
-    const shardCount = from.varint();
-    const replicationFactor = from.varint();
-    const protocolVersion = from.varint();
-    state.#nextNumber = from.varint();
-    const groupCount = format === FORMAT ? shardCount : from.varint();
-    state.#groupOfShard =
-      format === FORMAT ? evenRanges(shardCount, shardCount) : decodeGroups(from, shardCount, groupCount);
-    state.#settings = { shardCount, groupCount, replicationFactor, protocolVersion };
-    const idOf = new Map<number, string>();
-    for (let left = from.varint(); left > 0; left--) {
-      const number = from.varint();
-      const node = { ...decodeNode(from), number };
-      state.#nodes.set(node.id, node);
-      idOf.set(number, node.id);
-    }
-    for (let left = from.varint(); left > 0; left--) state.#removed.set(readText(from), from.varint());
-    for (let left = from.varint(); left > 0; left--) {
-      const id = idOf.get(from.varint());
-      if (id === undefined) throw new RangeError('a leaving node is not a member');
-      state.#leaving.add(id);
-    }
-    for (let groupIndex = 0; groupIndex < groupCount; groupIndex++) {
-      const nextReplicaId = from.varint();
-      const initialReplicas = Array.from({ length: bounded(from) }, () => from.varint());
-      const replicas = Array.from({ length: bounded(from) }, () => {
-        const replicaId = from.varint();
-        const nodeId = idOf.get(from.varint());
-        if (nodeId === undefined)
-          throw new RangeError(`group ${groupIdAt(groupIndex)} has a replica on an unknown node`);
-        return { replicaId, nodeId };
-      });
-      state.#groups.push({ replicas, initialReplicas, nextReplicaId });
-    }
-    if (from.remaining > 0) state.#zones = new Map(Array.from(state.#nodes.keys(), (id) => [id, readText(from)]));
-    if (from.remaining > 0) state.#raisedLevel = from.varint();
-    if (from.remaining > 0) state.#split = readSplit(from);
+    state.#epoch = stored.epoch;
+    state.#settings = stored.settings;
+    state.#nextNumber = stored.nextNumber;
+    state.#nodes = stored.nodes;
+    state.#removed = stored.removed;
+    state.#leaving = stored.leaving;
+    state.#groups = stored.groups;
+    state.#groupOfShard = stored.groupOfShard;
+    state.#users = stored.users;
+    state.#zones = stored.zones;
+    state.#raisedLevel = stored.raisedLevel;
+    state.#split = stored.split;
     return state;
   }
 }
@@ -713,22 +611,7 @@ const withNewReplica = (descriptor: GroupDescriptor, nodeId: MemberId, replicati
 const hasSameReplicas = (one: GroupDescriptor, other: GroupDescriptor): boolean =>
   one.nextReplicaId === other.nextReplicaId && one.replicas.length === other.replicas.length;
 
-const decodeGroups = (from: ByteReader, shardCount: number, groupCount: number): Uint16Array => {
-  if (shardCount > from.remaining) throw new RangeError('the state claims more shards than it has bytes');
-  const groups = Uint16Array.from({ length: shardCount }, () => from.varint());
-  if (groups.some((group) => group < 1 || group > groupCount)) {
-    throw new RangeError('a shard maps to an unknown group');
-  }
-  return groups;
-};
-
 const levelOfNode = ({ capabilities }: MetaNode): number => capabilities.level;
-
-const bounded = (from: ByteReader): number => {
-  const count = from.varint();
-  if (count > from.remaining) throw new RangeError('the state claims more replicas than it has bytes');
-  return count;
-};
 
 const otherLog = (id: MemberId): MetaResult =>
   refuse(

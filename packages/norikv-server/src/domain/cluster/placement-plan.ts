@@ -20,7 +20,8 @@ import {
 } from './hosts.js';
 import { gatherLeaders, spreadLeaders } from './leader-plan.js';
 import type { MetaCommand } from './meta-command.js';
-import type { GroupReplica, MetaState } from './meta-state.js';
+import type { GroupReplica } from './meta-records.js';
+import type { MetaState } from './meta-state.js';
 import { inFullestZones, inSparsestZones, lowest, mayGiveWay, spreadGain, type ZoneOf } from './zones.js';
 
 /**

@@ -78,7 +78,7 @@ test('corruption halts one replica, whose write has an unknown outcome, until it
   await expect(log.readBarrier(GROUP)).rejects.toMatchObject({ code: 'UNAVAILABLE' });
   const otherWrite = cluster.put(OTHER_GROUP, VALUE);
   await cluster.pass(10_000);
-  expect([otherWrite.outcome, log.catchingUp, log.stalenessMs(GROUP)]).toEqual(['written', 0, Infinity]);
+  expect([otherWrite.outcome, log.health.catchingUp, log.stalenessMs(GROUP)]).toEqual(['written', 0, Infinity]);
 
   const paused = await pause('n1');
   expect(await cluster.complete(paused.replace(...(await copy('n2', 'n1'))))).toBe(true);

@@ -16,11 +16,11 @@ const start = async (): Promise<void> => {
   await cluster.pass(3_000);
 };
 
-const catchingUp = (nodeId: string): number => cluster.node(nodeId).log.catchingUp;
+const catchingUp = (nodeId: string): number => cluster.node(nodeId).log.health.catchingUp;
 const lagOf = (id: string) =>
   cluster
     .node('n1')
-    .log.peerLag()
+    .log.health.peerLag()
     .find(({ nodeId }) => nodeId === id)!;
 
 /** Offers 1.25 MiB/s for one second, with at most 8 writes in flight. @returns the MiB that were offered */

@@ -71,7 +71,7 @@ const startCluster = (count: number) => {
       control: (id: number) => (id === META_GROUP ? meta : nodeId === leader ? group : undefined),
       localReplicas: () => [],
       readBarrier: async () => {},
-      peerLag: (): PeerLag[] => (nodeId === leader && hosts().includes(slow) ? [lag] : []),
+      health: { peerLag: (): PeerLag[] => (nodeId === leader && hosts().includes(slow) ? [lag] : []) },
     } as unknown as ControllableLog;
     const reconciler = new PlacementReconciler({
       clock,

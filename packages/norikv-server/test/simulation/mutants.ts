@@ -234,7 +234,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
     'paced-for-a-dead-node',
     'returningFollower',
     'Leaders slow writes for a node that acknowledges nothing.',
-    patch('adapters/raft/peer-pace', 'this.#isFarBehind && acknowledgedBytes > 0', 'this.#isFarBehind'),
+    patch('adapters/raft/catch-up-rate-controller', 'this.#isFarBehind && acknowledgedBytes > 0', 'this.#isFarBehind'),
   ),
   mutant(
     'probes-carry-entries',
@@ -283,19 +283,19 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
     'no-pacing-for-a-snapshot',
     'pacedMoveGathered',
     'Writes are not slowed when the log outgrows the disk during a snapshot.',
-    patch('adapters/raft/raft-log', 'if (Number.isFinite(limit))', 'if (false)'),
+    patch('adapters/raft/write-flow-control', 'if (Number.isFinite(limit))', 'if (false)'),
   ),
   mutant(
     'only-the-sender-paces',
     'pacedMove',
     "The other leaders keep filling the log of a snapshot's sender.",
-    patch('adapters/raft/raft-log', 'this.onWriteLimit(limit);', ''),
+    patch('adapters/raft/write-flow-control', 'this.onWriteLimit(limit);', ''),
   ),
   mutant(
     'write-limit-never-ends',
     'pacedMove',
     'A leader keeps to a write limit that its peer no longer requests.',
-    patch('adapters/raft/peer-pace', 'nowMs + REQUEST_MS', 'Infinity'),
+    patch('adapters/raft/catch-up-rate-controller', 'nowMs + REQUEST_MS', 'Infinity'),
   ),
   mutant(
     'pacing-counts-only-voters',

@@ -18,11 +18,12 @@ import type {
   WriteRequest,
 } from '../../ports/kv.js';
 import type { Trace } from '../../ports/trace.js';
+import { Refusals } from '../admission/refusals.js';
 import type { LeaderLocator } from '../leaders/leader-locator.js';
 import { proposalBytes } from '../proposals/proposal.js';
 import { ForwardedPolls } from './forwarded-polls.js';
 import { ForwardedTxn, homeKeyOf } from './forwarded-txn.js';
-import { ForwardingBudget } from './forwarding-budget.js';
+import { ForwardingBulkhead } from './forwarding-bulkhead.js';
 import { type ForwardedRequest, ForwardingLoop, isRetryableRefusal, missingResult } from './forwarding-loop.js';
 import { IdempotencyKeys } from './idempotency-keys.js';
 import { Attempts, WriteAttempts } from './write-attempts.js';
@@ -136,7 +137,7 @@ const noop = (): undefined => {};
  * table, and returns the original version.
  *
  * 1. Try the request on this node. Any result goes straight to the caller, except "not the leader" and "no leader yet".
- * 2. Reserve room in the forwarding budget, or fail with `RESOURCE_EXHAUSTED`.
+ * 2. Reserve room in the forwarding bulkhead, or fail with `RESOURCE_EXHAUSTED`.
  * 3. Forward the request to the leader, following redirects and failovers, and retry until the deadline
  *    ({@link ForwardingLoop}).
  *
@@ -151,12 +152,14 @@ export class RequestForwarder implements KvOperations {
   readonly #node: KvOperations;
   readonly #clock: Clock;
   readonly #forwarded: Counter;
+  readonly #refusals: Refusals;
   #forwarding: Forwarding | undefined;
 
   constructor(node: KvOperations, clock: Clock, meter: Meter) {
     this.polls = new ForwardedPolls(this, clock);
     this.#node = node;
     this.#clock = clock;
+    this.#refusals = new Refusals(clock, meter);
     this.#forwarded = meter.counter(
       'kv_passed_on_total',
       {},
@@ -167,7 +170,14 @@ export class RequestForwarder implements KvOperations {
   /** Enables forwarding. Until then every request is served locally. */
   connect(peers: GroupPeers, { leaders, groupOf, hasOneGroup, randomBytes }: ForwardingDependencies): void {
     this.#forwarding = {
-      loop: new ForwardingLoop(leaders, peers, this.#clock, this.#forwarded, new ForwardingBudget(hasOneGroup)),
+      loop: new ForwardingLoop(
+        leaders,
+        peers,
+        this.#clock,
+        this.#forwarded,
+        new ForwardingBulkhead(hasOneGroup),
+        this.#refusals,
+      ),
       keys: new IdempotencyKeys(randomBytes),
       groupOf,
     };

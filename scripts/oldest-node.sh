@@ -20,6 +20,6 @@ if [ "${NORI_SOAK:-}" = 1 ]; then NORI_LONG='' NORI_SOAK='' NORI_TIERS=unit exec
 # Timers, memory, compression, HTTP and module loading.
 sensitive='nori-io/test fake-timers other-realm detached-buffers lent-memory idle-collector upgrade-offer testing-kill'
 sensitive="$sensitive client-leaks"
-if [ "${NORI_LONG:-}" = 1 ]; then sensitive="$sensitive test/surroundings test/traced /examples. /readme."; fi
+if [ "${NORI_LONG:-}" = 1 ]; then sensitive="$sensitive packaging/surroundings packaging/traced /examples. /readme."; fi
 # shellcheck disable=SC2086 # several filters
 exec vitest run $sensitive smoke

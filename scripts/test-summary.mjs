@@ -44,7 +44,7 @@ export function failures(report, checks) {
 
 /**
  * The files that have skipped tests, a line each, with what enables them.
- * @param remedies what the tests recorded through test/prerequisites.ts
+ * @param remedies what the tests recorded through test/support/prerequisites.ts
  */
 export function skips(report, remedies, root) {
   // A file that ran on two Node.js versions is listed with the larger count.

@@ -7,8 +7,8 @@ import { type DirectoryLock, nodeFileSystem } from '../../packages/nori-io/src/i
 import { until } from '../../packages/nori-testkit/src/index.js';
 // @ts-expect-error a script without declarations
 import { TOOLCHAINS } from '../../scripts/toolchains.mjs';
-import { runs } from '../prerequisites.js';
-import { root } from '../workspace.js';
+import { runs } from '../support/prerequisites.js';
+import { root } from '../support/workspace.js';
 
 export interface Toolchain {
   readonly folder: string;

@@ -2,8 +2,8 @@
 // that carries their calls freezes, and the proxy goes on sending a third of all new calls there.
 import { expect, test, vi } from 'vitest';
 import { seededRandom } from '../../packages/nori-swim/src/sim.js';
-import { lacking } from '../prerequisites.js';
-import { root } from '../workspace.js';
+import { lacking } from '../support/prerequisites.js';
+import { root } from '../support/workspace.js';
 import { GrpcProxy } from './balancers.js';
 import { CLIENTS, TASK_TIMEOUT_MS } from './clients.js';
 import { Driver } from './driver.js';

@@ -2,8 +2,8 @@
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { startTestCluster, type TestCluster } from '../../packages/norikv-server/dist/testing.js';
-import { lacking } from '../prerequisites.js';
-import { root } from '../workspace.js';
+import { lacking } from '../support/prerequisites.js';
+import { root } from '../support/workspace.js';
 import { CLIENTS, TASK_TIMEOUT_MS } from './clients.js';
 import { contendForLock } from './coordination/locks.js';
 import { Driver } from './driver.js';

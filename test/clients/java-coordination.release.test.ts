@@ -7,8 +7,8 @@ import { promisify } from 'node:util';
 import { expect, onTestFinished, test } from 'vitest';
 import { startTestCluster } from '../../packages/norikv-server/dist/testing.js';
 import { NodeProcess } from '../../packages/norikv-server/test/node-process.js';
-import { lacking } from '../prerequisites.js';
-import { root } from '../workspace.js';
+import { lacking } from '../support/prerequisites.js';
+import { root } from '../support/workspace.js';
 import { CLIENTS, TASK_TIMEOUT_MS } from './clients.js';
 
 const java = CLIENTS.find(({ id }) => id === 'java')?.toolchain;

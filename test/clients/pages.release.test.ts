@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { NodeProcess } from '../../packages/norikv-server/test/node-process.js';
-import { examplesWithOutput } from '../manual-shell.js';
-import { lacking } from '../prerequisites.js';
+import { examplesWithOutput } from '../support/manual-shell.js';
+import { lacking } from '../support/prerequisites.js';
 import { CLIENTS, TASK_TIMEOUT_MS } from './clients.js';
 
 const FILES = { python: 'example.py', go: 'main.go', java: 'Example.java' };

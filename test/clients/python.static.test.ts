@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { readText, root } from '../workspace.js';
+import { readText, root } from '../support/workspace.js';
 
 const FILE = 'clients/python/src/norikv/messages.binpb';
 const protocol = join(root, 'packages/norikv-protocol');

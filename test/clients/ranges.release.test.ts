@@ -12,8 +12,8 @@ import { ScanSlicer } from '../../packages/norikv-server/src/core/scan/scan-slic
 import { loadConfig, silentLogger as logger, startNode } from '../../packages/norikv-server/src/index.js';
 import { buildReleased, hasReleased } from '../../packages/norikv-server/test/cluster/released-build.js';
 import { NodeProcess } from '../../packages/norikv-server/test/node-process.js';
-import { lacking } from '../prerequisites.js';
-import { root } from '../workspace.js';
+import { lacking } from '../support/prerequisites.js';
+import { root } from '../support/workspace.js';
 import { CLIENTS, TASK_TIMEOUT_MS } from './clients.js';
 import { Driver } from './driver.js';
 import { Session } from './session.js';

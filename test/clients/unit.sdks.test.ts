@@ -1,6 +1,6 @@
 // Runs the unit tests of the SDKs that are not TypeScript packages.
 import { test } from 'vitest';
-import { lacking } from '../prerequisites.js';
+import { lacking } from '../support/prerequisites.js';
 import { CLIENTS, TASK_TIMEOUT_MS } from './clients.js';
 
 for (const toolchain of new Set(CLIENTS.flatMap(({ toolchain }) => toolchain ?? []))) {

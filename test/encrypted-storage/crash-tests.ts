@@ -1,5 +1,5 @@
 // Finds the crash and power-loss tests of the storage libraries by their source, so that new ones are included.
-import { filesBelow, readText } from '../workspace.js';
+import { filesBelow, readText } from '../support/workspace.js';
 
 // The crash tests of nori-io and nori-testkit check the simulated disks themselves, and the single-group Raft
 // simulation stores no files.

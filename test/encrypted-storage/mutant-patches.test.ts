@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { readText } from '../workspace.js';
+import { readText } from '../support/workspace.js';
 import { MUTANTS } from './mutants.js';
 
 test.each(Object.entries(MUTANTS))('each patch of the mutant that %s matches once', (_, { patches }) => {

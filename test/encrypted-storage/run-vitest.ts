@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process';
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { root } from '../workspace.js';
+import { root } from '../support/workspace.js';
 
 /** Runs vitest with this folder's configuration, and returns its JSON report. */
 export const runVitest = async (args: readonly string[], env: Record<string, string> = {}) => {

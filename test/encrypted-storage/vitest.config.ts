@@ -4,7 +4,7 @@
 
 import { fileURLToPath } from 'node:url';
 import main from '../../vitest.config.js';
-import { root } from '../workspace.js';
+import { root } from '../support/workspace.js';
 import { crashTestFiles } from './crash-tests.js';
 import { MUTANTS } from './mutants.js';
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { filesBelow, readText } from '../workspace.js';
+import { filesBelow, readText } from '../support/workspace.js';
 import { bindImports } from './bind-imports.js';
 
 test('imports of our own modules become constants on the same lines, and all others stay', () => {

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { SUBSYSTEMS, selectFiles } from '../../scripts/subsystems.mjs';
 import { SUITES } from '../../scripts/test-suites.mjs';
-import { readText } from '../workspace.js';
+import { readText } from '../support/workspace.js';
 import { testFiles } from './suites.js';
 
 const paths = testFiles().map(({ path }) => path);

@@ -1,7 +1,7 @@
 // Assigns each test file to a tier by its suffix, and decides how it runs.
 import { existsSync } from 'node:fs';
 import { join, posix } from 'node:path';
-import { filesBelow, readText, root } from '../workspace.js';
+import { filesBelow, readText, root } from '../support/workspace.js';
 import { type Lane, listedLane } from './lanes.js';
 
 /** A suffix such as `.e2e` puts a file in that tier; the default is `unit`. */
@@ -74,7 +74,7 @@ export const classify = (path: string, read: (path: string) => string = textOf):
     lane,
     sharesWorker: !needsProcess && lane === 'per-core',
     // The tests of a package install only from archives.
-    downloads: path.startsWith('test/') && (!isQuick || modules.has('test/working-tree.ts')),
+    downloads: path.startsWith('test/') && (!isQuick || modules.has('test/support/working-tree.ts')),
     soaks: tier === 'soak' || sources.some((text) => HAS_ROUNDS.test(text) || (isQuick && HAS_SEED.test(text))),
   };
 };

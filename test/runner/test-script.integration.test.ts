@@ -4,7 +4,7 @@ import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } f
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { root } from '../workspace.js';
+import { root } from '../support/workspace.js';
 import { passedFiles } from './progress.js';
 
 /** Logs its arguments. A step fails while a file has its name with `.broken`, and reports its file `bad` for that. */

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { describe, expect, test } from 'vitest';
-import { lacking, runs } from '../../../test/prerequisites.js';
+import { lacking, runs } from '../../../test/support/prerequisites.js';
 import { Lsm } from '../src/index.js';
 import { hex } from './support.js';
 

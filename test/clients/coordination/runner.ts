@@ -1,6 +1,6 @@
 // Runs the cases for transactions, watches and locks on one node.
 import { NodeProcess } from '../../../packages/norikv-server/test/node-process.js';
-import { root } from '../../workspace.js';
+import { root } from '../../support/workspace.js';
 import type { TestedClient } from '../clients.js';
 import { Driver, type DriverClient } from '../driver.js';
 import { SCENARIO_TIMEOUT_MS } from '../scenarios/scenario.js';

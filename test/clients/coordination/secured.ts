@@ -1,7 +1,7 @@
 // Grants and revocation for transactions, watches and locks, on the secured cluster. All SDKs share one user, because
 // the cluster applies changes of users one after another.
 import { expect } from 'vitest';
-import { newToken, type TestUsers } from '../../secured-cluster.js';
+import { newToken, type TestUsers } from '../../support/secured-cluster.js';
 import type { DriverClient } from '../driver.js';
 import { Session } from '../session.js';
 import { HOUR_MS, increment, put } from './case.js';

@@ -2,7 +2,7 @@
 // refusals, so a client that retries gets `OK`, and one that gives up gets an error.
 import { ERROR_TABLE } from 'norikv-protocol';
 import { expect } from 'vitest';
-import { readText } from '../../workspace.js';
+import { readText } from '../../support/workspace.js';
 import type { Reaction } from '../scripted-cluster.js';
 import { codeOf, eventually, expectOneWrite, type Fixture, put, type Scenario } from './scenario.js';
 

@@ -7,7 +7,7 @@ import path from 'node:path';
 import { createInterface } from 'node:readline';
 import { nodeFileSystem } from 'nori-io';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { skipping } from '../../../../test/prerequisites.js';
+import { skipping } from '../../../../test/support/prerequisites.js';
 
 const HOLDER = path.join(import.meta.dirname, 'lock-holder.mjs');
 const UNSHARE = ['unshare', '--pid', '--fork', '--mount-proc', '--kill-child'] as const;

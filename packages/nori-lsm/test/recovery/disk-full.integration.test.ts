@@ -6,7 +6,7 @@ import { rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import { skipping } from '../../../../test/prerequisites.js';
+import { skipping } from '../../../../test/support/prerequisites.js';
 import { Lsm, LsmError } from '../../src/index.js';
 
 const SIZE = '16m';

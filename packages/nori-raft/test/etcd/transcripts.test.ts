@@ -4,7 +4,7 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, test } from 'vitest';
-import { skipping } from '../../../../test/prerequisites.js';
+import { skipping } from '../../../../test/support/prerequisites.js';
 import { type Directive, parseDirectives } from './data-driven.js';
 import { normalized } from './interaction-output.js';
 import { InteractionTranscript } from './interaction-transcript.js';

@@ -1,6 +1,6 @@
 // Checks lease.pml with Spin: the lease rules hold together, and none of them can be removed.
 import { describe, expect, test } from 'vitest';
-import { expectNoViolation, expectViolation, faultsOf, lacksSpin } from '../../../../test/spin.js';
+import { expectNoViolation, expectViolation, faultsOf, lacksSpin } from '../../../../test/support/spin.js';
 
 const MODEL = new URL('./lease.pml', import.meta.url);
 

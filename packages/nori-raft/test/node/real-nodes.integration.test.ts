@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { eventually, freePorts } from 'nori-testkit';
 import { expect, onTestFinished, test } from 'vitest';
-import { lacking } from '../../../../test/prerequisites.js';
+import { lacking } from '../../../../test/support/prerequisites.js';
 import { RaftNode } from '../../src/node.js';
 import { hasOpenssl, makeCertificates } from '../helpers/certificates.js';
 import { errorOf, listMachine } from './cluster.js';

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { connect as connectTls } from 'node:tls';
 import { beforeAll, describe, expect, test } from 'vitest';
-import { lacking } from '../../../../test/prerequisites.js';
+import { lacking } from '../../../../test/support/prerequisites.js';
 import { encodeHello, encodeReply } from '../../src/tcp/handshake-codec.js';
 import { parsePeerAddress } from '../../src/tcp/peer-address.js';
 import type { PeerEvent, PeerTlsOptions } from '../../src/tcp-transport.js';

@@ -6,7 +6,7 @@ import { promisify } from 'node:util';
 import { Keyring, nodeFileSystem, systemClock } from 'nori-io';
 import { Credentials, NoriClient } from 'norikv-client';
 import { expect, test } from 'vitest';
-import { lacking } from '../../../../test/prerequisites.js';
+import { lacking } from '../../../../test/support/prerequisites.js';
 import { openWriter } from '../../src/backup/repository/writer.js';
 import { DirectoryStore } from '../../src/backup/stores/directory-store.js';
 import { takeBackup } from '../../src/backup/take/take-backup.js';

@@ -4,7 +4,7 @@ import { hostname } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { nodeFileSystem } from 'nori-io';
 import { describe, expect, test } from 'vitest';
-import { skipping } from '../../../../test/prerequisites.js';
+import { skipping } from '../../../../test/support/prerequisites.js';
 import type { BackupSummary } from '../../src/backup/repository/backup.js';
 import { openDestination } from '../../src/cli/backup/destination.js';
 import { formatListing } from '../../src/cli/backup/list.js';

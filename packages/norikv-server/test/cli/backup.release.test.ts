@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { Rng } from 'nori-testkit';
 import type { NoriClient } from 'norikv-client';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { skipping } from '../../../../test/prerequisites.js';
+import { skipping } from '../../../../test/support/prerequisites.js';
 import { buildProgram } from '../../src/cli/program.js';
 import { NO_BALLAST, ServerCluster } from '../cluster/server-cluster.js';
 import { NodeProcess } from '../node-process.js';

@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { lacking, runs } from '../../../../test/prerequisites.js';
+import { lacking, runs } from '../../../../test/support/prerequisites.js';
 import { initCaDirectory, writeNodeDirectory } from '../../src/adapters/pki/ca-directory.js';
 import { DAY_MS } from '../../src/adapters/pki/certificates.js';
 import { parseHosts } from '../../src/cli/cert.js';

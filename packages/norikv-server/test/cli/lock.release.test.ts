@@ -9,7 +9,7 @@ import { inlineExecutor } from 'nori-lsm';
 import { freePorts } from 'nori-testkit';
 import { NoriClient } from 'norikv-client';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { lacking, runs } from '../../../../test/prerequisites.js';
+import { lacking, runs } from '../../../../test/support/prerequisites.js';
 import { type RunningNode, startNode } from '../../src/node.js';
 import { silentLogger } from '../../src/ports/logger.js';
 import { testConfig } from '../../src/testing/test-config.js';

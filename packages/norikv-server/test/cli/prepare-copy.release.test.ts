@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { IS_SOAK } from 'nori-testkit';
 import { NoriClient } from 'norikv-client';
 import { expect, test } from 'vitest';
-import { lacking } from '../../../../test/prerequisites.js';
+import { lacking } from '../../../../test/support/prerequisites.js';
 import { TRANSACTIONS_LEVEL } from '../../src/domain/cluster/features.js';
 import { buildReleased, hasReleased, RELEASES } from '../cluster/released-build.js';
 import { NodeProcess } from '../node-process.js';

@@ -1,4 +1,4 @@
-// norikv prepare. test/production-page.release.test.ts installs and runs its folders.
+// norikv prepare. test/docs/production-page.release.test.ts installs and runs its folders.
 import { execFileSync } from 'node:child_process';
 import {
   appendFileSync,
@@ -15,7 +15,7 @@ import { join } from 'node:path';
 import { nodeFileSystem } from 'nori-io';
 import { expect, test } from 'vitest';
 import { hasReleased, RELEASES } from '../../../../scripts/releases.mjs';
-import { lacking } from '../../../../test/prerequisites.js';
+import { lacking } from '../../../../test/support/prerequisites.js';
 import { writeNodeDirectory } from '../../src/adapters/pki/ca-directory.js';
 import { generateToken } from '../../src/adapters/users/tokens.js';
 import { digestOf } from '../../src/cli/prepare/history.js';

@@ -17,7 +17,7 @@ import { FaultProxy } from 'nori-testkit';
 import { NoriClient } from 'norikv-client';
 import { Kv } from 'norikv-protocol';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { lacking } from '../../../../test/prerequisites.js';
+import { lacking } from '../../../../test/support/prerequisites.js';
 import type { NodeProcess } from '../node-process.js';
 import { MANY_GROUPS, NO_BALLAST, ServerCluster, SPREAD } from './server-cluster.js';
 

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
 import { bundleRuntime, entriesOfBundle } from '../../../../scripts/bundle.mjs';
-import { root } from '../../../../test/workspace.js';
+import { root } from '../../../../test/support/workspace.js';
 
 /** The code around an assertion may catch its error, so a violation ends the process. */
 const ENTRY = `import { writeSync } from 'node:fs';

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { IS_LONG, Rng, seedFromEnv } from 'nori-testkit';
 import { NoriClient } from 'norikv-client';
 import { beforeEach, expect, onTestFinished, test } from 'vitest';
-import { skipping } from '../../../../test/prerequisites.js';
+import { skipping } from '../../../../test/support/prerequisites.js';
 import { type Finished, launch, norikv } from '../cli/norikv.js';
 import { NodeProcess } from '../node-process.js';
 import { Load } from './load.js';

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { NoriClient } from 'norikv-client';
 import { beforeAll, expect, test } from 'vitest';
-import { lacking, runs } from '../../../../test/prerequisites.js';
+import { lacking, runs } from '../../../../test/support/prerequisites.js';
 import { createCa } from '../../src/adapters/pki/certificates.js';
 import { directoryWith, nodeFiles } from '../adapters/support/certs-dir.js';
 import { startSecureNode } from '../adapters/support/secure-node.js';

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { NoriClient, NoriError } from 'norikv-client';
 import { expect, test } from 'vitest';
-import { skipping } from '../../../../test/prerequisites.js';
+import { skipping } from '../../../../test/support/prerequisites.js';
 import { DEFAULT_BALLAST, launchNode, temporaryDir } from './launch.js';
 
 const BALLAST_BYTES = 24 * 1024 * 1024;

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { sleep } from 'nori-testkit';
 import { afterAll, afterEach, expect, test } from 'vitest';
-import { skipping } from '../../../../test/prerequisites.js';
+import { skipping } from '../../../../test/support/prerequisites.js';
 import { norikv } from '../cli/norikv.js';
 import { ServerCluster } from './server-cluster.js';
 

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from 'vitest';
-import { lacking } from '../../../../test/prerequisites.js';
+import { lacking } from '../../../../test/support/prerequisites.js';
 import { hostOf } from '../../src/domain/cluster/hosts.js';
 import { buildReleased, hasReleased } from './released-build.js';
 import { NO_BALLAST, ServerCluster } from './server-cluster.js';

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { NoriClient } from 'norikv-client';
 import { describe, expect, test } from 'vitest';
-import { lacking } from '../../../../test/prerequisites.js';
+import { lacking } from '../../../../test/support/prerequisites.js';
 import { withDirectory } from '../cli/norikv.js';
 import { NodeProcess } from '../node-process.js';
 

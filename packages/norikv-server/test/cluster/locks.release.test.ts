@@ -3,7 +3,7 @@ import { FaultProxy } from 'nori-testkit';
 import type { NoriClient } from 'norikv-client';
 import { NoriClient as WebClient } from 'norikv-client/web';
 import { expect, onTestFinished, test } from 'vitest';
-import { lacking } from '../../../../test/prerequisites.js';
+import { lacking } from '../../../../test/support/prerequisites.js';
 import { buildReleased, connectReleased, hasReleased } from './released-build.js';
 import { NO_BALLAST, ServerCluster } from './server-cluster.js';
 

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, onTestFailed, onTestFinished, test } from 'vitest';
-import { lacking, runs } from '../../../../test/prerequisites.js';
+import { lacking, runs } from '../../../../test/support/prerequisites.js';
 import { ENTRY, environment, NodeProcess } from '../node-process.js';
 import { temporaryDir } from './launch.js';
 import { NAT_NETWORK_CHECK, NatNetwork } from './nat-network.js';

@@ -4,7 +4,7 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { freePort, sleep } from 'nori-testkit';
-import { lacking, runs } from '../../../../test/prerequisites.js';
+import { lacking, runs } from '../../../../test/support/prerequisites.js';
 
 const RULES = fileURLToPath(new URL('../../../../deploy/prometheus/norikv.rules.yaml', import.meta.url));
 

@@ -8,7 +8,7 @@ import { nodeFileSystem, systemClock } from 'nori-io';
 import { eventually, IS_SOAK } from 'nori-testkit';
 import { NoriClient } from 'norikv-client';
 import { expect, onTestFinished, test } from 'vitest';
-import { runs, skipping } from '../../../../test/prerequisites.js';
+import { runs, skipping } from '../../../../test/support/prerequisites.js';
 import { AtomicFile } from '../../src/adapters/storage/atomic-file.js';
 import { MetaGroup } from '../../src/core/meta/meta-group.js';
 import { exported, keyOfGolden, keyVariables, unpackGolden } from '../backup/repository/golden-repository.js';

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { Rng, seedFromEnv, sleep } from 'nori-testkit';
 import { expect, onTestFinished, test } from 'vitest';
-import { lacking } from '../../../../test/prerequisites.js';
+import { lacking } from '../../../../test/support/prerequisites.js';
 import {
   AUTOMATIC_LEVEL_MAX,
   CROSS_SHARD_LEVEL,

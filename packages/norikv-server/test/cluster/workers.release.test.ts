@@ -5,7 +5,7 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { NoriClient } from 'norikv-client';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { lacking } from '../../../../test/prerequisites.js';
+import { lacking } from '../../../../test/support/prerequisites.js';
 import { norikv } from '../cli/norikv.js';
 import { buildReleased, hasReleased } from './released-build.js';
 import { NO_BALLAST, ServerCluster } from './server-cluster.js';

@@ -1,6 +1,6 @@
 // Generates the settings table of the manual from `SETTINGS`. `npm run docs` writes it.
 import { test } from 'vitest';
-import { expectBlocks, table } from '../../../../test/generated-blocks.js';
+import { expectBlocks, table } from '../../../../test/docs/generated-blocks.js';
 import { allowedOf, SETTINGS, type Setting } from '../../src/config/settings.js';
 
 const defaultOf = (setting: Setting): string =>

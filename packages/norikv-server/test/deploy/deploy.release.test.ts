@@ -7,7 +7,7 @@ import { platform } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, describe, expect, test, vi } from 'vitest';
-import { lacking, runs } from '../../../../test/prerequisites.js';
+import { lacking, runs } from '../../../../test/support/prerequisites.js';
 import { initCaDirectory, writeNodeDirectory } from '../../src/adapters/pki/ca-directory.js';
 import { memoryEnvironment, memoryOptions } from '../../src/adapters/process/memory-options.js';
 import { EXIT, STARTUP_EXIT } from '../../src/cli/failure.js';

@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { freePort } from 'nori-testkit';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
-import { lacking, runs } from '../../../../test/prerequisites.js';
+import { lacking, runs } from '../../../../test/support/prerequisites.js';
 import manifest from '../../package.json' with { type: 'json' };
 import { type ApiServer, HollowKubelet } from './kubernetes/hollow-kubelet.js';
 

@@ -25,7 +25,7 @@ import { fileURLToPath } from 'node:url';
 import { freePort } from 'nori-testkit';
 import { NoriClient } from 'norikv-client';
 import { expect, onTestFailed, onTestFinished, test } from 'vitest';
-import { readText, root } from '../../../../test/workspace.js';
+import { readText, root } from '../../../../test/support/workspace.js';
 import { environmentOf, SETTINGS } from '../../src/config/settings.js';
 import { ENTRY } from '../node-process.js';
 import { kubectl } from './kubernetes/kubectl-commands.js';

@@ -1,6 +1,6 @@
 // Checks split.pml with Spin: the parts of the rule hold together, and none of them can be removed.
 import { describe, test } from 'vitest';
-import { expectNoViolation, expectViolation, faultsOf, lacksSpin } from '../../../../test/spin.js';
+import { expectNoViolation, expectViolation, faultsOf, lacksSpin } from '../../../../test/support/spin.js';
 
 const MODEL = new URL('./split.pml', import.meta.url);
 const FAULTS = [...(await faultsOf(MODEL))];

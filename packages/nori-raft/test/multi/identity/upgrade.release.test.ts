@@ -1,7 +1,7 @@
 // This version beside a build of the last release without introductions.
 import { dirname, join } from 'node:path';
 import { expect, test } from 'vitest';
-import { lacking } from '../../../../../test/prerequisites.js';
+import { lacking } from '../../../../../test/support/prerequisites.js';
 import { buildReleased, hasReleased } from '../../../../norikv-server/test/cluster/released-build.js';
 import { GuardedCluster } from './guarded-cluster.js';
 

@@ -2,7 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import { generateKeyPairSync } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
-import { lacking, runs } from '../../../../../test/prerequisites.js';
+import { lacking, runs } from '../../../../../test/support/prerequisites.js';
 import { directoryWith, type Files, openDirectory, rejectionOf, sha256 } from '../support/certs-dir.js';
 
 interface Issued {

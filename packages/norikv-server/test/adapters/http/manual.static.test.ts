@@ -5,7 +5,7 @@ import { MemoryFileSystem } from 'nori-io/memory';
 import { inlineExecutor } from 'nori-lsm';
 import { freePorts } from 'nori-testkit';
 import { onTestFinished, test } from 'vitest';
-import { expectBlocks, table } from '../../../../../test/generated-blocks.js';
+import { expectBlocks, table } from '../../../../../test/docs/generated-blocks.js';
 import openapi from '../../../src/adapters/http/openapi.json' with { type: 'json' };
 import { createCa } from '../../../src/adapters/pki/certificates.js';
 import { RestartWatcher } from '../../../src/adapters/restart/restart-watcher.js';

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { until } from 'nori-testkit';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { lacking, runs } from '../../../../../test/prerequisites.js';
+import { lacking, runs } from '../../../../../test/support/prerequisites.js';
 import { startHttpPort } from '../support/ports.js';
 
 const run = promisify(execFile);

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { AwsClient } from 'aws4fetch';
 import { freePort } from 'nori-testkit';
 import { vi } from 'vitest';
-import { lacking, runs } from '../../../../../test/prerequisites.js';
+import { lacking, runs } from '../../../../../test/support/prerequisites.js';
 
 export const BUCKET = 'backups';
 const KEYS = { accessKeyId: 'test-access-key', secretAccessKey: 'test/secret+key' };

@@ -1,5 +1,5 @@
 // The decisions of `norikv restore-cluster`, on scripted machines that can fail at every step.
-// test/production-page.release.test.ts runs it on real ones.
+// test/docs/production-page.release.test.ts runs it on real ones.
 import { readFileSync } from 'node:fs';
 import { beforeEach, expect, test, vi } from 'vitest';
 import { Backups } from '../../../src/cli/deploy/backups.js';

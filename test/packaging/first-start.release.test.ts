@@ -1,0 +1,90 @@
+// Runs `npm start` in a fresh copy of the repository. Each test continues from the one before. Needs the npm registry.
+import { execFile, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { environment } from '../../packages/norikv-server/test/node-process.js';
+import { IS_CI, skipping } from '../support/prerequisites.js';
+import { readmeExample } from '../support/readme-examples.js';
+import { copyWorkingTree } from '../support/working-tree.js';
+
+const WAIT = { timeout: 100_000, interval: 5 };
+let clone: string;
+
+const node = async (...args: string[]) =>
+  (await promisify(execFile)(process.execPath, args, { cwd: clone, env: environment() })).stdout;
+
+const npmStart = () => {
+  const args = ['start', '--', '--rpc-addr', '127.0.0.1:0', '--http-addr', '127.0.0.1:0'];
+  const child = spawn('npm', args, { cwd: clone, detached: true, env: environment({ NODE_ENV: 'production' }) });
+  const closed = once(child, 'close');
+  let output = '';
+  for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk) => (output += chunk));
+  const isRunning = () => child.exitCode === null && child.signalCode === null;
+  const kill = async () => {
+    if (isRunning()) process.kill(-child.pid!, 'SIGKILL');
+    await closed;
+  };
+  onTestFinished(kill);
+  const until = async (condition: () => boolean) => {
+    await vi.waitUntil(() => condition() || !isRunning(), WAIT);
+    if (isRunning()) return;
+    await closed;
+    throw new Error(output);
+  };
+  const ready = async () => {
+    await until(() => /^norikv ready .*\n/m.test(output));
+    return { output, rpc: / rpc=(\S+)/.exec(output)![1]!, http: / http=(\S+)/.exec(output)![1]! };
+  };
+  return { kill, until, ready };
+};
+
+describe.skipIf(skipping(!IS_CI, 'set CI=true (needs the npm registry)'))('npm start', () => {
+  beforeAll(() => {
+    clone = mkdtempSync(join(tmpdir(), 'norikv first start-'));
+    copyWorkingTree(clone);
+  });
+  afterAll(() => rmSync(clone, { recursive: true, force: true }));
+
+  test('serves the README after interrupted runs, without installing the development tools', async () => {
+    for (const path of ['node_modules', 'node_modules/.pnpm', 'node_modules/zod', 'dist']) {
+      const run = npmStart();
+      await run.until(() => existsSync(join(clone, path)));
+      await run.kill();
+    }
+    const { rpc, http } = await npmStart().ready();
+    await node('bin/norikv.js', 'put', 'user:42', 'ann', '--endpoints', rpc);
+    expect(await node('bin/norikv.js', 'get', 'user:42', '--endpoints', rpc)).toBe('ann\n');
+    const example = readmeExample('Import a client').bundled;
+    writeFileSync(join(clone, 'example.mjs'), example.replace('127.0.0.1:7447', rpc));
+    expect(await node('example.mjs')).toBe('alice\n');
+    expect(await (await fetch(http, { headers: { accept: 'text/html' } })).text()).toContain('<title>NoriKV');
+    expect(existsSync(join(clone, 'node_modules/vitest'))).toBe(false);
+  });
+
+  test('neither installs nor bundles when nothing has changed', async () => {
+    const builtAtMs = () => statSync(join(clone, 'dist/cli.js')).mtimeMs;
+    const before = builtAtMs();
+    expect((await npmStart().ready()).output).not.toContain('installing');
+    expect(builtAtMs()).toBe(before);
+  });
+
+  test('picks up changed source whatever its date, and prefers it to an earlier workspace build', async () => {
+    mkdirSync(join(clone, 'packages/norikv-server/dist'));
+    writeFileSync(join(clone, 'packages/norikv-server/dist/launch.js'), "console.log('workspace build');");
+    expect(await node('bin/norikv.js')).toBe('workspace build\n');
+    const main = join(clone, 'packages/norikv-server/src/cli/main.ts');
+    writeFileSync(main, `console.log('changed source');\n${readFileSync(main, 'utf8')}`);
+    utimesSync(main, 1, 1);
+    expect((await npmStart().ready()).output).toContain('changed source');
+    expect(await node('bin/norikv.js', '--version')).toContain('changed source');
+  });
+
+  test('names a deleted source file instead of running the previous bundle', async () => {
+    rmSync(join(clone, 'packages/norikv-server/src/cli/put.ts'));
+    await expect(npmStart().ready()).rejects.toThrow('Could not resolve "./put.js"');
+  });
+});

@@ -1,4 +1,5 @@
-// Runs `npm start` in a fresh copy of the repository. Each test continues from the one before. Needs the npm registry.
+// Runs `npm start` in a fresh copy of the repository, and then follows docs/getting-started.md there. Each test continues
+// from the one before. Needs the npm registry.
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs';
@@ -7,11 +8,15 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { environment } from '../../packages/norikv-server/test/node-process.js';
+import { install, launch, PAGE, run, start, steps } from '../docs/getting-started.js';
+import { namedPrograms, shellBlocks } from '../support/manual-shell.js';
 import { IS_CI, skipping } from '../support/prerequisites.js';
 import { readmeExample } from '../support/readme-examples.js';
 import { copyWorkingTree } from '../support/working-tree.js';
 
 const WAIT = { timeout: 100_000, interval: 5 };
+const isSkipped = skipping(!IS_CI, 'set CI=true (needs the npm registry)');
+let scratch: string;
 let clone: string;
 
 const node = async (...args: string[]) =>
@@ -42,18 +47,21 @@ const npmStart = () => {
   return { kill, until, ready };
 };
 
-describe.skipIf(skipping(!IS_CI, 'set CI=true (needs the npm registry)'))('npm start', () => {
-  beforeAll(() => {
-    clone = mkdtempSync(join(tmpdir(), 'norikv first start-'));
-    copyWorkingTree(clone);
-  });
-  afterAll(() => rmSync(clone, { recursive: true, force: true }));
+beforeAll(() => {
+  if (isSkipped) return;
+  // The page creates its project beside the clone.
+  scratch = mkdtempSync(join(tmpdir(), 'norikv first start-'));
+  clone = join(scratch, 'norikv');
+  copyWorkingTree(clone);
+});
+afterAll(() => scratch && rmSync(scratch, { recursive: true, force: true }));
 
+describe.skipIf(isSkipped)('npm start', () => {
   test('serves the README after interrupted runs, without installing the development tools', async () => {
     for (const path of ['node_modules', 'node_modules/.pnpm', 'node_modules/zod', 'dist']) {
-      const run = npmStart();
-      await run.until(() => existsSync(join(clone, path)));
-      await run.kill();
+      const started = npmStart();
+      await started.until(() => existsSync(join(clone, path)));
+      await started.kill();
     }
     const { rpc, http } = await npmStart().ready();
     await node('bin/norikv.js', 'put', 'user:42', 'ann', '--endpoints', rpc);
@@ -86,5 +94,58 @@ describe.skipIf(skipping(!IS_CI, 'set CI=true (needs the npm registry)'))('npm s
   test('names a deleted source file instead of running the previous bundle', async () => {
     rmSync(join(clone, 'packages/norikv-server/src/cli/put.ts'));
     await expect(npmStart().ready()).rejects.toThrow('Could not resolve "./put.js"');
+  });
+});
+
+describe.skipIf(isSkipped)(PAGE, { timeout: 60_000 }, () => {
+  let project: string;
+  let readmeOutput: string;
+  let stopNode: () => Promise<unknown>;
+
+  /** Returns the node's client address. */
+  const startNode = (command, cwd, timeoutMs = 60_000) => {
+    const node = launch(`${command.trim()} --rpc-addr 127.0.0.1:0 --http-addr 127.0.0.1:0`, cwd);
+    stopNode = node.stop;
+    return node.ready(timeoutMs);
+  };
+
+  /** Returns what the README's first program prints. */
+  const followReadme = async () => {
+    const [start, ...commands] = shellBlocks('README.md')[0].replace(/ +#.*/g, '').trim().split('\n');
+    const rpc = await startNode(`${start} --`, clone, WAIT.timeout);
+    for (const command of commands) await run(`${command} --endpoints ${rpc}`, clone);
+    const program = readmeExample('Import a client').bundled;
+    writeFileSync(join(clone, 'example.mjs'), program.replace('127.0.0.1:7447', rpc));
+    const output = await run('node example.mjs', clone);
+    await stopNode();
+    return output;
+  };
+
+  beforeAll(async () => {
+    // Undo what the tests above have changed.
+    rmSync(join(clone, 'packages/norikv-server/dist'), { recursive: true, force: true });
+    copyWorkingTree(clone);
+    readmeOutput = await followReadme();
+    await run(install, clone);
+    project = (await run(`${install}pwd`, clone)).trim().split('\n').at(-1);
+    const rpc = await startNode(start, project);
+    for (const [name, text] of namedPrograms(PAGE)) {
+      writeFileSync(join(project, name), text.replace('127.0.0.1:7447', rpc));
+    }
+  }, 600_000);
+
+  afterAll(async () => void (await stopNode?.()), 60_000);
+
+  test("the README's first program prints its documented output", () => expect(readmeOutput).toBe('alice\n'));
+
+  describe.each([
+    ['in order', steps],
+    ['again, in reverse', steps.toReversed()],
+  ])('%s', (_, order) => {
+    test.each(order)('%s prints its documented output', async (command, documented) => {
+      const [shown, omitted] = documented.split('…');
+      const output = await run(command, project);
+      expect(omitted === undefined ? output : output.slice(0, shown.length)).toBe(shown);
+    });
   });
 });

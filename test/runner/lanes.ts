@@ -54,10 +54,6 @@ const ALONE: readonly string[] = [
   '/lock-order.',
   'test/clients/split.',
   'test/clients/frozen-behind-proxy.',
-  // Each build of the Java driver deletes the classes that a running one still loads.
-  'test/clients/pages.',
-  'test/clients/ranges.',
-  'test/clients/balancers.',
 ];
 
 /** Simulations that use every core. Their timeouts allow for long stretches without any processor time. */
@@ -81,7 +77,7 @@ const PER_CORE: readonly string[] = [
   'test/packaging/install.',
   'test/packaging/checkout.',
   'test/packaging/wine.',
-  '/first-start.release.',
+  'test/packaging/first-start.',
   'test/docs/first-examples.',
   'test/examples/examples.',
   'test/docs/keyv-page.',
@@ -107,6 +103,7 @@ const LONGEST: readonly string[] = [
   'test/docs/site.',
   'test/packaging/pack.',
   'test/packaging/publish.',
+  'test/packaging/first-start.',
   'test/packaging/install.',
   'test/packaging/wine.',
   'test/packaging/checkout.',
@@ -115,8 +112,6 @@ const LONGEST: readonly string[] = [
   'test/examples/examples.',
   'test/packaging/surroundings.',
   'test/docs/keyv-page.',
-  'test/packaging/first-start.',
-  'test/docs/getting-started.',
   '/cluster/golden.',
   '/cluster/sigkill.',
   '/readiness.',

@@ -74,7 +74,7 @@ export const classify = (path: string, read: (path: string) => string = textOf):
     lane,
     sharesWorker: !needsProcess && lane === 'per-core',
     // The tests of a package install only from archives.
-    downloads: path.startsWith('test/') && (!isQuick || modules.has('test/support/working-tree.ts')),
+    downloads: path.startsWith('test/') && !isQuick,
     soaks: tier === 'soak' || sources.some((text) => HAS_ROUNDS.test(text) || (isQuick && HAS_SEED.test(text))),
   };
 };

@@ -7,7 +7,7 @@ import { type DirectoryLock, nodeFileSystem } from '../../packages/nori-io/src/i
 import { until } from '../../packages/nori-testkit/src/index.js';
 // @ts-expect-error a script without declarations
 import { TOOLCHAINS } from '../../scripts/toolchains.mjs';
-import { runs } from '../support/prerequisites.js';
+import { lacking, runs } from '../support/prerequisites.js';
 import { root } from '../support/workspace.js';
 
 export interface Toolchain {
@@ -160,3 +160,10 @@ if (unknown !== undefined)
   throw new Error(`NORI_CLIENTS has the unknown SDK ${unknown}; use node, web, go, python or java`);
 
 export const CLIENTS: readonly TestedClient[] = ALL.filter(({ id }) => selected.includes(id));
+
+/** For costly tests of what uses a stream: one client of each SDK whose tools are installed. */
+export const pipelinedSdks = (): readonly TestedClient[] =>
+  [...new Map(CLIENTS.toReversed().map((client) => [client.id, client])).values()].filter(
+    ({ toolchain, without }) =>
+      !without?.includes('pipeline') && !(toolchain && lacking(toolchain.isUsable(), toolchain.remedy)),
+  );

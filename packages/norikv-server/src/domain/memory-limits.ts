@@ -1,57 +1,197 @@
-// The limits on what one worker keeps in memory for its clients (docs/limits.md#memory). None of them affects how an
-// entry is applied, so they may differ between replicas. test/config/memory-limits.test.ts adds them up.
+// The one table of limits on what a worker keeps in memory for its clients. docs/rules.md, 13, lists those that a put
+// passes, in order. None of them affects how an entry is applied, so they may differ between replicas.
+//
+// To add a limit:
+//
+//  1. Add a row to `LIMITS`, and to `RELATIONS` if it must stay below or above another one.
+//  2. Read it where it is enforced: `limitsOf(deps).NAME`, or `account.host.limits.NAME` in a transport. Make the
+//     work wait there, or refuse it through `Refusals` (core/admission/refusals.ts).
+//
+// test/config/memory-limits.test.ts then includes its cost in the sum that must fit the worker.
+import { LIMITS as PROTOCOL } from 'norikv-protocol';
 
-const MIB = 1024 * 1024;
+const KIB = 1024;
+const MIB = 1024 * KIB;
+const GIB = 1024 * MIB;
 
-/** The memory of a worker at each column of {@link LIMITS}. The last is what a machine of 2 GiB leaves, at least. */
-const SIZES_BYTES = [512 * MIB, 1024 * MIB, 1792 * MIB] as const;
+/** An account that holds no more than this never waits. */
+export const LIGHT = Object.freeze({ bytes: 16 * KIB, operations: 8 });
+/** An operation in flight takes up to about this much heap. */
+export const OPERATION_BYTES = 4 * KIB;
+/** An admission budget can exceed its limit by this factor, for accounts that hold little. */
+export const WITH_RESERVE = 1.25;
 
-const LIMITS = {
-  evictedOutcomeBytes: [16 * MIB, 32 * MIB, 80 * MIB],
-  /** Raft entries that wait to be stored or applied. */
-  unappliedBytes: [24 * MIB, 64 * MIB, 64 * MIB],
-  /** The prepared parts of transactions, in all groups. */
-  preparedBytes: [4 * MIB, 8 * MIB, 64 * MIB],
-  /** The transactions that the worker coordinates. */
-  coordinatedBytes: [4 * MIB, 8 * MIB, 64 * MIB],
-  coordinatedParts: [2048, 4096, 100_000],
-  /** Requests that wait for locked keys. Prepares may take as much again. */
-  keyWaiterBytes: [2 * MIB, 4 * MIB, 64 * MIB],
-  keyWaiters: [2048, 4096, 100_000],
-  readSetBytes: [2 * MIB, 4 * MIB, 32 * MIB],
-  /** What open snapshots keep of the transactions that were in progress. */
-  overlayBytes: [4 * MIB, 8 * MIB, 64 * MIB],
-  dueKeyBytes: [2 * MIB, 4 * MIB, 16 * MIB],
-  watches: [2048, 4096, 100_000],
-  watchedKeyBytes: [2 * MIB, 8 * MIB, 256 * MIB],
-  /** Changes that wait for their consumers. Above it, reads for single watches are paced. */
-  waitingChangeBytes: [8 * MIB, 16 * MIB, 128 * MIB],
-  lockWaiters: [2048, 4096, 65_536],
-  lockWaiterBytes: [2 * MIB, 4 * MIB, 64 * MIB],
-} as const;
+/** A limit as a function of the worker's memory. */
+type Size = (memoryBytes: number) => number;
 
-/** The deduplication tables get a quarter of this much memory or more, and a smaller share of less. */
-const DEDUP_QUARTER_BYTES = 1536 * MIB;
+/** The columns of {@link steps}: the smallest supported worker, 1 GiB, and the least that a machine of 2 GiB leaves. */
+const STEPS_BYTES = [512 * MIB, GIB, 1792 * MIB] as const;
 
-export interface MemoryLimits extends Readonly<Record<keyof typeof LIMITS, number>> {
-  /** The deduplication tables of all groups. Their own limits are replicated, so leaders keep to this one. */
-  readonly dedupBytes: number;
+/** The values at {@link STEPS_BYTES}. The limit rises linearly between them, and no further. */
+const steps =
+  (...values: readonly [number, number, number]): Size =>
+  (memoryBytes) => {
+    const low = memoryBytes < STEPS_BYTES[1] ? 0 : 1;
+    const share = Math.min(1, (memoryBytes - STEPS_BYTES[low]) / (STEPS_BYTES[low + 1]! - STEPS_BYTES[low]));
+    return values[low] + share * (values[low + 1]! - values[low]);
+  };
+
+const perGib =
+  (value: number, max: number): Size =>
+  (memoryBytes) =>
+    Math.min(max, (value * memoryBytes) / GIB);
+
+const times =
+  (factor: number, other: Size, max: number = Number.POSITIVE_INFINITY): Size =>
+  (memoryBytes) =>
+    Math.min(max, factor * Math.floor(other(memoryBytes)));
+
+const fixed =
+  (value: number): Size =>
+  () =>
+    value;
+
+export interface LimitRow {
+  readonly size: Size;
+  /** The estimated bytes that one unit of the limit takes: in all, and the part of that in the JavaScript heap. */
+  readonly cost: readonly [bytes: number, heapBytes: number];
+  /** Absent if plain gets and puts can reach the limit. */
+  readonly feature?: 'transactions' | 'watches' | 'locks';
 }
 
-const interpolate = (row: readonly number[], sizeBytes: number): number => {
-  const low = sizeBytes < SIZES_BYTES[1] ? 0 : 1;
-  const share = Math.min(1, (sizeBytes - SIZES_BYTES[low]) / (SIZES_BYTES[low + 1]! - SIZES_BYTES[low]));
-  return Math.floor(row[low]! + share * (row[low + 1]! - row[low]!));
+/** For a limit on memory that another row counts already. */
+const COUNTED = [0, 0] as const;
+const HEAP = [1, 1] as const;
+const BUFFERS = [1, 0] as const;
+const SMALL_OBJECTS = [2 * KIB, 2 * KIB] as const;
+
+// Above these maximums, more requests in flight would only lengthen the queues.
+const transferBytes = perGib(24 * MIB, 64 * MIB);
+const operations = perGib(8192, 32_768);
+
+/** A quarter of the memory from 1.5 GiB on, and a smaller share of less. */
+const dedupBytes: Size = (memoryBytes) =>
+  Math.floor((memoryBytes * Math.min(1, memoryBytes / (1536 * MIB))) / 4 / MIB) * MIB;
+
+export const LIMITS = {
+  // --- Admission (core/admission/). Clients wait for room.
+
+  /** Requests that have been read and have no result yet. */
+  requestBytes: { size: transferBytes, cost: [WITH_RESERVE, 0] },
+  /** Operations of streams and batches that have started. Half as many unary calls may be open. */
+  operations: { size: operations, cost: [WITH_RESERVE * OPERATION_BYTES, WITH_RESERVE * OPERATION_BYTES] },
+  /** Responses that clients have not read. Those to forwarded reads may take as much again. */
+  responseBytes: { size: transferBytes, cost: [2 * WITH_RESERVE, 0] },
+  /** The HTTP/2 windows of the sending connections, which bound what waits to be read. */
+  windowBytes: { size: perGib(24 * MIB, 512 * MIB), cost: BUFFERS },
+  /** Watch responses that clients have not read. */
+  watchResponseBytes: { size: perGib(24 * MIB, 512 * MIB), cost: [WITH_RESERVE, 0], feature: 'watches' },
+  /** Polls of locks and first reads of `transact`. They hold none of the budgets above, and a surplus is refused. */
+  waiters: { size: perGib(16_384, 131_072), cost: SMALL_OBJECTS, feature: 'locks' },
+  /** Forwarded calls and responses that wait for one connection to a peer. The caller retries further ones. */
+  peerOutboxBytes: { size: times(1, transferBytes, 32 * MIB), cost: COUNTED },
+
+  // --- Isolation. These keep stalled groups from holding all that admission allows. A cluster's only group has none.
+
+  /** Forwarded requests in flight. One group may have a third, and one leader half (forwarding-bulkhead.ts). */
+  forwardedOperations: { size: times(3 / 4, operations), cost: COUNTED },
+  forwardedBytes: { size: times(3 / 4, transferBytes), cost: BUFFERS },
+  /** Requests that wait for groups which have had no leader for longer than any election takes (leader-waiters.ts). */
+  leaderlessOperations: { size: times(1 / 16, operations), cost: COUNTED },
+  leaderlessBytes: { size: times(1 / 16, transferBytes), cost: COUNTED },
+
+  // --- The write path of a leader.
+
+  /**
+   * Writes that wait for the log (group-queues.ts). Forwarded writes skip the leader's admission, so this is their only
+   * bound here. It has room for the writes that three nodes admit, of which admission counts this node's third.
+   */
+  queuedWriteBytes: { size: times(3, transferBytes, 64 * MIB), cost: [2 / 3, 0] },
+  queuedWrites: { size: times(4, operations, 100_000), cost: [KIB, KIB] },
+  /** Entries that are proposed and not applied (in-flight-budget.ts). nori-raft allows one group twice this pool. */
+  proposalPoolBytes: { size: fixed(8 * MIB), cost: COUNTED },
+  /** Bounds the sum of the groups' shares of the pool, since each can be exceeded by one request. */
+  proposedBytes: { size: fixed(64 * MIB), cost: COUNTED },
+  /** Of one group. Entries that commit together are applied without yielding, and each write to a hot key is one. */
+  proposedEntries: { size: fixed(512), cost: COUNTED },
+  /** Raft entries that wait to be stored or applied, on leaders and followers. */
+  unappliedBytes: { size: steps(24 * MIB, 64 * MIB, 64 * MIB), cost: [1, 0.5] },
+  /** The deduplication tables of all groups. Their own limits are replicated, so leaders keep to this one. */
+  dedupBytes: { size: dedupBytes, cost: HEAP },
+  evictedOutcomeBytes: { size: steps(16 * MIB, 32 * MIB, 80 * MIB), cost: HEAP },
+
+  // --- Reads.
+
+  /** The expected size of the disk reads in flight, each for gets, transactions and applies. Responses count two. */
+  diskReadBytes: { size: fixed(16 * MIB), cost: BUFFERS },
+  /** Gets that wait for a disk read to start, and as many transactions. */
+  queuedReads: { size: fixed(16_384), cost: COUNTED },
+  /** Read barriers of one group that wait for a quorum. */
+  pendingBarriers: { size: fixed(65_536), cost: COUNTED },
+  /** Cached keys that are about to expire. */
+  dueKeyBytes: { size: steps(2 * MIB, 4 * MIB, 16 * MIB), cost: HEAP },
+
+  // --- Transactions and snapshots.
+
+  /** The prepared parts of transactions, in all groups. */
+  preparedBytes: { size: steps(4 * MIB, 8 * MIB, 64 * MIB), cost: HEAP, feature: 'transactions' },
+  /** The transactions that the worker coordinates. */
+  coordinatedBytes: { size: steps(4 * MIB, 8 * MIB, 64 * MIB), cost: BUFFERS, feature: 'transactions' },
+  coordinatedParts: { size: steps(2048, 4096, 100_000), cost: SMALL_OBJECTS, feature: 'transactions' },
+  /** Requests that wait for locked keys. Prepares may take as much again. */
+  keyWaiterBytes: { size: steps(2 * MIB, 4 * MIB, 64 * MIB), cost: [2, 0], feature: 'transactions' },
+  keyWaiters: { size: steps(2048, 4096, 100_000), cost: SMALL_OBJECTS, feature: 'transactions' },
+  readSetBytes: { size: steps(2 * MIB, 4 * MIB, 32 * MIB), cost: HEAP, feature: 'transactions' },
+  /** What open snapshots keep of the transactions that were in progress. */
+  overlayBytes: { size: steps(4 * MIB, 8 * MIB, 64 * MIB), cost: HEAP, feature: 'transactions' },
+
+  // --- Watches and locks.
+
+  watches: { size: steps(2048, 4096, 100_000), cost: [12 * KIB, 8 * KIB], feature: 'watches' },
+  watchedKeyBytes: { size: steps(2 * MIB, 8 * MIB, 256 * MIB), cost: HEAP, feature: 'watches' },
+  /** Changes that wait for their consumers. Above it, reads for single watches are paced. */
+  waitingChangeBytes: { size: steps(8 * MIB, 16 * MIB, 128 * MIB), cost: HEAP, feature: 'watches' },
+  lockWaiters: { size: steps(2048, 4096, 65_536), cost: SMALL_OBJECTS, feature: 'locks' },
+  lockWaiterBytes: { size: steps(2 * MIB, 4 * MIB, 64 * MIB), cost: BUFFERS, feature: 'locks' },
+} as const satisfies Record<string, LimitRow>;
+
+export type MemoryLimits = Readonly<Record<keyof typeof LIMITS, number>>;
+
+/** What must hold between the limits at every size, by the failure that it prevents. */
+const RELATIONS: Readonly<Record<string, (limits: MemoryLimits) => boolean>> = {
+  // One stream may hold half of an admission budget. It stops being read once stalled requests hold that much.
+  'a frozen leader and leaderless groups would take all operations of a stream': (limits) =>
+    limits.forwardedOperations / 2 + limits.leaderlessOperations < limits.operations / 2,
+  'a frozen leader and leaderless groups would take all request bytes of a stream': (limits) =>
+    limits.forwardedBytes / 2 + limits.leaderlessBytes < limits.requestBytes / 2,
+  'the largest requests would be forwarded to a group one at a time': (limits) =>
+    limits.forwardedBytes / 3 > PROTOCOL.requestBytesMax,
+  // Admission makes a burst wait, but the write queue can only refuse.
+  "the write queue would refuse a burst of the leader's own clients": (limits) =>
+    limits.queuedWriteBytes >= limits.requestBytes && limits.queuedWrites >= WITH_RESERVE * limits.operations,
+  // nori-raft refuses proposals above `unappliedBytes`, and followers drop entries.
+  "one busy group would fill a follower's backlog": (limits) => 2 * limits.proposalPoolBytes <= limits.unappliedBytes,
+  'one stalled group would stop the proposals of all others': (limits) =>
+    2 * limits.proposalPoolBytes <= limits.proposedBytes,
 };
 
-/** The limits of a worker with this much memory. Below the smallest supported size, they shrink no further. */
+/** @throws RangeError that names the failure, if the limits break one of their relations */
+export const checkRelations = (limits: MemoryLimits): void => {
+  for (const [failure, holds] of Object.entries(RELATIONS)) {
+    if (!holds(limits)) throw new RangeError(`The limits of a worker do not fit each other: ${failure}`);
+  }
+};
+
+/**
+ * The limits of a worker. Below the smallest supported size, they shrink no further.
+ * @param memoryBytes as `sizeForLimits` derives it from the memory budget and the heap
+ */
 export const memoryLimitsFor = (memoryBytes: number): MemoryLimits => {
-  const sizeBytes = Math.max(memoryBytes, SIZES_BYTES[0]);
-  const dedupShare = Math.min(1, sizeBytes / DEDUP_QUARTER_BYTES) / 4;
-  return {
-    ...Object.fromEntries(Object.entries(LIMITS).map(([name, row]) => [name, interpolate(row, sizeBytes)])),
-    dedupBytes: Math.floor((sizeBytes * dedupShare) / MIB) * MIB,
-  } as MemoryLimits;
+  const sizeBytes = Math.max(memoryBytes, STEPS_BYTES[0]);
+  const values = Object.entries(LIMITS).map(([name, { size }]) => [name, Math.floor(size(sizeBytes))]);
+  const limits = Object.fromEntries(values) as MemoryLimits;
+  checkRelations(limits);
+  return limits;
 };
 
 const FULL_LIMITS: MemoryLimits = memoryLimitsFor(Number.POSITIVE_INFINITY);

@@ -182,6 +182,11 @@ export interface ReplicatedLog {
    * Creates this node's replica if it is the group's expected leader.
    */
   awaitLeader(group: GroupId): Promise<void> | undefined;
+  /**
+   * Call once for each request of a client, after `awaitLeader` has returned a promise. False: too many wait for groups
+   * that have had no leader for long, so this one must fail at once with {@link ReplicatedLog.notLeader}.
+   */
+  admitsLeaderWait(group: GroupId, operations: number, bytes: number): boolean;
   /** The group's leader, as known to the local replica. */
   leaderOf(group: GroupId): KnownLeader | undefined;
   /** The term in which this node leads the group; undefined if it does not. */

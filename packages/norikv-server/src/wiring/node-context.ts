@@ -25,7 +25,6 @@ import { UserService } from '../core/users/user-service.js';
 import { workerNumberOf } from '../domain/cluster/hosts.js';
 import { type MemoryLimits, memoryLimitsFor } from '../domain/memory-limits.js';
 import type { Logger } from '../ports/logger.js';
-import { admissionLimitsOf } from './admission.js';
 import type { ClusterRuntime } from './cluster.js';
 import { NodeHealth, type NodeHealthDependencies } from './node-health.js';
 import type { NodeHost } from './node-host.js';
@@ -123,11 +122,13 @@ export const createContext = (host: NodeHost, config: NodeConfig, dependencies: 
   const service = new KvService({ clock, status: () => health.status(), cluster: () => health.clusterMap() });
   const workers: NodeContext['workers'] = () => host.link?.workers();
   const memory = host.memory && shareOfWorker(host.memory(), config.workers);
+  const sizeBytes = memory ? sizeForLimits(memory, config.memoryBudgetBytes) : Number.POSITIVE_INFINITY;
+  const memoryLimits = { ...memoryLimitsFor(sizeBytes), ...host.limits };
   const basics = { host, config, version, clock, random, randomBytes, time, nowMs, workers };
   const node = {
     ...basics,
     memory,
-    memoryLimits: memoryLimitsFor(memory ? sizeForLimits(memory, config.memoryBudgetBytes) : Number.POSITIVE_INFINITY),
+    memoryLimits,
     logger,
     meter,
     registry,
@@ -139,8 +140,8 @@ export const createContext = (host: NodeHost, config: NodeConfig, dependencies: 
     service,
     parts,
     subsystems: new Subsystems(),
-    forwarder: new RequestForwarder(service, clock, meter),
-    admission: new Admission(admissionLimitsOf(host, config), clock, meter, logger),
+    forwarder: new RequestForwarder(service, clock, meter, memoryLimits),
+    admission: new Admission(memoryLimits, clock, meter, logger),
     users: new UserService(clock, nowMs),
     backup: new BackupService(nodeId),
     rateShares: new RateShares(clock, workerNumberOf(nodeId), workers),

@@ -8,6 +8,7 @@ import type { WorkerLink } from '../adapters/process/worker-link.js';
 import type { RestartWatcher } from '../adapters/restart/restart-watcher.js';
 import type { ProcessSample } from '../adapters/telemetry/monitoring-input.js';
 import type { ProcessMemory } from '../config/memory-budget.js';
+import type { MemoryLimits } from '../domain/memory-limits.js';
 import type { Membership } from '../ports/membership.js';
 import type { ListenerDependencies, Listeners } from './listeners.js';
 
@@ -25,6 +26,8 @@ export interface NodeHost {
   readonly featureLevel?: number;
   /** Lets a test shorten the hour before an automatic split. */
   readonly automaticSplitMs?: number | undefined;
+  /** Lets a test replace limits, so that a few megabytes reach them. Default: they follow from `memory`. */
+  readonly limits?: Partial<MemoryLimits> | undefined;
   /** Set if the process is one of a node's workers. */
   readonly link?: WorkerLink;
   /** Set if `norikv start` runs the node in a single process. The node starts and closes it. */

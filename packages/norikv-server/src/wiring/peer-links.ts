@@ -1,4 +1,5 @@
 // Creates the node's peer transport and its gossip, and applies the `tls` setting to both.
+
 import type { PeerEvent } from 'nori-raft/tcp-transport';
 import { type StartedGossip, startGossip } from '../adapters/membership/gossip-address.js';
 import { logKeyMismatches } from '../adapters/membership/key-mismatch-log.js';
@@ -12,9 +13,9 @@ import { securityModesOf } from '../config/security-modes.js';
 import type { ClusterDirectory } from '../core/cluster/cluster-directory.js';
 import { hostOf } from '../domain/cluster/hosts.js';
 import { encodeDescriptor, type NodeDescriptor } from '../domain/cluster/node-descriptor.js';
+import { limitsOf } from '../domain/memory-limits.js';
 import type { MembershipPolicy } from '../ports/membership.js';
 import type { PeerHandler } from '../ports/peer-calls.js';
-import { admissionLimitsOf } from './admission.js';
 import type { ClusterOptions } from './cluster-context.js';
 
 /** The address to dial for each peer. The workers of one node bypass the NAT in front of it. */
@@ -105,7 +106,7 @@ export const makeTransport = (
     clock,
     random,
     security,
-    heldBytesMax: admissionLimitsOf(host, config).bytes,
+    heldBytesMax: limitsOf(options).peerOutboxBytes,
     onEvent: (event) => {
       for (const listener of listeners) listener(event);
     },

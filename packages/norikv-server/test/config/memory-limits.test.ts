@@ -1,49 +1,46 @@
 import { expect, test } from 'vitest';
 import { heapLimitBytes } from '../../src/adapters/process/heap-usage.js';
 import { budgetBytesOf, planMemory, shareOfWorker, sizeForLimits } from '../../src/config/memory-budget.js';
-import { limitsOf, memoryLimitsFor } from '../../src/domain/memory-limits.js';
+import { checkRelations, LIMITS, limitsOf, memoryLimitsFor } from '../../src/domain/memory-limits.js';
 
-const KIB = 1024;
-const MIB = 1024 * KIB;
+const MIB = 1024 * 1024;
 
-/** The estimated bytes that one unit of each limit takes: in all, and of the heap. */
-const COSTS = {
-  dedupBytes: [1, 1],
-  evictedOutcomeBytes: [1, 1],
-  unappliedBytes: [1, 0.5],
-  preparedBytes: [1, 1],
-  coordinatedBytes: [1, 0],
-  coordinatedParts: [2 * KIB, 2 * KIB],
-  keyWaiterBytes: [2, 0],
-  keyWaiters: [2 * KIB, 2 * KIB],
-  readSetBytes: [1, 1],
-  overlayBytes: [1, 1],
-  dueKeyBytes: [1, 1],
-  watches: [12 * KIB, 8 * KIB],
-  watchedKeyBytes: [1, 1],
-  waitingChangeBytes: [1, 1],
-  lockWaiters: [2 * KIB, 2 * KIB],
-  lockWaiterBytes: [1, 0],
-};
 /** Code, the young generation, threads and the index of the log. */
 const RUNTIME_BYTES = [112 * MIB, 32 * MIB];
-/** The two caches of changes for watches, and the values that are read ahead of an apply. */
-const FIXED_BYTES = [20 * MIB, 16 * MIB];
-/** Requests and responses in flight, as a share of the container. */
-const IN_FLIGHT_SHARES = [88 / 512, 24 / 512];
+/** The two caches of changes for watches. */
+const CACHE_BYTES = [4 * MIB, 4 * MIB];
 
-test.each([512, 640, 768, 1024])('all limits together fit a container of %i MiB, and its heap', (mib) => {
+/** The shares of a container, and of its heap, that are in use when plain requests and one feature reach all limits. */
+const sharesOf = (mib, feature) => {
   const memory = { usableBytes: mib * MIB, heapBytes: (mib * MIB) / 2 };
   const plan = planMemory(budgetBytesOf(undefined, { ...memory, isLimited: true }));
-  const limits = Object.entries(memoryLimitsFor(sizeForLimits(memory, plan.memoryBudgetBytes)));
+  const limits = memoryLimitsFor(sizeForLimits(memory, plan.memoryBudgetBytes));
+  const rows = Object.entries(LIMITS).filter(([, row]) => row.feature === undefined || row.feature === feature);
   const [allBytes, heapBytes] = [0, 1].map((i) =>
-    limits.reduce(
-      (sum, [name, limit]) => sum + limit * COSTS[name][i],
-      RUNTIME_BYTES[i] + FIXED_BYTES[i] + IN_FLIGHT_SHARES[i] * memory.usableBytes,
-    ),
+    rows.reduce((sum, [name, { cost }]) => sum + limits[name] * cost[i], RUNTIME_BYTES[i] + CACHE_BYTES[i]),
   );
-  expect(allBytes + 3 * plan.memtableBytes + 1.25 * plan.blockCacheBytes).toBeLessThan(memory.usableBytes);
-  expect(heapBytes).toBeLessThan(memory.heapBytes);
+  const storageBytes = 3 * plan.memtableBytes + 1.25 * plan.blockCacheBytes;
+  return [(allBytes + storageBytes) / memory.usableBytes, heapBytes / memory.heapBytes];
+};
+
+test.each([512, 640, 768, 1024, 1536, 1792, 2048, 4096])(
+  'all that plain gets and puts can fill fits a container of %i MiB, and its heap',
+  (mib) => expect(Math.max(...sharesOf(mib))).toBeLessThan(1),
+);
+
+test.each([512, 640, 768, 1024])('a container of %i MiB also fits all limits of any one feature', (mib) => {
+  for (const feature of new Set(Object.values(LIMITS).map((row) => row.feature))) {
+    expect(Math.max(...sharesOf(mib, feature)), feature).toBeLessThan(1);
+  }
+});
+
+test('the relations between the limits hold at every size', () => {
+  for (let mib = 64; mib < 32_768; mib = Math.ceil(mib * 1.05)) expect(() => memoryLimitsFor(mib * MIB)).not.toThrow();
+});
+
+test('a forwarding share that does not follow admission breaks a relation', () => {
+  const limits = { ...memoryLimitsFor(1024 * MIB), forwardedOperations: 3 * 16_384 };
+  expect(() => checkRelations(limits)).toThrow('all operations of a stream');
 });
 
 test.each([
@@ -57,8 +54,9 @@ test.each([
   expect(sizeForLimits(memory, budget * MIB)).toBe(size * MIB);
 });
 
-test('2 GiB have the full limits, and less than 512 MiB those of 512', () => {
-  expect(memoryLimitsFor(2048 * MIB)).toEqual({ ...limitsOf({}), dedupBytes: 512 * MIB });
+test('2 GiB have the full limits of the features, and less than 512 MiB those of 512', () => {
+  const { watches, lockWaiters, preparedBytes } = limitsOf({});
+  expect(memoryLimitsFor(2048 * MIB)).toMatchObject({ watches, lockWaiters, preparedBytes, dedupBytes: 512 * MIB });
   expect(memoryLimitsFor(64 * MIB)).toEqual(memoryLimitsFor(512 * MIB));
 });
 

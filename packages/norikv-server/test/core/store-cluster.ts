@@ -7,6 +7,7 @@ import { MemoryNodeNetwork, type PeerTransport } from 'nori-raft';
 import { VirtualClock } from 'nori-testkit';
 import { FEATURE_LEVEL } from '../../src/domain/cluster/features.js';
 import type { GroupId } from '../../src/domain/cluster/groups.js';
+import type { MemoryLimits } from '../../src/domain/memory-limits.js';
 import type { NodeError } from '../../src/domain/node-error.js';
 import { silentLogger } from '../../src/ports/logger.js';
 import type { Placement } from '../../src/ports/placement.js';
@@ -24,6 +25,7 @@ export class StoreCluster {
   level = FEATURE_LEVEL;
   /** Overrides the settings of the nodes that start from now on. */
   settings: Partial<StoreSettings> = {};
+  memoryLimits: MemoryLimits | undefined;
   readonly clock = new VirtualClock();
   readonly network = new MemoryNodeNetwork({ schedule: (deliver) => void this.clock.setTimer(1, deliver) });
   /** Bytes per second of entries and snapshots that reach a node from each other node. Default: no limit. */
@@ -90,6 +92,7 @@ export class StoreCluster {
         logger: silentLogger,
         random,
         executor: inlineExecutor(fs),
+        memoryLimits: this.memoryLimits,
       },
       {
         transport: () => this.#transport(nodeId),

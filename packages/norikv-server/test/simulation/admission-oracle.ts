@@ -1,10 +1,12 @@
 // Checks admission (docs/rules.md, 24) on every process of a run, by its counters and by its HTTP/2 streams.
+
 import type { ServerHttp2Stream } from 'node:http2';
 import { LIMITS } from 'norikv-protocol';
+import type { Http2Link } from '../../src/adapters/net/client-links.js';
 import { WINDOW_BYTES_MAX } from '../../src/adapters/rpc/stream-windows.js';
 import type { Account } from '../../src/core/admission/account.js';
 import type { Admission } from '../../src/core/admission/admission.js';
-import { LIGHT } from '../../src/core/admission/limits.js';
+import { LIGHT } from '../../src/domain/memory-limits.js';
 import type { SimulatedNode } from './simulated-node.js';
 import type { Simulation } from './simulation.js';
 
@@ -61,8 +63,7 @@ export class AdmissionOracle {
         disconnect(scope);
       };
       const account = open(kind, link);
-      // From small-budgets.ts.
-      const { stream } = link as unknown as { stream: ServerHttp2Stream };
+      const { stream } = link as Http2Link;
       streams.set(
         account,
         stream.once('close', () => streams.delete(account)),
@@ -100,6 +101,6 @@ export class AdmissionOracle {
       unreadBytes += readableLength;
     }
     check('unsent bytes in its streams', unsentBytes, budgets.responses.ceiling + RESULT_BYTES_MAX + lightBytes);
-    check('unread bytes in its streams', unreadBytes, admission.limits.bufferBytes + WINDOW_BYTES_MAX);
+    check('unread bytes in its streams', unreadBytes, admission.limits.windowBytes + WINDOW_BYTES_MAX);
   }
 }

@@ -1,8 +1,8 @@
 // Scenario profiles. Each concentrates on a few faults and workloads: a bug that needs three particular things at once
 // is found in a few seeds of its profile, and almost never in a uniform mix.
 import type { NodeConfig } from '../../src/config/node-config.js';
-import type { AdmissionLimits } from '../../src/core/admission/limits.js';
 import { SHARD_COUNT } from '../../src/domain/cluster/groups.js';
+import type { MemoryLimits } from '../../src/domain/memory-limits.js';
 import type { CallerKind } from './caller.js';
 import type { FaultName } from './faults.js';
 import type { Scenario } from './slow-follower.js';
@@ -103,7 +103,7 @@ export interface Profile {
    */
   readonly splits?: { readonly into: readonly number[]; readonly stepShare: number; readonly automaticMs?: number };
   /** Replaces the limits of admission, and adds the workload and the oracles of greedy-clients.ts. */
-  readonly budgets?: AdmissionLimits;
+  readonly budgets?: Partial<MemoryLimits>;
   /** Snapshots do not fit, with the faults and oracles of emptying.ts. Needs `repairsItself` and one group. */
   readonly emptiesReplicas?: boolean;
   /** With `emptiesReplicas`: large values are overwritten throughout, and a further round fills the small disks. */
@@ -675,7 +675,15 @@ const GREEDY = {
   callers: { write: ['sdk', 'forwarded'] },
   restMs: 400,
   isCurrent: true,
-  budgets: { bytes: 384 * KIB, bufferBytes: 384 * KIB, operations: 128, waiters: 512 },
+  budgets: {
+    requestBytes: 384 * KIB,
+    responseBytes: 384 * KIB,
+    windowBytes: 384 * KIB,
+    watchResponseBytes: 384 * KIB,
+    peerOutboxBytes: 384 * KIB,
+    operations: 128,
+    waiters: 512,
+  },
 } satisfies Profile;
 
 const EMPTIED = {

@@ -10,7 +10,6 @@ import { patch } from './mutant.js';
 import type { Run } from './runs.js';
 import { sizePatches } from './scaled-sizes.js';
 import type { SeedJob, SeedResult } from './seeds-worker.js';
-import { SMALL_BUDGET_PATCHES } from './small-budgets.js';
 import { SMALL_COPY_PATCHES } from './small-copies.js';
 import { SMALL_SWEEP_PATCHES } from './small-sweeps.js';
 import { TABLE_OPTIONS_PATCH } from './small-tables.js';
@@ -33,7 +32,6 @@ export const simulationPatches = (): Patch[] => [
   ...sizePatches(),
   ...SMALL_SWEEP_PATCHES,
   ...SMALL_COPY_PATCHES,
-  ...SMALL_BUDGET_PATCHES,
   ...AGEING_PATCHES,
   TABLE_OPTIONS_PATCH,
   FREQUENT_TRIMS,

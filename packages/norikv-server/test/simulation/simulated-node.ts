@@ -407,6 +407,7 @@ export class SimulatedNode {
     return {
       featureLevel: this.featureLevel,
       automaticSplitMs: profile.splits?.automaticMs,
+      limits: profile.budgets,
       inspect: (parts) => {
         current.parts = parts;
         current.isRestarting = current.running !== undefined;

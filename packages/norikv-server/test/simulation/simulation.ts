@@ -148,10 +148,7 @@ export class Simulation {
     const founders = Array.from({ length: plan.nodes }, (_, i) => `n${i + 1}`);
     const sizeDivisor = this.profile.scenario === undefined ? 1 : SIZE_DIVISOR;
     divideSizes(sizeDivisor);
-    Object.assign(globalThis, {
-      NORI_KEPT_BYTES: this.profile.keptBytesMax,
-      NORI_ADMISSION_LIMITS: this.profile.budgets,
-    });
+    Object.assign(globalThis, { NORI_KEPT_BYTES: this.profile.keptBytesMax });
     useSmallTables(this.profile);
     scaleAgeingLimits(this.profile.ages === true);
     this.rng = new Rng(plan.seed);

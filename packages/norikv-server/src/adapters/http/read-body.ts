@@ -1,7 +1,7 @@
 // Reads a request body up to a limit.
 import type { IncomingMessage } from 'node:http';
 import type { Account } from '../../core/admission/account.js';
-import { LIGHT } from '../../core/admission/limits.js';
+import { LIGHT } from '../../domain/memory-limits.js';
 import { NodeError } from '../../domain/node-error.js';
 import { pauseUntilAdmitted } from '../requests/admitted-body.js';
 

@@ -48,11 +48,11 @@ export interface Http2Connection {
 
 export class Http2Link implements ClientLink {
   readonly isShared = true;
-  readonly #stream: ServerHttp2Stream;
+  readonly stream: ServerHttp2Stream;
   readonly #connection: Http2Connection;
 
   constructor(stream: ServerHttp2Stream, connection: Http2Connection) {
-    this.#stream = stream;
+    this.stream = stream;
     this.#connection = connection;
   }
 
@@ -61,7 +61,7 @@ export class Http2Link implements ClientLink {
   }
 
   get hasUnread(): boolean {
-    return this.#stream.writableLength > 0;
+    return this.stream.writableLength > 0;
   }
 
   get transferredBytes(): number {
@@ -75,10 +75,10 @@ export class Http2Link implements ClientLink {
 
   disconnect(scope: 'stream' | 'connection' | 'watch'): void {
     // gRPC clients report `REFUSED_STREAM` as `UNAVAILABLE`. It also means "not processed", so a write cannot have it.
-    if (scope === 'watch') this.#stream.close(constants.NGHTTP2_REFUSED_STREAM);
-    else if (scope === 'stream') this.#stream.close(constants.NGHTTP2_INTERNAL_ERROR);
+    if (scope === 'watch') this.stream.close(constants.NGHTTP2_REFUSED_STREAM);
+    else if (scope === 'stream') this.stream.close(constants.NGHTTP2_INTERNAL_ERROR);
     else {
-      this.#stream.session?.destroy();
+      this.stream.session?.destroy();
       this.#connection.socket.destroy();
     }
   }

@@ -2,16 +2,12 @@
 //
 // Groups draw on a shared pool. When the pool is used up, each group may still have an even share of it in flight, so
 // groups that have lost their quorum hold back only their own writes. A step-down releases their bytes.
-import { GROUP_COUNT_MAX, type GroupId } from '../../domain/cluster/groups.js';
 
-/** Below what nori-raft lets one group have uncommitted. */
-const POOL_BYTES = 8 * 1024 * 1024;
-/** Bounds the sum of the shares, since each can be exceeded by one request. */
-const TOTAL_BYTES_MAX = 64 * 1024 * 1024;
-/** Entries that commit together are applied without yielding, and each write to a hot key is an entry. */
-const GROUP_ENTRIES_MAX = 512;
+import { GROUP_COUNT_MAX, type GroupId } from '../../domain/cluster/groups.js';
+import type { MemoryLimits } from '../../domain/memory-limits.js';
 
 export class InFlightBudget {
+  readonly #limits: MemoryLimits;
   readonly #bytesOf = new Float64Array(GROUP_COUNT_MAX);
   readonly #entriesOf = new Uint32Array(GROUP_COUNT_MAX);
   /** Counts the step-downs of each group. */
@@ -20,16 +16,21 @@ export class InFlightBudget {
   /** Groups with bytes in flight. */
   #groups = 0;
 
+  constructor(limits: MemoryLimits) {
+    this.#limits = limits;
+  }
+
   get isExhausted(): boolean {
-    return this.#bytes >= TOTAL_BYTES_MAX;
+    return this.#bytes >= this.#limits.proposedBytes;
   }
 
   /** Bytes that a group may propose now, after `packedBytes` of other groups. Not positive: none. */
   allowance(group: GroupId, packedBytes: number, poolPart = 1): number {
-    if (this.#entriesOf[group]! >= GROUP_ENTRIES_MAX) return 0;
+    if (this.#entriesOf[group]! >= this.#limits.proposedEntries) return 0;
+    const poolBytes = this.#limits.proposalPoolBytes;
     const own = this.#bytesOf[group]!;
-    const share = POOL_BYTES / (own > 0 ? this.#groups : this.#groups + 1);
-    return Math.min(Math.max(POOL_BYTES - this.#bytes - packedBytes, share - own), poolPart * POOL_BYTES - own);
+    const share = poolBytes / (own > 0 ? this.#groups : this.#groups + 1);
+    return Math.min(Math.max(poolBytes - this.#bytes - packedBytes, share - own), poolPart * poolBytes - own);
   }
 
   /** @returns the epoch to pass to {@link InFlightBudget.release} */

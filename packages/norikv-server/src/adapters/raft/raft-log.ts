@@ -17,7 +17,7 @@ import {
   META_GROUP,
   ONLY_GROUP_SHARES,
 } from '../../domain/cluster/groups.js';
-import { limitsOf, type MemoryLimited } from '../../domain/memory-limits.js';
+import { limitsOf } from '../../domain/memory-limits.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import { dataOutdated } from '../../domain/startup-error.js';
 import { ELECTION_TIMEOUT_MS, HEARTBEAT_MS, QUORUM_TIMEOUT_MS } from '../../domain/timing.js';
@@ -49,15 +49,13 @@ import { type Flight, WriteFlowControl, type WriteFlowControlDependencies } from
 const SNAPSHOTS_MAX = 8;
 /** The largest entry: a request of the maximum size, after the other requests that share the entry. */
 const ENTRY_BYTES_MAX = 6 * 1024 * 1024;
-/** Reads of one group that wait for a quorum. */
-const PENDING_READS_MAX = 65_536;
 /** How often the lag of peers and of this node's own replicas is sampled. */
 const SAMPLE_INTERVAL_MS = 500;
 
 /** Why a node must not lead: its clock is skewed, its storage cannot write, or its disk is full. */
 type IneligibilityReason = 'clock' | 'storage' | 'space';
 
-export interface RaftLogDependencies extends MemoryLimited, WriteFlowControlDependencies {
+export interface RaftLogDependencies extends WriteFlowControlDependencies {
   readonly storage: BallastedStorage;
   readonly transport: PeerTransport;
   readonly placement: Placement;
@@ -151,7 +149,7 @@ export class RaftLog implements ReplicatedLog {
     this.#sealedGroup = deps.sealedGroup;
     this.firstElections = new FirstElections(deps.clock, (group) => this.#multi.group(group));
     this.refusals = new Refusals(deps.clock, deps.meter);
-    this.#leaderWaiters = new LeaderWaiters(deps.clock);
+    this.#leaderWaiters = new LeaderWaiters(deps.clock, limitsOf(deps));
     this.flow = new WriteFlowControl(deps, () => this.#store.onCapacity());
     this.health = new LogHealth(deps, this.flow, () => (this.#open ? this.#multi : undefined));
     const reads = (by: 'lease' | 'quorum') =>
@@ -197,7 +195,7 @@ export class RaftLog implements ReplicatedLog {
       ...(this.#deps.snapshotRateShare && { snapshotRateShare: this.#deps.snapshotRateShare }),
       entryBytesMax: ENTRY_BYTES_MAX,
       unappliedBytesMax: limitsOf(this.#deps).unappliedBytes,
-      pendingReadsMax: PENDING_READS_MAX * (this.#deps.hasOneGroup ? ONLY_GROUP_SHARES : 1),
+      pendingReadsMax: limitsOf(this.#deps).pendingBarriers * (this.#deps.hasOneGroup ? ONLY_GROUP_SHARES : 1),
       keepLogMs,
       meter: this.#deps.meter,
       onEvent: (event) => this.#onEvent(event),
@@ -360,6 +358,10 @@ export class RaftLog implements ReplicatedLog {
     // A new group is created on its expected leader, where it has a leader at once.
     if (this.#isLedElsewhere(group)) return undefined;
     return this.#openReplica(group)?.then(() => this.awaitLeader(group));
+  }
+
+  admitsLeaderWait(group: GroupId, operations: number, bytes: number): boolean {
+    return this.#deps.hasOneGroup === true || this.#leaderWaiters.admits(group, operations, bytes);
   }
 
   /** Whether no replica is being created here and another node is the expected leader. */

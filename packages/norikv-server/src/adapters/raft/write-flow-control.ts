@@ -2,6 +2,7 @@ import type { Clock } from 'nori-io';
 import type { Meter } from 'nori-observe';
 import type { MultiRaft } from 'nori-raft';
 import type { GroupId } from '../../domain/cluster/groups.js';
+import { limitsOf, type MemoryLimited } from '../../domain/memory-limits.js';
 import type { Logger } from '../../ports/logger.js';
 import type { PeerLag } from '../../ports/replicated-log.js';
 import { CommitTimes } from './commit-times.js';
@@ -11,7 +12,7 @@ import { type PeerProgress, WritePacer } from './write-pacer.js';
 
 const PACING_FLOOR_PERCENT = 25;
 
-export interface WriteFlowControlDependencies {
+export interface WriteFlowControlDependencies extends MemoryLimited {
   readonly nodeId: string;
   readonly clock: Clock;
   readonly meter: Meter;
@@ -46,7 +47,7 @@ export class WriteFlowControl {
   onWriteLimit: (bytesPerSecond: number) => void = () => {};
   readonly #deps: WriteFlowControlDependencies;
   readonly #onCapacity: () => void;
-  readonly #budget = new InFlightBudget();
+  readonly #budget: InFlightBudget;
   readonly #commitTimes: CommitTimes;
   readonly #pacer: WritePacer;
   readonly #snapshotRate: SnapshotRateController;
@@ -59,6 +60,7 @@ export class WriteFlowControl {
     const { clock, meter, logger, pacingFloorPercent: floorPercent = PACING_FLOOR_PERCENT } = deps;
     this.#deps = deps;
     this.#onCapacity = onCapacity;
+    this.#budget = new InFlightBudget(limitsOf(deps));
     this.#commitTimes = new CommitTimes(clock);
     this.#pacer = new WritePacer({ clock, meter, logger, floorPercent, onCredit: () => this.#wakeHeldWrites() });
     this.#snapshotRate = new SnapshotRateController(floorPercent / 100);

@@ -15,8 +15,8 @@ import {
   WatchResponseSchema,
 } from 'norikv-protocol';
 import type { Share } from '../../core/admission/budget.js';
-import { LIGHT } from '../../core/admission/limits.js';
 import type { PooledCaller } from '../../domain/kv/txn.js';
+import { LIGHT } from '../../domain/memory-limits.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { CallOrigin } from '../../ports/trace.js';
 import type { WatchCall } from '../requests/watch-call.js';

@@ -12,9 +12,9 @@ import {
 import { type Account, SMALL_RESULT_BYTES } from '../../core/admission/account.js';
 import { AdmittedGet, endGet } from '../../core/admission/admitted-get.js';
 import { admitScan, admitTxn, isWaiter, operationsOf } from '../../core/admission/admitted-reads.js';
-import { LIGHT } from '../../core/admission/limits.js';
 import { isLongPoll } from '../../domain/kv/txn.js';
 import type { TxnMessage } from '../../domain/kv/txn-message.js';
+import { LIGHT } from '../../domain/memory-limits.js';
 import { NodeError } from '../../domain/node-error.js';
 import type {
   KvOperations,

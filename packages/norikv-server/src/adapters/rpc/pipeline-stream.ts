@@ -10,7 +10,7 @@ import {
   ResultFrameSchema,
 } from 'norikv-protocol';
 import type { Account } from '../../core/admission/account.js';
-import { LIGHT } from '../../core/admission/limits.js';
+import { LIGHT } from '../../domain/memory-limits.js';
 import { NodeError } from '../../domain/node-error.js';
 import { ArrivalTimes } from './arrival-times.js';
 import { toNodeError } from './error-details.js';

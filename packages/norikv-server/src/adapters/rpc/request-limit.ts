@@ -4,7 +4,7 @@ import type { Compression, UniversalServerRequest } from '@connectrpc/connect/pr
 import { compressionGzip } from '@connectrpc/connect-node';
 import { LIMITS, MESSAGE_PREFIX_BYTES } from 'norikv-protocol';
 import type { Account } from '../../core/admission/account.js';
-import { LIGHT } from '../../core/admission/limits.js';
+import { LIGHT } from '../../domain/memory-limits.js';
 import { connectError, toConnectError } from './error-details.js';
 
 /** The message for an oversized request. `bytes` is "more" if counting stopped at the limit. */

@@ -73,7 +73,7 @@ export class StreamWindows {
   #shareOf(senders: number): number {
     const { limits, budgets } = this.#admission;
     // One connection can have many waiting streams.
-    const bytes = limits.bufferBytes / Math.max(senders, budgets.requests.waiting.size);
+    const bytes = limits.windowBytes / Math.max(senders, budgets.requests.waiting.size);
     if (bytes >= WINDOW_BYTES_MAX) return WINDOW_BYTES_MAX;
     return bytes < 2 * (WINDOW_BYTES_MIN + 1) ? WINDOW_BYTES_MIN : 2 ** Math.floor(Math.log2(bytes));
   }

@@ -1,6 +1,6 @@
 import type { Clock } from 'nori-io';
 import { nextEstimate } from '../../core/admission/account.js';
-import { LIGHT } from '../../core/admission/limits.js';
+import { LIGHT } from '../../domain/memory-limits.js';
 import type { ValueSizes } from '../../ports/value-sizes.js';
 
 /** Of large values, between two pauses. */

@@ -1,7 +1,7 @@
 import { LIMITS } from 'norikv-protocol';
+import { LIGHT, type MemoryLimits } from '../../domain/memory-limits.js';
 import { NodeError } from '../../domain/node-error.js';
 import { type Budget, Share } from './budget.js';
-import { LIGHT } from './limits.js';
 import type { Refusals } from './refusals.js';
 import type { Slices } from './slices.js';
 
@@ -21,6 +21,7 @@ export interface ClientLink {
 
 /** What the accounts of a worker share. */
 export interface AccountHost {
+  readonly limits: MemoryLimits;
   readonly budgets: Readonly<Record<BudgetName, Budget>>;
   readonly slices: Slices;
   readonly refusals: Refusals;

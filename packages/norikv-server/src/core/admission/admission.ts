@@ -1,11 +1,11 @@
 import type { Clock, TimerHandle } from 'nori-io';
 import type { Counter, Gauge, Meter } from 'nori-observe';
+import { LIGHT, type MemoryLimits } from '../../domain/memory-limits.js';
 import type { NodeError } from '../../domain/node-error.js';
 import type { Logger } from '../../ports/logger.js';
 import type { ValueSizes } from '../../ports/value-sizes.js';
 import { Account, type AccountHost, type AccountKind, type BudgetName, type ClientLink } from './account.js';
 import { Budget } from './budget.js';
-import { type AdmissionLimits, LIGHT } from './limits.js';
 import { Refusals } from './refusals.js';
 import { Slices } from './slices.js';
 import { StalledClients, TICK_MS } from './stalled-clients.js';
@@ -28,7 +28,7 @@ const RESERVED_BYTES_MIN = 64 * 1024;
  * clients that the node is alive, and looks for {@link StalledClients}.
  */
 export class Admission implements AccountHost {
-  readonly limits: AdmissionLimits;
+  readonly limits: MemoryLimits;
   readonly budgets: Readonly<Record<BudgetName, Budget>>;
   readonly slices: Slices;
   readonly refusals: Refusals;
@@ -42,7 +42,7 @@ export class Admission implements AccountHost {
   readonly #saturated: Counter;
   #timer: TimerHandle | undefined;
 
-  constructor(limits: AdmissionLimits, clock: Clock, meter: Meter, logger: Logger) {
+  constructor(limits: MemoryLimits, clock: Clock, meter: Meter, logger: Logger) {
     const budgetOf = (name: BudgetName, limit: number, light: number): Budget => {
       const budget = new Budget(limit, light, () => this.#startTimer());
       const help = 'The part of each admission budget that is in use. Busy clients wait from 0.5 on.';
@@ -51,12 +51,12 @@ export class Admission implements AccountHost {
     };
     this.limits = limits;
     this.budgets = {
-      requests: budgetOf('requests', limits.bytes, LIGHT.bytes),
+      requests: budgetOf('requests', limits.requestBytes, LIGHT.bytes),
       operations: budgetOf('operations', limits.operations, LIGHT.operations),
-      responses: budgetOf('responses', limits.bytes, LIGHT.bytes),
-      watches: budgetOf('watches', limits.bufferBytes, LIGHT.bytes),
+      responses: budgetOf('responses', limits.responseBytes, LIGHT.bytes),
+      watches: budgetOf('watches', limits.watchResponseBytes, LIGHT.bytes),
       waiters: budgetOf('waiters', limits.waiters, LIGHT.operations),
-      forwarded: budgetOf('forwarded', limits.bytes, LIGHT.bytes),
+      forwarded: budgetOf('forwarded', limits.responseBytes, LIGHT.bytes),
     };
     this.slices = new Slices(clock);
     this.refusals = new Refusals(clock, meter);
@@ -72,8 +72,10 @@ export class Admission implements AccountHost {
 
   /** A worker with more memory than its budgets use can afford more results that exceed their reservation. */
   get reservedBytesMin(): number {
-    const { bytes, bufferBytes } = this.limits;
-    return Math.max(RESERVED_BYTES_MIN, Math.floor((((this.sizes?.largestBytes ?? 0) / 2) * bytes) / bufferBytes));
+    // The windows keep growing with the memory after the response budget has reached its maximum.
+    const { responseBytes, windowBytes } = this.limits;
+    const halfBytes = (this.sizes?.largestBytes ?? 0) / 2;
+    return Math.max(RESERVED_BYTES_MIN, Math.floor((halfBytes * responseBytes) / windowBytes));
   }
 
   open(kind: AccountKind, link: ClientLink): Account {

@@ -1,9 +1,9 @@
 import { LIMITS } from 'norikv-protocol';
+import { LIGHT } from '../../domain/memory-limits.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import type { ResultSink } from '../../ports/kv.js';
 import { type Account, nextEstimate, SMALL_RESULT_BYTES } from './account.js';
 import type { Claim } from './budget.js';
-import { LIGHT } from './limits.js';
 
 /**
  * A get that waits until its value has room, and is repeated if the value turns out to need more. Each attempt is a

@@ -2,9 +2,9 @@
 import { LIMITS } from 'norikv-protocol';
 import { isLongPoll, type TxnResult, txnBytes } from '../../domain/kv/txn.js';
 import type { TxnMessage } from '../../domain/kv/txn-message.js';
+import { OPERATION_BYTES } from '../../domain/memory-limits.js';
 import type { KvOperations, ScanPage, ScanQuery, TxnRequest } from '../../ports/kv.js';
 import { type Account, nextEstimate } from './account.js';
-import { OPERATION_BYTES } from './limits.js';
 
 /** The heap of a page's entry, beside its key and value. */
 const ENTRY_BYTES = 64;

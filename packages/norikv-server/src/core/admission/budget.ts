@@ -1,4 +1,5 @@
 import { mustAscend } from 'nori-observe/invariants';
+import { WITH_RESERVE } from '../../domain/memory-limits.js';
 import type { NodeError } from '../../domain/node-error.js';
 
 /** Waits for room in a budget. Exactly one of its methods is called. */
@@ -14,7 +15,6 @@ export interface Claim {
 
 /** Accounts with less than this part of the limit may use the reserve, so that large requests do not starve them. */
 const MODEST_PART = 1 / 64;
-const WITH_RESERVE = 1.25;
 
 /**
  * An amount that all accounts share (docs/rules.md, 24).

@@ -1,9 +1,10 @@
 import type { GroupId } from '../../domain/cluster/groups.js';
-import { type Txn, type TxnResult, txnBytes } from '../../domain/kv/txn.js';
+import { isLongPoll, type Txn, type TxnResult, txnBytes } from '../../domain/kv/txn.js';
 import type { TxnMessage } from '../../domain/kv/txn-message.js';
 import { asNodeError, type NodeError } from '../../domain/node-error.js';
 import { encodeForwarded, type ForwardedResult } from '../../domain/peer-calls/forwarded-operation.js';
 import type { KvOperations, TxnRequest } from '../../ports/kv.js';
+import { operationsOf } from '../admission/admitted-reads.js';
 import { type ForwardedRequest, isRetryableRefusal, missingResult } from './forwarding-loop.js';
 import type { Attempts } from './write-attempts.js';
 
@@ -23,7 +24,9 @@ const viewBytes = ({ view, unchanged }: TxnMessage): number =>
 /** A transaction that this node has refused, on its way to the leader. */
 export class ForwardedTxn implements ForwardedRequest {
   readonly group: GroupId;
+  readonly operations: number;
   readonly bytes: number;
+  readonly clientId: string | undefined;
   readonly deadlineMs: number;
   /** The caller's response. */
   readonly result: Promise<TxnResult>;
@@ -36,6 +39,9 @@ export class ForwardedTxn implements ForwardedRequest {
   /** @param attempts undefined for a transaction without writes, which can be repeated freely */
   constructor(request: TxnRequest<TxnMessage>, group: GroupId, node: KvOperations, attempts: Attempts | undefined) {
     this.group = group;
+    // Thousands of polls may wait for one lock. They must not take the room that its release needs.
+    this.operations = isLongPoll(request.txn) ? 0 : operationsOf(request.txn);
+    this.clientId = request.identity?.clientId;
     this.bytes = txnBytes(request.txn) + viewBytes(request.txn);
     this.deadlineMs = request.deadlineMs;
     this.#request = request;

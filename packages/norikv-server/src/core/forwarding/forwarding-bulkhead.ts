@@ -1,69 +1,206 @@
-// Bounds the requests that a node has accepted for forwarding, so that a stuck group or node cannot take all the room.
-//
-// A request is admitted while the usage of its group plus that of its target node is below what is still free. One
-// group therefore gets at most a third of the budget and one node at most half, and each leaves room for the next.
-// A cluster's only group can block no other, and gets the whole budget.
+import type { Clock, TimerHandle } from 'nori-io';
 import { mustAscend } from 'nori-observe/invariants';
 import type { GroupId } from '../../domain/cluster/groups.js';
+import { LIGHT, type MemoryLimits } from '../../domain/memory-limits.js';
+import type { NodeError } from '../../domain/node-error.js';
+import { ELECTION_TIMEOUT_MS } from '../../domain/timing.js';
+import type { Refusals } from '../admission/refusals.js';
 
-const REQUESTS_MAX = 3 * 16_384;
-const BYTES_MAX = 3 * 64 * 1024 * 1024;
+/** A group is stalled once requests have queued for so many ticks without its leader serving one. */
+const STALLED_TICKS = 4;
+const TICK_MS = ELECTION_TIMEOUT_MS / STALLED_TICKS;
 
-interface Usage {
-  requests: number;
-  bytes: number;
+/** A request that is to be forwarded. */
+export interface Forwardable {
+  readonly group: GroupId;
+  /** What it holds of admission's budgets. 0 operations: nothing, as for the poll of a lock. */
+  readonly operations: number;
+  readonly bytes: number;
+  readonly deadlineMs: number;
+  /** The ID of its client, if it has one. */
+  readonly clientId?: string | undefined;
+  fail(error: NodeError): void;
 }
 
-/** The part of the budget that one request holds. */
+/** The room that one request holds. */
 export interface Reservation {
   /** Charges the request to another node. Undefined: its group has no known leader. */
   moveTo(nodeId: string | undefined): void;
+  /** The leader has served it, so its group is not stalled. */
+  onServed(): void;
   release(): void;
 }
 
+interface Usage {
+  operations: number;
+  bytes: number;
+  /** Of a group: the ticks in which its requests have queued since it last served one. */
+  silentTicks: number;
+}
+
+interface Queued {
+  readonly request: Forwardable;
+  readonly nodeId: string | undefined;
+  readonly sinceMs: number;
+  readonly start: (reservation: Reservation) => void;
+}
+
+/** The queued requests of one client for one group. Those before `head` have left. */
+interface Lane {
+  readonly group: GroupId;
+  queued: Queued[];
+  head: number;
+}
+
+const NO_RESERVATION: Reservation = { moveTo: () => {}, onServed: () => {}, release: () => {} };
+
+const noUsage = (): Usage => ({ operations: 0, bytes: 0, silentTicks: 0 });
+
 const usageOf = <Key>(all: Map<Key, Usage>, key: Key): Usage => {
-  let usage = all.get(key);
-  if (usage === undefined) {
-    usage = { requests: 0, bytes: 0 };
-    all.set(key, usage);
-  }
-  return usage;
+  if (!all.has(key)) all.set(key, noUsage());
+  return all.get(key)!;
 };
 
-const charge = (usage: Usage, requests: 1 | -1, bytes: number): void => {
-  usage.requests += requests;
-  usage.bytes += requests * bytes;
+const charge = (usage: Usage, sign: 1 | -1, { operations, bytes }: Forwardable): void => {
+  usage.operations += sign * operations;
+  usage.bytes += sign * bytes;
   globalThis.NORI_CHECKS && mustAscend('0 <= forwarded bytes', 0, usage.bytes);
 };
 
+/** Requests without a client ID are told apart only by their size. */
+const laneNameOf = ({ group, clientId, bytes }: Forwardable): string =>
+  `${group} ${clientId ?? (bytes > LIGHT.bytes ? 'large' : 'small')}`;
+
+/**
+ * Keeps the forwarded requests of a stalled group or a frozen node from holding up all others (docs/rules.md, 13).
+ *
+ * A forwarded request holds its part of admission's budgets until it has a result. For example, a stream sends puts for
+ * all groups, and the leader of one never responds. Those puts accumulate until the stream's share is full, and the
+ * node stops reading it. Refusing every request above a fixed share would prevent that, but would also refuse a burst
+ * for a leader that works. So:
+ *
+ * 1. A request is sent while the usage of its group plus that of its target node is below what is still free. One
+ *    group therefore gets at most a third of the limit and one node at most half, and each leaves room for the next.
+ * 2. Any other request queues. Clients take turns, so that a lock's renewal does not wait behind a bulk load.
+ * 3. If a group serves no request for an election timeout, its queued requests are refused. They were never sent.
+ *    Until it serves one again, those without room are refused at once.
+ *
+ * A cluster's only group can hold up no other, so only admission limits it.
+ */
 export class ForwardingBulkhead {
-  readonly #total: Usage = { requests: 0, bytes: 0 };
+  readonly #limits: MemoryLimits;
+  readonly #clock: Clock;
+  readonly #refusals: Refusals;
+  readonly #hasOneGroup: boolean;
+  readonly #total = noUsage();
   readonly #groups = new Map<GroupId, Usage>();
   readonly #nodes = new Map<string | undefined, Usage>();
-  readonly #hasOneGroup: boolean;
+  /** In the order of their turns. None is empty. */
+  readonly #lanes = new Map<string, Lane>();
+  #isWakeDue = false;
+  #timer: TimerHandle | undefined;
 
-  constructor(hasOneGroup: boolean = false) {
+  constructor(limits: MemoryLimits, clock: Clock, refusals: Refusals, hasOneGroup: boolean = false) {
+    this.#limits = limits;
+    this.#clock = clock;
+    this.#refusals = refusals;
     this.#hasOneGroup = hasOneGroup;
   }
 
-  /** Returns undefined if there is no room for the request. */
-  reserve(group: GroupId, nodeId: string | undefined, bytes: number): Reservation | undefined {
-    const total = this.#total;
+  /** Calls either `start` or the request's `fail`, now or later. @param nodeId the expected leader */
+  enter(request: Forwardable, nodeId: string | undefined, start: (reservation: Reservation) => void): void {
+    const { group } = request;
+    if (this.#hasOneGroup || request.operations === 0) {
+      start(NO_RESERVATION);
+      return;
+    }
+    const lane = this.#lanes.size === 0 ? undefined : this.#lanes.get(laneNameOf(request));
+    if (lane === undefined && this.#hasRoom(group, nodeId)) start(this.#reserve(request, nodeId));
+    else if (usageOf(this.#groups, group).silentTicks >= STALLED_TICKS) this.#refuse(request);
+    else {
+      const queued = { request, nodeId, sinceMs: this.#clock.monotonic(), start };
+      if (lane === undefined) this.#lanes.set(laneNameOf(request), { group, queued: [queued], head: 0 });
+      else lane.queued.push(queued);
+      this.#startTimer();
+    }
+  }
+
+  #hasRoom(group: GroupId, nodeId: string | undefined): boolean {
+    const { forwardedOperations, forwardedBytes } = this.#limits;
     const ofGroup = usageOf(this.#groups, group);
+    const ofNode = usageOf(this.#nodes, nodeId);
+    return (
+      ofGroup.operations + ofNode.operations < forwardedOperations - this.#total.operations &&
+      ofGroup.bytes + ofNode.bytes < forwardedBytes - this.#total.bytes
+    );
+  }
+
+  #reserve(request: Forwardable, nodeId: string | undefined): Reservation {
+    const ofGroup = usageOf(this.#groups, request.group);
     let ofNode = usageOf(this.#nodes, nodeId);
-    const weight = this.#hasOneGroup ? 0 : 1;
-    if (weight * (ofGroup.requests + ofNode.requests) >= REQUESTS_MAX - total.requests) return undefined;
-    if (weight * (ofGroup.bytes + ofNode.bytes) >= BYTES_MAX - total.bytes) return undefined;
-    for (const usage of [total, ofGroup, ofNode]) charge(usage, 1, bytes);
+    for (const usage of [this.#total, ofGroup, ofNode]) charge(usage, 1, request);
     return {
       moveTo: (next) => {
-        charge(ofNode, -1, bytes);
+        charge(ofNode, -1, request);
         ofNode = usageOf(this.#nodes, next);
-        charge(ofNode, 1, bytes);
+        charge(ofNode, 1, request);
+        this.#wake();
+      },
+      onServed: () => {
+        ofGroup.silentTicks = 0;
       },
       release: () => {
-        for (const usage of [total, ofGroup, ofNode]) charge(usage, -1, bytes);
+        for (const usage of [this.#total, ofGroup, ofNode]) charge(usage, -1, request);
+        this.#wake();
       },
     };
+  }
+
+  #refuse(request: Forwardable): void {
+    const message =
+      `Too many forwarded requests are waiting for Raft group ${request.group} or its leader. ` +
+      'The request was not applied. Try again later.';
+    request.fail(this.#refusals.full(message));
+  }
+
+  /** Starts the queued requests that have room. A microtask runs before any new request can take it. */
+  #wake(): void {
+    if (this.#isWakeDue || this.#lanes.size === 0) return;
+    this.#isWakeDue = true;
+    queueMicrotask(() => {
+      this.#isWakeDue = false;
+      // A lane that has had its turn moves to the end, where this loop meets it again.
+      for (const [name, lane] of this.#lanes) this.#takeTurn(name, lane);
+    });
+  }
+
+  #takeTurn(name: string, lane: Lane): void {
+    const { request, nodeId, sinceMs, start } = lane.queued[lane.head]!;
+    if (!this.#hasRoom(lane.group, nodeId)) return;
+    if (2 * ++lane.head >= lane.queued.length) {
+      lane.queued = lane.queued.slice(lane.head);
+      lane.head = 0;
+    }
+    this.#lanes.delete(name);
+    if (lane.queued.length > 0) this.#lanes.set(name, lane);
+    const refusal = this.#refusals.ifLate(sinceMs, request.deadlineMs);
+    if (refusal === undefined) start(this.#reserve(request, nodeId));
+    else request.fail(refusal);
+  }
+
+  #startTimer(): void {
+    this.#timer ??= this.#clock.setTimer(TICK_MS, () => this.#tick(), { unref: true });
+  }
+
+  #tick(): void {
+    this.#timer = undefined;
+    const lanes = [...this.#lanes];
+    for (const group of new Set(lanes.map(([, lane]) => lane.group))) usageOf(this.#groups, group).silentTicks++;
+    for (const [name, { group, queued, head }] of lanes) {
+      if (usageOf(this.#groups, group).silentTicks < STALLED_TICKS) continue;
+      this.#lanes.delete(name);
+      for (const { request } of queued.slice(head)) this.#refuse(request);
+    }
+    if (this.#lanes.size > 0) this.#startTimer();
   }
 }

@@ -8,14 +8,12 @@
 
 import type { Clock } from 'nori-io';
 import type { Counter } from 'nori-observe';
-import type { GroupId } from '../../domain/cluster/groups.js';
 import { asNodeError, type LeaderHint, NodeError } from '../../domain/node-error.js';
 import { isCongestion } from '../../domain/peer-calls/congestion.js';
 import { decodeResults, type ForwardedResult } from '../../domain/peer-calls/forwarded-operation.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
-import type { Refusals } from '../admission/refusals.js';
 import { type LeaderLocator, LeaderReplaced } from '../leaders/leader-locator.js';
-import type { ForwardingBulkhead, Reservation } from './forwarding-bulkhead.js';
+import type { Forwardable, ForwardingBulkhead, Reservation } from './forwarding-bulkhead.js';
 
 /** The longest that a request is retried, whatever its deadline. */
 const TIMEOUT_MS = 30_000;
@@ -24,12 +22,11 @@ const RETRY_DELAY_MS = 50;
 const RETRY_DELAY_MAX_MS = 400;
 /** Added to the call's timeout, so that the target reports an expired deadline itself. */
 const RESPONSE_SLACK_MS = 1_000;
+/** A leader responds with these although its group is stalled. */
+const STALLED: ReadonlySet<string> = new Set(['QUORUM_UNAVAILABLE', 'COMMIT_TIMEOUT', 'DEADLINE_EXCEEDED']);
 
 /** A get, write, scan or transaction, as the forwarder sees it. */
-export interface ForwardedRequest {
-  readonly group: GroupId;
-  readonly bytes: number;
-  readonly deadlineMs: number;
+export interface ForwardedRequest extends Forwardable {
   isCancelled(): boolean;
   /** Tries it on this node. Resolves once the caller has its response, or with the reason to try elsewhere or later. */
   tryLocally(): Promise<NodeError | undefined>;
@@ -41,7 +38,6 @@ export interface ForwardedRequest {
   postpone?(): boolean;
   /** Gives the caller the target's results. */
   settle(results: readonly ForwardedResult[]): void;
-  fail(error: NodeError): void;
 }
 
 /** An attempt that has given the caller no response. */
@@ -67,8 +63,7 @@ export class ForwardingLoop {
   readonly #peers: GroupPeers;
   readonly #clock: Clock;
   readonly #forwarded: Counter;
-  readonly #budget: ForwardingBulkhead;
-  readonly #refusals: Refusals;
+  readonly #bulkhead: ForwardingBulkhead;
   readonly #leaders: LeaderLocator;
 
   constructor(
@@ -76,11 +71,9 @@ export class ForwardingLoop {
     peers: GroupPeers,
     clock: Clock,
     forwarded: Counter,
-    budget: ForwardingBulkhead,
-    refusals: Refusals,
+    bulkhead: ForwardingBulkhead,
   ) {
-    this.#refusals = refusals;
-    this.#budget = budget;
+    this.#bulkhead = bulkhead;
     this.#peers = peers;
     this.#clock = clock;
     this.#forwarded = forwarded;
@@ -89,17 +82,11 @@ export class ForwardingLoop {
 
   /** Ends with exactly one response to the request's caller. @param refusal of the first local attempt */
   forward(request: ForwardedRequest, refusal: NodeError): void {
-    const reservation = this.#budget.reserve(request.group, refusal.leader?.id, request.bytes);
-    if (reservation === undefined) {
-      const message =
-        `Too many forwarded requests are waiting for Raft group ${request.group} or its leader. ` +
-        'The request was not applied. Try again later.';
-      request.fail(this.#refusals.full(message));
-      return;
-    }
-    this.#run(request, refusal, reservation).then(reservation.release, (error: unknown) => {
-      reservation.release();
-      request.fail(asNodeError(error));
+    this.#bulkhead.enter(request, refusal.leader?.id, (reservation) => {
+      this.#run(request, refusal, reservation).then(reservation.release, (error: unknown) => {
+        reservation.release();
+        request.fail(asNodeError(error));
+      });
     });
   }
 
@@ -166,6 +153,7 @@ export class ForwardingLoop {
       if (error.code !== 'UNAVAILABLE') throw error;
       return { error: notForwarded(leader, error.message), isCallFailure: !(error instanceof LeaderReplaced) };
     }
+    if (results[0]?.kind !== 'failed' || !STALLED.has(results[0].error.code)) reservation.onServed();
     request.settle(results);
     return undefined;
   }

@@ -7,7 +7,7 @@
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { newAssignedId } from '../../domain/kv/assigned-id.js';
 import type { WriteIdentity } from '../../domain/kv/operation.js';
-import { LIGHT } from '../admission/limits.js';
+import { LIGHT } from '../../domain/memory-limits.js';
 
 interface Session {
   readonly clientId: string;

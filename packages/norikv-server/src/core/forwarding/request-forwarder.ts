@@ -4,6 +4,7 @@ import type { GroupId } from '../../domain/cluster/groups.js';
 import { expiryUnsupported, haveExpiry, withoutValue } from '../../domain/kv/read.js';
 import { isLongPoll, type TxnResult, txnBytes } from '../../domain/kv/txn.js';
 import { isViewRead, type TxnMessage } from '../../domain/kv/txn-message.js';
+import { limitsOf, type MemoryLimits } from '../../domain/memory-limits.js';
 import { asNodeError, type NodeError } from '../../domain/node-error.js';
 import { encodeForwarded, type ForwardedResult } from '../../domain/peer-calls/forwarded-operation.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
@@ -137,7 +138,7 @@ const noop = (): undefined => {};
  * table, and returns the original version.
  *
  * 1. Try the request on this node. Any result goes straight to the caller, except "not the leader" and "no leader yet".
- * 2. Reserve room in the forwarding bulkhead, or fail with `RESOURCE_EXHAUSTED`.
+ * 2. Wait for room in the {@link ForwardingBulkhead}, or fail with `RESOURCE_EXHAUSTED` if the group is stalled.
  * 3. Forward the request to the leader, following redirects and failovers, and retry until the deadline
  *    ({@link ForwardingLoop}).
  *
@@ -152,10 +153,12 @@ export class RequestForwarder implements KvOperations {
   readonly #node: KvOperations;
   readonly #clock: Clock;
   readonly #forwarded: Counter;
+  readonly #limits: MemoryLimits;
   readonly #refusals: Refusals;
   #forwarding: Forwarding | undefined;
 
-  constructor(node: KvOperations, clock: Clock, meter: Meter) {
+  constructor(node: KvOperations, clock: Clock, meter: Meter, limits: MemoryLimits = limitsOf({})) {
+    this.#limits = limits;
     this.polls = new ForwardedPolls(this, clock);
     this.#node = node;
     this.#clock = clock;
@@ -169,15 +172,9 @@ export class RequestForwarder implements KvOperations {
 
   /** Enables forwarding. Until then every request is served locally. */
   connect(peers: GroupPeers, { leaders, groupOf, hasOneGroup, randomBytes }: ForwardingDependencies): void {
+    const bulkhead = new ForwardingBulkhead(this.#limits, this.#clock, this.#refusals, hasOneGroup);
     this.#forwarding = {
-      loop: new ForwardingLoop(
-        leaders,
-        peers,
-        this.#clock,
-        this.#forwarded,
-        new ForwardingBulkhead(hasOneGroup),
-        this.#refusals,
-      ),
+      loop: new ForwardingLoop(leaders, peers, this.#clock, this.#forwarded, bulkhead),
       keys: new IdempotencyKeys(randomBytes),
       groupOf,
     };
@@ -204,6 +201,7 @@ export class RequestForwarder implements KvOperations {
     const refused = (error: NodeError): void => {
       const request: ForwardedRequest = {
         group: forwarding.groupOf(key),
+        operations: 1,
         bytes: key.length,
         deadlineMs,
         isCancelled: () => false,
@@ -239,7 +237,9 @@ export class RequestForwarder implements KvOperations {
     const attempts = new WriteAttempts(request, arrivedMs, this.#clock, () => keys.assign(group, bytes));
     return {
       group,
+      operations: operations.length,
       bytes,
+      clientId: request.identity?.clientId,
       deadlineMs,
       isCancelled: () => request.cancelled,
       tryLocally: () =>
@@ -305,6 +305,7 @@ export class RequestForwarder implements KvOperations {
   ): ForwardedRequest {
     return {
       group,
+      operations: 1,
       bytes: 0,
       deadlineMs: query.deadlineMs,
       isCancelled: () => query.signal?.aborted === true,

@@ -1,11 +1,8 @@
 import { mustAscend } from 'nori-observe/invariants';
 import { GROUP_COUNT_MAX, type GroupId } from '../../domain/cluster/groups.js';
+import type { MemoryLimits } from '../../domain/memory-limits.js';
 import type { PendingWrites } from './entry-packer.js';
 import { isInternal, type Proposal, proposalBytes } from './proposal.js';
-
-/** Bytes of keys and values in all queues. */
-const BYTES_MAX = 64 * 1024 * 1024;
-const REQUESTS_MAX = 100_000;
 
 /**
  * One queue of waiting writes per group, under one limit for all groups.
@@ -14,10 +11,15 @@ const REQUESTS_MAX = 100_000;
  * the space of those that can, however many of them there are.
  */
 export class GroupQueues {
+  readonly #limits: MemoryLimits;
   readonly #bytesOf = new Float64Array(GROUP_COUNT_MAX);
   #byGroup: PendingWrites = new Map();
   #requests = 0;
   #bytes = 0;
+
+  constructor(limits: MemoryLimits) {
+    this.#limits = limits;
+  }
 
   /** A caller that takes requests out of this map reports them to {@link GroupQueues.removed}. */
   get byGroup(): PendingWrites {
@@ -33,11 +35,11 @@ export class GroupQueues {
   }
 
   get isFull(): boolean {
-    return this.#bytes > BYTES_MAX || this.hasTooManyRequests;
+    return this.#bytes > this.#limits.queuedWriteBytes || this.hasTooManyRequests;
   }
 
   get hasTooManyRequests(): boolean {
-    return this.#requests > REQUESTS_MAX;
+    return this.#requests > this.#limits.queuedWrites;
   }
 
   /** Internal proposals go first: reads wait for them, and they are not held back with the writes of their group. */
@@ -72,7 +74,7 @@ export class GroupQueues {
 
   /** The longest queue, measured by the bound that is exceeded, unless `group` already has an even share. */
   #longerThan(group: GroupId): GroupId | undefined {
-    const isByBytes = this.#bytes > BYTES_MAX;
+    const isByBytes = this.#bytes > this.#limits.queuedWriteBytes;
     const lengthOf = (each: GroupId): number =>
       isByBytes ? this.#bytesOf[each]! : (this.#byGroup.get(each)?.length ?? 0);
     if (lengthOf(group) * this.#byGroup.size >= (isByBytes ? this.#bytes : this.#requests)) return undefined;

@@ -1,7 +1,7 @@
 import type { GroupId } from '../../domain/cluster/groups.js';
+import { LIGHT } from '../../domain/memory-limits.js';
 import type { NodeError } from '../../domain/node-error.js';
 import type { ReplicatedLog } from '../../ports/replicated-log.js';
-import { LIGHT } from '../admission/limits.js';
 import type { Refusals } from '../admission/refusals.js';
 import type { GroupQueues } from './group-queues.js';
 import { isInternal, type Proposal, proposalBytes } from './proposal.js';

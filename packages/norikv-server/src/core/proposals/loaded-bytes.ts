@@ -1,8 +1,8 @@
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { readsKey } from '../../domain/kv/operation.js';
 import { forEachLookup } from '../../domain/kv/txn.js';
+import { LIGHT } from '../../domain/memory-limits.js';
 import { NOT_CACHED, type Storage } from '../../ports/storage.js';
-import { LIGHT } from '../admission/limits.js';
 import type { Proposal } from './proposal.js';
 
 /** One of so many lookups is tried ahead: once the storage is known to have large values, and before. */

@@ -3,9 +3,11 @@ import type { Gauge, Meter } from 'nori-observe';
 import { EVICTED_CLIENTS_LEVEL, EXPIRY_LEVEL, TRANSACTIONS_LEVEL, VIEWS_LEVEL } from '../../domain/cluster/features.js';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { type EntryFormat, NO_OPERATIONS } from '../../domain/kv/command.js';
+import { limitsOf, type MemoryLimited } from '../../domain/memory-limits.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import type { ReplicatedLog } from '../../ports/replicated-log.js';
 import type { Storage } from '../../ports/storage.js';
+import { operationsOf } from '../admission/admitted-reads.js';
 import { Refusals } from '../admission/refusals.js';
 import type { GroupClocks } from '../state-machine/group-clocks.js';
 import { EntryPacker } from './entry-packer.js';
@@ -19,6 +21,7 @@ import {
   type InternalProposal,
   isInternal,
   type Proposal,
+  proposalBytes,
   type Settled,
   unblocksReads,
 } from './proposal.js';
@@ -48,7 +51,7 @@ const timeUnconfirmed = (): NodeError =>
     { retryAfterMs: 500 },
   );
 
-export interface ProposalQueueDependencies {
+export interface ProposalQueueDependencies extends MemoryLimited {
   readonly log: ReplicatedLog;
   readonly storage: Storage;
   readonly clock: Clock;
@@ -112,9 +115,9 @@ export class ProposalQueue {
   readonly #pendingGauge: Gauge;
   readonly #packer = new EntryPacker();
   /** Writes that wait for the log. */
-  readonly #pending = new GroupQueues();
+  readonly #pending: GroupQueues;
   /** Writes that wait until their group has a known leader. */
-  readonly #awaitingLeader = new GroupQueues();
+  readonly #awaitingLeader: GroupQueues;
   readonly #groupsAwaitingLeader = new Set<GroupId>();
   readonly #clocks: GroupClocks;
   readonly #loaded: LoadedBytes;
@@ -142,7 +145,10 @@ export class ProposalQueue {
   /** Called before each batch is packed. What it proposes joins that batch. */
   beforeBatch: (() => void) | undefined;
 
-  constructor({ log, storage, clock, meter, clocks, screen, level, onWrite }: ProposalQueueDependencies) {
+  constructor(deps: ProposalQueueDependencies) {
+    const { log, storage, clock, meter, clocks, screen, level, onWrite } = deps;
+    this.#pending = new GroupQueues(limitsOf(deps));
+    this.#awaitingLeader = new GroupQueues(limitsOf(deps));
     this.#log = log;
     this.#storage = storage;
     this.#clock = clock;
@@ -255,7 +261,7 @@ export class ProposalQueue {
       return;
     }
     if (this.#groupsAwaitingLeader.size > 0 && this.#groupsAwaitingLeader.has(group)) {
-      this.#enqueue(this.#awaitingLeader, group, request);
+      this.#awaitLeader(group, request);
       return;
     }
     const leaderKnown = this.#log.awaitLeader(group);
@@ -264,7 +270,14 @@ export class ProposalQueue {
       return;
     }
     void this.#writeWhenLeaderKnown(leaderKnown, group);
-    this.#enqueue(this.#awaitingLeader, group, request);
+    this.#awaitLeader(group, request);
+  }
+
+  #awaitLeader(group: GroupId, request: Proposal): void {
+    const operations = request.txn === undefined ? request.operations.length : operationsOf(request.txn);
+    if (isInternal(request) || this.#log.admitsLeaderWait(group, operations, proposalBytes(request))) {
+      this.#enqueue(this.#awaitingLeader, group, request);
+    } else failRequest(request, this.#log.notLeader(group));
   }
 
   async #writeWhenLeaderKnown(leaderKnown: Promise<void>, group: GroupId): Promise<void> {

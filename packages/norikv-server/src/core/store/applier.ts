@@ -3,6 +3,7 @@ import type { GroupConfig } from '../../domain/cluster/group-config.js';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { type Command, STEP_FORMAT } from '../../domain/kv/command.js';
 import { hasTouch } from '../../domain/kv/txn.js';
+import { limitsOf, type MemoryLimited } from '../../domain/memory-limits.js';
 import { NodeError } from '../../domain/node-error.js';
 import { nameOf } from '../../domain/txn/step.js';
 import type { PreparedPart, TxnTable } from '../../domain/txn/txn-table.js';
@@ -39,7 +40,7 @@ const partsNamedBy = (commands: readonly Command[], { parts }: TxnTable): Prepar
   return named;
 };
 
-export interface ApplierDependencies {
+export interface ApplierDependencies extends MemoryLimited {
   readonly storage: Storage;
   readonly clock: Clock;
   readonly replicas: Pick<ReplicaTable, 'getOrCreate'>;
@@ -67,7 +68,7 @@ export class Applier {
   constructor(deps: ApplierDependencies) {
     this.#deps = deps;
     this.#storage = deps.storage;
-    this.#prefetcher = new ApplyPrefetcher(deps.storage);
+    this.#prefetcher = new ApplyPrefetcher(deps.storage, limitsOf(deps).diskReadBytes);
   }
 
   apply(entry: EntryPosition, data: Uint8Array): readonly ApplyResult[] {

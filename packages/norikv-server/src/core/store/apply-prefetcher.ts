@@ -4,7 +4,6 @@ import { readsKey } from '../../domain/kv/operation.js';
 import { forEachLookup, hasTouch } from '../../domain/kv/txn.js';
 import { type ApplyStorage, NOT_CACHED, SHOW_EXPIRED, type Storage } from '../../ports/storage.js';
 import type { StoredValue } from '../../ports/stored-value.js';
-import { READING_BYTES_MAX } from '../admission/limits.js';
 import type { DecodedEntry } from '../state-machine/decoded-entry.js';
 import { forEachCandidate, type PendingFilter } from '../state-machine/entry-expiries.js';
 
@@ -105,9 +104,11 @@ export class ApplyPrefetcher {
   readonly #waiting: Prefetch[] = [];
   #readsInFlight = 0;
   #isPaused = false;
+  readonly #readBytesMax: number;
 
-  constructor(storage: Storage) {
+  constructor(storage: Storage, readBytesMax: number) {
     this.#storage = storage;
+    this.#readBytesMax = readBytesMax;
   }
 
   /**
@@ -143,7 +144,7 @@ export class ApplyPrefetcher {
   #startReads(): void {
     while (this.#readsInFlight < PREFETCHES_MAX && this.#waiting.length > 0 && !this.#isPaused) {
       const { pause, expectedBytes } = this.#storage.sizes;
-      if (this.#readsInFlight * expectedBytes >= READING_BYTES_MAX) return;
+      if (this.#readsInFlight * expectedBytes >= this.#readBytesMax) return;
       this.#isPaused = pause !== undefined;
       void pause?.then(() => {
         this.#isPaused = false;

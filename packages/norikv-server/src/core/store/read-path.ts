@@ -312,7 +312,7 @@ export class ReadPath {
    */
   async barrier(group: GroupId, reads: number = 1): Promise<void> {
     const leaderKnown = this.#log.awaitLeader(group);
-    if (leaderKnown !== undefined) await leaderKnown;
+    if (leaderKnown !== undefined && this.#log.admitsLeaderWait(group, reads, 0)) await leaderKnown;
     if (this.#log.leaderTerm(group) === undefined) throw this.#log.notLeader(group);
     const refusal = this.#damage.leaderRefusal(group);
     if (refusal !== undefined) throw refusal;

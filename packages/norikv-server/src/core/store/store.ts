@@ -335,7 +335,8 @@ export class Store {
 
   /** Waits briefly for the group to have a leader, and returns the term if that is this node. @throws NodeError */
   async awaitLeadership(group: GroupId): Promise<number> {
-    await this.#deps.log.awaitLeader(group);
+    const leaderKnown = this.#deps.log.awaitLeader(group);
+    await (leaderKnown !== undefined && this.#deps.log.admitsLeaderWait(group, 1, 0) ? leaderKnown : undefined);
     const term = this.#deps.log.leaderTerm(group);
     if (term === undefined) throw this.#deps.log.notLeader(group);
     return term;

@@ -1,14 +1,13 @@
 import type { Clock, TimerHandle } from 'nori-io';
 import type { GroupId } from '../../domain/cluster/groups.js';
+import { limitsOf, type MemoryLimited, type MemoryLimits } from '../../domain/memory-limits.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { ReadConsistency, ResultSink } from '../../ports/kv.js';
 import type { ValueSizes } from '../../ports/value-sizes.js';
-import { READING_BYTES_MAX } from '../admission/limits.js';
 import type { Refusals } from '../admission/refusals.js';
 
 /** Enough to keep the storage's concurrent reads busy. The reads of an apply wait behind at most this many. */
 export const READING_GETS_MAX = 128;
-export const QUEUED_GETS_MAX = 16_384;
 /** A waiting get fails at most this long after its deadline. */
 const DEADLINE_CHECK_MS = 20;
 /** Gets whose keys are cached by now take no slot, so a long queue could otherwise hold the event loop. */
@@ -28,7 +27,7 @@ export interface WaitingGet extends WaitingRead {
   readonly sink: ResultSink;
 }
 
-export interface WaitingGetsDependencies {
+export interface WaitingGetsDependencies extends MemoryLimited {
   readonly clock: Clock;
   readonly refusals: Refusals;
   readonly storage: { readonly sizes: ValueSizes };
@@ -48,6 +47,7 @@ export interface WaitingGetsDependencies {
  */
 export class WaitingGets<Get extends WaitingRead = WaitingGet> {
   readonly #clock: Clock;
+  readonly #limits: MemoryLimits;
   readonly #refusals: Refusals;
   readonly #start: (get: Get) => void;
   readonly #sizes: ValueSizes;
@@ -61,7 +61,9 @@ export class WaitingGets<Get extends WaitingRead = WaitingGet> {
   #deadlineTimer: TimerHandle | undefined;
 
   /** @param start looks up the key of a get that leaves the queue */
-  constructor({ clock, refusals, storage }: WaitingGetsDependencies, start: (get: Get) => void) {
+  constructor(deps: WaitingGetsDependencies, start: (get: Get) => void) {
+    const { clock, refusals, storage } = deps;
+    this.#limits = limitsOf(deps);
     this.#sizes = storage.sizes;
     this.#clock = clock;
     this.#refusals = refusals;
@@ -71,7 +73,7 @@ export class WaitingGets<Get extends WaitingRead = WaitingGet> {
   /** Whether another disk read may start now. */
   get hasFreeSlot(): boolean {
     const reads = this.#readsInFlight;
-    return reads < READING_GETS_MAX && reads * this.#sizes.expectedBytes < READING_BYTES_MAX;
+    return reads < READING_GETS_MAX && reads * this.#sizes.expectedBytes < this.#limits.diskReadBytes;
   }
 
   /** Takes a slot for `read`, and calls `complete` or `fail` with its result unless the get has failed by then. */
@@ -99,8 +101,9 @@ export class WaitingGets<Get extends WaitingRead = WaitingGet> {
 
   /** Queues a get until a slot is free, or refuses it. */
   enqueue(get: Get): void {
-    if (this.#queued.length - this.#head >= QUEUED_GETS_MAX) {
-      const message = `Too many reads are waiting for the disk of this node (${QUEUED_GETS_MAX}). Retry later.`;
+    const { queuedReads } = this.#limits;
+    if (this.#queued.length - this.#head >= queuedReads) {
+      const message = `Too many reads are waiting for the disk of this node (${queuedReads}). Retry later.`;
       get.sink.failed(get.tag, this.#refusals.full(message));
       return;
     }

@@ -1,9 +1,10 @@
 import { expect, test } from 'vitest';
 import { InFlightBudget } from '../../../src/adapters/raft/in-flight-budget.js';
 import { asGroupId } from '../../../src/domain/cluster/groups.js';
+import { limitsOf } from '../../../src/domain/memory-limits.js';
 
 test('each group has a bounded number of entries in flight, however small they are (rule 24)', () => {
-  const budget = new InFlightBudget();
+  const budget = new InFlightBudget(limitsOf({}));
   const group = asGroupId(1);
   const fill = (): number[] => {
     const epochs: number[] = [];

@@ -328,7 +328,7 @@ describe('a pipeline stream', () => {
     sendGets(8, 1000);
     await until(() => server.admission.budgets.responses.waiting.size > 0);
     for (let turns = 0; turns < 20; turns++) await new Promise((resolve) => setImmediate(resolve));
-    expect(waiting.length * value.length).toBeLessThan(server.admission.limits.bytes);
+    expect(waiting.length * value.length).toBeLessThan(server.admission.limits.requestBytes);
     await until(() => {
       for (const complete of waiting.splice(0)) complete();
       return client.rows.size === 1008;

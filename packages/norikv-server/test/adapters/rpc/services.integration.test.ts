@@ -657,7 +657,7 @@ describe('Pipeline through every protocol', () => {
     stream.end(frameMessage(toBinary(OperationFrameSchema, frame)));
     await until(() => server.node.deadlines.length >= 16);
     await new Promise((resolve) => setTimeout(resolve, 200));
-    expect(server.node.deadlines.length * 256 * 1024).toBeLessThan(server.admission.limits.bytes);
+    expect(server.node.deadlines.length * 256 * 1024).toBeLessThan(server.admission.limits.requestBytes);
     let bytes = 0;
     stream.on('data', (chunk: Uint8Array) => (bytes += chunk.length));
     await until(() => stream.closed);

@@ -99,7 +99,7 @@ describe('a transaction row', () => {
     const small = encoded({ reads: [utf8('absent')] });
     pipeline.send({ firstId: 2, ...rows(new Array(1000).fill(READ_TXN), new Array(1000).fill(small)) });
     await until(() => server.admission.budgets.responses.waiting.size > 0);
-    expect(server.node.heldWrites * (2 << 20)).toBeLessThan(server.admission.limits.bytes);
+    expect(server.node.heldWrites * (2 << 20)).toBeLessThan(server.admission.limits.requestBytes);
     server.node.release();
     await pipeline.answered(1002);
   });

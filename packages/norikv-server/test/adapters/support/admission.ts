@@ -3,13 +3,20 @@ import { noopMeter } from 'nori-observe';
 import type { BudgetName } from '../../../src/core/admission/account.js';
 import { Admission } from '../../../src/core/admission/admission.js';
 import { Share } from '../../../src/core/admission/budget.js';
-import { admissionLimits } from '../../../src/core/admission/limits.js';
 import { Refusals } from '../../../src/core/admission/refusals.js';
+import { limitsOf } from '../../../src/domain/memory-limits.js';
 import { silentLogger } from '../../../src/ports/logger.js';
+
+/** `bytes` sets the budgets of requests and responses, and `bufferBytes` the windows and the budget of watches. */
+const expanded = ({ bytes, bufferBytes, ...others }) => ({
+  ...(bytes && { requestBytes: bytes, responseBytes: bytes }),
+  ...(bufferBytes && { windowBytes: bufferBytes, watchResponseBytes: bufferBytes }),
+  ...others,
+});
 
 /** By default, that of a node with ample memory. */
 export const testAdmission = (clock = systemClock, limits = {}, meter = noopMeter, logger = silentLogger) =>
-  new Admission({ ...admissionLimits(), ...limits }, clock, meter, logger);
+  new Admission({ ...limitsOf({}), ...expanded(limits) }, clock, meter, logger);
 
 export const testRefusals = (clock = systemClock) => new Refusals(clock, noopMeter);
 

@@ -15,6 +15,7 @@ const screen = { refusalOf: () => undefined, stallRefusal: undefined };
 test('the queue of writes that wait for a leader is bounded (rule 13)', async () => {
   const log = {
     awaitLeader: () => new Promise<void>(() => {}),
+    admitsLeaderWait: () => true,
     accepting: true,
     refusal: undefined,
   } as unknown as ReplicatedLog;

@@ -1,11 +1,13 @@
 // Gets and conditional writes whose keys must be read from a slow disk.
+
 import { MemoryFileSystem } from 'nori-io/memory';
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { PREFETCHES_MAX } from '../../../src/core/store/apply-prefetcher.js';
-import { QUEUED_GETS_MAX, READING_GETS_MAX } from '../../../src/core/store/waiting-gets.js';
+import { READING_GETS_MAX } from '../../../src/core/store/waiting-gets.js';
 import { META_GROUP } from '../../../src/domain/cluster/groups.js';
 import { CONSISTENCIES } from '../../../src/domain/kv/read.js';
 import type { Version } from '../../../src/domain/kv/version.js';
+import { limitsOf } from '../../../src/domain/memory-limits.js';
 import { type Fixture, get, HeldClock, openFixture, put, remove, text, utf8 } from '../fixture.js';
 import { check, incrementOf, putOf, touchOf, transact, valuesOf } from '../txns.js';
 
@@ -160,7 +162,7 @@ describe('a get that misses the cache', () => {
     const keys = keysOf(READING_GETS_MAX + 1);
     const { node, versions } = await coldStore(keys);
     const reading = keys.slice(1).map((key) => startGet(utf8(key)));
-    const queued = Array.from({ length: QUEUED_GETS_MAX }, () => startGet(utf8(keys[0]!)));
+    const queued = Array.from({ length: limitsOf({}).queuedReads }, () => startGet(utf8(keys[0]!)));
     expect(startGet(utf8(keys[0]!))).toEqual(['RESOURCE_EXHAUSTED']);
     await settle();
     expect(disk.held).toHaveLength(READING_GETS_MAX);

@@ -10,13 +10,13 @@ import type { LockedKeyQueue } from '../contention/locked-key-queue.js';
 import type { ProposalQueue } from '../proposals/proposal-queue.js';
 import type { GroupClocks } from '../state-machine/group-clocks.js';
 import type { ReplicaDamage } from './replica-damage.js';
-import { TxnReadPath } from './txn-read-path.js';
-import { type WaitingGet, WaitingGets, type WaitingGetsDependencies } from './waiting-gets.js';
+import { TxnReadPath, type TxnReadPathDependencies } from './txn-read-path.js';
+import { type WaitingGet, WaitingGets } from './waiting-gets.js';
 
 /** A promise: the disk is being read. `NOT_CACHED`: it must be read, but too many reads are in flight. */
 type Lookup = StoredValue | undefined | Promise<StoredValue | undefined> | typeof NOT_CACHED;
 
-export interface ReadPathDependencies extends WaitingGetsDependencies {
+export interface ReadPathDependencies extends TxnReadPathDependencies {
   readonly log: ReplicatedLog;
   readonly storage: Storage;
   readonly clocks: GroupClocks;

@@ -1,6 +1,7 @@
 import { LIMITS } from 'norikv-protocol';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { forEachLookup, keysOf, type Txn, type TxnResult, type TxnVerdict, txnBytes } from '../../domain/kv/txn.js';
+import { limitsOf } from '../../domain/memory-limits.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { TxnTable } from '../../domain/txn/txn-table.js';
 import { NOT_CACHED, type Storage } from '../../ports/storage.js';
@@ -9,12 +10,21 @@ import type { LockedKeyQueue } from '../contention/locked-key-queue.js';
 import { resultOfVerdict } from '../proposals/txn-result.js';
 import type { GroupClocks } from '../state-machine/group-clocks.js';
 import { evaluateTxn, live } from '../state-machine/txn-evaluation.js';
+import type { DurabilityTracker } from './durability-tracker.js';
 import type { ReplicaDamage } from './replica-damage.js';
 import { WaitingGets, type WaitingGetsDependencies, type WaitingRead } from './waiting-gets.js';
 
 const NO_VALUE = new Uint8Array(0);
 /** A read-only transaction has no writes that would receive a version. */
 const NO_VERSION = { term: 0, index: 0 };
+/** Lookups of a sliced transaction in flight, however small the recent values were. */
+const PINNED_READS_MAX = 16;
+
+interface Lookup {
+  readonly position: number;
+  readonly key: Uint8Array;
+  readonly needsValue: boolean;
+}
 
 /** The keys of a transaction at one instant, in the order in which the evaluation asks for them. */
 class KeySnapshot {
@@ -50,11 +60,12 @@ class KeySnapshot {
   }
 }
 
-interface TxnReadPathDependencies extends WaitingGetsDependencies {
+export interface TxnReadPathDependencies extends WaitingGetsDependencies {
   readonly storage: Storage;
   readonly clocks: GroupClocks;
   readonly damage: ReplicaDamage;
   readonly waits: LockedKeyQueue;
+  readonly replicas: { readonly durability: Pick<DurabilityTracker, 'groupTimeMs' | 'pin'> };
   readonly tableOf: (group: GroupId) => TxnTable | undefined;
 }
 
@@ -70,6 +81,7 @@ interface WaitingTxn extends WaitingRead {
   /** Whether the clock hides keys too, and not only the group's applied time. */
   readonly usesClock: boolean;
   readonly resolve: (snapshot: KeySnapshot) => void;
+  hasFailed: boolean;
 }
 
 /**
@@ -77,7 +89,9 @@ interface WaitingTxn extends WaitingRead {
  *
  *  1. Confirm the leadership by the lease, or else with a read barrier.
  *  2. Wait until no key is locked, and start the lookups of all keys without yielding. A disk read returns the state of
- *     the moment at which it started, so all keys are from one instant, however slow the disk is.
+ *     the moment at which it started, so all keys are from one instant, however slow the disk is. But even a check
+ *     loads a whole value, and 1,000 checks could block the event loop with a gigabyte. So once the lookups have loaded
+ *     a slice, pin the storage, still at that instant, and read the other keys from the pin in further slices.
  *  3. If a key has expired only by the clock, commit a time entry as a get does, and look up all keys again.
  *     The applied time is then later than the start of the call, so it alone decides, and one repetition is enough.
  *  4. Evaluate the checks and reads.
@@ -118,8 +132,13 @@ export class TxnReadPath {
 
   #lookUp(group: GroupId, txn: Txn, deadlineMs: number, time: 'by-clock' | 'by-group-time'): Promise<KeySnapshot> {
     return new Promise((resolve, reject) => {
-      const sink = { failed: (_tag: number, error: NodeError) => reject(error) };
-      this.#start({ group, deadlineMs, sink, tag: 0, txn, usesClock: time === 'by-clock', resolve });
+      const failed = (_tag: number, error: NodeError): void => {
+        waiting.hasFailed = true;
+        reject(error);
+      };
+      const usesClock = time === 'by-clock';
+      const waiting = { group, deadlineMs, sink: { failed }, tag: 0, txn, usesClock, resolve, hasFailed: false };
+      this.#start(waiting);
     });
   }
 
@@ -143,12 +162,20 @@ export class TxnReadPath {
     const snapshot = new KeySnapshot(usesClock ? clocks.nowMs(group) : 0);
     const mayUseDisk = this.#waiting.hasFreeSlot;
     const diskReads: Promise<void>[] = [];
+    let rest: Lookup[] | undefined;
     let mustQueue = false;
     let lookups = 0;
     try {
       forEachLookup(txn, (key, needsValue) => {
         if (mustQueue || snapshot.isTooLarge) return;
         const position = lookups++;
+        if (position > 0 && (rest !== undefined || this.#isSliceSpent(diskReads.length))) {
+          // The rest may need the disk, and so a slot.
+          mustQueue = !mayUseDisk;
+          rest ??= [];
+          rest.push({ position, key, needsValue });
+          return;
+        }
         const stored = mayUseDisk ? storage.read(group, key) : storage.getCached(group, key);
         if (stored === NOT_CACHED) mustQueue = true;
         else if (stored instanceof Promise) {
@@ -161,9 +188,40 @@ export class TxnReadPath {
       fail(error);
       return;
     }
+    if (rest !== undefined && !mustQueue) diskReads.push(this.#readPinned(waiting, rest, snapshot));
     if (mustQueue) this.#waiting.enqueue(waiting);
     else if (diskReads.length === 0) resolve(snapshot);
     else this.#waiting.reading(waiting, Promise.all(diskReads), () => resolve(snapshot), fail);
+  }
+
+  #isSliceSpent(diskReads: number): boolean {
+    const { sizes } = this.#deps.storage;
+    return sizes.pause !== undefined || diskReads * sizes.expectedBytes >= limitsOf(this.#deps).diskReadBytes;
+  }
+
+  /** Looks keys up in slices, as they are at the moment of this call. @throws NodeError */
+  async #readPinned(waiting: WaitingTxn, lookups: readonly Lookup[], snapshot: KeySnapshot): Promise<void> {
+    const { storage, replicas } = this.#deps;
+    const { group } = waiting;
+    const { sizes } = storage;
+    const appliedMs = replicas.durability.groupTimeMs(group);
+    const pinned = storage.pin();
+    // Compaction could otherwise drop a key that expires while the slices run.
+    const unpinExpiry = replicas.durability.pin(group);
+    const read = async ({ position, key, needsValue }: Lookup): Promise<void> =>
+      snapshot.set(position, live(await pinned.read(group, key), appliedMs), needsValue);
+    try {
+      for (let next = 0; next < lookups.length; ) {
+        while (sizes.pause !== undefined) await sizes.pause;
+        if (waiting.hasFailed || snapshot.isTooLarge) return;
+        const count = Math.min(PINNED_READS_MAX, Math.ceil(LIMITS.txnReadBytesMax / sizes.expectedBytes));
+        await Promise.all(lookups.slice(next, next + count).map(read));
+        next += count;
+      }
+    } finally {
+      pinned.close();
+      unpinExpiry();
+    }
   }
 
   /** Fails the waiting transactions of one group, or of all. */

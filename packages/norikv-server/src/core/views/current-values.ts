@@ -41,6 +41,8 @@ export class CurrentValues {
   /** The first check that fails at this instant. Undefined: all hold, or one cannot be evaluated at once. */
   failureOf(checks: readonly TxnCheck[]): TxnFailure | undefined {
     for (const [index, check] of checks.entries()) {
+      // The ordinary path loads large values in slices.
+      if (index > 0 && this.#store.storage.sizes.pause !== undefined) return undefined;
       const current = this.#lookUp(this.#router.groupOf(check.key), check.key);
       if (current === NOT_CACHED || current?.expiresAtMs) return undefined;
       const state = { version: NO_VERSION, timeMs: 0, get: () => current };

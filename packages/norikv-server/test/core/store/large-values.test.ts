@@ -1,8 +1,8 @@
 // Small requests that load large stored values.
 import { MemoryFileSystem } from 'nori-io/memory';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { type Fixture, openFixture, put } from '../fixture.js';
-import { check, incrementOf, putOf, transact } from '../txns.js';
+import { type Fixture, get, openFixture, put, remove } from '../fixture.js';
+import { check, incrementOf, putOf, transact, valuesOf } from '../txns.js';
 
 const VALUE = '1'.repeat(512 * 1024);
 const keys = Array.from({ length: 48 }, (_, i) => `{a}${i}`);
@@ -31,6 +31,35 @@ const mostLookups = async (run: () => Promise<unknown>): Promise<number> => {
 test('read-only transactions load their values in slices (rule 24)', async () => {
   const run = () => Promise.all(keys.map((key) => transact(fixture.node, { reads: [key] })));
   expect(await mostLookups(run)).toBeLessThan(24);
+});
+
+const presentChecks = () => keys.map((key) => check(key, 'present'));
+
+test('the checks of one read-only transaction are loaded in slices (rule 24)', async () => {
+  const run = () => expect(transact(fixture.node, { checks: presentChecks() })).resolves.toMatchObject({ ok: true });
+  expect(await mostLookups(run)).toBeLessThan(24);
+});
+
+test('a sliced transaction sees one instant, and then releases it (rule 24)', async () => {
+  const { node, store } = fixture;
+  await put(node, '{a}expired', 'x', { ttlMs: 1 });
+  await expect.poll(() => get(node, '{a}expired')).toBeUndefined();
+  await put(node, '{a}last', 'old');
+  let resume = () => {};
+  const paused = new Promise((resolve) => (resume = resolve));
+  const pin = store.storage.pin.bind(store.storage);
+  const close = vi.fn();
+  vi.spyOn(store.storage, 'pin').mockImplementation(() => {
+    const pinned = pin();
+    close.mockImplementation(() => pinned.close());
+    return { read: (group, key) => paused.then(() => pinned.read(group, key)), close };
+  });
+  const result = transact(node, { checks: presentChecks(), reads: ['{a}last', '{a}expired', '{a}new'] });
+  await expect.poll(() => store.storage.pin).toHaveBeenCalled();
+  await Promise.all([remove(node, keys.at(-1)), put(node, '{a}last', 'new'), put(node, '{a}new', 'new')]);
+  resume();
+  expect(valuesOf(await result)).toEqual(['old', undefined, undefined]);
+  expect(close).toHaveBeenCalledOnce();
 });
 
 test('a transaction loads no more values than it may return (rule 24)', async () => {

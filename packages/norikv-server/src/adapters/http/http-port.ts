@@ -6,6 +6,7 @@ import { ERROR_TABLE } from 'norikv-protocol';
 import { CONNECTIONS_MAX } from '../../config/open-files.js';
 import { type Endpoint, Refusal } from '../../core/access/access.js';
 import type { Caller } from '../../core/access/caller.js';
+import type { AccountKind } from '../../core/admission/account.js';
 import type { Admission } from '../../core/admission/admission.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { Logger } from '../../ports/logger.js';
@@ -324,21 +325,22 @@ export class HttpPort implements Transport {
       // A PUT without a key gets the error for an empty key, not 405.
       const isAboutKeys = keyPath === '' && request.method !== 'PUT';
       if (!allows(isAboutKeys ? KEYS_ROUTE : KEY_ROUTE, request, response)) return;
-      const context = this.#contextOf(caller!, response, keyPath === '' ? '/kv/' : '/kv/{key}');
+      const kind = keyPath === '' && request.method === 'POST' ? 'batch' : 'call';
+      const context = this.#contextOf(caller!, response, keyPath === '' ? '/kv/' : '/kv/{key}', kind);
       void new KvRoutes(context).serve(request, response, keyPath, search);
     } else if (txn !== undefined) {
       if (!allows(TXN_ROUTES[txn.route], request, response)) return;
       void serveTxn(response, txn, search, this.#contextOf(caller!, response, txn.route));
     } else if (endpoint === WATCH_ENDPOINT) {
       if (!allows(WATCH_ROUTE, request, response)) return;
-      void this.#watches.serve(response, search, caller!, this.#contextOf(caller!, response, WATCH_PATH));
+      void this.#watches.serve(response, search, caller!, this.#contextOf(caller!, response, WATCH_PATH, 'watch'));
     } else if (!isNodePath(path)) this.#sendNoRoute(response, path);
     else if (allows(NODE_ROUTES[path], request, response)) void this.#send(path, response, search, caller);
   }
 
-  #contextOf(caller: Caller, response: ServerResponse, route: string): RouteContext {
+  #contextOf(caller: Caller, response: ServerResponse, route: string, kind: AccountKind = 'call'): RouteContext {
     const { method, headers, socket } = response.req;
-    const account = this.#options.admission.open(route === WATCH_PATH ? 'watch' : 'call', new Http1Link(socket));
+    const account = this.#options.admission.open(kind, new Http1Link(socket));
     response.once('close', () => account.close());
     const { clock, metrics, logger } = this.#options;
     const tracing = this.#options.tracing?.within(restOrigin(method!, route, headers));

@@ -162,7 +162,6 @@ export class KvRoutes {
     const run = isAtomic ? runAtomicBatch : runBatch;
     const deadlineMs = this.#context.operations.deadline(TIMEOUT_MS);
     const { account } = this.#context;
-    account.kind = 'batch';
     await account.operations.acquire(batch.length, deadlineMs);
     const results = await run(batch, this.#context, deadlineMs, disconnectSignal(response));
     account.operations.add(-batch.length);

@@ -22,7 +22,6 @@ import { sendClientError } from '../net/client-error.js';
 import { Http1Link, type Http2Connection, Http2Link } from '../net/client-links.js';
 import { handleCors } from '../net/cors.js';
 import { HEADER_BYTES_MAX, http1Limits, Listener, type ListenerOptions } from '../net/listener.js';
-import { splitTarget } from '../net/request-target.js';
 import { bearerToken } from '../requests/bearer-token.js';
 import { Gate, type GateOptions } from '../requests/gate.js';
 import type { Readiness } from '../requests/readiness.js';
@@ -277,7 +276,7 @@ export class ClientPort implements Transport {
       this.#gate.count(request.socket, response);
       this.#listener.requests.take(request, response, () => {
         if (this.#refuse(request.headers.host, request.headers.origin, response)) return;
-        const kind = accountKindOf(splitTarget(request.url ?? '').path);
+        const kind = accountKindOf(request.url ?? '');
         const account = this.#options.admission.open(kind, new Http1Link(request.socket));
         response.once('close', () => account.close());
         this.#handler(request, response, account);
@@ -391,7 +390,8 @@ export class ClientPort implements Transport {
     session.calls.set(stream, hasSingleRequest(path) ? this.#clock.monotonic() : Number.POSITIVE_INFINITY);
     const { admission } = this.#options;
     const account = admission.open(accountKindOf(path), new Http2Link(stream, session));
-    const calls = account.kind === 'call' && path.startsWith(KV_PATH) ? 1 : 0;
+    const isUnary = account.kind === 'call' || account.kind === 'batch';
+    const calls = isUnary && path.startsWith(KV_PATH) ? 1 : 0;
     const overload = calls === 0 ? undefined : admission.refusalOfCall(this.#calls, session.calls.size);
     this.#calls += calls;
     stream.on('close', () => {

@@ -65,7 +65,7 @@ export interface RunnerContext {
 
 export interface RunnerOptions extends RunnerContext {
   readonly output: RunnerOutput;
-  /** Writes all results at once, after the last. Values beyond the response limit fail. Default false. */
+  /** Writes all results at once, after the last. Values beyond the response limit fail. For a `batch` account. */
   readonly whole?: boolean;
   /** Deadline of all operations, on the monotonic clock. Default: none. */
   readonly deadlineMs?: number;
@@ -169,7 +169,6 @@ export class OperationRunner implements ResultSink {
 
   constructor(options: RunnerOptions) {
     this.#account = options.account;
-    if (options.whole) this.#account.kind = 'batch';
     this.#frames = new WaitingFrames(options.account.requests);
     this.#reader = this.#frames.reader;
     this.#slots = new OperationSlots(options.account);

@@ -107,10 +107,15 @@ const STREAMED_PATHS = new Set(
   ),
 );
 
+const BATCH_PATH = `/${Kv.typeName}/Batch`;
+
 /** Whether a request on this path consists of a single message. */
 export const hasSingleRequest = (path: string): boolean => !STREAMED_PATHS.has(path);
 
-export const accountKindOf = (path: string): AccountKind => {
+/** @param target the path of a request, with any query */
+export const accountKindOf = (target: string): AccountKind => {
+  const { path } = splitTarget(target);
+  if (path === BATCH_PATH) return 'batch';
   if (path === WATCH_PATH) return 'watch';
   return hasSingleRequest(path) ? 'call' : 'stream';
 };

@@ -53,7 +53,7 @@ export class Account {
   readonly requests: Share;
   readonly operations: Share;
   readonly responses: Share;
-  kind: AccountKind;
+  readonly kind: AccountKind;
   /** Tells the client that the node is alive, although it makes the client wait. */
   keepAlive: (() => void) | undefined;
   /** The largest of the recent results: of gets, and of scans and transactions. */

@@ -159,7 +159,7 @@ export class OperationRunner implements ResultSink {
   #isBehind = false;
   /** Why the row that is being started is refused. */
   #refusal: NodeError | undefined;
-  /** Was far enough away in this run. The rows of a frame mostly share it, which saves reading the clock for each. */
+  /** The last deadline that this run found far enough away. Most rows share it, and so need not read the clock. */
   #timelyDeadlineMs = Number.NaN;
   #awaitsSlice = false;
   #corked = false;
@@ -330,7 +330,7 @@ export class OperationRunner implements ResultSink {
     if (this.#results.count === 0 || this.#closed) return;
     if (this.#whole && (this.#slots.inFlight > 0 || this.#frames.rows > 0)) return;
     const seconds = this.#slots.release(this.#clock.monotonic(), this.#metrics, this.#node);
-    // The SDKs would send copies of the operations that wait behind these to other nodes.
+    // The node is slow but works. Without a keepalive, the SDKs would also send the waiting operations to other nodes.
     if (seconds >= SLOW_SECONDS && this.#slots.inFlight + this.#frames.rows > LIGHT.operations)
       this.#account.keepAlive?.();
     this.#output.write(this.#results);

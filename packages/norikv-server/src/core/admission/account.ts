@@ -25,19 +25,25 @@ export interface AccountHost {
   readonly budgets: Readonly<Record<BudgetName, Budget>>;
   readonly slices: Slices;
   readonly refusals: Refusals;
-  /** What a scan or a transaction reserves at least. It limits how many results can turn out large at once. */
+  /** What a scan or a transaction reserves at least. With less, thousands could start, and all load large results. */
   readonly reservedBytesMin: number;
-  /** Set when a write succeeds. */
+  /** Set when a write succeeds. Only a node that makes progress sends keepalives to the clients that wait. */
   hasWritten: boolean;
   closed(account: Account): void;
 }
 
 export type BudgetName = 'requests' | 'operations' | 'responses' | 'forwarded' | 'watches' | 'waiters';
 
-/** A stream and a watch reserve what they write. A call keeps its result, and a batch all results, until it closes. */
+/**
+ * Decides how long a result counts towards the response budget.
+ *
+ *  - `stream` and `watch` send each result at once, and hold room only until the client has read it.
+ *  - `call` has one result, and holds its room until the account closes.
+ *  - `batch` collects many results for one response, and holds the room of all until the account closes.
+ */
 export type AccountKind = 'stream' | 'watch' | 'call' | 'batch';
 
-/** A result up to this size is covered by its operation. */
+/** A result up to this size needs no reservation: the budget of operations already bounds how many there are. */
 export const SMALL_RESULT_BYTES = 2 * 1024;
 /** The unary calls that wait for their request each buffer up to this much. */
 const WAITING_UPLOAD_BYTES = 64 * 1024;
@@ -78,7 +84,8 @@ export class Account {
     this.link = link;
     this.requests = new Share(requests);
     this.operations = new Share(operations);
-    // The reads that two nodes forward to each other could otherwise hold the room that both need to respond.
+    // Forwarded reads have a budget of their own. With a shared one, two nodes could each fill theirs with reads that
+    // they have forwarded to the other, and neither could respond.
     this.responses = new Share(link === undefined ? forwarded : kind === 'watch' ? watches : responses);
     if (kind === 'stream') this.pageBytes = LIMITS.scanPageBytesMax;
   }
@@ -132,7 +139,7 @@ export class Account {
     this.#responseBytes = bytes;
   }
 
-  /** Whether a read that has reserved `reserved` bytes should not look its value up now. */
+  /** Whether a read should wait before its lookup, because the slice is spent or its result would only be discarded. */
   shouldPostpone(reserved: number): boolean {
     if (reserved < LIGHT.bytes && !this.host.slices.hasRoomForLookups) return true;
     return this.valueBytes > Math.max(2 * reserved, SMALL_RESULT_BYTES) && !this.#mayExceed(this.valueBytes);
@@ -141,7 +148,8 @@ export class Account {
   /** What a read must reserve to be sure that it may keep a result of this size. */
   roomFor(bytes: number): number {
     const isFirstOfBatch = this.kind === 'batch' && this.responses.pinned === 0;
-    // A batch that took its room piece by piece could wait for others that wait for it.
+    // A batch frees nothing before it is complete, so several half-filled ones would deadlock. Once a batch is no
+    // longer light, it therefore reserves the largest response in one step.
     return isFirstOfBatch && this.#batchBytes + bytes > LIGHT.bytes ? LIMITS.responseBytesMax : bytes;
   }
 
@@ -162,7 +170,7 @@ export class Account {
     return true;
   }
 
-  /** Keeping a result is cheaper than reading it again, so it may use half of the reserve. */
+  /** Whether to keep a result that exceeds its reservation. That saves a second read, so it may use half the reserve. */
   #mayExceed(bytes: number): boolean {
     const { held, budget } = this.responses;
     return budget.allows(held, bytes) || (2 * held < budget.limit && 2 * budget.used < budget.limit + budget.ceiling);
@@ -179,5 +187,5 @@ export class Account {
   }
 }
 
-/** Follows a larger result at once, and smaller ones within some dozens. */
+/** The expected size of the next result. It rises at once, and falls by an eighth with each smaller result. */
 export const nextEstimate = (estimate: number, bytes: number): number => Math.max(bytes, estimate - (estimate >> 3));

@@ -127,7 +127,10 @@ export class Admission implements AccountHost {
     this.#stalled.tick(this.#accounts);
   }
 
-  /** A node that completes nothing stays silent, so that its clients try another. */
+  /**
+   * The SDKs take a silent stream for a frozen node, and send its operations elsewhere too, which adds load. So clients
+   * that wait get a keepalive. But a node that completes nothing sends none, or they would never leave it.
+   */
   #keepAlive(): void {
     const { hasWritten } = this;
     this.hasWritten = false;

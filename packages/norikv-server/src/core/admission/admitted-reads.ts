@@ -78,7 +78,7 @@ const admit = async <Result>(account: Account, read: Read<Result>): Promise<Resu
   }
   const bytes = read.sizeOf(result);
   account.pageBytes = nextEstimate(account.pageBytes, bytes);
-  // Returning ends this call, which would otherwise keep the discarded result alive.
+  // A loop would keep the discarded result in memory while the next attempt waits for room. A new call does not.
   return account.endRead(reserved, bytes, read.canRepeat) ? result : admit(account, { ...read, bytes });
 };
 
@@ -98,10 +98,16 @@ export const admitScan = (account: Account, node: KvOperations, query: ScanQuery
   });
 };
 
-/** Whether a transaction may wait for another client's next request. It must then hold none of the common budgets. */
+/**
+ * Whether a transaction may wait for another client's next request, as a lock's waiter does for the release. It must
+ * hold none of the common budgets, or enough waiters would keep that request from being admitted.
+ */
 export const isWaiter = (txn: TxnMessage): boolean => isLongPoll(txn) || txn.openView === 'transaction';
 
-/** How many operations a transaction counts as. One that writes cannot be repeated, so that covers its reads too. */
+/**
+ * How many operations a transaction counts as. One that writes cannot be repeated if its result has no room, so it is
+ * charged here for the most that it may read.
+ */
 export const operationsOf = ({ checks, reads, writes }: TxnMessage): number => {
   const storedBytes = writes.length > 0 && reads.length > 0 ? LIMITS.txnStoredReadBytesMax : 0;
   const keys = Math.min(checks.length + reads.length + writes.length, LIMITS.txnOperationsMax);
@@ -121,7 +127,7 @@ const txnRead = (node: KvOperations, request: TxnRequest<TxnMessage>): Read<TxnR
   const canRepeat = txn.openView !== 'snapshot' && !txn.closeView;
   const bytes = canRepeat ? 0 : Math.min(txn.reads.length * LIMITS.valueBytesMax, LIMITS.txnReadBytesMax);
   const run = (free: () => void): Promise<TxnResult> => {
-    // The transaction ahead of it in a contention queue needs room for its own reads.
+    // Free the reservation while it waits in a contention queue. The transaction that it waits for may need that room.
     request.onQueued = free;
     return node.txn(request);
   };

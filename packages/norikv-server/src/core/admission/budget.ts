@@ -51,14 +51,14 @@ export class Budget {
     return held + amount <= this.#light || (held + amount <= this.#modest && this.used < this.ceiling);
   }
 
-  /** Lets the newest and the oldest waiting shares alternate. */
+  /** Lets the newest and the oldest waiting shares alternate, so that a newcomer does not wait behind all the others. */
   interleave(): void {
     const shares = [...this.waiting];
     this.waiting.clear();
     for (let i = 0; this.waiting.size < shares.length; i++) this.waiting.add(shares.at(-1 - i)!).add(shares[i]!);
   }
 
-  /** Resumes the claims that fit. A microtask runs before any new request can take their room. */
+  /** Resumes the claims that fit. It uses a microtask, or new requests would take the room and starve those claims. */
   wake(): void {
     if (this.#isWakeDue || this.waiting.size === 0) return;
     this.#isWakeDue = true;
@@ -73,7 +73,10 @@ export class Budget {
 /** One account's part of a {@link Budget}, and its claims in the order of their arrival. */
 export class Share {
   readonly budget: Budget;
-  /** The part of `held` that is freed only after further claims, of which one at a time therefore always fits. */
+  /**
+   * The part of `held` that a batch keeps for its whole response, and frees only once all its reads have run. If those
+   * reads had to wait for room, the batch would wait for itself. So a claim always fits while nothing else is held.
+   */
   pinned = 0;
   #held = 0;
   #claims: Claim[] | undefined;

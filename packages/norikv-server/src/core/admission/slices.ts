@@ -1,9 +1,9 @@
 import type { Clock } from 'nori-io';
 
-/** What one event loop iteration may start. Either takes some tens of milliseconds at most. */
+/** What one event loop iteration may start. Each limit keeps it to tens of milliseconds, far below a heartbeat. */
 const OPERATIONS_MAX = 2048;
 const BYTES_MAX = 4 * 1024 * 1024;
-/** Light accounts may go on up to this multiple. */
+/** Light accounts may go on up to this multiple, so that a burst which spends every slice does not delay them. */
 const LIGHT_FACTOR = 2;
 
 /** Limits the work that all accounts start in one event loop iteration, so that heartbeats and timers stay on time. */
@@ -55,7 +55,8 @@ export class Slices {
     const count = this.#waiting.length;
     let started = 0;
     while ((started < count || this.#light.length > 0) && this.hasRoom(false)) {
-      // Hundreds of gets may all look light until their values are found. A newcomer need not wait for them all.
+      // A get counts as light until its value is found, so hundreds of large ones can queue here. In FIFO order, a small
+      // get would wait for them all. In LIFO order, the oldest would starve. So the two ends of the queue alternate.
       this.#takesNewest = !this.#takesNewest;
       (this.#takesNewest ? this.#light.pop() : this.#light.shift())?.();
       if (started < count && (started === 0 || this.hasRoom(false))) this.#waiting[started++]!();

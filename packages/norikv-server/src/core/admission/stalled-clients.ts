@@ -6,7 +6,7 @@ export const TICK_MS = 100;
 /** How long a connection may transfer nothing, and how long one stream of a connection that does. */
 const CONNECTION_TICKS = 3_000 / TICK_MS;
 const STREAM_TICKS = 30_000 / TICK_MS;
-/** Pings and notices stay below this. */
+/** Less is no progress, or a client that only answers pings would never count as stalled. */
 const PROGRESS_BYTES_MIN = 4 * 1024;
 /** Stalled clients may keep this part of a budget. */
 const TOLERATED_PART = 1 / 4;

@@ -26,7 +26,7 @@ const WAIT_PART = 0.75;
 /** A paced write is refused if it would wait for more than this part of the time to its deadline, or the maximum. */
 const PACED_WAIT_PART = 0.75;
 const PACED_WAIT_MS_MAX = 10_000;
-/** A rate predicts at most this many times as far ahead as the backlog is old. */
+/** The expected wait is at most this multiple of the backlog's age, or one brief stall would refuse a whole burst. */
 const HORIZON_FACTOR = 2;
 
 interface Backlog {
@@ -125,7 +125,7 @@ export class LoadShedder {
     for (const cost of costs.values()) totalCost += cost;
     const lightCost = Math.max(LIGHT_COST, (LIGHT_PART * totalCost) / costs.size);
     const msPerCost = backlog.elapsedMs < RATE_MS / 10 ? 0 : backlog.elapsedMs / backlog.cost;
-    // Twice, for the variance and for the way to the client and back.
+    // Doubled, because commits vary, and a result is useless unless it also reaches the client before the deadline.
     const commitMs = Math.min(2 * this.#log.commitMs(group), MEMORY_MS);
     const horizonMs = HORIZON_FACTOR * (nowMs - backlog.sinceMs);
     const pacedMsPerByte = 1000 / this.#log.pacedRate(group);
@@ -139,7 +139,7 @@ export class LoadShedder {
     for (const request of queue) {
       const overtakes = overtaking < OVERTAKING_COST_MAX && costs.get(clientOf(request))! <= lightCost;
       const waitMs = Math.min(WAIT_PART * (overtakes ? overtaking : ahead) * msPerCost, horizonMs);
-      // A light client gets the benefit of the doubt.
+      // A light write adds little load, and may renew a lock. So a slow recent commit is no reason to refuse it.
       const neededMs = overtakes ? waitMs : waitMs + commitMs;
       // The groups take turns, so each of the others sends as many bytes first, if it has them.
       const pacedBytes = aheadBytes + Math.min(otherBytes, aheadBytes * (this.#queues.byGroup.size - 1));

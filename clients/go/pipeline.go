@@ -17,8 +17,10 @@ const (
 	// Larger frames add no throughput and delay the operations behind them.
 	frameRows  = 512
 	frameBytes = 128 << 10
-	// Beyond this, operations stay in the client's queue, where a timeout means that they were not applied.
-	unansweredRowsMax = 4096
+	// Beyond these, operations stay in the client's queue, where a timeout means that they were not applied. A small
+	// node reads about 6 MiB of a stream, and can neither run nor refuse what lies behind that.
+	unansweredRowsMax  = 4096
+	unansweredBytesMax = 4 << 20
 	// A frame is sent after this many scheduler yields without a new operation.
 	quietRounds = 3
 	// IDs wrap before they overflow.
@@ -237,7 +239,7 @@ func (p *pipeline) take(now time.Time) *norikvpb.OperationFrame {
 		rows += len(o.rows)
 		bytes += size
 	}
-	p.isFull.Store(len(p.sent) >= unansweredRowsMax)
+	p.isFull.Store(!p.hasRoom())
 	p.isBehind = p.isFull.Load() || p.next() != nil
 	if c.queue.head != nil {
 		signal(c.wake)

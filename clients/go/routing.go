@@ -58,9 +58,13 @@ func (p *pipeline) setState(state nodeState) {
 
 func (p *pipeline) takesShared() bool { return p.preferred.Load() && !p.isFull.Load() }
 
-// checkRoom lets a full pipeline take new operations again, after results or the loss of its stream.
+func (p *pipeline) hasRoom() bool {
+	return len(p.sent) < unansweredRowsMax && p.backlog < unansweredBytesMax
+}
+
+// checkRoom lets a full pipeline take new operations again, after attempts have ended or its stream was lost.
 func (p *pipeline) checkRoom() {
-	if p.isFull.Load() && len(p.sent) < unansweredRowsMax {
+	if p.isFull.Load() && p.hasRoom() {
 		p.isFull.Store(false)
 		signal(p.wake)
 	}
@@ -121,6 +125,7 @@ func (c *core) detach(o *operation) {
 			o.abandon(o.attempt)
 		}
 		o.pipeline.backlog -= o.bytes()
+		o.pipeline.checkRoom()
 		o.pipeline = nil
 	}
 }

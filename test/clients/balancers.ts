@@ -76,8 +76,11 @@ export class GrpcProxy extends Balancer {
 
   #relay(near: http2.ServerHttp2Stream, headers: http2.IncomingHttpHeaders): void {
     const path = headers[':path']!;
-    const target = this.choose?.(path, near.session!) ?? ((path.includes('Health') && this.healthTarget) || this.target);
-    const far = this.#sessionTo(target).request(headers).on('error', () => near.destroy());
+    const target =
+      this.choose?.(path, near.session!) ?? ((path.includes('Health') && this.healthTarget) || this.target);
+    const far = this.#sessionTo(target)
+      .request(headers)
+      .on('error', () => near.destroy());
     let trailers = {};
     far.on('trailers', (received) => (trailers = received));
     far.on('response', (response, flags) => {

@@ -36,6 +36,7 @@ export interface TestedClient {
    * `load balancing` over healthy nodes, `waiting for room` in a full queue, `connection events` that reveal a
    * reconnect, a type that can hold `huge TTLs`, `limited counts`, the `cancellation` of a running call,
    * `increment results` that a program could misuse, or a stream of `cluster views`.
+   * A `short pipeline` holds 4 MiB; in Node.js, that is the option `inFlightBytesMax`.
    * The package norikv-client has its own tests of `certificate faults`.
    */
   readonly without?: readonly string[];
@@ -105,7 +106,7 @@ const ALL: readonly TestedClient[] = [
     id: 'node',
     name: 'norikv-client',
     driver: node('index'),
-    without: ['certificate faults', 'waiting for room', 'limited counts'],
+    without: ['certificate faults', 'waiting for room', 'limited counts', 'short pipeline'],
   },
   {
     id: 'web',
@@ -117,6 +118,7 @@ const ALL: readonly TestedClient[] = [
       'certificate faults',
       'variables',
       'pipeline',
+      'short pipeline',
       'connection events',
       'load balancing',
       'cluster views',

@@ -257,12 +257,13 @@ describe('retries', () => {
   test('never turn a write that may have been applied into a plain failure', async () => {
     const node = await startNode();
     let count = 0;
-    node.onRow = () => errorDetail(++count === 1 ? 'COMMIT_TIMEOUT' : 'QUORUM_UNAVAILABLE');
+    node.onRow = () => errorDetail(['COMMIT_TIMEOUT', 'QUORUM_UNAVAILABLE'][count++] ?? 'PERMISSION_DENIED');
     const client = await connect(node);
     const error = await failure(client.put('a', '1'));
     expect(error.code).toBe('OUTCOME_UNKNOWN');
-    expect(error.message).toMatch(/QUORUM_UNAVAILABLE/);
-    expect(error.details.attempts.map((attempt) => attempt.code)).toEqual(['COMMIT_TIMEOUT', 'QUORUM_UNAVAILABLE']);
+    expect(error.message).toMatch(/PERMISSION_DENIED/);
+    const codes = error.details.attempts.map((attempt) => attempt.code);
+    expect(codes).toEqual(['COMMIT_TIMEOUT', 'QUORUM_UNAVAILABLE', 'PERMISSION_DENIED']);
     count = 0;
     node.onRow = () => (++count === 1 ? errorDetail('COMMIT_TIMEOUT') : errorDetail('VERSION_MISMATCH'));
     expect((await failure(client.put('a', '1', { ifVersion: { term: 1, index: 1 } }))).code).toBe('VERSION_MISMATCH');

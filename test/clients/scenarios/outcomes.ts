@@ -62,6 +62,22 @@ export const OUTCOMES: readonly Scenario[] = [
     },
   },
   {
+    // A node reads only so much of a stream. It can neither run nor refuse the rest, whose outcome would be unknown.
+    name: 'a write behind 4 MiB of unanswered ones stays in the client',
+    needs: 'short pipeline',
+    async run(fixture) {
+      await eventually(async () => {
+        const { cluster, db } = await fixture.connected(1);
+        cluster.script = () => 'ignore';
+        for (const i of range(4)) void db.send(put(`large ${i}`, { value: 'x'.repeat(2 ** 20), timeoutMs: 10_000 }));
+        await eventually(() => expect(cluster.attempts.length).toBeGreaterThanOrEqual(4));
+        expectCode(await db.send({ op: 'increment', key: 'behind', timeoutMs: 200 }), 'DEADLINE_EXCEEDED');
+        cluster.script = () => 'serve';
+        cluster.nodes[0]!.link.reset();
+      });
+    },
+  },
+  {
     name: 'while all nodes are down, a call retries until its deadline and names them',
     async run(fixture) {
       const { cluster, db } = await fixture.connected(3);

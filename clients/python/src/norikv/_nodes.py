@@ -15,6 +15,8 @@ from ._transport import Ending
 
 _UNANSWERED_MAX = 4096
 """Beyond this many on a stream, operations stay in the queue, where a timeout means that they were not applied."""
+_UNANSWERED_BYTES_MAX = 4 * 1024 * 1024
+"""Likewise. A small node reads about 6 MiB of a stream, and can neither run nor refuse what lies behind that."""
 
 LEADER, FOLLOWER = 1, 2
 """The values of ``NodeRole``: the node leads every Raft group, or has a current replica of each."""
@@ -162,6 +164,9 @@ class Nodes:
         Beside a healthy leader, only current followers do, and only stale reads.
         """
         if len(stream.frames.attempts) >= _UNANSWERED_MAX or stream.node.is_replaced:
+            return False
+        # Without a current attempt, nothing could become overdue and end the wait.
+        if stream.frames.bytes_in_flight >= _UNANSWERED_BYTES_MAX and any(stream.current_attempts()):
             return False
         if stream.role != LEADER and not (is_stale and stream.role == FOLLOWER) and self.has_leader():
             return False

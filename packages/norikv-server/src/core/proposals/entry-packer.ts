@@ -19,7 +19,10 @@ import type { EntryTimeline } from '../../ports/trace.js';
 import { isInternal, isWithdrawn, isWrite, type Proposal, proposalBytes } from './proposal.js';
 import { failRequest } from './respond.js';
 
-/** Bytes of entries in one proposal batch. Further writes wait for the next batch. */
+/**
+ * Bytes of entries in one proposal batch, and of the stored values that applying them will load. Further writes wait for
+ * the next batch. The log counts a batch only afterwards, so without this bound each group could fill the whole pool.
+ */
 const BATCH_BYTES_MAX = 4 * 1024 * 1024;
 /** Requests of one group in a batch. Each may need an entry of its own, and the log counts those afterwards. */
 const BATCH_REQUESTS_MAX = 512;
@@ -71,12 +74,15 @@ export class EntryPacker {
     const entries: { group: GroupId; requests: Proposal[]; start: number; end: number; loadedBytes: number }[] = [];
     // A group with requests left over moves to the end of the map, so groups are served round-robin.
     let unvisited = pending.size;
+    let batchLoaded = 0;
     for (const [group, requests] of pending) {
-      if (unvisited-- === 0 || writer.length >= BATCH_BYTES_MAX) break;
+      const roomBytes = BATCH_BYTES_MAX - writer.length - batchLoaded;
+      if (unvisited-- === 0 || roomBytes <= 0) break;
       const allowance = context.allowance(group, writer.length);
-      const bytesMax = Math.min(allowance, BATCH_BYTES_MAX - writer.length);
+      const bytesMax = Math.min(allowance, roomBytes);
       const { count, bytes, loaded } = headOf(group, requests, bytesMax, context);
       if (count === 0) continue;
+      batchLoaded += loaded;
       pending.delete(group);
       const taken = count === requests.length ? requests : requests.splice(0, count);
       if (taken !== requests) pending.set(group, requests);

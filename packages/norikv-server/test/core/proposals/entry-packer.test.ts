@@ -92,3 +92,17 @@ test('a proposal whose precondition is false fails, and the others are packed', 
   expect(failed.mock.calls).toMatchObject([[0, { code: 'CANCELLED' }]]);
   expect(fail.mock.calls).toMatchObject([[{ code: 'CANCELLED' }]]);
 });
+
+test('the stored values that its writes will load fill a batch, also across groups (rule 24)', () => {
+  const pending: PendingWrites = new Map(Array.from({ length: 24 }, (_, i) => [asGroupId(i + 1), [put('k')]]));
+  const entries = new EntryPacker().pack(pending, {
+    monotonicMs: 0,
+    entryFormat: 2,
+    entryTimeMs: () => 0,
+    allowance: () => Number.POSITIVE_INFINITY,
+    loadedBytes: () => 2 ** 20,
+    taken: () => {},
+  });
+  expect(entries.map(({ group }) => group)).toEqual([1, 2, 3, 4]);
+  expect(pending.size).toBe(20);
+});

@@ -1,5 +1,5 @@
-// Enforces the write rates that catch-up-rate-controller.ts decides: a token bucket for each paced peer, from which proposals to the
-// groups with a replica on that peer are paid. While no peer is paced, a proposal costs one addition.
+// Enforces the write rates that catch-up-rate-controller.ts decides: a token bucket for each paced peer, from which
+// proposals to the groups with a replica on that peer are paid. While no peer is paced, a proposal costs one addition.
 import type { Clock, TimerHandle } from 'nori-io';
 import type { Gauge, Meter } from 'nori-observe';
 import { asGroupId, GROUP_COUNT_MAX, type GroupId, META_GROUP } from '../../domain/cluster/groups.js';

@@ -88,7 +88,7 @@ export class Guard {
     this.#policy.audit.prefixDelete(this.principal, this.#origin, prefixBytes);
   }
 
-  /** Records that the principal lacks a permission. Returns the error, or undefined if the mode lets the call proceed. */
+  /** Records that the principal lacks a permission. Returns the error, unless the mode lets the call proceed. */
   deny(permission: Permission, operation: string, mode = this.#policy.mode, denied?: Denied): NodeError | undefined {
     if (mode === 'off') return undefined;
     const { principal } = this;

@@ -10,8 +10,8 @@ const SAMPLES_MAX = 8;
  * Lets an admin see which keys and clients are busy, without statistics that every request would pay for.
  *
  * 1. The member that is asked starts a sample on every member (activity-survey.ts).
- * 2. While one runs, `GuardedNode` adds each request of a client to it, and `ContentionControl` each conflict. A forwarded
- *    request thus counts once, on the member that knows its sender.
+ * 2. While one runs, `GuardedNode` adds each request of a client to it, and `ContentionControl` each conflict. A
+ *    forwarded request thus counts once, on the member that knows its sender.
  * 3. Each member responds with its busiest rows and its present queues, and the first one adds them up.
  */
 export class ActivitySampler {

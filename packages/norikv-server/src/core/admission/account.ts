@@ -170,7 +170,7 @@ export class Account {
     return true;
   }
 
-  /** Whether to keep a result that exceeds its reservation. That saves a second read, so it may use half the reserve. */
+  /** Whether to keep a result that exceeds its reservation. That saves a read, so it may use half the reserve. */
   #mayExceed(bytes: number): boolean {
     const { held, budget } = this.responses;
     return budget.allows(held, bytes) || (2 * held < budget.limit && 2 * budget.used < budget.limit + budget.ceiling);

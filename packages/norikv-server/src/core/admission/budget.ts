@@ -51,7 +51,7 @@ export class Budget {
     return held + amount <= this.#light || (held + amount <= this.#modest && this.used < this.ceiling);
   }
 
-  /** Lets the newest and the oldest waiting shares alternate, so that a newcomer does not wait behind all the others. */
+  /** Lets the newest and the oldest waiting shares alternate, so that a newcomer does not wait behind all others. */
   interleave(): void {
     const shares = [...this.waiting];
     this.waiting.clear();

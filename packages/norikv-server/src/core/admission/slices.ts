@@ -55,8 +55,9 @@ export class Slices {
     const count = this.#waiting.length;
     let started = 0;
     while ((started < count || this.#light.length > 0) && this.hasRoom(false)) {
-      // A get counts as light until its value is found, so hundreds of large ones can queue here. In FIFO order, a small
-      // get would wait for them all. In LIFO order, the oldest would starve. So the two ends of the queue alternate.
+      // A get counts as light until its value is found, so hundreds of large ones can queue here. In FIFO order, a
+      // small get would wait for them all. In LIFO order, the oldest would starve. So the two ends of the queue
+      // alternate.
       this.#takesNewest = !this.#takesNewest;
       (this.#takesNewest ? this.#light.pop() : this.#light.shift())?.();
       if (started < count && (started === 0 || this.hasRoom(false))) this.#waiting[started++]!();

@@ -93,8 +93,8 @@ export type Proposer = Pick<
  * A write first waits until its group has a known leader. It then joins the group's queue, unless this node is not the
  * leader, the replica is damaged, the disk is full, or the queues are full. Whenever the log accepts proposals, the
  * queued writes of all groups are packed into one batch. Only the steps of two-phase commits may wait for a later one
- * ({@link SharedRounds}). If the log takes less than arrives, or paces the group, {@link LoadShedder} decides which writes
- * go first, and which are refused.
+ * ({@link SharedRounds}). If the log takes less than arrives, or paces the group, {@link LoadShedder} decides which
+ * writes go first, and which are refused.
  *
  * A batch is packed at the end of the event loop iteration, when every socket has been read, so that connections share
  * entries. If nothing is in flight and the last batch had one request, the caller seems alone, and a microtask packs.

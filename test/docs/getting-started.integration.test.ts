@@ -9,7 +9,16 @@ import { freePorts } from 'nori-testkit';
 import { expect, onTestFinished, test } from 'vitest';
 import { namedPrograms } from '../support/manual-shell.js';
 import { root } from '../support/workspace.js';
-import { cleanEnv, launch, PAGE, run, selectOtherPort, startOnOtherPorts, steps, unknownBlocks } from './getting-started.js';
+import {
+  cleanEnv,
+  launch,
+  PAGE,
+  run,
+  selectOtherPort,
+  startOnOtherPorts,
+  steps,
+  unknownBlocks,
+} from './getting-started.js';
 
 test('every shell block of the page is tested', () => expect(unknownBlocks).toEqual([]));
 

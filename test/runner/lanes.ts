@@ -47,6 +47,7 @@ const ALONE: readonly string[] = [
   '/cluster/upgrade.',
   '/nine-nodes.',
   '/cluster/file-limit.',
+  'test/clients/overload.',
   // The SDKs' timers must fire in time.
   '.sdks.test.',
   'test/clients/workers.',

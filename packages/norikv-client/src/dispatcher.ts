@@ -3,7 +3,14 @@ import type { ClientClock } from './clock.js';
 import { ClusterLink, type LinkHost } from './cluster-link.js';
 import { AbortRegistry } from './common/abort-registry.js';
 import { errorText, NoriError, type NoriErrorCode, type NoriErrorDetails, withoutStack } from './common/errors.js';
-import { isDefinitive, isTransient, OVERLOAD_MS, overloadBackoffMs, RetryBudget, retryDelayMs } from './common/retry.js';
+import {
+  isDefinitive,
+  isTransient,
+  OVERLOAD_MS,
+  overloadBackoffMs,
+  RetryBudget,
+  retryDelayMs,
+} from './common/retry.js';
 import type { ClientStats } from './common/types.js';
 import { withKeys } from './common/values.js';
 import { WriteIdentity } from './common/write-identity.js';

@@ -7,13 +7,13 @@ import { createGrpcTransport } from '@connectrpc/connect-node';
 import {
   Admin,
   type ClusterView,
-  type WatchClusterResponse,
   Health,
   LIMITS,
   Meta,
   PORTS,
   QUORUM_HEADER,
   HealthCheckResponse_ServingStatus as ServingStatus,
+  type WatchClusterResponse,
 } from 'norikv-protocol';
 import { type ClientClock, type ClientTimer, UNREF } from '../clock.js';
 import { errorText, NoriError } from '../common/errors.js';

@@ -126,7 +126,8 @@ export class Pipeline {
       if (status !== 200) this.#end(`The node responded with HTTP status ${status}`);
       else this.#readStatus(headers);
       const ready = headers[READY_HEADER];
-      if (!this.#ended && this.#status === undefined) events.onOpen(ready === undefined ? undefined : ready === 'true', this);
+      if (!this.#ended && this.#status === undefined)
+        events.onOpen(ready === undefined ? undefined : ready === 'true', this);
     });
     this.#stream.on('trailers', (headers) => this.#readStatus(headers));
     this.#stream.on('data', (chunk: Buffer) => {

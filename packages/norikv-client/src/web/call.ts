@@ -214,8 +214,10 @@ export class Call<Result> implements PendingCall {
 
   /** Only a retry reveals the outcome of a write that may have been applied, so it outlasts a node's refusals. */
   #ambiguousDelayMs(failure: Failure, attempt: number): number | undefined {
-    const isRefusedByNode = failure.isFromNode || failure.isUnready || this.#failover.outageCode === 'QUORUM_UNAVAILABLE';
-    if (this.#ambiguous === 0 || !isRefusedByNode || !isTransient(this.#failover.conclude(failure).code)) return undefined;
+    const isRefusedByNode =
+      failure.isFromNode || failure.isUnready || this.#failover.outageCode === 'QUORUM_UNAVAILABLE';
+    if (this.#ambiguous === 0 || !isRefusedByNode || !isTransient(this.#failover.conclude(failure).code))
+      return undefined;
     return retryDelayMs({ code: 'UNAVAILABLE', retryAfterMs: 0, leaderAddress: '' }, attempt, Math.random);
   }
 

@@ -15,7 +15,7 @@ export interface ErrorCodeRow {
   readonly grpcStatus: number;
   /** Status of the REST endpoints. */
   readonly httpStatus: number;
-  /** Whether a client retries automatically within its deadline. A write is retried with the same idempotency key. */
+  /** Whether the same request may succeed later, in its deadline. "Retries" in the README says what the SDKs do. */
   readonly retryable: boolean;
 }
 

@@ -7,8 +7,8 @@ import { type DirectoryLock, nodeFileSystem } from '../../packages/nori-io/src/i
 import { until } from '../../packages/nori-testkit/src/index.js';
 // @ts-expect-error a script without declarations
 import { TOOLCHAINS } from '../../scripts/toolchains.mjs';
-import { runs } from '../prerequisites.js';
-import { root } from '../workspace.js';
+import { lacking, runs } from '../support/prerequisites.js';
+import { root } from '../support/workspace.js';
 
 export interface Toolchain {
   readonly folder: string;
@@ -36,6 +36,7 @@ export interface TestedClient {
    * `load balancing` over healthy nodes, `waiting for room` in a full queue, `connection events` that reveal a
    * reconnect, a type that can hold `huge TTLs`, `limited counts`, the `cancellation` of a running call,
    * `increment results` that a program could misuse, or a stream of `cluster views`.
+   * A `short pipeline` holds 4 MiB; in Node.js, that is the option `inFlightBytesMax`.
    * The package norikv-client has its own tests of `certificate faults`.
    */
   readonly without?: readonly string[];
@@ -105,7 +106,7 @@ const ALL: readonly TestedClient[] = [
     id: 'node',
     name: 'norikv-client',
     driver: node('index'),
-    without: ['certificate faults', 'waiting for room', 'limited counts'],
+    without: ['certificate faults', 'waiting for room', 'limited counts', 'short pipeline'],
   },
   {
     id: 'web',
@@ -117,6 +118,7 @@ const ALL: readonly TestedClient[] = [
       'certificate faults',
       'variables',
       'pipeline',
+      'short pipeline',
       'connection events',
       'load balancing',
       'cluster views',
@@ -160,3 +162,10 @@ if (unknown !== undefined)
   throw new Error(`NORI_CLIENTS has the unknown SDK ${unknown}; use node, web, go, python or java`);
 
 export const CLIENTS: readonly TestedClient[] = ALL.filter(({ id }) => selected.includes(id));
+
+/** For costly tests of what uses a stream: one client of each SDK whose tools are installed. */
+export const pipelinedSdks = (): readonly TestedClient[] =>
+  [...new Map(CLIENTS.toReversed().map((client) => [client.id, client])).values()].filter(
+    ({ toolchain, without }) =>
+      !without?.includes('pipeline') && !(toolchain && lacking(toolchain.isUsable(), toolchain.remedy)),
+  );

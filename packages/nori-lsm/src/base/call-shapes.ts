@@ -1,20 +1,9 @@
 // The option names of each public call. The type check fails if a list and its interface differ.
 import type { CompactionFilterOptions } from './compaction-filter.js';
-import type {
-  CompactOptions,
-  ConditionalWriteOptions,
-  CursorOptions,
-  ExportOptions,
-  IngestOptions,
-  KeyBounds,
-  KeyspaceOptions,
-  LsmOptions,
-  MergedCursorOptions,
-  ReadOptions,
-  ScanOptions,
-  ScrubOptions,
-  WriteOptions,
-} from './types.js';
+import type { CompactOptions, ExportOptions, IngestOptions, ScrubOptions } from './maintenance-types.js';
+import type { KeyspaceOptions, LsmOptions } from './options.js';
+import type { CursorOptions, KeyBounds, MergedCursorOptions, ReadOptions, ScanOptions } from './read-types.js';
+import type { ConditionalWriteOptions, WriteOptions } from './write-types.js';
 
 /** The kinds of option whose loss gives a wrong result. */
 export type Hazard = 'bound' | 'limit' | 'condition';
@@ -26,6 +15,8 @@ export interface CallShape<Name extends string = string> {
   readonly names: Readonly<Record<Name, true>>;
   /** What an unknown name must not stand for. */
   readonly refused?: readonly Hazard[];
+  /** Names that may stand for a condition, but cause only a warning. */
+  readonly tolerated?: RegExp;
   /** What to do about an option that the call does not have. Default: depends on the option. */
   readonly advice?: string;
   /** Names that resemble no option are legitimate, and cause no warning. */

@@ -364,7 +364,7 @@ export class SimulatedNode {
   }
 
   troubledCopies() {
-    return this.#current?.parts?.opened?.log.troubledCopies() ?? [];
+    return this.#current?.parts?.opened?.log.health.troubledCopies() ?? [];
   }
 
   #newProcess(): NodeProcess {
@@ -407,6 +407,7 @@ export class SimulatedNode {
     return {
       featureLevel: this.featureLevel,
       automaticSplitMs: profile.splits?.automaticMs,
+      limits: profile.budgets,
       inspect: (parts) => {
         current.parts = parts;
         current.isRestarting = current.running !== undefined;

@@ -12,9 +12,9 @@ import {
 import { type Account, SMALL_RESULT_BYTES } from '../../core/admission/account.js';
 import { AdmittedGet, endGet } from '../../core/admission/admitted-get.js';
 import { admitScan, admitTxn, isWaiter, operationsOf } from '../../core/admission/admitted-reads.js';
-import { LIGHT } from '../../core/admission/limits.js';
 import { isLongPoll } from '../../domain/kv/txn.js';
 import type { TxnMessage } from '../../domain/kv/txn-message.js';
+import { LIGHT } from '../../domain/memory-limits.js';
 import { NodeError } from '../../domain/node-error.js';
 import type {
   KvOperations,
@@ -65,7 +65,7 @@ export interface RunnerContext {
 
 export interface RunnerOptions extends RunnerContext {
   readonly output: RunnerOutput;
-  /** Writes all results at once, after the last. Values beyond the response limit fail. Default false. */
+  /** Writes all results at once, after the last. Values beyond the response limit fail. For a `batch` account. */
   readonly whole?: boolean;
   /** Deadline of all operations, on the monotonic clock. Default: none. */
   readonly deadlineMs?: number;
@@ -159,7 +159,7 @@ export class OperationRunner implements ResultSink {
   #isBehind = false;
   /** Why the row that is being started is refused. */
   #refusal: NodeError | undefined;
-  /** Was far enough away in this run. The rows of a frame mostly share it, which saves reading the clock for each. */
+  /** The last deadline that this run found far enough away. Most rows share it, and so need not read the clock. */
   #timelyDeadlineMs = Number.NaN;
   #awaitsSlice = false;
   #corked = false;
@@ -169,7 +169,6 @@ export class OperationRunner implements ResultSink {
 
   constructor(options: RunnerOptions) {
     this.#account = options.account;
-    if (options.whole) this.#account.kind = 'batch';
     this.#frames = new WaitingFrames(options.account.requests);
     this.#reader = this.#frames.reader;
     this.#slots = new OperationSlots(options.account);
@@ -331,7 +330,7 @@ export class OperationRunner implements ResultSink {
     if (this.#results.count === 0 || this.#closed) return;
     if (this.#whole && (this.#slots.inFlight > 0 || this.#frames.rows > 0)) return;
     const seconds = this.#slots.release(this.#clock.monotonic(), this.#metrics, this.#node);
-    // The SDKs would send copies of the operations that wait behind these to other nodes.
+    // The node is slow but works. Without a keepalive, the SDKs would also send the waiting operations to other nodes.
     if (seconds >= SLOW_SECONDS && this.#slots.inFlight + this.#frames.rows > LIGHT.operations)
       this.#account.keepAlive?.();
     this.#output.write(this.#results);

@@ -107,10 +107,15 @@ const STREAMED_PATHS = new Set(
   ),
 );
 
+const BATCH_PATH = `/${Kv.typeName}/Batch`;
+
 /** Whether a request on this path consists of a single message. */
 export const hasSingleRequest = (path: string): boolean => !STREAMED_PATHS.has(path);
 
-export const accountKindOf = (path: string): AccountKind => {
+/** @param target the path of a request, with any query */
+export const accountKindOf = (target: string): AccountKind => {
+  const { path } = splitTarget(target);
+  if (path === BATCH_PATH) return 'batch';
   if (path === WATCH_PATH) return 'watch';
   return hasSingleRequest(path) ? 'call' : 'stream';
 };
@@ -241,14 +246,18 @@ export const createRpcHandler = (context: RpcContext): RpcHandler => {
     const writer = new ResponseWriter(response, account);
     if ('stream' in request) closeAfterResponse(request, context.clock);
     const connection = connectionOf(request);
-    const admission = gate.authenticate(connection, bearerToken(request.headers), methodEndpoint(handler.requestPath));
-    const isKvCall = handler.service === Kv && admission !== undefined && !(admission instanceof Refusal);
-    const check = isKvCall ? checkCluster(request.headers, admission) : undefined;
+    const authentication = gate.authenticate(
+      connection,
+      bearerToken(request.headers),
+      methodEndpoint(handler.requestPath),
+    );
+    const isKvCall = handler.service === Kv && authentication !== undefined && !(authentication instanceof Refusal);
+    const check = isKvCall ? checkCluster(request.headers, authentication) : undefined;
     if (check?.clusterId) response.setHeader(CLUSTER_ID_HEADER, check.clusterId);
     const verdict =
       check?.error ??
       (isKvCall ? overload : undefined) ??
-      (admission instanceof Refusal ? await admission.error : admission);
+      (authentication instanceof Refusal ? await authentication.error : authentication);
     // Connect builds a URL from the authority, but gRPC clients may send a list of nodes there. Only the path matters.
     request.headers['stream' in request ? ':authority' : 'host'] = 'node';
     const values = createContextValues().set(VERDICT, verdict).set(ACCOUNT, account);
@@ -256,7 +265,7 @@ export const createRpcHandler = (context: RpcContext): RpcHandler => {
       const call = new WatchCall(
         context.watches,
         'stream' in request ? request.stream : request.socket,
-        admission,
+        authentication,
         account,
       );
       (response as ServerResponse).once('close', () => call.close());

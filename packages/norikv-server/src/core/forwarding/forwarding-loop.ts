@@ -5,15 +5,15 @@
 //     └───────────────────────────── another node leads ─────────────────────────────┘
 //
 // The target never forwards the request again (forwarded-request-handler.ts).
+
 import type { Clock } from 'nori-io';
 import type { Counter } from 'nori-observe';
-import type { GroupId } from '../../domain/cluster/groups.js';
 import { asNodeError, type LeaderHint, NodeError } from '../../domain/node-error.js';
 import { isCongestion } from '../../domain/peer-calls/congestion.js';
 import { decodeResults, type ForwardedResult } from '../../domain/peer-calls/forwarded-operation.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
 import { type LeaderLocator, LeaderReplaced } from '../leaders/leader-locator.js';
-import type { ForwardingBudget, Reservation } from './forwarding-budget.js';
+import type { Forwardable, ForwardingBulkhead, Reservation } from './forwarding-bulkhead.js';
 
 /** The longest that a request is retried, whatever its deadline. */
 const TIMEOUT_MS = 30_000;
@@ -22,12 +22,11 @@ const RETRY_DELAY_MS = 50;
 const RETRY_DELAY_MAX_MS = 400;
 /** Added to the call's timeout, so that the target reports an expired deadline itself. */
 const RESPONSE_SLACK_MS = 1_000;
+/** A leader responds with these although its group is stalled. */
+const STALLED: ReadonlySet<string> = new Set(['QUORUM_UNAVAILABLE', 'COMMIT_TIMEOUT', 'DEADLINE_EXCEEDED']);
 
 /** A get, write, scan or transaction, as the forwarder sees it. */
-export interface ForwardedRequest {
-  readonly group: GroupId;
-  readonly bytes: number;
-  readonly deadlineMs: number;
+export interface ForwardedRequest extends Forwardable {
   isCancelled(): boolean;
   /** Tries it on this node. Resolves once the caller has its response, or with the reason to try elsewhere or later. */
   tryLocally(): Promise<NodeError | undefined>;
@@ -39,7 +38,6 @@ export interface ForwardedRequest {
   postpone?(): boolean;
   /** Gives the caller the target's results. */
   settle(results: readonly ForwardedResult[]): void;
-  fail(error: NodeError): void;
 }
 
 /** An attempt that has given the caller no response. */
@@ -65,11 +63,17 @@ export class ForwardingLoop {
   readonly #peers: GroupPeers;
   readonly #clock: Clock;
   readonly #forwarded: Counter;
-  readonly #budget: ForwardingBudget;
+  readonly #bulkhead: ForwardingBulkhead;
   readonly #leaders: LeaderLocator;
 
-  constructor(leaders: LeaderLocator, peers: GroupPeers, clock: Clock, forwarded: Counter, budget: ForwardingBudget) {
-    this.#budget = budget;
+  constructor(
+    leaders: LeaderLocator,
+    peers: GroupPeers,
+    clock: Clock,
+    forwarded: Counter,
+    bulkhead: ForwardingBulkhead,
+  ) {
+    this.#bulkhead = bulkhead;
     this.#peers = peers;
     this.#clock = clock;
     this.#forwarded = forwarded;
@@ -78,17 +82,11 @@ export class ForwardingLoop {
 
   /** Ends with exactly one response to the request's caller. @param refusal of the first local attempt */
   forward(request: ForwardedRequest, refusal: NodeError): void {
-    const reservation = this.#budget.reserve(request.group, refusal.leader?.id, request.bytes);
-    if (reservation === undefined) {
-      const message =
-        `Too many forwarded requests are waiting for Raft group ${request.group} or its leader. ` +
-        'The request was not applied. Try again later.';
-      request.fail(new NodeError('RESOURCE_EXHAUSTED', message, { retryAfterMs: RETRY_DELAY_MS }));
-      return;
-    }
-    this.#run(request, refusal, reservation).then(reservation.release, (error: unknown) => {
-      reservation.release();
-      request.fail(asNodeError(error));
+    this.#bulkhead.enter(request, refusal.leader?.id, (reservation) => {
+      this.#run(request, refusal, reservation).then(reservation.release, (error: unknown) => {
+        reservation.release();
+        request.fail(asNodeError(error));
+      });
     });
   }
 
@@ -155,6 +153,7 @@ export class ForwardingLoop {
       if (error.code !== 'UNAVAILABLE') throw error;
       return { error: notForwarded(leader, error.message), isCallFailure: !(error instanceof LeaderReplaced) };
     }
+    if (results[0]?.kind !== 'failed' || !STALLED.has(results[0].error.code)) reservation.onServed();
     request.settle(results);
     return undefined;
   }

@@ -3,15 +3,17 @@ import type { Gauge, Meter } from 'nori-observe';
 import { EVICTED_CLIENTS_LEVEL, EXPIRY_LEVEL, TRANSACTIONS_LEVEL, VIEWS_LEVEL } from '../../domain/cluster/features.js';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { type EntryFormat, NO_OPERATIONS } from '../../domain/kv/command.js';
+import { limitsOf, type MemoryLimited } from '../../domain/memory-limits.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import type { ReplicatedLog } from '../../ports/replicated-log.js';
 import type { Storage } from '../../ports/storage.js';
+import { operationsOf } from '../admission/admitted-reads.js';
 import { Refusals } from '../admission/refusals.js';
 import type { GroupClocks } from '../state-machine/group-clocks.js';
-import { Backlogs } from './backlogs.js';
 import { EntryPacker } from './entry-packer.js';
 import type { FullDisks } from './full-disks.js';
 import { GroupQueues } from './group-queues.js';
+import { LoadShedder } from './load-shedder.js';
 import { LoadedBytes } from './loaded-bytes.js';
 import {
   type ClientProposal,
@@ -19,17 +21,13 @@ import {
   type InternalProposal,
   isInternal,
   type Proposal,
+  proposalBytes,
   type Settled,
   unblocksReads,
 } from './proposal.js';
 import { failRequest } from './respond.js';
 import { SharedRounds } from './shared-rounds.js';
 
-const RETRY_AFTER_MS = 50;
-/** A paced write is refused if its expected wait exceeds this share of the time to its deadline, or the maximum. */
-const PACED_WAIT_SHARE = 0.75;
-const PACED_WAIT_MAX_MS = 10_000;
-const PACED_RETRY_AFTER_MS = 250;
 /** The timestamp while the time is unknown. At time 0, a new group would treat every retry as evicted. */
 const UNKNOWN_TIME_MS = 86_400_000;
 
@@ -53,7 +51,7 @@ const timeUnconfirmed = (): NodeError =>
     { retryAfterMs: 500 },
   );
 
-export interface ProposalQueueDependencies {
+export interface ProposalQueueDependencies extends MemoryLimited {
   readonly log: ReplicatedLog;
   readonly storage: Storage;
   readonly clock: Clock;
@@ -93,10 +91,10 @@ export type Proposer = Pick<
  * 100 puts of different keys in two groups. They become two log entries, which share one fsync.
  *
  * A write first waits until its group has a known leader. It then joins the group's queue, unless this node is not the
- * leader, the replica is damaged, the disk is full, the queues are full, or pacing would delay it too long. Whenever
- * the log accepts proposals, the queued writes of all groups are packed into one batch. Only the steps of two-phase
- * commits may wait for a later one ({@link SharedRounds}). If the log takes less than arrives, {@link Backlogs} decides
- * which writes go first, and which are refused.
+ * leader, the replica is damaged, the disk is full, or the queues are full. Whenever the log accepts proposals, the
+ * queued writes of all groups are packed into one batch. Only the steps of two-phase commits may wait for a later one
+ * ({@link SharedRounds}). If the log takes less than arrives, or paces the group, {@link LoadShedder} decides which
+ * writes go first, and which are refused.
  *
  * A batch is packed at the end of the event loop iteration, when every socket has been read, so that connections share
  * entries. If nothing is in flight and the last batch had one request, the caller seems alone, and a microtask packs.
@@ -117,13 +115,14 @@ export class ProposalQueue {
   readonly #pendingGauge: Gauge;
   readonly #packer = new EntryPacker();
   /** Writes that wait for the log. */
-  readonly #pending = new GroupQueues();
+  readonly #pending: GroupQueues;
   /** Writes that wait until their group has a known leader. */
-  readonly #awaitingLeader = new GroupQueues();
+  readonly #awaitingLeader: GroupQueues;
   readonly #groupsAwaitingLeader = new Set<GroupId>();
   readonly #clocks: GroupClocks;
   readonly #loaded: LoadedBytes;
-  readonly #backlogs: Backlogs;
+  readonly #refusals: Refusals;
+  readonly #shedder: LoadShedder;
   readonly #rounds: SharedRounds;
   /** The internal proposals that are queued or in flight. */
   readonly #internal = new Set<InternalProposal>();
@@ -146,7 +145,10 @@ export class ProposalQueue {
   /** Called before each batch is packed. What it proposes joins that batch. */
   beforeBatch: (() => void) | undefined;
 
-  constructor({ log, storage, clock, meter, clocks, screen, level, onWrite }: ProposalQueueDependencies) {
+  constructor(deps: ProposalQueueDependencies) {
+    const { log, storage, clock, meter, clocks, screen, level, onWrite } = deps;
+    this.#pending = new GroupQueues(limitsOf(deps));
+    this.#awaitingLeader = new GroupQueues(limitsOf(deps));
     this.#log = log;
     this.#storage = storage;
     this.#clock = clock;
@@ -155,7 +157,8 @@ export class ProposalQueue {
     this.#screen = screen;
     this.#onWrite = onWrite;
     this.#loaded = new LoadedBytes(storage);
-    this.#backlogs = new Backlogs(this.#pending, new Refusals(clock, meter), (group) => log.commitMs(group));
+    this.#refusals = new Refusals(clock, meter);
+    this.#shedder = new LoadShedder(this.#pending, this.#refusals, log);
     this.#rounds = new SharedRounds(clock, () => this.wake());
     this.#pendingGauge = meter.gauge('kv_pending_writes', undefined, { help: 'Writes queued for the Raft log.' });
   }
@@ -258,7 +261,7 @@ export class ProposalQueue {
       return;
     }
     if (this.#groupsAwaitingLeader.size > 0 && this.#groupsAwaitingLeader.has(group)) {
-      this.#enqueue(this.#awaitingLeader, group, request);
+      this.#awaitLeader(group, request);
       return;
     }
     const leaderKnown = this.#log.awaitLeader(group);
@@ -267,7 +270,14 @@ export class ProposalQueue {
       return;
     }
     void this.#writeWhenLeaderKnown(leaderKnown, group);
-    this.#enqueue(this.#awaitingLeader, group, request);
+    this.#awaitLeader(group, request);
+  }
+
+  #awaitLeader(group: GroupId, request: Proposal): void {
+    const operations = request.txn === undefined ? request.operations.length : operationsOf(request.txn);
+    if (isInternal(request) || this.#log.admitsLeaderWait(group, operations, proposalBytes(request))) {
+      this.#enqueue(this.#awaitingLeader, group, request);
+    } else failRequest(request, this.#log.notLeader(group));
   }
 
   async #writeWhenLeaderKnown(leaderKnown: Promise<void>, group: GroupId): Promise<void> {
@@ -287,11 +297,13 @@ export class ProposalQueue {
   }
 
   #write(group: GroupId, request: Proposal): void {
-    const refusal = this.#refusalOf(group, request) ?? this.#pacingRefusalOf(group, request);
+    const refusal = this.#refusalOf(group, request);
     if (refusal !== undefined) {
       failRequest(request, refusal);
       return;
     }
+    const isPaced = !isInternal(request) && this.#log.pacedRate(group) !== Number.POSITIVE_INFINITY;
+    if (isPaced) this.#shedder.onWaiting(group, this.#clock.monotonic());
     this.#rounds.onQueued(request, this.#pending.requests === 0);
     this.#enqueue(this.#pending, group, request);
     this.#pendingGauge.set(this.#pending.requests);
@@ -312,8 +324,7 @@ export class ProposalQueue {
     // An internal proposal has no bytes, so a queue that is full of large writes has room for it.
     if (isInternal(request) ? queues.hasTooManyRequests : queues.isFull) refused.push(request);
     else queues.add(group, request);
-    const error = new NodeError('RESOURCE_EXHAUSTED', message, { retryAfterMs: RETRY_AFTER_MS });
-    for (const each of refused) failRequest(each, error);
+    for (const each of refused) failRequest(each, this.#refusals.full(message));
   }
 
   #refusalOf(group: GroupId, request: Proposal): NodeError | undefined {
@@ -321,21 +332,6 @@ export class ProposalQueue {
     if (this.#log.leaderTerm(group) === undefined) return this.#log.notLeader(group);
     if (this.#log.isBlocked) return this.#log.refusal;
     return this.#screen.refusalOf(group, request) ?? (unblocksReads(request) ? undefined : this.readOnlyReason(group));
-  }
-
-  /** A write that timed out in the queue would leave its client unsure whether it was applied. A refusal does not. */
-  #pacingRefusalOf(group: GroupId, request: Proposal): NodeError | undefined {
-    if (isInternal(request)) return undefined;
-    const rate = this.#log.pacedRate(group);
-    if (rate === Number.POSITIVE_INFINITY) return undefined;
-    const waitMs = (1000 * this.#pending.bytesAhead(group)) / rate;
-    const remainingMs = Math.max(0, request.deadlineMs - this.#clock.monotonic());
-    if (waitMs <= Math.min(PACED_WAIT_MAX_MS, PACED_WAIT_SHARE * remainingMs)) return undefined;
-    if (this.#backlogs.isLight(group, request)) return undefined;
-    const message =
-      `Writes to Raft group ${group} are paced while a lagging node catches up, and this one would wait about ` +
-      `${Math.round(waitMs)} ms. It was not applied. Retry later.`;
-    return new NodeError('RESOURCE_EXHAUSTED', message, { retryAfterMs: PACED_RETRY_AFTER_MS });
   }
 
   #scheduleBatch(): void {
@@ -362,7 +358,7 @@ export class ProposalQueue {
     const nowMs = this.#clocks.cluster.now() || UNKNOWN_TIME_MS;
     const monotonicMs = this.#clock.monotonic();
     let hasTaken = false;
-    this.#backlogs.review(monotonicMs);
+    this.#shedder.review(monotonicMs);
     const pending = resolvesOf === undefined ? this.#pending.byGroup : this.#pending.detachResolves(resolvesOf);
     const batch = this.#packer.pack(pending, {
       monotonicMs,
@@ -375,10 +371,10 @@ export class ProposalQueue {
         this.proposed.writes += requests;
         this.proposed.writtenBytes += bytes;
         this.#pending.removed(group, requests, bytes);
-        this.#backlogs.onTaken(group, requests, bytes, monotonicMs);
+        this.#shedder.onTaken(group, requests, bytes, monotonicMs);
       },
     });
-    if (!hasTaken) this.#backlogs.onHeld(monotonicMs);
+    if (!hasTaken) this.#shedder.onHeld(monotonicMs);
     this.#pending.renewIfEmpty();
     this.#pendingGauge.set(this.#pending.requests);
     if (batch.length > 0) this.#log.propose(batch);
@@ -417,7 +413,7 @@ export class ProposalQueue {
     this.#waitingForStorage = true;
     this.#storage.whenWritable().then(
       () => {
-        this.#backlogs.onHeld(this.#clock.monotonic());
+        this.#shedder.onHeld(this.#clock.monotonic());
         this.#waitingForStorage = false;
         this.#scheduleBatch();
       },

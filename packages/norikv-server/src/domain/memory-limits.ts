@@ -5,7 +5,9 @@
 //
 //  1. Add a row to `LIMITS`, and to `RELATIONS` if it must stay below or above another one.
 //  2. Read it where it is enforced: `limitsOf(deps).NAME`, or `account.host.limits.NAME` in a transport. Make the
-//     work wait there, or refuse it through `Refusals` (core/admission/refusals.ts).
+//     work wait there, or refuse it through `Refusals` (core/admission/refusals.ts). Keep the count in the component
+//     that enforces it: each worker has its own.
+//  3. State its values in docs/limits.md.
 //
 // test/config/memory-limits.test.ts then includes its cost in the sum that must fit the worker.
 import { LIMITS as PROTOCOL } from 'norikv-protocol';
@@ -104,7 +106,7 @@ export const LIMITS = {
 
   /**
    * Writes that wait for the log (group-queues.ts). Forwarded writes skip the leader's admission, so this is their only
-   * bound here. It has room for the writes that three nodes admit, of which admission counts this node's third.
+   * bound here. Up to its maximum, it has room for what three nodes admit. Admission counts this node's third.
    */
   queuedWriteBytes: { size: times(3, transferBytes, 64 * MIB), cost: [2 / 3, 0] },
   queuedWrites: { size: times(4, operations, 100_000), cost: [KIB, KIB] },

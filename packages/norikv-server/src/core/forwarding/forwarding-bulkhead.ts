@@ -26,7 +26,7 @@ export interface Forwardable {
 export interface Reservation {
   /** Charges the request to another node. Undefined: its group has no known leader. */
   moveTo(nodeId: string | undefined): void;
-  /** The leader has served it, so its group is not stalled. */
+  /** A node has served it, so its group is not stalled. */
   onServed(): void;
   release(): void;
 }
@@ -36,13 +36,16 @@ interface Usage {
   bytes: number;
   /** Of a group: the ticks in which its requests have queued since it last served one. */
   silentTicks: number;
+  /** Of a group: the node to which its latest request went, or was to go. */
+  leader: string | undefined;
 }
+
+type Start = (reservation: Reservation, hasQueued: boolean) => void;
 
 interface Queued {
   readonly request: Forwardable;
-  readonly nodeId: string | undefined;
   readonly sinceMs: number;
-  readonly start: (reservation: Reservation) => void;
+  readonly start: Start;
 }
 
 /** The queued requests of one client for one group. Those before `head` have left. */
@@ -54,14 +57,14 @@ interface Lane {
 
 const NO_RESERVATION: Reservation = { moveTo: () => {}, onServed: () => {}, release: () => {} };
 
-const noUsage = (): Usage => ({ operations: 0, bytes: 0, silentTicks: 0 });
+const noUsage = (): Usage => ({ operations: 0, bytes: 0, silentTicks: 0, leader: undefined });
 
 const usageOf = <Key>(all: Map<Key, Usage>, key: Key): Usage => {
   if (!all.has(key)) all.set(key, noUsage());
   return all.get(key)!;
 };
 
-const charge = (usage: Usage, sign: 1 | -1, { operations, bytes }: Forwardable): void => {
+const charge = (usage: Usage, sign: 1 | -1, operations: number, bytes: number): void => {
   usage.operations += sign * operations;
   usage.bytes += sign * bytes;
   globalThis.NORI_CHECKS && mustAscend('0 <= forwarded bytes', 0, usage.bytes);
@@ -83,7 +86,7 @@ const laneNameOf = ({ group, clientId, bytes }: Forwardable): string =>
  *    group therefore gets at most a third of the limit and one node at most half, and each leaves room for the next.
  * 2. Any other request queues. Clients take turns, so that a lock's renewal does not wait behind a bulk load.
  * 3. If a group serves no request for an election timeout, its queued requests are refused. They were never sent.
- *    Until it serves one again, those without room are refused at once.
+ *    Until it serves one again or has none in flight, those without room are refused at once.
  *
  * A cluster's only group can hold up no other, so only admission limits it.
  */
@@ -108,49 +111,58 @@ export class ForwardingBulkhead {
   }
 
   /** Calls either `start` or the request's `fail`, now or later. @param nodeId the expected leader */
-  enter(request: Forwardable, nodeId: string | undefined, start: (reservation: Reservation) => void): void {
+  enter(request: Forwardable, nodeId: string | undefined, start: Start): void {
     const { group } = request;
     if (this.#hasOneGroup || request.operations === 0) {
-      start(NO_RESERVATION);
+      start(NO_RESERVATION, false);
       return;
     }
+    const ofGroup = usageOf(this.#groups, group);
+    if (ofGroup.leader !== nodeId) this.#wake();
+    ofGroup.leader = nodeId;
     const lane = this.#lanes.size === 0 ? undefined : this.#lanes.get(laneNameOf(request));
-    if (lane === undefined && this.#hasRoom(group, nodeId)) start(this.#reserve(request, nodeId));
-    else if (usageOf(this.#groups, group).silentTicks >= STALLED_TICKS) this.#refuse(request);
+    if (lane === undefined && this.#hasRoom(group)) start(this.#reserve(request), false);
+    else if (ofGroup.silentTicks >= STALLED_TICKS) this.#refuse(request);
     else {
-      const queued = { request, nodeId, sinceMs: this.#clock.monotonic(), start };
+      const queued = { request, sinceMs: this.#clock.monotonic(), start };
       if (lane === undefined) this.#lanes.set(laneNameOf(request), { group, queued: [queued], head: 0 });
       else lane.queued.push(queued);
       this.#startTimer();
     }
   }
 
-  #hasRoom(group: GroupId, nodeId: string | undefined): boolean {
+  #hasRoom(group: GroupId): boolean {
     const { forwardedOperations, forwardedBytes } = this.#limits;
     const ofGroup = usageOf(this.#groups, group);
-    const ofNode = usageOf(this.#nodes, nodeId);
+    const ofNode = usageOf(this.#nodes, ofGroup.leader);
     return (
       ofGroup.operations + ofNode.operations < forwardedOperations - this.#total.operations &&
       ofGroup.bytes + ofNode.bytes < forwardedBytes - this.#total.bytes
     );
   }
 
-  #reserve(request: Forwardable, nodeId: string | undefined): Reservation {
+  #reserve(request: Forwardable): Reservation {
+    const { bytes } = request;
+    // One batch can exceed the whole limit, and would leave no room for any other group.
+    const operations = Math.min(request.operations, Math.ceil(this.#limits.forwardedOperations / 3));
     const ofGroup = usageOf(this.#groups, request.group);
-    let ofNode = usageOf(this.#nodes, nodeId);
-    for (const usage of [this.#total, ofGroup, ofNode]) charge(usage, 1, request);
+    let ofNode = usageOf(this.#nodes, ofGroup.leader);
+    for (const usage of [this.#total, ofGroup, ofNode]) charge(usage, 1, operations, bytes);
     return {
       moveTo: (next) => {
-        charge(ofNode, -1, request);
+        charge(ofNode, -1, operations, bytes);
         ofNode = usageOf(this.#nodes, next);
-        charge(ofNode, 1, request);
+        charge(ofNode, 1, operations, bytes);
+        ofGroup.leader = next ?? ofGroup.leader;
         this.#wake();
       },
       onServed: () => {
         ofGroup.silentTicks = 0;
       },
       release: () => {
-        for (const usage of [this.#total, ofGroup, ofNode]) charge(usage, -1, request);
+        for (const usage of [this.#total, ofGroup, ofNode]) charge(usage, -1, operations, bytes);
+        // Otherwise a group that has recovered unseen would have its next burst refused.
+        if (ofGroup.operations === 0) ofGroup.silentTicks = 0;
         this.#wake();
       },
     };
@@ -175,8 +187,8 @@ export class ForwardingBulkhead {
   }
 
   #takeTurn(name: string, lane: Lane): void {
-    const { request, nodeId, sinceMs, start } = lane.queued[lane.head]!;
-    if (!this.#hasRoom(lane.group, nodeId)) return;
+    const { request, sinceMs, start } = lane.queued[lane.head]!;
+    if (!this.#hasRoom(lane.group)) return;
     if (2 * ++lane.head >= lane.queued.length) {
       lane.queued = lane.queued.slice(lane.head);
       lane.head = 0;
@@ -184,7 +196,7 @@ export class ForwardingBulkhead {
     this.#lanes.delete(name);
     if (lane.queued.length > 0) this.#lanes.set(name, lane);
     const refusal = this.#refusals.ifLate(sinceMs, request.deadlineMs);
-    if (refusal === undefined) start(this.#reserve(request, nodeId));
+    if (refusal === undefined) start(this.#reserve(request), true);
     else request.fail(refusal);
   }
 
@@ -200,6 +212,11 @@ export class ForwardingBulkhead {
       if (usageOf(this.#groups, group).silentTicks < STALLED_TICKS) continue;
       this.#lanes.delete(name);
       for (const { request } of queued.slice(head)) this.#refuse(request);
+    }
+    // A group that has only lacked room has no request in flight whose end would reset it.
+    for (const [, { group }] of lanes) {
+      const usage = usageOf(this.#groups, group);
+      if (usage.operations === 0 && usage.silentTicks >= STALLED_TICKS) usage.silentTicks = 0;
     }
     if (this.#lanes.size > 0) this.#startTimer();
   }

@@ -82,19 +82,24 @@ export class ForwardingLoop {
 
   /** Ends with exactly one response to the request's caller. @param refusal of the first local attempt */
   forward(request: ForwardedRequest, refusal: NodeError): void {
-    this.#bulkhead.enter(request, refusal.leader?.id, (reservation) => {
-      this.#run(request, refusal, reservation).then(reservation.release, (error: unknown) => {
+    this.#bulkhead.enter(request, refusal.leader?.id, (reservation, hasQueued) => {
+      // While it has queued, the leader may have changed, also to this node.
+      this.#run(request, hasQueued ? undefined : refusal, reservation).then(reservation.release, (error: unknown) => {
         reservation.release();
         request.fail(asNodeError(error));
       });
     });
   }
 
-  async #run(request: ForwardedRequest, first: NodeError, reservation: Reservation): Promise<void> {
+  async #run(request: ForwardedRequest, first: NodeError | undefined, reservation: Reservation): Promise<void> {
     const clock = this.#clock;
     const untilMs = Math.min(request.deadlineMs, clock.monotonic() + TIMEOUT_MS);
     let callFailures = 0;
-    for (let refusal: NodeError | undefined = first; refusal !== undefined; refusal = await request.tryLocally()) {
+    for (
+      let refusal = first ?? (await request.tryLocally());
+      refusal !== undefined;
+      refusal = await request.tryLocally()
+    ) {
       if (request.isCancelled()) throw cancelled();
       const { revision } = this.#leaders;
       const failure: FailedAttempt | undefined = refusal.leader

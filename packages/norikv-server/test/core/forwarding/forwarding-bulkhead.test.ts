@@ -79,6 +79,29 @@ test('a silent group loses its queue, and queues again only once it has served a
   expect(refused(send(3, 1, 'n2'))).toBe(0);
 });
 
+test('a group no longer counts as stalled once all its requests have ended', async () => {
+  const { clock, send } = setUp();
+  const first = send(10, 1, 'n2');
+  await clock.advanceAsync(1000);
+  for (const { reservation } of first) reservation?.release();
+  expect(refused(send(10, 1, 'n2'))).toBe(0);
+});
+
+test('one request of any size leaves room for other nodes', () => {
+  const { send } = setUp();
+  send(2, 1, 'n2', { bytes: 1, operations: LIMITS.forwardedOperations });
+  expect(started(send(1, 2, 'n3'))).toBe(1);
+});
+
+test("queued requests follow their group's leader away from a frozen node", async () => {
+  const { clock, send } = setUp();
+  for (let group = 2; group < 12; group++) send(1, group, 'n2');
+  const queued = send(1, 1, 'n2');
+  send(1, 1, 'n3');
+  await clock.advanceAsync(0);
+  expect(started(queued)).toBe(1);
+});
+
 test('a queued request that would miss its deadline is not sent', async () => {
   const { clock, send } = setUp();
   const requests = send(7, 1, 'n2', { deadlineMs: clock.monotonic() + 600 });

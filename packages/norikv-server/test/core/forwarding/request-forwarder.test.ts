@@ -8,6 +8,7 @@ import { RequestForwarder } from '../../../src/core/forwarding/request-forwarder
 import { LeaderLocator } from '../../../src/core/leaders/leader-locator.js';
 import { asGroupId } from '../../../src/domain/cluster/groups.js';
 import type { TxnResult } from '../../../src/domain/kv/txn.js';
+import { limitsOf } from '../../../src/domain/memory-limits.js';
 import { NodeError } from '../../../src/domain/node-error.js';
 import type { GroupPeers } from '../../../src/ports/group-peers.js';
 import type {
@@ -87,6 +88,7 @@ const makeSimulation = (
   own: FakeNode,
   others: Record<string, FakeNode>,
   lost: (NodeError | undefined)[] = [],
+  limits = limitsOf({}),
 ): Simulation => {
   const clock = new VirtualClock();
   const asked: string[] = [];
@@ -106,7 +108,7 @@ const makeSimulation = (
       return answer;
     },
   } as unknown as GroupPeers;
-  const node = new RequestForwarder(own as unknown as KvOperations, clock, noopMeter);
+  const node = new RequestForwarder(own as unknown as KvOperations, clock, noopMeter, limits);
   const rng = new Rng(1);
   const calls = { reachable: peers.reachable, call: () => Promise.reject(changing) };
   // The local replica knows what its latest refusal has said.
@@ -159,6 +161,14 @@ test('forwards a request once when another node leads', async () => {
   expect([await read(sim), await write(sim, identity)]).toEqual(['v', 'written 4, written 5']);
   expect(sim.asked).toEqual(['n2', 'n2']);
   expect(leader.writes[0]!.identity).toMatchObject({ clientId: identity.clientId, sequence: 1 });
+});
+
+test('a request that has queued is served locally if this node has taken over meanwhile', async () => {
+  const own = new FakeNode([notLeader('n2')]);
+  const sim = makeSimulation(own, { n2: new FakeNode(['done']) }, [], { ...limitsOf({}), forwardedOperations: 2 });
+  const results = [read(sim), read(sim)];
+  own.answers = ['done'];
+  expect([await Promise.all(results), sim.asked]).toEqual([['v', 'v'], ['n2']]);
 });
 
 test('a scan with expiry fails if the leader is too old to report it', async () => {

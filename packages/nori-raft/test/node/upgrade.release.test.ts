@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { hasReleased } from '../../../../scripts/releases.mjs';
-import { lacking } from '../../../../test/prerequisites.js';
+import { lacking } from '../../../../test/support/prerequisites.js';
 import { RaftNode } from '../../src/node.js';
 import { Cluster, errorOf, using, withOwnDisk } from './cluster.js';
 

@@ -51,7 +51,8 @@ export const writeError = (group: GroupId, cause: unknown, log: ErrorContext): N
     case 'RAFT_PROPOSAL_DROPPED':
     case 'RAFT_TIMEOUT': {
       const message =
-        `The leader of Raft group ${group} is changing, or lacks a quorum. The write was not applied. ` + `Retry it. (${cause.message})`;
+        `The leader of Raft group ${group} is changing, or lacks a quorum. The write was not applied. ` +
+        `Retry it. (${cause.message})`;
       return new NodeError('UNAVAILABLE', message, { cause, retryAfterMs: RETRY_AFTER_MS });
     }
     case 'RAFT_APPLY_SUSPENDED':

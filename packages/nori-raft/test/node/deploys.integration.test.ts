@@ -233,6 +233,17 @@ describe('kept snapshots', () => {
     expect(await (await n1.start({ dir: '/new', restoreFrom: path })).read()).toEqual(['a']);
   });
 
+  test("that give way to the leader's snapshot warn", async () => {
+    const [cluster, n1, , n3] = await Cluster.start(3);
+    await n1.propose('a');
+    await (await n3.deploy()).close();
+    await cluster.advance(40_000);
+    await cluster.fill(n1, 100);
+    await n3.rewind();
+    await (await n3.start()).read();
+    expect(n3.warnings).toContainEqual(expect.stringMatching(/too far behind to finish its rewind/));
+  });
+
   test('are copied if the file system has no hard links', async () => {
     const [, n1] = await Cluster.start(1);
     await n1.propose('a');

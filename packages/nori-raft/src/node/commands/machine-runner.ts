@@ -78,6 +78,8 @@ export class MachineRunner implements StateMachine<undefined> {
   readonly #running = new Set<Promise<unknown>>();
   #busyMs = 0;
   #isChecking = false;
+  /** This start follows a rewind. */
+  #isRewound = false;
   #needsSnapshot = false;
   /** The current entry is the last one; the current command is. */
   #isClosing = false;
@@ -127,7 +129,8 @@ export class MachineRunner implements StateMachine<undefined> {
     const { identity, log, snapshots } = this.#directory;
     const { latest } = snapshots;
     this.#storedIndex = identity?.isRestoring ? 0 : await this.#readStoredIndex();
-    if (identity?.isRewound) await this.#saveReplacedState();
+    this.#isRewound = identity?.isRewound === true;
+    if (this.#isRewound) await this.#saveReplacedState();
     const isDeploy = identity?.code !== this.code;
     if (latest !== undefined) {
       this.adoptLatest();
@@ -438,6 +441,12 @@ export class MachineRunner implements StateMachine<undefined> {
     this.adoptLatest();
     this.#isAheadOfMark = false;
     this.#runQueries();
+    if (this.#isRewound) {
+      this.#listener.warn(
+        "This node was too far behind to finish its rewind, and has taken the leader's state instead. If the leader " +
+          'had run the wrong code and was not rewound yet, replace this node once all others are.',
+      );
+    }
     this.#listener.onInstalled();
     this.#listener.onChange();
   }

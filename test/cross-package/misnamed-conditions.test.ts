@@ -7,14 +7,22 @@ import * as calls from '../../packages/norikv-client/src/common/call-options.js'
 
 const NAMES = `ifNotPresent onlyIfVersion insertOnly failIfExists errorIfExists notExists onlyIfAbsent setIfAbsent nx
   createOnly createIfMissing create noOverwrite if_absent ifAbsnet fiAbsent ifVerison ifVer ifSeq if_match onlyIf cas
-  expectedValue prevIndex expectedVersion ifExists xx mustExist ifEmpty onlyIfNewer unlessChanged`;
+  expectedValue prevIndex expectedVersion ifExists xx mustExist ifEmpty onlyIfNewer unlessChanged
+  expectedVerison ifNotExsts currentVersion resourceVersion casToken precondition mustBeAbsent noClobber skipExisting IF_EMPTY`;
 const CONDITIONS: object[] = [
   ...NAMES.split(/\s+/).map((name) => ({ [name]: true })),
   // These ask for a condition by being false.
   ...['overwrite', 'Overwrite', 'allowOverwrite', 'upsert', 'prevExist'].map((name) => ({ [name]: false })),
   { ifAbsent: false, nx: true },
 ];
-const OTHERS: object[] = [{ user: 1 }, { iface: 1 }, { ifNotPresent: false }, { overwrite: true }, { upsert: true }];
+const OTHERS: object[] = [
+  { schemaVersion: 1 },
+  { user: 1 },
+  { iface: 1 },
+  { ifNotPresent: false },
+  { overwrite: true },
+  { upsert: true },
+];
 
 const level = new NoriLevel('/db', { fs: new MemoryFileSystem() });
 const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});

@@ -12,12 +12,14 @@ const ALIASES = {
   ifAbsent: [
     '(only|put|set|create|insert|add)?if(absent|not?(exists?|present)|missing|new|nonematch)',
     '(set)?nx|absent|create|(create|insert)only|(no|allow)?overwrite|nodupdata',
-    '(mustnot|not|unless|errorif|failif|prev)exists?',
+    '(must|does|when)?notexists?|(unless|errorif|fail(if|on)|prev|skip)exist(s|ing)?',
+    '(mustbe|require|when|only)(absent|new)|no(clobber|replace)',
   ],
   ifExists: ['xx|(only)?if(exists?|present)|mustexists?|updateonly|upsert'],
   ifVersion: [
     '(expect(ed)?|prev(ious)?|old|match|mod|cas)?(version|rev(ision)?)|versionstamp|cas|etag',
-    '(prev|expected)value|previndex|condition(s|expression)?|checks?',
+    '(current|base|check|required?|when|with|only|resource)version|versionmatch|modifyindex|castoken|compareand(swap|set)',
+    '(prev|expected)(value|etag)|expected|previndex|(pre)?condition(s|expression)?|checks?',
     '(only)?if((eq|ne|match|value|ver|rev|seq|generation|unchanged|unmodified).*)?',
   ],
   ttlMs: [
@@ -38,6 +40,12 @@ const ALIASES = {
   maxStalenessMs: ['(max)?staleness.*'],
   snapshot: ['(use|with)?snapshot'],
 } as const;
+
+/** The aliases of conditions that are common enough to be mistyped too. */
+const MISTYPED_ALIASES: Readonly<Record<string, readonly string[]>> = {
+  ifAbsent: ['ifNotExists', 'ifNotPresent', 'onlyIfAbsent'],
+  ifVersion: ['expectedVersion', 'expectedRevision', 'onlyIfVersion'],
+};
 
 /** An option of the shared table. */
 export type KnownOption = keyof typeof ALIASES;
@@ -84,10 +92,11 @@ export const intendedOption = <Option extends string>(
     const patterns = [plainName(option), ...(ALIASES[option as KnownOption] ?? []), ...(ownAliases(option) ?? [])];
     return new RegExp(`^(${patterns.join('|')})$`).test(given);
   };
-  const readsLikeCondition = /^([iI]f|only_?[iI]f|unless)[A-Z_-]|[a-z]If[A-Z]|_if_/.test(name);
+  const readsLikeCondition = /^([iI]f|only_?[iI]f|unless)[A-Z_-]|^(ONLY_)?IF_|[a-z]If[A-Z]|_if_/.test(name);
   return (
     options.find(isAlias) ??
     misspelledOption(name, options) ??
+    options.find((option) => MISTYPED_ALIASES[option]?.some((alias) => isTypoOf(name, alias))) ??
     options.find((option) => readsLikeCondition && option === OTHER_CONDITION)
   );
 };

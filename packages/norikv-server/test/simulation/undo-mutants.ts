@@ -18,6 +18,6 @@ export const UNDO_MUTANTS: readonly DirectedMutant[] = [
     'undo-hidden-in-gap',
     testsOf('backup/history/history.integration')('a gap may hide the beginning of an undo'),
     'The plan does not report that a gap may hide a part of an undo.',
-    patch('backup/undo/plan', 'this.#hiddenInGaps.push(txn);', ';'),
+    patch('backup/undo/torn-search', 'this.hiddenInGaps.push(txn);', ';'),
   ),
 ];

@@ -37,6 +37,10 @@ export class Damage {
   mayHideUndo = false;
   /** An undo has restored the key over another client's touch or delete, and has not made that change again. */
   isOvertaken = false;
+  /** The overtaken put and delete may be another incident's, whose undo has restored an equal value. */
+  mayBeOtherUndo = false;
+  /** Whether only the watch has reported the write that is in doubt. */
+  isUnlogged = false;
   /** An application has written the key since an undo set it back. */
   isBuiltUpon = false;
   /** Of the latest undo that has set back, or redone, the selected writes. */
@@ -80,27 +84,36 @@ export class Damage {
     this.selectedSetId = origin.setId;
     this.undone = 'none';
     this.#laterAtUndo = undefined;
-    this.isInDoubt = this.isOvertaken = this.isBuiltUpon = this.#hasFollower = this.#isRewritten = false;
+    this.isInDoubt =
+      this.isOvertaken =
+      this.mayBeOtherUndo =
+      this.isBuiltUpon =
+      this.#hasFollower =
+      this.#isRewritten =
+        false;
     this.#undoClient = isUndo(origin) ? origin.clientId : '';
     this.#end = after;
     this.#isMixed ||= this.later !== 'nothing';
   }
 
   /** Call it for each later change, selected or not. Returns whether an undo has set back, or redone, the writes. */
-  follow({ before, after, origin, isInGap }: KeyChange): boolean {
+  follow({ kind, before, after, origin, isInGap }: KeyChange): boolean {
     const isNext = !this.#hasFollower;
     const laterAtUndo = this.#laterAtUndo;
     this.#hasFollower = true;
     this.#laterAtUndo = undefined;
     this.isOvertaken = false;
-    const isUnknown = isInGap || origin.undo === 'maybe';
+    const isUnknown = isInGap || (origin.undo === 'maybe' && kind !== 'increment');
     if (!isUnknown && !isUndo(origin)) {
       this.isBuiltUpon ||= this.undone !== 'none' && !this.isInDoubt;
       this.#isRewritten ||= this.isUndone && before !== after && this.#isDamaged(after);
       return false;
     }
     // An undo writes a key again to repeat a touch or a delete that it has overtaken.
-    if (!isUnknown && origin.clientId === this.#undoClient) return this.undone !== 'none';
+    if (!isUnknown && origin.clientId === this.#undoClient) {
+      this.mayBeOtherUndo = false;
+      return this.undone !== 'none';
+    }
     // An undo's condition is the version, so a touch may precede its write.
     const isAtEnd = isNext || before?.index === liveAt(this.#end, before === undefined ? this.#nowMs : 0)?.index;
     if (this.undone !== 'none' && !this.#isRewritten && this.#isDamaged(after)) {
@@ -111,6 +124,7 @@ export class Damage {
     } else if (this.undone === 'none' && isAtEnd && !this.#isMixed && this.#restores(after, this.target)) {
       this.undone = 'all';
       this.isOvertaken = !isNext && !isUnknown && after !== undefined;
+      this.mayBeOtherUndo = this.isOvertaken && before === undefined;
       this.#found = before;
     } else if (this.undone === 'none' && isNext && !isUnknown) {
       this.undone = 'some';
@@ -120,6 +134,7 @@ export class Damage {
       return false;
     }
     this.isInDoubt = isUnknown;
+    this.isUnlogged = origin.source === 'cluster';
     if (isUnknown) return false;
     this.#undoClient = origin.clientId;
     this.setId = origin.setId;

@@ -18,6 +18,8 @@ export interface UndoChoices {
   /** Like `splitsTxns`, but only for the sets that are undone in part. */
   readonly finishesTxns?: boolean;
   readonly includesLocks: boolean;
+  /** The plan only checks the result of a run that has left no set torn. */
+  readonly isAfterRun?: boolean;
 }
 
 /** A set with a transaction that is undone in part. */
@@ -181,7 +183,7 @@ export class UndoPlan {
     }
     this.#search.add(damage, isLeft(action) || damage.later !== 'nothing');
     if (!damage.isUndone) this.sets.addStep(step);
-    this.#ofTxns.add(step);
+    this.#ofTxns.add(action === 'none' && damage.later !== 'nothing' ? { ...step, action: 'returned' } : step);
   }
 
   /** Finds the torn sets. One that fits into a request is undone atomically, so it is torn only on purpose. */
@@ -196,7 +198,7 @@ export class UndoPlan {
       torn.set(root, { isCertain: true });
     }
     for (const { txn, setId } of this.#search.torn()) this.#addTorn(txn, setId);
-    for (const root of sets.rootsInDoubt()) {
+    for (const root of sets.rootsInDoubt(this.#choices.isAfterRun === true)) {
       // The plan knows the size neither of a redo, which writes the bad values, nor of what lies outside.
       const mayBeLarge =
         this.isInParts(root) || (!splitsTxns && (sets.has(root, 'maybeRedone') || sets.has(root, 'outside')));
@@ -220,8 +222,10 @@ export class UndoPlan {
     this.undoSinceMs = Math.min(this.undoSinceMs, firstMs);
   }
 
-  #addStepOfSet(step: Step): void {
-    const root = this.sets.rootOf(step.txn);
+  #addStepOfSet(given: Step): void {
+    const root = this.sets.rootOf(given.txn);
+    const returned = this.forced.has(root) ? 'changed' : 'none';
+    const step: Step = given.action === 'returned' ? { ...given, action: returned } : given;
     const torn = this.torn.get(root);
     if (torn !== undefined) torn.key ??= step.key.slice();
     else if (this.#choices.splitsTxns && !this.forced.has(root)) {
@@ -243,7 +247,8 @@ export class UndoPlan {
     if (damage.isUndone) return damage.isOvertaken ? 'overtaken' : 'undone';
     // The operator must see which key keeps the transaction from being undone.
     const holdsUpSet = damage.txn !== 0 && !this.#choices.splitsTxns && !damage.isInDoubt && !damage.isNil;
-    if (later !== 'nothing' && holdsUpSet) return 'changed';
+    // An increment that happens to give the old value has still built on the bad one.
+    if (later === 'extended' || (later === 'replaced' && holdsUpSet)) return 'changed';
     if (later !== 'nothing') return areAlike(current, target, RESTORED_EXPIRY_TOLERANCE_MS) ? 'none' : 'changed';
     if (isUnattributed) return 'gap';
     if (areAlike(current, target, 0)) return 'none';

@@ -18,18 +18,22 @@ import type { ExternalSort } from '../history/external-sort.js';
 export const LEFT_REASONS = ['changed', 'outside', 'transaction', 'lock', 'gap', 'overtaken'] as const;
 export type LeftReason = (typeof LEFT_REASONS)[number];
 
-/** `none`: the key is as it was before already. `undone`: an earlier undo has set it back. */
-const ACTIONS = ['restore', 'remove', 'none', 'undone', ...LEFT_REASONS] as const;
+/**
+ * `none`: the key is as it was before already. `undone`: an earlier undo has set it back. `returned`: a later write has,
+ * which the plan lists if the rest of its transaction is undone on the operator's word.
+ */
+const ACTIONS = ['restore', 'remove', 'none', 'undone', 'returned', ...LEFT_REASONS] as const;
 export type Action = (typeof ACTIONS)[number];
 
 export const isLeft = (action: Action): action is LeftReason =>
-  action !== 'restore' && action !== 'remove' && action !== 'none' && action !== 'undone';
+  action !== 'restore' && action !== 'remove' && action !== 'none' && action !== 'undone' && action !== 'returned';
 
 export const noCounts = (): Record<Action, number> => ({
   restore: 0,
   remove: 0,
   none: 0,
   undone: 0,
+  returned: 0,
   changed: 0,
   outside: 0,
   transaction: 0,

@@ -20,6 +20,8 @@ export class TornSearch {
   readonly #unfinished = new Map<string, { setId: number; againId: number; txn: number }>();
   /** The undos that were the first to set a key back. Any other has only repeated an earlier one's requests. */
   readonly #firstSetBackIds = new Set<number>();
+  /** The transactions with a key that an unmarked write has set back. That does not finish a marked undo. */
+  readonly #loggedDoubts = new Set<number>();
   /** The set IDs of the undos of which a key has been redone. */
   readonly #redone = new Set<number>();
 
@@ -33,7 +35,7 @@ export class TornSearch {
     const sets = this.#sets;
     const { txn, undone, isInDoubt, setId, setBackId, firstSetBackId } = damage;
     if (txn === 0) return;
-    if (isKeyLeft && !damage.isUndone) sets.mark(txn, 'left');
+    if ((isKeyLeft && !damage.isUndone) || damage.mayBeOtherUndo) sets.mark(txn, 'left');
     if (damage.isBuiltUpon) sets.mark(txn, 'builtUpon');
     if (damage.isNil) return;
     if (damage.mayHideUndo) this.hiddenInGaps.push(txn);
@@ -42,6 +44,10 @@ export class TornSearch {
     if (firstSetBackId !== 0) this.#firstSetBackIds.add(firstSetBackId);
     if (!isInDoubt) this.#addUnfinished(setId, 0, txn);
     if (damage.isUndone && firstSetBackId !== setId) this.#addUnfinished(firstSetBackId, setId, txn);
+    if (isInDoubt && undone === 'all') {
+      if (damage.isUnlogged) sets.mark(txn, 'unlogged');
+      else this.#loggedDoubts.add(sets.rootOf(txn));
+    }
     if (undone === 'all') sets.mark(txn, isInDoubt ? 'maybeUndone' : 'undone');
     else if (isInDoubt) sets.mark(txn, 'maybeRedone');
     else if (!damage.mayHideUndo) sets.mark(txn, 'kept');
@@ -55,11 +61,12 @@ export class TornSearch {
   /** A transaction of each torn set, with the set ID of the undo that has torn it. */
   *torn(): Generator<{ txn: number; setId: number }, void> {
     const sets = this.#sets;
+    const inDoubt = new Set([...this.#loggedDoubts].map((txn) => sets.rootOf(txn)));
     for (const { setId, againId, txn } of this.#unfinished.values()) {
       if (this.#firstSetBackIds.has(againId)) continue;
       // With a narrower prefix, the remaining keys lie outside the selection.
       const isCut = againId === 0 && sets.has(txn, 'outside') && sets.has(txn, 'undone');
-      if (sets.has(txn, 'kept') || isCut) yield { txn, setId };
+      if (sets.has(txn, 'kept') || isCut || inDoubt.has(sets.rootOf(txn))) yield { txn, setId };
     }
     for (const [setId, txn] of this.begun) if (this.#redone.has(setId)) yield { txn, setId };
   }

@@ -23,6 +23,8 @@ const MARKS = {
   maybeRedone: 32,
   /** A key has been written since an undo set it back, so that undo can no longer be taken back. */
   builtUpon: 64,
+  /** Only the watch has reported the write that has set a key back. */
+  unlogged: 128,
 } as const;
 
 /**
@@ -90,14 +92,15 @@ export class TxnSets {
 
   /**
    * The sets in which writes of unknown origin, if they are an undo's, have set back some keys and not others. The
-   * others may lie outside the selection.
+   * others may lie outside the selection, or an application may have returned them to their old values.
+   * @param isAfterRun the writes that only the watch has reported are those of this command's complete run
    */
-  *rootsInDoubt(): Generator<number, void> {
+  *rootsInDoubt(isAfterRun: boolean): Generator<number, void> {
     for (let txn = 1; txn < this.#parents.length; txn++) {
       if (this.#parents[txn] !== 0 || !(this.#marks[txn]! & (MARKS.maybeUndone | MARKS.maybeRedone))) continue;
       const isUndone = this.has(txn, 'undone') || this.has(txn, 'maybeUndone');
       const isKept = this.has(txn, 'maybeRedone') || this.has(txn, 'kept') || this.has(txn, 'outside');
-      if (isUndone && isKept) yield txn;
+      if (isUndone && (isKept || (this.has(txn, 'unlogged') && !isAfterRun))) yield txn;
     }
   }
 }

@@ -98,8 +98,10 @@ class UndoCommand {
     const { counts } = this.#run ?? plan;
     // Another command may have redone the first keys of a set while this one wrote the last.
     const mayOverlap = (wasTorn || plan.setIds.size > 0) && !flags.partialTransactions && plan.forced.size === 0;
+    // Without the logs, a new plan would not know this run's writes.
+    const isTornByRun = !hasLogs && plan.torn.size > 0;
     const outcome =
-      this.#run !== undefined && (this.#run.hasLeftLargeSet || mayOverlap)
+      this.#run !== undefined && !isTornByRun && (this.#run.hasLeftLargeSet || mayOverlap)
         ? await this.#plan(archive, { ...flags, partialTransactions: undefined, finishTransactions: undefined })
         : { plan, hasLogs };
     progress.end();
@@ -145,6 +147,7 @@ class UndoCommand {
         splitsTxns: partialTransactions,
         finishesTxns: flags.finishTransactions === true,
         includesLocks: includeLocks,
+        isAfterRun: this.#run !== undefined,
       }),
     );
     if (plan.guessedKeys === 0 || allowGaps) return { plan, cluster, hasLogs };

@@ -15,7 +15,7 @@ const REASONS: Readonly<Record<LeftReason, readonly [text: string, remedy?: stri
   transaction: ['another key of its transaction has changed or is left', '--partial-transactions undoes it'],
   lock: ['looks like a lock', '--include-locks undoes it'],
   gap: ['changed in a gap, at an unknown time and by an unknown client'],
-  overtaken: ['deleted or touched just before an earlier undo restored it', 'if that was intended, do it again'],
+  overtaken: ['deleted or touched just before an earlier undo restored it', 'do that again, unless it was a bad write'],
 };
 
 type Counts = Readonly<Record<Action, number>>;

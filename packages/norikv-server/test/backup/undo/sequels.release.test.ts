@@ -105,3 +105,33 @@ test('without the logs, a set may be torn under a narrower prefix, or by a large
   const undone = await during('blind', async () => (await planOf('blind', 'redo:', incident)).apply());
   expect(tornOf((await planOf('blind', 'redo:', incident, interrupt('redo:', undone))).plan)).toBe('maybe');
 });
+
+test("an application's writes that return the remaining keys do not finish a set (rule 26)", async () => {
+  const keys = Array.from({ length: 650 }, (_, at) => `same:${1000 + at}`);
+  const incident = await during('same', () => putAll(keys, 'bad'));
+  const disturb = async () => {
+    await expect(undo('same', incident, interruptAfter(1))).rejects.toThrow('lost');
+    const { entries } = await good.page({ prefix: 'same:', limit: 500, as: 'text' });
+    await good.txn({
+      checks: entries.map(({ key, version }) => ({ key, version })),
+      writes: entries.map(({ key }) => ({ type: 'delete', key })),
+    });
+  };
+  expect(tornOf((await planOf('same', 'same:', incident, disturb)).plan)).toBe('maybe');
+  expect(await undo('same', incident)).toMatchObject({ torn: 'yes' });
+  expect(await undo('same', { ...incident, finishesTxns: true })).toMatchObject({ changed: 150 });
+});
+
+test("another incident's undo, or an increment, that gives the old value is no undo of this one (rule 26)", async () => {
+  await putAll(['equal:j', 'equal:k', 'equal:n'], '100');
+  const writes = [
+    { type: 'delete', key: 'equal:k' },
+    { type: 'increment', key: 'equal:j', by: 100 },
+  ];
+  const first = await during('equal', () => Promise.all([bad.txn({ writes }), bad.increment('equal:n', { by: -10 })]));
+  await good.increment('equal:k', { by: 100 });
+  await good.increment('equal:n', { by: 10 });
+  await undo('equal', await during('equal', () => bad.delete('equal:k')));
+  expect((await undo('equal', first)).left.sort()).toEqual(['equal:j', 'equal:k', 'equal:n']);
+  expect(await valuesOf('equal')).toEqual(['200', '100', '100']);
+});

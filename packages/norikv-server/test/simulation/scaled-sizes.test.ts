@@ -9,7 +9,7 @@ const RAFT_PACKAGE = new URL('../../../nori-raft/', import.meta.url);
 test('the search finds every size limit of the replication path', () => {
   const found = sizePatches().map(({ file, find }) => `${file}: ${find}`);
   // A different set changes what each seed does. If that is intended, update the count and record mutant-seeds.json.
-  expect(found, found.join('\n')).toHaveLength(37);
+  expect(found, found.join('\n')).toHaveLength(38);
 });
 
 test("every patch of the simulation's bundle applies", () => {

@@ -27,6 +27,13 @@ const adjustable = (file: string): Patch[] =>
       `${exported}let ${name}; const ${name}_FULL = ${name} = `,
   }));
 
+/** For a limit from the server's table, which `find` ends with. */
+const divided = (file: string, find: string): Patch => ({
+  file: `../norikv-server/src/${file}.ts`,
+  find,
+  replace: `${find} / globalThis.NORI_SIZE_DIVISOR`,
+});
+
 /** Turns each limit into a variable that `divideSizes` in simulation.ts sets before a seed runs. */
 export const sizePatches = (): Patch[] => [
   {
@@ -44,6 +51,10 @@ export const sizePatches = (): Patch[] => [
       'let sizeDivisor = 1; (globalThis.NORI_SIZE_SETTERS ??= []).push((divisor) => { sizeDivisor = divisor; });' +
       'export const KEY_WAITERS_MAX',
   },
+  divided('adapters/raft/in-flight-budget', 'this.#limits.proposedBytes'),
+  divided('adapters/raft/in-flight-budget', 'this.#limits.proposalPoolBytes'),
+  divided('core/proposals/group-queues', 'return this.#bytes > this.#limits.queuedWriteBytes'),
+  divided('core/proposals/group-queues', 'isByBytes = this.#bytes > this.#limits.queuedWriteBytes'),
   ...adjustable('../norikv-server/src/core/expiry/expiry-reclaimer.ts'),
   ...DIRECTORIES.flatMap((directory) =>
     readdirSync(new URL(directory, RAFT_PACKAGE), { recursive: true, encoding: 'utf8' })

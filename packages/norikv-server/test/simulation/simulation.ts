@@ -78,6 +78,7 @@ export interface RunReport extends Run {
 const divideSizes = (divisor: number): void => {
   const { NORI_SIZE_SETTERS: setters } = globalThis as { NORI_SIZE_SETTERS?: ((divisor: number) => void)[] };
   for (const set of setters!) set(divisor);
+  Object.assign(globalThis, { NORI_SIZE_DIVISOR: divisor });
 };
 
 /**

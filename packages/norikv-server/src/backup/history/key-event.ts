@@ -34,6 +34,8 @@ export interface Origin extends UndoMark {
   readonly txn: number;
   /** Whether the request also made changes that the history lacks, as outside its prefix. */
   readonly isPartial: boolean;
+  /** Absent if it comes from the decision of a transaction over several groups. */
+  readonly source?: (typeof SOURCES)[number];
 }
 
 export interface EventContext extends Origin {

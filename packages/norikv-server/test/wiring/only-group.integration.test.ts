@@ -79,20 +79,20 @@ test('an explicit group gets raised limits once the cluster has the level', asyn
   expect(raised()).toEqual([true]);
 });
 
-test('the only group has the whole budget for forwarded requests', async () => {
+test('the only group has no share of forwarded requests, so none queues', async () => {
   cluster = await SplitCluster.start(3);
   await cluster.put('n1', ['first']);
   await cluster.moveLeader(ONLY_GROUP, 'n1');
   cluster.partition('n2', ['n1', 'n3']);
   const failed = vi.fn();
   const operations = [{ ...putOf('k', ''), value: new Uint8Array(2 ** 20 - 1), ifAbsent: false, tag: 0 }];
-  vi.spyOn(cluster.nodes.n2.parts.cluster.peers, 'forward').mockReturnValue(new Promise(() => {}));
+  const forward = vi.spyOn(cluster.nodes.n2.parts.cluster.peers, 'forward').mockReturnValue(new Promise(() => {}));
   for (let i = 0; i < 200; i++) {
     const deadlineMs = cluster.clock.monotonic() + 20_000;
     cluster.nodes.n2.forwarder.write({ operations, deadlineMs, sink: { failed }, cancelled: false });
   }
   await cluster.clock.advanceAsync(10);
-  expect(failed.mock.calls.map(([, { code }]) => code)).toEqual(new Array(8).fill('RESOURCE_EXHAUSTED'));
+  expect([forward.mock.calls.length, failed.mock.calls]).toEqual([200, []]);
 });
 
 test('the only group lets more reads wait for a quorum than one of many', async () => {

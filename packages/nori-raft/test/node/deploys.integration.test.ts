@@ -149,6 +149,16 @@ describe('a new format of snapshots', () => {
     }
   });
 
+  test('warns a machine with its own disk, which is not restored, and again at a rollback', async () => {
+    const [cluster, n1] = await Cluster.start(1, withOwnDisk());
+    for (const snapshotVersion of [1, 1, 0]) {
+      await n1.propose('a');
+      await cluster.advance(100);
+      await n1.deploy({ machine: (host) => ({ ...withOwnDisk().machine(host), snapshotVersion }) });
+    }
+    expect(n1.warnings).toEqual([expect.stringMatching(/from 0 to 1/), expect.stringMatching(/from 1 to 0/)]);
+  });
+
   test('is checked for a stream of bytes too', async () => {
     const [cluster, n1] = await Cluster.start(1, withOwnDisk());
     await cluster.fill(n1, 1);

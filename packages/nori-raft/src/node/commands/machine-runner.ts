@@ -140,7 +140,7 @@ export class MachineRunner implements StateMachine<undefined> {
       if (this.#storedIndex === 0 || this.#storedIndex < this.state.commands) {
         await snapshots.verify(latest);
         await this.snapshots.restore();
-      }
+      } else this.#checkOwnFormat(latest);
       await this.#directory.keep(latest);
     }
     // A full disk must not prevent the start.
@@ -150,6 +150,18 @@ export class MachineRunner implements StateMachine<undefined> {
       this.#lastAtStart = { index: entries.lastIndex(), term: entries.term(entries.lastIndex())! };
     }
     this.#checkStoredIndex(this.mark.term, this.mark.index + 1);
+  }
+
+  /** A machine with its own disk is not restored at a start, so `restore` converts nothing. */
+  #checkOwnFormat({ meta: { machineVersion } }: SnapshotFile): void {
+    if (machineVersion === this.snapshots.version) return;
+    // That records the version, so that a rollback warns too.
+    this.#needsSnapshot = true;
+    this.#listener.warn(
+      `machine.snapshotVersion has changed from ${machineVersion} to ${this.snapshots.version}, but restore() is not ` +
+        'called for a machine with its own disk. Unless the machine has converted its files itself, its state is ' +
+        'wrong: stop the node, and let RaftNode.rewind rebuild them.',
+    );
   }
 
   /** A machine's own disk may hold the only copy of what an earlier `snapshot` has omitted. */

@@ -205,8 +205,10 @@ export class UndoPlan {
       if (mayBeLarge) torn.set(root, { isCertain: false });
     }
     if (!splitsTxns && !finishesTxns) return;
-    for (const root of torn.keys()) {
+    for (const [root, { isCertain }] of torn) {
       const reason = sets.reasonToLeave(root);
+      // It may be whole, which a backup would show.
+      if (!isCertain && !splitsTxns && sets.has(root, 'unlogged')) continue;
       // The plan cannot list what lies outside the selection.
       if (reason === undefined || (reason === 'outside' && !splitsTxns)) continue;
       sets.release(root);

@@ -37,7 +37,8 @@ export class TornSearch {
     if (txn === 0) return;
     if ((isKeyLeft && !damage.isUndone) || damage.mayBeOtherUndo) sets.mark(txn, 'left');
     if (damage.isBuiltUpon) sets.mark(txn, 'builtUpon');
-    if (damage.isNil) return;
+    // An undo with a narrower period also writes the keys whose selected writes cancel each other.
+    if (damage.isNil && undone !== 'some') return;
     if (damage.mayHideUndo) this.hiddenInGaps.push(txn);
     if (setBackId !== 0 && damage.isUndone) this.begun.set(setBackId, txn);
     else if (setBackId !== 0 && !isInDoubt) this.#redone.add(setBackId);

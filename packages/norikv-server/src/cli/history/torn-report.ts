@@ -54,11 +54,13 @@ const adviceFor = (plan: UndoPlan, situation: Situation): string => {
     : `${unknown} To find out and finish, run ${backupCommand(situation.flags)} and repeat this command, or repeat it with an admin's token.`;
 };
 
-const howToGoBack = (plan: UndoPlan, { flags }: Situation): string => {
+const howToGoBack = (plan: UndoPlan, { flags, hasLogs }: Situation): string => {
   const { torn, sets, undoClients, undoSinceMs, selectsUnfinishedUndo } = plan;
   if (selectsUnfinishedUndo) return 'Or repeat the undo that you have selected.';
   if ([...torn.keys()].every((txn) => sets.has(txn, 'builtUpon')))
     return 'Going back is no longer possible, because an application has written a key that was set back.';
+  // Only the logs have all the runs of the undo.
+  if (!hasLogs) return 'To go back instead, have an admin repeat the command without --yes, which prints the steps.';
   const undo = [
     'norikv undo --from',
     quoted(flags.from),

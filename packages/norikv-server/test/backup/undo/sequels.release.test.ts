@@ -87,7 +87,9 @@ test('going back is offered only until an application writes a key that was set 
   await expect(undo('offer', incident, interruptAfter(1))).rejects.toThrow('lost');
   const situation = { flags: { from: 'backups', prefix: 'offer:' }, hasLogs: true };
   const advice = async () => undoIncomplete((await planOf('offer', 'offer:', incident)).plan, situation).message;
-  expect(await advice()).toMatch(/To go back instead/);
+  expect(await advice()).toMatch(/To go back instead, run/);
+  const { plan } = await planOf('offer', 'offer:', incident);
+  expect(undoIncomplete(plan, { ...situation, hasLogs: false }).message).toMatch(/have an admin repeat/);
   await good.put('offer:0', 'good');
   expect(await advice()).toMatch(/To finish, repeat.*Going back is no longer possible/);
 });
@@ -134,4 +136,13 @@ test("another incident's undo, or an increment, that gives the old value is no u
   await undo('equal', await during('equal', () => bad.delete('equal:k')));
   expect((await undo('equal', first)).left.sort()).toEqual(['equal:j', 'equal:k', 'equal:n']);
   expect(await valuesOf('equal')).toEqual(['200', '100', '100']);
+});
+
+test('a torn set is reported in a wider period whose writes cancel each other (rule 26)', async () => {
+  const keys = Array.from({ length: 600 }, (_, at) => `nil:${at}`);
+  await putAll(keys, 'old');
+  const { from } = await during('nil', () => putAll(keys, 'bad'));
+  const second = await during('nil', () => putAll(keys, 'old'));
+  await expect(undo('nil', second, interruptAfter(1))).rejects.toThrow('lost');
+  expect(tornOf((await planOf('nil', 'nil:', { ...second, from })).plan)).toBe('yes');
 });

@@ -42,7 +42,7 @@ export interface ComparisonHost {
   readonly network: PeerNetwork;
   readonly runner: MachineRunner;
   warn(message: string): void;
-  /** Stops the node for good. */
+  /** Stops the node permanently. */
   fence(error: RaftError): void;
 }
 
@@ -129,7 +129,7 @@ export class MemberComparison {
     if (machine === undefined) return;
     for (const [index, own] of this.#disputed) {
       const theirs = machine.disputed.find((dispute) => dispute[0] === index)?.[1] ?? 0;
-      // Equal states since then show that the command has left no trace.
+      // A disputed command is harmless if the states after it are equal.
       if (index > (peer.equalCommands ?? 0) && differenceOf(own, theirs) === 'rejection')
         this.#reportOutcome(peer, 'rejection', index, own);
     }

@@ -47,7 +47,10 @@ export class FirstStart {
     const { fs, dir, restoreFrom: path } = this.#settings;
     if (path === undefined) return;
     if (this.#directory.identity !== undefined) {
-      this.#warn(`restoreFrom is ignored, because ${dir} belongs to a cluster. A restore needs empty directories.`);
+      this.#warn(
+        `restoreFrom is ignored, because ${dir} belongs to a cluster. If that cluster was started from the backup, it ` +
+          'has the data, and you can remove the option. Another restore needs empty directories.',
+      );
       return;
     }
     const trailer = await verifyFile<SnapshotMeta>(fs, path).catch((error: unknown) => {

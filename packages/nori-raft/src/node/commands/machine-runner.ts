@@ -15,6 +15,7 @@ import { EMPTY_STATE, ReplicatedState } from '../replicated-state.js';
 import { GROUP_ID, type NodeDirectory } from '../storage/node-directory.js';
 import type { SnapshotFile } from '../storage/snapshot-store.js';
 import { LARGE_STATE_BYTES, MachineSnapshots } from './machine-snapshots.js';
+import { readStoredIndex, saveBeforeRewind, unconvertedWarning } from './own-disk.js';
 
 /** Applying yields to the event loop after this long, so that a slow machine does not delay heartbeats. */
 const YIELD_AFTER_MS = 8;
@@ -128,9 +129,13 @@ export class MachineRunner implements StateMachine<undefined> {
   async start(): Promise<void> {
     const { identity, log, snapshots } = this.#directory;
     const { latest } = snapshots;
-    this.#storedIndex = identity?.isRestoring ? 0 : await this.#readStoredIndex();
+    this.#storedIndex = identity?.isRestoring ? 0 : await readStoredIndex(this.#machine);
     this.#isRewound = identity?.isRewound === true;
-    if (this.#isRewound) await this.#saveReplacedState();
+    if (this.#isRewound) {
+      if (this.#machine.appliedIndex !== undefined)
+        this.#listener.warn(await saveBeforeRewind(this.#settings, this.#machine, this.snapshots));
+      await this.#directory.updateIdentity({ isRewound: false });
+    }
     const isDeploy = identity?.code !== this.code;
     if (latest !== undefined) {
       this.adoptLatest();
@@ -140,7 +145,11 @@ export class MachineRunner implements StateMachine<undefined> {
       if (this.#storedIndex === 0 || this.#storedIndex < this.state.commands) {
         await snapshots.verify(latest);
         await this.snapshots.restore();
-      } else this.#checkOwnFormat(latest);
+      } else if (latest.meta.machineVersion !== this.snapshots.version) {
+        // That records the version, so that a rollback warns too.
+        this.#needsSnapshot = true;
+        this.#listener.warn(unconvertedWarning(latest.meta.machineVersion, this.snapshots.version));
+      }
       await this.#directory.keep(latest);
     }
     // A full disk must not prevent the start.
@@ -150,43 +159,6 @@ export class MachineRunner implements StateMachine<undefined> {
       this.#lastAtStart = { index: entries.lastIndex(), term: entries.term(entries.lastIndex())! };
     }
     this.#checkStoredIndex(this.mark.term, this.mark.index + 1);
-  }
-
-  /** A machine with its own disk is not restored at a start, so `restore` converts nothing. */
-  #checkOwnFormat({ meta: { machineVersion } }: SnapshotFile): void {
-    if (machineVersion === this.snapshots.version) return;
-    // That records the version, so that a rollback warns too.
-    this.#needsSnapshot = true;
-    this.#listener.warn(
-      `machine.snapshotVersion has changed from ${machineVersion} to ${this.snapshots.version}, but restore() is not ` +
-        'called for a machine with its own disk. Unless the machine has converted its files itself, its state is ' +
-        'wrong: stop the node, and let RaftNode.rewind rebuild them.',
-    );
-  }
-
-  /** A machine's own disk may hold the only copy of what an earlier `snapshot` has omitted. */
-  async #saveReplacedState(): Promise<void> {
-    const { fs, dir } = this.#settings;
-    if (this.#machine.appliedIndex !== undefined) {
-      try {
-        const path = `${dir}/raft-replaced-${await this.#readStoredIndex()}`;
-        if ((await fs.stat(path)) === undefined) await this.snapshots.saveAs(path);
-        this.#listener.warn(`The rewind replaces the machine's files. Until you delete it, ${path} is their backup.`);
-      } catch (error) {
-        const message =
-          `Cannot save the machine's files before the rewind replaces them: ${messageOf(error)}. Fix the cause, or ` +
-          'move those files away, and restart the node.';
-        throw new RaftError('RAFT_GROUP_FAILED', message, 0, error);
-      }
-    }
-    await this.#directory.updateIdentity({ isRewound: false });
-  }
-
-  async #readStoredIndex(): Promise<number> {
-    const stored: unknown = await this.#machine.appliedIndex?.();
-    const index = Number(stored ?? 0);
-    if (Number.isSafeInteger(index) && index >= 0) return index;
-    throw new RaftError('RAFT_MISUSE', `machine.appliedIndex() must return an integer, not this ${typeof stored}.`);
   }
 
   /** Refuses to skip commands from this entry on, if it is newer than the machine's disk can be. */

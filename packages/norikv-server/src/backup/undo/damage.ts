@@ -50,6 +50,10 @@ export class Damage {
   firstSetBackId = 0;
   /** Of the last selected write, if that is an undo's. */
   selectedSetId = 0;
+  /** Of the latest undo that has written the key, if it has set back other writes than the selected ones. */
+  otherSetId = 0;
+  /** Whether only the watch has reported the first write after the selected ones. */
+  isFollowerUnlogged = false;
   readonly #nowMs: number;
   #undoClient = '';
   /** The key after the last selected write, or after an undo that brought that state back. */
@@ -80,7 +84,7 @@ export class Damage {
   }
 
   addSelected({ after, origin }: KeyChange): void {
-    this.setId = this.setBackId = this.firstSetBackId = 0;
+    this.setId = this.setBackId = this.firstSetBackId = this.otherSetId = 0;
     this.selectedSetId = origin.setId;
     this.undone = 'none';
     this.#laterAtUndo = undefined;
@@ -101,6 +105,7 @@ export class Damage {
     const isNext = !this.#hasFollower;
     const laterAtUndo = this.#laterAtUndo;
     this.#hasFollower = true;
+    if (isNext) this.isFollowerUnlogged = origin.source === 'cluster';
     this.#laterAtUndo = undefined;
     this.isOvertaken = false;
     const isUnknown = isInGap || (origin.undo === 'maybe' && kind !== 'increment');
@@ -131,8 +136,10 @@ export class Damage {
       this.#laterAtUndo = this.later;
     } else {
       this.mayHideUndo ||= isInGap;
+      if (!isUnknown) this.otherSetId = origin.setId;
       return false;
     }
+    this.otherSetId = 0;
     this.isInDoubt = isUnknown;
     this.isUnlogged = origin.source === 'cluster';
     if (isUnknown) return false;

@@ -20,6 +20,8 @@ export interface UndoChoices {
   readonly includesLocks: boolean;
   /** The plan only checks the result of a run that has left no set torn. */
   readonly isAfterRun?: boolean;
+  /** Only the watch continues the history from the latest backup. */
+  readonly lacksLogs?: boolean;
 }
 
 /** A set with a transaction that is undone in part. */
@@ -69,6 +71,8 @@ export class UndoPlan {
   restoresDeletedKeys = false;
   /** Whether a key is left because an undo with another selection has written it. */
   meetsOtherUndo = false;
+  /** Whether such an undo is unfinished. */
+  meetsUnfinishedUndo = false;
   /** The time of the first write of {@link undoClients} in those sets. */
   undoSinceMs = Number.POSITIVE_INFINITY;
   readonly #history: History;
@@ -197,14 +201,20 @@ export class UndoPlan {
       this.selectsUnfinishedUndo = true;
       torn.set(root, { isCertain: true });
     }
-    for (const { txn, setId } of this.#search.torn()) this.#addTorn(txn, setId);
+    for (const { txn, setId } of this.#search.torn()) this.#addTorn(txn, setId, true);
     for (const root of sets.rootsInDoubt(this.#choices.isAfterRun === true)) {
       // The plan knows the size neither of a redo, which writes the bad values, nor of what lies outside.
       const mayBeLarge =
         this.isInParts(root) || (!splitsTxns && (sets.has(root, 'maybeRedone') || sets.has(root, 'outside')));
       if (mayBeLarge) torn.set(root, { isCertain: false });
     }
-    if (!splitsTxns && !finishesTxns) return;
+    if (splitsTxns || finishesTxns) this.#forceTorn();
+    if (!splitsTxns) this.#addOtherUndos();
+  }
+
+  #forceTorn(): void {
+    const { sets, torn } = this;
+    const { splitsTxns } = this.#choices;
     for (const [root, { isCertain }] of torn) {
       const reason = sets.reasonToLeave(root);
       // It may be whole, which a backup would show.
@@ -217,9 +227,21 @@ export class UndoPlan {
     }
   }
 
-  #addTorn(txn: number, setId: number): void {
+  /** An undo of a wider or narrower period restores other values, so any write that may be its own may tear a set. */
+  #addOtherUndos(): void {
+    const isUnreported = (root: number): boolean => !this.torn.has(root) && !this.forced.has(root);
+    for (const [txn, setId] of this.#search.underOtherUndo) {
+      if (!isUnreported(this.sets.rootOf(txn))) continue;
+      this.meetsUnfinishedUndo = true;
+      this.#addTorn(txn, setId, false);
+    }
+    if (!this.#choices.lacksLogs) return;
+    for (const root of this.sets.rootsLeftUnlogged()) if (isUnreported(root)) this.torn.set(root, { isCertain: false });
+  }
+
+  #addTorn(txn: number, setId: number, isCertain: boolean): void {
     const { clients, firstMs } = this.#earlier.requestsOf(setId);
-    this.torn.set(this.sets.rootOf(txn), { isCertain: true });
+    this.torn.set(this.sets.rootOf(txn), { isCertain });
     for (const client of clients) this.undoClients.add(client);
     this.undoSinceMs = Math.min(this.undoSinceMs, firstMs);
   }

@@ -14,6 +14,8 @@ export class TornSearch {
   readonly begun = new Map<number, number>();
   /** For each key on which a gap may hide an undo's write, its transaction. */
   readonly hiddenInGaps: number[] = [];
+  /** The transactions with a key that an unfinished undo of another selection has written, and its set ID. */
+  readonly underOtherUndo = new Map<number, number>();
   readonly #history: History;
   readonly #sets: TxnSets;
   /** The sets with a key that an unfinished undo has written. Another undo may have set that key back again since. */
@@ -36,6 +38,10 @@ export class TornSearch {
     const { txn, undone, isInDoubt, setId, setBackId, firstSetBackId } = damage;
     if (txn === 0) return;
     if ((isKeyLeft && !damage.isUndone) || damage.mayBeOtherUndo) sets.mark(txn, 'left');
+    if (isKeyLeft && !damage.isUndone) {
+      if (!damage.isFollowerUnlogged) sets.mark(txn, 'leftInLog');
+      if (this.#history.isUnfinished(damage.otherSetId)) this.underOtherUndo.set(sets.rootOf(txn), damage.otherSetId);
+    }
     if (damage.isBuiltUpon) sets.mark(txn, 'builtUpon');
     // An undo with a narrower period also writes the keys whose selected writes cancel each other.
     if (damage.isNil && undone !== 'some') return;

@@ -25,21 +25,23 @@ const MARKS = {
   builtUpon: 64,
   /** Only the watch has reported the write that has set a key back. */
   unlogged: 128,
+  /** The log has a reason to leave it, so no undo has begun it since. */
+  leftInLog: 256,
 } as const;
 
 /**
  * The selected transactions, in disjoint sets (union-find). Setting a key back undoes all its selected writes, so the
- * transactions that share a key are undone together or not at all. Takes 9 bytes for each.
+ * transactions that share a key are undone together or not at all. Takes 10 bytes for each.
  */
 export class TxnSets {
   /** 0 for the root of a set. */
   readonly #parents: Uint32Array;
-  readonly #marks: Uint8Array;
+  readonly #marks: Uint16Array;
   readonly #weights: Float32Array;
 
   constructor(txnCount: number) {
     this.#parents = new Uint32Array(txnCount + 1);
-    this.#marks = new Uint8Array(txnCount + 1);
+    this.#marks = new Uint16Array(txnCount + 1);
     this.#weights = new Float32Array(txnCount + 1);
   }
 
@@ -88,6 +90,14 @@ export class TxnSets {
   /** Removes the reasons to leave a set. */
   release(txn: number): void {
     this.#marks[this.rootOf(txn)]! &= ~(MARKS.outside | MARKS.left);
+  }
+
+  /** The large sets that are left only because of writes which the watch has reported. */
+  *rootsLeftUnlogged(): Generator<number, void> {
+    for (let txn = 1; txn < this.#parents.length; txn++) {
+      if (this.#parents[txn] === 0 && this.has(txn, 'left') && !this.has(txn, 'leftInLog') && this.isLarge(txn))
+        yield txn;
+    }
   }
 
   /**

@@ -148,6 +148,7 @@ class UndoCommand {
         finishesTxns: flags.finishTransactions === true,
         includesLocks: includeLocks,
         isAfterRun: this.#run !== undefined,
+        lacksLogs: !hasLogs,
       }),
     );
     if (plan.guessedKeys === 0 || allowGaps) return { plan, cluster, hasLogs };

@@ -41,13 +41,14 @@ const adviceFor = (plan: UndoPlan, situation: Situation): string => {
     return `To finish, repeat the command with --yes. ${howToGoBack(plan, situation)}`;
   if (plan.selectsUnfinishedUndo && LEFT_REASONS.every((reason) => plan.counts[reason] === 0))
     return 'The undo that you have selected has gone on meanwhile. Repeat that one.';
+  if (plan.meetsUnfinishedUndo)
+    return `An unfinished undo with another period or other clients has written some of the keys. To finish, repeat that one. ${howToGoBack(plan, situation)}`;
   if ([...torn.keys()].some((txn) => sets.reasonToLeave(txn) === 'outside'))
     return `The selection has only a part of it. Run ${backupCommand(situation.flags)}, and widen --prefix, or select all runs of the undo, which \`norikv history\` shows.`;
   const finish =
     'repeat the command with --finish-transactions, and correct the keys that it leaves. (--partial-transactions would also split those that are whole.)';
   if (isCertain(torn)) return `To finish, ${finish} ${howToGoBack(plan, situation)}`;
-  const unknown =
-    'A later write has set a key back, and the history does not show whether an undo or an application made it.';
+  const unknown = 'A key has a later write, and the history does not show whether an undo or an application made it.';
   const otherwise = `If an undo was interrupted, ${finish} If none was, the transaction is whole, and is left.`;
   return situation.hasLogs
     ? `${unknown} That write is in a gap, was made a moment ago, or may be by the undo of release 0.6.0. ${otherwise}`

@@ -146,3 +146,31 @@ test('a torn set is reported in a wider period whose writes cancel each other (r
   await expect(undo('nil', second, interruptAfter(1))).rejects.toThrow('lost');
   expect(tornOf((await planOf('nil', 'nil:', { ...second, from })).plan)).toBe('yes');
 });
+
+test('an interrupted undo of another period is reported, although it restores other values (rule 26)', async () => {
+  const keys = Array.from({ length: 600 }, (_, at) => `other:${at}`);
+  const first = await during('other', () => putAll(keys, 'bad 1'));
+  const second = await during('other', () => putAll(keys, 'bad 2'));
+  const both = { ...second, from: first.from };
+  const interrupt = (period: object) => () => expect(undo('other', period, interruptAfter(1))).rejects.toThrow('lost');
+  const tornIn = async (choices: object, duringReplay?: () => Promise<void>) =>
+    tornOf((await planOf('other', 'other:', choices, duringReplay)).plan);
+  const narrow = await during('other', async () =>
+    expect(await tornIn({ ...both, lacksLogs: true }, interrupt(second))).toBe('maybe'),
+  );
+  await undo('other', narrow);
+  const wide = await during('other', interrupt(both));
+  expect(await undo('other', { ...first, finishesTxns: true })).toMatchObject({ restore: 0, remove: 0, torn: 'maybe' });
+  await undo('other', wide);
+  expect(await tornIn(first)).toBe('');
+});
+
+test("without the logs, an application's write to a large set is in doubt only until a backup (rule 26)", async () => {
+  const keys = Array.from({ length: 600 }, (_, at) => `doubt:${at}`);
+  const incident = { ...(await during('doubt', () => putAll(keys, 'bad'))), lacksLogs: true, finishesTxns: true };
+  const resultAfter = async (write: () => Promise<unknown>) =>
+    (await planOf('doubt', 'doubt:', incident, async () => void (await write()))).apply();
+  // It gives the old state, as an undo would.
+  expect(await resultAfter(() => good.delete('doubt:0'))).toMatchObject({ remove: 0, torn: 'maybe' });
+  expect(await resultAfter(() => good.put('doubt:1', 'good'))).toMatchObject({ remove: 0, torn: '' });
+});

@@ -50,8 +50,8 @@ export class Damage {
   firstSetBackId = 0;
   /** Of the last selected write, if that is an undo's. */
   selectedSetId = 0;
-  /** Of the latest undo that has written the key, if it has set back other writes than the selected ones. */
-  otherSetId = 0;
+  /** Of the undos that have set back other writes of the key than the selected ones, and were not taken back. */
+  readonly otherSetIds: number[] = [];
   /** Whether only the watch has reported the first write after the selected ones. */
   isFollowerUnlogged = false;
   readonly #nowMs: number;
@@ -63,6 +63,8 @@ export class Damage {
   /** Whether another client's write lies between two selected ones. */
   #isMixed = false;
   #hasFollower = false;
+  /** The last change is that of the last of {@link otherSetIds}, so an undo that follows takes it back. */
+  #isAtOtherUndo = false;
   /** Since the undo, an application has written the damaged value. An undo that restores it then redoes nothing. */
   #isRewritten = false;
   /** What {@link later} was before an undo set back `some`, while nothing else has followed. */
@@ -84,7 +86,7 @@ export class Damage {
   }
 
   addSelected({ after, origin }: KeyChange): void {
-    this.setId = this.setBackId = this.firstSetBackId = this.otherSetId = 0;
+    this.setId = this.setBackId = this.firstSetBackId = 0;
     this.selectedSetId = origin.setId;
     this.undone = 'none';
     this.#laterAtUndo = undefined;
@@ -108,6 +110,8 @@ export class Damage {
     if (isNext) this.isFollowerUnlogged = origin.source === 'cluster';
     this.#laterAtUndo = undefined;
     this.isOvertaken = false;
+    if (this.#isAtOtherUndo && isUndo(origin)) this.otherSetIds.pop();
+    this.#isAtOtherUndo = false;
     const isUnknown = isInGap || (origin.undo === 'maybe' && kind !== 'increment');
     if (!isUnknown && !isUndo(origin)) {
       this.isBuiltUpon ||= this.undone !== 'none' && !this.isInDoubt;
@@ -136,10 +140,10 @@ export class Damage {
       this.#laterAtUndo = this.later;
     } else {
       this.mayHideUndo ||= isInGap;
-      if (!isUnknown) this.otherSetId = origin.setId;
+      this.#isAtOtherUndo = !isUnknown && origin.setId !== 0;
+      if (this.#isAtOtherUndo) this.otherSetIds.push(origin.setId);
       return false;
     }
-    this.otherSetId = 0;
     this.isInDoubt = isUnknown;
     this.isUnlogged = origin.source === 'cluster';
     if (isUnknown) return false;

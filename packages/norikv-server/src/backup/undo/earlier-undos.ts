@@ -47,7 +47,7 @@ export class EarlierUndos {
     if (role === 'selected') requests.txn = this.#sets.join(requests.txn, txn);
   }
 
-  requestsOf(setId: number): Readonly<Pick<Requests, 'clients' | 'firstMs'>> {
+  requestsOf(setId: number): Readonly<Pick<Requests, 'clients' | 'firstMs' | 'hasUnselected'>> {
     return this.#bySetId.get(setId)!;
   }
 

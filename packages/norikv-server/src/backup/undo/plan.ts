@@ -64,11 +64,14 @@ export class UndoPlan {
   readonly setIds = new Map<number, number>();
   /** The sets that are undone as far as possible on the operator's word. Their undo stays unfinished. */
   readonly forced = new Set<number>();
-  /** The clients of the undos that have torn them. */
+  /** The sets that are only a part of what an earlier undo has begun. Undoing them does not finish that one. */
+  readonly partOfEarlier = new Set<number>();
+  /** The clients of the undos that have torn a set. */
   readonly undoClients = new Set<string>();
   /** Whether the selection has an undo that the history shows as unfinished. */
   selectsUnfinishedUndo = false;
   restoresDeletedKeys = false;
+  leavesTxns = false;
   /** Whether a key is left because an undo with another selection has written it. */
   meetsOtherUndo = false;
   /** Whether such an undo is unfinished. */
@@ -195,7 +198,13 @@ export class UndoPlan {
     const { sets, torn } = this;
     const { splitsTxns, finishesTxns } = this.#choices;
     const { begun, hiddenInGaps } = this.#search;
-    for (const [setId, txn] of begun) this.setIds.set(sets.rootOf(txn), setId);
+    const spread = this.#search.spread();
+    for (const [setId, txn] of begun) {
+      const root = sets.rootOf(txn);
+      this.setIds.set(root, setId);
+      if (spread.has(setId) || this.#earlier.requestsOf(setId).hasUnselected || this.#history.setsOutside.has(setId))
+        this.partOfEarlier.add(root);
+    }
     if (!splitsTxns) this.guessedKeys += hiddenInGaps.filter((txn) => this.isInParts(sets.rootOf(txn))).length;
     for (const root of this.#earlier.end()) {
       this.selectsUnfinishedUndo = true;
@@ -235,7 +244,7 @@ export class UndoPlan {
       this.meetsUnfinishedUndo = true;
       this.#addTorn(txn, setId, false);
     }
-    if (!this.#choices.lacksLogs) return;
+    if (!this.#choices.lacksLogs || this.#choices.isAfterRun) return;
     for (const root of this.sets.rootsLeftUnlogged()) if (isUnreported(root)) this.torn.set(root, { isCertain: false });
   }
 
@@ -283,6 +292,7 @@ export class UndoPlan {
   #addStep(step: Step): void {
     this.counts[step.action]++;
     this.restoresDeletedKeys ||= step.action === 'restore' && step.expected === undefined;
+    this.leavesTxns ||= step.txn !== 0 && isLeft(step.action);
     if (isLeft(step.action)) this.left.add(step);
     else if (step.action === 'restore' || step.action === 'remove' || step.txn !== 0) this.steps.add(step);
   }

@@ -26,6 +26,8 @@ export class TornSearch {
   readonly #loggedDoubts = new Set<number>();
   /** The set IDs of the undos of which a key has been redone. */
   readonly #redone = new Set<number>();
+  /** The unfinished undos that have written a key whose selected writes belong to no transaction. */
+  readonly #withLoneKey = new Set<number>();
 
   constructor(history: History, sets: TxnSets) {
     this.#history = history;
@@ -36,11 +38,15 @@ export class TornSearch {
   add(damage: Damage, isKeyLeft: boolean): void {
     const sets = this.#sets;
     const { txn, undone, isInDoubt, setId, setBackId, firstSetBackId } = damage;
-    if (txn === 0) return;
+    if (txn === 0) {
+      if (this.#history.isUnfinished(setId)) this.#withLoneKey.add(setId);
+      return;
+    }
     if ((isKeyLeft && !damage.isUndone) || damage.mayBeOtherUndo) sets.mark(txn, 'left');
     if (isKeyLeft && !damage.isUndone) {
       if (!damage.isFollowerUnlogged) sets.mark(txn, 'leftInLog');
-      if (this.#history.isUnfinished(damage.otherSetId)) this.underOtherUndo.set(sets.rootOf(txn), damage.otherSetId);
+      const other = damage.otherSetIds.find((id) => this.#history.isUnfinished(id));
+      if (other !== undefined) this.underOtherUndo.set(sets.rootOf(txn), other);
     }
     if (damage.isBuiltUpon) sets.mark(txn, 'builtUpon');
     // An undo with a narrower period also writes the keys whose selected writes cancel each other.
@@ -63,6 +69,18 @@ export class TornSearch {
   #addUnfinished(setId: number, againId: number, txn: number): void {
     if (!this.#history.isUnfinished(setId)) return;
     this.#unfinished.set(`${setId} ${againId} ${this.#sets.rootOf(txn)}`, { setId, againId, txn });
+  }
+
+  /** The unfinished undos whose keys lie in several sets of this selection, which is therefore narrower than theirs. */
+  spread(): Set<number> {
+    const spread = new Set(this.#withLoneKey);
+    const roots = new Map<number, number>();
+    for (const { setId, txn } of this.#unfinished.values()) {
+      const root = this.#sets.rootOf(txn);
+      if ((roots.get(setId) ?? root) !== root) spread.add(setId);
+      roots.set(setId, root);
+    }
+    return spread;
   }
 
   /** A transaction of each torn set, with the set ID of the undo that has torn it. */

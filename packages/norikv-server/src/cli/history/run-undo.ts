@@ -20,7 +20,7 @@ import { countsJson, countsText, planText, planWarnings, printSteps } from './un
 const SAMPLE_KEYS = 10;
 const UNSEEN_DELETES = 'If an application has deleted an absent key after the latest backup, the plan restores it.';
 const UNSEEN_UNDOS =
-  'If an undo was interrupted after the latest backup, the transactions that are left may be undone in part.';
+  "Without an admin's token, this command cannot see an undo with another selection that was interrupted after the latest backup. If there was one, the transactions that are left may be undone in part.";
 
 export const runUndo = (flags: UndoFlags, session: SessionOptions): Promise<void> =>
   withClient(session, (client) => new UndoCommand(flags, session, client).run());
@@ -89,7 +89,7 @@ class UndoCommand {
     else if (output !== 'json') await writeOut(planText(plan, this.#period));
     for (const warning of planWarnings(plan, flags.client)) progress.note(warning);
     if (!hasLogs && plan.restoresDeletedKeys) progress.note(`WARNING: ${UNSEEN_DELETES} ${backupAdvice(flags)}`);
-    if (!hasLogs && plan.counts.outside > 0) progress.note(`WARNING: ${UNSEEN_UNDOS} ${backupAdvice(flags)}`);
+    if (!hasLogs && plan.leavesTxns) progress.note(`WARNING: ${UNSEEN_UNDOS} ${backupAdvice(flags)}`);
 
     const keyCount = plan.counts.restore + plan.counts.remove;
     const askOperator = (): Promise<boolean> => abortable(confirm(keyCount), scratch.environment.signal);

@@ -47,7 +47,11 @@ const adviceFor = (plan: UndoPlan, situation: Situation): string => {
     return `The selection has only a part of it. Run ${backupCommand(situation.flags)}, and widen --prefix, or select all runs of the undo, which \`norikv history\` shows.`;
   const finish =
     'repeat the command with --finish-transactions, and correct the keys that it leaves. (--partial-transactions would also split those that are whole.)';
-  if (isCertain(torn)) return `To finish, ${finish} ${howToGoBack(plan, situation)}`;
+  const first =
+    plan.partOfEarlier.size > 0
+      ? 'Repeat the interrupted undo, whose selection was wider. Failing that,'
+      : 'To finish,';
+  if (isCertain(torn)) return `${first} ${finish} ${howToGoBack(plan, situation)}`;
   const unknown = 'A key has a later write, and the history does not show whether an undo or an application made it.';
   const otherwise = `If an undo was interrupted, ${finish} If none was, the transaction is whole, and is left.`;
   return situation.hasLogs

@@ -165,6 +165,16 @@ test('an interrupted undo of another period is reported, although it restores ot
   expect(await tornIn(first)).toBe('');
 });
 
+test('an unrelated undo of a key does not hide the unfinished one before it (rule 26)', async () => {
+  const keys = Array.from({ length: 600 }, (_, at) => `hub:b${at}`);
+  const { from } = await during('hub', () => putAll(['hub:a', ...keys], 'bad 1'));
+  const middle = await during('hub', () => putAll(['hub:a', 'hub:y'], 'bad 2'));
+  const { to } = await during('hub', () => putAll(['hub:a', 'hub:z'], 'bad 3'));
+  await expect(undo('hub', { from, to }, interruptAfter(1))).rejects.toThrow('lost');
+  await undo('hub', await during('hub', () => bad.put('hub:a', 'unrelated')));
+  expect(await undo('hub', middle)).toMatchObject({ torn: 'maybe' });
+});
+
 test("without the logs, an application's write to a large set is in doubt only until a backup (rule 26)", async () => {
   const keys = Array.from({ length: 600 }, (_, at) => `doubt:${at}`);
   const incident = { ...(await during('doubt', () => putAll(keys, 'bad'))), lacksLogs: true, finishesTxns: true };
@@ -173,4 +183,30 @@ test("without the logs, an application's write to a large set is in doubt only u
   // It gives the old state, as an undo would.
   expect(await resultAfter(() => good.delete('doubt:0'))).toMatchObject({ remove: 0, torn: 'maybe' });
   expect(await resultAfter(() => good.put('doubt:1', 'good'))).toMatchObject({ remove: 0, torn: '' });
+});
+
+test("without the logs, the check after a complete run takes the run's writes for its own", async () => {
+  const keys = Array.from({ length: 600 }, (_, at) => `own:${at}`);
+  const incident = await during('own', () => putAll(keys, 'bad'));
+  const choices = { ...incident, lacksLogs: true, isAfterRun: true };
+  const { plan } = await planOf('own', 'own:', choices, async () => void (await undo('own', incident)));
+  expect(tornOf(plan)).toBe('');
+});
+
+test('a run with a narrower selection does not finish an interrupted undo (rule 26)', async () => {
+  const keysOf = (name: string, length: number) => Array.from({ length }, (_, at) => `part:${name}${at}`);
+  const putAsOther = (keys: string[]) =>
+    good.txn({ writes: keys.map((key) => ({ type: 'put', key, value: 'other' })) });
+  const { from } = await during('part', () => putAsOther([...keysOf('a', 100), 'part:z2']));
+  const second = await during('part', () => putAll([...keysOf('b', 600), 'part:z3'], 'bad'));
+  // The only key of both clients is among the last that an undo writes.
+  const { to } = await during('part', async () => {
+    await putAsOther(['part:z1', 'part:z2']);
+    await putAll(['part:z1', 'part:z3'], 'bad');
+  });
+  const clients = [...(await planOf('part', 'part:', second)).plan.clients.keys()];
+  await expect(undo('part', { from, to }, interruptAfter(1))).rejects.toThrow('lost');
+  expect(await undo('part', { from, to, clients })).toMatchObject({ restore: 1, remove: 202, torn: '' });
+  expect(await undo('part', { from, to, clients })).toMatchObject({ undone: 602, torn: '' });
+  expect(await undo('part', { from, to })).toMatchObject({ torn: 'yes' });
 });

@@ -12,6 +12,17 @@ async function matureCluster(size, options) {
   return [cluster, ...hosts];
 }
 
+test('members say once that they cannot compare states of two formats, unless the deploy ends soon', async () => {
+  const [cluster, n1, n2] = await matureCluster(2);
+  const notices = () => [n1, n2].map(({ warnings }) => warnings.filter((text) => /cannot compare/.test(text)).length);
+  for (const host of [n1, n2]) await host.deploy(using(() => ({ snapshotVersion: 1 })));
+  await cluster.advance(16_000);
+  expect(notices()).toEqual([0, 0]);
+  await n1.deploy(using(() => ({ snapshotVersion: 2 })));
+  await cluster.advance(32_000);
+  expect(notices()).toEqual([1, 1]);
+});
+
 describe('members whose machines have their own disks and stream bytes', () => {
   test('still report a command that only some have rejected after their restarts, until a rewind', async () => {
     const picky = withOwnDisk((list, command, host) => {

@@ -14,6 +14,8 @@ const INTERVAL_PER_BYTES = 512 * 1024;
 const INTERVAL_PER_DURATION = 30;
 /** Checks that a member proposes in vain before it waits for another command. */
 const ATTEMPTS_MAX = 3;
+/** Members have different formats in every rolling deploy of one. For longer, silence would pass for equal states. */
+const OTHER_FORMAT_MS = 15_000;
 
 /**
  * Decides when members compare their states. A wrong `apply` can return the right results, and the next snapshot may be
@@ -31,6 +33,8 @@ export class StateChecks {
   #attemptedCommands = -1;
   #attempts = 0;
   #rounds = 0;
+  /** For how long a running member has had another `snapshotVersion`. */
+  #otherFormatMs = 0;
 
   constructor(
     settings: NodeSettings,
@@ -51,6 +55,7 @@ export class StateChecks {
     const { stateCommands } = this.#comparison;
     this.#idleTimeouts = stateCommands === this.#comparedCommands ? this.#idleTimeouts + timeouts : 0;
     this.#comparedCommands = stateCommands;
+    this.#warnOfOtherFormat(timeouts * this.#settings.electionTimeoutMs);
     if (group === undefined || group.leader === 0 || runner.mark.term !== group.term) return;
     const restartsDigest = state.digestSince === 0;
     const isComparable = snapshots.isComparable && this.#comparison.bytes !== 'varying';
@@ -68,6 +73,22 @@ export class StateChecks {
     const others = snapshots.stateBytes > LARGE_STATE_BYTES ? [partners[this.#rounds++ % partners.length]!] : partners;
     const check = needsCheck ? [group.replicaId, ...others] : [];
     this.#propose({ type: 'leave', replicaId: 0, check, restartsDigest }).catch(() => {});
+  }
+
+  #warnOfOtherFormat(elapsedMs: number): void {
+    const { network, runner } = this.#host;
+    const { version } = runner.snapshots;
+    const other = network.reports.find(({ id, machine }) => {
+      const member = memberById(network.table, id);
+      return member !== undefined && network.isUp(member) && (machine?.snapshotVersion ?? version) !== version;
+    });
+    const beforeMs = this.#otherFormatMs;
+    this.#otherFormatMs = other === undefined ? 0 : beforeMs + elapsedMs;
+    if (beforeMs >= OTHER_FORMAT_MS || this.#otherFormatMs < OTHER_FORMAT_MS) return;
+    this.#host.warn(
+      `This node cannot compare its state with that of ${other!.id}, which has another snapshotVersion. Check their ` +
+        'data yourself before you finish the deploy.',
+    );
   }
 
   get #intervalTimeouts(): number {

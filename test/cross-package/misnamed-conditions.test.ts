@@ -8,11 +8,12 @@ import * as calls from '../../packages/norikv-client/src/common/call-options.js'
 const NAMES = `ifNotPresent onlyIfVersion insertOnly failIfExists errorIfExists notExists onlyIfAbsent setIfAbsent nx
   createOnly createIfMissing create noOverwrite if_absent ifAbsnet fiAbsent ifVerison ifVer ifSeq if_match onlyIf cas
   expectedValue prevIndex expectedVersion ifExists xx mustExist ifEmpty onlyIfNewer unlessChanged
-  expectedVerison ifNotExsts currentVersion resourceVersion casToken precondition mustBeAbsent noClobber skipExisting IF_EMPTY`;
+  expectedVerison ifNotExsts currentVersion resourceVersion casToken precondition mustBeAbsent noClobber skipExisting IF_EMPTY
+  expectAbsent mustCreate onlyCreate whenMissing keepExisting lastVersion atVersion versionEquals expectedVer`;
 const CONDITIONS: object[] = [
   ...NAMES.split(/\s+/).map((name) => ({ [name]: true })),
   // These ask for a condition by being false.
-  ...['overwrite', 'Overwrite', 'allowOverwrite', 'upsert', 'prevExist'].map((name) => ({ [name]: false })),
+  ...['overwrite', 'Overwrite', 'allowOverwrite', 'replace', 'upsert', 'prevExist'].map((name) => ({ [name]: false })),
   { ifAbsent: false, nx: true },
 ];
 const OTHERS: object[] = [
@@ -22,6 +23,7 @@ const OTHERS: object[] = [
   { ifNotPresent: false },
   { overwrite: true },
   { upsert: true },
+  { replace: true },
 ];
 
 const level = new NoriLevel('/db', { fs: new MemoryFileSystem() });

@@ -11,15 +11,15 @@
 const ALIASES = {
   ifAbsent: [
     '(only|put|set|create|insert|add)?if(absent|not?(exists?|present)|missing|new|nonematch)',
-    '(set)?nx|absent|create|(create|insert)only|(no|allow)?overwrite|nodupdata',
+    '(set)?nx|absent|create|(create|insert)only|(no|allow)?overwrite|replace|nodupdata',
     '(must|does|when)?notexists?|(unless|errorif|fail(if|on)|prev|skip)exist(s|ing)?',
-    '(mustbe|require|when|only)(absent|new)|no(clobber|replace)',
+    '(must(be)?|require|expect|when|only)(absent|new|missing|create)|no(clobber|replace)|keepexisting',
   ],
   ifExists: ['xx|(only)?if(exists?|present)|mustexists?|updateonly|upsert'],
   ifVersion: [
     '(expect(ed)?|prev(ious)?|old|match|mod|cas)?(version|rev(ision)?)|versionstamp|cas|etag',
-    '(current|base|check|required?|when|with|only|resource)version|versionmatch|modifyindex|castoken|compareand(swap|set)',
-    '(prev|expected)(value|etag)|expected|previndex|(pre)?condition(s|expression)?|checks?',
+    '(current|last|at|base|check|required?|when|with|only|resource)version|version(match|equals)|modifyindex|castoken|compareand(swap|set)',
+    '(prev|expected)(value|etag|ver)|expected|previndex|(pre)?condition(s|expression)?|checks?',
     '(only)?if((eq|ne|match|value|ver|rev|seq|generation|unchanged|unmodified).*)?',
   ],
   ttlMs: [
@@ -108,5 +108,5 @@ export const isSwitchedOff = (name: string, value: unknown, option: string): boo
   const given = plainName(name);
   // In etcd, each of its two values is a condition.
   if (given.startsWith('prevexist')) return false;
-  return value === /^((allow)?overwrite|upsert)$/.test(given);
+  return value === /^((allow)?overwrite|replace|upsert)$/.test(given);
 };

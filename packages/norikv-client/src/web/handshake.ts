@@ -112,7 +112,7 @@ export class Handshake {
   async #awaitBriefly(survey: Promise<unknown>): Promise<void> {
     let timer: ReturnType<typeof setTimeout> | undefined;
     await new Promise((resolve) => {
-      timer = setTimeout(resolve, Math.min(SURVEY_WAIT_MS, this.#exchange.sender.timeLeftMs() / 4));
+      timer = setTimeout(resolve, Math.max(0, Math.min(SURVEY_WAIT_MS, this.#exchange.sender.timeLeftMs() / 4)));
       survey.then(resolve, resolve);
     });
     clearTimeout(timer);

@@ -97,6 +97,12 @@ export const buildProgram = (): Command => {
     debugCommand(),
   ];
   for (const command of commands) program.addCommand(command);
+  // A script would take the exit code 0 for a conditional write that has succeeded.
+  program.prependListener('option:version', () => {
+    const command = process.argv.flatMap((word) => commands.filter((each) => each.name() === word))[0];
+    if (command?.options.some(({ long }) => long === '--if-version'))
+      throw usageFailure(`--version is no option of \`norikv ${command.name()}\`; its condition is --if-version`);
+  });
   forEachCommand(program, (command) =>
     command
       .exitOverride()

@@ -4,6 +4,7 @@ import { NO_TOKEN } from '../../core/scan/scan-range.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { ScanQuery } from '../../ports/kv.js';
 import type { DisconnectSignal, SingleOperations } from '../requests/single-operation.js';
+import { hasBody, refuseConditionHeaders } from './ignored-conditions.js';
 import { bytesParameter, choiceParameter, parseQuery } from './query.js';
 import { disconnectSignal, errorBody, sendErrorBody, sendJson } from './reply.js';
 import { type RouteContext, TIMEOUT_MS } from './route-context.js';
@@ -48,11 +49,8 @@ const deleteKeys = async (
 
 /** Responds with `deleted`, also beside an error. @throws NodeError `INVALID_ARGUMENT` before anything is deleted */
 export const deletePrefix = async (response: ServerResponse, search: string, context: RouteContext): Promise<void> => {
-  const { headers } = response.req;
-  if (headers['if-match'] !== undefined || headers['if-none-match'] !== undefined) {
-    throw invalid('If-Match and If-None-Match apply to one key, not to a prefix');
-  }
-  if (Number(headers['content-length']) > 0 || headers['transfer-encoding'] !== undefined) {
+  refuseConditionHeaders(response.req, 'If-Match and If-None-Match apply to one key, not to a prefix');
+  if (hasBody(response.req)) {
     throw invalid('The request has a body, but only its query selects the keys');
   }
   const scan: Omit<ScanQuery, 'deadlineMs'> = {

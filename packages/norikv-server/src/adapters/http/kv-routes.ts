@@ -12,6 +12,7 @@ import type { SingleWrite, Written } from '../requests/single-operation.js';
 import { parseBatch } from './batch-body.js';
 import { runAtomicBatch, runBatch, writtenBody, writtenStatus } from './batch-route.js';
 import { deletePrefix } from './delete-prefix-route.js';
+import { hasBody, refuseConditionHeaders, refuseConditionInBody } from './ignored-conditions.js';
 import { decodeKey } from './key-path.js';
 import { expiryOf, freshnessOf, type NodeCondition, nodeConditionOf } from './operation-parameters.js';
 import { failedHeader, onlyVersion, type Preconditions, parseTags, type Tags } from './preconditions.js';
@@ -42,6 +43,7 @@ const headerTags = (request: IncomingMessage, name: 'if-match' | 'if-none-match'
 };
 
 const conditionOf = (query: ReadonlyMap<string, string>, request: IncomingMessage): Condition => {
+  refuseConditionHeaders(request);
   const { ifAbsent, ifVersion } = nodeConditionOf(query);
   const ifMatch = headerTags(request, 'if-match');
   const ifNoneMatch = headerTags(request, 'if-none-match');
@@ -159,6 +161,11 @@ export class KvRoutes {
     const query = parseQuery(search, KEYS_ROUTE.POST);
     const isAtomic = choiceParameter('atomic', query.get('atomic'), ['true', 'false'], 'false') === 'true';
     const batch = parseBatch(await readJsonBody(response, 'batch', this.#context));
+    if (batch.some(({ kind }) => kind !== 'get'))
+      refuseConditionHeaders(
+        response.req,
+        'A batch takes neither If-Match nor If-None-Match: give each write its condition',
+      );
     const run = isAtomic ? runAtomicBatch : runBatch;
     const deadlineMs = this.#context.operations.deadline(TIMEOUT_MS);
     const { account } = this.#context;
@@ -172,6 +179,7 @@ export class KvRoutes {
 
   async #delete(request: IncomingMessage, response: ServerResponse, key: Uint8Array, search: string): Promise<void> {
     const query = parseQuery(search, KEY_ROUTE.DELETE);
+    if (hasBody(request)) await refuseConditionInBody(response, this.#context);
     const written = await this.#write({ kind: 'delete', key }, conditionOf(query, request), response);
     if (written === undefined) {
       sendNotFound(response, { deleted: false });

@@ -9,6 +9,7 @@ import { NodeError } from '../../domain/node-error.js';
 import { expiryField } from './bytes-field.js';
 import { INT64_RANGE, parseInt64 } from './int64-text.js';
 import { decodeBody } from './json-body.js';
+import { refuseConditionHeaders, STRAY_BODY_BYTES_MAX } from './ignored-conditions.js';
 import { decodeKey } from './key-path.js';
 import { nodeConditionOf, ttlOf } from './operation-parameters.js';
 import { bytesParameter, choiceParameter, durationParameter, parseQuery } from './query.js';
@@ -37,8 +38,6 @@ interface TxnTarget {
 type Query = ReadonlyMap<string, string>;
 
 const PRECONDITION_FAILED = 412;
-/** Enough to read a body that was sent by mistake, and to explain that. */
-const STRAY_BODY_BYTES_MAX = 64 * 1024;
 
 const invalid = (message: string): NodeError => new NodeError('INVALID_ARGUMENT', message);
 
@@ -142,10 +141,10 @@ export const serveTxn = async (
     const methods: Methods = TXN_ROUTES[route];
     const parameters = methods[response.req.method!]!;
     const query = parseQuery(search, parameters);
-    const { headers } = response.req;
-    if (headers['if-match'] !== undefined || headers['if-none-match'] !== undefined) {
-      throw invalid(`${route} takes neither If-Match nor If-None-Match: use the checks of a transaction`);
-    }
+    refuseConditionHeaders(
+      response.req,
+      `${route} takes neither If-Match nor If-None-Match: use the checks of a transaction`,
+    );
     if (route === '/txn') return await sendTxn(response, context);
     const body = await readRouteBody(response, 'The body', STRAY_BODY_BYTES_MAX, context);
     if (body.length > 0) throw invalid(`${route} takes no body: pass ${parameters.join(', ')} in the query`);

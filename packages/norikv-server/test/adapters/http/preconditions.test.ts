@@ -128,6 +128,27 @@ test.each([
   expect(server.node.writes).toHaveLength(0);
 });
 
+const BATCH = JSON.stringify([{ op: 'put', key: 'a', value: 'new' }]);
+test.each([
+  ['POST', '', { 'if-match': '"1.1"', 'content-type': 'application/json' }, BATCH],
+  ['POST', '?atomic=true', { 'if-none-match': '*', 'content-type': 'application/json' }, BATCH],
+  ['PUT', 'a', { 'if-version': '1.1' }, 'new'],
+  ['DELETE', 'a', { 'if-non-match': '*' }, undefined],
+  ['DELETE', 'a', {}, '{"ifVersion":"1.1"}'],
+])('%s /kv/%s with %o is refused, because its condition would be ignored', async (method, path, headers, body) => {
+  const response = await fetch(`${server.url}/kv/${path}`, { method, headers, body });
+  expect([response.status, (await response.json()).message]).toEqual([
+    400,
+    expect.stringMatching(/If-Match|if_version/),
+  ]);
+  expect(server.node.writes).toHaveLength(0);
+});
+
+test('a write ignores the dates of RFC 9110, and a delete an unrelated body', async () => {
+  expect((await call('PUT', { 'if-unmodified-since': new Date(0).toUTCString() })).status).toBe(200);
+  expect((await fetch(`${server.url}/kv/a`, { method: 'DELETE', body: '{}' })).status).toBe(200);
+});
+
 test('304 has the same headers as 200', async () => {
   await call('PUT');
   const whole = await call('GET');

@@ -43,7 +43,21 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $value }} Raft groups are under-replicated"
-          description: Another failure can make their keys unavailable. Start or replace the nodes that are down, and check `norikv status` for broken links.
+          description: Start or replace the nodes that are down. `norikv status --cluster` names broken links, and says how many further failures the cluster survives.
+      - alert: NoriKVFailureToleranceLow
+        expr: min by (job) (norikv_cluster_failure_tolerance) < floor((max by (job) (norikv_cluster_replication_factor) - 1) / 2)
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "The cluster survives {{ $value }} further node failures, fewer than its replication factor is meant to"
+          description: Start or replace the nodes that are down, or wait for the new replicas. `norikv replicas` shows the progress.
+      - alert: NoriKVLeaderZoneUnmet
+        expr: max by (job) (norikv_cluster_groups_led_elsewhere) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} Raft groups are led outside the preferred zone"
+          description: Their requests take longer. `norikv leaders` says why.
       - alert: NoriKVLeaderUnreachable
         expr: norikv_leaders_unreachable > 0
         for: 1m

@@ -1,5 +1,5 @@
 // The health banner: the overall status, then each problem with its start time and advice.
-import { describeAvailability, leaderlessCount } from '../src/core/monitoring/group-summary.js';
+import { describeAvailability, describeSurvival, leaderlessCount } from '../src/core/monitoring/group-summary.js';
 import { groupProblems, type ProblemGroup } from '../src/core/monitoring/merge.js';
 import type { ClusterReport } from '../src/ports/monitoring.js';
 import { duration, time } from './format.js';
@@ -23,10 +23,10 @@ const summaryOf = ({ problems, nodes }: ClusterReport): Summary => {
     : { mood: 'good', text: 'Healthy' };
 };
 
-const serviceOf = ({ groups }: ClusterReport): string => {
+const serviceOf = ({ nodes, groups }: ClusterReport): string => {
   const lost = leaderlessCount(groups);
   const effect = lost === 0 ? '' : ` ${lost === 1 ? 'Its' : 'Their'} keys cannot be read or written.`;
-  return `${describeAvailability(groups)}.${effect}`;
+  return `${describeAvailability(groups)}.${effect}${describeSurvival({ nodes, groups })}`;
 };
 
 const Entry = ({ problem, nowMs }: { readonly problem: ProblemGroup; readonly nowMs: number }) => {

@@ -95,10 +95,10 @@ const checkTargets = async (flags: BenchFlags, command: Command): Promise<void> 
   requireMet(report.targets, await readShape(session).catch(() => undefined));
 };
 
-const readShape = async (session: SessionOptions): Promise<ClusterShape> => ({
-  groups: await readGroupCount(session),
-  members: (await readView(session)).nodes.length,
-});
+const readShape = async (session: SessionOptions): Promise<ClusterShape> => {
+  const { nodes, replicationFactor } = await readView(session);
+  return { groups: await readGroupCount(session), members: nodes.length, replicationFactor };
+};
 
 const requirePermitted = (results: readonly { readonly errors: object }[], plan: BenchPlan): void => {
   const denial = ['UNAUTHENTICATED', 'PERMISSION_DENIED'].find((code) => results.some(({ errors }) => code in errors));

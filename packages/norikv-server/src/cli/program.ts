@@ -34,6 +34,7 @@ import { splitCommand } from './split.js';
 import { startCommand } from './start.js';
 import { statusCommand } from './status.js';
 import { topCommand } from './top.js';
+import { leadersCommand, replicasCommand } from './topology.js';
 import { touchCommand } from './touch.js';
 import { txnCommand } from './txn.js';
 import { usageCommand } from './usage.js';
@@ -87,6 +88,8 @@ export const buildProgram = (): Command => {
     checkCommand(),
     compactCommand(),
     splitCommand(),
+    replicasCommand(),
+    leadersCommand(),
     decommissionCommand(),
     userCommand(),
     benchCommand(),

@@ -3,6 +3,7 @@ import { Command, InvalidArgumentError, Option } from 'commander';
 import type { FeatureLevelStatus, StatusResponse, WorkerStatus } from 'norikv-protocol';
 import { trimmed } from '../config/text.js';
 import { isInFuture } from '../core/monitoring/backup-checks.js';
+import { describeTolerance } from '../core/monitoring/group-summary.js';
 import { mergeProblems } from '../core/monitoring/merge.js';
 import { describeOldKey, mergeOldKeys } from '../core/monitoring/old-keys.js';
 import { distinctHosts, hostOf } from '../domain/cluster/hosts.js';
@@ -61,7 +62,10 @@ export const statusCommand = (): Command =>
         const sections = results.filter((result) => 'status' in result || results.length > 1).map(resultText);
         const state = session.output === 'table' ? resultsTable(results) : sections.join('\n');
         await writeOut(
-          state + (flags.cluster ? coverageText(results) : '') + oldKeysText(results) + problemsText(results),
+          state +
+            (flags.cluster ? toleranceText(results) + coverageText(results) : '') +
+            oldKeysText(results) +
+            problemsText(results),
         );
       }
       const critical = flags.failOnCritical ? problemsOf(results).find(({ isCritical }) => isCritical) : undefined;
@@ -145,6 +149,14 @@ const oldKeysText = (results: readonly NodeResult[]): string => {
   return mergeOldKeys(oldKeys, silent)
     .map((key) => `\n${describeOldKey(key)}\n`)
     .join('');
+};
+
+/** Only a group's replicas know which of them vote, so this needs the results of all nodes. */
+const toleranceText = (results: readonly NodeResult[]): string => {
+  const summaries = statusesOf(results).flatMap(({ replication }) => replication ?? []);
+  if (summaries.length === 0) return '';
+  const tolerance = describeTolerance(Math.min(...summaries.map(({ failureTolerance }) => failureTolerance)));
+  return `\nThe cluster has replication factor ${summaries[0]!.factor}, and ${tolerance}.\n`;
 };
 
 const hasKeys = ({ encryption }: StatusResponse): boolean => (encryption?.keys.length ?? 0) > 0;
@@ -310,6 +322,7 @@ const resultObject = (result: NodeResult): Record<string, unknown> => {
     workers,
     encryption,
     split,
+    replication,
     ...status
   } = result.status;
   return {
@@ -328,6 +341,7 @@ const resultObject = (result: NodeResult): Record<string, unknown> => {
       },
     }),
     ...(split && { split: splitStatusOf(split) }),
+    ...(replication && { replication: plainNumbers(replication) }),
     problems: problems.map(plainNumbers),
     votingShards: status.votingShards.map(plainNumbers),
     ...(workers.length > 0 && { workers: workers.map(plainNumbers) }),

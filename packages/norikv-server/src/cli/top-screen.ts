@@ -1,5 +1,5 @@
 // Renders the screen of `norikv top`.
-import { describeAvailability, rolesOf } from '../core/monitoring/group-summary.js';
+import { describeAvailability, describeSurvival, rolesOf } from '../core/monitoring/group-summary.js';
 import type { MergedEvent } from '../core/monitoring/merge.js';
 import type { ClusterNode, ClusterReport } from '../ports/monitoring.js';
 import { formatTable, singleLine } from './output.js';
@@ -74,7 +74,7 @@ export const topScreen = (report: ClusterReport, incidents: readonly MergedEvent
   const color = isWell ? GREEN : problems.some(({ isCritical }) => isCritical) ? RED : YELLOW;
   const service = describeAvailability(groups);
   const lines = [
-    `${paint(`NoriKV: ${verdict}`, BOLD, color)}  ${cut(`${service}. ${clock(report.atMs)}, via ${report.nodeId}`)}`,
+    `${paint(`NoriKV: ${verdict}`, BOLD, color)}  ${cut(`${service}.${describeSurvival(report)} ${clock(report.atMs)}, via ${report.nodeId}`)}`,
     '',
     ...formatTable([HEADER, ...nodes.map((node, position) => rowOf(node, rolesOf(groups, position).leads))])
       .trimEnd()

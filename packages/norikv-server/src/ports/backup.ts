@@ -38,6 +38,8 @@ export interface ClusterLayout {
   readonly isReplaced?: boolean;
   /** Whether the cluster has one Raft group by default, and not by the operator's choice. */
   readonly hasDefaultGroup?: boolean;
+  /** Absent unless the operator has chosen more than three replicas. */
+  readonly replicationFactor?: number;
   /** Whether all members mark the client IDs that they assign to forwarded writes. */
   readonly marksAssignedIds?: boolean;
   /** Whether its groups stem from a split. Only the node itself knows it. */

@@ -25,8 +25,14 @@ export interface GroupControl {
   transferLeadership(candidates: readonly number[]): boolean;
   /** Sets the preferred leader. */
   prefer(replicaId: number): void;
-  /** Removes a replica from the configuration. @throws NodeError */
-  remove(replicaId: number): Promise<void>;
+  /** Removes replicas in one configuration change. @throws NodeError */
+  remove(...replicaIds: readonly number[]): Promise<void>;
+  /**
+   * At the leader: appends an entry, and waits a few seconds at most for the `awaited` voters to store it.
+   * @returns all voters that have stored it
+   * @throws NodeError
+   */
+  confirmVoters(awaited: readonly number[]): Promise<number[]>;
   /** Records which node hosts a replica. */
   setPeer(replicaId: number, nodeId: MemberId): void;
 }

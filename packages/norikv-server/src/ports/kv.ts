@@ -13,8 +13,9 @@ import type { CheckEvent, CheckRequest } from './check.js';
 import type { CompactEvent, CompactRequest } from './compaction.js';
 import type { EncryptionStatus } from './encryption.js';
 import type { FeatureLevelStatus } from './feature-gate.js';
-import type { ClusterMember, Problem, SplitStatus } from './monitoring.js';
+import type { ClusterMember, Problem, ReplicationSummary, SplitStatus } from './monitoring.js';
 import type { StorageStats } from './storage.js';
+import type { TopologyChange, TopologyStatus } from './topology.js';
 import type { Trace } from './trace.js';
 import type { WorkerInfo } from './workers.js';
 
@@ -141,6 +142,8 @@ export interface NodeStatus {
   readonly encryption?: EncryptionStatus | undefined;
   /** Undefined if the cluster has always had several Raft groups. */
   readonly split?: SplitStatus | undefined;
+  /** Up to a few seconds old. Undefined while the node starts. */
+  readonly replication?: ReplicationSummary | undefined;
   /** Undefined until the node has a meta state. */
   readonly featureLevel?: FeatureLevelStatus | undefined;
   /** The number of the worker that this status is from. Undefined unless the node has a supervisor. */
@@ -236,4 +239,12 @@ export interface KvNode extends KvOperations {
   split(request: SplitRequest): Promise<SplitStatus>;
   /** Asks all members. @throws NodeError */
   splitProgress(): Promise<SplitProgress>;
+  /**
+   * Records a replication factor or leader zones, which the cluster then follows by itself.
+   * @returns the revision that has the change
+   * @throws NodeError
+   */
+  changeTopology(change: TopologyChange): Promise<number>;
+  /** Asks all members. @throws NodeError */
+  topology(): Promise<TopologyStatus>;
 }

@@ -129,6 +129,23 @@ export interface SplitStatus {
   readonly startsInMs?: number | undefined;
 }
 
+/** What the cluster survives, as one node sees it. */
+export interface ReplicationSummary {
+  readonly factor: number;
+  /** How many further nodes may fail before a Raft group loses its quorum. -1 if one has lost it. */
+  readonly failureTolerance: number;
+}
+
+/** With what `norikv replicas` needs to know of a member. */
+export interface ReplicationReport extends ReplicationSummary {
+  /** Of the member's meta state. */
+  readonly epoch: number;
+  /** The groups with a replica on the member whose voters are not the planned replicas. */
+  readonly pendingGroups: readonly number[];
+  /** Absent if it is not known. */
+  readonly diskFreeBytes?: number;
+}
+
 /** A node's report on itself. */
 export interface NodeReport {
   /** The current time on the node's clock. */
@@ -168,6 +185,8 @@ export interface NodeReport {
   readonly encryption?: EncryptionStatus | undefined;
   /** Absent if the cluster has always had several Raft groups. Older nodes do not send it. */
   readonly split?: SplitStatus | undefined;
+  /** Older nodes do not send it. */
+  readonly replication?: ReplicationReport | undefined;
 }
 
 /** A member of the cluster. */

@@ -19,6 +19,8 @@ export interface ReplicaDescriptor {
 }
 
 export interface Placement {
+  /** Undefined while it is not known. */
+  readonly replicationFactor?: number | undefined;
   /** This node's replica of a group. Undefined if the local meta state lists none. */
   replicaOf(group: GroupId): ReplicaDescriptor | undefined;
   /** The node that should lead a group while no leader is known. Undefined if there is none. */

@@ -1,5 +1,5 @@
 // What the workers of one node know about each other (domain/cluster/hosts.ts).
-import type { NodeReport } from './monitoring.js';
+import type { NodeReport, ReplicationSummary } from './monitoring.js';
 
 /** Which workers the cluster has or would admit, according to the main worker. */
 export interface WorkerAdmission {
@@ -20,6 +20,7 @@ export interface WorkerStatus
     'uptimeMs' | 'ready' | 'reasons' | 'problems' | 'storage' | 'log' | 'votingShards' | 'unlinkedMembers'
   > {
   readonly encryption?: NodeReport['encryption'];
+  readonly replication?: ReplicationSummary | undefined;
   readonly activeShards: number;
   readonly activeGroups: number;
   readonly lastBackupMs?: number | undefined;

@@ -199,6 +199,11 @@ export class ClusterRuntime {
     return this.#cluster.directory.allHaveRevision(revision);
   }
 
+  /** See {@link ClusterDirectory.announcedZoneOf}. */
+  announcedZoneOf(nodeId: string): string | undefined {
+    return this.#cluster.directory.announcedZoneOf(nodeId);
+  }
+
   /** See {@link ClusterDirectory.announcedDedupBytesOf}. */
   announcedDedupBytesOf(nodeId: string): number | undefined {
     return this.#cluster.directory.announcedDedupBytesOf(nodeId);

@@ -51,11 +51,17 @@ export const leaderPlacement = (
   const { links } = cluster;
   const fitness = new LeaderFitness({ ...cluster, clock, meter, logger, quorum, source });
   links.subscribe(fitness);
+  const newReporter = (): LoadReporter => new LoadReporter({ nodeId, clock, meter, source, send });
+  let reporter = placement === 'spread' ? undefined : newReporter();
   return {
     links,
     fitness,
     policy,
-    reporter: placement === 'spread' ? undefined : new LoadReporter({ nodeId, clock, meter, source, send }),
+    get reporter() {
+      if (placement === 'spread' && cluster.state().topology.leaderZones.length === 0) return undefined;
+      reporter ??= newReporter();
+      return reporter;
+    },
     handler: protobufHandler(
       PEER_CALLS.placement,
       {

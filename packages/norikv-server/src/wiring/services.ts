@@ -19,6 +19,7 @@ import { serveSnapshots } from './snapshots.js';
 import { serveSplit } from './split.js';
 import { serveSplitControl } from './split-control.js';
 import type { Served } from './subsystems.js';
+import { serveTopology } from './topology.js';
 import { serveTransactions, serveTxnViews } from './transactions.js';
 import { serveWatches } from './watch.js';
 
@@ -63,6 +64,7 @@ export const startServices = async (node: JoinedNode, hasher: KeyHasher) => {
   const servedSplit = subsystems.add(serveSplit(node, hasher, watches.service));
   const split = servedSplit?.coordinator;
   const splitControl = subsystems.add(serveSplitControl(node, servedSplit));
+  const topology = subsystems.add(serveTopology(node));
   const cuts = subsystems.add(serveCuts(node));
   const backups = subsystems.add(await serveBackups(node, cuts.coordinator));
   servePeers(node);
@@ -96,6 +98,7 @@ export const startServices = async (node: JoinedNode, hasher: KeyHasher) => {
     check: integrity.check,
     compact: (request) => compaction.compact(request),
     split: splitControl,
+    topology,
   });
   forwarder.connect(peers, {
     leaders,

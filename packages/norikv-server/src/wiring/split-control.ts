@@ -18,16 +18,20 @@ const REDISCOVERY_MS = 15_000;
 /** Health samples the data for the size of a split at most this often. */
 const ESTIMATE_INTERVAL_MS = 10_000;
 
-/** @param served undefined if the node has several groups */
-export const serveSplitControl = (node: JoinedNode, served: ServedSplit | undefined): Served<SplitControl> => {
-  const { cluster, opened, health, registry, config, clock, logger } = node;
-  const { calls, peers, meta } = cluster;
-  const gossipStateOf = (id: MemberId): string | undefined =>
-    cluster.clusterMap().nodes.find(({ nodeId }) => nodeId === id)?.state;
-  const reportOf = async (id: MemberId): Promise<NodeReport | undefined> =>
+/** Returns a function that asks any member for its report. The result is undefined if the member does not respond. */
+export const reportsOf =
+  ({ cluster: { calls, peers }, health }: JoinedNode) =>
+  async (id: MemberId): Promise<NodeReport | undefined> =>
     calls === undefined || id === peers.nodeId
       ? health.report(NEVER_MS)
       : requestReport(calls, id, NEVER_MS).catch(() => undefined);
+
+/** @param served undefined if the node has several groups */
+export const serveSplitControl = (node: JoinedNode, served: ServedSplit | undefined): Served<SplitControl> => {
+  const { cluster, opened, registry, config, clock, logger } = node;
+  const { calls, meta } = cluster;
+  const gossipStateOf = (id: MemberId): string | undefined =>
+    cluster.clusterMap().nodes.find(({ nodeId }) => nodeId === id)?.state;
   const help = 'Free disk space that a split would need on this node. 0 if no split is to be expected.';
   const room = node.meter.gauge('norikv_split_room_bytes', undefined, { help });
   room.set(0);
@@ -38,7 +42,7 @@ export const serveSplitControl = (node: JoinedNode, served: ServedSplit | undefi
     log: opened.log,
     hasOneGroup: served !== undefined,
     survey: async () => served?.coordinator.survey() ?? [],
-    reportOf,
+    reportOf: reportsOf(node),
     isGone: (id) =>
       ['dead', 'left'].includes(gossipStateOf(id) ?? 'left') ||
       (gossipStateOf(id) === 'suspect' && (calls?.absentMs(id) ?? 0) > REDISCOVERY_MS),

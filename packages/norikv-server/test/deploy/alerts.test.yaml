@@ -17,6 +17,20 @@ tests:
       - { series: 'norikv_certificate_expiry_timestamp_seconds{instance="db1"}', values: 2500000x12 }
     promql_expr_test:
       - { eval_time: 1h, expr: *count, exp_samples: [{ value: 1 }] }
+  - name: a low failure tolerance alerts by the factor, and never for a single node
+    interval: 5m
+    input_series:
+      - { series: 'norikv_cluster_replication_factor{job="one"}', values: 1x12 }
+      - { series: 'norikv_cluster_failure_tolerance{job="one"}', values: 0x12 }
+      - { series: 'norikv_cluster_replication_factor{job="three"}', values: 3x12 }
+      - { series: 'norikv_cluster_failure_tolerance{job="three"}', values: 1x12 }
+      - { series: 'norikv_cluster_replication_factor{job="five"}', values: 5x12 }
+      - { series: 'norikv_cluster_failure_tolerance{job="five", instance="db1"}', values: 2x12 }
+      - { series: 'norikv_cluster_failure_tolerance{job="five", instance="db2"}', values: 1x12 }
+    promql_expr_test:
+      - eval_time: 45m
+        expr: 'count by (job) (ALERTS{alertname="NoriKVFailureToleranceLow", alertstate="firing"})'
+        exp_samples: [{ labels: '{job="five"}', value: 1 }]
   - name: overload alerts while a node refuses requests
     interval: 1m
     input_series:

@@ -44,6 +44,6 @@ export const WORKER_MUTANTS = [
     'lost-host-is-many-failures',
     'workers',
     'The workers of a lost host count as separate failures, so their replicas are not replaced.',
-    patch('domain/cluster/placement-plan', 'countHosts(absent) <= 1', 'absent.length <= 1'),
+    patch('domain/cluster/placement-plan', 'countHosts(absent) <= survived', 'absent.length <= survived'),
   ),
 ];

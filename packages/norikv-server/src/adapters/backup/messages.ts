@@ -288,6 +288,7 @@ export const backupClient = (call: BackupCall): BackupSource => ({
       isReplaced,
       hasDefaultGroup,
       marksAssignedIds,
+      replicationFactor,
     } = await call('getLayout', {});
     return {
       nodeId,
@@ -300,6 +301,7 @@ export const backupClient = (call: BackupCall): BackupSource => ({
       ...(isEncrypted && { isEncrypted }),
       ...(isReplaced && { isReplaced }),
       ...(hasDefaultGroup && { hasDefaultGroup }),
+      ...(replicationFactor > 0 && { replicationFactor }),
       ...(marksAssignedIds && { marksAssignedIds }),
     };
   },

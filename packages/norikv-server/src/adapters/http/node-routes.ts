@@ -52,6 +52,7 @@ export const healthReport = (node: KvNode, readiness: Readiness) => {
     log: status.log,
     ...(status.lastBackupMs !== undefined && { lastBackupMs: status.lastBackupMs }),
     ...(status.split !== undefined && { split: status.split }),
+    ...(status.replication !== undefined && { replication: status.replication }),
     ...(status.workers !== undefined && { workers: workerSummaries(status) }),
   };
 };

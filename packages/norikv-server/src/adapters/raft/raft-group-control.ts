@@ -1,14 +1,16 @@
 import type { Clock } from 'nori-io';
 import { type ConfChange, RaftError, type RaftGroup } from 'nori-raft';
+import { sleepUnref } from '../../core/time/waiting.js';
 import type { GroupConfig } from '../../domain/cluster/group-config.js';
 import { NodeError } from '../../domain/node-error.js';
-import { ELECTION_TIMEOUT_MS } from '../../domain/timing.js';
+import { ELECTION_MS, ELECTION_TIMEOUT_MS } from '../../domain/timing.js';
 import type { GroupControl } from '../../ports/group-control.js';
 
 /** Entries that a replica may lack and still count as caught up. */
 const LAG_MAX = 64;
 /** A learner may instead lag by this time. On a long link, a busy group always has more entries in flight. */
 const ROUND_MS = ELECTION_TIMEOUT_MS;
+const POLL_MS = 20;
 
 /** {@link GroupControl} for a group of nori-raft. */
 export class RaftGroupControl implements GroupControl {
@@ -66,8 +68,22 @@ export class RaftGroupControl implements GroupControl {
     return this.#change({ type: 'add-voter', id: by }, { type: 'remove', id: replicaId });
   }
 
-  remove(replicaId: number): Promise<void> {
-    return this.#change({ type: 'remove', id: replicaId });
+  remove(...replicaIds: readonly number[]): Promise<void> {
+    return this.#change(...replicaIds.map((id) => ({ type: 'remove', id }) as const));
+  }
+
+  async confirmVoters(awaited: readonly number[]): Promise<number[]> {
+    const { lastIndex, term } = this.group.status();
+    const untilMs = this.#clock.monotonic() + ELECTION_MS;
+    // This entry changes nothing, and needs no format of the state machine.
+    await this.add([this.group.replicaId], 'voter');
+    for (;;) {
+      const status = this.group.status();
+      if (!this.leads || status.term !== term) throw new NodeError('UNAVAILABLE', 'The leader has changed.');
+      const stored = status.progress.flatMap(({ id, learner, match }) => (!learner && match > lastIndex ? id : []));
+      if (awaited.every((id) => stored.includes(id)) || this.#clock.monotonic() >= untilMs) return stored;
+      await sleepUnref(this.#clock, POLL_MS);
+    }
   }
 
   transferLeadership(candidates: readonly number[]): boolean {

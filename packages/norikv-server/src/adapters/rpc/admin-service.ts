@@ -1,4 +1,5 @@
-// The `Admin` service: status, flush, decommission, the consistency check, manual compaction and the split.
+// The `Admin` service: status, flush, decommission, the consistency check, manual compaction, the split and the
+// topology.
 
 import type { MessageInitShape } from '@bufbuild/protobuf';
 import type { ServiceImpl } from '@connectrpc/connect';
@@ -112,6 +113,7 @@ export const adminService = (
       ...(status.encryption && { encryption: encryptionOf(status.encryption) }),
       ...(restart && { restart }),
       ...(status.split && { split: splitOf(status.split) }),
+      ...(status.replication && { replication: status.replication }),
       leaving: self?.leaving ?? false,
       zone: self?.zone ?? '',
       problems: status.problems.map(({ isCritical, sinceMs, ...problem }) => ({
@@ -155,6 +157,19 @@ export const adminService = (
   async getSplit() {
     const { split, downMembers } = await node.splitProgress();
     return { ...(split && { split: splitOf(split) }), downMembers: [...downMembers] };
+  },
+
+  async setReplicas({ replicationFactor }) {
+    return { revision: BigInt(await node.changeTopology({ replicationFactor })) };
+  },
+
+  async setLeaderZones({ zones }) {
+    return { revision: BigInt(await node.changeTopology({ leaderZones: zones })) };
+  },
+
+  async getTopology() {
+    const { revision, silentNodes, leaderZones, ...status } = await node.topology();
+    return { ...status, revision: BigInt(revision), silentNodes: [...silentNodes], leaderZones: [...leaderZones] };
   },
 });
 

@@ -45,6 +45,9 @@ const NEEDS: ReadonlyMap<string, Need | undefined> = new Map([
     compact: 'admin',
     split: 'admin',
     getSplit: 'admin',
+    setReplicas: 'admin',
+    setLeaderZones: 'admin',
+    getTopology: 'admin',
   }),
   ...needsOf(Users, { listUsers: 'user-admin', changeUser: 'user-admin', awaitUsers: 'user-admin' }),
   ...needsOf(Backup, {

@@ -1,5 +1,5 @@
 // Decides from a survey which groups have lost their quorum, and where the data of each comes from. Performs no I/O.
-import { type GroupId, groupIdAt } from '../../domain/cluster/groups.js';
+import { type GroupId, groupIdAt, REPLICATION_FACTOR } from '../../domain/cluster/groups.js';
 import { hostOf } from '../../domain/cluster/hosts.js';
 import { UserTable } from '../../domain/users/user-table.js';
 import type { ClusterLayout, LogPosition, NodeSurvey, ReplicaSurvey } from '../../ports/backup.js';
@@ -74,6 +74,7 @@ export const planRecovery = (
     planGroup(group, {
       survivors,
       replicas: replicasOf.get(group) ?? new Map(),
+      replicationFactor: layout.replicationFactor ?? REPLICATION_FACTOR,
       hosts: newest!.placement.get(group) ?? [],
       initialHosts: newest!.initialPlacement.get(group) ?? [],
       archived: latest?.groupCount === layout.groupCount ? latest.groups.get(group)?.position : undefined,
@@ -103,6 +104,7 @@ interface GroupFacts {
   readonly survivors: ReadonlyMap<string, unknown>;
   /** By node. Includes replicas that are learners, or that the newest meta state no longer lists. */
   readonly replicas: ReadonlyMap<string, ReplicaSurvey>;
+  readonly replicationFactor: number;
   readonly hosts: readonly string[];
   /** An empty string stands for a replica that has moved, or whose node was replaced. */
   readonly initialHosts: readonly string[];
@@ -111,7 +113,7 @@ interface GroupFacts {
 }
 
 const planGroup = (group: GroupId, facts: GroupFacts): GroupPlan => {
-  const { survivors, replicas, hosts, initialHosts } = facts;
+  const { survivors, replicas, replicationFactor, hosts, initialHosts } = facts;
   // A lost host may have been a learner. Counting it as a voter errs toward reporting a loss.
   const voters = hosts.filter(
     (nodeId) => !survivors.has(nodeId) || (replicas.get(nodeId)?.isVoter ?? initialHosts.includes(nodeId)),
@@ -119,7 +121,10 @@ const planGroup = (group: GroupId, facts: GroupFacts): GroupPlan => {
   const origin = originOf(facts);
   // If the survivors are behind the backup, the group has committed without them, whatever their meta state says.
   const isCurrent = origin.kind === 'replica' || origin.kind === 'unused';
-  return { group, hasQuorum: isCurrent && isMajority(voters, survivors), origin };
+  // While the factor is being lowered, a survivor may not know that it no longer votes.
+  const lostCount = hosts.filter((nodeId) => !survivors.has(nodeId)).length;
+  const mayHaveShrunk = hosts.length > replicationFactor + 1 && 2 * lostCount > replicationFactor;
+  return { group, hasQuorum: isCurrent && !mayHaveShrunk && isMajority(voters, survivors), origin };
 };
 
 const originOf = ({ survivors, replicas, initialHosts, archived }: GroupFacts): Origin => {

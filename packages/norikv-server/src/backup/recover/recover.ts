@@ -236,6 +236,7 @@ const headerOf = (
   groupOfShard: layout.groupOfShard,
   groupCount: layout.groupCount,
   hasDefaultGroup: layout.hasDefaultGroup,
+  replicationFactor: layout.replicationFactor,
   users: users.table.encode(),
   isSourceEncrypted,
 });

@@ -65,6 +65,7 @@ export const applyManifest = (
     featureLevel,
     isSourceEncrypted,
     hasDefaultGroup,
+    replicationFactor: manifest.replicationFactor,
     markedSinceMs: manifest.markedSinceMs,
     verified,
     groupCount,

@@ -49,6 +49,8 @@ export interface BackupHeader {
   readonly groupCount: number;
   /** Whether the cluster had one group by default. Releases up to 0.4.0 had one only by choice. */
   readonly hasDefaultGroup?: boolean | undefined;
+  /** Undefined unless the cluster had more than three replicas. */
+  readonly replicationFactor?: number | undefined;
   /** Since when no client ID in the log is an unmarked one that a node has assigned. Undefined: any may be. */
   readonly markedSinceMs?: number | undefined;
   /** `UserTable.encode()`. */

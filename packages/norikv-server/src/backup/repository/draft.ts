@@ -152,6 +152,7 @@ export class Draft implements BackupDraft {
       ...content,
       isSourceEncrypted: header.isSourceEncrypted,
       hasDefaultGroup: header.hasDefaultGroup,
+      replicationFactor: header.replicationFactor,
       markedSinceMs: header.markedSinceMs,
     };
     const isFull = this.#inherited.size === 0;

@@ -59,6 +59,7 @@ export interface Manifest extends EncryptionFields {
   readonly featureLevel: number;
   readonly isSourceEncrypted?: boolean | undefined;
   readonly hasDefaultGroup?: boolean | undefined;
+  readonly replicationFactor?: number | undefined;
   readonly markedSinceMs?: number | undefined;
   readonly verified?: Verification | undefined;
   readonly parent: ListedBackup | undefined;
@@ -97,6 +98,7 @@ export const encodeManifest = ({ sequence, timeMs, kind }: Identity, manifest: M
     featureLevel,
     sourceEncrypted: manifest.isSourceEncrypted || undefined,
     defaultGroup: manifest.hasDefaultGroup || undefined,
+    replicationFactor: manifest.replicationFactor,
     markedSinceMs: manifest.markedSinceMs,
     verified: verified && [verified.writerMs, verified.clusterMs],
     parent: parent?.name,
@@ -127,6 +129,7 @@ export const readManifest = async (store: ObjectStore, listed: ListedBackup): Pr
       featureLevel,
       ...(fields.sourceEncrypted === true && { isSourceEncrypted: true }),
       ...(fields.defaultGroup === true && { hasDefaultGroup: true }),
+      replicationFactor: optional(fields.replicationFactor, asCount),
       markedSinceMs: optional(fields.markedSinceMs, asCount),
       verified: optional(fields.verified, decodeVerification),
       parent: optional(fields.parent, (name) => decodeParent(name, listed)),

@@ -7,7 +7,8 @@ import { asHostId, hostOf, type MemberId, memberIdOf, onHostOf } from '../../dom
 import { zonedLayout } from '../../domain/cluster/layout.js';
 import type { MetaState } from '../../domain/cluster/meta-state.js';
 import { nextVoterChange } from '../../domain/cluster/meta-voters.js';
-import { mayGiveWay, type ZoneOf } from '../../domain/cluster/zones.js';
+import { HIGH_REPLICATION_FACTOR } from '../../domain/cluster/topology.js';
+import { crowdsFiveReplicas, mayGiveWay, type ZoneOf } from '../../domain/cluster/zones.js';
 
 /** A node of the new cluster. */
 export interface PlannedNode {
@@ -21,8 +22,11 @@ export interface PlannedNode {
 export const workersOf = ({ id, workers }: PlannedNode): MemberId[] =>
   Array.from({ length: workers }, (_, worker) => memberIdOf(asHostId(id), worker));
 
-export const replicationFactorOf = (nodes: readonly PlannedNode[]): number =>
-  Math.min(REPLICATION_FACTOR, nodes.length);
+/** Five replicas are kept where `norikv replicas 5` would accept the nodes and zones. @param wanted the backup's factor */
+export const replicationFactorOf = (nodes: readonly PlannedNode[], wanted: number | undefined): number => {
+  const holdsFive = nodes.length >= HIGH_REPLICATION_FACTOR && !crowdsFiveReplicas(nodes.map(({ zone }) => zone));
+  return wanted === HIGH_REPLICATION_FACTOR && holdsFive ? wanted : Math.min(REPLICATION_FACTOR, nodes.length);
+};
 
 export const zonesOf = (nodes: readonly PlannedNode[]): ZoneOf => {
   const zones = new Map(nodes.map(({ id, zone }) => [id, zone]));
@@ -30,13 +34,13 @@ export const zonesOf = (nodes: readonly PlannedNode[]): ZoneOf => {
 };
 
 /** By group index: the workers of the group's replicas, the preferred leader first. */
-export const placeReplicas = (nodes: readonly PlannedNode[], groupCount: number): MemberId[][] => {
+export const placeReplicas = (nodes: readonly PlannedNode[], groupCount: number, wanted?: number): MemberId[][] => {
   const zoneOf = zonesOf(nodes);
   const workers = new Map(nodes.map((node) => [node.id, workersOf(node)]));
   const members = [...workers.values()].flat();
   // Equal worker numbers let groups share peer frames.
-  const layout = zonedLayout([...workers.keys()], groupCount, replicationFactorOf(nodes), zoneOf).map((hosts, at) =>
-    hosts.map((host) => workers.get(host)![at % workers.get(host)!.length]!),
+  const layout = zonedLayout([...workers.keys()], groupCount, replicationFactorOf(nodes, wanted), zoneOf).map(
+    (hosts, at) => hosts.map((host) => workers.get(host)![at % workers.get(host)!.length]!),
   );
   const mayMove = (at: number, from: MemberId, to: MemberId): boolean => {
     const [neighbour] = onHostOf(to, layout[at]!);

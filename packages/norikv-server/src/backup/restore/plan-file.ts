@@ -84,7 +84,7 @@ const decodeFields = (fields: Fields): RestorePlan => {
   const groups = asList(fields.groups).map((workers) => asText(workers, /./).split(' '));
   asCount(groups.length, 1, SHARD_COUNT);
   const known = new Set(members.flatMap(workersOf));
-  const replicas = replicationFactorOf(members);
+  const replicas = replicationFactorOf(members, groups[0]!.length);
   if (
     groups.some((ids) => ids.length !== replicas || countHosts(ids) !== replicas || !ids.every((id) => known.has(id)))
   )

@@ -91,7 +91,7 @@ export const makePlan = async (request: PlanRequest): Promise<RestorePlan> => {
     term: termAfter(backup, nowMs),
     featureLevel: Math.max(dataLevel, members.some(({ workers }) => workers > 1) ? WORKERS_LEVEL : 0),
     members,
-    groups: placeReplicas(members, groupCount),
+    groups: placeReplicas(members, groupCount, backup.replicationFactor),
     ...(request.hasDefaultGroup && { hasDefaultGroup: true }),
     ...(request.isCopy && { isCopy: true }),
   };

@@ -9,7 +9,13 @@ import { encodeLastBackup } from '../../core/backup/last-backup.js';
 import { encodeMetaFile } from '../../core/meta/meta-group.js';
 import type { GroupStateMachine } from '../../core/state-machine/group-state-machine.js';
 import { decodeCapabilities } from '../../domain/cluster/capabilities.js';
-import { type GroupId, groupIndexOf, META_GROUP, SHARD_COUNT } from '../../domain/cluster/groups.js';
+import {
+  type GroupId,
+  groupIndexOf,
+  META_GROUP,
+  REPLICATION_FACTOR,
+  SHARD_COUNT,
+} from '../../domain/cluster/groups.js';
 import { isMainWorker, type MemberId } from '../../domain/cluster/hosts.js';
 import { MetaState } from '../../domain/cluster/meta-state.js';
 import { PROTOCOL_VERSION } from '../../domain/cluster/node-descriptor.js';
@@ -20,7 +26,7 @@ import { BackupError } from '../backup-error.js';
 import type { BackupReader } from '../repository/backup.js';
 import { checkFeatureLevel } from './archived-groups.js';
 import { GroupReplay, type ReplayOptions } from './group-replay.js';
-import { metaConfigOf, replicationFactorOf, workersOf, zonesOf } from './initial-cluster.js';
+import { metaConfigOf, workersOf, zonesOf } from './initial-cluster.js';
 import { checkPlan, checkPlannedBackup, NEW_PLAN_ADVICE, planRefusal, type RestorePlan } from './plan.js';
 import { clusterIdOf } from './plan-file.js';
 import { type DoubtfulTxn, PreparedTxns } from './prepared-txns.js';
@@ -145,7 +151,7 @@ const metaStateOf = (plan: RestorePlan, users: UserTable): MetaState => {
   const settings = {
     shardCount: SHARD_COUNT,
     groupCount: groups.length,
-    replicationFactor: replicationFactorOf(members),
+    replicationFactor: groups[0]!.length,
     protocolVersion: PROTOCOL_VERSION,
   };
   const cluster = {
@@ -177,7 +183,7 @@ const checkFreeSpace = async ({ reader, plan, fs, dataDir, nodeId }: RestoreOpti
   const advice =
     reader.backup.groupCount === 1
       ? 'Free some space, or use another --data-dir. More nodes do not help: each replays all of the one Raft group.'
-      : 'Free some space, use another --data-dir, or write a plan for more nodes with --members: each of N nodes stores 3/N of the data.';
+      : `Free some space, use another --data-dir, or write a plan for more nodes with --members: each of N nodes stores ${reader.backup.replicationFactor ?? REPLICATION_FACTOR}/N of the data.`;
   throw new BackupError(
     'RESTORE_FAILED',
     `${what} needs ${Math.ceil(share.neededBytes / MIB)} MiB in ${dataDir}, and the disk has ` +

@@ -161,11 +161,15 @@ export class BackupRun {
   /** Makes the draft a backup, and reports it to the cluster. `cut` is the result of `copy`. */
   async commit(cut: Cut): Promise<TakenBackup> {
     const { layout, reservations } = this.#plan!;
-    const { groupOfShard, groupCount, hasDefaultGroup } = layout;
+    const { groupOfShard, groupCount, hasDefaultGroup, replicationFactor } = layout;
     const { timeMs, featureLevel, users } = cut;
     const markedSinceMs = layout.marksAssignedIds ? (this.#options.writer.latest?.markedSinceMs ?? timeMs) : undefined;
     const header = { timeMs, featureLevel, groupOfShard, groupCount, hasDefaultGroup, markedSinceMs, users };
-    const backup = await this.#draft.commit({ ...header, isSourceEncrypted: this.#isSourceEncrypted });
+    const backup = await this.#draft.commit({
+      ...header,
+      replicationFactor,
+      isSourceEncrypted: this.#isSourceEncrypted,
+    });
     await this.record(cut);
     return { backup, cut, clockOffsetMs: this.#clockOffsetMs, snapshots: reservations.reasons };
   }

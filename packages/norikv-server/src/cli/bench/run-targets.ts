@@ -47,16 +47,18 @@ export const runTargets = async (client: NoriClient, options: TargetsOptions): P
 export interface ClusterShape {
   readonly groups: number;
   readonly members: number;
+  readonly replicationFactor?: number;
 }
 
 /** A sentence after a space, if more groups would let further members serve a missed target. Otherwise empty. */
 const groupLimit = (targets: readonly TargetResult[], shape: ClusterShape | undefined): string => {
   if (shape?.groups !== 1) return '';
+  const replicas = Math.max(REPLICATION_FACTOR, shape.replicationFactor ?? 0);
   const serving = (name: TargetResult['name']): number =>
-    name === 'put' || name === 'linearizable-get' ? 1 : REPLICATION_FACTOR;
+    name === 'put' || name === 'linearizable-get' ? 1 : replicas;
   if (!targets.some(({ name, verdict }) => verdict === 'missed' && serving(name) < shape.members)) return '';
   return (
-    ` Its one Raft group limits it: one of its ${shape.members} workers leads, and at most ${REPLICATION_FACTOR} ` +
+    ` Its one Raft group limits it: one of its ${shape.members} workers leads, and at most ${replicas} ` +
     'hold data. To use all, run norikv split.'
   );
 };

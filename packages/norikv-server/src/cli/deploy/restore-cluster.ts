@@ -280,7 +280,9 @@ class ClusterRestore {
     ];
     await say(`Verifying the backup on ${backups.main.id}.`);
     const result = await fleet.one(backups.main, (main) =>
-      backups.run<RestoreRecord & { behind: Undone[]; groups?: number; backupGroups?: number }>(main, ...words),
+      backups.run<
+        RestoreRecord & { behind: Undone[]; groups?: number; backupGroups?: number; replicationWarning?: string }
+      >(main, ...words),
     );
     const states = machines.map(({ state }) => state);
     const unstarted = recordsOf(states).filter((record) => !hasSwitched(record, states));
@@ -298,6 +300,7 @@ class ClusterRestore {
         'If that cluster serves, back it up. To undo that restore, name the backup with --at.',
       );
     }
+    if (result.replicationWarning !== undefined) await say(`WARNING: ${result.replicationWarning}`);
     const regrouping =
       result.groups === result.backupGroups
         ? undefined

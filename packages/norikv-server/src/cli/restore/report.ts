@@ -74,6 +74,13 @@ export const describePlan = (plan: RestorePlan, backup: Backup, source: string):
   ].join('\n');
 };
 
+/** Undefined if a restore with this factor keeps that of the backup's cluster. */
+export const fallbackOf = ({ replicationFactor: wanted = 0 }: Backup, replicationFactor: number): string | undefined =>
+  replicationFactor >= wanted
+    ? undefined
+    : `The backup's cluster had ${wanted} replicas, but this one gets ${replicationFactor}. Five need five nodes, and ` +
+      'zones that hold at most two each. Once the cluster has those, run norikv replicas 5.';
+
 export const warningOf = ({ clusterId, latest }: UndoneRestore): string =>
   `WARNING: This goes back behind the restore that created cluster ${clusterId}. ` +
   (latest === null ? 'If that one has accepted writes, no backup here has them.' : `Its latest backup is ${latest}.`);
@@ -97,6 +104,7 @@ export const writePlanCheck = (
       backupClusterId: backup.clusterId,
       backupGroups: backup.groupCount,
       groups: plan.groups.length,
+      replicationWarning: fallbackOf(backup, plan.groups[0]!.length),
       at,
       isLatest: selected === backups.at(-1),
       replacesClusterId,

@@ -11,7 +11,7 @@ import { BackupError } from '../../backup/backup-error.js';
 import type { Backup, BackupReader } from '../../backup/repository/backup.js';
 import { noteReplacing, noteRestored, wasRestored } from '../../backup/repository/notes.js';
 import { checkFeatureLevel } from '../../backup/restore/archived-groups.js';
-import { type PlannedNode, workersOf } from '../../backup/restore/initial-cluster.js';
+import { type PlannedNode, replicationFactorOf, workersOf } from '../../backup/restore/initial-cluster.js';
 import {
   checkPlan,
   checkPlannedBackup,
@@ -46,6 +46,7 @@ import { compareSettings, parseMembers, sourceOf } from './members.js';
 import {
   describePlan,
   doubtOf,
+  fallbackOf,
   type Outcome,
   warningOf,
   writeNodeCheck,
@@ -175,9 +176,12 @@ const planFor = async (
     checkConfirmed(replacement, selected, { isChosen: parseAt(flags.at) !== undefined }, named);
   for (const undone of replacement?.behind ?? []) writeError(warningOf(undone));
   if (flags.dryRun) await verifyBackup(store, backup.id, keys);
+  const replicationFactor = replicationFactorOf(members, backup.replicationFactor);
+  const fallback = fallbackOf(backup, replicationFactor);
+  if (fallback !== undefined) writeError(`WARNING: ${fallback}`);
   // A node that is restored alone adds its further workers when it starts.
   const workers = flags.members === undefined ? (loaded.config.workers ?? 1) : members.flatMap(workersOf).length;
-  const groups = groupsOf(backup, loaded, workers);
+  const groups = groupsOf(backup, loaded, workers, replicationFactor);
   const { groupCount } = groups;
   if (groupCount !== backup.groupCount) {
     writeError(
@@ -198,11 +202,12 @@ const groupsOf = (
   backup: Backup,
   { config }: LoadedConfig,
   workers: number,
+  replicationFactor: number,
 ): Pick<PlanRequest, 'groupCount' | 'hasDefaultGroup'> => {
   if (!config.hasDefaultGroups) return { groupCount: config.replicationGroups! };
   if (backup.groupCount === SHARD_COUNT) return { groupCount: Math.max(config.replicationGroups!, manyGroupsFor(1)) };
   if (!backup.hasDefaultGroup) return { groupCount: backup.groupCount };
-  if (workers > ONE_GROUP_MEMBERS_MAX) return { groupCount: manyGroupsFor(workers) };
+  if (workers > Math.max(ONE_GROUP_MEMBERS_MAX, replicationFactor)) return { groupCount: manyGroupsFor(workers) };
   return { groupCount: 1, hasDefaultGroup: true };
 };
 

@@ -21,7 +21,9 @@ export const describeSplit = (split: SplitStatus): string => {
   const start = startsInMs === undefined ? 'waiting' : `in ${formatDuration(startsInMs)} at the earliest`;
   const copied = copiedBytes < totalBytes ? `: ${formatBytes(copiedBytes)} of ${formatBytes(totalBytes)}` : '';
   return {
-    none: automatic ? 'automatic, an hour after the fifth member joins' : 'only with norikv split --force',
+    none: automatic
+      ? 'automatic, an hour after there are two more members than replicas'
+      : 'only with norikv split --force',
     planned: `planned into ${groups} groups, ${start}`,
     copying:
       totalBytes > 0 && copied === ''

@@ -28,6 +28,7 @@ import type {
   WriteRequest,
 } from '../../ports/kv.js';
 import type { ClusterWatch, SplitStatus } from '../../ports/monitoring.js';
+import type { TopologyChange, TopologyStatus } from '../../ports/topology.js';
 import type { Trace } from '../../ports/trace.js';
 import type { UserAdmin } from '../../ports/users.js';
 import { failRequest } from '../proposals/respond.js';
@@ -210,6 +211,20 @@ class GuardedNode implements KvNode {
 
   splitProgress(): Promise<SplitProgress> {
     return this.#guard.asUnloggedAdmin('split progress', () => this.#node.splitProgress());
+  }
+
+  changeTopology(change: TopologyChange): Promise<number> {
+    // As for a decommission, only the names of existing zones are logged.
+    const isKnown = (name: string): boolean => this.cluster().nodes.some(({ zone }) => zone === name);
+    const fields =
+      'leaderZones' in change
+        ? { operation: 'set leader zones', target: [...new Set(change.leaderZones)].filter(isKnown).join() }
+        : { operation: 'set replicas', target: String(change.replicationFactor) };
+    return this.#guard.asConfirmedAdmin(fields, () => this.#node.changeTopology(change));
+  }
+
+  topology(): Promise<TopologyStatus> {
+    return this.#guard.asUnloggedAdmin('topology', () => this.#node.topology());
   }
 }
 

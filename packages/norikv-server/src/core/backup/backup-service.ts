@@ -1,6 +1,6 @@
 import { MARKED_IDS_LEVEL } from '../../domain/cluster/features.js';
 import type { GroupConfig } from '../../domain/cluster/group-config.js';
-import type { GroupId } from '../../domain/cluster/groups.js';
+import { type GroupId, REPLICATION_FACTOR } from '../../domain/cluster/groups.js';
 import type { MetaState } from '../../domain/cluster/meta-state.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { UserTable } from '../../domain/users/user-table.js';
@@ -84,7 +84,8 @@ export class BackupService implements BackupSource {
 
   async layout(): Promise<ClusterLayout> {
     const { clusterId, meta, lastBackup, isEncrypted, replacement } = this.#opened();
-    const { level, groupOfShard, groups, nodes, split, hasDefaultGroup } = meta.state;
+    const { level, groupOfShard, groups, nodes, split, hasDefaultGroup, settings } = meta.state;
+    const { replicationFactor = 0 } = settings ?? {};
     const members = [...nodes.keys()].sort();
     const marksAssignedIds = [...nodes.values()].every(({ capabilities }) => capabilities.level >= MARKED_IDS_LEVEL);
     return {
@@ -99,6 +100,7 @@ export class BackupService implements BackupSource {
       ...(replacement.replacedBy.length > 0 && { isReplaced: true }),
       // An operator who has turned the automatic split off has chosen one group.
       ...(hasDefaultGroup && !split.wasCancelled && { hasDefaultGroup }),
+      ...(replicationFactor > REPLICATION_FACTOR && { replicationFactor }),
       ...(marksAssignedIds && { marksAssignedIds }),
       ...(split.phase === 'done' && { isSplit: true }),
     };

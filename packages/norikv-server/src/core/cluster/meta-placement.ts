@@ -5,11 +5,15 @@ import { type GroupId, META_GROUP } from '../../domain/cluster/groups.js';
 import { countHosts, hostOf, type MemberId } from '../../domain/cluster/hosts.js';
 import { ringHash } from '../../domain/cluster/layout.js';
 import { gatheredHosts } from '../../domain/cluster/leader-plan.js';
+import { zoneRank } from '../../domain/cluster/leader-zones.js';
 import type { GroupDescriptor } from '../../domain/cluster/meta-records.js';
 import type { MetaState } from '../../domain/cluster/meta-state.js';
 import { metaVoters } from '../../domain/cluster/meta-voters.js';
 import type { Placement, ReplicaDescriptor } from '../../ports/placement.js';
 import type { ClusterDirectory } from './cluster-directory.js';
+
+/** With leader zones, an election rank has the zone above this many values. */
+const RANKS_PER_ZONE = 2 ** 24;
 
 export class MetaPlacement implements Placement {
   readonly #nodeId: MemberId;
@@ -33,6 +37,10 @@ export class MetaPlacement implements Placement {
     this.#state = state;
     this.#directory = directory;
     this.#initialMembers = initialMembers;
+  }
+
+  get replicationFactor(): number | undefined {
+    return this.#state().settings?.replicationFactor;
   }
 
   replicaOf(group: GroupId): ReplicaDescriptor | undefined {
@@ -99,11 +107,20 @@ export class MetaPlacement implements Placement {
     return (initial ?? present[0])?.nodeId;
   }
 
+  /** This replica's rank in an election. The leader zones come first, so that a failover usually ends in the right one. */
+  readonly electionRank = (group: GroupId): number => {
+    const state = this.#state();
+    const { length } = state.topology.leaderZones;
+    const rank = this.#rankInZone(group);
+    if (length === 0 || group === META_GROUP) return rank;
+    return (length - zoneRank(state, this.#nodeId)) * RANKS_PER_ZONE + (rank % RANKS_PER_ZONE);
+  };
+
   /**
-   * This replica's rank in an election. With gathered leaders a host has the same rank in all groups, so that they stay
+   * With gathered leaders a host has the same rank in all groups, so that they stay
    * together after a failover. With spread leaders the rank follows the order of each group's replicas.
    */
-  readonly electionRank = (group: GroupId): number => {
+  #rankInZone(group: GroupId): number {
     const state = this.#state();
     if (this.#gathering.epoch !== state.epoch) {
       this.#gathering = { epoch: state.epoch, isGathered: gatheredHosts(state).length > 0 };
@@ -112,7 +129,7 @@ export class MetaPlacement implements Placement {
     const replicas = state.descriptorOf(group)?.replicas ?? [];
     const at = replicas.findIndex(({ nodeId }) => nodeId === this.#nodeId);
     return at < 0 ? 0 : replicas.length - at;
-  };
+  }
 
   clientAddressOf(nodeId: MemberId): string | undefined {
     return this.#directory.isGone(nodeId) ? undefined : this.#directory.storesOf(nodeId)[0]?.client;

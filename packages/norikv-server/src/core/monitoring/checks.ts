@@ -2,12 +2,14 @@
 //
 // Messages and advice refer to the local node as "this node", which `withNodeId` replaces in cluster-wide lists.
 
+import { REPLICATION_FACTOR } from '../../domain/cluster/groups.js';
 import { hostOf, isMainWorker, workerNumberOf } from '../../domain/cluster/hosts.js';
 import { asSentence } from '../../domain/punctuation.js';
 import { describeSkew } from '../time/clock-reporter.js';
 import { backupConditions } from './backup-checks.js';
 import type { Condition } from './condition.js';
 import { connectionConditions } from './connection-checks.js';
+import { stopAdvice } from './failure-tolerance.js';
 import { type HealthCounters, type HealthInput, isFailure } from './health-input.js';
 import { hostMembers } from './host-status.js';
 import { integrityConditions } from './integrity-checks.js';
@@ -21,7 +23,7 @@ import { splitConditions } from './split-checks.js';
 import { successionConditions } from './succession-checks.js';
 import { txnConditions } from './txn-checks.js';
 import { workerConditions } from './worker-checks.js';
-import { zoneConditions } from './zone-checks.js';
+import { leaderZoneConditions, zoneConditions } from './zone-checks.js';
 
 type Check = (now: HealthInput, before: HealthInput) => readonly Condition[];
 
@@ -107,11 +109,19 @@ const noLeader: Check = ({ replication: { unavailable, lacksContact } }) => {
   ];
 };
 
-const underReplicatedGroups: Check = ({ nodes, replication: { underReplicated, wanted, lacksContact } }) => {
+const underReplicatedGroups: Check = ({
+  nodes,
+  replication: { underReplicated, wanted, lacksContact },
+  failureTolerance = 0,
+}) => {
   if (underReplicated.length === 0) return NONE;
   const whileAllRun = lacksContact
-    ? `${CHECK_CONTACT} ${KEEP_OTHERS_UP}`
+    ? `${CHECK_CONTACT} ${stopAdvice(failureTolerance)}`
     : 'Replicas are being added. If that takes long, check the disk and the network of the newest nodes.';
+  const whileSomeAreDown =
+    failureTolerance > 0
+      ? `Start or replace the nodes that are down. ${stopAdvice(failureTolerance)}`
+      : 'Start or replace the nodes that are down, and do not stop another node meanwhile.';
   return [
     {
       code: 'FEW_COPIES',
@@ -120,9 +130,7 @@ const underReplicatedGroups: Check = ({ nodes, replication: { underReplicated, w
       message:
         `${count(underReplicated.length, 'Raft group is', 'Raft groups are')} under-replicated, ` +
         `with fewer than ${wanted} live replicas.`,
-      advice: nodes.every(({ state }) => state === 'alive')
-        ? whileAllRun
-        : 'Start or replace the nodes that are down, and do not stop another node meanwhile.',
+      advice: nodes.every(({ state }) => state === 'alive') ? whileAllRun : whileSomeAreDown,
     },
   ];
 };
@@ -158,7 +166,9 @@ const votersMissing: Check = (now) =>
       isCritical: false,
       message:
         `${nameOf(nodeId)} is not yet a voter in ${count(missingVoters, 'Raft group')} that this node leads. ` +
-        'A group with fewer than three voters cannot tolerate a failure.',
+        (now.replication.factor > REPLICATION_FACTOR
+          ? 'A group with fewer than five voters cannot tolerate two failures.'
+          : 'A group with fewer than three voters cannot tolerate a failure.'),
       advice: 'Do not stop a node until the new nodes have received their replicas.',
     }));
 
@@ -192,7 +202,7 @@ const writesRefused: Check = ({ refusals, isFenced, replacedBy = [] }) =>
       : 'Other nodes continue to serve the groups that they lead.',
   }));
 
-const lowDiskSpace: Check = ({ isDiskFull, groupCount, measures: { diskBytes, diskFreeBytes } }) => {
+const lowDiskSpace: Check = ({ isDiskFull, groupCount, replication, measures: { diskBytes, diskFreeBytes } }) => {
   // A full disk is reported as WRITES_REFUSED instead.
   if (isDiskFull) return NONE;
   if (diskBytes === 0 || diskFreeBytes >= FREE_SHARE_MIN * diskBytes) return NONE;
@@ -208,7 +218,7 @@ const lowDiskSpace: Check = ({ isDiskFull, groupCount, measures: { diskBytes, di
         'Free disk space, run norikv compact after deletes, or ' +
         (groupCount === 1
           ? 'enlarge the disks, one node at a time. With one Raft group, further nodes take no data.'
-          : 'add nodes beyond the third.') +
+          : `add nodes beyond the ${replication.factor > REPLICATION_FACTOR ? 'fifth' : 'third'}.`) +
         ' Writes are rejected when the disk is full.',
     },
   ];
@@ -230,7 +240,7 @@ const diskSlow: Check = ({ measures: now }, { measures: before }) => {
   ];
 };
 
-const diskStalled: Check = ({ diskStalledMs = 0 }) => {
+const diskStalled: Check = ({ diskStalledMs = 0, failureTolerance }) => {
   if (diskStalledMs === 0) return NONE;
   return [
     {
@@ -238,7 +248,7 @@ const diskStalled: Check = ({ diskStalledMs = 0 }) => {
       subject: '',
       isCritical: true,
       message: `The disk of this node is stalled: a WAL write has not completed for ${Math.round(diskStalledMs / 1000)} s.`,
-      advice: `Check the data volume and the kernel log. If the disk does not recover, replace the node. ${KEEP_OTHERS_UP}`,
+      advice: `Check the data volume and the kernel log. If the disk does not recover, replace the node. ${stopAdvice(failureTolerance)}`,
     },
   ];
 };
@@ -371,7 +381,11 @@ const integrityProblems: Check = ({ integrity, atMs }) =>
 
 const backupProblems: Check = ({ backup }) => (backup === undefined ? NONE : backupConditions(backup));
 
-const zonesAtRisk: Check = ({ nodes, replication }) => zoneConditions(hostMembers(nodes), replication.zonesAtRisk);
+const zonesAtRisk: Check = ({ nodes, replication }) =>
+  zoneConditions(hostMembers(nodes), replication.zonesAtRisk, replication.factor);
+
+const leaderZonesUnmet: Check = ({ leadership }) =>
+  leadership === undefined ? NONE : leaderZoneConditions(leadership);
 
 const CHECKS: readonly Check[] = [
   nodesDown,
@@ -387,6 +401,7 @@ const CHECKS: readonly Check[] = [
   txnConditions,
   integrityProblems,
   zonesAtRisk,
+  leaderZonesUnmet,
   lowDiskSpace,
   diskSlow,
   writesStall,

@@ -13,12 +13,13 @@ const SAMPLE_INTERVAL_MS = 1000;
 const PENDING_MS = FAILOVER_MS;
 /** How long a condition is still reported after it was last detected. */
 const RESOLVE_MS = 15_000;
-/** These describe which nodes are up, or the phase of a split, so they are listed only while they are true. */
+/** These describe which nodes are up or lead, or the phase of a split, so they are listed only while they are true. */
 const CURRENT_ONLY: readonly ProblemCode[] = [
   'NODE_AWAY',
   'WORKER_AWAY',
   'NO_LEADER',
   'FEW_COPIES',
+  'LEADER_ZONE_UNMET',
   'SPLIT_PLANNED',
   'SPLIT_RUNNING',
   'SPLIT_FAILED',

@@ -15,6 +15,7 @@ export type ProblemCode =
   | 'SNAPSHOT_LIMIT'
   | 'FEW_COPIES'
   | 'ZONE_AT_RISK'
+  | 'LEADER_ZONE_UNMET'
   | 'REPLICA_BEHIND'
   | 'REPLICA_DAMAGED'
   | 'REPLICA_EMPTIED'

@@ -1,7 +1,7 @@
 // What the dashboard and `norikv top` say about the Raft groups. Both count the data groups of the cluster map.
 // A sample's `leads` and `follows` count running replicas instead: they include the meta group, and omit the groups
 // that have had no write.
-import type { ClusterGroup } from '../../ports/monitoring.js';
+import type { ClusterGroup, ClusterReport } from '../../ports/monitoring.js';
 
 /** @param position of a node, as the groups name it */
 export const rolesOf = (
@@ -21,4 +21,18 @@ export const describeAvailability = (groups: readonly ClusterGroup[]): string =>
   if (groups.length === 1) return lost === 0 ? 'The Raft group is available' : 'The Raft group has no leader';
   if (lost === 0) return 'All Raft groups are available';
   return `${lost} of ${groups.length} Raft groups ${lost === 1 ? 'has' : 'have'} no leader`;
+};
+
+/** For a sentence about the cluster, after its subject. */
+export const describeTolerance = (tolerance: number): string => {
+  if (tolerance < 0) return 'has a Raft group without a quorum';
+  if (tolerance === 0) return 'survives no further node failure';
+  return `survives ${tolerance} node ${tolerance === 1 ? 'failure' : 'failures'}`;
+};
+
+/** A sentence after a space. Empty while a group has no leader, and if no node reports what the cluster survives. */
+export const describeSurvival = ({ nodes, groups }: Pick<ClusterReport, 'nodes' | 'groups'>): string => {
+  const tolerances = nodes.flatMap(({ report }) => report?.replication?.failureTolerance ?? []);
+  if (tolerances.length === 0 || leaderlessCount(groups) > 0) return '';
+  return ` The cluster ${describeTolerance(Math.min(...tolerances))}.`;
 };

@@ -1,6 +1,7 @@
 import type { Meter } from 'nori-observe';
 import { countHosts } from '../../domain/cluster/hosts.js';
 import type { HealthInput } from './health-input.js';
+import { ledElsewhere } from './zone-checks.js';
 
 /** Returns a function that exports the cluster's health, as this node sees it, as metrics. */
 export const healthGauges = (meter: Meter): ((input: HealthInput) => void) => {
@@ -15,6 +16,12 @@ export const healthGauges = (meter: Meter): ((input: HealthInput) => void) => {
     'Available Raft groups with fewer live, connected replicas than the replication factor.',
   );
   const zonesAtRisk = gauge('cluster_zones_at_risk', 'Zones whose loss would leave a Raft group without a quorum.');
+  const factor = gauge('cluster_replication_factor', 'Replicas that each Raft group should have.');
+  const tolerance = gauge(
+    'cluster_failure_tolerance',
+    'Further node failures that every Raft group survives now, or -1 without a quorum. Use the minimum over all nodes.',
+  );
+  const elsewhere = gauge('cluster_groups_led_elsewhere', 'Raft groups that are led outside the first leader zone.');
   const cutOff = gauge(
     'norikv_leaders_unreachable',
     'Members whose missing peer links keep this node from being ready.',
@@ -31,7 +38,19 @@ export const healthGauges = (meter: Meter): ((input: HealthInput) => void) => {
     'Share of the data that the slowest replica has copied for a split.',
   );
   const failed = gauge('norikv_split_failed_attempts', 'Failed attempts of a split that is running or has given up.');
-  return ({ nodes, replication, cutOffFrom = [], udpBlocked = [], diskStalledMs = 0, split }) => {
+  return ({
+    nodes,
+    replication,
+    cutOffFrom = [],
+    udpBlocked = [],
+    diskStalledMs = 0,
+    split,
+    failureTolerance,
+    leadership,
+  }) => {
+    factor.set(replication.factor);
+    if (failureTolerance !== undefined) tolerance.set(failureTolerance);
+    elsewhere.set(leadership === undefined ? 0 : ledElsewhere(leadership).length);
     const { phase, copiedBytes = 0, totalBytes = 0, failedAttempts = 0, startsInMs } = split?.status ?? {};
     planned.set(Number(phase === 'planned' || startsInMs !== undefined));
     running.set(Number(phase === 'copying'));

@@ -15,6 +15,7 @@ import type { ConnectionHealth } from './connection-checks.js';
 import type { DedupHealth, MemoryHealth } from './memory-checks.js';
 import type { ReplicationHealth } from './replication.js';
 import type { SnapshotHealth } from './snapshot-checks.js';
+import type { Leadership } from './zone-checks.js';
 
 const GOOD: ReadonlySet<string> = new Set(['OK', 'NOT_FOUND', 'NOT_LEADER']);
 
@@ -94,6 +95,9 @@ export interface HealthInput {
   /** How long a node may be down before its replicas are replaced. */
   readonly replaceAfterMs: number;
   readonly replication: ReplicationHealth;
+  /** See `ReplicationSummary`. Undefined while the node starts, like `leadership`. */
+  readonly failureTolerance?: number | undefined;
+  readonly leadership?: Leadership | undefined;
   /** Of the peers in the groups that this node leads. */
   readonly lags: readonly PeerLag[];
   readonly troubledCopies?: readonly TroubledCopy[] | undefined;

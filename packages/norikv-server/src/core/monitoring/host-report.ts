@@ -2,7 +2,7 @@
 import { MEMBERS_MAX } from '../../domain/cluster/hosts.js';
 import type { IntegrityStatus } from '../../ports/integrity.js';
 import { type NodeReport, SAMPLE_FIELDS, type Sample } from '../../ports/monitoring.js';
-import { combineProblems, combineStorage, sumOf } from './host-status.js';
+import { combineProblems, combineStorage, leastTolerant, sumOf } from './host-status.js';
 import { combineEncryption } from './old-keys.js';
 
 /** A row stands for its worker for this long, which is twice the distance between rows. */
@@ -83,6 +83,7 @@ export const combineReports = (workers: readonly WorkerHistory[], silent: readon
     ...first.report,
     ...combineStorage(reports),
     encryption: combineEncryption(reports),
+    ...leastTolerant(reports),
     ...(integrity.length > 0 && { integrity: combineIntegrity(integrity) }),
     uptimeMs: Math.max(...reports.map(({ uptimeMs }) => uptimeMs)),
     ready: silent.length === 0 && reports.every(({ ready }) => ready),

@@ -2,7 +2,7 @@
 import { hostOf, mainWorkerOf } from '../../domain/cluster/hosts.js';
 import { asClause } from '../../domain/punctuation.js';
 import type { NodeStatus } from '../../ports/kv.js';
-import type { ClusterMember, Problem } from '../../ports/monitoring.js';
+import type { ClusterMember, Problem, ReplicationSummary } from '../../ports/monitoring.js';
 import type { StorageStats } from '../../ports/storage.js';
 import type { WorkerInfo } from '../../ports/workers.js';
 import { combineEncryption } from './old-keys.js';
@@ -37,6 +37,15 @@ export const combineStorage = (
     },
     log: { segments: sumOf(parts, ({ log }) => log.segments), bytes: sumOf(parts, ({ log }) => log.bytes) },
   };
+};
+
+/** Each worker knows the voters only of its own groups, so the node has the least of their figures. */
+export const leastTolerant = <Summary extends ReplicationSummary>(
+  parts: readonly { readonly replication?: Summary | undefined }[],
+): { readonly replication?: Summary } => {
+  const summaries = parts.flatMap(({ replication }) => replication ?? []);
+  const [replication] = summaries.sort((a, b) => a.failureTolerance - b.failureTolerance);
+  return replication === undefined ? {} : { replication };
 };
 
 /** Lists each problem once. One that only some workers have with the same words names its worker. */
@@ -89,6 +98,7 @@ export const hostStatus = (own: NodeStatus): NodeStatus => {
     ...own,
     ...combineStorage(all),
     encryption: combineEncryption(all),
+    ...leastTolerant(all),
     nodeId: mainWorkerOf(hostOf(own.nodeId)),
     uptimeMs: Math.max(...all.map(({ uptimeMs }) => uptimeMs)),
     problems: combineProblems(new Map(Array.from(statuses, ([number, { problems }]) => [number, problems]))),

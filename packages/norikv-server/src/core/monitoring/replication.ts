@@ -49,6 +49,7 @@ export const groupsOf = (
 };
 
 export interface ReplicationHealth {
+  readonly factor: number;
   /** The number of replicas that each group should have. */
   readonly wanted: number;
   /** Groups without a live majority. */
@@ -74,6 +75,7 @@ export const replicationHealth = (
   );
   const lacksContact = groups.some(({ copies }) => copies !== undefined);
   return {
+    factor: replicationFactor,
     wanted,
     unavailable,
     underReplicated,

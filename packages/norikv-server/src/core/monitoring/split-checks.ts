@@ -1,6 +1,7 @@
 // The health checks of a cluster with one Raft group: a split that is planned, runs or has failed, and signs that the
 // cluster has outgrown its group. All are warnings.
-import { AUTOMATIC_SPLIT_MEMBERS } from '../../domain/cluster/default-groups.js';
+import { automaticSplitMembers } from '../../domain/cluster/default-groups.js';
+import { REPLICATION_FACTOR } from '../../domain/cluster/groups.js';
 import { inMib } from '../../domain/snapshot-room.js';
 import type { SplitStatus } from '../../ports/monitoring.js';
 import type { Condition } from './condition.js';
@@ -24,18 +25,20 @@ const warning = (code: Condition['code'], subject: string, message: string, advi
 
 const roomOf = (bytes: number): string => (bytes === 0 ? '' : `The copy needs ${inMib(bytes)} on this node. `);
 
-const startOf = ({ startsInMs }: SplitStatus): string =>
+const startOf = ({ startsInMs }: SplitStatus, replicationFactor: number): string =>
   startsInMs === undefined
-    ? `once ${AUTOMATIC_SPLIT_MEMBERS} members have been healthy for an hour`
+    ? `once ${automaticSplitMembers(replicationFactor)} members have been healthy for an hour`
     : `in ${Math.ceil(startsInMs / 60_000)} min at the earliest`;
 
 /** The messages are the same on all nodes, so that lists have them once. What changes is in the advice. */
-const ofPhase = (split: SplitStatus, roomBytes: number): Condition[] => {
+const ofPhase = (split: SplitStatus, roomBytes: number, replicationFactor: number): Condition[] => {
   const { phase, groups, reason, copiedBytes, totalBytes, startsInMs } = split;
   const waits = reason === '' ? '' : `It waits: ${reason} `;
   if (phase === 'planned') {
     const message = `The cluster has grown, and will split its Raft group into ${groups} by itself.`;
-    const advice = `The split begins ${startOf(split)}. ${waits}${COST} ${roomOf(roomBytes)}To begin now, run norikv split. ${KEEP}`;
+    const five =
+      replicationFactor > REPLICATION_FACTOR ? '' : 'If the nodes are for five replicas, run norikv replicas 5. ';
+    const advice = `The split begins ${startOf(split, replicationFactor)}. ${waits}${COST} ${roomOf(roomBytes)}To begin now, run norikv split. ${five}${KEEP}`;
     return warning('SPLIT_PLANNED', '', message, advice);
   }
   if (phase === 'copying') {
@@ -44,7 +47,7 @@ const ofPhase = (split: SplitStatus, roomBytes: number): Condition[] => {
     return warning('SPLIT_RUNNING', '', `The cluster is splitting its Raft group into ${groups}.`, advice);
   }
   if (phase !== 'failed') return [];
-  const retry = startsInMs === undefined ? '' : `The cluster tries again ${startOf(split)}. `;
+  const retry = startsInMs === undefined ? '' : `The cluster tries again ${startOf(split, replicationFactor)}. `;
   const message = `A split has given up, and the cluster still has one Raft group. ${reason}`;
   return warning('SPLIT_FAILED', '', message, `Remove the cause, and run norikv split. ${retry}${KEEP}`);
 };
@@ -54,8 +57,10 @@ const outgrown = ({ nodes, replication, split, measures }: HealthInput): Conditi
   const { replicaBytes, roomBytes } = split!;
   const advise = (subject: string, message: string, purpose: string): Condition[] =>
     warning('SPLIT_ADVISED', subject, message, `${purpose}, run norikv split. ${COST} ${roomOf(roomBytes)}${KEEP}`);
-  // A fourth member beside one that is leaving or down is its replacement.
-  const isIdle = nodes.length > 3 && nodes.every(({ state, leaving }) => state === 'alive' && !leaving);
+  // A further member beside one that is leaving or down is its replacement.
+  const isIdle =
+    nodes.length > Math.max(REPLICATION_FACTOR, replication.factor) &&
+    nodes.every(({ state, leaving }) => state === 'alive' && !leaving);
   const { diskBytes, diskFreeBytes } = measures;
   const idle = `The cluster has ${nodes.length} members, but only ${replication.wanted} can hold its one Raft group.`;
   const large = 'The only Raft group has more than 10 GiB, which a repair or a new node copies in one piece.';
@@ -89,6 +94,7 @@ const saturatedByGets = (now: HealthInput, before: HealthInput): Condition[] => 
 export const splitConditions = (now: HealthInput, before: HealthInput): Condition[] => {
   if (now.split === undefined) return [];
   const { status } = now.split;
-  if (status.phase !== 'none' && status.phase !== 'cancelled') return ofPhase(status, now.split.roomBytes);
+  if (status.phase !== 'none' && status.phase !== 'cancelled')
+    return ofPhase(status, now.split.roomBytes, now.replication.factor);
   return [...(status.automatic ? outgrown(now) : []), ...saturatedByGets(now, before)];
 };

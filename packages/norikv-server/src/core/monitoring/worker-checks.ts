@@ -5,6 +5,7 @@ import { hostOf, MEMBERS_MAX, workerNumberOf } from '../../domain/cluster/hosts.
 import { asSentence } from '../../domain/punctuation.js';
 import type { WorkerInfo } from '../../ports/workers.js';
 import type { Condition } from './condition.js';
+import { stopAdvice } from './failure-tolerance.js';
 import type { HealthInput } from './health-input.js';
 import { hostMembers } from './host-status.js';
 
@@ -14,7 +15,7 @@ const SATURATED_SHARE = 0.9;
 const SATURATED_MS = 8_000;
 
 /** Workers that are down, on any node that is up otherwise. */
-const workersAway = ({ nodes }: HealthInput): Condition[] => {
+const workersAway = ({ nodes, failureTolerance }: HealthInput): Condition[] => {
   const upHosts = hostMembers(nodes).flatMap(({ nodeId, state }) => (state === 'alive' ? nodeId : []));
   return nodes
     .filter(({ nodeId, state }) => state !== 'alive' && upHosts.includes(hostOf(nodeId)))
@@ -25,7 +26,7 @@ const workersAway = ({ nodes }: HealthInput): Condition[] => {
       message: `Worker ${workerNumberOf(nodeId)} of node ${hostOf(nodeId)} is unreachable.`,
       advice:
         `Check the log of node ${hostOf(nodeId)}, and that the firewall admits its worker-ports over TCP and UDP. ` +
-        'Do not stop another node meanwhile.',
+        stopAdvice(failureTolerance),
     }));
 };
 

@@ -2,10 +2,12 @@ import type { Clock } from 'nori-io';
 import { addCount } from '../../domain/cluster/balance.js';
 import { hostOf, workerNumberOf } from '../../domain/cluster/hosts.js';
 import { canGather, gatheredHosts, type LeaderPlacement } from '../../domain/cluster/leader-plan.js';
+import type { LeaderStanding } from '../../domain/cluster/leader-zones.js';
 import type { MetaState } from '../../domain/cluster/meta-state.js';
 import type { LeaderGoal } from '../../domain/cluster/placement-plan.js';
 import type { LoadReport } from '../../ports/load-reports.js';
 import type { Logger } from '../../ports/logger.js';
+import { FAULT_MS, LeaderStandings } from './leader-standings.js';
 import { REPORT_INTERVAL_MS } from './load-reporter.js';
 
 /** A report counts for this long, and a new meta leader waits as long for the first ones. */
@@ -14,8 +16,6 @@ const REPORT_LIFETIME_MS = 3 * REPORT_INTERVAL_MS;
 const CALM_LOAD = 0.35;
 /** How long the cluster must be calm. The time doubles, up to the maximum, whenever a gathering ends before that. */
 const CALM_MS = { min: 30_000, max: 16 * 60_000 };
-/** A leading host stays preferred through a shorter fault, such as its catch-up after a restart. */
-const FAULT_MS = 10_000;
 /** After a decision to spread, it takes precedence over replica moves and absent nodes for this long. */
 const URGENT_MS = 10_000;
 
@@ -59,13 +59,15 @@ interface Tenure {
  * - The result only sets preferred leaders. A lost, late or repeated report can cost speed, but never safety.
  * - The meta state is the only record of a decision. A new meta leader continues with the placement that it finds.
  * - A node whose own planner would spread the leaders, by its release or its setting, does not report. So `auto` keeps
- *   such a cluster spread, whichever node leads the meta group.
+ *   such a cluster spread, whichever node leads the meta group. With leader zones every node reports, because those
+ *   need its fitness.
  */
 export class LeaderPolicy {
   readonly #deps: LeaderPolicyDependencies;
   readonly #reports = new Map<string, { readonly report: LoadReport; readonly atMs: number }>();
   #tenure: Tenure | undefined;
   #calmMs = CALM_MS.min;
+  #standings: LeaderStandings | undefined;
   /** The results of the passes over all groups, which change only with the epoch. */
   #layout: { readonly epoch: number; readonly canGather: boolean; readonly hosts: readonly string[] } | undefined;
 
@@ -82,14 +84,32 @@ export class LeaderPolicy {
     this.#tenure = undefined;
   }
 
+  /** Call it about twice a second on every node. Undefined without leader zones. */
+  standing(state: MetaState, isUp: (nodeId: string) => boolean): LeaderStanding | undefined {
+    this.#standings = state.topology.leaderZones.length === 0 ? undefined : (this.#standings ?? new LeaderStandings());
+    if (this.#standings === undefined) return undefined;
+    const nowMs = this.#deps.clock.monotonic();
+    const reports = this.#currentReports(nowMs, isUp);
+    const unfit = unfitOf(reports);
+    return this.#standings.update(state, nowMs, (id) => {
+      if (!isUp(id)) return 'down';
+      if (unfit.includes(id)) return 'unfit';
+      return this.#reports.has(id) ? 'well' : 'unknown';
+    });
+  }
+
+  #currentReports(nowMs: number, isUp: (nodeId: string) => boolean): LoadReport[] {
+    for (const [id, { atMs }] of this.#reports) if (nowMs - atMs > REPORT_LIFETIME_MS) this.#reports.delete(id);
+    return Array.from(this.#reports.values(), ({ report }) => report).filter(({ nodeId }) => isUp(nodeId));
+  }
+
   /** Call it about twice a second while this node leads the meta group. */
   decide(state: MetaState, isUp: (nodeId: string) => boolean): LeaderGoal {
     const { placement, clock } = this.#deps;
     if (placement === 'spread') return SPREAD;
     const nowMs = clock.monotonic();
-    for (const [id, { atMs }] of this.#reports) if (nowMs - atMs > REPORT_LIFETIME_MS) this.#reports.delete(id);
-    const reports = Array.from(this.#reports.values(), ({ report }) => report).filter(({ nodeId }) => isUp(nodeId));
-    const unfit = reports.flatMap(({ nodeId, isImpaired, lagging }) => (isImpaired ? [nodeId, ...lagging] : lagging));
+    const reports = this.#currentReports(nowMs, isUp);
+    const unfit = unfitOf(reports);
     if (placement === 'gather') return { type: 'gather', avoided: unfit };
 
     if (this.#layout?.epoch !== state.epoch) {
@@ -153,6 +173,9 @@ export class LeaderPolicy {
     this.#deps.logger.info({}, `Spreading the leaders of the Raft groups, because ${reason}`);
   }
 }
+
+const unfitOf = (reports: readonly LoadReport[]): string[] =>
+  reports.flatMap(({ nodeId, isImpaired, lagging }) => (isImpaired ? [nodeId, ...lagging] : lagging));
 
 const reasonToSpread = (reports: readonly LoadReport[]): string | undefined => {
   for (const { nodeId, isOverloaded, exceedsCache } of reports) {

@@ -6,6 +6,7 @@ import type { GroupDescriptor, GroupReplica } from '../../domain/cluster/meta-re
 import type { MetaState } from '../../domain/cluster/meta-state.js';
 import {
   hasSurplus,
+  isLive,
   type LeaderGoal,
   type NodeAvailability,
   planChanges,
@@ -23,6 +24,7 @@ import type { MetaClient } from '../meta/meta-client.js';
 import { sleepUnref } from '../time/waiting.js';
 import type { LeaderPolicy } from './leader-policy.js';
 import type { LoadReporter } from './load-reporter.js';
+import { byLeaderZone, idsOf, lowerGroup } from './lowering-step.js';
 import { SlowNodes, type SlowNodesOptions } from './slow-nodes.js';
 
 const INTERVAL_MS = 500;
@@ -46,7 +48,7 @@ export interface ControllableLog extends ReplicatedLog {
 export interface LeaderPlacer {
   readonly policy: LeaderPolicy;
   readonly links: LinkMonitor;
-  /** Undefined if the policy needs no reports. */
+  /** Undefined while the policy needs no reports. */
   readonly reporter: LoadReporter | undefined;
 }
 
@@ -83,6 +85,9 @@ export interface PlacementReconcilerDependencies
  *    surplus replica is its own, it transfers leadership first.
  * 4. It commits `remove-replica` to the meta group.
  * 5. The node of the removed replica sees that in the meta state and deletes the replica.
+ *
+ * A higher replication factor adds replicas in the same way, without a removal. After a lower one, `lowerGroup` takes
+ * the place of steps 1 to 3.
  *
  * Invariants:
  * - The meta state and the Raft configuration are the only record of a move, so any new leader can continue it.
@@ -161,7 +166,11 @@ export class PlacementReconciler extends PeriodicTask {
     const control = log.control(META_GROUP);
     leaders?.reporter?.sample(control?.leaderNode, lags);
     const isUp = (id: string): boolean => state.nodes.has(id) && this.#availabilityForPlan(id) === 'up';
-    if (control?.leads === true) return leaders?.policy.decide(state, isUp);
+    const standing = leaders?.policy.standing(state, isUp);
+    if (control?.leads === true) {
+      const goal = leaders?.policy.decide(state, isUp);
+      return standing === undefined ? goal : { ...goal!, standing };
+    }
     leaders?.policy.resign();
     return undefined;
   }
@@ -218,10 +227,14 @@ export class PlacementReconciler extends PeriodicTask {
       const control = this.#deps.log.control(group);
       // A replica that does not exist yet gets this configuration when it is created.
       if (control === undefined) continue;
-      this.#configured[group] = descriptor;
+      this.#configured[group] = surplus === undefined ? descriptor : undefined;
       for (const { replicaId, nodeId } of descriptor.replicas) control.setPeer(replicaId, nodeId);
       // Do not transfer leadership back to a replica that is being removed.
-      control.prefer(descriptor.replicas.find(({ replicaId }) => replicaId !== surplus?.replicaId)!.replicaId);
+      const leaving = state.topology.lowering.get(groupIndexOf(group)) ?? [surplus?.replicaId];
+      const staying = descriptor.replicas.filter(({ replicaId }) => !leaving.includes(replicaId));
+      const [preferred = descriptor.replicas[0]!] =
+        staying[0] === descriptor.replicas[0] ? staying : byLeaderZone(state, staying);
+      control.prefer(preferred.replicaId);
     }
   }
 
@@ -263,6 +276,8 @@ export class PlacementReconciler extends PeriodicTask {
     const descriptor = state.descriptorOf(group)!;
     const members = descriptor.replicas.map(({ nodeId }) => nodeId);
     if (!hasSurplus(members, state.settings!.replicationFactor)) return undefined;
+    // A lowering chooses its replicas itself, and needs only to know that there is a surplus.
+    if (state.topology.lowering.has(groupIndexOf(group))) return descriptor.replicas.at(-1);
     if (this.#surpluses?.epoch !== state.epoch) {
       this.#surpluses = { epoch: state.epoch, byGroupIndex: surplusReplicas(state, this.#availabilityOf) };
     }
@@ -320,8 +335,15 @@ export class PlacementReconciler extends PeriodicTask {
     // Ids only grow, so a replica that is missing while a younger one is a member has been removed.
     const youngest = Math.max(...members);
     const outside = replicas.filter(({ replicaId }) => !members.includes(replicaId));
-    const removed = outside.find((replica) => replica.replicaId < youngest || isSurplus(replica));
+    const isLowering = this.#deps.state().topology.lowering.has(groupIndexOf(group));
+    const removed = outside.find((replica) => isLowering || replica.replicaId < youngest || isSurplus(replica));
     if (removed !== undefined) return this.#recordRemoval(group, removed.replicaId, control);
+    if (isLowering) {
+      // A further member is one that this node's meta state does not have yet.
+      if (members.length > replicas.length) return;
+      const { state, directory } = this.#deps;
+      return lowerGroup(group, control, { nodeId: directory.nodeId, state, availabilityOf: this.#availabilityOf });
+    }
     if (outside.length > 0) {
       for (const { replicaId, nodeId } of outside) control.setPeer(replicaId, nodeId);
       return control.add(idsOf(outside), 'learner');
@@ -331,6 +353,18 @@ export class PlacementReconciler extends PeriodicTask {
     if (surplus === undefined) return control.add(idsOf(newLearners), 'voter');
     const nodeIds = replicas.map(({ nodeId }) => nodeId);
     const [next] = newLearners;
+    // The move's new replica was promoted beside the surplus one. If it has failed since, it is the one to go.
+    const failed = replicas.find(
+      ({ replicaId, nodeId }) => replicaId === youngest && !isLive(this.#availabilityOf(nodeId)),
+    );
+    if (
+      next === undefined &&
+      failed !== undefined &&
+      isLive(this.#availabilityOf(surplus.nodeId)) &&
+      !control.isCaughtUp(youngest)
+    ) {
+      return control.remove(failed.replicaId);
+    }
     if (surplus.nodeId !== this.#deps.directory.nodeId) {
       if (control.isDamaged && !this.#isWrittenOff(surplus.nodeId)) return;
       return next === undefined
@@ -339,7 +373,7 @@ export class PlacementReconciler extends PeriodicTask {
     }
     // A leader that removed itself would force an election, so it transfers leadership first. Writes wait during a
     // transfer, so only voters that have caught up are candidates.
-    const successors = replicas.filter(
+    const successors = byLeaderZone(this.#deps.state(), replicas).filter(
       (replica) => voters.includes(replica.replicaId) && !isSurplus(replica) && control.isCaughtUp(replica.replicaId),
     );
     // If no voter accepts, promote the learners so that one of them can.
@@ -384,5 +418,3 @@ export class PlacementReconciler extends PeriodicTask {
 const strayOf = ({ replicas, nextReplicaId }: GroupDescriptor, { voters, learners }: GroupConfig): number | undefined =>
   // An id at or above `nextReplicaId` was assigned after this state.
   [...voters, ...learners].find((id) => id < nextReplicaId && !replicas.some(({ replicaId }) => replicaId === id));
-
-const idsOf = (replicas: readonly GroupReplica[]): number[] => replicas.map(({ replicaId }) => replicaId);

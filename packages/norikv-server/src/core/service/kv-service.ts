@@ -25,8 +25,10 @@ import type {
   WriteRequest,
 } from '../../ports/kv.js';
 import type { SplitStatus } from '../../ports/monitoring.js';
+import type { TopologyChange, TopologyStatus } from '../../ports/topology.js';
 import type { LeaderLocator } from '../leaders/leader-locator.js';
 import type { LockService } from '../locks/lock-service.js';
+import type { TopologyControl } from '../placement/topology-control.js';
 import { txnProposal } from '../proposals/proposal.js';
 import { failRequest } from '../proposals/respond.js';
 import type { Router } from '../requests/router.js';
@@ -64,6 +66,7 @@ export interface KvBackend extends ViewBackend {
   readonly check: (request: CheckRequest, signal: AbortSignal) => AsyncIterable<CheckEvent>;
   readonly compact: (request: CompactRequest) => AsyncIterable<CompactEvent>;
   readonly split: Pick<SplitControl, 'request' | 'progress'>;
+  readonly topology: Pick<TopologyControl, 'change' | 'status'>;
 }
 
 /**
@@ -307,6 +310,14 @@ export class KvService implements KvNode {
 
   splitProgress(): Promise<SplitProgress> {
     return this.#backend?.split.progress() ?? Promise.reject(starting());
+  }
+
+  changeTopology(change: TopologyChange): Promise<number> {
+    return this.#backend?.topology.change(change) ?? Promise.reject(starting());
+  }
+
+  topology(): Promise<TopologyStatus> {
+    return this.#backend?.topology.status() ?? Promise.reject(starting());
   }
 
   async flush(): Promise<void> {

@@ -1,4 +1,4 @@
-import { AUTOMATIC_SPLIT_MEMBERS, manyGroupsFor } from '../../domain/cluster/default-groups.js';
+import { automaticSplitMembers, manyGroupsFor } from '../../domain/cluster/default-groups.js';
 import { SPLIT_LEVEL } from '../../domain/cluster/features.js';
 import { distinctHosts, type MemberId } from '../../domain/cluster/hosts.js';
 import { levelRefusal, membersWith, type NodeVersion } from '../../domain/cluster/level-gate.js';
@@ -27,8 +27,8 @@ export interface SplitSchedulerDependencies extends PeriodicTaskDependencies {
 }
 
 /**
- * Begins the split of a cluster whose number of Raft groups was never configured, once five members have each been
- * healthy for an hour. It also keeps the node's {@link SplitStatus} current.
+ * Begins the split of a cluster whose number of Raft groups was never configured, once two more members than the
+ * replication factor have each been healthy for an hour. It also keeps the node's {@link SplitStatus} current.
  *
  * Every member measures that hour itself, on its monotonic clock, and whichever is first proposes the split. So no
  * time is stored, and leaders play no part: a node that restarts loses only its own measurement. Concurrent proposals
@@ -68,14 +68,18 @@ export class SplitScheduler extends PeriodicTask {
     const dueMs = blocked === '' && this.#revision === status.revision ? this.#dueMs : undefined;
     const startsInMs = dueMs === undefined ? undefined : Math.max(0, dueMs - clock.monotonic());
     if (status.phase === 'failed') return { ...status, startsInMs };
-    const few = dueMs === undefined ? `Fewer than ${AUTOMATIC_SPLIT_MEMBERS} members are healthy.` : '';
+    const few = dueMs === undefined ? `Fewer than ${this.#membersNeeded} members are healthy.` : '';
     const reason = blocked || this.#obstacle || few || this.#restarting();
     return { ...status, phase: 'planned', groups: manyGroupsFor(stayingMembers(state()).length), reason, startsInMs };
   }
 
+  get #membersNeeded(): number {
+    return automaticSplitMembers(this.#deps.state().settings!.replicationFactor);
+  }
+
   #isPlanned({ phase, automatic }: SplitStatus): boolean {
     const isStopped = phase === 'none' || phase === 'failed';
-    return isStopped && automatic && stayingMembers(this.#deps.state()).length >= AUTOMATIC_SPLIT_MEMBERS;
+    return isStopped && automatic && stayingMembers(this.#deps.state()).length >= this.#membersNeeded;
   }
 
   /** Why the countdown is suspended. Empty if it runs. */
@@ -99,7 +103,7 @@ export class SplitScheduler extends PeriodicTask {
   /** Undefined while too few members are healthy. */
   get #dueMs(): number | undefined {
     const times = Array.from(this.#healthy.values(), ({ sinceMs }) => sinceMs + this.#waitMs);
-    return times.sort((a, b) => a - b)[AUTOMATIC_SPLIT_MEMBERS - 1];
+    return times.sort((a, b) => a - b)[this.#membersNeeded - 1];
   }
 
   get #isDue(): boolean {

@@ -1,5 +1,6 @@
 // How many Raft groups a cluster gets unless its operator chooses.
 import { SPLIT_LEVEL } from './features.js';
+import { REPLICATION_FACTOR } from './groups.js';
 import { MEMBERS_MAX } from './hosts.js';
 
 /** A new cluster with up to this many members, counting workers, has one Raft group. */
@@ -18,5 +19,6 @@ const GROUPS_PER_MEMBER = 3;
 export const manyGroupsFor = (members: number): number =>
   Math.max(GROUPS_MIN, Math.min(MEMBERS_MAX, GROUPS_PER_MEMBER * members));
 
-/** A cluster with the default group splits by itself with this many members. A fourth may be only a replacement. */
-export const AUTOMATIC_SPLIT_MEMBERS = 5;
+/** A cluster with the default group splits by itself with this many members. One fewer may include a replacement. */
+export const automaticSplitMembers = (replicationFactor: number): number =>
+  Math.max(REPLICATION_FACTOR, replicationFactor) + 2;

@@ -28,8 +28,9 @@
 // - Level 13: emptied replicas (applied state format 10, and the repair step `report`). A node stores that format only
 //   until its next snapshot, so the cluster does not rise to this level for it. Also the boundary of a split, at which
 //   watches continue (meta state format 8).
-// - Level 14: assigned client IDs that differ from a client's own. Every release reads them, so the cluster does not rise
-//   to this level: backups record since when all members have it.
+// - Level 14: a chosen replication factor and leader zones (the meta commands `set-replicas` and `set-leader-zones`, and
+//   meta state format 9). Also assigned client IDs that differ from a client's own. Every release reads those, so the
+//   cluster does not rise to this level for them: backups record since when all members have it.
 //
 // A cluster rises to level 3 as soon as all members have it. It rises to a higher level only when it first uses a
 // feature of that level. Until then it can still be rolled back, and admits nodes of level 3.
@@ -75,3 +76,5 @@ export const EMPTIED_REPLICAS_LEVEL = 13;
 export const SPLIT_BOUNDARY_LEVEL = 13;
 /** The level of nodes that mark the client IDs which they assign. */
 export const MARKED_IDS_LEVEL = 14;
+/** The level that allows an operator to choose the replication factor and the leader zones. */
+export const TOPOLOGY_CHOICE_LEVEL = 14;

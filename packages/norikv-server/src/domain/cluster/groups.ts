@@ -25,7 +25,7 @@ export const SHARD_COUNT = 1024;
 /** The group in which the cluster agrees on its members and on replica placement. */
 export const META_GROUP: GroupId = asGroupId(0);
 
-/** Replicas of each group, once the cluster has that many nodes. */
+/** Replicas of each group once the cluster has that many nodes, unless an operator chooses five (topology.ts). */
 export const REPLICATION_FACTOR = 3;
 
 /** A cluster's only Raft group gets the limits of so many groups together. It is part of applied state format 9. */

@@ -37,7 +37,10 @@ const replicaSetsOf = ({ groups }: MetaState): ReplicaSet[] => {
   return [...sets.values()].sort((a, b) => b.groupIndexes.length - a.groupIndexes.length);
 };
 
-const prefer = ({ groups }: MetaState, groupIndex: number, id: string): MetaCommand => ({
+/** By group index: the members that the leader zones allow (leader-zones.ts). Undefined: all. */
+type Candidates = readonly (readonly string[])[] | undefined;
+
+export const prefer = ({ groups }: MetaState, groupIndex: number, id: string): MetaCommand => ({
   type: 'prefer',
   groupIndex,
   replicaId: groups[groupIndex]!.replicas.find(({ nodeId }) => nodeId === id)!.replicaId,
@@ -62,10 +65,15 @@ export const gatheredHosts = (state: MetaState): string[] => {
 };
 
 /** About `limit` commands that even out the counts of preferred leaders. Only nodes of `up` gain any. */
-export const spreadLeaders = (state: MetaState, up: readonly string[], limit: number): MetaCommand[] => {
+export const spreadLeaders = (
+  state: MetaState,
+  up: readonly string[],
+  limit: number,
+  allowed?: Candidates,
+): MetaCommand[] => {
   const owners = state.groups.map((_, at) => [leaderOf(state, at)]);
   const allows = (at: number, _from: string, to: string): boolean =>
-    up.includes(to) && state.groups[at]!.replicas.some(({ nodeId }) => nodeId === to);
+    up.includes(to) && (allowed?.[at]?.includes(to) ?? state.groups[at]!.replicas.some(({ nodeId }) => nodeId === to));
   const batch = balancingBatch({ counts: countHeld(up, owners), owners, allows }, limit);
   return batch.map(({ groupIndex, to }) => prefer(state, groupIndex, to));
 };
@@ -80,6 +88,7 @@ export const gatherLeaders = (
   up: readonly string[],
   avoided: readonly string[],
   limit: number,
+  allowed?: Candidates,
 ): MetaCommand[] => {
   const byHost = new Map<string, number>();
   const byZone = new Map<string, number>();
@@ -94,7 +103,8 @@ export const gatherLeaders = (
       (host) => byHost.get(host) ?? 0,
       (host) => elsewhere(host).length,
     ];
-    const candidates = hosts.filter((host) => groupIndexes.every((at) => up.includes(memberOn(host, at))));
+    const mayLead = (at: number, id: string): boolean => up.includes(id) && (allowed?.[at]?.includes(id) ?? true);
+    const candidates = hosts.filter((host) => groupIndexes.every((at) => mayLead(at, memberOn(host, at))));
     const [leader] = scores.reduce((best, score) => lowest(best, score), candidates);
     if (leader === undefined) continue;
     addCount(byHost, leader, groupIndexes.length);

@@ -1,7 +1,14 @@
 // Decides whether the cluster may use a feature level, and explains why not: a member is too old, or holds the level.
 import { NodeError } from '../node-error.js';
 import type { NodeCapabilities } from './capabilities.js';
-import { SHARED_GROUPS_LEVEL, SPLIT_LEVEL, TOPOLOGY_LEVEL, TRANSACTIONS_LEVEL, USERS_LEVEL } from './features.js';
+import {
+  SHARED_GROUPS_LEVEL,
+  SPLIT_LEVEL,
+  TOPOLOGY_CHOICE_LEVEL,
+  TOPOLOGY_LEVEL,
+  TRANSACTIONS_LEVEL,
+  USERS_LEVEL,
+} from './features.js';
 import { distinctHosts } from './hosts.js';
 import type { MetaCommand, NodeDescription } from './meta-command.js';
 import type { MetaState } from './meta-state.js';
@@ -28,6 +35,8 @@ export const COMMAND_LEVELS: Readonly<Record<MetaCommand['type'], number>> = {
   'abort-split': SPLIT_LEVEL,
   'commit-split': SPLIT_LEVEL,
   'cancel-split': SPLIT_LEVEL,
+  'set-replicas': TOPOLOGY_CHOICE_LEVEL,
+  'set-leader-zones': TOPOLOGY_CHOICE_LEVEL,
 };
 
 /** The level that a node with this setting holds. It cannot be below the formats that the cluster already has. */

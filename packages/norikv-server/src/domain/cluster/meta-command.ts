@@ -8,6 +8,7 @@ import { decodeCapabilities, type NodeCapabilities } from './capabilities.js';
 import type { MemberId } from './hosts.js';
 import { readBoundary, writeBoundary } from './split-boundary.js';
 import type { SplitCommand } from './split-state.js';
+import { readRemovals, readZones, type TopologyCommand, writeRemovals, writeZones } from './topology.js';
 
 /** The addresses of one store of a node, as host:port. */
 export interface StoreAddresses {
@@ -35,7 +36,7 @@ export const isSameNode = (a: NodeDescription, b: NodeDescription): boolean =>
   a.stores.length === b.stores.length &&
   a.stores.every(({ client, peer }, i) => client === b.stores[i]!.client && peer === b.stores[i]!.peer);
 
-/** Fixed at bootstrap, except that the replication factor can rise, and that a single group can be split. */
+/** Fixed at bootstrap, except that the replication factor can change, and that a single group can be split. */
 export interface ClusterSettings {
   readonly shardCount: number;
   /** The number of data groups. */
@@ -81,7 +82,7 @@ export type MetaCommand =
    * command for one member cannot affect a later one.
    */
   | { readonly type: 'decommission'; readonly id: MemberId; readonly isLeaving: boolean; readonly successor?: number }
-  /** Raises the replication factor. */
+  /** Raises the replication factor as the cluster grows to three nodes. */
   | { readonly type: 'replicate'; readonly replicationFactor: number }
   /** Adds, changes or removes a user. */
   | ({ readonly type: 'change-user' } & UserCommand)
@@ -95,7 +96,8 @@ export type MetaCommand =
   | { readonly type: 'replace-node'; readonly node: NodeDescription; readonly formerNumber: number }
   /** Raises the feature level for a feature that has no meta state of its own. */
   | { readonly type: 'raise-level'; readonly level: number }
-  | SplitCommand;
+  | SplitCommand
+  | TopologyCommand;
 
 const FORMAT = 1;
 /** The positions are stored in the log, so only append. */
@@ -119,6 +121,8 @@ const TYPES: readonly MetaCommand['type'][] = [
   'abort-split',
   'commit-split',
   'cancel-split',
+  'set-replicas',
+  'set-leader-zones',
 ];
 /** The type number of a `form` with several shards per group, which older nodes must reject rather than misread. */
 const FORM_WITH_GROUPS = 9;
@@ -255,6 +259,15 @@ export const encodeMetaCommand = (command: MetaCommand): Uint8Array => {
       break;
     case 'cancel-split':
       break;
+    case 'set-replicas':
+      to.varint(command.revision);
+      to.varint(command.replicationFactor);
+      writeRemovals(command.removals, to);
+      break;
+    case 'set-leader-zones':
+      to.varint(command.revision);
+      writeZones(command.zones, to);
+      break;
   }
   return to.view().slice();
 };
@@ -311,6 +324,10 @@ export const decodeMetaCommand = (bytes: Uint8Array): MetaCommand => {
       return { type, attempt: from.varint(), ...readBoundary(from) };
     case 'cancel-split':
       return { type };
+    case 'set-replicas':
+      return { type, revision: from.varint(), replicationFactor: from.varint(), removals: readRemovals(from) };
+    case 'set-leader-zones':
+      return { type, revision: from.varint(), zones: readZones(from) };
     default:
       throw new RangeError(`unknown meta command ${number}`);
   }

@@ -7,7 +7,9 @@ import { evenRanges, groupIdAt } from './groups.js';
 import type { MemberId } from './hosts.js';
 import { type ClusterSettings, decodeNode, encodeNode } from './meta-command.js';
 import type { GroupDescriptor, MetaNode } from './meta-records.js';
+import type { SplitBoundary } from './split-boundary.js';
 import { NO_SPLIT, readSplit, type SplitState, writeSplit } from './split-state.js';
+import { DEFAULT_TOPOLOGY, readRemovals, readZones, type Topology, writeRemovals, writeZones } from './topology.js';
 
 /** The format of a cluster with one group per shard. */
 const FORMAT = 2;
@@ -23,6 +25,9 @@ const FORMAT_WITH_LEVEL = 6;
 const FORMAT_WITH_SPLIT = 7;
 /** Format 7 with the boundary of the split at its end. */
 const FORMAT_WITH_BOUNDARY = 8;
+/** Format 8 with the topology at its end. It has a placeholder for a split or a boundary that does not exist. */
+const FORMAT_WITH_TOPOLOGY = 9;
+const NO_BOUNDARY: SplitBoundary = { end: { term: 0, index: 0 }, start: { term: 0, index: 0 }, timeMs: 0 };
 
 /** The fields of `MetaState` that are stored. That class explains them. */
 export interface StoredMetaState {
@@ -38,6 +43,7 @@ export interface StoredMetaState {
   zones: Map<MemberId, string> | undefined;
   raisedLevel: number | undefined;
   split: SplitState;
+  topology: Topology;
 }
 
 const emptyState = (): StoredMetaState => ({
@@ -53,6 +59,7 @@ const emptyState = (): StoredMetaState => ({
   zones: undefined,
   raisedLevel: undefined,
   split: NO_SPLIT,
+  topology: DEFAULT_TOPOLOGY,
 });
 
 /** In the oldest format that can hold the state. */
@@ -60,7 +67,8 @@ export const encodeMetaState = (state: StoredMetaState): Uint8Array => {
   const rest = encodeWithoutUsers(state);
   if (state.users.revision === 0 && state.zones === undefined) return rest;
   const to = new ByteWriter();
-  if (state.split.boundary !== undefined) to.u8(FORMAT_WITH_BOUNDARY);
+  if (state.topology.revision > 0) to.u8(FORMAT_WITH_TOPOLOGY);
+  else if (state.split.boundary !== undefined) to.u8(FORMAT_WITH_BOUNDARY);
   else if (state.split !== NO_SPLIT) to.u8(FORMAT_WITH_SPLIT);
   else if (state.raisedLevel !== undefined) to.u8(FORMAT_WITH_LEVEL);
   else to.u8(state.zones === undefined ? FORMAT_WITH_USERS : FORMAT_WITH_ZONES);
@@ -110,8 +118,26 @@ export const encodeWithoutUsers = (state: StoredMetaState): Uint8Array => {
   // Last, where older releases do not look.
   if (state.zones !== undefined) for (const id of state.nodes.keys()) writeText(state.zones.get(id) ?? '', to);
   if (state.raisedLevel !== undefined) to.varint(state.raisedLevel);
-  if (state.split !== NO_SPLIT) writeSplit(state.split, to);
+  if (state.topology.revision > 0) writeTopology(state, to);
+  else if (state.split !== NO_SPLIT) writeSplit(state.split, to);
   return to.view().slice();
+};
+
+const writeTopology = ({ split, topology }: StoredMetaState, to: ByteWriter): void => {
+  writeSplit({ boundary: NO_BOUNDARY, ...split }, to);
+  to.varint(topology.revision);
+  writeZones(topology.leaderZones, to);
+  writeRemovals(topology.lowering, to);
+};
+
+/** Also removes the placeholders from the split that has been read. */
+const readTopology = (from: ByteReader, state: StoredMetaState): void => {
+  const { boundary, ...split } = state.split;
+  if (boundary?.start.index === 0) state.split = split.attempt === 0 ? NO_SPLIT : split;
+  state.topology = { revision: from.varint(), leaderZones: readZones(from), lowering: readRemovals(from) };
+  if ([...state.topology.lowering.keys()].some((groupIndex) => groupIndex >= state.groups.length)) {
+    throw new RangeError('an unknown group is being lowered');
+  }
 };
 
 /** @throws RangeError if the bytes are malformed */
@@ -119,7 +145,7 @@ export const decodeMetaState = (bytes: Uint8Array): StoredMetaState => {
   const from = new ByteReader(bytes);
   const state = emptyState();
   let format = from.u8();
-  if (format >= FORMAT_WITH_USERS && format <= FORMAT_WITH_BOUNDARY) {
+  if (format >= FORMAT_WITH_USERS && format <= FORMAT_WITH_TOPOLOGY) {
     state.users = UserTable.decode(from.blob());
     format = from.u8();
   }
@@ -161,6 +187,7 @@ export const decodeMetaState = (bytes: Uint8Array): StoredMetaState => {
   if (from.remaining > 0) state.zones = new Map(Array.from(state.nodes.keys(), (id) => [id, readText(from)]));
   if (from.remaining > 0) state.raisedLevel = from.varint();
   if (from.remaining > 0) state.split = readSplit(from);
+  if (from.remaining > 0) readTopology(from, state);
   return state;
 };
 

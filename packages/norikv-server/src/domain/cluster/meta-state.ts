@@ -2,7 +2,14 @@ import { mustAscend } from 'nori-observe/invariants';
 import type { UserCommand } from '../users/user.js';
 import { type UserRefusal, UserTable } from '../users/user-table.js';
 import { type NodeCapabilities, UNKNOWN_CAPABILITIES } from './capabilities.js';
-import { AUTOMATIC_LEVEL_MAX, SPLIT_BOUNDARY_LEVEL, SPLIT_LEVEL, TOPOLOGY_LEVEL, USERS_LEVEL } from './features.js';
+import {
+  AUTOMATIC_LEVEL_MAX,
+  SPLIT_BOUNDARY_LEVEL,
+  SPLIT_LEVEL,
+  TOPOLOGY_CHOICE_LEVEL,
+  TOPOLOGY_LEVEL,
+  USERS_LEVEL,
+} from './features.js';
 import { evenRanges, type GroupId, groupIdAt, groupIndexOf } from './groups.js';
 import {
   canHold,
@@ -27,6 +34,13 @@ import {
 import type { GroupDescriptor, MetaNode } from './meta-records.js';
 import { decodeMetaState, encodeMetaState, encodeWithoutUsers, type StoredMetaState } from './meta-state-codec.js';
 import { NO_SPLIT, type SplitCommand, type SplitState, splitAfter } from './split-state.js';
+import {
+  DEFAULT_TOPOLOGY,
+  HIGH_REPLICATION_FACTOR,
+  REPLICATION_FACTORS,
+  type Topology,
+  type TopologyCommand,
+} from './topology.js';
 
 /** The members of a restored cluster, and their replicas. */
 export interface RestoredCluster {
@@ -87,6 +101,7 @@ export class MetaState {
   /** The level that `raise-level` has set. Undefined unless it is above {@link TOPOLOGY_LEVEL}. */
   #raisedLevel: number | undefined;
   #split = NO_SPLIT;
+  #topology = DEFAULT_TOPOLOGY;
   #tookDefaultGroup = false;
   /** A cache, cleared when a node changes. */
   #supportedLevel: number | undefined;
@@ -160,6 +175,11 @@ export class MetaState {
     return this.#split;
   }
 
+  /** What an operator has chosen. The replication factor itself is in {@link settings}. */
+  get topology(): Topology {
+    return this.#topology;
+  }
+
   /**
    * Whether the cluster has one Raft group because nobody chose a number. It needs no feature level, so it is no part
    * of {@link encode}, and a replica that an older release has saved forgets it. No command may depend on it.
@@ -196,7 +216,15 @@ export class MetaState {
       // Start a new attempt, because the replicas that have reported in this one may no longer be those of the group.
       this.#split = { ...this.#split, attempt: index, reason: 'A replica has moved.' };
     }
+    if (this.#topology.lowering.size > 0) this.#endLowerings();
     return result;
+  }
+
+  /** A lowering ends with its group's last surplus replica, so that a later move is not taken for one. */
+  #endLowerings(): void {
+    const { replicationFactor } = this.#settings!;
+    const left = [...this.#topology.lowering].filter(([at]) => this.#groups[at]!.replicas.length > replicationFactor);
+    this.#topology = { ...this.#topology, lowering: new Map(left) };
   }
 
   #apply(command: MetaCommand, index: number): MetaResult {
@@ -232,6 +260,9 @@ export class MetaState {
       case 'commit-split':
       case 'cancel-split':
         return this.#changeSplit(command, index);
+      case 'set-replicas':
+      case 'set-leader-zones':
+        return this.#changeTopology(command, index);
     }
   }
 
@@ -364,6 +395,9 @@ export class MetaState {
     if (typeof split === 'string') return refuse('INVALID', split);
     if (groupCount > 1) return refuse('INVALID', `The cluster has ${groupCount} Raft groups. Only one can be split.`);
     if (split === this.#split) return DONE;
+    if (split.phase === 'copying' && this.#topology.lowering.size > 0) {
+      return refuse('INVALID', 'The replication factor is being lowered. Wait until that is done.');
+    }
     const raised = this.#raiseLevel(SPLIT_LEVEL, index);
     if (!raised.ok) return raised;
     globalThis.NORI_CHECKS &&
@@ -375,6 +409,39 @@ export class MetaState {
     const boundary = command.type === 'commit-split' && command.boundary;
     if (boundary && this.#raiseLevel(SPLIT_BOUNDARY_LEVEL, index).ok) this.#split = { ...this.#split, boundary };
     return DONE;
+  }
+
+  #changeTopology(command: TopologyCommand, index: number): MetaResult {
+    const settings = this.#settings!;
+    const { replicationFactor } = command.type === 'set-replicas' ? command : settings;
+    const leaderZones = command.type === 'set-leader-zones' ? command.zones : this.#topology.leaderZones;
+    const keepsFactor = replicationFactor === settings.replicationFactor;
+    // A retried command changes nothing.
+    if (keepsFactor && JSON.stringify(leaderZones) === JSON.stringify(this.#topology.leaderZones)) return DONE;
+    if (command.revision !== this.#topology.revision) {
+      return refuse('INVALID', 'Another command has just changed the replication factor or the leader zones.');
+    }
+    const checked = keepsFactor ? DONE : this.#checkFactor(replicationFactor);
+    const raised = checked.ok ? this.#raiseLevel(TOPOLOGY_CHOICE_LEVEL, index) : checked;
+    if (!raised.ok) return raised;
+    let { lowering } = this.#topology;
+    if (command.type === 'set-replicas') {
+      const isLowered = replicationFactor < settings.replicationFactor;
+      lowering = new Map(isLowered ? this.#groups.map((_, at) => [at, command.removals.get(at) ?? []]) : []);
+    }
+    this.#settings = { ...settings, replicationFactor };
+    this.#topology = { revision: index, leaderZones, lowering };
+    this.#epoch = index;
+    return DONE;
+  }
+
+  #checkFactor(replicationFactor: number): MetaResult {
+    const staying = this.stayingHosts();
+    if (!REPLICATION_FACTORS.includes(replicationFactor) || !canHold(staying, replicationFactor)) {
+      return refuse('INVALID', `${replicationFactor} replicas of a Raft group do not fit on ${staying} nodes.`);
+    }
+    const isSplitting = this.#split.phase === 'copying';
+    return isSplitting ? refuse('INVALID', 'A split is in progress. Wait for its end, or cancel it.') : DONE;
   }
 
   /** The new groups have the old one's nodes. Their replicas get new IDs, so that no message of the old group fits. */
@@ -444,7 +511,8 @@ export class MetaState {
       return refuse(
         'TOO_FEW_NODES',
         `Node ${id} cannot be decommissioned: the node count would fall to ${staying}, ` +
-          `below the replication factor of ${replicationFactor}. Add a node first. ` +
+          `below the replication factor of ${replicationFactor}. Add a node first` +
+          `${replicationFactor === HIGH_REPLICATION_FACTOR ? ', or run norikv replicas 3' : ''}. ` +
           `If its disk is lost, start ${id} with an empty data directory instead.`,
       );
     }
@@ -480,6 +548,10 @@ export class MetaState {
     // One configuration change replaces one replica, so a second such move would leave two voters on a host.
     if (replicas.length - countHosts(replicas.map((replica) => replica.nodeId)) > 1) {
       return refuse('NODE_BUSY', `Raft group ${groupIdAt(groupIndex)} is already moving between two workers.`);
+    }
+    // The command may have been planned before the factor was lowered.
+    if (this.#topology.revision > 0 && replicas.length > this.#settings!.replicationFactor + 1) {
+      return refuse('NODE_BUSY', `Raft group ${groupIdAt(groupIndex)} has a surplus replica already.`);
     }
     this.#groups[groupIndex] = { ...descriptor, replicas, nextReplicaId: descriptor.nextReplicaId + 1 };
     this.#epoch = index;
@@ -543,6 +615,7 @@ export class MetaState {
       zones: this.#zones,
       raisedLevel: this.#raisedLevel,
       split: this.#split,
+      topology: this.#topology,
     };
   }
 
@@ -588,6 +661,7 @@ export class MetaState {
     state.#zones = stored.zones;
     state.#raisedLevel = stored.raisedLevel;
     state.#split = stored.split;
+    state.#topology = stored.topology;
     return state;
   }
 }

@@ -1,6 +1,6 @@
 // Chooses the voters of the meta group, one change at a time. `MetaReconciler` carries the changes out.
 import { countHosts, type HostCount, isMainWorker, type MemberId } from './hosts.js';
-import { countInZone, inFullestZones, inSparsestZones, spreadGain, type ZoneOf } from './zones.js';
+import { crowdsFiveReplicas, inFullestZones, inSparsestZones, spreadGain, type ZoneOf } from './zones.js';
 
 /** The number of meta voters for a cluster size. Two nodes get one: two voters could not survive either failure. */
 export const metaVoters = (hosts: HostCount): number => (hosts >= 5 ? 5 : hosts >= 3 ? 3 : 1);
@@ -28,7 +28,7 @@ export interface VoterChange {
  * voters is one of hosts. In order:
  *
  * 1. Promote a learner while there are too few voters. Those that are leaving or lost do not count.
- * 2. Demote a voter that is leaving, or one too many.
+ * 2. Demote a voter that is leaving, one too many, or a lost one without which the quorum is smaller.
  * 3. Promote a learner that improves the spread over zones. Step 2 then completes the swap.
  */
 export const nextVoterChange = (facts: VoterFacts): VoterChange | undefined => {
@@ -41,10 +41,12 @@ export const nextVoterChange = (facts: VoterFacts): VoterChange | undefined => {
   const [next] = inSparsestZones(learners.filter(isCaughtUp), voting, zoneOf);
   const promotion: VoterChange | undefined = next === undefined ? undefined : { nodeId: next, to: 'voter' };
   const isOver = voters.length > wanted;
-  // Each promotion is followed by the demotion of a lost voter, which would otherwise raise the quorum.
-  const lost = isOver ? voters.find(isLost) : undefined;
-  if (lost !== undefined) return { nodeId: lost, to: 'learner' };
+  // A lost voter that is one too many, or makes the count even, raises the quorum. So do two lost voters of five.
+  const lost = voters.filter(isLost);
+  const demotion: VoterChange | undefined = lost[0] === undefined ? undefined : { nodeId: lost[0], to: 'learner' };
+  if (demotion !== undefined && (isOver || voters.length % 2 === 0)) return demotion;
   if (voting.length < wanted && learners.length > 0) return promotion;
+  if (lost.length >= 2) return demotion;
   const leaving = voters.find((id) => !staying.includes(id));
   if (leaving !== undefined) return { nodeId: leaving, to: 'learner' };
   const fullest = inFullestZones(voters, voters, zoneOf);
@@ -56,9 +58,6 @@ export const nextVoterChange = (facts: VoterFacts): VoterChange | undefined => {
   return hasZones && down === undefined && improves ? promotion : undefined;
 };
 
-/** Three voters instead of five if only three survive the loss of any zone, as with zones of 3, 1 and 1 nodes. */
-const votersForZones = (nodeIds: readonly MemberId[], zoneOf: ZoneOf): number => {
-  const sizes = [...new Set(nodeIds.map(zoneOf))].map((zone) => countInZone(nodeIds, zone, zoneOf));
-  const withTwoPerZone = sizes.reduce((sum, size) => sum + Math.min(size, 2), 0);
-  return sizes.length >= 3 && withTwoPerZone < 5 ? 3 : metaVoters(countHosts(nodeIds));
-};
+/** Three voters instead of five if only three survive the loss of any zone. */
+const votersForZones = (nodeIds: readonly MemberId[], zoneOf: ZoneOf): number =>
+  crowdsFiveReplicas(nodeIds.map(zoneOf)) ? 3 : metaVoters(countHosts(nodeIds));

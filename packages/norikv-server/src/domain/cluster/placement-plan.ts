@@ -19,6 +19,7 @@ import {
   workerNumberOf,
 } from './hosts.js';
 import { gatherLeaders, spreadLeaders } from './leader-plan.js';
+import { type LeaderStanding, leaderCandidates, moveLeadersToZones } from './leader-zones.js';
 import type { MetaCommand } from './meta-command.js';
 import type { GroupReplica } from './meta-records.js';
 import type { MetaState } from './meta-state.js';
@@ -34,10 +35,14 @@ import { inFullestZones, inSparsestZones, lowest, mayGiveWay, spreadGain, type Z
  */
 export type NodeAvailability = 'up' | 'down' | 'gone' | 'awaited' | 'leaving';
 
-/** Where the leaders should be. An urgent goal waits neither for replica moves nor for absent nodes. */
-export type LeaderGoal =
+/**
+ * Where the leaders should be. An urgent goal waits neither for replica moves nor for absent nodes. Nor does the move
+ * into the leader zones, for which the goal has a `standing`.
+ */
+export type LeaderGoal = { readonly standing?: LeaderStanding } & (
   | { readonly type: 'spread'; readonly isUrgent?: true }
-  | { readonly type: 'gather'; readonly avoided: readonly MemberId[] };
+  | { readonly type: 'gather'; readonly avoided: readonly MemberId[] }
+);
 
 type AvailabilityOf = (nodeId: MemberId) => NodeAvailability;
 
@@ -54,7 +59,7 @@ export const hasSurplus = (members: readonly MemberId[], replicationFactor: numb
   members.length > replicationFactor || countHosts(members) < members.length;
 
 /**
- * By group index: the replica to remove from each group that has one too many.
+ * By group index: the replica to remove from each group that a move has given one too many.
  *
  * The meta state does not record which replica a move is meant to replace. Each group's leader therefore computes the
  * removals of all moves together, so that they leave the most even replica counts. That result is at least as good as
@@ -64,6 +69,7 @@ export const surplusReplicas = (state: MetaState, availabilityOf: AvailabilityOf
   const zoneOf: ZoneOf = (id) => state.zoneOf(id);
   const moving = [...state.groups.entries()]
     .filter(([, { replicas }]) => hasSurplus(nodesOf(replicas), state.settings!.replicationFactor))
+    .filter(([groupIndex]) => !state.topology.lowering.has(groupIndex))
     .map(([groupIndex, { replicas }]) => ({ groupIndex, candidates: removable(replicas, availabilityOf, zoneOf) }));
   // A removal lowers a load, so removals are balanced against the negated loads.
   const counts = new Map(Array.from(replicaLoads(state), ([id, load]) => [id, -load]));
@@ -128,7 +134,11 @@ export const planChanges = (
   const nodesThat = (are: (availability: NodeAvailability, replicas: number) => boolean): MemberId[] =>
     [...state.nodes.keys()].filter((id) => are(availabilityOf(id), loads.get(id)!));
   const up = nodesThat((availability) => availability === 'up');
-  const urgent = leaders.type === 'spread' && leaders.isUrgent ? spreadLeaders(state, up, concurrentMovesMax) : [];
+  const allowed = leaders.standing && leaderCandidates(state, leaders.standing);
+  const zoning = allowed === undefined ? [] : moveLeadersToZones(state, allowed, leaders.type === 'gather');
+  if (zoning.length > 0) return zoning.slice(0, concurrentMovesMax);
+  const urgent =
+    leaders.type === 'spread' && leaders.isUrgent ? spreadLeaders(state, up, concurrentMovesMax, allowed) : [];
   if (urgent.length > 0) return urgent;
   const drained = [...state.leavingNodes].filter(
     (id) => loads.get(id) === 0 && (!isMainWorker(id) || onHostOf(id, state.nodes.keys()).length === 1),
@@ -138,10 +148,11 @@ export const planChanges = (
   const goesOn = mayMoveWithout(absent, nodesThat(isLive));
   /** A group without a quorum cannot change its configuration. */
   const hasQuorum = (members: readonly MemberId[]) =>
-    replicationFactor - members.filter((id) => absent.includes(id)).length > replicationFactor / 2;
+    2 * members.filter((id) => absent.includes(id)).length < Math.min(replicationFactor, members.length);
   const moving = layout.filter((members) => hasSurplus(members, replicationFactor) && hasQuorum(members));
   const room = concurrentMovesMax - moving.length;
-  if (room <= 0 || !canHold(countHosts(up), replicationFactor)) return [];
+  // With five replicas, a fourth node that is up is worth using before there is a fifth.
+  if (room <= 0 || !canHold(countHosts(up), Math.min(replicationFactor, REPLICATION_FACTOR))) return [];
   const plan: Plan = { layout, up, loads, room, zoneOf: (id) => state.zoneOf(id) };
   /** Adds a replica elsewhere for each replica of a node, except in groups that are already moving. */
   const replace = (id: MemberId) =>
@@ -152,7 +163,7 @@ export const planChanges = (
       (members) => (members.length === replicationFactor ? id : undefined),
     );
   const gone = absent.filter((id) => availabilityOf(id) !== 'down');
-  if (!goesOn && (gone.length < absent.length || !isOneFailure(state, absent))) return [];
+  if (!goesOn && (gone.length < absent.length || !isPlannedFailure(state, absent))) return [];
   const replacing = gone.map(replace).find((commands) => commands.length > 0) ?? [];
   if (replacing.length > 0 || !goesOn) return replacing;
   if (replicationFactor < REPLICATION_FACTOR && canHold(countHosts(up), REPLICATION_FACTOR)) {
@@ -177,10 +188,20 @@ export const planChanges = (
   if (spreading.length > 0) return spreading;
   const balancing = awaited.length > 0 ? [] : balanceReplicas(plan);
   if (balancing.length > 0 || absent.length > 0) return balancing;
-  return leaders.type === 'gather' ? gatherLeaders(state, up, leaders.avoided, room) : spreadLeaders(state, up, room);
+  return leaders.type === 'gather'
+    ? gatherLeaders(state, up, leaders.avoided, room, allowed)
+    : spreadLeaders(state, up, room, allowed);
 };
 
-const isLive = (availability: NodeAvailability): boolean => availability === 'up' || availability === 'leaving';
+/** The member of each replica that would be added for a higher factor. */
+export const additionsFor = (state: MetaState, up: readonly MemberId[], replicationFactor: number): MemberId[] => {
+  const zoneOf: ZoneOf = (id) => state.zoneOf(id);
+  const plan = { layout: layoutOf(state), up, zoneOf, loads: replicaLoads(state), room: Number.POSITIVE_INFINITY };
+  const commands = addReplicas(plan, (members) => replicationFactor - members.length);
+  return commands.flatMap((command) => (command.type === 'add-replica' ? command.nodeId : []));
+};
+
+export const isLive = (availability: NodeAvailability): boolean => availability === 'up' || availability === 'leaving';
 
 /**
  * Whether groups with a quorum move as usual: fewer than a tenth of the hosts are absent (rule 11).
@@ -190,12 +211,14 @@ export const mayMoveWithout = (absent: readonly MemberId[], live: readonly Membe
   10 * countHosts(absent) < countHosts([...absent, ...live]);
 
 /**
- * Whether more absent nodes than that may be replaced: they share a host or a zone, or all are decommissioned. Any
- * other set suggests a wider fault, in which a change might discard the replica that would have saved a group.
+ * Whether more absent nodes than that may be replaced: they are no more hosts than the factor is meant to survive, they
+ * share a zone, or all are decommissioned. Any other set suggests a wider fault, in which a change might discard the
+ * replica that would have saved a group.
  */
-const isOneFailure = (state: MetaState, absent: readonly MemberId[]): boolean => {
+const isPlannedFailure = (state: MetaState, absent: readonly MemberId[]): boolean => {
   const zones = new Set(absent.map((id) => state.zoneOf(id)));
-  if (countHosts(absent) <= 1 || (zones.size === 1 && !zones.has(''))) return true;
+  const survived = state.settings!.replicationFactor > REPLICATION_FACTOR ? 2 : 1;
+  if (countHosts(absent) <= survived || (zones.size === 1 && !zones.has(''))) return true;
   return absent.every((id) => state.leavingNodes.has(id));
 };
 

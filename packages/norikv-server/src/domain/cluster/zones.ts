@@ -41,3 +41,12 @@ export const mayGiveWay = (members: readonly MemberId[], from: MemberId, to: Mem
   const gain = spreadGain(members, from, to, zoneOf);
   return gain >= 0 && members.every((other) => other === from || spreadGain(members, other, to, zoneOf) <= gain);
 };
+
+/**
+ * Whether three replicas survive the loss of any zone and five do not, as with zones of 3, 1 and 1 nodes.
+ * @param zones of each host
+ */
+export const crowdsFiveReplicas = (zones: readonly string[]): boolean => {
+  const sizes = [...new Set(zones)].map((zone) => zones.filter((each) => each === zone).length);
+  return sizes.length >= 3 && sizes.reduce((sum, size) => sum + Math.min(size, 2), 0) < 5;
+};

@@ -287,6 +287,25 @@ export class MemoryNode implements KvNode {
     throw new NodeError('UNIMPLEMENTED', 'This node has no Raft groups.');
   }
 
+  readonly topologyChanges: unknown[] = [];
+
+  async changeTopology(change) {
+    return this.topologyChanges.push(change);
+  }
+
+  async topology() {
+    const leaders = { leaderZones: [], groupsByLeaderZone: {}, leaderObstacle: '' };
+    return {
+      revision: 0,
+      replicationFactor: 1,
+      groups: 1,
+      settledGroups: 1,
+      failureTolerance: 0,
+      silentNodes: [],
+      ...leaders,
+    };
+  }
+
   async splitProgress() {
     return { split: undefined, downMembers: [] };
   }

@@ -124,6 +124,11 @@ export const RPC_SAMPLES: Readonly<Record<string, readonly Sample<object>[]>> = 
   'norikv.v1.Admin/Compact': [{ allowed: 'admin', request: () => ({ nodeIds: ['n1'], runId: 'access' }) }],
   'norikv.v1.Admin/Split': [{ allowed: 'admin', result: 'INVALID_ARGUMENT', request: () => ({ groups: 1 }) }],
   'norikv.v1.Admin/GetSplit': empty('admin'),
+  'norikv.v1.Admin/SetReplicas': [
+    { allowed: 'admin', result: 'INVALID_ARGUMENT', request: () => ({ replicationFactor: 4 }) },
+  ],
+  'norikv.v1.Admin/SetLeaderZones': empty('admin'),
+  'norikv.v1.Admin/GetTopology': empty('admin'),
   'norikv.v1.Users/ListUsers': empty('admin'),
   'norikv.v1.Users/ChangeUser': [
     {

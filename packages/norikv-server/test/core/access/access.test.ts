@@ -197,7 +197,11 @@ describe('auth=require', () => {
     await expect(callerOf(shop).node.compact({ nodeIds: [] })).rejects.toMatchObject({ code: 'PERMISSION_DENIED' });
     await expect(callerOf(shop).node.split({ cancel: true })).rejects.toMatchObject({ code: 'PERMISSION_DENIED' });
     await expect(callerOf(shop).node.splitProgress()).rejects.toMatchObject({ code: 'PERMISSION_DENIED' });
-    expect([node.flushes, node.leaving.size]).toEqual([0, 0]);
+    for (const change of [{ replicationFactor: 5 }, { leaderZones: [] }]) {
+      await expect(callerOf(shop).node.changeTopology(change)).rejects.toMatchObject({ code: 'PERMISSION_DENIED' });
+    }
+    await expect(callerOf(shop).node.topology()).rejects.toMatchObject({ code: 'PERMISSION_DENIED' });
+    expect([node.flushes, node.leaving.size, node.topologyChanges]).toEqual([0, 0, []]);
   });
 
   test('has a client retry a token that a follower has not applied yet', async () => {

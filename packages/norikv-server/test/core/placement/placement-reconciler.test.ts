@@ -162,6 +162,26 @@ test('a new replica joins as a learner, and replaces a voter only once it has ca
   expect(await nextChanges([4], true)).toEqual([`replace ${leaving.replicaId} with 4`]);
 });
 
+test("removes a move's new voter instead of a live one once it has died (rule 27)", async () => {
+  const state = leavingLeader();
+  const [, own, other] = state.groups[0].replicas;
+  const up = [state.groups[0].replicas[0].nodeId, other.nodeId];
+  const peers = up.map((nodeId) => ({ nodeId, address: '', state: 'alive', descriptor: new Uint8Array(0) }));
+  const membership = { peers: () => peers, onChange: () => () => {} };
+  const directory = new ClusterDirectory({ nodeId: own.nodeId, descriptor: {}, membership });
+  const removed = [];
+  const control = {
+    ...{ leads: true, config: votersOnly([1, 2, 3, 4]), setPeer: () => {}, prefer: () => {} },
+    isCaughtUp: (replicaId) => replicaId !== 4,
+    remove: async (replicaId) => void removed.push(replicaId),
+  };
+  const { reconciler } = keeperOf(state, directory, up, logOf(control));
+  reconciler.wake();
+  await new Promise((resolve) => setImmediate(resolve));
+  reconciler.close();
+  expect(removed).toEqual([4]);
+});
+
 test('soon stops expecting a node to lead that gossips but is not connected', async () => {
   const state = new MetaState();
   const settings = { shardCount: 1, groupCount: 1, replicationFactor: 3, protocolVersion: 1 };

@@ -62,3 +62,12 @@ test('a lost zone keeps no more voters than are needed to make five', () => {
   const history = changes(['a1', 'a2', 'b1', 'b2', 'c1', 'c2'], ['a1', 'a2', 'b1', 'c1', 'c2'], facts);
   expect(history.at(-1)).toEqual(['a1', 'a2', 'b1', 'c2', 'b2']);
 });
+
+test.each([
+  ['that makes the count even', ['-1', '-2', '-4', '-5'], ['-1', '-2', '-5']],
+  ['if two of five are', ['-1', '-2', '-3', '-4', '-5'], ['-1', '-2', '-5']],
+])('a lost voter is demoted %s', (_, voters, left) => {
+  const isLost = (id: string) => id === '-3' || id === '-4';
+  const facts = { isLost, isAlive: (id: string) => !isLost(id) };
+  expect(changes(['-1', '-2', '-3', '-4', '-5'], voters, facts).at(-1)).toEqual(left);
+});

@@ -12,7 +12,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file norikv/v1/admin.proto.
  */
 export const file_norikv_v1_admin: GenFile = /*@__PURE__*/
-  fileDesc("ChVub3Jpa3YvdjEvYWRtaW4ucHJvdG8SCW5vcmlrdi52MSImCg1TdGF0dXNSZXF1ZXN0EhUKDWNoZWNrX3Jlc3RhcnQYASABKAgi0AUKDlN0YXR1c1Jlc3BvbnNlEg8KB25vZGVfaWQYASABKAkSDwoHdmVyc2lvbhgCIAEoCRIRCgl1cHRpbWVfbXMYAyABKAQSDQoFcmVhZHkYBCABKAgSEgoKY2x1c3Rlcl9pZBgFIAEoDBITCgtzaGFyZF9jb3VudBgGIAEoDRIVCg1hY3RpdmVfc2hhcmRzGAcgASgNEikKB3N0b3JhZ2UYCCABKAsyGC5ub3Jpa3YudjEuU3RvcmFnZVN0YXR1cxIhCgNsb2cYCSABKAsyFC5ub3Jpa3YudjEuTG9nU3RhdHVzEg8KB2xlYXZpbmcYCiABKAgSJAoIcHJvYmxlbXMYCyADKAsyEi5ub3Jpa3YudjEuUHJvYmxlbRITCgtncm91cF9jb3VudBgMIAEoDRIVCg1hY3RpdmVfZ3JvdXBzGA0gASgNEhsKDmxhc3RfYmFja3VwX21zGA4gASgESACIAQESDAoEem9uZRgPIAEoCRI0Cg1mZWF0dXJlX2xldmVsGBAgASgLMh0ubm9yaWt2LnYxLkZlYXR1cmVMZXZlbFN0YXR1cxITCgZ3b3JrZXIYESABKA1IAYgBARIoCgd3b3JrZXJzGBIgAygLMhcubm9yaWt2LnYxLldvcmtlclN0YXR1cxIuCg12b3Rpbmdfc2hhcmRzGBMgAygLMhcubm9yaWt2LnYxLlZvdGluZ1NoYXJkcxIYChB1bmxpbmtlZF9tZW1iZXJzGBQgAygJEi8KCmVuY3J5cHRpb24YFSABKAsyGy5ub3Jpa3YudjEuRW5jcnlwdGlvblN0YXR1cxIpCgdyZXN0YXJ0GBYgASgLMhgubm9yaWt2LnYxLlJlc3RhcnRTdGF0dXMSJQoFc3BsaXQYFyABKAsyFi5ub3Jpa3YudjEuU3BsaXRTdGF0dXNCEQoPX2xhc3RfYmFja3VwX21zQgkKB193b3JrZXIiNQoNUmVzdGFydFN0YXR1cxIRCglvYnN0YWNsZXMYASADKAkSEQoJdW5jaGVja2VkGAIgAygJIpcBChBFbmNyeXB0aW9uU3RhdHVzEg8KB2VuYWJsZWQYASABKAgSFgoOY3VycmVudF9rZXlfaWQYAiABKAkSKwoEa2V5cxgDIAMoCzIdLm5vcmlrdi52MS5FbmNyeXB0aW9uS2V5VXNhZ2USLQoIb2xkX2tleXMYBCADKAsyGy5ub3Jpa3YudjEuT2xkRW5jcnlwdGlvbktleSIzChJFbmNyeXB0aW9uS2V5VXNhZ2USDgoGa2V5X2lkGAEgASgJEg0KBWJ5dGVzGAIgASgEIlgKEE9sZEVuY3J5cHRpb25LZXkSDgoGa2V5X2lkGAEgASgJEhAKCHJlbGVhc2VkGAIgASgIEhEKCW5lZWRlZF9ieRgDIAMoCRIPCgd1bmtub3duGAQgAygJIi4KDFZvdGluZ1NoYXJkcxIOCgZ3b3JrZXIYASABKA0SDgoGYm91bmRzGAIgAygNIrgBCgxXb3JrZXJTdGF0dXMSDgoGbnVtYmVyGAEgASgNEg0KBXN0YXRlGAIgASgJEg0KBXJlYWR5GAMgASgIEg8KB3N1cnBsdXMYBCABKAgSDgoGZGV0YWlsGAUgASgJEgsKA3BpZBgGIAEoDRIQCghyZXN0YXJ0cxgHIAEoDRIPCgdhZGRyZXNzGAggASgJEhUKDWFjdGl2ZV9ncm91cHMYCSABKA0SEgoKbGVkX2dyb3VwcxgKIAEoDSJzChJGZWF0dXJlTGV2ZWxTdGF0dXMSDwoHY3VycmVudBgBIAEoDRIRCglzdXBwb3J0ZWQYAiABKA0SDwoHaGVsZF9hdBgDIAEoDRIPCgdoZWxkX2J5GAQgAygJEhcKD2NvbmZpZ3VyZWRfaG9sZBgFIAEoDSJcCgdQcm9ibGVtEgwKBGNvZGUYASABKAkSEAoIY3JpdGljYWwYAiABKAgSEAoIc2luY2VfbXMYAyABKAQSDwoHbWVzc2FnZRgEIAEoCRIOCgZhZHZpY2UYBSABKAki8gEKDVN0b3JhZ2VTdGF0dXMSFgoObWVtdGFibGVfYnl0ZXMYASABKAQSEQoJbWVtdGFibGVzGAIgASgNEhMKC3RhYmxlX2J5dGVzGAMgASgEEhQKDGxldmVsX3RhYmxlcxgEIAMoDRITCgtsZXZlbF9ieXRlcxgFIAMoARIZChFibG9ja19jYWNoZV9ieXRlcxgGIAEoBBIWCglrZXlfZmlsZXMYByABKA1IAIgBARIWCg5rZXlfZmlsZV9ieXRlcxgIIAEoBBIdChVrZXlfZmlsZV9tZW1vcnlfYnl0ZXMYCSABKARCDAoKX2tleV9maWxlcyIsCglMb2dTdGF0dXMSEAoIc2VnbWVudHMYASABKA0SDQoFYnl0ZXMYAiABKAQiDgoMRmx1c2hSZXF1ZXN0Ig8KDUZsdXNoUmVzcG9uc2UiNgoTRGVjb21taXNzaW9uUmVxdWVzdBIPCgdub2RlX2lkGAEgASgJEg4KBmNhbmNlbBgCIAEoCCI5ChREZWNvbW1pc3Npb25SZXNwb25zZRIQCghyZXBsaWNhcxgBIAEoDRIPCgdyZW1vdmVkGAIgASgIIkgKDENoZWNrUmVxdWVzdBIOCgZncm91cHMYASADKA0SGAoQYnl0ZXNfcGVyX3NlY29uZBgCIAEoBBIOCgZyZXBhaXIYAyABKAgilQEKDUNoZWNrUmVzcG9uc2USJAoEcGxhbhgBIAEoCzIULm5vcmlrdi52MS5DaGVja1BsYW5IABIsCghwcm9ncmVzcxgCIAEoCzIYLm5vcmlrdi52MS5DaGVja1Byb2dyZXNzSAASJwoGcmVzdWx0GAMgASgLMhUubm9yaWt2LnYxLkdyb3VwQ2hlY2tIAEIHCgVldmVudCIwCglDaGVja1BsYW4SDgoGZ3JvdXBzGAEgAygNEhMKC2dyb3VwX2NvdW50GAIgASgNIkEKDUNoZWNrUHJvZ3Jlc3MSDQoFZ3JvdXAYASABKA0SDQoFYnl0ZXMYAiABKAQSEgoKcmVidWlsZGluZxgDIAEoCSJ/CgpHcm91cENoZWNrEg0KBWdyb3VwGAEgASgNEigKB3ZlcmRpY3QYAiABKA4yFy5ub3Jpa3YudjEuR3JvdXBWZXJkaWN0Eg0KBWluZGV4GAMgASgEEikKCHJlcGxpY2FzGAQgAygLMhcubm9yaWt2LnYxLlJlcGxpY2FDaGVjayKXAQoMUmVwbGljYUNoZWNrEg8KB25vZGVfaWQYASABKAkSKgoHdmVyZGljdBgCIAEoDjIZLm5vcmlrdi52MS5SZXBsaWNhVmVyZGljdBIMCgRoYXNoGAMgASgJEgwKBGtleXMYBCABKAQSDQoFYnl0ZXMYBSABKAQSDgoGcmVhc29uGAYgASgJEg8KB3JlYnVpbHQYByABKAgiXAoOQ29tcGFjdFJlcXVlc3QSEAoIbm9kZV9pZHMYASADKAkSGAoQYnl0ZXNfcGVyX3NlY29uZBgCIAEoBBIOCgZydW5faWQYAyABKAkSDgoGY2FuY2VsGAQgASgIIp4BCg9Db21wYWN0UmVzcG9uc2USJgoEcGxhbhgBIAEoCzIWLm5vcmlrdi52MS5Db21wYWN0UGxhbkgAEi4KCHByb2dyZXNzGAIgASgLMhoubm9yaWt2LnYxLkNvbXBhY3RQcm9ncmVzc0gAEioKBnJlc3VsdBgDIAEoCzIYLm5vcmlrdi52MS5Db21wYWN0UmVzdWx0SABCBwoFZXZlbnQiHwoLQ29tcGFjdFBsYW4SEAoIbm9kZV9pZHMYASADKAkiSwoPQ29tcGFjdFByb2dyZXNzEg8KB25vZGVfaWQYASABKAkSEgoKZG9uZV9ieXRlcxgCIAEoBBITCgt0b3RhbF9ieXRlcxgDIAEoBCKVAQoNQ29tcGFjdFJlc3VsdBIPCgdub2RlX2lkGAEgASgJEioKB3ZlcmRpY3QYAiABKA4yGS5ub3Jpa3YudjEuQ29tcGFjdFZlcmRpY3QSFAoMYnl0ZXNfYmVmb3JlGAMgASgEEhMKC2J5dGVzX2FmdGVyGAQgASgEEgwKBGNvZGUYBSABKAkSDgoGcmVhc29uGAYgASgJIj0KDFNwbGl0UmVxdWVzdBIOCgZncm91cHMYASABKA0SDQoFZm9yY2UYAiABKAgSDgoGY2FuY2VsGAMgASgIIjYKDVNwbGl0UmVzcG9uc2USJQoFc3BsaXQYASABKAsyFi5ub3Jpa3YudjEuU3BsaXRTdGF0dXMiEQoPR2V0U3BsaXRSZXF1ZXN0Ik8KEEdldFNwbGl0UmVzcG9uc2USJQoFc3BsaXQYASABKAsyFi5ub3Jpa3YudjEuU3BsaXRTdGF0dXMSFAoMZG93bl9tZW1iZXJzGAIgAygJIugBCgtTcGxpdFN0YXR1cxIkCgVwaGFzZRgBIAEoDjIVLm5vcmlrdi52MS5TcGxpdFBoYXNlEg4KBmdyb3VwcxgCIAEoDRIQCghyZXZpc2lvbhgDIAEoBBIRCglhdXRvbWF0aWMYBCABKAgSDgoGcmVhc29uGAUgASgJEhQKDGNvcGllZF9ieXRlcxgGIAEoBBITCgt0b3RhbF9ieXRlcxgHIAEoBBIXCg9mYWlsZWRfYXR0ZW1wdHMYCCABKA0SGQoMc3RhcnRzX2luX21zGAkgASgESACIAQFCDwoNX3N0YXJ0c19pbl9tcyqAAQoMR3JvdXBWZXJkaWN0Eh0KGUdST1VQX1ZFUkRJQ1RfVU5TUEVDSUZJRUQQABIXChNHUk9VUF9WRVJESUNUX0VRVUFMEAESGgoWR1JPVVBfVkVSRElDVF9ESVZFUkdFRBACEhwKGEdST1VQX1ZFUkRJQ1RfSU5DT01QTEVURRADKqgBCg5SZXBsaWNhVmVyZGljdBIfChtSRVBMSUNBX1ZFUkRJQ1RfVU5TUEVDSUZJRUQQABIaChZSRVBMSUNBX1ZFUkRJQ1RfQUdSRUVTEAESHAoYUkVQTElDQV9WRVJESUNUX01JTk9SSVRZEAISHAoYUkVQTElDQV9WRVJESUNUX0RJU1BVVEVEEAMSHQoZUkVQTElDQV9WRVJESUNUX1VOQ0hFQ0tFRBAEKocBCg5Db21wYWN0VmVyZGljdBIfChtDT01QQUNUX1ZFUkRJQ1RfVU5TUEVDSUZJRUQQABIYChRDT01QQUNUX1ZFUkRJQ1RfRE9ORRABEh4KGkNPTVBBQ1RfVkVSRElDVF9JTkNPTVBMRVRFEAISGgoWQ09NUEFDVF9WRVJESUNUX0ZBSUxFRBADKtYBCgpTcGxpdFBoYXNlEhsKF1NQTElUX1BIQVNFX1VOU1BFQ0lGSUVEEAASFAoQU1BMSVRfUEhBU0VfTk9ORRABEhcKE1NQTElUX1BIQVNFX1BMQU5ORUQQAhIXChNTUExJVF9QSEFTRV9DT1BZSU5HEAMSGgoWU1BMSVRfUEhBU0VfUkVTVEFSVElORxAEEhQKEFNQTElUX1BIQVNFX0RPTkUQBRIZChVTUExJVF9QSEFTRV9DQU5DRUxMRUQQBhIWChJTUExJVF9QSEFTRV9GQUlMRUQQBzLWAwoFQWRtaW4SPQoGU3RhdHVzEhgubm9yaWt2LnYxLlN0YXR1c1JlcXVlc3QaGS5ub3Jpa3YudjEuU3RhdHVzUmVzcG9uc2USOgoFRmx1c2gSFy5ub3Jpa3YudjEuRmx1c2hSZXF1ZXN0Ghgubm9yaWt2LnYxLkZsdXNoUmVzcG9uc2USTwoMRGVjb21taXNzaW9uEh4ubm9yaWt2LnYxLkRlY29tbWlzc2lvblJlcXVlc3QaHy5ub3Jpa3YudjEuRGVjb21taXNzaW9uUmVzcG9uc2USPAoFQ2hlY2sSFy5ub3Jpa3YudjEuQ2hlY2tSZXF1ZXN0Ghgubm9yaWt2LnYxLkNoZWNrUmVzcG9uc2UwARJCCgdDb21wYWN0Ehkubm9yaWt2LnYxLkNvbXBhY3RSZXF1ZXN0Ghoubm9yaWt2LnYxLkNvbXBhY3RSZXNwb25zZTABEjoKBVNwbGl0Ehcubm9yaWt2LnYxLlNwbGl0UmVxdWVzdBoYLm5vcmlrdi52MS5TcGxpdFJlc3BvbnNlEkMKCEdldFNwbGl0Ehoubm9yaWt2LnYxLkdldFNwbGl0UmVxdWVzdBobLm5vcmlrdi52MS5HZXRTcGxpdFJlc3BvbnNlQloKE2lvLmdpdGh1Yi5ub3Jpa3YudjFQAVo1Z2l0aHViLmNvbS9ub3Jpa3Yvbm9yaWt2L2NsaWVudHMvZ28vbm9yaWt2cGI7bm9yaWt2cGKqAglOb3JpS1YuVjFiBnByb3RvMw");
+  fileDesc("ChVub3Jpa3YvdjEvYWRtaW4ucHJvdG8SCW5vcmlrdi52MSImCg1TdGF0dXNSZXF1ZXN0EhUKDWNoZWNrX3Jlc3RhcnQYASABKAgigwYKDlN0YXR1c1Jlc3BvbnNlEg8KB25vZGVfaWQYASABKAkSDwoHdmVyc2lvbhgCIAEoCRIRCgl1cHRpbWVfbXMYAyABKAQSDQoFcmVhZHkYBCABKAgSEgoKY2x1c3Rlcl9pZBgFIAEoDBITCgtzaGFyZF9jb3VudBgGIAEoDRIVCg1hY3RpdmVfc2hhcmRzGAcgASgNEikKB3N0b3JhZ2UYCCABKAsyGC5ub3Jpa3YudjEuU3RvcmFnZVN0YXR1cxIhCgNsb2cYCSABKAsyFC5ub3Jpa3YudjEuTG9nU3RhdHVzEg8KB2xlYXZpbmcYCiABKAgSJAoIcHJvYmxlbXMYCyADKAsyEi5ub3Jpa3YudjEuUHJvYmxlbRITCgtncm91cF9jb3VudBgMIAEoDRIVCg1hY3RpdmVfZ3JvdXBzGA0gASgNEhsKDmxhc3RfYmFja3VwX21zGA4gASgESACIAQESDAoEem9uZRgPIAEoCRI0Cg1mZWF0dXJlX2xldmVsGBAgASgLMh0ubm9yaWt2LnYxLkZlYXR1cmVMZXZlbFN0YXR1cxITCgZ3b3JrZXIYESABKA1IAYgBARIoCgd3b3JrZXJzGBIgAygLMhcubm9yaWt2LnYxLldvcmtlclN0YXR1cxIuCg12b3Rpbmdfc2hhcmRzGBMgAygLMhcubm9yaWt2LnYxLlZvdGluZ1NoYXJkcxIYChB1bmxpbmtlZF9tZW1iZXJzGBQgAygJEi8KCmVuY3J5cHRpb24YFSABKAsyGy5ub3Jpa3YudjEuRW5jcnlwdGlvblN0YXR1cxIpCgdyZXN0YXJ0GBYgASgLMhgubm9yaWt2LnYxLlJlc3RhcnRTdGF0dXMSJQoFc3BsaXQYFyABKAsyFi5ub3Jpa3YudjEuU3BsaXRTdGF0dXMSMQoLcmVwbGljYXRpb24YGCABKAsyHC5ub3Jpa3YudjEuUmVwbGljYXRpb25TdGF0dXNCEQoPX2xhc3RfYmFja3VwX21zQgkKB193b3JrZXIiPgoRUmVwbGljYXRpb25TdGF0dXMSDgoGZmFjdG9yGAEgASgNEhkKEWZhaWx1cmVfdG9sZXJhbmNlGAIgASgRIjUKDVJlc3RhcnRTdGF0dXMSEQoJb2JzdGFjbGVzGAEgAygJEhEKCXVuY2hlY2tlZBgCIAMoCSKXAQoQRW5jcnlwdGlvblN0YXR1cxIPCgdlbmFibGVkGAEgASgIEhYKDmN1cnJlbnRfa2V5X2lkGAIgASgJEisKBGtleXMYAyADKAsyHS5ub3Jpa3YudjEuRW5jcnlwdGlvbktleVVzYWdlEi0KCG9sZF9rZXlzGAQgAygLMhsubm9yaWt2LnYxLk9sZEVuY3J5cHRpb25LZXkiMwoSRW5jcnlwdGlvbktleVVzYWdlEg4KBmtleV9pZBgBIAEoCRINCgVieXRlcxgCIAEoBCJYChBPbGRFbmNyeXB0aW9uS2V5Eg4KBmtleV9pZBgBIAEoCRIQCghyZWxlYXNlZBgCIAEoCBIRCgluZWVkZWRfYnkYAyADKAkSDwoHdW5rbm93bhgEIAMoCSIuCgxWb3RpbmdTaGFyZHMSDgoGd29ya2VyGAEgASgNEg4KBmJvdW5kcxgCIAMoDSK4AQoMV29ya2VyU3RhdHVzEg4KBm51bWJlchgBIAEoDRINCgVzdGF0ZRgCIAEoCRINCgVyZWFkeRgDIAEoCBIPCgdzdXJwbHVzGAQgASgIEg4KBmRldGFpbBgFIAEoCRILCgNwaWQYBiABKA0SEAoIcmVzdGFydHMYByABKA0SDwoHYWRkcmVzcxgIIAEoCRIVCg1hY3RpdmVfZ3JvdXBzGAkgASgNEhIKCmxlZF9ncm91cHMYCiABKA0icwoSRmVhdHVyZUxldmVsU3RhdHVzEg8KB2N1cnJlbnQYASABKA0SEQoJc3VwcG9ydGVkGAIgASgNEg8KB2hlbGRfYXQYAyABKA0SDwoHaGVsZF9ieRgEIAMoCRIXCg9jb25maWd1cmVkX2hvbGQYBSABKA0iXAoHUHJvYmxlbRIMCgRjb2RlGAEgASgJEhAKCGNyaXRpY2FsGAIgASgIEhAKCHNpbmNlX21zGAMgASgEEg8KB21lc3NhZ2UYBCABKAkSDgoGYWR2aWNlGAUgASgJIvIBCg1TdG9yYWdlU3RhdHVzEhYKDm1lbXRhYmxlX2J5dGVzGAEgASgEEhEKCW1lbXRhYmxlcxgCIAEoDRITCgt0YWJsZV9ieXRlcxgDIAEoBBIUCgxsZXZlbF90YWJsZXMYBCADKA0SEwoLbGV2ZWxfYnl0ZXMYBSADKAESGQoRYmxvY2tfY2FjaGVfYnl0ZXMYBiABKAQSFgoJa2V5X2ZpbGVzGAcgASgNSACIAQESFgoOa2V5X2ZpbGVfYnl0ZXMYCCABKAQSHQoVa2V5X2ZpbGVfbWVtb3J5X2J5dGVzGAkgASgEQgwKCl9rZXlfZmlsZXMiLAoJTG9nU3RhdHVzEhAKCHNlZ21lbnRzGAEgASgNEg0KBWJ5dGVzGAIgASgEIg4KDEZsdXNoUmVxdWVzdCIPCg1GbHVzaFJlc3BvbnNlIjYKE0RlY29tbWlzc2lvblJlcXVlc3QSDwoHbm9kZV9pZBgBIAEoCRIOCgZjYW5jZWwYAiABKAgiOQoURGVjb21taXNzaW9uUmVzcG9uc2USEAoIcmVwbGljYXMYASABKA0SDwoHcmVtb3ZlZBgCIAEoCCJICgxDaGVja1JlcXVlc3QSDgoGZ3JvdXBzGAEgAygNEhgKEGJ5dGVzX3Blcl9zZWNvbmQYAiABKAQSDgoGcmVwYWlyGAMgASgIIpUBCg1DaGVja1Jlc3BvbnNlEiQKBHBsYW4YASABKAsyFC5ub3Jpa3YudjEuQ2hlY2tQbGFuSAASLAoIcHJvZ3Jlc3MYAiABKAsyGC5ub3Jpa3YudjEuQ2hlY2tQcm9ncmVzc0gAEicKBnJlc3VsdBgDIAEoCzIVLm5vcmlrdi52MS5Hcm91cENoZWNrSABCBwoFZXZlbnQiMAoJQ2hlY2tQbGFuEg4KBmdyb3VwcxgBIAMoDRITCgtncm91cF9jb3VudBgCIAEoDSJBCg1DaGVja1Byb2dyZXNzEg0KBWdyb3VwGAEgASgNEg0KBWJ5dGVzGAIgASgEEhIKCnJlYnVpbGRpbmcYAyABKAkifwoKR3JvdXBDaGVjaxINCgVncm91cBgBIAEoDRIoCgd2ZXJkaWN0GAIgASgOMhcubm9yaWt2LnYxLkdyb3VwVmVyZGljdBINCgVpbmRleBgDIAEoBBIpCghyZXBsaWNhcxgEIAMoCzIXLm5vcmlrdi52MS5SZXBsaWNhQ2hlY2silwEKDFJlcGxpY2FDaGVjaxIPCgdub2RlX2lkGAEgASgJEioKB3ZlcmRpY3QYAiABKA4yGS5ub3Jpa3YudjEuUmVwbGljYVZlcmRpY3QSDAoEaGFzaBgDIAEoCRIMCgRrZXlzGAQgASgEEg0KBWJ5dGVzGAUgASgEEg4KBnJlYXNvbhgGIAEoCRIPCgdyZWJ1aWx0GAcgASgIIlwKDkNvbXBhY3RSZXF1ZXN0EhAKCG5vZGVfaWRzGAEgAygJEhgKEGJ5dGVzX3Blcl9zZWNvbmQYAiABKAQSDgoGcnVuX2lkGAMgASgJEg4KBmNhbmNlbBgEIAEoCCKeAQoPQ29tcGFjdFJlc3BvbnNlEiYKBHBsYW4YASABKAsyFi5ub3Jpa3YudjEuQ29tcGFjdFBsYW5IABIuCghwcm9ncmVzcxgCIAEoCzIaLm5vcmlrdi52MS5Db21wYWN0UHJvZ3Jlc3NIABIqCgZyZXN1bHQYAyABKAsyGC5ub3Jpa3YudjEuQ29tcGFjdFJlc3VsdEgAQgcKBWV2ZW50Ih8KC0NvbXBhY3RQbGFuEhAKCG5vZGVfaWRzGAEgAygJIksKD0NvbXBhY3RQcm9ncmVzcxIPCgdub2RlX2lkGAEgASgJEhIKCmRvbmVfYnl0ZXMYAiABKAQSEwoLdG90YWxfYnl0ZXMYAyABKAQilQEKDUNvbXBhY3RSZXN1bHQSDwoHbm9kZV9pZBgBIAEoCRIqCgd2ZXJkaWN0GAIgASgOMhkubm9yaWt2LnYxLkNvbXBhY3RWZXJkaWN0EhQKDGJ5dGVzX2JlZm9yZRgDIAEoBBITCgtieXRlc19hZnRlchgEIAEoBBIMCgRjb2RlGAUgASgJEg4KBnJlYXNvbhgGIAEoCSI9CgxTcGxpdFJlcXVlc3QSDgoGZ3JvdXBzGAEgASgNEg0KBWZvcmNlGAIgASgIEg4KBmNhbmNlbBgDIAEoCCI2Cg1TcGxpdFJlc3BvbnNlEiUKBXNwbGl0GAEgASgLMhYubm9yaWt2LnYxLlNwbGl0U3RhdHVzIhEKD0dldFNwbGl0UmVxdWVzdCJPChBHZXRTcGxpdFJlc3BvbnNlEiUKBXNwbGl0GAEgASgLMhYubm9yaWt2LnYxLlNwbGl0U3RhdHVzEhQKDGRvd25fbWVtYmVycxgCIAMoCSLoAQoLU3BsaXRTdGF0dXMSJAoFcGhhc2UYASABKA4yFS5ub3Jpa3YudjEuU3BsaXRQaGFzZRIOCgZncm91cHMYAiABKA0SEAoIcmV2aXNpb24YAyABKAQSEQoJYXV0b21hdGljGAQgASgIEg4KBnJlYXNvbhgFIAEoCRIUCgxjb3BpZWRfYnl0ZXMYBiABKAQSEwoLdG90YWxfYnl0ZXMYByABKAQSFwoPZmFpbGVkX2F0dGVtcHRzGAggASgNEhkKDHN0YXJ0c19pbl9tcxgJIAEoBEgAiAEBQg8KDV9zdGFydHNfaW5fbXMiMAoSU2V0UmVwbGljYXNSZXF1ZXN0EhoKEnJlcGxpY2F0aW9uX2ZhY3RvchgBIAEoDSInChNTZXRSZXBsaWNhc1Jlc3BvbnNlEhAKCHJldmlzaW9uGAEgASgEIiYKFVNldExlYWRlclpvbmVzUmVxdWVzdBINCgV6b25lcxgBIAMoCSIqChZTZXRMZWFkZXJab25lc1Jlc3BvbnNlEhAKCHJldmlzaW9uGAEgASgEIhQKEkdldFRvcG9sb2d5UmVxdWVzdCLdAgoTR2V0VG9wb2xvZ3lSZXNwb25zZRIQCghyZXZpc2lvbhgBIAEoBBIaChJyZXBsaWNhdGlvbl9mYWN0b3IYAiABKA0SDgoGZ3JvdXBzGAMgASgNEhYKDnNldHRsZWRfZ3JvdXBzGAQgASgNEhkKEWZhaWx1cmVfdG9sZXJhbmNlGAUgASgREhQKDHNpbGVudF9ub2RlcxgGIAMoCRIUCgxsZWFkZXJfem9uZXMYByADKAkSVQoVZ3JvdXBzX2J5X2xlYWRlcl96b25lGAggAygLMjYubm9yaWt2LnYxLkdldFRvcG9sb2d5UmVzcG9uc2UuR3JvdXBzQnlMZWFkZXJab25lRW50cnkSFwoPbGVhZGVyX29ic3RhY2xlGAkgASgJGjkKF0dyb3Vwc0J5TGVhZGVyWm9uZUVudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoDToCOAEqgAEKDEdyb3VwVmVyZGljdBIdChlHUk9VUF9WRVJESUNUX1VOU1BFQ0lGSUVEEAASFwoTR1JPVVBfVkVSRElDVF9FUVVBTBABEhoKFkdST1VQX1ZFUkRJQ1RfRElWRVJHRUQQAhIcChhHUk9VUF9WRVJESUNUX0lOQ09NUExFVEUQAyqoAQoOUmVwbGljYVZlcmRpY3QSHwobUkVQTElDQV9WRVJESUNUX1VOU1BFQ0lGSUVEEAASGgoWUkVQTElDQV9WRVJESUNUX0FHUkVFUxABEhwKGFJFUExJQ0FfVkVSRElDVF9NSU5PUklUWRACEhwKGFJFUExJQ0FfVkVSRElDVF9ESVNQVVRFRBADEh0KGVJFUExJQ0FfVkVSRElDVF9VTkNIRUNLRUQQBCqHAQoOQ29tcGFjdFZlcmRpY3QSHwobQ09NUEFDVF9WRVJESUNUX1VOU1BFQ0lGSUVEEAASGAoUQ09NUEFDVF9WRVJESUNUX0RPTkUQARIeChpDT01QQUNUX1ZFUkRJQ1RfSU5DT01QTEVURRACEhoKFkNPTVBBQ1RfVkVSRElDVF9GQUlMRUQQAyrWAQoKU3BsaXRQaGFzZRIbChdTUExJVF9QSEFTRV9VTlNQRUNJRklFRBAAEhQKEFNQTElUX1BIQVNFX05PTkUQARIXChNTUExJVF9QSEFTRV9QTEFOTkVEEAISFwoTU1BMSVRfUEhBU0VfQ09QWUlORxADEhoKFlNQTElUX1BIQVNFX1JFU1RBUlRJTkcQBBIUChBTUExJVF9QSEFTRV9ET05FEAUSGQoVU1BMSVRfUEhBU0VfQ0FOQ0VMTEVEEAYSFgoSU1BMSVRfUEhBU0VfRkFJTEVEEAcyyQUKBUFkbWluEj0KBlN0YXR1cxIYLm5vcmlrdi52MS5TdGF0dXNSZXF1ZXN0Ghkubm9yaWt2LnYxLlN0YXR1c1Jlc3BvbnNlEjoKBUZsdXNoEhcubm9yaWt2LnYxLkZsdXNoUmVxdWVzdBoYLm5vcmlrdi52MS5GbHVzaFJlc3BvbnNlEk8KDERlY29tbWlzc2lvbhIeLm5vcmlrdi52MS5EZWNvbW1pc3Npb25SZXF1ZXN0Gh8ubm9yaWt2LnYxLkRlY29tbWlzc2lvblJlc3BvbnNlEjwKBUNoZWNrEhcubm9yaWt2LnYxLkNoZWNrUmVxdWVzdBoYLm5vcmlrdi52MS5DaGVja1Jlc3BvbnNlMAESQgoHQ29tcGFjdBIZLm5vcmlrdi52MS5Db21wYWN0UmVxdWVzdBoaLm5vcmlrdi52MS5Db21wYWN0UmVzcG9uc2UwARI6CgVTcGxpdBIXLm5vcmlrdi52MS5TcGxpdFJlcXVlc3QaGC5ub3Jpa3YudjEuU3BsaXRSZXNwb25zZRJDCghHZXRTcGxpdBIaLm5vcmlrdi52MS5HZXRTcGxpdFJlcXVlc3QaGy5ub3Jpa3YudjEuR2V0U3BsaXRSZXNwb25zZRJMCgtTZXRSZXBsaWNhcxIdLm5vcmlrdi52MS5TZXRSZXBsaWNhc1JlcXVlc3QaHi5ub3Jpa3YudjEuU2V0UmVwbGljYXNSZXNwb25zZRJVCg5TZXRMZWFkZXJab25lcxIgLm5vcmlrdi52MS5TZXRMZWFkZXJab25lc1JlcXVlc3QaIS5ub3Jpa3YudjEuU2V0TGVhZGVyWm9uZXNSZXNwb25zZRJMCgtHZXRUb3BvbG9neRIdLm5vcmlrdi52MS5HZXRUb3BvbG9neVJlcXVlc3QaHi5ub3Jpa3YudjEuR2V0VG9wb2xvZ3lSZXNwb25zZUJaChNpby5naXRodWIubm9yaWt2LnYxUAFaNWdpdGh1Yi5jb20vbm9yaWt2L25vcmlrdi9jbGllbnRzL2dvL25vcmlrdnBiO25vcmlrdnBiqgIJTm9yaUtWLlYxYgZwcm90bzM");
 
 /**
  * @generated from message norikv.v1.StatusRequest
@@ -183,6 +183,13 @@ export type StatusResponse = Message<"norikv.v1.StatusResponse"> & {
    * @generated from field: norikv.v1.SplitStatus split = 23;
    */
   split?: SplitStatus | undefined;
+
+  /**
+   * Up to a few seconds old. Absent from older nodes, and while the node starts.
+   *
+   * @generated from field: norikv.v1.ReplicationStatus replication = 24;
+   */
+  replication?: ReplicationStatus | undefined;
 };
 
 /**
@@ -191,6 +198,31 @@ export type StatusResponse = Message<"norikv.v1.StatusResponse"> & {
  */
 export const StatusResponseSchema: GenMessage<StatusResponse> = /*@__PURE__*/
   messageDesc(file_norikv_v1_admin, 1);
+
+/**
+ * @generated from message norikv.v1.ReplicationStatus
+ */
+export type ReplicationStatus = Message<"norikv.v1.ReplicationStatus"> & {
+  /**
+   * @generated from field: uint32 factor = 1;
+   */
+  factor: number;
+
+  /**
+   * How many further nodes may fail before a Raft group loses its quorum, or -1 if one has lost it. A node knows the
+   * voters only of its own groups, so use the minimum over all nodes.
+   *
+   * @generated from field: sint32 failure_tolerance = 2;
+   */
+  failureTolerance: number;
+};
+
+/**
+ * Describes the message norikv.v1.ReplicationStatus.
+ * Use `create(ReplicationStatusSchema)` to create a new message.
+ */
+export const ReplicationStatusSchema: GenMessage<ReplicationStatus> = /*@__PURE__*/
+  messageDesc(file_norikv_v1_admin, 2);
 
 /**
  * @generated from message norikv.v1.RestartStatus
@@ -216,7 +248,7 @@ export type RestartStatus = Message<"norikv.v1.RestartStatus"> & {
  * Use `create(RestartStatusSchema)` to create a new message.
  */
 export const RestartStatusSchema: GenMessage<RestartStatus> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 2);
+  messageDesc(file_norikv_v1_admin, 3);
 
 /**
  * Keys appear as their IDs, in hex. The ID "plaintext" stands for no key.
@@ -258,7 +290,7 @@ export type EncryptionStatus = Message<"norikv.v1.EncryptionStatus"> & {
  * Use `create(EncryptionStatusSchema)` to create a new message.
  */
 export const EncryptionStatusSchema: GenMessage<EncryptionStatus> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 3);
+  messageDesc(file_norikv_v1_admin, 4);
 
 /**
  * The files of the node's data directory under one key.
@@ -282,7 +314,7 @@ export type EncryptionKeyUsage = Message<"norikv.v1.EncryptionKeyUsage"> & {
  * Use `create(EncryptionKeyUsageSchema)` to create a new message.
  */
 export const EncryptionKeyUsageSchema: GenMessage<EncryptionKeyUsage> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 4);
+  messageDesc(file_norikv_v1_admin, 5);
 
 /**
  * @generated from message norikv.v1.OldEncryptionKey
@@ -320,7 +352,7 @@ export type OldEncryptionKey = Message<"norikv.v1.OldEncryptionKey"> & {
  * Use `create(OldEncryptionKeySchema)` to create a new message.
  */
 export const OldEncryptionKeySchema: GenMessage<OldEncryptionKey> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 5);
+  messageDesc(file_norikv_v1_admin, 6);
 
 /**
  * The shards in whose Raft groups a member votes. The cluster view also lists the replicas that it is still receiving.
@@ -346,7 +378,7 @@ export type VotingShards = Message<"norikv.v1.VotingShards"> & {
  * Use `create(VotingShardsSchema)` to create a new message.
  */
 export const VotingShardsSchema: GenMessage<VotingShards> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 6);
+  messageDesc(file_norikv_v1_admin, 7);
 
 /**
  * One process of a node. In the cluster view, worker 0 has the node's ID, and worker 3 of "n1" has the ID "n1~3".
@@ -420,7 +452,7 @@ export type WorkerStatus = Message<"norikv.v1.WorkerStatus"> & {
  * Use `create(WorkerStatusSchema)` to create a new message.
  */
 export const WorkerStatusSchema: GenMessage<WorkerStatus> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 7);
+  messageDesc(file_norikv_v1_admin, 8);
 
 /**
  * @generated from message norikv.v1.FeatureLevelStatus
@@ -467,7 +499,7 @@ export type FeatureLevelStatus = Message<"norikv.v1.FeatureLevelStatus"> & {
  * Use `create(FeatureLevelStatusSchema)` to create a new message.
  */
 export const FeatureLevelStatusSchema: GenMessage<FeatureLevelStatus> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 8);
+  messageDesc(file_norikv_v1_admin, 9);
 
 /**
  * @generated from message norikv.v1.Problem
@@ -510,7 +542,7 @@ export type Problem = Message<"norikv.v1.Problem"> & {
  * Use `create(ProblemSchema)` to create a new message.
  */
 export const ProblemSchema: GenMessage<Problem> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 9);
+  messageDesc(file_norikv_v1_admin, 10);
 
 /**
  * @generated from message norikv.v1.StorageStatus
@@ -575,7 +607,7 @@ export type StorageStatus = Message<"norikv.v1.StorageStatus"> & {
  * Use `create(StorageStatusSchema)` to create a new message.
  */
 export const StorageStatusSchema: GenMessage<StorageStatus> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 10);
+  messageDesc(file_norikv_v1_admin, 11);
 
 /**
  * @generated from message norikv.v1.LogStatus
@@ -597,7 +629,7 @@ export type LogStatus = Message<"norikv.v1.LogStatus"> & {
  * Use `create(LogStatusSchema)` to create a new message.
  */
 export const LogStatusSchema: GenMessage<LogStatus> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 11);
+  messageDesc(file_norikv_v1_admin, 12);
 
 /**
  * @generated from message norikv.v1.FlushRequest
@@ -610,7 +642,7 @@ export type FlushRequest = Message<"norikv.v1.FlushRequest"> & {
  * Use `create(FlushRequestSchema)` to create a new message.
  */
 export const FlushRequestSchema: GenMessage<FlushRequest> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 12);
+  messageDesc(file_norikv_v1_admin, 13);
 
 /**
  * @generated from message norikv.v1.FlushResponse
@@ -623,7 +655,7 @@ export type FlushResponse = Message<"norikv.v1.FlushResponse"> & {
  * Use `create(FlushResponseSchema)` to create a new message.
  */
 export const FlushResponseSchema: GenMessage<FlushResponse> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 13);
+  messageDesc(file_norikv_v1_admin, 14);
 
 /**
  * @generated from message norikv.v1.DecommissionRequest
@@ -647,7 +679,7 @@ export type DecommissionRequest = Message<"norikv.v1.DecommissionRequest"> & {
  * Use `create(DecommissionRequestSchema)` to create a new message.
  */
 export const DecommissionRequestSchema: GenMessage<DecommissionRequest> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 14);
+  messageDesc(file_norikv_v1_admin, 15);
 
 /**
  * @generated from message norikv.v1.DecommissionResponse
@@ -673,7 +705,7 @@ export type DecommissionResponse = Message<"norikv.v1.DecommissionResponse"> & {
  * Use `create(DecommissionResponseSchema)` to create a new message.
  */
 export const DecommissionResponseSchema: GenMessage<DecommissionResponse> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 15);
+  messageDesc(file_norikv_v1_admin, 16);
 
 /**
  * @generated from message norikv.v1.CheckRequest
@@ -706,7 +738,7 @@ export type CheckRequest = Message<"norikv.v1.CheckRequest"> & {
  * Use `create(CheckRequestSchema)` to create a new message.
  */
 export const CheckRequestSchema: GenMessage<CheckRequest> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 16);
+  messageDesc(file_norikv_v1_admin, 17);
 
 /**
  * @generated from message norikv.v1.CheckResponse
@@ -741,7 +773,7 @@ export type CheckResponse = Message<"norikv.v1.CheckResponse"> & {
  * Use `create(CheckResponseSchema)` to create a new message.
  */
 export const CheckResponseSchema: GenMessage<CheckResponse> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 17);
+  messageDesc(file_norikv_v1_admin, 18);
 
 /**
  * @generated from message norikv.v1.CheckPlan
@@ -767,7 +799,7 @@ export type CheckPlan = Message<"norikv.v1.CheckPlan"> & {
  * Use `create(CheckPlanSchema)` to create a new message.
  */
 export const CheckPlanSchema: GenMessage<CheckPlan> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 18);
+  messageDesc(file_norikv_v1_admin, 19);
 
 /**
  * @generated from message norikv.v1.CheckProgress
@@ -798,7 +830,7 @@ export type CheckProgress = Message<"norikv.v1.CheckProgress"> & {
  * Use `create(CheckProgressSchema)` to create a new message.
  */
 export const CheckProgressSchema: GenMessage<CheckProgress> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 19);
+  messageDesc(file_norikv_v1_admin, 20);
 
 /**
  * @generated from message norikv.v1.GroupCheck
@@ -832,7 +864,7 @@ export type GroupCheck = Message<"norikv.v1.GroupCheck"> & {
  * Use `create(GroupCheckSchema)` to create a new message.
  */
 export const GroupCheckSchema: GenMessage<GroupCheck> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 20);
+  messageDesc(file_norikv_v1_admin, 21);
 
 /**
  * @generated from message norikv.v1.ReplicaCheck
@@ -887,7 +919,7 @@ export type ReplicaCheck = Message<"norikv.v1.ReplicaCheck"> & {
  * Use `create(ReplicaCheckSchema)` to create a new message.
  */
 export const ReplicaCheckSchema: GenMessage<ReplicaCheck> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 21);
+  messageDesc(file_norikv_v1_admin, 22);
 
 /**
  * @generated from message norikv.v1.CompactRequest
@@ -928,7 +960,7 @@ export type CompactRequest = Message<"norikv.v1.CompactRequest"> & {
  * Use `create(CompactRequestSchema)` to create a new message.
  */
 export const CompactRequestSchema: GenMessage<CompactRequest> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 22);
+  messageDesc(file_norikv_v1_admin, 23);
 
 /**
  * @generated from message norikv.v1.CompactResponse
@@ -963,7 +995,7 @@ export type CompactResponse = Message<"norikv.v1.CompactResponse"> & {
  * Use `create(CompactResponseSchema)` to create a new message.
  */
 export const CompactResponseSchema: GenMessage<CompactResponse> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 23);
+  messageDesc(file_norikv_v1_admin, 24);
 
 /**
  * @generated from message norikv.v1.CompactPlan
@@ -982,7 +1014,7 @@ export type CompactPlan = Message<"norikv.v1.CompactPlan"> & {
  * Use `create(CompactPlanSchema)` to create a new message.
  */
 export const CompactPlanSchema: GenMessage<CompactPlan> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 24);
+  messageDesc(file_norikv_v1_admin, 25);
 
 /**
  * @generated from message norikv.v1.CompactProgress
@@ -1013,7 +1045,7 @@ export type CompactProgress = Message<"norikv.v1.CompactProgress"> & {
  * Use `create(CompactProgressSchema)` to create a new message.
  */
 export const CompactProgressSchema: GenMessage<CompactProgress> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 25);
+  messageDesc(file_norikv_v1_admin, 26);
 
 /**
  * @generated from message norikv.v1.CompactResult
@@ -1061,7 +1093,7 @@ export type CompactResult = Message<"norikv.v1.CompactResult"> & {
  * Use `create(CompactResultSchema)` to create a new message.
  */
 export const CompactResultSchema: GenMessage<CompactResult> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 26);
+  messageDesc(file_norikv_v1_admin, 27);
 
 /**
  * @generated from message norikv.v1.SplitRequest
@@ -1094,7 +1126,7 @@ export type SplitRequest = Message<"norikv.v1.SplitRequest"> & {
  * Use `create(SplitRequestSchema)` to create a new message.
  */
 export const SplitRequestSchema: GenMessage<SplitRequest> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 27);
+  messageDesc(file_norikv_v1_admin, 28);
 
 /**
  * @generated from message norikv.v1.SplitResponse
@@ -1111,7 +1143,7 @@ export type SplitResponse = Message<"norikv.v1.SplitResponse"> & {
  * Use `create(SplitResponseSchema)` to create a new message.
  */
 export const SplitResponseSchema: GenMessage<SplitResponse> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 28);
+  messageDesc(file_norikv_v1_admin, 29);
 
 /**
  * @generated from message norikv.v1.GetSplitRequest
@@ -1124,7 +1156,7 @@ export type GetSplitRequest = Message<"norikv.v1.GetSplitRequest"> & {
  * Use `create(GetSplitRequestSchema)` to create a new message.
  */
 export const GetSplitRequestSchema: GenMessage<GetSplitRequest> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 29);
+  messageDesc(file_norikv_v1_admin, 30);
 
 /**
  * @generated from message norikv.v1.GetSplitResponse
@@ -1150,7 +1182,7 @@ export type GetSplitResponse = Message<"norikv.v1.GetSplitResponse"> & {
  * Use `create(GetSplitResponseSchema)` to create a new message.
  */
 export const GetSplitResponseSchema: GenMessage<GetSplitResponse> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 30);
+  messageDesc(file_norikv_v1_admin, 31);
 
 /**
  * @generated from message norikv.v1.SplitStatus
@@ -1221,7 +1253,169 @@ export type SplitStatus = Message<"norikv.v1.SplitStatus"> & {
  * Use `create(SplitStatusSchema)` to create a new message.
  */
 export const SplitStatusSchema: GenMessage<SplitStatus> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 31);
+  messageDesc(file_norikv_v1_admin, 32);
+
+/**
+ * @generated from message norikv.v1.SetReplicasRequest
+ */
+export type SetReplicasRequest = Message<"norikv.v1.SetReplicasRequest"> & {
+  /**
+   * 3 or 5.
+   *
+   * @generated from field: uint32 replication_factor = 1;
+   */
+  replicationFactor: number;
+};
+
+/**
+ * Describes the message norikv.v1.SetReplicasRequest.
+ * Use `create(SetReplicasRequestSchema)` to create a new message.
+ */
+export const SetReplicasRequestSchema: GenMessage<SetReplicasRequest> = /*@__PURE__*/
+  messageDesc(file_norikv_v1_admin, 33);
+
+/**
+ * @generated from message norikv.v1.SetReplicasResponse
+ */
+export type SetReplicasResponse = Message<"norikv.v1.SetReplicasResponse"> & {
+  /**
+   * The revision of GetTopologyResponse that has the change.
+   *
+   * @generated from field: uint64 revision = 1;
+   */
+  revision: bigint;
+};
+
+/**
+ * Describes the message norikv.v1.SetReplicasResponse.
+ * Use `create(SetReplicasResponseSchema)` to create a new message.
+ */
+export const SetReplicasResponseSchema: GenMessage<SetReplicasResponse> = /*@__PURE__*/
+  messageDesc(file_norikv_v1_admin, 34);
+
+/**
+ * @generated from message norikv.v1.SetLeaderZonesRequest
+ */
+export type SetLeaderZonesRequest = Message<"norikv.v1.SetLeaderZonesRequest"> & {
+  /**
+   * Best first, and at most 16. Empty removes the preference.
+   *
+   * @generated from field: repeated string zones = 1;
+   */
+  zones: string[];
+};
+
+/**
+ * Describes the message norikv.v1.SetLeaderZonesRequest.
+ * Use `create(SetLeaderZonesRequestSchema)` to create a new message.
+ */
+export const SetLeaderZonesRequestSchema: GenMessage<SetLeaderZonesRequest> = /*@__PURE__*/
+  messageDesc(file_norikv_v1_admin, 35);
+
+/**
+ * @generated from message norikv.v1.SetLeaderZonesResponse
+ */
+export type SetLeaderZonesResponse = Message<"norikv.v1.SetLeaderZonesResponse"> & {
+  /**
+   * The revision of GetTopologyResponse that has the change.
+   *
+   * @generated from field: uint64 revision = 1;
+   */
+  revision: bigint;
+};
+
+/**
+ * Describes the message norikv.v1.SetLeaderZonesResponse.
+ * Use `create(SetLeaderZonesResponseSchema)` to create a new message.
+ */
+export const SetLeaderZonesResponseSchema: GenMessage<SetLeaderZonesResponse> = /*@__PURE__*/
+  messageDesc(file_norikv_v1_admin, 36);
+
+/**
+ * @generated from message norikv.v1.GetTopologyRequest
+ */
+export type GetTopologyRequest = Message<"norikv.v1.GetTopologyRequest"> & {
+};
+
+/**
+ * Describes the message norikv.v1.GetTopologyRequest.
+ * Use `create(GetTopologyRequestSchema)` to create a new message.
+ */
+export const GetTopologyRequestSchema: GenMessage<GetTopologyRequest> = /*@__PURE__*/
+  messageDesc(file_norikv_v1_admin, 37);
+
+/**
+ * @generated from message norikv.v1.GetTopologyResponse
+ */
+export type GetTopologyResponse = Message<"norikv.v1.GetTopologyResponse"> & {
+  /**
+   * Grows with each change of the replication factor or the leader zones. A lower one is from a node that lags.
+   *
+   * @generated from field: uint64 revision = 1;
+   */
+  revision: bigint;
+
+  /**
+   * @generated from field: uint32 replication_factor = 2;
+   */
+  replicationFactor: number;
+
+  /**
+   * The number of data groups.
+   *
+   * @generated from field: uint32 groups = 3;
+   */
+  groups: number;
+
+  /**
+   * Those that have exactly replication_factor replicas, all of which vote.
+   *
+   * @generated from field: uint32 settled_groups = 4;
+   */
+  settledGroups: number;
+
+  /**
+   * The least ReplicationStatus.failure_tolerance of the members that have responded.
+   *
+   * @generated from field: sint32 failure_tolerance = 5;
+   */
+  failureTolerance: number;
+
+  /**
+   * The nodes of the members that have not.
+   *
+   * @generated from field: repeated string silent_nodes = 6;
+   */
+  silentNodes: string[];
+
+  /**
+   * Best first. Empty: no preference.
+   *
+   * @generated from field: repeated string leader_zones = 7;
+   */
+  leaderZones: string[];
+
+  /**
+   * The number of groups that each zone leads now. Nodes without a zone have the empty name.
+   *
+   * @generated from field: map<string, uint32> groups_by_leader_zone = 8;
+   */
+  groupsByLeaderZone: { [key: string]: number };
+
+  /**
+   * Why groups are led outside the first leader zone, as sentences. Otherwise empty.
+   *
+   * @generated from field: string leader_obstacle = 9;
+   */
+  leaderObstacle: string;
+};
+
+/**
+ * Describes the message norikv.v1.GetTopologyResponse.
+ * Use `create(GetTopologyResponseSchema)` to create a new message.
+ */
+export const GetTopologyResponseSchema: GenMessage<GetTopologyResponse> = /*@__PURE__*/
+  messageDesc(file_norikv_v1_admin, 38);
 
 /**
  * @generated from enum norikv.v1.GroupVerdict
@@ -1463,6 +1657,37 @@ export const Admin: GenService<{
     methodKind: "unary";
     input: typeof GetSplitRequestSchema;
     output: typeof GetSplitResponseSchema;
+  },
+  /**
+   * Records the replication factor. Returns at once, and the cluster adds or removes replicas by itself. Idempotent.
+   * Fails with INVALID_ARGUMENT if the nodes, zones or disks cannot hold that many replicas.
+   *
+   * @generated from rpc norikv.v1.Admin.SetReplicas
+   */
+  setReplicas: {
+    methodKind: "unary";
+    input: typeof SetReplicasRequestSchema;
+    output: typeof SetReplicasResponseSchema;
+  },
+  /**
+   * Records the zones that should lead the Raft groups. Returns at once. Idempotent.
+   *
+   * @generated from rpc norikv.v1.Admin.SetLeaderZones
+   */
+  setLeaderZones: {
+    methodKind: "unary";
+    input: typeof SetLeaderZonesRequestSchema;
+    output: typeof SetLeaderZonesResponseSchema;
+  },
+  /**
+   * Asks all members how far the cluster matches both.
+   *
+   * @generated from rpc norikv.v1.Admin.GetTopology
+   */
+  getTopology: {
+    methodKind: "unary";
+    input: typeof GetTopologyRequestSchema;
+    output: typeof GetTopologyResponseSchema;
   },
 }> = /*@__PURE__*/
   serviceDesc(file_norikv_v1_admin, 0);

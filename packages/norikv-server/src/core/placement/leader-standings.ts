@@ -1,0 +1,71 @@
+import type { MemberId } from '../../domain/cluster/hosts.js';
+import type { LeaderStanding } from '../../domain/cluster/leader-zones.js';
+import type { MetaState } from '../../domain/cluster/meta-state.js';
+import { FAILOVER_MS } from '../../domain/timing.js';
+
+/** A preferred leader stays preferred through a shorter fault, such as its catch-up after a restart. */
+export const FAULT_MS = 10_000;
+/** How long a member must be well after a fault before it gains leaderships. Each further fault doubles the time. */
+const PROBATION_MS = { min: 6_000, max: 48_000 };
+/** A fault that comes this long after the last probation counts as the first. */
+const FORGIVEN_MS = 10 * 60_000;
+
+/** `unknown`: it is up, but has not reported to this node. */
+export type MemberHealth = 'well' | 'unknown' | 'unfit' | 'down';
+
+interface History {
+  incarnation: string;
+  unwellSinceMs: number | undefined;
+  probationMs: number;
+  probationEndMs: number;
+}
+
+/**
+ * Decides which members may lead while the cluster has leader zones.
+ *
+ * Following each member's present health would make leaders flap. For example, a node in the first zone crashes every
+ * twenty seconds. It would get its groups back after each start, and each crash would cost a failover. So:
+ *
+ * 1. A member loses its groups only once it has been down for a failover, or unfit for {@link FAULT_MS}.
+ * 2. After that, or after a restart, it is on probation, and gains no groups.
+ * 3. A repeated fault doubles the probation, and costs the member its groups however short it was.
+ *
+ * Every node keeps this history, so that a new meta leader has it. It is lost with the process.
+ */
+export class LeaderStandings {
+  readonly #histories = new Map<MemberId, History>();
+
+  update({ nodes }: MetaState, nowMs: number, healthOf: (nodeId: MemberId) => MemberHealth): LeaderStanding {
+    const fit: MemberId[] = [];
+    const failed: MemberId[] = [];
+    for (const id of this.#histories.keys()) if (!nodes.has(id)) this.#histories.delete(id);
+    for (const { id, incarnation } of nodes.values()) {
+      const history = this.#histories.get(id) ?? newHistory(incarnation);
+      this.#histories.set(id, history);
+      const health = healthOf(id);
+      const isUnwell = health === 'down' || health === 'unfit';
+      history.unwellSinceMs = isUnwell ? (history.unwellSinceMs ?? nowMs) : undefined;
+      const hasFailed = nowMs - (history.unwellSinceMs ?? nowMs) >= (health === 'down' ? FAILOVER_MS : FAULT_MS);
+      const hasRestarted = history.incarnation !== '' && history.incarnation !== incarnation;
+      history.incarnation = incarnation;
+      const sinceEndMs = nowMs - history.probationEndMs;
+      if (sinceEndMs >= 0 && (hasFailed || hasRestarted)) {
+        const doubledMs = Math.min(2 * history.probationMs, PROBATION_MS.max);
+        history.probationMs = sinceEndMs > FORGIVEN_MS ? PROBATION_MS.min : doubledMs;
+      }
+      if (hasFailed || hasRestarted || (isUnwell && sinceEndMs < 0))
+        history.probationEndMs = nowMs + history.probationMs;
+      const isOnProbation = nowMs < history.probationEndMs;
+      if (hasFailed || (isOnProbation && history.probationMs > PROBATION_MS.min)) failed.push(id);
+      else if (health === 'well' && !isOnProbation) fit.push(id);
+    }
+    return { fit, failed };
+  }
+}
+
+const newHistory = (incarnation: string): History => ({
+  incarnation,
+  unwellSinceMs: undefined,
+  probationMs: 0,
+  probationEndMs: Number.NEGATIVE_INFINITY,
+});

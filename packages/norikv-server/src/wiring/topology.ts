@@ -1,0 +1,65 @@
+// Assembles `norikv replicas` and `norikv leaders`, and what health says about their results.
+import { readDiskSpace } from '../adapters/telemetry/monitoring-input.js';
+import { failureTolerance, pendingGroups, type ToleranceFacts } from '../core/monitoring/failure-tolerance.js';
+import { leadersByZone, leaderZoneConditions } from '../core/monitoring/zone-checks.js';
+import { TopologyControl } from '../core/placement/topology-control.js';
+import type { MemberId } from '../domain/cluster/hosts.js';
+import type { ReplicationSummary } from '../ports/monitoring.js';
+import type { JoinedNode } from './node-context.js';
+import { reportsOf } from './split-control.js';
+import type { Served } from './subsystems.js';
+
+export const serveTopology = (node: JoinedNode): Served<TopologyControl> => {
+  const { cluster, opened, health, registry, clock } = node;
+  const { meta } = cluster;
+  const liveness = (): ((id: MemberId) => boolean) => {
+    const alive = new Set(cluster.clusterMap().nodes.flatMap(({ nodeId, state }) => (state === 'alive' ? nodeId : [])));
+    return (id) => alive.has(id);
+  };
+  const facts = (): ToleranceFacts => ({
+    state: meta.state,
+    nodeId: cluster.peers.nodeId,
+    configOf: (group) => opened.log.control(group)?.config,
+    isAlive: liveness(),
+    contacts: cluster.contact?.groups,
+  });
+  const summarize = (): ReplicationSummary => ({
+    factor: meta.state.settings!.replicationFactor,
+    failureTolerance: failureTolerance(facts()),
+  });
+  const leadership = () => {
+    const map = cluster.clusterMap();
+    return { nodes: map.nodes, groups: health.watcher.groupsOf(map), zones: meta.state.topology.leaderZones };
+  };
+  const control = new TopologyControl({
+    clock,
+    state: () => meta.state,
+    self: () => cluster.self,
+    client: cluster.metaClient,
+    log: opened.log,
+    isAlive: (id) => id === cluster.peers.nodeId || liveness()(id),
+    announcedZoneOf: (id) => cluster.announcedZoneOf(id),
+    reportOf: reportsOf(node),
+    leaders: () => {
+      const [unmet] = leaderZoneConditions(leadership());
+      return {
+        groupsByLeaderZone: Object.fromEntries(leadersByZone(leadership())),
+        leaderObstacle: unmet === undefined ? '' : `${unmet.message} ${unmet.advice}`,
+      };
+    },
+  });
+  let summary = summarize();
+  return {
+    part: control,
+    sample: () => {
+      summary = summarize();
+      return { failureTolerance: summary.failureTolerance, leadership: leadership() };
+    },
+    status: () => ({ replication: summary }),
+    report: () => {
+      const { diskBytes, diskFreeBytes } = readDiskSpace(registry);
+      const progress = { epoch: meta.state.epoch, pendingGroups: pendingGroups(facts()) };
+      return { replication: { ...summarize(), ...progress, ...(diskBytes > 0 && { diskFreeBytes }) } };
+    },
+  };
+};

@@ -340,7 +340,9 @@ type StatusResponse struct {
 	// The result of check_restart. Absent from older nodes, and from nodes that another program embeds.
 	Restart *RestartStatus `protobuf:"bytes,22,opt,name=restart,proto3" json:"restart,omitempty"`
 	// Up to a few seconds old. Absent from older nodes, and if the cluster has always had several Raft groups.
-	Split         *SplitStatus `protobuf:"bytes,23,opt,name=split,proto3" json:"split,omitempty"`
+	Split *SplitStatus `protobuf:"bytes,23,opt,name=split,proto3" json:"split,omitempty"`
+	// Up to a few seconds old. Absent from older nodes, and while the node starts.
+	Replication   *ReplicationStatus `protobuf:"bytes,24,opt,name=replication,proto3" json:"replication,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -536,6 +538,67 @@ func (x *StatusResponse) GetSplit() *SplitStatus {
 	return nil
 }
 
+func (x *StatusResponse) GetReplication() *ReplicationStatus {
+	if x != nil {
+		return x.Replication
+	}
+	return nil
+}
+
+type ReplicationStatus struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Factor uint32                 `protobuf:"varint,1,opt,name=factor,proto3" json:"factor,omitempty"`
+	// How many further nodes may fail before a Raft group loses its quorum, or -1 if one has lost it. A node knows the
+	// voters only of its own groups, so use the minimum over all nodes.
+	FailureTolerance int32 `protobuf:"zigzag32,2,opt,name=failure_tolerance,json=failureTolerance,proto3" json:"failure_tolerance,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *ReplicationStatus) Reset() {
+	*x = ReplicationStatus{}
+	mi := &file_norikv_v1_admin_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplicationStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplicationStatus) ProtoMessage() {}
+
+func (x *ReplicationStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_norikv_v1_admin_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplicationStatus.ProtoReflect.Descriptor instead.
+func (*ReplicationStatus) Descriptor() ([]byte, []int) {
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *ReplicationStatus) GetFactor() uint32 {
+	if x != nil {
+		return x.Factor
+	}
+	return 0
+}
+
+func (x *ReplicationStatus) GetFailureTolerance() int32 {
+	if x != nil {
+		return x.FailureTolerance
+	}
+	return 0
+}
+
 type RestartStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The errors with which the next start would fail.
@@ -548,7 +611,7 @@ type RestartStatus struct {
 
 func (x *RestartStatus) Reset() {
 	*x = RestartStatus{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[2]
+	mi := &file_norikv_v1_admin_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -560,7 +623,7 @@ func (x *RestartStatus) String() string {
 func (*RestartStatus) ProtoMessage() {}
 
 func (x *RestartStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[2]
+	mi := &file_norikv_v1_admin_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -573,7 +636,7 @@ func (x *RestartStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestartStatus.ProtoReflect.Descriptor instead.
 func (*RestartStatus) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{2}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *RestartStatus) GetObstacles() []string {
@@ -607,7 +670,7 @@ type EncryptionStatus struct {
 
 func (x *EncryptionStatus) Reset() {
 	*x = EncryptionStatus{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[3]
+	mi := &file_norikv_v1_admin_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -619,7 +682,7 @@ func (x *EncryptionStatus) String() string {
 func (*EncryptionStatus) ProtoMessage() {}
 
 func (x *EncryptionStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[3]
+	mi := &file_norikv_v1_admin_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -632,7 +695,7 @@ func (x *EncryptionStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EncryptionStatus.ProtoReflect.Descriptor instead.
 func (*EncryptionStatus) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{3}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *EncryptionStatus) GetEnabled() bool {
@@ -674,7 +737,7 @@ type EncryptionKeyUsage struct {
 
 func (x *EncryptionKeyUsage) Reset() {
 	*x = EncryptionKeyUsage{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[4]
+	mi := &file_norikv_v1_admin_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -686,7 +749,7 @@ func (x *EncryptionKeyUsage) String() string {
 func (*EncryptionKeyUsage) ProtoMessage() {}
 
 func (x *EncryptionKeyUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[4]
+	mi := &file_norikv_v1_admin_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -699,7 +762,7 @@ func (x *EncryptionKeyUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EncryptionKeyUsage.ProtoReflect.Descriptor instead.
 func (*EncryptionKeyUsage) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{4}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *EncryptionKeyUsage) GetKeyId() string {
@@ -731,7 +794,7 @@ type OldEncryptionKey struct {
 
 func (x *OldEncryptionKey) Reset() {
 	*x = OldEncryptionKey{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[5]
+	mi := &file_norikv_v1_admin_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -743,7 +806,7 @@ func (x *OldEncryptionKey) String() string {
 func (*OldEncryptionKey) ProtoMessage() {}
 
 func (x *OldEncryptionKey) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[5]
+	mi := &file_norikv_v1_admin_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -756,7 +819,7 @@ func (x *OldEncryptionKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OldEncryptionKey.ProtoReflect.Descriptor instead.
 func (*OldEncryptionKey) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{5}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *OldEncryptionKey) GetKeyId() string {
@@ -799,7 +862,7 @@ type VotingShards struct {
 
 func (x *VotingShards) Reset() {
 	*x = VotingShards{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[6]
+	mi := &file_norikv_v1_admin_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -811,7 +874,7 @@ func (x *VotingShards) String() string {
 func (*VotingShards) ProtoMessage() {}
 
 func (x *VotingShards) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[6]
+	mi := &file_norikv_v1_admin_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -824,7 +887,7 @@ func (x *VotingShards) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VotingShards.ProtoReflect.Descriptor instead.
 func (*VotingShards) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{6}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *VotingShards) GetWorker() uint32 {
@@ -865,7 +928,7 @@ type WorkerStatus struct {
 
 func (x *WorkerStatus) Reset() {
 	*x = WorkerStatus{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[7]
+	mi := &file_norikv_v1_admin_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -877,7 +940,7 @@ func (x *WorkerStatus) String() string {
 func (*WorkerStatus) ProtoMessage() {}
 
 func (x *WorkerStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[7]
+	mi := &file_norikv_v1_admin_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -890,7 +953,7 @@ func (x *WorkerStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerStatus.ProtoReflect.Descriptor instead.
 func (*WorkerStatus) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{7}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *WorkerStatus) GetNumber() uint32 {
@@ -981,7 +1044,7 @@ type FeatureLevelStatus struct {
 
 func (x *FeatureLevelStatus) Reset() {
 	*x = FeatureLevelStatus{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[8]
+	mi := &file_norikv_v1_admin_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -993,7 +1056,7 @@ func (x *FeatureLevelStatus) String() string {
 func (*FeatureLevelStatus) ProtoMessage() {}
 
 func (x *FeatureLevelStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[8]
+	mi := &file_norikv_v1_admin_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1006,7 +1069,7 @@ func (x *FeatureLevelStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeatureLevelStatus.ProtoReflect.Descriptor instead.
 func (*FeatureLevelStatus) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{8}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *FeatureLevelStatus) GetCurrent() uint32 {
@@ -1060,7 +1123,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[9]
+	mi := &file_norikv_v1_admin_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1072,7 +1135,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[9]
+	mi := &file_norikv_v1_admin_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1085,7 +1148,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{9}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Problem) GetCode() string {
@@ -1144,7 +1207,7 @@ type StorageStatus struct {
 
 func (x *StorageStatus) Reset() {
 	*x = StorageStatus{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[10]
+	mi := &file_norikv_v1_admin_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1156,7 +1219,7 @@ func (x *StorageStatus) String() string {
 func (*StorageStatus) ProtoMessage() {}
 
 func (x *StorageStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[10]
+	mi := &file_norikv_v1_admin_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1169,7 +1232,7 @@ func (x *StorageStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageStatus.ProtoReflect.Descriptor instead.
 func (*StorageStatus) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{10}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *StorageStatus) GetMemtableBytes() uint64 {
@@ -1245,7 +1308,7 @@ type LogStatus struct {
 
 func (x *LogStatus) Reset() {
 	*x = LogStatus{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[11]
+	mi := &file_norikv_v1_admin_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1257,7 +1320,7 @@ func (x *LogStatus) String() string {
 func (*LogStatus) ProtoMessage() {}
 
 func (x *LogStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[11]
+	mi := &file_norikv_v1_admin_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1270,7 +1333,7 @@ func (x *LogStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogStatus.ProtoReflect.Descriptor instead.
 func (*LogStatus) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{11}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *LogStatus) GetSegments() uint32 {
@@ -1295,7 +1358,7 @@ type FlushRequest struct {
 
 func (x *FlushRequest) Reset() {
 	*x = FlushRequest{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[12]
+	mi := &file_norikv_v1_admin_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1307,7 +1370,7 @@ func (x *FlushRequest) String() string {
 func (*FlushRequest) ProtoMessage() {}
 
 func (x *FlushRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[12]
+	mi := &file_norikv_v1_admin_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1320,7 +1383,7 @@ func (x *FlushRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FlushRequest.ProtoReflect.Descriptor instead.
 func (*FlushRequest) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{12}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{13}
 }
 
 type FlushResponse struct {
@@ -1331,7 +1394,7 @@ type FlushResponse struct {
 
 func (x *FlushResponse) Reset() {
 	*x = FlushResponse{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[13]
+	mi := &file_norikv_v1_admin_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1343,7 +1406,7 @@ func (x *FlushResponse) String() string {
 func (*FlushResponse) ProtoMessage() {}
 
 func (x *FlushResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[13]
+	mi := &file_norikv_v1_admin_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1356,7 +1419,7 @@ func (x *FlushResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FlushResponse.ProtoReflect.Descriptor instead.
 func (*FlushResponse) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{13}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{14}
 }
 
 type DecommissionRequest struct {
@@ -1370,7 +1433,7 @@ type DecommissionRequest struct {
 
 func (x *DecommissionRequest) Reset() {
 	*x = DecommissionRequest{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[14]
+	mi := &file_norikv_v1_admin_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1382,7 +1445,7 @@ func (x *DecommissionRequest) String() string {
 func (*DecommissionRequest) ProtoMessage() {}
 
 func (x *DecommissionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[14]
+	mi := &file_norikv_v1_admin_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1395,7 +1458,7 @@ func (x *DecommissionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecommissionRequest.ProtoReflect.Descriptor instead.
 func (*DecommissionRequest) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{14}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *DecommissionRequest) GetNodeId() string {
@@ -1424,7 +1487,7 @@ type DecommissionResponse struct {
 
 func (x *DecommissionResponse) Reset() {
 	*x = DecommissionResponse{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[15]
+	mi := &file_norikv_v1_admin_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1436,7 +1499,7 @@ func (x *DecommissionResponse) String() string {
 func (*DecommissionResponse) ProtoMessage() {}
 
 func (x *DecommissionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[15]
+	mi := &file_norikv_v1_admin_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1449,7 +1512,7 @@ func (x *DecommissionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecommissionResponse.ProtoReflect.Descriptor instead.
 func (*DecommissionResponse) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{15}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *DecommissionResponse) GetReplicas() uint32 {
@@ -1480,7 +1543,7 @@ type CheckRequest struct {
 
 func (x *CheckRequest) Reset() {
 	*x = CheckRequest{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[16]
+	mi := &file_norikv_v1_admin_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1492,7 +1555,7 @@ func (x *CheckRequest) String() string {
 func (*CheckRequest) ProtoMessage() {}
 
 func (x *CheckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[16]
+	mi := &file_norikv_v1_admin_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1505,7 +1568,7 @@ func (x *CheckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckRequest.ProtoReflect.Descriptor instead.
 func (*CheckRequest) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{16}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *CheckRequest) GetGroups() []uint32 {
@@ -1543,7 +1606,7 @@ type CheckResponse struct {
 
 func (x *CheckResponse) Reset() {
 	*x = CheckResponse{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[17]
+	mi := &file_norikv_v1_admin_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1555,7 +1618,7 @@ func (x *CheckResponse) String() string {
 func (*CheckResponse) ProtoMessage() {}
 
 func (x *CheckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[17]
+	mi := &file_norikv_v1_admin_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1568,7 +1631,7 @@ func (x *CheckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckResponse.ProtoReflect.Descriptor instead.
 func (*CheckResponse) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{17}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *CheckResponse) GetEvent() isCheckResponse_Event {
@@ -1639,7 +1702,7 @@ type CheckPlan struct {
 
 func (x *CheckPlan) Reset() {
 	*x = CheckPlan{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[18]
+	mi := &file_norikv_v1_admin_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1651,7 +1714,7 @@ func (x *CheckPlan) String() string {
 func (*CheckPlan) ProtoMessage() {}
 
 func (x *CheckPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[18]
+	mi := &file_norikv_v1_admin_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1664,7 +1727,7 @@ func (x *CheckPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckPlan.ProtoReflect.Descriptor instead.
 func (*CheckPlan) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{18}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *CheckPlan) GetGroups() []uint32 {
@@ -1694,7 +1757,7 @@ type CheckProgress struct {
 
 func (x *CheckProgress) Reset() {
 	*x = CheckProgress{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[19]
+	mi := &file_norikv_v1_admin_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1706,7 +1769,7 @@ func (x *CheckProgress) String() string {
 func (*CheckProgress) ProtoMessage() {}
 
 func (x *CheckProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[19]
+	mi := &file_norikv_v1_admin_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1719,7 +1782,7 @@ func (x *CheckProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckProgress.ProtoReflect.Descriptor instead.
 func (*CheckProgress) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{19}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *CheckProgress) GetGroup() uint32 {
@@ -1756,7 +1819,7 @@ type GroupCheck struct {
 
 func (x *GroupCheck) Reset() {
 	*x = GroupCheck{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[20]
+	mi := &file_norikv_v1_admin_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1768,7 +1831,7 @@ func (x *GroupCheck) String() string {
 func (*GroupCheck) ProtoMessage() {}
 
 func (x *GroupCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[20]
+	mi := &file_norikv_v1_admin_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1781,7 +1844,7 @@ func (x *GroupCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupCheck.ProtoReflect.Descriptor instead.
 func (*GroupCheck) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{20}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *GroupCheck) GetGroup() uint32 {
@@ -1831,7 +1894,7 @@ type ReplicaCheck struct {
 
 func (x *ReplicaCheck) Reset() {
 	*x = ReplicaCheck{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[21]
+	mi := &file_norikv_v1_admin_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1843,7 +1906,7 @@ func (x *ReplicaCheck) String() string {
 func (*ReplicaCheck) ProtoMessage() {}
 
 func (x *ReplicaCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[21]
+	mi := &file_norikv_v1_admin_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1856,7 +1919,7 @@ func (x *ReplicaCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaCheck.ProtoReflect.Descriptor instead.
 func (*ReplicaCheck) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{21}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ReplicaCheck) GetNodeId() string {
@@ -1925,7 +1988,7 @@ type CompactRequest struct {
 
 func (x *CompactRequest) Reset() {
 	*x = CompactRequest{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[22]
+	mi := &file_norikv_v1_admin_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1937,7 +2000,7 @@ func (x *CompactRequest) String() string {
 func (*CompactRequest) ProtoMessage() {}
 
 func (x *CompactRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[22]
+	mi := &file_norikv_v1_admin_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1950,7 +2013,7 @@ func (x *CompactRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactRequest.ProtoReflect.Descriptor instead.
 func (*CompactRequest) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{22}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *CompactRequest) GetNodeIds() []string {
@@ -1995,7 +2058,7 @@ type CompactResponse struct {
 
 func (x *CompactResponse) Reset() {
 	*x = CompactResponse{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[23]
+	mi := &file_norikv_v1_admin_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2007,7 +2070,7 @@ func (x *CompactResponse) String() string {
 func (*CompactResponse) ProtoMessage() {}
 
 func (x *CompactResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[23]
+	mi := &file_norikv_v1_admin_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2020,7 +2083,7 @@ func (x *CompactResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactResponse.ProtoReflect.Descriptor instead.
 func (*CompactResponse) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{23}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *CompactResponse) GetEvent() isCompactResponse_Event {
@@ -2089,7 +2152,7 @@ type CompactPlan struct {
 
 func (x *CompactPlan) Reset() {
 	*x = CompactPlan{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[24]
+	mi := &file_norikv_v1_admin_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2101,7 +2164,7 @@ func (x *CompactPlan) String() string {
 func (*CompactPlan) ProtoMessage() {}
 
 func (x *CompactPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[24]
+	mi := &file_norikv_v1_admin_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2114,7 +2177,7 @@ func (x *CompactPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactPlan.ProtoReflect.Descriptor instead.
 func (*CompactPlan) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{24}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *CompactPlan) GetNodeIds() []string {
@@ -2137,7 +2200,7 @@ type CompactProgress struct {
 
 func (x *CompactProgress) Reset() {
 	*x = CompactProgress{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[25]
+	mi := &file_norikv_v1_admin_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2149,7 +2212,7 @@ func (x *CompactProgress) String() string {
 func (*CompactProgress) ProtoMessage() {}
 
 func (x *CompactProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[25]
+	mi := &file_norikv_v1_admin_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2162,7 +2225,7 @@ func (x *CompactProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactProgress.ProtoReflect.Descriptor instead.
 func (*CompactProgress) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{25}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *CompactProgress) GetNodeId() string {
@@ -2203,7 +2266,7 @@ type CompactResult struct {
 
 func (x *CompactResult) Reset() {
 	*x = CompactResult{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[26]
+	mi := &file_norikv_v1_admin_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2215,7 +2278,7 @@ func (x *CompactResult) String() string {
 func (*CompactResult) ProtoMessage() {}
 
 func (x *CompactResult) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[26]
+	mi := &file_norikv_v1_admin_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2228,7 +2291,7 @@ func (x *CompactResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactResult.ProtoReflect.Descriptor instead.
 func (*CompactResult) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{26}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *CompactResult) GetNodeId() string {
@@ -2287,7 +2350,7 @@ type SplitRequest struct {
 
 func (x *SplitRequest) Reset() {
 	*x = SplitRequest{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[27]
+	mi := &file_norikv_v1_admin_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2299,7 +2362,7 @@ func (x *SplitRequest) String() string {
 func (*SplitRequest) ProtoMessage() {}
 
 func (x *SplitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[27]
+	mi := &file_norikv_v1_admin_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2312,7 +2375,7 @@ func (x *SplitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SplitRequest.ProtoReflect.Descriptor instead.
 func (*SplitRequest) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{27}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *SplitRequest) GetGroups() uint32 {
@@ -2345,7 +2408,7 @@ type SplitResponse struct {
 
 func (x *SplitResponse) Reset() {
 	*x = SplitResponse{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[28]
+	mi := &file_norikv_v1_admin_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2357,7 +2420,7 @@ func (x *SplitResponse) String() string {
 func (*SplitResponse) ProtoMessage() {}
 
 func (x *SplitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[28]
+	mi := &file_norikv_v1_admin_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2370,7 +2433,7 @@ func (x *SplitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SplitResponse.ProtoReflect.Descriptor instead.
 func (*SplitResponse) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{28}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *SplitResponse) GetSplit() *SplitStatus {
@@ -2388,7 +2451,7 @@ type GetSplitRequest struct {
 
 func (x *GetSplitRequest) Reset() {
 	*x = GetSplitRequest{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[29]
+	mi := &file_norikv_v1_admin_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2400,7 +2463,7 @@ func (x *GetSplitRequest) String() string {
 func (*GetSplitRequest) ProtoMessage() {}
 
 func (x *GetSplitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[29]
+	mi := &file_norikv_v1_admin_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2413,7 +2476,7 @@ func (x *GetSplitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSplitRequest.ProtoReflect.Descriptor instead.
 func (*GetSplitRequest) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{29}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{30}
 }
 
 type GetSplitResponse struct {
@@ -2428,7 +2491,7 @@ type GetSplitResponse struct {
 
 func (x *GetSplitResponse) Reset() {
 	*x = GetSplitResponse{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[30]
+	mi := &file_norikv_v1_admin_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2440,7 +2503,7 @@ func (x *GetSplitResponse) String() string {
 func (*GetSplitResponse) ProtoMessage() {}
 
 func (x *GetSplitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[30]
+	mi := &file_norikv_v1_admin_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2453,7 +2516,7 @@ func (x *GetSplitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSplitResponse.ProtoReflect.Descriptor instead.
 func (*GetSplitResponse) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{30}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *GetSplitResponse) GetSplit() *SplitStatus {
@@ -2494,7 +2557,7 @@ type SplitStatus struct {
 
 func (x *SplitStatus) Reset() {
 	*x = SplitStatus{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[31]
+	mi := &file_norikv_v1_admin_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2506,7 +2569,7 @@ func (x *SplitStatus) String() string {
 func (*SplitStatus) ProtoMessage() {}
 
 func (x *SplitStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[31]
+	mi := &file_norikv_v1_admin_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2519,7 +2582,7 @@ func (x *SplitStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SplitStatus.ProtoReflect.Descriptor instead.
 func (*SplitStatus) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{31}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *SplitStatus) GetPhase() SplitPhase {
@@ -2585,13 +2648,345 @@ func (x *SplitStatus) GetStartsInMs() uint64 {
 	return 0
 }
 
+type SetReplicasRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// 3 or 5.
+	ReplicationFactor uint32 `protobuf:"varint,1,opt,name=replication_factor,json=replicationFactor,proto3" json:"replication_factor,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *SetReplicasRequest) Reset() {
+	*x = SetReplicasRequest{}
+	mi := &file_norikv_v1_admin_proto_msgTypes[33]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetReplicasRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetReplicasRequest) ProtoMessage() {}
+
+func (x *SetReplicasRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_norikv_v1_admin_proto_msgTypes[33]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetReplicasRequest.ProtoReflect.Descriptor instead.
+func (*SetReplicasRequest) Descriptor() ([]byte, []int) {
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{33}
+}
+
+func (x *SetReplicasRequest) GetReplicationFactor() uint32 {
+	if x != nil {
+		return x.ReplicationFactor
+	}
+	return 0
+}
+
+type SetReplicasResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The revision of GetTopologyResponse that has the change.
+	Revision      uint64 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetReplicasResponse) Reset() {
+	*x = SetReplicasResponse{}
+	mi := &file_norikv_v1_admin_proto_msgTypes[34]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetReplicasResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetReplicasResponse) ProtoMessage() {}
+
+func (x *SetReplicasResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_norikv_v1_admin_proto_msgTypes[34]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetReplicasResponse.ProtoReflect.Descriptor instead.
+func (*SetReplicasResponse) Descriptor() ([]byte, []int) {
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{34}
+}
+
+func (x *SetReplicasResponse) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+type SetLeaderZonesRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Best first, and at most 16. Empty removes the preference.
+	Zones         []string `protobuf:"bytes,1,rep,name=zones,proto3" json:"zones,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetLeaderZonesRequest) Reset() {
+	*x = SetLeaderZonesRequest{}
+	mi := &file_norikv_v1_admin_proto_msgTypes[35]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetLeaderZonesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetLeaderZonesRequest) ProtoMessage() {}
+
+func (x *SetLeaderZonesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_norikv_v1_admin_proto_msgTypes[35]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetLeaderZonesRequest.ProtoReflect.Descriptor instead.
+func (*SetLeaderZonesRequest) Descriptor() ([]byte, []int) {
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{35}
+}
+
+func (x *SetLeaderZonesRequest) GetZones() []string {
+	if x != nil {
+		return x.Zones
+	}
+	return nil
+}
+
+type SetLeaderZonesResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The revision of GetTopologyResponse that has the change.
+	Revision      uint64 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetLeaderZonesResponse) Reset() {
+	*x = SetLeaderZonesResponse{}
+	mi := &file_norikv_v1_admin_proto_msgTypes[36]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetLeaderZonesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetLeaderZonesResponse) ProtoMessage() {}
+
+func (x *SetLeaderZonesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_norikv_v1_admin_proto_msgTypes[36]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetLeaderZonesResponse.ProtoReflect.Descriptor instead.
+func (*SetLeaderZonesResponse) Descriptor() ([]byte, []int) {
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{36}
+}
+
+func (x *SetLeaderZonesResponse) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+type GetTopologyRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetTopologyRequest) Reset() {
+	*x = GetTopologyRequest{}
+	mi := &file_norikv_v1_admin_proto_msgTypes[37]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetTopologyRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetTopologyRequest) ProtoMessage() {}
+
+func (x *GetTopologyRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_norikv_v1_admin_proto_msgTypes[37]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetTopologyRequest.ProtoReflect.Descriptor instead.
+func (*GetTopologyRequest) Descriptor() ([]byte, []int) {
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{37}
+}
+
+type GetTopologyResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Grows with each change of the replication factor or the leader zones. A lower one is from a node that lags.
+	Revision          uint64 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	ReplicationFactor uint32 `protobuf:"varint,2,opt,name=replication_factor,json=replicationFactor,proto3" json:"replication_factor,omitempty"`
+	// The number of data groups.
+	Groups uint32 `protobuf:"varint,3,opt,name=groups,proto3" json:"groups,omitempty"`
+	// Those that have exactly replication_factor replicas, all of which vote.
+	SettledGroups uint32 `protobuf:"varint,4,opt,name=settled_groups,json=settledGroups,proto3" json:"settled_groups,omitempty"`
+	// The least ReplicationStatus.failure_tolerance of the members that have responded.
+	FailureTolerance int32 `protobuf:"zigzag32,5,opt,name=failure_tolerance,json=failureTolerance,proto3" json:"failure_tolerance,omitempty"`
+	// The nodes of the members that have not.
+	SilentNodes []string `protobuf:"bytes,6,rep,name=silent_nodes,json=silentNodes,proto3" json:"silent_nodes,omitempty"`
+	// Best first. Empty: no preference.
+	LeaderZones []string `protobuf:"bytes,7,rep,name=leader_zones,json=leaderZones,proto3" json:"leader_zones,omitempty"`
+	// The number of groups that each zone leads now. Nodes without a zone have the empty name.
+	GroupsByLeaderZone map[string]uint32 `protobuf:"bytes,8,rep,name=groups_by_leader_zone,json=groupsByLeaderZone,proto3" json:"groups_by_leader_zone,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// Why groups are led outside the first leader zone, as sentences. Otherwise empty.
+	LeaderObstacle string `protobuf:"bytes,9,opt,name=leader_obstacle,json=leaderObstacle,proto3" json:"leader_obstacle,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *GetTopologyResponse) Reset() {
+	*x = GetTopologyResponse{}
+	mi := &file_norikv_v1_admin_proto_msgTypes[38]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetTopologyResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetTopologyResponse) ProtoMessage() {}
+
+func (x *GetTopologyResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_norikv_v1_admin_proto_msgTypes[38]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetTopologyResponse.ProtoReflect.Descriptor instead.
+func (*GetTopologyResponse) Descriptor() ([]byte, []int) {
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{38}
+}
+
+func (x *GetTopologyResponse) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *GetTopologyResponse) GetReplicationFactor() uint32 {
+	if x != nil {
+		return x.ReplicationFactor
+	}
+	return 0
+}
+
+func (x *GetTopologyResponse) GetGroups() uint32 {
+	if x != nil {
+		return x.Groups
+	}
+	return 0
+}
+
+func (x *GetTopologyResponse) GetSettledGroups() uint32 {
+	if x != nil {
+		return x.SettledGroups
+	}
+	return 0
+}
+
+func (x *GetTopologyResponse) GetFailureTolerance() int32 {
+	if x != nil {
+		return x.FailureTolerance
+	}
+	return 0
+}
+
+func (x *GetTopologyResponse) GetSilentNodes() []string {
+	if x != nil {
+		return x.SilentNodes
+	}
+	return nil
+}
+
+func (x *GetTopologyResponse) GetLeaderZones() []string {
+	if x != nil {
+		return x.LeaderZones
+	}
+	return nil
+}
+
+func (x *GetTopologyResponse) GetGroupsByLeaderZone() map[string]uint32 {
+	if x != nil {
+		return x.GroupsByLeaderZone
+	}
+	return nil
+}
+
+func (x *GetTopologyResponse) GetLeaderObstacle() string {
+	if x != nil {
+		return x.LeaderObstacle
+	}
+	return ""
+}
+
 var File_norikv_v1_admin_proto protoreflect.FileDescriptor
 
 const file_norikv_v1_admin_proto_rawDesc = "" +
 	"\n" +
 	"\x15norikv/v1/admin.proto\x12\tnorikv.v1\"4\n" +
 	"\rStatusRequest\x12#\n" +
-	"\rcheck_restart\x18\x01 \x01(\bR\fcheckRestart\"\xc0\a\n" +
+	"\rcheck_restart\x18\x01 \x01(\bR\fcheckRestart\"\x80\b\n" +
 	"\x0eStatusResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x1b\n" +
@@ -2621,9 +3016,13 @@ const file_norikv_v1_admin_proto_rawDesc = "" +
 	"encryption\x18\x15 \x01(\v2\x1b.norikv.v1.EncryptionStatusR\n" +
 	"encryption\x122\n" +
 	"\arestart\x18\x16 \x01(\v2\x18.norikv.v1.RestartStatusR\arestart\x12,\n" +
-	"\x05split\x18\x17 \x01(\v2\x16.norikv.v1.SplitStatusR\x05splitB\x11\n" +
+	"\x05split\x18\x17 \x01(\v2\x16.norikv.v1.SplitStatusR\x05split\x12>\n" +
+	"\vreplication\x18\x18 \x01(\v2\x1c.norikv.v1.ReplicationStatusR\vreplicationB\x11\n" +
 	"\x0f_last_backup_msB\t\n" +
-	"\a_worker\"K\n" +
+	"\a_worker\"X\n" +
+	"\x11ReplicationStatus\x12\x16\n" +
+	"\x06factor\x18\x01 \x01(\rR\x06factor\x12+\n" +
+	"\x11failure_tolerance\x18\x02 \x01(\x11R\x10failureTolerance\"K\n" +
 	"\rRestartStatus\x12\x1c\n" +
 	"\tobstacles\x18\x01 \x03(\tR\tobstacles\x12\x1c\n" +
 	"\tunchecked\x18\x02 \x03(\tR\tunchecked\"\xbd\x01\n" +
@@ -2774,7 +3173,29 @@ const file_norikv_v1_admin_proto_rawDesc = "" +
 	"\x0ffailed_attempts\x18\b \x01(\rR\x0efailedAttempts\x12%\n" +
 	"\fstarts_in_ms\x18\t \x01(\x04H\x00R\n" +
 	"startsInMs\x88\x01\x01B\x0f\n" +
-	"\r_starts_in_ms*\x80\x01\n" +
+	"\r_starts_in_ms\"C\n" +
+	"\x12SetReplicasRequest\x12-\n" +
+	"\x12replication_factor\x18\x01 \x01(\rR\x11replicationFactor\"1\n" +
+	"\x13SetReplicasResponse\x12\x1a\n" +
+	"\brevision\x18\x01 \x01(\x04R\brevision\"-\n" +
+	"\x15SetLeaderZonesRequest\x12\x14\n" +
+	"\x05zones\x18\x01 \x03(\tR\x05zones\"4\n" +
+	"\x16SetLeaderZonesResponse\x12\x1a\n" +
+	"\brevision\x18\x01 \x01(\x04R\brevision\"\x14\n" +
+	"\x12GetTopologyRequest\"\xed\x03\n" +
+	"\x13GetTopologyResponse\x12\x1a\n" +
+	"\brevision\x18\x01 \x01(\x04R\brevision\x12-\n" +
+	"\x12replication_factor\x18\x02 \x01(\rR\x11replicationFactor\x12\x16\n" +
+	"\x06groups\x18\x03 \x01(\rR\x06groups\x12%\n" +
+	"\x0esettled_groups\x18\x04 \x01(\rR\rsettledGroups\x12+\n" +
+	"\x11failure_tolerance\x18\x05 \x01(\x11R\x10failureTolerance\x12!\n" +
+	"\fsilent_nodes\x18\x06 \x03(\tR\vsilentNodes\x12!\n" +
+	"\fleader_zones\x18\a \x03(\tR\vleaderZones\x12i\n" +
+	"\x15groups_by_leader_zone\x18\b \x03(\v26.norikv.v1.GetTopologyResponse.GroupsByLeaderZoneEntryR\x12groupsByLeaderZone\x12'\n" +
+	"\x0fleader_obstacle\x18\t \x01(\tR\x0eleaderObstacle\x1aE\n" +
+	"\x17GroupsByLeaderZoneEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01*\x80\x01\n" +
 	"\fGroupVerdict\x12\x1d\n" +
 	"\x19GROUP_VERDICT_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13GROUP_VERDICT_EQUAL\x10\x01\x12\x1a\n" +
@@ -2800,7 +3221,7 @@ const file_norikv_v1_admin_proto_rawDesc = "" +
 	"\x16SPLIT_PHASE_RESTARTING\x10\x04\x12\x14\n" +
 	"\x10SPLIT_PHASE_DONE\x10\x05\x12\x19\n" +
 	"\x15SPLIT_PHASE_CANCELLED\x10\x06\x12\x16\n" +
-	"\x12SPLIT_PHASE_FAILED\x10\a2\xd6\x03\n" +
+	"\x12SPLIT_PHASE_FAILED\x10\a2\xc9\x05\n" +
 	"\x05Admin\x12=\n" +
 	"\x06Status\x12\x18.norikv.v1.StatusRequest\x1a\x19.norikv.v1.StatusResponse\x12:\n" +
 	"\x05Flush\x12\x17.norikv.v1.FlushRequest\x1a\x18.norikv.v1.FlushResponse\x12O\n" +
@@ -2808,7 +3229,10 @@ const file_norikv_v1_admin_proto_rawDesc = "" +
 	"\x05Check\x12\x17.norikv.v1.CheckRequest\x1a\x18.norikv.v1.CheckResponse0\x01\x12B\n" +
 	"\aCompact\x12\x19.norikv.v1.CompactRequest\x1a\x1a.norikv.v1.CompactResponse0\x01\x12:\n" +
 	"\x05Split\x12\x17.norikv.v1.SplitRequest\x1a\x18.norikv.v1.SplitResponse\x12C\n" +
-	"\bGetSplit\x12\x1a.norikv.v1.GetSplitRequest\x1a\x1b.norikv.v1.GetSplitResponseBZ\n" +
+	"\bGetSplit\x12\x1a.norikv.v1.GetSplitRequest\x1a\x1b.norikv.v1.GetSplitResponse\x12L\n" +
+	"\vSetReplicas\x12\x1d.norikv.v1.SetReplicasRequest\x1a\x1e.norikv.v1.SetReplicasResponse\x12U\n" +
+	"\x0eSetLeaderZones\x12 .norikv.v1.SetLeaderZonesRequest\x1a!.norikv.v1.SetLeaderZonesResponse\x12L\n" +
+	"\vGetTopology\x12\x1d.norikv.v1.GetTopologyRequest\x1a\x1e.norikv.v1.GetTopologyResponseBZ\n" +
 	"\x13io.github.norikv.v1P\x01Z5github.com/norikv/norikv/clients/go/norikvpb;norikvpb\xaa\x02\tNoriKV.V1b\x06proto3"
 
 var (
@@ -2824,89 +3248,105 @@ func file_norikv_v1_admin_proto_rawDescGZIP() []byte {
 }
 
 var file_norikv_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_norikv_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
+var file_norikv_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
 var file_norikv_v1_admin_proto_goTypes = []any{
-	(GroupVerdict)(0),            // 0: norikv.v1.GroupVerdict
-	(ReplicaVerdict)(0),          // 1: norikv.v1.ReplicaVerdict
-	(CompactVerdict)(0),          // 2: norikv.v1.CompactVerdict
-	(SplitPhase)(0),              // 3: norikv.v1.SplitPhase
-	(*StatusRequest)(nil),        // 4: norikv.v1.StatusRequest
-	(*StatusResponse)(nil),       // 5: norikv.v1.StatusResponse
-	(*RestartStatus)(nil),        // 6: norikv.v1.RestartStatus
-	(*EncryptionStatus)(nil),     // 7: norikv.v1.EncryptionStatus
-	(*EncryptionKeyUsage)(nil),   // 8: norikv.v1.EncryptionKeyUsage
-	(*OldEncryptionKey)(nil),     // 9: norikv.v1.OldEncryptionKey
-	(*VotingShards)(nil),         // 10: norikv.v1.VotingShards
-	(*WorkerStatus)(nil),         // 11: norikv.v1.WorkerStatus
-	(*FeatureLevelStatus)(nil),   // 12: norikv.v1.FeatureLevelStatus
-	(*Problem)(nil),              // 13: norikv.v1.Problem
-	(*StorageStatus)(nil),        // 14: norikv.v1.StorageStatus
-	(*LogStatus)(nil),            // 15: norikv.v1.LogStatus
-	(*FlushRequest)(nil),         // 16: norikv.v1.FlushRequest
-	(*FlushResponse)(nil),        // 17: norikv.v1.FlushResponse
-	(*DecommissionRequest)(nil),  // 18: norikv.v1.DecommissionRequest
-	(*DecommissionResponse)(nil), // 19: norikv.v1.DecommissionResponse
-	(*CheckRequest)(nil),         // 20: norikv.v1.CheckRequest
-	(*CheckResponse)(nil),        // 21: norikv.v1.CheckResponse
-	(*CheckPlan)(nil),            // 22: norikv.v1.CheckPlan
-	(*CheckProgress)(nil),        // 23: norikv.v1.CheckProgress
-	(*GroupCheck)(nil),           // 24: norikv.v1.GroupCheck
-	(*ReplicaCheck)(nil),         // 25: norikv.v1.ReplicaCheck
-	(*CompactRequest)(nil),       // 26: norikv.v1.CompactRequest
-	(*CompactResponse)(nil),      // 27: norikv.v1.CompactResponse
-	(*CompactPlan)(nil),          // 28: norikv.v1.CompactPlan
-	(*CompactProgress)(nil),      // 29: norikv.v1.CompactProgress
-	(*CompactResult)(nil),        // 30: norikv.v1.CompactResult
-	(*SplitRequest)(nil),         // 31: norikv.v1.SplitRequest
-	(*SplitResponse)(nil),        // 32: norikv.v1.SplitResponse
-	(*GetSplitRequest)(nil),      // 33: norikv.v1.GetSplitRequest
-	(*GetSplitResponse)(nil),     // 34: norikv.v1.GetSplitResponse
-	(*SplitStatus)(nil),          // 35: norikv.v1.SplitStatus
+	(GroupVerdict)(0),              // 0: norikv.v1.GroupVerdict
+	(ReplicaVerdict)(0),            // 1: norikv.v1.ReplicaVerdict
+	(CompactVerdict)(0),            // 2: norikv.v1.CompactVerdict
+	(SplitPhase)(0),                // 3: norikv.v1.SplitPhase
+	(*StatusRequest)(nil),          // 4: norikv.v1.StatusRequest
+	(*StatusResponse)(nil),         // 5: norikv.v1.StatusResponse
+	(*ReplicationStatus)(nil),      // 6: norikv.v1.ReplicationStatus
+	(*RestartStatus)(nil),          // 7: norikv.v1.RestartStatus
+	(*EncryptionStatus)(nil),       // 8: norikv.v1.EncryptionStatus
+	(*EncryptionKeyUsage)(nil),     // 9: norikv.v1.EncryptionKeyUsage
+	(*OldEncryptionKey)(nil),       // 10: norikv.v1.OldEncryptionKey
+	(*VotingShards)(nil),           // 11: norikv.v1.VotingShards
+	(*WorkerStatus)(nil),           // 12: norikv.v1.WorkerStatus
+	(*FeatureLevelStatus)(nil),     // 13: norikv.v1.FeatureLevelStatus
+	(*Problem)(nil),                // 14: norikv.v1.Problem
+	(*StorageStatus)(nil),          // 15: norikv.v1.StorageStatus
+	(*LogStatus)(nil),              // 16: norikv.v1.LogStatus
+	(*FlushRequest)(nil),           // 17: norikv.v1.FlushRequest
+	(*FlushResponse)(nil),          // 18: norikv.v1.FlushResponse
+	(*DecommissionRequest)(nil),    // 19: norikv.v1.DecommissionRequest
+	(*DecommissionResponse)(nil),   // 20: norikv.v1.DecommissionResponse
+	(*CheckRequest)(nil),           // 21: norikv.v1.CheckRequest
+	(*CheckResponse)(nil),          // 22: norikv.v1.CheckResponse
+	(*CheckPlan)(nil),              // 23: norikv.v1.CheckPlan
+	(*CheckProgress)(nil),          // 24: norikv.v1.CheckProgress
+	(*GroupCheck)(nil),             // 25: norikv.v1.GroupCheck
+	(*ReplicaCheck)(nil),           // 26: norikv.v1.ReplicaCheck
+	(*CompactRequest)(nil),         // 27: norikv.v1.CompactRequest
+	(*CompactResponse)(nil),        // 28: norikv.v1.CompactResponse
+	(*CompactPlan)(nil),            // 29: norikv.v1.CompactPlan
+	(*CompactProgress)(nil),        // 30: norikv.v1.CompactProgress
+	(*CompactResult)(nil),          // 31: norikv.v1.CompactResult
+	(*SplitRequest)(nil),           // 32: norikv.v1.SplitRequest
+	(*SplitResponse)(nil),          // 33: norikv.v1.SplitResponse
+	(*GetSplitRequest)(nil),        // 34: norikv.v1.GetSplitRequest
+	(*GetSplitResponse)(nil),       // 35: norikv.v1.GetSplitResponse
+	(*SplitStatus)(nil),            // 36: norikv.v1.SplitStatus
+	(*SetReplicasRequest)(nil),     // 37: norikv.v1.SetReplicasRequest
+	(*SetReplicasResponse)(nil),    // 38: norikv.v1.SetReplicasResponse
+	(*SetLeaderZonesRequest)(nil),  // 39: norikv.v1.SetLeaderZonesRequest
+	(*SetLeaderZonesResponse)(nil), // 40: norikv.v1.SetLeaderZonesResponse
+	(*GetTopologyRequest)(nil),     // 41: norikv.v1.GetTopologyRequest
+	(*GetTopologyResponse)(nil),    // 42: norikv.v1.GetTopologyResponse
+	nil,                            // 43: norikv.v1.GetTopologyResponse.GroupsByLeaderZoneEntry
 }
 var file_norikv_v1_admin_proto_depIdxs = []int32{
-	14, // 0: norikv.v1.StatusResponse.storage:type_name -> norikv.v1.StorageStatus
-	15, // 1: norikv.v1.StatusResponse.log:type_name -> norikv.v1.LogStatus
-	13, // 2: norikv.v1.StatusResponse.problems:type_name -> norikv.v1.Problem
-	12, // 3: norikv.v1.StatusResponse.feature_level:type_name -> norikv.v1.FeatureLevelStatus
-	11, // 4: norikv.v1.StatusResponse.workers:type_name -> norikv.v1.WorkerStatus
-	10, // 5: norikv.v1.StatusResponse.voting_shards:type_name -> norikv.v1.VotingShards
-	7,  // 6: norikv.v1.StatusResponse.encryption:type_name -> norikv.v1.EncryptionStatus
-	6,  // 7: norikv.v1.StatusResponse.restart:type_name -> norikv.v1.RestartStatus
-	35, // 8: norikv.v1.StatusResponse.split:type_name -> norikv.v1.SplitStatus
-	8,  // 9: norikv.v1.EncryptionStatus.keys:type_name -> norikv.v1.EncryptionKeyUsage
-	9,  // 10: norikv.v1.EncryptionStatus.old_keys:type_name -> norikv.v1.OldEncryptionKey
-	22, // 11: norikv.v1.CheckResponse.plan:type_name -> norikv.v1.CheckPlan
-	23, // 12: norikv.v1.CheckResponse.progress:type_name -> norikv.v1.CheckProgress
-	24, // 13: norikv.v1.CheckResponse.result:type_name -> norikv.v1.GroupCheck
-	0,  // 14: norikv.v1.GroupCheck.verdict:type_name -> norikv.v1.GroupVerdict
-	25, // 15: norikv.v1.GroupCheck.replicas:type_name -> norikv.v1.ReplicaCheck
-	1,  // 16: norikv.v1.ReplicaCheck.verdict:type_name -> norikv.v1.ReplicaVerdict
-	28, // 17: norikv.v1.CompactResponse.plan:type_name -> norikv.v1.CompactPlan
-	29, // 18: norikv.v1.CompactResponse.progress:type_name -> norikv.v1.CompactProgress
-	30, // 19: norikv.v1.CompactResponse.result:type_name -> norikv.v1.CompactResult
-	2,  // 20: norikv.v1.CompactResult.verdict:type_name -> norikv.v1.CompactVerdict
-	35, // 21: norikv.v1.SplitResponse.split:type_name -> norikv.v1.SplitStatus
-	35, // 22: norikv.v1.GetSplitResponse.split:type_name -> norikv.v1.SplitStatus
-	3,  // 23: norikv.v1.SplitStatus.phase:type_name -> norikv.v1.SplitPhase
-	4,  // 24: norikv.v1.Admin.Status:input_type -> norikv.v1.StatusRequest
-	16, // 25: norikv.v1.Admin.Flush:input_type -> norikv.v1.FlushRequest
-	18, // 26: norikv.v1.Admin.Decommission:input_type -> norikv.v1.DecommissionRequest
-	20, // 27: norikv.v1.Admin.Check:input_type -> norikv.v1.CheckRequest
-	26, // 28: norikv.v1.Admin.Compact:input_type -> norikv.v1.CompactRequest
-	31, // 29: norikv.v1.Admin.Split:input_type -> norikv.v1.SplitRequest
-	33, // 30: norikv.v1.Admin.GetSplit:input_type -> norikv.v1.GetSplitRequest
-	5,  // 31: norikv.v1.Admin.Status:output_type -> norikv.v1.StatusResponse
-	17, // 32: norikv.v1.Admin.Flush:output_type -> norikv.v1.FlushResponse
-	19, // 33: norikv.v1.Admin.Decommission:output_type -> norikv.v1.DecommissionResponse
-	21, // 34: norikv.v1.Admin.Check:output_type -> norikv.v1.CheckResponse
-	27, // 35: norikv.v1.Admin.Compact:output_type -> norikv.v1.CompactResponse
-	32, // 36: norikv.v1.Admin.Split:output_type -> norikv.v1.SplitResponse
-	34, // 37: norikv.v1.Admin.GetSplit:output_type -> norikv.v1.GetSplitResponse
-	31, // [31:38] is the sub-list for method output_type
-	24, // [24:31] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	15, // 0: norikv.v1.StatusResponse.storage:type_name -> norikv.v1.StorageStatus
+	16, // 1: norikv.v1.StatusResponse.log:type_name -> norikv.v1.LogStatus
+	14, // 2: norikv.v1.StatusResponse.problems:type_name -> norikv.v1.Problem
+	13, // 3: norikv.v1.StatusResponse.feature_level:type_name -> norikv.v1.FeatureLevelStatus
+	12, // 4: norikv.v1.StatusResponse.workers:type_name -> norikv.v1.WorkerStatus
+	11, // 5: norikv.v1.StatusResponse.voting_shards:type_name -> norikv.v1.VotingShards
+	8,  // 6: norikv.v1.StatusResponse.encryption:type_name -> norikv.v1.EncryptionStatus
+	7,  // 7: norikv.v1.StatusResponse.restart:type_name -> norikv.v1.RestartStatus
+	36, // 8: norikv.v1.StatusResponse.split:type_name -> norikv.v1.SplitStatus
+	6,  // 9: norikv.v1.StatusResponse.replication:type_name -> norikv.v1.ReplicationStatus
+	9,  // 10: norikv.v1.EncryptionStatus.keys:type_name -> norikv.v1.EncryptionKeyUsage
+	10, // 11: norikv.v1.EncryptionStatus.old_keys:type_name -> norikv.v1.OldEncryptionKey
+	23, // 12: norikv.v1.CheckResponse.plan:type_name -> norikv.v1.CheckPlan
+	24, // 13: norikv.v1.CheckResponse.progress:type_name -> norikv.v1.CheckProgress
+	25, // 14: norikv.v1.CheckResponse.result:type_name -> norikv.v1.GroupCheck
+	0,  // 15: norikv.v1.GroupCheck.verdict:type_name -> norikv.v1.GroupVerdict
+	26, // 16: norikv.v1.GroupCheck.replicas:type_name -> norikv.v1.ReplicaCheck
+	1,  // 17: norikv.v1.ReplicaCheck.verdict:type_name -> norikv.v1.ReplicaVerdict
+	29, // 18: norikv.v1.CompactResponse.plan:type_name -> norikv.v1.CompactPlan
+	30, // 19: norikv.v1.CompactResponse.progress:type_name -> norikv.v1.CompactProgress
+	31, // 20: norikv.v1.CompactResponse.result:type_name -> norikv.v1.CompactResult
+	2,  // 21: norikv.v1.CompactResult.verdict:type_name -> norikv.v1.CompactVerdict
+	36, // 22: norikv.v1.SplitResponse.split:type_name -> norikv.v1.SplitStatus
+	36, // 23: norikv.v1.GetSplitResponse.split:type_name -> norikv.v1.SplitStatus
+	3,  // 24: norikv.v1.SplitStatus.phase:type_name -> norikv.v1.SplitPhase
+	43, // 25: norikv.v1.GetTopologyResponse.groups_by_leader_zone:type_name -> norikv.v1.GetTopologyResponse.GroupsByLeaderZoneEntry
+	4,  // 26: norikv.v1.Admin.Status:input_type -> norikv.v1.StatusRequest
+	17, // 27: norikv.v1.Admin.Flush:input_type -> norikv.v1.FlushRequest
+	19, // 28: norikv.v1.Admin.Decommission:input_type -> norikv.v1.DecommissionRequest
+	21, // 29: norikv.v1.Admin.Check:input_type -> norikv.v1.CheckRequest
+	27, // 30: norikv.v1.Admin.Compact:input_type -> norikv.v1.CompactRequest
+	32, // 31: norikv.v1.Admin.Split:input_type -> norikv.v1.SplitRequest
+	34, // 32: norikv.v1.Admin.GetSplit:input_type -> norikv.v1.GetSplitRequest
+	37, // 33: norikv.v1.Admin.SetReplicas:input_type -> norikv.v1.SetReplicasRequest
+	39, // 34: norikv.v1.Admin.SetLeaderZones:input_type -> norikv.v1.SetLeaderZonesRequest
+	41, // 35: norikv.v1.Admin.GetTopology:input_type -> norikv.v1.GetTopologyRequest
+	5,  // 36: norikv.v1.Admin.Status:output_type -> norikv.v1.StatusResponse
+	18, // 37: norikv.v1.Admin.Flush:output_type -> norikv.v1.FlushResponse
+	20, // 38: norikv.v1.Admin.Decommission:output_type -> norikv.v1.DecommissionResponse
+	22, // 39: norikv.v1.Admin.Check:output_type -> norikv.v1.CheckResponse
+	28, // 40: norikv.v1.Admin.Compact:output_type -> norikv.v1.CompactResponse
+	33, // 41: norikv.v1.Admin.Split:output_type -> norikv.v1.SplitResponse
+	35, // 42: norikv.v1.Admin.GetSplit:output_type -> norikv.v1.GetSplitResponse
+	38, // 43: norikv.v1.Admin.SetReplicas:output_type -> norikv.v1.SetReplicasResponse
+	40, // 44: norikv.v1.Admin.SetLeaderZones:output_type -> norikv.v1.SetLeaderZonesResponse
+	42, // 45: norikv.v1.Admin.GetTopology:output_type -> norikv.v1.GetTopologyResponse
+	36, // [36:46] is the sub-list for method output_type
+	26, // [26:36] is the sub-list for method input_type
+	26, // [26:26] is the sub-list for extension type_name
+	26, // [26:26] is the sub-list for extension extendee
+	0,  // [0:26] is the sub-list for field type_name
 }
 
 func init() { file_norikv_v1_admin_proto_init() }
@@ -2915,25 +3355,25 @@ func file_norikv_v1_admin_proto_init() {
 		return
 	}
 	file_norikv_v1_admin_proto_msgTypes[1].OneofWrappers = []any{}
-	file_norikv_v1_admin_proto_msgTypes[10].OneofWrappers = []any{}
-	file_norikv_v1_admin_proto_msgTypes[17].OneofWrappers = []any{
+	file_norikv_v1_admin_proto_msgTypes[11].OneofWrappers = []any{}
+	file_norikv_v1_admin_proto_msgTypes[18].OneofWrappers = []any{
 		(*CheckResponse_Plan)(nil),
 		(*CheckResponse_Progress)(nil),
 		(*CheckResponse_Result)(nil),
 	}
-	file_norikv_v1_admin_proto_msgTypes[23].OneofWrappers = []any{
+	file_norikv_v1_admin_proto_msgTypes[24].OneofWrappers = []any{
 		(*CompactResponse_Plan)(nil),
 		(*CompactResponse_Progress)(nil),
 		(*CompactResponse_Result)(nil),
 	}
-	file_norikv_v1_admin_proto_msgTypes[31].OneofWrappers = []any{}
+	file_norikv_v1_admin_proto_msgTypes[32].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_norikv_v1_admin_proto_rawDesc), len(file_norikv_v1_admin_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   32,
+			NumMessages:   40,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

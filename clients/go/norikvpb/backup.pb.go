@@ -268,8 +268,10 @@ type GetLayoutResponse struct {
 	HasDefaultGroup bool `protobuf:"varint,10,opt,name=has_default_group,json=hasDefaultGroup,proto3" json:"has_default_group,omitempty"`
 	// Whether all members mark the client IDs that they assign to forwarded writes.
 	MarksAssignedIds bool `protobuf:"varint,11,opt,name=marks_assigned_ids,json=marksAssignedIds,proto3" json:"marks_assigned_ids,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// 0 unless the operator has chosen more than three replicas.
+	ReplicationFactor uint32 `protobuf:"varint,12,opt,name=replication_factor,json=replicationFactor,proto3" json:"replication_factor,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *GetLayoutResponse) Reset() {
@@ -377,6 +379,13 @@ func (x *GetLayoutResponse) GetMarksAssignedIds() bool {
 		return x.MarksAssignedIds
 	}
 	return false
+}
+
+func (x *GetLayoutResponse) GetReplicationFactor() uint32 {
+	if x != nil {
+		return x.ReplicationFactor
+	}
+	return 0
 }
 
 type StartGroupsRequest struct {
@@ -2676,7 +2685,7 @@ const file_norikv_v1_backup_proto_rawDesc = "" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\"C\n" +
 	"\x10GetLayoutRequest\x12/\n" +
-	"\x06target\x18\x01 \x01(\v2\x17.norikv.v1.BackupTargetR\x06target\"\xad\x03\n" +
+	"\x06target\x18\x01 \x01(\v2\x17.norikv.v1.BackupTargetR\x06target\"\xdc\x03\n" +
 	"\x11GetLayoutResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x1d\n" +
 	"\n" +
@@ -2692,7 +2701,8 @@ const file_norikv_v1_backup_proto_rawDesc = "" +
 	"isReplaced\x12*\n" +
 	"\x11has_default_group\x18\n" +
 	" \x01(\bR\x0fhasDefaultGroup\x12,\n" +
-	"\x12marks_assigned_ids\x18\v \x01(\bR\x10marksAssignedIdsB\x11\n" +
+	"\x12marks_assigned_ids\x18\v \x01(\bR\x10marksAssignedIds\x12-\n" +
+	"\x12replication_factor\x18\f \x01(\rR\x11replicationFactorB\x11\n" +
 	"\x0f_last_backup_ms\"E\n" +
 	"\x12StartGroupsRequest\x12/\n" +
 	"\x06target\x18\x01 \x01(\v2\x17.norikv.v1.BackupTargetR\x06target\"\x15\n" +

@@ -11,6 +11,7 @@ import {
   reportedRestartObstacles,
   stopObstacles,
 } from '../core/monitoring/stop-safety.js';
+import { REPLICATION_FACTOR } from '../domain/cluster/groups.js';
 import { asHostId, distinctHosts, hostOf, memberIdOf } from '../domain/cluster/hosts.js';
 import { asSentence } from '../domain/punctuation.js';
 import { callAdmin, readView, replicasByShard } from './admin.js';
@@ -37,17 +38,20 @@ interface Survey {
   readonly endpointOf: Map<string, string>;
   /** The refusals of credentials. */
   readonly causes: string[];
+  /** The failure tolerance that each node reports, with five replicas. */
+  readonly tolerances: number[];
 }
 
 const survey = async (session: SessionOptions, view: ClusterView, endpoints: readonly string[]): Promise<Survey> => {
   const { timeoutMs } = session;
-  const found: Survey = { statuses: new Map(), responding: [], endpointOf: new Map(), causes: [] };
+  const found: Survey = { statuses: new Map(), responding: [], endpointOf: new Map(), causes: [], tolerances: [] };
   const call = async (endpoint: string): Promise<void> => {
     try {
       const status = await callAdmin(session, endpoint, (admin) => admin.status({}, { timeoutMs }));
       // Another process may have taken over a member's address.
       if (Buffer.compare(status.clusterId, view.clusterId) !== 0) return;
-      const { nodeId: host, workers, problems, unlinkedMembers } = status;
+      const { nodeId: host, workers, problems, unlinkedMembers, replication } = status;
+      if (replication && replication.factor > REPLICATION_FACTOR) found.tolerances.push(replication.failureTolerance);
       found.responding.push(endpoint);
       found.endpointOf.set(host, endpoint);
       for (const { number, ready } of workers.length > 0 ? workers : [{ number: 0, ready: status.ready }]) {
@@ -68,6 +72,8 @@ export interface StopVerdict {
   readonly reasons: readonly string[];
   /** What the restart check could not see. */
   readonly unchecked: readonly string[];
+  /** Before the stop. Only with five replicas, where a safe stop may or may not leave a spare failure. */
+  readonly failureTolerance?: number;
 }
 
 /**
@@ -81,6 +87,17 @@ export const checkSafeToStop = async (
   checksRestart: boolean,
 ): Promise<StopVerdict> => {
   const first = await checkQuorums(session, nodeId);
+  const { tolerances } = first.found;
+  const verdict = await verdictAfter(first, session, nodeId, checksRestart);
+  return tolerances.length === 0 ? verdict : { ...verdict, failureTolerance: Math.min(...tolerances) };
+};
+
+const verdictAfter = async (
+  first: QuorumCheck,
+  session: SessionOptions,
+  nodeId: string,
+  checksRestart: boolean,
+): Promise<StopVerdict> => {
   if (!checksRestart) return { reasons: first.reasons, unchecked: [] };
   if (first.reasons.length > 0) {
     const reported = reportedRestartObstacles(first.found.statuses, asHostId(nodeId));

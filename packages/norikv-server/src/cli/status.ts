@@ -77,12 +77,14 @@ export const statusCommand = (): Command =>
     });
 
 const reportSafeToStop = async (session: SessionOptions, nodeId: string, checksRestart: boolean): Promise<void> => {
-  const { reasons, unchecked } = await checkSafeToStop(session, nodeId, checksRestart);
+  const { reasons, unchecked, failureTolerance } = await checkSafeToStop(session, nodeId, checksRestart);
   const safe = reasons.length === 0;
-  if (session.output === 'json') await writeJson({ nodeId, safe, reasons, ...(unchecked.length > 0 && { unchecked }) });
+  if (session.output === 'json')
+    await writeJson({ nodeId, safe, reasons, failureTolerance, ...(unchecked.length > 0 && { unchecked }) });
   else if (safe) {
     for (const note of unchecked) writeError(`WARNING: ${nodeId}: ${note}`);
-    await writeOut(`OK ${nodeId} is safe to stop\n`);
+    const now = failureTolerance === undefined ? '' : `; the cluster ${describeTolerance(failureTolerance)} now`;
+    await writeOut(`OK ${nodeId} is safe to stop${now}\n`);
   }
   if (!safe) throw new CommandFailure('NOT_SAFE_TO_STOP', `Node ${nodeId} is not safe to stop. ${reasons.join(' ')}`);
 };

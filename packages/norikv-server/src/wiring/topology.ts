@@ -24,7 +24,7 @@ export const serveTopology = (node: JoinedNode): Served<TopologyControl> => {
     contacts: cluster.contact?.groups,
   });
   const summarize = (): ReplicationSummary => ({
-    factor: meta.state.settings!.replicationFactor,
+    factor: meta.state.settings?.replicationFactor ?? 0,
     failureTolerance: failureTolerance(facts()),
   });
   const leadership = () => {

@@ -73,7 +73,9 @@ describe('five replicas', () => {
     ['two of five, by one new node', '-----', ['n6'], 4],
   ])('replace lost nodes: %s (rule 11)', async (_, zones, added, live) => {
     const cluster = await TopologyCluster.open(`${zones}-`, 4, { size: zones.length, replaceAfterMs: 5000 });
-    await cluster.setReplicas(5);
+    // With seven nodes, the last is only a learner of the meta group.
+    await cluster.change({ replicationFactor: 5 }, cluster.running.at(-1));
+    await cluster.untilSettled();
     cluster.kill('n2', 'n3');
     for (const id of added) await cluster.launch(id);
     const hasHealed = (ids) => ids.length === 5 && ids.filter((id) => cluster.running.includes(id)).length === live;
@@ -91,6 +93,31 @@ describe('five replicas', () => {
     await cluster.until(() => cluster.running.every((id) => cluster.nodes[id].service.status().groupCount === 3));
     expect(cluster.layout.map(({ length }) => length)).toEqual([5, 5, 5]);
   });
+});
+
+test('no write waits for an election while 24 groups change, of which each leader fills two at a time', async () => {
+  const cluster = await TopologyCluster.open('-----', 24);
+  await cluster.run(3000);
+  let fillsMax = 0;
+  cluster.clock.setTimer(0, function count() {
+    for (const { parts } of Object.values(cluster.nodes)) {
+      const controls = [...cluster.state.groupIds()].map((group) => parts.opened.log.control(group));
+      fillsMax = Math.max(fillsMax, controls.filter((each) => each?.leads && each.config.learners.length > 0).length);
+    }
+    cluster.clock.setTimer(10, count);
+  });
+  for (const replicationFactor of [5, 3]) {
+    await cluster.change({ replicationFactor });
+    const isChanging = () => cluster.layout.some(({ length }) => length !== replicationFactor);
+    for (let round = 0; round < 15 || isChanging(); round++) {
+      const startMs = cluster.clock.monotonic();
+      await cluster.put(cluster.running[round % 5], KEYS);
+      expect(cluster.clock.monotonic() - startMs).toBeLessThan(200);
+      await cluster.run(50);
+    }
+    await cluster.untilSettled();
+    if (replicationFactor === 5) expect(fillsMax).toBe(2);
+  }
 });
 
 describe('a lowering', () => {

@@ -1,5 +1,5 @@
 // A virtual cluster with zones, whose replication factor and leader zones change.
-import { onTestFinished } from 'vitest';
+import { expect, onTestFinished } from 'vitest';
 import { isReady, VirtualCluster } from './virtual-cluster.js';
 
 export const KEYS = Array.from({ length: 100 }, (_, i) => `k${i}`);
@@ -87,7 +87,7 @@ export class TopologyCluster extends VirtualCluster {
       const status = await this.topology();
       if (status.settledGroups === status.groups) return status;
     }
-    throw new Error(`The groups have not settled: ${this.layout.join(' ')}`);
+    expect.fail(`The groups have not settled: ${this.layout.join(' ')}`);
   }
 
   async setReplicas(replicationFactor) {

@@ -18,9 +18,11 @@ export interface ToleranceFacts {
 
 /** The halves of a data group's configuration. Only a node with a replica knows which of the others are learners. */
 const votersOf = ({ state, nodeId, configOf }: ToleranceFacts, group: GroupId): (readonly number[])[] => {
-  const { voters = [], votersOutgoing = [] } = configOf(group) ?? {};
-  if (voters.length > 0) return votersOutgoing.length > 0 ? [voters, votersOutgoing] : [voters];
   const { replicas, initialReplicas } = state.descriptorOf(group)!;
+  // A replica that has been dropped never learns the configuration without it.
+  const config = replicas.some((replica) => replica.nodeId === nodeId) ? configOf(group) : undefined;
+  const { voters = [], votersOutgoing = [] } = config ?? {};
+  if (voters.length > 0) return votersOutgoing.length > 0 ? [voters, votersOutgoing] : [voters];
   // The local replica is waiting for its data, unless it is an initial one. A move's new replica is the youngest.
   const others = replicas.filter((replica) => replica.nodeId !== nodeId || initialReplicas.includes(replica.replicaId));
   const ids = others.map(({ replicaId }) => replicaId).sort((a, b) => a - b);
@@ -43,15 +45,14 @@ export const failureTolerance = (facts: ToleranceFacts): number => {
       least = Math.min(least, spare(voters, replicas, contacts?.get(group)?.copies));
     }
   }
-  return Math.max(-1, least);
+  return Number.isFinite(least) ? Math.max(-1, least) : -1;
 };
 
 /** The groups with a local replica in which not all planned replicas vote yet, or others still do. */
 export const pendingGroups = (facts: ToleranceFacts): GroupId[] =>
   [...facts.state.groupIds()].filter((group) => {
-    const { replicas } = facts.state.descriptorOf(group)!;
+    const { replicas, initialReplicas } = facts.state.descriptorOf(group)!;
     if (!replicas.some(({ nodeId }) => nodeId === facts.nodeId)) return false;
-    const { initialReplicas } = facts.state.descriptorOf(group)!;
     const { voters = initialReplicas, votersOutgoing = [] } = facts.configOf(group) ?? {};
     const allVote = voters.length === replicas.length && replicas.every(({ replicaId }) => voters.includes(replicaId));
     return !allVote || votersOutgoing.length > 0;

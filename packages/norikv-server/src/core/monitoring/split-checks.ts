@@ -59,7 +59,7 @@ const outgrown = ({ nodes, replication, split, measures }: HealthInput): Conditi
     warning('SPLIT_ADVISED', subject, message, `${purpose}, run norikv split. ${COST} ${roomOf(roomBytes)}${KEEP}`);
   // A further member beside one that is leaving or down is its replacement.
   const isIdle =
-    nodes.length > Math.max(REPLICATION_FACTOR, replication.factor) &&
+    nodes.length > Math.max(REPLICATION_FACTOR, replication.wanted) &&
     nodes.every(({ state, leaving }) => state === 'alive' && !leaving);
   const { diskBytes, diskFreeBytes } = measures;
   const idle = `The cluster has ${nodes.length} members, but only ${replication.wanted} can hold its one Raft group.`;

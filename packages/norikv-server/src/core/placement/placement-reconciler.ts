@@ -30,6 +30,8 @@ import { SlowNodes, type SlowNodesOptions } from './slow-nodes.js';
 const INTERVAL_MS = 500;
 /** The groups that may be moving at a time. The Raft log limits concurrent snapshots separately. */
 const CONCURRENT_MOVES_MAX = 64;
+/** For five replicas, the groups that a leader fills at a time. Learners that replay a log have no rate limit. */
+const CONCURRENT_FILLS_MAX = 2;
 /** The delay between two steps of a move. */
 const STEP_DELAY_MS = 20;
 /** A node that has been down this long is no longer expected to lead a group without a leader. */
@@ -253,10 +255,15 @@ export class PlacementReconciler extends PeriodicTask {
   /** Starts a move for each group that differs from its placement. @returns whether no group differs */
   #startMoves(state: MetaState): boolean {
     let isSettled = true;
+    let fills: number | undefined;
     for (const group of state.groupIds()) {
       if (this.#surplus(group) === undefined && !this.#isIncomplete(group)) continue;
       isSettled = false;
       if (this.#moving.has(group) || this.#moving.size >= CONCURRENT_MOVES_MAX) continue;
+      if (this.#awaitsLearners(group)) {
+        fills ??= [...state.groupIds()].filter(this.#isFilling).length;
+        if (fills++ >= CONCURRENT_FILLS_MAX) continue;
+      }
       this.#moving.add(group);
       void this.#runMove(group)
         .catch((error: unknown) => {
@@ -269,6 +276,31 @@ export class PlacementReconciler extends PeriodicTask {
     }
     return isSettled;
   }
+
+  /** Whether this node leads a group that lacks some of five replicas, and has not begun to fill them. */
+  #awaitsLearners(group: GroupId): boolean {
+    const { replicationFactor } = this.#deps.state().settings!;
+    if (replicationFactor <= REPLICATION_FACTOR) return false;
+    const control = this.#deps.log.control(group);
+    return (
+      control?.leads === true &&
+      control.config.learners.length === 0 &&
+      control.config.voters.length < replicationFactor
+    );
+  }
+
+  /** Whether this node leads a group with a learner that runs, or is about to add one. */
+  readonly #isFilling = (group: GroupId): boolean => {
+    const control = this.#deps.log.control(group);
+    if (control?.leads !== true) return false;
+    const { learners } = control.config;
+    if (learners.length === 0) return this.#moving.has(group);
+    const replicas = this.#deps
+      .state()
+      .descriptorOf(group)!
+      .replicas.filter(({ replicaId }) => learners.includes(replicaId));
+    return replicas.every(({ nodeId }) => isLive(this.#availabilityOf(nodeId)));
+  };
 
   /** The replica to remove from a group, if it has one too many. */
   #surplus(group: GroupId): GroupReplica | undefined {

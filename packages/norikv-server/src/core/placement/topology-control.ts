@@ -152,16 +152,18 @@ export class TopologyControl {
     const placed = [...groups];
     const { replicationFactor } = settings!;
     const reports = await this.#reports();
-    const confirms = (id: MemberId, groupIndex: number): boolean => {
-      const { replication } = reports.get(id) ?? {};
+    const confirms = (report: NodeReport, groupIndex: number): boolean => {
+      const { replication } = report;
       // An older release does not say, but then the factor has never been changed.
-      if (replication === undefined) return reports.has(id) && topology.revision === 0;
+      if (replication === undefined) return topology.revision === 0;
       return replication.epoch >= epoch && !replication.pendingGroups.includes(groupIdAt(groupIndex));
     };
-    const settled = placed.filter(
-      ({ replicas }, at) =>
-        replicas.length === replicationFactor && replicas.some(({ nodeId }) => confirms(nodeId, at)),
-    );
+    const settled = placed.filter(({ replicas }, at) => {
+      const responses = replicas.flatMap(({ nodeId }) => reports.get(nodeId) ?? []);
+      return (
+        replicas.length === replicationFactor && responses.length > 0 && responses.every((each) => confirms(each, at))
+      );
+    });
     const tolerances = [...reports.values()].flatMap(({ replication }) => replication?.failureTolerance ?? []);
     return {
       revision: topology.revision,

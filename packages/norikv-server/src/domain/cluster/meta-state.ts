@@ -436,9 +436,9 @@ export class MetaState {
   }
 
   #checkFactor(replicationFactor: number): MetaResult {
-    const staying = this.stayingHosts();
-    if (!REPLICATION_FACTORS.includes(replicationFactor) || !canHold(staying, replicationFactor)) {
-      return refuse('INVALID', `${replicationFactor} replicas of a Raft group do not fit on ${staying} nodes.`);
+    const hosts = this.stayingHosts();
+    if (!REPLICATION_FACTORS.includes(replicationFactor) || !canHold(hosts, replicationFactor)) {
+      return refuse('INVALID', `${replicationFactor} replicas of a Raft group do not fit on ${hosts} nodes.`);
     }
     const isSplitting = this.#split.phase === 'copying';
     return isSplitting ? refuse('INVALID', 'A split is in progress. Wait for its end, or cancel it.') : DONE;

@@ -48,6 +48,14 @@ test('recovers if only the meta group has lost its quorum', () => {
   expect([plan.hasMetaQuorum, outline(plan)]).toEqual([false, ['intact c']]);
 });
 
+test('five replicas keep a quorum without two, unless the factor was being lowered', () => {
+  const own = { replicas: [replica(1, at(2, 9))], metaVoters: [...'abcde'] };
+  const survey = surveyOf('abcde', placed('abcde'), { c: own, d: own, e: own });
+  const atFive = { ...survey, layout: { ...survey.layout, replicationFactor: 5 } };
+  expect(() => planRecovery(atFive, ['a', 'b'], undefined)).toThrow(refusal(/needs no recovery/));
+  expect(outline(planRecovery(survey, ['a', 'b'], undefined))).toEqual(['lost c']);
+});
+
 test('takes the highest term, then the highest index, whatever is applied', () => {
   const survey = surveyOf('abcde', placed('abd', 'abd', 'ade'), {
     a: { replicas: [replica(1, at(2, 90)), replica(2, at(3, 12), { appliedIndex: 0 }), replica(3, at(1, 5))] },

@@ -1,4 +1,4 @@
-// Creates, packs and unpacks golden repositories. `norikv backup` wrote each from a secured cluster of three nodes.
+// Creates, packs and unpacks golden repositories. `norikv backup` wrote each from a secured cluster.
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { brotliCompressSync, brotliDecompressSync } from 'node:zlib';
@@ -24,6 +24,9 @@ export const hasSplit = (path) => /-split(-successor)?\.br$/.test(path);
 
 /** A single node then replaced that cluster, and added a full and an incremental backup. */
 export const hasSuccessor = (path) => path.endsWith('-successor.br');
+
+/** That cluster had five nodes and five replicas. The others had three. */
+export const hasFiveReplicas = (path) => path.endsWith('-five.br');
 
 export const keyVariables = (key) => ({ GOLDEN_KEY: key, NORIKV_BACKUP_ENCRYPTION_KEY_COMMAND: 'printenv GOLDEN_KEY' });
 
@@ -99,8 +102,8 @@ const addSuccessor = (destination: string, key: string): Promise<Golden['rows']>
 
 export const makeGolden = (path: string): Promise<void> =>
   withDirectory(async (dir) => {
-    const args = [...NO_BALLAST, '--replication-groups', hasSplit(path) ? 'auto' : '24'];
-    const cluster = await ServerCluster.start({ nodes: 3, plain: true, tls: true, args });
+    const args = [...NO_BALLAST, '--replication-groups', hasSplit(path) ? 'auto' : hasFiveReplicas(path) ? '2' : '24'];
+    const cluster = await ServerCluster.start({ nodes: hasFiveReplicas(path) ? 5 : 3, plain: true, tls: true, args });
     const client = await cluster.client({ timeoutMs: 60_000 });
     const env = { ...cluster.commandEnv, ...keyVariables(keyOfGolden(path)) };
     const store = new DirectoryStore(nodeFileSystem, dir);
@@ -113,6 +116,7 @@ export const makeGolden = (path: string): Promise<void> =>
     };
     try {
       await backUp('b1', 0);
+      if (hasFiveReplicas(path)) expect(await norikv(['replicas', '5'], { env })).toMatchObject({ code: 0 });
       const token = (await norikv(['user', 'add', 'shop', '--write', 'shop:'], { env })).text.trim();
       await backUp('b2', 1);
       await fillBlock(store, Keyring.from(keyOfGolden(path)));

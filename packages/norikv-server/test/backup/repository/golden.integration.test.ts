@@ -17,6 +17,7 @@ import { launchNode } from '../../cluster/launch.js';
 import { collect } from './archive.js';
 import {
   exported,
+  hasFiveReplicas,
   hasSplit,
   hasSuccessor,
   keyOfGolden,
@@ -74,6 +75,7 @@ test.each(readdirSync(FOLDER))('%s: is whole, and restores every key and user', 
         ]);
       expect(rows.sort(), id).toEqual(golden.rows[id]!.map(decodeRow).sort());
       expect(reader.backup.hasDefaultGroup ?? false, id).toBe(hasSplit(name) && ['b1', 'b2'].includes(id));
+      expect(reader.backup.replicationFactor, id).toBe(hasFiveReplicas(name) && id !== 'b1' ? 5 : undefined);
       const user = UserTable.decode(reader.backup.users).userOfToken(golden.tokenHash);
       expect(user?.name).toBe(id === 'b1' ? undefined : 'shop');
     }

@@ -41,6 +41,7 @@ export const SUBSYSTEMS = {
     'cluster-joins',
     'cluster-placement',
     'nine-nodes',
+    'five-replicas',
     '/zones.',
     '/identity.',
     'interrupted-bootstrap',

@@ -46,6 +46,7 @@ const ALONE: readonly string[] = [
   '/cluster/counters.',
   '/cluster/upgrade.',
   '/nine-nodes.',
+  '/five-replicas.',
   '/cluster/file-limit.',
   'test/clients/overload.',
   // The SDKs' timers must fire in time.

@@ -4,7 +4,7 @@ import { norikv } from '../cli/norikv.js';
 import { buildChecked } from './checked-build.js';
 import { saveFailure, saveHistory } from './checker.js';
 import { Load } from './load.js';
-import { expectMajorityCommits, IDENTITY_KINDS, OPENING, runNemesis, SOAK_KINDS } from './nemesis.js';
+import { DOUBLE_KINDS, expectMajorityCommits, IDENTITY_KINDS, OPENING, runNemesis, SOAK_KINDS } from './nemesis.js';
 import { buildReleased } from './released-build.js';
 import { ServerCluster, type ServerClusterOptions } from './server-cluster.js';
 import { FencedLock } from './workload/fenced-lock.js';
@@ -75,7 +75,13 @@ const expectEqualReplicas = async (one: ServerCluster): Promise<void> => {
 };
 
 /** Runs a round and saves its history. @throws Error with the seed and the event log */
-const recordedRound = async (one: ServerCluster, seed: number, name: string, hasOneGroup: boolean): Promise<void> => {
+const recordedRound = async (
+  one: ServerCluster,
+  seed: number,
+  name: string,
+  hasOneGroup: boolean,
+  hasFiveReplicas = false,
+): Promise<void> => {
   const startMs = performance.now();
   const events = [`NORI_SEED=${seed}, ${one.numbers.length} nodes`];
   const rng = new Rng(seed);
@@ -87,12 +93,14 @@ const recordedRound = async (one: ServerCluster, seed: number, name: string, has
     events.push(`${Math.round(performance.now() - startMs)} ms: ${what}`);
     if (process.env.NORI_VERBOSE !== undefined) process.stdout.write(`${name}, ${events.at(-1)}\n`);
   };
-  const opening = KINDS === undefined ? OPENING : [];
+  const faults = hasFiveReplicas ? DOUBLE_KINDS : KINDS;
+  const opening = faults === undefined ? OPENING : [];
   const isolated = rng.pick(one.numbers);
+  const killed = hasFiveReplicas ? rng.pick(one.others(isolated)) : undefined;
   const steps = {
     start: () => {},
     faults: async () => {
-      await runNemesis(one, rng, performance.now() + FAULTS_MS, log, KINDS, opening);
+      await runNemesis(one, rng, performance.now() + FAULTS_MS, log, faults, opening);
       await one.heal();
       await one.resetClocks();
     },
@@ -100,6 +108,7 @@ const recordedRound = async (one: ServerCluster, seed: number, name: string, has
     [`partitioning n${isolated}`]: () => {
       for (const link of one.linksOf(isolated)) link.mode = 'held';
     },
+    ...(killed !== undefined && { [`killing n${killed} too`]: () => one.kill(killed) }),
     healing: () => one.heal(),
     ...(SOAK_MINUTES > 0 &&
       RELEASE === undefined && {
@@ -153,5 +162,17 @@ test.each(CASES)(
     } while (performance.now() < untilMs);
     if (SOAK_MINUTES > 0) console.log(`${nodes} nodes: ${rounds} rounds from NORI_SEED=${seed} on`);
     expect(rounds).toBeGreaterThan(0);
+  },
+);
+
+test.runIf(IS_LONG && RELEASE === undefined)(
+  'five replicas keep the same guarantees, and serve, while two nodes fail at once',
+  { timeout: 600_000 },
+  async () => {
+    const seed = seedFromEnv();
+    await startCluster(5, 1, 'many', PLACEMENT ?? 'auto', { binary: await buildChecked() });
+    const raised = await norikv(['replicas', '5'], { env: cluster!.commandEnv });
+    expect(raised.code, raised.stderr).toBe(0);
+    await recordedRound(cluster!, seed, `five-replicas-seed-${seed}`, false, true);
   },
 );

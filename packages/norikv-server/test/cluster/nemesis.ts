@@ -27,6 +27,19 @@ export const killed = killedFor(100, 4000);
 /** Long enough for the node's groups to be re-replicated, if there is a spare node. */
 const killedForLong = killedFor(5000, 9000);
 
+/** One node is killed, and another is killed or paused, at the same moment. */
+const twoFail: Fault = async (cluster, rng, log) => {
+  const first = pickNode(cluster, rng);
+  const second = rng.pick(cluster.others(first));
+  const isPaused = rng.chance(0.5);
+  log(`kill n${first}, and ${isPaused ? 'stop' : 'kill'} n${second}`);
+  if (isPaused) cluster.node(second)!.signal('SIGSTOP');
+  await Promise.all([cluster.kill(first), isPaused || cluster.kill(second)]);
+  await sleep(rng.range(1000, 5000));
+  if (isPaused) cluster.node(second)!.signal('SIGCONT');
+  await Promise.all([cluster.startNode(first), isPaused || cluster.startNode(second)]);
+};
+
 const workerKilled: Fault = async (cluster, rng, log) => {
   if (cluster.workers === 1) return killed(cluster, rng, log);
   const number = pickNode(cluster, rng);
@@ -298,6 +311,9 @@ export const SOAK_KINDS: readonly (readonly Fault[])[] = [
   [...NODE_FAULTS, ...IDENTITY_FAULTS, ...IDENTITY_FAULTS],
   LINK_FAULTS,
 ];
+
+/** For five replicas. */
+export const DOUBLE_KINDS: readonly (readonly Fault[])[] = [[twoFail], LINK_FAULTS];
 
 /** Only the identity faults, beside the faults of links. */
 export const IDENTITY_KINDS: readonly (readonly Fault[])[] = [IDENTITY_FAULTS, LINK_FAULTS];

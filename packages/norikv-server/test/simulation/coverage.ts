@@ -74,6 +74,13 @@ const REQUIRED = {
   keylessJoins: { common: ['keyless node refused'], rare: ['node replaced', 'other node away'] },
   corruptionAndWipes: { common: ['check passed'], rare: ['replica repaired', 'node replaced', 'wiped while corrupt'] },
   zones: { common: ['zone lost'], rare: ['zones at bootstrap', 'zones added', 'zone re-replicated'] },
+  'replicas*': {
+    common: [],
+    rare: [
+      ...(['voters added', 'voters removed', 'voters removed beside a dead one'] as const),
+      ...(['factor changed while unsettled', 'lowered with nodes down'] as const),
+    ],
+  },
   thirtyNodes: { common: ['two nodes replaced'], rare: ['group left without a quorum'] },
   workers: {
     common: [],
@@ -174,7 +181,9 @@ const REQUIRED = {
     rare: SPLIT_STEPS.flatMap((step) => STEP_FAULTS.map((fault) => `${fault} at ${step}` as const)),
   },
   splitFullDisks: { common: [], rare: ['split given up'] },
-} as const satisfies Partial<Record<ProfileName | 'emptied*' | 'split*', Record<'common' | 'rare', readonly string[]>>>;
+} as const satisfies Partial<
+  Record<ProfileName | 'emptied*' | 'replicas*' | 'split*', Record<'common' | 'rare', readonly string[]>>
+>;
 
 export type CoveredEvent = (typeof REQUIRED)[keyof typeof REQUIRED]['common' | 'rare'][number];
 export type Coverage = Partial<Record<CoveredEvent, number>>;

@@ -10,6 +10,7 @@ import { DIRECTED_SCAN_MUTANTS } from './scan-mutants.js';
 import { SHARED_LOCK_MUTANTS } from './shared-lock-mutants.js';
 import { SPLIT_MUTANTS } from './split-mutants.js';
 import { SUCCESSION_MUTANTS } from './succession-mutants.js';
+import { DIRECTED_TOPOLOGY_MUTANTS } from './topology-mutants.js';
 import { TWO_PHASE_COMMIT_MUTANTS } from './two-phase-commit-mutants.js';
 import { TXN_VIEW_MUTANTS } from './txn-view-mutants.js';
 import { UNDO_MUTANTS } from './undo-mutants.js';
@@ -356,6 +357,7 @@ export const DIRECTED_MUTANTS: readonly DirectedMutant[] = [
   ...LOCK_MUTANTS,
   ...CUT_MUTANTS,
   ...PLACEMENT_MUTANTS,
+  ...DIRECTED_TOPOLOGY_MUTANTS,
   ...ENCRYPTION_MUTANTS,
   ...DIRECTED_SCAN_MUTANTS,
   ...DIRECTED_SNAPSHOT_MUTANTS,

@@ -16,6 +16,7 @@ import { shardOf } from './requesters.js';
 import { keyFilesDamaged, keyFilesTorn } from './scan-indexes.js';
 import type { Simulation } from './simulation.js';
 import { nodeJoined } from './splits.js';
+import { TOPOLOGY_FAULTS } from './topology.js';
 import { txnsAtDeposedLeader, txnsContended } from './transactions.js';
 import { VIEW_FAULTS } from './view-schedules.js';
 import { WIPE_FAULTS } from './wiped-disks.js';
@@ -407,6 +408,7 @@ export const FAULTS = {
   twoNodesDead,
   disksFilled,
   ...WORKER_FAULTS,
+  ...TOPOLOGY_FAULTS,
   ...CROSS_GROUP_FAULTS,
   ...VIEW_FAULTS,
 } satisfies Record<string, Fault>;

@@ -64,10 +64,13 @@ export const CI_RUNS = runsOf({
   splitSteps: [2],
   splitOneNode: [3],
   emptied: [2],
+  replicas: [1],
 });
 
 /** What the release run adds. */
 export const RELEASE_RUNS = runsOf({
+  replicas: [2, 3],
+  replicasOfOneGroup: [4, 5],
   keySamples: [1],
   mixed: [12],
   groupPerShard: [20],

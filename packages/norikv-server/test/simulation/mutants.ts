@@ -9,6 +9,7 @@ import { LEASE_MUTANTS } from './lease-mutants.js';
 import { mutant, patch, raft, type WorldMutant } from './mutant.js';
 import { SCAN_MUTANTS } from './scan-mutants.js';
 import { SELF_REPAIR_MUTANTS } from './self-repair-mutants.js';
+import { TOPOLOGY_MUTANTS } from './topology-mutants.js';
 import { TRANSACTION_MUTANTS } from './transaction-mutants.js';
 import { WORKER_MUTANTS } from './worker-mutants.js';
 
@@ -387,6 +388,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   ...IMPAIRMENT_MUTANTS,
   ...LEASE_MUTANTS,
   ...WORKER_MUTANTS,
+  ...TOPOLOGY_MUTANTS,
   ...CROSS_GROUP_MUTANTS,
   ...CUT_MUTANTS,
   ...AGEING_MUTANTS,

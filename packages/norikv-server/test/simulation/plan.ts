@@ -28,9 +28,10 @@ export const SHORT_MS = 3_000;
 /** Between two faults of a sequence. */
 const PAUSE_MS_MAX = 1500;
 
-export const planOf = ({ profile, seed }: Run, forMs: number): Plan => {
+export const planOf = ({ profile, seed }: Run, baseMs: number): Plan => {
   const rng = new Rng(seed);
-  const { nodes = [3], faults, changesMembers, callers }: Profile = PROFILES[profile];
+  const { nodes = [3], faults, changesMembers, callers, stretch = 1 }: Profile = PROFILES[profile];
+  const forMs = stretch * baseMs;
   const sequence = (ms: number, names: readonly FaultName[]): PlannedFault[] => {
     const planned: PlannedFault[] = [];
     for (let left = ms; ; ) {

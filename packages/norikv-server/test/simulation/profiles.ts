@@ -35,6 +35,8 @@ export interface Profile {
   readonly groups?: number;
   /** Each list feeds one sequence of faults; the sequences run concurrently. A name that is repeated is more likely. */
   readonly faults: readonly (readonly FaultName[])[];
+  /** Multiplies the time with faults. Default: 1. */
+  readonly stretch?: number;
   /** Also how long the log is kept for a node that is down. Default: 30 s. */
   readonly replaceAfterMs?: number;
   /** Default: 0. */
@@ -75,6 +77,8 @@ export interface Profile {
   readonly variesScanPeers?: number;
   /** The nodes are in three zones, from the bootstrap on or after a restart. */
   readonly hasZones?: boolean;
+  /** The nodes are in three zones, and the oracles of topology.ts apply. */
+  readonly changesTopology?: boolean;
   /** Each of the `nodes` is a host with up to three workers, and the oracle of workers.ts applies. */
   readonly hasWorkers?: boolean;
   /** Runs key-samples.ts. */
@@ -700,6 +704,19 @@ const EMPTIED = {
   emptiesReplicas: true,
 } satisfies Profile;
 
+const REPLICAS = {
+  nodes: [5, 5, 6, 7],
+  groups: 4,
+  faults: [MIXED, ['factorChanged', 'factorChanged', 'twoDownAndLowered'], ['leaderZonesChanged']],
+  replaceAfterMs: 6000,
+  callers: { write: FEW },
+  insertsKeys: true,
+  restMs: 400,
+  isCurrent: true,
+  changesTopology: true,
+  stretch: 4,
+} satisfies Profile;
+
 export const PROFILES = {
   ...BASIC,
   ...CROSS_GROUP,
@@ -717,6 +734,8 @@ export const PROFILES = {
     writesDuringRepair: true,
   },
   emptiedTxns: { ...EMPTIED, callers: FEW_TXNS, historyBytes: [0, 32 * KIB], hasTransactions: true },
+  replicas: REPLICAS,
+  replicasOfOneGroup: { ...REPLICAS, groups: 1 },
 };
 
 export type ProfileName = keyof typeof PROFILES;

@@ -35,6 +35,7 @@ import { type SharedState, SimulatedNode } from './simulated-node.js';
 import { runScenario, SIZE_DIVISOR } from './slow-follower.js';
 import { useSmallTables } from './small-tables.js';
 import { Splits } from './splits.js';
+import { TopologyChanges } from './topology.js';
 import { Transactions } from './transactions.js';
 import { UserChanges } from './user-changes.js';
 import { useClock } from './virtual-time.js';
@@ -344,6 +345,7 @@ export class Simulation {
     const userChanges = this.profile.changesUsers ? new UserChanges(this, rng.fork()) : undefined;
     if (variesScanPeers !== undefined && rng.chance(variesScanPeers)) varyScanPeers(this, rng);
     if (hasZones) setInitialZones(this, rng);
+    const topology = this.profile.changesTopology ? new TopologyChanges(this, rng.fork()) : undefined;
     await Promise.all(this.nodes.map((node) => node.start()));
     this.#checkNodes();
     this.log('the cluster serves');
@@ -362,6 +364,7 @@ export class Simulation {
     );
     if (hasZones) await Promise.race([addZones(this, rng), workloads]);
     if (hasWorkers) await Promise.race([startWorkers(this, rng), workloads]);
+    if (topology !== undefined) await Promise.race([topology.start(), workloads]);
     if (this.splits !== undefined) await Promise.race([this.splits.start(), workloads]);
     const faults = sequences.map((queue) => this.#injectFaults(queue));
     if (this.shared.hasColdReads) this.background(this.#keepFlushing(rng.fork()));
@@ -406,6 +409,7 @@ export class Simulation {
     await this.#scanIndexes?.check();
     await checkContact(this);
     if (hasZones) await checkZones(this);
+    if (topology !== undefined) await topology.check();
     if (hasWorkers) await checkWorkers(this);
     if (this.profile.checksLeaders) await checkLeaders(this);
     await this.transactions?.views?.checkReleased();

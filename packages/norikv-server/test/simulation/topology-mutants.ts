@@ -1,0 +1,34 @@
+// The mutants of the replication factor's changes (docs/rules.md, 27).
+import { type DirectedMutant, directed, mutant, patch, testsOf, type WorldMutant } from './mutant.js';
+
+const replicas = testsOf('wiring/replicas.integration');
+
+export const TOPOLOGY_MUTANTS: readonly WorldMutant[] = [
+  mutant(
+    'lowering-ignores-failures',
+    'replicas',
+    'A lowering drops live replicas and keeps dead ones (rule 27).',
+    patch('domain/cluster/lowering', '[...health, spread, ...preference]', '[spread, ...preference]'),
+  ),
+];
+
+export const DIRECTED_TOPOLOGY_MUTANTS: readonly DirectedMutant[] = [
+  directed(
+    'lowering-trusts-gossip',
+    replicas('that nobody has noticed'),
+    'A lowering drops live replicas beside frozen ones.',
+    patch('core/placement/lowering-step', 'await control.confirmVoters(idsOf(running))', 'idsOf(running)'),
+  ),
+  directed(
+    'lowering-drops-the-heir',
+    replicas('a learner takes the place'),
+    'A raise that is turned back keeps a dead voter, and drops the live learners.',
+    patch('core/placement/lowering-step', 'running.length < replicationFactor && heirs.length > 0', 'false'),
+  ),
+  directed(
+    'late-choice-applied',
+    testsOf('domain/cluster/topology')('a delayed duplicate'),
+    'A delayed duplicate of a command undoes a later choice.',
+    patch('domain/cluster/meta-state', 'command.revision !== this.#topology.revision', 'false'),
+  ),
+];

@@ -216,6 +216,7 @@ export const openNori = async ({
   const start = (at) => startNode(at, gossip, { dir, root, execArgv, flags, env, proxy: proxies[at], certificates });
   for (let at = 0; at < nodes; at++) servers.push(start(at));
   const cluster = new NoriCluster(servers, await Promise.all(servers.map(readyLineOf)), start, certificates);
+  cluster.workers = workers;
   if (settles) await cluster.settle(workers);
   cluster.clientEnv = certificates && addNoriUser(cluster.endpoints, certificates);
   return cluster;

@@ -3,6 +3,7 @@ import { mkdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { freePorts } from 'nori-testkit';
+import { runCommand } from '../backup/commands.mjs';
 import { childrenOf, cpuSecondsOf } from '../process-stats.mjs';
 import { sum } from '../runner/compare.mjs';
 import { MANY_GROUPS } from '../runner/peers.mjs';
@@ -63,6 +64,13 @@ export const nodeOptionsOf = async (variant, plan) => {
   return { root: other.root ?? plan.root, flags, workers, env, execArgv: plan.execArgvOf };
 };
 
+/** @type {(cluster: any, factor: number) => Promise<number>} Returns the seconds until all replicas voted. */
+export const setReplicas = async (cluster, factor) => {
+  const { seconds } = await runCommand(['replicas', String(factor), '--endpoints', cluster.endpoints.join(',')]);
+  await cluster.settle(cluster.workers);
+  return seconds;
+};
+
 /** @type {(variant: string, plan: Plan) => Promise<any>} Starts `plan.nodes` empty servers, until `close()`. */
 export const openVariant = async (variant, plan) => {
   const dir = temporaryPath(variant);
@@ -83,6 +91,7 @@ export const openVariant = async (variant, plan) => {
     const options = { nodes: plan.nodes, certificates, dir, servers, measuresMemory: plan.measuresMemory };
     const cluster = await (OPEN_PEER[variant]?.(options) ??
       openNori({ ...options, proxies, ...(await nodeOptionsOf(variant, plan)) }));
+    if (plan.replicas !== undefined && storeOf(variant) === 'nori') await setReplicas(cluster, plan.replicas);
     return Object.assign(cluster, { close, pids: servers.flatMap(processesOf) });
   } catch (error) {
     await close();

@@ -17,6 +17,7 @@ import { grpc } from './grpc.mjs';
 import { overload } from './overload.mjs';
 import { placement } from './placement.mjs';
 import { raft } from './raft.mjs';
+import { replicas } from './replicas.mjs';
 import { restore } from './restore.mjs';
 import { sdks } from './sdks.mjs';
 import { split } from './split.mjs';
@@ -36,6 +37,7 @@ export const SUITES = {
   distant,
   'after-idle': afterIdle,
   split,
+  replicas,
   targets,
   ycsb,
   'disk-reads': diskReads,

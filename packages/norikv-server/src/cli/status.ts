@@ -3,6 +3,7 @@ import { Command, InvalidArgumentError, Option } from 'commander';
 import type { FeatureLevelStatus, StatusResponse, WorkerStatus } from 'norikv-protocol';
 import { trimmed } from '../config/text.js';
 import { isInFuture } from '../core/monitoring/backup-checks.js';
+import { describeTolerance } from '../core/monitoring/group-summary.js';
 import { mergeProblems } from '../core/monitoring/merge.js';
 import { describeOldKey, mergeOldKeys } from '../core/monitoring/old-keys.js';
 import { distinctHosts, hostOf } from '../domain/cluster/hosts.js';
@@ -61,7 +62,10 @@ export const statusCommand = (): Command =>
         const sections = results.filter((result) => 'status' in result || results.length > 1).map(resultText);
         const state = session.output === 'table' ? resultsTable(results) : sections.join('\n');
         await writeOut(
-          state + (flags.cluster ? coverageText(results) : '') + oldKeysText(results) + problemsText(results),
+          state +
+            (flags.cluster ? toleranceText(results) + coverageText(results) : '') +
+            oldKeysText(results) +
+            problemsText(results),
         );
       }
       const critical = flags.failOnCritical ? problemsOf(results).find(({ isCritical }) => isCritical) : undefined;
@@ -73,12 +77,14 @@ export const statusCommand = (): Command =>
     });
 
 const reportSafeToStop = async (session: SessionOptions, nodeId: string, checksRestart: boolean): Promise<void> => {
-  const { reasons, unchecked } = await checkSafeToStop(session, nodeId, checksRestart);
+  const { reasons, unchecked, failureTolerance } = await checkSafeToStop(session, nodeId, checksRestart);
   const safe = reasons.length === 0;
-  if (session.output === 'json') await writeJson({ nodeId, safe, reasons, ...(unchecked.length > 0 && { unchecked }) });
+  if (session.output === 'json')
+    await writeJson({ nodeId, safe, reasons, failureTolerance, ...(unchecked.length > 0 && { unchecked }) });
   else if (safe) {
     for (const note of unchecked) writeError(`WARNING: ${nodeId}: ${note}`);
-    await writeOut(`OK ${nodeId} is safe to stop\n`);
+    const now = failureTolerance === undefined ? '' : `; the cluster ${describeTolerance(failureTolerance)} now`;
+    await writeOut(`OK ${nodeId} is safe to stop${now}\n`);
   }
   if (!safe) throw new CommandFailure('NOT_SAFE_TO_STOP', `Node ${nodeId} is not safe to stop. ${reasons.join(' ')}`);
 };
@@ -145,6 +151,14 @@ const oldKeysText = (results: readonly NodeResult[]): string => {
   return mergeOldKeys(oldKeys, silent)
     .map((key) => `\n${describeOldKey(key)}\n`)
     .join('');
+};
+
+/** Only a group's replicas know which of them vote, so this needs the results of all nodes. */
+const toleranceText = (results: readonly NodeResult[]): string => {
+  const summaries = statusesOf(results).flatMap(({ replication }) => replication ?? []);
+  if (summaries.length === 0) return '';
+  const tolerance = describeTolerance(Math.min(...summaries.map(({ failureTolerance }) => failureTolerance)));
+  return `\nThe cluster has replication factor ${summaries[0]!.factor}, and ${tolerance}.\n`;
 };
 
 const hasKeys = ({ encryption }: StatusResponse): boolean => (encryption?.keys.length ?? 0) > 0;
@@ -310,6 +324,7 @@ const resultObject = (result: NodeResult): Record<string, unknown> => {
     workers,
     encryption,
     split,
+    replication,
     ...status
   } = result.status;
   return {
@@ -328,6 +343,7 @@ const resultObject = (result: NodeResult): Record<string, unknown> => {
       },
     }),
     ...(split && { split: splitStatusOf(split) }),
+    ...(replication && { replication: plainNumbers(replication) }),
     problems: problems.map(plainNumbers),
     votingShards: status.votingShards.map(plainNumbers),
     ...(workers.length > 0 && { workers: workers.map(plainNumbers) }),

@@ -80,12 +80,14 @@ func (ViewKind) EnumDescriptor() ([]byte, []int) {
 type NodeRole int32
 
 const (
-	// Neither of the others.
+	// None of the others.
 	NodeRole_NODE_ROLE_UNSPECIFIED NodeRole = 0
 	// It leads every Raft group.
 	NodeRole_NODE_ROLE_LEADER NodeRole = 1
 	// It has an undamaged replica of every Raft group, and none is more than a second behind.
 	NodeRole_NODE_ROLE_FOLLOWER NodeRole = 2
+	// Like a follower, but it has replicas of only some Raft groups. `ClusterView.shard_replicas` says which.
+	NodeRole_NODE_ROLE_PARTIAL_FOLLOWER NodeRole = 3
 )
 
 // Enum value maps for NodeRole.
@@ -94,11 +96,13 @@ var (
 		0: "NODE_ROLE_UNSPECIFIED",
 		1: "NODE_ROLE_LEADER",
 		2: "NODE_ROLE_FOLLOWER",
+		3: "NODE_ROLE_PARTIAL_FOLLOWER",
 	}
 	NodeRole_value = map[string]int32{
-		"NODE_ROLE_UNSPECIFIED": 0,
-		"NODE_ROLE_LEADER":      1,
-		"NODE_ROLE_FOLLOWER":    2,
+		"NODE_ROLE_UNSPECIFIED":      0,
+		"NODE_ROLE_LEADER":           1,
+		"NODE_ROLE_FOLLOWER":         2,
+		"NODE_ROLE_PARTIAL_FOLLOWER": 3,
 	}
 )
 
@@ -2748,11 +2752,12 @@ const file_norikv_v1_kv_proto_rawDesc = "" +
 	"\bViewKind\x12\x19\n" +
 	"\x15VIEW_KIND_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12VIEW_KIND_SNAPSHOT\x10\x01\x12\x19\n" +
-	"\x15VIEW_KIND_TRANSACTION\x10\x02*S\n" +
+	"\x15VIEW_KIND_TRANSACTION\x10\x02*s\n" +
 	"\bNodeRole\x12\x19\n" +
 	"\x15NODE_ROLE_UNSPECIFIED\x10\x00\x12\x14\n" +
 	"\x10NODE_ROLE_LEADER\x10\x01\x12\x16\n" +
-	"\x12NODE_ROLE_FOLLOWER\x10\x022\xe8\x04\n" +
+	"\x12NODE_ROLE_FOLLOWER\x10\x02\x12\x1e\n" +
+	"\x1aNODE_ROLE_PARTIAL_FOLLOWER\x10\x032\xe8\x04\n" +
 	"\x02Kv\x124\n" +
 	"\x03Put\x12\x15.norikv.v1.PutRequest\x1a\x16.norikv.v1.PutResponse\x124\n" +
 	"\x03Get\x12\x15.norikv.v1.GetRequest\x1a\x16.norikv.v1.GetResponse\x12=\n" +

@@ -5,13 +5,13 @@ import { RoleMonitor } from '../../src/core/cluster/role-monitor.js';
 import { NodeError } from '../../src/domain/node-error.js';
 import { VirtualCluster } from './virtual-cluster.js';
 
-const { LEADER, FOLLOWER, UNSPECIFIED } = NodeRole;
+const { LEADER, FOLLOWER, PARTIAL_FOLLOWER, UNSPECIFIED } = NodeRole;
 
-const start = async (size = 3, groups = 1) => {
+const start = async (size = 3, groups = 1, keys = 'abcdefgh') => {
   const cluster = new VirtualCluster(size, groups);
   onTestFinished(() => cluster.close());
   await cluster.bootstrap();
-  await cluster.put('n1', [...'abcdefgh']);
+  await cluster.put('n1', [...keys]);
   await cluster.clock.advanceAsync(3000);
   const ids = Object.keys(cluster.nodes);
   const roleOf = (id) => cluster.nodes[id].service.role();
@@ -32,6 +32,21 @@ test('with several groups, only a node that leads all of them is the leader', as
   expect(having(LEADER)).toEqual(['n1']);
   await cluster.moveLeader(2, 'n2');
   expect(having(LEADER)).toEqual([]);
+});
+
+test('groups that have never had a request keep no node from being a follower', async () => {
+  const { having } = await start(3, 24, 'a');
+  expect([LEADER, FOLLOWER].map((role) => having(role).length)).toEqual([1, 2]);
+});
+
+test('a node with replicas of only some groups is a partial follower while all of those are current', async () => {
+  const { cluster, having, roleOf } = await start(5, 24, 'abcdefghijklmnopqrstuvwxyz');
+  expect(having(PARTIAL_FOLLOWER)).toHaveLength(5);
+  for (const other of ['n1', 'n2', 'n3', 'n4']) cluster.wires.hold(other, 'n5', 2500);
+  await cluster.clock.advanceAsync(1400);
+  expect(roleOf('n5')).toBe(UNSPECIFIED);
+  await cluster.clock.advanceAsync(10_000);
+  expect(roleOf('n5')).toBe(PARTIAL_FOLLOWER);
 });
 
 const FAULTS = {

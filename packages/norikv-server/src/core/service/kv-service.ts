@@ -259,13 +259,17 @@ export class KvService implements KvNode {
   /** What this node can serve without forwarding. */
   role(): NodeRole {
     if (this.#serving === undefined) return NodeRole.UNSPECIFIED;
-    const { router, store, leaders } = this.#serving;
+    const { router, store, leaders, peers } = this.#serving;
     const all = Array.from({ length: router.groupCount }, (_, at) => asGroupId(at + 1));
     // A group exists from its first request on.
-    const groups = all.filter((group) => store.isActive(group) || leaders.leaderOf(group) !== undefined);
+    const exists = (group: GroupId): boolean => store.isActive(group) || leaders.leaderOf(group) !== undefined;
+    const groups = all.filter(exists);
     if (groups.length > 0 && groups.every((group) => store.leads(group))) return NodeRole.LEADER;
-    const isCurrent = all.every((group) => store.reads.isCurrent(group, FOLLOWER_STALENESS_MS));
-    return isCurrent ? NodeRole.FOLLOWER : NodeRole.UNSPECIFIED;
+    const own = all.filter((group) => peers.membersOf(group).includes(peers.nodeId));
+    const isCurrent = (group: GroupId): boolean =>
+      exists(group) ? store.reads.isCurrent(group, FOLLOWER_STALENESS_MS) : hasReplica(group, store, peers);
+    if (!own.some(exists) || !own.every(isCurrent)) return NodeRole.UNSPECIFIED;
+    return own.length === all.length ? NodeRole.FOLLOWER : NodeRole.PARTIAL_FOLLOWER;
   }
 
   status(): NodeStatus {

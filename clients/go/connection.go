@@ -136,7 +136,7 @@ func (p *pipeline) opened(cluster clusterID, end context.CancelCauseFunc, roundT
 		return false
 	}
 	p.roundTrip, p.owed, p.isStalled, p.lacksQuorum = roundTrip, 0, false, false
-	p.end, p.lastError, p.refusal, p.tried = end, nil, nil, false
+	p.end, p.lastError, p.refusal, p.tried, p.distance = end, nil, nil, false, distance{}
 	p.setState(healthy)
 	c.hasConnected, c.refused = true, false
 	c.decide()

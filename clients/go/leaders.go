@@ -80,12 +80,16 @@ func (w *viewStream) remote() string {
 func (w *viewStream) apply(view *norikvpb.ClusterView) {
 	p, claims := w.pipeline, w.claimsOf(view)
 	leadsMost := claims != nil && nodeLeadsMost(view, claims)
+	var replicas []bool
+	if claims != nil {
+		replicas = w.replicasOf(view)
+	}
 	p.client.mu.Lock()
 	defer p.client.mu.Unlock()
 	if p.hasNewView = true; p.isReplaced {
 		return
 	}
-	p.claims, p.leadsMost = claims, leadsMost
+	p.claims, p.replicas, p.leadsMost = claims, replicas, leadsMost
 	if claims != nil {
 		p.client.shardCount.Store(int32(len(claims)))
 	}
@@ -141,6 +145,22 @@ func (w *viewStream) claimsOf(view *norikvpb.ClusterView) []uint64 {
 	return claims
 }
 
+// replicasOf reports for each shard whether the node itself has a replica. It returns nil if the view does not say.
+func (w *viewStream) replicasOf(view *norikvpb.ClusterView) []bool {
+	remote := w.remote()
+	own := slices.IndexFunc(view.Stores, func(store *norikvpb.StoreView) bool {
+		return store.Address == w.pipeline.address || store.Address == remote
+	})
+	replicas, rest := make([]bool, len(view.ShardReplicaCounts)), view.ShardReplicas
+	for shard, count := range view.ShardReplicaCounts {
+		if own < 0 || uint64(count) > uint64(len(rest)) {
+			return nil
+		}
+		replicas[shard], rest = slices.Contains(rest[:count], uint32(own+1)), rest[count:]
+	}
+	return replicas
+}
+
 // leaderFor returns the pipeline that should send an operation, or nil if any may. The caller holds c.mu.
 func (c *core) leaderFor(o *operation) *pipeline {
 	if len(c.pipelines) == 1 || (!o.firstSent.IsZero() && !o.lackedRoom) {
@@ -152,11 +172,16 @@ func (c *core) leaderFor(o *operation) *pipeline {
 	} else if scan.Consistency != norikvpb.Consistency_CONSISTENCY_STALE_OK {
 		leader = c.leaderOfScan(scan)
 	}
-	// A stream that is full without a current attempt has nothing that could become overdue and end the wait.
-	if leader == nil || leader.state != healthy || (leader.isFull.Load() && leader.backlog == 0) {
-		return nil
+	if leader != nil && !leader.isAvailable() {
+		leader = nil
 	}
 	return c.replicaFor(o, leader)
+}
+
+// isAvailable reports whether first attempts may wait for this pipeline. A stream that is full without a current
+// attempt has nothing that could become overdue and end the wait. The caller holds core.mu.
+func (p *pipeline) isAvailable() bool {
+	return p.state == healthy && (!p.isFull.Load() || p.backlog > 0)
 }
 
 // leaderOfScan is like leaderOfPrefix. In a view, bounds that are one key or share a hash tag select a leader too.

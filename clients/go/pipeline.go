@@ -42,8 +42,8 @@ type pipeline struct {
 	watchPool *watchPool
 	// reportFirstAttempt tells Connect that the first attempt to open a stream has ended.
 	reportFirstAttempt func()
-	// hurry shortens the wait for the next attempt. wake wakes the sender, and busy the monitor.
-	hurry, wake, busy chan struct{}
+	// hurry shortens the wait for the next attempt. wake wakes the sender, busy the monitor, and measuring measure.
+	hurry, wake, busy, measuring chan struct{}
 	// encoding is held while the values of operations are read, so that a caller can wait for that to end.
 	encoding sync.Mutex
 	writer   frameWriter
@@ -75,10 +75,13 @@ type pipeline struct {
 	watches map[*watcher]context.CancelCauseFunc
 	// claims is nonzero for each shard that the node reports to lead. The highest claim wins.
 	claims []uint64
+	// replicas is true for each shard of which the node reports to have a replica.
+	replicas []bool
 	// leadsMost means that the node reports to lead more than half of the shards, counting all its workers.
 	leadsMost bool
 	// role is from the node's latest notice on the stream.
-	role norikvpb.NodeRole
+	role     norikvpb.NodeRole
+	distance distance
 	// led holds the first attempts for those shards, and its share of stale gets. It is empty unless the node is healthy.
 	led queue
 	// sent maps the ID of each in-flight row to its operation.
@@ -98,6 +101,7 @@ func newPipeline(client *core, address string, endpoint *pipeline) (*pipeline, e
 		hurry:              make(chan struct{}, 1),
 		wake:               make(chan struct{}, 1),
 		busy:               make(chan struct{}, 1),
+		measuring:          make(chan struct{}, 1),
 		watchPool:          new(watchPool),
 		watches:            map[*watcher]context.CancelCauseFunc{},
 		sent:               map[uint32]*operation{},
@@ -126,6 +130,7 @@ func (p *pipeline) serve(ctx context.Context) (bool, error) {
 	var end error
 	running.Go(views.follow)
 	running.Go(func() { p.monitor(ctx) })
+	running.Go(func() { p.measure(ctx) })
 	running.Go(func() {
 		end = p.receive(stream)
 		cancel(nil)

@@ -30,7 +30,7 @@ func TestStaleGetsAreSpreadOverCurrentReplicasUnderLoad(t *testing.T) {
 			{"a tight bound", nil, 192, Stale(time.Second / 2), []int{192, 0, 0}},
 			{"linearizable gets", nil, 192, Linearizable(), []int{192, 0, 0}},
 			{"a lagging replica", roles{leader, none}, 192, Stale(0), []int{96, 0, 96}},
-			{"several leaders", roles{follower}, 192, Stale(0), []int{192, 0, 0}},
+			{"several leaders", roles{follower, follower}, 192, Stale(0), []int{64, 64, 64}},
 		} {
 			for at, role := range each.roles {
 				w.nodes[at].results <- &norikvpb.ResultFrame{Role: &role}
@@ -52,4 +52,28 @@ func TestStaleGetsAreSpreadOverCurrentReplicasUnderLoad(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestDistanceFollowsTheLatestChecksAndDiscountsLoad(t *testing.T) {
+	var d distance
+	for _, each := range []struct {
+		name            string
+		isLoaded        bool
+		samples         []time.Duration
+		fastest, median time.Duration
+	}{
+		{"too few checks", false, []time.Duration{90, 1}, 0, 0},
+		{"noise", false, []time.Duration{20, 2, 40, 3, 1}, 1, 3},
+		{"a heavy load", true, slices.Repeat([]time.Duration{80}, 7), 3, 9},
+		{"a longer route", false, slices.Repeat([]time.Duration{80}, 7), 80, 80},
+		{"a shorter route", true, []time.Duration{2}, 2, 80},
+	} {
+		d.isLoaded = each.isLoaded
+		for _, sample := range each.samples {
+			d.record(sample * time.Millisecond)
+		}
+		if d.fastest != each.fastest*time.Millisecond || d.median != each.median*time.Millisecond {
+			t.Errorf("after %s, the fastest is %v and the median %v", each.name, d.fastest, d.median)
+		}
+	}
 }

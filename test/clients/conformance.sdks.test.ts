@@ -34,6 +34,7 @@ import { OUTCOMES } from './scenarios/outcomes.js';
 import { RANGE_PAGES } from './scenarios/ranges.js';
 import { RETRIES } from './scenarios/retries.js';
 import { Fixture, SCENARIO_TIMEOUT_MS } from './scenarios/scenario.js';
+import { STALE_GETS } from './scenarios/stale-gets.js';
 import { TRANSACTION_FAULTS } from './scenarios/transactions.js';
 import { UNHEALTHY_NODES } from './scenarios/unhealthy-nodes.js';
 import { UPDATES } from './scenarios/update.js';
@@ -228,7 +229,7 @@ describe.concurrent('scripted clusters', () => {
   for (const { name, needs, run } of [
     ...[...UNHEALTHY_NODES, ...BALANCER_FAULTS, ...ONE_CLUSTER, ...LOCK_FAULTS, ...WATCH_FAULTS],
     ...[...OUTCOMES, ...TRANSACTION_FAULTS, ...UPDATES, ...CALLS, ...RANGE_PAGES, ...VIEW_FAULTS],
-    ...[...LAZY, ...RETRIES],
+    ...[...LAZY, ...RETRIES, ...STALE_GETS],
   ]) {
     testEach(name, { timeout: SCENARIO_TIMEOUT_MS, needs }, async (client, driver) => {
       const fixture = new Fixture(client, driver);

@@ -2,13 +2,14 @@
 // TCP proxy, and all nodes of a cluster share one store in memory.
 import { randomBytes } from 'node:crypto';
 import { type FaultLink, FaultProxy } from 'nori-testkit';
-import type { ErrorCodeName } from 'norikv-protocol';
+import { type ErrorCodeName, NodeRole } from 'norikv-protocol';
 import { systemClock as clock } from '../../packages/nori-io/src/index.js';
 import { noopMeter as meter } from '../../packages/nori-observe/src/index.js';
 import { Readiness } from '../../packages/norikv-server/src/adapters/requests/readiness.js';
 import { ClientPort } from '../../packages/norikv-server/src/adapters/rpc/client-port.js';
 import { RequestMetrics } from '../../packages/norikv-server/src/adapters/telemetry/request-metrics.js';
 import { QuorumSignal } from '../../packages/norikv-server/src/core/cluster/quorum-signal.js';
+import { RoleMonitor } from '../../packages/norikv-server/src/core/cluster/role-monitor.js';
 import type { TxnResult } from '../../packages/norikv-server/src/domain/kv/txn.js';
 import { NodeError } from '../../packages/norikv-server/src/domain/node-error.js';
 import type { WatchQuery } from '../../packages/norikv-server/src/ports/change-feed.js';
@@ -67,6 +68,8 @@ export class ScriptedCluster {
   script: (attempt: Attempt) => Reaction | Promise<Reaction> = () => 'serve';
   /** Views name these addresses instead of the nodes' own. */
   advertised: readonly string[] | undefined;
+  /** The numbers of the nodes that views list as the replicas of every shard. Default: all. */
+  replicas: readonly number[] | undefined;
   readonly #outcomes = new Map<string, Promise<RowResult[]>>();
   readonly #txnResults = new Map<string, Promise<TxnResult>>();
   #leader = 0;
@@ -74,10 +77,10 @@ export class ScriptedCluster {
 
   private constructor(readonly id: string) {}
 
-  static async start(nodes: number, id: string): Promise<ScriptedCluster> {
+  static async start(nodes: number, id: string, reportsRoles = false): Promise<ScriptedCluster> {
     const cluster = new ScriptedCluster(id);
     for (let number = 1; number <= nodes; number++) {
-      cluster.nodes.push(await new ScriptedNode(cluster, `n${number}`, await FaultProxy.open()).listen());
+      cluster.nodes.push(await new ScriptedNode(cluster, `n${number}`, await FaultProxy.open()).listen(reportsRoles));
     }
     return cluster;
   }
@@ -100,6 +103,7 @@ export class ScriptedCluster {
   view(): ClusterSnapshot {
     const { shardCount, nodes } = this.store.cluster();
     const perShard = <T>(value: T): T[] => new Array(shardCount).fill(value);
+    const replicas = this.replicas ?? this.nodes.map((_, at) => at + 1);
     return {
       ...{ clusterId: Buffer.from(this.id, 'hex'), epoch: 1, revision: this.#term },
       ...{ shardCount, replicationFactor: this.nodes.length },
@@ -111,8 +115,8 @@ export class ScriptedCluster {
       })),
       shardLeaders: perShard(this.#leader + 1),
       shardTerms: perShard(this.#term),
-      replicaCounts: perShard(this.nodes.length),
-      replicas: perShard(this.nodes.map((_, at) => at + 1)).flat(),
+      replicaCounts: perShard(replicas.length),
+      replicas: perShard(replicas).flat(),
     };
   }
 
@@ -154,6 +158,7 @@ export class ScriptedNode extends MemoryNode {
   /** The node is frozen while this is `held`, and down while it is `cut`. */
   readonly link: FaultLink;
   readonly quorum = new QuorumSignal();
+  role: NodeRole = NodeRole.UNSPECIFIED;
   /** Like older releases. Takes effect through a mock in conformance.sdks.test.ts. */
   ignoresClusterHeader = false;
   /** Reports protocol revision 0, also through a mock. */
@@ -176,7 +181,7 @@ export class ScriptedNode extends MemoryNode {
     this.link = proxy.link();
   }
 
-  async listen(): Promise<this> {
+  async listen(reportsRole: boolean): Promise<this> {
     this.#port = new ClientPort({
       ...{ clock, meter, logger: silentLogger },
       access: testAccess(this).access,
@@ -184,6 +189,7 @@ export class ScriptedNode extends MemoryNode {
       metrics: new RequestMetrics(meter),
       readiness: new Readiness(this, clock),
       quorum: this.quorum,
+      roles: reportsRole ? new RoleMonitor(clock, () => this.role) : undefined,
       address: { host: '127.0.0.1', port: 0 },
       // The port would otherwise close the connections of a frozen node, which that node cannot do.
       limits: { sniffTimeoutMs: 600_000, pingIntervalMs: 600_000 },

@@ -51,6 +51,7 @@ const ALONE: readonly string[] = [
   // The SDKs' timers must fire in time.
   '.sdks.test.',
   'test/clients/workers.',
+  'test/clients/regions.',
   '-coordination.release.',
   '/lock-order.',
   'test/clients/split.',

@@ -117,7 +117,7 @@ final class RoutingTest {
     try (NoriClient db = connect(one, two)) {
       NoriClient stale = db.withConsistency(Consistency.STALE);
       announce(db, two, KEY_1, NodeRole.NODE_ROLE_FOLLOWER);
-      check(followerShare(stale, one, two, 192) == 0, "no node leads every group");
+      eventually("no node leads every group", () -> followerShare(stale, one, two, 192) == 96);
       announce(db, one, KEY_0, NodeRole.NODE_ROLE_LEADER);
       check(followerShare(stale, one, two, 192) == 96, "a heavy caller");
       check(followerShare(stale, one, two, 64) == 0, "a light caller");

@@ -15,7 +15,7 @@ from norikv import Delete, Put, Version
 from norikv._admission import Admission
 from norikv._dispatcher import TICK, Dispatcher
 from norikv._messages import OperationFrame, ResultFrame
-from norikv._nodes import FOLLOWER, LEADER, Nodes, Stream
+from norikv._nodes import FOLLOWER, LEADER, PARTIAL_FOLLOWER, Nodes, Stream
 from norikv._operations import Call, Scope
 from norikv._rows import Get, Row
 from norikv._transactions import Txn
@@ -87,7 +87,38 @@ class DispatcherTest(unittest.TestCase):
         streams = self.start(len(roles))
         for stream, role in zip(streams, roles):
             self.dispatcher.receive(stream, ResultFrame(role=role))
+            self.measure(stream, [1] * 7)
         return streams
+
+    def measure(self, stream: Stream, samples_ms: Sequence[float]) -> None:
+        for sample in samples_ms:
+            self.now += 1
+            stream.distance.refresh(self.now)
+            self.assertIn(stream, self.dispatcher.to_measure())
+            self.dispatcher.measured(stream, True, sample / 1000)
+
+    def test_stale_reads_leave_a_node_only_if_all_its_checks_are_slow(self) -> None:
+        leader, follower = self.start_with_roles(LEADER, FOLLOWER)
+        for of_leader, of_follower, is_loaded, near in (
+            ([40, 9, 30, 25, 12, 60, 20], [1, 15, 2, 18, 30, 8, 22], False, [leader, follower]),
+            ([1] * 7, [30] * 7, False, [leader]),
+            ([80] * 7, [30] * 7, False, [follower]),
+            ([1] * 7, [30] * 7, False, [leader]),
+            ([80] * 7, [30] * 7, True, [leader]),
+        ):
+            for sample in of_leader:
+                self.now += 1
+                leader.distance.refresh(self.now)
+                leader.distance.is_loaded = is_loaded
+                self.dispatcher.measured(leader, True, sample / 1000)
+            self.measure(follower, of_follower)
+            self.assertEqual(self.dispatcher.nodes.near(), near)
+
+    def test_a_partial_follower_takes_stale_reads_unless_the_leader_of_all_groups_is_near(self) -> None:
+        leader, partial_follower = self.start_with_roles(LEADER, PARTIAL_FOLLOWER)
+        self.assertEqual(self.dispatcher.nodes.near(), [leader])
+        self.measure(leader, [30] * 7)
+        self.assertEqual(self.dispatcher.nodes.near(), [partial_follower])
 
     def test_the_leader_takes_all_but_stale_reads_which_avoid_a_lagging_node(self) -> None:
         for row, expected in (
@@ -111,7 +142,7 @@ class DispatcherTest(unittest.TestCase):
                 self.run_for(1.05, [leader, other])
 
         faults = (
-            lambda: self.dispatcher.receive(leader, ResultFrame(role=FOLLOWER)),
+            lambda: self.dispatcher.receive(leader, ResultFrame(role=0)),
             lambda: self.dispatcher.receive(leader, ResultFrame(no_quorum=True)),
             lambda: self.dispatcher.lost(leader, "reset"),
             lambda: (self.submit(), self.take(leader), self.run_for(0.8, [other])),

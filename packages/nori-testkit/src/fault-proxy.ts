@@ -43,6 +43,8 @@ export class FaultLink {
    * @param head the first chunk of its connection
    */
   loses: ((bytes: Buffer, head: Buffer) => boolean) | undefined;
+  /** The bytes that have entered the link, in both directions. */
+  bytes = 0;
   readonly random: () => number;
   readonly #pipes = new Set<Pipe>();
   #mode: FaultLinkMode = 'open';
@@ -208,6 +210,7 @@ class Pipe {
       this.end();
       return;
     }
+    link.bytes += bytes.length;
     if (bytes.length > 0) this.#head ??= bytes;
     if (this.#isFromSender && this.#head !== undefined && link.loses?.(bytes, this.#head)) this.isStuck = true;
     this.#freeMs = Math.max(this.#freeMs, performance.now()) + (1000 * bytes.length) / link.bytesPerSecond;

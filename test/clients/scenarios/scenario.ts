@@ -61,8 +61,8 @@ export class Fixture {
     ].filter(({ op }) => this.offers(op));
   }
 
-  async cluster(nodes: number, id = newClusterId()): Promise<ScriptedCluster> {
-    const cluster = await ScriptedCluster.start(nodes, id);
+  async cluster(nodes: number, id = newClusterId(), reportsRoles = false): Promise<ScriptedCluster> {
+    const cluster = await ScriptedCluster.start(nodes, id, reportsRoles);
     this.#clusters.push(cluster);
     for (const node of cluster.nodes) node.ignoresClusterHeader = this.ignoresClusterHeader;
     return cluster;

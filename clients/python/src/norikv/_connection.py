@@ -4,7 +4,7 @@ import contextlib
 import logging
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Any, Optional
 
@@ -110,11 +110,11 @@ class Connection(threading.Thread):
             if not self._closing.wait(pause):
                 self.hurry.wait(reconnection.delay - pause)
 
-    def _probe(self, stream: Stream) -> None:
-        dispatcher, started = self._dispatcher, time.monotonic()
+    def _probe(self, stream: Stream, on_result: Callable[[Stream, Optional[bool], float], None]) -> None:
+        started = time.monotonic()
 
         def report(call: Any) -> None:
-            dispatcher.probed(stream, _is_serving(call), time.monotonic() - started)
+            on_result(stream, _is_serving(call), time.monotonic() - started)
 
         # The channel may have been closed. Then the stream has ended too.
         with contextlib.suppress(ValueError):
@@ -158,7 +158,8 @@ class Connection(threading.Thread):
     ) -> tuple[Ending, bool]:
         headers = (*metadata, *_NOTICES, ("norikv-cluster-id", cluster_id))
         call, stream, started = self._open_stream(channel, revision, headers)
-        stream.probe = partial(self._probe, stream)
+        stream.probe = partial(self._probe, stream, self._dispatcher.probed)
+        stream.measure = partial(self._probe, stream, self._dispatcher.measured)
         ending, is_open = Ending("the node ended the stream"), False
         try:
             response = dict(call.initial_metadata() or ())
@@ -183,7 +184,7 @@ class Connection(threading.Thread):
             self._dispatcher.lost(stream, ending.reason)
             self._is_replaced = stream.node.is_replaced
             # These references would form cycles that keep gRPC running.
-            stream.probe = stream.cancel = lambda: None
+            stream.probe = stream.measure = stream.cancel = lambda: None
             call.cancel()
             stream.wake()
         return ending, is_open

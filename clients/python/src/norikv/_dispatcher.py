@@ -26,6 +26,8 @@ TICK = 0.05
 _TICK_MIN = 0.005
 CONNECT_GRACE = 0.5
 """How long connecting waits for the other endpoints after the first, to compare their cluster IDs."""
+_LIGHT_READS = 64
+"""More stale reads than this, in flight on one stream, can delay its health checks."""
 _FEATURES = {1: "transactions", 2: "keep_ttl"}
 """What a row needs each ``protocol_revision`` for."""
 _REVISION = max(_FEATURES)
@@ -36,7 +38,8 @@ class Dispatcher:
 
     1. Admit. ``submit`` queues a call's operations, or lets the call wait for room.
     2. Route. Each endpoint has one stream. Whichever is idle and in the best health takes from the shared queue. Any
-       node forwards to the leader, but one that reports to lead every group is preferred, except for stale reads.
+       node forwards to the leader, but one that reports to lead every group is preferred. Stale reads go
+       to the near replicas.
     3. Batch. ``take`` fills one frame, and ``receive`` matches results to operations by ID.
     4. Retry. After a transient error or a lost stream, an operation backs off and is routed to the best node. ``tick``
        also repeats the attempts of frozen and stalled nodes elsewhere; the first definitive response counts. An
@@ -74,7 +77,7 @@ class Dispatcher:
         self._copies = CopyBudget()
         self._queue: OrderedDict[Operation, None] = OrderedDict()
         self._stale_reads: OrderedDict[Operation, None] = OrderedDict()
-        """Queued apart while the leader takes all other operations."""
+        """Queued apart, because other streams may take them."""
         self._backoff: dict[Operation, float] = {}
         self._connecting: list[Call] = []
         self._connected_at = math.inf
@@ -243,6 +246,8 @@ class Dispatcher:
             if not stream.frames.attempts:
                 health.expect(self._awake)
             health.needs_quorum = health.needs_quorum or not all(operation.may_be_stale() for operation in taken)
+            if queue is self._stale_reads and len(stream.frames.attempts) + len(taken) > _LIGHT_READS:
+                stream.distance.is_loaded = True
             return stream.frames.encode(taken, self._identity, now)
 
     def receive(self, stream: Stream, frame: Any) -> None:
@@ -283,7 +288,17 @@ class Dispatcher:
             if stream.node.stream is stream:
                 stream.node.health.probed(self._clock(), self._awake, is_serving, round_trip)
 
+    def measured(self, stream: Stream, is_serving: Optional[bool], round_trip: float) -> None:
+        with self._changing():
+            if stream.distance.checked(round_trip if is_serving else None):
+                self._tick_by(0)
+
     # The timer.
+
+    def to_measure(self) -> list[Stream]:
+        """The streams whose distance needs a health check now. Its result must go to ``measured``."""
+        with self._lock:
+            return [stream for stream in self.nodes.streams if stream.distance.take_check()]
 
     def tick(self) -> tuple[list[Stream], Optional[float]]:
         """Applies all timeouts. Returns the streams to probe, and the seconds to the next tick if one is needed."""
@@ -375,7 +390,12 @@ class Dispatcher:
     # Queues.
 
     def _enqueue(self, call: Call) -> None:
-        queue = self._stale_reads if call.operations[0].suits_follower() and self.nodes.has_leader() else self._queue
+        queue = self._queue
+        if call.operations[0].suits_follower() and len(self.nodes.all) > 1:
+            queue = self._stale_reads
+            for each in self.nodes.streams:
+                if each.distance.refresh(call.since):
+                    self._tick_by(0)
         if call.affinity and (streams := [each for each in self.nodes.streams if self.nodes.is_preferred(each)]):
             stream = sorted(streams, key=attrgetter("node.address"))[zlib.crc32(call.affinity) % len(streams)]
             queue = stream.retries

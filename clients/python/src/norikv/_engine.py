@@ -217,6 +217,8 @@ class Timer(threading.Thread):
                 probes, wait = dispatcher.tick()
                 for stream in probes:
                     stream.probe()
+                for stream in dispatcher.to_measure():
+                    stream.measure()
                 if candidates := self._candidates():
                     unstarted += candidates
                     wait = 0

@@ -5,6 +5,7 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import Any, Optional
 
 from ._cluster_id import is_successor
+from ._distance import NEAR, Distance
 from ._endpoints import PORT
 from ._errors import NoriError, OutageError, error
 from ._frames import Frames
@@ -18,8 +19,8 @@ _UNANSWERED_MAX = 4096
 _UNANSWERED_BYTES_MAX = 4 * 1024 * 1024
 """Likewise. A small node reads about 6 MiB of a stream, and can neither run nor refuse what lies behind that."""
 
-LEADER, FOLLOWER = 1, 2
-"""The values of ``NodeRole``: the node leads every Raft group, or has a current replica of each."""
+LEADER, FOLLOWER, PARTIAL_FOLLOWER = 1, 2, 3
+"""The values of ``NodeRole``: the node leads every Raft group, or has a current replica of each, or of some."""
 
 
 class Candidate:
@@ -65,6 +66,9 @@ class Stream:
         """Wakes the stream's sender."""
         self.probe: Callable[[], None] = lambda: None
         """Starts a health check on the stream's connection."""
+        self.measure: Callable[[], None] = lambda: None
+        """Starts one for ``distance``."""
+        self.distance = Distance()
         self.cancel: Callable[[], object] = lambda: None
         self.role = 0
         """From the node's latest notice."""
@@ -94,6 +98,15 @@ class Stream:
             return False
         # A sender that is blocked without a current attempt has nothing that could become overdue and end the wait.
         return self.is_idle or not attempts or any(self.current_attempts())
+
+    def is_current(self) -> bool:
+        """Whether stale reads may wait for this stream: its node is healthy and current, and leads or is measured."""
+        health, attempts = self.node.health, self.frames.attempts
+        if self.role != LEADER and not (self.role in (FOLLOWER, PARTIAL_FOLLOWER) and self.distance.is_known):
+            return False
+        if health.rank > 0 or health.is_stalled:
+            return False
+        return not attempts or (self.is_idle and len(attempts) < _UNANSWERED_MAX) or any(self.current_attempts())
 
     def current_attempts(self) -> Iterator[Operation]:
         """The operations that wait for this stream, and for no later attempt."""
@@ -158,17 +171,29 @@ class Nodes:
         """Whether one of several endpoints is healthy and leads every Raft group."""
         return len(self.streams) > 1 and any(map(Stream.is_healthy_leader, self.streams))
 
+    def near(self) -> list[Stream]:
+        """The streams that take stale reads. If there are none, those go where all other operations go."""
+        current = [stream for stream in self.streams if stream.is_current()]
+        limit = min((stream.distance.median for stream in current), default=0) + NEAR
+        near = [stream for stream in current if stream.distance.fastest <= limit]
+        if any(stream.role == LEADER for stream in near):
+            # The client does not know which keys the others have. They would forward the rest to that leader.
+            return [stream for stream in near if stream.role != PARTIAL_FOLLOWER]
+        return near
+
     def is_preferred(self, stream: Stream, is_stale: bool = False) -> bool:
         """Whether the stream takes new operations, because it has room and no other node is in better health.
 
-        Beside a healthy leader, only current followers do, and only stale reads.
+        Beside a healthy leader, no other stream does. Stale reads go to the near replicas instead.
         """
         if len(stream.frames.attempts) >= _UNANSWERED_MAX or stream.node.is_replaced:
             return False
         # Without a current attempt, nothing could become overdue and end the wait.
         if stream.frames.bytes_in_flight >= _UNANSWERED_BYTES_MAX and any(stream.current_attempts()):
             return False
-        if stream.role != LEADER and not (is_stale and stream.role == FOLLOWER) and self.has_leader():
+        if is_stale and (near := self.near()):
+            return stream in near
+        if stream.role != LEADER and self.has_leader():
             return False
         rank = stream.node.health.rank
         return rank == 0 or all(other.node.health.rank >= rank for other in self.streams)

@@ -1,4 +1,3 @@
-import { NodeRole } from 'norikv-protocol';
 import { type ClientTimer, UNREF } from '../clock.js';
 import type { RetryBudget } from '../common/retry.js';
 import { ANY_SHARD, type Operation, STATE } from '../operation.js';
@@ -6,6 +5,7 @@ import type { ResolvedOptions } from '../options.js';
 import type { Channel } from '../transport/channel.js';
 import { TICK_MS, uploadMs } from '../transport/channel-health.js';
 import type { ClusterMap } from './cluster-map.js';
+import { isCurrentFollower } from './near-replicas.js';
 import type { Routes } from './routes.js';
 
 /** How long a deposed leader has to return `NOT_LEADER` before its operations fail over. */
@@ -121,7 +121,7 @@ export class Failover {
     for (const channel of [...this.#routes.channels]) {
       this.#move(channel, 'No response, and the leader has changed', (operation) => {
         const { state, attemptMs, shard, noQuorum, mayBeStale } = operation;
-        if (mayBeStale && channel.role === NodeRole.FOLLOWER) return false;
+        if (mayBeStale && isCurrentFollower(channel)) return false;
         if (state === STATE.sent && attemptMs > sentBeforeMs) return false;
         const leader = this.#map.leaderOf(shard);
         if (leader === undefined || leader === this.#routes.advertisedAddress(channel.address)) return false;

@@ -1,32 +1,29 @@
-import { FOLLOWER_STALENESS_MS, NodeRole } from 'norikv-protocol';
+import { FOLLOWER_STALENESS_MS } from 'norikv-protocol';
 import { type ClientTimer, UNREF } from '../clock.js';
 import type { RetryBudget } from '../common/retry.js';
 import type { Operation } from '../operation.js';
 import type { Channel } from '../transport/channel.js';
 import type { ClusterMap } from './cluster-map.js';
 import type { Resender } from './failover.js';
+import { isCurrentFollower, nearReplica } from './near-replicas.js';
 import type { Routes } from './routes.js';
 
 /** After this many other replicas, a read waits for the leader however long that takes. */
 const HEDGES_MAX = 2;
 const CHECK_EVERY_MS = 10;
-/** With at most this many stale reads pending, all go to the leader. */
+/** With at most this many stale reads pending, a near leader gets all, because it has the freshest data. */
 const LIGHT_READS = 64;
-/** A channel's load is counted in steps of this many operations, so that consecutive reads share a frame. */
-const LOAD_STEP = 32;
 
-const loadOf = ({ pending }: Channel): number => Math.floor(pending / LOAD_STEP);
+const suitsFollower = ({ failures, maxStalenessMs }: Operation): boolean =>
+  failures === 0 && (maxStalenessMs === 0 || maxStalenessMs >= FOLLOWER_STALENESS_MS);
 
 const isResponsive = ({ state, isUnresponsive, health }: Channel): boolean =>
   state === 'ready' && !isUnresponsive && !health.isAvoided;
 
 /**
- * Hedges `stale_ok` reads. They normally go to the leader, which has the freshest data. If it exceeds its usual latency
- * (it is paused, partitioned or down), pending reads move to another replica, and new reads go there directly until the
- * leader responds again. Unlike classic hedging, the first request is cancelled.
- *
- * A node that leads every group would limit the reads of the whole cluster to one event loop. So while many reads are
- * pending, they are spread over that node and the followers that report to be current.
+ * Routes and hedges `stale_ok` reads. A first attempt goes to a current replica near the client ({@link nearReplica}).
+ * If that exceeds its usual latency (it is paused, partitioned or down), pending reads move to another replica, and new
+ * reads avoid it until it responds again. Unlike classic hedging, the first request is cancelled.
  */
 export class HedgedReads {
   readonly #host: Resender;
@@ -63,9 +60,10 @@ export class HedgedReads {
    */
   route(operation: Operation, leader: Channel): Channel {
     // If the leader is unreachable, `leader` is an arbitrary node that may have no replica.
-    if (isResponsive(leader) && this.#map.replicasOf(operation.shard).includes(leader.address)) {
-      return this.#maySpread(operation, leader) ? this.#leastLoaded(operation.shard, leader) : leader;
-    }
+    const canServe = isResponsive(leader) && this.#map.replicasOf(operation.shard).includes(leader.address);
+    const direct = canServe && !leader.isProxy && !leader.isDraining ? leader : undefined;
+    const near = suitsFollower(operation) ? this.#nearest(operation, direct) : undefined;
+    if (near !== undefined || canServe) return near ?? leader;
     const other = this.#otherThan(leader, operation);
     if (other === undefined) return leader;
     operation.hedges++;
@@ -76,18 +74,17 @@ export class HedgedReads {
     this.#timer?.cancel();
   }
 
-  #maySpread({ failures, maxStalenessMs }: Operation, leader: Channel): boolean {
-    if (this.#pending <= LIGHT_READS || failures > 0 || leader.role !== NodeRole.LEADER) return false;
-    return maxStalenessMs === 0 || maxStalenessMs >= FOLLOWER_STALENESS_MS;
-  }
-
-  #leastLoaded(shard: number, leader: Channel): Channel {
-    let best = leader;
-    for (const address of this.#map.replicasOf(shard)) {
-      const other = this.#responsiveAt(address);
-      if (other?.role === NodeRole.FOLLOWER && loadOf(other) < loadOf(best)) best = other;
+  #nearest({ shard, startedMs }: Operation, leader: Channel | undefined): Channel | undefined {
+    const replicas = this.#map.replicasOf(shard);
+    if (replicas.length < 2) return leader;
+    const followers: Channel[] = [];
+    for (const address of replicas) {
+      const channel = address === leader?.address ? leader : this.#responsiveAt(address);
+      if (channel === undefined || channel.isDraining) continue;
+      channel.distance.refresh(startedMs);
+      if (channel !== leader && channel.distance.isKnown && isCurrentFollower(channel)) followers.push(channel);
     }
-    return best;
+    return nearReplica(leader, followers, this.#pending > LIGHT_READS);
   }
 
   /** This also connects to the replica, for a client that has needed only the leader so far. */

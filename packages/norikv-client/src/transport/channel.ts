@@ -7,6 +7,7 @@ import type { WriteIdentity } from '../common/write-identity.js';
 import { type AttemptFailure, type Operation, type OperationHolder, STATE } from '../operation.js';
 import type { ResolvedOptions } from '../options.js';
 import { ChannelHealth } from './channel-health.js';
+import { Distance } from './distance.js';
 import { OperationQueue } from './operation-queue.js';
 import type { Pipeline } from './pipeline.js';
 import { type ConnectionOwner, PipelineConnection } from './pipeline-connection.js';
@@ -108,6 +109,8 @@ export class Channel implements OperationHolder, ReplacerHost {
   readonly clock: ClientClock;
   readonly health: ChannelHealth;
   readonly responseTime = new ResponseTime();
+  /** That of the current connection. Defined once the channel has been ready. */
+  distance!: Distance;
   /** When the node last reported that a request is still arriving. */
   uploadProgressMs = 0;
   readonly #host: ChannelHost;
@@ -495,6 +498,7 @@ export class Channel implements OperationHolder, ReplacerHost {
     this.#pipeline = pipeline;
     this.health.attach(connection, handshakeMs);
     this.health.lacksQuorum = lacksQuorum;
+    this.distance = new Distance(this.clock, connection);
     if (protocolRevision < LATEST_REVISION) {
       for (const operation of this.takeWhere(({ rule }) => rule.revision > protocolRevision))
         this.#refuseTooNew(operation);

@@ -97,7 +97,7 @@ test('one unanswered write costs a client of stale reads one connection, and no 
   expect(node.connections).toBe(2);
 });
 
-const { LEADER, FOLLOWER, UNSPECIFIED } = NodeRole;
+const { LEADER, FOLLOWER, PARTIAL_FOLLOWER, UNSPECIFIED } = NodeRole;
 
 /** `burst` starts reads at once, and returns how many first attempts each node got. */
 const withRoles = async (roles) => {
@@ -124,7 +124,7 @@ test.each([
   ['a tight bound', [LEADER, FOLLOWER, FOLLOWER], 384, { ...STALE, maxStalenessMs: 999 }, [384, 0, 0]],
   ['lease reads', [LEADER, FOLLOWER, FOLLOWER], 384, {}, [384, 0, 0]],
   ['a lagging replica', [LEADER, UNSPECIFIED, FOLLOWER], 384, STALE, [192, 0, 192]],
-  ['several leaders', [FOLLOWER, FOLLOWER, FOLLOWER], 384, STALE, [384, 0, 0]],
+  ['several leaders', [FOLLOWER, FOLLOWER, PARTIAL_FOLLOWER], 384, STALE, [128, 128, 128]],
   ['older nodes', [], 384, STALE, [384, 0, 0]],
 ])('the shares of the replicas with %s', async (_name, roles, count, options, shares) => {
   const { burst } = await withRoles(roles);

@@ -1,19 +1,22 @@
 package io.github.norikv;
 
 import io.github.norikv.v1.ClusterView;
+import java.util.BitSet;
 import java.util.List;
 
-/** The shards that a node leads according to its own view. They are only hints, because any node forwards. */
+/** The shards that a node leads or stores according to its own view. They are only hints: any node forwards. */
 final class Claims {
   static final long UNCLAIMED = -1;
-  static final Claims NONE = new Claims(new long[0], false);
+  static final Claims NONE = new Claims(new long[0], new BitSet(), false);
 
   /** By shard. */
   private final long[] terms;
+  private final BitSet replicas;
   /** Whether the node leads more than half of the shards, counting all its workers. */
   final boolean leadsMost;
 
-  private Claims(long[] terms, boolean leadsMost) {
+  private Claims(long[] terms, BitSet replicas, boolean leadsMost) {
+    this.replicas = replicas;
     this.leadsMost = leadsMost;
     this.terms = terms;
   }
@@ -36,7 +39,23 @@ final class Claims {
     int own = isSender.indexOf(true);
     long led = view.getShardLeadersList().stream()
         .filter(leader -> own >= 0 && leader > 0 && nodes.get(leader - 1).equals(nodes.get(own))).count();
-    return new Claims(terms, 2 * led > count);
+    return new Claims(terms, own < 0 ? new BitSet() : replicasOf(view, own + 1), 2 * led > count);
+  }
+
+  /** @param store a position in the view's stores, from 1 */
+  private static BitSet replicasOf(ClusterView view, int store) {
+    var shards = new BitSet();
+    int at = 0;
+    for (int shard = 0; shard < view.getShardReplicaCountsCount(); shard++) {
+      for (int left = view.getShardReplicaCounts(shard); left > 0 && at < view.getShardReplicasCount(); left--) {
+        if (view.getShardReplicas(at++) == store) shards.set(shard);
+      }
+    }
+    return shards;
+  }
+
+  boolean hasReplica(int shard) {
+    return replicas.get(shard);
   }
 
   /** Zero without a usable view. */

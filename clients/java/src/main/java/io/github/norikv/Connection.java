@@ -50,6 +50,7 @@ final class Connection {
   final Node node;
   final @Nullable String token;
   final Health health;
+  final Distance distance;
   final Pipeline pipeline;
   Claims claims = Claims.NONE;
   /** From the node's latest notice. */
@@ -74,6 +75,7 @@ final class Connection {
     this.channel = channel;
     this.token = token;
     health = new Health(channel, dispatcher.detection.clock());
+    distance = new Distance(health);
     workers = new Workers(dispatcher, this, channel);
     createdAt = health.now();
     watch = new HedgedCall<>(() -> channel.newCall(MetaGrpc.getWatchClusterMethod(), CallOptions.DEFAULT));

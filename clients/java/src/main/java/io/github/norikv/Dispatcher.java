@@ -20,7 +20,7 @@ import org.jspecify.annotations.Nullable;
  * <li>Route. Each node has one {@link Connection}, and so has each of its {@link Workers}. A first attempt goes to the
  * one that {@link Claims} to lead the key's shard, while it is healthy ({@link LeaderQueues}). Everything else goes
  * round-robin to the healthiest endpoints ({@link Nodes}). Any node forwards to the leader, so a wrong claim costs only
- * a hop. Under load, {@link StaleGets} also go to followers.
+ * a hop. {@link StaleGets} go to the near replicas.
  * <li>Batch. A frame takes what has been queued since the previous one, as far as its {@link Pipeline} has room. There
  * is no fixed delay.
  * <li>Retry. After a retryable error or a lost stream, the operation backs off and is queued again. If its node is
@@ -184,10 +184,10 @@ final class Dispatcher {
     for (Operation<?> operation = inbox.poll(); operation != null; operation = inbox.poll()) {
       pending.add(operation);
       staleGets.begin(operation);
-      Connection leader = nodes.healthyLeader(operation);
+      Connection first = staleGets.choose(operation, nodes.healthyLeader(operation), nodes.connections);
       if (operation.isUrgent) retries.add(operation);
-      else if (leader == null) fresh.add(operation);
-      else routed.add(staleGets.choose(operation, leader, nodes.connections), operation);
+      else if (first == null) fresh.add(operation);
+      else routed.add(first, operation);
     }
   }
 

@@ -58,7 +58,7 @@ export const nodeOptionsOf = async (variant, plan) => {
     const ports = await freePorts(workers * PORTS_PER_WORKER, { consecutive: true });
     ranges[`n${node}`] = `--worker-ports=${ports[0]}-${ports.at(-1)}`;
   }
-  const flags = (name) => common.concat(ranges[name] ?? []);
+  const flags = (name) => common.concat(ranges[name] ?? [], plan.flagsOf?.(name) ?? []);
   const env = variant === 'undelayed' ? undefined : plan.env;
   return { root: other.root ?? plan.root, flags, workers, env, execArgv: plan.execArgvOf };
 };

@@ -178,7 +178,9 @@ test('every repeat fails over a torn transaction, until the printed command take
   expect(output).toMatch(/UNDO_INCOMPLETE: .* is undone in part. .*--finish-transactions.*\nINCOMPLETE 0 restored/s);
   expect(await run(`${undo} -o json`, 7)).toMatch(/"incomplete":\[\d+\]/);
   expect(await db.count({ prefix: 't:' })).toBe(count);
-  const goBack = `${/and then `norikv (undo .*)`/.exec(output)[1]} --yes`;
+  expect(output).toContain('have an admin repeat the command without --yes');
+  const steps = await run(undo.replace(' --yes', '').replace(' --token-file operator.token', ''), 7);
+  const goBack = `${/and then `norikv (undo .*)`/.exec(steps)[1]} --yes`;
   expect(await run(`${goBack} --token-file operator.token`, 1)).toContain("Use an admin's token");
   await run(goBack);
   expect(await db.count({ prefix: 't:' })).toBe(20_001);

@@ -56,8 +56,9 @@ const EXIT_CODES = `Exit codes:
  11  lock: the lock was lost, and the command was stopped`;
 
 export const buildProgram = (): Command => {
-  const program = addSessionOptions(new Command('norikv'))
+  const program: Command = addSessionOptions(new Command('norikv'))
     .description('NoriKV, a sharded, Raft-replicated key-value store')
+    .on('option:version', () => refuseVersionAsCondition(program))
     .version(version, '-V, --version')
     .addHelpText('after', `\n${EXIT_CODES}`);
   const commands = [
@@ -100,12 +101,6 @@ export const buildProgram = (): Command => {
     debugCommand(),
   ];
   for (const command of commands) program.addCommand(command);
-  // A script would take the exit code 0 for a conditional write that has succeeded.
-  program.prependListener('option:version', () => {
-    const command = process.argv.flatMap((word) => commands.filter((each) => each.name() === word))[0];
-    if (command?.options.some(({ long }) => long === '--if-version'))
-      throw usageFailure(`--version is no option of \`norikv ${command.name()}\`; its condition is --if-version`);
-  });
   forEachCommand(program, (command) =>
     command
       .exitOverride()
@@ -115,6 +110,13 @@ export const buildProgram = (): Command => {
       .configureOutput({ writeErr: () => undefined }),
   );
   return program;
+};
+
+/** A script would take the exit code 0 of `put --version 2.3` for a conditional write that has succeeded. */
+const refuseVersionAsCondition = ({ commands }: Command): void => {
+  const [command] = process.argv.flatMap((word) => commands.filter((each) => each.name() === word));
+  if (command?.options.some(({ long }) => long === '--if-version'))
+    throw usageFailure(`--version is no option of \`norikv ${command.name()}\`; its condition is --if-version`);
 };
 
 /** For the commands that manage production machines, which rely on POSIX file modes and programs. */

@@ -1,5 +1,5 @@
-// Every package that ignores unknown options gets the same misnamed conditions. Python, REST and the CLI refuse every
-// unknown name, and Go and Java do not compile with one.
+// Every package that ignores unknown options gets the same misnamed conditions. Python, REST's parameters and the
+// CLI refuse every unknown name, and Go and Java do not compile with one.
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { MemoryFileSystem } from '../../packages/nori-io/src/memory.js';
 import { NoriLevel } from '../../packages/nori-lsm/src/abstract-level.js';
@@ -9,7 +9,8 @@ const NAMES = `ifNotPresent onlyIfVersion insertOnly failIfExists errorIfExists 
   createOnly createIfMissing create noOverwrite if_absent ifAbsnet fiAbsent ifVerison ifVer ifSeq if_match onlyIf cas
   expectedValue prevIndex expectedVersion ifExists xx mustExist ifEmpty onlyIfNewer unlessChanged
   expectedVerison ifNotExsts currentVersion resourceVersion casToken precondition mustBeAbsent noClobber skipExisting IF_EMPTY
-  expectAbsent mustCreate onlyCreate whenMissing keepExisting lastVersion atVersion versionEquals expectedVer`;
+  expectAbsent mustCreate onlyCreate whenMissing keepExisting lastVersion atVersion versionEquals expectedVer
+  IFDEQ matchValue create_revision attribute_not_exists writeIfUnchanged`;
 const CONDITIONS: object[] = [
   ...NAMES.split(/\s+/).map((name) => ({ [name]: true })),
   // These ask for a condition by being false.
@@ -24,6 +25,7 @@ const OTHERS: object[] = [
   { overwrite: true },
   { upsert: true },
   { replace: true },
+  { retryIfBusy: true },
 ];
 
 const level = new NoriLevel('/db', { fs: new MemoryFileSystem() });

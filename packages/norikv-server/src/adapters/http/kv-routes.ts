@@ -179,8 +179,10 @@ export class KvRoutes {
 
   async #delete(request: IncomingMessage, response: ServerResponse, key: Uint8Array, search: string): Promise<void> {
     const query = parseQuery(search, KEY_ROUTE.DELETE);
-    if (hasBody(request)) await refuseConditionInBody(response, this.#context);
-    const written = await this.#write({ kind: 'delete', key }, conditionOf(query, request), response);
+    const condition = conditionOf(query, request);
+    if (hasBody(request) && !Object.values(condition).some(Boolean))
+      await refuseConditionInBody(response, this.#context);
+    const written = await this.#write({ kind: 'delete', key }, condition, response);
     if (written === undefined) {
       sendNotFound(response, { deleted: false });
       return;

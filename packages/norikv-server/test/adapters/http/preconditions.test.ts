@@ -134,7 +134,13 @@ test.each([
   ['POST', '?atomic=true', { 'if-none-match': '*', 'content-type': 'application/json' }, BATCH],
   ['PUT', 'a', { 'if-version': '1.1' }, 'new'],
   ['DELETE', 'a', { 'if-non-match': '*' }, undefined],
+  ['PUT', 'a', { ifmatch: '"1.1"' }, 'new'],
+  ['PUT', 'a', { if_none_match: '*' }, 'new'],
+  ['PUT', 'a', { 'x-if-match': '"1.1"' }, 'new'],
   ['DELETE', 'a', {}, '{"ifVersion":"1.1"}'],
+  ['DELETE', 'a', {}, '{"by": "me", "version": {"term": 1, "index": 1}}'],
+  ['DELETE', 'a', {}, 'cas=1.1'],
+  ['DELETE', 'a', {}, '1.1'],
 ])('%s /kv/%s with %o is refused, because its condition would be ignored', async (method, path, headers, body) => {
   const response = await fetch(`${server.url}/kv/${path}`, { method, headers, body });
   expect([response.status, (await response.json()).message]).toEqual([
@@ -146,7 +152,13 @@ test.each([
 
 test('a write ignores the dates of RFC 9110, and a delete an unrelated body', async () => {
   expect((await call('PUT', { 'if-unmodified-since': new Date(0).toUTCString() })).status).toBe(200);
-  expect((await fetch(`${server.url}/kv/a`, { method: 'DELETE', body: '{}' })).status).toBe(200);
+  for (const body of ['{}', '{"reason":"unexpected_version"}', 'x'.repeat(70_000)]) {
+    await call('PUT', { 'iframe-id': '1' });
+    expect((await fetch(`${server.url}/kv/a`, { method: 'DELETE', body })).status).toBe(200);
+  }
+  const tag = (await call('PUT')).headers.get('etag');
+  const repeated = { method: 'DELETE', headers: { 'if-match': tag }, body: `{"version":${tag}}` };
+  expect((await fetch(`${server.url}/kv/a`, repeated)).status).toBe(200);
 });
 
 test('304 has the same headers as 200', async () => {

@@ -169,13 +169,13 @@ export class UndoRun {
   }
 
   async #write(steps: readonly Step[], writes: readonly ConditionalWrite[]): ReturnType<UndoTarget['write']> {
-    const { torn, setIds, forced, partOfEarlier } = this.#plan;
+    const { torn, setIds, forced } = this.#plan;
     const { txn, key } = steps[0]!;
     const unwritten = this.#plan.isInParts(txn)
       ? this.#unwritten - steps.filter(({ action }) => action !== 'none').length
       : 0;
     if (writes.some(({ kind }) => kind !== 'check')) {
-      const part = this.#partOf(txn, unwritten === 0 && !forced.has(txn) && !partOfEarlier.has(txn));
+      const part = this.#partOf(txn, unwritten === 0 && !forced.has(txn));
       const wasTorn = torn.has(txn);
       // If the request fails, it may have been applied.
       if (part !== undefined && !wasTorn) torn.set(txn, { isCertain: false, key: key.slice() });

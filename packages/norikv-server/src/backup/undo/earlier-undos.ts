@@ -6,6 +6,8 @@ interface Requests {
   txn: number;
   hasFirst: boolean;
   hasUnselected: boolean;
+  /** It has set back writes that are not selected now. */
+  isWider: boolean;
   firstMs: number;
   /** One for each run. */
   readonly clients: Set<string>;
@@ -29,25 +31,27 @@ export class EarlierUndos {
     this.#sets = sets;
   }
 
-  /** Call it for each change. @param role `reversal` if it sets back selected writes, whose set it belongs to */
-  add(change: KeyChange, role: 'selected' | 'reversal' | 'other'): void {
+  /** Call it for each change. @param isReversal it sets back selected writes, whose set it belongs to */
+  add(change: KeyChange, isSelected: boolean, isReversal: boolean): void {
+    const isTarget = isSelected && !isReversal;
     const { undo, setId, txn, clientId, timeMs } = change.origin;
-    if (undo === 'maybe' && role === 'selected' && this.#history.mayShareId(change))
+    if (undo === 'maybe' && isTarget && this.#history.mayShareId(change))
       this.#unmarked.set(clientId, this.#sets.join(this.#unmarked.get(clientId) ?? 0, txn));
     if (setId === 0) return;
     let requests = this.#bySetId.get(setId);
     if (requests === undefined) {
-      requests = { txn: 0, hasFirst: false, hasUnselected: false, firstMs: timeMs, clients: new Set() };
+      requests = { txn: 0, hasFirst: false, hasUnselected: false, isWider: false, firstMs: timeMs, clients: new Set() };
       this.#bySetId.set(setId, requests);
     }
     requests.clients.add(clientId);
     requests.firstMs = Math.min(requests.firstMs, timeMs);
     requests.hasFirst ||= undo === 'first';
-    requests.hasUnselected ||= role === 'other';
-    if (role === 'selected') requests.txn = this.#sets.join(requests.txn, txn);
+    requests.hasUnselected ||= !isSelected;
+    requests.isWider ||= !isSelected && !isReversal;
+    if (isTarget) requests.txn = this.#sets.join(requests.txn, txn);
   }
 
-  requestsOf(setId: number): Readonly<Pick<Requests, 'clients' | 'firstMs' | 'hasUnselected'>> {
+  requestsOf(setId: number): Readonly<Pick<Requests, 'clients' | 'firstMs' | 'isWider'>> {
     return this.#bySetId.get(setId)!;
   }
 

@@ -64,7 +64,7 @@ export class UndoPlan {
   readonly setIds = new Map<number, number>();
   /** The sets that are undone as far as possible on the operator's word. Their undo stays unfinished. */
   readonly forced = new Set<number>();
-  /** The sets that are only a part of what an earlier undo has begun. Undoing them does not finish that one. */
+  /** The sets that are only a part of what an earlier undo in several requests has selected. */
   readonly partOfEarlier = new Set<number>();
   /** The clients of the undos that have torn a set. */
   readonly undoClients = new Set<string>();
@@ -138,7 +138,7 @@ export class UndoPlan {
     }
     const isReversal = damage?.follow(change) ?? false;
     const isSelected = mayBeSelected(change, clients);
-    this.#earlier.add(change, isSelected ? (isReversal ? 'reversal' : 'selected') : 'other');
+    this.#earlier.add(change, isSelected, isReversal);
     if (isSelected) {
       if (before !== after) this.#addSelected(change, isAttributed, isReversal);
       // It has taken back an unfinished undo, so undoing it would tear the transactions again.
@@ -198,13 +198,8 @@ export class UndoPlan {
     const { sets, torn } = this;
     const { splitsTxns, finishesTxns } = this.#choices;
     const { begun, hiddenInGaps } = this.#search;
-    const spread = this.#search.spread();
-    for (const [setId, txn] of begun) {
-      const root = sets.rootOf(txn);
-      this.setIds.set(root, setId);
-      if (spread.has(setId) || this.#earlier.requestsOf(setId).hasUnselected || this.#history.setsOutside.has(setId))
-        this.partOfEarlier.add(root);
-    }
+    for (const [setId, txn] of begun) this.setIds.set(sets.rootOf(txn), setId);
+    this.#leavePartsOfEarlier();
     if (!splitsTxns) this.guessedKeys += hiddenInGaps.filter((txn) => this.isInParts(sets.rootOf(txn))).length;
     for (const root of this.#earlier.end()) {
       this.selectsUnfinishedUndo = true;
@@ -219,6 +214,24 @@ export class UndoPlan {
     }
     if (splitsTxns || finishesTxns) this.#forceTorn();
     if (!splitsTxns) this.#addOtherUndos();
+  }
+
+  /**
+   * A wider undo does not write a key whose writes cancel each other. In a narrower selection, that key seems to lack
+   * its undo, and setting it back would tear the transactions that are not selected.
+   */
+  #leavePartsOfEarlier(): void {
+    const { sets } = this;
+    const spread = this.#search.spread();
+    const isWider = (setId: number): boolean => spread.has(setId) || this.#earlier.requestsOf(setId).isWider;
+    for (const [root, setIds] of this.#search.undosByRoot())
+      if ([...setIds].some(isWider)) this.partOfEarlier.add(root);
+    for (const root of sets.rootsWith('kept')) {
+      if (!this.partOfEarlier.has(root) && !sets.has(root, 'undoneAtOnce')) continue;
+      this.meetsOtherUndo ||= sets.reasonToLeave(root) === undefined && !this.#choices.splitsTxns;
+      sets.mark(root, 'left');
+      sets.mark(root, 'leftInLog');
+    }
   }
 
   #forceTorn(): void {
@@ -245,7 +258,10 @@ export class UndoPlan {
       this.#addTorn(txn, setId, false);
     }
     if (!this.#choices.lacksLogs || this.#choices.isAfterRun) return;
-    for (const root of this.sets.rootsLeftUnlogged()) if (isUnreported(root)) this.torn.set(root, { isCertain: false });
+    for (const root of this.sets.rootsWith('left')) {
+      if (this.sets.isLarge(root) && !this.sets.has(root, 'leftInLog') && isUnreported(root))
+        this.torn.set(root, { isCertain: false });
+    }
   }
 
   #addTorn(txn: number, setId: number, isCertain: boolean): void {

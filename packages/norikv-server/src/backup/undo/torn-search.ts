@@ -2,6 +2,9 @@ import type { History } from '../history/history.js';
 import type { Damage } from './damage.js';
 import type { TxnSets } from './txn-sets.js';
 
+const addTo = (sets: Map<number, Set<number>>, key: number, value: number): void =>
+  void sets.set(key, (sets.get(key) ?? new Set<number>()).add(value));
+
 /**
  * Finds the sets of transactions of which an earlier undo in several requests has set back only a part.
  *
@@ -26,6 +29,8 @@ export class TornSearch {
   readonly #loggedDoubts = new Set<number>();
   /** The set IDs of the undos of which a key has been redone. */
   readonly #redone = new Set<number>();
+  /** By transaction: the set IDs of the undos in several requests that have set back its keys. */
+  readonly #undos = new Map<number, Set<number>>();
   /** The unfinished undos that have written a key whose selected writes belong to no transaction. */
   readonly #withLoneKey = new Set<number>();
 
@@ -51,6 +56,8 @@ export class TornSearch {
     if (damage.isBuiltUpon) sets.mark(txn, 'builtUpon');
     // An undo with a narrower period also writes the keys whose selected writes cancel each other.
     if (damage.isNil && undone !== 'some') return;
+    if (damage.isUndone && setId === 0) sets.mark(txn, 'undoneAtOnce');
+    else if (damage.isUndone) addTo(this.#undos, sets.rootOf(txn), setId);
     if (damage.mayHideUndo) this.hiddenInGaps.push(txn);
     if (setBackId !== 0 && damage.isUndone) this.begun.set(setBackId, txn);
     else if (setBackId !== 0 && !isInDoubt) this.#redone.add(setBackId);
@@ -69,6 +76,13 @@ export class TornSearch {
   #addUnfinished(setId: number, againId: number, txn: number): void {
     if (!this.#history.isUnfinished(setId)) return;
     this.#unfinished.set(`${setId} ${againId} ${this.#sets.rootOf(txn)}`, { setId, againId, txn });
+  }
+
+  /** The set IDs of the undos that have set back keys of each set. */
+  undosByRoot(): Map<number, Set<number>> {
+    const byRoot = new Map<number, Set<number>>();
+    for (const [txn, setIds] of this.#undos) for (const setId of setIds) addTo(byRoot, this.#sets.rootOf(txn), setId);
+    return byRoot;
   }
 
   /** The unfinished undos whose keys lie in several sets of this selection, which is therefore narrower than theirs. */

@@ -27,6 +27,8 @@ const MARKS = {
   unlogged: 128,
   /** The log has a reason to leave it, so no undo has begun it since. */
   leftInLog: 256,
+  /** An undo in one request has set a key back. */
+  undoneAtOnce: 512,
 } as const;
 
 /**
@@ -92,12 +94,8 @@ export class TxnSets {
     this.#marks[this.rootOf(txn)]! &= ~(MARKS.outside | MARKS.left);
   }
 
-  /** The large sets that are left only because of writes which the watch has reported. */
-  *rootsLeftUnlogged(): Generator<number, void> {
-    for (let txn = 1; txn < this.#parents.length; txn++) {
-      if (this.#parents[txn] === 0 && this.has(txn, 'left') && !this.has(txn, 'leftInLog') && this.isLarge(txn))
-        yield txn;
-    }
+  *rootsWith(mark: keyof typeof MARKS): Generator<number, void> {
+    for (let txn = 1; txn < this.#parents.length; txn++) if (this.#parents[txn] === 0 && this.has(txn, mark)) yield txn;
   }
 
   /**

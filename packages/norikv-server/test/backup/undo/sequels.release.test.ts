@@ -193,7 +193,7 @@ test("without the logs, the check after a complete run takes the run's writes fo
   expect(tornOf(plan)).toBe('');
 });
 
-test('a run with a narrower selection does not finish an interrupted undo (rule 26)', async () => {
+test('a run with a narrower selection leaves an interrupted undo to its repeat (rule 26)', async () => {
   const keysOf = (name: string, length: number) => Array.from({ length }, (_, at) => `part:${name}${at}`);
   const putAsOther = (keys: string[]) =>
     good.txn({ writes: keys.map((key) => ({ type: 'put', key, value: 'other' })) });
@@ -206,7 +206,20 @@ test('a run with a narrower selection does not finish an interrupted undo (rule 
   });
   const clients = [...(await planOf('part', 'part:', second)).plan.clients.keys()];
   await expect(undo('part', { from, to }, interruptAfter(1))).rejects.toThrow('lost');
-  expect(await undo('part', { from, to, clients })).toMatchObject({ restore: 1, remove: 202, torn: '' });
-  expect(await undo('part', { from, to, clients })).toMatchObject({ undone: 602, torn: '' });
-  expect(await undo('part', { from, to })).toMatchObject({ torn: 'yes' });
+  expect(await undo('part', { from, to, clients })).toMatchObject({ restore: 0, remove: 0, torn: 'yes' });
+  expect(await undo('part', { from, to })).toMatchObject({ remove: 203, torn: '' });
+  // The repeat has finished it, so it puts no transaction under another prefix in doubt.
+  const later = await during('part', () => putAll(['part:other:a', 'elsewhere'], 'bad'));
+  expect(tornOf((await planOf('part', 'part:other:', later)).plan)).toBe('');
+});
+
+test('a narrower undo after a complete one leaves a key whose writes had cancelled each other (rule 26)', async () => {
+  const move = (from: string, to: string) =>
+    bad.txn({ writes: [from, to].map((name, at) => ({ type: 'increment', key: `sum:${name}`, by: at ? 10 : -10 })) });
+  await putAll(['sum:a', 'sum:b', 'sum:c'], '100');
+  const { from } = await during('sum', () => move('a', 'b'));
+  const second = await during('sum', () => move('b', 'c'));
+  await undo('sum', { ...second, from });
+  expect(await undo('sum', second)).toMatchObject({ restore: 0, torn: '' });
+  expect(await valuesOf('sum')).toEqual(['100', '100', '100']);
 });

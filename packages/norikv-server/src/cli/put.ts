@@ -30,6 +30,11 @@ export const putCommand = (): Command =>
       if (flags.ifAbsent && flags.ifVersion !== undefined) {
         throw usageFailure('--if-absent and --if-version are mutually exclusive');
       }
+      // Editors turn two hyphens into a dash. The key would be overwritten with the name of the condition.
+      if (/^[\u2013\u2014]-?if-(absent|version)\b/.test(value))
+        throw usageFailure(
+          'the value looks like an option with a dash; write --if-absent or --if-version with two hyphens',
+        );
       if (flags.keepTtl && flags.ttl !== undefined) throw usageFailure('--keep-ttl and --ttl are mutually exclusive');
       const conditions = {
         keepTtl: flags.keepTtl,

@@ -1,6 +1,6 @@
 // Refuses a write whose condition the route would ignore, because it would then be applied unconditionally.
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { intendedOption, OTHER_CONDITION } from 'nori-observe/option-names';
+import { intendedOption, isSwitchedOff, isWithinEdits, OTHER_CONDITION, plainName } from 'nori-observe/option-names';
 import { excerpt } from '../../domain/excerpt.js';
 import { NodeError } from '../../domain/node-error.js';
 import { type RouteContext, readRouteBody } from './route-context.js';
@@ -12,12 +12,35 @@ export const STRAY_BODY_BYTES_MAX = 64 * 1024;
 const STANDARD_HEADER = /^if-(match|none-match|modified-since|unmodified-since|range)$/;
 
 const HEADER_PREFIX = /^(x-)?(norikv-)?(?=if)/;
-/** The name of a field in JSON or in a form. */
-const FIELD = /(?:^|[{,&])\s*"?([\w-]{1,64})"?\s*[:=]/g;
+const NAME_LENGTH_MAX = 64;
 const FIELDS_MAX = 64;
+/** In a body that is no JSON object: a bare version, or the name of a condition, as in a form. */
+const CONDITION_TEXT = /^"?\d+\.\d+"?$|\bif[_-]?(version|match)\b|(^|[?&])(cas|version)[=[]/i;
 
+/** A version that is passed in place of the fields has a `term`. */
 const isCondition = (name: string): boolean =>
-  intendedOption(name, ['ifAbsent', 'ifVersion', OTHER_CONDITION], () => undefined) !== undefined;
+  intendedOption(name.slice(0, NAME_LENGTH_MAX), ['ifAbsent', 'ifVersion', OTHER_CONDITION], (option) =>
+    option === 'ifVersion' ? ['term'] : undefined,
+  ) !== undefined;
+
+const isConditionHeader = (name: string): boolean => {
+  if (HEADER_PREFIX.test(name) && isCondition(name.replace(HEADER_PREFIX, ''))) return true;
+  const plain = plainName(name.slice(0, NAME_LENGTH_MAX));
+  return isWithinEdits(plain, 'ifmatch', 1) || isWithinEdits(plain, 'ifnonematch', 2);
+};
+
+const hasCondition = (body: string): boolean => {
+  let fields: unknown;
+  try {
+    fields = JSON.parse(body);
+  } catch {
+    fields = undefined;
+  }
+  if (typeof fields !== 'object' || fields === null) return CONDITION_TEXT.test(body.trim());
+  return Object.entries(fields)
+    .slice(0, FIELDS_MAX)
+    .some(([name, value]) => isCondition(name) && !isSwitchedOff(name, value, 'ifVersion'));
+};
 
 const invalid = (message: string): NodeError => new NodeError('INVALID_ARGUMENT', message);
 
@@ -30,19 +53,19 @@ export const hasBody = ({ headers }: IncomingMessage): boolean =>
  */
 export const refuseConditionHeaders = ({ headers }: IncomingMessage, refusal?: string): void => {
   for (const name in headers) {
-    if (!HEADER_PREFIX.test(name)) continue;
     if (STANDARD_HEADER.test(name)) {
       if (refusal !== undefined && name.endsWith('-match')) throw invalid(refusal);
-    } else if (isCondition(name.replace(HEADER_PREFIX, '').slice(0, 64)))
+      // No version has this tag, so the write would always be applied.
+      if (name === 'if-none-match' && headers[name] === '"*"') throw invalid('If-None-Match takes * without quotes');
+    } else if (isConditionHeader(name))
       throw invalid(`The header ${excerpt(name)} is no condition: ${refusal ?? 'use If-Match or If-None-Match'}`);
   }
 };
 
-/** For a delete without a condition. Some programs send a body with every request, so any other is ignored. */
+/** For a delete without a version. Some programs send a body with every request, so any other is ignored. */
 export const refuseConditionInBody = async (response: ServerResponse, context: RouteContext): Promise<void> => {
   if (Number(response.req.headers['content-length']) > STRAY_BODY_BYTES_MAX) return;
-  const text = Buffer.from(await readRouteBody(response, 'The body', STRAY_BODY_BYTES_MAX, context)).toString('latin1');
-  const names = new Set(Array.from(text.matchAll(FIELD), ([, name]) => name!));
-  if (/^"?\d+\.\d+"?$/.test(text.trim()) || [...names].slice(0, FIELDS_MAX).some(isCondition))
+  const body = await readRouteBody(response, 'The body', STRAY_BODY_BYTES_MAX, context);
+  if (hasCondition(Buffer.from(body).toString()))
     throw invalid('A delete ignores its body: pass if_version in the query');
 };

@@ -180,7 +180,7 @@ export class KvRoutes {
   async #delete(request: IncomingMessage, response: ServerResponse, key: Uint8Array, search: string): Promise<void> {
     const query = parseQuery(search, KEY_ROUTE.DELETE);
     const condition = conditionOf(query, request);
-    if (hasBody(request) && !Object.values(condition).some(Boolean))
+    if (hasBody(request) && !('ifVersion' in condition && condition.ifVersion))
       await refuseConditionInBody(response, this.#context);
     const written = await this.#write({ kind: 'delete', key }, condition, response);
     if (written === undefined) {

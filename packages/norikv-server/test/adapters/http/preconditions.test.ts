@@ -141,18 +141,26 @@ test.each([
   ['DELETE', 'a', {}, '{"by": "me", "version": {"term": 1, "index": 1}}'],
   ['DELETE', 'a', {}, 'cas=1.1'],
   ['DELETE', 'a', {}, '1.1'],
+  ['DELETE', 'a', {}, '{"term":1,"index":1}'],
+  ['DELETE', 'a', { 'if-match': '*' }, "{'if_version': '1.1'}"],
+  ...['fi-match', 'i-match', 'iff-match', 'ifnotmatch'].map((name) => ['PUT', 'a', { [name]: '*' }, 'new']),
+  ['PUT', 'a', { 'if-none-match': '"*"' }, 'new'],
 ])('%s /kv/%s with %o is refused, because its condition would be ignored', async (method, path, headers, body) => {
   const response = await fetch(`${server.url}/kv/${path}`, { method, headers, body });
   expect([response.status, (await response.json()).message]).toEqual([
     400,
-    expect.stringMatching(/If-Match|if_version/),
+    expect.stringMatching(/If-(None-)?Match|if_version/),
   ]);
   expect(server.node.writes).toHaveLength(0);
 });
 
 test('a write ignores the dates of RFC 9110, and a delete an unrelated body', async () => {
   expect((await call('PUT', { 'if-unmodified-since': new Date(0).toUTCString() })).status).toBe(200);
-  for (const body of ['{}', '{"reason":"unexpected_version"}', 'x'.repeat(70_000)]) {
+  for (const body of [
+    '{}',
+    '{"reason":"if_version", "check": false, "client": {"version": "1.4"}}',
+    'x'.repeat(70_000),
+  ]) {
     await call('PUT', { 'iframe-id': '1' });
     expect((await fetch(`${server.url}/kv/a`, { method: 'DELETE', body })).status).toBe(200);
   }

@@ -74,7 +74,9 @@ export class UndoPlan {
   leavesTxns = false;
   /** Whether a key is left because an undo with another selection has written it. */
   meetsOtherUndo = false;
-  /** Whether such an undo is unfinished. */
+  /** Whether an undo has set back writes that are not selected now. It may have selected these too. */
+  followsOtherUndo = false;
+  /** Whether an undo that has written a key which is left is unfinished. */
   meetsUnfinishedUndo = false;
   /** The time of the first write of {@link undoClients} in those sets. */
   undoSinceMs = Number.POSITIVE_INFINITY;
@@ -139,6 +141,7 @@ export class UndoPlan {
     const isReversal = damage?.follow(change) ?? false;
     const isSelected = mayBeSelected(change, clients);
     this.#earlier.add(change, isSelected, isReversal);
+    this.followsOtherUndo ||= isUndo(origin) && origin.phase !== 'before' && !isSelected && !isReversal;
     if (isSelected) {
       if (before !== after) this.#addSelected(change, isAttributed, isReversal);
       // It has taken back an unfinished undo, so undoing it would tear the transactions again.
@@ -197,8 +200,8 @@ export class UndoPlan {
   #endSets(): void {
     const { sets, torn } = this;
     const { splitsTxns, finishesTxns } = this.#choices;
-    const { begun, hiddenInGaps } = this.#search;
-    for (const [setId, txn] of begun) this.setIds.set(sets.rootOf(txn), setId);
+    const { hiddenInGaps } = this.#search;
+    for (const [setId, txn] of this.#search.toContinue()) this.setIds.set(sets.rootOf(txn), setId);
     this.#leavePartsOfEarlier();
     if (!splitsTxns) this.guessedKeys += hiddenInGaps.filter((txn) => this.isInParts(sets.rootOf(txn))).length;
     for (const root of this.#earlier.end()) {

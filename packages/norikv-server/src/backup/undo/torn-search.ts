@@ -14,7 +14,7 @@ const addTo = (sets: Map<number, Set<number>>, key: number, value: number): void
  */
 export class TornSearch {
   /** A transaction of each set that an undo has begun, by set ID. */
-  readonly begun = new Map<number, number>();
+  readonly #begun = new Map<number, number>();
   /** For each key on which a gap may hide an undo's write, its transaction. */
   readonly hiddenInGaps: number[] = [];
   /** The transactions with a key that an unfinished undo of another selection has written, and its set ID. */
@@ -59,7 +59,7 @@ export class TornSearch {
     if (damage.isUndone && setId === 0) sets.mark(txn, 'undoneAtOnce');
     else if (damage.isUndone) addTo(this.#undos, sets.rootOf(txn), setId);
     if (damage.mayHideUndo) this.hiddenInGaps.push(txn);
-    if (setBackId !== 0 && damage.isUndone) this.begun.set(setBackId, txn);
+    if (setBackId !== 0 && damage.isUndone) this.#begun.set(setBackId, txn);
     else if (setBackId !== 0 && !isInDoubt) this.#redone.add(setBackId);
     if (firstSetBackId !== 0) this.#firstSetBackIds.add(firstSetBackId);
     if (!isInDoubt) this.#addUnfinished(setId, 0, txn);
@@ -76,6 +76,11 @@ export class TornSearch {
   #addUnfinished(setId: number, againId: number, txn: number): void {
     if (!this.#history.isUnfinished(setId)) return;
     this.#unfinished.set(`${setId} ${againId} ${this.#sets.rootOf(txn)}`, { setId, againId, txn });
+  }
+
+  /** The undos whose set ID a run must use, each with a transaction. That of a complete one would hide an interruption. */
+  toContinue(): [setId: number, txn: number][] {
+    return [...this.#begun].filter(([setId]) => this.#history.isUnfinished(setId) || this.#redone.has(setId));
   }
 
   /** The set IDs of the undos that have set back keys of each set. */
@@ -107,6 +112,6 @@ export class TornSearch {
       const isCut = againId === 0 && sets.has(txn, 'outside') && sets.has(txn, 'undone');
       if (sets.has(txn, 'kept') || isCut || inDoubt.has(sets.rootOf(txn))) yield { txn, setId };
     }
-    for (const [setId, txn] of this.begun) if (this.#redone.has(setId)) yield { txn, setId };
+    for (const [setId, txn] of this.#begun) if (this.#redone.has(setId)) yield { txn, setId };
   }
 }

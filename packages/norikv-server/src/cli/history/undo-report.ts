@@ -83,7 +83,7 @@ export const planText = ({ counts, clients }: UndoPlan, period: string): string 
 };
 
 export const planWarnings = (
-  { clients, hasIncrements, nonAtomicKeys, mayShareIds, forced, meetsOtherUndo }: UndoPlan,
+  { clients, hasIncrements, nonAtomicKeys, mayShareIds, forced, meetsOtherUndo, followsOtherUndo, counts }: UndoPlan,
   chosen: readonly string[] | undefined,
 ): string[] => {
   const ids = [...clients.keys()];
@@ -97,7 +97,10 @@ export const planWarnings = (
     forced.size > 0 &&
       'The keys that are left keep their part of a transaction whose other keys are undone. Correct them.',
     meetsOtherUndo &&
-      'Some keys are left because an undo with another selection has written them. Undo that one first, and then select its writes too.',
+      'Some keys are left because an undo with another selection has written them or their transactions. Undo that one first, and then select its writes too.',
+    followsOtherUndo &&
+      counts.restore + counts.remove > 0 &&
+      'An undo with another selection has run since the start of this period. If it included these writes, this plan may undo some of them twice: undo that one first.',
     nonAtomicKeys > 0 &&
       `The transactions of ${nonAtomicKeys} keys are too large or too connected for one request. Readers can see them undone in part while the command runs.`,
   ].flatMap((warning) => (warning ? `WARNING: ${warning}` : []));

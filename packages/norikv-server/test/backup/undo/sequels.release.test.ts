@@ -1,6 +1,7 @@
 // Undoes writes that earlier undos have already set back or redone.
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { undoIncomplete } from '../../../src/cli/history/torn-report.js';
+import { planWarnings } from '../../../src/cli/history/undo-report.js';
 import { backUp, backupCount, bad, good, interruptAfter, planOf, start, stop, tornOf } from './harness.js';
 
 vi.setConfig({ testTimeout: 300_000, hookTimeout: 300_000 });
@@ -222,4 +223,26 @@ test('a narrower undo after a complete one leaves a key whose writes had cancell
   await undo('sum', { ...second, from });
   expect(await undo('sum', second)).toMatchObject({ restore: 0, torn: '' });
   expect(await valuesOf('sum')).toEqual(['100', '100', '100']);
+});
+
+test('a narrower undo warns if the complete one has written none of its keys (rule 26)', async () => {
+  await putAll(['refund:a', 'refund:b'], 'old');
+  const { from } = await during('refund', () => putAll(['refund:a', 'refund:b', 'refund:fee'], 'bad'));
+  const second = await during('refund', () => putAll(['refund:a', 'refund:b'], 'old'));
+  const warningsOf = async () => planWarnings((await planOf('refund', 'refund:', second)).plan, undefined).join();
+  expect(await warningsOf()).not.toContain('twice');
+  await undo('refund', { ...second, from });
+  expect(await warningsOf()).toContain('twice');
+});
+
+test('a new undo does not continue a complete one whose set it shares a key with (rule 26)', async () => {
+  const keysOf = (name: string) => Array.from({ length: 600 }, (_, at) => `anew:${name}${at}`);
+  await good.put('anew:status', 'same');
+  const first = await during('anew', () => putAll([...keysOf('a'), 'anew:status'], 'same'));
+  const clients = [...(await planOf('anew', 'anew:', first)).plan.clients.keys()];
+  await undo('anew', first);
+  const { to } = await during('anew', () => putAll([...keysOf('b'), 'anew:status'], 'same'));
+  const both = { ...first, to, clients };
+  await expect(undo('anew', both, interruptAfter(1))).rejects.toThrow('lost');
+  expect(tornOf((await planOf('anew', 'anew:', both)).plan)).toBe('yes');
 });

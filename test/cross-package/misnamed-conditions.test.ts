@@ -9,8 +9,7 @@ const NAMES = `ifNotPresent onlyIfVersion insertOnly failIfExists errorIfExists 
   createOnly createIfMissing create noOverwrite if_absent ifAbsnet fiAbsent ifVerison ifVer ifSeq if_match onlyIf cas
   expectedValue prevIndex expectedVersion ifExists xx mustExist ifEmpty onlyIfNewer unlessChanged
   expectedVerison ifNotExsts currentVersion resourceVersion casToken precondition mustBeAbsent noClobber skipExisting IF_EMPTY
-  expectAbsent mustCreate onlyCreate whenMissing keepExisting lastVersion atVersion versionEquals expectedVer
-  IFDEQ matchValue create_revision attribute_not_exists writeIfUnchanged`;
+  matchValue create_revision writeIfUnchanged`;
 const CONDITIONS: object[] = [
   ...NAMES.split(/\s+/).map((name) => ({ [name]: true })),
   // These ask for a condition by being false.

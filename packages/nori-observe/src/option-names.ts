@@ -12,15 +12,15 @@ const ALIASES = {
   ifAbsent: [
     '(only|put|set|create|insert|add)?if(absent|not?(exists?|present)|missing|new|nonematch)',
     '(set)?nx|absent|create|(create|insert)only|(no|allow)?overwrite|replace|nodupdata',
-    '(must|does|when|attribute)?notexists?|(unless|errorif|fail(if|on)|prev|skip)exist(s|ing)?',
-    '(must(be)?|require|expect|when|only)(absent|new|missing|create)|no(clobber|replace)|keepexisting',
+    '(must|does|when)?notexists?|(unless|errorif|fail(if|on)|prev|skip)exist(s|ing)?',
+    '(mustbe|require|when|only)(absent|new)|no(clobber|replace)',
   ],
   ifExists: ['xx|(only)?if(exists?|present)|mustexists?|updateonly|upsert'],
   ifVersion: [
     '(expect(ed)?|prev(ious)?|old|match|mod|create|cas)?(version|rev(ision)?)|versionstamp|cas|etag',
-    '(current|last|at|base|check|required?|when|with|only|resource)version|version(match|equals)|modifyindex|castoken|compareand(swap|set)',
-    '(prev|expected|match)(value|etag|ver)|expected|previndex|(pre)?condition(s|expression)?|checks?',
-    '(only)?if((d?eq|d?ne|match|value|ver|rev|seq|generation|unchanged|unmodified).*)?',
+    '(current|base|check|required?|when|with|only|resource)version|versionmatch|modifyindex|castoken|compareand(swap|set)',
+    '(prev|expected|match)(value|etag)|expected|previndex|(pre)?condition(s|expression)?|checks?',
+    '(only)?if((eq|ne|match|value|ver|rev|seq|generation|unchanged|unmodified).*)?',
   ],
   ttlMs: [
     '(with|cache|key)?ttl.*|timetolive.*|lifetime.*|lease(id|ms)?|maxage(ms)?',
@@ -92,10 +92,9 @@ export const intendedOption = <Option extends string>(
     const patterns = [plainName(option), ...(ALIASES[option as KnownOption] ?? []), ...(ownAliases(option) ?? [])];
     return new RegExp(`^(${patterns.join('|')})$`).test(given);
   };
+  // As in `ifEmpty` and `putIfNewer`, but not `retryIfBusy`.
   const readsLikeCondition =
-    /^([iI]f|only_?[iI]f|unless)[A-Z_-]|^(ONLY_)?IF_|([a-z]If|_if_)([nN]o|[aA]bsent|[mM]issing|[eE]xist|[eE]mpty|[eE]qual|[pP]resent|[vV]er|[mM]atch|[nN]ew|[uU]n|[sS]ame)/.test(
-      name,
-    );
+    /^((only|put|set|create|insert|add|write|update|delete)_?)?(([iI]f|unless)[A-Z_-]|IF_)/.test(name);
   return (
     options.find(isAlias) ??
     misspelledOption(name, options) ??

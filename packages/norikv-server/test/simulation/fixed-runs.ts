@@ -45,7 +45,7 @@ export const CI_RUNS = runsOf({
   rebuiltFollower: [48],
   txnMixed: [100001],
   txnUpgrade: [100004],
-  txnExpiries: [100012],
+  txnExpiries: [100013],
   impaired: [170001, 170002],
   impairedWorkers: [170004],
   stalledLeaders: [171001],

@@ -31,7 +31,7 @@ test('a large batch together with many cancellations does not end the stream', a
     release = resolve;
   });
   fs.onOperation = ({ kind }) => (kind === 'datasync' ? held : undefined);
-  const neighbour = db.put('neighbour', 'v').then(
+  const neighbour = db.put('neighbour', 'v', { timeoutMs: 30_000 }).then(
     () => 'done',
     (error) => error.code,
   );

@@ -236,13 +236,13 @@ test('a narrower undo warns if the complete one has written none of its keys (ru
 });
 
 test('a new undo does not continue a complete one whose set it shares a key with (rule 26)', async () => {
-  const keysOf = (name: string) => Array.from({ length: 600 }, (_, at) => `anew:${name}${at}`);
-  await good.put('anew:status', 'same');
-  const first = await during('anew', () => putAll([...keysOf('a'), 'anew:status'], 'same'));
-  const clients = [...(await planOf('anew', 'anew:', first)).plan.clients.keys()];
-  await undo('anew', first);
-  const { to } = await during('anew', () => putAll([...keysOf('b'), 'anew:status'], 'same'));
+  const keysOf = (name: string) => Array.from({ length: 600 }, (_, at) => `joined:${name}${at}`);
+  await good.put('joined:status', 'same');
+  const first = await during('joined', () => putAll([...keysOf('a'), 'joined:status'], 'same'));
+  const clients = [...(await planOf('joined', 'joined:', first)).plan.clients.keys()];
+  await undo('joined', first);
+  const { to } = await during('joined', () => putAll([...keysOf('b'), 'joined:status'], 'same'));
   const both = { ...first, to, clients };
-  await expect(undo('anew', both, interruptAfter(1))).rejects.toThrow('lost');
-  expect(tornOf((await planOf('anew', 'anew:', both)).plan)).toBe('yes');
+  await expect(undo('joined', both, interruptAfter(1))).rejects.toThrow('lost');
+  expect(tornOf((await planOf('joined', 'joined:', both)).plan)).toBe('yes');
 });

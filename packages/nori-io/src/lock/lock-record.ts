@@ -84,7 +84,10 @@ function parseRecord(text: string): LockRecord | undefined {
   return {
     pid: value.pid as number,
     hostname: String(value.hostname),
-    command: String(value.command),
+    // Earlier releases stored the whole command line, which may hold secrets.
+    command: String(value.command)
+      .replace(/\s.*/s, '')
+      .replace(/.*[/\\]/, ''),
     sinceMs: new Date(Number(value.sinceMs)).getTime() || 0,
     bootId: String(value.bootId ?? ''),
     startTime: String(value.startTime ?? ''),

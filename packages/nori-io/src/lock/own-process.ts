@@ -1,8 +1,7 @@
 // Process identity and liveness within one PID namespace. /proc never waits for a disk, so it is read synchronously.
 import fs from 'node:fs';
+import { basename, isAbsolute } from 'node:path';
 import { builtinModule } from '../builtin-module.js';
-
-const COMMAND_CHARS_MAX = 200;
 
 /** Identifies this process and its kernel. */
 export interface OwnProcess {
@@ -40,7 +39,7 @@ export function describeOwnProcess(): OwnProcess {
     platform: process.platform,
     pid: process.pid,
     hostname: read(() => fs.readFileSync('/proc/sys/kernel/hostname', 'utf8')) || builtinModule('node:os').hostname(),
-    command: process.argv.join(' ').slice(0, COMMAND_CHARS_MAX),
+    command: programName(),
     thread: ownThread(),
     ...(hasProc() ? facts! : NO_FACTS),
   };
@@ -71,6 +70,12 @@ async function hasThread(pid: number, thread: number): Promise<boolean> {
   } catch (error) {
     return (error as NodeJS.ErrnoException).code !== 'ENOENT';
   }
+}
+
+/** The script's name as one word, or else the runtime's. Arguments may be secrets, and `node -e` has one in its place. */
+function programName(): string {
+  const script = process.argv[1] ?? '';
+  return basename(isAbsolute(script) && fs.existsSync(script) ? script : process.execPath).replace(/\s/g, '_');
 }
 
 // Must be synchronous: an asynchronous call would return the ID of a thread pool thread.

@@ -7,7 +7,7 @@ import path from 'node:path';
 import { promisify } from 'node:util';
 import { Worker } from 'node:worker_threads';
 import { nodeFileSystem } from 'nori-io';
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 
 let dir: string;
 let file: string;
@@ -154,17 +154,34 @@ describe.runIf(linux)('a lock', () => {
   });
 });
 
+test("the record has the program's name and no argument, also without a script", async () => {
+  const { argv, execPath } = process;
+  onTestFinished(() => void (process.argv = argv));
+  const script = path.join(dir, 'my app.js');
+  await fs.writeFile(script, '');
+  for (const [first, name] of [
+    [script, 'my_app.js'],
+    ['secret', path.basename(execPath)],
+    ['/secret', path.basename(execPath)],
+  ]) {
+    process.argv = [execPath, first, 'secret'];
+    expect((await record({})).command).toBe(name);
+  }
+});
+
 describe('a lock held by a live process', () => {
   test('is refused, naming the holder and changing nothing on disk', async () => {
     const child = spawn(process.execPath, ['-e', 'process.stdin.resume()'], { stdio: ['pipe', 'ignore', 'ignore'] });
     try {
       await once(child, 'spawn');
-      const text = JSON.stringify({ ...(await record({ pid: child.pid, startTime: '' })), command: 'the other one' });
+      // As earlier releases wrote it.
+      const command = '/usr/bin/node /srv/app.js --passphrase secret';
+      const text = JSON.stringify({ ...(await record({ pid: child.pid, startTime: '' })), command });
       await fs.writeFile(file, text);
       await expect(nodeFileSystem.lock(file)).rejects.toMatchObject({
         code: 'IO_LOCKED',
-        holder: { pid: child.pid, command: 'the other one', hostname: os.hostname() },
-        message: expect.stringContaining(String(child.pid)),
+        holder: { pid: child.pid, command: 'node', hostname: os.hostname() },
+        message: expect.stringMatching(new RegExp(`process ${child.pid} .*\\(node\\)`)),
       });
       expect(await fs.readFile(file, 'utf8')).toBe(text);
       expect(await fs.readdir(dir)).toEqual(['LOCK']);

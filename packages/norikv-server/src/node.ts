@@ -28,6 +28,7 @@ import { type StartedParts, startServices } from './wiring/services.js';
 import { completeSplit, whenSplit } from './wiring/split.js';
 import type { Stop } from './wiring/subsystems.js';
 import { systemHost } from './wiring/system-host.js';
+import { followUsersChange } from './wiring/users-change.js';
 
 export type { NodeDependencies };
 
@@ -234,6 +235,7 @@ const start = async (context: NodeContext, options: StartOptions): Promise<Start
   await health.join.during(cluster.start(opened.log, loadSource(host, registry, opened), onViewChange, signal));
   reportFullDisks(opened, cluster, clock);
   await time.synchronize();
+  subsystems.add(followUsersChange(node, cluster, opened.store));
   servePacing(nodeId, opened.log, cluster);
   await keySurvey?.start();
 

@@ -210,7 +210,7 @@ export class ClusterRuntime {
   }
 
   /** The meta group's local replica. */
-  get meta(): Pick<MetaGroup, 'state' | 'users' | 'onChange' | 'whenSaved'> {
+  get meta(): Pick<MetaGroup, 'state' | 'users' | 'onChange' | 'onUsersChange' | 'whenSaved'> {
     return this.#meta;
   }
 

@@ -1,5 +1,6 @@
 // Assembles a node's store from the WAL, the Raft log and the LSM tree.
 
+import { randomInt } from 'node:crypto';
 import { baseFileSystem, type Clock, type FileSystem } from 'nori-io';
 import type { LsmOptions, TaskExecutor } from 'nori-lsm';
 import type { Meter } from 'nori-observe';
@@ -12,6 +13,7 @@ import { Ballast } from '../adapters/storage/ballast.js';
 import { LsmStorage } from '../adapters/storage/lsm-storage.js';
 import type { TableCompression } from '../adapters/storage/table-compression.js';
 import type { ReplayMonitor } from '../core/monitoring/replay-monitor.js';
+import { HASH_PRIME } from '../core/proposals/keys-hash.js';
 import { LOG_BYTES_MAX } from '../core/store/flush-trigger.js';
 import { Store } from '../core/store/store.js';
 import type { GroupId } from '../domain/cluster/groups.js';
@@ -174,6 +176,8 @@ export const openStore = async (
       logger,
       memoryLimits,
       level: cluster.level,
+      // `random` is predictable. A simulation still repeats, because only the equality of hashes matters.
+      hashSecret: [randomInt(HASH_PRIME), randomInt(HASH_PRIME)],
       signal,
       onReplay: (opening) =>
         replayMonitor?.onReplay({

@@ -53,6 +53,14 @@ export interface DataIdentity extends Identity {
   readonly encryptionKeyIds?: readonly string[];
   /** The replica applies nothing until this attempt to split has ended (docs/rules.md, 23). */
   readonly sealedAttempt?: number | undefined;
+  /** Absent until the cluster has had a user. */
+  readonly usersChange?: UsersChange;
+}
+
+/** The latest revision of the users that the node has seen, and the cluster time at which it did. */
+export interface UsersChange {
+  readonly revision: number;
+  readonly timeMs: number;
 }
 
 type IdentityChange = Identity & { readonly phase: IdentityPhase };
@@ -69,6 +77,8 @@ export interface DataDir extends IdentityStore {
   ignoreAddresses(addresses: readonly string[]): Promise<void>;
   /** Makes {@link DataIdentity.encryptionKeyIds} durable, unless the disk is full. */
   keepKeys(ids: readonly string[]): Promise<void>;
+  /** Makes {@link DataIdentity.usersChange} durable, unless the disk is full. */
+  recordUsersChange(change: UsersChange): Promise<void>;
   /** Makes {@link DataIdentity.sealedAttempt} durable. @throws StartupError */
   saveSeal(attempt: number | undefined): Promise<void>;
   /** Durably records that the files have the layout of a split. @throws StartupError */
@@ -160,11 +170,11 @@ export const openDataDir = async (options: DataDirOptions): Promise<DataDir> => 
       let identity = await inspectDataDir(options);
       await syncParents(fs, dir);
       if (fs.encryption && identity !== undefined) identity = await adoptCurrentKey(options, identity);
-      // A seal and the survey of the keys may change the file at the same time.
+      // A seal, a change of the users and the survey of the keys may change the file at the same time.
       let lastChange: Promise<unknown> = Promise.resolve();
       const replace = (change: Partial<IdentityFields>): Promise<void> => {
         const changed = lastChange.then(async () => {
-          identity = await write(options, { ...identity!, ...change });
+          identity = await write(options, { createdAtMs: options.nowMs, ...(identity as Identity), ...change });
         });
         lastChange = changed.catch(() => {});
         return changed;
@@ -184,12 +194,8 @@ export const openDataDir = async (options: DataDirOptions): Promise<DataDir> => 
           return identity;
         },
         saveIdentity: async (change) => {
-          try {
-            identity = await write(options, { createdAtMs: options.nowMs, ...identity, ...change });
-          } catch (error) {
-            throw asStartupError(dir, error);
-          }
-          return identity;
+          await replace(change).catch(fail);
+          return identity!;
         },
         discardProposal: async () => {
           if (identity?.phase !== 'accepted') throw new Error('Only an accepted proposal can be discarded.');
@@ -204,6 +210,7 @@ export const openDataDir = async (options: DataDirOptions): Promise<DataDir> => 
         recordStart: (start, gossipsAtPeerHost = false) => update({ start, gossipsAtPeerHost }),
         ignoreAddresses: (ignoredAddresses) => update({ ignoredAddresses }),
         keepKeys: (encryptionKeyIds) => update({ encryptionKeyIds }),
+        recordUsersChange: (usersChange) => update({ usersChange }),
         saveSeal: (sealedAttempt) => replace({ sealedAttempt }).catch(fail),
         saveSplit: (groups) => replace({ groups, sealedAttempt: undefined }).catch(fail),
         lock,
@@ -320,7 +327,7 @@ const parse = (dir: string, text: string): DataIdentity => {
         'Start the version that wrote it, or a newer one.',
     );
   }
-  const { memberNumber = 1, encryptionKeyIds = [], sealedAttempt = 0 } = value ?? {};
+  const { memberNumber = 1, encryptionKeyIds = [], sealedAttempt = 0, usersChange } = value ?? {};
   const isKnown =
     format === DATA_FORMAT || format === DATA_FORMAT_WITHOUT_KEYS || format === DATA_FORMAT_WITHOUT_GROUPS;
   if (isKnown && typeof shardCount === 'number' && shardCount !== SHARD_COUNT) {
@@ -345,6 +352,7 @@ const parse = (dir: string, text: string): DataIdentity => {
     Number.isSafeInteger(memberNumber) &&
     memberNumber > 0 &&
     Number.isSafeInteger(sealedAttempt) &&
+    (usersChange === undefined || [usersChange?.revision, usersChange?.timeMs].every(Number.isFinite)) &&
     (start === undefined || (Number.isSafeInteger(start.number) && typeof start.id === 'string'));
   if (!valid) {
     throw dataCorrupt(`${dir}/${IDENTITY_FILE} is damaged`);
@@ -360,7 +368,13 @@ const formatOf = (groups: number | undefined, keyIds: readonly string[]): number
 type IdentityFields = Identity &
   Pick<
     DataIdentity,
-    'createdAtMs' | 'start' | 'ignoredAddresses' | 'gossipsAtPeerHost' | 'encryptionKeyIds' | 'sealedAttempt'
+    | 'createdAtMs'
+    | 'start'
+    | 'ignoredAddresses'
+    | 'gossipsAtPeerHost'
+    | 'encryptionKeyIds'
+    | 'sealedAttempt'
+    | 'usersChange'
   >;
 
 const write = async ({ fs, dir, nodeId }: DataDirOptions, fields: IdentityFields): Promise<DataIdentity> => {
@@ -388,6 +402,7 @@ export const identityOf = (nodeId: string, fields: IdentityFields): DataIdentity
     ...(fields.gossipsAtPeerHost === true && { gossipsAtPeerHost: true }),
     ...(encryptionKeyIds.length > 0 && { encryptionKeyIds }),
     ...(fields.sealedAttempt !== undefined && { sealedAttempt: fields.sealedAttempt }),
+    ...(fields.usersChange !== undefined && { usersChange: fields.usersChange }),
   };
 };
 
@@ -421,6 +436,8 @@ export const storeDirs = async (fs: FileSystem, dir: string): Promise<StoreDirs>
         'Start the version that wrote it, or use another --data-dir.',
     );
   }
+  // An existing data directory, such as a mount point, may be readable by everyone.
+  await fs.mkdir(store, OWNER_ONLY);
   await fs.mkdir(dirs.raft);
   await fs.mkdir(dirs.tables);
   await fs.syncDir(store);

@@ -4,6 +4,7 @@ import { NodeError } from '../../domain/node-error.js';
 import type { WriteIdentity } from '../../ports/kv.js';
 import type { ReplicatedLog } from '../../ports/replicated-log.js';
 import type { ApplyResult, GroupStateMachine } from '../state-machine/group-state-machine.js';
+import type { OutcomeGuard } from './outcome-guard.js';
 import {
   type ClientProposal,
   type InternalProposal,
@@ -22,6 +23,7 @@ const MARKER_AGE_MS = 2 ** 31 - 1;
 export interface OvertakenWritesDependencies {
   readonly log: Pick<ReplicatedLog, 'leaderTerm'>;
   readonly writes: Pick<ProposalQueue, 'write' | 'barrier'>;
+  readonly outcomeGuard: OutcomeGuard;
   readonly machineOf: (group: GroupId) => GroupStateMachine | undefined;
 }
 
@@ -80,7 +82,7 @@ export class OvertakenWrites {
   /** Responds, now or later, to a request whose result among `results` is `unknown`. */
   complete(request: Proposal, results: readonly ApplyResult[]): void {
     const refusal = this.#refusals.get(results);
-    if (refusal === undefined || isInternal(request)) respond(request, 'unknown');
+    if (refusal === undefined || isInternal(request)) respond(request, 'unknown', this.#deps.outcomeGuard);
     else this.#resolve(request, request.identity!, refusal);
   }
 
@@ -90,7 +92,7 @@ export class OvertakenWrites {
     const finding = machineOf(group)?.dedup.reconsider(identity, timeMs) ?? 'unknown';
     if (finding === 'overtaken') this.#reissue(request, identity, refusal);
     else if (finding === 'new') writes.write(group, copyOf(request, { ...identity, ageMs: 0 }));
-    else respond(request, finding);
+    else respond(request, finding, this.#deps.outcomeGuard);
   }
 
   #reissue(request: ClientProposal, identity: WriteIdentity, refusal: Refusal): void {

@@ -56,6 +56,8 @@ export interface PrepareProposal extends WithTxn {
 export interface DecideProposal extends WithTxn {
   readonly kind: 'decide';
   readonly step: DecideStep;
+  /** The transaction with all its parts. */
+  readonly whole: Txn;
 }
 
 /** Proposed for a client. It keeps its place in the queue, and is subject to pacing and to the queue's byte limit. */

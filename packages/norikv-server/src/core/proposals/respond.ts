@@ -4,6 +4,7 @@ import type { Outcome } from '../../domain/dedup/outcome.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { Refusals } from '../admission/refusals.js';
 import type { ApplyResult } from '../state-machine/group-state-machine.js';
+import type { OutcomeGuard } from './outcome-guard.js';
 import { isInternal, isWrite, type Proposal, type WriteProposal } from './proposal.js';
 import { sequenceReused } from './txn-result.js';
 
@@ -17,12 +18,20 @@ export const failRequest = (proposal: Proposal, error: NodeError): void => {
 };
 
 /** Reports the result of an applied proposal. */
-export const respond = (proposal: Proposal, result: Exclude<ApplyResult, 'locked' | 'full'>): void => {
+export const respond = (
+  proposal: Proposal,
+  result: Exclude<ApplyResult, 'locked' | 'full'>,
+  guard: OutcomeGuard,
+): void => {
   if (result instanceof NodeError) failRequest(proposal, result);
   else if (isInternal(proposal)) proposal.settled(undefined);
   else if (typeof result === 'string') failRequest(proposal, REFUSALS[result]());
-  else if (isWrite(proposal)) respondToWrite(proposal, result);
-  else proposal.onOutcome(result);
+  else {
+    const refusal = guard.refusalOfProposal(proposal, result);
+    if (refusal !== undefined) failRequest(proposal, refusal);
+    else if (isWrite(proposal)) respondToWrite(proposal, result);
+    else proposal.onOutcome(result);
+  }
 };
 
 const respondToWrite = (request: WriteProposal, result: Outcome): void => {

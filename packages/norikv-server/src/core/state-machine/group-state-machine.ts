@@ -126,6 +126,7 @@ export class GroupStateMachine {
    * Applies an entry by the rules of its format, and returns one result per command.
    * @param effects absent in a restore, whose replicas start without history
    * @param pending without it, a group with expiry events looks up every key of the entry
+   * @param onDecided receives each new outcome, except the one that the successful writes share
    * @throws NodeError if stored data is unreadable and the group has other replicas. Nothing was written, and no later
    * entry may be applied.
    */
@@ -137,6 +138,7 @@ export class GroupStateMachine {
     storage: ApplyStorage,
     effects?: EffectSink,
     pending?: PendingFilter,
+    onDecided?: (command: Command, outcome: Outcome) => void,
   ): ApplyResult[] {
     const timeMs = Math.max(entryTimeMs, this.timeMs);
     mustFollow(this, entry, timeMs);
@@ -215,6 +217,7 @@ export class GroupStateMachine {
     for (let i = 0; i < commands.length; i++) {
       const outcome = fresh[i] && (results[i] as Outcome);
       const { identity } = commands[i]!;
+      if (outcome !== undefined && outcome !== done) onDecided?.(commands[i]!, outcome);
       if (outcome !== undefined && identity !== undefined) this.#dedup.record(identity, outcome);
       globalThis.NORI_CHECKS &&
         outcome &&

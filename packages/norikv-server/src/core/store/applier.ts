@@ -13,6 +13,7 @@ import type { LockedKeyQueue } from '../contention/locked-key-queue.js';
 import type { Expiries } from '../expiry/expiries.js';
 import type { GroupTimelines } from '../history/group-timelines.js';
 import type { ReplicaChanges } from '../history/replica-changes.js';
+import type { OutcomeGuard } from '../proposals/outcome-guard.js';
 import type { OvertakenWrites } from '../proposals/overtaken-writes.js';
 import type { ProposalQueue } from '../proposals/proposal-queue.js';
 import { type DecodedEntry, decodeEntry } from '../state-machine/decoded-entry.js';
@@ -48,6 +49,7 @@ export interface ApplierDependencies extends MemoryLimited {
   readonly damage: Pick<ReplicaDamage, 'of' | 'explain'>;
   readonly clocks: Pick<GroupClocks, 'advanceTo'>;
   readonly expiries: Pick<Expiries, 'filterOf' | 'open' | 'wake'>;
+  readonly outcomeGuard: Pick<OutcomeGuard, 'onDecided'>;
   readonly overtaken: Pick<OvertakenWrites, 'onEntryApplied'>;
   readonly timelines: Pick<GroupTimelines, 'onEntryApplied'>;
   readonly changes: Pick<ReplicaChanges, 'stage' | 'onEntryApplied' | 'onMoved'>;
@@ -127,7 +129,8 @@ export class Applier {
     const pending = expiries.filterOf(group);
     const { hasLocks } = machine.txns;
     const resolving = format >= STEP_FORMAT ? partsNamedBy(commands, machine.txns) : undefined;
-    const results = machine.apply(position, timeMs, format, commands, storage, changes, pending);
+    const { onDecided } = this.#deps.outcomeGuard;
+    const results = machine.apply(position, timeMs, format, commands, storage, changes, pending, onDecided);
 
     // 1. The group's clock comes first, because later steps read it and may propose entries.
     clocks.advanceTo(group, machine.timeMs);

@@ -4,6 +4,7 @@ import { keysOf, readOnlyKeysOf } from '../../domain/kv/txn.js';
 import type { NodeError } from '../../domain/node-error.js';
 import type { Refusals } from '../admission/refusals.js';
 import type { LockedKeyQueue } from '../contention/locked-key-queue.js';
+import type { OutcomeGuard } from '../proposals/outcome-guard.js';
 import type { OvertakenWrites } from '../proposals/overtaken-writes.js';
 import { type ClientProposal, isWithdrawn, type Proposal, proposalBytes } from '../proposals/proposal.js';
 import type { ProposalQueue } from '../proposals/proposal-queue.js';
@@ -14,6 +15,7 @@ import type { StoreListener } from './store-listener.js';
 export interface ResponderDependencies {
   readonly writes: Pick<ProposalQueue, 'write' | 'onApplied'>;
   readonly waits: Pick<LockedKeyQueue, 'add'>;
+  readonly outcomeGuard: OutcomeGuard;
   readonly overtaken: Pick<OvertakenWrites, 'complete'>;
   readonly refusals: Refusals;
   readonly listeners: readonly StoreListener[];
@@ -44,7 +46,7 @@ export class Responder {
       if (each === 'unknown') this.#deps.overtaken.complete(requests[i]!, results);
       else if (each === 'locked') this.writeWhenUnlocked(this.#lockedIn.get(results)!, requests[i] as ClientProposal);
       else if (each === 'full') failRequest(requests[i]!, tooManyPrepared(this.#deps.refusals, 'in one of its groups'));
-      else respond(requests[i]!, each);
+      else respond(requests[i]!, each, this.#deps.outcomeGuard);
     }
     this.#deps.writes.onApplied();
     for (const listener of this.#deps.listeners) listener.onProposalApplied?.(requests, results);

@@ -20,6 +20,8 @@ import { Expiries } from '../expiry/expiries.js';
 import { GroupTimelines } from '../history/group-timelines.js';
 import { ReplicaChanges } from '../history/replica-changes.js';
 import type { FullDisks } from '../proposals/full-disks.js';
+import type { HashSecret } from '../proposals/keys-hash.js';
+import { OutcomeGuard } from '../proposals/outcome-guard.js';
 import { OvertakenWrites } from '../proposals/overtaken-writes.js';
 import type { Proposal } from '../proposals/proposal.js';
 import { ProposalQueue, type Proposer } from '../proposals/proposal-queue.js';
@@ -60,6 +62,8 @@ export interface StoreDependencies extends MemoryLimited {
   readonly level: () => number;
   /** The deduplication limits of new groups. */
   readonly dedupLimits: DedupLimits;
+  /** See {@link OutcomeGuard}. */
+  readonly hashSecret: HashSecret;
   /** Ends the wait for the replay. */
   readonly signal?: AbortSignal | undefined;
   /** Called when the log has begun its replay. */
@@ -110,6 +114,7 @@ export class Store {
   readonly timelines: GroupTimelines;
   readonly damage: ReplicaDamage;
   readonly dedupGuard: DedupGuard;
+  readonly outcomeGuard: OutcomeGuard;
   readonly snapshots: ReplicaSnapshots;
   readonly applier: Applier;
   readonly responder: Responder;
@@ -130,8 +135,10 @@ export class Store {
     replicas.emptied = storage.snapshots.emptied;
     const damage = new ReplicaDamage(deps.log, deps.clock, replicas.emptied);
     const refusals = new Refusals(deps.clock, deps.meter);
-    const { tableOf } = this;
-    const base = { ...deps, storage, replicas, clocks, damage, refusals, tableOf, listeners: this.#listeners };
+    this.outcomeGuard = new OutcomeGuard(deps.hashSecret);
+    const { tableOf, outcomeGuard } = this;
+    const listeners = this.#listeners;
+    const base = { ...deps, storage, replicas, clocks, damage, refusals, tableOf, outcomeGuard, listeners };
     this.dedupGuard = new DedupGuard(base);
     const writes = new ProposalQueue({
       ...base,
@@ -419,6 +426,7 @@ export type TxnStore = Pick<
   | 'isStopped'
   | 'leads'
   | 'log'
+  | 'outcomeGuard'
   | 'reads'
   | 'refusals'
   | 'responder'

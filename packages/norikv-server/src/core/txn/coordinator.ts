@@ -198,7 +198,9 @@ export class Coordinator {
       for (;;) {
         const term = store.log.leaderTerm(home) ?? (await store.awaitLeadership(home));
         const stored = identity && txn.writes.length > 0 ? store.settledMachine(home)?.outcomeOf(identity) : undefined;
-        if (stored !== undefined) return orThrow(resultOfOutcome(txn, stored));
+        if (stored !== undefined) {
+          return orThrow(store.outcomeGuard.refusalOf(request, stored) ?? resultOfOutcome(txn, stored));
+        }
         // An attempt that cannot be decided would only lock keys, and use up the reserve of a full disk.
         const refusal = store.writes.readOnlyReason(home);
         if (refusal !== undefined) throw refusal;
@@ -374,6 +376,7 @@ export class Coordinator {
         step: { kind: 'decide', attempt: id, layout, votes: withinReadLimit(layout, votes) },
         operations: NO_OPERATIONS,
         txn: parts.at(-1)!.txn,
+        whole: request.txn,
         identity: agedBy(request.identity, clock.monotonic() - arrivedMs),
         deadlineMs: request.deadlineMs,
         trace: request.trace,

@@ -19,6 +19,11 @@ export interface Outcome {
   readonly timeMs: number;
   /** Set if the status is `txn`. */
   readonly verdict?: TxnVerdict;
+  /**
+   * The hash of the request's keys, or the name of the attempt that has decided it (core/proposals/outcome-guard.ts).
+   * It is not stored, and differs between replicas.
+   */
+  origin?: number | string;
 }
 
 const STATUSES = ['done', 'version_mismatch', 'already_exists', 'txn'] as const;

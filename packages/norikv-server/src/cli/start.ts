@@ -38,6 +38,8 @@ export const startCommand = (): Command =>
     .description('Run a node in the foreground; prints one line when it is ready')
     .addOption(new Option(`${WORKER_OPTION} <ID>`).hideHelp())
     .action(async (flags: Readonly<Record<string, unknown>>) => {
+      // The stores of earlier releases may be open to other users, so each new file must be private by itself.
+      process.umask(0o077);
       if (flags.supervisedWorker !== undefined) return runWorker();
       const loaded = await loadStartConfig(flags);
       const { withReachableAddresses } = await import('../adapters/membership/listen-addresses.js');

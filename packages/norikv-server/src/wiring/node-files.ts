@@ -1,10 +1,12 @@
 // Opens a node's data directory, with its encryption keys.
-import { encryptedFileSystem, nodeFileSystem } from 'nori-io';
+import { baseFileSystem, encryptedFileSystem, nodeFileSystem } from 'nori-io';
 import { findDataDir, openDataDir } from '../adapters/storage/data-dir.js';
+import { exposedDataWarning } from '../adapters/storage/exposed-data.js';
 import { KeySurvey } from '../adapters/storage/key-survey.js';
 import { loadNodeKeys } from '../adapters/storage/node-keys.js';
 import { shown } from '../config/text.js';
 import { EncryptionMonitor, keylessConditions } from '../core/monitoring/encryption-monitor.js';
+import { isMainWorker } from '../domain/cluster/hosts.js';
 import type { NodeContext, NodeDependencies, NodeWithFiles } from './node-context.js';
 import type { Served } from './subsystems.js';
 
@@ -20,6 +22,10 @@ export const openFiles = async (node: NodeContext, given: NodeDependencies): Pro
   if (fs.encryption === undefined) {
     const signal = given.signal ?? new AbortController().signal;
     fs = encryptedFileSystem(fs, await loadNodeKeys(config, fs, dir, { signal, warn }));
+  }
+  if (baseFileSystem(fs) === nodeFileSystem && isMainWorker(config.nodeId)) {
+    const exposure = await exposedDataWarning(dir);
+    if (exposure !== undefined) warn(exposure);
   }
   const dataDir = await openDataDir({ fs, dir, nodeId: config.nodeId, nowMs: clock.now() });
   return {

@@ -13,7 +13,7 @@ const CHUNK_BYTES = 1024 * 1024;
 export const replaceFile = async (fs: FileSystem, path: string, content: readonly Uint8Array[]): Promise<void> => {
   const temporary = `${path}.tmp`;
   if ((await fs.stat(temporary)) !== undefined) await fs.unlink(temporary);
-  const file = await fs.open(temporary, 'create');
+  const file = await fs.open(temporary, 'create', 0o600);
   try {
     await file.write(content, 0);
     await file.datasync();

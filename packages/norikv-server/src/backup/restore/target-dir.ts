@@ -90,8 +90,6 @@ export class TargetDir {
     const dir = this.#dir;
     await this.#writeIdentity(this.#marker, this.#identity);
     await syncParents(fs, dir);
-    // An existing directory, such as a mount point, may be readable by everyone.
-    await fs.mkdir(`${dir}/${STORE_DIR}`, OWNER_ONLY);
     return storeDirs(fs, dir);
   }
 

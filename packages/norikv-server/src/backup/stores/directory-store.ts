@@ -183,6 +183,11 @@ export class DirectoryStore implements ObjectStore {
     if (this.#directories.has(dir)) return;
     // The mode applies only to the last component of a path.
     await this.#fs.mkdir(this.location, 0o700);
+    const parent = parentOf(dir);
+    if (parent.length > this.location.length && (await this.#fs.stat(parent)) === undefined) {
+      this.#directories.delete(parent);
+      await this.#makeDirectory(parent);
+    }
     await this.#fs.mkdir(dir, 0o700);
     await this.#setOwner?.(dir);
     await syncParents(this.#fs, dir);

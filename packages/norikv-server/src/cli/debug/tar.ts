@@ -37,7 +37,7 @@ const header = (folder: string, path: string, size: number, timeMs: number): Uin
     block.write(value.toString(8).padStart(length - 1, '0'), at);
   };
   block.write(path, 0);
-  octal(0o644, 100, 8);
+  octal(0o600, 100, 8);
   octal(0, 108, 8);
   octal(0, 116, 8);
   octal(size, 124, 12);

@@ -1,0 +1,72 @@
+// What other local users can read of the files that the command creates in existing directories.
+import { chmodSync, lstatSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { nodeFileSystem } from 'nori-io';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { openDataDir } from '../../src/adapters/storage/data-dir.js';
+import { exposedDataWarning } from '../../src/adapters/storage/exposed-data.js';
+import { NodeProcess } from '../node-process.js';
+import { norikv, withDirectory } from './norikv.js';
+
+const shared = (dir: string): string[] =>
+  readdirSync(dir, { recursive: true }).filter((name) => {
+    const stats = lstatSync(join(dir, name), { throwIfNoEntry: false });
+    return stats !== undefined && !stats.isSocket() && (stats.mode & 0o077) !== 0;
+  });
+
+describe.skipIf(process.platform === 'win32')('in directories that everyone can read', () => {
+  let umask: number;
+  beforeAll(() => void (umask = process.umask(0o022)));
+  afterAll(() => void process.umask(umask));
+
+  test(
+    'a node, its keys, a backup, a restore and a debug bundle are private',
+    () =>
+      withDirectory(async (cwd) => {
+        const folders = ['data', 'keys', 'backups', 'restored', 'bundles'];
+        for (const name of folders) mkdirSync(join(cwd, name));
+        const node = await NodeProcess.start(join(cwd, 'data'));
+        for (const command of [
+          'key new keys/data.key',
+          'put card secret',
+          'backup backups',
+          'restore backups --data-dir restored',
+          'debug bundle bundles/debug.tar.gz',
+        ]) {
+          const { code, stderr } = await norikv(command.split(' '), { cwd, env: { NORIKV_ENDPOINTS: node.rpc } });
+          expect(code, stderr).toBe(0);
+        }
+        for (const name of folders) {
+          expect(readdirSync(join(cwd, name))).not.toEqual([]);
+          expect(shared(join(cwd, name)), name).toEqual([]);
+        }
+        expect(readFileSync(join(cwd, 'data/LOCK'), 'utf8')).not.toContain('--data-dir');
+        await node.stop();
+        expect(node.log).not.toContain('chmod');
+
+        chmodSync(join(cwd, 'data/store-0'), 0o755);
+        const again = await NodeProcess.start(join(cwd, 'data'));
+        await again.stop();
+        expect(again.log).toContain(`Restrict it with chmod 700 ${join(cwd, 'data')}`);
+      }),
+    60_000,
+  );
+
+  test("an embedded node's store is private, whatever the umask", () =>
+    withDirectory(async (dir) => {
+      const opened = await openDataDir({ fs: nodeFileSystem, dir, nodeId: 'n1', nowMs: 0 });
+      await opened.saveIdentity({ clusterId: 'ab'.repeat(16), phase: 'formed' });
+      writeFileSync(`${(await opened.store()).raft}/log`, '');
+      await opened.lock.release();
+      expect(shared(dir).filter((name) => !name.startsWith('store-0/'))).toEqual([]);
+    }));
+
+  test("the warning covers a worker's store, and ends with its remedy", () =>
+    withDirectory(async (parent) => {
+      const dir = join(parent, 'my data');
+      mkdirSync(join(dir, 'worker-1/store-0'), { recursive: true });
+      expect(await exposedDataWarning(dir)).toContain(`chmod 700 '${dir}'`);
+      chmodSync(dir, 0o700);
+      expect(await exposedDataWarning(dir)).toBeUndefined();
+    }));
+});

@@ -10,6 +10,8 @@ import { existsSync, readdirSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { Command, Option } from 'commander';
 import { refuseStrayKeyVariable } from '../adapters/credentials/stray-key-variable.js';
+import { isReadableAgain, realPathOf } from '../adapters/process/bounded-input.js';
+import { descriptorOf } from '../adapters/process/descriptors.js';
 import { machineCores } from '../adapters/process/machine-cores.js';
 import { memoryEnvironment, memoryOptions } from '../adapters/process/memory-options.js';
 import { nodePoolVariables } from '../adapters/process/thread-pool.js';
@@ -116,7 +118,15 @@ const keyArgumentsOf = async (flags: ClusterFlags, dataDir: string): Promise<str
   }
   const { loadEncryptionKeys } = await import('../adapters/credentials/encryption-keys.js');
   await loadEncryptionKeys({ file, command }, { outside: dataDir });
-  return file === undefined ? ['--encryption-key-command', command!] : ['--encryption-key-file', file];
+  if (file === undefined) return ['--encryption-key-command', command!];
+  if (!(await isReadableAgain(file))) {
+    throw usageFailure(
+      '--encryption-key-file: each node must read the key, so it cannot come from a pipe; ' +
+        'use a regular file or --encryption-key-command',
+    );
+  }
+  // The nodes do not inherit this process's descriptors.
+  return ['--encryption-key-file', descriptorOf(file) === undefined ? file : await realPathOf(file)];
 };
 
 /** Divides the machine among the nodes. */

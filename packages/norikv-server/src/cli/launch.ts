@@ -7,22 +7,35 @@
 import { hasMemoryOptions, memoryEnvironment, memoryOptions } from '../adapters/process/memory-options.js';
 import { nodePoolVariables, startThreadPool } from '../adapters/process/thread-pool.js';
 import { machineMemory } from '../config/machine-memory.js';
-import { asksForWorkers } from './asks-for-workers.js';
 import { isHangupIgnored } from './hangup.js';
+import { asksForWorkers, mayNeedDescriptor } from './peek-settings.js';
 
 /** Available from Node.js 22.15. */
 type Execve = (file: string, args: readonly string[], env: NodeJS.ProcessEnv) => never;
 
+/**
+ * Marks the second execution, with its process ID. The options cannot: glibc removes `GLIBC_TUNABLES` from a program
+ * that has a file capability.
+ */
+const REEXECUTED = 'NORI_REEXECUTED';
+
 const reexecWithMemoryOptions = (): void => {
+  const isSecond = process.env[REEXECUTED] === String(process.pid);
+  delete process.env[REEXECUTED];
   const { execve } = process as { readonly execve?: Execve };
-  if (process.platform !== 'linux' || execve === undefined) return;
+  if (isSecond || process.platform !== 'linux' || execve === undefined) return;
   const env = memoryEnvironment(process.env, machineMemory().usableBytes);
   const lacksTunables = env.GLIBC_TUNABLES !== memoryEnvironment(process.env).GLIBC_TUNABLES;
   // Skip if the options are already set, or if execve would close the IPC channel to the parent.
   if ((hasMemoryOptions(process.execArgv) && !lacksTunables) || process.send !== undefined) return;
   const [node, ...args] = process.argv;
+  // Only the standard streams survive execve.
+  if (mayNeedDescriptor(args.slice(2), env)) return;
   if (args[1] === 'start') Object.assign(env, nodePoolVariables(env, asksForWorkers(args, env)));
-  execve(process.execPath, [node!, ...memoryOptions(process.execArgv), ...args], env);
+  execve(process.execPath, [node!, ...memoryOptions(process.execArgv), ...args], {
+    ...env,
+    [REEXECUTED]: String(process.pid),
+  });
 };
 
 if (process.argv[2] === 'start' || process.argv[2] === 'cluster') {

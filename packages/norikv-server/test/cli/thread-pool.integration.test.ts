@@ -12,7 +12,7 @@ import {
   threadPoolSize,
   workerPoolSize,
 } from '../../src/adapters/process/thread-pool.js';
-import { asksForWorkers } from '../../src/cli/asks-for-workers.js';
+import { asksForWorkers } from '../../src/cli/peek-settings.js';
 import { ENTRY, NodeProcess } from '../node-process.js';
 import { withDirectory } from './norikv.js';
 

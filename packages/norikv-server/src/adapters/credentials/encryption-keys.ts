@@ -7,7 +7,7 @@ import { keyCommandProblem, keyPathProblem, shownKeySource } from '../../config/
 import type { NodeConfig } from '../../config/node-config.js';
 import { trimmed } from '../../config/text.js';
 import { StartupError } from '../../domain/startup-error.js';
-import { isReadableAgain, readBoundedFile, realPathOf } from '../process/bounded-input.js';
+import { isReadableAgain, NOT_PASSED, readBoundedFile, realPathOf } from '../process/bounded-input.js';
 import { KEY_TEXT_BYTES_MAX, type KeyCommandOptions, runKeyCommand } from './key-command.js';
 
 const READABLE_BY_OTHERS = 0o004;
@@ -15,6 +15,7 @@ const READABLE_BY_OTHERS = 0o004;
 const READ_PROBLEMS: Readonly<Record<string, string>> = {
   ENOENT: 'does not exist; check the path of the key file',
   EACCES: 'cannot be read; give the user that runs norikv access to the file and its directory',
+  EBADF: NOT_PASSED,
   EISDIR: 'is a directory; Docker creates one if the source of a mount does not exist',
 };
 

@@ -106,13 +106,16 @@ const OPEN_PATHS: ReadonlySet<string> = new Set<NodePath>([
   '/openapi.json',
 ]);
 
+/** Paths that any site may request. A dashboard probes the other nodes when its own fails, and then opens one. */
+const LINKABLE_PATHS: ReadonlySet<string> = new Set<NodePath>(['/', '/livez']);
+
 /**
  * The HTTP port: REST, health checks, metrics, the dashboard and live events.
  *
  * A request passes these steps:
  *
  * 1. `RequestTracker` delays it until the earlier responses on its connection are complete.
- * 2. `HostPolicy` checks `Host` and `Origin`, and CORS preflights are handled.
+ * 2. `HostPolicy` checks `Host`, `Origin` and `Sec-Fetch-Site`, and CORS preflights are handled.
  * 3. `Access` checks the token against what the path needs, and returns the caller's view of the node.
  * 4. The path and method are matched against routes.ts.
  * 5. `KvRoutes` serves `/kv/`, txn-routes.ts the transactions, `WatchRoute` the watches, node-routes.ts the node's own
@@ -305,14 +308,15 @@ export class HttpPort implements Transport {
     // Load balancers without a configured path send OPTIONS for `/` or `*`.
     const isGeneral = request.method === 'OPTIONS' && (target.path === '/' || target.path === '*');
     const path = isGeneral ? READINESS_PATH : target.path;
-    const refused = OPEN_PATHS.has(path)
-      ? this.#listener.hosts.refuseBrowser(host, origin)
-      : this.#listener.hosts.refuse(host, origin);
+    const { hosts } = this.#listener;
+    const refused =
+      (OPEN_PATHS.has(path) ? hosts.refuseBrowser(host, origin) : hosts.refuse(host, origin)) ??
+      (LINKABLE_PATHS.has(path) ? undefined : hosts.refuseOtherSite(request.headers));
     if (refused !== undefined) {
       sendHttpError(response, 403, 'FORBIDDEN', refused);
       return;
     }
-    if (handleCors(this.#listener.hosts, response)) return;
+    if (handleCors(hosts, response)) return;
     const txn = txnRouteOf(path);
     const endpoint: Endpoint = txn === undefined ? endpointOf(path) : { name: txn.route, need: 'keys' };
     const caller = this.#gate.authenticate(request.socket, bearerToken(request.headers), endpoint);

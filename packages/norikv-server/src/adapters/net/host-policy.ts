@@ -1,3 +1,4 @@
+import type { IncomingHttpHeaders } from 'node:http';
 import { isIP } from 'node:net';
 import { isWildcard } from '../../config/address.js';
 
@@ -9,6 +10,8 @@ import { isWildcard } from '../../config/address.js';
  *   address cannot be rebound, so a node that listens on all addresses accepts any IP address.
  * - An `Origin` must equal the host, or be a configured origin. A configured origin passes with any host, because a
  *   page cannot forge its origin.
+ * - Images, scripts, frames and links send no `Origin`. For those, `Sec-Fetch-Site` must not name another site, unless
+ *   the `Referer` has a configured origin. Browsers send that header only over TLS and to loopback addresses.
  *
  * Names are normalized for case, a trailing dot, the port and IPv6 notation.
  */
@@ -61,6 +64,17 @@ export class HostPolicy {
   /** Like `refuse`, for paths that accept any host: only requests with an `Origin` are checked. */
   refuseBrowser(host: string | undefined, origin: string | undefined): string | undefined {
     return origin === undefined ? undefined : this.refuse(host, origin);
+  }
+
+  /** Returns why a request without an `Origin` is rejected, if a browser has sent it for another origin's page. */
+  refuseOtherSite(headers: IncomingHttpHeaders): string | undefined {
+    const site = headers['sec-fetch-site'];
+    if (site === undefined || site === 'same-origin' || headers.origin !== undefined) return undefined;
+    // `none` stands for the address bar or a bookmark, but also for a prefetch that any page can request.
+    if (site === 'none' && headers['sec-purpose'] === undefined) return undefined;
+    const { referer = '' } = headers;
+    if (URL.canParse(referer) && this.isAllowedOrigin(new URL(referer).origin)) return undefined;
+    return "The request comes from another site's page; add its origin to allowed-origins, or use the address bar";
   }
 
   #allows(name: string): boolean {

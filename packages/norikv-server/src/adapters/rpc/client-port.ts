@@ -487,8 +487,9 @@ export class ClientPort implements Transport {
     origin: string | undefined,
     response: http.ServerResponse | http2.Http2ServerResponse,
   ): boolean {
-    const refused = this.#listener.hosts.refuseBrowser(host, origin);
-    if (refused === undefined) return handleCors(this.#listener.hosts, response);
+    const { hosts } = this.#listener;
+    const refused = hosts.refuseBrowser(host, origin) ?? hosts.refuseOtherSite(response.req.headers);
+    if (refused === undefined) return handleCors(hosts, response);
     end(response, 403, `${refused}\n`);
     return true;
   }

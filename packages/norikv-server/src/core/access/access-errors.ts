@@ -96,7 +96,7 @@ const lacking = (name: string, permission: Permission, operation: string, denied
     case 'delete':
       return `may not delete ${what}: a range must lie within one write grant. ${grant} --write PREFIX`;
     case 'view':
-      return `may not open a snapshot or transaction without any grant. ${grant} --read PREFIX`;
+      return `may not use a snapshot or transaction without any grant. ${grant} --read PREFIX`;
     case 'admin':
       return `is not an admin, which "${operation}" requires. Use the root token or an admin's token.`;
   }

@@ -10,6 +10,13 @@ import type { Principal } from './principals.js';
 /** The values of the `reason` label. */
 export type DenialReason = 'unauthenticated' | 'permission_denied' | 'plaintext';
 
+/** What the log may say about the keys of a prefix delete. */
+export interface DeleteExtent {
+  readonly prefixBytes: number;
+  /** A start or an end narrows the prefix. */
+  readonly hasBounds?: true;
+}
+
 const DENIALS: LineLimits = { intervalMs: 10_000, sourceMax: 1, totalMax: 10 };
 const PREFIX_DELETES: LineLimits = { intervalMs: 60_000, sourceMax: 60, totalMax: 300 };
 const NEW_CLIENTS: LineLimits = { intervalMs: 60_000, sourceMax: 120, totalMax: 600 };
@@ -89,9 +96,9 @@ export class AuditLog {
   }
 
   /** Logs the start of a prefix delete. Its deletes arrive as ordinary ones. */
-  prefixDelete(principal: Principal | undefined, origin: Origin, prefixBytes: number): void {
+  prefixDelete(principal: Principal | undefined, origin: Origin, extent: DeleteExtent): void {
     if (!this.#prefixDeletes.take(sourceOf(principal, origin))) return;
-    this.#logger.info({ ...actor(principal, origin), operation: 'delete prefix', prefixBytes }, 'Prefix delete');
+    this.#logger.info({ ...actor(principal, origin), operation: 'delete prefix', ...extent }, 'Prefix delete');
   }
 
   /**

@@ -74,11 +74,14 @@ export class Grants {
 
   /**
    * Whether one grant covers every key that the page could hold: a write grant with `forDelete`. An empty range needs
-   * none.
+   * none, unless the scan has an effect. A view then needs any grant, and a delete one for its prefix or start.
    * @throws NodeError `INVALID_ARGUMENT`
    */
   canScan(query: ScanQuery): boolean {
-    return (query.forDelete ? this.#writable : this.#readable).covers(coveredRange(query, NO_TOKEN));
+    const range = coveredRange(query, NO_TOKEN);
+    if (!isEmptyRange(range)) return (query.forDelete ? this.#writable : this.#readable).covers(range);
+    if (query.forDelete) return this.canWrite(query.prefix) || this.canWrite(query.start ?? NO_BYTES);
+    return !this.isEmpty || (query.view === undefined && !query.openSnapshot);
   }
 
   /** The same for a range that a transaction requires to be unchanged. */

@@ -11,7 +11,7 @@ import {
   USERS_NEED_TLS,
   USERS_UNCONFIRMED,
 } from './access-errors.js';
-import type { AuditLog } from './audit-log.js';
+import type { AuditLog, DeleteExtent } from './audit-log.js';
 import type { Origin } from './caller.js';
 import type { Principal, Principals } from './principals.js';
 
@@ -84,8 +84,8 @@ export class Guard {
     if (isLogged) this.#loggedId = clientId;
   }
 
-  logPrefixDelete(prefixBytes: number): void {
-    this.#policy.audit.prefixDelete(this.principal, this.#origin, prefixBytes);
+  logPrefixDelete(extent: DeleteExtent): void {
+    this.#policy.audit.prefixDelete(this.principal, this.#origin, extent);
   }
 
   /** Records that the principal lacks a permission. Returns the error, unless the mode lets the call proceed. */

@@ -1,6 +1,7 @@
 // The services behind a `Guard`. Each wrapper implements its interface method by method, so a method that is added to
 // an interface does not compile until it has a rule here.
 
+import type { KeyRange } from '../../domain/kv/scan-range.js';
 import type { TxnResult } from '../../domain/kv/txn.js';
 import { type TxnMessage, usesView } from '../../domain/kv/txn-message.js';
 import type { NodeError } from '../../domain/node-error.js';
@@ -32,7 +33,7 @@ import type { TopologyChange, TopologyStatus } from '../../ports/topology.js';
 import type { Trace } from '../../ports/trace.js';
 import type { UserAdmin } from '../../ports/users.js';
 import { failRequest } from '../proposals/respond.js';
-import { coveredRange } from '../scan/covered-range.js';
+import { coveredRange, isEmptyRange } from '../scan/covered-range.js';
 import { NO_TOKEN } from '../scan/scan-range.js';
 import { BACKUP_USERS_UNCONFIRMED, USERS_UNCONFIRMED } from './access-errors.js';
 import type { Caller, EventFeed, MetricsPage, Services } from './caller.js';
@@ -78,7 +79,9 @@ class GuardedNode implements KvNode {
   write(request: WriteRequest): void {
     const { sampler, isOff } = this.#guard;
     if (sampler.running !== undefined) this.#sampleWrite(request);
-    const error = (isOff ? undefined : this.#writeError(request)) ?? this.#scope(request.identity);
+    // A write without operations has passed no check, and will be refused, so its client is not logged.
+    const identity = request.operations.length === 0 ? undefined : request.identity;
+    const error = (isOff ? undefined : this.#writeError(request)) ?? this.#scope(identity);
     if (error === undefined) this.#operations.write(request);
     else failRequest(request, error);
   }
@@ -121,14 +124,17 @@ class GuardedNode implements KvNode {
     return error === undefined ? this.#operations.txn(request) : Promise.reject(error);
   }
 
-  #txnError({ checks, reads, writes, unchanged, openView }: TxnMessage): NodeError | undefined {
+  #txnError(txn: TxnMessage): NodeError | undefined {
+    const { checks, reads, writes, unchanged, openView, closeView } = txn;
     const grants = this.#guard.principal?.grants;
     for (const { key } of writes) if (!grants?.canWrite(key)) return this.#guard.denyKeys('write', 'txn', key);
     for (const { key } of checks) if (!grants?.canRead(key)) return this.#guard.denyKeys('read', 'txn', key);
     for (const key of reads) if (!grants?.canRead(key)) return this.#guard.denyKeys('read', 'txn', key);
     if (grants === undefined) return this.#guard.deny('read', 'txn');
     // A view raises the feature level and pins disk space, which a token for monitoring must not cause.
-    if (openView !== undefined && grants.isEmpty) return this.#guard.deny('view', 'txn');
+    // Views are not signed, so using one needs a grant too. Closing one only frees space.
+    if (grants.isEmpty && (openView !== undefined || (usesView(txn) && !closeView)))
+      return this.#guard.deny('view', 'txn');
     if (unchanged === undefined) return undefined;
     for (const range of unchanged) if (!grants.canReadRange(range)) return this.#guard.denyKeys('scan', 'txn', range);
     return undefined;
@@ -143,13 +149,30 @@ class GuardedNode implements KvNode {
   async #checkedScan(query: ScanQuery): Promise<ScanPage> {
     const isAllowed = this.#guard.principal?.grants.canScan(query);
     const need = query.forDelete ? 'delete' : 'scan';
-    const error = isAllowed ? undefined : this.#guard.denyKeys(need, need, coveredRange(query, NO_TOKEN));
+    const error = isAllowed ? undefined : this.#denyScan(need, coveredRange(query, NO_TOKEN));
     if (error !== undefined) throw error;
     return this.#allowedScan(query);
   }
 
+  #denyScan(need: 'scan' | 'delete', range: KeyRange): NodeError | undefined {
+    if (!isEmptyRange(range)) return this.#guard.denyKeys(need, need, range);
+    return this.#guard.deny(need === 'scan' ? 'view' : need, need);
+  }
+
   #allowedScan(query: ScanQuery): Promise<ScanPage> {
-    if (query.forDelete && query.token.length === 0) this.#guard.logPrefixDelete(query.prefix.length);
+    return query.forDelete && query.token.length === 0 ? this.#startDelete(query) : this.#scanAsUser(query);
+  }
+
+  /** An invalid or empty range deletes nothing, and one with bounds must not read as a delete of its whole prefix. */
+  async #startDelete(query: ScanQuery): Promise<ScanPage> {
+    if (!isEmptyRange(coveredRange(query, NO_TOKEN))) {
+      const hasBounds = query.start !== undefined || query.end !== undefined;
+      this.#guard.logPrefixDelete({ prefixBytes: query.prefix.length, ...(hasBounds && { hasBounds }) });
+    }
+    return this.#scanAsUser(query);
+  }
+
+  #scanAsUser(query: ScanQuery): Promise<ScanPage> {
     return this.#operations.scan(
       query.view === undefined && !query.openSnapshot ? query : { ...query, user: this.#user },
     );

@@ -34,7 +34,8 @@ const readOnlySnapshot = (): NodeError =>
  * those that are malformed, or belong to another cluster or user.
  *
  * Opening raises the feature level, so every node understands a view that exists. Using one waits for that level too,
- * because this node's meta state may be behind. A request with an invalid view does not raise it.
+ * because this node's meta state may be behind. A request with an invalid view does not raise it, nor does closing one,
+ * which needs no grant.
  */
 export class ViewDispatcher {
   readonly #backend: ViewBackend;
@@ -87,7 +88,10 @@ export class ViewDispatcher {
       return this.#open(operation, request);
     }
     const { snapshots, transactionViews } = this.#backend;
-    const view = await this.#admit(operation.view, request.user);
+    const view =
+      operation.kind === 'close'
+        ? this.#decode(operation.view, request.user)
+        : await this.#admit(operation.view, request.user);
     switch (operation.kind) {
       case 'read':
         return this.#readerOf(view.kind).read(view, new PlainTxn(request)).catch(withoutRedirect);
@@ -134,11 +138,16 @@ export class ViewDispatcher {
   }
 
   #admit(bytes: Uint8Array, user: string | undefined): View | Promise<View> {
+    const view = this.#decode(bytes, user);
+    return this.#backend.features.requireViews()?.then(() => view) ?? view;
+  }
+
+  #decode(bytes: Uint8Array, user: string | undefined): View {
     const view = decodeView(bytes, this.#clusterId);
     if (user !== undefined && user !== view.user) {
       throw new NodeError('PERMISSION_DENIED', `The user ${user} may not use a view that another user has opened.`);
     }
-    return this.#backend.features.requireViews()?.then(() => view) ?? view;
+    return view;
   }
 
   #readerOf(kind: ViewKind): SnapshotViews | TransactionViews {

@@ -63,3 +63,18 @@ test('accepts HTTP/1.0 health checks without Host, but not with an Origin', () =
   expect(accepts(policy, undefined)).toBe(true);
   expect(accepts(policy, undefined, 'http://evil.test')).toBe(false);
 });
+
+test("a request without an origin must not come from another origin's page, unless that is allowed", () => {
+  const policy = new HostPolicy('127.0.0.1', [], ['https://app.example']);
+  const passes = (site?: string, more = {}) =>
+    policy.refuseOtherSite({ 'sec-fetch-site': site, ...more }) === undefined;
+  expect([undefined, 'none', 'same-origin', 'same-site', 'cross-site'].filter((site) => !passes(site))).toEqual([
+    'same-site',
+    'cross-site',
+  ]);
+  expect(passes('none', { 'sec-purpose': 'prefetch' })).toBe(false);
+  expect(passes('cross-site', { referer: 'https://app.example/page' })).toBe(true);
+  for (const referer of ['https://app.example.other.example/', 'https://other.example/https://app.example', '/']) {
+    expect(passes('cross-site', { referer })).toBe(false);
+  }
+});

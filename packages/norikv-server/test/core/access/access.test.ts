@@ -94,6 +94,36 @@ describe('watch', () => {
   });
 });
 
+describe('a request without keys', () => {
+  const empty = { start: Buffer.from('b'), end: Buffer.from('a') };
+  const view = Buffer.from('made up');
+  const denied = { code: 'PERMISSION_DENIED' };
+
+  test('of a user without grants reaches no view, and is logged only as a denial', async () => {
+    const { callerOf, users, lines } = setUp('require');
+    const caller = callerOf(users.add('metrics', permissions([])));
+    for (const effect of [{ openSnapshot: true }, { view }, { forDelete: true }]) {
+      await expect(caller.forwarder.scan(scanQuery({ ...empty, ...effect }))).rejects.toMatchObject(denied);
+    }
+    for (const effect of [{ view }, { openView: 'snapshot' }]) {
+      const txn = { checks: [], reads: [], writes: [], ...effect };
+      await expect(transact(caller.forwarder, {}, { txn })).rejects.toMatchObject(denied);
+    }
+    put(caller, [], 'ab'.repeat(16));
+    expect(lines.map(({ message }) => message)).toEqual(['Denied a request']);
+  });
+
+  test('is no prefix delete in the audit log, and bounds are not a whole prefix', async () => {
+    const { callerOf, shop, lines } = setUp('require');
+    const scan = (fields) => callerOf(shop).forwarder.scan(scanQuery({ forDelete: true, ...fields }));
+    await scan({ ...empty, prefix: Buffer.from('shop:') });
+    expect(lines).toEqual([]);
+    await scan({ start: Buffer.from('shop:a'), end: Buffer.from('shop:b') });
+    expect(lines).toMatchObject([{ prefixBytes: 0, hasBounds: true }]);
+    await expect(scan({ ...empty, prefix: Buffer.from('shared:') })).rejects.toMatchObject(denied);
+  });
+});
+
 describe('modes', () => {
   test('off gives all requests of a connection one caller', () => {
     const { callerOf, events } = setUp('off');

@@ -1,4 +1,4 @@
-# Publishes all npm packages of the chosen branch or tag. docs/release.md describes the environment that it needs.
+# Publishes all npm packages of the chosen branch or tag. docs/release.md describes the setup that it needs.
 name: Publish
 
 on:
@@ -13,7 +13,12 @@ jobs:
   publish:
     runs-on: ubuntu-24.04
     timeout-minutes: 30
+    # Each package's trusted publisher names this file and this environment.
     environment: npm
+    permissions:
+      contents: read
+      # npm exchanges the job's OIDC token for a short-lived one of the registry.
+      id-token: write
     steps:
       - uses: actions/checkout@v5
         with:
@@ -26,18 +31,14 @@ jobs:
           fi
       - uses: actions/setup-node@v5
         with:
+          # Trusted publishing needs npm 11.5.1 or later, which early versions of Node.js 24 lack.
           node-version: "24"
+          check-latest: true
           # The cache would need pnpm, which the build installs later.
           package-manager-cache: false
       - run: npm run build
       - run: node scripts/check.mjs package
-      - name: Configure the registry
-        uses: actions/setup-node@v5
-        with:
-          registry-url: ${{ vars.NPM_REGISTRY }}
-          package-manager-cache: false
       - name: Publish
         run: node scripts/publish.mjs "$NPM_REGISTRY"
         env:
           NPM_REGISTRY: ${{ vars.NPM_REGISTRY }}
-          NODE_AUTH_TOKEN: ${{ secrets.NPM_TOKEN }}

@@ -18,7 +18,12 @@ import { ROWS, TABLES } from './rows.mjs';
 const TIMING = ['rounds', 'loads', 'windowMs', 'warmupMs', 'durationS', 'warmupS', 'settleS'];
 const PEERS = [...Object.values(TABLES).flatMap(({ peers }) => peers), MANY_GROUPS];
 /** By suite, the sections that no other table is compared with, and that can therefore name their own processor. */
-export const OWN_PROCESSOR = { clients: 'Clients and values', overload: 'Overload', raft: 'Embedded Raft' };
+export const OWN_PROCESSOR = {
+  clients: 'Clients and values',
+  replicas: 'Five replicas',
+  overload: 'Overload',
+  raft: 'Embedded Raft',
+};
 
 /** @type {(row: import('./rows.mjs').Row, record: any) => string[]} The first is saved as `nori`. */
 const storesOf = (row, { variants }) =>

@@ -87,6 +87,16 @@ export const TABLES = {
       row('e', 'YCSB E: scans beside inserts', from('ycsb', 'e')),
     ],
   },
+  replicas: {
+    peers: ['etcd'],
+    rows: [
+      row('five-put-1', 'five replicas: put, one caller', from('replicas', 'put-1', 'p50Ms'), cost(fineMilliseconds)),
+      row('five-put-64', 'five replicas: puts, 64 callers', from('replicas', 'put-64')),
+      row('five-put-512', 'five replicas: puts, 512 callers', from('replicas', 'put-512')),
+      row('five-get-1', 'five replicas: get, one caller', from('replicas', 'get-1', 'p50Ms'), cost(fineMilliseconds)),
+      row('five-get-512', 'five replicas: linearizable gets, 512 callers', from('replicas', 'get-512')),
+    ],
+  },
   'disk-reads': {
     peers: ['undelayed'],
     rows: [

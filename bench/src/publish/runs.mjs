@@ -19,6 +19,7 @@ export const RUNS = {
   ],
   ycsb: ['ycsb scan-small load get scan scan-rate a b e --duration-s 3 --warmup-s 8'],
   'one-node': ['cluster one-put-64 one-get-64 --duration-s 4 --warmup-s 3', 'grpc go-put-64 go-get-64'],
+  replicas: [`replicas put-1 put-64 put-512 ${ROUNDS}`, `replicas get-1 get-512 ${ROUNDS}`],
   overload: ['overload'],
   compression: ['compression --rounds 4'],
   'disk-reads': ['disk-reads'],

@@ -84,7 +84,7 @@ export class UndoRun {
     scratch: ScratchSpace,
     onLeft: (steps: readonly Step[]) => Promise<void>,
   ) {
-    this.counts = { ...plan.counts, restore: 0, remove: 0 };
+    this.counts = { ...plan.counts, restore: 0, remove: 0, rewrite: 0 };
     this.#plan = plan;
     this.#target = target;
     this.#scratch = scratch;
@@ -212,6 +212,7 @@ export class UndoRun {
     for (const step of steps) {
       if (step.action === 'none') continue;
       const action = step === rejected || this.#changed.get(step.key) ? 'changed' : 'transaction';
+      if (step.action === 'rewrite' && action === 'transaction') continue;
       this.counts[action]++;
       this.#left.push({ ...step, action });
     }
@@ -243,11 +244,10 @@ export class UndoRun {
 const writeOf = (step: Step, nowMs: number): ConditionalWrite => {
   const { key, target } = step;
   const expected = live(step.expected, nowMs);
-  const action = actionAt(step, nowMs);
   return {
     key,
     ifVersion: expected && { term: expected.term, index: expected.index },
-    kind: action === 'restore' ? 'put' : action === 'remove' ? 'delete' : 'check',
+    kind: actionAt(step, nowMs) === 'none' ? 'check' : live(target, nowMs) ? 'put' : 'delete',
     value: target?.value,
     expiresAtMs: target?.expiresAtMs,
   };

@@ -50,6 +50,8 @@ export class Damage {
   firstSetBackId = 0;
   /** Of the last selected write, if that is an undo's. */
   selectedSetId = 0;
+  /** Whether the last selected write is an undo's. */
+  isOfUndo = false;
   /** Of the undos that have set back other writes of the key than the selected ones, and were not taken back. */
   readonly otherSetIds: number[] = [];
   /** Whether only the watch has reported the first write after the selected ones. */
@@ -80,7 +82,7 @@ export class Damage {
     return this.undone === 'all' && !this.isInDoubt;
   }
 
-  /** Whether the selected writes cancel each other, so that no undo writes the key. */
+  /** Whether the selected writes cancel each other. */
   get isNil(): boolean {
     return !this.#isMixed && areAlike(liveAt(this.#end, this.#nowMs), liveAt(this.target, this.#nowMs), 0);
   }
@@ -88,6 +90,7 @@ export class Damage {
   addSelected({ after, origin }: KeyChange): void {
     this.setId = this.setBackId = this.firstSetBackId = 0;
     this.selectedSetId = origin.setId;
+    this.isOfUndo = isUndo(origin);
     this.undone = 'none';
     this.#laterAtUndo = undefined;
     this.isInDoubt =

@@ -5,7 +5,7 @@ import type { ScratchSpace } from '../history/scratch-space.js';
 import { isUndo } from '../history/undo-mark.js';
 import { areAlike, Damage, RESTORED_EXPIRY_TOLERANCE_MS } from './damage.js';
 import { EarlierUndos } from './earlier-undos.js';
-import { type Action, isLeft, noCounts, type Step, StepList } from './step.js';
+import { type Action, isLeft, isWrite, noCounts, type Step, StepList } from './step.js';
 import { TornSearch } from './torn-search.js';
 import { TxnSets } from './txn-sets.js';
 
@@ -74,8 +74,6 @@ export class UndoPlan {
   leavesTxns = false;
   /** Whether a key is left because an undo with another selection has written it. */
   meetsOtherUndo = false;
-  /** Whether an undo has set back writes that are not selected now. It may have selected these too. */
-  followsOtherUndo = false;
   /** Whether an undo that has written a key which is left is unfinished. */
   meetsUnfinishedUndo = false;
   /** The time of the first write of {@link undoClients} in those sets. */
@@ -141,9 +139,8 @@ export class UndoPlan {
     const isReversal = damage?.follow(change) ?? false;
     const isSelected = mayBeSelected(change, clients);
     this.#earlier.add(change, isSelected, isReversal);
-    this.followsOtherUndo ||= isUndo(origin) && origin.phase !== 'before' && !isSelected && !isReversal;
     if (isSelected) {
-      if (before !== after) this.#addSelected(change, isAttributed, isReversal);
+      if (before !== after || isUndo(origin)) this.#addSelected(change, isAttributed, isReversal);
       // It has taken back an unfinished undo, so undoing it would tear the transactions again.
       if (damage === undefined && isUndo(origin) && this.#history.isUnfinished(previous?.setId ?? 0))
         this.sets.mark(origin.txn, 'outside');
@@ -191,6 +188,7 @@ export class UndoPlan {
       this.#addStep(step);
       return;
     }
+    if (action === 'rewrite' ? damage.isOfUndo : isWrite(action)) this.sets.mark(txn, 'hasEffect');
     this.#search.add(damage, isLeft(action) || damage.later !== 'nothing');
     if (!damage.isUndone) this.sets.addStep(step);
     this.#ofTxns.add(action === 'none' && damage.later !== 'nothing' ? { ...step, action: 'returned' } : step);
@@ -219,10 +217,7 @@ export class UndoPlan {
     if (!splitsTxns) this.#addOtherUndos();
   }
 
-  /**
-   * A wider undo does not write a key whose writes cancel each other. In a narrower selection, that key seems to lack
-   * its undo, and setting it back would tear the transactions that are not selected.
-   */
+  /** Finishing only a part of a wider undo's set would tear the transactions that are not selected now. */
   #leavePartsOfEarlier(): void {
     const { sets } = this;
     const spread = this.#search.spread();
@@ -230,7 +225,7 @@ export class UndoPlan {
     for (const [root, setIds] of this.#search.undosByRoot())
       if ([...setIds].some(isWider)) this.partOfEarlier.add(root);
     for (const root of sets.rootsWith('kept')) {
-      if (!this.partOfEarlier.has(root) && !sets.has(root, 'undoneAtOnce')) continue;
+      if (!this.partOfEarlier.has(root)) continue;
       this.meetsOtherUndo ||= sets.reasonToLeave(root) === undefined && !this.#choices.splitsTxns;
       sets.mark(root, 'left');
       sets.mark(root, 'leftInLog');
@@ -276,8 +271,7 @@ export class UndoPlan {
 
   #addStepOfSet(given: Step): void {
     const root = this.sets.rootOf(given.txn);
-    const returned = this.forced.has(root) ? 'changed' : 'none';
-    const step: Step = given.action === 'returned' ? { ...given, action: returned } : given;
+    const step: Step = { ...given, action: this.#actionInSet(given.action, root) };
     const torn = this.torn.get(root);
     if (torn !== undefined) torn.key ??= step.key.slice();
     else if (this.#choices.splitsTxns && !this.forced.has(root)) {
@@ -285,13 +279,19 @@ export class UndoPlan {
       return;
     }
     const reason = this.sets.reasonToLeave(root);
-    const isWrite = step.action === 'restore' || step.action === 'remove';
+    const writes = isWrite(step.action);
     if (torn === undefined && reason === 'outside' && this.#hasUnfinishedOutside)
       this.torn.set(root, { isCertain: false, key: step.key.slice() });
-    if (isWrite && reason === undefined && this.sets.isLarge(root)) this.nonAtomicKeys++;
-    const isChecked = step.action === 'none' && reason === undefined && !this.forced.has(root);
-    const txn = isWrite || isLeft(step.action) || isChecked ? root : 0;
-    this.#addStep({ ...step, txn, action: (isWrite && reason) || step.action });
+    if (writes && reason === undefined && this.sets.isLarge(root)) this.nonAtomicKeys++;
+    const action = !writes || reason === undefined ? step.action : step.action === 'rewrite' ? 'none' : reason;
+    const isChecked = action === 'none' && reason === undefined && !this.forced.has(root);
+    this.#addStep({ ...step, txn: isWrite(action) || isLeft(action) || isChecked ? root : 0, action });
+  }
+
+  #actionInSet(action: Action, root: number): Action {
+    if (action === 'returned') return this.forced.has(root) ? 'changed' : 'none';
+    const isUnwritten = !this.sets.has(root, 'hasEffect') && !this.setIds.has(root);
+    return action === 'rewrite' && isUnwritten ? 'none' : action;
   }
 
   #actionFor(damage: Damage, current: KeyState | undefined, target: KeyState | undefined): Action {
@@ -303,8 +303,9 @@ export class UndoPlan {
     if (later === 'extended' || (later === 'replaced' && holdsUpSet)) return 'changed';
     if (later !== 'nothing') return areAlike(current, target, RESTORED_EXPIRY_TOLERANCE_MS) ? 'none' : 'changed';
     if (isUnattributed) return 'gap';
-    if (areAlike(current, target, 0)) return 'none';
-    if (!this.#choices.includesLocks && (current?.lock === 'yes' || target?.lock === 'yes')) return 'lock';
+    const isLock = !this.#choices.includesLocks && (current?.lock === 'yes' || target?.lock === 'yes');
+    if (areAlike(current, target, 0)) return !isLock && (damage.txn !== 0 || damage.isOfUndo) ? 'rewrite' : 'none';
+    if (isLock) return 'lock';
     return target === undefined ? 'remove' : 'restore';
   }
 
@@ -313,6 +314,6 @@ export class UndoPlan {
     this.restoresDeletedKeys ||= step.action === 'restore' && step.expected === undefined;
     this.leavesTxns ||= step.txn !== 0 && isLeft(step.action);
     if (isLeft(step.action)) this.left.add(step);
-    else if (step.action === 'restore' || step.action === 'remove' || step.txn !== 0) this.steps.add(step);
+    else if (isWrite(step.action) || step.txn !== 0) this.steps.add(step);
   }
 }

@@ -20,17 +20,24 @@ export type LeftReason = (typeof LEFT_REASONS)[number];
 
 /**
  * `none`: the key is as it was before already. `undone`: an earlier undo has set it back. `returned`: a later write has,
- * which the plan lists if the rest of its transaction is undone on the operator's word.
+ * which the plan lists if the rest of its transaction is undone on the operator's word. `rewrite`: the selected writes
+ * cancel each other, and the undo writes the same state again. Without that mark, a narrower undo would set back a part
+ * of them a second time.
  */
-const ACTIONS = ['restore', 'remove', 'none', 'undone', 'returned', ...LEFT_REASONS] as const;
+const ACTIONS = ['restore', 'remove', 'rewrite', 'none', 'undone', 'returned', ...LEFT_REASONS] as const;
 export type Action = (typeof ACTIONS)[number];
 
-export const isLeft = (action: Action): action is LeftReason =>
-  action !== 'restore' && action !== 'remove' && action !== 'none' && action !== 'undone' && action !== 'returned';
+export const isLeft = (action: Action): action is LeftReason => LEFT_REASONS.includes(action as LeftReason);
+
+export const isWrite = (action: Action): boolean => action === 'restore' || action === 'remove' || action === 'rewrite';
+
+export const writeCount = ({ restore, remove, rewrite }: Readonly<Record<Action, number>>): number =>
+  restore + remove + rewrite;
 
 export const noCounts = (): Record<Action, number> => ({
   restore: 0,
   remove: 0,
+  rewrite: 0,
   none: 0,
   undone: 0,
   returned: 0,
@@ -53,9 +60,10 @@ export interface Step {
 }
 
 /** What a step that is not left does at a time, by which either state may have expired. */
-export const actionAt = ({ action, expected, target }: Step, nowMs: number): Action => {
-  if (action === 'none') return action;
-  return live(target, nowMs) ? 'restore' : live(expected, nowMs) ? 'remove' : 'none';
+export const actionAt = ({ action, txn, expected, target }: Step, nowMs: number): Action => {
+  if (action === 'none' || action === 'rewrite') return action;
+  if (live(target, nowMs)) return 'restore';
+  return live(expected, nowMs) ? 'remove' : txn === 0 ? 'none' : 'rewrite';
 };
 
 const writeState = (state: StoredValue | undefined, value: Uint8Array | undefined, to: ByteWriter): void => {
@@ -89,7 +97,7 @@ export class StepList implements Iterable<Step> {
     to.u8(ACTIONS.indexOf(action));
     to.varint(txn);
     writeState(expected, undefined, to);
-    writeState(target, action === 'restore' ? target?.value : undefined, to);
+    writeState(target, isWrite(action) ? target?.value : undefined, to);
     this.#order.writeUInt32BE(txn);
     this.#sort.add(txn === 0 ? NO_VALUE : this.#order, to.view());
   }

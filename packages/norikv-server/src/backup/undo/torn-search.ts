@@ -54,10 +54,9 @@ export class TornSearch {
       if (other !== undefined) this.underOtherUndo.set(sets.rootOf(txn), other);
     }
     if (damage.isBuiltUpon) sets.mark(txn, 'builtUpon');
-    // An undo with a narrower period also writes the keys whose selected writes cancel each other.
-    if (damage.isNil && undone !== 'some') return;
-    if (damage.isUndone && setId === 0) sets.mark(txn, 'undoneAtOnce');
-    else if (damage.isUndone) addTo(this.#undos, sets.rootOf(txn), setId);
+    // Its value is right with and without the transactions, so only an undo's write says anything about the set.
+    if (damage.isNil && (isInDoubt || (undone === 'none' && setId === 0))) return;
+    if (damage.isUndone && setId !== 0) addTo(this.#undos, sets.rootOf(txn), setId);
     if (damage.mayHideUndo) this.hiddenInGaps.push(txn);
     if (setBackId !== 0 && damage.isUndone) this.#begun.set(setBackId, txn);
     else if (setBackId !== 0 && !isInDoubt) this.#redone.add(setBackId);

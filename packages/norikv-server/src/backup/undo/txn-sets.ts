@@ -27,8 +27,8 @@ const MARKS = {
   unlogged: 128,
   /** The log has a reason to leave it, so no undo has begun it since. */
   leftInLog: 256,
-  /** An undo in one request has set a key back. */
-  undoneAtOnce: 512,
+  /** Undoing it changes a key, or takes back an undo. */
+  hasEffect: 512,
 } as const;
 
 /**

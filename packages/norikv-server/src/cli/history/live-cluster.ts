@@ -155,7 +155,10 @@ export class LiveCluster implements UndoTarget {
       if (part !== undefined || !this.#isMarkingWhole)
         this.#client.skipToSequence(undoSequence(this.#block++, part?.position ?? 'whole', part?.setId ?? 0));
       this.#isMarkingWhole = part === undefined;
-      return writes.length === 1 ? this.#writeOne(writes[0]!) : this.#writeAll(writes);
+      const first = writes[0]!;
+      // Only a transaction can delete a key on the condition that it is absent.
+      const isPlain = writes.length === 1 && (first.kind === 'put' || first.ifVersion !== undefined);
+      return isPlain ? this.#writeOne(first) : this.#writeAll(writes);
     }, systemClock);
   }
 

@@ -3,6 +3,7 @@ import type { NoriClient } from 'norikv-client';
 import { BackupError } from '../../backup/backup-error.js';
 import { UndoRun } from '../../backup/undo/apply.js';
 import { UndoPlan } from '../../backup/undo/plan.js';
+import { writeCount } from '../../backup/undo/step.js';
 import { asWord } from '../../config/text.js';
 import { abortable } from '../../core/time/waiting.js';
 import { formatTime } from '../backup/time.js';
@@ -18,7 +19,8 @@ import { describeTorn, tornJson, undoIncomplete } from './torn-report.js';
 import { countsJson, countsText, planText, planWarnings, printSteps } from './undo-report.js';
 
 const SAMPLE_KEYS = 10;
-const UNSEEN_DELETES = 'If an application has deleted an absent key after the latest backup, the plan restores it.';
+const UNSEEN_DELETES =
+  'If an application has deleted an absent key after the latest backup, the plan restores it. So it does if a wider undo has found the key absent since.';
 const UNSEEN_UNDOS =
   "Without an admin's token, this command cannot see an undo with another selection that was interrupted after the latest backup. If there was one, the transactions that are left may be undone in part.";
 
@@ -91,7 +93,7 @@ class UndoCommand {
     if (!hasLogs && plan.restoresDeletedKeys) progress.note(`WARNING: ${UNSEEN_DELETES} ${backupAdvice(flags)}`);
     if (!hasLogs && plan.leavesTxns) progress.note(`WARNING: ${UNSEEN_UNDOS} ${backupAdvice(flags)}`);
 
-    const keyCount = plan.counts.restore + plan.counts.remove;
+    const keyCount = writeCount(plan.counts);
     const askOperator = (): Promise<boolean> => abortable(confirm(keyCount), scratch.environment.signal);
     const applied = flags.yes ?? (keyCount > 0 && (await cluster.following(scratch, askOperator)));
     if (applied) await this.#apply(archive, plan, cluster);
@@ -160,10 +162,10 @@ class UndoCommand {
   }
 
   async #apply({ scratch, progress }: OpenArchive, plan: UndoPlan, cluster: LiveCluster): Promise<void> {
-    const total = plan.counts.restore + plan.counts.remove;
+    const total = writeCount(plan.counts);
     if (total === 0) return;
     const describe = (): string => {
-      const done = run.counts.restore + run.counts.remove;
+      const done = writeCount(run.counts);
       return `${progress.bar(done / total)}Undone ${done} of ${total} keys`;
     };
     const run: UndoRun = new UndoRun(plan, cluster, scratch, async (steps) => {

@@ -33,7 +33,7 @@ const stepJson = ({ key, action, txn }: Step): string => {
 function* linesOf(steps: Iterable<Step>, output: OutputFormat, limit: number): Generator<string, void> {
   let count = 0;
   for (const step of steps) {
-    if (step.action === 'none') continue;
+    if (step.action === 'none' || step.action === 'rewrite') continue;
     if (count++ === limit) {
       if (output !== 'json') yield '... --verbose lists all keys to restore and remove\n';
       return;
@@ -55,7 +55,7 @@ const leftOf = (counts: Counts): number => LEFT_REASONS.reduce((sum, reason) => 
 export const countsJson = (counts: Counts): object => ({
   restored: counts.restore,
   removed: counts.remove,
-  unchanged: counts.none + counts.undone,
+  unchanged: counts.none + counts.rewrite + counts.undone,
   left: leftOf(counts),
 });
 
@@ -72,6 +72,7 @@ export const planText = ({ counts, clients }: UndoPlan, period: string): string 
     ['', String(counts.restore), 'to restore'],
     ['', String(counts.remove), 'to remove'],
     ...(counts.none > 0 ? [['', String(counts.none), 'as before already']] : []),
+    ...(counts.rewrite > 0 ? [['', String(counts.rewrite), 'as before already, to write again unchanged']] : []),
     ...(counts.undone > 0 ? [['', String(counts.undone), 'undone already']] : []),
     ...LEFT_REASONS.filter((reason) => counts[reason] > 0).map((reason) => [
       '',
@@ -83,7 +84,7 @@ export const planText = ({ counts, clients }: UndoPlan, period: string): string 
 };
 
 export const planWarnings = (
-  { clients, hasIncrements, nonAtomicKeys, mayShareIds, forced, meetsOtherUndo, followsOtherUndo, counts }: UndoPlan,
+  { clients, hasIncrements, nonAtomicKeys, mayShareIds, forced, meetsOtherUndo }: UndoPlan,
   chosen: readonly string[] | undefined,
 ): string[] => {
   const ids = [...clients.keys()];
@@ -98,9 +99,6 @@ export const planWarnings = (
       'The keys that are left keep their part of a transaction whose other keys are undone. Correct them.',
     meetsOtherUndo &&
       'Some keys are left because an undo with another selection has written them or their transactions. Undo that one first, and then select its writes too.',
-    followsOtherUndo &&
-      counts.restore + counts.remove > 0 &&
-      'An undo with another selection has run since the start of this period. If it included these writes, this plan may undo some of them twice: undo that one first.',
     nonAtomicKeys > 0 &&
       `The transactions of ${nonAtomicKeys} keys are too large or too connected for one request. Readers can see them undone in part while the command runs.`,
   ].flatMap((warning) => (warning ? `WARNING: ${warning}` : []));

@@ -1,7 +1,6 @@
 // Undoes writes that earlier undos have already set back or redone.
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { undoIncomplete } from '../../../src/cli/history/torn-report.js';
-import { planWarnings } from '../../../src/cli/history/undo-report.js';
 import { backUp, backupCount, bad, good, interruptAfter, planOf, start, stop, tornOf } from './harness.js';
 
 vi.setConfig({ testTimeout: 300_000, hookTimeout: 300_000 });
@@ -225,14 +224,46 @@ test('a narrower undo after a complete one leaves a key whose writes had cancell
   expect(await valuesOf('sum')).toEqual(['100', '100', '100']);
 });
 
-test('a narrower undo warns if the complete one has written none of its keys (rule 26)', async () => {
-  await putAll(['refund:a', 'refund:b'], 'old');
-  const { from } = await during('refund', () => putAll(['refund:a', 'refund:b', 'refund:fee'], 'bad'));
-  const second = await during('refund', () => putAll(['refund:a', 'refund:b'], 'old'));
-  const warningsOf = async () => planWarnings((await planOf('refund', 'refund:', second)).plan, undefined).join();
-  expect(await warningsOf()).not.toContain('twice');
-  await undo('refund', { ...second, from });
-  expect(await warningsOf()).toContain('twice');
+test.each([
+  ['refund', 'old', {}],
+  ['split', 'old', { splitsTxns: true }],
+  ['absent', undefined, {}],
+])('a narrower undo leaves writes that cancelled out in a complete one: %s (rule 26)', async (name, old, choices) => {
+  const keys = [...'abcd'].map((key) => `${name}:${key}`);
+  const reset = () => (old ? putAll(keys, old) : bad.txn({ writes: keys.map((key) => ({ type: 'delete', key })) }));
+  await reset();
+  const { from } = await during(name, () => putAll([...keys, `${name}:fee`], 'bad'));
+  const second = await during(name, reset);
+  const both = { ...second, ...choices, from };
+  const wide = await during(name, async () => expect(await undo(name, both)).toMatchObject({ remove: 1, rewrite: 4 }));
+  expect(await undo(name, both)).toMatchObject({ undone: 5, rewrite: 0, torn: '' });
+  expect(await undo(name, second)).toMatchObject({ restore: 0, changed: 4, torn: '' });
+  expect(await valuesOf(name)).toEqual(old ? keys.map(() => old) : []);
+  await undo(name, wide);
+  await undo(name, second);
+  expect(await valuesOf(name)).toEqual(new Array(5).fill('bad'));
+});
+
+test('transactions that cancel each other entirely are not written', async () => {
+  const keys = ['void:a', 'void:b'];
+  await putAll(keys, 'old');
+  const incident = await during('void', () => putAll(keys, 'bad').then(() => putAll(keys, 'old')));
+  expect(await undo('void', incident, interruptAfter(0))).toMatchObject({ none: 2, rewrite: 0 });
+});
+
+test.each([
+  ['first', 'z'],
+  ['last', 'a'],
+])('a repeat finishes a set whose %s request changes no value (rule 26)', async (name, fee) => {
+  const keys = Array.from({ length: 500 }, (_, at) => `${name}:k${at}`);
+  await putAll(keys, 'old');
+  const { from } = await during(name, () => putAll([...keys, `${name}:${fee}`], 'bad'));
+  const second = await during(name, () => putAll(keys, 'old'));
+  await expect(undo(name, { ...second, from }, interruptAfter(1))).rejects.toThrow('lost');
+  expect(await undo(name, { ...second, from })).toMatchObject({ undone: 500, torn: '' });
+  expect(await undo(name, second)).toMatchObject({ restore: 0, torn: '' });
+  expect(await good.getString(keys[0])).toBe('old');
+  expect(await good.count({ prefix: `${name}:` })).toBe(500);
 });
 
 test('a new undo does not continue a complete one whose set it shares a key with (rule 26)', async () => {

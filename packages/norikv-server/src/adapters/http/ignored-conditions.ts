@@ -3,6 +3,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { intendedOption, isSwitchedOff, isWithinEdits, OTHER_CONDITION, plainName } from 'nori-observe/option-names';
 import { excerpt } from '../../domain/excerpt.js';
 import { NodeError } from '../../domain/node-error.js';
+import { BodyTooLarge } from './read-body.js';
 import { type RouteContext, readRouteBody } from './route-context.js';
 
 /** Enough to read a body that was sent by mistake, and to explain that. */
@@ -65,7 +66,11 @@ export const refuseConditionHeaders = ({ headers }: IncomingMessage, refusal?: s
 /** For a delete without a version. Some programs send a body with every request, so any other is ignored. */
 export const refuseConditionInBody = async (response: ServerResponse, context: RouteContext): Promise<void> => {
   if (Number(response.req.headers['content-length']) > STRAY_BODY_BYTES_MAX) return;
-  const body = await readRouteBody(response, 'The body', STRAY_BODY_BYTES_MAX, context);
-  if (hasCondition(Buffer.from(body).toString()))
+  const body = await readRouteBody(response, 'The body', STRAY_BODY_BYTES_MAX, context).catch((error: unknown) => {
+    if (!(error instanceof BodyTooLarge)) throw error;
+    response.req.resume();
+    return undefined;
+  });
+  if (body !== undefined && hasCondition(Buffer.from(body).toString()))
     throw invalid('A delete ignores its body: pass if_version in the query');
 };

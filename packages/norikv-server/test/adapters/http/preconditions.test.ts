@@ -160,9 +160,11 @@ test('a write ignores the dates of RFC 9110, and a delete an unrelated body', as
     '{}',
     '{"reason":"if_version", "check": false, "client": {"version": "1.4"}}',
     'x'.repeat(70_000),
+    // Its length is not announced.
+    new Blob(['x'.repeat(200_000)]).stream(),
   ]) {
     await call('PUT', { 'iframe-id': '1' });
-    expect((await fetch(`${server.url}/kv/a`, { method: 'DELETE', body })).status).toBe(200);
+    expect((await fetch(`${server.url}/kv/a`, { method: 'DELETE', body, duplex: 'half' })).status).toBe(200);
   }
   const tag = (await call('PUT')).headers.get('etag');
   const repeated = { method: 'DELETE', headers: { 'if-match': tag }, body: `{"version":${tag}}` };

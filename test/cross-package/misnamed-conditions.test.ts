@@ -67,6 +67,42 @@ describe.each(Object.entries(WRITES))('a %s', (_, write) => {
   test('accepts other unknown names', async () => expect(await accepted(OTHERS)).toEqual(OTHERS));
 });
 
+test("a misnamed condition is refused as a class's getter too", async () => {
+  class Base {
+    get ifAbsnet() {
+      return true;
+    }
+  }
+  class Options extends Base {}
+  class Record {
+    get version() {
+      return 1;
+    }
+    get ifAbsent() {
+      return false;
+    }
+  }
+  const operation = Object.assign(new Options(), put);
+  const writes = [
+    () => check(new Options(), calls.PUT),
+    () => check(operation, calls.BATCH_PUT),
+    () => level.lsm.put('k', 'v', new Options()),
+    () => level.lsm.batch([operation]),
+    () => level.lsm.batch([put], new Options()),
+  ];
+  for (const write of writes) await expect(async () => write(), String(write)).rejects.toThrow('ifAbsnet');
+  check(new Record(), calls.PUT);
+  await level.lsm.put('k', 'v', new Record());
+});
+
+test('nori-lsm refuses a misspelled version of an absent key, as it does the right spelling', async () => {
+  for (const name of ['ifVersion', 'ifVerison', 'expectedVersion']) {
+    await expect(async () => level.lsm.put('k', 'v', { [name]: undefined })).rejects.toThrow('ifVersion');
+    await expect(async () => level.lsm.batch([{ ...put, [name]: undefined }])).rejects.toThrow('ifVersion');
+  }
+  await level.lsm.put('k', 'v', { version: undefined, nx: undefined, user: undefined });
+});
+
 test('a delete refuses a misnamed version', async () => {
   const options = { onlyIfVersion: 1 };
   expect(() => check(options, calls.DELETE)).toThrow('ifVersion');

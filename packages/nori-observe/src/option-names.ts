@@ -103,6 +103,31 @@ export const intendedOption = <Option extends string>(
   );
 };
 
+const gettersByPrototype = new WeakMap<object, readonly string[]>();
+
+/** The getters of an instance's class that stand for a condition. A record's own `version` is none. */
+export const conditionGetters = (options: object): readonly string[] => {
+  const prototype = Object.getPrototypeOf(options) as object | null;
+  if (prototype === null) return [];
+  const isCondition = (name: string): unknown =>
+    name !== 'version' &&
+    Object.getOwnPropertyDescriptor(prototype, name)!.get &&
+    intendedOption(name, ['ifAbsent', 'ifVersion', 'ifExists', OTHER_CONDITION], () => undefined);
+  const names = gettersByPrototype.get(prototype) ?? [
+    ...Object.getOwnPropertyNames(prototype).filter(isCondition),
+    ...conditionGetters(prototype),
+  ];
+  gettersByPrototype.set(prototype, names);
+  return names;
+};
+
+/** The names to check: those of `for … in`, and the {@link conditionGetters}, which that skips. */
+export const namesOf = (options: object): string[] => {
+  const names = [...conditionGetters(options)];
+  for (const name in options) names.push(name);
+  return names;
+};
+
 /** Whether the value of a misnamed option asks for nothing, so that ignoring it is right. */
 export const isSwitchedOff = (name: string, value: unknown, option: string): boolean => {
   // In Deno KV, a null version requires an absent key.

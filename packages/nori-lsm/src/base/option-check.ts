@@ -2,7 +2,7 @@
 // gives a wrong result: a bound that leaves a range open, a limit on a range delete, or a condition. Any other causes
 // one process warning.
 import { isBytes } from 'nori-io';
-import { isSwitchedOff } from 'nori-observe/option-names';
+import { conditionGetters, isSwitchedOff, namesOf } from 'nori-observe/option-names';
 import { type CallShape, DELETE, GET, KEY_OPERATION } from './call-shapes.js';
 import { invalid } from './errors.js';
 import { adviceFor, type Meaning, meaningOf } from './option-meanings.js';
@@ -30,10 +30,13 @@ export const forgetWarnings = (): void => {
   warnings.clear();
 };
 
-/** Whether `call` has every name in `options`. Allocates nothing. */
+const hasConditionGetter = (options: object | null): boolean =>
+  options !== null && options.constructor !== Object && conditionGetters(options).length > 0;
+
+/** Whether `call` has every name in `options`. Allocates nothing for a plain object. */
 export const hasKnownNames = (options: object, { names }: CallShape): boolean => {
   for (const name in options) if (names[name] !== true) return false;
-  return true;
+  return !hasConditionGetter(options) || conditionGetters(options).every((name) => names[name] === true);
 };
 
 /**
@@ -69,7 +72,7 @@ export const checkReadOptions = (options: object): void => {
 
 /** {@link checkOptions} for a put or delete. */
 export const checkWriteOptions = (options: object, call: CallShape): void => {
-  let isKnown = true;
+  let isKnown = !hasConditionGetter(options);
   for (const name in options) {
     if (name !== 'ttlMs' && name !== 'durability' && name !== 'ifVersion' && name !== 'ifAbsent') isKnown = false;
   }
@@ -84,6 +87,7 @@ export const checkKeyOperation = (operation: object, call: CallShape = KEY_OPERA
     checkOptions(operation, call);
     return;
   }
+  if (hasConditionGetter(operation)) checkOptions(operation, call);
 };
 
 const kindOf = (value: unknown): string => Object.prototype.toString.call(value).slice(8, -1);
@@ -97,8 +101,9 @@ const isRecord = (value: unknown): value is Properties =>
 /** A refused call causes no warning. */
 const checkUnknown = (options: Properties, call: CallShape, range: KeyBounds): void => {
   let unreported: [string, UnknownName][] | undefined;
-  for (const name in options) {
-    if (call.names[name] === true || name in Object.prototype || options[name] === undefined) continue;
+  for (const name of namesOf(options)) {
+    if (call.names[name] === true || name in Object.prototype) continue;
+    if (options[name] === undefined && !meansVersion(name, call)) continue;
     const unknown = lookUp(name, options[name], call);
     if (changesResult(options, name, call, range)) refuse(name, call, adviceFor(unknown.meaning, call));
     if (/^(opt(ion)?s|where|query|selector)$/.test(name)) checkNested(options[name], name, call, range);
@@ -111,6 +116,13 @@ const checkUnknown = (options: Properties, call: CallShape, range: KeyBounds): v
     warn(`${call.title} ignores the option ${quote(name)}. ${adviceFor(meaning, call)}`);
   }
 };
+
+/**
+ * `ifVersion: entry?.version` is refused for an absent key, so its misspellings must be too. A bare `version` is more
+ * often a field of a record.
+ */
+const meansVersion = (name: string, call: CallShape): boolean =>
+  call.names.ifVersion === true && name !== 'version' && lookUp(name, undefined, call).meaning?.option === 'ifVersion';
 
 /** Refuses a bound or condition that is one level too deep, as in `{ options: { ifAbsent: true } }`. */
 const checkNested = (nested: unknown, name: string, call: CallShape, range: KeyBounds): void => {
@@ -137,7 +149,8 @@ const lookUp = (given: string, value: unknown, call: CallShape): UnknownName => 
 const changesResult = (options: Properties, name: string, call: CallShape, range: KeyBounds): boolean => {
   const value = options[name];
   const { meaning } = lookUp(name, value, call);
-  if (value === undefined || meaning?.hazard === undefined || !call.refused?.includes(meaning.hazard)) return false;
+  if (value === undefined && !meansVersion(name, call)) return false;
+  if (meaning?.hazard === undefined || !call.refused?.includes(meaning.hazard)) return false;
   if (meaning.hazard === 'condition') return losesCondition(options, name, meaning.option, call);
   if (value === null || typeof value === 'boolean' || typeof value === 'function') return false;
   if (meaning.hazard === 'bound') return leavesOpen(range, meaning.option, value);

@@ -6,6 +6,7 @@ import {
   isSwitchedOff,
   type KnownOption,
   misspelledOption,
+  namesOf,
   OTHER_CONDITION,
 } from 'nori-observe/option-names';
 import { invalidArgument, valueText } from './errors.js';
@@ -225,7 +226,7 @@ export const optionChecker = (warn: (message: string) => void): CallChecker => {
       throw invalidArgument(`${method} has no option ${valueText(name)}, so nothing was sent. ${advice}`);
     };
     const ignored = new Map<string, string>();
-    for (const name in options) {
+    for (const name of namesOf(options)) {
       const value = call.names.has(name) || name in Object.prototype ? undefined : options[name];
       if (value === undefined) continue;
       if (call.isStrict) refuse(name, `It takes ${[...call.names].join(', ') || 'none'}, as in ${call.form}`);
@@ -245,15 +246,13 @@ export const optionChecker = (warn: (message: string) => void): CallChecker => {
   return <Options>(options: Options, call: CallShape, extra?: unknown): Options => {
     // As in `keys.map(db.get, db)`, which passes an index and the array.
     if (typeof options === 'number' && Array.isArray(extra)) return {} as Options;
-    if (typeof options !== 'object' || options === null || options.constructor !== Object) checkKind(options, call);
+    let isKnown = typeof options === 'object' && options?.constructor === Object;
+    if (!isKnown) checkKind(options, call);
     if (extra !== undefined && extra !== null) {
       throw invalidArgument(`${methodOf(call)} got too many arguments; pass one options object, as in ${call.form}`);
     }
-    for (const name in options) {
-      if (call.names.has(name)) continue;
-      checkUnknown(options as Properties, call);
-      break;
-    }
+    for (const name in options) isKnown &&= call.names.has(name);
+    if (!isKnown) checkUnknown(options as Properties, call);
     return options;
   };
 };

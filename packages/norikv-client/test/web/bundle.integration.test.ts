@@ -6,7 +6,7 @@ import { type BuildOptions, build } from 'esbuild';
 import { beforeAll, expect, test } from 'vitest';
 import { FakeWeb } from '../support/fake-web.js';
 
-const GZIP_BYTES_MAX = 45 * 1024;
+const GZIP_BYTES_MAX = 46 * 1024;
 const src = join(import.meta.dirname, '../../src');
 
 let code: string;

@@ -13,7 +13,7 @@ import type { ExternalSort } from './external-sort.js';
 import { EventCodec, type EventContext, type KeyEvent, NO_CONTEXT } from './key-event.js';
 import { guessLock, type KeyWrite, writeOfChange, writesOfRequest } from './request-writes.js';
 import type { ScratchSpace } from './scratch-space.js';
-import { markOf, NO_UNDO, type UndoMark } from './undo-mark.js';
+import { isUndo, markOf, NO_UNDO, type UndoMark } from './undo-mark.js';
 
 export interface HistoryQuery {
   readonly prefix: Uint8Array;
@@ -159,7 +159,8 @@ export class WriteRecorder {
     isTxn: boolean,
   ): EventContext {
     const phase = phaseOf(this.#query.period, backup, group, index, timeMs);
-    const txn = isTxn && phase === 'within' ? ++this.txnCount : 0;
+    const isNumbered = phase === 'within' || (phase !== 'before' && isUndo({ undo, setId }));
+    const txn = isTxn && isNumbered ? ++this.txnCount : 0;
     const isPartial = writes.some(({ key, isChange }) => isChange && !this.#selects(key));
     return { timeMs, phase, clientId, txn, isPartial, undo, setId, source: 'log', replay, part: '' };
   }

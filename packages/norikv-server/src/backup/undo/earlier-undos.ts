@@ -6,8 +6,6 @@ interface Requests {
   txn: number;
   hasFirst: boolean;
   hasUnselected: boolean;
-  /** It has set back writes that are not selected now. */
-  isWider: boolean;
   firstMs: number;
   /** One for each run. */
   readonly clients: Set<string>;
@@ -40,18 +38,17 @@ export class EarlierUndos {
     if (setId === 0) return;
     let requests = this.#bySetId.get(setId);
     if (requests === undefined) {
-      requests = { txn: 0, hasFirst: false, hasUnselected: false, isWider: false, firstMs: timeMs, clients: new Set() };
+      requests = { txn: 0, hasFirst: false, hasUnselected: false, firstMs: timeMs, clients: new Set() };
       this.#bySetId.set(setId, requests);
     }
     requests.clients.add(clientId);
     requests.firstMs = Math.min(requests.firstMs, timeMs);
     requests.hasFirst ||= undo === 'first';
     requests.hasUnselected ||= !isSelected;
-    requests.isWider ||= !isSelected && !isReversal;
     if (isTarget) requests.txn = this.#sets.join(requests.txn, txn);
   }
 
-  requestsOf(setId: number): Readonly<Pick<Requests, 'clients' | 'firstMs' | 'isWider'>> {
+  requestsOf(setId: number): Readonly<Pick<Requests, 'clients' | 'firstMs'>> {
     return this.#bySetId.get(setId)!;
   }
 

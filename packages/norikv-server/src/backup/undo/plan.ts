@@ -5,6 +5,7 @@ import type { ScratchSpace } from '../history/scratch-space.js';
 import { isUndo } from '../history/undo-mark.js';
 import { areAlike, Damage, RESTORED_EXPIRY_TOLERANCE_MS } from './damage.js';
 import { EarlierUndos } from './earlier-undos.js';
+import { OtherUndos } from './other-undos.js';
 import { type Action, isLeft, isWrite, noCounts, type Step, StepList } from './step.js';
 import { TornSearch } from './torn-search.js';
 import { TxnSets } from './txn-sets.js';
@@ -38,8 +39,9 @@ export interface TornSet {
  *  1. For each key, find the selected writes at the end of its history ({@link Damage}). The state before them is its
  *     target. If an undo has set them back, the key is done. If another write follows them, the key is left.
  *  2. Join the transactions among those writes into sets ({@link TxnSets}).
- *  3. When all keys are known, leave every set that has a key which is left, or which is outside the selection. Find
- *     the transactions of which an earlier undo has set back only a part ({@link TornSearch}).
+ *  3. When all keys are known, leave every set that has a key which is left, or which is outside the selection, or that
+ *     would take back a part of another undo ({@link OtherUndos}). Find the transactions of which an earlier undo has
+ *     set back only a part ({@link TornSearch}).
  *
  * The plan has no state outside the backups and the cluster: the log shows which writes are an undo's.
  */
@@ -64,7 +66,7 @@ export class UndoPlan {
   readonly setIds = new Map<number, number>();
   /** The sets that are undone as far as possible on the operator's word. Their undo stays unfinished. */
   readonly forced = new Set<number>();
-  /** The sets that are only a part of what an earlier undo in several requests has selected. */
+  /** The sets that are only a part of what an earlier undo has selected. */
   readonly partOfEarlier = new Set<number>();
   /** The clients of the undos that have torn a set. */
   readonly undoClients = new Set<string>();
@@ -76,13 +78,16 @@ export class UndoPlan {
   meetsOtherUndo = false;
   /** Whether an undo that has written a key which is left is unfinished. */
   meetsUnfinishedUndo = false;
+  /** When an unfinished undo of another selection began, whose remaining keys may be among those of the steps. */
+  foreignUndoMs: number | undefined;
+  /** An unfinished undo has written under another prefix, perhaps the other keys of the selected transactions. */
+  readonly hasUnfinishedOutside: boolean;
   /** The time of the first write of {@link undoClients} in those sets. */
   undoSinceMs = Number.POSITIVE_INFINITY;
   readonly #history: History;
   readonly #earlier: EarlierUndos;
   readonly #search: TornSearch;
-  /** An unfinished undo has written under another prefix, perhaps the other keys of the selected transactions. */
-  readonly #hasUnfinishedOutside: boolean;
+  readonly #others: OtherUndos;
   readonly #choices: UndoChoices;
   readonly #nowMs: number;
   /** The steps that wait for step 3. */
@@ -90,6 +95,7 @@ export class UndoPlan {
   #last: KeyChange | undefined;
   #damage: Damage | undefined;
   #hasChangedInGap = false;
+  #firstSelectedMs = Number.POSITIVE_INFINITY;
 
   private constructor(
     history: History,
@@ -102,7 +108,8 @@ export class UndoPlan {
     this.#nowMs = nowMs;
     this.sets = new TxnSets(history.txnCount);
     this.#earlier = new EarlierUndos(history, this.sets);
-    this.#hasUnfinishedOutside = [...history.setsOutside].some((setId) => history.isUnfinished(setId));
+    this.hasUnfinishedOutside = [...history.setsOutside].some((setId) => history.isUnfinished(setId));
+    this.#others = new OtherUndos(history, this.sets);
     this.#search = new TornSearch(history, this.sets);
     [this.steps, this.left, this.#ofTxns] = lists;
   }
@@ -139,8 +146,9 @@ export class UndoPlan {
     const isReversal = damage?.follow(change) ?? false;
     const isSelected = mayBeSelected(change, clients);
     this.#earlier.add(change, isSelected, isReversal);
+    if (isSelected && (before !== after || isUndo(origin))) this.#addSelected(change, isAttributed, isReversal);
+    if (isUndo(origin)) this.#others.add(change, isSelected || isReversal);
     if (isSelected) {
-      if (before !== after || isUndo(origin)) this.#addSelected(change, isAttributed, isReversal);
       // It has taken back an unfinished undo, so undoing it would tear the transactions again.
       if (damage === undefined && isUndo(origin) && this.#history.isUnfinished(previous?.setId ?? 0))
         this.sets.mark(origin.txn, 'outside');
@@ -158,7 +166,11 @@ export class UndoPlan {
     const { kind, before, origin, isInGap } = change;
     const earlier = this.#damage;
     const isNew = earlier === undefined || earlier.later === 'replaced' || (earlier.isUndone && !isReversal);
-    if (isNew && earlier !== undefined) this.#search.add(earlier, true);
+    if (isNew && earlier !== undefined) {
+      this.#search.add(earlier, true);
+      this.#others.endDamage(earlier.txn);
+    }
+    this.#firstSelectedMs = Math.min(this.#firstSelectedMs, origin.timeMs);
     const damage = isNew ? new Damage(before, this.#nowMs) : earlier;
     this.#damage = damage;
     if (isNew || !isReversal) damage.addSelected(change);
@@ -174,10 +186,14 @@ export class UndoPlan {
 
   #endKey(): void {
     const damage = this.#damage;
+    this.#others.endKey();
     if (damage === undefined) return;
     const { key, after: expected, origin } = this.#last!;
+    const action = this.#actionFor(damage, liveAt(expected, this.#nowMs), liveAt(damage.target, this.#nowMs));
+    // A key without a transaction still needs a set if it takes back an undo of several keys.
+    if (isWrite(action)) damage.txn ||= this.#others.txnOfDamage;
     const { txn, target } = damage;
-    const action = this.#actionFor(damage, liveAt(expected, this.#nowMs), liveAt(target, this.#nowMs));
+    this.#others.endDamage(txn);
     const isInDoubt = damage.later === 'nothing' && this.#hasChangedInGap;
     if (isInDoubt || (damage.wasAbsentInGap && action === 'restore')) this.guessedKeys++;
     this.meetsOtherUndo ||= action === 'changed' && isUndo(origin);
@@ -217,19 +233,21 @@ export class UndoPlan {
     if (!splitsTxns) this.#addOtherUndos();
   }
 
-  /** Finishing only a part of a wider undo's set would tear the transactions that are not selected now. */
   #leavePartsOfEarlier(): void {
     const { sets } = this;
-    const spread = this.#search.spread();
-    const isWider = (setId: number): boolean => spread.has(setId) || this.#earlier.requestsOf(setId).isWider;
-    for (const [root, setIds] of this.#search.undosByRoot())
-      if ([...setIds].some(isWider)) this.partOfEarlier.add(root);
-    for (const root of sets.rootsWith('kept')) {
-      if (!this.partOfEarlier.has(root)) continue;
-      this.meetsOtherUndo ||= sets.reasonToLeave(root) === undefined && !this.#choices.splitsTxns;
-      sets.mark(root, 'left');
+    const { splitsTxns, finishesTxns } = this.#choices;
+    const { overlapping, foreign } = this.#others.end();
+    for (const [root, reason] of overlapping) {
+      this.partOfEarlier.add(root);
+      if (!sets.has(root, 'hasEffect')) continue;
+      this.meetsOtherUndo ||= sets.reasonToLeave(root) === undefined && !splitsTxns;
+      sets.mark(root, reason);
       sets.mark(root, 'leftInLog');
     }
+    if (splitsTxns || finishesTxns) return;
+    // An undo has selected only writes that preceded it.
+    const startsMs = foreign.map((setId) => this.#earlier.requestsOf(setId).firstMs);
+    this.foreignUndoMs = startsMs.find((startMs) => startMs >= this.#firstSelectedMs);
   }
 
   #forceTorn(): void {
@@ -280,7 +298,7 @@ export class UndoPlan {
     }
     const reason = this.sets.reasonToLeave(root);
     const writes = isWrite(step.action);
-    if (torn === undefined && reason === 'outside' && this.#hasUnfinishedOutside)
+    if (torn === undefined && reason === 'outside' && this.hasUnfinishedOutside)
       this.torn.set(root, { isCertain: false, key: step.key.slice() });
     if (writes && reason === undefined && this.sets.isLarge(root)) this.nonAtomicKeys++;
     const action = !writes || reason === undefined ? step.action : step.action === 'rewrite' ? 'none' : reason;

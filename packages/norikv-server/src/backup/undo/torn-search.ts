@@ -2,9 +2,6 @@ import type { History } from '../history/history.js';
 import type { Damage } from './damage.js';
 import type { TxnSets } from './txn-sets.js';
 
-const addTo = (sets: Map<number, Set<number>>, key: number, value: number): void =>
-  void sets.set(key, (sets.get(key) ?? new Set<number>()).add(value));
-
 /**
  * Finds the sets of transactions of which an earlier undo in several requests has set back only a part.
  *
@@ -29,10 +26,6 @@ export class TornSearch {
   readonly #loggedDoubts = new Set<number>();
   /** The set IDs of the undos of which a key has been redone. */
   readonly #redone = new Set<number>();
-  /** By transaction: the set IDs of the undos in several requests that have set back its keys. */
-  readonly #undos = new Map<number, Set<number>>();
-  /** The unfinished undos that have written a key whose selected writes belong to no transaction. */
-  readonly #withLoneKey = new Set<number>();
 
   constructor(history: History, sets: TxnSets) {
     this.#history = history;
@@ -43,10 +36,7 @@ export class TornSearch {
   add(damage: Damage, isKeyLeft: boolean): void {
     const sets = this.#sets;
     const { txn, undone, isInDoubt, setId, setBackId, firstSetBackId } = damage;
-    if (txn === 0) {
-      if (this.#history.isUnfinished(setId)) this.#withLoneKey.add(setId);
-      return;
-    }
+    if (txn === 0) return;
     if ((isKeyLeft && !damage.isUndone) || damage.mayBeOtherUndo) sets.mark(txn, 'left');
     if (isKeyLeft && !damage.isUndone) {
       if (!damage.isFollowerUnlogged) sets.mark(txn, 'leftInLog');
@@ -56,7 +46,6 @@ export class TornSearch {
     if (damage.isBuiltUpon) sets.mark(txn, 'builtUpon');
     // Its value is right with and without the transactions, so only an undo's write says anything about the set.
     if (damage.isNil && (isInDoubt || (undone === 'none' && setId === 0))) return;
-    if (damage.isUndone && setId !== 0) addTo(this.#undos, sets.rootOf(txn), setId);
     if (damage.mayHideUndo) this.hiddenInGaps.push(txn);
     if (setBackId !== 0 && damage.isUndone) this.#begun.set(setBackId, txn);
     else if (setBackId !== 0 && !isInDoubt) this.#redone.add(setBackId);
@@ -80,25 +69,6 @@ export class TornSearch {
   /** The undos whose set ID a run must use, each with a transaction. That of a complete one would hide an interruption. */
   toContinue(): [setId: number, txn: number][] {
     return [...this.#begun].filter(([setId]) => this.#history.isUnfinished(setId) || this.#redone.has(setId));
-  }
-
-  /** The set IDs of the undos that have set back keys of each set. */
-  undosByRoot(): Map<number, Set<number>> {
-    const byRoot = new Map<number, Set<number>>();
-    for (const [txn, setIds] of this.#undos) for (const setId of setIds) addTo(byRoot, this.#sets.rootOf(txn), setId);
-    return byRoot;
-  }
-
-  /** The unfinished undos whose keys lie in several sets of this selection, which is therefore narrower than theirs. */
-  spread(): Set<number> {
-    const spread = new Set(this.#withLoneKey);
-    const roots = new Map<number, number>();
-    for (const { setId, txn } of this.#unfinished.values()) {
-      const root = this.#sets.rootOf(txn);
-      if ((roots.get(setId) ?? root) !== root) spread.add(setId);
-      roots.set(setId, root);
-    }
-    return spread;
   }
 
   /** A transaction of each torn set, with the set ID of the undo that has torn it. */

@@ -15,7 +15,7 @@ import { withOutcome } from '../transfer/outcome.js';
 import { type UndoFlags, wildcardAdvice } from './flags.js';
 import { LiveCluster } from './live-cluster.js';
 import { backupAdvice, formatBound, type OpenArchive, withArchive } from './open-archive.js';
-import { describeTorn, tornJson, undoIncomplete } from './torn-report.js';
+import { describeTorn, foreignUndo, tornJson, undoIncomplete } from './torn-report.js';
 import { countsJson, countsText, planText, planWarnings, printSteps } from './undo-report.js';
 
 const SAMPLE_KEYS = 10;
@@ -94,6 +94,7 @@ class UndoCommand {
     if (!hasLogs && plan.leavesTxns) progress.note(`WARNING: ${UNSEEN_UNDOS} ${backupAdvice(flags)}`);
 
     const keyCount = writeCount(plan.counts);
+    if (keyCount > 0 && plan.foreignUndoMs !== undefined) throw foreignUndo(plan.foreignUndoMs);
     const askOperator = (): Promise<boolean> => abortable(confirm(keyCount), scratch.environment.signal);
     const applied = flags.yes ?? (keyCount > 0 && (await cluster.following(scratch, askOperator)));
     if (applied) await this.#apply(archive, plan, cluster);

@@ -35,6 +35,13 @@ export const describeTorn = (torn: UndoPlan['torn']): string => {
 export const undoIncomplete = (plan: UndoPlan, situation: Situation): CommandFailure =>
   new CommandFailure('UNDO_INCOMPLETE', describeTorn(plan.torn) + adviceFor(plan, situation), EXIT.incomplete);
 
+export const foreignUndo = (startMs: number): CommandFailure =>
+  new CommandFailure(
+    'UNDO_INCOMPLETE',
+    `An undo with another selection began at ${formatTime(startMs)} and is unfinished, and this plan may write its remaining keys. Repeat that one, which finishes it or says how to go back. If it has ended with --finish-transactions, add that option here too.`,
+    EXIT.incomplete,
+  );
+
 const adviceFor = (plan: UndoPlan, situation: Situation): string => {
   const { torn, sets } = plan;
   if ([...torn.keys()].every((txn) => sets.reasonToLeave(txn) === undefined))

@@ -1,7 +1,7 @@
 // What `norikv undo` prints: a line for each listed key, and a summary.
 import { bytesField } from '../../adapters/http/bytes-field.js';
 import type { UndoPlan } from '../../backup/undo/plan.js';
-import { type Action, isLeft, LEFT_REASONS, type LeftReason, type Step } from '../../backup/undo/step.js';
+import { type Action, isLeft, LEFT_REASONS, type LeftReason, type Step, writeCount } from '../../backup/undo/step.js';
 import { displayKey } from '../../domain/display-text.js';
 import { formatTable, type OutputFormat, writeOut } from '../output.js';
 import { NO_ID_WARNING, SHARED_ID_WARNING } from './client-warnings.js';
@@ -83,10 +83,8 @@ export const planText = ({ counts, clients }: UndoPlan, period: string): string 
   return `Writes with ${period}:\n${formatTable(writers)}Keys:\n${formatTable(keys)}`;
 };
 
-export const planWarnings = (
-  { clients, hasIncrements, nonAtomicKeys, mayShareIds, forced, meetsOtherUndo }: UndoPlan,
-  chosen: readonly string[] | undefined,
-): string[] => {
+export const planWarnings = (plan: UndoPlan, chosen: readonly string[] | undefined): string[] => {
+  const { clients, hasIncrements, nonAtomicKeys, mayShareIds, forced, meetsOtherUndo, hasUnfinishedOutside } = plan;
   const ids = [...clients.keys()];
   const idle = clients.has('others') ? [] : (chosen ?? []).filter((start) => !ids.some((id) => id.startsWith(start)));
   return [
@@ -99,6 +97,9 @@ export const planWarnings = (
       'The keys that are left keep their part of a transaction whose other keys are undone. Correct them.',
     meetsOtherUndo &&
       'Some keys are left because an undo with another selection has written them or their transactions. Undo that one first, and then select its writes too.',
+    hasUnfinishedOutside &&
+      writeCount(plan.counts) > 0 &&
+      'An undo under another prefix was interrupted. If it is still unfinished and its transactions reach into this prefix, repeat it first: this plan would keep it from finishing.',
     nonAtomicKeys > 0 &&
       `The transactions of ${nonAtomicKeys} keys are too large or too connected for one request. Readers can see them undone in part while the command runs.`,
   ].flatMap((warning) => (warning ? `WARNING: ${warning}` : []));

@@ -277,3 +277,29 @@ test('a new undo does not continue a complete one whose set it shares a key with
   await expect(undo('joined', both, interruptAfter(1))).rejects.toThrow('lost');
   expect(tornOf((await planOf('joined', 'joined:', both)).plan)).toBe('yes');
 });
+
+test('an undo that restores the damaged value of one key by coincidence redoes nothing (rule 26)', async () => {
+  const move = (by: number) =>
+    bad.txn({ writes: ['a', 'b'].map((name, at) => ({ type: 'increment', key: `luck:${name}`, by: at ? by : -by })) });
+  await good.put('luck:a', '100');
+  const { from } = await during('luck', () => move(5));
+  const refund = await during('luck', () => move(-5));
+  const { to } = await during('luck', () => undo('luck', refund));
+  // `a` is 100 as after the refund, but `b` is absent instead of 0.
+  await undo('luck', { from, to });
+  expect(await undo('luck', refund)).toMatchObject({ restore: 0, torn: '' });
+  expect(await valuesOf('luck')).toEqual(['100']);
+});
+
+test('a plan knows of an unfinished wider undo that has not reached its keys, until that is taken back (rule 26)', async () => {
+  const keys = Array.from({ length: 500 }, (_, at) => `ahead:a${at}`);
+  const { from } = await during('ahead', () => putAll([...keys, 'ahead:z'], 'bad 1'));
+  const second = await during('ahead', () => bad.put('ahead:z', 'bad 2'));
+  const both = { ...second, from };
+  const wide = await during('ahead', () => expect(undo('ahead', both, interruptAfter(1))).rejects.toThrow('lost'));
+  const later = await during('ahead', () => bad.put('ahead:other', 'bad 3'));
+  const isHeldUp = async (period: object) => (await planOf('ahead', 'ahead:', period)).plan.foreignUndoMs !== undefined;
+  expect(await Promise.all([second, both, wide, later].map(isHeldUp))).toEqual([true, false, false, false]);
+  await undo('ahead', wide);
+  expect(await isHeldUp(second)).toBe(false);
+});

@@ -78,6 +78,9 @@ test("a misnamed condition is refused as a class's getter too", async () => {
     get version() {
       return 1;
     }
+    get etag() {
+      throw new Error('not loaded');
+    }
     get ifAbsent() {
       return false;
     }
@@ -100,7 +103,7 @@ test('nori-lsm refuses a misspelled version of an absent key, as it does the rig
     await expect(async () => level.lsm.put('k', 'v', { [name]: undefined })).rejects.toThrow('ifVersion');
     await expect(async () => level.lsm.batch([{ ...put, [name]: undefined }])).rejects.toThrow('ifVersion');
   }
-  await level.lsm.put('k', 'v', { version: undefined, nx: undefined, user: undefined });
+  await level.lsm.put('k', 'v', { version: undefined, revision: undefined, nx: undefined, user: undefined });
 });
 
 test('a delete refuses a misnamed version', async () => {

@@ -103,14 +103,17 @@ export const intendedOption = <Option extends string>(
   );
 };
 
+/** Among the names of conditions, those that a record would not have as a field, unlike `revision` or `etag`. */
+export const PLAINLY_CONDITION = /if|^fi|expect/i;
+
 const gettersByPrototype = new WeakMap<object, readonly string[]>();
 
-/** The getters of an instance's class that stand for a condition. A record's own `version` is none. */
+/** The getters of an instance's class that plainly stand for a condition. */
 export const conditionGetters = (options: object): readonly string[] => {
   const prototype = Object.getPrototypeOf(options) as object | null;
   if (prototype === null) return [];
   const isCondition = (name: string): unknown =>
-    name !== 'version' &&
+    PLAINLY_CONDITION.test(name) &&
     Object.getOwnPropertyDescriptor(prototype, name)!.get &&
     intendedOption(name, ['ifAbsent', 'ifVersion', 'ifExists', OTHER_CONDITION], () => undefined);
   const names = gettersByPrototype.get(prototype) ?? [

@@ -2,7 +2,7 @@
 // gives a wrong result: a bound that leaves a range open, a limit on a range delete, or a condition. Any other causes
 // one process warning.
 import { isBytes } from 'nori-io';
-import { conditionGetters, isSwitchedOff, namesOf } from 'nori-observe/option-names';
+import { conditionGetters, isSwitchedOff, namesOf, PLAINLY_CONDITION } from 'nori-observe/option-names';
 import { type CallShape, DELETE, GET, KEY_OPERATION } from './call-shapes.js';
 import { invalid } from './errors.js';
 import { adviceFor, type Meaning, meaningOf } from './option-meanings.js';
@@ -117,12 +117,11 @@ const checkUnknown = (options: Properties, call: CallShape, range: KeyBounds): v
   }
 };
 
-/**
- * `ifVersion: entry?.version` is refused for an absent key, so its misspellings must be too. A bare `version` is more
- * often a field of a record.
- */
+/** `ifVersion: entry?.version` is refused for an absent key, so its misspellings must be too. */
 const meansVersion = (name: string, call: CallShape): boolean =>
-  call.names.ifVersion === true && name !== 'version' && lookUp(name, undefined, call).meaning?.option === 'ifVersion';
+  call.names.ifVersion === true &&
+  PLAINLY_CONDITION.test(name) &&
+  lookUp(name, undefined, call).meaning?.option === 'ifVersion';
 
 /** Refuses a bound or condition that is one level too deep, as in `{ options: { ifAbsent: true } }`. */
 const checkNested = (nested: unknown, name: string, call: CallShape, range: KeyBounds): void => {

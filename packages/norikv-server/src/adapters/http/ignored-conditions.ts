@@ -1,6 +1,13 @@
 // Refuses a write whose condition the route would ignore, because it would then be applied unconditionally.
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { intendedOption, isSwitchedOff, isWithinEdits, OTHER_CONDITION, plainName } from 'nori-observe/option-names';
+import {
+  intendedOption,
+  isSwitchedOff,
+  isWithinEdits,
+  OTHER_CONDITION,
+  PLAINLY_CONDITION,
+  plainName,
+} from 'nori-observe/option-names';
 import { excerpt } from '../../domain/excerpt.js';
 import { NodeError } from '../../domain/node-error.js';
 import { BodyTooLarge } from './read-body.js';
@@ -18,11 +25,11 @@ const FIELDS_MAX = 64;
 /** In a body that is no JSON object: a bare version, or the name of a condition, as in a form. */
 const CONDITION_TEXT = /^"?\d+\.\d+"?$|\bif[_-]?(version|match)\b|(^|[?&])(cas|version)[=[]/i;
 
-/** A version that is passed in place of the fields has a `term`. */
+const VERSION_TEXT = /^"?\d+\.\d+"?$/;
+
 const isCondition = (name: string): boolean =>
-  intendedOption(name.slice(0, NAME_LENGTH_MAX), ['ifAbsent', 'ifVersion', OTHER_CONDITION], (option) =>
-    option === 'ifVersion' ? ['term'] : undefined,
-  ) !== undefined;
+  intendedOption(name.slice(0, NAME_LENGTH_MAX), ['ifAbsent', 'ifVersion', OTHER_CONDITION], () => undefined) !==
+  undefined;
 
 const isConditionHeader = (name: string): boolean => {
   if (HEADER_PREFIX.test(name) && isCondition(name.replace(HEADER_PREFIX, ''))) return true;
@@ -30,17 +37,29 @@ const isConditionHeader = (name: string): boolean => {
   return isWithinEdits(plain, 'ifmatch', 1) || isWithinEdits(plain, 'ifnonematch', 2);
 };
 
+/** Some programs send the record that they delete, whose own fields may be called `version` or `condition`. */
+const isConditionField = ([name, value]: [string, unknown]): boolean =>
+  isCondition(name) &&
+  !isSwitchedOff(name, value, 'ifVersion') &&
+  (PLAINLY_CONDITION.test(name) || typeof value === 'object' || VERSION_TEXT.test(String(value)));
+
+const hasConditionField = (fields: unknown): boolean =>
+  typeof fields === 'object' &&
+  fields !== null &&
+  // A version may be passed in place of the fields.
+  (('term' in fields && 'index' in fields) || Object.entries(fields).slice(0, FIELDS_MAX).some(isConditionField));
+
 const hasCondition = (body: string): boolean => {
-  let fields: unknown;
+  let fields: Record<string, unknown> | undefined;
   try {
     fields = JSON.parse(body);
   } catch {
     fields = undefined;
   }
-  if (typeof fields !== 'object' || fields === null) return CONDITION_TEXT.test(body.trim());
-  return Object.entries(fields)
-    .slice(0, FIELDS_MAX)
-    .some(([name, value]) => isCondition(name) && !isSwitchedOff(name, value, 'ifVersion'));
+  if (typeof fields === 'object' && fields !== null)
+    return [fields, fields.options, fields.params, fields.query].some(hasConditionField);
+  const form = body.includes('=') ? [...new URLSearchParams(body.trim())] : [];
+  return CONDITION_TEXT.test(body.trim()) || form.slice(0, FIELDS_MAX).some(isConditionField);
 };
 
 const invalid = (message: string): NodeError => new NodeError('INVALID_ARGUMENT', message);

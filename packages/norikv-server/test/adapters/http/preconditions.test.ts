@@ -139,7 +139,8 @@ test.each([
   ['PUT', 'a', { 'x-if-match': '"1.1"' }, 'new'],
   ['DELETE', 'a', {}, '{"ifVersion":"1.1"}'],
   ['DELETE', 'a', {}, '{"by": "me", "version": {"term": 1, "index": 1}}'],
-  ['DELETE', 'a', {}, 'cas=1.1'],
+  ...['cas=1.1', 'if_verison=1.1', 'expected_version=1.1'].map((body) => ['DELETE', 'a', {}, body]),
+  ['DELETE', 'a', {}, '{"params":{"if_version":"1.1"}}'],
   ['DELETE', 'a', {}, '1.1'],
   ['DELETE', 'a', {}, '{"term":1,"index":1}'],
   ['DELETE', 'a', { 'if-match': '*' }, "{'if_version': '1.1'}"],
@@ -159,6 +160,7 @@ test('a write ignores the dates of RFC 9110, and a delete an unrelated body', as
   for (const body of [
     '{}',
     '{"reason":"if_version", "check": false, "client": {"version": "1.4"}}',
+    '{"id":1,"term":"fall","condition":"used","absent":true,"version":3}',
     'x'.repeat(70_000),
     // Its length is not announced.
     new Blob(['x'.repeat(200_000)]).stream(),

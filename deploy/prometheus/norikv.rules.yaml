@@ -199,6 +199,13 @@ groups:
         annotations:
           summary: "The deduplication tables on {{ $labels.instance }} are at {{ $value | humanizePercentage }} of their memory"
           description: From 90%, writes of new clients are refused. Reuse clients, or give the smallest node more memory.
+      - alert: NoriKVLimitNear
+        expr: norikv_limit_usage_ratio > 0.8
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "Clients hold {{ $value | humanizePercentage }} of the limit {{ $labels.limit }} on {{ $labels.instance }}"
+          description: Check for a client that leaks them. With users, norikv top --keys names the largest holders.
       - alert: NoriKVWritesStall
         expr: increase(norikv_lsm_stalls_total[10m]) > 0
         for: 10m

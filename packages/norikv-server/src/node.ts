@@ -66,7 +66,7 @@ export interface RunningNode {
  */
 export const startNode = async (config: NodeConfig, dependencies: NodeDependencies): Promise<RunningNode> => {
   checkSecurityNames(config, dependencies);
-  if ((config.workers ?? 1) === 1) return startNodeOn(withinFileLimit(systemHost), config, dependencies);
+  if ((config.workers ?? 1) === 1) return startNodeOn(withinFileLimit(systemHost, config), config, dependencies);
   throw new ConfigError('INVALID_CONFIG', ['workers: only the command `norikv start` can run several; set it to 1']);
 };
 
@@ -75,14 +75,15 @@ export const startWatchedNode = (
   config: NodeConfig,
   dependencies: NodeDependencies,
   restartWatcher: RestartWatcher,
-): Promise<RunningNode> => startNodeOn({ ...withinFileLimit(systemHost), restartWatcher }, config, dependencies);
+): Promise<RunningNode> =>
+  startNodeOn({ ...withinFileLimit(systemHost, config), restartWatcher }, config, dependencies);
 
 /** {@link startNode} for one worker of a node, in a process that a supervisor has started. */
 export const startWorker = (
   config: NodeConfig,
   dependencies: NodeDependencies,
   link: WorkerLink,
-): Promise<RunningNode> => startNodeOn({ ...withinFileLimit(systemHost), link }, config, dependencies);
+): Promise<RunningNode> => startNodeOn({ ...withinFileLimit(systemHost, config), link }, config, dependencies);
 
 export interface InspectingHost extends NodeHost {
   /** Lets the simulation's oracles read a node's parts, which appear in `parts` as the start proceeds. */

@@ -30,7 +30,10 @@ export const topCommand = (): Command =>
   new Command('top')
     .description('Show a live view of the cluster (q quits), or its busiest keys')
     .option('--once', 'print once and exit; implied by -o json or when output is not a terminal')
-    .option('--keys', 'sample the busiest keys and clients, conflicts and locks, and print them once; needs an admin')
+    .option(
+      '--keys',
+      'sample the busiest keys and clients, conflicts, locks and holders, and print them once; needs an admin',
+    )
     .option('--seconds <N>', 'with --keys: how long to sample, 1 to 60 (default: 10)')
     .action(async (flags: TopFlags, command: Command) => {
       if (flags.seconds !== undefined && !flags.keys) throw usageFailure('--seconds needs --keys');

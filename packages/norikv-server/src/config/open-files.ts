@@ -1,8 +1,10 @@
 // Divides a process's limit of open files, so that no number of connections can take those that the storage needs.
+
 import { MEMBERS_MAX } from '../domain/cluster/hosts.js';
+import { limitsOf, RESERVE as USERS_RESERVE } from '../domain/memory-limits.js';
 
 /** Of the client port and the HTTP port, if the limit allows as many. */
-export const CONNECTIONS_MAX = { rpc: 4096, http: 1024 } as const;
+export const CONNECTIONS_MAX = { rpc: limitsOf({}).rpcConnections, http: limitsOf({}).httpConnections } as const;
 /** Two lanes in each direction. */
 export const FILES_PER_PEER = 4;
 /** A limit at which no port is restricted, in a cluster of any size. */
@@ -12,6 +14,8 @@ export const OPEN_FILES_ADVISED = 8192;
 const RESERVE = { base: 64, share: 1 / 4, max: 256 };
 const HANDSHAKES = { min: 4, share: 1 / 16, max: 256 };
 const TABLES = { min: 8, share: 1 / 4 };
+/** For the reserves of both ports. Where files are scarce, the tables give up a third of theirs. */
+const SPARE = { share: TABLES.share / 3, max: 2 * USERS_RESERVE * CONNECTIONS_MAX.rpc };
 /** All client connections, and the peers of the largest cluster. */
 const CONNECTIONS_WANTED = CONNECTIONS_MAX.rpc + CONNECTIONS_MAX.http + FILES_PER_PEER * MEMBERS_MAX;
 
@@ -22,14 +26,19 @@ export interface OpenFilesPlan {
   readonly handshakes: number;
   /** Those of clients and of peers together. */
   readonly connections: number;
+  /** For each of the client port and the HTTP port: further connections, for light users (docs/rules.md, 28). */
+  readonly reserve: number;
 }
 
 /** @param limit may be infinite */
-export const planOpenFiles = (limit: number): OpenFilesPlan => {
+export const planOpenFiles = (limit: number, requiresTokens: boolean = false): OpenFilesPlan => {
   const free = limit - Math.min(RESERVE.max, RESERVE.base + Math.floor(limit * RESERVE.share));
   const handshakes = Math.max(HANDSHAKES.min, Math.min(HANDSHAKES.max, Math.floor(free * HANDSHAKES.share)));
   const rest = free - 2 * handshakes;
-  if (rest - CONNECTIONS_WANTED >= limit / 2) return { tables: undefined, handshakes, connections: CONNECTIONS_WANTED };
+  const reserve = requiresTokens ? Math.max(0, Math.floor(Math.min(SPARE.max, free * SPARE.share) / 2)) : 0;
+  if (rest - CONNECTIONS_WANTED - 2 * reserve >= limit / 2) {
+    return { tables: undefined, handshakes, connections: CONNECTIONS_WANTED, reserve };
+  }
   const tables = Math.max(TABLES.min, Math.floor(free * TABLES.share), rest - CONNECTIONS_WANTED);
-  return { tables, handshakes, connections: rest - tables };
+  return { tables: tables - 2 * reserve, handshakes, connections: rest - tables, reserve };
 };

@@ -7,9 +7,11 @@
 //  2. Read it where it is enforced: `limitsOf(deps).NAME`, or `account.host.limits.NAME` in a transport. Make the
 //     work wait there, or refuse it through `Refusals` (core/admission/refusals.ts). Keep the count in the component
 //     that enforces it: each worker has its own.
-//  3. State its values in docs/limits.md.
+//  3. If clients can hold it, count it by user with `holdingsOf`, and ask `fitsReserve` when it is full (holders.ts).
+//  4. State its values in docs/limits.md.
 //
-// test/config/memory-limits.test.ts then includes its cost in the sum that must fit the worker.
+// test/config/memory-limits.test.ts then includes its cost in the sum that must fit the worker, and
+// test/cluster/access/shared-limits.integration.test.ts fails until it has a row there.
 import { LIMITS as PROTOCOL } from 'norikv-protocol';
 
 const KIB = 1024;
@@ -22,6 +24,8 @@ export const LIGHT = Object.freeze({ bytes: 16 * KIB, operations: 8 });
 export const OPERATION_BYTES = 4 * KIB;
 /** An admission budget can exceed its limit by this factor, for accounts that hold little. */
 export const WITH_RESERVE = 1.25;
+/** Users that hold little may exceed a full limit by this part of it (holders.ts). */
+export const RESERVE = 0.25;
 
 /** A limit as a function of the worker's memory. */
 type Size = (memoryBytes: number) => number;
@@ -59,10 +63,23 @@ export interface LimitRow {
   readonly cost: readonly [bytes: number, heapBytes: number];
   /** Absent if plain gets and puts can reach the limit. */
   readonly feature?: 'transactions' | 'watches' | 'locks';
+  /**
+   * Why one user cannot keep the others out (docs/rules.md, 28).
+   *
+   *  - `reserve`: clients can hold it, so it has a reserve for light users. Health warns before it is full.
+   *  - `budget`: the same, but every bulk load fills it, so health does not warn.
+   *  - `drains`: it holds only work in progress, which no client can prolong.
+   *  - `evicts`: it refuses nothing, and drops what it has instead.
+   */
+  readonly sharing: 'reserve' | 'budget' | 'drains' | 'evicts';
+  /** For a limit so large that the worker has no room for {@link RESERVE} of it. */
+  readonly reserveMax?: number;
 }
 
 /** For a limit on memory that another row counts already. */
 const COUNTED = [0, 0] as const;
+/** For a limit that does not follow the memory, and that the sum leaves out. */
+const UNSIZED = [0, 0] as const;
 const HEAP = [1, 1] as const;
 const BUFFERS = [1, 0] as const;
 const SMALL_OBJECTS = [2 * KIB, 2 * KIB] as const;
@@ -76,31 +93,50 @@ const dedupBytes: Size = (memoryBytes) =>
   Math.floor((memoryBytes * Math.min(1, memoryBytes / (1536 * MIB))) / 4 / MIB) * MIB;
 
 export const LIMITS = {
+  // --- Connections. Too few open files lower the first three (config/open-files.ts).
+
+  rpcConnections: { size: fixed(4096), cost: UNSIZED, sharing: 'reserve' },
+  httpConnections: { size: fixed(1024), cost: UNSIZED, sharing: 'reserve' },
+  /** Each takes a connection. The others stay available to requests and probes. */
+  restWatches: { size: fixed(512), cost: COUNTED, sharing: 'reserve' },
+  eventSockets: { size: fixed(64), cost: UNSIZED, sharing: 'reserve' },
+
   // --- Admission (core/admission/). Clients wait for room.
 
   /** Requests that have been read and have no result yet. */
-  requestBytes: { size: transferBytes, cost: [WITH_RESERVE, 0] },
-  /** Operations of streams and batches that have started. Half as many unary calls may be open. */
-  operations: { size: operations, cost: [WITH_RESERVE * OPERATION_BYTES, WITH_RESERVE * OPERATION_BYTES] },
+  requestBytes: { size: transferBytes, cost: [WITH_RESERVE, 0], sharing: 'budget' },
+  /** Operations of streams and batches that have started. */
+  operations: {
+    size: operations,
+    cost: [WITH_RESERVE * OPERATION_BYTES, WITH_RESERVE * OPERATION_BYTES],
+    sharing: 'budget',
+  },
+  /** Open unary calls over HTTP/2. A surplus is refused. */
+  unaryCalls: { size: times(1 / 2, operations), cost: COUNTED, sharing: 'budget' },
   /** Responses that clients have not read. Those to forwarded reads may take as much again. */
-  responseBytes: { size: transferBytes, cost: [2 * WITH_RESERVE, 0] },
+  responseBytes: { size: transferBytes, cost: [2 * WITH_RESERVE, 0], sharing: 'budget' },
   /** The HTTP/2 windows of the sending connections, which bound what waits to be read. */
-  windowBytes: { size: perGib(24 * MIB, 512 * MIB), cost: BUFFERS },
+  windowBytes: { size: perGib(24 * MIB, 512 * MIB), cost: BUFFERS, sharing: 'drains' },
   /** Watch responses that clients have not read. */
-  watchResponseBytes: { size: perGib(24 * MIB, 512 * MIB), cost: [WITH_RESERVE, 0], feature: 'watches' },
+  watchResponseBytes: {
+    size: perGib(24 * MIB, 512 * MIB),
+    cost: [WITH_RESERVE, 0],
+    feature: 'watches',
+    sharing: 'budget',
+  },
   /** Polls of locks and first reads of `transact`. They hold none of the budgets above, and a surplus is refused. */
-  waiters: { size: perGib(16_384, 131_072), cost: SMALL_OBJECTS, feature: 'locks' },
+  waiters: { size: perGib(16_384, 131_072), cost: SMALL_OBJECTS, feature: 'locks', sharing: 'budget' },
   /** Forwarded calls and responses that wait for one connection to a peer. The caller retries further ones. */
-  peerOutboxBytes: { size: times(1, transferBytes, 32 * MIB), cost: COUNTED },
+  peerOutboxBytes: { size: times(1, transferBytes, 32 * MIB), cost: COUNTED, sharing: 'drains' },
 
   // --- Isolation. These keep stalled groups from holding all that admission allows. A cluster's only group has none.
 
   /** Forwarded requests in flight. One group may have a third, and one leader half (forwarding-bulkhead.ts). */
-  forwardedOperations: { size: times(3 / 4, operations), cost: COUNTED },
-  forwardedBytes: { size: times(3 / 4, transferBytes), cost: BUFFERS },
+  forwardedOperations: { size: times(3 / 4, operations), cost: COUNTED, sharing: 'drains' },
+  forwardedBytes: { size: times(3 / 4, transferBytes), cost: BUFFERS, sharing: 'drains' },
   /** Requests that wait for groups which have had no leader for longer than any election takes (leader-waiters.ts). */
-  leaderlessOperations: { size: times(1 / 16, operations), cost: COUNTED },
-  leaderlessBytes: { size: times(1 / 16, transferBytes), cost: COUNTED },
+  leaderlessOperations: { size: times(1 / 16, operations), cost: COUNTED, sharing: 'drains' },
+  leaderlessBytes: { size: times(1 / 16, transferBytes), cost: COUNTED, sharing: 'drains' },
 
   // --- The write path of a leader.
 
@@ -108,56 +144,85 @@ export const LIMITS = {
    * Writes that wait for the log (group-queues.ts). Forwarded writes skip the leader's admission, so this is their only
    * bound here. Up to its maximum, it has room for what three nodes admit. Admission counts this node's third.
    */
-  queuedWriteBytes: { size: times(3, transferBytes, 64 * MIB), cost: [2 / 3, 0] },
-  queuedWrites: { size: times(4, operations, 100_000), cost: [KIB, KIB] },
+  queuedWriteBytes: { size: times(3, transferBytes, 64 * MIB), cost: [2 / 3, 0], sharing: 'drains' },
+  queuedWrites: { size: times(4, operations, 100_000), cost: [KIB, KIB], sharing: 'drains' },
   /** Entries that are proposed and not applied (in-flight-budget.ts). nori-raft allows one group twice this pool. */
-  proposalPoolBytes: { size: fixed(8 * MIB), cost: COUNTED },
+  proposalPoolBytes: { size: fixed(8 * MIB), cost: COUNTED, sharing: 'drains' },
   /** Bounds the sum of the groups' shares of the pool, since each can be exceeded by one request. */
-  proposedBytes: { size: fixed(64 * MIB), cost: COUNTED },
+  proposedBytes: { size: fixed(64 * MIB), cost: COUNTED, sharing: 'drains' },
   /** Of one group. Entries that commit together are applied without yielding, and each write to a hot key is one. */
-  proposedEntries: { size: fixed(512), cost: COUNTED },
+  proposedEntries: { size: fixed(512), cost: COUNTED, sharing: 'drains' },
   /** Raft entries that wait to be stored or applied, on leaders and followers. */
-  unappliedBytes: { size: steps(24 * MIB, 64 * MIB, 64 * MIB), cost: [1, 0.5] },
+  unappliedBytes: { size: steps(24 * MIB, 64 * MIB, 64 * MIB), cost: [1, 0.5], sharing: 'drains' },
   /** The deduplication tables of all groups. Their own limits are replicated, so leaders keep to this one. */
-  dedupBytes: { size: dedupBytes, cost: HEAP },
-  evictedOutcomeBytes: { size: steps(16 * MIB, 32 * MIB, 80 * MIB), cost: HEAP },
+  dedupBytes: { size: dedupBytes, cost: HEAP, sharing: 'reserve', reserveMax: 16 * MIB },
+  evictedOutcomeBytes: { size: steps(16 * MIB, 32 * MIB, 80 * MIB), cost: HEAP, sharing: 'evicts' },
 
   // --- Reads.
 
   /** The expected size of the disk reads in flight, each for gets, transactions and applies. Responses count two. */
-  diskReadBytes: { size: fixed(16 * MIB), cost: BUFFERS },
+  diskReadBytes: { size: fixed(16 * MIB), cost: BUFFERS, sharing: 'drains' },
   /** Gets that wait for a disk read to start, and as many transactions. */
-  queuedReads: { size: fixed(16_384), cost: COUNTED },
+  queuedReads: { size: fixed(16_384), cost: COUNTED, sharing: 'drains' },
+  /** Scans across shards that wait for their turn (scan-admission.ts). */
+  queuedScans: { size: fixed(1024), cost: COUNTED, sharing: 'reserve' },
   /** Read barriers of one group that wait for a quorum. */
-  pendingBarriers: { size: fixed(65_536), cost: COUNTED },
+  pendingBarriers: { size: fixed(65_536), cost: COUNTED, sharing: 'drains' },
   /** Cached keys that are about to expire. */
-  dueKeyBytes: { size: steps(2 * MIB, 4 * MIB, 16 * MIB), cost: HEAP },
+  dueKeyBytes: { size: steps(2 * MIB, 4 * MIB, 16 * MIB), cost: HEAP, sharing: 'evicts' },
 
   // --- Transactions and snapshots.
 
   /** The prepared parts of transactions, in all groups. */
-  preparedBytes: { size: steps(4 * MIB, 8 * MIB, 64 * MIB), cost: HEAP, feature: 'transactions' },
+  preparedBytes: { size: steps(4 * MIB, 8 * MIB, 64 * MIB), cost: HEAP, feature: 'transactions', sharing: 'reserve' },
   /** The transactions that the worker coordinates. */
-  coordinatedBytes: { size: steps(4 * MIB, 8 * MIB, 64 * MIB), cost: BUFFERS, feature: 'transactions' },
-  coordinatedParts: { size: steps(2048, 4096, 100_000), cost: SMALL_OBJECTS, feature: 'transactions' },
+  coordinatedBytes: {
+    size: steps(4 * MIB, 8 * MIB, 64 * MIB),
+    cost: BUFFERS,
+    feature: 'transactions',
+    sharing: 'reserve',
+  },
+  coordinatedParts: {
+    size: steps(2048, 4096, 100_000),
+    cost: SMALL_OBJECTS,
+    feature: 'transactions',
+    sharing: 'reserve',
+  },
   /** Requests that wait for locked keys. Prepares may take as much again. */
-  keyWaiterBytes: { size: steps(2 * MIB, 4 * MIB, 64 * MIB), cost: [2, 0], feature: 'transactions' },
-  keyWaiters: { size: steps(2048, 4096, 100_000), cost: SMALL_OBJECTS, feature: 'transactions' },
-  readSetBytes: { size: steps(2 * MIB, 4 * MIB, 32 * MIB), cost: HEAP, feature: 'transactions' },
+  keyWaiterBytes: {
+    size: steps(2 * MIB, 4 * MIB, 64 * MIB),
+    cost: [2, 0],
+    feature: 'transactions',
+    sharing: 'reserve',
+  },
+  keyWaiters: { size: steps(2048, 4096, 100_000), cost: SMALL_OBJECTS, feature: 'transactions', sharing: 'reserve' },
+  readSetBytes: { size: steps(2 * MIB, 4 * MIB, 32 * MIB), cost: HEAP, feature: 'transactions', sharing: 'evicts' },
+  /** The different instants of open snapshots. Each slows compaction a little. */
+  snapshots: { size: fixed(4096), cost: UNSIZED, feature: 'transactions', sharing: 'reserve' },
   /** What open snapshots keep of the transactions that were in progress. */
-  overlayBytes: { size: steps(4 * MIB, 8 * MIB, 64 * MIB), cost: HEAP, feature: 'transactions' },
+  overlayBytes: { size: steps(4 * MIB, 8 * MIB, 64 * MIB), cost: HEAP, feature: 'transactions', sharing: 'evicts' },
 
   // --- Watches and locks.
 
-  watches: { size: steps(2048, 4096, 100_000), cost: [12 * KIB, 8 * KIB], feature: 'watches' },
-  watchedKeyBytes: { size: steps(2 * MIB, 8 * MIB, 256 * MIB), cost: HEAP, feature: 'watches' },
+  watches: { size: steps(2048, 4096, 100_000), cost: [12 * KIB, 8 * KIB], feature: 'watches', sharing: 'reserve' },
+  watchedKeyBytes: { size: steps(2 * MIB, 8 * MIB, 256 * MIB), cost: HEAP, feature: 'watches', sharing: 'reserve' },
   /** Changes that wait for their consumers. Above it, reads for single watches are paced. */
-  waitingChangeBytes: { size: steps(8 * MIB, 16 * MIB, 128 * MIB), cost: HEAP, feature: 'watches' },
-  lockWaiters: { size: steps(2048, 4096, 65_536), cost: SMALL_OBJECTS, feature: 'locks' },
-  lockWaiterBytes: { size: steps(2 * MIB, 4 * MIB, 64 * MIB), cost: BUFFERS, feature: 'locks' },
+  waitingChangeBytes: { size: steps(8 * MIB, 16 * MIB, 128 * MIB), cost: HEAP, feature: 'watches', sharing: 'drains' },
+  lockWaiters: { size: steps(2048, 4096, 65_536), cost: SMALL_OBJECTS, feature: 'locks', sharing: 'reserve' },
+  lockWaiterBytes: { size: steps(2 * MIB, 4 * MIB, 64 * MIB), cost: BUFFERS, feature: 'locks', sharing: 'reserve' },
 } as const satisfies Record<string, LimitRow>;
 
 export type MemoryLimits = Readonly<Record<keyof typeof LIMITS, number>>;
+
+/** The limits that have a reserve for light users. */
+export type ReservedLimit = {
+  [Name in keyof typeof LIMITS]: (typeof LIMITS)[Name]['sharing'] extends 'reserve' | 'budget' ? Name : never;
+}[keyof typeof LIMITS];
+
+export const reserveOf = (name: ReservedLimit, limit: number): number => {
+  const row: LimitRow = LIMITS[name];
+  return Math.min(RESERVE * limit, row.reserveMax ?? limit);
+};
 
 /** What must hold between the limits at every size, by the failure that it prevents. */
 const RELATIONS: Readonly<Record<string, (limits: MemoryLimits) => boolean>> = {

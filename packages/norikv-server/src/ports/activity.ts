@@ -1,5 +1,7 @@
 // Samples of the busiest keys and clients, for `norikv top --keys` and the dashboard.
 
+import type { Holding } from '../domain/users/holding.js';
+
 export const SAMPLE_MS_MAX = 60_000;
 
 /** The sender of a request. */
@@ -54,11 +56,17 @@ export interface MemberActivity {
   readonly conflicts: KeyConflicts[];
   readonly locks: AwaitedLock[];
   readonly renewals: Renewal[];
+  readonly holdings: Holding[];
 }
 
 export interface HeldLock extends Omit<AwaitedLock, 'index'> {
   /** Undefined unless it has renewed the lock during the sample. */
   readonly holder?: Requester | undefined;
+}
+
+/** What a user holds of a limit, on the member where its share is largest. */
+export interface MemberHolding extends Holding {
+  readonly member: string;
 }
 
 /** Each list has the busiest first. */
@@ -69,6 +77,8 @@ export interface ActivityReport {
   readonly clients: readonly ClientLoad[];
   readonly conflicts: readonly KeyConflicts[];
   readonly locks: readonly HeldLock[];
+  /** Absent in the report of an older release. */
+  readonly holdings?: readonly MemberHolding[];
   /** The members that did not respond, or run an older release. */
   readonly missing: readonly string[];
 }

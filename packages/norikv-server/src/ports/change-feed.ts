@@ -1,4 +1,5 @@
 // A watch as the transports see it (docs/watch.md). The fields are those of the protocol's messages.
+import type { Holder } from '../domain/holders.js';
 import type { NodeError } from '../domain/node-error.js';
 import type { Change } from '../domain/watch/change.js';
 
@@ -12,6 +13,7 @@ export interface WatchQuery {
   readonly progressIntervalMs: number;
   /** Also deliver changes of kind `expire`. */
   readonly expiries?: boolean;
+  readonly holder?: Holder;
 }
 
 export interface ChangeBatch {

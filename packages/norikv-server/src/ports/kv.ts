@@ -2,6 +2,7 @@
 // and results arrive on a sink by tag, so a frame of hundreds needs no promise or closure per operation.
 
 import type { MemberId } from '../domain/cluster/hosts.js';
+import type { Holder } from '../domain/holders.js';
 import type { WriteIdentity, WriteOperation } from '../domain/kv/operation.js';
 import type { ReadConsistency, ScanPage, ScanSelection } from '../domain/kv/read.js';
 import type { Txn, TxnResult } from '../domain/kv/txn.js';
@@ -24,6 +25,8 @@ export type { ReadConsistency, ReadFreshness, ScanPage } from '../domain/kv/read
 
 /** Receives the results of operations in any order, synchronously or later. Each tag gets exactly one result. */
 export interface ResultSink {
+  /** The user whose operations these are. It is on the sink, so that a get or a put need not carry it. */
+  readonly holder?: Holder;
   /** A get found a value. `value` stays valid and must not be modified. `expiresAtMs` 0: it does not expire. */
   value(tag: number, value: Uint8Array, term: number, index: number, expiresAtMs: number): void;
   /** A get found no value. */
@@ -69,6 +72,8 @@ export interface TxnRequest<Body extends Txn = Txn>
    * may use anyone's view.
    */
   user?: string | undefined;
+  /** Set by admission. */
+  holder?: Holder;
 }
 
 /** The part of an `AbortSignal` that a scan uses, so that a transport can pass a cheaper substitute. */
@@ -90,6 +95,8 @@ export interface ScanQuery extends ScanSelection {
   readonly openSnapshot?: boolean | undefined;
   /** See {@link TxnRequest.user}. Set only with `view` or `openSnapshot`. */
   readonly user?: string | undefined;
+  /** Set by admission. */
+  readonly holder?: Holder;
 }
 
 /** The routing table for clients. Its fields match the protocol's `ClusterView`. */

@@ -1,5 +1,7 @@
 // The calls between the leaders that take part in a transaction over several Raft groups (docs/rules.md, 18).
+
 import type { GroupId } from '../domain/cluster/groups.js';
+import type { Holder } from '../domain/holders.js';
 import type { Txn } from '../domain/kv/txn.js';
 import type { AttemptId, ResolveStep, Vote } from '../domain/txn/step.js';
 import type { ContendedKey } from './contention.js';
@@ -13,6 +15,7 @@ export interface PrepareRequest {
   readonly mayWait: boolean;
   /** The attempt has locked keys of other groups, so the prepare passes those that have not. */
   readonly holdsLocks: boolean;
+  readonly holder?: Holder;
   readonly timeoutMs: number;
 }
 

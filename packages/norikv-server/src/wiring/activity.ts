@@ -17,14 +17,15 @@ const longest = <Queue extends { readonly waiters: number }>(queues: Queue[]): Q
   queues.sort((a, b) => b.waiters - a.waiters).slice(0, MEMBER_ROWS_MAX);
 
 export const serveActivity = (
-  { cluster, sampler }: JoinedNode,
+  { cluster, sampler, holders }: JoinedNode,
   locks: LockService,
   contention: ContentionMonitor,
 ): Served<ActivitySurvey> => {
   const sample = async ({ durationMs }: { readonly durationMs: number }): Promise<MemberActivity> => {
     const counted = (await sampler.sample(durationMs)).result();
     const queues = longest(contention.queues()).map(({ key, waiters }) => ({ key, waiters, conflicts: 0 }));
-    return { ...counted, conflicts: [...counted.conflicts, ...queues], locks: longest(locks.awaited()) };
+    const holdings = holders.largest().slice(0, MEMBER_ROWS_MAX);
+    return { ...counted, conflicts: [...counted.conflicts, ...queues], locks: longest(locks.awaited()), holdings };
   };
   const handler = protobufHandler(PEER_CALLS.activity, { sample }, 'This node does not know that activity call.');
   cluster.serve(PEER_CALLS.activity.method, handler);

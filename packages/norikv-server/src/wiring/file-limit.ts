@@ -1,7 +1,9 @@
 import { nodeProcessReaders } from 'nori-observe/process';
 import { ConnectionLimits } from '../adapters/net/connection-limits.js';
 import { readGossipRefusals } from '../adapters/telemetry/monitoring-input.js';
+import type { NodeConfig } from '../config/node-config.js';
 import { planOpenFiles } from '../config/open-files.js';
+import { securityModesOf } from '../config/security-modes.js';
 import type { NodeHost } from './node-host.js';
 
 const tableLimits = (maxOpenFiles: number | undefined): NonNullable<NodeHost['tableLimits']> => {
@@ -12,9 +14,10 @@ const tableLimits = (maxOpenFiles: number | undefined): NonNullable<NodeHost['ta
 };
 
 /** A host for one node, whose four ports and tables stay within the process's limit of open files. */
-export const withinFileLimit = (host: NodeHost): NodeHost => {
+export const withinFileLimit = (host: NodeHost, config: NodeConfig): NodeHost => {
+  const requiresTokens = securityModesOf(config).auth === 'require';
   const { openFilesMax } = nodeProcessReaders;
-  const { tables, handshakes } = planOpenFiles(openFilesMax() ?? Number.POSITIVE_INFINITY);
+  const { tables, handshakes } = planOpenFiles(openFilesMax() ?? Number.POSITIVE_INFINITY, requiresTokens);
   /** Set by `ports`, which a node calls first. */
   let limits: ConnectionLimits;
   let gossipRefusals = 0;
@@ -23,7 +26,7 @@ export const withinFileLimit = (host: NodeHost): NodeHost => {
     ports: (deps) => {
       const { clock, meter, logger, node } = deps;
       const peers = (): number => Math.max(0, node.cluster().nodes.length - 1);
-      limits = new ConnectionLimits({ clock, meter, logger, openFilesMax, peers });
+      limits = new ConnectionLimits({ clock, meter, logger, openFilesMax, peers, requiresTokens });
       return host.ports({ ...deps, connectionLimits: limits });
     },
     connectionRoom: (port) => limits.room(port),

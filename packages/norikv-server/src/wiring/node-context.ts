@@ -1,4 +1,5 @@
 // What a node has before it opens anything, and what its subsystems are started with.
+
 import { randomBytes as systemRandomBytes } from 'node:crypto';
 import { type Clock, type EncryptionKeys, type FileSystem, systemClock } from 'nori-io';
 import type { LsmOptions, TaskExecutor } from 'nori-lsm';
@@ -23,6 +24,7 @@ import { clockReporter } from '../core/time/clock-reporter.js';
 import { ClusterClock } from '../core/time/cluster-clock.js';
 import { UserService } from '../core/users/user-service.js';
 import { workerNumberOf } from '../domain/cluster/hosts.js';
+import { Holders } from '../domain/holders.js';
 import { type MemoryLimits, memoryLimitsFor } from '../domain/memory-limits.js';
 import type { Logger } from '../ports/logger.js';
 import type { ClusterRuntime } from './cluster.js';
@@ -58,6 +60,7 @@ export interface NodeDependencies {
 export interface NodeContext extends NodeHealthDependencies {
   readonly host: NodeHost;
   readonly memoryLimits: MemoryLimits;
+  readonly holders: Holders;
   /** Source of randomness in [0, 1). */
   readonly random: () => number;
   readonly randomBytes: (length: number) => Uint8Array;
@@ -124,11 +127,14 @@ export const createContext = (host: NodeHost, config: NodeConfig, dependencies: 
   const memory = host.memory && shareOfWorker(host.memory(), config.workers);
   const sizeBytes = memory ? sizeForLimits(memory, config.memoryBudgetBytes) : Number.POSITIVE_INFINITY;
   const memoryLimits = { ...memoryLimitsFor(sizeBytes), ...host.limits };
+  const users = new UserService(clock, nowMs);
+  const holders = new Holders(() => users.table.users);
   const basics = { host, config, version, clock, random, randomBytes, time, nowMs, workers };
   const node = {
     ...basics,
     memory,
     memoryLimits,
+    holders,
     logger,
     meter,
     registry,
@@ -141,8 +147,8 @@ export const createContext = (host: NodeHost, config: NodeConfig, dependencies: 
     parts,
     subsystems: new Subsystems(),
     forwarder: new RequestForwarder(service, clock, meter, memoryLimits),
-    admission: new Admission(memoryLimits, clock, meter, logger),
-    users: new UserService(clock, nowMs),
+    admission: new Admission(memoryLimits, clock, meter, logger, holders),
+    users,
     backup: new BackupService(nodeId),
     rateShares: new RateShares(clock, workerNumberOf(nodeId), workers),
     quorum: new QuorumSignal(),

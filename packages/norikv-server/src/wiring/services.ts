@@ -49,9 +49,16 @@ const servePeers = ({
   });
 };
 
-const serveLocks = ({ cluster, opened: { store }, clock, meter, memoryLimits }: JoinedNode): Served<LockService> => {
+const serveLocks = ({
+  cluster,
+  opened: { store },
+  clock,
+  meter,
+  memoryLimits,
+  holders,
+}: JoinedNode): Served<LockService> => {
   const { level } = cluster.storeDependencies();
-  const locks = new LockService({ store, clock, meter, features: cluster.features, level, memoryLimits });
+  const locks = new LockService({ store, clock, meter, features: cluster.features, level, memoryLimits, holders });
   return { part: locks, close: { waiters: () => locks.close() } };
 };
 
@@ -70,6 +77,7 @@ export const startServices = async (node: JoinedNode, hasher: KeyHasher) => {
   servePeers(node);
   subsystems.add(serveAdmission(node.admission, node.opened.store.storage.sizes));
   subsystems.add(limitDedupTables(node));
+  subsystems.add({ sample: () => ({ limits: node.holders.sample() }) });
   const locks = subsystems.add(serveLocks(node));
   const txns = subsystems.add(serveTransactions(node));
   const txnViews = subsystems.add(serveTxnViews(node, txns));
@@ -85,6 +93,8 @@ export const startServices = async (node: JoinedNode, hasher: KeyHasher) => {
   node.service.open({
     router,
     store: node.opened.store,
+    memoryLimits: node.memoryLimits,
+    holders: node.holders,
     peers,
     leaders,
     features,

@@ -38,10 +38,18 @@ export const serveSnapshots = (node: JoinedNode, cuts: Cuts): Served<SnapshotSer
     newId: () => toHex(node.randomBytes(12)),
     codec: snapshotViewCodec,
     memoryLimits: node.memoryLimits,
+    holders: node.holders,
     perUserMax: config.maxSnapshotsPerUser ?? PER_USER_DEFAULT,
     pinnedBytesMax: config.maxPinnedBytes ?? PINNED_BYTES_DEFAULT,
   });
   cluster.serve(PEER_METHOD.snapshots, snapshotHandler(service.member));
+  // Only a user that this node has known counts as removed. Any other may just be new.
+  let known = node.users.table.users;
+  node.users.onChange(() => {
+    const { users } = node.users.table;
+    service.endAllOf(new Set([...known.keys()].filter((name) => !users.has(name))));
+    known = users;
+  });
   let health: SnapshotHealth;
   let timer: TimerHandle;
   const sweep = (): void => {

@@ -19,7 +19,7 @@ import { Store } from '../core/store/store.js';
 import type { GroupId } from '../domain/cluster/groups.js';
 import { ONLY_GROUP } from '../domain/cluster/split-state.js';
 import { MULTI_SHARD_LIMITS, SINGLE_SHARD_LIMITS } from '../domain/dedup/dedup-limits.js';
-import type { MemoryLimited } from '../domain/memory-limits.js';
+import type { SharedByUsers } from '../domain/holders.js';
 import type { ClusterTime } from '../ports/cluster-time.js';
 import type { LogHistory } from '../ports/log-history.js';
 import type { Logger } from '../ports/logger.js';
@@ -66,7 +66,7 @@ export interface StoreSettings {
 }
 
 /** The injected dependencies of a store. */
-export interface StoreEnvironment extends MemoryLimited {
+export interface StoreEnvironment extends SharedByUsers {
   readonly fs: FileSystem;
   readonly clock: Clock;
   readonly time: ClusterTime;
@@ -175,6 +175,7 @@ export const openStore = async (
       meter,
       logger,
       memoryLimits,
+      holders: environment.holders,
       level: cluster.level,
       // `random` is predictable. A simulation still repeats, because only the equality of hashes matters.
       hashSecret: [randomInt(HASH_PRIME), randomInt(HASH_PRIME)],

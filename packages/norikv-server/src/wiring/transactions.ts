@@ -14,13 +14,14 @@ export const NO_PEERS: PeerCalls = {
 };
 
 export const serveTransactions = (node: JoinedNode): Served<CrossGroupTxns> => {
-  const { opened, cluster, clock, meter, memoryLimits } = node;
+  const { opened, cluster, clock, meter, memoryLimits, holders } = node;
   const { peers } = cluster;
   const txns = new CrossGroupTxns({
     store: opened.store,
     clock,
     meter,
     memoryLimits,
+    holders,
     peers,
     leaders: cluster.leaders,
     remote: txnCaller(cluster.calls ?? NO_PEERS),

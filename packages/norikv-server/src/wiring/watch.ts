@@ -61,6 +61,7 @@ export const serveWatches = (node: JoinedNode): Served<{ service: WatchService; 
     clock,
     meter,
     memoryLimits: node.memoryLimits,
+    holders: node.holders,
   });
   return { part: { service, server }, close: { streams: () => service.close(), readers: () => server.close() } };
 };

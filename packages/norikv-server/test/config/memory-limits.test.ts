@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { heapLimitBytes } from '../../src/adapters/process/heap-usage.js';
 import { budgetBytesOf, planMemory, shareOfWorker, sizeForLimits } from '../../src/config/memory-budget.js';
-import { checkRelations, LIMITS, limitsOf, memoryLimitsFor } from '../../src/domain/memory-limits.js';
+import { checkRelations, LIMITS, limitsOf, memoryLimitsFor, reserveOf } from '../../src/domain/memory-limits.js';
 
 const MIB = 1024 * 1024;
 
@@ -10,14 +10,22 @@ const RUNTIME_BYTES = [112 * MIB, 32 * MIB];
 /** The two caches of changes for watches. */
 const CACHE_BYTES = [4 * MIB, 4 * MIB];
 
-/** The shares of a container, and of its heap, that are in use when plain requests and one feature reach all limits. */
-const sharesOf = (mib, feature) => {
+const hasReserve = ([, { sharing }]) => sharing === 'reserve' || sharing === 'budget';
+const sumOf = (...values) => values.reduce((sum, value) => sum + value, 0);
+
+/**
+ * The shares of a container, and of its heap, that are in use when plain requests and one feature reach all limits.
+ * @param reservesOf adds up the reserves that are used up too. Default: the largest one
+ */
+const sharesOf = (mib, feature, reservesOf = Math.max) => {
   const memory = { usableBytes: mib * MIB, heapBytes: (mib * MIB) / 2 };
   const plan = planMemory(budgetBytesOf(undefined, { ...memory, isLimited: true }));
   const limits = memoryLimitsFor(sizeForLimits(memory, plan.memoryBudgetBytes));
   const rows = Object.entries(LIMITS).filter(([, row]) => row.feature === undefined || row.feature === feature);
-  const [allBytes, heapBytes] = [0, 1].map((i) =>
-    rows.reduce((sum, [name, { cost }]) => sum + limits[name] * cost[i], RUNTIME_BYTES[i] + CACHE_BYTES[i]),
+  const [allBytes, heapBytes] = [0, 1].map(
+    (i) =>
+      rows.reduce((sum, [name, { cost }]) => sum + limits[name] * cost[i], RUNTIME_BYTES[i] + CACHE_BYTES[i]) +
+      reservesOf(...rows.filter(hasReserve).map(([name, { cost }]) => reserveOf(name, limits[name]) * cost[i])),
   );
   const storageBytes = 3 * plan.memtableBytes + 1.25 * plan.blockCacheBytes;
   return [(allBytes + storageBytes) / memory.usableBytes, heapBytes / memory.heapBytes];
@@ -33,6 +41,11 @@ test.each([512, 640, 768, 1024])('a container of %i MiB also fits all limits of 
     expect(Math.max(...sharesOf(mib, feature)), feature).toBeLessThan(1);
   }
 });
+
+test.each(['transactions', 'watches', 'locks'])(
+  '512 MiB also fit all reserves beside the limits of %s (rule 28)',
+  (feature) => expect(Math.max(...sharesOf(512, feature, sumOf))).toBeLessThan(1),
+);
 
 test('the relations between the limits hold at every size', () => {
   for (let mib = 64; mib < 32_768; mib = Math.ceil(mib * 1.05)) expect(() => memoryLimitsFor(mib * MIB)).not.toThrow();

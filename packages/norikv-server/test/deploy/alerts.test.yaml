@@ -56,6 +56,18 @@ tests:
       - { eval_time: 10m, expr: &low 'count(ALERTS{alertname=~".*Low", alertstate="firing"})', exp_samples: [] }
       - { eval_time: 25m, expr: *low, exp_samples: [{ value: 3 }] }
       - { eval_time: 40m, expr: *low, exp_samples: [] }
+  - name: a limit that users share alerts while it is nearly full
+    interval: 5m
+    input_series:
+      - { series: 'norikv_limit_usage_ratio{limit="watches"}', values: 0.79x2 0.81x3 0.79x2 }
+    promql_expr_test:
+      - {
+          eval_time: 10m,
+          expr: &near 'count(ALERTS{alertname="NoriKVLimitNear", alertstate="firing"})',
+          exp_samples: [],
+        }
+      - { eval_time: 25m, expr: *near, exp_samples: [{ value: 1 }] }
+      - { eval_time: 40m, expr: *near, exp_samples: [] }
   - name: an old backup alerts once per cluster, and a node that missed a report does not
     interval: 5m
     input_series:

@@ -686,6 +686,7 @@ const GREEDY = {
     watchResponseBytes: 384 * KIB,
     peerOutboxBytes: 384 * KIB,
     operations: 128,
+    unaryCalls: 64,
     waiters: 512,
   },
 } satisfies Profile;

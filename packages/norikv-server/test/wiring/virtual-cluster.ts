@@ -8,6 +8,7 @@ import { Rng, VirtualClock, VirtualNet, Wires } from 'nori-testkit';
 import { formatAddress } from '../../src/config/address.js';
 import type { ProcessMemory } from '../../src/config/memory-budget.js';
 import type { NodeConfig } from '../../src/config/node-config.js';
+import type { Admission } from '../../src/core/admission/admission.js';
 import type { QuorumSignal } from '../../src/core/cluster/quorum-signal.js';
 import type { GroupId } from '../../src/domain/cluster/groups.js';
 import { type InspectingHost, startNodeOn } from '../../src/node.js';
@@ -33,6 +34,7 @@ export interface StartOptions {
   readonly featureLevel?: number;
   readonly automaticSplitMs?: number;
   readonly memory?: ProcessMemory;
+  readonly limits?: InspectingHost['limits'];
   readonly encryptionKeys?: readonly string[] | undefined;
   readonly config?: Partial<NodeConfig>;
 }
@@ -60,6 +62,7 @@ export interface VirtualNode {
   watch?: ClusterWatch;
   contention?: ContentionSurvey;
   quorum?: QuorumSignal;
+  admission?: Admission;
   parts?: Readonly<StartedParts>;
   readonly isRunning: boolean;
   /** Why the process has exited by itself. */
@@ -145,11 +148,12 @@ export class VirtualCluster {
       ...(featureLevel === undefined ? {} : { featureLevel }),
       automaticSplitMs: rest.automaticSplitMs,
       memory: rest.memory && (() => rest.memory),
+      limits: rest.limits,
       inspect: (parts) => {
         node.parts = parts;
       },
-      ports: ({ node: service, forwarder, backup, users, registry, watch, contention, quorum }) => {
-        Object.assign(node, { service, forwarder, backup, users, registry, watch, contention, quorum });
+      ports: ({ node: service, forwarder, backup, users, registry, watch, contention, quorum, admission }) => {
+        Object.assign(node, { service, forwarder, backup, users, registry, watch, contention, quorum, admission });
         const done = async (): Promise<void> => {};
         const readiness = { verdict: () => undefined };
         return {

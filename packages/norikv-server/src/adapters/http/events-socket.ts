@@ -9,19 +9,21 @@
 //   { type: 'cluster', isWhole, report }            on connect with the last hour, then every second with the changes
 //
 // `dropped` counts the events lost since the previous frame.
+
 import type { IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { encode } from '@msgpack/msgpack';
 import type { Clock, TimerHandle } from 'nori-io';
 import { WebSocket, WebSocketServer } from 'ws';
 import type { Caller } from '../../core/access/caller.js';
+import type { Admission } from '../../core/admission/admission.js';
+import type { Holder, Holdings } from '../../domain/holders.js';
 import { BEARER_PROTOCOL_PREFIX, WEBSOCKET_PROTOCOL } from '../requests/bearer-token.js';
 
 const BATCH_INTERVAL_MS = 50;
 const STATUS_INTERVAL_MS = 1_000;
 /** Clients send only control frames, which have at most 125 bytes. */
 const PAYLOAD_BYTES_MAX = 1_024;
-const CLIENTS_MAX = 64;
 const GOING_AWAY = 1001;
 const POLICY_VIOLATION = 1008;
 /** How long a client may take to complete the closing handshake. */
@@ -60,6 +62,8 @@ export interface Subscription {
 
 interface Client extends Subscription {
   readonly socket: WebSocket;
+  /** The caller forgets it when its token is dropped. */
+  readonly holder: Holder;
   /** Monotonic time at which the client fell behind; undefined if it is keeping up. */
   behindSinceMs: number | undefined;
   /** While it is behind: the position of the first event that it missed. */
@@ -105,6 +109,7 @@ export class EventsSocket {
     handleProtocols: selectProtocol,
   });
   readonly #clients = new Set<Client>();
+  readonly #holdings: Holdings;
   /** Events before this position have been sent to the clients that are not behind. */
   #sent = 0;
   /** The same position for cluster reports. */
@@ -112,14 +117,15 @@ export class EventsSocket {
   #statusAtMs = 0;
   #timer: TimerHandle | undefined;
 
-  constructor(clock: Clock, limits: Partial<EventsLimits> = {}) {
+  constructor(clock: Clock, admission: Admission, limits: Partial<EventsLimits> = {}) {
+    this.#holdings = admission.holdingsOf('eventSockets', { used: () => this.#clients.size });
     this.#clock = clock;
     this.#limits = { ...LIMITS_DEFAULT, ...limits };
   }
 
-  /** Whether the client limit has been reached. */
-  get full(): boolean {
-    return this.#clients.size >= CLIENTS_MAX;
+  isFullFor(holder: Holder): boolean {
+    const { used, max } = this.#holdings.use;
+    return used >= max && !this.#holdings.fitsReserve(holder, 1);
   }
 
   /** Completes the WebSocket handshake of a connection. */
@@ -140,17 +146,20 @@ export class EventsSocket {
   }
 
   #open(socket: WebSocket, subscription: Subscription): void {
-    const client: Client = { socket, ...subscription, behindSinceMs: undefined, missedFrom: 0 };
+    const { holder } = subscription.caller;
+    const client: Client = { socket, holder, ...subscription, behindSinceMs: undefined, missedFrom: 0 };
     if (this.#clients.size === 0) this.#sent = client.caller.events.next;
     else this.#flush();
     // Events that were overwritten before a client connected do not count as dropped.
     const first =
       client.scope === 'cluster' ? this.#wholeCluster(client) : { ...this.#snapshot(client, 0), dropped: 0 };
     this.#clients.add(client);
+    this.#holdings.add(holder, 1);
     socket.on('error', () => socket.terminate());
     const unwatch = client.caller.onRevoked(({ message }) => this.#disconnect(client, POLICY_VIOLATION, message));
     socket.on('close', () => {
       unwatch();
+      this.#holdings.add(holder, -1);
       this.#clients.delete(client);
     });
     socket.send(new Frame(first).as(subscription.format));

@@ -3,11 +3,9 @@ import net, { type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { Meter } from 'nori-observe';
 import { ERROR_TABLE } from 'norikv-protocol';
-import { CONNECTIONS_MAX } from '../../config/open-files.js';
 import { type Endpoint, Refusal } from '../../core/access/access.js';
 import type { Caller } from '../../core/access/caller.js';
 import type { AccountKind } from '../../core/admission/account.js';
-import type { Admission } from '../../core/admission/admission.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { Logger } from '../../ports/logger.js';
 import type { Tracing } from '../../ports/trace.js';
@@ -59,7 +57,6 @@ import { isWebSocket, OFFER_OPTIONS, serveWithoutOffer } from './upgrade-offer.j
 import { sendRetryEvent, WatchRoute } from './watch-route.js';
 
 export interface HttpPortOptions extends ListenerOptions, GateOptions {
-  readonly admission: Admission;
   readonly meter: Meter;
   readonly metrics: RequestMetrics;
   readonly tracing?: Tracing | undefined;
@@ -142,16 +139,20 @@ export class HttpPort implements Transport {
   #closed = false;
 
   constructor(options: HttpPortOptions) {
-    const { clock, meter, logger } = options;
+    const { admission, clock, meter, logger } = options;
     this.#options = options;
     this.#logger = logger;
     const connections = meter.gauge('http_connections', {}, { help: 'Open connections on the HTTP port.' });
-    this.#listener = new Listener('http', options, connections);
-    this.#gate = new Gate(options, this.#listener);
-    this.#events = new EventsSocket(clock, options.eventsLimits);
-    const connectionsMax = options.connectionsMax ?? options.connectionLimits?.room('http') ?? CONNECTIONS_MAX.http;
+    const { connectionsMax = admission.limits.httpConnections } = options;
+    this.#listener = new Listener('http', options, connections, {
+      connectionsMax,
+      hasReserve: options.access.isRequired,
+    });
+    this.#gate = new Gate(options, this.#listener, 'httpConnections');
+    this.#events = new EventsSocket(clock, admission, options.eventsLimits);
     // The other connections stay available to requests and health probes.
-    this.#watches = new WatchRoute(Math.floor(connectionsMax / 2), clock);
+    const watchesMax = Math.min(admission.limits.restWatches, Math.floor(this.#listener.limit / 2));
+    this.#watches = new WatchRoute(watchesMax, clock, admission);
     this.#senders = this.#createSenders();
     this.#server = this.#createServer();
     this.#tcp = this.#createTcp();
@@ -200,7 +201,6 @@ export class HttpPort implements Transport {
   #createTcp(): net.Server {
     // As in `http.Server`, the HTTP layer decides when to end a connection that the client has half-closed.
     const server = net.createServer({ allowHalfOpen: true, noDelay: true });
-    server.maxConnections = this.#options.connectionsMax ?? CONNECTIONS_MAX.http;
     server.on('connection', (tcp) => this.#listener.accept(tcp, (socket) => this.#accept(socket)));
     // The HTTP server never listens by itself; this starts the check of its timeouts.
     server.on('listening', () => this.#server.emit('listening'));
@@ -345,6 +345,7 @@ export class HttpPort implements Transport {
   #contextOf(caller: Caller, response: ServerResponse, route: string, kind: AccountKind = 'call'): RouteContext {
     const { method, headers, socket } = response.req;
     const account = this.#options.admission.open(kind, new Http1Link(socket));
+    account.holdFor(caller.holder);
     response.once('close', () => account.close());
     const { clock, metrics, logger } = this.#options;
     const tracing = this.#options.tracing?.within(restOrigin(method!, route, headers));
@@ -392,7 +393,8 @@ export class HttpPort implements Transport {
       if (caller instanceof Refusal) {
         void caller.error.then(({ code, message }) => refuseUpgrade(socket, ERROR_TABLE[code].httpStatus, message));
       } else if (this.#draining) refuseUpgrade(socket, 503, 'The node is shutting down');
-      else if (this.#events.full) refuseUpgrade(socket, 503, 'Too many WebSocket clients are connected');
+      else if (this.#events.isFullFor(caller!.holder))
+        refuseUpgrade(socket, 503, 'Too many WebSocket clients are connected');
       else this.#subscribe(request, socket, head, search, caller!);
     }
   }

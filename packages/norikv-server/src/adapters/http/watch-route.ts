@@ -2,6 +2,8 @@ import type { ServerResponse } from 'node:http';
 import type { Clock } from 'nori-io';
 import { ERROR_TABLE, LIMITS } from 'norikv-protocol';
 import type { Caller } from '../../core/access/caller.js';
+import type { Admission } from '../../core/admission/admission.js';
+import type { Holdings } from '../../domain/holders.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { ChangeBatch, WatchQuery } from '../../ports/change-feed.js';
 import { WatchCall, type Watches } from '../requests/watch-call.js';
@@ -83,8 +85,13 @@ const write = (response: ServerResponse, text: string): Promise<void> =>
 export class WatchRoute {
   readonly #watches: Watches;
   readonly #streamsMax: number;
+  readonly #holdings: Holdings;
 
-  constructor(streamsMax: number, clock: Clock) {
+  constructor(streamsMax: number, clock: Clock, admission: Admission) {
+    this.#holdings = admission.holdingsOf('restWatches', {
+      used: () => this.#watches.open.size,
+      max: () => streamsMax,
+    });
     this.#streamsMax = streamsMax;
     this.#watches = { clock, expansion: JSON_EXPANSION, open: new Map() };
   }
@@ -110,12 +117,17 @@ export class WatchRoute {
   }
 
   #open(response: ServerResponse, caller: Caller, { account }: RouteContext): WatchCall {
-    if (this.#watches.open.size >= this.#streamsMax) {
+    const { holder } = account;
+    if (this.#watches.open.size >= this.#streamsMax && !this.#holdings.fitsReserve(holder, 1)) {
       const message = `This node has its limit of ${this.#streamsMax} watches over REST; use another node or an SDK`;
       throw account.host.refusals.full(message, 1000);
     }
     const call = new WatchCall(this.#watches, response.req.socket, caller, account);
-    response.once('close', () => call.close());
+    this.#holdings.add(holder, 1);
+    response.once('close', () => {
+      call.close();
+      this.#holdings.add(holder, -1);
+    });
     return call;
   }
 

@@ -29,6 +29,8 @@ export interface ConnectionLimitsOptions {
   readonly openFilesMax: () => number | undefined;
   /** The number of other members. */
   readonly peers: () => number;
+  /** Default: false. */
+  readonly requiresTokens?: boolean;
 }
 
 interface Refusals {
@@ -50,6 +52,7 @@ export class ConnectionLimits {
   #isOutOfFiles = false;
   /** For both ports together. */
   #total = 0;
+  #reserve = 0;
   #refreshedMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: ConnectionLimitsOptions) {
@@ -73,11 +76,23 @@ export class ConnectionLimits {
     );
   }
 
-  /** How many more connections the port accepts. */
-  room(port: PortName): number {
+  /** How many connections the port may have, without its reserve. */
+  limit(port: PortName): number {
     this.#refresh();
-    const other = Math.max(this.#open[port === 'rpc' ? 'http' : 'rpc'], Math.ceil(this.#total * KEPT_SHARE));
-    return Math.max(0, Math.min(CONNECTIONS_MAX[port], this.#total - other) - this.#open[port]);
+    const kept = Math.ceil(this.#total * KEPT_SHARE);
+    // What the other port has beyond its own limit comes from its reserve.
+    const other = Math.min(this.#open[port === 'rpc' ? 'http' : 'rpc'], this.#total - kept);
+    return Math.min(CONNECTIONS_MAX[port], this.#total - Math.max(other, kept));
+  }
+
+  /** How many more connections the port accepts from anyone. */
+  room(port: PortName): number {
+    return Math.max(0, this.limit(port) - this.#open[port]);
+  }
+
+  /** The files for each port's reserve. */
+  get reserve(): number {
+    return this.#reserve;
   }
 
   /** Call it when a connection opens or closes. */
@@ -118,7 +133,9 @@ export class ConnectionLimits {
       logger.error({}, `This node has run out of open files. ${RAISE_FILE_LIMIT}`);
     this.#isOutOfFiles = isOutOfFiles;
     this.#openFilesMax = limit ?? this.#openFilesMax;
-    const left = planOpenFiles(this.#openFilesMax).connections - FILES_PER_PEER * peers();
+    const { connections, reserve } = planOpenFiles(this.#openFilesMax, this.#options.requiresTokens);
+    this.#reserve = reserve;
+    const left = connections - FILES_PER_PEER * peers();
     this.#total = Math.max(CONNECTIONS_MIN, Math.min(CONNECTIONS_MAX.rpc + CONNECTIONS_MAX.http, left));
     this.#gauge.set(this.#total);
   }

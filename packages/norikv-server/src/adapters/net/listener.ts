@@ -5,6 +5,7 @@ import type { Server, Socket } from 'node:net';
 import type { Clock } from 'nori-io';
 import type { Gauge } from 'nori-observe';
 import { formatAddress } from '../../config/address.js';
+import { RESERVE } from '../../domain/memory-limits.js';
 import type { Logger } from '../../ports/logger.js';
 import { type ListenAddress, ListenError } from '../../ports/transport.js';
 import type { ConnectionLimits } from './connection-limits.js';
@@ -42,6 +43,12 @@ export interface ListenerOptions {
   readonly tls?: TlsFrontEnd | undefined;
 }
 
+export interface PortCapacity {
+  readonly connectionsMax: number;
+  /** Whether the port accepts further connections, because `Gate` keeps only those of light users. */
+  readonly hasReserve: boolean;
+}
+
 /** One port's open connections and host policy. */
 export class Listener {
   /** One socket per connection: the TCP socket, until a `TLSSocket` replaces it at the end of a handshake. */
@@ -55,14 +62,30 @@ export class Listener {
   /** The port's own, so that a probe waits neither for TLS handshakes nor for a storm on the other port. */
   readonly #plaintextQueue: HandshakeLimiter;
   readonly #queued = new Set<Socket>();
+  readonly #capacity: PortCapacity;
+  /** With a reserve: the sockets without a valid token, oldest first. */
+  readonly #anonymous = new Set<Socket>();
   #onEmpty: (() => void) | undefined;
 
-  constructor(name: PortName, options: ListenerOptions, connections: Gauge) {
+  constructor(name: PortName, options: ListenerOptions, connections: Gauge, capacity: PortCapacity) {
+    this.#capacity = capacity;
     this.#name = name;
     this.#options = options;
     this.#connections = connections;
     this.#plaintextQueue = new HandshakeLimiter(options.clock);
     this.hosts = new HostPolicy(options.address.host, options.allowedHosts ?? [], options.allowedOrigins);
+  }
+
+  /** How many connections the port may have, without its reserve. */
+  get limit(): number {
+    const { connectionsMax } = this.#capacity;
+    return Math.min(connectionsMax, this.#options.connectionLimits?.limit(this.#name) ?? connectionsMax);
+  }
+
+  get reserve(): number {
+    const { connectionsMax, hasReserve } = this.#capacity;
+    const size = hasReserve ? Math.ceil(RESERVE * connectionsMax) : 0;
+    return Math.min(size, this.#options.connectionLimits?.reserve ?? size);
   }
 
   /** Makes `server` listen and returns the bound address. @throws ListenError */
@@ -71,7 +94,6 @@ export class Listener {
     const flag = `--${this.#name}-addr`;
     const bound = await listenOn(server, address, flag);
     server.on('error', (error) => logger.error({ err: error }, `Failed to accept a connection on ${flag}`));
-    server.on('drop', () => this.#options.connectionLimits?.countRefused(this.#name));
     return this.serveAt(bound);
   }
 
@@ -93,11 +115,14 @@ export class Listener {
    * A connection that exceeds the limits, or whose TLS handshake fails, is never served.
    */
   accept(tcp: Socket, serve: (socket: Socket) => void): void {
-    const { tls, connectionLimits } = this.#options;
-    if (connectionLimits?.room(this.#name) === 0) {
-      tcp.destroy();
-      connectionLimits.countRefused(this.#name);
-      return;
+    const { tls } = this.#options;
+    if (this.sockets.size >= this.limit + this.reserve) {
+      // A connection without a token yields to the new one, which may be an admin's.
+      const [refused = tcp] = this.#anonymous;
+      refused.destroy();
+      this.countRefused();
+      if (refused === tcp) return;
+      this.#forget(refused);
     }
     this.#track(tcp);
     if (tls === undefined) {
@@ -140,8 +165,18 @@ export class Listener {
     this.#options.tls?.countPlaintext(this.#name, connection);
   }
 
+  countRefused(): void {
+    this.#options.connectionLimits?.countRefused(this.#name);
+  }
+
+  setAnonymous(socket: Socket, isAnonymous: boolean): void {
+    if (!isAnonymous) this.#anonymous.delete(socket);
+    else if (this.#capacity.hasReserve && this.sockets.has(socket)) this.#anonymous.add(socket);
+  }
+
   #track(socket: Socket): void {
     this.sockets.add(socket);
+    this.setAnonymous(socket, true);
     this.#connections.add(1);
     this.#options.connectionLimits?.setOpen(this.#name, this.sockets.size);
     socket.on('close', () => this.#forget(socket));
@@ -149,6 +184,7 @@ export class Listener {
 
   #forget(socket: Socket): void {
     if (!this.sockets.delete(socket)) return;
+    this.#anonymous.delete(socket);
     this.requests.forget(socket);
     this.#connections.add(-1);
     this.#options.connectionLimits?.setOpen(this.#name, this.sockets.size);

@@ -69,13 +69,14 @@ const encoded = <T>(value: T, encode: (value: T, to: ByteWriter) => void): Uint8
 export const txnCaller = (peers: PeerCalls): ((nodeId: string) => MemberTxnCalls) => {
   const call = protobufCaller(PEER_CALLS.transactions, peers);
   return (nodeId) => ({
-    async prepare({ group, attempt, txn, mayWait, holdsLocks, timeoutMs }) {
+    async prepare({ group, attempt, txn, mayWait, holdsLocks, holder = '', timeoutMs }) {
       const request = {
         group,
         attempt: messageOf(attempt),
         txn: encoded(txn, encodeTxn),
         mayWait,
         holdsLocks,
+        holder,
         timeoutMs,
       };
       const vote = await call(nodeId, 'prepare', request, timeoutMs + RESPONSE_SLACK_MS);
@@ -111,9 +112,9 @@ export const txnHandler = (calls: MemberTxnCalls): CallHandler =>
   protobufHandler(
     PEER_CALLS.transactions,
     {
-      async prepare({ group, attempt, txn, mayWait, holdsLocks, timeoutMs }) {
+      async prepare({ group, attempt, txn, mayWait, holdsLocks, holder, timeoutMs }) {
         const part = { group: asGroupId(group), attempt: attemptOf(attempt), txn: decodeTxn(new ByteReader(txn)) };
-        const vote = await calls.prepare({ ...part, mayWait, holdsLocks, timeoutMs });
+        const vote = await calls.prepare({ ...part, mayWait, holdsLocks, holder: holder || undefined, timeoutMs });
         if (vote === 'busy') return { isBusy: true };
         const verdict = encoded(vote.verdict, encodeVerdict);
         const expiresAtMs = 'expiresAtMs' in vote.verdict ? BigInt(vote.verdict.expiresAtMs!) : undefined;

@@ -6,6 +6,7 @@ import type { Account } from '../../core/admission/account.js';
 import { AdmittedGet } from '../../core/admission/admitted-get.js';
 import { admitScan, admitTxn } from '../../core/admission/admitted-reads.js';
 import { keyProblem, operationProblem, viewFreshnessProblem } from '../../core/requests/validation.js';
+import type { Holder } from '../../domain/holders.js';
 import { isLongPoll, type Txn, type TxnCheck, type TxnResult } from '../../domain/kv/txn.js';
 import type { TxnMessage } from '../../domain/kv/txn-message.js';
 import type { Version } from '../../domain/kv/version.js';
@@ -69,10 +70,16 @@ export interface SingleWrite {
 
 /** Settles a promise with the first result. */
 class PromiseSink implements ResultSink {
+  readonly holder: Holder;
   readonly #settle: (result: Found | Written | undefined) => void;
   readonly #fail: (error: NodeError) => void;
 
-  constructor(settle: (result: Found | Written | undefined) => void, fail: (error: NodeError) => void) {
+  constructor(
+    settle: (result: Found | Written | undefined) => void,
+    fail: (error: NodeError) => void,
+    holder?: Holder,
+  ) {
+    this.holder = holder;
     this.#settle = settle;
     this.#fail = fail;
   }
@@ -199,6 +206,7 @@ export class SingleOperations {
     };
     const written = writes.map((write) => this.#writing(write, begin));
     const sink: ResultSink = {
+      holder: this.#account.holder,
       value: (tag, ...found) => sinks[tag]!.value(tag, ...found),
       absent: (tag) => sinks[tag]!.absent(tag),
       written: (tag, ...version) => sinks[tag]!.written(tag, ...version),
@@ -301,7 +309,7 @@ export class SingleOperations {
       OPERATION_KIND[kind],
       (trace) =>
         new Promise<Written>((resolve, reject) =>
-          start(new PromiseSink(resolve as (result: unknown) => void, reject), trace),
+          start(new PromiseSink(resolve as (result: unknown) => void, reject, this.#account.holder), trace),
         ),
       (result) => result.existed,
       key,

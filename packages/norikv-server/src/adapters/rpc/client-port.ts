@@ -5,11 +5,9 @@ import net from 'node:net';
 import type { Clock, TimerHandle } from 'nori-io';
 import type { Gauge, Meter } from 'nori-observe';
 import { QUORUM_NOTICES_HEADER, READY_HEADER } from 'norikv-protocol';
-import { CONNECTIONS_MAX } from '../../config/open-files.js';
 import { Refusal } from '../../core/access/access.js';
 import type { Caller } from '../../core/access/caller.js';
 import type { Account } from '../../core/admission/account.js';
-import type { Admission } from '../../core/admission/admission.js';
 import { QuorumSignal } from '../../core/cluster/quorum-signal.js';
 import type { RoleMonitor } from '../../core/cluster/role-monitor.js';
 import { NodeError } from '../../domain/node-error.js';
@@ -44,7 +42,6 @@ import { failCall, UnaryDeadlines, UnaryStream } from './unary-stream.js';
 import { WATCH_PATH, WatchStream } from './watch-stream.js';
 
 export interface ClientPortOptions extends ListenerOptions, GateOptions {
-  readonly admission: Admission;
   readonly meter: Meter;
   readonly metrics: RequestMetrics;
   readonly tracing?: Tracing | undefined;
@@ -75,8 +72,7 @@ export interface ClientPortLimits {
   readonly pingIntervalMs: number;
 }
 
-const LIMITS_DEFAULT: ClientPortLimits = Object.freeze({
-  connectionsMax: CONNECTIONS_MAX.rpc,
+const LIMITS_DEFAULT: Omit<ClientPortLimits, 'connectionsMax'> = Object.freeze({
   streamsMax: 256,
   sniffTimeoutMs: 5_000,
   requestTimeoutMs: 30_000,
@@ -162,28 +158,27 @@ export class ClientPort implements Transport {
   readonly #listener: Listener;
   readonly #pipelines: Gauge;
   #sweep: TimerHandle | undefined;
-  /** The open HTTP/2 calls of `Kv` with a single response. */
-  #calls = 0;
   #draining = false;
   #closed = false;
 
   constructor(options: ClientPortOptions) {
     const { clock, meter, logger, metrics, readiness, tracing } = options;
     this.#options = options;
-    this.#limits = { ...LIMITS_DEFAULT, ...options.limits };
+    this.#limits = { ...LIMITS_DEFAULT, connectionsMax: options.admission.limits.rpcConnections, ...options.limits };
     this.#windows = new StreamWindows(options.admission);
     this.#watches = { clock, expansion: 1, open: new Map() };
     this.#deadlines = new UnaryDeadlines(clock);
     this.#clock = clock;
     this.#logger = logger;
     const connections = meter.gauge('rpc_connections', {}, { help: 'Open connections on the client port.' });
-    this.#listener = new Listener('rpc', options, connections);
+    const capacity = { connectionsMax: this.#limits.connectionsMax, hasReserve: options.access.isRequired };
+    this.#listener = new Listener('rpc', options, connections, capacity);
     this.#pipelines = meter.gauge('rpc_pipeline_streams', {}, { help: 'Open Kv.Pipeline streams on HTTP/2.' });
     const drainSignal = this.#drainController.signal;
     const shutdownSignal = this.#shutdownController.signal;
     // Every call in flight adds a listener.
     setMaxListeners(0, drainSignal, shutdownSignal);
-    this.#gate = new Gate(options, this.#listener);
+    this.#gate = new Gate(options, this.#listener, 'rpcConnections');
     this.#quorum = options.quorum ?? new QuorumSignal();
     this.#healthChecks = new HealthChecks(options.clock, options.readiness, this.#quorum);
     this.#handler = createRpcHandler({
@@ -205,7 +200,6 @@ export class ClientPort implements Transport {
     this.#http2 = this.#createHttp2();
     const createServer = options.createServer ?? net.createServer;
     this.#tcp = createServer({ noDelay: true, keepAlive: true, keepAliveInitialDelay: TCP_KEEP_ALIVE_DELAY_MS });
-    this.#tcp.maxConnections = this.#limits.connectionsMax;
     this.#tcp.on('connection', (tcp) => this.#listener.accept(tcp, (socket) => this.#accept(socket)));
   }
 
@@ -365,6 +359,7 @@ export class ClientPort implements Transport {
       this.#windows.close(window);
     });
     this.#gate.open(http2Session, http2Session.socket.remoteAddress, {
+      socket,
       close: () => http2Session.close(),
       onAdmitted: () => this.#windows.admit(window),
     });
@@ -391,16 +386,17 @@ export class ClientPort implements Transport {
     const { admission } = this.#options;
     const account = admission.open(accountKindOf(path), new Http2Link(stream, session));
     const isUnary = account.kind === 'call' || account.kind === 'batch';
-    const calls = isUnary && path.startsWith(KV_PATH) ? 1 : 0;
-    const overload = calls === 0 ? undefined : admission.refusalOfCall(this.#calls, session.calls.size);
-    this.#calls += calls;
+    account.isUnaryCall = isUnary && path.startsWith(KV_PATH);
+    const calls = account.isUnaryCall ? 1 : 0;
+    const overload = calls === 0 ? undefined : () => admission.refusalOfCall(session.calls.size, account.holder);
+    admission.unaryCalls += calls;
     stream.on('close', () => {
-      this.#calls -= calls;
+      admission.unaryCalls -= calls;
       session.calls.delete(stream);
       account.close();
     });
     if (path === WATCH_PATH && isUncompressedGrpcCall(headers)) {
-      const caller = this.#authenticate(session, stream, headers);
+      const caller = this.#authenticate(session, stream, headers, account);
       if (caller === undefined) return;
       const timeoutMs = grpcTimeoutMs(headers['grpc-timeout'] as string | undefined);
       void new WatchStream(stream, new WatchCall(this.#watches, stream, caller, account), this.#options, timeoutMs);
@@ -408,7 +404,7 @@ export class ClientPort implements Transport {
     }
     const method = isGrpcCall(headers) ? UNARY_METHODS.get(path) : undefined;
     if (method !== undefined) {
-      const caller = this.#authenticate(session, stream, headers, overload);
+      const caller = this.#authenticate(session, stream, headers, account, overload);
       if (caller === undefined) return;
       const context = this.#contextOf(caller.forwarder, account, headers);
       this.#deadlines.add(new UnaryStream(stream, headers, method, context));
@@ -433,10 +429,12 @@ export class ClientPort implements Transport {
     session: Session,
     stream: http2.ServerHttp2Stream,
     headers: http2.IncomingHttpHeaders,
-    overload?: NodeError,
+    account?: Account,
+    overload?: () => NodeError | undefined,
   ): Caller | undefined {
     const caller = this.#gate.authenticate(session.http2, bearerToken(headers), methodEndpoint(headers[':path']!));
-    const refusal = caller instanceof Refusal ? caller.error : caller && (headerError(headers, caller) ?? overload);
+    if (!(caller instanceof Refusal)) account?.holdFor(caller?.holder);
+    const refusal = caller instanceof Refusal ? caller.error : caller && (headerError(headers, caller) ?? overload?.());
     if (refusal === undefined) return caller as Caller | undefined;
     stream.resume();
     void Promise.resolve(refusal).then((error) => failCall(stream, error, this.#clock));
@@ -452,6 +450,7 @@ export class ClientPort implements Transport {
     const timeoutMs = grpcTimeoutMs(headers['grpc-timeout'] as string | undefined);
     const routesItself = headers['user-agent'] === SDK_USER_AGENT && !headers[FORWARD_HEADER];
     const account = this.#options.admission.open('stream', new Http2Link(stream, session));
+    account.holdFor(caller.holder);
     const context = this.#contextOf(routesItself ? caller.node : caller.forwarder, account, headers);
     const unwatch = caller.onRevoked((error) => pipeline.revoke(error));
     const onEnded = (ended: PipelineStream): void => {

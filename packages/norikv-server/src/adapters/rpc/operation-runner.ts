@@ -12,6 +12,7 @@ import {
 import { type Account, SMALL_RESULT_BYTES } from '../../core/admission/account.js';
 import { AdmittedGet, endGet } from '../../core/admission/admitted-get.js';
 import { admitScan, admitTxn, isWaiter, operationsOf } from '../../core/admission/admitted-reads.js';
+import type { Holder } from '../../domain/holders.js';
 import { isLongPoll } from '../../domain/kv/txn.js';
 import type { TxnMessage } from '../../domain/kv/txn-message.js';
 import { LIGHT } from '../../domain/memory-limits.js';
@@ -181,6 +182,10 @@ export class OperationRunner implements ResultSink {
     this.#flushBytes = options.whole ? Number.POSITIVE_INFINITY : FLUSH_BYTES;
     this.#whole = options.whole ?? false;
     this.#deadlineMs = options.deadlineMs ?? Number.POSITIVE_INFINITY;
+  }
+
+  get holder(): Holder {
+    return this.#account.holder;
   }
 
   /** True when every submitted operation has completed and its result has been written. */

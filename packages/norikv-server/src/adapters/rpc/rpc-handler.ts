@@ -83,12 +83,12 @@ export interface RpcContext {
   readonly watches: Watches;
 }
 
-/** Handles a request of either HTTP version. @param overload refuses a call of `Kv` */
+/** Handles a request of either HTTP version. @param overload may refuse a call of `Kv` */
 export type RpcHandler = (
   request: IncomingMessage | Http2ServerRequest,
   response: ServerResponse | Http2ServerResponse,
   account: Account,
-  overload?: NodeError,
+  overload?: () => NodeError | undefined,
 ) => void;
 
 /** Services that serve while the node is ready, and those that serve whenever it runs. */
@@ -251,12 +251,13 @@ export const createRpcHandler = (context: RpcContext): RpcHandler => {
       bearerToken(request.headers),
       methodEndpoint(handler.requestPath),
     );
+    if (!(authentication instanceof Refusal)) account.holdFor(authentication?.holder);
     const isKvCall = handler.service === Kv && authentication !== undefined && !(authentication instanceof Refusal);
     const check = isKvCall ? checkCluster(request.headers, authentication) : undefined;
     if (check?.clusterId) response.setHeader(CLUSTER_ID_HEADER, check.clusterId);
     const verdict =
       check?.error ??
-      (isKvCall ? overload : undefined) ??
+      (isKvCall ? overload?.() : undefined) ??
       (authentication instanceof Refusal ? await authentication.error : authentication);
     // Connect builds a URL from the authority, but gRPC clients may send a list of nodes there. Only the path matters.
     request.headers['stream' in request ? ':authority' : 'host'] = 'node';

@@ -188,7 +188,8 @@ export class Access {
       const guarded = new GuardedCaller(services, new Guard(this.#policy, origin, undefined, false));
       const { node, forwarder, users } = guarded;
       const onRevoked: Caller['onRevoked'] = (listener) => guarded.onRevoked(listener);
-      caller = { ...services, node, forwarder, users, ifAdmin: (_, call) => call(), onRevoked };
+      const nobody = { holder: undefined, tokenHash: undefined };
+      caller = { ...services, ...nobody, node, forwarder, users, ifAdmin: (_, call) => call(), onRevoked };
       this.#anonymous.set(origin, caller);
     }
     return caller;

@@ -1,5 +1,7 @@
 // What `Access` protects, and what it gives to the transports for one request or stream.
+
 import type { VizEvent } from 'nori-observe';
+import type { Holder } from '../../domain/holders.js';
 import type { NodeError } from '../../domain/node-error.js';
 import type { ActivitySurvey } from '../../ports/activity.js';
 import type { BackupSource } from '../../ports/backup.js';
@@ -46,6 +48,9 @@ export interface Services {
 
 /** The services, limited to what the sender of a request may do. */
 export interface Caller extends Services {
+  readonly holder: Holder;
+  /** Tells the tokens of one connection apart. It must never reach a client or a log. */
+  readonly tokenHash: string | undefined;
   /** Runs and logs an optional part of a request if the caller is an admin. Otherwise it resolves with undefined. */
   ifAdmin<T>(operation: string, call: () => Promise<T>): Promise<T | undefined>;
   /**

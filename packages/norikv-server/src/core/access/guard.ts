@@ -1,4 +1,5 @@
 import { LIMITS } from 'norikv-protocol';
+import type { Holder } from '../../domain/holders.js';
 import type { NodeError } from '../../domain/node-error.js';
 import type { Requester } from '../../ports/activity.js';
 import type { UserDirectory } from '../../ports/users.js';
@@ -69,6 +70,14 @@ export class Guard {
       this.#clientId = '';
     }
     return this.#principal;
+  }
+
+  get holder(): Holder {
+    return this.isOff ? undefined : this.principal?.name;
+  }
+
+  get tokenHash(): string | undefined {
+    return this.#hash;
   }
 
   get requester(): Requester {

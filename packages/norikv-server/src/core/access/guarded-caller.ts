@@ -1,6 +1,7 @@
 // The services behind a `Guard`. Each wrapper implements its interface method by method, so a method that is added to
 // an interface does not compile until it has a rule here.
 
+import type { Holder } from '../../domain/holders.js';
 import type { KeyRange } from '../../domain/kv/scan-range.js';
 import type { TxnResult } from '../../domain/kv/txn.js';
 import { type TxnMessage, usesView } from '../../domain/kv/txn-message.js';
@@ -325,6 +326,14 @@ export class GuardedCaller implements Caller {
   constructor(services: Services, guard: Guard) {
     this.#services = services;
     this.#guard = guard;
+  }
+
+  get holder(): Holder {
+    return this.#guard.holder;
+  }
+
+  get tokenHash(): string | undefined {
+    return this.#guard.tokenHash;
   }
 
   get node(): KvNode {

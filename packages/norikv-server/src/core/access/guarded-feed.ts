@@ -16,7 +16,8 @@ export const guardWatch = (node: Pick<KvNode, 'watch'>, guard: Guard, query: Wat
   const ranges = [...query.keys, ...query.prefixes];
   const error = watchError(guard, ranges);
   if (error !== undefined) throw error;
-  const feed = node.watch(query);
+  const { holder } = guard;
+  const feed = node.watch(holder === undefined ? query : { ...query, holder });
   if (!guard.isEnforced) return feed;
   // Views would keep the request's buffer alive.
   return closeOnRevocation(feed, guard, ranges.map(copy));

@@ -77,7 +77,7 @@ export class ActivitySample {
     this.#conflicts.add(nameOf(key), 1);
   }
 
-  result(): Omit<MemberActivity, 'locks'> {
+  result(): Omit<MemberActivity, 'locks' | 'holdings'> {
     const keys = this.#keys.ranked().filter(([, { records, total }]) => records >= RECORDS_MIN || records === total);
     const clients = this.#clients.ranked().slice(0, 10 * MEMBER_ROWS_MAX);
     const conflicts = this.#conflicts.ranked().slice(0, MEMBER_ROWS_MAX);

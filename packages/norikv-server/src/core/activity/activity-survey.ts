@@ -1,5 +1,7 @@
 // Adds up the samples of all members.
+
 import { keyText } from '../../domain/codec/byte-text.js';
+import { largestHoldings } from '../../domain/holders.js';
 import type { ActivityReport, Load, MemberActivity } from '../../ports/activity.js';
 
 /** The rows of each list in a report. */
@@ -38,6 +40,9 @@ export const mergeActivity = (
   const users = clients.flatMap(({ address: _, ...row }) => (row.user === '' ? [] : row));
   const conflicts = all('conflicts').map((row) => ({ key: row.key, conflicts: row.conflicts, waiters: row.waiters }));
   const renewals = all('renewals');
+  const holdings = [...samples].flatMap(([member, sample]) =>
+    (sample?.holdings ?? []).map(({ limit, user, held, max }) => ({ limit, user, held, max, member })),
+  );
   return {
     durationMs,
     keys: busiest(keys, byKey, LOAD),
@@ -49,6 +54,7 @@ export const mergeActivity = (
       const renewal = renewals.find((each) => each.index === index && byKey(each) === keyText(key));
       return { key, waiters, expiresAtMs, holder: renewal && { user: renewal.user, address: renewal.address } };
     }),
+    holdings: largestHoldings(holdings).slice(0, ROWS_MAX),
     missing: [...samples].flatMap(([member, sample]) => (sample === undefined ? member : [])),
   };
 };

@@ -33,6 +33,13 @@ export const activityTables = (report: ActivityJson): ActivityTable[] => {
     rows: rows.slice(0, ROWS_MAX).map(cells),
   });
   const users = table('Busiest users', [...LOAD, 'User'], report.users, (row) => [...load(row), row.user]);
+  const holders = table('Largest holders', ['Share', 'Held', 'Limit', 'Node', 'User'], report.holdings ?? [], (row) => [
+    `${Math.round((100 * row.held) / row.max)}%`,
+    String(row.held),
+    row.limit,
+    row.member,
+    row.user,
+  ]);
   return [
     table('Busiest keys', [...LOAD, 'Client', 'Key or prefix'], report.keys, (row) => [
       ...load(row),
@@ -52,6 +59,7 @@ export const activityTables = (report: ActivityJson): ActivityTable[] => {
       row.holder === undefined ? 'not seen' : clientCell(row.holder),
       keyCell(row),
     ]),
+    ...(holders.rows.length > 0 ? [holders] : []),
   ];
 };
 

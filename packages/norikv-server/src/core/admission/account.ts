@@ -1,4 +1,5 @@
 import { LIMITS } from 'norikv-protocol';
+import type { Holder, Holdings } from '../../domain/holders.js';
 import { LIGHT, type MemoryLimits } from '../../domain/memory-limits.js';
 import { NodeError } from '../../domain/node-error.js';
 import { type Budget, Share } from './budget.js';
@@ -23,6 +24,8 @@ export interface ClientLink {
 export interface AccountHost {
   readonly limits: MemoryLimits;
   readonly budgets: Readonly<Record<BudgetName, Budget>>;
+  /** The users' open unary calls. */
+  readonly calls: Holdings;
   readonly slices: Slices;
   readonly refusals: Refusals;
   /** What a scan or a transaction reserves at least. With less, thousands could start, and all load large results. */
@@ -70,6 +73,9 @@ export class Account {
   /** Room is reserved for a request that has not arrived whole. */
   isReceiving = false;
   isClosed = false;
+  /** Whether it counts towards the limit of open unary calls. Set it before {@link Account.holdFor}. */
+  isUnaryCall = false;
+  #holder: Holder;
   #waiters: Share | undefined;
   /** What is reserved for the present request, and for the response of a call or batch. */
   #requestBytes = 0;
@@ -91,8 +97,25 @@ export class Account {
   }
 
   get waiters(): Share {
-    this.#waiters ??= new Share(this.host.budgets.waiters);
+    if (this.#waiters === undefined) {
+      this.#waiters = new Share(this.host.budgets.waiters);
+      this.#waiters.holdFor(this.#holder);
+    }
     return this.#waiters;
+  }
+
+  get holder(): Holder {
+    return this.#holder;
+  }
+
+  /** Counts the account against a user. The transport calls it once, when it has checked the token. */
+  holdFor(holder: Holder): void {
+    if (holder === undefined || this.isClosed) return;
+    this.#holder = holder;
+    this.requests.holdFor(holder);
+    this.operations.holdFor(holder);
+    this.responses.holdFor(holder);
+    if (this.isUnaryCall) this.host.calls.add(holder, 1);
   }
 
   /**
@@ -181,6 +204,7 @@ export class Account {
     if (this.isClosed) return;
     this.isClosed = true;
     this.host.closed(this);
+    if (this.isUnaryCall) this.host.calls.add(this.#holder, -1);
     this.requests.close(disconnected);
     this.operations.close(disconnected);
     this.responses.close(disconnected);

@@ -1,6 +1,7 @@
 import type { Clock, TimerHandle } from 'nori-io';
 import type { Counter, Gauge, Meter } from 'nori-observe';
-import { LIGHT, type MemoryLimits } from '../../domain/memory-limits.js';
+import { type Holder, Holders, type Holdings, type LimitMeasures } from '../../domain/holders.js';
+import { LIGHT, type MemoryLimits, type ReservedLimit } from '../../domain/memory-limits.js';
 import type { NodeError } from '../../domain/node-error.js';
 import type { Logger } from '../../ports/logger.js';
 import type { ValueSizes } from '../../ports/value-sizes.js';
@@ -30,11 +31,15 @@ const RESERVED_BYTES_MIN = 64 * 1024;
 export class Admission implements AccountHost {
   readonly limits: MemoryLimits;
   readonly budgets: Readonly<Record<BudgetName, Budget>>;
+  readonly calls: Holdings;
   readonly slices: Slices;
   readonly refusals: Refusals;
   /** Set once the store is open. */
   sizes: Pick<ValueSizes, 'largestBytes'> | undefined;
   hasWritten = false;
+  /** The open HTTP/2 calls of `Kv` with a single response. The client port counts them. */
+  unaryCalls = 0;
+  readonly #holders: Holders;
   readonly #clock: Clock;
   readonly #accounts = new Set<Account>();
   readonly #stalled: StalledClients;
@@ -42,21 +47,24 @@ export class Admission implements AccountHost {
   readonly #saturated: Counter;
   #timer: TimerHandle | undefined;
 
-  constructor(limits: MemoryLimits, clock: Clock, meter: Meter, logger: Logger) {
-    const budgetOf = (name: BudgetName, limit: number, light: number): Budget => {
-      const budget = new Budget(limit, light, () => this.#startTimer());
+  constructor(limits: MemoryLimits, clock: Clock, meter: Meter, logger: Logger, holders: Holders = new Holders()) {
+    this.limits = limits;
+    this.#holders = holders;
+    const budgetOf = (name: BudgetName, limit: ReservedLimit, light: number): Budget => {
+      const holdings = this.holdingsOf(limit, { used: () => budget.used });
+      const budget: Budget = new Budget(limits[limit], light, () => this.#startTimer(), holdings);
       const help = 'The part of each admission budget that is in use. Busy clients wait from 0.5 on.';
       this.#usage.set(budget, meter.gauge('admission_usage_ratio', { budget: name }, { help }));
       return budget;
     };
-    this.limits = limits;
+    this.calls = this.holdingsOf('unaryCalls', { used: () => this.unaryCalls });
     this.budgets = {
-      requests: budgetOf('requests', limits.requestBytes, LIGHT.bytes),
-      operations: budgetOf('operations', limits.operations, LIGHT.operations),
-      responses: budgetOf('responses', limits.responseBytes, LIGHT.bytes),
-      watches: budgetOf('watches', limits.watchResponseBytes, LIGHT.bytes),
-      waiters: budgetOf('waiters', limits.waiters, LIGHT.operations),
-      forwarded: budgetOf('forwarded', limits.responseBytes, LIGHT.bytes),
+      requests: budgetOf('requests', 'requestBytes', LIGHT.bytes),
+      operations: budgetOf('operations', 'operations', LIGHT.operations),
+      responses: budgetOf('responses', 'responseBytes', LIGHT.bytes),
+      watches: budgetOf('watches', 'watchResponseBytes', LIGHT.bytes),
+      waiters: budgetOf('waiters', 'waiters', LIGHT.operations),
+      forwarded: budgetOf('forwarded', 'responseBytes', LIGHT.bytes),
     };
     this.slices = new Slices(clock);
     this.refusals = new Refusals(clock, meter);
@@ -78,6 +86,11 @@ export class Admission implements AccountHost {
     return Math.max(RESERVED_BYTES_MIN, Math.floor((halfBytes * responseBytes) / windowBytes));
   }
 
+  /** For the limits that the transports enforce. */
+  holdingsOf(limit: ReservedLimit, measures: LimitMeasures): Holdings {
+    return this.#holders.open(this.limits, limit, measures);
+  }
+
   open(kind: AccountKind, link: ClientLink): Account {
     const account = new Account(this, kind, link);
     this.#accounts.add(account);
@@ -85,8 +98,10 @@ export class Admission implements AccountHost {
   }
 
   /** For a forwarded request, whose bytes and operation the forwarding node has admitted. */
-  openForPeer(): Account {
-    return new Account(this, 'call', undefined);
+  openForPeer(holder?: Holder): Account {
+    const account = new Account(this, 'call', undefined);
+    account.holdFor(holder);
+    return account;
   }
 
   closed(account: Account): void {
@@ -95,12 +110,12 @@ export class Admission implements AccountHost {
 
   /**
    * An open call takes as much memory while it waits as while it runs, so a surplus is refused.
-   * @param calls those of the whole port
    * @param ownCalls those of the caller's connection
    */
-  refusalOfCall(calls: number, ownCalls: number): NodeError | undefined {
-    const isSurplus = ownCalls > LIGHT.operations && 2 * calls > this.limits.operations;
-    return isSurplus ? this.refusals.tooMany('calls') : undefined;
+  refusalOfCall(ownCalls: number, holder: Holder): NodeError | undefined {
+    // All three counts include this call.
+    const isSurplus = ownCalls > LIGHT.operations && this.unaryCalls - 1 > this.limits.unaryCalls;
+    return isSurplus && !this.calls.fitsReserve(holder, 0) ? this.refusals.tooMany('calls') : undefined;
   }
 
   /** Updates the gauges. */

@@ -1,4 +1,5 @@
 import { LIMITS } from 'norikv-protocol';
+import type { Holder } from '../../domain/holders.js';
 import { LIGHT } from '../../domain/memory-limits.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import type { ResultSink } from '../../ports/kv.js';
@@ -34,6 +35,10 @@ export class AdmittedGet implements ResultSink, Claim {
     this.#attempt = attempt;
     this.#sink = sink;
     this.#tag = tag;
+  }
+
+  get holder(): Holder {
+    return this.#account.holder;
   }
 
   start(): void {

@@ -83,7 +83,9 @@ const admit = async <Result>(account: Account, read: Read<Result>): Promise<Resu
 };
 
 /** @throws NodeError */
-export const admitScan = (account: Account, node: KvOperations, query: ScanQuery): Promise<ScanPage> => {
+export const admitScan = (account: Account, node: KvOperations, given: ScanQuery): Promise<ScanPage> => {
+  const { holder } = account;
+  const query = holder === undefined ? given : { ...given, holder };
   if (query.countOnly) return node.scan(query);
   const { deadlineMs, openSnapshot } = query;
   const bytes = openSnapshot
@@ -117,6 +119,7 @@ export const operationsOf = ({ checks, reads, writes }: TxnMessage): number => {
 /** @throws NodeError */
 export const admitTxn = (account: Account, node: KvOperations, request: TxnRequest<TxnMessage>): Promise<TxnResult> => {
   const { txn } = request;
+  if (account.holder !== undefined) request.holder = account.holder;
   if (isWaiter(txn)) return admitWaiter(account, node, request);
   if (txn.writes.length > 0 || txn.reads.length === 0) return node.txn(request);
   return admit(account, txnRead(node, request));

@@ -1,4 +1,5 @@
 import { mustAscend } from 'nori-observe/invariants';
+import type { Holder, Holdings, Tally } from '../../domain/holders.js';
 import { WITH_RESERVE } from '../../domain/memory-limits.js';
 import type { NodeError } from '../../domain/node-error.js';
 
@@ -23,11 +24,14 @@ const MODEST_PART = 1 / 64;
  * may take more while it holds less than is still free. For example, one busy account gets 6 of 12 MiB. When two more
  * arrive, all three settle at 3 MiB, and 3 stay free for the next.
  *
- * The total stays within {@link Budget.ceiling}, plus one claim, plus the light amount for each account.
+ * A user with many accounts can fill it all the same. So a light user's accounts may also use the users' reserve.
+ *
+ * The total stays within {@link Budget.ceiling}, plus that reserve, one claim, and the light amount for each account.
  */
 export class Budget {
   readonly limit: number;
   readonly ceiling: number;
+  readonly holdings: Holdings;
   used = 0;
   /** The shares with claims, in the order of their turns. */
   readonly waiting = new Set<Share>();
@@ -38,7 +42,8 @@ export class Budget {
   #isWakeDue = false;
 
   /** @param light what an account may hold however full the budget is */
-  constructor(limit: number, light: number, onWait: () => void) {
+  constructor(limit: number, light: number, onWait: () => void, holdings: Holdings) {
+    this.holdings = holdings;
     this.limit = limit;
     this.ceiling = limit * WITH_RESERVE;
     this.onWait = onWait;
@@ -79,6 +84,8 @@ export class Share {
    */
   pinned = 0;
   #held = 0;
+  #holder: Holder;
+  #tally: Tally;
   #claims: Claim[] | undefined;
   /** The claims before this position have been resumed. */
   #head = 0;
@@ -86,6 +93,14 @@ export class Share {
 
   constructor(budget: Budget) {
     this.budget = budget;
+    this.#tally = budget.holdings.tallyOf(undefined);
+  }
+
+  holdFor(holder: Holder): void {
+    this.#tally.amount -= this.#held;
+    this.#holder = holder;
+    this.#tally = this.budget.holdings.tallyOf(holder);
+    this.#tally.amount += this.#held;
   }
 
   get held(): number {
@@ -97,7 +112,11 @@ export class Share {
   }
 
   fits(amount: number): boolean {
-    return this.budget.allows(this.#held, amount) || (this.pinned > 0 && this.#held === this.pinned);
+    return (
+      this.budget.allows(this.#held, amount) ||
+      (this.pinned > 0 && this.#held === this.pinned) ||
+      this.budget.holdings.fitsReserve(this.#holder, amount)
+    );
   }
 
   /** Takes `amount` whether or not it fits. A negative one is freed. Does nothing once the share is closed. */
@@ -105,6 +124,7 @@ export class Share {
     if (this.#closed !== undefined) return;
     this.#held += amount;
     this.budget.used += amount;
+    this.#tally.amount += amount;
     if (amount < 0) this.budget.wake();
     if (this.#held >= 0) return;
     globalThis.NORI_CHECKS && mustAscend('0 <= a share of a budget', 0, this.#held);

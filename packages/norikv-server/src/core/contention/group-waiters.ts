@@ -1,5 +1,6 @@
 import { mustHold } from 'nori-observe/invariants';
 import type { GroupId } from '../../domain/cluster/groups.js';
+import type { Holder } from '../../domain/holders.js';
 import type { NodeError } from '../../domain/node-error.js';
 import { nameOf } from '../../domain/txn/step.js';
 import type { PreparedPart, TxnTable } from '../../domain/txn/txn-table.js';
@@ -21,6 +22,7 @@ export interface KeyWaiter {
   readonly covers?: (key: string) => boolean;
   /** For a prepare: its attempt has locked keys of other groups. */
   readonly holdsLocks?: boolean;
+  readonly holder?: Holder;
   readonly bytes: number;
   readonly deadlineMs: number;
   /** After this long, it fails with a retryable error. Default: 20 s. */

@@ -1,6 +1,7 @@
 import type { Clock, TimerHandle } from 'nori-io';
 import type { GroupId } from '../../domain/cluster/groups.js';
-import { limitsOf, type MemoryLimited } from '../../domain/memory-limits.js';
+import { type Holdings, holdingsOf, type SharedByUsers } from '../../domain/holders.js';
+import { limitsOf } from '../../domain/memory-limits.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import type { PreparedPart, TxnTable } from '../../domain/txn/txn-table.js';
 import { keyBytes } from '../../domain/watch/key-ranges.js';
@@ -35,9 +36,18 @@ interface Place {
 interface Usage {
   waiters: number;
   bytes: number;
+  readonly heldPlaces: Holdings;
+  readonly heldBytes: Holdings;
 }
 
-export interface LockedKeyQueueDependencies extends MemoryLimited {
+const newUsage = (deps: SharedByUsers): Usage => {
+  const heldPlaces = holdingsOf(deps, 'keyWaiters', { used: () => usage.waiters });
+  const heldBytes = holdingsOf(deps, 'keyWaiterBytes', { used: () => usage.bytes });
+  const usage: Usage = { waiters: 0, bytes: 0, heldPlaces, heldBytes };
+  return usage;
+};
+
+export interface LockedKeyQueueDependencies extends SharedByUsers {
   readonly clock: Clock;
   readonly refusals: Refusals;
   readonly log: Pick<ReplicatedLog, 'leaderTerm'>;
@@ -65,13 +75,15 @@ export class LockedKeyQueue {
   readonly #deps: LockedKeyQueueDependencies;
   readonly #places = new Map<KeyWaiter, Place>();
   readonly #groups = new Map<GroupId, GroupWaiters>();
-  readonly #prepareUsage: Usage = { waiters: 0, bytes: 0 };
-  readonly #plainUsage: Usage = { waiters: 0, bytes: 0 };
+  readonly #prepareUsage: Usage;
+  readonly #plainUsage: Usage;
   #timer: TimerHandle | undefined;
   #closed: NodeError | undefined;
 
   constructor(deps: LockedKeyQueueDependencies) {
     this.#deps = deps;
+    this.#prepareUsage = newUsage(deps);
+    this.#plainUsage = newUsage(deps);
   }
 
   get size(): number {
@@ -109,7 +121,7 @@ export class LockedKeyQueue {
 
   /** Resolves with what `read` returns at a moment when none of the keys is locked. @throws NodeError */
   read<T>(
-    need: Pick<KeyWaiter, 'group' | 'keys' | 'covers' | 'part' | 'deadlineMs' | 'waitMsMax'>,
+    need: Pick<KeyWaiter, 'group' | 'keys' | 'covers' | 'part' | 'deadlineMs' | 'waitMsMax' | 'holder'>,
     read: () => T,
   ): Promise<T> {
     return new Promise((resolve, fail) => {
@@ -218,10 +230,12 @@ export class LockedKeyQueue {
   }
 
   #isFull(waiter: KeyWaiter): boolean {
-    const { waiters, bytes } = this.#usageOf(waiter);
+    const { waiters, bytes, heldPlaces, heldBytes } = this.#usageOf(waiter);
     const length = this.#waitersOf(waiter.group).lengthFor(waiter);
     const { keyWaiters, keyWaiterBytes } = limitsOf(this.#deps);
-    return waiters >= keyWaiters || bytes > keyWaiterBytes || length >= KEY_WAITERS_MAX;
+    if (waiters >= keyWaiters && !heldPlaces.fitsReserve(waiter.holder, 1)) return true;
+    if (bytes > keyWaiterBytes && !heldBytes.fitsReserve(waiter.holder, waiter.bytes)) return true;
+    return length >= KEY_WAITERS_MAX;
   }
 
   #takePlace(waiter: KeyWaiter): void {
@@ -236,17 +250,21 @@ export class LockedKeyQueue {
       isDeadline: untilMs === lastMs,
       firstLocker: this.#waitersOf(waiter.group).lockerFor(waiter),
     });
-    const usage = this.#usageOf(waiter);
-    usage.waiters++;
-    usage.bytes += waiter.bytes;
+    this.#count(waiter, 1);
     this.#timer ??= clock.setTimer(CHECK_MS, () => this.#check(), { unref: true });
   }
 
   #freePlace(waiter: KeyWaiter): void {
     this.#places.delete(waiter);
+    this.#count(waiter, -1);
+  }
+
+  #count(waiter: KeyWaiter, change: 1 | -1): void {
     const usage = this.#usageOf(waiter);
-    usage.waiters--;
-    usage.bytes -= waiter.bytes;
+    usage.waiters += change;
+    usage.bytes += change * waiter.bytes;
+    usage.heldPlaces.add(waiter.holder, change);
+    usage.heldBytes.add(waiter.holder, change * waiter.bytes);
   }
 
   #check(): void {

@@ -1,4 +1,5 @@
 import type { Clock } from 'nori-io';
+import type { Holder } from '../../domain/holders.js';
 import { isLongPoll } from '../../domain/kv/txn.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import {
@@ -18,11 +19,13 @@ import { firstKeyOf } from './forwarded-txn.js';
 
 /** Collects the results of one request's operations, by tag. */
 class ResultCollector implements ResultSink {
+  readonly holder: Holder;
   readonly #results: ForwardedResult[];
   readonly #done: (results: readonly ForwardedResult[]) => void;
   #missing: number;
 
-  constructor(count: number, done: (results: readonly ForwardedResult[]) => void) {
+  constructor(count: number, done: (results: readonly ForwardedResult[]) => void, holder?: Holder) {
+    this.holder = holder;
     this.#results = new Array<ForwardedResult>(count);
     this.#missing = count;
     this.#done = done;
@@ -81,7 +84,7 @@ export class ForwardedRequestHandler {
       throw new NodeError('INVALID_ARGUMENT', 'The forwarded request is malformed. It was not applied.', { cause });
     }
     const { traceparent } = forwarded;
-    const account = this.#admission.openForPeer();
+    const account = this.#admission.openForPeer(forwarded.holder);
     try {
       const results = traceparent
         ? this.#executeTraced(forwarded, account, traceparent)
@@ -152,7 +155,7 @@ export class ForwardedRequestHandler {
         return;
       }
       const { operations, identity } = operation;
-      const sink = new ResultCollector(operations.length, resolve);
+      const sink = new ResultCollector(operations.length, resolve, account.holder);
       const request: WriteRequest = { operations, identity, deadlineMs, sink, cancelled: false, trace };
       this.#node.write(request);
     });

@@ -59,12 +59,13 @@ export class ForwardedTxn implements ForwardedRequest {
 
   async tryLocally(): Promise<NodeError | undefined> {
     const request = this.#request;
-    const { txn, deadlineMs, trace } = request;
+    const { txn, deadlineMs, trace, holder } = request;
     const attempt: TxnRequest<TxnMessage> = {
       txn,
       identity: this.#attempts?.nextIdentity(),
       deadlineMs,
       trace,
+      holder,
       followsRedirects: true,
       get cancelled() {
         return request.cancelled;
@@ -81,9 +82,9 @@ export class ForwardedTxn implements ForwardedRequest {
   }
 
   encode(timeoutMs: number): Uint8Array {
-    const { txn, trace } = this.#request;
+    const { txn, trace, holder } = this.#request;
     const operation = { kind: 'txn', txn, identity: this.#attempts?.nextIdentity() } as const;
-    return encodeForwarded({ timeoutMs, operation, traceparent: trace?.traceparent ?? '' });
+    return encodeForwarded({ timeoutMs, holder, operation, traceparent: trace?.traceparent ?? '' });
   }
 
   onUnknownOutcome(nodeId: string, cause: unknown): void {

@@ -1,6 +1,7 @@
 import type { Clock } from 'nori-io';
 import type { Counter, Meter } from 'nori-observe';
 import type { GroupId } from '../../domain/cluster/groups.js';
+import type { Holder } from '../../domain/holders.js';
 import { expiryUnsupported, haveExpiry, withoutValue } from '../../domain/kv/read.js';
 import { isLongPoll, type TxnResult, txnBytes } from '../../domain/kv/txn.js';
 import { isViewRead, type TxnMessage } from '../../domain/kv/txn-message.js';
@@ -59,6 +60,10 @@ class LocalAttemptSink implements ResultSink {
     this.#missing = count;
     this.#onResponse = onResponse;
     this.#refused = refused;
+  }
+
+  get holder(): Holder {
+    return this.#sink.holder;
   }
 
   value(tag: number, value: Uint8Array, term: number, index: number, expiresAtMs: number): void {
@@ -207,7 +212,7 @@ export class RequestForwarder implements KvOperations {
         isCancelled: () => false,
         tryLocally: () =>
           new Promise((resolve) => getLocally(new LocalAttemptSink(sink, 1, () => resolve(undefined), resolve))),
-        encode: (timeoutMs) => encodeForwarded({ timeoutMs, operation, ...inTrace(trace) }),
+        encode: (timeoutMs) => encodeForwarded({ timeoutMs, holder: sink.holder, operation, ...inTrace(trace) }),
         postpone: () => sink.postpone?.(tag, true) === true,
         settle: ([result]) => deliver(sink, tag, result),
         fail: (failure) => sink.failed(tag, failure),
@@ -249,7 +254,7 @@ export class RequestForwarder implements KvOperations {
         }),
       encode: (timeoutMs) => {
         const operation = { kind: 'write', operations, identity: attempts.nextIdentity() } as const;
-        return encodeForwarded({ timeoutMs, operation, ...inTrace(trace) });
+        return encodeForwarded({ timeoutMs, holder: attempts.holder, operation, ...inTrace(trace) });
       },
       onUnknownOutcome: (nodeId, cause) => attempts.onUnknownOutcome(nodeId, cause),
       settle: (results) => {
@@ -319,7 +324,8 @@ export class RequestForwarder implements KvOperations {
         }
         return undefined;
       },
-      encode: (timeoutMs) => encodeForwarded({ timeoutMs, operation: { ...query, kind: 'scan' } }),
+      encode: (timeoutMs) =>
+        encodeForwarded({ timeoutMs, holder: query.holder, operation: { ...query, kind: 'scan' } }),
       settle: ([result]) => {
         if (result?.kind !== 'page') fail(result?.kind === 'failed' ? result.error : missingResult());
         else if (!query.withExpiry || haveExpiry(result.page.entries)) resolve(asRequested(result.page, query));

@@ -1,7 +1,9 @@
 // The attempts of one forwarded write: the idempotency key that each carries, and the response that the caller gets.
 // Once an attempt has an unknown outcome, later ones reuse its key, and their refusals no longer mean "not applied".
+
 import type { Clock } from 'nori-io';
 import type { ErrorCodeName } from 'norikv-protocol';
+import type { Holder } from '../../domain/holders.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { ResultSink, WriteIdentity, WriteRequest } from '../../ports/kv.js';
 import type { AssignedKey } from './idempotency-keys.js';
@@ -78,6 +80,10 @@ export class WriteAttempts extends Attempts implements ResultSink {
   constructor(request: WriteRequest, arrivedMs: number, clock: Clock, assignKey: () => AssignedKey) {
     super(request.identity, arrivedMs, clock, assignKey);
     this.#request = request;
+  }
+
+  get holder(): Holder {
+    return this.#request.sink.holder;
   }
 
   value(tag: number, value: Uint8Array, term: number, index: number, expiresAtMs: number): void {

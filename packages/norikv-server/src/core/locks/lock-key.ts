@@ -74,8 +74,10 @@ export class LockKey {
 
   /** Proposes a claim or its {@link renewal}, with the request's idempotency key. */
   async claim(id: string, txn: Txn, request: TxnRequest): Promise<TxnResult> {
-    const { identity, deadlineMs, cancelled, trace } = request;
-    const result = await this.#write(txn === request.txn ? request : { txn, identity, deadlineMs, cancelled, trace });
+    const { identity, deadlineMs, cancelled, trace, holder } = request;
+    const result = await this.#write(
+      txn === request.txn ? request : { txn, identity, deadlineMs, cancelled, trace, holder },
+    );
     if (result.ok) this.#remember(id, result.writes[0]!.version);
     return result;
   }

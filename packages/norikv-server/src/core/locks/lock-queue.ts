@@ -1,4 +1,5 @@
 import type { Clock } from 'nori-io';
+import type { Holder } from '../../domain/holders.js';
 import type { Txn, TxnResult } from '../../domain/kv/txn.js';
 import type { Version } from '../../domain/kv/version.js';
 import { NodeError } from '../../domain/node-error.js';
@@ -28,6 +29,7 @@ interface Poll {
 
 interface Waiter {
   readonly id: string;
+  readonly holder: Holder;
   /** 0 for a `tryLock`, which stays only while its claim is in flight. */
   readonly ticket: number;
   poll: Poll | undefined;
@@ -83,6 +85,10 @@ export class LockQueue {
     return this.#waiters.length;
   }
 
+  get waiters(): readonly { readonly holder: Holder }[] {
+    return this.#waiters;
+  }
+
   /** The key as it was last read. Undefined: the lock is free. */
   get state(): KeyState | undefined {
     return this.#state;
@@ -109,7 +115,7 @@ export class LockQueue {
       if (isTry && (state !== undefined || this.#first() !== undefined)) {
         return Promise.resolve(notAcquired(state?.version));
       }
-      waiter = this.#add(id, isTry ? 0 : this.key.leadership.ticket(lock.ticket));
+      waiter = this.#add(id, isTry ? 0 : this.key.leadership.ticket(lock.ticket), request.holder);
     }
     // Half of the time to the deadline is left for the commit.
     const waitMs = lock.ticket === 0 ? 0 : Math.min(lock.waitMs, POLL_MAX_MS, (request.deadlineMs - nowMs) / 2);
@@ -191,8 +197,8 @@ export class LockQueue {
     if (state !== undefined) this.#gapUntilMs = 0;
   }
 
-  #add(id: string, ticket: number): Waiter {
-    const waiter: Waiter = { id, ticket, poll: undefined, untilMs: 0, hasLeft: false };
+  #add(id: string, ticket: number, holder: Holder): Waiter {
+    const waiter: Waiter = { id, holder, ticket, poll: undefined, untilMs: 0, hasLeft: false };
     let at = this.#waiters.length;
     while (at > 0 && this.#waiters[at - 1]!.ticket > ticket) at--;
     this.#waiters.splice(at, 0, waiter);

@@ -3,8 +3,9 @@ import type { Gauge, Meter } from 'nori-observe';
 import { EXPIRY_LEVEL } from '../../domain/cluster/features.js';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { keyText } from '../../domain/codec/byte-text.js';
+import { type Holder, type Holdings, holdingsOf, type SharedByUsers } from '../../domain/holders.js';
 import { claimOf, isLongPoll, type TxnResult, txnBytes } from '../../domain/kv/txn.js';
-import { limitsOf, type MemoryLimited } from '../../domain/memory-limits.js';
+import { limitsOf } from '../../domain/memory-limits.js';
 import { NodeError } from '../../domain/node-error.js';
 import { keyBytes } from '../../domain/watch/key-ranges.js';
 import type { AwaitedLock } from '../../ports/activity.js';
@@ -24,7 +25,7 @@ const IDLE_MS = 200;
 const KEY_WAITERS_MAX = 10_000;
 const RAISE_INTERVAL_MS = 1_000;
 
-export interface LockServiceDependencies extends MemoryLimited {
+export interface LockServiceDependencies extends SharedByUsers {
   readonly store: LockStore;
   readonly clock: Clock;
   readonly meter: Meter;
@@ -63,6 +64,8 @@ export class LockService {
   readonly #leaderships = new Map<GroupId, Leadership>();
   readonly #holders: RecentHolders = new Map();
   readonly #gauge: Gauge;
+  readonly #heldPlaces: Holdings;
+  readonly #heldBytes: Holdings;
   /** Those counted at the last tick, and those that have joined since. */
   #waiters = 0;
   #pollBytes = 0;
@@ -73,6 +76,8 @@ export class LockService {
 
   constructor(deps: LockServiceDependencies) {
     this.#deps = deps;
+    this.#heldPlaces = holdingsOf(deps, 'lockWaiters', { used: () => this.#waiters });
+    this.#heldBytes = holdingsOf(deps, 'lockWaiterBytes', { used: () => this.#pollBytes });
     this.#gauge = deps.meter.gauge('norikv_lock_waiters', undefined, {
       help: 'Waiters in the lock queues of this node.',
     });
@@ -82,7 +87,7 @@ export class LockService {
   /** @param unqueued executes the claim as an ordinary transaction */
   async claim(group: GroupId, request: TxnRequest, unqueued: () => Promise<TxnResult>): Promise<TxnResult> {
     const { store, clock } = this.#deps;
-    const { txn, identity, deadlineMs } = request;
+    const { txn, identity, deadlineMs, holder } = request;
     const lock = txn.lock!;
     if (!this.#isEnabled) await this.#raiseLevel();
     if (!this.#isEnabled) return lock.leave ? notAcquired(undefined) : unqueued();
@@ -106,15 +111,17 @@ export class LockService {
     if (verdict?.ok) return queue.key.claim(id, txn, request);
     const bytes = isLongPoll(txn) ? txnBytes(txn) : 0;
     const { lockWaiterBytes } = limitsOf(this.#deps);
-    if (this.#pollBytes + bytes > lockWaiterBytes)
+    if (this.#pollBytes + bytes > lockWaiterBytes && !this.#heldBytes.fitsReserve(holder, bytes))
       throw this.#tooMany(`Lock waiters hold ${lockWaiterBytes} bytes on this node`);
     // A free lock needs no place.
-    if (lock.waiter.length > 0 && !queue.has(id) && (state !== undefined || queue.size > 0)) this.#admit(queue);
+    if (lock.waiter.length > 0 && !queue.has(id) && (state !== undefined || queue.size > 0)) this.#admit(queue, holder);
     this.#pollBytes += bytes;
+    this.#heldBytes.add(holder, bytes);
     try {
       return await queue.poll(id, request, state);
     } finally {
       this.#pollBytes -= bytes;
+      this.#heldBytes.add(holder, -bytes);
     }
   }
 
@@ -171,11 +178,13 @@ export class LockService {
     return identity === undefined ? `${++this.#anonymousClaims}` : `${identity.clientId} ${identity.sequence}`;
   }
 
-  #admit(queue: LockQueue): void {
+  #admit(queue: LockQueue, holder: Holder): void {
     if (queue.size >= KEY_WAITERS_MAX) throw this.#tooMany(`The lock has ${KEY_WAITERS_MAX} waiters`);
     const { lockWaiters } = limitsOf(this.#deps);
-    if (this.#waiters >= lockWaiters) throw this.#tooMany(`This node has ${lockWaiters} lock waiters`);
+    if (this.#waiters >= lockWaiters && !this.#heldPlaces.fitsReserve(holder, 1))
+      throw this.#tooMany(`This node has ${lockWaiters} lock waiters`);
     this.#waiters++;
+    this.#heldPlaces.add(holder, 1);
   }
 
   #leadershipOf(group: GroupId): Leadership {
@@ -224,12 +233,16 @@ export class LockService {
     const nowMs = this.#deps.clock.monotonic();
     this.#timer = undefined;
     this.#waiters = 0;
+    this.#heldPlaces.clear();
     for (const [text, queue] of this.#queues) {
       const { isOver } = queue.key.leadership;
       if (isOver) queue.endPolls();
       else queue.tick(nowMs);
       if (isOver || nowMs - queue.usedMs > IDLE_MS) this.#queues.delete(text);
-      else this.#waiters += queue.size;
+      else {
+        this.#waiters += queue.size;
+        for (const { holder } of queue.waiters) this.#heldPlaces.add(holder, 1);
+      }
     }
     this.#gauge.set(this.#waiters);
     if (this.#queues.size > 0) this.#schedule();

@@ -14,6 +14,7 @@ import { type HealthCounters, type HealthInput, isFailure } from './health-input
 import { hostMembers } from './host-status.js';
 import { integrityConditions } from './integrity-checks.js';
 import { leadershipConditions } from './leadership-checks.js';
+import { limitConditions } from './limit-checks.js';
 import { dedupConditions, memoryConditions } from './memory-checks.js';
 import { networkConditions } from './network-checks.js';
 import { overloadConditions } from './overload-checks.js';
@@ -408,6 +409,7 @@ const CHECKS: readonly Check[] = [
   overloadConditions,
   memoryConditions,
   dedupConditions,
+  limitConditions,
   workerConditions,
   snapshotConditions,
   eventLoopBlocked,

@@ -32,6 +32,7 @@ export type ProblemCode =
   | 'OVERLOADED'
   | 'MEMORY_LOW'
   | 'DEDUP_MEMORY_LOW'
+  | 'LIMIT_NEAR'
   | 'DISK_FILLS'
   | 'DISK_SLOW'
   | 'DISK_STALLED'

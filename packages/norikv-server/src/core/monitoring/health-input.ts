@@ -1,5 +1,6 @@
 // The input of the health checks.
 
+import type { LimitUse } from '../../domain/holders.js';
 import type { Contention } from '../../ports/contention.js';
 import type { IntegrityStatus } from '../../ports/integrity.js';
 import type { ClusterSnapshot } from '../../ports/kv.js';
@@ -137,6 +138,7 @@ export interface HealthInput {
   readonly snapshots?: SnapshotHealth | undefined;
   readonly memory?: MemoryHealth | undefined;
   readonly dedup?: DedupHealth | undefined;
+  readonly limits?: readonly LimitUse[] | undefined;
   readonly split?: SplitHealth | undefined;
   readonly cpu?: CpuTimes | undefined;
   /** Of the transactions in the groups that this node leads. */

@@ -61,7 +61,9 @@ export const dedupConditions = ({ dedup }: { readonly dedup?: DedupHealth | unde
   const message =
     `The deduplication tables on this node take ${mib(bytes)} for ${clients} clients, and node ${smallest} has ` +
     `memory for ${mib(room.bytes)}. Writes of new clients ${isRefusing ? 'are' : 'may soon be'} refused.`;
-  const advice = `Reuse clients, because each is kept for 10 minutes. Or give ${smallest} more memory.`;
+  const advice =
+    `Reuse clients, because each is kept for 10 minutes. Or give ${smallest} more memory. ` +
+    'With users, norikv top --keys names the largest holders.';
   // Not critical: tables that nobody writes to stay full, although the next write would empty them.
   return [{ code: 'DEDUP_MEMORY_LOW', subject: '', isCritical: false, message, advice }];
 };

@@ -1,5 +1,6 @@
 import type { Gauge, Meter } from 'nori-observe';
 import type { HealthInput } from './health-input.js';
+import { isMonitored } from './limit-checks.js';
 
 /** Returns a function that exports what the checks of memory read. */
 export const memoryGauges = (meter: Meter): ((input: HealthInput) => void) => {
@@ -10,7 +11,11 @@ export const memoryGauges = (meter: Meter): ((input: HealthInput) => void) => {
   const size = gauge('norikv_dedup_size_bytes', 'Estimated memory of the deduplication tables.');
   const clients = gauge('norikv_dedup_clients', 'Clients in the deduplication tables, counted once per Raft group.');
   const room = gauge('norikv_dedup_limit_bytes', 'Memory that the smallest member has for deduplication tables.');
-  return ({ memory, dedup }) => {
+  const help = 'The part in use of each limit that users share. Above 1, light users are using its reserve.';
+  return ({ memory, dedup, limits = [] }) => {
+    for (const { limit, used, max } of limits.filter(isMonitored)) {
+      meter.gauge('norikv_limit_usage_ratio', { limit }, { help }).set(used / max);
+    }
     usable.set(memory?.usableBytes ?? 0);
     heapUsed.set(memory?.heapUsedBytes ?? 0);
     heap.set(memory?.heapBytes ?? 0);

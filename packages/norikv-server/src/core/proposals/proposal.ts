@@ -2,7 +2,9 @@
 //
 // To add a kind, add a member to `ClientProposal` or `InternalCommand`. The compiler then asks for its row in
 // `IS_INTERNAL`, and for its case in `unblocksReads` and in the packer's `footprintOf`.
+
 import type { Outcome } from '../../domain/dedup/outcome.js';
+import type { Holder } from '../../domain/holders.js';
 import { type Command, NO_OPERATIONS, type Sweep } from '../../domain/kv/command.js';
 import { type Txn, type TxnResult, txnBytes } from '../../domain/kv/txn.js';
 import { NodeError } from '../../domain/node-error.js';
@@ -17,7 +19,7 @@ interface Queued extends Command {
   readonly deadlineMs: number;
   readonly trace?: Trace | undefined;
   /** The request that the proposal serves, if its caller can cancel it. */
-  readonly caller?: { readonly cancelled: boolean };
+  readonly caller?: { readonly cancelled: boolean; readonly holder?: Holder };
   /**
    * Must hold when the command enters the log: the packer tests it in the same synchronous step that proposes the
    * entry. Otherwise the proposal fails with `CANCELLED`. It may be called any number of times.
@@ -125,6 +127,8 @@ export const isWithdrawn = (proposal: Proposal): boolean =>
   (isWrite(proposal) && proposal.cancelled) ||
   proposal.caller?.cancelled === true ||
   proposal.precondition?.() === false;
+
+export const holderOf = (proposal: Proposal): Holder => (isWrite(proposal) ? proposal.sink : proposal.caller)?.holder;
 
 /** The total size of a proposal's keys and values. An internal one has none. */
 export const proposalBytes = ({ txn, operations }: Proposal): number => {

@@ -7,6 +7,7 @@ export class PlainTxn implements TxnRequest {
   readonly identity: TxnRequest['identity'];
   readonly deadlineMs: number;
   readonly trace: TxnRequest['trace'];
+  readonly holder: TxnRequest['holder'];
   followsRedirects: boolean;
   onCancel: (() => void) | undefined;
   readonly #request: TxnRequest;
@@ -17,6 +18,7 @@ export class PlainTxn implements TxnRequest {
     this.identity = request.identity;
     this.deadlineMs = request.deadlineMs;
     this.trace = request.trace;
+    this.holder = request.holder;
     this.followsRedirects = request.followsRedirects === true;
     this.#request = request;
     request.onCancel = () => this.onCancel?.();

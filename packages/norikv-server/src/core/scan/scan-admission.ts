@@ -1,12 +1,14 @@
 import type { Clock, TimerHandle } from 'nori-io';
+import { type Holder, type Holdings, holdingsOf, type SharedByUsers } from '../../domain/holders.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { ScanQuery } from '../../ports/kv.js';
 import type { Refusals } from '../admission/refusals.js';
 
 const RUNNING_MAX = 4;
-const WAITING_MAX = 1024;
 /** The most scans that may wait without a slot. Each may hold a cursor, and a part on every other member. */
 const BLOCKED_MAX = 100;
+
+type Admitted = Pick<ScanQuery, 'deadlineMs' | 'signal' | 'holder'>;
 
 interface Waiting {
   readonly start: () => void;
@@ -14,7 +16,8 @@ interface Waiting {
 }
 
 /**
- * Limits how many cluster-wide scans a node coordinates at once. The others wait in FIFO order.
+ * Limits how many cluster-wide scans a node coordinates at once. The others wait in FIFO order for each user,
+ * and the users take turns.
  *
  * Each such scan reads every group, here and on the other nodes. With too many at once, none would finish before all
  * do, and the first ones would miss their deadlines.
@@ -23,13 +26,17 @@ export class ScanAdmission {
   readonly #clock: Clock;
   readonly #refusals: Refusals;
   readonly #runningMax: number;
-  readonly #waiting = new Set<Waiting>();
+  /** In the order of the users' turns. No set is empty. */
+  readonly #waiting = new Map<Holder, Set<Waiting>>();
+  readonly #holdings: Holdings;
   /** The scans that were blocked and need a slot again. They go first. */
   readonly #resuming: (() => void)[] = [];
+  #queued = 0;
   #running = 0;
   #blocked = 0;
 
-  constructor(clock: Clock, refusals: Refusals, runningMax = RUNNING_MAX) {
+  constructor(clock: Clock, refusals: Refusals, shared: SharedByUsers = {}, runningMax = RUNNING_MAX) {
+    this.#holdings = holdingsOf(shared, 'queuedScans', { used: () => this.#queued });
     this.#refusals = refusals;
     this.#runningMax = runningMax;
     this.#clock = clock;
@@ -40,7 +47,7 @@ export class ScanAdmission {
    * @throws NodeError `RESOURCE_EXHAUSTED` if too many scans wait, `DEADLINE_EXCEEDED`, `CANCELLED`, and the errors of
    * `read`
    */
-  async run<T>(query: Pick<ScanQuery, 'deadlineMs' | 'signal'>, read: () => Promise<T>): Promise<T> {
+  async run<T>(query: Admitted, read: () => Promise<T>): Promise<T> {
     if (this.#running >= this.#runningMax) await this.#wait(query);
     else this.#running++;
     try {
@@ -77,20 +84,33 @@ export class ScanAdmission {
   }
 
   #release(): void {
-    const next = this.#resuming.shift() ?? this.#waiting.values().next().value?.start;
+    const next = this.#resuming.shift() ?? this.#nextInTurn()?.start;
     if (next === undefined) this.#running--;
     else next();
   }
 
-  #wait({ deadlineMs, signal }: Pick<ScanQuery, 'deadlineMs' | 'signal'>): Promise<void> {
-    if (this.#waiting.size >= WAITING_MAX) {
-      const message = `Too many scans are queued on this node (${this.#waiting.size}). Retry later or on another node.`;
+  #nextInTurn(): Waiting | undefined {
+    const [first] = this.#waiting;
+    if (first === undefined) return undefined;
+    const [holder, queue] = first;
+    this.#waiting.delete(holder);
+    this.#waiting.set(holder, queue);
+    return queue.values().next().value;
+  }
+
+  #wait({ deadlineMs, signal, holder }: Admitted): Promise<void> {
+    if (this.#queued >= this.#holdings.use.max && !this.#holdings.fitsReserve(holder, 1)) {
+      const message = `Too many scans are queued on this node (${this.#queued}). Retry later or on another node.`;
       return Promise.reject(this.#refusals.full(message));
     }
     return new Promise((resolve, reject) => {
       let timer: TimerHandle | undefined;
+      const queue = this.#waiting.get(holder) ?? new Set<Waiting>();
       const end = (): void => {
-        this.#waiting.delete(waiting);
+        queue.delete(waiting);
+        if (queue.size === 0) this.#waiting.delete(holder);
+        this.#queued--;
+        this.#holdings.add(holder, -1);
         timer?.cancel();
         signal?.removeEventListener('abort', onAbort);
       };
@@ -105,7 +125,9 @@ export class ScanAdmission {
           reject(error);
         },
       };
-      this.#waiting.add(waiting);
+      this.#waiting.set(holder, queue.add(waiting));
+      this.#queued++;
+      this.#holdings.add(holder, 1);
       signal?.addEventListener('abort', onAbort, { once: true });
       if (deadlineMs === Number.POSITIVE_INFINITY) return;
       const onLate = (): void =>

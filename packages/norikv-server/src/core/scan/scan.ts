@@ -1,5 +1,6 @@
 import { LIMITS } from 'norikv-protocol';
 import { type GroupId, groupIdAt } from '../../domain/cluster/groups.js';
+import type { SharedByUsers } from '../../domain/holders.js';
 import type { ScanRange } from '../../domain/kv/read.js';
 import type { ReadIndex } from '../../domain/peer-calls/read-indexes.js';
 import type { ScanPage, ScanQuery } from '../../ports/kv.js';
@@ -45,14 +46,14 @@ export interface ScanContext extends PlanContext {
 }
 
 /** Adds the state that the scans of one node share. */
-export const scanContextOf = <Context extends CoordinatorContext>(
+export const scanContextOf = <Context extends CoordinatorContext & SharedByUsers>(
   context: Context,
   refusals: Refusals,
 ): Context & ScanContext => ({
   ...context,
   allGroups: Array.from({ length: context.router.groupCount }, (_, at) => groupIdAt(at)),
-  admission: new ScanAdmission(context.clock, refusals),
-  delegatingAdmission: new ScanAdmission(context.clock, refusals, DELEGATING_MAX),
+  admission: new ScanAdmission(context.clock, refusals, context),
+  delegatingAdmission: new ScanAdmission(context.clock, refusals, context, DELEGATING_MAX),
   followerReads: new FollowerReads(context),
   avoidedUntilMs: new Map(),
 });

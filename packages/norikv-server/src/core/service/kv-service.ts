@@ -1,6 +1,7 @@
 import type { Clock } from 'nori-io';
 import { FOLLOWER_STALENESS_MS, LIMITS, NodeRole } from 'norikv-protocol';
 import { asGroupId, type GroupId, SHARD_COUNT, type ShardId } from '../../domain/cluster/groups.js';
+import type { SharedByUsers } from '../../domain/holders.js';
 import { keepsTtl, type Txn, type TxnResult } from '../../domain/kv/txn.js';
 import { type TxnMessage, usesView } from '../../domain/kv/txn-message.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
@@ -54,7 +55,7 @@ export interface KvServiceDependencies {
 }
 
 /** What exists only once the node has joined a cluster and opened its store. */
-export interface KvBackend extends ViewBackend {
+export interface KvBackend extends ViewBackend, SharedByUsers {
   readonly router: Router;
   readonly store: Store;
   readonly peers: GroupPeers;
@@ -234,7 +235,7 @@ export class KvService implements KvNode {
     const { txn, deadlineMs } = request;
     if (txn.writes.length === 0) {
       if (deadlineMs <= this.#clock.monotonic()) return Promise.reject(readTooLate());
-      return store.reads.txns.read(group, txn, deadlineMs);
+      return store.reads.txns.read(group, txn, deadlineMs, request.holder);
     }
     const write = (): Promise<TxnResult> =>
       new Promise((resolve, reject) => {

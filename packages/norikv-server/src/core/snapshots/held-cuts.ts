@@ -3,9 +3,11 @@ import type { Counter, Gauge, Meter } from 'nori-observe';
 import { mustHold } from 'nori-observe/invariants';
 import { LIMITS } from 'norikv-protocol';
 import type { GroupId } from '../../domain/cluster/groups.js';
+import { type Holder, type Holdings, holdingsOf, type SharedByUsers } from '../../domain/holders.js';
 import { NO_VALUE } from '../../domain/kv/read.js';
-import { limitsOf, type MemoryLimited } from '../../domain/memory-limits.js';
+import { limitsOf } from '../../domain/memory-limits.js';
 import { NodeError } from '../../domain/node-error.js';
+import { ROOT_USER } from '../../domain/users/user.js';
 import type { Logger } from '../../ports/logger.js';
 import type { Claim, Handle } from '../../ports/snapshot-calls.js';
 import type { StoredValue } from '../../ports/stored-value.js';
@@ -22,8 +24,6 @@ const IDLE_MS = LIMITS.snapshotIdleMsMax;
 const LOW_DISK_GRACE_MS = 1_000;
 /** How often reads renew a snapshot on the pinners whose keys they do not need. */
 export const RENEW_MS = 2_000;
-/** The limit for all users together. Each cut slows compaction a little. */
-const CUTS_MAX = 4096;
 const OVERRIDE_BYTES = 128;
 const ENDINGS_MAX = 4096;
 /** How long health reports that a snapshot was ended or refused. */
@@ -53,13 +53,14 @@ const REASONS = {
   space: 'the disk space that snapshots pin exceeded max-pinned-mb',
   disk: 'disk space is low',
   memory: 'snapshots kept too many unfinished transactions in memory',
+  removed: 'its user was removed',
   damage: 'some of its data is corrupt',
   lost: 'the node has restarted or is stopping, or the snapshot ended long ago',
 } as const;
 
 type Reason = keyof typeof REASONS;
 
-export interface HeldCutsDependencies extends MemoryLimited {
+export interface HeldCutsDependencies extends SharedByUsers {
   readonly store: { readonly storage: { readonly sizes: ValueSizes } };
   readonly nodeId: string;
   readonly router: Router;
@@ -101,6 +102,7 @@ export class HeldCuts {
   /** Oldest first. */
   readonly #cuts = new Map<string, HeldCut>();
   readonly #handlesByUser = new Map<string, number>();
+  readonly #holdings: Holdings;
   /**
    * Why the latest handles have ended, for the error of a later read. The ordinary closes are kept apart, because they
    * would soon push out the others.
@@ -117,6 +119,7 @@ export class HeldCuts {
   constructor(deps: HeldCutsDependencies) {
     const { meter } = deps;
     this.#deps = deps;
+    this.#holdings = holdingsOf(deps, 'snapshots', { used: () => this.#cuts.size });
     this.#gauges = {
       open: meter.gauge('kv_snapshots_open', undefined, {
         help: "Clients' snapshots of which this node holds a part.",
@@ -146,13 +149,25 @@ export class HeldCuts {
   makeRoom(user: string, pending: number, onEnd: (claim: Claim, message: string) => void): NodeError | undefined {
     for (;;) {
       const hasTooMany = (this.#handlesByUser.get(user) ?? 0) + pending >= this.#deps.perUserMax;
-      if (!hasTooMany && this.#cuts.size < CUTS_MAX) return undefined;
+      const isFull = this.#cuts.size >= limitsOf(this.#deps).snapshots;
+      if (!hasTooMany && (!isFull || this.#holdings.fitsReserve(this.#holderOf(user), pending + 1))) return undefined;
       const next = this.#nextToDisplace(hasTooMany ? user : undefined);
       const waitMs = (next?.handle.protectedUntilMs ?? Number.POSITIVE_INFINITY) - this.#deps.clock.monotonic();
       if (next === undefined || waitMs > 0) return this.#refuse(hasTooMany, waitMs);
       const { cut, id, handle } = next;
       this.#end(cut, id, 'displaced');
       onEnd({ cut: cut.id, handle: { id, user: handle.user } }, this.#messageOf('displaced'));
+    }
+  }
+
+  /** The snapshots of root have no user's name, like those of a cluster without users. */
+  #holderOf(user: string): Holder {
+    return user || (this.#deps.holders?.userCount ? ROOT_USER : undefined);
+  }
+
+  endAllOf(users: ReadonlySet<string>): void {
+    for (const cut of this.#cuts.values()) {
+      for (const [id, { user }] of cut.handles) if (users.has(user)) this.#end(cut, id, 'removed');
     }
   }
 
@@ -176,7 +191,7 @@ export class HeldCuts {
     }
     const limit = hasTooMany
       ? `This user has ${perUserMax} snapshots open, which is the limit (max-snapshots-per-user).`
-      : `The cluster has ${CUTS_MAX} snapshots open, which is the limit.`;
+      : `The cluster has ${limitsOf(this.#deps).snapshots} snapshots open, which is the limit.`;
     const message = `${limit} Close snapshots after use; an abandoned one ends after ${IDLE_MS / 1000} s.`;
     // biome-ignore lint/plugin: a quota, with a counter and a health warning of its own.
     return new NodeError('RESOURCE_EXHAUSTED', message, { retryAfterMs: Math.min(RETRY_AFTER_MS, Math.ceil(waitMs)) });
@@ -212,6 +227,7 @@ export class HeldCuts {
     if (count === 0) this.#handlesByUser.delete(user);
     else this.#handlesByUser.set(user, count);
     this.#open += change;
+    this.#holdings.tallyOf(this.#holderOf(user)).amount = count;
     globalThis.NORI_CHECKS && mustHold('a handle ends once', count >= 0, count);
     this.#gauges.open.set(this.#open);
   }

@@ -1,6 +1,7 @@
 import type { Clock } from 'nori-io';
 import { LIMITS } from 'norikv-protocol';
 import { type GroupId, groupIdAt } from '../../domain/cluster/groups.js';
+import type { SharedByUsers } from '../../domain/holders.js';
 import { asNodeError } from '../../domain/node-error.js';
 import {
   decodePartRequest,
@@ -31,7 +32,7 @@ import { checkRangeIn } from './prefix-checks.js';
 const LATE_PART_MS = 100;
 const NO_GROUPS = GroupSet.ofSize(0);
 
-export interface SnapshotScansDependencies {
+export interface SnapshotScansDependencies extends SharedByUsers {
   readonly nodeId: string;
   readonly store: Store;
   readonly router: Router;
@@ -57,7 +58,7 @@ export class SnapshotScans {
 
   constructor(deps: SnapshotScansDependencies) {
     this.#deps = deps;
-    this.#admission = new ScanAdmission(deps.clock, deps.store.refusals);
+    this.#admission = new ScanAdmission(deps.clock, deps.store.refusals, deps);
     this.#allGroups = Array.from({ length: deps.router.groupCount }, (_, at) => groupIdAt(at));
   }
 

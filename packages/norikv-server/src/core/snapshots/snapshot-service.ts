@@ -146,6 +146,11 @@ export class SnapshotService implements SnapshotViews {
     };
   }
 
+  /** Ends the snapshots of users that have been removed. */
+  endAllOf(users: ReadonlySet<string>): void {
+    this.#held.endAllOf(users);
+  }
+
   #once({ id }: Handle, open: () => Promise<SnapshotView>): Promise<SnapshotView> {
     const earlier = this.#opened.get(id);
     if (earlier !== undefined) return earlier;

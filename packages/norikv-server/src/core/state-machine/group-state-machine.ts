@@ -292,7 +292,15 @@ export class GroupStateMachine {
   /** What others may use of the deduplication table. None of it changes the applied state. */
   get dedup(): Pick<
     DedupTable,
-    'recent' | 'reconsider' | 'inheritanceDueMs' | 'freeze' | 'growthBy' | 'memoryBytes' | 'clientCount'
+    | 'recent'
+    | 'reconsider'
+    | 'inheritanceDueMs'
+    | 'freeze'
+    | 'growthBy'
+    | 'memoryBytes'
+    | 'clientCount'
+    | 'holderOf'
+    | 'tallies'
   > {
     return this.#dedup;
   }

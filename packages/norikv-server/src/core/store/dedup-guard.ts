@@ -1,10 +1,14 @@
 import type { Clock } from 'nori-io';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { hostOf } from '../../domain/cluster/hosts.js';
+import { type Holdings, holdingsOf, type SharedByUsers } from '../../domain/holders.js';
 import type { WriteIdentity } from '../../domain/kv/operation.js';
+import { reserveOf } from '../../domain/memory-limits.js';
 import type { NodeError } from '../../domain/node-error.js';
+import type { ReplicatedLog } from '../../ports/replicated-log.js';
 import type { Refusals } from '../admission/refusals.js';
 import type { DedupHealth, DedupRoom } from '../monitoring/memory-checks.js';
+import { holderOf, type Proposal } from '../proposals/proposal.js';
 import type { ReplicaTable } from './replica-table.js';
 
 /** New clients are refused above this share of the limit. The rest is for the writes of known ones. */
@@ -14,10 +18,14 @@ const WRITES_PER_SAMPLE = 256;
 /** The interval between the exceptions of one group. All groups together make at most five each second. */
 const EXCEPTION_MS = { min: 1000, perGroup: 200 };
 
-export interface DedupGuardDependencies {
+/** A new leader does not know who holds its tables, so it offers the reserve again. All together offer so many. */
+const RESERVES_MAX = 4;
+
+export interface DedupGuardDependencies extends SharedByUsers {
+  readonly log: Pick<ReplicatedLog, 'mayLead'>;
   readonly clock: Clock;
   readonly refusals: Refusals;
-  readonly replicas: Pick<ReplicaTable, 'get' | 'activeGroups'>;
+  readonly replicas: Pick<ReplicaTable, 'get' | 'activeGroups' | 'writers'>;
 }
 
 /**
@@ -29,6 +37,9 @@ export interface DedupGuardDependencies {
  *
  * A table evicts its idle clients only when it records a write. Two rules keep that from making the refusal permanent:
  * each group admits a new client now and then, and a group below its share is not held up by the others.
+ *
+ * Light users have a reserve (docs/rules.md, 28). A leader knows the users only of the writes that it has proposed, so
+ * it takes their shares in its own groups for those in all.
  */
 export class DedupGuard {
   /** Of the member that has the least. Undefined: any amount. */
@@ -36,6 +47,7 @@ export class DedupGuard {
   readonly #deps: DedupGuardDependencies;
   /** On the monotonic clock. */
   readonly #nextExceptionMs = new Map<GroupId, number>();
+  readonly #holdings: Holdings;
   #room: DedupRoom | undefined;
   #bytes = 0;
   #groups = 0;
@@ -43,15 +55,35 @@ export class DedupGuard {
 
   constructor(deps: DedupGuardDependencies) {
     this.#deps = deps;
+    const max = (): number => this.#room?.bytes ?? Number.POSITIVE_INFINITY;
+    this.#holdings = holdingsOf(deps, 'dedupBytes', { used: () => this.#bytes, max });
   }
 
   sample(): DedupHealth {
+    const health = this.#measure();
+    if (!health.isRefusing) this.#countUsers();
+    return health;
+  }
+
+  #countUsers(): void {
+    const { replicas, log } = this.#deps;
+    const led = [...replicas.activeGroups()].filter((group) => log.mayLead(group));
+    const tables = led.map((group) => replicas.get(group)!.dedup);
+    const factor = this.#bytes / tables.reduce((sum, { memoryBytes }) => sum + memoryBytes, 0);
+    this.#holdings.clear();
+    for (const { tallies } of tables) {
+      for (const [holder, { amount }] of tallies) this.#holdings.add(holder, Math.round(amount * factor));
+    }
+  }
+
+  #measure(): DedupHealth {
     const { replicas } = this.#deps;
     const tables = Array.from(replicas.activeGroups(), (group) => replicas.get(group)!.dedup);
     this.#room = this.leastRoom();
     this.#bytes = tables.reduce((sum, { memoryBytes }) => sum + memoryBytes, 0);
     this.#groups = tables.length;
     this.#writesUntilSample = WRITES_PER_SAMPLE + tables.length;
+    if (this.#isRefusing) this.#countUsers();
     const clients = tables.reduce((sum, { clientCount }) => sum + clientCount, 0);
     return { bytes: this.#bytes, clients, room: this.#room, isRefusing: this.#isRefusing };
   }
@@ -61,8 +93,9 @@ export class DedupGuard {
   }
 
   /** Why a group that this node leads must not take the write; undefined if it may. */
-  refusalOf(group: GroupId, identity: WriteIdentity): NodeError | undefined {
-    if (--this.#writesUntilSample < 0) this.sample();
+  refusalOf(group: GroupId, identity: WriteIdentity, proposal: Proposal): NodeError | undefined {
+    this.#deps.replicas.writers.note(identity.clientId, proposal);
+    if (--this.#writesUntilSample < 0) this.#measure();
     if (!this.#isRefusing) return undefined;
     const table = this.#deps.replicas.get(group)?.dedup;
     const growth = table?.growthBy(identity);
@@ -70,6 +103,8 @@ export class DedupGuard {
     const { memberId, bytes } = this.#room!;
     const bytesMax = growth === 'client' ? NEW_CLIENTS_SHARE * bytes : bytes;
     if (this.#bytes < bytesMax || table.memoryBytes < bytesMax / this.#groups) return undefined;
+    const hasReserve = this.#bytes < bytes + RESERVES_MAX * reserveOf('dedupBytes', bytes);
+    if (hasReserve && this.#holdings.fitsReserve(holderOf(proposal), 1)) return undefined;
     if (growth === 'client' && this.#makesException(group)) return undefined;
     const what = growth === 'client' ? 'a new client' : 'more writes';
     const message =

@@ -173,6 +173,7 @@ export class ReadPath {
       group,
       mode: 'read',
       keys: [keyText(key)],
+      holder: sink.holder,
       bytes: key.length,
       deadlineMs,
       run: () => this.#readAndRespond(group, key, consistency, deadlineMs, sink, tag),

@@ -3,6 +3,7 @@ import type { DedupLimits } from '../../domain/dedup/dedup-limits.js';
 import { EvictedOutcomes, type SharedUsage } from '../../domain/dedup/evicted-outcomes.js';
 import { GroupStateMachine } from '../state-machine/group-state-machine.js';
 import { DurabilityTracker } from './durability-tracker.js';
+import { RecentWriters } from './recent-writers.js';
 
 /** The state machines of a node's data groups. */
 export class ReplicaTable {
@@ -13,6 +14,7 @@ export class ReplicaTable {
   readonly installing = new Set<GroupId>();
   /** Groups that have a state machine but no keys. The store sets it to the storage's own set. */
   emptied: ReadonlySet<GroupId> = new Set();
+  readonly writers: RecentWriters = new RecentWriters();
   /** Those of new groups. */
   readonly dedupLimits: DedupLimits;
   readonly #groups: (GroupStateMachine | undefined)[] = new Array(GROUP_COUNT_MAX).fill(undefined);
@@ -68,6 +70,7 @@ export class ReplicaTable {
 
   #add(machine: GroupStateMachine): GroupStateMachine {
     machine.dedup.recent = new EvictedOutcomes(this.#evictedUsage);
+    machine.dedup.holderOf = this.writers.holderOf;
     this.#groups[machine.group] = machine;
     return machine;
   }

@@ -6,7 +6,7 @@ import type { Refusals } from '../admission/refusals.js';
 import type { LockedKeyQueue } from '../contention/locked-key-queue.js';
 import type { OutcomeGuard } from '../proposals/outcome-guard.js';
 import type { OvertakenWrites } from '../proposals/overtaken-writes.js';
-import { type ClientProposal, isWithdrawn, type Proposal, proposalBytes } from '../proposals/proposal.js';
+import { type ClientProposal, holderOf, isWithdrawn, type Proposal, proposalBytes } from '../proposals/proposal.js';
 import type { ProposalQueue } from '../proposals/proposal-queue.js';
 import { failRequest, respond, tooManyPrepared } from '../proposals/respond.js';
 import type { ApplyResult } from '../state-machine/group-state-machine.js';
@@ -64,6 +64,7 @@ export class Responder {
       mode: 'write',
       keys: txn === undefined ? [...new Set(request.operations.map(({ key }) => keyText(key)))] : keysOf(txn),
       shared: txn && readOnlyKeysOf(txn),
+      holder: holderOf(request),
       bytes: proposalBytes(request),
       deadlineMs: request.deadlineMs,
       isCancelled: () => isWithdrawn(request),

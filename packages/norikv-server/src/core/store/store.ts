@@ -3,7 +3,8 @@ import type { Meter } from 'nori-observe';
 import { EXPIRY_LEVEL } from '../../domain/cluster/features.js';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import type { DedupLimits } from '../../domain/dedup/dedup-limits.js';
-import { limitsOf, type MemoryLimited } from '../../domain/memory-limits.js';
+import type { SharedByUsers } from '../../domain/holders.js';
+import { limitsOf } from '../../domain/memory-limits.js';
 import type { NodeError } from '../../domain/node-error.js';
 import { StartupError } from '../../domain/startup-error.js';
 import type { TxnTable } from '../../domain/txn/txn-table.js';
@@ -46,7 +47,7 @@ const DRAIN_TIMEOUT_MS = 500;
 /** How long an aborted replay waits for the flush that saves its latest progress. */
 const ABORT_FLUSH_MS = 5_000;
 
-export interface StoreDependencies extends MemoryLimited {
+export interface StoreDependencies extends SharedByUsers {
   readonly log: ReplicatedLog;
   /** Available once the log has started. */
   readonly logHistory: () => LogHistory;

@@ -1,5 +1,6 @@
 import { LIMITS } from 'norikv-protocol';
 import type { GroupId } from '../../domain/cluster/groups.js';
+import type { Holder } from '../../domain/holders.js';
 import { forEachLookup, keysOf, type Txn, type TxnResult, type TxnVerdict, txnBytes } from '../../domain/kv/txn.js';
 import { limitsOf } from '../../domain/memory-limits.js';
 import { NodeError } from '../../domain/node-error.js';
@@ -80,6 +81,7 @@ interface WaitingTxn extends WaitingRead {
   readonly txn: Txn;
   /** Whether the clock hides keys too, and not only the group's applied time. */
   readonly usesClock: boolean;
+  readonly holder: Holder;
   readonly resolve: (snapshot: KeySnapshot) => void;
   hasFailed: boolean;
 }
@@ -111,43 +113,69 @@ export class TxnReadPath {
   }
 
   /** @throws NodeError */
-  async read(group: GroupId, txn: Txn, deadlineMs: number): Promise<TxnResult> {
-    const result = resultOfVerdict(txn, await this.evaluate(group, txn, deadlineMs));
+  async read(group: GroupId, txn: Txn, deadlineMs: number, holder?: Holder): Promise<TxnResult> {
+    const result = resultOfVerdict(txn, await this.evaluate(group, txn, deadlineMs, holder));
     if (result instanceof NodeError) throw result;
     return result;
   }
 
   /** @throws NodeError */
-  async evaluate(group: GroupId, txn: Txn, deadlineMs: number): Promise<TxnVerdict> {
+  async evaluate(group: GroupId, txn: Txn, deadlineMs: number, holder?: Holder): Promise<TxnVerdict> {
     const refusal = this.#deps.damage.leaderRefusal(group);
     if (refusal !== undefined) throw refusal;
     if (!this.#reads.leases()(group)) await this.#reads.barrier(group);
-    let snapshot = await this.#lookUp(group, txn, deadlineMs, 'by-clock');
+    let snapshot = await this.#lookUp(group, txn, deadlineMs, 'by-clock', holder);
     if (snapshot.expiredMs > 0) {
       const isCommitted = await this.#reads.commitExpiry(group, snapshot.expiredMs, deadlineMs);
-      if (isCommitted) snapshot = await this.#lookUp(group, txn, deadlineMs, 'by-group-time');
+      if (isCommitted) snapshot = await this.#lookUp(group, txn, deadlineMs, 'by-group-time', holder);
     }
     return snapshot.evaluate(txn);
   }
 
-  #lookUp(group: GroupId, txn: Txn, deadlineMs: number, time: 'by-clock' | 'by-group-time'): Promise<KeySnapshot> {
+  #lookUp(
+    group: GroupId,
+    txn: Txn,
+    deadlineMs: number,
+    time: 'by-clock' | 'by-group-time',
+    holder: Holder,
+  ): Promise<KeySnapshot> {
     return new Promise((resolve, reject) => {
       const failed = (_tag: number, error: NodeError): void => {
         waiting.hasFailed = true;
         reject(error);
       };
       const usesClock = time === 'by-clock';
-      const waiting = { group, deadlineMs, sink: { failed }, tag: 0, txn, usesClock, resolve, hasFailed: false };
+      const waiting = {
+        group,
+        deadlineMs,
+        sink: { failed },
+        tag: 0,
+        txn,
+        usesClock,
+        holder,
+        resolve,
+        hasFailed: false,
+      };
       this.#start(waiting);
     });
   }
 
   #start(waiting: WaitingTxn): void {
-    const { group, txn, deadlineMs, sink, tag } = waiting;
+    const { group, txn, deadlineMs, sink, tag, holder } = waiting;
     const run = (): void => this.#startUnlocked(waiting);
     const fail = (error: NodeError): void => sink.failed(tag, error);
     if (this.#deps.tableOf(group)?.hasLocks !== true) run();
-    else this.#deps.waits.add({ group, mode: 'read', keys: keysOf(txn), bytes: txnBytes(txn), deadlineMs, run, fail });
+    else
+      this.#deps.waits.add({
+        group,
+        mode: 'read',
+        keys: keysOf(txn),
+        holder,
+        bytes: txnBytes(txn),
+        deadlineMs,
+        run,
+        fail,
+      });
   }
 
   #startUnlocked(waiting: WaitingTxn): void {

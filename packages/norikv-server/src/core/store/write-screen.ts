@@ -36,7 +36,7 @@ export class WriteScreen {
     const { storage, damage, dedupGuard } = this.#deps;
     const isStalled = storage.isStalledByDamage && !unblocksReads(request);
     let refusal = isStalled ? damage.stallRefusal(group) : damage.leaderRefusal(group);
-    if (request.identity !== undefined) refusal ??= dedupGuard.refusalOf(group, request.identity);
+    if (request.identity !== undefined) refusal ??= dedupGuard.refusalOf(group, request.identity, request);
     if (refusal !== undefined) return refusal;
     const { txn } = request;
     if (damage.of(group) !== undefined && this.#deps.hasExpiryEvents(group)) {

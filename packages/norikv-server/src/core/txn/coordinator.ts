@@ -3,9 +3,10 @@ import { mustAscend, mustHold } from 'nori-observe/invariants';
 import type { ErrorCodeName } from 'norikv-protocol';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import type { Outcome } from '../../domain/dedup/outcome.js';
+import { type Holdings, holdingsOf, type SharedByUsers } from '../../domain/holders.js';
 import { NO_OPERATIONS } from '../../domain/kv/command.js';
 import { keysOf, type Txn, type TxnFailure, type TxnResult, txnBytes } from '../../domain/kv/txn.js';
-import { limitsOf, type MemoryLimited } from '../../domain/memory-limits.js';
+import { limitsOf } from '../../domain/memory-limits.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import { mergeResults, type SplitTxn, type TxnPart, withinReadLimit } from '../../domain/txn/parts.js';
 import { type AttemptId, nameOf, type TxnLayout, type Vote } from '../../domain/txn/step.js';
@@ -33,7 +34,7 @@ const FINAL: ReadonlySet<ErrorCodeName> = new Set([
   'CORRUPTION',
 ]);
 
-export interface CoordinatorDependencies extends MemoryLimited {
+export interface CoordinatorDependencies extends SharedByUsers {
   readonly store: TxnStore;
   readonly clock: Clock;
   readonly participants: Pick<TxnCalls, 'prepare'>;
@@ -165,18 +166,22 @@ export class Coordinator {
   readonly #deps: CoordinatorDependencies;
   /** The names of the running attempts. */
   readonly #running = new Set<string>();
+  readonly #heldParts: Holdings;
+  readonly #heldBytes: Holdings;
   #counter = 0;
   #parts = 0;
   #bytes = 0;
 
   constructor(deps: CoordinatorDependencies) {
     this.#deps = deps;
+    this.#heldParts = holdingsOf(deps, 'coordinatedParts', { used: () => this.#parts });
+    this.#heldBytes = holdingsOf(deps, 'coordinatedBytes', { used: () => this.#bytes });
   }
 
   /** @throws NodeError, which is `NOT_LEADER` only about the home */
   async run(request: TxnRequest, split: SplitTxn, { validate, failure }: CommitInView = {}): Promise<TxnResult> {
     const { store, clock } = this.#deps;
-    const { txn, identity } = request;
+    const { txn, identity, holder } = request;
     const home = split.parts.at(-1)!.group;
     let { parts, layout } = split;
     if (validate !== undefined) parts = [...split.parts, { group: home, txn: NO_KEYS }];
@@ -187,11 +192,16 @@ export class Coordinator {
     const arrivedMs = clock.monotonic();
     const bytes = txnBytes(txn);
     const { coordinatedParts, coordinatedBytes } = limitsOf(this.#deps);
-    if (this.#parts >= coordinatedParts || this.#bytes > coordinatedBytes) {
+    if (
+      (this.#parts >= coordinatedParts && !this.#heldParts.fitsReserve(holder, parts.length)) ||
+      (this.#bytes > coordinatedBytes && !this.#heldBytes.fitsReserve(holder, bytes))
+    ) {
       throw tooManyPrepared(this.#deps.store.refusals, 'on its coordinating node');
     }
     this.#parts += parts.length;
     this.#bytes += bytes;
+    this.#heldParts.add(holder, parts.length);
+    this.#heldBytes.add(holder, bytes);
     try {
       // A single participant is waited for at once.
       let busyAt = parts.length === 2 ? 0 : undefined;
@@ -215,6 +225,8 @@ export class Coordinator {
     } finally {
       this.#parts -= parts.length;
       this.#bytes -= bytes;
+      this.#heldParts.add(holder, -parts.length);
+      this.#heldBytes.add(holder, -bytes);
     }
   }
 
@@ -319,7 +331,8 @@ export class Coordinator {
     globalThis.NORI_CHECKS && mustAscend('the home is the highest group of a transaction', group, id.home);
     asked.add(group);
     try {
-      const vote = await participants.prepare({ group, attempt: id, txn, mayWait, holdsLocks, timeoutMs });
+      const { holder } = request;
+      const vote = await participants.prepare({ group, attempt: id, txn, mayWait, holdsLocks, holder, timeoutMs });
       if (vote === 'busy') asked.delete(group);
       return vote;
     } catch (error) {
@@ -348,7 +361,7 @@ export class Coordinator {
     const own = parts.at(-1)!.txn;
     globalThis.NORI_CHECKS &&
       mustHold('only a transaction without writes logs no decision', request.txn.writes.length === 0);
-    const verdict = await this.#deps.store.reads.txns.evaluate(id.home, own, request.deadlineMs);
+    const verdict = await this.#deps.store.reads.txns.evaluate(id.home, own, request.deadlineMs, request.holder);
     if (!this.#isInTerm(id)) throw leaderChanged(id.home);
     return resultOfVerdict(request.txn, mergeResults(layout, [...votes, { verdict, bytes: txnBytes(own) }]));
   }

@@ -2,8 +2,8 @@ import type { Clock, TimerHandle } from 'nori-io';
 import type { Gauge, Meter } from 'nori-observe';
 import { mustAscend } from 'nori-observe/invariants';
 import type { GroupId } from '../../domain/cluster/groups.js';
+import type { SharedByUsers } from '../../domain/holders.js';
 import type { TxnResult } from '../../domain/kv/txn.js';
-import type { MemoryLimited } from '../../domain/memory-limits.js';
 import type { SplitTxn } from '../../domain/txn/parts.js';
 import { nameOf } from '../../domain/txn/step.js';
 import type { PreparedPart } from '../../domain/txn/txn-table.js';
@@ -16,6 +16,7 @@ import { ContentionMonitor } from './contention-monitor.js';
 import { type CommitInView, Coordinator } from './coordinator.js';
 import { LeaderCalls } from './leader-calls.js';
 import { INQUIRE_AFTER_MS, Participant } from './participant.js';
+import { PreparedRoom } from './prepared-room.js';
 import { Resolver } from './resolver.js';
 import { resolveGroups, SharedResolveCalls } from './shared-resolve-calls.js';
 
@@ -23,7 +24,7 @@ const TICK_MS = 100;
 /** After a change of leader, until the locks of that time are old enough for an inquiry anyway. */
 const FAILOVER_TICK_MS = 10;
 
-export interface CrossGroupTxnsDependencies extends MemoryLimited {
+export interface CrossGroupTxnsDependencies extends SharedByUsers {
   readonly peers: Pick<GroupPeers, 'nodeId' | 'reachable'>;
   readonly leaders: LeaderLocator;
   readonly store: TxnStore;
@@ -48,6 +49,7 @@ export class CrossGroupTxns {
   readonly #clock: Clock;
   readonly #coordinator: Coordinator;
   readonly #participant: Participant;
+  readonly #room: PreparedRoom;
   readonly #resolver: Resolver;
   readonly #ageGauge: Gauge;
   /** The groups that may have prepared parts or commit records, and the size of their parts. */
@@ -59,7 +61,7 @@ export class CrossGroupTxns {
   #onCommitted: ((group: GroupId, part: PreparedPart) => void) | undefined;
 
   constructor(deps: CrossGroupTxnsDependencies) {
-    const { store, clock, meter, peers, remote, leaders, memoryLimits } = deps;
+    const { store, clock, meter, peers, remote, leaders, memoryLimits, holders } = deps;
     const members = new Map<string, TxnCalls>();
     const callsOf = (nodeId: string): TxnCalls => {
       if (nodeId === peers.nodeId) return this.calls;
@@ -71,8 +73,16 @@ export class CrossGroupTxns {
     this.#store = store;
     this.#clock = clock;
     this.#resolver = new Resolver({ store, leaders, participants: calls });
-    this.#coordinator = new Coordinator({ store, clock, participants: calls, resolver: this.#resolver, memoryLimits });
-    this.#participant = new Participant({ store, clock, homes: calls, leaders, preparedBytes, memoryLimits });
+    this.#coordinator = new Coordinator({
+      store,
+      clock,
+      participants: calls,
+      resolver: this.#resolver,
+      memoryLimits,
+      holders,
+    });
+    this.#room = new PreparedRoom({ store, preparedBytes, memoryLimits, holders });
+    this.#participant = new Participant({ store, clock, homes: calls, leaders, room: this.#room });
     this.contention = new ContentionMonitor(deps);
     this.calls = {
       prepare: (request) => this.#participant.prepare(request),
@@ -144,6 +154,7 @@ export class CrossGroupTxns {
 
   #tick(): void {
     this.#timer = undefined;
+    this.#room.releaseResolved();
     let ageMs = 0;
     for (const [group, bytes] of this.#groups) {
       if (this.#store.tableOf(group)?.isEmpty !== false) {

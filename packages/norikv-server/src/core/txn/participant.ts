@@ -4,7 +4,6 @@ import type { GroupId } from '../../domain/cluster/groups.js';
 import type { Outcome } from '../../domain/dedup/outcome.js';
 import { NO_OPERATIONS } from '../../domain/kv/command.js';
 import { keysOf, readOnlyKeysOf, txnBytes } from '../../domain/kv/txn.js';
-import { limitsOf, type MemoryLimited } from '../../domain/memory-limits.js';
 import type { NodeError } from '../../domain/node-error.js';
 import { type AttemptId, nameOf, type Vote } from '../../domain/txn/step.js';
 import type { PreparedPart } from '../../domain/txn/txn-table.js';
@@ -12,10 +11,10 @@ import type { Inquiry, PrepareRequest, Resolution, TxnCalls } from '../../ports/
 import type { KeyWaiter } from '../contention/group-waiters.js';
 import type { LeaderLocator } from '../leaders/leader-locator.js';
 import { isWithdrawn, type PrepareProposal } from '../proposals/proposal.js';
-import { tooManyPrepared } from '../proposals/respond.js';
 import type { PrepareOutcome } from '../state-machine/entry-steps.js';
 import type { TxnStore } from '../store/store.js';
 import { DeferredResolves } from './deferred-resolves.js';
+import type { PreparedRoom } from './prepared-room.js';
 
 /** The age of a lock at which its home is asked about it. */
 export const INQUIRE_AFTER_MS = 500;
@@ -23,13 +22,12 @@ const INQUIRE_AGAIN_MS = 100;
 /** Longer than an attempt may wait for keys. One that still runs then cannot log its decision. */
 const RUNNING_MS_MAX = 45_000;
 
-export interface ParticipantDependencies extends MemoryLimited {
+export interface ParticipantDependencies {
   readonly store: TxnStore;
   readonly clock: Clock;
   readonly homes: Pick<TxnCalls, 'inquire'>;
   readonly leaders: LeaderLocator;
-  /** The size of the prepared parts in all groups of this node. */
-  readonly preparedBytes: () => number;
+  readonly room: PreparedRoom;
 }
 
 /** A prepare that is not applied yet. Dropping one is always safe: its attempt then aborts. */
@@ -57,25 +55,29 @@ export class Participant implements Pick<TxnCalls, 'prepare' | 'resolve'> {
   }
 
   async prepare(request: PrepareRequest): Promise<Vote | 'busy'> {
-    const { store, clock, preparedBytes } = this.#deps;
-    const { group, attempt, timeoutMs } = request;
-    if (preparedBytes() > limitsOf(this.#deps).preparedBytes)
-      throw tooManyPrepared(this.#deps.store.refusals, 'on one of its nodes');
+    const { store, clock, room } = this.#deps;
+    const { group, attempt, holder, timeoutMs } = request;
+    const bytes = txnBytes(request.txn);
+    const refusal = room.refusalOf(group, holder, bytes);
+    if (refusal !== undefined) throw refusal;
     this.#noteTerm(attempt.home, attempt.term);
     const name = `${group} ${nameOf(attempt)}`;
     const pending = { deadlineMs: clock.monotonic() + timeoutMs, isAborted: false };
     this.#pending.set(name, pending);
+    room.holdings.add(holder, bytes);
     try {
       // A follower's locks are no reason to wait.
       if (!store.leads(group)) await store.awaitLeadership(group);
       return await this.#lock(request, pending);
     } finally {
       this.#pending.delete(name);
+      room.holdings.add(holder, -bytes);
+      room.onPrepared(group, attempt, holder);
     }
   }
 
   #lock(
-    { group, attempt, txn, mayWait, holdsLocks }: PrepareRequest,
+    { group, attempt, txn, mayWait, holdsLocks, holder }: PrepareRequest,
     pending: PendingPrepare,
   ): Promise<Vote | 'busy'> | 'busy' {
     const { waits, writes } = this.#deps.store;
@@ -113,6 +115,7 @@ export class Participant implements Pick<TxnCalls, 'prepare' | 'resolve'> {
         keys,
         shared,
         holdsLocks,
+        holder,
         bytes: txnBytes(txn),
         deadlineMs: pending.deadlineMs,
         isCancelled: () => isWithdrawn(write),

@@ -336,7 +336,7 @@ export class TxnViews implements TransactionViews {
   async #getPart(
     baselines: readonly Baseline[],
     { group, txn }: TxnPart,
-    { deadlineMs, trace }: Pick<TxnRequest, 'deadlineMs' | 'trace'>,
+    { deadlineMs, trace, holder }: Pick<TxnRequest, 'deadlineMs' | 'trace' | 'holder'>,
   ): Promise<TxnVerdict | ConflictCause> {
     const { store, peers, forwarder } = this.#deps;
     const own = baselines.find(({ member }) => member === peers.nodeId);
@@ -344,7 +344,7 @@ export class TxnViews implements TransactionViews {
     if (locked !== undefined) return { ok: true, reads: [locked], writes: [] };
     let verdict: TxnVerdict | undefined;
     try {
-      if (store.log.mayLead(group)) verdict = await store.reads.txns.evaluate(group, txn, deadlineMs);
+      if (store.log.mayLead(group)) verdict = await store.reads.txns.evaluate(group, txn, deadlineMs, holder);
     } catch (error) {
       if (!isRetryableRefusal(asNodeError(error))) throw error;
     }
@@ -354,7 +354,7 @@ export class TxnViews implements TransactionViews {
       for (const key of txn.reads) cause ??= this.#detector.changeOf(group, key, own);
       if (cause !== 'not_cached') return cause ?? verdict;
     }
-    verdict ??= await forwarder.txn({ txn, identity: undefined, deadlineMs, cancelled: false, trace });
+    verdict ??= await forwarder.txn({ txn, identity: undefined, deadlineMs, cancelled: false, trace, holder });
     const ranges = txn.reads.map(rangeOfKey);
     return (await this.#leaders.validate(baselines, ranges, undefined, deadlineMs))?.cause ?? verdict;
   }

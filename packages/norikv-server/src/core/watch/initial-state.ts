@@ -1,5 +1,6 @@
 import type { Clock } from 'nori-io';
 import { type ErrorCodeName, LIMITS } from 'norikv-protocol';
+import type { Holder } from '../../domain/holders.js';
 import type { ScanEntry } from '../../domain/kv/read.js';
 import type { Version } from '../../domain/kv/version.js';
 import { asNodeError, type NodeError } from '../../domain/node-error.js';
@@ -45,6 +46,7 @@ export class InitialState implements PacedReader {
   readonly #context: InitialStateContext;
   readonly #ranges: KeyRanges;
   readonly #startOf: (key: Uint8Array) => Version;
+  readonly #holder: Holder;
   readonly #abort = new AbortController();
   #keysRead = 0;
   #prefixesRead = 0;
@@ -59,7 +61,9 @@ export class InitialState implements PacedReader {
     ranges: KeyRanges,
     startOf: (key: Uint8Array) => Version,
     onWake: () => void,
+    holder?: Holder,
   ) {
+    this.#holder = holder;
     this.#context = context;
     this.#ranges = ranges;
     this.#startOf = startOf;
@@ -148,6 +152,7 @@ export class InitialState implements PacedReader {
       maxStalenessMs: 0,
       deadlineMs,
       signal: this.#abort.signal,
+      holder: this.#holder,
     });
     this.#token = nextToken;
     if (nextToken.length === 0) this.#prefixesRead++;

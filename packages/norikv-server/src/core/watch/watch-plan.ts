@@ -1,8 +1,10 @@
 // Validates the query of a watch, and resolves it to Raft groups and positions.
+
 import { LIMITS } from 'norikv-protocol';
 import { type GroupId, groupIdAt } from '../../domain/cluster/groups.js';
 import { isAtEnd, type SplitBoundary } from '../../domain/cluster/split-boundary.js';
 import { keyText } from '../../domain/codec/byte-text.js';
+import type { Holder } from '../../domain/holders.js';
 import type { TimedPosition } from '../../domain/kv/timed-position.js';
 import { NodeError } from '../../domain/node-error.js';
 import { KeyRanges, keyBytes } from '../../domain/watch/key-ranges.js';
@@ -21,6 +23,7 @@ export interface WatchPlan {
   /** False if the watch has a cursor. */
   readonly initial: boolean;
   readonly progressIntervalMs: number;
+  readonly holder?: Holder;
 }
 
 const invalid = (message: string): NodeError => new NodeError('INVALID_ARGUMENT', message);
@@ -71,6 +74,7 @@ export class WatchPlanner {
       groups: this.#groupsOf(ranges),
       initial: query.initial && cursor === undefined,
       progressIntervalMs: query.progressIntervalMs || LIMITS.watchProgressMsDefault,
+      holder: query.holder,
     };
     return { plan, positions: cursor && this.#positionsOf(cursor, plan) };
   }

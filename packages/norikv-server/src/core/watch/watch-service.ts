@@ -2,8 +2,9 @@ import type { Clock, TimerHandle } from 'nori-io';
 import type { Gauge, Meter } from 'nori-observe';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import type { SplitBoundary } from '../../domain/cluster/split-boundary.js';
+import { type Holdings, holdingsOf, type SharedByUsers } from '../../domain/holders.js';
 import type { TimedPosition } from '../../domain/kv/timed-position.js';
-import { limitsOf, type MemoryLimited } from '../../domain/memory-limits.js';
+import { limitsOf } from '../../domain/memory-limits.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import { FAILOVER_MS } from '../../domain/timing.js';
 import type { ChangeBatch, ChangeFeed, WatchQuery } from '../../ports/change-feed.js';
@@ -31,7 +32,7 @@ const TICKS_PER_SECOND = 1000 / TICK_MS;
 const UNREADY_SECONDS_MAX = FAILOVER_MS / 1000;
 const RETRY_AFTER_MS = 500;
 
-export interface WatchServiceDependencies extends MemoryLimited {
+export interface WatchServiceDependencies extends SharedByUsers {
   readonly router: Router;
   readonly clusterId: Uint8Array;
   /** Of the split that has made the router's groups. */
@@ -92,6 +93,8 @@ export class WatchService {
   readonly #planner: WatchPlanner;
   readonly #watches = new Set<Watch>();
   readonly #openGauge: Gauge;
+  readonly #heldWatches: Holdings;
+  readonly #heldBytes: Holdings;
   #rangeBytes = 0;
   #timer: TimerHandle | undefined;
   #ticks = 0;
@@ -104,6 +107,8 @@ export class WatchService {
   constructor(deps: WatchServiceDependencies) {
     const { router, clusterId, client, routes, operations, clock, meter } = deps;
     this.#deps = deps;
+    this.#heldWatches = holdingsOf(deps, 'watches', { used: () => this.#watches.size });
+    this.#heldBytes = holdingsOf(deps, 'watchedKeyBytes', { used: () => this.#rangeBytes });
     this.#refusals = new Refusals(clock, meter);
     this.#planner = new WatchPlanner(router, clusterId, deps.boundary);
     this.#openGauge = meter.gauge('kv_watches', {}, { help: 'Open watches that this node serves.' });
@@ -130,8 +135,7 @@ export class WatchService {
       },
       onClosed: (watch, plan) => {
         this.#watches.delete(watch);
-        this.#rangeBytes -= bytesOf(plan);
-        this.#openGauge.set(this.#watches.size);
+        this.#count(plan, -1);
       },
     };
     deps.quorum.watch(() => {
@@ -171,7 +175,10 @@ export class WatchService {
     if (this.#closedError !== undefined) throw this.#closedError;
     if (this.#deps.hasOutdatedUsers()) throw unavailable('The node has missed a change of the users');
     const bytes = bytesOf(plan);
-    if (this.#watches.size >= watches || this.#rangeBytes + bytes > watchedKeyBytes) {
+    if (
+      (this.#watches.size >= watches && !this.#heldWatches.fitsReserve(plan.holder, 1)) ||
+      (this.#rangeBytes + bytes > watchedKeyBytes && !this.#heldBytes.fitsReserve(plan.holder, bytes))
+    ) {
       const message =
         `This node has reached its limit of ${watches} watches, or of ${Math.floor(watchedKeyBytes / 2 ** 20)} MiB of ` +
         'watched keys and prefixes. Close some watches, or use another node.';
@@ -180,8 +187,7 @@ export class WatchService {
     const gate = plan.expiries ? features.requireExpiries() : features.requireTransactions();
     const watch = new Watch(this.#context, plan, positions);
     this.#watches.add(watch);
-    this.#rangeBytes += bytes;
-    this.#openGauge.set(this.#watches.size);
+    this.#count(plan, 1);
     this.#scheduleTick();
     if (gate === undefined) watch.start();
     else {
@@ -191,6 +197,14 @@ export class WatchService {
       );
     }
     return watch;
+  }
+
+  #count(plan: WatchPlan, change: 1 | -1): void {
+    const bytes = change * bytesOf(plan);
+    this.#rangeBytes += bytes;
+    this.#heldBytes.add(plan.holder, bytes);
+    this.#heldWatches.add(plan.holder, change);
+    this.#openGauge.set(this.#watches.size);
   }
 
   /**

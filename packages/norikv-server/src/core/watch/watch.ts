@@ -204,7 +204,7 @@ export class Watch implements ChangeFeed, ProgressListener {
     onNewPins();
     const starts = new Map(this.#plan.groups.map((group, at) => [group, this.#stream.positions[at]!]));
     const startOf = (key: Uint8Array): TimedPosition => starts.get(router.groupOf(key))!;
-    return new InitialState(this.#context, this.#plan.ranges, startOf, () => this.onWake());
+    return new InitialState(this.#context, this.#plan.ranges, startOf, () => this.onWake(), this.#plan.holder);
   }
 
   #startOver(): void {

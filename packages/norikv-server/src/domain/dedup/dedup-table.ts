@@ -2,6 +2,7 @@ import { mustAscend, mustHold } from 'nori-observe/invariants';
 import type { ByteReader } from '../codec/byte-reader.js';
 import type { ByteWriter } from '../codec/byte-writer.js';
 import { toHex } from '../codec/hex.js';
+import type { Holder, Tally } from '../holders.js';
 import type { WriteIdentity } from '../kv/operation.js';
 import { type DedupLimits, MULTI_SHARD_LIMITS, RAISED_LIMITS, SINGLE_SHARD_LIMITS } from './dedup-limits.js';
 import { EvictedClientHistory } from './evicted-clients.js';
@@ -45,6 +46,8 @@ interface ClientRecord {
   /** The table's watermark when the record was created. Rules 1 raise it to the time of each evicted outcome. */
   watermarkMs: number;
   readonly outcomes: OutcomeList;
+  /** The memory of all its user's clients. Undefined if this replica does not know the user. */
+  readonly tally: Tally | undefined;
   /** The neighbours in the order of last use. */
   older: ClientRecord | undefined;
   newer: ClientRecord | undefined;
@@ -103,6 +106,9 @@ export class DedupTable {
   #evicted: EvictedClientHistory | undefined;
   /** Receives what the table evicts. It is not replicated, and only {@link reconsider} reads it. */
   recent: EvictedOutcomes | undefined;
+  /** Names the user of a new client. It is not replicated, and decides only what a leader proposes. */
+  holderOf: ((clientId: string) => Holder) | undefined;
+  readonly #tallies = new Map<string, Tally>();
   /** Not part of {@link encode}. */
   inheritance: Inheritance | undefined;
 
@@ -147,6 +153,11 @@ export class DedupTable {
   /** The approximate memory of the table. Unlike {@link size}, it decides no eviction, so a release may change it. */
   get memoryBytes(): number {
     return this.#clients.size * CLIENT_BYTES + this.#outcomeBytes + (this.#evicted?.memoryBytes ?? 0);
+  }
+
+  /** The part of {@link memoryBytes} that belongs to each known user. */
+  get tallies(): ReadonlyMap<string, Readonly<Tally>> {
+    return this.#tallies;
   }
 
   /**
@@ -228,7 +239,9 @@ export class DedupTable {
       if (outcome.status === 'txn') this.#size += verdictBytes(outcome) * verdictByteSize;
     }
     this.#enforceLimits(clientId, client, outcome.timeMs);
-    this.#outcomeBytes += client.outcomes.memoryBytes - bytesBefore;
+    const addedBytes = client.outcomes.memoryBytes - bytesBefore;
+    this.#outcomeBytes += addedBytes;
+    if (client.tally !== undefined) client.tally.amount += addedBytes;
     globalThis.NORI_CHECKS &&
       mustHold('a write does not evict its own client', this.#clients.get(clientId) === client, sequence);
     globalThis.NORI_CHECKS &&
@@ -302,6 +315,7 @@ export class DedupTable {
       evictedSequence,
       watermarkMs,
       outcomes,
+      tally: this.#chargeNew(clientId),
       older: undefined,
       newer: undefined,
     };
@@ -309,6 +323,22 @@ export class DedupTable {
     this.#append(client);
     this.#size += this.#limits.clientSize;
     return client;
+  }
+
+  #chargeNew(clientId: string): Tally | undefined {
+    const holder = this.holderOf?.(clientId);
+    if (holder === undefined) return undefined;
+    const tally = this.#tallies.get(holder) ?? { amount: 0 };
+    this.#tallies.set(holder, tally);
+    tally.amount += CLIENT_BYTES;
+    return tally;
+  }
+
+  #release({ tally, outcomes }: ClientRecord): void {
+    if (tally === undefined) return;
+    tally.amount -= CLIENT_BYTES + outcomes.memoryBytes;
+    if (tally.amount > 0) return;
+    for (const [holder, each] of this.#tallies) if (each === tally) this.#tallies.delete(holder);
   }
 
   #find(clientId: string): ClientRecord | undefined {
@@ -407,6 +437,7 @@ export class DedupTable {
         client.outcomes.forEach((outcome, sequence) => void this.recent?.add(clientId, sequence, outcome));
       }
       this.#outcomeBytes -= client.outcomes.memoryBytes;
+      this.#release(client);
       this.#size -= clientSize + this.#sizeOf(client.outcomes);
       if (this.#evicted === undefined) this.forgetUntil(timeMs);
       else this.#evicted.add(clientId, greatestSequence(client));
@@ -449,6 +480,7 @@ export class DedupTable {
         evictedSequence: from.varint(),
         watermarkMs: from.varint(),
         outcomes: new OutcomeList(rules === 1),
+        tally: undefined,
         older: undefined,
         newer: undefined,
       };

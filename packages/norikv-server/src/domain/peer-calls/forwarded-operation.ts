@@ -4,6 +4,7 @@ import { decodeTxnRequest, ERROR_TABLE, encodeTxnRequest, errorCodeName } from '
 import { ByteReader } from '../codec/byte-reader.js';
 import { readText, writeText } from '../codec/byte-text.js';
 import { ByteWriter } from '../codec/byte-writer.js';
+import type { Holder } from '../holders.js';
 import type { WriteIdentity, WriteOperation } from '../kv/operation.js';
 import { CONSISTENCIES, type ReadFreshness, type ScanPage, type ScanSelection } from '../kv/read.js';
 import { isTxnError, type LockWait, type TxnResult, txnBytes } from '../kv/txn.js';
@@ -59,6 +60,8 @@ export interface ForwardedOperation {
   readonly timeoutMs: number;
   /** The trace context. Empty or absent if the request is not traced. */
   readonly traceparent?: string;
+  /** Older nodes neither send nor read it. */
+  readonly holder?: Holder;
   readonly operation: ForwardedGet | ForwardedWrite | ForwardedScan | ForwardedTransaction;
 }
 
@@ -173,14 +176,18 @@ const readTxnRequest = (from: ByteReader): TxnMessage => {
   }
 };
 
-export const encodeForwarded = ({ timeoutMs, traceparent = '', operation }: ForwardedOperation): Uint8Array => {
+export const encodeForwarded = ({
+  timeoutMs,
+  traceparent = '',
+  holder = '',
+  operation,
+}: ForwardedOperation): Uint8Array => {
   const operations = operation.kind === 'write' ? operation.operations : [];
   let bytes = operation.kind === 'txn' ? 256 + txnBytes(operation.txn) : 256;
   for (const { key, value } of operations) bytes += key.length + value.length + OPERATION_BYTES;
   const to = new ByteWriter(bytes);
   to.varint(timeoutMs);
-  // The caller field is reserved.
-  writeText('', to);
+  writeText(holder, to);
   writeText(traceparent, to);
   if (operation.kind === 'txn' && usesView(operation.txn)) {
     to.u8(KIND.txnInView);
@@ -215,9 +222,10 @@ export const encodeForwarded = ({ timeoutMs, traceparent = '', operation }: Forw
 export const decodeForwarded = (bytes: Uint8Array): ForwardedOperation => {
   const from = new ByteReader(bytes);
   const timeoutMs = from.varint();
-  from.blob();
+  const holder = readText(from);
   const traceparent = readText(from);
-  const common = traceparent === '' ? { timeoutMs } : { timeoutMs, traceparent };
+  const sent = holder === '' ? { timeoutMs } : { timeoutMs, holder };
+  const common = traceparent === '' ? sent : { ...sent, traceparent };
   const kind = from.u8();
   if (kind === KIND.get || kind === KIND.scan) {
     const consistency = CONSISTENCIES[from.u8()];

@@ -25,6 +25,20 @@ test('every plan leaves a reserve for the log, flushes and compactions', () => {
   }
 });
 
+test("the ports' reserves take their files from the tables, and none from the connections (rule 28)", () => {
+  for (let limit = 256; limit < 70_000; limit += 131) {
+    const { tables = limit / 2, handshakes, connections, reserve } = planOpenFiles(limit, true);
+    expect([connections, reserve >= 5]).toEqual([planOpenFiles(limit).connections, true]);
+    expect(limit - tables - 2 * (handshakes + reserve) - connections).toBeGreaterThanOrEqual(limit < 768 ? 128 : 256);
+  }
+});
+
+test("a port's reserve takes no room from the other port (rule 28)", () => {
+  const { limits } = limitsOf({ files: 1024 });
+  limits.setOpen('rpc', limits.room('rpc') + 32);
+  expect(limits.room('http')).toBe(60);
+});
+
 test.each([OPEN_FILES_ADVISED, 65_536, undefined])(
   'a limit of %s restricts nothing in the largest cluster',
   (files) => {

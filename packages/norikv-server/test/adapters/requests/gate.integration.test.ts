@@ -71,6 +71,18 @@ test('a denied key fails alone in its frame', async () => {
   expect(codes).toEqual([undefined, ERROR_TABLE.PERMISSION_DENIED.number, undefined]);
 });
 
+test('a write counts against its user, on a pipeline, with Connect and with REST (rule 28)', async () => {
+  const [rpc, web] = [await clientPort(), await httpPort()];
+  const [ofRpc, ofWeb] = [rpc, web].map(({ users }) => bearer(users.add('shop', permissions([], ['']))));
+  const client = pipeline(rpc.url, ofRpc);
+  client.send(puts(['a']));
+  await client.answered(1);
+  const headers = { ...ofRpc, 'content-type': 'application/json' };
+  await fetch(`${rpc.url}/norikv.v1.Kv/Put`, { method: 'POST', headers, body: '{"key":"YQ=="}' });
+  await fetch(`${web.url}/kv/a`, { method: 'PUT', headers: ofWeb });
+  expect([...rpc.node.writes, ...web.node.writes].map(({ sink }) => sink.holder)).toEqual(['shop', 'shop', 'shop']);
+});
+
 describe('a dropped token', () => {
   test('ends its pipeline after the writes in flight, and no other', async () => {
     const { url, users, node } = await clientPort();
@@ -109,6 +121,30 @@ describe('a dropped token', () => {
     for (const stream of streams) await expect(stream.next()).rejects.toMatchObject({ code: Code.Unauthenticated });
     // Only the listener of `Access` remains.
     expect(node.clusterListeners).toBe(1);
+  });
+
+  test('closes its connections on both ports, unless they have another valid token (rule 28)', async () => {
+    const clock = new VirtualClock();
+    const rpc = await clientPort({ clock });
+    const web = await secure(startHttpPort({ clock }, { mode: 'require' }));
+    const [ofRpc, ofWeb] = [rpc, web].map(({ users }) => bearer(users.add('shop', permissions([], ['']))));
+    const used = async (client: PipelineClient) => {
+      client.send(puts(['a']));
+      await client.answered(1);
+      return client.session;
+    };
+    const [own, shared] = [await used(pipeline(rpc.url, ofRpc)), await used(pipeline(rpc.url, ofRpc))];
+    await used(pipeline(rpc.url, bearer(ROOT_TOKEN), shared));
+    const sockets = [await connect(rpc.port), await connect(web.port)];
+    for (const [at, path] of ['/norikv.v1.Kv/Get', '/metrics'].entries()) {
+      const { authorization } = [ofRpc, ofWeb][at];
+      sockets[at].write(`GET ${path} HTTP/1.1\r\nHost: localhost\r\nAuthorization: ${authorization}\r\n\r\n`);
+      await once(sockets[at], 'data');
+    }
+    for (const { users } of [rpc, web]) users.commit({ kind: 'remove', name: 'shop' });
+    clock.advance(30_000);
+    await until(() => own.destroyed && sockets.every(({ destroyed }) => destroyed));
+    await used(pipeline(rpc.url, bearer(ROOT_TOKEN), shared));
   });
 
   test('closes its WebSocket, whose handshake does not repeat the token', async () => {
@@ -162,6 +198,15 @@ test('/readyz withholds its reasons from a caller without a token', async () => 
 });
 
 describe('a caller without a token', () => {
+  test('yields its connection to an admin when the port is full (rule 28)', async () => {
+    const { url, port } = await secure(startHttpPort({ connectionsMax: 8 }, { mode: 'require' }));
+    const sockets: net.Socket[] = [];
+    while (sockets.length < 10) sockets.push(await connect(port));
+    expect((await fetch(`${url}/metrics`, { headers: bearer(ROOT_TOKEN) })).status).toBe(200);
+    await until(() => sockets[0].destroyed);
+    expect(sockets.filter(({ destroyed }) => destroyed)).toHaveLength(1);
+  });
+
   test('changes nothing with frames that follow its headers at once', async () => {
     const { url, node } = await clientPort();
     for (const headers of [{}, bearer(generateToken().text), { 'user-agent': 'norikv-client' }]) {

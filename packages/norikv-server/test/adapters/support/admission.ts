@@ -11,12 +11,18 @@ import { silentLogger } from '../../../src/ports/logger.js';
 const expanded = ({ bytes, bufferBytes, ...others }) => ({
   ...(bytes && { requestBytes: bytes, responseBytes: bytes }),
   ...(bufferBytes && { windowBytes: bufferBytes, watchResponseBytes: bufferBytes }),
+  ...(others.operations && { unaryCalls: others.operations / 2 }),
   ...others,
 });
 
 /** By default, that of a node with ample memory. */
-export const testAdmission = (clock = systemClock, limits = {}, meter = noopMeter, logger = silentLogger) =>
-  new Admission({ ...limitsOf({}), ...expanded(limits) }, clock, meter, logger);
+export const testAdmission = (
+  clock = systemClock,
+  limits = {},
+  meter = noopMeter,
+  logger = silentLogger,
+  holders = undefined,
+) => new Admission({ ...limitsOf({}), ...expanded(limits) }, clock, meter, logger, holders);
 
 export const testRefusals = (clock = systemClock) => new Refusals(clock, noopMeter);
 

@@ -45,7 +45,7 @@ export const startClientPort = async (
 ) => {
   const parts = { ...environment(security), logger, quorum: new QuorumSignal(), state: { role: NodeRole.LEADER } };
   const roles = new RoleMonitor(parts.clock, () => parts.state.role);
-  const transport = new ClientPort({ ...security, ...parts, roles, address: LOOPBACK, limits, allowedOrigins, tls });
+  const transport = new ClientPort({ ...parts, ...security, roles, address: LOOPBACK, limits, allowedOrigins, tls });
   const { port } = await transport.listen();
   return { ...parts, transport, port, target: `127.0.0.1:${port}`, url: `http://127.0.0.1:${port}` };
 };

@@ -16,6 +16,10 @@ test('a new read waits for one round of disconnects, not for every stalled clien
 
 test('surplus unary calls are refused, except on a connection that has few (rule 24)', () => {
   const admission = testAdmission(new VirtualClock(), { operations: 200 });
-  expect(admission.refusalOfCall(101, 9)).toMatchObject({ code: 'RESOURCE_EXHAUSTED' });
-  expect([admission.refusalOfCall(100, 9), admission.refusalOfCall(101, 8)]).toEqual([undefined, undefined]);
+  const refusalOf = (others: number, ownCalls: number) => {
+    admission.unaryCalls = others + 1;
+    return admission.refusalOfCall(ownCalls, undefined);
+  };
+  expect(refusalOf(101, 9)).toMatchObject({ code: 'RESOURCE_EXHAUSTED' });
+  expect([refusalOf(100, 9), refusalOf(101, 8)]).toEqual([undefined, undefined]);
 });

@@ -72,3 +72,12 @@ test('a scan is refused with a retryable error when the queue is full (rule 13)'
   release();
   await Promise.all(all);
 });
+
+test('the users of the waiting scans take turns (rule 28)', async () => {
+  const admission = new ScanAdmission(systemClock, testRefusals(), {}, 1);
+  const order: string[] = [];
+  const scan = (holder: string) =>
+    admission.run({ deadlineMs: Number.POSITIVE_INFINITY, signal: undefined, holder }, async () => order.push(holder));
+  await Promise.all([...'aaaabb'].map(scan));
+  expect(order.join('')).toBe('aababa');
+});

@@ -10,7 +10,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file peer/v1/activity.proto.
  */
 export const file_peer_v1_activity: GenFile = /*@__PURE__*/
-  fileDesc("ChZwZWVyL3YxL2FjdGl2aXR5LnByb3RvEgdwZWVyLnYxIiQKDVNhbXBsZVJlcXVlc3QSEwoLZHVyYXRpb25fbXMYASABKA0isQQKDlNhbXBsZVJlc3BvbnNlEioKBGtleXMYASADKAsyHC5wZWVyLnYxLlNhbXBsZVJlc3BvbnNlLkxvYWQSLQoHY2xpZW50cxgCIAMoCzIcLnBlZXIudjEuU2FtcGxlUmVzcG9uc2UuTG9hZBIzCgljb25mbGljdHMYAyADKAsyIC5wZWVyLnYxLlNhbXBsZVJlc3BvbnNlLkNvbmZsaWN0EisKBWxvY2tzGAQgAygLMhwucGVlci52MS5TYW1wbGVSZXNwb25zZS5Mb2NrEjEKCHJlbmV3YWxzGAUgAygLMh8ucGVlci52MS5TYW1wbGVSZXNwb25zZS5SZW5ld2FsGmAKBExvYWQSCwoDa2V5GAEgASgMEgwKBHVzZXIYAiABKAkSDwoHYWRkcmVzcxgDIAEoCRINCgVyZWFkcxgEIAEoARIOCgZ3cml0ZXMYBSABKAESDQoFc2NhbnMYBiABKAEaOwoIQ29uZmxpY3QSCwoDa2V5GAEgASgMEhEKCWNvbmZsaWN0cxgCIAEoARIPCgd3YWl0ZXJzGAMgASgNGkoKBExvY2sSCwoDa2V5GAEgASgMEg8KB3dhaXRlcnMYAiABKA0SDQoFaW5kZXgYAyABKAESFQoNZXhwaXJlc19hdF9tcxgEIAEoARpECgdSZW5ld2FsEgsKA2tleRgBIAEoDBINCgVpbmRleBgCIAEoARIMCgR1c2VyGAMgASgJEg8KB2FkZHJlc3MYBCABKAkyRQoIQWN0aXZpdHkSOQoGU2FtcGxlEhYucGVlci52MS5TYW1wbGVSZXF1ZXN0GhcucGVlci52MS5TYW1wbGVSZXNwb25zZWIGcHJvdG8z");
+  fileDesc("ChZwZWVyL3YxL2FjdGl2aXR5LnByb3RvEgdwZWVyLnYxIiQKDVNhbXBsZVJlcXVlc3QSEwoLZHVyYXRpb25fbXMYASABKA0ipwUKDlNhbXBsZVJlc3BvbnNlEioKBGtleXMYASADKAsyHC5wZWVyLnYxLlNhbXBsZVJlc3BvbnNlLkxvYWQSLQoHY2xpZW50cxgCIAMoCzIcLnBlZXIudjEuU2FtcGxlUmVzcG9uc2UuTG9hZBIzCgljb25mbGljdHMYAyADKAsyIC5wZWVyLnYxLlNhbXBsZVJlc3BvbnNlLkNvbmZsaWN0EisKBWxvY2tzGAQgAygLMhwucGVlci52MS5TYW1wbGVSZXNwb25zZS5Mb2NrEjEKCHJlbmV3YWxzGAUgAygLMh8ucGVlci52MS5TYW1wbGVSZXNwb25zZS5SZW5ld2FsEjEKCGhvbGRpbmdzGAYgAygLMh8ucGVlci52MS5TYW1wbGVSZXNwb25zZS5Ib2xkaW5nGmAKBExvYWQSCwoDa2V5GAEgASgMEgwKBHVzZXIYAiABKAkSDwoHYWRkcmVzcxgDIAEoCRINCgVyZWFkcxgEIAEoARIOCgZ3cml0ZXMYBSABKAESDQoFc2NhbnMYBiABKAEaOwoIQ29uZmxpY3QSCwoDa2V5GAEgASgMEhEKCWNvbmZsaWN0cxgCIAEoARIPCgd3YWl0ZXJzGAMgASgNGkoKBExvY2sSCwoDa2V5GAEgASgMEg8KB3dhaXRlcnMYAiABKA0SDQoFaW5kZXgYAyABKAESFQoNZXhwaXJlc19hdF9tcxgEIAEoARpECgdSZW5ld2FsEgsKA2tleRgBIAEoDBINCgVpbmRleBgCIAEoARIMCgR1c2VyGAMgASgJEg8KB2FkZHJlc3MYBCABKAkaQQoHSG9sZGluZxINCgVsaW1pdBgBIAEoCRIMCgR1c2VyGAIgASgJEgwKBGhlbGQYAyABKAESCwoDbWF4GAQgASgBMkUKCEFjdGl2aXR5EjkKBlNhbXBsZRIWLnBlZXIudjEuU2FtcGxlUmVxdWVzdBoXLnBlZXIudjEuU2FtcGxlUmVzcG9uc2ViBnByb3RvMw");
 
 /**
  * @generated from message peer.v1.SampleRequest
@@ -57,6 +57,13 @@ export type SampleResponse = Message<"peer.v1.SampleResponse"> & {
    * @generated from field: repeated peer.v1.SampleResponse.Renewal renewals = 5;
    */
   renewals: SampleResponse_Renewal[];
+
+  /**
+   * Older nodes omit it.
+   *
+   * @generated from field: repeated peer.v1.SampleResponse.Holding holdings = 6;
+   */
+  holdings: SampleResponse_Holding[];
 };
 
 /**
@@ -214,6 +221,40 @@ export type SampleResponse_Renewal = Message<"peer.v1.SampleResponse.Renewal"> &
  */
 export const SampleResponse_RenewalSchema: GenMessage<SampleResponse_Renewal> = /*@__PURE__*/
   messageDesc(file_peer_v1_activity, 1, 3);
+
+/**
+ * What a user holds of one of the member's limits at the end of the sample.
+ *
+ * @generated from message peer.v1.SampleResponse.Holding
+ */
+export type SampleResponse_Holding = Message<"peer.v1.SampleResponse.Holding"> & {
+  /**
+   * @generated from field: string limit = 1;
+   */
+  limit: string;
+
+  /**
+   * @generated from field: string user = 2;
+   */
+  user: string;
+
+  /**
+   * @generated from field: double held = 3;
+   */
+  held: number;
+
+  /**
+   * @generated from field: double max = 4;
+   */
+  max: number;
+};
+
+/**
+ * Describes the message peer.v1.SampleResponse.Holding.
+ * Use `create(SampleResponse_HoldingSchema)` to create a new message.
+ */
+export const SampleResponse_HoldingSchema: GenMessage<SampleResponse_Holding> = /*@__PURE__*/
+  messageDesc(file_peer_v1_activity, 1, 4);
 
 /**
  * Tells an admin which keys and clients are busy.

@@ -142,6 +142,8 @@ export interface ReplicationReport extends ReplicationSummary {
   readonly epoch: number;
   /** The groups with a replica on the member whose voters are not the planned replicas. */
   readonly pendingGroups: readonly number[];
+  /** The groups whose replica on the member is damaged, halted or diverged. */
+  readonly damagedGroups: readonly number[];
   /** Absent if it is not known. */
   readonly diskFreeBytes?: number;
 }

@@ -5,8 +5,10 @@ import type { LinkMonitor } from '../core/cluster/link-monitor.js';
 import { MetaReconciler } from '../core/cluster/meta-reconciler.js';
 import { QuorumMonitor } from '../core/cluster/quorum-monitor.js';
 import { WorkerReconciler } from '../core/cluster/worker-reconciler.js';
+import { requestReport } from '../core/monitoring/cluster-watcher.js';
 import { ContactMonitor } from '../core/monitoring/contact-monitor.js';
 import type { LeaderFitness } from '../core/placement/leader-fitness.js';
+import type { LoweringDependencies } from '../core/placement/lowering-step.js';
 import { PlacementReconciler } from '../core/placement/placement-reconciler.js';
 import type { PeerRoutes } from '../core/watch/peer-routes.js';
 import { META_GROUP, SHARD_COUNT } from '../domain/cluster/groups.js';
@@ -96,6 +98,20 @@ const monitorContact = (
   return { contact, quorum };
 };
 
+/** The groups that ask at one time share a request. */
+const damageSurvey = ({ transport }: PeerNetwork): LoweringDependencies['damagedGroupsOf'] => {
+  const pending = new Map<string, Promise<readonly number[] | undefined>>();
+  const ask = async (nodeId: string): Promise<readonly number[] | undefined> => {
+    const report = await requestReport(transport!, nodeId, Number.MAX_SAFE_INTEGER).catch(() => undefined);
+    pending.delete(nodeId);
+    return report?.replication?.damagedGroups;
+  };
+  return (nodeId) => {
+    if (!pending.has(nodeId)) pending.set(nodeId, ask(nodeId));
+    return pending.get(nodeId)!;
+  };
+};
+
 const reconcilePlacement = (member: Member, leaders: ReturnType<typeof leaderPlacement>): PlacementReconciler => {
   const { cluster, network, meta, log } = member;
   network.handlers.install(PEER_METHOD.placement, leaders.handler);
@@ -106,6 +122,7 @@ const reconcilePlacement = (member: Member, leaders: ReturnType<typeof leaderPla
     placement: meta.placement,
     log,
     calls: network.transport,
+    damagedGroupsOf: damageSurvey(network),
   });
   network.handlers.install(PEER_METHOD.reportSlowNode, (body) => reconciler.handleSlowNodeReport(body));
   const wake = (): void => reconciler.wake();

@@ -19,7 +19,8 @@ export const serveTopology = (node: JoinedNode): Served<TopologyControl> => {
   const facts = (): ToleranceFacts => ({
     state: meta.state,
     nodeId: cluster.peers.nodeId,
-    configOf: (group) => opened.log.control(group)?.config,
+    controlOf: (group) => opened.log.control(group),
+    lags: opened.log.health.peerLag(),
     isAlive: liveness(),
     contacts: cluster.contact?.groups,
   });
@@ -58,7 +59,8 @@ export const serveTopology = (node: JoinedNode): Served<TopologyControl> => {
     status: () => ({ replication: summary }),
     report: () => {
       const { diskBytes, diskFreeBytes } = readDiskSpace(registry);
-      const progress = { epoch: meta.state.epoch, pendingGroups: pendingGroups(facts()) };
+      const damagedGroups = [...meta.state.groupIds()].filter((group) => opened.log.control(group)?.isDamaged);
+      const progress = { epoch: meta.state.epoch, pendingGroups: pendingGroups(facts()), damagedGroups };
       return { replication: { ...summarize(), ...progress, ...(diskBytes > 0 && { diskFreeBytes }) } };
     },
   };

@@ -26,6 +26,18 @@ export const DIRECTED_TOPOLOGY_MUTANTS: readonly DirectedMutant[] = [
     patch('core/placement/lowering-step', 'running.length < replicationFactor && heirs.length > 0', 'false'),
   ),
   directed(
+    'lowering-keeps-damage',
+    replicas('drops damaged replicas'),
+    'A lowering drops intact replicas and keeps damaged ones.',
+    patch('core/placement/lowering-step', '?.includes(group)', '?.includes(-1)'),
+  ),
+  directed(
+    'lowering-awaits-no-repair',
+    replicas('waits for a repair'),
+    'A lowering drops intact replicas that are down, and keeps damaged ones.',
+    patch('core/placement/lowering-step', 'if (keepsDamage &&', 'if (false &&'),
+  ),
+  directed(
     'late-choice-applied',
     testsOf('domain/cluster/topology')('a delayed duplicate'),
     'A delayed duplicate of a command undoes a later choice.',

@@ -158,6 +158,38 @@ describe('a lowering', () => {
     await expectService(cluster);
   });
 
+  const withDamage = async () => {
+    const cluster = await TopologyCluster.open('-----', 1);
+    const [first] = cluster.layout;
+    await cluster.setReplicas(5);
+    await cluster.run(5000);
+    const damaged = first.filter((id) => id !== cluster.leaders[0]);
+    const mark = (isDamaged) => {
+      for (const id of damaged) cluster.nodes[id].parts.opened.log.rebuild.setDamaged(1, isDamaged);
+    };
+    mark(true);
+    return { cluster, damaged, mark, youngest: cluster.running.filter((id) => !first.includes(id)) };
+  };
+
+  test('drops damaged replicas, although the plan keeps them (rule 27)', async () => {
+    const { cluster, damaged } = await withDamage();
+    expect(await cluster.topology()).toMatchObject({ failureTolerance: 0 });
+    await cluster.setReplicas(3);
+    expect(cluster.layout).toEqual([cluster.running.filter((id) => !damaged.includes(id))]);
+  });
+
+  test('waits for a repair before it drops intact replicas that are down (rule 27)', async () => {
+    const { cluster, youngest, mark } = await withDamage();
+    cluster.kill(...youngest);
+    await cluster.run(8000);
+    await cluster.change({ replicationFactor: 3 });
+    await cluster.run(10_000);
+    expect(cluster.layout[0]).toHaveLength(5);
+    mark(false);
+    await cluster.untilSettled();
+    expect(cluster.layout).toEqual([cluster.running]);
+  });
+
   test('drops the learners of an unfinished raise without waiting for their copies (rule 27)', async () => {
     const cluster = await raisingSlowly();
     cluster.kill('n5');

@@ -9,7 +9,7 @@ import { describeSkew } from '../time/clock-reporter.js';
 import { backupConditions } from './backup-checks.js';
 import type { Condition } from './condition.js';
 import { connectionConditions } from './connection-checks.js';
-import { stopAdvice } from './failure-tolerance.js';
+import { isBehind, stopAdvice } from './failure-tolerance.js';
 import { type HealthCounters, type HealthInput, isFailure } from './health-input.js';
 import { hostMembers } from './host-status.js';
 import { integrityConditions } from './integrity-checks.js';
@@ -33,8 +33,6 @@ const SYNC_SLOW_MS = 20;
 const AHEAD_SECONDS = 5;
 /** A suspected node counts as dead after this long. */
 const SUSPECT_CRITICAL_MS = 30_000;
-/** Less than this is ordinary replication delay under load. */
-const BEHIND_BYTES = 16 * 2 ** 20;
 /** A starting node gossips before it accepts peer connections, and a crashed node is not suspected at once. */
 const DISCONNECTED_MS = 10_000;
 const LATE_MS = 100;
@@ -138,7 +136,7 @@ const underReplicatedGroups: Check = ({
 
 const replicasBehind: Check = (now, before) =>
   now.lags
-    .filter(({ bytes, isPaced, isAbandoned }) => bytes >= BEHIND_BYTES || isPaced || isAbandoned)
+    .filter(isBehind)
     // A node that is down is reported as NODE_AWAY instead.
     .filter((lag) => isAlive(now, lag.nodeId))
     .map(({ nodeId, bytes, isPaced, isAbandoned, isStalled }) => {

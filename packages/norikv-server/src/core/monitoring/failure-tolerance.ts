@@ -1,26 +1,34 @@
 // How many further nodes may fail before a Raft group loses its quorum.
-import type { GroupConfig } from '../../domain/cluster/group-config.js';
 import { type GroupId, groupIdAt, META_GROUP } from '../../domain/cluster/groups.js';
 import type { MemberId } from '../../domain/cluster/hosts.js';
 import type { GroupReplica } from '../../domain/cluster/meta-records.js';
 import type { MetaState } from '../../domain/cluster/meta-state.js';
+import type { GroupControl } from '../../ports/group-control.js';
+import type { PeerLag } from '../../ports/replicated-log.js';
 import type { GroupContact } from './contact-map.js';
 import { describeTolerance } from './group-summary.js';
+
+/** Less than this is ordinary replication delay under load. */
+const BEHIND_BYTES = 16 * 2 ** 20;
+
+export const isBehind = ({ bytes, isPaced, isAbandoned }: PeerLag): boolean =>
+  bytes >= BEHIND_BYTES || isPaced || isAbandoned;
 
 export interface ToleranceFacts {
   readonly state: MetaState;
   readonly nodeId: MemberId;
   /** Of the local replica. Undefined if there is none, or it has not been started. */
-  readonly configOf: (group: GroupId) => GroupConfig | undefined;
+  readonly controlOf: (group: GroupId) => GroupControl | undefined;
+  readonly lags: readonly PeerLag[];
   readonly isAlive: (nodeId: MemberId) => boolean;
   readonly contacts: ReadonlyMap<number, GroupContact> | undefined;
 }
 
 /** The halves of a data group's configuration. Only a node with a replica knows which of the others are learners. */
-const votersOf = ({ state, nodeId, configOf }: ToleranceFacts, group: GroupId): (readonly number[])[] => {
+const votersOf = ({ state, nodeId, controlOf }: ToleranceFacts, group: GroupId): (readonly number[])[] => {
   const { replicas, initialReplicas } = state.descriptorOf(group)!;
   // A replica that has been dropped never learns the configuration without it.
-  const config = replicas.some((replica) => replica.nodeId === nodeId) ? configOf(group) : undefined;
+  const config = replicas.some((replica) => replica.nodeId === nodeId) ? controlOf(group)?.config : undefined;
   const { voters = [], votersOutgoing = [] } = config ?? {};
   if (voters.length > 0) return votersOutgoing.length > 0 ? [voters, votersOutgoing] : [voters];
   // The local replica is waiting for its data, unless it is an initial one. A move's new replica is the youngest.
@@ -29,21 +37,33 @@ const votersOf = ({ state, nodeId, configOf }: ToleranceFacts, group: GroupId): 
   return [ids.slice(0, state.settings!.replicationFactor)];
 };
 
-/** The least over all groups, including the meta group, as one node sees them. -1 if a group has no quorum. */
+/**
+ * The least over all groups, including the meta group, as one node sees them. -1 if a group has no quorum.
+ *
+ * A voter that is far behind does not count, because writes would wait for it. A node with a damaged replica reports at
+ * most 0, because it does not know how many of the others are intact.
+ */
 export const failureTolerance = (facts: ToleranceFacts): number => {
-  const { state, configOf, isAlive, contacts } = facts;
-  const spare = (voters: readonly number[], replicas: readonly GroupReplica[], inContact = voters.length): number => {
-    const live = replicas.filter(({ replicaId, nodeId }) => voters.includes(replicaId) && isAlive(nodeId)).length;
-    return Math.min(live, inContact) - Math.floor(voters.length / 2) - 1;
+  const { state, controlOf, isAlive, contacts } = facts;
+  const behind = new Set(facts.lags.filter(isBehind).map(({ nodeId }) => nodeId));
+  const spare = (group: GroupId, voters: readonly number[], replicas: readonly GroupReplica[]): number => {
+    const control = controlOf(group);
+    const live = replicas.filter(({ replicaId, nodeId }) => voters.includes(replicaId) && isAlive(nodeId));
+    const inContact = (group === META_GROUP ? undefined : contacts?.get(group)?.copies) ?? voters.length;
+    const count = Math.min(live.length, inContact) - Math.floor(voters.length / 2) - 1;
+    if (count <= 0 || control === undefined) return count;
+    if (control.isDamaged) return 0;
+    const lagging = live.filter(
+      (each) => behind.has(each.nodeId) && control.leads && !control.isCaughtUp(each.replicaId),
+    );
+    return Math.max(0, count - lagging.length);
   };
   const members = Array.from(state.nodes.values(), ({ id, number }) => ({ replicaId: number, nodeId: id }));
-  const metaVoters = configOf(META_GROUP)?.voters ?? [];
-  let least = metaVoters.length === 0 ? Number.POSITIVE_INFINITY : spare(metaVoters, members);
+  const metaVoters = controlOf(META_GROUP)?.config.voters ?? [];
+  let least = metaVoters.length === 0 ? Number.POSITIVE_INFINITY : spare(META_GROUP, metaVoters, members);
   for (const [at, { replicas }] of state.groups.entries()) {
     const group = groupIdAt(at);
-    for (const voters of votersOf(facts, group)) {
-      least = Math.min(least, spare(voters, replicas, contacts?.get(group)?.copies));
-    }
+    for (const voters of votersOf(facts, group)) least = Math.min(least, spare(group, voters, replicas));
   }
   return Number.isFinite(least) ? Math.max(-1, least) : -1;
 };
@@ -53,7 +73,7 @@ export const pendingGroups = (facts: ToleranceFacts): GroupId[] =>
   [...facts.state.groupIds()].filter((group) => {
     const { replicas, initialReplicas } = facts.state.descriptorOf(group)!;
     if (!replicas.some(({ nodeId }) => nodeId === facts.nodeId)) return false;
-    const { voters = initialReplicas, votersOutgoing = [] } = facts.configOf(group) ?? {};
+    const { voters = initialReplicas, votersOutgoing = [] } = facts.controlOf(group)?.config ?? {};
     const allVote = voters.length === replicas.length && replicas.every(({ replicaId }) => voters.includes(replicaId));
     return !allVote || votersOutgoing.length > 0;
   });

@@ -24,7 +24,7 @@ import type { MetaClient } from '../meta/meta-client.js';
 import { sleepUnref } from '../time/waiting.js';
 import type { LeaderPolicy } from './leader-policy.js';
 import type { LoadReporter } from './load-reporter.js';
-import { byLeaderZone, idsOf, lowerGroup } from './lowering-step.js';
+import { byLeaderZone, idsOf, type LoweringDependencies, lowerGroup } from './lowering-step.js';
 import { SlowNodes, type SlowNodesOptions } from './slow-nodes.js';
 
 const INTERVAL_MS = 500;
@@ -57,7 +57,8 @@ export interface LeaderPlacer {
 export interface PlacementReconcilerDependencies
   extends PeriodicTaskDependencies,
     DowntimeDependencies,
-    SlowNodesOptions {
+    SlowNodesOptions,
+    Pick<LoweringDependencies, 'damagedGroupsOf'> {
   readonly placement: MetaPlacement;
   readonly client: MetaClient;
   readonly state: () => MetaState;
@@ -373,8 +374,8 @@ export class PlacementReconciler extends PeriodicTask {
     if (isLowering) {
       // A further member is one that this node's meta state does not have yet.
       if (members.length > replicas.length) return;
-      const { state, directory } = this.#deps;
-      return lowerGroup(group, control, { nodeId: directory.nodeId, state, availabilityOf: this.#availabilityOf });
+      const { nodeId } = this.#deps.directory;
+      return lowerGroup(group, control, { ...this.#deps, nodeId, availabilityOf: this.#availabilityOf });
     }
     if (outside.length > 0) {
       for (const { replicaId, nodeId } of outside) control.setPeer(replicaId, nodeId);

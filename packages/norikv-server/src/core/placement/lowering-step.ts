@@ -55,7 +55,7 @@ export const lowerGroup = async (group: GroupId, control: GroupControl, deps: Lo
   if (control.isDamaged) return;
   const responding = await control.confirmVoters(idsOf(running));
   const responds = ({ replicaId }: GroupReplica): boolean => responding.includes(replicaId);
-  const damage = await Promise.all(
+  const damage = await Promise.all<readonly number[] | undefined>(
     replicas.map((replica) =>
       replica.nodeId === self ? [] : responds(replica) ? deps.damagedGroupsOf(replica.nodeId) : undefined,
     ),

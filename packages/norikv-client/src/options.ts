@@ -44,6 +44,8 @@ export interface NoriClientOptions extends CredentialOptions {
   readonly pingIntervalMs?: number | undefined;
   /** Milliseconds to wait for a ping reply before the connection is considered dead. Default: 3,000. */
   readonly pingTimeoutMs?: number | undefined;
+  /** Whether a busy client may move its requests to a second, faster connection to the node. Default: true. */
+  readonly pipelineUpgrade?: boolean | undefined;
   /** The initial reconnect backoff. It doubles with each failure, and jitter removes up to half. Default: 50. */
   readonly reconnectDelayMinMs?: number | undefined;
   /** The maximum reconnect backoff. Default: 1,000. */
@@ -123,7 +125,7 @@ export const resolveOptions = (options: NoriClientOptions): ResolvedOptions => {
     throw invalidArgument("Options are missing; pass { endpoints: 'host:port' }");
   }
   const { clusterId, meter, traceparent, clock = systemClock, random = systemRandom } = options;
-  checkConnectNames(options, [...OTHERS, 'lazy', 'connectRetryMs', ...Object.keys(NUMBERS)]);
+  checkConnectNames(options, [...OTHERS, 'lazy', 'connectRetryMs', 'pipelineUpgrade', ...Object.keys(NUMBERS)]);
   const credentials = new Credentials(options);
   if (meter !== undefined && typeof meter?.counter !== 'function') throw invalidArgument('meter must be a Meter');
   if (traceparent !== undefined && typeof traceparent !== 'function')
@@ -148,6 +150,7 @@ export const resolveOptions = (options: NoriClientOptions): ResolvedOptions => {
     credentials,
     connectRetryMs: checkInteger('connectRetryMs', connectRetryMs, 0, TIMEOUT_MAX_MS),
     lazy: checkFlag('lazy', options.lazy),
+    pipelineUpgrade: checkFlag('pipelineUpgrade', options.pipelineUpgrade ?? true),
     clusterId: toClusterId(clusterId),
     traceparent: traceparent === undefined ? activeTraceparent : () => textOrEmpty(traceparent()),
     meter: meter ?? noopMeter,

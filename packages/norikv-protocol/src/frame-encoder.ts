@@ -23,6 +23,8 @@ export interface ResultColumns {
   noQuorum?: boolean | undefined;
   /** Likewise. A `NodeRole`. */
   role?: number | undefined;
+  /** Likewise. */
+  upgradeOffer?: number | undefined;
 }
 
 const DELIMITED = 2;

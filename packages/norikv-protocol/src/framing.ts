@@ -1,6 +1,7 @@
 // gRPC message framing, for use directly on node:http2 streams:
 //
-//   byte 0      compression flag; must be 0, because NoriKV streams are never compressed
+//   byte 0      compression flag; must be 0, because NoriKV streams are never compressed. On an upgraded
+//               connection, a value above 1 is the type of a control message
 //   bytes 1-4   message length, big-endian
 //   …           the message
 import { ProtocolError } from './errors.js';
@@ -8,6 +9,7 @@ import { LIMITS } from './limits.js';
 
 /** The size of the prefix of each message. */
 export const MESSAGE_PREFIX_BYTES = 5;
+const CONTROL_BYTES_MAX = 16 * 1024;
 
 /** Writes the prefix of a message of `length` bytes at `offset`. */
 export const writeMessagePrefix = (target: Uint8Array, offset: number, length: number): void => {
@@ -39,6 +41,8 @@ export class MessageSplitter {
    * when it gets the rest of the chunk.
    */
   accepts: ((length: number) => boolean) | undefined;
+  /** Receives the control messages of an upgraded connection. Without it, they are an error. */
+  onControl: ((type: number, body: Uint8Array) => void) | undefined;
   readonly #onMessage: (message: Uint8Array) => void;
   readonly #messageBytesMax: number;
   readonly #prefix = new Uint8Array(MESSAGE_PREFIX_BYTES);
@@ -91,7 +95,8 @@ export class MessageSplitter {
       }
       const missing = this.#length - this.#filled;
       const available = end - offset;
-      if (this.#filled === 0 && available > 0 && this.accepts?.(this.#length) === false) return available;
+      const type = this.#prefix[0]!;
+      if (this.#filled === 0 && available > 0 && type === 0 && this.accepts?.(this.#length) === false) return available;
       if (available < missing) {
         if (available > 0) this.#fill(chunk.subarray(offset));
         return 0;
@@ -102,24 +107,26 @@ export class MessageSplitter {
       this.#prefixBytes = 0;
       this.#filled = 0;
       this.#partial = this.#prefix;
-      this.#onMessage(message);
+      if (type === 0) this.#onMessage(message);
+      else this.onControl!(type, message);
     }
     return 0;
   }
 
   #readPrefix(): void {
     const p = this.#prefix;
-    if (p[0] !== 0) {
+    if (p[0] !== 0 && (p[0] === 1 || this.onControl === undefined)) {
       this.#failed = true;
       if (p[0] === 1) throw new ProtocolError('PROTOCOL_COMPRESSED', 'The peer sent a compressed message');
       throw new ProtocolError('PROTOCOL_NOT_GRPC', `A gRPC message cannot begin with byte ${p[0]}`);
     }
     this.#length = p[1]! * 0x1000000 + ((p[2]! << 16) | (p[3]! << 8) | p[4]!);
-    if (this.#length > this.#messageBytesMax) {
+    const bytesMax = p[0] === 0 ? this.#messageBytesMax : CONTROL_BYTES_MAX;
+    if (this.#length > bytesMax) {
       this.#failed = true;
       throw new ProtocolError(
         'PROTOCOL_MESSAGE_TOO_LARGE',
-        `The peer announced a message of ${this.#length} bytes; the limit is ${this.#messageBytesMax}`,
+        `The peer announced a message of ${this.#length} bytes; the limit is ${bytesMax}`,
       );
     }
   }

@@ -82,6 +82,16 @@ export {
   type TxnResultFields,
   type TxnWriteResultFields,
 } from './txn-response.js';
+export {
+  CONTROL,
+  controlMessage,
+  formatHeaderLines,
+  parseHeaderLines,
+  UPGRADE_CREDIT_BYTES,
+  UPGRADE_NOTICES_HEADER,
+  UPGRADE_OFFER_HEADER,
+  UPGRADE_PROTOCOL,
+} from './upgrade.js';
 export { decodeViewEnvelope, encodeViewEnvelope } from './view-envelope.js';
 export {
   decodeWatchResponse,

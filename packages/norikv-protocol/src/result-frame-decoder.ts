@@ -17,6 +17,7 @@ const FIELD_NAMES = [
   'no_quorum',
   'next_frame_bytes',
   'role',
+  'upgrade_offer',
 ];
 const NO_BYTES = /* @__PURE__ */ new Uint8Array(0);
 
@@ -37,6 +38,7 @@ export class ResultFrameDecoder extends FieldReader {
     expiriesMs: undefined,
     noQuorum: undefined,
     role: undefined,
+    upgradeOffer: undefined,
   };
 
   constructor() {
@@ -89,6 +91,9 @@ export class ResultFrameDecoder extends FieldReader {
         case 12:
           columns.role = this.uint32(wire);
           break;
+        case 13:
+          columns.upgradeOffer = this.uint32(wire);
+          break;
         default:
           this.skip(wire);
       }
@@ -103,7 +108,7 @@ export class ResultFrameDecoder extends FieldReader {
     columns.indexes.length = columns.errors.length = 0;
     columns.statuses = NO_BYTES;
     columns.term = 0;
-    columns.expiryRows = columns.expiriesMs = columns.noQuorum = columns.role = undefined;
+    columns.expiryRows = columns.expiriesMs = columns.noQuorum = columns.role = columns.upgradeOffer = undefined;
   }
 
   #error(wire: number) {

@@ -113,6 +113,7 @@ export class Channel implements OperationHolder, ReplacerHost {
   distance!: Distance;
   /** When the node last reported that a request is still arriving. */
   uploadProgressMs = 0;
+  failedUpgradeMs: number = Number.NEGATIVE_INFINITY;
   readonly #host: ChannelHost;
   readonly #listener: ChannelListener;
   readonly #queue = new OperationQueue();
@@ -489,7 +490,8 @@ export class Channel implements OperationHolder, ReplacerHost {
     }
   }
 
-  #use({ connection, pipeline, handshakeMs, protocolRevision, lacksQuorum }: PipelineConnection): void {
+  #use(connection: PipelineConnection): void {
+    const { pipeline, handshakeMs, protocolRevision, lacksQuorum } = connection;
     this.#connects++;
     this.#state = 'ready';
     this.#isUnresponsive = false;

@@ -1,6 +1,6 @@
 import dns from 'node:dns';
 import { type ClientHttp2Session, type ClientHttp2Stream, connect, constants } from 'node:http2';
-import type { TcpNetConnectOpts } from 'node:net';
+import type { Socket, TcpNetConnectOpts } from 'node:net';
 import { type ConnectionOptions, connect as connectTls, type TLSSocket } from 'node:tls';
 import { Code, ConnectError, createClient, type Transport } from '@connectrpc/connect';
 import { createGrpcTransport } from '@connectrpc/connect-node';
@@ -19,6 +19,7 @@ import { type ClientClock, type ClientTimer, UNREF } from '../clock.js';
 import { errorText, NoriError } from '../common/errors.js';
 import type { ResolvedOptions } from '../options.js';
 import { hedge } from './hedge.js';
+import { Keepalive } from './keepalive.js';
 
 const WINDOW_BYTES = 8 * 1024 * 1024;
 const STREAM_WINDOW_BYTES = 4 * 1024 * 1024;
@@ -47,6 +48,8 @@ export interface ConnectionEvents {
   onDraining(): void;
   /** Called once, unless {@link Connection.close} was called before. */
   onEnd(error: Error): void;
+  /** Whether results arrive on an upgraded connection. A draining node closes this one without waiting for them. */
+  hasOtherConnection?(): boolean;
 }
 
 /**
@@ -67,6 +70,7 @@ export class Connection {
   /** Open streams other than the pipeline. */
   readonly #calls = new Set<ClientHttp2Stream>();
   #timer: ClientTimer | undefined;
+  #keepalive: Keepalive | undefined;
   #receivedMs: number;
   readonly #address: string;
   #headers: Readonly<Record<string, string>> = {};
@@ -116,9 +120,9 @@ export class Connection {
       if (!this.#session.destroyed) this.#session.setLocalWindowSize(WINDOW_BYTES);
     });
     this.#established = new Promise((resolve) => this.#session.once('remoteSettings', () => resolve()));
-    this.#session.on('error', (error) => this.#end(error));
+    this.#session.on('error', (error) => this.#lose(error));
     this.#session.on('goaway', () => this.#drain());
-    this.#session.on('close', () => this.#end(new Error('The connection was closed')));
+    this.#session.on('close', () => this.#lose(new Error('The connection was closed')));
     this.#transport = createGrpcTransport({
       baseUrl: origin,
       readMaxBytes: LIMITS.responseBytesMax,
@@ -131,6 +135,16 @@ export class Connection {
       },
     });
     void this.#watch();
+  }
+
+  /** Opens another connection to the IP address of this one, for an upgrade. */
+  dialBeside(): Socket {
+    const { remoteAddress, remotePort } = this.#session.socket;
+    if (remoteAddress === undefined || remotePort === undefined) throw new Error('The connection has no address');
+    const target = { host: remoteAddress, port: remotePort };
+    const tls = this.#options.credentials.connectionOptions(this.#address);
+    if (tls === undefined) return this.#options.dial({ ...target, noDelay: true });
+    return connectTls({ ...target, ...tls, ALPNProtocols: ['http/1.1'] }).setNoDelay(true);
   }
 
   /** Records incoming traffic, which postpones the next ping. */
@@ -181,6 +195,7 @@ export class Connection {
   close(): void {
     this.#ended = true;
     this.#timer?.cancel();
+    this.#keepalive?.stop();
     // Deferred because this may run inside an HTTP/2 receive callback. Node.js 20 corrupts its heap or hangs when
     // streams are reset there.
     this.#clock.nextTurn(() => {
@@ -332,40 +347,23 @@ export class Connection {
     if (!this.#ready) {
       this.#ready = true;
       this.#timer?.cancel();
-      this.#schedulePing(this.#options.pingIntervalMs);
+      this.#keepalive = new Keepalive(this.#options, {
+        receivedMs: () => this.#receivedMs,
+        ping: (onReply) => this.#ping(onReply),
+        onSilent: (error) => this.#end(error),
+      });
       this.#events.onReady(this.#session, this.#headers);
     }
     this.#refused = false;
   }
 
-  #schedulePing(delayMs: number): void {
-    this.#timer = this.#clock.setTimer(delayMs, () => {
-      const silentMs = this.#clock.monotonic() - this.#receivedMs;
-      const left = this.#options.pingIntervalMs - silentMs;
-      if (left > 0) this.#schedulePing(left);
-      else this.#ping();
-    });
-  }
-
-  #ping(): void {
-    const sentMs = this.#clock.monotonic();
-    const onReply = (error: Error | null): void => {
-      // A draining connection has its own timeout.
-      if (this.#ended || this.#isDraining || error !== null) return;
-      this.#timer?.cancel();
-      this.noteReceived();
-      this.#schedulePing(this.#options.pingIntervalMs);
-    };
-    this.#timer = this.#clock.setTimer(this.#options.pingTimeoutMs, () => {
-      // If this process was paused, the reply may be waiting in the socket. Let I/O run first.
-      this.#clock.nextTurn(() => {
-        if (this.#ended) return;
-        if (this.#receivedMs >= sentMs) this.#schedulePing(this.#options.pingIntervalMs);
-        else this.#end(new Error(`No reply to a ping within ${this.#options.pingTimeoutMs} ms`));
-      });
-    });
+  #ping(onReply: () => void): void {
     try {
-      this.#session.ping(onReply);
+      this.#session.ping((error) => {
+        if (error !== null) return;
+        this.noteReceived();
+        onReply();
+      });
     } catch (error) {
       this.#end(error as Error);
     }
@@ -375,11 +373,16 @@ export class Connection {
     if (this.#ended) return;
     this.#isDraining = true;
     this.#clock.nextTurn(() => this.#aborted.abort());
+    this.#keepalive?.stop();
     this.#timer?.cancel();
     this.#timer = this.#clock.setTimer(this.#options.connectTimeoutMs, () =>
       this.#end(new Error('The node did not finish draining in time')),
     );
     this.#events.onDraining();
+  }
+
+  #lose(error: Error): void {
+    if (!(this.#isDraining && this.#events.hasOtherConnection?.())) this.#end(error);
   }
 
   #end(error: Error): void {

@@ -19,7 +19,7 @@ import { type AttemptFailure, type Operation, STATE } from '../operation.js';
 import type { InFlight } from './in-flight.js';
 
 /** What a node says about itself on a stream. An undefined part has not changed. */
-export type Notice = Pick<ResultColumns, 'noQuorum' | 'role'>;
+export type Notice = Pick<ResultColumns, 'noQuorum' | 'role' | 'upgradeOffer'>;
 
 const NO_BYTES = new Uint8Array(0);
 
@@ -75,9 +75,9 @@ export class FrameReader {
       if (rows.status === RESULT_STATUS.failed) this.#readFailed(operation);
       else this.#readSucceeded(operation, nowMs);
     }
-    const { noQuorum, role } = frame;
+    const { noQuorum, role, upgradeOffer } = frame;
     this.#decoder.clear();
-    return noQuorum === undefined && role === undefined ? undefined : { noQuorum, role };
+    return (noQuorum ?? role ?? upgradeOffer) === undefined ? undefined : { noQuorum, role, upgradeOffer };
   }
 
   #readFailed(operation: Operation): void {

@@ -1,18 +1,18 @@
 import { CLUSTER_ID_HEADER, type ClusterView, NodeRole } from 'norikv-protocol';
 import type { ClientTimer } from '../clock.js';
 import type { Operation, OperationHolder } from '../operation.js';
-import type { ResolvedOptions } from '../options.js';
+import type { StreamEnd } from './carrier.js';
+import type { Probed } from './channel-health.js';
 import { Connection } from './connection.js';
 import type { Notice } from './frame-reader.js';
 import { hedge } from './hedge.js';
-import { Pipeline, type PipelineEvents, type PipelineHost, type StreamEnd } from './pipeline.js';
+import { Pipeline, type PipelineEvents, type PipelineHost } from './pipeline.js';
 
 /** The gRPC status with which a draining node ends a stream. Any other status means that it rejected a frame. */
 const GRPC_UNAVAILABLE = 14;
 
 /** The channel, as seen by all of its connections. */
 export interface ConnectionHost extends PipelineHost {
-  readonly options: ResolvedOptions;
   /** The ID of the client's cluster, in hex. Known once a view has been accepted. */
   readonly clusterId: string;
 }
@@ -37,7 +37,7 @@ export interface ConnectionOwner extends Partial<Omit<PipelineEvents, 'onEnd' | 
  * A connection with its pipeline. Its owner changes with its role: it may be opened as a replacement, then serve the
  * channel, and be replaced in turn.
  */
-export class PipelineConnection implements OperationHolder, PipelineEvents {
+export class PipelineConnection implements OperationHolder, PipelineEvents, Probed {
   readonly address: string;
   readonly connection: Connection;
   owner: ConnectionOwner;
@@ -70,8 +70,13 @@ export class PipelineConnection implements OperationHolder, PipelineEvents {
         onReady: (session, headers) => {
           this.handshakeMs = host.now() - startedMs;
           // A load balancer may send this stream to another node than the cluster watch.
-          const open = (): Pipeline =>
-            new Pipeline(session, { ...headers, [CLUSTER_ID_HEADER]: host.clusterId }, host, this);
+          const origin = {
+            session,
+            headers: { ...headers, [CLUSTER_ID_HEADER]: host.clusterId },
+            dialBeside: () => this.connection.dialBeside(),
+            noteReceived: () => this.connection.noteReceived(),
+          };
+          const open = (): Pipeline => new Pipeline(origin, host, this);
           this.pipeline = open();
           if (this.owner.onOpen !== undefined) {
             this.#repeats = hedge(host.clock, () => {
@@ -82,9 +87,18 @@ export class PipelineConnection implements OperationHolder, PipelineEvents {
         },
         onDraining: () => this.owner.onDraining?.(),
         onEnd: (error) => this.owner.onEnd(error, false),
+        hasOtherConnection: () => this.pipeline?.upgraded !== undefined,
       },
       offset,
     );
+  }
+
+  get receivedMs(): number {
+    return (this.pipeline?.upgraded ?? this.connection).receivedMs;
+  }
+
+  checkHealth(): Promise<boolean> {
+    return (this.pipeline?.upgraded ?? this.connection).checkHealth();
   }
 
   /** Leaves the matching attempts in flight, and returns their operations, which can then be sent again. */
@@ -125,7 +139,6 @@ export class PipelineConnection implements OperationHolder, PipelineEvents {
   }
 
   onData(): void {
-    this.connection.noteReceived();
     this.owner.onData?.();
   }
 

@@ -1,54 +1,34 @@
-import { type ClientHttp2Session, type ClientHttp2Stream, constants } from 'node:http2';
-import {
-  LIMITS,
-  MessageSplitter,
-  ProtocolError,
-  QUORUM_NOTICES_HEADER,
-  READY_HEADER,
-  ROLE_NOTICES_HEADER,
-} from 'norikv-protocol';
+import { LIMITS, OPERATION_KIND } from 'norikv-protocol';
 import type { ClientClock } from '../clock.js';
 import type { WriteIdentity } from '../common/write-identity.js';
 import { type Operation, STATE } from '../operation.js';
+import type { StreamEnd } from './carrier.js';
+import type { Probed } from './channel-health.js';
 import { FrameReader, type Notice, type ResultListener } from './frame-reader.js';
 import { FrameWriter } from './frame-writer.js';
-import { statusMessage } from './grpc-status.js';
 import { InFlight } from './in-flight.js';
 import type { OperationQueue } from './operation-queue.js';
+import { type CarriersHost, PipelineCarriers, type PipelineOrigin } from './pipeline-carriers.js';
 import type { ResponseTime } from './response-time.js';
 
 /** The target frame size. Larger frames add no throughput and delay the operations behind them. */
 const FRAME_BYTES = 128 * 1024;
 const FRAME_ROWS = 512;
-/** The limit on bytes buffered in the HTTP/2 stream. */
+/** The limit on bytes buffered in the carrier. */
 const UNSENT_BYTES_MAX = 1024 * 1024;
 const IN_FLIGHT_ROWS_MAX = 16_384;
 /** This many abandoned rows without results mean that the node replies to pings but processes nothing. */
 const ABANDONED_MAX = 65_536;
 const ID_WRAP = 0xfff0_0000;
-/**
- * The size limit of the reused receive buffer. At 100,000 values per second a client receives 100 MB/s, and V8 runs a
- * major GC for every 64 MB of new buffers that survive briefly.
- */
-const FRAME_MEMORY_BYTES = 1024 * 1024;
-
-/** Why a stream ended. `status` is the gRPC status, if the node sent one other than OK. */
-export interface StreamEnd {
-  readonly message: string;
-  readonly status: number | undefined;
-}
+/** A pipeline that cannot move to its upgraded connection yet looks again after this long. */
+const MOVE_RETRY_MS = 20;
+const NO_CHANGE: Notice = {};
 
 /** The channel, as seen by its pipeline. */
-export interface PipelineHost extends ResultListener {
+export interface PipelineHost extends ResultListener, CarriersHost {
   readonly identity: WriteIdentity;
   readonly clock: ClientClock;
-  /** The node's address. */
-  readonly address: string;
   readonly inFlightBytesMax: number;
-  /** The node should forward operations to the leader instead of returning `NOT_LEADER`. */
-  readonly isProxy: boolean;
-  /** Milliseconds of the client's clock. */
-  now(): number;
   framesSent(rows: number): void;
   readonly responseTime: ResponseTime;
   /** Fails an operation that has left the queue, and would not complete in time. */
@@ -73,15 +53,11 @@ export interface PipelineEvents {
   onEnd(end: StreamEnd): void;
 }
 
-/**
- * One `Kv.Pipeline` stream: operation frames out, result frames in. It implements the gRPC wire format directly on
- * node:http2, because every get and put passes through here. A generic RPC layer allocates a promise and several
- * objects per message, which costs about ten times as much as HTTP/2 itself.
- */
+/** One `Kv.Pipeline` stream: operation frames out, result frames in. Every get and put passes through here. */
 export class Pipeline {
   readonly #host: PipelineHost;
   readonly #events: PipelineEvents;
-  readonly #stream: ClientHttp2Stream;
+  readonly #carriers: PipelineCarriers;
   readonly #writer: FrameWriter;
   readonly inFlight = new InFlight();
   #nextId = 1;
@@ -91,63 +67,32 @@ export class Pipeline {
   #isBehind = false;
   /** IDs to cancel with the next frame that has room for them. */
   readonly #cancels: number[] = [];
-  #status: number | undefined;
-  #statusMessage = '';
+  #moveDueMs = 0;
 
-  constructor(
-    session: ClientHttp2Session,
-    headers: Readonly<Record<string, string>>,
-    host: PipelineHost,
-    events: PipelineEvents,
-  ) {
+  constructor(origin: PipelineOrigin, host: PipelineHost, events: PipelineEvents) {
     this.#host = host;
     this.#events = events;
     this.#writer = new FrameWriter(host.identity);
-    this.#stream = session.request(
-      {
-        ...headers,
-        [constants.HTTP2_HEADER_METHOD]: 'POST',
-        [constants.HTTP2_HEADER_PATH]: '/norikv.v1.Kv/Pipeline',
-        [constants.HTTP2_HEADER_AUTHORITY]: host.address,
-        [constants.HTTP2_HEADER_CONTENT_TYPE]: 'application/grpc+proto',
-        [constants.HTTP2_HEADER_TE]: 'trailers',
-        [constants.HTTP2_HEADER_USER_AGENT]: 'norikv-client',
-        [QUORUM_NOTICES_HEADER]: '1',
-        [ROLE_NOTICES_HEADER]: '1',
-        ...(host.isProxy ? { 'norikv-pass-on': 'true' } : {}),
-      },
-      { endStream: false },
-    );
     const reader = new FrameReader(this.inFlight, host);
-    const onFrame = (message: Uint8Array) => events.onFrame(message.length === 0, reader.read(message, host.now()));
-    const splitter = new MessageSplitter(onFrame, LIMITS.responseBytesMax, FRAME_MEMORY_BYTES);
-    this.#stream.on('response', (headers) => {
-      const status = Number(headers[constants.HTTP2_HEADER_STATUS]);
-      if (status !== 200) this.#end(`The node responded with HTTP status ${status}`);
-      else this.#readStatus(headers);
-      const ready = headers[READY_HEADER];
-      if (!this.#ended && this.#status === undefined)
-        events.onOpen(ready === undefined ? undefined : ready === 'true', this);
+    this.#carriers = new PipelineCarriers(origin, host, {
+      onOpen: (isReady) => events.onOpen(isReady, this),
+      onData: () => events.onData(),
+      onMessage: (message) => {
+        const notice = reader.read(message, host.now());
+        if (notice?.upgradeOffer !== undefined) this.#carriers.upgrade(notice.upgradeOffer);
+        events.onFrame(message.length === 0, notice);
+      },
+      onControl: () => events.onFrame(false, NO_CHANGE),
+      onProgress: () => {
+        if (this.#blocked && !this.#ended) this.#unblock();
+      },
+      onEnd: (end) => this.#end(end),
     });
-    this.#stream.on('trailers', (headers) => this.#readStatus(headers));
-    this.#stream.on('data', (chunk: Buffer) => {
-      if (this.#ended) return;
-      events.onData();
-      try {
-        splitter.push(new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length));
-      } catch (error) {
-        if (!(error instanceof ProtocolError)) throw error;
-        this.#end(error.message);
-        return;
-      }
-      if (this.#blocked) this.#unblock();
-    });
-    this.#stream.on('drain', () => {
-      if (this.#blocked) this.#unblock();
-    });
-    this.#stream.on('error', (error) => this.#end(error.message));
-    this.#stream.on('end', () => this.#end('The node ended the stream'));
-    this.#stream.on('close', () => this.#end('The stream was closed'));
+  }
+
+  /** The connection that carries the pipeline, once that is not the gRPC connection. */
+  get upgraded(): Probed | undefined {
+    return this.#carriers.upgraded;
   }
 
   /** Sends queued operations until the queue is empty or an in-flight limit is reached. */
@@ -156,6 +101,7 @@ export class Pipeline {
     const writer = this.#writer;
     const now = Math.floor(this.#host.now());
     const wallMs = this.#host.clock.now();
+    if (this.#carriers.canMove) this.#tryMove(now);
     for (;;) {
       if (!this.#hasRoom()) {
         this.#blocked = true;
@@ -189,25 +135,38 @@ export class Pipeline {
     if (cancel && !this.#ended) {
       for (let row = 0; row < operation.rowCount; row++) this.#cancels.push(operation.id + row);
     }
-    if (this.inFlight.abandoned > ABANDONED_MAX) this.#end('The node accepts operations but returns no results');
+    if (this.inFlight.abandoned > ABANDONED_MAX) {
+      this.#end({ message: 'The node accepts operations but returns no results', status: undefined });
+    }
   }
 
   /** Half-closes the stream. The node finishes the operations in flight and then ends it. */
   drain(): void {
-    this.#stream.end();
+    this.#carriers.end();
   }
 
   /** Resets the stream without calling `onEnd`. */
   close(): void {
     this.#ended = true;
-    this.#stream.close(constants.NGHTTP2_CANCEL);
+    this.#carriers.close();
+  }
+
+  /** Only gets may stay behind on gRPC. A later write could overtake a write, and a lock's poll must be cancellable. */
+  #tryMove(nowMs: number): void {
+    if (this.#cancels.length > 0) return;
+    if (this.inFlight.rows > 0) {
+      if (nowMs < this.#moveDueMs) return;
+      this.#moveDueMs = nowMs + MOVE_RETRY_MS;
+      if (this.inFlight.some(({ kind }) => kind !== OPERATION_KIND.get)) return;
+    }
+    this.#carriers.move();
   }
 
   #hasRoom(): boolean {
     return (
       this.inFlight.rows < IN_FLIGHT_ROWS_MAX &&
       this.inFlight.bytes < this.#host.inFlightBytesMax &&
-      this.#stream.writableLength < UNSENT_BYTES_MAX
+      this.#carriers.current.unsentBytes < UNSENT_BYTES_MAX
     );
   }
 
@@ -235,23 +194,13 @@ export class Pipeline {
     const rows = this.#writer.rows;
     if (cancels && this.#cancels.length > 0) this.#writer.cancel(this.#cancels.splice(0, LIMITS.frameRowsMax));
     this.#nextId = firstId + rows >= ID_WRAP ? 1 : firstId + rows;
-    this.#stream.write(this.#writer.take(firstId));
+    this.#carriers.current.write(this.#writer.take(firstId));
     this.#host.framesSent(rows);
   }
 
-  #readStatus(headers: Record<string, unknown>): void {
-    const status = headers['grpc-status'];
-    if (status === undefined) return;
-    this.#status = Number(status);
-    this.#statusMessage = statusMessage(headers);
-  }
-
-  #end(message: string): void {
+  #end(end: StreamEnd): void {
     if (this.#ended) return;
-    this.#ended = true;
-    const failed = this.#status !== undefined && this.#status !== 0;
-    const reason = failed && this.#statusMessage !== '' ? this.#statusMessage : message;
-    this.#stream.close(constants.NGHTTP2_CANCEL);
-    this.#events.onEnd({ message: reason, status: failed ? this.#status : undefined });
+    this.close();
+    this.#events.onEnd(end);
   }
 }

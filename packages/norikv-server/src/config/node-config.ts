@@ -143,4 +143,9 @@ export interface NodeConfig {
   readonly allowedHosts: readonly string[];
   /** Origins allowed by CORS, such as `https://app.example`. Default: only the node's own. */
   readonly allowedOrigins?: readonly string[];
+  /** Default: `auto`. */
+  readonly pipelineUpgrade?: PipelineUpgrade;
 }
+
+/** Which pipelines the node invites to leave HTTP/2: the busy ones, all, or none. */
+export type PipelineUpgrade = 'auto' | 'always' | 'off';

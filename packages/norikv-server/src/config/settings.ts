@@ -297,6 +297,14 @@ export const SETTINGS: readonly Setting[] = [
     description: 'Web origins that may call this node from a browser (CORS), besides its own',
   },
   {
+    key: 'pipeline-upgrade',
+    field: 'pipelineUpgrade',
+    kind: { type: 'choice', choices: ['auto', 'always', 'off'] },
+    default: 'auto',
+    placeholder: 'WHEN',
+    description: 'Which SDK clients move their requests to a second, faster connection: auto for the busy ones',
+  },
+  {
     key: 'fsync',
     field: 'fsync',
     kind: { type: 'choice', choices: ['batch', 'always', 'os'] },

@@ -137,6 +137,7 @@ export class Listeners {
       ...common,
       address: config.rpcAddr,
       quorum: deps.quorum,
+      pipelineUpgrade: config.pipelineUpgrade ?? 'auto',
       roles: new RoleMonitor(clock, () => node.role()),
       flushOthers,
       restartCheck,

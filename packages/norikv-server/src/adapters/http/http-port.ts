@@ -18,6 +18,7 @@ import { destroyAfterLinger } from '../net/linger.js';
 import { http1Limits, Listener, type ListenerOptions } from '../net/listener.js';
 import { peekWithin } from '../net/peek.js';
 import { splitTarget } from '../net/request-target.js';
+import { isWebSocket, offerOptions, serveWithoutOffer } from '../net/upgrade-offer.js';
 import { bearerToken, webSocketToken } from '../requests/bearer-token.js';
 import { Gate, type GateOptions } from '../requests/gate.js';
 import type { Readiness } from '../requests/readiness.js';
@@ -53,7 +54,6 @@ import {
   WATCH_ROUTE,
 } from './routes.js';
 import { serveTxn, txnRouteOf } from './txn-routes.js';
-import { isWebSocket, OFFER_OPTIONS, serveWithoutOffer } from './upgrade-offer.js';
 import { sendRetryEvent, WatchRoute } from './watch-route.js';
 
 export interface HttpPortOptions extends ListenerOptions, GateOptions {
@@ -230,7 +230,7 @@ export class HttpPort implements Transport {
 
   #createServer(): http.Server {
     const requestTimeoutMs = this.#options.requestTimeoutMs ?? REQUEST_TIMEOUT_MS;
-    const server = http.createServer({ ...OFFER_OPTIONS, ...http1Limits(requestTimeoutMs) });
+    const server = http.createServer({ ...offerOptions(isWebSocket), ...http1Limits(requestTimeoutMs) });
     // Closes connections that do not read their response. WebSockets are exempt.
     server.timeout = IDLE_TIMEOUT_MS;
     server.on('connection', (socket) => this.#gate.openSocket(socket));

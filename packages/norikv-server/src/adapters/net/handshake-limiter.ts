@@ -27,6 +27,10 @@ export class HandshakeLimiter {
     this.#clock = clock;
   }
 
+  get hasWaiting(): boolean {
+    return this.#waiting.size > 0;
+  }
+
   /** Admits a connection that needs no handshake. Outside a storm, `start` runs before this returns. */
   pass(start: () => void): void {
     if (this.#waiting.size > 0 || this.#passed === STARTS_PER_TURN) {

@@ -88,6 +88,11 @@ export class Listener {
     return Math.min(size, this.#options.connectionLimits?.reserve ?? size);
   }
 
+  /** Whether connections arrive faster than the node starts them. */
+  get hasWaitingHandshakes(): boolean {
+    return this.#plaintextQueue.hasWaiting || this.#options.tls?.hasWaitingHandshakes === true;
+  }
+
   /** Makes `server` listen and returns the bound address. @throws ListenError */
   async listen(server: Server): Promise<ListenAddress> {
     const { address, logger } = this.#options;
@@ -119,10 +124,9 @@ export class Listener {
     if (this.sockets.size >= this.limit + this.reserve) {
       // A connection without a token yields to the new one, which may be an admin's.
       const [refused = tcp] = this.#anonymous;
-      refused.destroy();
+      this.destroy(refused);
       this.countRefused();
       if (refused === tcp) return;
-      this.#forget(refused);
     }
     this.#track(tcp);
     if (tls === undefined) {
@@ -163,6 +167,12 @@ export class Listener {
   /** Call for each request other than a probe. A node with TLS counts the connections that do not use it. */
   countPlaintext(connection: Connection): void {
     this.#options.tls?.countPlaintext(this.#name, connection);
+  }
+
+  /** Frees the connection's room at once, before its `close` event. */
+  destroy(socket: Socket): void {
+    socket.destroy();
+    this.#forget(socket);
   }
 
   countRefused(): void {

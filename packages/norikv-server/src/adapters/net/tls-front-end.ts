@@ -75,6 +75,10 @@ export class TlsFrontEnd {
     this.#reporter = new TlsReporter(options);
   }
 
+  get hasWaitingHandshakes(): boolean {
+    return this.#queue.hasWaiting;
+  }
+
   /** Calls `serve` with the socket that carries HTTP: `tcp` itself, paused, or a `TLSSocket`. Or destroys `tcp`. */
   accept(port: PortName, tcp: Socket, serve: (socket: Socket) => void): void {
     const client = tcp.remoteAddress;

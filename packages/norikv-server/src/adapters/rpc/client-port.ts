@@ -3,8 +3,8 @@ import http from 'node:http';
 import http2 from 'node:http2';
 import net from 'node:net';
 import type { Clock, TimerHandle } from 'nori-io';
-import type { Gauge, Meter } from 'nori-observe';
-import { QUORUM_NOTICES_HEADER, READY_HEADER } from 'norikv-protocol';
+import type { Meter } from 'nori-observe';
+import type { PipelineUpgrade } from '../../config/node-config.js';
 import { Refusal } from '../../core/access/access.js';
 import type { Caller } from '../../core/access/caller.js';
 import type { Account } from '../../core/admission/account.js';
@@ -20,6 +20,7 @@ import { sendClientError } from '../net/client-error.js';
 import { Http1Link, type Http2Connection, Http2Link } from '../net/client-links.js';
 import { handleCors } from '../net/cors.js';
 import { HEADER_BYTES_MAX, http1Limits, Listener, type ListenerOptions } from '../net/listener.js';
+import { offerOptions, serveWithoutOffer } from '../net/upgrade-offer.js';
 import { bearerToken } from '../requests/bearer-token.js';
 import { Gate, type GateOptions } from '../requests/gate.js';
 import type { Readiness } from '../requests/readiness.js';
@@ -31,9 +32,11 @@ import { checkCluster } from './cluster-check.js';
 import { toConnectError } from './error-details.js';
 import { HEALTH_CHECK_PATH, HealthChecks } from './health-checks.js';
 import { methodEndpoint } from './method-needs.js';
-import { sendNotices } from './notices.js';
 import type { RunnerContext } from './operation-runner.js';
-import { PipelineStream } from './pipeline-stream.js';
+import { grpcCarrier } from './pipeline-carrier.js';
+import type { PipelineStream } from './pipeline-stream.js';
+import { asksForFrames, PipelineUpgrades } from './pipeline-upgrades.js';
+import { PIPELINE_PATH, Pipelines } from './pipelines.js';
 import { type HttpVersion, sniffProtocol } from './protocol-sniffer.js';
 import { accountKindOf, createRpcHandler, end, hasSingleRequest, type RpcHandler } from './rpc-handler.js';
 import { type StreamWindow, StreamWindows, WINDOW_BYTES_MAX, WINDOW_BYTES_MIN } from './stream-windows.js';
@@ -51,6 +54,8 @@ export interface ClientPortOptions extends ListenerOptions, GateOptions {
   /** Default: the node reports no role. */
   readonly roles?: RoleMonitor | undefined;
   readonly limits?: Partial<ClientPortLimits>;
+  /** Default: `off`. */
+  readonly pipelineUpgrade?: PipelineUpgrade | undefined;
   /** Flushes the node's other workers, if it has a supervisor. */
   readonly flushOthers?: (() => Promise<void>) | undefined;
   readonly restartCheck?: RestartCheck | undefined;
@@ -68,7 +73,7 @@ export interface ClientPortLimits {
   readonly sniffTimeoutMs: number;
   /** How long a unary request, or the rest of a pipeline message, may take to arrive. Default 30 s. */
   readonly requestTimeoutMs: number;
-  /** The interval of HTTP/2 PINGs. A connection that is silent until the next one is closed. Default 20 s. */
+  /** The interval of pings. A connection that is silent until the next one is closed. Default 20 s. */
   readonly pingIntervalMs: number;
 }
 
@@ -79,14 +84,7 @@ const LIMITS_DEFAULT: Omit<ClientPortLimits, 'connectionsMax'> = Object.freeze({
   pingIntervalMs: 20_000,
 });
 
-/** The user agent of the TypeScript SDK, which routes to leaders itself and wants NOT_LEADER instead of forwarding. */
-const SDK_USER_AGENT = 'norikv-client';
-/** The SDK sends this header to ask for forwarding when it cannot reach the leaders. */
-const FORWARD_HEADER = 'norikv-pass-on';
-/** Asks a pipeline to announce large frames. */
-const SIZE_NOTICES_HEADER = 'norikv-size-notices';
 const KV_PATH = '/norikv.v1.Kv/';
-const PIPELINE_PATH = '/norikv.v1.Kv/Pipeline';
 /** gRPC with protobuf messages; others (JSON, gRPC-web, Connect) are served by connect-node. */
 const GRPC_PROTO = /^application\/grpc(\+proto)?\s*(;|$)/i;
 
@@ -124,7 +122,8 @@ interface Session extends Http2Connection {
  *                      │          ├─ gRPC Kv.Watch → WatchStream
  *                      │          ├─ other gRPC calls of Kv → UnaryStream
  *                      │          └─ everything else ─┐
- *                      └─ HTTP/1.1 ───────────────────┴→ RpcHandler (connect-node)
+ *                      └─ HTTP/1.1 ─┬─────────────────┴→ RpcHandler (connect-node)
+ *                                   └─ an upgrade → PipelineUpgrades → PipelineStream
  * ```
  *
  * The first three routes are the hot paths and work directly on node:http2 streams. All routes forward requests to the
@@ -147,8 +146,8 @@ export class ClientPort implements Transport {
   readonly #tcp: net.Server;
   readonly #http1: http.Server;
   readonly #http2: http2.Http2Server;
-  /** The HTTP version of each connection, once it is known. */
-  readonly #versions = new WeakMap<net.Socket, HttpVersion>();
+  /** The HTTP/2 connections and the upgraded ones, which a drain must not take for idle. */
+  readonly #streaming = new WeakSet<net.Socket>();
   readonly #windows: StreamWindows;
   readonly #deadlines: UnaryDeadlines;
   readonly #watches: Watches;
@@ -156,7 +155,8 @@ export class ClientPort implements Transport {
   readonly #drainController = new AbortController();
   readonly #shutdownController = new AbortController();
   readonly #listener: Listener;
-  readonly #pipelines: Gauge;
+  readonly #pipelines: Pipelines;
+  readonly #upgrades: PipelineUpgrades;
   #sweep: TimerHandle | undefined;
   #draining = false;
   #closed = false;
@@ -173,7 +173,6 @@ export class ClientPort implements Transport {
     const connections = meter.gauge('rpc_connections', {}, { help: 'Open connections on the client port.' });
     const capacity = { connectionsMax: this.#limits.connectionsMax, hasReserve: options.access.isRequired };
     this.#listener = new Listener('rpc', options, connections, capacity);
-    this.#pipelines = meter.gauge('rpc_pipeline_streams', {}, { help: 'Open Kv.Pipeline streams on HTTP/2.' });
     const drainSignal = this.#drainController.signal;
     const shutdownSignal = this.#shutdownController.signal;
     // Every call in flight adds a listener.
@@ -181,6 +180,26 @@ export class ClientPort implements Transport {
     this.#gate = new Gate(options, this.#listener, 'rpcConnections');
     this.#quorum = options.quorum ?? new QuorumSignal();
     this.#healthChecks = new HealthChecks(options.clock, options.readiness, this.#quorum);
+    const isReady = (): boolean => !this.#quorum.isLost && readiness.verdict().ready;
+    this.#pipelines = new Pipelines({
+      admission: options.admission,
+      clock,
+      meter,
+      quorum: this.#quorum,
+      roles: options.roles,
+      isReady,
+      contextOf: (node, account, headers) => this.#contextOf(node, account, headers),
+    });
+    this.#upgrades = new PipelineUpgrades({
+      mode: options.pipelineUpgrade ?? 'off',
+      listener: this.#listener,
+      gate: this.#gate,
+      pipelines: this.#pipelines,
+      windows: this.#windows,
+      clock,
+      isReady,
+      headerError,
+    });
     this.#handler = createRpcHandler({
       gate: this.#gate,
       clock,
@@ -200,7 +219,10 @@ export class ClientPort implements Transport {
     this.#http2 = this.#createHttp2();
     const createServer = options.createServer ?? net.createServer;
     this.#tcp = createServer({ noDelay: true, keepAlive: true, keepAliveInitialDelay: TCP_KEEP_ALIVE_DELAY_MS });
-    this.#tcp.on('connection', (tcp) => this.#listener.accept(tcp, (socket) => this.#accept(socket)));
+    this.#tcp.on('connection', (tcp) => {
+      this.#upgrades.makeRoom();
+      this.#listener.accept(tcp, (socket) => this.#accept(socket));
+    });
   }
 
   async listen(): Promise<ListenAddress> {
@@ -220,12 +242,13 @@ export class ClientPort implements Transport {
     this.#draining = true;
     this.#tcp.close();
     this.#drainController.abort(goingAway());
-    const sockets = this.#listener.unqueued.filter((socket) => this.#versions.get(socket) !== 'http2');
+    const sockets = this.#listener.unqueued.filter((socket) => !this.#streaming.has(socket));
     this.#listener.requests.drain(sockets);
     for (const session of this.#sessions.values()) {
       session.http2.close();
       for (const pipeline of session.pipelines) pipeline.drain();
     }
+    this.#upgrades.drain();
     this.#endWatches();
     if (this.#listener.sockets.size > 0) await this.#listener.lastClosed(timeoutMs);
     await this.close();
@@ -264,7 +287,7 @@ export class ClientPort implements Transport {
   }
 
   #createHttp1(): http.Server {
-    const server = http.createServer(http1Limits(this.#limits.requestTimeoutMs));
+    const server = http.createServer({ ...http1Limits(this.#limits.requestTimeoutMs), ...offerOptions(asksForFrames) });
     server.on('connection', (socket) => this.#gate.openSocket(socket));
     server.on('request', (request, response) => {
       this.#gate.count(request.socket, response);
@@ -274,6 +297,13 @@ export class ClientPort implements Transport {
         const account = this.#options.admission.open(kind, new Http1Link(request.socket));
         response.once('close', () => account.close());
         this.#handler(request, response, account);
+      });
+    });
+    server.on('upgrade', (request, duplex, following) => {
+      const socket = duplex as net.Socket;
+      this.#listener.requests.handOver(socket, () => {
+        if (!asksForFrames(request)) serveWithoutOffer(server, request, socket, following);
+        else if (!socket.destroyed && this.#upgrades.accept(request, socket, following)) this.#streaming.add(socket);
       });
     });
     server.on('clientError', (error, socket) => sendClientError(error, socket as net.Socket, this.#clock));
@@ -317,8 +347,8 @@ export class ClientPort implements Transport {
   }
 
   #startHttp(socket: net.Socket, version: HttpVersion): void {
-    this.#versions.set(socket, version);
     if (version === 'http2') {
+      this.#streaming.add(socket);
       const initialWindowSize = this.#options.access.isRequired ? WINDOW_BYTES_MIN : this.#windows.initialBytes;
       this.#http2.updateSettings({ initialWindowSize });
       // The server emits the session synchronously.
@@ -447,31 +477,10 @@ export class ClientPort implements Transport {
     headers: http2.IncomingHttpHeaders,
     caller: Caller,
   ): void {
-    const timeoutMs = grpcTimeoutMs(headers['grpc-timeout'] as string | undefined);
-    const routesItself = headers['user-agent'] === SDK_USER_AGENT && !headers[FORWARD_HEADER];
-    const account = this.#options.admission.open('stream', new Http2Link(stream, session));
-    account.holdFor(caller.holder);
-    const context = this.#contextOf(routesItself ? caller.node : caller.forwarder, account, headers);
-    const unwatch = caller.onRevoked((error) => pipeline.revoke(error));
-    const onEnded = (ended: PipelineStream): void => {
-      unwatch();
-      stopNotices();
-      session.pipelines.delete(ended);
-      this.#pipelines.add(-1);
-    };
-    const wantsNotices = headers[QUORUM_NOTICES_HEADER] !== undefined;
-    // Behind a proxy, a health check may reach another node than this stream.
-    const isReady = wantsNotices && !this.#quorum.isLost && this.#options.readiness.verdict().ready;
-    const response = wantsNotices ? { [READY_HEADER]: String(isReady) } : {};
-    const pipeline = new PipelineStream(stream, context, timeoutMs, onEnded, response);
-    const stopNotices = sendNotices(
-      { quorum: this.#quorum, roles: this.#options.roles },
-      (name) => name in headers,
-      (notice) => pipeline.sendNotice(notice),
-    );
-    pipeline.announcesSizes = headers[SIZE_NOTICES_HEADER] !== undefined;
-    session.pipelines.add(pipeline);
-    this.#pipelines.add(1);
+    const carrier = grpcCarrier(stream, this.#clock);
+    const link = new Http2Link(stream, session);
+    const onEnded = (ended: PipelineStream): void => void session.pipelines.delete(ended);
+    session.pipelines.add(this.#pipelines.open({ carrier, link, headers, caller, offers: this.#upgrades, onEnded }));
   }
 
   #contextOf(node: KvOperations, account: Account, headers: http2.IncomingHttpHeaders): RunnerContext {
@@ -496,6 +505,7 @@ export class ClientPort implements Transport {
   #scheduleSweep(): void {
     const sweep = () => {
       for (const session of this.#sessions.values()) this.#check(session);
+      this.#upgrades.sweep(this.#limits.requestTimeoutMs);
       if (!this.#closed) this.#scheduleSweep();
     };
     // Wait one iteration, so that acks that arrived during a process pause are read first.

@@ -1,5 +1,5 @@
-// `Kv.Pipeline` in the gRPC wire format, directly on a node:http2 stream. This is the node's hot path.
-import { constants, type ServerHttp2Stream } from 'node:http2';
+// `Kv.Pipeline` in the gRPC wire format, directly on a node:http2 stream or a socket. This is the node's hot path.
+import type { Duplex } from 'node:stream';
 import { create } from '@bufbuild/protobuf';
 import type { Clock, TimerHandle } from 'nori-io';
 import {
@@ -19,6 +19,7 @@ import { MessageBuffers } from './message-buffers.js';
 import { framedNotice } from './notices.js';
 import { OperationFrameDecoder } from './operation-frame-decoder.js';
 import { OperationRunner, type RunnerContext, type RunnerOutput } from './operation-runner.js';
+import type { PipelineCarrier } from './pipeline-carrier.js';
 import type { ResultColumns } from './result-columns.js';
 
 /** More unsent bytes would add no throughput, and would delay the results of the client's next operations. */
@@ -43,13 +44,16 @@ const buffers = new MessageBuffers();
  *   └──reset, connection lost─────────────────────────────> closed
  * ```
  *
- * Backpressure: the stream stops reading at a message for which its account has no room, so HTTP/2 flow control blocks
- * the client. Meanwhile it sends empty frames, which the SDKs take as a sign of life.
+ * Backpressure: the stream stops reading at a message for which its account has no room, so the carrier's flow control
+ * blocks the client. Meanwhile it sends empty frames, which the SDKs take as a sign of life.
  */
 export class PipelineStream implements RunnerOutput {
   /** Whether a frame with `next_frame_bytes` precedes each large one. */
   announcesSizes = false;
-  readonly #stream: ServerHttp2Stream;
+  /** Called for each operation frame. */
+  onFrame: (() => void) | undefined;
+  readonly #carrier: PipelineCarrier;
+  readonly #stream: Duplex;
   readonly #clock: Clock;
   readonly #runner: OperationRunner;
   readonly #splitter: MessageSplitter;
@@ -57,6 +61,8 @@ export class PipelineStream implements RunnerOutput {
   readonly #arrivals = new ArrivalTimes();
   readonly #onEnded: (stream: PipelineStream) => void;
   #paused = false;
+  /** The client has half-closed an upgraded connection. */
+  #hasReadEnd = false;
   #unsentBytes = 0;
   #isKeepAliveUnsent = false;
   #isCongested = false;
@@ -75,12 +81,14 @@ export class PipelineStream implements RunnerOutput {
    * @param headers further response headers
    */
   constructor(
-    stream: ServerHttp2Stream,
+    carrier: PipelineCarrier,
     context: RunnerContext,
     timeoutMs: number | undefined,
     onEnded: (stream: PipelineStream) => void,
     headers: Readonly<Record<string, string>> = {},
   ) {
+    const { stream } = carrier;
+    this.#carrier = carrier;
     this.#stream = stream;
     this.#clock = context.clock;
     this.#account = context.account;
@@ -90,21 +98,25 @@ export class PipelineStream implements RunnerOutput {
     this.#runner = new OperationRunner({ ...context, output: this, deadlineMs });
     this.#splitter = new MessageSplitter((message) => {
       this.#progressDueMs = Number.POSITIVE_INFINITY;
+      if (this.#hasReadEnd) throw new NodeError('INVALID_ARGUMENT', 'A frame follows the end message');
       this.#runner.submit(decoder.decode(message), this.#arrivals.next(MESSAGE_PREFIX_BYTES + message.length));
+      this.onFrame?.();
     });
     this.#splitter.accepts = (length) => this.#accepts(length);
+    if (carrier.readControl === undefined) stream.on('end', () => this.#inputEnded());
+    else {
+      this.#splitter.onControl = (type, body) => {
+        this.#arrivals.next(MESSAGE_PREFIX_BYTES + body.length);
+        if (carrier.readControl!(type, body)) this.#hasReadEnd = true;
+      };
+    }
     stream.on('error', ignore);
     stream.on('close', () => this.#closed());
-    stream.on('wantTrailers', () => this.#sendTrailers());
     stream.on('data', (chunk: Uint8Array) => this.#read(chunk));
-    stream.on('end', () => this.#inputEnded());
-    stream.respond(
-      { ':status': 200, 'content-type': 'application/grpc+proto', 'grpc-accept-encoding': 'identity', ...headers },
-      { waitForTrailers: true },
-    );
+    carrier.respond(headers);
     if (timeoutMs !== undefined) {
       const late = new NodeError('DEADLINE_EXCEEDED', `The stream exceeded its timeout of ${timeoutMs} ms`);
-      this.#deadline = this.#clock.setTimer(timeoutMs, () => this.#fail(late), { unref: true });
+      this.#deadline = this.#clock.setTimer(timeoutMs, () => this.fail(late), { unref: true });
     }
   }
 
@@ -160,10 +172,16 @@ export class PipelineStream implements RunnerOutput {
     this.#finish(error);
   }
 
+  /** Ends the stream at once. The operations in flight get no result. */
+  fail(error: NodeError): void {
+    this.#runner.close();
+    this.#end(error);
+  }
+
   /** Ends the stream if a message has been incomplete for `timeoutMs`, unless backpressure is the cause. */
   endIfStalled(nowMs: number, timeoutMs: number): void {
     if (this.#paused || nowMs - this.#partialSinceMs <= timeoutMs) return;
-    this.#fail(new NodeError('DEADLINE_EXCEEDED', `A message remained incomplete for ${timeoutMs} ms`));
+    this.fail(new NodeError('DEADLINE_EXCEEDED', `A message remained incomplete for ${timeoutMs} ms`));
   }
 
   #read(chunk: Uint8Array): void {
@@ -172,16 +190,18 @@ export class PipelineStream implements RunnerOutput {
     try {
       const leftBytes = this.#splitter.push(chunk);
       this.#account.received(chunk.length - leftBytes);
+      this.#carrier.consumed?.(chunk.length - leftBytes);
       if (leftBytes > 0) this.#pause(chunk.subarray(chunk.length - leftBytes));
       this.#runner.uncork();
     } catch (error) {
-      this.#fail(toNodeError(error));
+      this.fail(toNodeError(error));
       return;
     }
     const isWhole = this.#splitter.pendingBytes === 0;
     if (isWhole && this.#stream.readableLength === 0) this.#arrivals.clear();
     this.#partialSinceMs = isWhole ? Number.POSITIVE_INFINITY : this.#clock.monotonic();
-    if (!isWhole) this.#reportProgress(this.#partialSinceMs);
+    if (this.#hasReadEnd) this.#inputEnded();
+    else if (!isWhole) this.#reportProgress(this.#partialSinceMs);
   }
 
   /** Socket buffers hide a slow upload from the client, which would take the silence for a frozen node. */
@@ -212,12 +232,14 @@ export class PipelineStream implements RunnerOutput {
 
   #pause(unread: Uint8Array): void {
     this.#paused = true;
+    this.#carrier.setWaiting?.(true);
     this.#stream.pause().unshift(unread);
     this.#arrivals.mark(this.#stream.readableLength, this.#clock.monotonic());
   }
 
   #resume(): void {
     this.#paused = false;
+    this.#carrier.setWaiting?.(this.#finishing !== undefined);
     if (this.#finishing !== undefined || this.#trailers !== undefined) this.#account.keepRequest(0);
     // The rest of the message could not arrive while the stream was paused, so restart its timeout.
     else this.#partialSinceMs = this.#clock.monotonic();
@@ -230,21 +252,17 @@ export class PipelineStream implements RunnerOutput {
 
   #inputEnded(): void {
     if (this.#splitter.pendingBytes > 0) {
-      this.#fail(new NodeError('INVALID_ARGUMENT', 'The stream ended in the middle of a message'));
+      this.fail(new NodeError('INVALID_ARGUMENT', 'The stream ended in the middle of a message'));
     } else this.#finish(undefined);
   }
 
   #finish(error: NodeError | undefined): void {
     if (this.#finishing !== undefined) return;
     this.#finishing = { error };
+    this.#carrier.setWaiting?.(true);
     this.#account.keepRequest(0);
     this.#partialSinceMs = Number.POSITIVE_INFINITY;
     this.#endIfFinished();
-  }
-
-  #fail(error: NodeError): void {
-    this.#runner.close();
-    this.#end(error);
   }
 
   #end(error: NodeError | undefined): void {
@@ -252,13 +270,7 @@ export class PipelineStream implements RunnerOutput {
     this.#trailers = grpcTrailers(error);
     this.#partialSinceMs = Number.POSITIVE_INFINITY;
     this.#stream.resume();
-    this.#stream.end();
-  }
-
-  #sendTrailers(): void {
-    this.#stream.sendTrailers(this.#trailers ?? grpcTrailers(undefined));
-    // After the trailers, stop a client that is still sending.
-    this.#clock.nextTurn(() => this.#stream.close(constants.NGHTTP2_NO_ERROR));
+    this.#carrier.end(this.#trailers);
   }
 
   #closed(): void {

@@ -7,7 +7,8 @@ export const WINDOW_BYTES_MIN = 65_535;
 
 /** The flow control window of one connection's streams. */
 export interface StreamWindow {
-  readonly session: ServerHttp2Session;
+  /** Absent for an upgraded connection, whose carrier grants credit up to `bytes`. */
+  readonly session?: ServerHttp2Session;
   bytes: number;
   /** Of requests, since the last sweep. */
   receivedBytes: number;
@@ -16,7 +17,7 @@ export interface StreamWindow {
 }
 
 /**
- * Sizes the HTTP/2 windows of a port's streams (docs/rules.md, 24).
+ * Sizes the flow control windows of a port's streams (docs/rules.md, 24).
  *
  * A stream that waits for admission still buffers what its window lets the client send. A long link needs megabytes,
  * but 200 such windows would fill a small node. So the connections that send much divide a fixed amount, and the others
@@ -66,7 +67,7 @@ export class StreamWindows {
     if (bytes < this.#shareBytes) for (const each of this.#senders) if (each.bytes > bytes) resize(each, bytes);
     this.#shareBytes = bytes;
     // Node.js ends a connection with ten unacknowledged settings. A window can be halved only six times.
-    if (window.bytes < bytes && (window.receivedBytes === 0 || !window.session.pendingSettingsAck))
+    if (window.bytes < bytes && (window.receivedBytes === 0 || !window.session?.pendingSettingsAck))
       resize(window, bytes);
   }
 
@@ -80,7 +81,7 @@ export class StreamWindows {
 }
 
 const resize = (window: StreamWindow, bytes: number): void => {
-  if (window.bytes === bytes || window.session.destroyed) return;
+  if (window.bytes === bytes || window.session?.destroyed) return;
   window.bytes = bytes;
-  window.session.settings({ initialWindowSize: bytes });
+  window.session?.settings({ initialWindowSize: bytes });
 };

@@ -5,7 +5,7 @@ import { NodeRole } from 'norikv-protocol';
 import { HttpPort, type HttpPortOptions } from '../../../src/adapters/http/http-port.js';
 import type { TlsFrontEnd } from '../../../src/adapters/net/tls-front-end.js';
 import { Readiness } from '../../../src/adapters/requests/readiness.js';
-import { ClientPort, type ClientPortLimits } from '../../../src/adapters/rpc/client-port.js';
+import { ClientPort, type ClientPortLimits, type ClientPortOptions } from '../../../src/adapters/rpc/client-port.js';
 import { RequestMetrics } from '../../../src/adapters/telemetry/request-metrics.js';
 import { QuorumSignal } from '../../../src/core/cluster/quorum-signal.js';
 import { RoleMonitor } from '../../../src/core/cluster/role-monitor.js';
@@ -33,7 +33,9 @@ export const environment = (security: Security) => {
   };
 };
 
-type Security = TestAccessOptions & Partial<Pick<HttpPortOptions, 'anonymousLimits' | 'admission'>>;
+type Security = TestAccessOptions &
+  Partial<Pick<HttpPortOptions, 'anonymousLimits' | 'admission'>> &
+  Pick<ClientPortOptions, 'pipelineUpgrade'>;
 
 /** Starts a client port. */
 export const startClientPort = async (

@@ -1,5 +1,5 @@
 // Ignores offers to upgrade to another protocol (`Upgrade: h2c`, `TLS/1.2`), which the Java and Apache HTTP clients
-// send by default. Only WebSocket upgrades are accepted.
+// send by default. Each port accepts only one protocol.
 import type { IncomingMessage, Server, ServerOptions } from 'node:http';
 import type { Socket } from 'node:net';
 
@@ -12,8 +12,8 @@ export const isWebSocket = (request: IncomingMessage): boolean =>
  * undo, so these options make it skip the upgrade. Earlier versions that have the option lose the data that directly
  * follows the request.
  */
-export const OFFER_OPTIONS: ServerOptions =
-  Number.parseInt(process.versions.node, 10) < 25 ? {} : ({ shouldUpgradeCallback: isWebSocket } as ServerOptions);
+export const offerOptions = (isAccepted: (request: IncomingMessage) => boolean): ServerOptions =>
+  Number.parseInt(process.versions.node, 10) < 25 ? {} : ({ shouldUpgradeCallback: isAccepted } as ServerOptions);
 
 /** The headers of an offer. `Connection` can carry other options and is filtered separately. */
 const OFFER = /^(upgrade|http2-settings)$/i;

@@ -7,6 +7,7 @@ import type { Placement } from '../../ports/placement.js';
 import type { PeerLag, TroubledCopy } from '../../ports/replicated-log.js';
 import type { BallastedStorage } from './ballasted-storage.js';
 import { CatchUpMonitor } from './catch-up-monitor.js';
+import { LatePeers } from './late-peers.js';
 import { MissingVoters } from './missing-voters.js';
 import type { WriteFlowControl } from './write-flow-control.js';
 
@@ -28,6 +29,7 @@ export class LogHealth {
   /** The commit index at the start, of the replicas that may not have applied it yet. */
   readonly #replayTargets = new Map<RaftGroup, number>();
   readonly #missingVoters = new MissingVoters();
+  readonly #latePeers = new LatePeers();
   #catchUp!: CatchUpMonitor;
 
   /** @param multi undefined unless the log is open */
@@ -50,6 +52,11 @@ export class LogHealth {
   sample(): number {
     const multi = this.#multi();
     return multi === undefined ? 0 : this.#catchUp.sample(multi.groups, this.#deps.clock.monotonic());
+  }
+
+  /** Must be called twice a second. */
+  samplePeers(): void {
+    this.#latePeers.sample(this.#multi()?.peerLag() ?? new Map());
   }
 
   /** Entries that were committed before the start and are not applied yet, except those of suspended replicas. */
@@ -116,6 +123,7 @@ export class LogHealth {
     return Array.from(new Set([...lags.keys(), ...missing.keys()]), (nodeId) => ({
       nodeId,
       bytes: lags.get(nodeId)?.debtBytes ?? 0,
+      isLate: this.#latePeers.has(nodeId),
       isDisconnected: !reachable.has(nodeId),
       missingVoters: missing.get(nodeId) ?? 0,
       ...this.#flow.pacingOf(nodeId),

@@ -561,6 +561,7 @@ export class RaftLog implements ReplicatedLog {
     const { clock, storage } = this.#deps;
     const sample = (): void => {
       this.health.sample();
+      this.health.samplePeers();
       for (const { groupId, applyState } of this.#multi.groups) storage.carryEarly(groupId, applyState !== 'running');
       const groups = Array.from(this.#multi.groups, ({ groupId }) => groupId);
       this.flow.sample(

@@ -11,8 +11,8 @@ import { describeTolerance } from './group-summary.js';
 /** Less than this is ordinary replication delay under load. */
 const BEHIND_BYTES = 16 * 2 ** 20;
 
-export const isBehind = ({ bytes, isPaced, isAbandoned }: PeerLag): boolean =>
-  bytes >= BEHIND_BYTES || isPaced || isAbandoned;
+export const isBehind = ({ bytes, isLate, isPaced, isAbandoned }: PeerLag): boolean =>
+  bytes >= BEHIND_BYTES || isLate === true || isPaced || isAbandoned;
 
 export interface ToleranceFacts {
   readonly state: MetaState;
@@ -53,9 +53,7 @@ export const failureTolerance = (facts: ToleranceFacts): number => {
     const count = Math.min(live.length, inContact) - Math.floor(voters.length / 2) - 1;
     if (count <= 0 || control === undefined) return count;
     if (control.isDamaged) return 0;
-    const lagging = live.filter(
-      (each) => behind.has(each.nodeId) && control.leads && !control.isCaughtUp(each.replicaId),
-    );
+    const lagging = control.leads ? live.filter((each) => behind.has(each.nodeId)) : [];
     return Math.max(0, count - lagging.length);
   };
   const members = Array.from(state.nodes.values(), ({ id, number }) => ({ replicaId: number, nodeId: id }));

@@ -5,14 +5,15 @@ const voters = [1, 2, 3, 4, 5];
 const descriptor = { replicas: voters.map((id) => ({ replicaId: id, nodeId: `n${id}` })), initialReplicas: voters };
 const state = { nodes: new Map(), groups: [descriptor], descriptorOf: () => descriptor };
 
+const FAR = { bytes: 40 * 2 ** 20 };
+
 test.each([
-  { behindMib: {}, lagging: [3], expected: 2 },
-  { behindMib: { n3: 40 }, lagging: [3], expected: 1 },
-  { behindMib: { n3: 40 }, lagging: [], expected: 2 },
-  { behindMib: { n3: 40, n4: 40, n5: 40 }, lagging: [3, 4, 5], expected: 0 },
-])('a voter does not count while it is far behind in that group: %o', ({ behindMib, lagging, expected }) => {
-  const control = { leads: true, config: { voters }, isCaughtUp: (id) => !lagging.includes(id) };
-  const lags = Object.entries(behindMib).map(([nodeId, mib]) => ({ nodeId, bytes: mib * 2 ** 20 }));
-  const controlOf = (group) => (group === 1 ? control : undefined);
+  { behind: { n3: { bytes: 2 ** 20 } }, expected: 2 },
+  { behind: { n3: FAR }, expected: 1 },
+  { behind: { n3: { bytes: 2 ** 20, isLate: true } }, expected: 1 },
+  { behind: { n3: FAR, n4: FAR, n5: FAR }, expected: 0 },
+])('a voter does not count while it is far behind, in bytes or in time: %o', ({ behind, expected }) => {
+  const lags = Object.entries(behind).map(([nodeId, lag]) => ({ nodeId, ...lag }));
+  const controlOf = (group) => (group === 1 ? { leads: true, config: { voters } } : undefined);
   expect(failureTolerance({ state, nodeId: 'n1', controlOf, lags, isAlive: () => true })).toBe(expected);
 });

@@ -6,10 +6,11 @@ import net from 'node:net';
 export abstract class Balancer {
   /** The `host:port` of the node that gets new connections or calls. */
   target: string;
-  /** How many connections clients have opened. */
+  /** How many connections clients have opened, without those for an upgrade. */
   connections = 0;
   protected abstract readonly server: net.Server;
   protected readonly sockets = new Set<net.Socket>();
+  protected readonly upgraded = new WeakSet<net.Socket>();
 
   constructor(target: string) {
     this.target = target;
@@ -21,7 +22,7 @@ export abstract class Balancer {
 
   /** How many of those are still open. */
   get open(): number {
-    return this.sockets.size;
+    return [...this.sockets].filter((socket) => !this.upgraded.has(socket)).length;
   }
 
   async listen(): Promise<this> {
@@ -41,17 +42,40 @@ export abstract class Balancer {
 
 /** Like a Kubernetes Service, it chooses a node for each connection. */
 export class TcpBalancer extends Balancer {
-  protected readonly server = net.createServer({ noDelay: true }, (near) => this.#relay(near));
+  /** How many connections have asked to upgrade a pipeline. */
+  upgrades = 0;
+  /** What the clients have sent on those after the request. */
+  readonly upgradedChunks: Buffer[] = [];
+  /** Gets them instead of `target`. */
+  upgradeTarget: string | undefined;
+  /** Handles them instead of a node. */
+  onUpgrade: ((socket: net.Socket) => void) | undefined;
+  protected readonly server = net.createServer({ noDelay: true }, (near) => this.#accept(near));
   readonly #forgotten = new WeakSet<net.Socket>();
 
   /** Silently drops all further data of the present connections, like a NAT whose entries have expired. */
-  forget(): void {
-    for (const socket of this.sockets) this.#forgotten.add(socket);
+  forget(which: 'all' | 'upgraded' = 'all'): void {
+    for (const socket of this.sockets) if (which === 'all' || this.upgraded.has(socket)) this.#forgotten.add(socket);
   }
 
-  #relay(near: net.Socket): void {
-    const [host, port] = this.target.split(':');
+  #accept(near: net.Socket): void {
+    const { target } = this;
+    near
+      .on('error', () => {})
+      .once('data', (head) => {
+        if (!head.includes('norikv-frames/1')) return this.#relay(near, target, head);
+        this.connections--;
+        this.upgrades++;
+        this.upgraded.add(near.on('data', (chunk) => this.upgradedChunks.push(chunk)));
+        if (this.onUpgrade === undefined) this.#relay(near, this.upgradeTarget ?? target, head);
+        else this.onUpgrade(near);
+      });
+  }
+
+  #relay(near: net.Socket, target: string, head: Buffer): void {
+    const [host, port] = target.split(':');
     const far = net.connect({ host, port: Number(port), noDelay: true });
+    if (!this.#forgotten.has(near)) far.write(head);
     for (const [from, to] of [
       [near, far],
       [far, near],

@@ -114,6 +114,7 @@ const ALL: readonly TestedClient[] = [
     driver: node('web'),
     without: [
       'batch',
+      'upgrade',
       'tls',
       'certificate faults',
       'variables',
@@ -152,7 +153,7 @@ const ALL: readonly TestedClient[] = [
     name: 'Java',
     toolchain: JAVA,
     driver: ['java', '@clients/java/target/driver.args'],
-    without: ['setJson', 'increment results'],
+    without: ['setJson', 'increment results', 'upgrade'],
   },
 ];
 

@@ -38,6 +38,7 @@ import { STALE_GETS } from './scenarios/stale-gets.js';
 import { TRANSACTION_FAULTS } from './scenarios/transactions.js';
 import { UNHEALTHY_NODES } from './scenarios/unhealthy-nodes.js';
 import { UPDATES } from './scenarios/update.js';
+import { UPGRADES } from './scenarios/upgrades.js';
 import { VIEW_FAULTS } from './scenarios/views.js';
 import { WATCH_FAULTS } from './scenarios/watches.js';
 import type { ScriptedNode } from './scripted-cluster.js';
@@ -228,7 +229,7 @@ describe.concurrent('a node that holds the feature level', () => {
 describe.concurrent('scripted clusters', () => {
   for (const { name, needs, run } of [
     ...[...UNHEALTHY_NODES, ...BALANCER_FAULTS, ...ONE_CLUSTER, ...LOCK_FAULTS, ...WATCH_FAULTS],
-    ...[...OUTCOMES, ...TRANSACTION_FAULTS, ...UPDATES, ...CALLS, ...RANGE_PAGES, ...VIEW_FAULTS],
+    ...[...OUTCOMES, ...TRANSACTION_FAULTS, ...UPDATES, ...UPGRADES, ...CALLS, ...RANGE_PAGES, ...VIEW_FAULTS],
     ...[...LAZY, ...RETRIES, ...STALE_GETS],
   ]) {
     testEach(name, { timeout: SCENARIO_TIMEOUT_MS, needs }, async (client, driver) => {

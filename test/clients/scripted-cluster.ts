@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto';
 import { type FaultLink, FaultProxy } from 'nori-testkit';
 import { type ErrorCodeName, NodeRole } from 'norikv-protocol';
 import { systemClock as clock } from '../../packages/nori-io/src/index.js';
-import { noopMeter as meter } from '../../packages/nori-observe/src/index.js';
+import { RecordingMeter } from '../../packages/nori-observe/src/index.js';
 import { Readiness } from '../../packages/norikv-server/src/adapters/requests/readiness.js';
 import { ClientPort } from '../../packages/norikv-server/src/adapters/rpc/client-port.js';
 import { RequestMetrics } from '../../packages/norikv-server/src/adapters/telemetry/request-metrics.js';
@@ -30,6 +30,7 @@ import { testAccess } from '../../packages/norikv-server/test/adapters/support/a
 import { testAdmission } from '../../packages/norikv-server/test/adapters/support/admission.js';
 import { MemoryNode } from '../../packages/norikv-server/test/adapters/support/memory-node.js';
 import type { ScriptedFeed } from '../../packages/norikv-server/test/adapters/support/scripted-feed.js';
+import { PIPELINE_UPGRADE } from '../../packages/norikv-server/test/node-process.js';
 import { ScriptedWatches } from './scripted-watches.js';
 
 /** An operation, an atomic batch or a transaction, as it reached a node. A read-only transaction is a `get`. */
@@ -77,10 +78,17 @@ export class ScriptedCluster {
 
   private constructor(readonly id: string) {}
 
-  static async start(nodes: number, id: string, reportsRoles = false): Promise<ScriptedCluster> {
+  static async start(
+    nodes: number,
+    id: string,
+    reportsRoles = false,
+    upgrade = PIPELINE_UPGRADE ?? 'auto',
+  ): Promise<ScriptedCluster> {
     const cluster = new ScriptedCluster(id);
     for (let number = 1; number <= nodes; number++) {
-      cluster.nodes.push(await new ScriptedNode(cluster, `n${number}`, await FaultProxy.open()).listen(reportsRoles));
+      cluster.nodes.push(
+        await new ScriptedNode(cluster, `n${number}`, await FaultProxy.open()).listen(reportsRoles, upgrade),
+      );
     }
     return cluster;
   }
@@ -165,6 +173,7 @@ export class ScriptedNode extends MemoryNode {
   lacksTxns = false;
   readonly #cluster: ScriptedCluster;
   readonly #proxy: FaultProxy;
+  readonly #meter = new RecordingMeter();
   #port: ClientPort | undefined;
   /** From the port's tracing hook, which runs just before the operation reaches the node. */
   #traceId: string | undefined;
@@ -181,9 +190,16 @@ export class ScriptedNode extends MemoryNode {
     this.link = proxy.link();
   }
 
-  async listen(reportsRole: boolean): Promise<this> {
+  /** The open pipelines. */
+  get carriers() {
+    const count = (carrier: string) => this.#meter.value('norikv_rpc_pipeline_carriers', { carrier });
+    return { grpc: count('grpc'), upgrade: count('upgrade') };
+  }
+
+  async listen(reportsRole: boolean, pipelineUpgrade: string): Promise<this> {
+    const meter = this.#meter;
     this.#port = new ClientPort({
-      ...{ clock, meter, logger: silentLogger },
+      ...{ clock, meter, logger: silentLogger, pipelineUpgrade },
       access: testAccess(this).access,
       admission: testAdmission(clock),
       metrics: new RequestMetrics(meter),
@@ -201,6 +217,10 @@ export class ScriptedNode extends MemoryNode {
 
   async stop(): Promise<void> {
     await Promise.all([this.#proxy.close(), this.#port?.close()]);
+  }
+
+  drain(): Promise<void> {
+    return this.#port!.drain(600_000);
   }
 
   /** Ends this node's connections. From now on, `other` responds at its address. */

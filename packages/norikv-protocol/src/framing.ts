@@ -48,6 +48,7 @@ export class MessageSplitter {
   readonly #prefix = new Uint8Array(MESSAGE_PREFIX_BYTES);
   /** Bytes of the prefix that have arrived. */
   #prefixBytes = 0;
+  #type = 0;
   #length = 0;
   /** The message being reassembled. Meaningless while `#filled` is 0. */
   #partial: Uint8Array = this.#prefix;
@@ -95,7 +96,7 @@ export class MessageSplitter {
       }
       const missing = this.#length - this.#filled;
       const available = end - offset;
-      const type = this.#prefix[0]!;
+      const type = this.#type;
       if (this.#filled === 0 && available > 0 && type === 0 && this.accepts?.(this.#length) === false) return available;
       if (available < missing) {
         if (available > 0) this.#fill(chunk.subarray(offset));
@@ -120,6 +121,7 @@ export class MessageSplitter {
       if (p[0] === 1) throw new ProtocolError('PROTOCOL_COMPRESSED', 'The peer sent a compressed message');
       throw new ProtocolError('PROTOCOL_NOT_GRPC', `A gRPC message cannot begin with byte ${p[0]}`);
     }
+    this.#type = p[0]!;
     this.#length = p[1]! * 0x1000000 + ((p[2]! << 16) | (p[3]! << 8) | p[4]!);
     const bytesMax = p[0] === 0 ? this.#messageBytesMax : CONTROL_BYTES_MAX;
     if (this.#length > bytesMax) {

@@ -14,6 +14,9 @@ const FAULTY_LOG_LENGTH_MAX = 60_000;
 
 export type Variables = Readonly<Record<string, string>>;
 
+/** The `pipeline-upgrade` of all nodes, with which a test can be run on one carrier. */
+export const PIPELINE_UPGRADE = process.env.NORI_PIPELINE_UPGRADE || undefined;
+
 /** The environment for commands, without the caller's NORIKV_* variables. */
 export const environment = (extra: Variables = {}): NodeJS.ProcessEnv => ({
   ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('NORIKV_'))),
@@ -146,8 +149,9 @@ export class NodeProcess {
     const { binary = ENTRY, env, execArgv = [], wrapper = [], faults } = options;
     const preloads = faults === undefined ? [] : faultArguments(faults);
     const [command, ...args] = [...wrapper, process.execPath, ...execArgv, ...preloads, binary, 'start', ...flags];
+    const carrier = PIPELINE_UPGRADE && binary === ENTRY ? { NORIKV_PIPELINE_UPGRADE: PIPELINE_UPGRADE } : {};
     const child = spawn(command!, args, {
-      env: environment({ ...env, ...faultVariables(faults ?? {}) }),
+      env: environment({ ...carrier, ...env, ...faultVariables(faults ?? {}) }),
       stdio: ['ignore', 'pipe', 'pipe', ...(faults === undefined ? [] : (['ipc'] as const))],
     });
     this.#child = child;

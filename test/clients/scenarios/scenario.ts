@@ -26,6 +26,7 @@ export interface Scenario {
 export class Fixture {
   /** For the nodes of the clusters that start from now on. */
   ignoresClusterHeader = false;
+  pipelineUpgrade: string | undefined;
   readonly #sdk: TestedClient;
   readonly #driver: Driver;
   readonly #clusters: ScriptedCluster[] = [];
@@ -62,7 +63,7 @@ export class Fixture {
   }
 
   async cluster(nodes: number, id = newClusterId(), reportsRoles = false): Promise<ScriptedCluster> {
-    const cluster = await ScriptedCluster.start(nodes, id, reportsRoles);
+    const cluster = await ScriptedCluster.start(nodes, id, reportsRoles, this.pipelineUpgrade);
     this.#clusters.push(cluster);
     for (const node of cluster.nodes) node.ignoresClusterHeader = this.ignoresClusterHeader;
     return cluster;

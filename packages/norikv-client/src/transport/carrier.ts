@@ -38,8 +38,8 @@ export interface CarrierEvents {
   onEnd(end: StreamEnd): void;
 }
 
-export const resultSplitter = (events: CarrierEvents): MessageSplitter =>
-  new MessageSplitter((message) => events.onMessage(message), LIMITS.responseBytesMax, FRAME_MEMORY_BYTES);
+export const resultSplitter = (onMessage: (message: Uint8Array) => void): MessageSplitter =>
+  new MessageSplitter(onMessage, LIMITS.responseBytesMax, FRAME_MEMORY_BYTES);
 
 /** @param fallback the message if the trailers have none */
 export const endOf = (trailers: Readonly<Record<string, unknown>>, fallback: string): StreamEnd => {

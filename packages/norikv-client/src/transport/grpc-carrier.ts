@@ -36,7 +36,7 @@ export class GrpcCarrier implements Carrier {
       { endStream: false },
     );
     this.#stream = stream;
-    const splitter = resultSplitter(events);
+    const splitter = resultSplitter(events.onMessage);
     stream.on('response', (response) => {
       const status = Number(response[constants.HTTP2_HEADER_STATUS]);
       const ready = response[READY_HEADER];

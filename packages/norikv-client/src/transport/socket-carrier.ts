@@ -68,7 +68,7 @@ export class SocketCarrier implements Carrier, Probed {
     this.#options = options;
     this.#events = events;
     this.receivedMs = this.#signOfLifeMs = options.clock.monotonic();
-    this.#splitter = resultSplitter(events);
+    this.#splitter = resultSplitter((message) => this.#ended || events.onMessage(message));
     this.#splitter.onControl = (type, body) => this.#readControl(type, body);
     this.#timeout = options.clock.setTimer(options.connectTimeoutMs, () => this.#fail('The upgrade timed out'), UNREF);
     socket.on('data', (chunk: Buffer) => this.#read(chunk));

@@ -20,6 +20,8 @@ export const STRAY_BODY_BYTES_MAX = 64 * 1024;
 const STANDARD_HEADER = /^if-(match|none-match|modified-since|unmodified-since|range)$/;
 
 const HEADER_PREFIX = /^(x-)?(norikv-)?(?=if)/;
+/** `ETag` and `Norikv-Version` are not among them, because a program that copies keys may send a response's headers. */
+const FOREIGN_HEADER = /^(x-)?(norikv-)?(expect(ed)?[-_]?(version|revision|etag)$|only[-_]?if|nx$|cas$)/;
 const NAME_LENGTH_MAX = 64;
 const FIELDS_MAX = 64;
 /** In a body that is no JSON object: a bare version, or the name of a condition, as in a form. */
@@ -32,6 +34,7 @@ const isCondition = (name: string): boolean =>
   undefined;
 
 const isConditionHeader = (name: string): boolean => {
+  if (FOREIGN_HEADER.test(name)) return true;
   if (HEADER_PREFIX.test(name) && isCondition(name.replace(HEADER_PREFIX, ''))) return true;
   const plain = plainName(name.slice(0, NAME_LENGTH_MAX));
   return isWithinEdits(plain, 'ifmatch', 1) || isWithinEdits(plain, 'ifnonematch', 2);

@@ -133,6 +133,8 @@ test.each([
   ['POST', '', { 'if-match': '"1.1"', 'content-type': 'application/json' }, BATCH],
   ['POST', '?atomic=true', { 'if-none-match': '*', 'content-type': 'application/json' }, BATCH],
   ['PUT', 'a', { 'if-version': '1.1' }, 'new'],
+  ['PUT', 'a', { 'norikv-expected-version': '1.1' }, 'new'],
+  ['PUT', 'a', { 'only-if-absent': 'true' }, 'new'],
   ['DELETE', 'a', { 'if-non-match': '*' }, undefined],
   ['PUT', 'a', { ifmatch: '"1.1"' }, 'new'],
   ['PUT', 'a', { if_none_match: '*' }, 'new'],

@@ -58,7 +58,8 @@ const adviceFor = (plan: UndoPlan, situation: Situation): string => {
     plan.partOfEarlier.size > 0
       ? 'Repeat the interrupted undo, whose selection was wider. Failing that,'
       : 'To finish,';
-  if (isCertain(torn)) return `${first} ${finish} ${howToGoBack(plan, situation)}`;
+  const wider = plan.partOfEarlier.size > 0 ? '' : ' If the interrupted undo selected more, repeat that one instead.';
+  if (isCertain(torn)) return `${first} ${finish}${wider} ${howToGoBack(plan, situation)}`;
   const unknown = 'A key has a later write, and the history does not show whether an undo or an application made it.';
   const otherwise = `If an undo was interrupted, ${finish} If none was, the transaction is whole, and is left.`;
   return situation.hasLogs

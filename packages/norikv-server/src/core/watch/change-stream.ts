@@ -1,5 +1,6 @@
 import type { Clock } from 'nori-io';
 import type { GroupId } from '../../domain/cluster/groups.js';
+import type { Holder } from '../../domain/holders.js';
 import type { TimedPosition } from '../../domain/kv/timed-position.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { ChangedEntry, GroupChanges, GroupRead } from '../../domain/peer-calls/read-changes.js';
@@ -62,6 +63,7 @@ export class ChangeStream implements Subscriber, QueuedReader {
   readonly ranges: KeyRanges;
   readonly expiries: boolean;
   readonly groups: readonly GroupId[];
+  readonly holder: Holder;
   /** One for each group. Undefined until its first confirmation. */
   readonly positions: (TimedPosition | undefined)[];
   /** Why the stream cannot continue. */
@@ -78,7 +80,7 @@ export class ChangeStream implements Subscriber, QueuedReader {
   constructor(
     context: StreamContext,
     owner: { onWake(): void },
-    { ranges, expiries, groups }: Omit<Subscriber, 'wake'>,
+    { ranges, expiries, groups, holder }: Omit<Subscriber, 'wake'> & Pick<QueuedReader, 'holder'>,
     positions: readonly TimedPosition[] | undefined,
   ) {
     this.#context = context;
@@ -86,6 +88,7 @@ export class ChangeStream implements Subscriber, QueuedReader {
     this.ranges = ranges;
     this.expiries = expiries;
     this.groups = groups;
+    this.holder = holder;
     this.positions = groups.map((_, at) => positions?.[at]);
     this.confirm();
   }

@@ -1,5 +1,6 @@
 import type { Clock } from 'nori-io';
 import type { GroupId } from '../../domain/cluster/groups.js';
+import type { Holder } from '../../domain/holders.js';
 import { NodeError } from '../../domain/node-error.js';
 import {
   type ChangesRequest,
@@ -36,6 +37,7 @@ export interface ReplicaClientDependencies {
 
 /** Waits for its turn to read from a node. */
 export interface QueuedReader {
+  readonly holder?: Holder;
   /** Must not reject. */
   readFrom(nodeId: string): Promise<void>;
 }
@@ -45,7 +47,7 @@ export class ReplicaClient {
   readonly #deps: ReplicaClientDependencies;
   readonly nodeId: string;
   /** By node, so that a frozen one delays no read from the others. */
-  readonly #queues = new Map<string, { readonly waiting: Set<QueuedReader>; running: number }>();
+  readonly #queues = new Map<string, { readonly waiting: Map<Holder, Set<QueuedReader>>; running: number }>();
   /** By node. An idle long poll takes long, which must not shrink the window of the other reads. */
   readonly #links = new Map<string, { readonly polls: ReadWindow; readonly reads: ReadWindow; largeReads: number }>();
   #rotation = 0;
@@ -108,16 +110,24 @@ export class ReplicaClient {
     }
   }
 
-  /** Calls the reader once few enough reads from that node are in flight. Readers take turns in FIFO order. */
+  /**
+   * Calls the reader once few enough reads from that node are in flight. Users take turns, so that a new watch does not
+   * wait for thousands of another user's. The readers of one user go in FIFO order.
+   */
   enqueue(nodeId: string, reader: QueuedReader): void {
-    const queue = this.#queues.get(nodeId) ?? { waiting: new Set(), running: 0 };
+    const queue = this.#queues.get(nodeId) ?? { waiting: new Map<Holder, Set<QueuedReader>>(), running: 0 };
+    const { waiting } = queue;
     this.#queues.set(nodeId, queue);
-    queue.waiting.add(reader);
+    waiting.set(reader.holder, (waiting.get(reader.holder) ?? new Set<QueuedReader>()).add(reader));
     if (queue.running >= READS_MAX) return;
     const work = async (): Promise<void> => {
       queue.running++;
-      for (const next of queue.waiting) {
-        queue.waiting.delete(next);
+      while (waiting.size > 0) {
+        const [holder, readers] = waiting.entries().next().value!;
+        const next = readers.values().next().value!;
+        readers.delete(next);
+        waiting.delete(holder);
+        if (readers.size > 0) waiting.set(holder, readers);
         await next.readFrom(nodeId);
       }
       if (--queue.running === 0) this.#queues.delete(nodeId);

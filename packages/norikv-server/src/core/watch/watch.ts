@@ -288,7 +288,7 @@ export class Watch implements ChangeFeed, ProgressListener {
       this.#unstarted = unstarted.length;
       this.#unstartedSinceMs = nowMs;
     } else if (nowMs - this.#unstartedSinceMs >= START_TIMEOUT_MS) {
-      const message = `The watch cannot start: found no leader of ${describeGroups(unstarted)}. Retry later.`;
+      const message = `The watch cannot start: found no leader of ${describeGroups(unstarted)} that responds in time. Retry later.`;
       this.close(new NodeError('UNAVAILABLE', message));
     }
   }

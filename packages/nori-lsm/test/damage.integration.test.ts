@@ -92,6 +92,15 @@ test.each(['b/100', 'b/128'])('a bad block at %s affects no neighbouring prefix'
   expect(db.damage()).toEqual([]);
 });
 
+test('a scrub of named files reads only those', async () => {
+  const { fs, db, path } = await filled();
+  flipBit(fs, path, 0);
+  await db.scrub({ files: ['999999.sst'] });
+  expect(db.damage()).toEqual([]);
+  await db.scrub({ files: [path.slice(DIR.length + 1)] });
+  expect(db.damage()).toHaveLength(1);
+});
+
 test('deleting the reported ranges removes the table once no snapshot needs it, and revives nothing', async () => {
   const fs = new MemoryFileSystem();
   const db = await open(fs);

@@ -193,5 +193,5 @@ export const COMPACT: CallShape<keyof CompactOptions> = {
 
 export const SCRUB: CallShape<keyof ScrubOptions> = {
   title: 'scrub',
-  names: { pace: true, signal: true, start: true },
+  names: { pace: true, signal: true, start: true, files: true },
 };

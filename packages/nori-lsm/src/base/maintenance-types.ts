@@ -101,6 +101,8 @@ export interface ScrubOptions {
   readonly signal?: AbortSignal | undefined;
   /** Where in the list of tables the pass starts, from 0 to below 1. It wraps around. Default 0. */
   readonly start?: number | undefined;
+  /** Verifies only the tables with these file names, such as `000042.sst`, as far as they exist. Default: all. */
+  readonly files?: readonly string[] | undefined;
 }
 
 /** Options of {@link Lsm.compact}. */

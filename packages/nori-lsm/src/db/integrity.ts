@@ -5,6 +5,7 @@ import { closedError, invalid } from '../base/errors.js';
 import type { KeyCodec } from '../base/key-codec.js';
 import { EVERY_KEY } from '../base/key-range.js';
 import type { DamagedRange, DamagedTable, ScrubOptions } from '../base/maintenance-types.js';
+import { tableName } from '../base/table-meta.js';
 import type { BackgroundContext } from '../context/background.js';
 import type { StoredDamage } from '../context/damage-tracker.js';
 import type { Table } from '../table/table.js';
@@ -48,15 +49,19 @@ const scrubTable = async (
 
 /** See `Lsm.scrub`. */
 export const scrubTree = async (background: BackgroundContext, options: ScrubOptions): Promise<void> => {
-  const { pace, signal, start = 0 } = options;
+  const { pace, signal, start = 0, files } = options;
   if (!(typeof start === 'number' && start >= 0 && start < 1)) {
     throw invalid(`start must be a number from 0 to below 1, not ${String(start)}`);
   }
   if (pace !== undefined && typeof pace !== 'function') throw invalid('pace must be a function');
+  if (files !== undefined && !Array.isArray(files)) throw invalid('files must be an array of file names');
   // Only metadata is kept, so that a table that is compacted meanwhile leaves both the disk and memory.
-  const tables = background.versions.current.levels.flat().map(({ meta }) => meta);
+  const tables = background.versions.current.levels
+    .flat()
+    .map(({ meta }) => meta)
+    .filter(({ number }) => files?.includes(tableName(number)) ?? true);
   tables.push(...tables.splice(0, Math.floor(start * tables.length)));
-  const totalBytes = background.versions.current.bytes;
+  const totalBytes = tables.reduce((sum, { fileBytes }) => sum + fileBytes, 0);
   const assertRunning = (): void => {
     signal?.throwIfAborted();
     if (background.isStopping) throw closedError();

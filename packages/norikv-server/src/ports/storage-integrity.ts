@@ -15,8 +15,8 @@ export interface TableDamage {
 export type ScrubPace = (bytes: number, progress: number) => Promise<void>;
 
 /**
- * Reads, compactions, exports, the scrub and the start of the node all record the corruption that they find. A record
- * is not durable, and need not be: the table stays in the tree, so every read that depends on the unreadable part fails
+ * Reads, compactions, exports, the scrub and the start of the node all record the corruption that they find. No
+ * result depends on that record: the table stays in the tree, so every read that depends on the unreadable part fails
  * and none returns an older value. Once all its groups are replaced or dropped, compaction removes the table.
  */
 export interface StorageIntegrity {
@@ -35,4 +35,6 @@ export interface StorageIntegrity {
    * @throws the signal's reason, if it is aborted
    */
   scrub(pace: ScrubPace, signal: AbortSignal, start?: number): Promise<void>;
+  /** Verifies the tables with these file names at full speed, as far as they exist. */
+  verify(files: readonly string[]): Promise<void>;
 }

@@ -1,4 +1,5 @@
 import { AtomicFile } from '../adapters/storage/atomic-file.js';
+import { DamageRecord } from '../core/integrity/damage-record.js';
 import { ReplicaRepair } from '../core/integrity/repair.js';
 import { RepairSource } from '../core/integrity/repair-source.js';
 import { ReplicaEmptier } from '../core/integrity/replica-emptier.js';
@@ -30,10 +31,14 @@ export const serveIntegrity = async (node: JoinedNode): Promise<Served<ServedInt
     leaders: cluster.leaders,
     calls: cluster.calls,
   });
-  // Before the source serves, so that it never sends a replica that is known to have diverged.
+  // Before the source serves, so that it never sends a replica that is known to be damaged or to have diverged.
+  const paths = await node.dataDir.store();
+  const { integrity } = opened.store.storage;
+  const damage = new DamageRecord({ ...node, integrity, file: new AtomicFile(node.fs, paths.damagedTables) });
+  await damage.open();
   const check = await serveCheck({
     ...node,
-    file: new AtomicFile(node.fs, (await node.dataDir.store()).lastCheck),
+    file: new AtomicFile(node.fs, paths.lastCheck),
     repairs: repair,
     onMinorityChanged: (group, isMinority) => repair.setDiverged(group, isMinority),
   });
@@ -56,7 +61,7 @@ export const serveIntegrity = async (node: JoinedNode): Promise<Served<ServedInt
   cluster.serve(PEER_METHOD.repair, (body) => source.handle(body));
   const scrubber = new Scrubber({
     ...node,
-    integrity: opened.store.storage.integrity,
+    integrity,
     bytesPerSecond: config.scrubBytesPerSecond,
     intervalMs: config.scrubIntervalMs,
   });
@@ -74,7 +79,7 @@ export const serveIntegrity = async (node: JoinedNode): Promise<Served<ServedInt
       background: () => {
         source.close();
         emptier.close();
-        return Promise.all([check.close(), repair.close(), scrubber.close()]);
+        return Promise.all([check.close(), repair.close(), scrubber.close(), damage.close()]);
       },
     },
   };

@@ -50,13 +50,17 @@ export const serveTopology = (node: JoinedNode): Served<TopologyControl> => {
     },
   });
   let summary = summarize();
+  let { epoch } = meta.state;
+  const refresh = (): ReplicationSummary => {
+    epoch = meta.state.epoch;
+    summary = summarize();
+    return summary;
+  };
   return {
     part: control,
-    sample: () => {
-      summary = summarize();
-      return { failureTolerance: summary.failureTolerance, leadership: leadership() };
-    },
-    status: () => ({ replication: summary }),
+    sample: () => ({ failureTolerance: refresh().failureTolerance, leadership: leadership() }),
+    // A lowering must not leave the former promise until the next sample.
+    status: () => ({ replication: epoch === meta.state.epoch ? summary : refresh() }),
     report: () => {
       const { diskBytes, diskFreeBytes } = readDiskSpace(registry);
       const damagedGroups = [...meta.state.groupIds()].filter((group) => opened.log.control(group)?.isDamaged);

@@ -98,6 +98,14 @@ test('an emptied node reports REPLICA_EMPTIED, is not ready, and reads from the 
   expect([...KEYS, 'later'].every(holds)).toBe(true);
 });
 
+test('a node still knows its damage after a kill, without a scrub or a read', async () => {
+  await startDamaged({ n2: { config: { holdFeatureLevel: 12 } } });
+  await cluster.clock.advanceAsync(1000);
+  cluster.start('n3', { disk: cluster.nodes.n3.kill(), config: { scrubBytesPerSecond: 0 } });
+  await cluster.until(() => isReady(cluster.nodes.n3));
+  expect(storage().integrity.damage()).toHaveLength(1);
+});
+
 test.each([
   ['holds level 12', { config: { holdFeatureLevel: 12 } }, /held at 12 .* restart n2 without the setting hold-feature/],
   ['is an older release', { featureLevel: 12 }, /Node n2 runs version .* Upgrade it/],

@@ -109,6 +109,8 @@ export interface StoreDirs {
   readonly lastBackup: string;
   /** The file with the verdicts of `norikv check`. */
   readonly lastCheck: string;
+  /** The file that names the corrupt tables, while there are any. */
+  readonly damagedTables: string;
   /** The file with the groups' times at some log positions. */
   readonly timeAnchors: string;
 }
@@ -242,8 +244,8 @@ const adoptCurrentKey = async (options: DataDirOptions, found: DataIdentity): Pr
   const identity = withCurrentKey(fs, listed) === listed ? found : await write(options, found);
   // A process that was killed may have renamed the identity file without syncing it.
   await fs.syncDir(dir);
-  const { meta, fence, lastBackup, lastCheck, timeAnchors } = storePaths(dir);
-  await rekeySmallFiles(fs, [meta, fence, lastBackup, lastCheck, timeAnchors]);
+  const { meta, fence, lastBackup, lastCheck, damagedTables, timeAnchors } = storePaths(dir);
+  await rekeySmallFiles(fs, [meta, fence, lastBackup, lastCheck, damagedTables, timeAnchors]);
   return identity;
 };
 
@@ -420,6 +422,7 @@ const storePaths = (dir: string): StoreDirs => {
     fence: `${store}/fence`,
     lastBackup: `${store}/last-backup`,
     lastCheck: `${store}/last-check`,
+    damagedTables: `${store}/damaged-tables`,
     timeAnchors: `${store}/time-anchors`,
   };
 };

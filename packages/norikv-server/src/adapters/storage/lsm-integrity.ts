@@ -74,6 +74,10 @@ export class LsmIntegrity implements StorageIntegrity {
     return this.#lsm.scrub({ pace, signal, start });
   }
 
+  verify(files: readonly string[]): Promise<void> {
+    return this.#lsm.scrub({ files });
+  }
+
   /** Call it when the tree's damage has changed. */
   changed(): void {
     if (this.#final !== undefined) return;

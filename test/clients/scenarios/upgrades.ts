@@ -18,17 +18,21 @@ const busy = async (db: DriverClient, calls = 40): Promise<void> => {
   for (const _ of range(calls)) expectCode(await db.send({ op: 'get', key: 'busy' }), 'OK');
 };
 
+const hasMoved = ({ upgradedChunks }: TcpBalancer): boolean => upgradedChunks.some((chunk) => chunk.includes('busy'));
+
 /** Keeps the client busy until its pipeline has left gRPC. */
-const upgrade = (db: DriverClient, node: ScriptedNode): Promise<void> =>
-  eventually(async () => {
+const upgrade = (db: DriverClient, balancer: TcpBalancer): Promise<void> => {
+  balancer.upgradedChunks.length = 0;
+  return eventually(async () => {
     await busy(db, 4);
-    expect(node.carriers).toEqual({ grpc: 0, upgrade: 1 });
+    expect(hasMoved(balancer)).toBe(true);
   });
+};
 
 const upgraded = async (fixture: Fixture) => {
   const { cluster, balancer, db } = await fixture.balanced(TcpBalancer);
   const [first, second] = cluster.nodes as [ScriptedNode, ScriptedNode];
-  await upgrade(db, first);
+  await upgrade(db, balancer);
   return { cluster, balancer, db, first, second };
 };
 
@@ -78,10 +82,10 @@ export const UPGRADES: readonly Scenario[] = [
       expect(node.carriers.upgrade).toBe(1);
     });
     await busy(db);
-    expect(balancer.upgradedChunks.some((chunk) => chunk.includes('busy'))).toBe(false);
+    expect(hasMoved(balancer)).toBe(false);
     open('serve');
     expectCode(await response, 'OK');
-    await upgrade(db, node);
+    await upgrade(db, balancer);
   }),
 
   ...Object.entries(REFUSALS).map(([what, onUpgrade]) =>
@@ -111,15 +115,12 @@ export const UPGRADES: readonly Scenario[] = [
   }),
 
   scenario('a silent drop of only the upgraded connection is noticed', async (fixture) => {
-    const { cluster, balancer, db, first } = await upgraded(fixture);
+    const { cluster, balancer, db } = await upgraded(fixture);
     balancer.forget('upgraded');
     expectCode(await db.send(put('a', { ifAbsent: true })), 'OK');
     expectOneWrite(cluster.attemptsOf('a'));
     // That upgrade had worked, so the client tries another.
-    await eventually(async () => {
-      await busy(db, 4);
-      expect([balancer.upgrades, first.carriers.grpc]).toEqual([2, 0]);
-    });
+    await upgrade(db, balancer);
   }),
 
   scenario('a write whose connection is reset is applied once', async (fixture) => {

@@ -43,6 +43,14 @@ const OLDEST_NODE = step('oldest-node', 'tests', 'sh scripts/oldest-node.sh');
 /** @type {(tiers: string) => Step[]} */
 const clusters = (tiers) => [tests('alone', tiers), tests('side-by-side', tiers)];
 
+/** @type {(upgrade: 'always' | 'off', files: string) => Step} Repeats tests on one carrier of the SDKs' pipelines. */
+const onCarrier = (upgrade, files) =>
+  step(`pipeline-upgrade-${upgrade}`, 'tests', `vitest run ${files}`, {
+    NORI_TIERS: 'e2e,sdks,release',
+    NORI_CLIENTS: 'node,go,python',
+    NORI_PIPELINE_UPGRADE: upgrade,
+  });
+
 /**
  * `env` applies to every step. `subsystemTiers` are those from which the name of a subsystem selects files.
  * @type {Record<string, { steps: readonly Step[], env?: Step['env'], subsystemTiers?: string[] }>}
@@ -82,6 +90,9 @@ export const SUITES = {
       { ...tests('per-core', 'release'), after: LANGUAGES.name },
       background(tests('background', 'integration,release')),
       ...clusters('e2e,sdks,release'),
+      // By default, short scenarios stay on gRPC, and heavy loads leave it.
+      onCarrier('always', 'clients/conformance clients/balancers'),
+      onCarrier('off', 'clients/overload nemesis.e2e'),
     ],
   },
   soak: {

@@ -23,6 +23,7 @@ export const OWN_PROCESSOR = {
   replicas: 'Five replicas',
   overload: 'Overload',
   raft: 'Embedded Raft',
+  'one-core': 'One node on one core',
 };
 
 /** @type {(row: import('./rows.mjs').Row, record: any) => string[]} The first is saved as `nori`. */

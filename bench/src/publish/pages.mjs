@@ -9,7 +9,7 @@ import { ratioChart } from './chart.mjs';
 import { OWN_PROCESSOR } from './collect.mjs';
 import { curveBlock, curveChart, hasCurve } from './curve.mjs';
 import { hasOverload, overloadBlock, overloadChart } from './overload.mjs';
-import { RAFT_SIZE_ROWS, ROWS, TABLES, TARGET_ROWS } from './rows.mjs';
+import { ONE_CORE_ROWS, RAFT_SIZE_ROWS, ROWS, TABLES, TARGET_ROWS } from './rows.mjs';
 import { RUNS } from './runs.mjs';
 
 /**
@@ -241,6 +241,25 @@ const targetBlocks = (published) => {
 };
 
 /** @type {(published: Published) => string} */
+const oneCoreOf = (published) => {
+  const rows = TARGETS.flatMap(({ id, what, perNodePerS, p95Ms }) => {
+    const own = ONE_CORE_ROWS.filter((row) => row.workload === id && row.id in published.samples);
+    if (own.length === 0) return [];
+    const means = Object.fromEntries(own.map((row) => [row.figure, geometricMean(published.samples[row.id].nori)]));
+    const cells = [
+      `${what}: ${perNodePerS.toLocaleString('en')}/s, p95 ${p95Ms} ms`,
+      `${rate(means.perSecond)}, ${Math.round((100 * means.perSecond) / perNodePerS)} %`,
+      microseconds(means.nodeMicros),
+      microseconds(means.generatorMicros),
+      sourceOf(published, own[0]).commit,
+    ];
+    return [cells];
+  });
+  const head = ['Target per node', 'Highest rate within the p95', "Node's CPU for each", "Generator's"];
+  return rows.length === 0 ? unpublished('one-core') : gridOf(published, head, rows);
+};
+
+/** @type {(published: Published) => string} */
 const lossesOf = (published) => {
   const results = resultsOf(published, ...Object.keys(TABLES));
   /** @type {(result: Result, own: string, prefix: string) => string[][]} Empty unless another store wins. */
@@ -266,6 +285,7 @@ export const benchmarkBlocks = (published) => ({
   overload: hasOverload(published) ? overloadBlock(published) : unpublished('overload'),
   curve: hasCurve(published) ? curveBlock(published) : unpublished('clients'),
   projection: projectionOf(published),
+  'one-core': oneCoreOf(published),
   losses: lossesOf(published),
   ...targetBlocks(published),
 });

@@ -2,6 +2,7 @@
 import { fineMilliseconds, mebibytes, microseconds, milliseconds, percent, rate, seconds, times } from '../figures.mjs';
 import { HASHICORP } from '../raft/members.mjs';
 import { clients, curve } from '../suites/clients.mjs';
+import { oneCore } from '../suites/one-core.mjs';
 import { overload } from '../suites/overload.mjs';
 import { TARGETS } from '../suites/targets.mjs';
 import { scanRateWhen } from '../suites/ycsb.mjs';
@@ -196,6 +197,11 @@ export const TARGET_ROWS = TARGETS.flatMap(({ id }) =>
   })),
 );
 
+/** @type {(Source & { id: string })[]} */
+export const ONE_CORE_ROWS = oneCore.workloads.flatMap(({ id, rows }) =>
+  rows.map(({ figure }) => ({ id: `one-core-${id}-${figure}`, ...from('one-core', id, figure) })),
+);
+
 /** @type {(Source & { id: string, canBeZero: boolean })[]} The points of the overload curves. */
 const OVERLOAD_ROWS = overload.workloads[0].rows.map(({ figure }) => ({
   id: `overload-${figure}`,
@@ -208,6 +214,7 @@ export const ROWS = [
   ...Object.values(TABLES).flatMap(({ rows }) => rows),
   ...RAFT_SIZE_ROWS,
   ...TARGET_ROWS,
+  ...ONE_CORE_ROWS,
   ...OVERLOAD_ROWS,
   ...curve.rows.map(({ figure }) => ({ id: `curve-${figure}`, ...from('clients', curve.id, figure) })),
 ];

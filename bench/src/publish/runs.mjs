@@ -24,6 +24,7 @@ export const RUNS = {
   compression: ['compression --rounds 4'],
   'disk-reads': ['disk-reads'],
   targets: ['targets --rounds 5'],
+  'one-core': ['one-core'],
   encryption: ['encryption put-512 cold-get cold-scan backup --rounds 4'],
   'after-idle': ['after-idle'],
   workers: ['workers put get scan'],

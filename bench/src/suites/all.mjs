@@ -14,6 +14,7 @@ import { encryption } from './encryption.mjs';
 import { everyday } from './everyday.mjs';
 import { failover } from './failover.mjs';
 import { grpc } from './grpc.mjs';
+import { oneCore } from './one-core.mjs';
 import { overload } from './overload.mjs';
 import { placement } from './placement.mjs';
 import { raft } from './raft.mjs';
@@ -39,6 +40,7 @@ export const SUITES = {
   split,
   replicas,
   targets,
+  'one-core': oneCore,
   ycsb,
   'disk-reads': diskReads,
   placement,

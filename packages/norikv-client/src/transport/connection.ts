@@ -73,7 +73,7 @@ export class Connection {
   #keepalive: Keepalive | undefined;
   #receivedMs: number;
   readonly #address: string;
-  readonly #port: number;
+  readonly #target: { readonly host: string; readonly port: number };
   #headers: Readonly<Record<string, string>> = {};
   #awaitsToken = false;
   /** The limit on the time until the first cluster map, in multiples of `connectTimeoutMs`. */
@@ -105,7 +105,7 @@ export class Connection {
     // URL normalizes the address: it lowercases the host and drops port 80.
     const { origin: plainOrigin, hostname, port } = new URL(`http://${address}`);
     const target = { host: hostname.replace(/^\[|\]$/g, ''), port: Number(port || 80), ...rotatedLookup(offset) };
-    this.#port = target.port;
+    this.#target = target;
     const tls = options.credentials.connectionOptions(address);
     const origin = tls === undefined ? plainOrigin : new URL(`https://${address}`).origin;
     this.#session = connect(origin, {
@@ -141,9 +141,7 @@ export class Connection {
 
   /** Opens another connection to the IP address of this one, for an upgrade. */
   dialBeside(): Socket {
-    const host = this.#session.socket.remoteAddress;
-    if (host === undefined) throw new Error('The connection has no address');
-    const target = { host, port: this.#port };
+    const target = { host: this.#session.socket.remoteAddress ?? this.#target.host, port: this.#target.port };
     const tls = this.#options.credentials.connectionOptions(this.#address);
     if (tls === undefined) return this.#options.dial({ ...target, noDelay: true });
     return connectTls({ ...target, ...tls, ALPNProtocols: ['http/1.1'] }).setNoDelay(true);

@@ -150,6 +150,7 @@ const REQUIRED = {
     common: ['waited for operations', 'waited for responses', 'stalled client disconnected'],
     rare: ['waited for requests', 'refused as overloaded'],
   },
+  upgradedPipelines: { common: ['pipeline upgraded'], rare: [] },
   'emptied*': {
     common: ['emptied while behind', 'emptied while corrupt'],
     rare: [

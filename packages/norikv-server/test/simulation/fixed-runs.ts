@@ -69,6 +69,7 @@ export const CI_RUNS = runsOf({
 
 /** What the release run adds. */
 export const RELEASE_RUNS = runsOf({
+  upgradedPipelines: [4],
   replicas: [2, 3],
   replicasOfOneGroup: [4, 5],
   keySamples: [1],

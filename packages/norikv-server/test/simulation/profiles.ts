@@ -727,6 +727,14 @@ export const PROFILES = {
   ...SCAN_WORKERS,
   ...SPLITS,
   greedy: GREEDY,
+  upgradedPipelines: {
+    groups: 3,
+    faults: [MIXED, MIXED],
+    callers: { write: ['sdk', 'sdk', 'sdk', 'plain'] },
+    hasLargeValues: true,
+    isCurrent: true,
+    settings: { pipelineUpgrade: 'always' },
+  },
   emptied: EMPTIED,
   emptiedUnderLoad: {
     ...EMPTIED,

@@ -121,7 +121,12 @@ const AMBIGUOUS: ReadonlySet<string> = new Set(['COMMIT_TIMEOUT']);
 export const connectClient = async (shared: SharedState, process: Process): Promise<NoriClient> => {
   const options: NoriClientOptions = { endpoints: shared.nodeIds.map(clientAddress), timeoutMs: TIMEOUT_MS };
   const { connect } = shared.net.of(process);
-  const dispatcher = new Dispatcher({ ...resolveOptions(options), dial: connect as never });
+  const dial = (to) =>
+    // Only an upgrade's socket has no TCP keepalive.
+    to.keepAlive
+      ? connect(to)
+      : connect(to).once('data', (head) => head.includes(' 101 ') && shared.count('pipeline upgraded'));
+  const dispatcher = new Dispatcher({ ...resolveOptions(options), dial: dial as never });
   await dispatcher.start();
   return Reflect.construct(NoriClient, [dispatcher, shared.hasher]);
 };

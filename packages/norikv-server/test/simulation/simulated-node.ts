@@ -71,6 +71,7 @@ export interface SharedState {
   readonly router: Router;
   readonly splits: Splits | undefined;
   readonly profile: Profile;
+  readonly count: (event: 'pipeline upgraded') => void;
   /** The version that callers have seen of each value, by its label. */
   readonly versions: Map<string, string>;
   /** Recorded only in profiles that take backups or repair themselves. */
@@ -434,6 +435,7 @@ export class SimulatedNode {
           metrics,
           readiness,
           quorum: deps.quorum,
+          pipelineUpgrade: this.#shared.profile.settings?.pipelineUpgrade,
           address,
           createServer,
         });

@@ -167,6 +167,7 @@ export class Simulation {
       wires: this.wires,
       net: this.#net,
       endpoints: new Map(),
+      count: (event) => this.count(event),
       hasher,
       get router() {
         return sim.#router;

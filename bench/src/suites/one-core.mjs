@@ -1,0 +1,95 @@
+import { execFileSync } from 'node:child_process';
+import { FrameGenerator } from '../cluster/frame-generator.mjs';
+import { withVariant } from '../cluster/variants.mjs';
+import { fineMilliseconds, microseconds } from '../figures.mjs';
+import { cpuSecondsOf } from '../process-stats.mjs';
+import { monotonicMicros } from '../runner/profile.mjs';
+import { costRow, rateRow } from '../runner/rows.mjs';
+import { TARGETS } from './targets.mjs';
+
+/** @typedef {import('./targets.mjs').Target} Target */
+/** @typedef {import('../runner/rows.mjs').Plan} Plan */
+
+/** The search covers these multiples of the target rate. */
+const RANGE = { low: 1 / 16, high: 4 };
+
+/** @type {(pid: number, cores?: string) => string} Sets the cores of all threads, or returns those of the process. */
+const affinity = (pid, cores) =>
+  execFileSync('taskset', ['-cp', ...(cores === undefined ? [] : ['-a', cores]), String(pid)], { encoding: 'utf8' })
+    .trim()
+    .split(' ')
+    .at(-1);
+
+/** @type {(list: string) => number[]} For a list such as `0,2-3`. */
+const coresIn = (list) =>
+  list.split(',').flatMap((part) => {
+    const [first, last = first] = part.split('-').map(Number);
+    return Array.from({ length: last - first + 1 }, (_, at) => first + at);
+  });
+
+/** @type {(generator: FrameGenerator, pid: number, target: Target, plan: Plan) => Promise<object>} */
+const highestRate = async (generator, pid, { id, perNodePerS, p95Ms: limitMs }, { steps, windowMs, warmupMs }) => {
+  const offer = (perSecond, ms) => generator.run(id, { count: Math.ceil((perSecond * ms) / 1000), perSecond, limitMs });
+  const warmPerS = perNodePerS / 3;
+  await generator.run(id, {
+    count: Math.ceil((warmPerS * warmupMs) / 1000),
+    perSecond: warmPerS,
+    limitMs: Number.POSITIVE_INFINITY,
+  });
+  let low = RANGE.low * perNodePerS;
+  let high = RANGE.high * perNodePerS;
+  let best = { perSecond: 0, p95Ms: 0, nodeMicros: 0, generatorMicros: 0 };
+  for (let step = 0; step < steps; step++) {
+    const perSecond = Math.sqrt(low * high);
+    const node = cpuSecondsOf(pid);
+    const own = cpuSecondsOf(process.pid);
+    const from = monotonicMicros();
+    const p95Ms = await offer(perSecond, windowMs);
+    if (p95Ms > limitMs) {
+      high = perSecond;
+      continue;
+    }
+    low = perSecond;
+    const microsEach = 1e9 / (perSecond * windowMs);
+    const nodeMicros = microsEach * (cpuSecondsOf(pid) - node);
+    const generatorMicros = microsEach * (cpuSecondsOf(process.pid) - own);
+    best = { perSecond, p95Ms, nodeMicros, generatorMicros, windows: [[from, monotonicMicros()]] };
+  }
+  return best;
+};
+
+/** @type {(target: Target) => import('../runner/rows.mjs').Workload} */
+const workloadOf = (target) => ({
+  id: target.id,
+  variants: ['nori', 'other'],
+  measure: (variant, plan) =>
+    withVariant(variant, plan, async ({ endpoints: [endpoint], pids: [pid] }) => {
+      const allowed = affinity(process.pid);
+      const [first, second] = coresIn(allowed);
+      if (second === undefined) throw new Error('this suite needs two cores');
+      const generator = await FrameGenerator.open(endpoint, plan);
+      try {
+        affinity(pid, String(first));
+        affinity(process.pid, String(second));
+        await generator.run('put', { count: plan.keys, perSecond: 1e6, limitMs: Number.POSITIVE_INFINITY });
+        return await highestRate(generator, pid, target, plan);
+      } finally {
+        affinity(process.pid, allowed);
+        generator.close();
+      }
+    }),
+  rows: [
+    rateRow(`${target.what} within a p95 of ${target.p95Ms} ms`, { goal: target.perNodePerS }),
+    costRow('… their p95', 'p95Ms', fineMilliseconds),
+    costRow("… the node's CPU for each", 'nodeMicros', microseconds),
+    costRow("… the generator's", 'generatorMicros', microseconds),
+  ],
+});
+
+/** @type {import('../runner/rows.mjs').Suite} */
+export const oneCore = {
+  about: "One node on one core, without replication: the highest rate that keeps each design target's p95",
+  full: { rounds: 3, nodes: 1, keys: 100_000, valueBytes: 1024, steps: 6, windowMs: 3000, warmupMs: 4000 },
+  quick: { rounds: 1, keys: 1000, steps: 2, windowMs: 200, warmupMs: 200 },
+  workloads: TARGETS.filter(({ id }) => !id.startsWith('scan')).map(workloadOf),
+};

@@ -380,7 +380,11 @@ def options(client: str, request: Request) -> Request:
     if request.get("callback"):
         TOKENS[client] = request["token"]
         given["token"] = lambda: TOKENS[client]
-    for field, name in (("clusterId", "cluster_id"), ("pendingOperationsMax", "pending_operations_max")):
+    for field, name in (
+        ("clusterId", "cluster_id"),
+        ("pendingOperationsMax", "pending_operations_max"),
+        ("pipelineUpgrade", "pipeline_upgrade"),
+    ):
         if field in request:
             given[name] = request[field]
     if "timeoutMs" in request:

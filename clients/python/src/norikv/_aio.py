@@ -76,11 +76,20 @@ class AsyncClient(Core):
         pending_operations_max: int = OPERATIONS_MAX,
         pending_bytes_max: int = BYTES_MAX,
         lazy: bool = False,
+        pipeline_upgrade: bool = True,
     ) -> None:
         self._should_connect = not to_flag("lazy", lazy)
         token = LoopToken(token) if callable(token) else token
         super().__init__(
-            endpoints, timeout, connect_timeout, tls, token, cluster_id, pending_operations_max, pending_bytes_max
+            endpoints,
+            timeout,
+            connect_timeout,
+            tls,
+            token,
+            cluster_id,
+            pending_operations_max,
+            pending_bytes_max,
+            pipeline_upgrade,
         )
 
     @explained
@@ -860,6 +869,7 @@ def connect(  # asyncio only
     pending_operations_max: int = OPERATIONS_MAX,
     pending_bytes_max: int = BYTES_MAX,
     lazy: bool = False,
+    pipeline_upgrade: bool = True,
 ) -> Connecting:
     """Connects to a cluster from asyncio: ``async with norikv.connect("127.0.0.1:7447") as db``.
 
@@ -874,6 +884,7 @@ def connect(  # asyncio only
     :param pending_operations_max: with this many unsettled operations, a call waits for room until its deadline
     :param pending_bytes_max: the same limit for the bytes of their keys and values
     :param lazy: do not wait for a node. The first call connects, and raises the errors below.
+    :param pipeline_upgrade: move a busy stream from gRPC to a faster connection of its own, if its node offers that
     :raises ClusterMismatchError: the endpoints belong to different clusters, or not to ``cluster_id``
     :raises UnauthenticatedError: a node rejected the token, or requires a token or TLS
     :raises UnavailableError: no node was reachable within ``connect_timeout``, or no certificate was accepted
@@ -889,5 +900,6 @@ def connect(  # asyncio only
             pending_operations_max=pending_operations_max,
             pending_bytes_max=pending_bytes_max,
             lazy=lazy,
+            pipeline_upgrade=pipeline_upgrade,
         )
     )

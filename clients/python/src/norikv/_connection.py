@@ -4,7 +4,7 @@ import contextlib
 import logging
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from functools import partial
 from typing import Any, Optional
 
@@ -15,11 +15,12 @@ from ._health import SILENCE
 from ._hedge import hedged
 from ._messages import HealthCheckResponse, ResultFrame, WatchClusterResponse
 from ._nodes import Candidate, Node, Stream
-from ._process import Process, Signal
+from ._process import Process, Signal, wait_until
 from ._tokens import Postponed
 from ._transport import Ending, Reconnection, Transport
+from ._upgrade import REFUSAL_TIME, OnChecked, Upgrade
+from ._upgrade_wire import PIPELINE
 
-_PIPELINE = "/norikv.v1.Kv/Pipeline"
 _WATCH_CLUSTER = "/norikv.v1.Meta/WatchCluster"
 _HEALTH_CHECK = "/grpc.health.v1.Health/Check"
 
@@ -41,7 +42,8 @@ _log = logging.getLogger("norikv")
 class Connection(threading.Thread):
     """Keeps a stream open to one endpoint. Each attempt has its own channel, and checks the cluster ID on it.
 
-    This thread receives. gRPC sends from a thread of its own, which iterates over ``_requests``.
+    This thread receives. gRPC sends from a thread of its own, which iterates over ``_requests``. If the node
+    offers it, an ``Upgrade`` takes over from both.
 
     The connection of a ``candidate`` makes one attempt. If that takes over, the endpoint's former connection ends with
     its stream.
@@ -67,8 +69,10 @@ class Connection(threading.Thread):
         self._process = process
         self._handshake_timeout = _HANDSHAKE_TIMEOUT
         self._channel: Any = None
+        self._upgrades: list[Upgrade] = []
+        """That of the current stream, and earlier ones that still wait for a name server."""
         self._lock = threading.Lock()
-        """Keeps the channel from being replaced after it was closed."""
+        """Keeps the channel from being replaced, and an upgrade from starting, after the connection was closed."""
         self._is_closed = self._is_replaced = False
         self._closing = Signal()
         self.hurry = Signal()
@@ -80,6 +84,8 @@ class Connection(threading.Thread):
             channel, self._channel = self._channel, None
         self._closing.set()
         self.hurry.set()
+        for upgrade in self._upgrades:
+            upgrade.close()
         if channel is not None:
             channel.close()
 
@@ -91,6 +97,7 @@ class Connection(threading.Thread):
             if self.candidate is not None:
                 self._dispatcher.candidate_failed(self._node, self.candidate)
             self.close()
+            wait_until(lambda: all(upgrade.is_finished for upgrade in self._upgrades))
             self.is_running, self.is_finished = False, True
 
     def _reconnect(self) -> None:
@@ -110,7 +117,7 @@ class Connection(threading.Thread):
             if not self._closing.wait(pause):
                 self.hurry.wait(reconnection.delay - pause)
 
-    def _probe(self, stream: Stream, on_result: Callable[[Stream, Optional[bool], float], None]) -> None:
+    def _probe(self, stream: Stream, on_result: OnChecked) -> None:
         started = time.monotonic()
 
         def report(call: Any) -> None:
@@ -157,7 +164,10 @@ class Connection(threading.Thread):
         self, channel: Any, cluster_id: str, revision: int, metadata: tuple[tuple[str, str], ...]
     ) -> tuple[Ending, bool]:
         headers = (*metadata, *_NOTICES, ("norikv-cluster-id", cluster_id))
-        call, stream, started = self._open_stream(channel, revision, headers)
+        may_upgrade = self._transport.may_upgrade()
+        asking = (("norikv-upgrade-notices", "1"),) if may_upgrade else ()
+        call, stream, started = self._open_stream(channel, revision, headers + asking)
+        upgrade: Optional[Upgrade] = None
         stream.probe = partial(self._probe, stream, self._dispatcher.probed)
         stream.measure = partial(self._probe, stream, self._dispatcher.measured)
         ending, is_open = Ending("the node ended the stream"), False
@@ -175,12 +185,19 @@ class Connection(threading.Thread):
                     return Ending("its cluster was replaced"), False
                 self.candidate = None
             for message in call:
-                self._dispatcher.receive(stream, ResultFrame.FromString(message))
+                if upgrade is not None and upgrade.has_moved:
+                    continue
+                frame = ResultFrame.FromString(message)
+                self._dispatcher.receive(stream, frame)
                 if stream.node.stream is not stream:
                     break
+                if may_upgrade and upgrade is None and frame.HasField("upgrade_offer"):
+                    upgrade = self._start_upgrade(stream, headers, frame.upgrade_offer)
         except Exception as failure:
             ending = self._ending(failure)
         finally:
+            if upgrade is not None:
+                ending = upgrade.outlast_grpc() or ending
             self._dispatcher.lost(stream, ending.reason)
             self._is_replaced = stream.node.is_replaced
             # These references would form cycles that keep gRPC running.
@@ -188,6 +205,21 @@ class Connection(threading.Thread):
             call.cancel()
             stream.wake()
         return ending, is_open
+
+    def _start_upgrade(self, stream: Stream, headers: tuple[tuple[str, str], ...], offer: int) -> Optional[Upgrade]:
+        node, now = self._node, time.monotonic()
+        with self._lock:
+            if self._is_closed or now < node.upgrade_due_at:
+                return None
+            node.upgrade_due_at = now + REFUSAL_TIME
+            headers += (("norikv-upgrade-offer", str(offer)),)
+            upgrade = Upgrade(node, stream, headers, self._transport, self._dispatcher)
+            try:
+                upgrade.start()
+            except RuntimeError:
+                return None  # The process is out of threads.
+            self._upgrades = [*(each for each in self._upgrades if not each.is_finished), upgrade]
+            return upgrade
 
     def _open_stream(
         self, channel: Any, revision: int, headers: tuple[tuple[str, str], ...]
@@ -198,7 +230,7 @@ class Connection(threading.Thread):
         def start() -> Any:
             work, started = Signal(), time.monotonic()
             stream = Stream(self._node, work.set, revision)
-            call = channel.stream_stream(_PIPELINE)(self._requests(stream, work), metadata=headers)
+            call = channel.stream_stream(PIPELINE)(self._requests(stream, work), metadata=headers)
             stream.cancel = call.cancel
             opened.append((call, stream, started))
             return call
@@ -230,6 +262,8 @@ class Connection(threading.Thread):
         if not work.wait(self._handshake_timeout):
             stream.cancel()
         while stream.node.stream is stream:
+            if not stream.frames.attempts and any(each.stream is stream and each.move() for each in self._upgrades):
+                return
             if (frame := self._dispatcher.take(stream)) is not None:
                 yield frame
                 del frame

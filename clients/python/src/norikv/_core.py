@@ -8,7 +8,7 @@ import warnings
 from collections.abc import Iterator
 from typing import Any, Optional, Union
 
-from ._arguments import to_limit, to_seconds
+from ._arguments import to_flag, to_limit, to_seconds
 from ._cluster_id import parse_cluster_id
 from ._endpoints import Endpoints
 from ._engine import Engine, Sessions, Settings, Timer
@@ -47,11 +47,14 @@ class Core:
         cluster_id: Optional[str],
         pending_operations_max: int,
         pending_bytes_max: int,
+        pipeline_upgrade: bool,
     ) -> None:
+        connect_seconds = to_seconds("connect_timeout", connect_timeout)
+        upgrade_timeout = connect_seconds if to_flag("pipeline_upgrade", pipeline_upgrade) else 0
         settings = Settings(
-            Transport(endpoints, tls, token, os.environ),
+            Transport(endpoints, tls, token, os.environ, upgrade_timeout),
             to_seconds("timeout", timeout),
-            to_seconds("connect_timeout", connect_timeout),
+            connect_seconds,
             to_limit("pending_operations_max", pending_operations_max),
             to_limit("pending_bytes_max", pending_bytes_max),
         )

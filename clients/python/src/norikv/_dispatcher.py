@@ -283,6 +283,12 @@ class Dispatcher:
             if sent_at >= 0:
                 stream.response_time.observe(sent_at, self._awake)
 
+    def heard(self, stream: Stream) -> None:
+        """Records bytes that complete no frame. They show that the node lives, while a probe may wait behind others."""
+        with self._changing():
+            if stream.node.stream is stream:
+                stream.node.health.responded(self._awake)
+
     def probed(self, stream: Stream, is_serving: Optional[bool], round_trip: float) -> None:
         with self._changing():
             if stream.node.stream is stream:

@@ -1,5 +1,6 @@
 """The state of a client's endpoints: which can take an operation, and what to report if none can."""
 
+import math
 from collections import OrderedDict
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any, Optional
@@ -47,6 +48,8 @@ class Node:
         self.refused: dict[Operation, NoriError] = {}
         """The operations that no node had a quorum for, while they wait for the candidate."""
         self.replacements = 0
+        self.upgrade_due_at = -math.inf
+        """Until then, offers to upgrade a stream are ignored. The connections keep this, without the lock."""
         self.successor: Optional[Node] = None
         """For a replaced stream: its endpoint."""
 
@@ -89,7 +92,7 @@ class Stream:
             self.role = frame.role
         if frame.HasField("no_quorum"):
             self.node.health.note_quorum(now, frame.no_quorum)
-        elif not frame.HasField("role"):
+        elif not (frame.HasField("role") or frame.HasField("upgrade_offer")):
             self.node.health.expect_download(awake, frame.next_frame_bytes)
 
     def is_healthy_leader(self) -> bool:

@@ -66,6 +66,7 @@ class Client(Core):
     :param pending_operations_max: with this many unsettled operations, a call waits for room until its deadline
     :param pending_bytes_max: the same limit for the bytes of their keys and values
     :param lazy: do not wait for a node. The first call connects, and raises the errors below.
+    :param pipeline_upgrade: move a busy stream from gRPC to a faster connection of its own, if its node offers that
     :raises ClusterMismatchError: the endpoints belong to different clusters, or not to ``cluster_id``
     :raises UnauthenticatedError: a node rejected the token, or requires a token or TLS
     :raises UnavailableError: no node was reachable within ``connect_timeout``, or no certificate was accepted
@@ -84,9 +85,18 @@ class Client(Core):
         pending_operations_max: int = OPERATIONS_MAX,
         pending_bytes_max: int = BYTES_MAX,
         lazy: bool = False,
+        pipeline_upgrade: bool = True,
     ) -> None:
         super().__init__(
-            endpoints, timeout, connect_timeout, tls, token, cluster_id, pending_operations_max, pending_bytes_max
+            endpoints,
+            timeout,
+            connect_timeout,
+            tls,
+            token,
+            cluster_id,
+            pending_operations_max,
+            pending_bytes_max,
+            pipeline_upgrade,
         )
         try:
             if not to_flag("lazy", lazy):

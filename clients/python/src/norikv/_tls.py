@@ -67,6 +67,23 @@ class Trust:
         """The trusted certificates as PEM. Empty if Python finds no system trust store."""
         return self._pem if self._file is None else self._file.read()
 
+    def name_of(self, host: str) -> str:
+        """The name that the certificate of a host must contain."""
+        return self.server_name or host.partition("%")[0]
+
+    def context(self, protocol: str) -> ssl.SSLContext:
+        """Returns a context that verifies nodes as gRPC does, and asks for a protocol by its ALPN name."""
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.minimum_version = ssl.TLSVersion.TLSv1_2
+        context.set_alpn_protocols([protocol])
+        # Like gRPC, trust an intermediate CA without its root.
+        context.verify_flags |= _PARTIAL_CHAIN
+        if roots := self.roots():
+            context.load_verify_locations(cadata=roots)
+        else:
+            context.load_default_certs()
+        return context
+
     def diagnose(self, address: str) -> Optional[str]:
         """Returns why TLS to ``address`` cannot succeed, or ``None`` if the failure may be transient. Blocks.
 
@@ -74,16 +91,9 @@ class Trust:
         this method repeats the handshake with the ``ssl`` module. It sends no request.
         """
         host, port = split_address(address)
-        name = self.server_name or host.partition("%")[0]
-        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-        context.set_alpn_protocols(["h2"])
-        # Like gRPC, trust an intermediate CA without its root.
-        context.verify_flags |= _PARTIAL_CHAIN
+        name = self.name_of(host)
         try:
-            if roots := self.roots():
-                context.load_verify_locations(cadata=roots)
-            else:
-                context.load_default_certs()
+            context = self.context("h2")
             with socket.create_connection((host, port), _PROBE_TIMEOUT) as connection:
                 context.wrap_socket(connection, server_hostname=name).close()
         except ssl.SSLCertVerificationError as failure:

@@ -9,8 +9,12 @@ import grpc
 
 from ._endpoints import Endpoints, is_loopback, parse_endpoints
 from ._errors import error
+from ._sockets import can_replace_grpc
 from ._tls import Tls, resolve_trust
 from ._tokens import AsyncToken, resolve_token
+
+KEEPALIVE_TIME = 3
+KEEPALIVE_TIMEOUT = 5
 
 _CHANNEL_OPTIONS = (
     # Connect to nodes directly, even if the environment names an outbound proxy.
@@ -22,9 +26,9 @@ _CHANNEL_OPTIONS = (
     ("grpc.enable_retries", 0),
     # Replace a connection on which no byte has arrived for 8 seconds: behind a load balancer, the next may reach
     # another node. Newer gRPC versions use ping_timeout_ms, older ones keepalive_timeout_ms.
-    ("grpc.keepalive_time_ms", 3000),
-    ("grpc.keepalive_timeout_ms", 5000),
-    ("grpc.http2.ping_timeout_ms", 5000),
+    ("grpc.keepalive_time_ms", KEEPALIVE_TIME * 1000),
+    ("grpc.keepalive_timeout_ms", KEEPALIVE_TIMEOUT * 1000),
+    ("grpc.http2.ping_timeout_ms", KEEPALIVE_TIMEOUT * 1000),
     ("grpc.http2.max_pings_without_data", 0),
     # Fixed windows, because the pings that would size them time out behind a large response on a slow link.
     ("grpc.http2.bdp_probe", 0),
@@ -66,7 +70,10 @@ class Transport:
         tls: Union[bool, Tls, None],
         token: Optional[AsyncToken],
         environment: Mapping[str, str],
+        upgrade_timeout: float = 0,
     ) -> None:
+        self.upgrade_timeout = upgrade_timeout
+        """How long an address has to accept an upgrade. With 0, streams stay on gRPC."""
         self.addresses, scheme = parse_endpoints(endpoints)
         self.trust = resolve_trust(tls, scheme, environment)
         self.token = resolve_token(token, environment)
@@ -87,6 +94,10 @@ class Transport:
             options.append(("grpc.ssl_target_name_override", self.trust.server_name))
         credentials = grpc.ssl_channel_credentials(self.trust.roots().encode() or None)
         return _plain_channel(grpc.secure_channel, address, credentials, options)
+
+    def may_upgrade(self) -> bool:
+        """Whether a stream may leave gRPC. Without roots, gRPC trusts CAs of its own, which ``ssl`` does not know."""
+        return self.upgrade_timeout > 0 and can_replace_grpc() and (self.trust is None or bool(self.trust.roots()))
 
     def ending(self, details: Optional[str], code: Any) -> Ending:
         """Interprets the status of an ended stream."""

@@ -1,6 +1,8 @@
 """The programs of test_deployments.py, each for a process of its own: ``deployments.py NAME ADDRESS``."""
 
 import contextlib
+import ctypes
+import gc
 import itertools
 import multiprocessing
 import os
@@ -80,6 +82,30 @@ def fork_and_exit_while_watching() -> None:
     assert not next(watch).synced
     db.put("after", "1")
     threading.Thread(target=next, args=(watch,), daemon=True).start()
+
+
+def fork_upgraded() -> None:
+    """Forks as a server written in C does, and then as Python does."""
+
+    def upgraded_stream() -> object:
+        streams = db._sessions.calls.dispatcher.nodes.streams
+        while not any(getattr(thread, "has_moved", False) for thread in threading.enumerate()):
+            db.get("busy")
+        return streams[0]
+
+    db = connect()
+    stream = upgraded_stream()
+    if (child := ctypes.PyDLL(None).fork()) == 0:
+        db.close()
+        db = None
+        gc.collect()
+        os._exit(0)
+    assert os.waitpid(child, 0) == (child, 0)
+    db.put("after the fork in C", "1")
+    assert upgraded_stream() is stream
+    in_child(lambda: (db.put("child", "1"), upgraded_stream()))
+    assert upgraded_stream() is not stream
+    db.close()
 
 
 def patch_late() -> None:

@@ -111,17 +111,19 @@ class FakeNode:
 
     def _pipeline(self, requests: Iterator[bytes], context: Any) -> Iterator[bytes]:
         context.send_initial_metadata((("date", "today"),))
-        for message in requests:
-            frame, results = OperationFrame.FromString(message), ResultFrame(term=1)
-            self.frames.append(frame)
-            for row, key in enumerate(frame.keys):
-                if key.startswith(b"silent"):
-                    self.silent_keys.put(key)
-                    continue
-                results.ids.append(frame.first_id + row)
-                results.statuses += b"\0" if frame.kinds[row] == 2 else b"\1"
-                results.indexes.append(next(self._indexes))
-            yield results.SerializeToString()
+        yield from map(self.serve, requests)
+
+    def serve(self, message: bytes) -> bytes:
+        frame, results = OperationFrame.FromString(message), ResultFrame(term=1)
+        self.frames.append(frame)
+        for row, key in enumerate(frame.keys):
+            if key.startswith(b"silent"):
+                self.silent_keys.put(key)
+                continue
+            results.ids.append(frame.first_id + row)
+            results.statuses += b"\0" if frame.kinds[row] == 2 else b"\1"
+            results.indexes.append(next(self._indexes))
+        return results.SerializeToString()
 
 
 def eventually(condition: Callable[[], object]) -> None:

@@ -99,15 +99,20 @@ class Dispatcher:
                 try:
                     yield
                 finally:
-                    for call in self._admission.admitted():
-                        self._enqueue(call)
-                    if self._connecting:
-                        self._check_connecting()
-                    self._wake_sender()
-                    ended, self._ended = self._ended, []
+                    ended = self._settle()
         finally:
-            for notify, calls in groupby(ended, attrgetter("notify")):
-                notify(list(calls))
+            _notify(ended)
+
+    def _settle(self) -> list[Call]:
+        """Completes a change, and returns the calls that it has ended."""
+        if self._admission.waiting:
+            for call in self._admission.admitted():
+                self._enqueue(call)
+        if self._connecting:
+            self._check_connecting()
+        self._wake_sender()
+        ended, self._ended = self._ended, []
+        return ended
 
     # Callers.
 
@@ -126,10 +131,14 @@ class Dispatcher:
             self._was_used = True
             if self._next_tick == math.inf:
                 self._tick_by(0)
-            if not self.is_closed:
-                self._wake_sender()
-                return
-            self.close()
+            if self.is_closed:
+                return self.close()
+            if len(self.calls) > 1:
+                return self._wake_sender()
+            sender = self._idle_sender()
+        # A sender that woke under the lock would go back to sleep on it. No other call depends on this wake.
+        if sender is not None:
+            sender.wake()
 
     def withdraw(self, call: Call) -> bool:
         """Ends a call whose caller was interrupted or has timed out. Returns whether a write may be applied."""
@@ -252,36 +261,47 @@ class Dispatcher:
 
     def receive(self, stream: Stream, frame: Any) -> None:
         """Applies a ``ResultFrame``. Raises if it is malformed."""
-        with self._changing():
-            node = stream.node
-            if node.stream is not stream:
-                return
-            health, is_answered = node.health, False
-            health.responded(self._awake)
-            if frame.ids:
-                health.transferred_at = min(health.transferred_at, self._awake)
+        # This is _changing without its generator, which costs a lone call several percent.
+        ended: list[Call] = []
+        try:
+            with self._lock:
+                try:
+                    self._receive(stream, frame)
+                finally:
+                    ended = self._settle()
+        finally:
+            _notify(ended)
+
+    def _receive(self, stream: Stream, frame: Any) -> None:
+        node = stream.node
+        if node.stream is not stream:
+            return
+        health, is_answered = node.health, False
+        health.responded(self._awake)
+        if frame.ids:
+            health.transferred_at = min(health.transferred_at, self._awake)
+        else:
+            stream.apply_notice(frame, self._clock(), self._awake)
+        successes, sent_at = 0, -1.0
+        for operation, outcome in stream.frames.decode(frame):
+            is_failure = isinstance(outcome, NoriError)
+            if is_failure and outcome.code in REFUSALS:
+                health.refused(self._clock())
+                if self.nodes.is_last_resort(node):
+                    self._redial(node)
+            elif not is_answered and not (health.needs_quorum and operation.may_be_stale()):
+                is_answered = True
+                health.answered()
+            if is_failure:
+                self._attempt_failed(operation, node, outcome, outcome.code in AMBIGUOUS)
             else:
-                stream.apply_notice(frame, self._clock(), self._awake)
-            successes, sent_at = 0, -1.0
-            for operation, outcome in stream.frames.decode(frame):
-                is_failure = isinstance(outcome, NoriError)
-                if is_failure and outcome.code in REFUSALS:
-                    health.refused(self._clock())
-                    if self.nodes.is_last_resort(node):
-                        self._redial(node)
-                elif not is_answered and not (health.needs_quorum and operation.may_be_stale()):
-                    is_answered = True
-                    health.answered()
-                if is_failure:
-                    self._attempt_failed(operation, node, outcome, outcome.code in AMBIGUOUS)
-                else:
-                    successes += SUCCESSES_PER_COPY if operation.stalls and operation.node == node.address else 1
-                    if operation.attempted_at > sent_at and not operation.hold:
-                        sent_at = operation.attempted_at
-                    self._end(operation, outcome)
-            self._copies.earn(successes)
-            if sent_at >= 0:
-                stream.response_time.observe(sent_at, self._awake)
+                successes += SUCCESSES_PER_COPY if operation.stalls and operation.node == node.address else 1
+                if operation.attempted_at > sent_at and not operation.hold:
+                    sent_at = operation.attempted_at
+                self._end(operation, outcome)
+        self._copies.earn(successes)
+        if sent_at >= 0:
+            stream.response_time.observe(sent_at, self._awake)
 
     def heard(self, stream: Stream) -> None:
         """Records bytes that complete no frame. They show that the node lives, while a probe may wait behind others."""
@@ -437,15 +457,21 @@ class Dispatcher:
 
     def _wake_sender(self) -> None:
         """Wakes one sender unless one is already waking, so that concurrent operations share a frame."""
+        if (stream := self._idle_sender()) is not None:
+            # In this order, a KeyboardInterrupt cannot leave a sleeping sender marked as woken.
+            stream.wake()
+            self._woken = stream
+
+    def _idle_sender(self) -> Optional[Stream]:
+        """The stream to wake for the queued operations, if any. The streams take turns."""
         if (self._queue or self._stale_reads) and self._woken is None:
             streams = self.nodes.streams
             for stream in streams:
                 if stream.is_idle and self._queue_for(stream):
-                    # In this order, a KeyboardInterrupt cannot leave a sleeping sender marked as woken.
-                    stream.wake()
-                    self._woken = stream
-                    streams.sort(key=lambda other: other is self._woken)
-                    return
+                    if stream is not streams[-1]:
+                        streams.sort(key=lambda other: other is stream)
+                    return stream
+        return None
 
     # Failures.
 
@@ -593,6 +619,13 @@ class Dispatcher:
             self._end_connecting(call, copy_error(failure))
             for operation in call.operations:
                 self._end(operation, copy_error(failure))
+
+
+def _notify(ended: list[Call]) -> None:
+    if len(ended) == 1:
+        return ended[0].notify(ended)
+    for notify, calls in groupby(ended, attrgetter("notify")):
+        notify(list(calls))
 
 
 def _queued_since(queue: "OrderedDict[Operation, None]") -> float:

@@ -84,20 +84,29 @@ class Frames:
             first_id=first,
             kinds=bytes(columns.kinds),
             keys=columns.keys,
-            values=columns.values,
-            consistencies=bytes(columns.consistencies) if any(columns.consistencies) else b"",
-            max_stalenesses_ms=columns.max_stalenesses_ms if any(columns.max_stalenesses_ms) else (),
             # Operations submitted together have nearly equal timeouts, so send only the shortest.
             timeouts_ms=(shortest,) if max(timeouts) - shortest <= shortest >> 5 else timeouts,
-            ttl_rows=columns.ttl_rows,
-            ttls_ms=columns.ttls_ms,
-            if_absent_rows=columns.if_absent_rows,
-            if_version_rows=columns.if_version_rows,
-            if_version_terms=columns.if_version_terms,
-            if_version_indexes=columns.if_version_indexes,
-            scans=columns.scans,
-            txns=columns.txns,
         )
+        # Even an empty column takes time to set, and most are empty.
+        if any(columns.consistencies):
+            frame.consistencies = bytes(columns.consistencies)
+        if any(columns.max_stalenesses_ms):
+            frame.max_stalenesses_ms.extend(columns.max_stalenesses_ms)
+        if columns.values:
+            frame.values.extend(columns.values)
+        if columns.ttl_rows:
+            frame.ttl_rows.extend(columns.ttl_rows)
+            frame.ttls_ms.extend(columns.ttls_ms)
+        if columns.if_absent_rows:
+            frame.if_absent_rows.extend(columns.if_absent_rows)
+        if columns.if_version_rows:
+            frame.if_version_rows.extend(columns.if_version_rows)
+            frame.if_version_terms.extend(columns.if_version_terms)
+            frame.if_version_indexes.extend(columns.if_version_indexes)
+        if columns.scans:
+            frame.scans.extend(columns.scans)
+        if columns.txns:
+            frame.txns.extend(columns.txns)
         if traces:
             frame.trace_rows.extend(traces)
             frame.traceparents.extend(traces.values())
@@ -107,16 +116,18 @@ class Frames:
             frame.sequences.extend(sequences)
             if any(ages):
                 frame.ages_ms.extend(ages)
-            frame.atomic_starts.extend(starts)
-            frame.atomic_counts.extend(counts)
+            if starts:
+                frame.atomic_starts.extend(starts)
+                frame.atomic_counts.extend(counts)
         encoded: bytes = frame.SerializeToString()
         return encoded
 
     def decode(self, frame: Any) -> Iterator[tuple[Operation, Outcome]]:
         """Yields the attempts that a ``ResultFrame`` completes, with their outcomes. Raises if it is malformed."""
-        values, errors = iter(frame.values), iter(frame.errors)
-        expiries_ms = dict(zip(frame.expiry_rows, frame.expiries_ms))
-        columns = zip(frame.ids, frame.statuses, frame.terms or repeat(frame.term), frame.indexes)
+        # Iterating over a repeated field ends with an exception, which costs more than a slice.
+        values, errors = iter(frame.values[:]), iter(frame.errors[:])
+        expiries_ms = dict(zip(frame.expiry_rows, frame.expiries_ms)) if frame.expiry_rows else {}
+        columns = zip(frame.ids[:], frame.statuses, frame.terms or repeat(frame.term), frame.indexes)
         for row, (id_, status, term, index) in enumerate(columns):
             batch: Optional[_Batch] = self._batches.pop(id_, None)
             first_id = id_ if batch is None else batch.first_id

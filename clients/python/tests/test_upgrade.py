@@ -155,6 +155,15 @@ class UpgradeTest(unittest.TestCase):
             offers = self.node.offers
             eventually(lambda: self.node.offers > offers)
 
+    def test_a_stream_that_is_replaced_before_it_could_move_does_not_count_as_a_refusal(self) -> None:
+        self.node.is_accepting.clear()
+        db = self.connect()
+        threading.Thread(target=self.assertRaises, args=(norikv.NoriError, db.put, "silent", "1")).start()
+        eventually(self.node.keys)
+        self.node.is_accepting.set()
+        eventually(lambda: self.node.offers > 1)
+        eventually(lambda: len(self.node.requests) > 1)
+
     def test_an_interrupt_within_a_frame_leaves_the_connection_intact(self) -> None:
         def interrupt() -> None:
             eventually(lambda: self.node.largest_frame > 500_000)

@@ -4,6 +4,7 @@ import contextlib
 import itertools
 import socket
 import struct
+import threading
 import unittest
 from collections.abc import Iterator
 from typing import Any
@@ -45,6 +46,8 @@ class UpgradingNode(Relay):
         self.largest_frame = 0
         """The size of the largest that has begun to arrive on an upgraded connection."""
         self.responds = self.grants_credit = True
+        self.is_accepting = threading.Event()
+        self.is_accepting.set()
         super().__init__(test, self._node.address)
 
     @property
@@ -58,6 +61,7 @@ class UpgradingNode(Relay):
             request = client.recv(65536)
             self.requests.append(request)
             if b"norikv-upgrade-offer: %d\r\n" % self._node.offer in request:
+                self.is_accepting.wait(60)
                 self._send(client, ACCEPTANCE)
                 self._serve(client)
 

@@ -65,7 +65,7 @@ class Upgrade(threading.Thread):
         self._poller = Poller()
         self._lock = threading.Lock()
         """Decides between the move and the end of either connection."""
-        self._is_open = False
+        self._is_open = self._has_result = False
         self._is_carrying = False
         """This thread has noticed the move."""
         self._ending = Ending("the connection was closed")
@@ -85,7 +85,7 @@ class Upgrade(threading.Thread):
     def move(self) -> bool:
         """Takes the stream over, if the connection is open. The caller is its sender, with nothing in flight."""
         with self._lock:
-            if not self._is_open or self._poller.is_cancelled:
+            if not self._is_open or self._poller.is_cancelled or self.stream.node.is_replaced:
                 return False
             stream, dispatcher = self.stream, self._dispatcher
             stream.wake = self._poller.wake
@@ -100,9 +100,6 @@ class Upgrade(threading.Thread):
         """Call when the gRPC stream has ended. If the stream has moved, waits for its end and returns the reason."""
         with self._lock:
             if not self.has_moved:
-                if self._is_open:
-                    # The end of the stream says nothing against the upgrade.
-                    self._node.upgrade_due_at = -math.inf
                 self.close()
                 return None
         self._finished.wait()
@@ -129,7 +126,10 @@ class Upgrade(threading.Thread):
             self._ending = Ending(f"invalid response: {failure!r}")
         finally:
             with self._lock:
-                self._is_open = False
+                was_open, self._is_open = self._is_open, False
+            is_unwanted = self._poller.is_cancelled or self.stream.node.stream is not self.stream
+            if was_open and not self._has_result and (self.has_moved or not is_unwanted):
+                self._node.upgrade_due_at = time.monotonic() + REFUSAL_TIME
             self._poller.close()
             if self.has_moved:
                 # The connection's thread may still be reading a gRPC stream that has gone silent.
@@ -248,8 +248,7 @@ class Upgrade(threading.Thread):
     def _read_frame(self, body: bytes) -> None:
         frame = ResultFrame.FromString(body)
         if self._is_carrying:
-            if frame.ids:
-                self._node.upgrade_due_at = -math.inf
+            self._has_result = self._has_result or bool(frame.ids)
             self._dispatcher.receive(self.stream, frame)
         elif frame.ids:
             raise WireError("a result before any operation")
@@ -259,6 +258,9 @@ class Upgrade(threading.Thread):
     def _read_pong(self, is_ready: bool) -> None:
         if self._pinged_at is None:
             return
+        if not self._is_open:
+            # If the stream is replaced before it can move, the next must not ignore its only offer.
+            self._node.upgrade_due_at = -math.inf
         round_trip, checks = time.monotonic() - self._pinged_at, self._checks
         self._is_open, self._pinged_at, self._checks = True, None, []
         for on_checked in checks:

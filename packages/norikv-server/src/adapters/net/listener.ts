@@ -65,6 +65,8 @@ export class Listener {
   readonly #capacity: PortCapacity;
   /** With a reserve: the sockets without a valid token, oldest first. */
   readonly #anonymous = new Set<Socket>();
+  /** Those of them whose token has been refused. */
+  readonly #unwanted = new Set<Socket>();
   #onEmpty: (() => void) | undefined;
 
   constructor(name: PortName, options: ListenerOptions, connections: Gauge, capacity: PortCapacity) {
@@ -117,8 +119,9 @@ export class Listener {
   accept(tcp: Socket, serve: (socket: Socket) => void): void {
     const { tls } = this.#options;
     if (this.sockets.size >= this.limit + this.reserve) {
-      // A connection without a token yields to the new one, which may be an admin's.
-      const [refused = tcp] = this.#anonymous;
+      // A connection without a token yields to the new one, which may be an admin's. Those that were refused go first,
+      // or a client that keeps reconnecting would push out others during their handshake.
+      const [refused = tcp] = this.#unwanted.size > 0 ? this.#unwanted : this.#anonymous;
       refused.destroy();
       this.countRefused();
       if (refused === tcp) return;
@@ -170,8 +173,14 @@ export class Listener {
   }
 
   setAnonymous(socket: Socket, isAnonymous: boolean): void {
+    this.#unwanted.delete(socket);
     if (!isAnonymous) this.#anonymous.delete(socket);
     else if (this.#capacity.hasReserve && this.sockets.has(socket)) this.#anonymous.add(socket);
+  }
+
+  /** Makes an anonymous connection the first to yield. */
+  setUnwanted(socket: Socket): void {
+    if (this.#anonymous.has(socket)) this.#unwanted.add(socket);
   }
 
   #track(socket: Socket): void {
@@ -184,7 +193,7 @@ export class Listener {
 
   #forget(socket: Socket): void {
     if (!this.sockets.delete(socket)) return;
-    this.#anonymous.delete(socket);
+    this.setAnonymous(socket, false);
     this.requests.forget(socket);
     this.#connections.add(-1);
     this.#options.connectionLimits?.setOpen(this.#name, this.sockets.size);

@@ -155,7 +155,10 @@ export class Gate {
     const { need } = endpoint;
     if (need !== 'probe') this.#listener.countPlaintext(connection);
     const result = this.#access.authenticate(token, this.#origins.get(connection) ?? UNKNOWN_ORIGIN, endpoint);
-    if (result === undefined || result instanceof Refusal || this.#admit(connection, result)) return result;
+    if (result === undefined || (!(result instanceof Refusal) && this.#admit(connection, result))) return result;
+    const anonymous = this.#anonymous.get(connection);
+    if (anonymous !== undefined) this.#listener.setUnwanted(anonymous.hooks.socket);
+    if (result instanceof Refusal) return result;
     return need === 'probe' || need === 'public' ? result : new Refusal(Promise.resolve(NO_ROOM));
   }
 

@@ -24,6 +24,9 @@ const BUSY_ENTRIES = 3;
 const BUSY_PAUSE_MS = 10;
 /** After subscribers have left, the filter is narrowed within so many seconds. */
 const NARROW_SECONDS = 10;
+/** If new filters have voided all responses of a node for this long, the filter takes every key. */
+const VOIDED_MS = 500;
+const EVERY_KEY = new KeyRanges([], ['']);
 
 export interface Subscriber {
   readonly ranges: KeyRanges;
@@ -86,6 +89,10 @@ export class LiveTail {
   readonly #polls = new Map<string, Poll>();
   /** The nodes whose last poll has failed, was voided, or has left a backlog. */
   readonly #unfinished = new Set<string>();
+  /** By node: since when all its responses have been voided. */
+  readonly #voidedSinceMs = new Map<string, number>();
+  /** The filter is not narrowed before this time. */
+  #wideUntilMs = 0;
   #filter: ChangeFilter = { ranges: NO_RANGES };
   /** Since the filter was last computed from all subscribers. */
   #departures = 0;
@@ -182,10 +189,9 @@ export class LiveTail {
   /** Call about once a second. */
   everySecond(): void {
     this.#recent.age();
-    if (this.#departures === 0) return;
+    if (this.#clock.monotonic() < this.#wideUntilMs || (this.#departures === 0 && this.#wideUntilMs === 0)) return;
     if (4 * this.#departures < this.#subscribers.size && ++this.#seconds < NARROW_SECONDS) return;
-    this.#departures = 0;
-    this.#seconds = 0;
+    this.#departures = this.#seconds = this.#wideUntilMs = 0;
     this.#setFilter([...this.#subscribers]);
   }
 
@@ -245,7 +251,11 @@ export class LiveTail {
       .read(nodeId, { waitMs, bytesMax: POLL_BYTES_MAX, ...filter, groups }, true)
       .catch(() => undefined);
     if (results === undefined) this.#unfinished.add(nodeId);
-    else if (filter === this.#filter) this.#accept(groups, results);
+    else if (filter !== this.#filter) this.#noteVoided(nodeId);
+    else {
+      this.#voidedSinceMs.delete(nodeId);
+      this.#accept(groups, results);
+    }
     const nowMs = this.#clock.monotonic();
     for (const result of results ?? []) {
       if (result.status !== 'ok') continue;
@@ -259,6 +269,17 @@ export class LiveTail {
     };
     if (results?.some(({ status }) => status !== 'unavailable')) again();
     else this.#clock.setTimer(RETRY_DELAY_MS, again, { unref: true });
+  }
+
+  /** If watches start faster than a distant or busy leader responds, no window would ever advance. */
+  #noteVoided(nodeId: string): void {
+    const nowMs = this.#clock.monotonic();
+    const sinceMs = this.#voidedSinceMs.get(nodeId) ?? nowMs;
+    this.#voidedSinceMs.set(nodeId, sinceMs);
+    if (nowMs - sinceMs < VOIDED_MS) return;
+    this.#voidedSinceMs.clear();
+    this.#wideUntilMs = nowMs + 1000 * NARROW_SECONDS;
+    this.#setFilter([this.#filter, { ranges: EVERY_KEY }]);
   }
 
   #accept(groups: readonly GroupRead[], results: readonly GroupChanges[]): void {

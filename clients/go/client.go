@@ -33,14 +33,15 @@ const (
 type Option func(*settings)
 
 type settings struct {
-	timeout   time.Duration
-	dial      []grpc.DialOption
-	tls       tlsSettings
-	token     *string
-	tokenFunc func(context.Context) (string, error)
-	clusterID *string
-	limits    load
-	isLazy    bool
+	timeout     time.Duration
+	dial        []grpc.DialOption
+	tls         tlsSettings
+	token       *string
+	tokenFunc   func(context.Context) (string, error)
+	clusterID   *string
+	limits      load
+	isLazy      bool
+	staysOnGRPC bool
 }
 
 // WithTimeout sets the deadline, including queueing and retries, of operations whose context has none. The default is
@@ -53,7 +54,8 @@ func WithTimeout(timeout time.Duration) Option { return func(s *settings) { s.ti
 func WithLazyConnect() Option { return func(s *settings) { s.isLazy = true } }
 
 // WithDialOptions adds gRPC dial options, such as interceptors. Transport credentials among them replace the TLS
-// options and NORIKV_CERTS_DIR, and an authorization header replaces the token.
+// options and NORIKV_CERTS_DIR, and an authorization header replaces the token. With any dial option, all operations
+// stay on gRPC (see [WithoutPipelineUpgrade]).
 func WithDialOptions(options ...grpc.DialOption) Option {
 	return func(s *settings) { s.dial = append(s.dial, options...) }
 }
@@ -69,7 +71,7 @@ func WithDialOptions(options ...grpc.DialOption) Option {
 //     to the leader. Scans, retries and all other operations go to a shared queue. Of the streams with the best rank,
 //     whichever is idle takes from it (routing.go).
 //  3. Batch. The stream yields to other goroutines until the queues stop growing, then sends one frame. Results are
-//     matched to operations by ID.
+//     matched to operations by ID. A busy stream moves from gRPC to a connection of its own (carriers.go).
 //  4. Redirect. If the node does not respond in time (health.go) or has no quorum, the operation moves to another
 //     node's stream, without waking its caller. A late result of the overdue attempt still counts. The endpoint
 //     may lead to other nodes too, so its stream is also replaced (replace.go).
@@ -131,6 +133,8 @@ type core struct {
 	copies    copyBudget
 	// pipelines holds the endpoints, their workers, and replaced pipelines. Its elements are never overwritten.
 	pipelines []*pipeline
+	// failedUpgrades has the time of the latest upgrade of each address, unless that has delivered a result.
+	failedUpgrades map[string]time.Time
 	// arrivals counts the operations that have been routed.
 	arrivals uint64
 	// shardCount is 0 until a node has sent a usable view.
@@ -212,6 +216,7 @@ func startCore(
 		identity:  identity{first: 1},
 		cluster:   cluster,
 	}
+	c.failedUpgrades = map[string]time.Time{}
 	c.lifetime, c.endLifetime = context.WithCancelCause(context.Background())
 	rand.Read(c.identity.id[:])
 	for _, address := range addresses {

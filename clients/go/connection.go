@@ -19,6 +19,10 @@ const (
 	reconnectMin   = 50 * time.Millisecond
 	reconnectMax   = time.Second
 	windowBytes    = 4 << 20
+	userAgent      = "norikv-go"
+	// A connection that has been quiet for keepaliveAfter is pinged, and closed if it stays so for keepaliveTimeout.
+	keepaliveAfter   = 10 * time.Second
+	keepaliveTimeout = 3 * time.Second
 	// A firewall may block a worker's port for good, and operations do not wait for it.
 	workerReconnectMax = 5 * time.Second
 	// Operations that wait for a new attempt after a refusal shorten the reconnect delay to this.
@@ -44,7 +48,7 @@ func (p *pipeline) newConnection(handshaker *handshaker, streamWindowBytes int32
 	options := []grpc.DialOption{
 		grpc.WithTransportCredentials(handshaker),
 		grpc.WithPerRPCCredentials(security.bearerFor(p.address)),
-		grpc.WithUserAgent("norikv-go"),
+		grpc.WithUserAgent(userAgent),
 		grpc.WithNoProxy(),
 		// Do not query DNS for a service config. Spread clients over the addresses of a host name.
 		grpc.WithDisableServiceConfig(),
@@ -56,7 +60,7 @@ func (p *pipeline) newConnection(handshaker *handshaker, streamWindowBytes int32
 			},
 			MinConnectTimeout: connectTimeout,
 		}),
-		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 3 * time.Second}),
+		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: keepaliveAfter, Timeout: keepaliveTimeout}),
 		grpc.WithInitialWindowSize(streamWindowBytes),
 		grpc.WithInitialConnWindowSize(windowBytes),
 	}
@@ -154,7 +158,7 @@ func (p *pipeline) lost(err error, refusal *Error, worked bool) {
 		p.candidate.cancel()
 		p.candidate = nil
 	}
-	p.lastError, p.refusal, p.tried, p.claims, p.role = err, refusal, !worked, nil, 0
+	p.lastError, p.refusal, p.tried, p.claims, p.role, p.upgraded = err, refusal, !worked, nil, 0, nil
 	failure := errClosed
 	if !c.closed {
 		message := fmt.Sprintf("The connection to %s was lost: %v", p.address, err)

@@ -49,7 +49,7 @@ func (p *pipeline) refreshDistance(now time.Time) {
 }
 
 // measure sends those checks, one after the other, until ctx is done.
-func (p *pipeline) measure(ctx context.Context) {
+func (p *pipeline) measure(ctx context.Context, probe func() probeResult) {
 	mu := &p.client.mu
 	for {
 		select {
@@ -60,7 +60,7 @@ func (p *pipeline) measure(ctx context.Context) {
 		mu.Lock()
 		for range p.distance.checks {
 			mu.Unlock()
-			result := probe(ctx, p.connection, probeTimeout)
+			result := probe()
 			mu.Lock()
 			if !result.isReady {
 				break

@@ -12,6 +12,8 @@ import (
 	"github.com/norikv/norikv/clients/go/norikvpb"
 )
 
+const pipelineMethod = "/norikv.v1.Kv/Pipeline"
+
 // clusterHeader makes a node of another cluster refuse a stream. gRPC or a load balancer may open the stream on another
 // connection than the one on which the client has read the ID.
 const clusterHeader = "norikv-cluster-id"
@@ -57,8 +59,11 @@ func (p *pipeline) open(ctx context.Context, end context.CancelCauseFunc) (grpc.
 	views.apply(views.latest)
 	headers := metadata.AppendToOutgoingContext(ctx,
 		clusterHeader, views.cluster.String(), quorumNoticesHeader, "1", roleNoticesHeader, "1")
+	if p.mayUpgrade() {
+		headers = metadata.AppendToOutgoingContext(headers, upgradeNoticesHeader, "1")
+	}
 	stream, response, err := hedged(headers, func(ctx context.Context) (grpc.ClientStream, error) {
-		return p.connection.NewStream(ctx, pipelineDesc, "/norikv.v1.Kv/Pipeline")
+		return p.connection.NewStream(ctx, pipelineDesc, pipelineMethod)
 	}, func(stream grpc.ClientStream) (accepted, error) {
 		start := time.Now()
 		header, err := stream.Header()

@@ -74,12 +74,20 @@ type progress struct {
 // track starts to time an attempt. The caller holds core.mu.
 func (p *pipeline) track(o *operation, size int) {
 	p.backlog += size
-	o.progress = progress{p.clock, p.backlog, p.received.Load()}
+	o.progress = progress{p.clock, p.backlog, p.receivedBytes()}
 	p.owesResponse, p.needsQuorum = true, p.needsQuorum || !o.mayBeStale()
 	if !p.isMonitored {
 		p.isMonitored = true
 		signal(p.busy)
 	}
+}
+
+// receivedBytes counts what has arrived on the connection that carries the stream. The caller holds core.mu.
+func (p *pipeline) receivedBytes() int64 {
+	if p.upgraded != nil {
+		return p.upgraded.received.Load()
+	}
+	return p.received.Load()
 }
 
 // avoid lowers the state of a node after a fault. The caller holds core.mu.
@@ -115,7 +123,7 @@ func (p *pipeline) endWatches() {
 //	healthy or avoided ── a probe reports NOT_SERVING ──▶ unready ── a probe reports SERVING ──▶ avoided
 type monitor struct {
 	*pipeline
-	// seen is the value of received at the last tick. quiet is how long a response has been owed since it changed.
+	// seen is the value of receivedBytes at the last tick. quiet is how long a response has been owed since it changed.
 	seen  int64
 	quiet time.Duration
 	// isProbing means that a probe is in flight. unanswered is for how long nothing has arrived during it.
@@ -126,8 +134,10 @@ type monitor struct {
 }
 
 // monitor watches the open stream until ctx is done. It sleeps while the node is healthy and owes no response.
-func (p *pipeline) monitor(ctx context.Context) {
-	m := monitor{pipeline: p, seen: p.received.Load()}
+func (p *pipeline) monitor(ctx context.Context, probe func() probeResult) {
+	p.client.mu.Lock()
+	m := monitor{pipeline: p, seen: p.receivedBytes()}
+	p.client.mu.Unlock()
 	probes := make(chan probeResult, 1)
 	timer := time.NewTimer(tick)
 	defer timer.Stop()
@@ -145,8 +155,7 @@ func (p *pipeline) monitor(ctx context.Context) {
 		case <-timer.C:
 			shouldProbe, isIdle := m.tick()
 			if shouldProbe {
-				connection := p.connection
-				go func() { probes <- probe(ctx, connection, probeTimeout) }()
+				go func() { probes <- probe() }()
 			}
 			if isIdle {
 				busy = p.busy
@@ -161,7 +170,9 @@ func (m *monitor) tick() (shouldProbe, isIdle bool) {
 	m.client.mu.Lock()
 	defer m.client.mu.Unlock()
 	m.clock += tick
-	received := m.received.Load()
+	received := m.receivedBytes()
+	// Views are not among the bytes of an upgraded connection.
+	m.hasNewView = m.hasNewView && m.upgraded == nil
 	if m.hasNewView && !m.hasNewFrame {
 		// A node sends views unasked, also while it has no quorum or its stream is stalled.
 		m.seen = received
@@ -284,14 +295,10 @@ func (m *monitor) probed(result probeResult) {
 	if !result.hasResponse {
 		return
 	}
-	m.seen = m.received.Load()
+	m.seen = m.receivedBytes()
 	m.responded()
 	if !result.isReady || m.lacksQuorum {
-		if m.state != unready {
-			m.leaveAt = m.clock + unreadyWait
-		}
-		m.avoid(unready)
-		m.probeAlternatives()
+		m.noteUnready()
 		return
 	}
 	m.roundTrip = min(m.roundTrip, result.took)
@@ -303,11 +310,20 @@ func (m *monitor) probed(result probeResult) {
 	}
 }
 
+// noteUnready applies the node's report that it is not ready. The caller holds core.mu.
+func (p *pipeline) noteUnready() {
+	if p.state != unready {
+		p.leaveAt = p.clock + unreadyWait
+	}
+	p.avoid(unready)
+	p.probeAlternatives()
+}
+
 // probeAlternatives finds out which nodes could take over the operations of this one. The caller holds core.mu.
-func (m *monitor) probeAlternatives() {
-	for _, each := range m.client.pipelines {
+func (p *pipeline) probeAlternatives() {
+	for _, each := range p.client.pipelines {
 		// A node that owes responses is probed anyway once it is quiet.
-		if m.backlog > 0 && each.backlog == 0 {
+		if p.backlog > 0 && each.backlog == 0 {
 			each.wantsProbe = true
 			signal(each.busy)
 		}

@@ -48,7 +48,7 @@ type pipeline struct {
 	encoding sync.Mutex
 	writer   frameWriter
 	taken    []*operation
-	// received counts the bytes read from the connection, plus one for each frame.
+	// received counts the bytes read from the gRPC connection, plus one for each frame.
 	received atomic.Int64
 	// preferred means that the pipeline takes from the shared queue. It is written under core.mu.
 	preferred atomic.Bool
@@ -62,6 +62,8 @@ type pipeline struct {
 	// end ends the open stream.
 	end       context.CancelCauseFunc
 	lastError error
+	// upgraded is the socket that has taken the place of the gRPC stream (carriers.go), or nil.
+	upgraded *socketCarrier
 	// refusal is the last error if waiting cannot help. tried means that an attempt has failed since refuseQueued.
 	refusal *Error
 	tried   bool
@@ -126,25 +128,24 @@ func (p *pipeline) serve(ctx context.Context) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	var running sync.WaitGroup
-	var end error
-	running.Go(views.follow)
-	running.Go(func() { p.monitor(ctx) })
-	running.Go(func() { p.measure(ctx) })
-	running.Go(func() {
-		end = p.receive(stream)
-		cancel(nil)
+	c := newCarriers(ctx, cancel, p, stream)
+	c.running.Go(func() {
+		views.follow()
+		c.viewsEnded()
 	})
-	err = p.send(ctx, stream)
+	c.running.Go(func() { p.monitor(ctx, c.probe) })
+	c.running.Go(func() { p.measure(ctx, c.probe) })
+	c.running.Go(c.receive)
+	err = p.send(ctx, c)
 	cancel(err)
-	if running.Wait(); err == nil {
-		err = end
+	if c.running.Wait(); err == nil {
+		err = c.end
 	}
 	return true, p.reasonOf(ctx, err)
 }
 
-// send sends queued operations. It returns only encoding errors; receive reports the end of the stream.
-func (p *pipeline) send(ctx context.Context, stream grpc.ClientStream) error {
+// send sends queued operations until ctx is done. It returns only encoding errors.
+func (p *pipeline) send(ctx context.Context, carriers *carriers) error {
 	for {
 		var shared <-chan struct{}
 		if p.takesShared() {
@@ -157,12 +158,16 @@ func (p *pipeline) send(ctx context.Context, stream grpc.ClientStream) error {
 		case <-p.wake:
 		}
 		p.client.gather()
-		message, err := p.nextFrame(stream)
-		if err != nil {
-			return err
-		}
-		if message != nil && stream.SendMsg(message) != nil {
+		if ctx.Err() != nil {
+			// Another pipeline may be waiting for the token that this one has taken.
+			signal(p.client.wake)
 			return nil
+		}
+		carrier := carriers.current()
+		if hasFrame, err := p.encodeNext(carrier); err != nil {
+			return err
+		} else if hasFrame {
+			carrier.flush()
 		}
 	}
 }
@@ -180,17 +185,16 @@ func (c *core) gather() {
 	}
 }
 
-// nextFrame encodes the next frame. It returns nil if there is nothing to send.
-func (p *pipeline) nextFrame(stream grpc.ClientStream) (*grpc.PreparedMsg, error) {
+// encodeNext encodes the next frame. It returns false if there is nothing to send.
+func (p *pipeline) encodeNext(carrier carrier) (bool, error) {
 	p.encoding.Lock()
 	defer p.encoding.Unlock()
 	frame := p.take(time.Now())
 	if frame == nil {
-		return nil, nil
+		return false, nil
 	}
 	defer p.writer.release()
-	message := new(grpc.PreparedMsg)
-	return message, message.Encode(stream, frame)
+	return true, carrier.encode(frame)
 }
 
 // take dequeues as many operations as fit in a frame, and returns that frame or nil.

@@ -5,8 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/grpc"
-
 	"github.com/norikv/norikv/clients/go/norikvpb"
 )
 
@@ -17,20 +15,6 @@ var (
 )
 
 var errMalformed = errors.New("the node sent a malformed result frame")
-
-func (p *pipeline) receive(stream grpc.ClientStream) error {
-	for {
-		frame := new(norikvpb.ResultFrame)
-		if err := stream.RecvMsg(frame); err != nil {
-			return err
-		}
-		// With transport credentials from dial options, the connection's bytes are not counted.
-		p.received.Add(1)
-		if err := p.read(frame); err != nil {
-			return err
-		}
-	}
-}
 
 // read delivers the results of a frame to their operations.
 func (p *pipeline) read(frame *norikvpb.ResultFrame) error {
@@ -55,7 +39,7 @@ func (p *pipeline) read(frame *norikvpb.ResultFrame) error {
 	}
 	if frame.NoQuorum != nil {
 		p.noteQuorum(*frame.NoQuorum)
-	} else if len(frame.Ids) == 0 && frame.Role == nil {
+	} else if len(frame.Ids) == 0 && frame.Role == nil && frame.UpgradeOffer == nil {
 		// The node reports that an upload is making progress.
 		p.transferredAt = p.clock
 	}

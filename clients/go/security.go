@@ -16,6 +16,8 @@ type security struct {
 	token *tokenSource
 	// dial holds the program's dial options, which may replace either.
 	dial []grpc.DialOption
+	// staysOnGRPC forbids any other kind of connection (upgrade.go).
+	staysOnGRPC bool
 }
 
 // resolveSecurity checks the options against the endpoints and the environment. It dials nothing.
@@ -35,7 +37,7 @@ func resolveSecurity(s *settings, addresses []string, scheme string, getenv func
 				"Use TLS: set NORIKV_CERTS_DIR, or pass WithCAFile", token.name, address)
 		}
 	}
-	return &security{trust: trust, token: token, dial: s.dial}, nil
+	return &security{trust: trust, token: token, dial: s.dial, staysOnGRPC: s.staysOnGRPC}, nil
 }
 
 func (s *security) bearerFor(address string) bearer {

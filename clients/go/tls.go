@@ -101,6 +101,17 @@ func resolveTrust(s *settings, scheme string, getenv func(string) string) (*trus
 	return t, nil
 }
 
+// current returns the configuration for a new connection, or nil if the CA file has never been usable. problem is why
+// that file is unusable now.
+func (t *trust) current() (config *tls.Config, problem error) {
+	if config = t.config.Clone(); t.file != nil {
+		if config.RootCAs, problem = t.file.read(); config.RootCAs == nil {
+			return nil, problem
+		}
+	}
+	return config, problem
+}
+
 // handshaker is the default transport credentials of one ClientConn. It keeps the cause of a failed TLS handshake,
 // which gRPC reports only as text.
 type handshaker struct {
@@ -140,14 +151,11 @@ func (h *handshaker) ClientHandshake(
 	if h.trust == nil {
 		return h.TransportCredentials.ClientHandshake(ctx, authority, raw)
 	}
-	config := h.trust.config.Clone()
-	var problem error
-	if h.trust.file != nil {
-		if config.RootCAs, problem = h.trust.file.read(); config.RootCAs == nil {
-			refusal := &Error{Code: ErrUnavailable, Message: fmt.Sprintf("%s %v", h.trust.source, problem)}
-			h.refusal.Store(refusal)
-			return nil, nil, refusal
-		}
+	config, problem := h.trust.current()
+	if config == nil {
+		refusal := &Error{Code: ErrUnavailable, Message: fmt.Sprintf("%s %v", h.trust.source, problem)}
+		h.refusal.Store(refusal)
+		return nil, nil, refusal
 	}
 	conn, info, err := credentials.NewTLS(config).ClientHandshake(ctx, cmp.Or(config.ServerName, authority), raw)
 	h.refusal.Store(h.trust.explain(err, problem))

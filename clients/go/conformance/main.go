@@ -90,6 +90,7 @@ type request struct {
 	Token                *string  `json:"token"`
 	Callback             bool     `json:"callback"`
 	Lazy                 bool     `json:"lazy"`
+	PipelineUpgrade      *bool    `json:"pipelineUpgrade"`
 	ClusterID            *string  `json:"clusterId"`
 	PendingOperationsMax *int     `json:"pendingOperationsMax"`
 }
@@ -268,6 +269,9 @@ func (r request) forConnect() []norikv.Option {
 		}))
 	} else if r.Token != nil {
 		options = append(options, norikv.WithToken(*r.Token))
+	}
+	if r.PipelineUpgrade != nil && !*r.PipelineUpgrade {
+		options = append(options, norikv.WithoutPipelineUpgrade())
 	}
 	if r.Lazy {
 		options = append(options, norikv.WithLazyConnect())

@@ -2406,7 +2406,10 @@ type ResultFrame struct {
 	// if that has at least 64 KiB. A client that cannot see the progress of a download then knows to wait for it.
 	NextFrameBytes uint32 `protobuf:"varint,11,opt,name=next_frame_bytes,json=nextFrameBytes,proto3" json:"next_frame_bytes,omitempty"`
 	// Only in a frame without rows, on a stream with the header `norikv-role-notices`: at the start and at each change.
-	Role          *NodeRole `protobuf:"varint,12,opt,name=role,proto3,enum=norikv.v1.NodeRole,oneof" json:"role,omitempty"`
+	Role *NodeRole `protobuf:"varint,12,opt,name=role,proto3,enum=norikv.v1.NodeRole,oneof" json:"role,omitempty"`
+	// Only in a frame without rows, on a stream with the header `norikv-upgrade-notices`, and at most once: the client may
+	// move the pipeline to an upgraded connection. Its request repeats this number, which identifies the process.
+	UpgradeOffer  *uint32 `protobuf:"varint,13,opt,name=upgrade_offer,json=upgradeOffer,proto3,oneof" json:"upgrade_offer,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2523,6 +2526,13 @@ func (x *ResultFrame) GetRole() NodeRole {
 		return *x.Role
 	}
 	return NodeRole_NODE_ROLE_UNSPECIFIED
+}
+
+func (x *ResultFrame) GetUpgradeOffer() uint32 {
+	if x != nil && x.UpgradeOffer != nil {
+		return *x.UpgradeOffer
+	}
+	return 0
 }
 
 var File_norikv_v1_kv_proto protoreflect.FileDescriptor
@@ -2729,7 +2739,7 @@ const file_norikv_v1_kv_proto_rawDesc = "" +
 	"\n" +
 	"trace_rows\x18\x18 \x03(\rR\ttraceRows\x12\"\n" +
 	"\ftraceparents\x18\x19 \x03(\tR\ftraceparents\x12\x12\n" +
-	"\x04txns\x18\x1a \x03(\fR\x04txnsJ\x04\b\x14\x10\x15J\x04\b\x15\x10\x16\"\x9a\x03\n" +
+	"\x04txns\x18\x1a \x03(\fR\x04txnsJ\x04\b\x14\x10\x15J\x04\b\x15\x10\x16\"\xd6\x03\n" +
 	"\vResultFrame\x12\x10\n" +
 	"\x03ids\x18\x01 \x03(\rR\x03ids\x12\x1a\n" +
 	"\bstatuses\x18\x02 \x01(\fR\bstatuses\x12\x16\n" +
@@ -2745,10 +2755,12 @@ const file_norikv_v1_kv_proto_rawDesc = "" +
 	"\tno_quorum\x18\n" +
 	" \x01(\bH\x00R\bnoQuorum\x88\x01\x01\x12(\n" +
 	"\x10next_frame_bytes\x18\v \x01(\rR\x0enextFrameBytes\x12,\n" +
-	"\x04role\x18\f \x01(\x0e2\x13.norikv.v1.NodeRoleH\x01R\x04role\x88\x01\x01B\f\n" +
+	"\x04role\x18\f \x01(\x0e2\x13.norikv.v1.NodeRoleH\x01R\x04role\x88\x01\x01\x12(\n" +
+	"\rupgrade_offer\x18\r \x01(\rH\x02R\fupgradeOffer\x88\x01\x01B\f\n" +
 	"\n" +
 	"_no_quorumB\a\n" +
-	"\x05_role*X\n" +
+	"\x05_roleB\x10\n" +
+	"\x0e_upgrade_offer*X\n" +
 	"\bViewKind\x12\x19\n" +
 	"\x15VIEW_KIND_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12VIEW_KIND_SNAPSHOT\x10\x01\x12\x19\n" +

@@ -134,7 +134,11 @@ func (c *carriers) upgrade(offer uint32) {
 	if err != nil {
 		return
 	}
-	forgive := sync.OnceFunc(p.forgiveUpgrade)
+	forgive := sync.OnceFunc(func() {
+		p.client.mu.Lock()
+		defer p.client.mu.Unlock()
+		p.forgiveUpgrade()
+	})
 	onFrame := func(frame *norikvpb.ResultFrame) error {
 		// Until the move, the gRPC stream has the same notices.
 		if c.moved.Load() == nil {
@@ -150,6 +154,8 @@ func (c *carriers) upgrade(offer uint32) {
 		p.client.mu.Lock()
 		defer p.client.mu.Unlock()
 		if timeout.Stop() {
+			// The move may wait for a stalled write. A stream that replaces this one meanwhile gets only one offer.
+			p.forgiveUpgrade()
 			c.open.Store(socket)
 		} else if !isReady && p.upgraded != nil {
 			// This may be a heartbeat. Those come too often for the monitor to send a probe.
@@ -158,13 +164,11 @@ func (c *carriers) upgrade(offer uint32) {
 	}
 	err = socket.run(p.upgradeRequest(c.grpc.ClientStream, offer), onFrame, onPong)
 	p.client.mu.Lock()
-	wasOpen := c.open.Swap(nil) != nil
-	p.client.mu.Unlock()
-	if c.moved.Load() != nil {
+	defer p.client.mu.Unlock()
+	if c.open.Store(nil); c.moved.Load() != nil {
 		c.finish(err)
-	} else if wasOpen && c.ctx.Err() != nil {
-		// The end of the pipeline says nothing against the upgrade.
-		forgive()
+	} else if c.ctx.Err() == nil {
+		p.suspectUpgrade()
 	}
 }
 
@@ -193,6 +197,7 @@ func (c *carriers) tryMove() bool {
 			return false
 		}
 	}
+	p.suspectUpgrade()
 	if c.moved.Store(c.open.Swap(nil)); len(p.sent) == 0 {
 		c.leaveGRPC()
 	}

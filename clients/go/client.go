@@ -133,7 +133,7 @@ type core struct {
 	copies    copyBudget
 	// pipelines holds the endpoints, their workers, and replaced pipelines. Its elements are never overwritten.
 	pipelines []*pipeline
-	// failedUpgrades has the time of the latest upgrade of each address, unless that has delivered a result.
+	// failedUpgrades has a time for each address whose latest upgrade has failed, or owes its first pong or result.
 	failedUpgrades map[string]time.Time
 	// arrivals counts the operations that have been routed.
 	arrivals uint64

@@ -45,7 +45,7 @@ func (p *pipeline) mayUpgrade() bool {
 // authority is the address that the program has named. A worker has that of its endpoint.
 func (p *pipeline) authority() string { return cmp.Or(p.endpoint, p).address }
 
-// beginUpgrade reports whether to take an offer. The upgrade then counts as failed until forgiveUpgrade.
+// beginUpgrade reports whether to take an offer.
 func (p *pipeline) beginUpgrade() bool {
 	c := p.client
 	c.mu.Lock()
@@ -53,15 +53,14 @@ func (p *pipeline) beginUpgrade() bool {
 	if failed, ok := c.failedUpgrades[p.address]; ok && time.Since(failed) < upgradeRefusalTime {
 		return false
 	}
-	c.failedUpgrades[p.address] = time.Now()
+	p.suspectUpgrade()
 	return true
 }
 
-func (p *pipeline) forgiveUpgrade() {
-	p.client.mu.Lock()
-	defer p.client.mu.Unlock()
-	delete(p.client.failedUpgrades, p.address)
-}
+// suspectUpgrade counts the upgrade as failed until forgiveUpgrade. The caller of either holds core.mu.
+func (p *pipeline) suspectUpgrade() { p.client.failedUpgrades[p.address] = time.Now() }
+
+func (p *pipeline) forgiveUpgrade() { delete(p.client.failedUpgrades, p.address) }
 
 // dialBeside connects to the IP address of the stream, because a host name may also lead to other nodes.
 func (p *pipeline) dialBeside(ctx context.Context, stream grpc.ClientStream) (*socketCarrier, error) {

@@ -217,6 +217,17 @@ func TestAHeartbeatThatSaysNotReadyCountsWithoutAPing(t *testing.T) {
 	await(db, func(p *pipeline) bool { return p.state != healthy })
 }
 
+func TestAStreamThatReplacesAStalledOneUpgradesToo(t *testing.T) {
+	n := startUpgradingNode(t, listenOnLoopback())
+	db := n.connectAndOffer()
+	startPut(t, db)
+	<-n.frames
+	must((<-n.requests).Write(append([]byte(acceptance), message(messagePong, 1)...)))
+	// The held write keeps the first stream from moving, until a second one gets a copy.
+	n.respond(<-n.frames, &norikvpb.ResultFrame{UpgradeOffer: new(uint32(42))})
+	<-n.requests
+}
+
 func TestCloseEndsAnUpgradeAtEachStage(t *testing.T) {
 	for _, response := range []string{"", acceptance, acceptance + string(message(messagePong, 1))} {
 		n := startUpgradingNode(t, listenOnLoopback())

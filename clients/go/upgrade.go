@@ -6,8 +6,6 @@ import (
 	"crypto/tls"
 	"fmt"
 	"net"
-	"net/http"
-	"net/url"
 	"strings"
 	"time"
 
@@ -26,20 +24,15 @@ const (
 	upgradeRefusalTime = 10 * time.Minute
 )
 
-// proxyFor is replaced by tests.
-var proxyFor = http.ProxyFromEnvironment
-
 // WithoutPipelineUpgrade keeps all operations on gRPC. By default, a busy client moves them to a second, faster
-// connection to the same port, unless it has dial options or HTTPS_PROXY applies to the address.
+// connection to the same port, unless it has dial options.
 func WithoutPipelineUpgrade() Option { return func(s *settings) { s.staysOnGRPC = true } }
 
 // mayUpgrade is false with any dial option, because those are opaque: each could be a dialer or an interceptor.
+// Proxy variables do not matter, because the gRPC connection ignores them too.
 func (p *pipeline) mayUpgrade() bool {
-	if security := p.client.security; security.staysOnGRPC || len(security.dial) > 0 {
-		return false
-	}
-	proxy, err := proxyFor(&http.Request{URL: &url.URL{Scheme: "https", Host: p.authority()}})
-	return proxy == nil && err == nil
+	security := p.client.security
+	return !security.staysOnGRPC && len(security.dial) == 0
 }
 
 // authority is the address that the program has named. A worker has that of its endpoint.

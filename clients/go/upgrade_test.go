@@ -7,7 +7,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"net/url"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -131,15 +130,9 @@ func TestTheUpgradeNeverBypassesTheApplicationsSettings(t *testing.T) {
 		"option":      {WithoutPipelineUpgrade()},
 		"dialer":      {WithDialOptions(dialer)},
 		"interceptor": {WithDialOptions(interceptor)},
-		"proxy":       nil,
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := startUpgradingNode(t, listenOnLoopback())
-			if name == "proxy" {
-				// The environment's settings never apply to loopback.
-				proxyFor = http.ProxyURL(&url.URL{Scheme: "http", Host: n.address})
-				t.Cleanup(func() { proxyFor = http.ProxyFromEnvironment })
-			}
 			db := n.connectAndOffer(options...)
 			db.Close()
 			if n.isAsked.Load() || len(db.failedUpgrades) > 0 || len(n.requests) > 0 {

@@ -85,7 +85,7 @@ const offersAfter = async (client, frames) => {
   return client.frames.flatMap(({ upgradeOffer }) => upgradeOffer ?? []);
 };
 
-test('a busy stream that asks gets one offer, which only its node accepts', async () => {
+test('a busy stream that asks gets one offer, which only its node accepts (rule 29)', async () => {
   const [server, other] = [await start(), await start()];
   const client = grpc(server);
   expect(await offersAfter(client, 15)).toEqual([]);
@@ -174,7 +174,7 @@ test('a pong turns false without a quorum, and when the node is not ready', asyn
   await expect.poll(pong).toBe(0);
 });
 
-test('a node that has no room grants no credit, and says whether it is ready', async () => {
+test('a node that has no room grants no credit, and says whether it is ready (rule 29)', async () => {
   const admission = testAdmission(systemClock, { bufferBytes: 64 * 1024 });
   const server = await start({}, { admission });
   const free = fill(admission, 'requests');
@@ -222,7 +222,7 @@ test('a client that reads nothing gets no more results than a gRPC stream would'
 test.each([
   ['one by one', (open) => open.reduce((last, each) => last.then(each), Promise.resolve())],
   ['at once', (open) => Promise.all(open.map((each) => each()))],
-])('as many clients fit as without upgrades, if they arrive %s', async (_name, run) => {
+])('as many clients fit as without upgrades, if they arrive %s (rule 29)', async (_name, run) => {
   const server = await start({ connectionsMax: 16 });
   const upgraded = [];
   for (let i = 0; i < 9; i++) upgraded.push(await responded(server));

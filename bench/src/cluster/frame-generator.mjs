@@ -2,12 +2,13 @@
 // for each operation. Operations are due at a fixed rate, and their latency counts from then, so a stall hides nothing.
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { request } from 'node:http';
+import { connect } from 'node:net';
 import {
   CONTROL,
   Consistency,
   controlMessage,
   encodeOperationFrame,
+  formatHeaderLines,
   LIMITS,
   MessageSplitter,
   OPERATION_KIND,
@@ -23,6 +24,8 @@ const IN_FLIGHT_MAX = 4096;
 const CONSISTENCIES = { 'get-linearizable': Consistency.LINEARIZABLE, 'get-stale': Consistency.STALE_OK };
 /** A prime, so that successive IDs visit all keys in a scattered order. */
 const STRIDE = 7919;
+const KEY_BYTES = 14;
+const READ_BYTES = 1024 * 1024;
 const NO_BYTES = new Uint8Array(0);
 const LISTS =
   'values sequences agesMs ttlRows ttlsMs ifAbsentRows ifVersionRows ifVersionTerms ifVersionIndexes atomicStarts ' +
@@ -36,8 +39,11 @@ const NO_COLUMNS = {
 
 export class FrameGenerator {
   #socket;
+  /** One buffer each, and one for all reads. Many would cause major GCs, whose pauses would count against the node. */
   #keys;
   #values;
+  #count;
+  #valueBytes;
   #clientId = randomBytes(16);
   #creditBytes = UPGRADE_CREDIT_BYTES;
   #nextId = 1;
@@ -46,22 +52,21 @@ export class FrameGenerator {
 
   /** @type {(endpoint: string, data: { keys: number, valueBytes: number }) => Promise<FrameGenerator>} */
   static async open(endpoint, data) {
-    const headers = { connection: 'upgrade', upgrade: UPGRADE_PROTOCOL };
-    const call = request(`http://${endpoint}/norikv.v1.Kv/Pipeline`, { headers, agent: false }).end();
-    call.on('response', ({ statusCode }) => call.destroy(new Error(`the upgrade failed with status ${statusCode}`)));
-    const [, socket, head] = await once(call, 'upgrade');
-    return new FrameGenerator(socket, head, data);
+    const generator = new FrameGenerator(endpoint, data);
+    await once(generator.#socket, 'upgraded');
+    return generator;
   }
 
   /**
-   * @param {import('node:net').Socket} socket
-   * @param {Buffer} head
+   * @param {string} endpoint
    * @param {{ keys: number, valueBytes: number }} data
    */
-  constructor(socket, head, { keys, valueBytes }) {
-    this.#socket = socket.setNoDelay(true);
-    this.#keys = Array.from({ length: keys }, (_, at) => Buffer.from(`key/${String(at).padStart(10, '0')}`));
-    this.#values = this.#keys.map(() => randomBytes(valueBytes));
+  constructor(endpoint, { keys, valueBytes }) {
+    const names = Array.from({ length: keys }, (_, at) => `key/${String(at).padStart(KEY_BYTES - 4, '0')}`);
+    this.#keys = new Uint8Array(Buffer.from(names.join('')));
+    this.#values = randomBytes(keys * valueBytes);
+    this.#count = keys;
+    this.#valueBytes = valueBytes;
     const decoder = new ResultFrameDecoder();
     const onFrame = (message) => this.#onResults(decoder.decode(message));
     const splitter = new MessageSplitter(onFrame, LIMITS.responseBytesMax, LIMITS.responseBytesMax);
@@ -70,9 +75,21 @@ export class FrameGenerator {
       else if (type === CONTROL.ping) this.#write(controlMessage(CONTROL.pong));
       else if (type === CONTROL.end) socket.destroy(new Error(`the node ended the stream: ${Buffer.from(body)}`));
     };
-    socket.on('data', (chunk) => splitter.push(chunk)).unshift(head);
-    // The node grants its full credit once it has read something.
-    this.#write(controlMessage(CONTROL.ping));
+    // The node sends nothing after its response until it has read a message.
+    let read = (head) => {
+      const text = Buffer.from(head).toString();
+      if (!text.startsWith('HTTP/1.1 101')) return socket.destroy(new Error(`the upgrade failed: ${text}`));
+      read = (chunk) => splitter.push(chunk);
+      this.#write(controlMessage(CONTROL.ping));
+      socket.emit('upgraded');
+    };
+    const buffer = new Uint8Array(READ_BYTES);
+    const { hostname: host, port } = new URL(`http://${endpoint}`);
+    const callback = (bytes) => void read(buffer.subarray(0, bytes));
+    const socket = connect({ host, port: Number(port), noDelay: true, onread: { buffer, callback } });
+    const lines = formatHeaderLines({ host: endpoint, connection: 'upgrade', upgrade: UPGRADE_PROTOCOL });
+    socket.write(`GET /norikv.v1.Kv/Pipeline HTTP/1.1\r\n${lines}\r\n`);
+    this.#socket = socket;
   }
 
   /**
@@ -134,27 +151,27 @@ export class FrameGenerator {
     this.#socket.destroy();
   }
 
-  /** @type {(id: number) => number} */
-  #keyOf(id) {
-    return (id * STRIDE) % this.#keys.length;
+  /** @type {(all: Uint8Array, bytes: number, id: number) => Uint8Array} The key or the value of an operation. */
+  #partOf(all, bytes, id) {
+    return new Uint8Array(all.buffer, all.byteOffset + ((id * STRIDE) % this.#count) * bytes, bytes);
   }
 
   /** @type {(id: number, value: Uint8Array | undefined) => boolean} */
   #isValueOf(id, value) {
-    return value !== undefined && this.#values[this.#keyOf(id)].equals(value);
+    return value !== undefined && Buffer.compare(this.#partOf(this.#values, this.#valueBytes, id), value) === 0;
   }
 
   /** @type {(operation: string, rows: number, floor: number) => boolean} False if the credit is too small. */
   #send(operation, rows, floor) {
     const firstId = this.#nextId;
     const ids = Array.from({ length: rows }, (_, row) => firstId + row);
-    const columns = { firstId, keys: ids.map((id) => this.#keys[this.#keyOf(id)]), timeoutsMs: [10_000] };
+    const columns = { firstId, keys: ids.map((id) => this.#partOf(this.#keys, KEY_BYTES, id)), timeoutsMs: [10_000] };
     const filled = (byte) => new Uint8Array(rows).fill(byte);
     const more =
       operation === 'put'
         ? {
             kinds: filled(OPERATION_KIND.put),
-            values: ids.map((id) => this.#values[this.#keyOf(id)]),
+            values: ids.map((id) => this.#partOf(this.#values, this.#valueBytes, id)),
             clientId: this.#clientId,
             sequences: ids,
             floor,

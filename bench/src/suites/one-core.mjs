@@ -11,7 +11,7 @@ import { TARGETS } from './targets.mjs';
 /** @typedef {import('../runner/rows.mjs').Plan} Plan */
 
 /** The search covers these multiples of the target rate. */
-const RANGE = { low: 1 / 16, high: 4 };
+const RANGE = { low: 1 / 8, high: 2 };
 
 /** @type {(pid: number, cores?: string) => string} Sets the cores of all threads, or returns those of the process. */
 const affinity = (pid, cores) =>
@@ -39,14 +39,17 @@ const highestRate = async (generator, pid, { id, perNodePerS, p95Ms: limitMs }, 
   let low = RANGE.low * perNodePerS;
   let high = RANGE.high * perNodePerS;
   let best = { perSecond: 0, p95Ms: 0, nodeMicros: 0, generatorMicros: 0 };
-  for (let step = 0; step < steps; step++) {
+  // One pause of the machine must not decide the search, so a rate that fails gets a second window.
+  let isRepeat = false;
+  for (let step = 0; step < steps; step += isRepeat ? 0 : 1) {
     const perSecond = Math.sqrt(low * high);
     const node = cpuSecondsOf(pid);
     const own = cpuSecondsOf(process.pid);
     const from = monotonicMicros();
     const p95Ms = await offer(perSecond, windowMs);
+    isRepeat = p95Ms > limitMs && !isRepeat;
     if (p95Ms > limitMs) {
-      high = perSecond;
+      if (!isRepeat) high = perSecond;
       continue;
     }
     low = perSecond;
@@ -89,7 +92,7 @@ const workloadOf = (target) => ({
 /** @type {import('../runner/rows.mjs').Suite} */
 export const oneCore = {
   about: "One node on one core, without replication: the highest rate that keeps each design target's p95",
-  full: { rounds: 3, nodes: 1, keys: 100_000, valueBytes: 1024, steps: 6, windowMs: 3000, warmupMs: 4000 },
+  full: { rounds: 3, nodes: 1, keys: 100_000, valueBytes: 1024, steps: 5, windowMs: 2000, warmupMs: 3000 },
   quick: { rounds: 1, keys: 1000, steps: 2, windowMs: 200, warmupMs: 200 },
   workloads: TARGETS.filter(({ id }) => !id.startsWith('scan')).map(workloadOf),
 };

@@ -153,7 +153,7 @@ const ALL: readonly TestedClient[] = [
     name: 'Java',
     toolchain: JAVA,
     driver: ['java', '@clients/java/target/driver.args'],
-    without: ['setJson', 'increment results', 'upgrade'],
+    without: ['setJson', 'increment results'],
   },
 ];
 

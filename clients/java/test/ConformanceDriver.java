@@ -153,6 +153,7 @@ final class ConformanceDriver {
     if (request.has("pendingOperationsMax")) {
       builder.pendingOperationsMax(request.get("pendingOperationsMax").getAsInt());
     }
+    if (request.has("pipelineUpgrade")) builder.pipelineUpgrade(request.get("pipelineUpgrade").getAsBoolean());
     if (request.has("tls")) builder.tls(request.get("tls").getAsBoolean());
     if (request.has("caFile")) builder.caFile(Path.of(request.get("caFile").getAsString()));
     if (request.has("caPem")) builder.ca(request.get("caPem").getAsString());

@@ -5,18 +5,23 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.Executor;
 
 /** A clock that only a test advances. */
 final class VirtualTimer implements Timer {
   private record Scheduled(long at, Runnable task) {}
 
-  private final EventLoop loop;
+  private final Executor loop;
   private final List<Scheduled> scheduled = new CopyOnWriteArrayList<>();
   private volatile long now;
   private volatile long wallShiftMs;
 
   VirtualTimer(NoriClient db) {
-    loop = db.session.dispatcher.loop;
+    this(db.session.dispatcher.loop);
+  }
+
+  VirtualTimer(Executor loop) {
+    this.loop = loop;
   }
 
   @Override

@@ -14,6 +14,7 @@ abstract class ClientOptions {
   private long timeoutMs = 10_000;
   private long connectTimeoutMs = 3_000;
   private boolean isLazy;
+  private boolean upgradesPipelines = true;
   private @Nullable ClusterId clusterId;
   private int pendingOperationsMax = 65_536;
   private long pendingBytesMax = 64 << 20;
@@ -63,6 +64,17 @@ abstract class ClientOptions {
    */
   public Builder lazy(boolean enabled) {
     isLazy = enabled;
+    return (Builder) this;
+  }
+
+  /**
+   * Lets a busy client move its operations from gRPC to a second, faster connection to the same port.
+   *
+   * @param enabled true by default; false keeps all operations on gRPC
+   * @return this builder
+   */
+  public Builder pipelineUpgrade(boolean enabled) {
+    upgradesPipelines = enabled;
     return (Builder) this;
   }
 
@@ -183,7 +195,9 @@ abstract class ClientOptions {
     var security = new Security(options, parsed, System.getenv());
     var admission = new Admission(pendingOperationsMax, pendingBytesMax);
     var startup = new Startup(connectTimeoutMs, timeoutMs);
-    var dispatcher = new Dispatcher(parsed.nodes(), security, clusterId, admission, startup, detection);
+    var loop = new EventLoop(detection.keepaliveTimeoutMs());
+    var upgrades = new Upgrades(loop, security, upgradesPipelines);
+    var dispatcher = new Dispatcher(loop, parsed.nodes(), security, clusterId, admission, startup, detection, upgrades);
     return new NoriClient(new Session(dispatcher, isLazy ? null : startup), timeoutMs, Consistency.LEASE, 0);
   }
 }

@@ -27,7 +27,7 @@ import org.jspecify.annotations.Nullable;
  * reused. Event loop only.
  *
  * <pre>
- * HANDSHAKE --cluster ID accepted, stream open--> READY --token changed, or worker dropped--> RETIRED
+ * HANDSHAKE --cluster ID accepted, stream open--> READY --token changed, worker dropped, or views lost--> RETIRED
  * READY --a candidate of the {@link Replacer} has taken over--> REPLACED
  * any state --stream or connection lost--> CLOSED
  * </pre>
@@ -45,7 +45,7 @@ final class Connection {
       Metadata.Key.of("norikv-role-notices", Metadata.ASCII_STRING_MARSHALLER);
   private static final Metadata.Key<String> IS_READY =
       Metadata.Key.of("norikv-ready", Metadata.ASCII_STRING_MARSHALLER);
-  private static final long HANDSHAKE_TIMEOUT = 10_000 * Time.MS;
+  static final long HANDSHAKE_TIMEOUT = 10_000 * Time.MS;
 
   final Node node;
   final @Nullable String token;
@@ -60,7 +60,9 @@ final class Connection {
   private final Workers workers;
   private final HedgedCall<WatchClusterRequest, WatchClusterResponse> watch;
   private final HedgedCall<OperationFrame, ResultFrame> stream;
+  private final Carriers carriers;
   private final long createdAt;
+  private long streamStartedAt;
   private State state = State.HANDSHAKE;
   private boolean isCandidate;
   // From the first view.
@@ -81,7 +83,8 @@ final class Connection {
     watch = new HedgedCall<>(() -> channel.newCall(MetaGrpc.getWatchClusterMethod(), CallOptions.DEFAULT));
     var withProgress = CallOptions.DEFAULT.withStreamTracerFactory(new Progress());
     stream = new HedgedCall<>(() -> channel.newCall(KvGrpc.getPipelineMethod(), withProgress));
-    pipeline = new Pipeline(this, stream, dispatcher.identities);
+    carriers = new Carriers(dispatcher, node, health, stream, new StreamListener());
+    pipeline = new Pipeline(this, carriers, dispatcher.identities);
   }
 
   void start() {
@@ -111,6 +114,7 @@ final class Connection {
   void takeOverFrom(Connection old) {
     old.state = State.REPLACED;
     old.workers.dropAll();
+    old.carriers.abandonUpgrade();
     isCandidate = false;
     state = State.READY;
     workers.follow(view);
@@ -175,7 +179,7 @@ final class Connection {
   void retire() {
     if (state != State.READY) return;
     state = State.RETIRED;
-    stream.halfClose();
+    carriers.halfClose();
     node.retired();
     workers.dropAll();
   }
@@ -199,6 +203,7 @@ final class Connection {
     boolean isCurrent = state != State.RETIRED && state != State.REPLACED && !isCandidate;
     state = State.CLOSED;
     channel.shutdownNow();
+    carriers.close();
     dispatcher.nodes.connections.remove(this);
     workers.dropAll();
     node.replacer.closed(this);
@@ -239,8 +244,8 @@ final class Connection {
       Metadata headers = headers(token);
       headers.put(QUORUM_NOTICES, "1");
       headers.put(ROLE_NOTICES, "1");
-      stream.start(new StreamListener(), headers);
-      stream.request(Integer.MAX_VALUE);
+      streamStartedAt = health.now();
+      carriers.start(headers);
     }
 
     @Override
@@ -248,13 +253,19 @@ final class Connection {
       claims = Claims.NONE;
       view = ClusterView.getDefaultInstance();
       workers.dropAll();
-      if (clusterId == null) ended(status, trailers);
+      carriers.abandonUpgrade();
+      if (clusterId == null) {
+        ended(status, trailers);
+      } else if (carriers.hasMoved()) {
+        // The socket would outlive the gRPC connection, and the client would never learn of leaders and workers again.
+        // Closing it would lose the results that a draining node still sends.
+        retire();
+        dispatcher.wake();
+      }
     }
   }
 
   private final class StreamListener extends ClientCall.Listener<ResultFrame> {
-    private final long startedAt = health.now();
-
     @Override
     public void onHeaders(Metadata headers) {
       if (state != State.HANDSHAKE) return;
@@ -264,7 +275,7 @@ final class Connection {
         close(new NoriException(Code.UNAVAILABLE, "the connection was replaced during the handshake", null));
         return;
       }
-      health.measured(health.now() - startedAt);
+      health.measured(health.now() - streamStartedAt);
       if (isCandidate) {
         node.replacer.offer(Connection.this, headers.get(IS_READY));
         return;
@@ -279,9 +290,9 @@ final class Connection {
       if (state == State.CLOSED) return;
       health.receivedFrame();
       if (results.hasRole()) role = results.getRole();
-      // Without a notice, an empty frame reports that a slow upload is making progress.
+      // Without a notice or an offer, an empty frame reports that a slow upload is making progress.
       if (results.hasNoQuorum()) health.noteQuorum(results.getNoQuorum());
-      else if (results.getIdsCount() == 0 && !results.hasRole()) health.transferred();
+      else if (results.getIdsCount() == 0 && !results.hasRole() && !results.hasUpgradeOffer()) health.transferred();
       pipeline.read(results, dispatcher::answered);
       dispatcher.wakeIfQueued();
     }
@@ -304,7 +315,7 @@ final class Connection {
       return new ClientStreamTracer() {
         @Override
         public void inboundWireSize(long bytes) {
-          health.receivedBytes();
+          if (!carriers.hasMoved()) health.receivedBytes();
         }
       };
     }

@@ -59,6 +59,7 @@ final class Dispatcher {
   final Nodes nodes;
   final Security security;
   final FailureDetection detection;
+  final Upgrades upgrades;
   private final Admission admission;
   private final Startup startup;
   private final Queue<Operation<?>> inbox = new ConcurrentLinkedQueue<>();
@@ -83,14 +84,10 @@ final class Dispatcher {
   /** In successes. It keeps an overloaded leader from getting all its overdue operations a second time. */
   private int copyBudget = COPIES_MAX * SUCCESSES_PER_COPY;
 
-  Dispatcher(List<String> endpoints, Security security, @Nullable ClusterId clusterId, Admission admission,
-      Startup startup, FailureDetection detection) {
-    this(new EventLoop(detection.keepaliveTimeoutMs()), endpoints, security, clusterId, admission, startup, detection);
-  }
-
-  private Dispatcher(EventLoop loop, List<String> endpoints, Security security, @Nullable ClusterId clusterId,
-      Admission admission, Startup startup, FailureDetection detection) {
+  Dispatcher(EventLoop loop, List<String> endpoints, Security security, @Nullable ClusterId clusterId,
+      Admission admission, Startup startup, FailureDetection detection, Upgrades upgrades) {
     this.loop = loop;
+    this.upgrades = upgrades;
     this.detection = detection;
     this.security = security;
     this.admission = admission;
@@ -104,7 +101,7 @@ final class Dispatcher {
    */
   Dispatcher sibling() {
     var sibling = new Dispatcher(loop, nodes.names(), security, nodes.clusterId(),
-        new Admission(Integer.MAX_VALUE, Long.MAX_VALUE), new Startup(0, SIBLING_STARTUP_MS), detection);
+        new Admission(Integer.MAX_VALUE, Long.MAX_VALUE), new Startup(0, SIBLING_STARTUP_MS), detection, upgrades);
     addCloseListener(reason -> sibling.close());
     sibling.wake();
     return sibling;

@@ -5,6 +5,11 @@ import io.grpc.LoadBalancerRegistry;
 import io.grpc.ManagedChannel;
 import io.grpc.internal.PickFirstLoadBalancerProvider;
 import io.grpc.netty.shaded.io.grpc.netty.NettyChannelBuilder;
+import io.grpc.netty.shaded.io.netty.bootstrap.Bootstrap;
+import io.grpc.netty.shaded.io.netty.channel.Channel;
+import io.grpc.netty.shaded.io.netty.channel.ChannelHandlerContext;
+import io.grpc.netty.shaded.io.netty.channel.ChannelInitializer;
+import io.grpc.netty.shaded.io.netty.channel.ChannelOption;
 import io.grpc.netty.shaded.io.netty.channel.EventLoopGroup;
 import io.grpc.netty.shaded.io.netty.channel.epoll.Epoll;
 import io.grpc.netty.shaded.io.netty.channel.epoll.EpollEventLoopGroup;
@@ -16,9 +21,15 @@ import java.net.InetSocketAddress;
 import java.util.concurrent.Executor;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
 
 /** The daemon thread of a client, which runs its sockets, its gRPC listeners and its {@link Dispatcher}. */
 final class EventLoop implements Executor, Timer {
+  static final String USER_AGENT = "norikv-java";
+  static final int MESSAGE_BYTES_MAX = 8 << 20;
+  /** How long a connection may be quiet before it gets a ping. */
+  static final long KEEPALIVE_MS = 10_000;
+
   static {
     // A fat jar may have lost gRPC's service files. A channel to one address needs no other registration.
     var registry = LoadBalancerRegistry.getDefaultRegistry();
@@ -49,16 +60,41 @@ final class EventLoop implements Executor, Timer {
     return NettyChannelBuilder.forAddress(address, credentials)
         .overrideAuthority(authority)
         .eventLoopGroup(thread)
-        .channelType(Epoll.isAvailable() ? EpollSocketChannel.class : NioSocketChannel.class)
+        .channelType(socketType())
         .executor(this)
-        .userAgent("norikv-java")
+        .userAgent(USER_AGENT)
         // gRPC would resend the same bytes, but a retried write must carry its age.
         .disableRetry()
-        .maxInboundMessageSize(8 << 20)
+        .maxInboundMessageSize(MESSAGE_BYTES_MAX)
         .flowControlWindow(window)
-        .keepAliveTime(10, TimeUnit.SECONDS)
+        .keepAliveTime(KEEPALIVE_MS, TimeUnit.MILLISECONDS)
         .keepAliveTimeout(keepaliveTimeoutMs, TimeUnit.MILLISECONDS)
         .build();
+  }
+
+  /** Opens a connection without gRPC. {@code setUp} adds the handlers before it connects. */
+  void connect(InetSocketAddress address, Consumer<Throwable> onFailed, Consumer<Channel> setUp) {
+    var initializer = new ChannelInitializer<Channel>() {
+      @Override
+      protected void initChannel(Channel socket) {
+        setUp.accept(socket);
+      }
+
+      @Override
+      public void exceptionCaught(ChannelHandlerContext context, Throwable cause) {
+        context.close();
+        onFailed.accept(cause);
+      }
+    };
+    new Bootstrap().group(thread).channel(socketType()).option(ChannelOption.TCP_NODELAY, true).handler(initializer)
+        .connect(address).addListener(outcome -> {
+          // Netty reports a failure to create the socket on another thread.
+          if (!outcome.isSuccess()) execute(() -> onFailed.accept(outcome.cause()));
+        });
+  }
+
+  private static Class<? extends Channel> socketType() {
+    return Epoll.isAvailable() ? EpollSocketChannel.class : NioSocketChannel.class;
   }
 
   @Override

@@ -11,6 +11,7 @@ import io.grpc.Status;
 import io.grpc.protobuf.ProtoUtils;
 import java.util.function.Consumer;
 import java.util.function.LongSupplier;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Decides whether the node of one connection is frozen, and whether to avoid it. Event loop only.
@@ -47,6 +48,8 @@ final class Health {
 
   private final Channel channel;
   private final LongSupplier clock;
+  /** Set once the pipeline has left gRPC. A check of one connection says nothing about another. */
+  private @Nullable SocketCarrier socket;
   private long roundTrip = Long.MAX_VALUE;
   private long silentSince;
   private long excusedUntil;
@@ -232,10 +235,21 @@ final class Health {
     roundTrip = Math.min(now - probedAt, AVOIDANCE);
     probedAt = 0;
     heard(now);
-    if (!isUnready) unreadySince = now;
-    isUnready = !isReady;
-    if (isUnready) avoid();
-    else if (now >= recheckAt) recheckAt = 0;
+    if (isReady) isUnready = false;
+    else noteUnready();
+    if (isReady && now >= recheckAt) recheckAt = 0;
+  }
+
+  /** Also called for heartbeats, which leave no silence that would cause a health check. */
+  void noteUnready() {
+    if (!isUnready) unreadySince = now();
+    isUnready = true;
+    avoid();
+  }
+
+  /** Replaces health checks with the pings of an upgraded connection. */
+  void checkWith(SocketCarrier upgraded) {
+    socket = upgraded;
   }
 
   /**
@@ -243,6 +257,10 @@ final class Health {
    * the node is back. Keepalive ends a dead connection.
    */
   void check(Consumer<Boolean> onResult) {
+    if (socket != null) {
+      socket.ping(onResult);
+      return;
+    }
     ClientCall<Empty, Int32Value> call = channel.newCall(CHECK, CallOptions.DEFAULT);
     call.start(new ClientCall.Listener<>() {
       private boolean hasQuorum;

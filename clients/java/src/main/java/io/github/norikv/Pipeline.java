@@ -3,7 +3,6 @@ package io.github.norikv;
 import com.google.protobuf.ByteString;
 import io.github.norikv.v1.OperationFrame;
 import io.github.norikv.v1.ResultFrame;
-import io.grpc.ClientCall;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.LinkedHashSet;
@@ -23,7 +22,7 @@ final class Pipeline {
   private static final int NOT_FOUND = 1;
 
   private final Connection connection;
-  private final ClientCall<OperationFrame, ResultFrame> call;
+  private final Carriers carriers;
   private final WriteIdentities identities;
   /** By the ID of each row. */
   private final Map<Integer, Attempt> unanswered = new HashMap<>();
@@ -36,9 +35,9 @@ final class Pipeline {
   private int firstId;
   private int nextId;
 
-  Pipeline(Connection connection, ClientCall<OperationFrame, ResultFrame> call, WriteIdentities identities) {
+  Pipeline(Connection connection, Carriers carriers, WriteIdentities identities) {
     this.connection = connection;
-    this.call = call;
+    this.carriers = carriers;
     this.identities = identities;
   }
 
@@ -69,10 +68,10 @@ final class Pipeline {
     return unansweredBytes;
   }
 
-  /** Whether the stream may take another operation. A new frame begins only if gRPC's flow control allows it. */
+  /** Whether the stream may take another operation. A new frame begins only if flow control allows it. */
   boolean hasRoom() {
     return unanswered.size() < UNANSWERED_ROWS_MAX && unansweredBytes < UNANSWERED_BYTES_MAX
-        && (frame != null || call.isReady());
+        && (frame != null || carriers.isReady());
   }
 
   /** Starts an attempt in the current frame. Returns false if that frame was full, and has been sent instead. */
@@ -102,7 +101,10 @@ final class Pipeline {
       if (nextId > ID_MAX) nextId = 0;
       firstId = nextId;
     }
-    if (isIdle()) connection.health.expectResponse();
+    if (isIdle()) {
+      carriers.moveIfOpen();
+      connection.health.expectResponse();
+    }
     connection.health.sent(operation);
     int timeoutMs = (int) Math.min((operation.deadline - now) / Time.MS + 1, Integer.MAX_VALUE);
     int ageMs = operation.identify(identities, now);
@@ -121,16 +123,16 @@ final class Pipeline {
 
   void flush() {
     if (frame != null) {
-      call.sendMessage(frame.build(firstId, identities.clientId, identities.floor()));
+      carriers.send(frame.build(firstId, identities.clientId, identities.floor()));
       flushedAt = Time.now();
     }
     frame = null;
     if (cancels.isEmpty()) return;
-    call.sendMessage(OperationFrame.newBuilder().addAllCancels(cancels).build());
+    carriers.send(OperationFrame.newBuilder().addAllCancels(cancels).build());
     cancels.clear();
   }
 
-  /** Reports each attempt that the frame completes. A malformed frame throws, which makes gRPC end the stream. */
+  /** Reports each attempt that the frame completes. A malformed frame throws, which ends the stream. */
   void read(ResultFrame results, Consumer<Attempt> answered) {
     long now = connection.health.now();
     long commonTerm = Integer.toUnsignedLong(results.getTerm());

@@ -47,7 +47,7 @@ const clusters = (tiers) => [tests('alone', tiers), tests('side-by-side', tiers)
 const onCarrier = (upgrade, files) =>
   step(`pipeline-upgrade-${upgrade}`, 'tests', `vitest run ${files}`, {
     NORI_TIERS: 'e2e,sdks,release',
-    NORI_CLIENTS: 'node,go,python',
+    NORI_CLIENTS: 'node,go,java,python',
     NORI_PIPELINE_UPGRADE: upgrade,
   });
 

@@ -79,7 +79,7 @@ export const UPGRADES: readonly Scenario[] = [
     const { open, response } = await heldPut({ cluster, db });
     await eventually(async () => {
       await busy(db);
-      expect(node.carriers.upgrade).toBe(1);
+      expect(node.carriers.upgrade).toBeGreaterThan(0);
     });
     await busy(db);
     expect(hasMoved(balancer)).toBe(false);

@@ -24,6 +24,8 @@ const SLICES_MAX = 32;
 const READ_TIMEOUT_MS = 1_000;
 /** How long a group's entries are cached after its last poll. */
 const LISTEN_MS = 2_000;
+/** The cache stops ageing this long after a poll has needed the log, which a busy node reads slower than it grows. */
+const CATCH_UP_MS = 10_000;
 const NO_POSITION: TimedPosition = { term: 0, index: 0 };
 
 export interface ChangeReaderDependencies {
@@ -63,11 +65,14 @@ export class ChangeReader {
   readonly #deps: ChangeReaderDependencies;
   readonly #cache = new RecentEntries();
   readonly #admission: ScanAdmission;
+  /** A poll serves all watches of its node. Behind the reads of single ones, it could miss its deadline every time. */
+  readonly #pollAdmission: ScanAdmission;
   /** When each cached group was last polled. */
   readonly #polledMs = new Map<GroupId, number>();
   /** By caller. A poll ends when it is no longer here. */
   readonly #polls = new Map<string, { wake: () => void }>();
   #isWakeScheduled = false;
+  #keptUntilMs = 0;
 
   readonly #listener: ChangeListener = {
     onEntry: (group, entry) => this.#append(group, entry),
@@ -81,6 +86,7 @@ export class ChangeReader {
   constructor(deps: ChangeReaderDependencies) {
     this.#deps = deps;
     this.#admission = new ScanAdmission(deps.clock, deps.store.refusals);
+    this.#pollAdmission = new ScanAdmission(deps.clock, deps.store.refusals);
   }
 
   /** Resolves with one result for each requested group, in their order. @throws NodeError */
@@ -91,7 +97,7 @@ export class ChangeReader {
     if (request.waitMs > 0) await this.#poll(request, results, collector);
     else {
       for (const result of results) await this.#checkTime(result);
-      await this.#collect(results, collector);
+      await this.#collect(results, collector, this.#admission);
     }
     const { history } = this.#deps;
     for (const result of results) result.areExpiriesLate = history.areExpiriesLate(result.group, request.ranges);
@@ -182,9 +188,12 @@ export class ChangeReader {
     const timer = clock.setTimer(Math.min(waitMs, WAIT_MS_MAX), end, { unref: true });
     try {
       for (;;) {
-        const reading = this.#collect(results, collector);
+        const reading = this.#collect(results, collector, this.#pollAdmission);
         // After a wait for the log, an entry may have been applied unnoticed. The caller's next poll finds it.
-        if (reading !== undefined) return await reading;
+        if (reading !== undefined) {
+          this.#keptUntilMs = clock.monotonic() + CATCH_UP_MS;
+          return await reading;
+        }
         if (collector.bytes > 0 || this.#polls.get(caller) !== poll) return;
         await new Promise<void>((resolve) => {
           poll.wake = resolve;
@@ -197,11 +206,15 @@ export class ChangeReader {
   }
 
   /** Returns a promise if it has to read the log. */
-  #collect(results: readonly Progress[], collector: ChangeCollector): Promise<void> | undefined {
+  #collect(
+    results: readonly Progress[],
+    collector: ChangeCollector,
+    admission: ScanAdmission,
+  ): Promise<void> | undefined {
     for (const result of results) this.#readCache(result, collector);
     if (collector.isFull || !results.some(isBehind)) return undefined;
     const deadlineMs = this.#deps.clock.monotonic() + READ_TIMEOUT_MS;
-    return this.#admission.run({ deadlineMs, signal: undefined }, () => this.#readLogs(results, collector, deadlineMs));
+    return admission.run({ deadlineMs, signal: undefined }, () => this.#readLogs(results, collector, deadlineMs));
   }
 
   #readCache(result: Progress, collector: ChangeCollector): void {
@@ -280,6 +293,7 @@ export class ChangeReader {
 
   /** Call about once a second. Returns whether any group is still cached. */
   sweep(nowMs: number): boolean {
+    if (nowMs < this.#keptUntilMs) return this.#polledMs.size > 0;
     for (const [group, polledMs] of this.#polledMs) if (nowMs - polledMs > LISTEN_MS) this.#stopCaching(group);
     this.#cache.age();
     return this.#polledMs.size > 0;

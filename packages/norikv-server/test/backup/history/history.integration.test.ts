@@ -59,7 +59,7 @@ const open = async (groupCount = 1) => {
           includesLocks: false,
         });
         const lines = [...steps, ...left].map(({ key, action, target }) =>
-          `${action} ${textOf(key)} ${target ? textOf(target.value) : ''}`.trim(),
+          `${action} ${textOf(key)} ${target && action !== 'remove' ? textOf(target.value) : ''}`.trim(),
         );
         return [...lines.sort(), guessedKeys];
       },

@@ -24,6 +24,7 @@ const OTHERS: ReadonlySet<string> = new Set([
   // Jackson.
   ...['readValue', 'writeValueAsString'],
   // Prometheus and OpenTelemetry.
+  ...['GrpcOpenTelemetry', 'registerGlobal'],
   ...['enable-feature', 'exemplar-storage', 'rule_files', 'scrape_configs', 'OTEL_TRACES_EXPORTER'],
   'OTEL_BSP_MAX_EXPORT_BATCH_SIZE',
   // systemd.

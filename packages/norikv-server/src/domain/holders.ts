@@ -83,7 +83,7 @@ export class Holdings {
     this.tallyOf(holder).amount += amount;
   }
 
-  /** For a component that counts anew from time to time. */
+  /** For a component that counts again from time to time. */
   clear(): void {
     this.#tallies.clear();
   }

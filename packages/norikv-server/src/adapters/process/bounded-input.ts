@@ -36,7 +36,7 @@ export const readBoundedFile = async (path: string, bytesMax: number): Promise<U
     file = await open(path);
   } catch (error) {
     if (fd === undefined) throw error;
-    // Linux opens such a path anew. That fails for a socket, and for what a more privileged parent has opened.
+    // Linux opens such a path again. That fails for a socket, and for what a more privileged parent has opened.
     const from = (await stat(path)).isFile() ? { start: 0 } : {};
     return readBounded(createReadStream(path, { fd, autoClose: false, ...from, end: bytesMax }), bytesMax);
   }

@@ -40,8 +40,8 @@ export const asksForFrames = ({ headers }: IncomingMessage): boolean =>
   headers.upgrade?.toLowerCase() === UPGRADE_PROTOCOL;
 
 /**
- * Moves busy pipelines from HTTP/2 to connections of their own (docs/rules.md, 29). That saves a third of a lone
- * request's cost, but the client keeps its first connection too, and its second may reach another node. So:
+ * Moves busy pipelines from HTTP/2 to connections of their own (docs/rules.md, 29). That makes lone requests
+ * faster, but the client keeps its first connection too, and its second may reach another node. So:
  *
  * 1. The node makes an offer on a gRPC pipeline that has been busy, unless the port is half full or handshakes wait.
  * 2. The offer names this process, which alone accepts it.

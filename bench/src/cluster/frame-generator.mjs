@@ -38,6 +38,8 @@ const NO_COLUMNS = {
 };
 
 export class FrameGenerator {
+  /** Operations that have ended with an error. */
+  refusals = 0;
   #socket;
   /** One buffer each, and one for all reads. Many would cause major GCs, whose pauses would count against the node. */
   #keys;
@@ -138,6 +140,7 @@ export class FrameGenerator {
           if (!isRefused && operation !== 'put' && !this.#isValueOf(ids[row], values[value++])) {
             return fail(new Error('a get returned a wrong value'));
           }
+          if (isRefused) this.refusals++;
           latencies[at] = isRefused ? Number.POSITIVE_INFINITY : Math.max(1e-6, elapsedMs - (1000 * at) / perSecond);
           if (latencies[at] > limitMs) late++;
         }

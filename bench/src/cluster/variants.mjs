@@ -142,10 +142,14 @@ export const discardShared = async (variant) => {
 
 /**
  * Waits for the compactions that one variant has left behind, so that they do not slow down the next.
- * @type {(limitMs?: number, sampleMs?: number) => Promise<boolean>} false if the servers were still busy at the limit
+ * @type {(limitMs?: number, sampleMs?: number, pids?: number[]) => Promise<boolean>} false if the servers were still
+ *   busy at the limit
  */
-export const untilIdle = async (limitMs = 5000, sampleMs = IDLE.sampleMs) => {
-  const pids = [...shared.values()].flatMap((cluster) => cluster.pids);
+export const untilIdle = async (
+  limitMs = 5000,
+  sampleMs = IDLE.sampleMs,
+  pids = [...shared.values()].flatMap((cluster) => cluster.pids),
+) => {
   const idleSeconds = ((IDLE.cores + pids.length * IDLE.coresPerProcess) * sampleMs) / 1000;
   for (let waitedMs = 0; waitedMs < limitMs; waitedMs += sampleMs) {
     const before = sum(pids.map(cpuSecondsOf));

@@ -55,6 +55,7 @@ const NAMES = {
 const OWN_NAMES = {
   workers: 'Four workers',
   storage: 'nori-lsm',
+  embedding: 'nori-lsm',
   'after-idle': 'First 2 s',
   encryption: 'Encrypted',
   compression: 'LZ4',
@@ -63,7 +64,7 @@ const OWN_NAMES = {
   'multi-raft': 'RaftNode',
 };
 /** By suite, the prefix of a row that measures a library instead of the server. */
-const LIBRARIES = { storage: 'nori-lsm: ', raft: 'nori-raft: ' };
+const LIBRARIES = { storage: 'nori-lsm: ', embedding: 'nori-lsm: ', raft: 'nori-raft: ' };
 const PROGRAMS = [
   'etcd',
   'valkey',

@@ -33,6 +33,17 @@ const commitRows = (id, where, variants) =>
     row(`${id}-1`, `commit at ${where}: median latency`, from('raft', 'commit-1', 'p50Ms'), cost(fineMilliseconds)),
   ].map((each) => ({ ...each, variants }));
 
+/** @type {(end: string, what: string) => Row[]} */
+const replacingRows = (end, what) => [
+  row(`short-${end}-cpu`, `${what}: CPU time`, from('embedding', `replace-${end}`, 'cpuMs'), cost(milliseconds)),
+  row(
+    `short-${end}-folder`,
+    `${what}: largest folder`,
+    from('embedding', `replace-${end}`, ({ bytes }) => bytes / 2 ** 20),
+    cost(mebibytes),
+  ),
+];
+
 /** @type {Record<string, { peers: string[], rows: Row[] }>} */
 export const TABLES = {
   cluster: {
@@ -168,6 +179,14 @@ export const TABLES = {
       row('lsm-lag', 'event loop lag in a load: p99.9', from('storage', 'load', 'loopP999'), cost(milliseconds)),
       row('lsm-cold', 'gets in 10 million keys', from('storage', 'load', 'getsPerSecond')),
       row('lsm-open', 'opening 1 GiB', from('storage', 'open', 'seconds'), cost(seconds)),
+    ],
+  },
+  embedding: {
+    peers: ['classic-level'],
+    rows: [
+      row('short-get', 'a run with one get: CPU time', from('embedding', 'start', 'cpuMs'), cost(milliseconds)),
+      ...replacingRows('close', 'a run that replaces 5 MB'),
+      ...replacingRows('exit', 'a run that replaces 5 MB and exits unclosed'),
     ],
   },
   raft: {

@@ -18,7 +18,7 @@ export const RUNS = {
     'coordination lock-handovers',
   ],
   ycsb: ['ycsb scan-small load get scan scan-rate a b e --duration-s 3 --warmup-s 8'],
-  'one-node': ['cluster one-put-64 one-get-64 --duration-s 4 --warmup-s 3', 'grpc go-put-64 go-get-64'],
+  'one-node': ['cluster one-put-64 one-get-64 --rounds 8 --duration-s 2 --warmup-s 3', 'grpc go-put-64 go-get-64'],
   replicas: [`replicas put-1 put-64 put-512 ${ROUNDS}`, `replicas get-1 get-512 ${ROUNDS}`],
   overload: ['overload'],
   compression: ['compression --rounds 4'],
@@ -29,5 +29,6 @@ export const RUNS = {
   'after-idle': ['after-idle'],
   workers: ['workers put get scan'],
   storage: ['storage put-batch put-durable get-sync get-awaited iterate', 'storage load open --rounds 1'],
+  embedding: ['embedding start replace-close replace-exit'],
   raft: ['raft'],
 };

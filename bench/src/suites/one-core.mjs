@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { FrameGenerator } from '../cluster/frame-generator.mjs';
-import { withVariant } from '../cluster/variants.mjs';
+import { untilIdle, withVariant } from '../cluster/variants.mjs';
 import { fineMilliseconds, microseconds } from '../figures.mjs';
 import { cpuSecondsOf } from '../process-stats.mjs';
 import { monotonicMicros } from '../runner/profile.mjs';
@@ -12,6 +12,8 @@ import { TARGETS } from './targets.mjs';
 
 /** The search covers these multiples of the target rate. */
 const RANGE = { low: 1 / 8, high: 2 };
+const UNPACED = { perSecond: 1e7, limitMs: Number.POSITIVE_INFINITY };
+const SETTLE_MS = 20_000;
 
 /** @type {(pid: number, cores?: string) => string} Sets the cores of all threads, or returns those of the process. */
 const affinity = (pid, cores) =>
@@ -61,6 +63,15 @@ const highestRate = async (generator, pid, { id, perNodePerS, p95Ms: limitMs }, 
   return best;
 };
 
+/** @type {(generator: FrameGenerator, target: Target, plan: Plan) => Promise<number>} Whatever the latency. */
+const peakRate = async (generator, { id, perNodePerS }, { windowMs }) => {
+  const count = Math.ceil((perNodePerS * windowMs) / 1000);
+  const { refusals } = generator;
+  const startMs = performance.now();
+  await generator.run(id, { count, ...UNPACED });
+  return (1000 * (count - (generator.refusals - refusals))) / (performance.now() - startMs);
+};
+
 /** @type {(target: Target) => import('../runner/rows.mjs').Workload} */
 const workloadOf = (target) => ({
   id: target.id,
@@ -74,8 +85,11 @@ const workloadOf = (target) => ({
       try {
         affinity(pid, String(first));
         affinity(process.pid, String(second));
-        await generator.run('put', { count: plan.keys, perSecond: 1e6, limitMs: Number.POSITIVE_INFINITY });
-        return await highestRate(generator, pid, target, plan);
+        await generator.run('put', { count: plan.keys, ...UNPACED });
+        // The load's compactions would fail the first rate of the search, which then never tries a higher one.
+        await untilIdle(SETTLE_MS, undefined, [pid]);
+        const highest = await highestRate(generator, pid, target, plan);
+        return { ...highest, peakPerS: await peakRate(generator, target, plan) };
       } finally {
         affinity(process.pid, allowed);
         generator.close();
@@ -86,6 +100,7 @@ const workloadOf = (target) => ({
     costRow('… their p95', 'p95Ms', fineMilliseconds),
     costRow("… the node's CPU for each", 'nodeMicros', microseconds),
     costRow("… the generator's", 'generatorMicros', microseconds),
+    rateRow('… at any latency', {}, 'peakPerS'),
   ],
 });
 

@@ -14,8 +14,10 @@ const run = promisify(execFile);
 const SECURE_PAGES = ['security', 'backup', 'kubernetes', 'production', 'incidents'].map(
   (name) => `docs/operations/${name}.md`,
 );
+/** Its commands need other stores, which test/docs/moving-in-page.release.test.ts starts. */
+const MOVING_IN = 'docs/moving-in.md';
 const documents = ['README.md', 'packages/norikv-server/README.md', ...filesBelow('docs')].filter(
-  (path) => path.endsWith('.md') && !SECURE_PAGES.includes(path),
+  (path) => path.endsWith('.md') && !SECURE_PAGES.includes(path) && path !== MOVING_IN,
 );
 
 /** Requests to a node, and the variable assignments that they use. */

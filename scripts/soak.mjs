@@ -5,7 +5,7 @@
 //     runs the tier `soak` and the randomized tests with long rounds, or only the files with a word in their path
 //   npm run soak -- --failed
 //     resumes the last whole soak with its seed: only the files that failed or did not finish
-//   npm run soak -- --hours N [--nodes 3,5] [--groups 1] [--faults identity]
+//   npm run soak -- --hours N [--nodes 3,5] [--groups 1] [--replicas 5] [--faults identity]
 //     injects faults into clusters of real nodes (packages/norikv-server/test/cluster), until the first failure
 //   npm run soak -- --quiet --hours N [--nodes 1,3]
 //     keeps real nodes under a light load, and fails if their memory, descriptors or disk space leak
@@ -18,7 +18,7 @@ import { parseArgs } from 'node:util';
 
 const USAGE = `usage: npm run soak -- [WORD…] [--seed S]
        npm run soak -- --failed
-       npm run soak -- --hours N [--nodes 3,5] [--groups 1] [--faults identity] [--seed S]
+       npm run soak -- --hours N [--nodes 3,5] [--groups 1] [--replicas 5] [--faults identity] [--seed S]
        npm run soak -- --quiet --hours N [--nodes 1,3] [--seed S]
        npm run soak -- --simulations N [--seed S]`;
 const COUNT = /^[1-9]\d*$/;
@@ -31,7 +31,7 @@ const wrong = (text) => {
 };
 
 const read = () => {
-  const strings = ['hours', 'nodes', 'groups', 'seed', 'faults', 'simulations'];
+  const strings = ['hours', 'nodes', 'groups', 'replicas', 'seed', 'faults', 'simulations'];
   const options = Object.fromEntries(strings.map((name) => [name, { type: 'string' }]));
   try {
     const flags = { failed: { type: 'boolean' }, quiet: { type: 'boolean' } };
@@ -51,16 +51,22 @@ const fileOf = (name) => {
 /** One run of vitest. */
 const step = (env, ...tests) => ({ env, files: tests.map(fileOf) });
 
-const faultSteps = ({ hours, quiet, nodes = quiet ? '1,3' : '3,5', groups, faults }) => {
+const faultSteps = ({ hours, quiet, replicas, nodes = quiet ? '1,3' : (replicas ?? '3,5'), groups, faults }) => {
+  if (replicas !== undefined && replicas !== '5') wrong('--replicas must be 5, or be left out for three');
   if (!(Number(hours) > 0)) wrong('--hours must be a number above 0');
   if (!/^[1-9]\d?(,[1-9]\d?)*$/.test(nodes)) wrong('--nodes must be numbers of nodes, such as 5 or 3,5');
   if (faults !== undefined && faults !== 'identity') wrong('--faults must be identity, or be left out for all faults');
   const env = { NORI_SOAK_MINUTES: Number(hours) * 60, NORI_SOAK_NODES: nodes };
-  if (quiet && (groups ?? faults) !== undefined) wrong('--quiet uses default settings, without --groups or --faults');
+  if (quiet && (groups ?? replicas ?? faults) !== undefined) {
+    wrong('--quiet uses default settings, without --groups, --replicas or --faults');
+  }
   if (quiet) return [step(env, 'norikv-server/cluster/leaks/quiet')];
   if (groups !== undefined && groups !== 'auto' && !COUNT.test(groups)) {
     wrong('--groups must be a number of Raft groups, such as 1, or auto');
   }
+  if (nodes.split(',').some((count) => Number(count) < Number(replicas)))
+    wrong('--replicas 5 needs at least five nodes');
+  if (replicas !== undefined) env.NORI_SOAK_REPLICAS = replicas;
   if (groups !== undefined) env.NORI_SOAK_GROUPS = groups;
   if (faults !== undefined) env.NORI_SOAK_FAULTS = faults;
   return [step(env, 'norikv-server/cluster/nemesis')];

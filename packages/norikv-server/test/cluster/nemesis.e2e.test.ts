@@ -20,6 +20,7 @@ const KINDS = process.env.NORI_SOAK_FAULTS === 'identity' ? IDENTITY_KINDS : SOA
 /** A number, `auto`, or `many`, which is two for each worker. */
 const LAYOUTS = process.env.NORI_SOAK_GROUPS?.split(',') ?? (IS_LONG || SOAK_MINUTES > 0 ? ['auto', 'many'] : ['auto']);
 const CASES = NODES.flatMap((nodes) => LAYOUTS.map((groups) => [nodes, groups] as const));
+const HAS_FIVE_REPLICAS = process.env.NORI_SOAK_REPLICAS === '5';
 /** The `leader-placement` of all clusters. */
 const PLACEMENT = process.env.NORI_SOAK_PLACEMENT;
 /** A released commit that one node runs. */
@@ -65,6 +66,11 @@ const startCluster = async (
   if (groups === 'many') await expect.poll(leastShare, WAIT).toBeGreaterThan(0.75);
 };
 
+const raiseReplicas = async (one: ServerCluster): Promise<void> => {
+  const { code, stderr } = await norikv(['replicas', '5'], { env: one.commandEnv });
+  expect(code, stderr).toBe(0);
+};
+
 /** Stale reads do not reach the replicas of every worker, so the command compares them. */
 const expectEqualReplicas = async (one: ServerCluster): Promise<void> => {
   const untilMs = performance.now() + PHASE_MS;
@@ -93,7 +99,8 @@ const recordedRound = async (
     events.push(`${Math.round(performance.now() - startMs)} ms: ${what}`);
     if (process.env.NORI_VERBOSE !== undefined) process.stdout.write(`${name}, ${events.at(-1)}\n`);
   };
-  const faults = hasFiveReplicas ? DOUBLE_KINDS : KINDS;
+  // In a soak, five replicas get the other faults too, in every second round.
+  const faults = hasFiveReplicas && (KINDS === undefined || seed % 2 === 0) ? DOUBLE_KINDS : KINDS;
   const opening = faults === undefined ? OPENING : [];
   const isolated = rng.pick(one.numbers);
   const killed = hasFiveReplicas ? rng.pick(one.others(isolated)) : undefined;
@@ -151,12 +158,14 @@ test.each(CASES)(
           binary,
           ...(RELEASE && { binaryNodes: [1 + ((seed + at) % nodes)] }),
         });
+        if (HAS_FIVE_REPLICAS) await raiseReplicas(cluster!);
       }
       await recordedRound(
         cluster!,
         seed + rounds,
         `${nodes}-nodes-${groups}-seed-${seed + rounds}`,
         groups === '1' || (groups === 'auto' && nodes <= 3),
+        HAS_FIVE_REPLICAS,
       );
       rounds++;
     } while (performance.now() < untilMs);
@@ -171,8 +180,7 @@ test.runIf(IS_LONG && RELEASE === undefined)(
   async () => {
     const seed = seedFromEnv();
     await startCluster(5, 1, 'many', PLACEMENT ?? 'auto', { binary: await buildChecked() });
-    const raised = await norikv(['replicas', '5'], { env: cluster!.commandEnv });
-    expect(raised.code, raised.stderr).toBe(0);
+    await raiseReplicas(cluster!);
     await recordedRound(cluster!, seed, `five-replicas-seed-${seed}`, false, true);
   },
 );

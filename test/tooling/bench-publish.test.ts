@@ -23,11 +23,13 @@ const record = {
 
 test('the last fit result replaces only its own row, which then names its commit', () => {
   const better = { ...record, runs: { ...runs, nori: [{ perSecond: 999 }] } };
-  const next = collect(published, [better, record, { ...record, failure: 'a node exited' }]).published;
+  const records = [better, record, { ...record, failure: 'a node exited' }].map((each) => ({ ...each, id: 'put-512' }));
+  const next = collect(published, records).published;
   const [before, after] = [published, next].map((each) => readmeBlocks(each).headline.split('\n'));
   expect(after.filter((line, at) => !line.startsWith(before[at]))).toEqual([
-    `| puts, 16 callers | 900/s | etcd ${published.versions.etcd}: 300/s | abc1234 |`,
+    `| puts, 512 callers | 900/s | etcd ${published.versions.etcd}: 300/s | 3.00 ± 0.00 | abc1234 |`,
   ]);
+  expect(benchmarkBlocks(next).setup.replaceAll('\n', ' ')).toContain('Commit abc1234 was measured on 2999-01-01');
 });
 
 test.each([
@@ -47,7 +49,9 @@ test.each([
   ['etcd 9', { versions: { etcd: '9' } }],
 ])('%s needs results for all rows', (setup, change) => {
   expect(() => collect(published, [{ ...record, ...change }])).toThrow(`put-16 ran with ${setup}, unlike`);
-  const results = [{ ...Object.fromEntries(ROWS.map(({ figure }) => [figure, 1])), fresh: { perSecond: 1 } }];
+  const results = [
+    { ...Object.fromEntries(ROWS.map(({ figure }) => [figure, 1])), fresh: { perSecond: 1 }, bytes: 1e6 },
+  ];
   const all = ROWS.map(({ suite, workload, variants = ['nori', 'etcd'] }) => ({
     ...record,
     ...change,
@@ -73,9 +77,10 @@ test.each([
   [3, 1, false],
   [3, 3, true],
 ])('the headline needs three rounds of each store: %i and %i', (own, theirs, isShown) => {
-  const load = { nori: new Array(own).fill(900), etcd: new Array(theirs).fill(300) };
-  const { headline } = readmeBlocks({ ...published, samples: { ...published.samples, load } });
-  expect(headline.includes('load of 2 GB')).toBe(isShown);
+  const scan = { nori: new Array(own).fill(900), etcd: new Array(theirs).fill(300) };
+  const next = { ...published, samples: { ...published.samples, scan } };
+  expect(readmeBlocks(next).headline.includes('scans of 50 keys')).toBe(isShown);
+  expect(charts(next)['headline.svg'].includes('scans of 50 keys')).toBe(isShown);
 });
 
 test.each([
@@ -133,22 +138,15 @@ test('rows select their variants from one run, and a new peer needs no results f
   );
 });
 
-test('the rows of nori-raft may come from another processor, which the page names', () => {
-  const log = { suite: 'raft', id: 'log', variants: ['nori'], runs: { nori: [{ lastMib: 32 }] } };
-  const next = collect(published, [{ ...record, ...log, machine: { ...machine, processor: 'Other' } }]).published;
-  expect(benchmarkBlocks(next).setup).toMatch(/another\sprocessor\s.*Other/s);
-});
-
-test('a collapse under overload is published from its own processor, at the load that was really offered', () => {
+test('a collapse under overload is published at the load that was really offered', () => {
   const figures = ROWS.filter(({ suite }) => suite === 'overload').map(({ figure }) => [figure, 0]);
   const collapse = { '4-offered': 3, '4-failedPercent': 100, '4-unknownPercent': 25, '4-bystanderP99Ms': 2000 };
   const results = [{ ...Object.fromEntries(figures), capacity: 900, ...collapse }];
   const overload = { suite: 'overload', id: 'puts', runs: { nori: results, etcd: results } };
-  const next = collect(published, [{ ...record, ...overload, machine: { ...machine, processor: 'Other' } }]);
+  const next = collect(published, [{ ...record, ...overload }]);
   expect(next.refused).toEqual({});
   const blocks = benchmarkBlocks(next.published);
   expect(blocks.overload).toContain('| etcd | 4 | 3.00 | 0.00 | 100.0 % | 25.0 % | 0.0 ms | 2000.0 ms | 0.0 % |');
-  expect(blocks.setup.replaceAll('\n', ' ')).toContain('Overload ran on another processor (Other).');
   const svg = charts(next.published)['overload.svg'];
   expect(svg.match(/<circle cx="\d+" cy="\d+"/g)).toHaveLength(20);
   expect(svg).not.toContain('>4</text>');

@@ -10,21 +10,12 @@ import { ROWS, TABLES } from './rows.mjs';
  * @property {number} syncMs
  * @property {Record<string, string>} versions by program
  * @property {Record<string, import('./rows.mjs').Samples>} samples by row
- * @property {Record<string, Record<string, string | number>>} [sources] by row, what overrides `machine` and `syncMs`.
- *   `settings` describes defaults of that commit which have changed since.
+ * @property {Record<string, Record<string, string | number>>} [sources] by row, what overrides `machine` and `syncMs`
  */
 
 /** Options that change how long a workload is measured, but not what is measured. */
 const TIMING = ['rounds', 'loads', 'windowMs', 'warmupMs', 'durationS', 'warmupS', 'settleS'];
 const PEERS = [...Object.values(TABLES).flatMap(({ peers }) => peers), MANY_GROUPS];
-/** By suite, the sections that no other table is compared with, and that can therefore name their own processor. */
-export const OWN_PROCESSOR = {
-  clients: 'Clients and values',
-  replicas: 'Five replicas',
-  overload: 'Overload',
-  raft: 'Embedded Raft',
-  'one-core': 'One node on one core',
-};
 
 /** @type {(row: import('./rows.mjs').Row, record: any) => string[]} The first is saved as `nori`. */
 const storesOf = (row, { variants }) =>
@@ -81,9 +72,8 @@ export const collect = (old, records) => {
   }
   const common = commonOf(published);
   for (const [row, record] of taken) {
-    const own = row.suite in OWN_PROCESSOR ? { processor: record.machine.processor } : {};
     for (const [name, value] of Object.entries(commonOf(record))) {
-      if (common[name] === value || name in own) continue;
+      if (common[name] === value) continue;
       throw new Error(`${row.id} ran with ${name} ${value}, unlike other rows; measure all rows with one setup`);
     }
     const {
@@ -97,7 +87,7 @@ export const collect = (old, records) => {
       storesOf(row, record).map((store, at) => [at === 0 ? 'nori' : store, rounded(store)]),
     );
     const timing = TIMING.flatMap((name) => (name in plan ? `${name} ${plan[name]}` : [])).join(', ');
-    published.sources[row.id] = { commit, date, kernel, node, syncMs: +baseline.syncMs.toPrecision(2), timing, ...own };
+    published.sources[row.id] = { commit, date, kernel, node, syncMs: +baseline.syncMs.toPrecision(2), timing };
   }
   return { published, replaced: [...taken.keys()].map(({ id }) => id), refused };
 };

@@ -6,7 +6,6 @@ import { MANY_GROUPS } from '../runner/peers.mjs';
 import { grid } from '../runner/report.mjs';
 import { NODES, TARGETS } from '../suites/targets.mjs';
 import { ratioChart } from './chart.mjs';
-import { OWN_PROCESSOR } from './collect.mjs';
 import { curveBlock, curveChart, hasCurve } from './curve.mjs';
 import { hasOverload, overloadBlock, overloadChart } from './overload.mjs';
 import { ONE_CORE_ROWS, RAFT_SIZE_ROWS, ROWS, TABLES, TARGET_ROWS } from './rows.mjs';
@@ -19,20 +18,7 @@ import { RUNS } from './runs.mjs';
  * @typedef {Row & Comparison & { figures: Record<string, number> }} Result
  */
 
-const HEADLINE = [
-  'separate-put',
-  'separate-get',
-  'put-1',
-  'put-16',
-  'put-64',
-  'put-512',
-  'get-64',
-  'get-512',
-  'load',
-  'scan',
-  'one-put',
-  'one-get',
-];
+const HEADLINE = ['separate-put', 'separate-get', 'put-1', 'put-512', 'get-512', 'scan', 'one-put', 'one-get'];
 /** The README promises this many rounds for each figure of its headline. */
 const HEADLINE_ROUNDS_MIN = 3;
 const STORES = {
@@ -109,6 +95,11 @@ export const resultOf = (row, { samples: { [row.id]: samples } }, own = 'nori') 
 const digits = (ratio, scale = ratio) => ratio.toFixed(scale < 10 ? 2 : 0);
 /** @type {(result: Result, store: string) => string} */
 const cell = ({ figures, format }, store) => (store in figures ? format(figures[store]) : '');
+/** @type {(comparison: Comparison) => string} In bold if the peer wins. */
+const advantageOf = ({ ratio, error }) => {
+  const text = `${digits(ratio)}${error === undefined ? '' : ` ± ${digits(error, ratio)}`}`;
+  return ratio < 1 ? `**${text}**` : text;
+};
 /** @type {(name: string) => string} */
 const unpublished = (name) => `No result is published. \`npm run bench -- publish ${name}\` measures this table.`;
 /** @type {(text: string) => string} */
@@ -128,16 +119,12 @@ const manyGroupsResults = (published) =>
 
 /** @type {(published: Published, results: Result[], columns: Record<string, string>, name: string) => string} */
 const comparisonOf = (published, results, columns, name) => {
-  const rows = results.map((result) => {
-    const { what, ratio, error } = result;
-    const advantage = `${digits(ratio)}${error === undefined ? '' : ` ± ${digits(error, ratio)}`}`;
-    return [
-      what,
-      ...Object.keys(columns).map((store) => cell(result, store)),
-      ratio < 1 ? `**${advantage}**` : advantage,
-      sourceOf(published, result).commit,
-    ];
-  });
+  const rows = results.map((result) => [
+    result.what,
+    ...Object.keys(columns).map((store) => cell(result, store)),
+    advantageOf(result),
+    sourceOf(published, result).commit,
+  ]);
   if (rows.length === 0) return unpublished(name);
   return gridOf(published, ['Workload', ...Object.values(columns), 'Advantage'], rows);
 };
@@ -167,23 +154,23 @@ const setupOf = (published) => {
   const { machine, versions } = published;
   const runs = new Map();
   for (const row of measuredRows(published)) {
-    const { commit, date, kernel, node, syncMs, settings = 'default' } = sourceOf(published, row);
-    const run = [commit, settings, date, kernel, node.slice(1)].join('\n');
-    runs.set(run, [...(runs.get(run) ?? []), syncMs]);
+    const source = sourceOf(published, row);
+    runs.set(source.commit, [...(runs.get(source.commit) ?? []), source]);
   }
-  const rows = [...runs].map(([run, syncs]) => [...run.split('\n'), `${median(syncs).toPrecision(2)} ms`]);
-  const programs = PROGRAMS.filter((name) => name in versions);
-  const exceptions = Object.entries(OWN_PROCESSOR).map(([suite, section]) => {
-    const own = measuredRows(published).filter((row) => row.suite === suite);
-    const processors = new Set(own.map((row) => sourceOf(published, row).processor));
-    const others = [...processors].filter((processor) => processor !== machine.processor);
-    return others.length === 0 ? '' : ` ${section} ran on another processor (${others.join('; ')}).`;
+  const programs = PROGRAMS.filter((name) => name in versions).map((name) => `${name} ${versions[name]}`);
+  const sentences = [...runs].map(([commit, sources]) => {
+    /** @type {(name: string) => string} */
+    const all = (name) => [...new Set(sources.map((source) => source[name]))].join(' and ');
+    const syncMs = median(sources.map((source) => source.syncMs)).toPrecision(2);
+    return (
+      `Commit ${commit} was measured on ${all('date')}, with Node.js ${all('node').replaceAll('v', '')} on ` +
+      `${all('kernel')}, where a synced 1 KiB append took ${syncMs} ms.`
+    );
   });
-  const text =
-    `The machine had ${machine.cores} cores (${machine.processor}) and ${machine.memoryGiB} GiB. The peers were ` +
-    `${programs.map((name) => `${name} ${versions[name]}`).join(', ')}.`;
-  const head = ['Commit', "NoriKV's settings", 'Date', 'Kernel', 'Node.js', 'Synced 1 KiB append'];
-  return `${wrapped(text + exceptions.join(''))}\n\n${grid(head, rows)}`;
+  return wrapped(
+    `All figures come from one virtual machine with ${machine.cores} cores (${machine.processor}) and ` +
+      `${machine.memoryGiB} GiB. ${sentences.join(' ')} The peers were ${programs.join(', ')}.`,
+  );
 };
 
 /** @type {(published: Published) => string} */
@@ -250,13 +237,14 @@ const oneCoreOf = (published) => {
     const cells = [
       `${what}: ${perNodePerS.toLocaleString('en')}/s, p95 ${p95Ms} ms`,
       `${rate(means.perSecond)}, ${Math.round((100 * means.perSecond) / perNodePerS)} %`,
+      `${rate(means.peakPerS)}, ${Math.round((100 * means.peakPerS) / perNodePerS)} %`,
       microseconds(means.nodeMicros),
       microseconds(means.generatorMicros),
       sourceOf(published, own[0]).commit,
     ];
     return [cells];
   });
-  const head = ['Target per node', 'Highest rate within the p95', "Node's CPU for each", "Generator's"];
+  const head = ['Target per node', 'Within the p95', 'At any latency', "Node's CPU for each", "Generator's"];
   return rows.length === 0 ? unpublished('one-core') : gridOf(published, head, rows);
 };
 
@@ -291,19 +279,23 @@ export const benchmarkBlocks = (published) => ({
   ...targetBlocks(published),
 });
 
+/** @type {(published: Published) => Result[]} */
+const headlineOf = (published) => {
+  const results = resultsOf(published, ...Object.keys(TABLES)).filter(({ rounds }) => rounds >= HEADLINE_ROUNDS_MIN);
+  return HEADLINE.flatMap((id) => results.filter((result) => result.id === id));
+};
+
 /** @type {(published: Published) => Record<string, string>} */
 export const readmeBlocks = (published) => {
-  const results = resultsOf(published, ...Object.keys(TABLES));
   const versions = { etcd: published.versions.etcd, redis: published.versions.valkey };
-  const headline = HEADLINE.flatMap((id) => results.filter((result) => result.id === id))
-    .filter(({ rounds }) => rounds >= HEADLINE_ROUNDS_MIN)
-    .map((result) => [
-      result.what,
-      cell(result, 'nori'),
-      `${NAMES[result.peer]} ${versions[result.peer]}: ${cell(result, result.peer)}`,
-      sourceOf(published, result).commit,
-    ]);
-  return { headline: gridOf(published, ['Workload', 'NoriKV', 'Peer'], headline) };
+  const headline = headlineOf(published).map((result) => [
+    result.what,
+    cell(result, 'nori'),
+    `${NAMES[result.peer]} ${versions[result.peer]}: ${cell(result, result.peer)}`,
+    advantageOf(result),
+    sourceOf(published, result).commit,
+  ]);
+  return { headline: gridOf(published, ['Workload', 'NoriKV', 'Peer', 'Advantage'], headline) };
 };
 
 /** @type {(published: Published) => Record<string, string>} By file name. */
@@ -312,6 +304,14 @@ export const charts = (published) => {
   const barsOf = (...tables) =>
     resultsOf(published, ...tables).map(({ what, ratio }) => ({ label: what, ratio, ratioText: digits(ratio) }));
   return {
+    'headline.svg': ratioChart(
+      'How many times as fast NoriKV is as its peer',
+      headlineOf(published).map(({ what, peer, ratio }) => ({
+        label: `${what} (${NAMES[peer]})`,
+        ratio,
+        ratioText: digits(ratio),
+      })),
+    ),
     'cluster.svg': ratioChart(
       "NoriKV's advantage over etcd, on three nodes",
       barsOf('cluster', 'transactions', 'ycsb'),

@@ -321,6 +321,31 @@ test('a value is encoded over several event loop iterations, during which comman
   expect(await (await n1.kill().start()).read()).toHaveLength(2);
 });
 
+test.each([
+  ['bytes', new Uint8Array(64 * 1024)],
+  ['strings', 'x'.repeat(64 * 1024)],
+])('a stream of %s from memory does not block the event loop while members compare their states', async (_, chunk) => {
+  let reads = 0;
+  let longest = 0;
+  const streaming = (host) => ({
+    async *snapshot() {
+      let inOneIteration = 0;
+      for (let i = 0; i < 12; i++) {
+        host.sleep(0).then(() => (inOneIteration = 0));
+        longest = Math.max(longest, ++inOneIteration);
+        yield chunk;
+      }
+      reads++;
+    },
+    restore: text,
+  });
+  const [cluster, n1] = await Cluster.start(2, using(streaming));
+  const before = reads;
+  await n1.propose('a');
+  await cluster.until(() => reads >= before + 2);
+  expect(longest).toBeLessThan(3);
+});
+
 test('a snapshot that holds up the commands for long warns', async () => {
   const [, n1] = await Cluster.start(
     1,

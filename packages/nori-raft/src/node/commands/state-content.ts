@@ -4,7 +4,7 @@ import type { Clock } from 'nori-io';
 import { isBytes } from '../../realms.js';
 import { StateEncoder } from '../state-encoder.js';
 
-/** The values of a stream are encoded in chunks of this size, with an event loop iteration after each. */
+/** The event loop runs after this much of a stream. Its values are encoded in chunks of this size. */
 const CHUNK_BYTES = 64 * 1024;
 
 /** One value, a stream of values, or a stream of the machine's own bytes. An empty stream counts as bytes. */
@@ -78,6 +78,7 @@ async function* bytesOf(
 ): AsyncGenerator<Uint8Array> {
   // The first half of a character that continues in the next string.
   let half = '';
+  let sinceTurn = 0;
   for (let item = first; !item.done; item = await items.next()) {
     const chunk = item.value;
     reader.checkCancelled();
@@ -90,6 +91,11 @@ async function* bytesOf(
       throw new TypeError(
         'a stream of snapshot() that begins with bytes or a string must yield only those, well-formed',
       );
+    // A stream from memory never waits, and neither does a reader that only computes its checksum.
+    sinceTurn += chunk.length;
+    if (sinceTurn < CHUNK_BYTES) continue;
+    sinceTurn = 0;
+    await nextTurn(reader);
   }
   yield utf8(half);
   reader.onEnd();

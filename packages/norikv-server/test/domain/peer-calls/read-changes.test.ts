@@ -96,6 +96,17 @@ test('requests and results have the documented bytes', () => {
   }
 });
 
+const untimed = (timed) => timed && { ...timed, timeMs: undefined };
+const untimedRequest = (sent) =>
+  sent.step === 'read'
+    ? { ...sent, groups: sent.groups.map((each) => ({ ...each, after: untimed(each.after) })) }
+    : sent;
+const untimedResult = (result) => ({
+  ...result,
+  position: untimed(result.position),
+  entries: result.entries.map(untimed),
+});
+
 test('requests and results round-trip, and truncated ones are rejected', () => {
   fc.assert(
     fc.property(request, results, fc.nat(), (sent, response, cut) => {
@@ -106,8 +117,14 @@ test('requests and results round-trip, and truncated ones are rejected', () => {
         entries: result.entries.map((entry) => ({ ...entry, bytes: 0 })),
       }));
       expect(decoded).toEqual(response);
-      expect(() => decodeChangesRequest(requestBytes.subarray(0, cut % requestBytes.length))).toThrow(RangeError);
-      expect(() => decodeGroupChanges(responseBytes.subarray(0, cut % responseBytes.length))).toThrow(RangeError);
+      // A cut just before the times leaves the message of an older release.
+      for (const [decode, whole, older] of [
+        [decodeChangesRequest, requestBytes, encodeChangesRequest(untimedRequest(sent))],
+        [decodeGroupChanges, responseBytes, encodeGroupChanges(response.map(untimedResult))],
+      ]) {
+        const length = cut % whole.length;
+        if (length !== older.length) expect(() => decode(whole.subarray(0, length))).toThrow(RangeError);
+      }
     }),
   );
 });

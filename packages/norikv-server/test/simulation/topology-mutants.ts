@@ -15,8 +15,8 @@ export const TOPOLOGY_MUTANTS: readonly WorldMutant[] = [
 export const DIRECTED_TOPOLOGY_MUTANTS: readonly DirectedMutant[] = [
   directed(
     'lowering-trusts-gossip',
-    replicas('that nobody has noticed'),
-    'A lowering drops live replicas beside frozen ones.',
+    replicas('whose disks have just stalled'),
+    'A lowering drops live replicas beside those that store nothing.',
     patch('core/placement/lowering-step', 'await control.confirmVoters(idsOf(running))', 'idsOf(running)'),
   ),
   directed(

@@ -136,9 +136,15 @@ describe('a lowering', () => {
     await expectService(cluster);
   });
 
+  // Such a node still responds to calls.
+  const stallDisks = (cluster, ids) => {
+    for (const id of ids) cluster.nodes[id].disk.onOperation = () => new Promise(() => {});
+  };
+
   test.each([
     ['that are known to be down', (cluster, ids) => cluster.run(8000, cluster.kill(...ids))],
     ['that nobody has noticed to be frozen', (cluster, ids) => cluster.freeze(...ids)],
+    ['whose disks have just stalled', stallDisks],
   ])('drops the two replicas %s (rule 27)', async (_, fail) => {
     const cluster = await TopologyCluster.open('-----', 1);
     const [first] = cluster.layout;

@@ -82,6 +82,12 @@ async function deployWrongCode({ hosts, rng, load, stop, start, reports }, mista
     await start(host);
     await load(500);
   }
+  for (const host of deployed.filter(({ warnings }) => /too far behind to finish its rewind/.test(warnings))) {
+    const other = hosts.find((each) => each !== host);
+    await host.wipe().start();
+    await other.remove(host.id);
+    await other.add(host);
+  }
   return hosts;
 }
 

@@ -83,6 +83,8 @@ export interface MachineReport {
   /** The latest ones, oldest first. */
   readonly states: readonly StateChecksum[];
   readonly disputed: readonly Dispute[];
+  /** Its committed entries in whose place a peer has committed one of an earlier term. Absent if there are none. */
+  readonly overwrites?: readonly (readonly [index: number, term: number])[];
 }
 
 /** Describes the state with which an empty node has started; see `initial-state.ts`. */
@@ -241,6 +243,7 @@ function isMachineReport({
   wanted,
   states,
   disputed,
+  overwrites = [],
 }: MachineReport): boolean {
   const isCounts = (list: readonly number[], length: number): boolean =>
     isList(list, isCount) && list.length === length;
@@ -249,7 +252,8 @@ function isMachineReport({
     isCounts(digest, 3) &&
     isList(wanted, (each) => Array.isArray(each) && isId(each[0]) && isCount(each[1])) &&
     isList(states, (state) => isCounts(state, 4)) &&
-    isList(disputed, (dispute) => isCounts(dispute, 2))
+    isList(disputed, (dispute) => isCounts(dispute, 2)) &&
+    isList(overwrites, (entry) => isCounts(entry, 2))
   );
 }
 

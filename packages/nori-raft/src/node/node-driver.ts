@@ -7,7 +7,7 @@ import { FirstStart } from './cluster/first-start.js';
 import { type JoinStep, nextJoinStep } from './cluster/joining.js';
 import { MemberReconciler } from './cluster/member-reconciler.js';
 import { MemberVersions } from './cluster/member-versions.js';
-import { checkOtherCluster, checkSameCluster } from './cluster/peer-checks.js';
+import { checkOtherCluster, checkSameCluster, overwritesOf } from './cluster/peer-checks.js';
 import { PeerNetwork, type PeerReport } from './cluster/peer-network.js';
 import { RestorePins } from './cluster/restore-pins.js';
 import { ForwardedBatches } from './commands/forwarded-batches.js';
@@ -17,7 +17,7 @@ import { Reader } from './commands/reader.js';
 import { Health } from './health.js';
 import { type CommandCodec, type Machine, messageOf } from './machine.js';
 import { FIRST_REPLICA_ID, type MemberTable, memberById } from './members.js';
-import { NO_PROGRESS, type ReplicaProgress, type TransferRequest } from './messages.js';
+import { type MachineReport, NO_PROGRESS, type ReplicaProgress, type TransferRequest } from './messages.js';
 import type { NodeGroup } from './node-group.js';
 import type { NodeSettings } from './options.js';
 import { REPLACE_MEMBER } from './storage/checked-file.js';
@@ -115,7 +115,7 @@ export class NodeDriver implements ProposerHost {
     this.network = new PeerNetwork(settings, directory.log.incarnation, {
       progress: () => this.#progress(),
       describe: () => ({
-        machine: this.comparison.report(),
+        machine: this.#machineReport(),
         initial: this.group ? undefined : this.#firstStart.initial,
       }),
       onReport: (report) => this.#onReport(report),
@@ -298,6 +298,13 @@ export class NodeDriver implements ProposerHost {
       snapshotVersion: compared?.meta.machineVersion ?? 0,
       snapshotChecksum: compared?.contentChecksum ?? 0,
     };
+  }
+
+  #machineReport(): MachineReport {
+    const { group, network } = this;
+    const report = this.comparison.report();
+    if (group === undefined || this.stopped !== undefined) return report;
+    return { ...report, ...overwritesOf(group, this.#progress(), network.reports) };
   }
 
   #onReport(report: PeerReport): void {

@@ -252,7 +252,10 @@ describe('a copy of a directory', () => {
     expect(await errorOf(n2.start())).toMatch(/^RAFT_ENTRIES_LOST/);
   });
 
-  test('that has let the cluster overwrite commands is reported', async () => {
+  test.each([
+    ['fewer', 'x'],
+    ['more', 'stuvwxyz'],
+  ])('that has let the cluster overwrite commands with %s others is reported', async (_, others) => {
     const [cluster, n1, n2, n3] = await Cluster.start(3);
     const backup = n2.fs.kill();
     n3.kill();
@@ -260,7 +263,8 @@ describe('a copy of a directory', () => {
     n1.kill();
     n2.kill().fs = backup;
     await n2.start();
-    await (await n3.start()).propose('other');
+    await n3.start();
+    for (const command of others) await n3.propose(command);
     await n1.start();
     expect((await cluster.run(n1.node.failed)).message).toMatch(/committed different commands/);
     expect([...n2.warnings, ...n3.warnings].join()).toMatch(/Only n1 has the overwritten commands/);

@@ -2,7 +2,7 @@
 import { corruptState, RaftError } from '../../errors.js';
 import type { RaftGroup } from '../../multi/raft-group.js';
 import { memberById } from '../members.js';
-import type { ReplicaProgress } from '../messages.js';
+import type { MachineReport, ReplicaProgress } from '../messages.js';
 import type { NodeSettings } from '../options.js';
 import { REPLACE_MEMBER } from '../storage/checked-file.js';
 import type { PeerNetwork, PeerReport } from './peer-network.js';
@@ -26,10 +26,33 @@ export function checkOtherCluster({ id, address }: NodeSettings, network: PeerNe
   );
 }
 
-export function checkSameCluster(group: RaftGroup, own: ReplicaProgress, { id, progress }: PeerReport): Finding {
-  const ownTerm = progress.commitIndex <= own.commitIndex ? group.history.termAt(progress.commitIndex) : undefined;
+/** Undefined unless the entry is committed here, and still in the log. */
+const committedTermAt = (group: RaftGroup, own: ReplicaProgress, index: number): number | undefined =>
+  index <= own.commitIndex ? group.history.termAt(index) : undefined;
+
+/**
+ * What an announcement must add for peers whose last committed entries were overwritten. Once this member has committed
+ * further, its own progress would look to them like an ordinary lead.
+ */
+export function overwritesOf(
+  group: RaftGroup,
+  own: ReplicaProgress,
+  reports: readonly PeerReport[],
+): Pick<MachineReport, 'overwrites'> {
+  const overwrites = reports.flatMap(({ progress: { commitIndex, commitTerm } }) => {
+    const term = committedTermAt(group, own, commitIndex) ?? 0;
+    return term > commitTerm ? [[commitIndex, term] as const] : [];
+  });
+  return overwrites.length === 0 ? {} : { overwrites };
+}
+
+export function checkSameCluster(group: RaftGroup, own: ReplicaProgress, report: PeerReport): Finding {
+  const { id, progress, machine } = report;
+  const ownTerm = committedTermAt(group, own, progress.commitIndex);
   // Committed entries never change, and their terms never decrease.
-  const isBehind = progress.commitIndex <= own.commitIndex && progress.commitTerm > (ownTerm ?? own.commitTerm);
+  const isBehind = [[progress.commitIndex, progress.commitTerm] as const, ...(machine?.overwrites ?? [])].some(
+    ([index, term]) => index <= own.commitIndex && term > (committedTermAt(group, own, index) ?? own.commitTerm),
+  );
   const isAhead = progress.commitTerm < (progress.commitIndex > own.commitIndex ? own.commitTerm : (ownTerm ?? 0));
   if (isBehind || isAhead) {
     const diagnosis =

@@ -39,7 +39,7 @@ const replacingRows = (end, what) => [
   row(
     `short-${end}-folder`,
     `${what}: largest folder`,
-    from('embedding', `replace-${end}`, ({ bytes }) => bytes / 2 ** 20),
+    from('embedding', `replace-${end}`, 'folderMib'),
     cost(mebibytes),
   ),
 ];

@@ -49,19 +49,19 @@ const replacing = (end) => ({
   variants,
   measure: (variant, plan) =>
     inEmptyDirectory(variant, async (dir) => {
-      const result = { bytes: 0, cpuMs: 0 };
+      const result = { folderMib: 0, cpuMs: 0 };
       for (let run = 0; run < plan.replacements; run++) {
         result.cpuMs += (await runTool(variant, plan, dir, `fill:${plan.megabytes}`, end)).cpuMs / plan.replacements;
-        result.bytes = Math.max(result.bytes, bytesIn(dir));
+        result.folderMib = Math.max(result.folderMib, bytesIn(dir) / 2 ** 20);
       }
       return result;
     }),
   rows: [
     costRow(
       `largest folder after runs that replace the same data and ${end}`,
-      'bytes',
-      (bytes) => `${(bytes / 1e6).toFixed(1)} MB`,
-      { floor: 35e6, goal: 20e6 },
+      'folderMib',
+      (mib) => `${mib.toFixed(1)} MiB`,
+      { floor: 33, goal: 19 },
     ),
     costRow('… CPU time of a run', 'cpuMs', milliseconds),
   ],

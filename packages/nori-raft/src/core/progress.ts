@@ -11,7 +11,10 @@ export interface InflightLimits {
 
 /** A live, read-only view of a replica's progress. */
 export type FollowerProgress = Readonly<
-  Pick<Progress, 'id' | 'match' | 'next' | 'state' | 'learner' | 'recentActive' | 'wasActive' | 'inflightBytes'>
+  Pick<
+    Progress,
+    'id' | 'match' | 'next' | 'state' | 'learner' | 'recentActive' | 'wasActive' | 'inflightBytes' | 'ackedRound'
+  >
 >;
 
 /** Whether the leader has heard from a replica within the last one to two election timeouts. */

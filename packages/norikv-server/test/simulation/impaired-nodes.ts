@@ -19,7 +19,7 @@ const OBSERVED_MS = 6000;
 const PROMPT_MS = 250;
 
 /** What a leading host can lose, and the time after which the other hosts must have committed in every group. */
-const STALLS_MS = { 'large packets': 4000, bulk: 4000, control: 1500, responses: 1500 } as const;
+const STALLS_MS = { 'large packets': 4000, bulk: 4000, control: 6000, responses: 1500 } as const;
 
 const NOTHING = new Uint8Array(0);
 const LARGE = new Uint8Array(2000);

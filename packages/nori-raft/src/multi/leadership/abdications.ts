@@ -8,6 +8,13 @@ import type { LeaderTransfers } from './leader-transfers.js';
 
 /** Election timeouts before an abdication that has changed nothing is repeated. They double each time. */
 const REPEAT_TIMEOUTS = 60;
+/**
+ * Election timeouts for which a leader may go without a confirmed heartbeat round. On a congested link, heartbeats can
+ * pause for more than one.
+ */
+const UNCONFIRMED_TIMEOUTS = 3;
+/** Ticks between the checks for that. */
+const ROUND_CHECK_TICKS = 6;
 
 type Test = (voter: FollowerProgress) => boolean;
 
@@ -15,6 +22,15 @@ interface Sample {
   readonly term: number;
   readonly lastIndex: number;
   readonly quorumIndex: number;
+}
+
+/** The latest heartbeat round that a quorum has acknowledged, and when that was first seen. */
+interface Confirmation {
+  readonly term: number;
+  /** At the last check. */
+  readonly lastIndex: number;
+  readonly round: number;
+  readonly sinceTick: number;
 }
 
 /** A group's last abdication for lost appends. */
@@ -33,11 +49,13 @@ const isQuorum = ({ quiescence: { peek } }: GroupDriver, test: Test): boolean =>
   ) === 'won';
 
 /**
- * Makes the leaders of this node give way when they cannot commit, although their followers still hear them
+ * Makes the leaders of this node give way when they cannot serve, although their followers still hear them
  * (docs/rules.md, 1). No election timeout would replace such a leader, and a transfer could not complete.
  *
  * - **It cannot receive.** Once a quorum has been silent for an election timeout, the leader abdicates. The quorum
  *   check would take up to twice as long, and only then would the followers' timeouts begin.
+ * - **Its heartbeats are lost.** Its appends still restart the followers' timeouts, and their acknowledgements pass the
+ *   quorum check. But it can confirm no read, so it abdicates once no round has been confirmed for a while.
  * - **Its appends are lost.** Acknowledgements cannot tell that from a large entry on a slow link, a slow disk or
  *   backpressure. So {@link Abdications.stalledPeers} only names suspects, and the application tests its links to them.
  *   After {@link Abdications.giveWay} the replica campaigns only as a last resort, because its log is the longest.
@@ -51,6 +69,7 @@ export class Abdications {
   readonly #outbox: Outbox;
   readonly #transfers: Pick<LeaderTransfers, 'penaltyOf'>;
   readonly #attempts = new WeakMap<GroupDriver, Attempt>();
+  readonly #confirmations = new WeakMap<GroupDriver, Confirmation>();
   #samples = new Map<GroupDriver, Sample>();
 
   constructor(
@@ -67,6 +86,11 @@ export class Abdications {
 
   /** Counts silence in ticks, so that a node whose own event loop was blocked does not blame its peers. */
   tick(tick: number): void {
+    this.#checkSilence(tick);
+    if (tick % ROUND_CHECK_TICKS === 0) this.#checkRounds(tick);
+  }
+
+  #checkSilence(tick: number): void {
     const { electionTicks, transport } = this.#options;
     const outbox = this.#outbox;
     // A quorum can only be lost on a tick on which one more peer has been silent for too long.
@@ -81,6 +105,23 @@ export class Abdications {
         silentTicks(voter) < 2 * electionTicks && reachable?.has(group.nodeOf(voter.id)!) !== false;
       const [successor] = this.#successors(group, mayBeUp);
       if (successor !== undefined) group.abdicate(successor.id, { avoidsElections: false });
+    }
+  }
+
+  #checkRounds(tick: number): void {
+    for (const group of this.#groups.values()) {
+      if (!isLed(group)) continue;
+      const { term, lastIndex, config, progress } = group.quiescence.peek;
+      const last = this.#confirmations.get(group);
+      // Without appends, the followers time out. And a core that stays quiesced does not see the rounds.
+      if (last?.lastIndex === lastIndex) continue;
+      const roundOf = (id: number): number | undefined => progress.find((voter) => voter.id === id)?.ackedRound;
+      const round = committedIndex(config.voters, config.votersOutgoing, roundOf);
+      const sinceTick = last?.term === term && last.round === round ? last.sinceTick : tick;
+      this.#confirmations.set(group, { term, lastIndex, round, sinceTick });
+      if (tick - sinceTick < UNCONFIRMED_TIMEOUTS * this.#options.electionTicks) continue;
+      const [successor] = this.#successors(group, isResponding);
+      if (successor !== undefined) group.abdicate(successor.id, { avoidsElections: true });
     }
   }
 

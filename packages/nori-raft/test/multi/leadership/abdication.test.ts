@@ -70,6 +70,37 @@ test('one silent follower deposes nobody', async () => {
   expect([cluster.leader(0), leader.group(0).term]).toEqual([leader, term]);
 });
 
+/** Keeps n1's followers from timing out, because each append restarts their timers. */
+const proposeFor = async (leader, ms) => {
+  for (let left = ms; left > 0; left -= 200) {
+    outcomeOf(leader.group(0).propose(bytes('a')));
+    await cluster.run(200);
+  }
+};
+
+test.each([3, 5])('a busy leader of %i whose heartbeats are lost is replaced', async (size) => {
+  const leader = await start(size);
+  lose((from, _to, lane) => from === 'n1' && lane === 'control');
+  await proposeFor(leader, 2_800);
+  expect(cluster.leader(0)).toBe(leader);
+  await proposeFor(leader, 3_000);
+  expect(cluster.nodes.slice(1)).toContain(cluster.leader(0));
+});
+
+test('a busy leader stays if its heartbeats reach a quorum, or are lost for moments', async () => {
+  const leader = await start();
+  const { term } = leader.group(0);
+  let lost = ['n2'];
+  lose((from, to, lane) => from === 'n1' && lane === 'control' && lost.includes(to));
+  for (let turn = 0; turn < 3; turn++) {
+    lost = ['n2'];
+    await proposeFor(leader, 4_000);
+    lost = ['n2', 'n3'];
+    await proposeFor(leader, 2_400);
+  }
+  expect([cluster.leader(0), leader.group(0).term]).toEqual([leader, term]);
+});
+
 test('only followers that hold up a commit count as stalled, and a commit hold makes none so', async () => {
   const leader = await start();
   const stalledPeers = async () => {

@@ -2,6 +2,7 @@ import type { Clock, TimerHandle } from 'nori-io';
 import { type GroupId, META_GROUP } from '../../domain/cluster/groups.js';
 import type { MemberId } from '../../domain/cluster/hosts.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
+import { ELECTION_MS } from '../../domain/timing.js';
 import type { PeerCalls } from '../../ports/peer-calls.js';
 import type { KnownLeader, ReplicatedLog } from '../../ports/replicated-log.js';
 import { announceLeaderships, type Leadership, locateLeaders } from './leader-messages.js';
@@ -38,6 +39,8 @@ interface Wait {
   readonly groups: Groups;
   readonly nodeId: MemberId | undefined;
   readonly sinceMs: number;
+  /** The callee was chosen as the leader, so the call is of no use if another member leads. */
+  readonly needsLeader: boolean;
   readonly end: (error: LeaderReplaced) => void;
 }
 
@@ -139,7 +142,7 @@ export class LeaderLocator {
     // A local replica fails its own requests.
     if (nodeId === this.#deps.nodeId) return call;
     return new Promise((resolve, reject) => {
-      const wait = this.#addCall(groups, nodeId, reject);
+      const wait = this.#addCall(groups, nodeId, false, reject);
       void call.then(resolve, reject).then(() => this.#waits.delete(wait));
     });
   }
@@ -154,7 +157,7 @@ export class LeaderLocator {
         resolve();
       };
       const timer = this.#deps.clock.setTimer(timeoutMs, end, { unref: true });
-      const wait: Wait = { groups, nodeId: undefined, sinceMs: Number.NEGATIVE_INFINITY, end };
+      const wait: Wait = { groups, nodeId: undefined, sinceMs: Number.NEGATIVE_INFINITY, needsLeader: false, end };
       this.#waits.add(wait);
       if (this.#searchTimer === undefined) this.#search();
     });
@@ -216,7 +219,7 @@ export class LeaderLocator {
   #call<T>(group: GroupId, send: (nodeId: MemberId) => Promise<T>, target: MemberId, redirects: number): Promise<T> {
     return new Promise((resolve, reject) => {
       const call = send(target);
-      const wait = target === this.#deps.nodeId ? undefined : this.#addCall(group, target, reject);
+      const wait = target === this.#deps.nodeId ? undefined : this.#addCall(group, target, true, reject);
       call.then(
         (response) => {
           if (wait === undefined || this.#waits.delete(wait)) this.note(group, target);
@@ -242,8 +245,8 @@ export class LeaderLocator {
     return leader.id;
   }
 
-  #addCall(groups: Groups, nodeId: MemberId, end: Wait['end']): Wait {
-    const wait = { groups, nodeId, sinceMs: this.#deps.clock.monotonic(), end };
+  #addCall(groups: Groups, nodeId: MemberId, needsLeader: boolean, end: Wait['end']): Wait {
+    const wait = { groups, nodeId, sinceMs: this.#deps.clock.monotonic(), needsLeader, end };
     this.#waits.add(wait);
     if (!this.#isClosed) this.#searchTimer ??= this.#setSearchTimer();
     return wait;
@@ -288,11 +291,25 @@ export class LeaderLocator {
     return this.#deps.clock.setTimer(SEARCH_INTERVAL_MS, () => this.#search(), { unref: true });
   }
 
+  /** A leader redirects to the target of its transfer. If that is frozen, no change follows that would end the call. */
+  #abandonMisdirected(): void {
+    const dueMs = this.#deps.clock.monotonic() - ELECTION_MS;
+    for (const wait of this.#waits) {
+      if (!wait.needsLeader || wait.sinceMs > dueMs) continue;
+      const group = wait.groups as GroupId;
+      const leader = this.leaderOf(group)?.nodeId;
+      if (leader === undefined || leader === wait.nodeId) continue;
+      this.#waits.delete(wait);
+      wait.end(new LeaderReplaced(group, leader));
+    }
+  }
+
   #search(): void {
     const { nodeId, clock, log, calls, membersOf } = this.#deps;
     this.#searchTimer = undefined;
     if (this.#waits.size === 0 || this.#isClosed) return;
     this.#searchTimer = this.#setSearchTimer();
+    this.#abandonMisdirected();
     const dueMs = clock.monotonic() - SEARCH_INTERVAL_MS;
     const awaited = new Set([...this.#waits].flatMap(({ groups, sinceMs }) => (sinceMs <= dueMs ? groups : [])));
     const start = [...awaited].filter((group) => group !== META_GROUP && log()?.leaderOf(group) === undefined);

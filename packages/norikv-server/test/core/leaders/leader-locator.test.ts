@@ -103,6 +103,17 @@ test('follows two redirects, and remembers who has served the call', async () =>
   expect([asked, leaders.leaderOf(GROUP)]).toEqual([['n4', 'n3', 'n4'], undefined]);
 });
 
+test('a call to the silent target of a transfer that has failed is abandoned, but not a slow one to the leader', async () => {
+  const { leaders, clock, elect, track } = setUp(['n1', 'n2', 'n3']);
+  elect({ nodeId: 'n2', term: 1 });
+  await clock.advanceAsync(0);
+  const redirected = track(leaders.call(GROUP, (id) => (id === 'n2' ? Promise.reject(notLeader('n3')) : never())));
+  const slow = track(leaders.call(GROUP, never));
+  const toFollower = track(leaders.unlessReplaced(GROUP, 'n3', never()));
+  await clock.advanceAsync(10_000);
+  expect([redirected, slow, toFollower]).toEqual([{ atMs: 2_000, error: expect.any(LeaderReplaced) }, {}, {}]);
+});
+
 test('a change abandons the calls to other members, and wakes the paused callers of that group', async () => {
   const { leaders, clock, elect, track } = setUp(['n1', 'n2', 'n3']);
   elect({ nodeId: 'n2', term: 1 });

@@ -110,7 +110,7 @@ export const RELEASE_RUNS = runsOf({
   txnLeaders: [190001, 190002, 190003],
   impaired: [170003],
   stalledLeaders: [171003, 171005],
-  stalledWorkers: [171002],
+  stalledWorkers: [171002, 1629076915],
   txnLocksUpgrade: [100015],
   keylessJoins: [60501, 60502],
   ageing: [1, 2],

@@ -173,6 +173,11 @@ export class LeaderFitness {
     for (const nodeId of this.#links.unlinked.filter((id) => !this.#impairedPeers.has(id))) {
       standings.push({ nodeId, penalty: PENALTIES.link, waivesPacing: false });
     }
+    // Only a leader notices that its entries are lost, so the host's other workers would each have to lead and fail.
+    const cutOff = standings.filter(({ penalty }) => penalty === PENALTIES.replication).map((it) => hostOf(it.nodeId));
+    for (const nodeId of this.#links.others.filter((id) => cutOff.includes(hostOf(id)))) {
+      if (!this.#impairedPeers.has(nodeId)) standings.push({ nodeId, penalty: PENALTIES.link, waivesPacing: false });
+    }
     // An older release would keep returning leaderships. Any other node offers one only as a last resort.
     const hasOlderPeer = isImpaired && this.#links.others.some((id) => this.#olderPeers.has(id));
     // With these faults, the probes that carry the penalty may be lost too.

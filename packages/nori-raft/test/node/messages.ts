@@ -41,4 +41,22 @@ export const LATER_MESSAGES = [
   },
   { kind: 'outcomes', from: 8, outcomes: Uint8Array.of(1, 0, 32, 0) },
   { kind: 'transfer', term: 3, replicaId: 2 },
+  {
+    kind: 'announcement',
+    address: 'n2:1',
+    peers: ['n2'],
+    clusterId: '',
+    table: NO_MEMBERS,
+    progress: NO_PROGRESS,
+    machine: {
+      applyVersion: 0,
+      snapshotVersion: 0,
+      commands: 9,
+      digest: [1, 5, 77],
+      wanted: [],
+      states: [],
+      disputed: [],
+      overwrites: [[7, 3]],
+    },
+  },
 ];

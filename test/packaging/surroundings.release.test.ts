@@ -1,7 +1,7 @@
 // Loads the packages through Node's `require` and `import`, TypeScript compiled to CommonJS, and jest with its
 // defaults.
 import { execFile } from 'node:child_process';
-import { cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -121,6 +121,18 @@ test(
   },
   TIMEOUT_MS,
 );
+
+test('the declarations import no module that is only built into the packages', () => {
+  const imported = packages.flatMap(({ folder }) => {
+    const dist = join(root, 'packages', folder, 'dist');
+    return readdirSync(dist)
+      .filter((file) => /\.d\.c?ts$/.test(file))
+      .flatMap((file) => [...readFileSync(join(dist, file), 'utf8').matchAll(/^(?:import|export) .*'(nori[^']*)';$/gm)])
+      .map((match) => match[1]);
+  });
+  expect(imported).toContain('nori-io');
+  expect(imported.filter((specifier) => !entries.includes(specifier))).toEqual([]);
+});
 
 test(
   'TypeScript projects for browsers have the types of the web client, in modules of both kinds, without those of Node',

@@ -25,8 +25,8 @@ export interface CallShape {
   /** A correct call, for messages. */
   readonly form: string;
   readonly names: ReadonlySet<string>;
-  /** What an unknown property must not stand for. */
-  readonly refused: readonly Meaning[];
+  /** What an unknown property must not stand for. Plain strings, because published types cannot import their table. */
+  readonly refused: readonly string[];
   /** Properties that are ignored although they match `refused`. */
   readonly tolerated: RegExp | undefined;
   /** What to do about a refused option that the call does not have. */
@@ -37,6 +37,7 @@ export interface CallShape {
 const CONDITIONS: readonly Meaning[] = ['ifAbsent', 'ifVersion', 'ifExists', OTHER_CONDITION];
 const WRITE: readonly Meaning[] = ['ttlMs', 'keepTtl', ...CONDITIONS];
 const RANGE: readonly Meaning[] = ['prefix', 'gte', 'lte', 'offset'];
+const CONDITIONS_AND_RANGE: readonly Meaning[] = [...CONDITIONS, ...RANGE];
 
 const shape = (
   form: string,
@@ -70,7 +71,7 @@ export const GET = shape(
 export const DELETE = shape(
   'delete(key, { ifVersion: version })',
   'ifVersion timeoutMs signal',
-  [...CONDITIONS, ...RANGE],
+  CONDITIONS_AND_RANGE,
   'It deletes one key, and its only condition is ifVersion. For a prefix, use deletePrefix',
 );
 export const UPDATE = shape(
@@ -130,7 +131,7 @@ export const BATCH_PUT = /* @__PURE__ */ shape(
 export const BATCH_DELETE = /* @__PURE__ */ shape(
   "batch([{ type: 'delete', key, ifVersion: version }])",
   'type key ifVersion',
-  DELETE.refused,
+  CONDITIONS_AND_RANGE,
   DELETE.advice,
 );
 export const WATCH_CLUSTER = /* @__PURE__ */ shape('watchCluster({ signal })', 'signal', []);
@@ -145,7 +146,12 @@ export const TXN_PUT = shape(
   WRITE,
   USE_CHECKS,
 );
-export const TXN_DELETE = shape("txn({ writes: [{ type: 'delete', key }] })", 'type key', DELETE.refused, USE_CHECKS);
+export const TXN_DELETE = shape(
+  "txn({ writes: [{ type: 'delete', key }] })",
+  'type key',
+  CONDITIONS_AND_RANGE,
+  USE_CHECKS,
+);
 export const TXN_INCREMENT = strict("txn({ writes: [{ type: 'increment', key, by }] })", 'type key by min max ttlMs');
 export const TXN_TOUCH = strict("txn({ writes: [{ type: 'touch', key, ttlMs }] })", 'type key ttlMs');
 export const INCREMENT = strict('increment(key, { by: 1 })', 'by min max ttlMs withExpiry timeoutMs signal');
@@ -215,7 +221,7 @@ export const optionChecker = (warn: (message: string) => void): CallChecker => {
   const cachedMeaning = (name: string, call: CallShape): Meaning | undefined => {
     const known = meanings.get(call) ?? new Map<string, Meaning | undefined>();
     if (known.has(name) || name.length > NAME_LENGTH_MAX) return known.get(name);
-    const meaning = call.tolerated?.test(name) ? undefined : meaningOf(name, call.refused);
+    const meaning = call.tolerated?.test(name) ? undefined : meaningOf(name, call.refused as readonly Meaning[]);
     if (known.size < NAMES_KEPT_MAX) meanings.set(call, known.set(name, meaning));
     return meaning;
   };

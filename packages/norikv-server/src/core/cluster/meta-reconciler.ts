@@ -119,7 +119,7 @@ export class MetaReconciler extends PeriodicTask {
   }
 
   /** Whether a node has been down for `replaceAfterMs`. */
-  readonly #isLost = (id: string): boolean => (this.#downtime.downtimeMs(id) ?? 0) >= this.#deps.replaceAfterMs;
+  readonly #isLost = (id: string): boolean => (this.#downtime.downtimeMs(id) ?? -1) >= this.#deps.replaceAfterMs;
 
   /** Makes one configuration change: first removals, then a replica for every member, then the voters. */
   async #reconcile(group: GroupControl, lost: ReadonlySet<string>): Promise<void> {

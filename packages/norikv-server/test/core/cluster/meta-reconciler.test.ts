@@ -16,7 +16,7 @@ const REPLACE_AFTER_MS = 300_000;
 const MEMBERS = ['n1', 'n2', 'n3', 'n4'];
 
 /** The reconciler of n1, with n2 dead. `setState` changes n2's gossip state and whether it is connected. */
-const start = (isFenced = () => false) => {
+const start = (isFenced = () => false, replaceAfterMs = REPLACE_AFTER_MS) => {
   const state = new MetaState();
   const settings = { shardCount: 1, groupCount: 1, replicationFactor: 3, protocolVersion: 1 };
   state.apply({ type: 'form', settings, members: MEMBERS }, 1);
@@ -69,7 +69,7 @@ const start = (isFenced = () => false) => {
     initialMembers: MEMBERS,
     groupCount: 1,
     incarnation: 'log',
-    replaceAfterMs: REPLACE_AFTER_MS,
+    replaceAfterMs,
     isFenced,
     mayRegister: () => true,
     onRegistered: () => {},
@@ -96,6 +96,14 @@ test('replaces a voter that has been down for replaceAfterMs, and not earlier', 
   clock.advance(REPLACE_AFTER_MS);
   await look();
   expect(control.config).toMatchObject({ voters: [1, 3, 4], learners: [2] });
+  reconciler.close();
+});
+
+test('counts no node that is up as lost, even if nodes are replaced without a delay', async () => {
+  const { reconciler, control, look, setState } = start(undefined, 0);
+  setState('alive');
+  await look();
+  expect(control.config).toMatchObject({ voters: [1, 2, 3], learners: [4] });
   reconciler.close();
 });
 

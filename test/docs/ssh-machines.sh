@@ -128,7 +128,7 @@ ip link add lan type bridge
 ip address add 10.77.0.100/24 dev lan
 for link in lo lan; do ip link set $link up; done
 for number in $machines; do
-  unshare --mount --net --uts sh /srv/checkout/test/ssh-machines.sh boot "$number"
+  unshare --mount --net --uts sh /srv/checkout/test/docs/ssh-machines.sh boot "$number"
   ip link set "db$number" master lan up
 done
 mount --bind /srv/etc /etc

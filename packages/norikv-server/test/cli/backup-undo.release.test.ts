@@ -172,7 +172,8 @@ test('every repeat fails over a torn transaction, until the printed command take
     'is undone in part. To finish, repeat the command with --yes',
   );
 
-  await add(5, ['t:sum']);
+  // The last key, because the killed command may have undone several requests.
+  await add(5, ['t:19999']);
   const count = await db.count({ prefix: 't:' });
   const output = await run(undo, 7);
   expect(output).toMatch(/UNDO_INCOMPLETE: .* is undone in part. .*--finish-transactions.*\nINCOMPLETE 0 restored/s);

@@ -61,10 +61,18 @@ const leaves = (kind: Kind, fault: keyof typeof FAULTS): Scenario =>
     const watch = hasWatch ? await new Session(db).started(PATIENT) : undefined;
     // In the web client, the watch has taken the only connection.
     expectCode(await db.send(put('before')), 'OK');
-    breakFirst(cluster, balancer, FAULTS[fault]);
+    // `fetch` may have closed that connection, and its next one must reach the broken node too.
+    const mayReconnect = hasWatch && !fixture.offers('pipeline') && fault !== 'is frozen';
+    if (mayReconnect) FAULTS[fault](cluster.nodes[0]!, cluster);
+    else breakFirst(cluster, balancer, FAULTS[fault]);
     cluster.watches.publish(change('missed'));
     // With its condition, a put that is executed twice fails.
-    const [written] = await Promise.all([db.send(put('a', { ifAbsent: true })), watch?.through('missed')]);
+    const writing = db.send(put('a', { ifAbsent: true }));
+    if (mayReconnect) {
+      await eventually(() => expect(cluster.attemptsOf('a')).not.toEqual([]));
+      balancer.target = cluster.endpoints[1]!;
+    }
+    const [written] = await Promise.all([writing, watch?.through('missed')]);
     expectCode(written, 'OK');
     expectOneWrite(cluster.attemptsOf('a'));
     expect(readable(await db.send({ op: 'scan', prefix: 'a' }))).toMatchObject({ entries: ['a'] });

@@ -1,4 +1,4 @@
-// A patch that no longer applies would otherwise show only after minutes, as a bug that bugs.release.test.ts fails to
+// A patch that no longer applies would otherwise show only after minutes, as a bug that bugs.soak.test.ts fails to
 // find.
 import { readdirSync, readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';

@@ -49,7 +49,7 @@ const onCarrier = (upgrade, files) =>
     NORI_TIERS: 'e2e,sdks,release',
     NORI_CLIENTS: 'node,go,java,python',
     NORI_PIPELINE_UPGRADE: upgrade,
-    // The nemesis's other layouts do not depend on the carrier.
+    // To save time, the nemesis runs only its default layout here.
     ...(upgrade === 'off' && { NORI_LONG: '' }),
   });
 

@@ -73,6 +73,8 @@ export class LeaderReplaced extends NodeError {
  *  3. After any other failure the caller decides, because only it knows whether the request may be repeated. It pauses
  *     with {@link LeaderLocator.awaitChange}, and returns to step 1.
  *
+ * If a redirect leads to a member that stays silent and does not take over, `call` fails after {@link ELECTION_MS}.
+ *
  * A request for many groups splits them by {@link LeaderLocator.targetOf}, or asks several members at once, and passes
  * its calls through {@link LeaderLocator.unlessReplaced}.
  *

@@ -82,12 +82,16 @@ describe.skipIf(lacksChromium())('a page in Chromium', { timeout: 60_000 }, () =
     ['another site', 'localhost'],
     ['another port of the same host', '127.0.0.1'],
   ])('of %s can neither probe keys nor open a snapshot', async (_, host) => {
-    const ways = Object.entries(WAYS).flatMap(([name, way]) =>
-      [`/kv/${name}`, `/kv/?prefix=${name}&snapshot=true`].map((path) => ({ path, html: way(target + path) })),
-    );
-    const paths = ways.map(({ path }) => path);
-    const found = await visit(`http://${host}:${ports[1]}`, ways.map(({ html }) => html).join(''), paths);
-    expect(paths.filter((_, at) => found[at] !== 403)).toEqual([]);
+    // A new window hides its opener, and Chromium follows no speculation rule of a hidden page.
+    const { window, ...embedded } = WAYS;
+    for (const kinds of [embedded, { window }]) {
+      const ways = Object.entries(kinds).flatMap(([name, way]) =>
+        [`/kv/${name}`, `/kv/?prefix=${name}&snapshot=true`].map((path) => ({ path, html: way(target + path) })),
+      );
+      const paths = ways.map(({ path }) => path);
+      const found = await visit(`http://${host}:${ports[1]}`, ways.map(({ html }) => html).join(''), paths);
+      expect(paths.filter((_, at) => found[at] !== 403)).toEqual([]);
+    }
   });
 
   test("of another site can probe and open the dashboard, as another node's does in a failover", async () => {

@@ -95,6 +95,17 @@ export const UNHEALTHY_NODES: readonly Scenario[] = [
     },
   ]),
   {
+    name: 'a call finds the only node that does not return UNAVAILABLE',
+    async run(fixture) {
+      const { cluster, db } = await fixture.connected(3);
+      for (const serving of cluster.nodes) {
+        cluster.elect(serving);
+        cluster.script = ({ node }) => (node === serving ? 'serve' : 'UNAVAILABLE');
+        expectCode(await db.send(put(serving.nodeId)), 'OK');
+      }
+    },
+  },
+  {
     name: 'QUORUM_UNAVAILABLE is reported once all reachable nodes have returned it',
     async run(fixture) {
       const { cluster, db } = await fixture.connected(3);

@@ -287,6 +287,8 @@ class Dispatcher:
             is_failure = isinstance(outcome, NoriError)
             if is_failure and outcome.code in REFUSALS:
                 health.refused(self._clock())
+                if outcome.code == "UNAVAILABLE":
+                    health.avoid(self._clock())
                 if self.nodes.is_last_resort(node):
                     self._redial(node)
             elif not is_answered and not (health.needs_quorum and operation.may_be_stale()):

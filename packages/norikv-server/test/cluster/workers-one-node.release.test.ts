@@ -1,4 +1,4 @@
-// One node that changes its workers. workers.release.test.ts does the same with three.
+// One node that changes its workers. workers.soak.test.ts does the same with three.
 import { readdirSync } from 'node:fs';
 import { rename, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:net';

@@ -13,6 +13,9 @@ const REQUESTS = {
   scan: { request: { op: 'scan', prefix: 'a' }, returns: { entries: ['a'] } },
 };
 
+/** Errors after which a client retries, and that one node may return for as long as it likes. */
+const REFUSALS = ['UNAVAILABLE', 'NOT_LEADER', 'COMMIT_TIMEOUT', 'DEADLINE_EXCEEDED'] as const;
+
 /** Attempts that double from 2 s number no more than this before a scenario times out. */
 const ATTEMPTS_MAX = 6;
 
@@ -94,17 +97,19 @@ export const UNHEALTHY_NODES: readonly Scenario[] = [
       },
     },
   ]),
-  {
-    name: 'a call finds the only node that does not return UNAVAILABLE',
-    async run(fixture) {
-      const { cluster, db } = await fixture.connected(3);
-      for (const serving of cluster.nodes) {
-        cluster.elect(serving);
-        cluster.script = ({ node }) => (node === serving ? 'serve' : 'UNAVAILABLE');
-        expectCode(await db.send(put(serving.nodeId)), 'OK');
-      }
-    },
-  },
+  ...REFUSALS.map(
+    (refusal): Scenario => ({
+      name: `a call finds the only node that does not return ${refusal}`,
+      async run(fixture) {
+        const { cluster, db } = await fixture.connected(3);
+        for (const serving of cluster.nodes) {
+          cluster.elect(serving);
+          cluster.script = ({ node }) => (node === serving ? 'serve' : refusal);
+          expectCode(await db.send(put(serving.nodeId)), 'OK');
+        }
+      },
+    }),
+  ),
   {
     name: 'QUORUM_UNAVAILABLE is reported once all reachable nodes have returned it',
     async run(fixture) {

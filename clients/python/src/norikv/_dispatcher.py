@@ -530,6 +530,8 @@ class Dispatcher:
         # INTERNAL from the only attempt reaches the caller unchanged: that code also means "possibly applied".
         if is_ambiguous and (failure.code != "INTERNAL" or operation.node != node.address):
             operation.ambiguous = True
+        if failure.code in REFUSALS:
+            operation.refused_by = (*(each for each in operation.refused_by if each != node.address), node.address)
         if failure.code == "QUORUM_UNAVAILABLE":
             node.health.avoid(now)
             operation.no_quorum += (node.address,)

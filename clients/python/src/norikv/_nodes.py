@@ -204,9 +204,10 @@ class Nodes:
     def for_retry(self, operation: Operation) -> Optional[Stream]:
         """Chooses the stream for another attempt. No node gets a second one while its first has no response."""
 
-        def order(stream: Stream) -> tuple[bool, bool, int, int]:
-            health, has_no_quorum = stream.node.health, stream.node.address in operation.no_quorum
-            return health.is_frozen, has_no_quorum, health.rank, len(stream.frames.attempts)
+        def order(stream: Stream) -> tuple[bool, bool, int, int, int]:
+            health, address = stream.node.health, stream.node.address
+            turn = operation.refused_by.index(address) if address in operation.refused_by else -1
+            return health.is_frozen, address in operation.no_quorum, health.rank, turn, len(stream.frames.attempts)
 
         streams = [stream for stream in self.streams if stream.node.address not in operation.unanswered]
         best = min(streams, key=order, default=None)

@@ -106,6 +106,7 @@ class Operation:
         "node",
         "overloads",
         "queue",
+        "refused_by",
         "rows",
         "sequence",
         "size",
@@ -141,6 +142,8 @@ class Operation:
         """The addresses that have reported ``QUORUM_UNAVAILABLE``."""
         self.has_redialed = False
         """It has waited for a new connection after that."""
+        self.refused_by: tuple[str, ...] = ()
+        """The addresses that have returned one of ``REFUSALS``, least recent first. Retries take them in turn."""
         self.ambiguous = False
         """An attempt that has ended may have been applied."""
         self.failures = self.stalls = self.overloads = 0

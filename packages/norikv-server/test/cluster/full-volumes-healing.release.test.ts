@@ -48,6 +48,8 @@ test.skipIf(skipping(!canRun, 'run as root on Linux, to mount a tmpfs, in a clon
     };
 
     await write(KEYS);
+    // The node truncates its log a little later. A volume that is sized before that would have room for a second copy.
+    await expect.poll(async () => JSON.parse(await get('/health')).log.bytes, WAIT).toBeLessThan(16 * 2 ** 20);
     await cluster.kill(3);
     // The leader retains its log for an absent node until replace-after-s has passed.
     await sleep(10_000);

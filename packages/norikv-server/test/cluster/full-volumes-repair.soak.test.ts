@@ -55,6 +55,8 @@ const start = async (snapshotMibPerS = 8) => {
   await write('kept:', 768);
   await run('compact');
   const health = async () => (await cluster.fetch(3, '/health')).text();
+  // The node truncates its log a little later. A volume that is sized before that would have 48 MiB to spare.
+  await expect.poll(async () => JSON.parse(await health()).log.bytes, WAIT).toBeLessThan(16 * MIB);
   const isReady = async () => (await cluster.fetch(3, '/readyz')).ok;
   const healed = async () => {
     await expect
@@ -102,15 +104,16 @@ withVolume(
   async () => {
     const binary = await buildReleased(OLDER);
     const { cluster, run, write, health, healed, volume, emptyByDamage } = await start(4);
-    await emptyByDamage({ binary });
-    await expect.poll(() => spaceOf(volume).freeMib, WAIT).toBeGreaterThan(48);
-    // However fast the writes are, the copy cannot finish before them.
-    const sizeMib = spaceOf(volume).usedMib + 24;
-    resize(volume, sizeMib);
+    // The copy begins seconds before `/health` reports the emptying. It cannot finish on a volume of its own size.
+    const shrinkOnceEmpty = async () => {
+      await expect.poll(() => spaceOf(volume).usedMib, WAIT).toBeLessThan(40);
+      resize(volume, 48);
+    };
+    await Promise.all([emptyByDamage({ binary }), shrinkOnceEmpty()]);
     await write('kept:', 512);
     await expect.poll(health, WAIT).toMatch(/REPLICA_EMPTIED.*Cannot store an incoming snapshot/s);
     await cluster.kill(3);
-    resize(volume, Math.max(sizeMib, 64));
+    resize(volume, 64);
     expect(spaceOf(volume).freeMib).toBeLessThan(48);
     cluster.launch(3);
     await healed();

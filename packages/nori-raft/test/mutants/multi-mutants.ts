@@ -503,6 +503,8 @@ const NODE_MUTANTS: readonly Mutant[] = [
       'const LIVENESS_MESSAGES: ReadonlySet<string> = new Set([',
     ),
     multi('log/disk-state', 'return this.#noSpace ?? this.#stalled;', 'return this.#noSpace;'),
+    // Without confirmed heartbeats, it would abdicate.
+    multi('leadership/abdications', 'if (tick % ROUND_CHECK_TICKS === 0) this.#checkRounds(tick);', ''),
   ),
   mutant(
     'full-disk-leads',

@@ -186,8 +186,13 @@ export class StateSync {
     }
     for (const check of this.#checks) {
       if (check.seq !== ack.seq || check.entry.id !== ack.from) continue;
+      // The old address may lead to the joining node itself, for example through a NAT.
+      if (ack.boot === check.request.records[0]!.alive.boot) {
+        this.#admit(check);
+        return true;
+      }
       this.#checks.delete(check);
-      // Any run that responds at the old address is a conflict, even if it is not the known run.
+      // Any other run that responds there is a conflict, even if it is not the known run.
       this.#refuse(check.stream, check.entry.alive.address);
       return true;
     }
@@ -241,7 +246,7 @@ export class StateSync {
     c.act({ type: 'request', exchange, to: entry.alive.address, message: ping(c, entry, seq), timeoutMs });
   }
 
-  /** The current holder of the ID did not respond, so the joining node replaces it. */
+  /** No other holder of the ID has responded, so the joining node takes it. */
   #admit(check: Check): void {
     this.#checks.delete(check);
     this.#accept(check.stream, check.request);

@@ -54,6 +54,11 @@ class Network {
     this.#nodes.delete(core.address);
   }
 
+  /** Makes the address of `former` lead to `node`, as the outside address of a NAT does. */
+  forward(former, node) {
+    this.#nodes.set(former.core.address, node);
+  }
+
   join(node: TestNode, seed: TestNode): void {
     this.step(node, { type: 'join', ticket: 1, to: seed.core.address });
     this.run(1_000);
@@ -216,5 +221,32 @@ describe('two processes with one id', () => {
     net.run(20_000);
     expect(owner.core.phase).toBe('running');
     expect(viewOf(nodes[1]!)).toEqual(['n1 A 1 alive', 'n3 A 3 alive']);
+  });
+});
+
+describe.each([
+  ['a realm', 'A'],
+  ['no realm', ''],
+])('a node that joins a seed with %s at a new address', (_, realm) => {
+  const rejoin = (isForwarded) => {
+    const net = new Network();
+    const [seed, former] = [net.start('n1', 1, realm), net.start('n2', 2, '')];
+    net.join(former, seed);
+    const moved = net.start('n2', 3, '');
+    if (isForwarded) net.forward(former, moved);
+    net.join(moved, seed);
+    return { seed, outcomes: moved.actions.filter(({ type }) => type.startsWith('join')) };
+  };
+
+  test('is admitted if it responds at its old address itself', () => {
+    const { seed, outcomes } = rejoin(true);
+    expect(outcomes).toMatchObject([{ type: 'joined' }]);
+    expect(viewOf(seed)).toEqual(['n2  3 alive']);
+  });
+
+  test('is refused if its former run responds there', () => {
+    const { seed, outcomes } = rejoin(false);
+    expect(outcomes).toMatchObject([{ type: 'join-failed', reason: { reason: 'id-conflict' } }]);
+    expect(viewOf(seed)).toEqual(['n2  2 alive']);
   });
 });

@@ -6,7 +6,7 @@ import net from 'node:net';
 export abstract class Balancer {
   /** The `host:port` of the node that gets new connections or calls. */
   target: string;
-  /** How many connections clients have opened, without those for an upgrade. */
+  /** How many connections clients have opened, without those for an upgrade. It never decreases. */
   connections = 0;
   protected abstract readonly server: net.Server;
   protected readonly sockets = new Set<net.Socket>();
@@ -27,7 +27,6 @@ export abstract class Balancer {
 
   async listen(): Promise<this> {
     this.server.on('connection', (socket) => {
-      this.connections++;
       this.sockets.add(socket.on('close', () => this.sockets.delete(socket)));
     });
     await once(this.server.listen(0, '127.0.0.1'), 'listening');
@@ -63,8 +62,11 @@ export class TcpBalancer extends Balancer {
     near
       .on('error', () => {})
       .once('data', (head) => {
-        if (!head.includes('norikv-frames/1')) return this.#relay(near, target, head);
-        this.connections--;
+        // Only the first bytes tell whether a connection is for an upgrade.
+        if (!head.includes('norikv-frames/1')) {
+          this.connections++;
+          return this.#relay(near, target, head);
+        }
         this.upgrades++;
         this.upgraded.add(near.on('data', (chunk) => this.upgradedChunks.push(chunk)));
         if (this.onUpgrade === undefined) this.#relay(near, this.upgradeTarget ?? target, head);
@@ -96,7 +98,10 @@ export class GrpcProxy extends Balancer {
   /** Chooses the node of each call instead. `connection` identifies the client's connection. */
   choose: ((path: string, connection: object) => string) | undefined;
   readonly #upstreams: { readonly target: string; readonly session: http2.ClientHttp2Session; calls: number }[] = [];
-  protected readonly server = http2.createServer().on('stream', (near, headers) => this.#relay(near, headers));
+  protected readonly server = http2
+    .createServer()
+    .on('connection', () => this.connections++)
+    .on('stream', (near, headers) => this.#relay(near, headers));
 
   #relay(near: http2.ServerHttp2Stream, headers: http2.IncomingHttpHeaders): void {
     const path = headers[':path']!;

@@ -80,8 +80,8 @@ typeOf(db.scan({ as: 'text', keysOnly: true })).is<Scan<ScanKey<string>>>();
 typeOf(await db.page({ cursor: new URLSearchParams().get('cursor') })).is<Page>();
 typeOf(await db.page<User>({ as: 'json' })).is<Page<ScanEntry<User, string>>>();
 typeOf(await db.liveMap(asText)).is<LiveMap<string>>();
-typeOf(await db.liveMap<User>({ prefix: '', as: 'json' })).is<LiveMap<User>>();
-for await (const { changes } of db.watch<User>({ prefix: '', as: 'json', expiries: true })) {
+typeOf(await db.liveMap<User>({ as: 'json' })).is<LiveMap<User>>();
+for await (const { changes } of db.watch<User>({ as: 'json', expiries: true })) {
   typeOf(changes[0]!.key).is<string>();
   typeOf(changes[0]!.value).is<User | undefined>();
 }
@@ -95,7 +95,7 @@ typeOf(snapshot.scan(asText)).is<Scan<ScanEntry<string, string>>>();
 typeOf((await snapshot.get<User>('key', { as: 'json', timeoutMs: 1 }))?.value).is<User | undefined>();
 typeOf(await db.transact((tx) => tx.getJson<User>('key'))).is<User | undefined>();
 typeOf(await db.transact(async (tx) => (await tx.get('key'))?.value)).is<Uint8Array<ArrayBuffer> | undefined>();
-typeOf(await db.transact((tx) => tx.page<User>({ prefix: '', as: 'json' }))).is<Page<ScanEntry<User, string>>>();
+typeOf(await db.transact((tx) => tx.page<User>({ as: 'json' }))).is<Page<ScanEntry<User, string>>>();
 const committed = await db.transact((tx) => tx.putJson<number>('key', 1), { withVersions: true, maxAttempts: 3 });
 typeOf(committed.versionOf('key')?.index).is<number | undefined>();
 typeOf(await db.transact(async (tx) => (await tx.get('key', { withExpiry: true }))?.expiresAtMs)).is<

@@ -184,6 +184,8 @@ export const unknownName = (options: object, known: ReadonlySet<string>): string
   return options.constructor === Object ? undefined : gettersOf(options).find((name) => !known.has(name));
 };
 
+const escapeUnit = (unit: string): string => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`;
+
 /**
  * Describes what is wrong with the options of `call`, in sentences without the last full stop. Shows no value, which
  * may be a secret. Options may be an instance of the caller's class or an object of another realm, but no built-in that
@@ -209,6 +211,7 @@ export const optionsProblem = (
   if (name === undefined) return undefined;
   const names = [...shown];
   const nearest = nearestName(name, names);
-  const unknown = `${call} has no option ${JSON.stringify(name.slice(0, NAME_LENGTH_MAX))}.`;
-  return `${unknown}${nearest ? ` Did you mean ${nearest}?` : ''} It takes ${names.join(', ') || 'none'}`;
+  // JSON leaves some characters unescaped that terminals and log viewers interpret.
+  const quoted = JSON.stringify(name.slice(0, NAME_LENGTH_MAX)).replace(/[^ -~]/g, escapeUnit);
+  return `${call} has no option ${quoted}.${nearest ? ` Did you mean ${nearest}?` : ''} It takes ${names.join(', ') || 'none'}`;
 };

@@ -2,7 +2,7 @@
 import { Consistency, type KeyHasher, loadKeyHasher, type TxnResultFields } from 'norikv-protocol';
 import { ClusterWatch } from './cluster-watch.js';
 import { BaseClient } from './common/base-client.js';
-import { BATCH, DELETE, GET, NO_OPTIONS, PUT, WATCH_CLUSTER } from './common/call-options.js';
+import { BATCH, checkCall, DELETE, GET, NO_OPTIONS, PUT, WATCH_CLUSTER } from './common/call-options.js';
 import { ChangeFeed } from './common/change-feed.js';
 import { checkKeyCount, checkSignal, checkTimeout, toConsistency, toMaxStaleness } from './common/checks.js';
 import { ClientScope, type Clock } from './common/client-scope.js';
@@ -36,7 +36,7 @@ import { type NoriClientOptions, type ResolvedOptions, resolveOptions } from './
 import { batchRows, checkAtomic, deleteRow, getRow, pooledRows, putRow, txnRow } from './requests.js';
 import { WatchRoutes } from './routing/watch-routes.js';
 import { Scanner } from './scan.js';
-import { checkCall, warn } from './warn.js';
+import { warn } from './warn.js';
 
 const DELETE_BATCH_MAX = 256;
 
@@ -67,7 +67,6 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
     super({
       scope,
       locks,
-      checkCall,
       rows: pooledRows,
       sendTxn: (...args) => this.#sendTxn(...args),
       shardOf: (key) => this.#shardOf(key),
@@ -161,8 +160,9 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
   /** Yields the current cluster map and then each newer one. Ends when the client closes. */
   watchCluster(
     options: { readonly signal?: AbortSignal | undefined } = NO_OPTIONS,
+    extra?: never,
   ): AsyncIterableIterator<ClusterView> {
-    return new ClusterWatch(this.#dispatcher, checkSignal(checkCall(options, WATCH_CLUSTER).signal));
+    return new ClusterWatch(this.#dispatcher, checkSignal(checkCall(options, WATCH_CLUSTER, extra).signal));
   }
 
   /**

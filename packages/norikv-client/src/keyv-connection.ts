@@ -1,6 +1,8 @@
 import { NoriClient } from './client.js';
 import { type ClientClock, type ClientTimer, systemClock, UNREF } from './clock.js';
+import { checkCall } from './common/call-options.js';
 import { NoriError } from './common/errors.js';
+import { CONNECT } from './connect-options.js';
 import { DEFAULT_CONNECT_TIMEOUT_MS, type NoriClientOptions } from './options.js';
 
 /** After a failure to connect, calls fail for this long without another attempt. */
@@ -34,7 +36,8 @@ export class KeyvConnection {
   #pending = 0;
 
   constructor(source: NoriClient | NoriClientOptions) {
-    this.#source = source;
+    // Keyv would report a mistake at the first use only as a cache miss.
+    this.#source = isClient(source) ? source : checkCall(source, CONNECT);
     this.#clock = (isClient(source) ? undefined : source.clock) ?? systemClock;
   }
 

@@ -21,7 +21,8 @@ const ESCAPED = /[%{}\p{Surrogate}]/gu;
 /** got stores a response under its method and URL, which Keyv may prefix with the namespace. */
 const GOT_KEY = /(?:^|:)[A-Z]+:https?:/;
 
-const ONE_EACH = 'Give each Keyv its own';
+const sharingRefusal = (effect: string): NoriError =>
+  invalidArgument(`Several namespaces share one KeyvNori, so ${effect}. Give each Keyv its own`);
 
 const utf8 = new TextDecoder('utf-8', { ignoreBOM: true });
 
@@ -49,7 +50,8 @@ export class KeyvNori extends EventEmitter {
   readonly #connection: KeyvConnection;
   readonly #warned = new Set<string>();
   #namespace: string | undefined;
-  #wasRenamed = false;
+  /** The namespaces that `#namespace` has replaced. Keyv 5 can share a store, because its keys have their namespace. */
+  readonly #earlier: (string | undefined)[] = [];
   #isKeyv6 = false;
   #reads = 0;
 
@@ -70,13 +72,13 @@ export class KeyvNori extends EventEmitter {
 
   set namespace(namespace: string | undefined) {
     // Each Keyv listens for errors, and then sets its namespace.
-    const isShared = this.listenerCount('error') > 1 && this.#namespace !== undefined && namespace !== this.#namespace;
+    const isShared = this.listenerCount('error') > 1 && namespace !== this.#namespace;
+    if (isShared && this.#isKeyv6) throw sharingRefusal('their keys would mix');
+    if (isShared) this.#earlier.push(this.#namespace);
     this.#namespace = namespace;
     if (!isShared) return;
-    this.#wasRenamed = true;
-    this.#warnOnce('shared', `several Keyv namespaces share one KeyvNori, which mixes their keys. ${ONE_EACH}`);
     // Keyv 5 binds this method next, so only the newest Keyv gets the one that iterates over its namespace.
-    this.iterator = () => this.#iterate(this.#isKeyv6 || this.#namespace !== namespace);
+    this.iterator = () => this.#iterate(this.#namespace !== namespace);
   }
 
   /** Only Keyv 6 reads this. Without a value, it passes TTLs as Keyv 5 does. */
@@ -151,20 +153,18 @@ export class KeyvNori extends EventEmitter {
 
   /** Deletes the keys of the namespace. It is not atomic. */
   async clear(): Promise<void> {
-    if (this.#wasRenamed) {
-      throw invalidArgument(`Several namespaces share this store, so nothing was cleared. ${ONE_EACH}`);
-    }
+    if (this.#earlier.length > 0) throw sharingRefusal('nothing was cleared');
     const prefix = this.#prefix;
     await this.#connection.run((client, signal) => client.deletePrefix(prefix, { signal }));
   }
 
   iterator<Value = string>(): AsyncGenerator<[string, Awaited<Value>], void> {
-    return this.#iterate(this.#wasRenamed);
+    return this.#iterate(this.#earlier.length > 0);
   }
 
   /** @param mayBeForeign the caller may have another namespace than the store */
   async *#iterate<Value>(mayBeForeign: boolean): AsyncGenerator<[string, Awaited<Value>], void> {
-    if (mayBeForeign) throw invalidArgument(`Several namespaces share this store, so it cannot iterate. ${ONE_EACH}`);
+    if (mayBeForeign) throw sharingRefusal('it cannot iterate');
     const prefix = this.#prefix;
     const entries = await this.#connection.run(async (client, signal) => client.scan({ prefix, signal }));
     try {
@@ -207,6 +207,8 @@ export class KeyvNori extends EventEmitter {
   }
 
   #locate(key: string): { readonly stored: string; readonly isHashed: boolean } {
+    if (this.#earlier.length > 0 && ![...this.#earlier, this.#namespace].some((name) => key.startsWith(`${name}:`)))
+      throw sharingRefusal('keys without their namespace would mix');
     const prefix = this.#prefix;
     const name = shortened(String(key).replace(ESCAPED, escapeUnit), LIMITS.keyBytesMax - Buffer.byteLength(prefix));
     return { stored: prefix + name, isHashed: name.startsWith(HASHED) };

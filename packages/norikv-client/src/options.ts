@@ -2,9 +2,9 @@ import { connect } from 'node:net';
 import { type Meter, noopMeter } from 'nori-observe';
 import { type ClientClock, systemClock, systemRandom } from './clock.js';
 import { activeTraceparent } from './common/active-span.js';
-import { checkConnectNames } from './common/call-options.js';
 import { checkFlag, checkInteger, TIMEOUT_MAX_MS, toClusterId } from './common/checks.js';
 import { invalidArgument } from './common/errors.js';
+import { NUMBERS } from './connect-options.js';
 import { type CredentialOptions, Credentials } from './credentials/credentials.js';
 
 /** Options of `NoriClient.connect`. */
@@ -87,22 +87,6 @@ export type ResolvedOptions = Readonly<
   }
 >;
 
-const COUNT_MAX = 2 ** 40;
-
-/** The default, minimum and maximum of each numeric option. */
-const NUMBERS = {
-  timeoutMs: [10_000, 1, TIMEOUT_MAX_MS],
-  connectTimeoutMs: [3_000, 1, TIMEOUT_MAX_MS],
-  pendingOperationsMax: [65_536, 1, COUNT_MAX],
-  pendingBytesMax: [64 * 1024 * 1024, 1, COUNT_MAX],
-  inFlightBytesMax: [16 * 1024 * 1024, 1, COUNT_MAX],
-  pingIntervalMs: [5_000, 1, TIMEOUT_MAX_MS],
-  pingTimeoutMs: [3_000, 1, TIMEOUT_MAX_MS],
-  reconnectDelayMinMs: [50, 1, TIMEOUT_MAX_MS],
-  reconnectDelayMaxMs: [1_000, 1, TIMEOUT_MAX_MS],
-  retryBudget: [1_000, 0, COUNT_MAX],
-} as const;
-
 export const DEFAULT_CONNECT_TIMEOUT_MS: number = NUMBERS.connectTimeoutMs[0];
 
 export const DEFAULT_LIMITS = {
@@ -111,9 +95,6 @@ export const DEFAULT_LIMITS = {
   inFlightBytesMax: NUMBERS.inFlightBytesMax[0],
   retryBudget: NUMBERS.retryBudget[0],
 } as const;
-
-/** The non-numeric options. */
-const OTHERS = ['endpoints', 'tls', 'token', 'tokenFile', 'clusterId', 'meter', 'traceparent', 'clock', 'random'];
 
 const CLOCK_METHODS = ['now', 'monotonic', 'setTimer', 'nextTurn'] as const;
 
@@ -125,7 +106,6 @@ export const resolveOptions = (options: NoriClientOptions): ResolvedOptions => {
     throw invalidArgument("Options are missing; pass { endpoints: 'host:port' }");
   }
   const { clusterId, meter, traceparent, clock = systemClock, random = systemRandom } = options;
-  checkConnectNames(options, [...OTHERS, 'lazy', 'connectRetryMs', 'pipelineUpgrade', ...Object.keys(NUMBERS)]);
   const credentials = new Credentials(options);
   if (meter !== undefined && typeof meter?.counter !== 'function') throw invalidArgument('meter must be a Meter');
   if (traceparent !== undefined && typeof traceparent !== 'function')

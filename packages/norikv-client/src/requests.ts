@@ -1,13 +1,12 @@
 // Builds the rows of the Node client and validates batches. Small keys and values are copied into shared slabs.
 import { LIMITS, OPERATION_KIND } from 'norikv-protocol';
-import { BATCH_DELETE, BATCH_PUT } from './common/call-options.js';
+import { BATCH_DELETE, BATCH_PUT, checkCall } from './common/call-options.js';
 import { invalidArgument, NoriError } from './common/errors.js';
 import { rowBuilders, type WriteRow } from './common/rows.js';
 import type { BatchOperation } from './common/types.js';
 import { withKeys } from './common/values.js';
 import type { OperationRow } from './operation.js';
 import { Slab } from './slab.js';
-import { checkCall } from './warn.js';
 
 export const pooledRows = rowBuilders(new Slab());
 export const { toBytes, getRow, putRow, deleteRow } = pooledRows;

@@ -1,7 +1,4 @@
 import process from 'node:process';
-import { optionChecker } from './common/call-options.js';
 
 /** Reports a problem that fails no call. Node prints it on stderr and emits the process's `warning` event. */
 export const warn = (message: string): void => process.emitWarning(message, 'NoriWarning');
-
-export const checkCall = optionChecker(warn);

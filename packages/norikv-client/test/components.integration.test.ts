@@ -66,8 +66,8 @@ describe('options', () => {
       expect(wrong({ endpoints: bad }).message).toMatch(/must be a string .* or an array/);
     expect(wrong({ endpoints, timeoutMs: 0 }).message).toMatch(/^timeoutMs is 0/);
     expect(wrong({ endpoints, timeoutMs: '5' }).message).toMatch(/^timeoutMs is "5"/);
-    expect(wrong({ endpoint: 'a:1' }).message).toMatch(/^Unknown option endpoint; valid options are endpoints/);
-    expect(wrong({ endpoints, timeout: 5 }).message).toMatch(/^Unknown option timeout; valid options are/);
+    expect(wrong({ endpoint: 'a:1' }).message).toMatch(/no option "endpoint". Did you mean endpoints/);
+    expect(wrong({ endpoints, timeout: 5 }).message).toMatch(/no option "timeout". Did you mean timeoutMs/);
     expect(wrong({ endpoints, clusterId: 'x' }).message).toMatch(/^clusterId/);
     expect(wrong({ endpoints, meter: {} }).message).toMatch(/^meter/);
     for (const clock of [null, Date]) expect(wrong({ endpoints, clock }).message).toMatch(/^clock must have/);

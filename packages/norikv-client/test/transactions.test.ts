@@ -18,7 +18,7 @@ test('invalid arguments are rejected with their cause, and nothing is sent', asy
     ['txn', [{ checks: [{ key, absent: false }] }], /checks\[0\] must have exactly one/],
     ['txn', [{ checks: [{ key, present: true, value: 'x' }] }], /no option "value"/],
     ['txn', [{ writes: [{ type: 'set', key }] }], /writes\[0\].type/],
-    ['txn', [{ writes: [{ type: 'put', key, value: '', ifAbsent: true }] }], /belong in checks/],
+    ['txn', [{ writes: [{ type: 'put', key, value: '', ifAbsent: true }] }], /no option "ifAbsent".*checks: /],
     ['txn', [{ writes: [mebibyte('a'), mebibyte('b')] }], /request limit/],
     ['increment', [key, 5], /must be an object/],
     ['increment', [key, { amount: 5 }], /no option "amount"/],
@@ -30,7 +30,7 @@ test('invalid arguments are rejected with their cause, and nothing is sent', asy
     ['touch', [key, { ttlMs: 0 }], /ttlMs is 0/],
     ['lock', [key, { ttlMs: 999 }], /ttlMs is 999/],
     ['tryLock', [key, { ttl: 5 }], /no option "ttl"/],
-    ['liveMap', [{ prefix: '', onChange: 'log' }], /must be functions/],
+    ['liveMap', [{ onChange: 'log' }], /must be functions/],
   ];
   for (const [method, args, message] of calls) {
     const error = await failure(db[method](...args));

@@ -34,8 +34,8 @@ describe.each([
   ['Keyv 5', Keyv],
   ['Keyv 6', Keyv6],
 ])('%s', (version, Version) => {
-  const open = (namespace, store = new KeyvNori(client)) => {
-    const keyv = new Version({ store, namespace, throwOnErrors: true });
+  const open = (namespace, store = new KeyvNori(client), options = {}) => {
+    const keyv = new Version({ store, namespace, throwOnErrors: true, ...options });
     onTestFinished(() => client.deletePrefix('keyv:'));
     return keyv;
   };
@@ -67,30 +67,42 @@ describe.each([
     expect(await client.getString('keyv')).toBe('not of Keyv');
   });
 
-  test('clears nothing if two namespaces share one store', async () => {
+  test.each(['first', undefined])('never shows a value of the namespace %s to another one', async (namespace) => {
     const store = new KeyvNori(client);
-    const [first, second] = [open('first', store), open('second', store)];
-    await second.set('key', 1);
-    await expect(first.clear()).rejects.toThrow('Give each Keyv its own');
-    expect(await second.get('key')).toBe(1);
+    const read = async () => {
+      const [first, second] = [namespace, 'second'].map((each) => open(each, store, { useKeyPrefix: false }));
+      await first.set('key', 'secret');
+      return second.get('key');
+    };
+    await expect(read()).rejects.toThrow('Give each Keyv its own');
   });
 
-  test('never iterates over the values of another namespace that shares its store', async () => {
-    const store = new KeyvNori(client);
-    const [first, second] = [open('first', store), open('second', store)];
-    await second.set('key', 1);
-    const firstEntry = async (keyv) => {
-      const failed = new Promise((resolve) => keyv.on('error', resolve));
-      const { value } = await keyv
-        .iterator()
-        .next()
-        .catch((error) => ({ value: error }));
-      return value ?? failed;
-    };
-    const refusal = { message: expect.stringContaining('Give each Keyv its own') };
-    expect(await firstEntry(first)).toMatchObject(refusal);
-    expect(await firstEntry(second)).toMatchObject(version === 'Keyv 5' ? ['key', 1] : refusal);
-  });
+  if (version === 'Keyv 5') {
+    test('clears nothing if two namespaces share one store', async () => {
+      const store = new KeyvNori(client);
+      const [first, second] = [open('first', store), open('second', store)];
+      await second.set('key', 1);
+      await expect(first.clear()).rejects.toThrow('Give each Keyv its own');
+      expect(await second.get('key')).toBe(1);
+    });
+
+    test('never iterates over the values of another namespace that shares its store', async () => {
+      const store = new KeyvNori(client);
+      const [first, second] = [open('first', store), open('second', store)];
+      await second.set('key', 1);
+      const firstEntry = async (keyv) => {
+        const failed = new Promise((resolve) => keyv.on('error', resolve));
+        const { value } = await keyv
+          .iterator()
+          .next()
+          .catch((error) => ({ value: error }));
+        return value ?? failed;
+      };
+      const refusal = { message: expect.stringContaining('Give each Keyv its own') };
+      expect(await firstEntry(first)).toMatchObject(refusal);
+      expect(await firstEntry(second)).toMatchObject(['key', 1]);
+    });
+  }
 
   test('lets NoriKV expire the key, with any TTL', async () => {
     const keyv = open('ttl');

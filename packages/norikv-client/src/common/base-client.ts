@@ -1,7 +1,7 @@
 import { LIMITS } from 'norikv-protocol';
 import {
-  type CallChecker,
   CLIENT_READS,
+  checkCall,
   DELETE_PREFIX,
   GET,
   LIVE_MAP,
@@ -21,8 +21,8 @@ import { LockAcquisition } from './lock.js';
 import type { LockSession } from './lock-session.js';
 import type { Lock, LockOptions } from './lock-types.js';
 import type { ReadRecorder, Reruns } from './own-writes.js';
+import { checkPrefix } from './range-checks.js';
 import { type AnyScan, type AnyScanOptions, RangeReader } from './range-reader.js';
-import { warnOfRange } from './range-warnings.js';
 import type { RecipeClient } from './recipe-client.js';
 import type { RowBuilders } from './rows.js';
 import { iterateScan } from './scan-iterator.js';
@@ -85,7 +85,6 @@ type Work<Result> = (tx: Transaction) => Result | PromiseLike<Result>;
 /** What the shared methods need from the transport of a client. */
 interface ClientBackend {
   readonly scope: ClientScope;
-  readonly checkCall: CallChecker;
   readonly rows: RowBuilders;
   readonly sendTxn: TxnSender;
   /** Absent if the client does not route to leaders. */
@@ -122,14 +121,8 @@ export abstract class BaseClient {
 
   protected constructor(backend: ClientBackend) {
     this.#backend = backend;
-    this.#transactions = new Transactions(
-      backend.sendTxn,
-      backend.rows,
-      backend.checkCall,
-      backend.scope,
-      backend.shardOf,
-    );
-    this.#ranges = new RangeReader(backend, CLIENT_READS, (range, options) => this.#scanSource(range, options));
+    this.#transactions = new Transactions(backend.sendTxn, backend.rows, backend.scope, backend.shardOf);
+    this.#ranges = new RangeReader(backend.rows, CLIENT_READS, (range, options) => this.#scanSource(range, options));
     this.#recipes = {
       scope: backend.scope,
       get: (key, options) => backend.get(key, options, undefined),
@@ -207,7 +200,7 @@ export abstract class BaseClient {
   getMany(keys: readonly Bytes[], options?: GetOptions, extra?: never): Promise<(GetResult | undefined)[]>;
   async getMany(keys: readonly Bytes[], options: AnyFormat<GetOptions> = NO_OPTIONS, extra?: never): Promise<unknown> {
     if (!Array.isArray(keys)) throw invalidArgument('getMany takes an array of keys');
-    toFormat(this.#backend.checkCall(options, GET, extra).as);
+    toFormat(checkCall(options, GET, extra).as);
     this.#backend.checkRoom(keys.length);
     return Promise.all(Array.from(keys, (key: Bytes) => this.get(key, options as GetOptions)));
   }
@@ -241,7 +234,8 @@ export abstract class BaseClient {
 
   /**
    * Replaces a value with the result of `updater`, atomically, and resolves to the stored entry. `updater` receives
-   * undefined for an absent key, and runs again if another write came first. If it throws, nothing is written.
+   * undefined for an absent key, and runs again if another write came first. If it throws, nothing is written. The key
+   * keeps its TTL, unless `ttlMs` is given.
    *
    * @throws NoriError `DEADLINE_EXCEEDED` if the update was not applied in time, `OUTCOME_UNKNOWN` as for {@link put}
    */
@@ -261,7 +255,7 @@ export abstract class BaseClient {
     extra?: never,
   ): Promise<GetResult | undefined> {
     const host = this.#backend.updateHost();
-    const { scope, checkCall } = this.#backend;
+    const { scope } = this.#backend;
     const checked = checkCall(options, UPDATE, extra);
     return scope.ownWrites.during(checked.maxAttempts, (reruns) =>
       runUpdate(scope, host, reruns, key, updater, checked),
@@ -306,7 +300,8 @@ export abstract class BaseClient {
    *
    * @throws NoriError `DEADLINE_EXCEEDED` if it did not commit in time, `VERSION_MISMATCH` or `ALREADY_EXISTS` if a
    *   `tx.check` fails, `CONFLICT` after `maxAttempts` runs, `INVALID_ARGUMENT` at the second conflict with a write
-   *   that `work` has made through this client, `OUTCOME_UNKNOWN` as for {@link put}
+   *   that `work` has made through this client, or if a read through the client has missed a write of `tx`,
+   *   `OUTCOME_UNKNOWN` as for {@link put}
    */
   transact<Result>(work: Work<Result>, options?: TransactOptions, extra?: never): Promise<Result>;
   /** With `withVersions: true`, resolves to the result and the versions that the commit wrote. */
@@ -318,7 +313,7 @@ export abstract class BaseClient {
     extra?: never,
   ): Promise<unknown> {
     const host = this.#viewHost();
-    const checked = host.checkCall(options, TRANSACT, extra);
+    const checked = checkCall(options, TRANSACT, extra);
     const withVersions = checkFlag('withVersions', checked.withVersions);
     const call = (reruns: Reruns): Promise<Committed<Result>> => runTransact(host, reruns, work, checked);
     const committed = await host.scope.ownWrites.during(checked.maxAttempts, call);
@@ -333,17 +328,16 @@ export abstract class BaseClient {
    */
   async snapshot(options: SnapshotOptions = NO_OPTIONS, extra?: never): Promise<Snapshot> {
     const host = this.#viewHost();
-    warnOfRange(host.scope, SNAPSHOT, host.checkCall(options, SNAPSHOT, extra));
+    checkPrefix(checkCall(options, SNAPSHOT, extra).prefix);
     const view = await SnapshotView.open(host, options);
     return new SnapshotReader(host, view) as unknown as Snapshot;
   }
 
   #viewHost(): ViewHost {
-    const { scope, checkCall, rows } = this.#backend;
+    const { scope, rows } = this.#backend;
     const traceparent = this.#backend.traceparent();
     return {
       scope,
-      checkCall,
       rows,
       convert: this.#transactions.convert,
       send: async (fields, options) => this.#transactions.run(fields, options, traceparent),
@@ -463,7 +457,7 @@ export abstract class BaseClient {
    *   is the number of keys that were deleted, and another call deletes the rest
    */
   async deletePrefix(prefix: Bytes, options: DeletePrefixOptions = NO_OPTIONS, extra?: never): Promise<number> {
-    const { checkCall, rows, deleteBatchSize } = this.#backend;
+    const { rows, deleteBatchSize } = this.#backend;
     const { all, timeoutMs, signal } = checkCall(options, DELETE_PREFIX, extra);
     const bytes = rows.toBytes('prefix', prefix);
     checkDeletePrefix(bytes, all);
@@ -517,9 +511,9 @@ export abstract class BaseClient {
    *
    * The iterator throws `COMPACTED` if the changes after its cursor are no longer available.
    */
-  watch(options: WatchOptions, extra?: never): Watch;
-  watch(options: AnyFormat<WatchOptions>, extra?: never): Watch<ChangeOrExpiry<unknown, Bytes>> {
-    return this.#recipes.watch(this.#backend.checkCall(options as WatchOptions, WATCH, extra), {});
+  watch(options?: WatchOptions, extra?: never): Watch;
+  watch(options: AnyFormat<WatchOptions> = NO_OPTIONS, extra?: never): Watch<ChangeOrExpiry<unknown, Bytes>> {
+    return this.#recipes.watch(checkCall(options as WatchOptions, WATCH, extra), {});
   }
 
   /**
@@ -528,15 +522,15 @@ export abstract class BaseClient {
    *
    * @throws NoriError `DEADLINE_EXCEEDED` if the load makes no progress for the client's timeout
    */
-  liveMap(options: LiveMapOptions, extra?: never): Promise<LiveMap>;
+  liveMap(options?: LiveMapOptions, extra?: never): Promise<LiveMap>;
   /** With `as`, the values are parsed JSON or strings. */
   liveMap<T = unknown, F extends Format = 'json'>(
     options: As<LiveMapOptions, F>,
     extra?: never,
   ): Promise<LiveMap<Decoded<F, T>>>;
-  liveMap(options: LiveMapOptions, extra?: never): Promise<LiveMap>;
-  async liveMap(options: AnyFormat<LiveMapOptions>, extra?: never): Promise<LiveMap<unknown>> {
-    return WatchedMap.open(this.#recipes, this.#backend.checkCall(options, LIVE_MAP, extra));
+  liveMap(options?: LiveMapOptions, extra?: never): Promise<LiveMap>;
+  async liveMap(options: AnyFormat<LiveMapOptions> = NO_OPTIONS, extra?: never): Promise<LiveMap<unknown>> {
+    return WatchedMap.open(this.#recipes, checkCall(options, LIVE_MAP, extra));
   }
 
   /**
@@ -546,13 +540,13 @@ export abstract class BaseClient {
    * @throws NoriError `DEADLINE_EXCEEDED` or `CANCELLED` if `timeoutMs` or `signal` ends the wait
    */
   async lock(key: Bytes, options: LockOptions = NO_OPTIONS, extra?: never): Promise<Lock> {
-    const acquisition = new LockAcquisition(this.#recipes, key, this.#backend.checkCall(options, LOCK, extra));
+    const acquisition = new LockAcquisition(this.#recipes, key, checkCall(options, LOCK, extra));
     return this.#recipes.locks.track(acquisition.lock(options)).catch(namingKeys([key]));
   }
 
   /** Like {@link lock}, but resolves to undefined if the lock is held or has waiters. */
   async tryLock(key: Bytes, options: LockOptions = NO_OPTIONS, extra?: never): Promise<Lock | undefined> {
-    const acquisition = new LockAcquisition(this.#recipes, key, this.#backend.checkCall(options, LOCK, extra));
+    const acquisition = new LockAcquisition(this.#recipes, key, checkCall(options, LOCK, extra));
     return acquisition.tryLock(options).catch(namingKeys([key]));
   }
 }

@@ -79,7 +79,7 @@ export const toTtl = (ttlMs: number | undefined): number =>
   ttlMs === undefined ? 0 : checkInteger('ttlMs', ttlMs, 1, LIMITS.integerMax);
 
 /** Returns whether a put keeps the key's expiry. */
-export const toKeepTtl = (keepTtl: boolean | null | undefined, ttlMs: number | undefined): boolean => {
+export const toKeepTtl = (keepTtl: boolean | null | undefined, ttlMs: number | null | undefined): boolean => {
   if (typeof (keepTtl ?? false) !== 'boolean') throw invalidArgument('keepTtl must be true or false');
   if (keepTtl && ttlMs !== undefined) throw invalidArgument('keepTtl and ttlMs are mutually exclusive');
   return keepTtl === true;

@@ -33,19 +33,12 @@ export class ClientScope {
   readonly #members = new Set<Stop>();
   readonly #aborts = new AbortRegistry<(reason: unknown) => void>((abort, reason) => abort(reason));
   readonly #cleanups = new Set<Promise<void>>();
-  readonly #warned = new Set<string>();
   #isClosed = false;
 
   constructor(clock: Clock, timeoutMs: number, warn: (message: string) => void) {
     this.clock = clock;
     this.timeoutMs = timeoutMs;
     this.warn = warn;
-  }
-
-  /** Reports a mistake in the program, unless this client has reported one of the same `kind`. */
-  warnOnce(kind: string, message: string): void {
-    if (!this.#warned.has(kind)) this.warn(`NoriKV: ${message}`);
-    this.#warned.add(kind);
   }
 
   get isClosed(): boolean {

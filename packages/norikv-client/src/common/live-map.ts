@@ -5,7 +5,7 @@ import { ExpiryTracker } from './expiry-tracker.js';
 import { LoadDeadline } from './load-deadline.js';
 import { RECIPE_PROGRESS_MS, type RecipeClient } from './recipe-client.js';
 import type { AnyFormat, Format, GetResult, ResultBytes } from './types.js';
-import { decodeValue, toEntry, toFormat, toText } from './values.js';
+import { decodeValue, keyText, toEntry, toFormat, toText } from './values.js';
 import { toWatchRequest } from './watch-request.js';
 import type { ChangeOrExpiry, Watch, WatchBatch, WatchOptions, WatchRanges } from './watch-types.js';
 
@@ -24,7 +24,10 @@ export interface LiveMapOptions extends WatchRanges {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** A copy of the watched keys in memory, by their whole key. Keys that are not UTF-8 are left out. */
+/**
+ * A copy of the watched keys in memory, by their whole key. A key that is not UTF-8 is left out, and
+ * reported to `onError`.
+ */
 export interface LiveMap<Value = ResultBytes> extends ReadonlyMap<string, GetResult<Value>> {
   /** The contents may be out of date: the watch is not synced or has ended, or expired keys have yet to be dropped. */
   readonly stale: boolean;
@@ -58,7 +61,7 @@ export class WatchedMap implements LiveMap<unknown> {
   readonly #options: LiveMapOptions;
   readonly #watched: WatchOptions;
   readonly #format: Format | undefined;
-  /** Errors of invalid values. They are reported between batches, and not before the caller has the map. */
+  /** Errors of invalid keys and values. They are reported between batches, and not before the caller has the map. */
   readonly #invalid: unknown[] = [];
   readonly #leave: () => void;
   #feed: Watch<ChangeOrExpiry>;
@@ -71,7 +74,6 @@ export class WatchedMap implements LiveMap<unknown> {
   #error: NoriError | undefined;
   /** Why the map was closed. */
   #closed: NoriError | true | undefined;
-  #hasWarned = false;
 
   /** Resolves when the map has the initial state. */
   static async open(client: RecipeClient, options: AnyFormat<LiveMapOptions>): Promise<LiveMap<unknown>> {
@@ -97,7 +99,7 @@ export class WatchedMap implements LiveMap<unknown> {
   }
 
   private constructor(client: RecipeClient, options: AnyFormat<LiveMapOptions>) {
-    const { key, keys, prefix, prefixes, onChange, onError, signal } = options;
+    const { onChange, onError, signal } = options;
     if ([onChange, onError].some((callback) => callback !== undefined && typeof callback !== 'function')) {
       throw invalidArgument('onChange and onError must be functions');
     }
@@ -105,8 +107,12 @@ export class WatchedMap implements LiveMap<unknown> {
     this.#format = toFormat(options.as);
     this.#options = { onChange, onError };
     // The caller may reuse its arrays, and later watches need the same ranges.
-    const request = toWatchRequest({ key, keys, prefix, prefixes });
-    this.#watched = { keys: request.keys, prefixes: request.prefixes, progressIntervalMs: RECIPE_PROGRESS_MS };
+    const request = toWatchRequest(options as WatchOptions);
+    this.#watched = {
+      ...(request.keys.length > 0 && { keys: request.keys }),
+      ...(request.prefixes[0]?.length && { prefixes: request.prefixes }),
+      progressIntervalMs: RECIPE_PROGRESS_MS,
+    };
     this.#feed = this.#watch(undefined);
     this.#leave = client.scope.join('live map', checkSignal(signal), (error) => this.#abort(error));
   }
@@ -297,10 +303,8 @@ export class WatchedMap implements LiveMap<unknown> {
 
   #toName(key: Uint8Array): string | undefined {
     const name = toText(key);
-    if (name !== undefined || this.#hasWarned) return name;
-    this.#client.scope.warn('NoriKV: a live map leaves out keys that are not UTF-8; use watch');
-    this.#hasWarned = true;
-    return undefined;
+    if (name === undefined) this.#invalid.push(invalidArgument(`Key ${keyText(key)} is not UTF-8; use watch`));
+    return name;
   }
 
   #notify(): void {

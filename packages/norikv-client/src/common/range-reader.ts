@@ -1,9 +1,8 @@
 import { LIMITS } from 'norikv-protocol';
-import type { CallChecker, RangeShapes } from './call-options.js';
+import { checkCall, type RangeShapes } from './call-options.js';
 import { checkInteger, checkSignal, checkTimeout } from './checks.js';
-import type { ClientScope } from './client-scope.js';
 import { encodeCursor, rangeAfter } from './page-cursor.js';
-import { warnOfRange } from './range-warnings.js';
+import { checkBounds, checkPrefix } from './range-checks.js';
 import type { RowBuilders } from './rows.js';
 import { iterateScan } from './scan-iterator.js';
 import { countKeys, type ScanRange, type ScanSource, scanRange } from './scan-pages.js';
@@ -16,20 +15,14 @@ export type AnyScanOptions = AnyFormat<KeyScanOptions>;
 export type AnyScan = AsyncGenerator<ScanKey<Bytes>, void, undefined>;
 type SourceOpener = (range: ScanRange, options: CountOptions) => ScanSource;
 
-interface Converters {
-  readonly scope: ClientScope;
-  readonly checkCall: CallChecker;
-  readonly rows: RowBuilders;
-}
-
 /** Implements `scan`, `page` and `count` for clients, snapshots and transactions, which differ in their sources. */
 export class RangeReader {
-  readonly #converters: Converters;
+  readonly #rows: RowBuilders;
   readonly #shapes: RangeShapes;
   readonly #open: SourceOpener;
 
-  constructor(converters: Converters, shapes: RangeShapes, open: SourceOpener) {
-    this.#converters = converters;
+  constructor(rows: RowBuilders, shapes: RangeShapes, open: SourceOpener) {
+    this.#rows = rows;
     this.#shapes = shapes;
     this.#open = open;
   }
@@ -60,12 +53,12 @@ export class RangeReader {
   }
 
   #range(method: keyof RangeShapes, options: AnyScanOptions, extra: unknown): ScanRange {
-    const { scope, checkCall, rows } = this.#converters;
-    const { timeoutMs, signal } = checkCall(options, this.#shapes[method], extra);
+    const { prefix, timeoutMs, signal } = checkCall(options, this.#shapes[method], extra);
     if (timeoutMs !== undefined) checkTimeout(timeoutMs);
     checkSignal(signal);
-    const range = scanRange(options, rows.toBytes);
-    warnOfRange(scope, this.#shapes[method], options, range);
+    const range = scanRange(options, this.#rows.toBytes);
+    checkPrefix(prefix);
+    checkBounds(range);
     return range;
   }
 

@@ -1,6 +1,5 @@
 // The writes and conditions of one run of a `transact` function. clients/views.md has the rules.
 import type { TxnCheckFields, TxnWriteFields } from 'norikv-protocol';
-import type { ClientScope } from './client-scope.js';
 import { invalidArgument, NoriError } from './errors.js';
 import { binaryText } from './key-order.js';
 import type { Version } from './types.js';
@@ -72,7 +71,7 @@ export class TransactBuffer {
   readonly checks: TxnCheckFields[] = [];
   /** For each key that the function has read through the client, and then put or deleted through `tx`. */
   clientChecks: Map<string, TxnCheckFields> | undefined;
-  /** The first check or increment that has failed against the function's own writes. */
+  /** The first check or increment that has failed against the function's own writes, or the first lost update. */
   rejection: NoriError | undefined;
   /** For each checked key: whether it was put, deleted or incremented after its latest check. */
   #isWrittenSinceCheck: Map<string, boolean> | undefined;
@@ -81,11 +80,6 @@ export class TransactBuffer {
   #clientWrittenAt: Map<string, number> | undefined;
   /** The keys whose buffered write a read through the client has not seen. */
   #missed: Set<string> | undefined;
-  readonly #scope: ClientScope;
-
-  constructor(scope: ClientScope) {
-    this.#scope = scope;
-  }
 
   onClientRead(key: Uint8Array, version: Version | undefined, startedAt: number): void {
     const id = binaryText(key);
@@ -108,13 +102,6 @@ export class TransactBuffer {
     const followsOwnWrite = this.#isWrittenSinceCheck?.get(id);
     (this.#isWrittenSinceCheck ??= new Map()).set(id, false);
     if (!followsOwnWrite) {
-      if (kind !== 'touch') {
-        this.#scope.warnOnce(
-          'check',
-          `tx.check of key ${keyText(check.key)} follows its ${kind}, but sees the stored state. Check before ` +
-            'you write, or read the key with tx.get',
-        );
-      }
       this.#require(check);
     } else if (check.kind !== (kind === 'delete' ? 'absent' : 'present')) {
       this.rejection ??= new NoriError(
@@ -143,10 +130,9 @@ export class TransactBuffer {
     const read = this.#clientReads?.get(id);
     if (read !== undefined) (this.clientChecks ??= new Map()).set(id, read);
     if (this.#missed?.has(id)) {
-      this.#scope.warnOnce(
-        'read',
-        `key ${keyText(key)} was read through the client between two writes through tx, so it could lose an update. ` +
-          'Read through tx',
+      this.rejection ??= invalidArgument(
+        `Read key ${keyText(key)} through tx. The function read it through the client between two writes through tx, ` +
+          'which would lose the first write',
       );
     }
   }

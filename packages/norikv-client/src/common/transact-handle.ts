@@ -1,4 +1,13 @@
-import { type CallShape, NO_OPTIONS, TX_DELETE, TX_INCREMENT, TX_PUT, TX_READS, TX_TOUCH } from './call-options.js';
+import {
+  type CallShape,
+  checkCall,
+  NO_OPTIONS,
+  TX_DELETE,
+  TX_INCREMENT,
+  TX_PUT,
+  TX_READS,
+  TX_TOUCH,
+} from './call-options.js';
 import { checkFlag } from './checks.js';
 import { invalidArgument } from './errors.js';
 import { IncrementResult } from './increment-result.js';
@@ -81,7 +90,7 @@ export class TransactHandle extends ViewReader {
 
   #write(given: Record<string, unknown>, options: object, shape: CallShape, extra: unknown): void {
     this.#run.checkUsable();
-    const checked = this.#host.checkCall(options, shape, extra) as Record<string, unknown>;
+    const checked = checkCall(options, shape, extra) as Record<string, unknown>;
     for (const name of shape.names) given[name] = checked[name];
     this.#run.incrementResult?.refuseAmong(given);
     this.#run.buffer.write(this.#host.convert({ writes: [given as TxnWrite] }).writes[0]!);

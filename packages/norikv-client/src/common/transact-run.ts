@@ -122,7 +122,7 @@ export class TransactRun {
 
   /** @param limits returns the time left and the signal for a request */
   constructor(host: ViewHost, limits: () => OperationOptions, reruns: Reruns, queueHints: QueueHints) {
-    this.buffer = reruns.current = new TransactBuffer(host.scope);
+    this.buffer = reruns.current = new TransactBuffer();
     this.#host = host;
     this.#limits = limits;
     this.#reruns = reruns;
@@ -225,49 +225,25 @@ export class TransactRun {
   /** Resolves to undefined if the run has taken effect, and otherwise to the error. */
   async commit(): Promise<NoriError | undefined> {
     const { checks, writes, clientChecks, rejection } = this.buffer;
-    const checkCount = this.#readChecks.size + checks.length;
-    const room = LIMITS.txnOperationsMax - checkCount - writes.size - this.#ranges.length;
-    if (room < 0) {
-      throw invalidArgument(
-        `The transaction has ${checkCount} keys read or checked, ${this.#ranges.length} pages scanned and ` +
-          `${writes.size} writes; the limit is ${LIMITS.txnOperationsMax} in all, so ${this.#reruns.outcome}`,
-      );
-    }
-    if (clientChecks === undefined && rejection === undefined) return await this.#submit([], [...writes.values()]);
     // The function's own write through the client may overtake the commit, and must not fail the check of a read.
     for (const { key, kind, isPending } of this.#reruns.writes)
       if (isPending && kind !== 'touch') clientChecks?.delete(binaryText(key));
     const added: TxnCheckFields[] = [];
     for (const [id, check] of clientChecks ?? [])
       if (versionIn(this.#readChecks.get(id)) !== versionIn(check)) added.push(check);
-    if (rejection !== undefined) {
-      const error = checkCount + added.length > 0 ? await this.#submit(added, []) : undefined;
-      return error ?? new NoriError(rejection.code, `${rejection.message}, so ${this.#reruns.outcome}`);
-    }
-    const error = await this.#commitWith(added, room);
-    // The added checks may have made the request too large.
-    return error?.code === 'INVALID_ARGUMENT' && room * added.length > 0 ? this.#commitWith(added, 0) : error;
-  }
-
-  /**
-   * @param added the checks for what the function has read through the client
-   * @param room how many of them fit into the commit. The others get a request of their own, just before it
-   */
-  async #commitWith(added: readonly TxnCheckFields[], room: number): Promise<NoriError | undefined> {
-    const writes = [...this.buffer.writes.values()];
-    if (added.length <= room) return this.#submit(added, writes);
-    const excess = { ...EMPTY_TXN, checks: added.slice(room) };
-    const error = (await this.#request(excess, added.length)) ?? (await this.#submit(added.slice(0, room), writes));
-    if (error === undefined) {
-      this.#host.scope.warnOnce(
-        'limit',
-        `a commit had no room to check key ${keyText(added[room]!.key)}, which its function read through the client, ` +
-          'so it could lose an update. Read through tx, and write fewer keys at once',
+    const checkCount = this.#readChecks.size + added.length + checks.length;
+    if (checkCount + this.#ranges.length + writes.size > LIMITS.txnOperationsMax) {
+      throw invalidArgument(
+        `The transaction has ${checkCount} keys read or checked, ${this.#ranges.length} pages scanned and ` +
+          `${writes.size} writes; the limit is ${LIMITS.txnOperationsMax} in all, so ${this.#reruns.outcome}`,
       );
     }
-    return error;
+    if (rejection === undefined) return await this.#submit(added, [...writes.values()]);
+    const error = checkCount > 0 ? await this.#submit(added, []) : undefined;
+    return error ?? new NoriError(rejection.code, `${rejection.message}, so ${this.#reruns.outcome}`);
   }
 
+  /** @param added the checks for what the function has read through the client */
   #submit(added: readonly TxnCheckFields[], writes: TxnFields['writes']): Promise<NoriError | undefined> {
     // The function's own checks are last: one that stems from an outdated read must cause a rerun, not an error.
     const checks = [...this.#readChecks.values(), ...added, ...this.buffer.checks];

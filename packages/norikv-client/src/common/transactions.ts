@@ -6,7 +6,7 @@ import {
   type TxnResultFields,
   type TxnWriteFields,
 } from 'norikv-protocol';
-import { type CallChecker, INCREMENT, TOUCH, TXN_OPTIONS } from './call-options.js';
+import { checkCall, INCREMENT, TOUCH, TXN_OPTIONS } from './call-options.js';
 import { checkFlag, checkSignal, checkTimeout, toVersion } from './checks.js';
 import type { ClientScope, Clock } from './client-scope.js';
 import { invalidArgument, NoriError } from './errors.js';
@@ -111,17 +111,15 @@ const routingKeyOf = (fields: TxnFields, shardOf: ShardOf | undefined): Uint8Arr
 /** Implements `txn`, `increment` and `touch` for both clients. */
 export class Transactions {
   readonly #send: TxnSender;
-  readonly #checkCall: CallChecker;
   readonly convert: (txn: Txn) => TxnFields;
   readonly #scope: ClientScope;
   readonly #shardOf: ShardOf | undefined;
 
-  constructor(send: TxnSender, rows: RowBuilders, checkCall: CallChecker, scope: ClientScope, shardOf?: ShardOf) {
+  constructor(send: TxnSender, rows: RowBuilders, scope: ClientScope, shardOf?: ShardOf) {
     this.#scope = scope;
     this.#shardOf = shardOf;
     this.#send = send;
-    this.#checkCall = checkCall;
-    this.convert = txnConverter(rows, checkCall);
+    this.convert = txnConverter(rows);
   }
 
   async txn(txn: Txn, options: OperationOptions, extra?: unknown): Promise<TxnResult> {
@@ -131,7 +129,7 @@ export class Transactions {
     const writeKeys = txn.writes?.map(keyOf);
     const isBigint = txn.writes?.map(hasBigint);
     const record = fields.reads.length > 0 ? this.#scope.ownWrites.readRecorder() : undefined;
-    const response = await this.run(fields, this.#checkCall(options, TXN_OPTIONS, extra));
+    const response = await this.run(fields, checkCall(options, TXN_OPTIONS, extra));
     if (!response.ok) {
       const { reason, index, current, expiresAtMs } = response;
       const key = (reason === 'check' ? checkKeys : writeKeys)?.[index];
@@ -158,7 +156,7 @@ export class Transactions {
   }
 
   async increment(key: Bytes, options: IncrementOptions | ExpiryIncrementOptions, extra?: unknown): Promise<unknown> {
-    const { by, min, max, ttlMs, withExpiry } = this.#checkCall(options, INCREMENT, extra);
+    const { by, min, max, ttlMs, withExpiry } = checkCall(options, INCREMENT, extra);
     checkFlag('withExpiry', withExpiry);
     const response = await this.run(
       this.convert({ writes: [{ type: 'increment', key, by, min, max, ttlMs }] }),
@@ -175,9 +173,9 @@ export class Transactions {
   }
 
   async touch(key: Bytes, options: TouchOptions, extra?: unknown): Promise<boolean> {
-    const { ttlMs, ifVersion } = this.#checkCall(options, TOUCH, extra);
+    const { ttlMs, ifVersion } = checkCall(options, TOUCH, extra);
     const version = toVersion(ifVersion);
-    const txn: Txn = { checks: version && [{ key, version }], writes: [{ type: 'touch', key, ttlMs }] };
+    const txn: Txn = { checks: version ? [{ key, version }] : [], writes: [{ type: 'touch', key, ttlMs }] };
     const response = await this.run(this.convert(txn), options);
     if (response.ok || response.reason !== 'check') return response.ok;
     const { current } = response;

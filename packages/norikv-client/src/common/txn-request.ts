@@ -1,6 +1,6 @@
 // Validates a transaction and converts it to the fields of a `TxnRequest`.
 import { LIMITS, type TxnCheckFields, type TxnFields, type TxnWriteFields } from 'norikv-protocol';
-import { type CallChecker, TXN, TXN_CHECK, TXN_DELETE, TXN_INCREMENT, TXN_PUT, TXN_TOUCH } from './call-options.js';
+import { checkCall, TXN, TXN_CHECK, TXN_DELETE, TXN_INCREMENT, TXN_PUT, TXN_TOUCH } from './call-options.js';
 import { checkArray, toKeepTtl, toTtl, toVersion } from './checks.js';
 import { invalidArgument, valueText } from './errors.js';
 import type { RowBuilders } from './rows.js';
@@ -37,7 +37,7 @@ const toTouchTtl = (ttlMs: number | null | undefined): number => {
 };
 
 /** Returns the function that validates and converts a transaction. It throws `INVALID_ARGUMENT`. */
-export const txnConverter = ({ toKey, toValue }: RowBuilders, checkCall: CallChecker): ((txn: Txn) => TxnFields) => {
+export const txnConverter = ({ toKey, toValue }: RowBuilders): ((txn: Txn) => TxnFields) => {
   const toCheck = (check: TxnCheck, at: number): TxnCheckFields => {
     const { key, version, absent, present } = checkCall(check, TXN_CHECK);
     if (version !== undefined && absent === undefined && present === undefined) {

@@ -37,7 +37,7 @@ export type TxnWrite =
 /** The argument of `txn`. It takes any keys; those with a common hash tag are faster. */
 export interface Txn<Writes extends readonly TxnWrite[] = readonly TxnWrite[]> {
   /** Conditions that must all hold, or nothing is written. */
-  readonly checks?: readonly TxnCheck[] | undefined;
+  readonly checks?: readonly TxnCheck[];
   /** Keys to read. The results show the state before the writes. */
   readonly reads?: readonly Bytes[] | undefined;
   /** Applied together, with at most one write per key. */
@@ -107,5 +107,5 @@ export interface TouchOptions extends OperationOptions {
   /** The new time to live in milliseconds, or null for no expiry. */
   readonly ttlMs: number | null;
   /** Touch only if the key has this version; otherwise `VERSION_MISMATCH`. */
-  readonly ifVersion?: Version | undefined;
+  readonly ifVersion?: Version;
 }

@@ -66,9 +66,9 @@ export interface PutOptions extends OperationOptions {
   /** Keep the key's expiry, instead of a `ttlMs`. An absent key gets none. `UNIMPLEMENTED` below feature level 8. */
   readonly keepTtl?: boolean | undefined;
   /** Write only if the key does not exist; otherwise `ALREADY_EXISTS`. */
-  readonly ifAbsent?: boolean | undefined;
+  readonly ifAbsent?: boolean;
   /** Write only if the key has this version; otherwise `VERSION_MISMATCH`. */
-  readonly ifVersion?: Version | undefined;
+  readonly ifVersion?: Version;
 }
 
 /** Options of `get` and `getMany`. */
@@ -83,14 +83,14 @@ export interface GetOptions extends OperationOptions, FreshnessOptions {
 /** Options of `delete`. */
 export interface DeleteOptions extends OperationOptions {
   /** Delete only if the key has this version; otherwise `VERSION_MISMATCH`. */
-  readonly ifVersion?: Version | undefined;
+  readonly ifVersion?: Version;
 }
 
 /** Options of `update` and `updateJson`. The deadline covers all rounds, including the time spent in the function. */
 export interface UpdateOptions extends OperationOptions {
-  /** The time to live of the new value in milliseconds. Default: no expiry, unless `keepTtl` is set. */
-  readonly ttlMs?: number | undefined;
-  /** Keep the key's expiry, instead of a `ttlMs`. An absent key gets none. `UNIMPLEMENTED` below feature level 8. */
+  /** The time to live of the new value in milliseconds, or null for no expiry. Default: the key keeps its expiry. */
+  readonly ttlMs?: number | null | undefined;
+  /** True by default, unless `ttlMs` is given. False removes the expiry. */
   readonly keepTtl?: boolean | undefined;
   /** How often the function may run before the call fails with `CONFLICT`. Default: unlimited. */
   readonly maxAttempts?: number | undefined;
@@ -137,16 +137,16 @@ export type BatchOperation =
       /** Only with `atomic: false`. For an atomic write, use `txn`. */
       readonly keepTtl?: boolean | undefined;
       /** Write only if the key does not exist; otherwise `ALREADY_EXISTS`. */
-      readonly ifAbsent?: boolean | undefined;
+      readonly ifAbsent?: boolean;
       /** Write only if the key has this version; otherwise `VERSION_MISMATCH`. */
-      readonly ifVersion?: Version | undefined;
+      readonly ifVersion?: Version;
     }
-  | { readonly type: 'delete'; readonly key: Bytes; readonly ifVersion?: Version | undefined };
+  | { readonly type: 'delete'; readonly key: Bytes; readonly ifVersion?: Version };
 
 /** A range of keys, by default all. Bounds are whole keys and compare bytewise. A key must match `prefix` too. */
 export interface KeyRange {
-  /** Only keys that start with these bytes. */
-  readonly prefix?: Bytes | undefined;
+  /** Only keys that start with these bytes. For all keys, omit it: an undefined or empty prefix is refused. */
+  readonly prefix?: Bytes;
   /** Only keys greater than or equal to this one. */
   readonly gte?: Bytes | undefined;
   /** Only keys greater than this one. Cannot be combined with `gte`. */

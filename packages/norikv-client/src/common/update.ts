@@ -55,8 +55,8 @@ export const runUpdate = async (
 ): Promise<GetResult | undefined> => {
   const { key } = unpooledRows.getRow(givenKey);
   if (typeof updater !== 'function') throw invalidArgument('update takes a function: update(key, (entry) => value)');
-  toTtl(ttlMs);
-  toKeepTtl(keepTtl, ttlMs);
+  toTtl(ttlMs ?? undefined);
+  const keepsTtl = toKeepTtl(keepTtl ?? ttlMs === undefined, ttlMs);
   checkSignal(signal);
   const deadlineMs = clock.now() + checkTimeout(timeoutMs);
   const hasRead: ReadTest = (id, kind) => kind !== 'touch' && id === binaryText(key);
@@ -106,10 +106,12 @@ export const runUpdate = async (
     const sentMs = clock.now();
     try {
       if (value === undefined) {
-        await host.delete(key, { ifVersion: condition.ifVersion, timeoutMs: timeLeft(), signal });
+        await host.delete(key, { ifVersion: condition.ifVersion!, timeoutMs: timeLeft(), signal });
         return undefined;
       }
-      const { version } = await host.put(key, value, { ...condition, ttlMs, keepTtl, timeoutMs: timeLeft(), signal });
+      // A touch keeps the version, so even a key that was read without an expiry may have one by now.
+      const expiry = { ttlMs: ttlMs ?? undefined, keepTtl: keepsTtl && entry !== undefined };
+      const { version } = await host.put(key, value, { ...condition, ...expiry, timeoutMs: timeLeft(), signal });
       return { value: value as ResultBytes, version };
     } catch (error) {
       const { code } = error as NoriError;

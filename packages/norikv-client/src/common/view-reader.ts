@@ -1,6 +1,6 @@
 // What snapshots and callback transactions share: both read through a view. clients/views.md has the protocol.
 import { LIMITS, type TxnFields, type TxnReadFields, type TxnResultFields } from 'norikv-protocol';
-import { type CallChecker, NO_OPTIONS, type ViewShapes } from './call-options.js';
+import { checkCall, NO_OPTIONS, type ViewShapes } from './call-options.js';
 import type { ClientScope } from './client-scope.js';
 import { invalidArgument, NoriError } from './errors.js';
 import { type AnyScan, type AnyScanOptions, RangeReader } from './range-reader.js';
@@ -13,7 +13,6 @@ import { decodeValue, toFormat } from './values.js';
 /** A client, as one snapshot or `transact` call sees it. All requests join the trace of that call. */
 export interface ViewHost {
   readonly scope: ClientScope;
-  readonly checkCall: CallChecker;
   readonly rows: RowBuilders;
   convert(txn: Txn): TxnFields;
   send(fields: TxnFields, options: OperationOptions): Promise<TxnResultFields>;
@@ -63,7 +62,7 @@ export abstract class ViewReader {
   constructor(host: ViewHost, shapes: ViewShapes) {
     this.#host = host;
     this.#shapes = shapes;
-    this.#ranges = new RangeReader(host, shapes, (range, options) => this.source(range, options));
+    this.#ranges = new RangeReader(host.rows, shapes, (range, options) => this.source(range, options));
   }
 
   protected abstract read(keys: readonly Uint8Array[], options: OperationOptions): Promise<Found[]>;
@@ -104,7 +103,7 @@ export abstract class ViewReader {
 
   async #get(given: readonly Bytes[], options: Options, extra: unknown, fixed?: Format): Promise<Found<unknown>[]> {
     if (!Array.isArray(given)) throw invalidArgument('getMany takes an array of keys');
-    const checked = this.#host.checkCall(options, this.#shapes.get, extra);
+    const checked = checkCall(options, this.#shapes.get, extra);
     const format = fixed ?? toFormat(checked.as);
     const keys = Array.from(given, this.#host.rows.toKey);
     const entries = await this.read(keys, checked);

@@ -101,7 +101,7 @@ export interface SnapshotOptions extends OperationOptions {
    * Limits the snapshot to the keys with this prefix. Other reads fail with `INVALID_ARGUMENT`. With a whole hash tag
    * in it, the snapshot needs only that tag's Raft group.
    */
-  readonly prefix?: Bytes | undefined;
+  readonly prefix?: Bytes;
 }
 
 /**

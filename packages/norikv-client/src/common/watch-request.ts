@@ -2,6 +2,7 @@
 import { LIMITS } from 'norikv-protocol';
 import { checkArray, checkInteger } from './checks.js';
 import { invalidArgument } from './errors.js';
+import { checkPrefix } from './range-checks.js';
 import { unpooledRows } from './rows.js';
 import type { Bytes } from './types.js';
 import type { ExpiryWatchOptions } from './watch-types.js';
@@ -19,14 +20,15 @@ export interface WatchRequest {
 
 const toPrefix = (prefix: Bytes): Uint8Array => {
   const bytes = unpooledRows.toBytes('prefix', prefix);
+  checkPrefix(bytes);
   if (bytes.length <= LIMITS.keyBytesMax) return bytes;
   throw invalidArgument(`The prefix has ${bytes.length} bytes; the limit is ${LIMITS.keyBytesMax}`);
 };
 
-const listOf = (name: string, one: Bytes | undefined, many: readonly Bytes[] | undefined): Bytes[] => [
-  ...(one === undefined ? [] : [one]),
-  ...checkArray(name, many),
-];
+const listOf = (name: string, one: Bytes | undefined, many: readonly Bytes[] | undefined): Bytes[] => {
+  if (many?.length === 0) throw invalidArgument(`${name} is empty. Omit it; a watch that names nothing has all keys`);
+  return [...(one === undefined ? [] : [one]), ...checkArray(name, many)];
+};
 
 /** Accepts a cursor as programs store it: with a line break, or as null before the first one was saved. */
 const toCursor = (cursor: unknown, initial: boolean): string => {
@@ -43,8 +45,6 @@ export const toWatchRequest = (options: Partial<ExpiryWatchOptions>): WatchReque
   const keys = listOf('keys', options.key, options.keys);
   const prefixes = listOf('prefixes', options.prefix, options.prefixes);
   const count = keys.length + prefixes.length;
-  if (count === 0)
-    throw invalidArgument("Nothing to watch: pass key, keys, prefix or prefixes. prefix: '' is all keys");
   if (count > LIMITS.watchRangesMax) {
     throw invalidArgument(`The watch has ${count} keys and prefixes; the limit is ${LIMITS.watchRangesMax}`);
   }
@@ -53,7 +53,7 @@ export const toWatchRequest = (options: Partial<ExpiryWatchOptions>): WatchReque
   checkInteger('progressIntervalMs', progressIntervalMs, LIMITS.watchProgressMsMin, LIMITS.watchProgressMsMax);
   return {
     keys: keys.map(unpooledRows.toKey),
-    prefixes: prefixes.map(toPrefix),
+    prefixes: count === 0 ? [new Uint8Array(0)] : prefixes.map(toPrefix),
     initial,
     expiries,
     cursor: toCursor(options.cursor, initial),

@@ -1,16 +1,16 @@
 // Arguments and results of `watch`. See docs/watch.md.
 import type { Bytes, ResultBytes, Version } from './types.js';
 
-/** What to watch: 1 to 1,024 keys and prefixes in all. They may overlap. The empty prefix matches all keys. */
+/** What to watch: up to 1,024 keys and prefixes, which may overlap. For all keys, omit all four properties. */
 export interface WatchRanges {
   /** One exact key, which need not exist. */
-  readonly key?: Bytes | undefined;
+  readonly key?: Bytes;
   /** Several exact keys. */
-  readonly keys?: readonly Bytes[] | undefined;
+  readonly keys?: readonly Bytes[];
   /** All keys that start with these bytes. */
-  readonly prefix?: Bytes | undefined;
+  readonly prefix?: Bytes;
   /** Several prefixes. */
-  readonly prefixes?: readonly Bytes[] | undefined;
+  readonly prefixes?: readonly Bytes[];
 }
 
 /** Options of `watch`. */

@@ -1,8 +1,10 @@
 import { join, resolve } from 'node:path';
 import type { ConnectionOptions } from 'node:tls';
 import { type Endpoint, hostOf, isLoopback } from '../common/address.js';
+import { checkCall } from '../common/call-options.js';
 import { invalidArgument, NoriError } from '../common/errors.js';
 import { checkToken, type Token, tokenSource } from '../common/token.js';
+import { CONNECT } from '../connect-options.js';
 import { parseEndpoints } from '../endpoints.js';
 import { followFile } from './credential-file.js';
 import { checkTlsOptions, type TlsOptions, Trust } from './trust.js';
@@ -31,7 +33,7 @@ export interface CredentialOptions {
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
-/** A variable that is empty or blank counts as unset. */
+/** Undefined if the variable is unset, empty or blank. */
 const variable = (env: Environment, name: string): string | undefined => env[name]?.trim() || undefined;
 
 /** An explicit scheme or option overrides `NORIKV_CERTS_DIR`. */
@@ -48,7 +50,11 @@ const selectTls = (
   if (tls === true || given.ca !== undefined || given.caFile !== undefined) return given;
   const directory = variable(env, 'NORIKV_CERTS_DIR');
   if (directory !== undefined) return { ...given, caFile: join(directory, 'ca.crt') };
-  return tls === undefined && scheme === undefined ? false : given;
+  if (tls !== undefined || scheme !== undefined) return given;
+  if (env.NORIKV_CERTS_DIR === undefined) return false;
+  throw invalidArgument(
+    "NORIKV_CERTS_DIR is empty. Set it to the directory with the cluster's ca.crt, or unset it for plaintext",
+  );
 };
 
 const tokenFileSource = (name: string, file: unknown): (() => Promise<string>) => {
@@ -99,7 +105,7 @@ export class Credentials {
 
   /** @throws NoriError `INVALID_ARGUMENT` naming the option, variable or file */
   constructor(options: CredentialOptions, env: Environment = process.env) {
-    const { addresses, scheme } = parseEndpoints(options.endpoints);
+    const { addresses, scheme } = parseEndpoints(checkCall(options, CONNECT).endpoints);
     this.endpoints = addresses;
     this.tls = selectTls(options.tls, scheme, env);
     this.#trust = this.tls === false ? undefined : new Trust(this.tls);

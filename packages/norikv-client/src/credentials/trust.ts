@@ -2,6 +2,7 @@ import { X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
 import { resolve } from 'node:path';
 import { type ConnectionOptions, checkServerIdentity, createSecureContext, type SecureContext } from 'node:tls';
+import { optionsProblem } from 'nori-observe/option-names';
 import { invalidArgument } from '../common/errors.js';
 import { handshakeProblem } from '../common/tls-errors.js';
 import { decodeText, followFile } from './credential-file.js';
@@ -16,7 +17,7 @@ export interface TlsOptions {
   readonly serverName?: string | undefined;
 }
 
-const NAMES = ['ca', 'caFile', 'serverName'];
+const NAMES = new Set(['ca', 'caFile', 'serverName']);
 const CONTEXT_OPTIONS = {
   minVersion: 'TLSv1.2',
   // With OpenSSL 3.0, Node.js offers P-384 first, which triples the CPU time of a handshake. Later versions keep their
@@ -51,10 +52,8 @@ export const checkTlsOptions = (tls: TlsOptions): TlsOptions => {
   if (typeof tls !== 'object' || tls === null || ArrayBuffer.isView(tls)) {
     throw invalidArgument("tls must be true, false or an object like { caFile: 'certs/ca.crt' }");
   }
-  const unknown = Object.keys(tls).find((name) => !NAMES.includes(name));
-  if (unknown !== undefined) {
-    throw invalidArgument(`Unknown option tls.${unknown}; valid options are ${NAMES.join(', ')}`);
-  }
+  const problem = optionsProblem('tls', tls, NAMES);
+  if (problem !== undefined) throw invalidArgument(problem);
   const { ca, caFile, serverName } = tls;
   if (ca !== undefined && caFile !== undefined) throw invalidArgument('tls.ca and tls.caFile are mutually exclusive');
   if (ca !== undefined && typeof ca !== 'string' && !ArrayBuffer.isView(ca)) {

@@ -3,7 +3,7 @@ import { decodeTxnResponse, type TxnResultFields } from 'norikv-protocol';
 import { AbortRegistry } from '../common/abort-registry.js';
 import { activeTraceparent } from '../common/active-span.js';
 import { BaseClient } from '../common/base-client.js';
-import { DELETE, GET, NO_OPTIONS, optionChecker, PUT } from '../common/call-options.js';
+import { checkCall, DELETE, GET, NO_OPTIONS, PUT } from '../common/call-options.js';
 import { ChangeFeed, type StreamOpener } from '../common/change-feed.js';
 import { checkKeyCount, checkSignal, checkTimeout, toConsistency, toMaxStaleness } from '../common/checks.js';
 import { ClientScope, type Clock } from '../common/client-scope.js';
@@ -46,7 +46,6 @@ const DELETE_BATCH_MAX = 64;
 
 const { getRow, putRow, deleteRow } = unpooledRows;
 const warn = (message: string): void => console.warn(message);
-const checkCall = optionChecker(warn);
 
 const after: Clock['after'] = (delayMs, callback, options) => {
   const timer = setTimeout(callback, delayMs);
@@ -87,7 +86,6 @@ export class NoriClient extends BaseClient {
     super({
       scope,
       locks,
-      checkCall,
       rows: unpooledRows,
       sendTxn: (...args) => this.#sendTxn(...args),
       watch: (...args) => new ChangeFeed(scope, open, ...args),

@@ -1,5 +1,5 @@
 import { addressOf, type Endpoint, endpointText, isLoopback, parseEndpointList } from '../common/address.js';
-import { checkConnectNames } from '../common/call-options.js';
+import { checkCall, shape } from '../common/call-options.js';
 import { checkFlag, checkInteger, checkTimeout, toClusterId } from '../common/checks.js';
 import { invalidArgument } from '../common/errors.js';
 import { type Token, tokenSource } from '../common/token.js';
@@ -52,7 +52,10 @@ const CONNECT_RETRY_DEFAULT_MS = 3_000;
 export const PENDING_OPERATIONS_DEFAULT = 65_536;
 export const PENDING_BYTES_DEFAULT = 64 * 1024 * 1024;
 const EXAMPLE = 'http://127.0.0.1:7447';
-const NAMES = ['endpoints', 'timeoutMs', 'token', 'clusterId', 'pendingOperationsMax', 'pendingBytesMax', 'fetch'];
+const CONNECT = shape(
+  `connect({ endpoints: '${EXAMPLE}' })`,
+  'endpoints timeoutMs token clusterId pendingOperationsMax pendingBytesMax fetch lazy',
+);
 
 /** The URL of the current page or worker. Undefined in most other runtimes. */
 export const pageUrl = (): URL | undefined => {
@@ -100,7 +103,7 @@ export const resolveOptions = (options: NoriClientOptions): ResolvedOptions => {
   if (typeof options !== 'object' || options === null) {
     throw invalidArgument(`Options are missing; pass { endpoints: '${EXAMPLE}' }`);
   }
-  checkConnectNames(options, [...NAMES, 'lazy']);
+  checkCall(options, CONNECT);
   checkFlag('lazy', options.lazy);
   const { timeoutMs, fetch: send } = options;
   if (send !== undefined && typeof send !== 'function') throw invalidArgument('fetch must be a function');

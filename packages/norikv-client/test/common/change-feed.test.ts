@@ -9,7 +9,7 @@ const INTERRUPTED = { changes: [], synced: false, reset: false, unreachableGroup
 /** Consumes a watch in the background. */
 const consume = (options: Partial<ExpiryWatchOptions> = {}) => {
   const client = new ScriptedClient();
-  const feed = client.watch({ prefix: '', progressIntervalMs: 1_000, ...options });
+  const feed = client.watch({ progressIntervalMs: 1_000, ...options });
   const batches: WatchBatch<ChangeOrExpiry>[] = [];
   const ended = (async () => {
     for await (const batch of feed) batches.push(batch);
@@ -117,7 +117,7 @@ test.each([
   ['is slow', 0, 200, false, '+++--+'],
 ])('judges whether buffered batches are synced for a consumer that %s', async (_, pauseMs, workMs, isLost, flags) => {
   const client = new ScriptedClient();
-  const feed = client.watch({ prefix: '' });
+  const feed = client.watch({});
   await Promise.all([feed.next(), client.send()]);
   for (const key of 'abcdef') await client.send({ changes: [change('put', key)], cursor: key });
   if (isLost) await client.fail('UNAVAILABLE');
@@ -189,7 +189,7 @@ test.each(['COMPACTED', 'abort', 'return', 'close'] as const)('%s ends a pending
 });
 
 test.each<[object, RegExp]>([
-  [{}, /Nothing to watch/],
+  [{ keys: [] }, /keys is empty/],
   [{ key: '' }, /key is empty/],
   [{ keys: 'a' }, /keys must be an array/],
   [{ prefixes: new Array(1025).fill('a') }, /limit is 1024/],

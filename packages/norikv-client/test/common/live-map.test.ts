@@ -13,7 +13,7 @@ const open = async (
   /** The keys at each call of `onChange`. */
   const seen: string[] = [];
   const onChange = (): unknown => seen.push(`${[...map.keys()]}${map.stale ? ' stale' : ''}`);
-  const opening = WatchedMap.open(client, { prefix: '', onChange, ...options });
+  const opening = WatchedMap.open(client, { onChange, ...options });
   if (!hasEvents) await client.fail('UNIMPLEMENTED');
   await client.send({ changes, reset: true });
   const map = await opening;
@@ -49,7 +49,7 @@ test('warns about an exception in onChange and about keys that are not UTF-8, an
   const binary = { ...change('put', ''), key: Uint8Array.of(0xff) };
   const onChange = vi.fn().mockRejectedValue(new Error('async'));
   onChange.mockImplementationOnce(() => JSON.parse('{'));
-  const { client, map } = await open([binary, binary], { onChange });
+  const { client, map } = await open([binary], { onChange });
   await client.send({ changes: [change('put', 'a')] });
   await client.send({ changes: [change('put', 'b')] });
   expect([...map.keys()]).toEqual(['a', 'b']);
@@ -75,7 +75,7 @@ describe('the first load', () => {
     ['the nodes are gone', undefined, /lost or has stalled/],
   ])('fails if %s', async (_, batch, message) => {
     const client = new ScriptedClient();
-    const failed = WatchedMap.open(client, { prefix: '' }).catch((error: unknown) => error);
+    const failed = WatchedMap.open(client, {}).catch((error: unknown) => error);
     await client.send({ ...PART, reset: true });
     for (let i = 0; i < 15; i++) {
       await (batch ? client.send({ ...PART, ...batch }) : client.fail('UNAVAILABLE'));
@@ -87,7 +87,7 @@ describe('the first load', () => {
 
   test('may take longer than the timeout while it makes progress', async () => {
     const client = new ScriptedClient();
-    const opening = WatchedMap.open(client, { prefix: '' });
+    const opening = WatchedMap.open(client, {});
     for (let i = 0; i < 15; i++) await client.send({ ...PART, reset: i === 0 }).then(() => client.advance(1_000));
     await client.send();
     expect((await opening).stale).toBe(false);

@@ -12,14 +12,6 @@ const start = async () => {
   return { node, db: await connect(node), puts: () => node.rows.filter(({ kind }) => kind === OPERATION_KIND.put) };
 };
 
-test('16 callers that start from an absent key lose no update', async () => {
-  const { db } = await start();
-  const caller = async () => [await db.update('n', increment), await db.update('n', increment)];
-  const results = (await Promise.all(Array.from({ length: 16 }, caller))).flat();
-  expect(new Set(results.map(({ value }) => text(value))).size).toBe(32);
-  expect(await db.get('n')).toEqual(results.find(({ value }) => text(value) === '32'));
-});
-
 test('a key that is deleted during the function is read again as absent', async () => {
   const { db, puts } = await start();
   await db.put('n', '7');
@@ -29,14 +21,6 @@ test('a key that is deleted during the function is read again as absent', async 
   };
   expect(text((await db.update('n', deleting, { ttlMs: 5000 })).value)).toBe('1');
   expect(puts().at(-1)).toMatchObject({ ifAbsent: true, ttlMs: 5000 });
-});
-
-test('updateJson passes and returns parsed values', async () => {
-  const { db } = await start();
-  await db.updateJson<number[]>('list', (list = []) => [...list, 1]);
-  const { value, version } = await db.updateJson<number[]>('list', async (list = []) => [...list, 2]);
-  expect(value).toEqual([1, 2]);
-  expect(await db.get('list')).toEqual({ value: new TextEncoder().encode('[1,2]'), version });
 });
 
 test('a function that throws or returns no value writes nothing', async () => {

@@ -4,7 +4,6 @@ import { inspect } from 'node:util';
 import { decodeTxnRequest, type TxnFields } from 'norikv-protocol';
 import { describe, expect, test, vi } from 'vitest';
 import { BaseClient } from '../../src/common/base-client.js';
-import { optionChecker } from '../../src/common/call-options.js';
 import { unpooledRows } from '../../src/common/rows.js';
 import { NoriError, type Transaction } from '../../src/index.js';
 import { deferred, ScriptedClient, utf8, VERSION } from '../support/scripted-client.js';
@@ -32,7 +31,6 @@ const start = () => {
   const db: BaseClient = Reflect.construct(BaseClient, [
     {
       scope: runtime.scope,
-      checkCall: optionChecker(runtime.warn),
       rows: unpooledRows,
       traceparent: () => '',
       sendTxn: (key: Uint8Array, request: Uint8Array) => txn(decodeTxnRequest(request), key),
@@ -451,6 +449,15 @@ describe('transact', () => {
     expect(commits().map(({ checks }) => checks)).toEqual([[], [], [], []]);
   });
 
+  test('reads through the client that do not fit into the commit fail the call', async () => {
+    const { db, sent } = start();
+    const work = async (tx) => {
+      for (let key = 0; key < 501; key++) tx.put(`${key}`, await db.getString(`${key}`));
+    };
+    await expect(db.transact(work)).rejects.toThrow(/501 keys read or checked.*501 writes/);
+    expect(sent()).toEqual([]);
+  });
+
   test('a bound or a condition is never dropped silently', async () => {
     const { db } = start();
     await db.transact((tx) => {
@@ -464,22 +471,20 @@ describe('transact', () => {
   });
 });
 
-test('a prefix that is undefined warns once for each kind of call, and other undefined options do not', async () => {
-  const { db, runtime } = start();
+test('a bound must have the prefix, and the lower one must not be above the upper one', async () => {
+  const { db, page } = start();
+  for (const range of [
+    { prefix: 'a:', gte: '5' },
+    { prefix: 'a:', lt: 'b' },
+    { gt: 'b', lte: 'a' },
+  ]) {
+    await expect(db.count(range)).rejects.toThrow(/lacks the prefix|is above/);
+  }
+  expect(page).not.toHaveBeenCalled();
   await db.count({ gte: undefined, lt: undefined });
+  await db.count({ gt: 'a', lt: 'a' });
   await db.count({ prefix: 'a\u00e9', gt: '', lt: 'a\u00ea' });
   await db.count({ prefix: Uint8Array.of(1, 255), lt: Uint8Array.of(2) });
-  const prefix = undefined;
-  for (let round = 0; round < 2; round++) {
-    await db.page({ prefix });
-    await db.transact((tx) => tx.count({ prefix }));
-    await (await db.snapshot({ prefix })).close();
-  }
-  expect(runtime.warn.mock.calls.map(([message]) => /(\S+) got prefix: undefined/.exec(message)?.[1])).toEqual([
-    'page',
-    'tx.count',
-    'snapshot',
-  ]);
 });
 
 test('instanceof accepts the errors of another copy of the package, but a subclass only its own', async () => {

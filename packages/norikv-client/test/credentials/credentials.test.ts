@@ -50,7 +50,8 @@ const savedForms = (text: string): (string | Uint8Array)[] => {
 test('an option or a scheme overrides NORIKV_CERTS_DIR', () => {
   const env = { NORIKV_CERTS_DIR: dir };
   expect(resolve({}).tls).toBe(false);
-  expect(resolve({}, { NORIKV_CERTS_DIR: '' }).tls).toBe(false);
+  expect(() => resolve({}, { NORIKV_CERTS_DIR: ' ' })).toThrow('NORIKV_CERTS_DIR is empty');
+  expect(resolve({ tls: false }, { NORIKV_CERTS_DIR: '' }).tls).toBe(false);
   expect(resolve({}, env).tls).toEqual({ caFile });
   expect(resolve({ endpoints: 'https://localhost' }, env).tls).toEqual({ caFile });
   expect(resolve({ tls: { serverName: 'db' } }, env).tls).toEqual({ caFile, serverName: 'db' });
@@ -79,7 +80,7 @@ test('invalid options are named', () => {
     [{ endpoints: 'https://a', tls: false }, /contradict/],
     [{ endpoints: `https://me:${TOKEN}@a` }, /use https:\/\/a:7447/],
     [{ tls: 'true' }, /tls must be/],
-    [{ tls: { rejectUnauthorized: false } }, /Unknown option tls.rejectUnauthorized/],
+    [{ tls: { rejectUnauthorized: false } }, /tls has no option "rejectUnauthorized"/],
     [{ tls: { ca: 'certs/ca.crt' } }, /no PEM certificate/],
     [{ tls: { caFile: ca.cert } }, /pass PEM as tls.ca/],
     [{ tls: { ca: ca.cert, caFile } }, /mutually exclusive/],

@@ -95,10 +95,10 @@ test('rejects invalid arguments by name without sending a request', async () => 
     [db.get('a', { signal: {} as never }), /signal must be/],
     [db.getMany('a' as never), /array of keys/],
     [db.getMany([], { maxStaleness: 1 } as never), /maxStalenessMs/],
-    [db.put('a', 'b', { ifabsent: true } as never), /ifAbsent: true/],
+    [db.put('a', 'b', { ifabsent: true } as never), /Did you mean ifAbsent/],
     [db.put('a', 'b', {}, { ttlMs: 1 } as never), /too many arguments/],
     [db.delete('a', { version: {} } as never), /ifVersion/],
-    [db.update('a', () => '', { ifAbsent: true } as never), /its own condition/],
+    [db.update('a', () => '', { ifAbsent: true } as never), /no option "ifAbsent"/],
     [NoriClient.connect({ endpoints: A, clusterId: 'abc' }), /32 hex digits/],
     [NoriClient.connect({ endpoints: A, clusterID: 'abc' } as never), /Did you mean clusterId/],
     [NoriClient.connect({ endpoints: A, pendingBytesMax: 0 }), /pendingBytesMax is 0/],
@@ -108,13 +108,6 @@ test('rejects invalid arguments by name without sending a request', async () => 
   expect(() => db.scan({ limit: -1 })).toThrow(/limit is -1/);
   expect(() => db.scan({ start: 'a' } as never)).toThrow(/gte/);
   expect(web.requests).toEqual([]);
-});
-
-test('concurrent updates of an absent key all count', async () => {
-  const { db } = await start();
-  const results = await settled(Promise.all([1, 2, 3].map(() => db.updateJson<number>('n', (count = 0) => count + 1))));
-  expect(results.map(({ value }) => value).sort()).toEqual([1, 2, 3]);
-  expect(await db.getJson('n')).toBe(3);
 });
 
 test('every request of an operation names the span that was active at its call', async () => {

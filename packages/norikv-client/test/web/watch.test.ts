@@ -42,7 +42,7 @@ test('reads the batches and the final error, however the bytes are split', async
     const db = await connect(() => stream(messages, chunkBytes));
     const seen: unknown[] = [];
     const consume = async (): Promise<void> => {
-      for await (const { cursor, changes } of db.watch({ prefix: '' })) seen.push(cursor, changes[0]!.key);
+      for await (const { cursor, changes } of db.watch({})) seen.push(cursor, changes[0]!.key);
     };
     await expect(consume()).rejects.toMatchObject({ code: 'COMPACTED' });
     expect(seen).toEqual(['a', 'b', 'c'].flatMap((key) => [key, utf8(key)]));
@@ -55,7 +55,7 @@ test('resumes on another endpoint after a response that was cut off', async () =
     requests.push({ url, ...fromBinary(WatchRequestSchema, body.subarray(MESSAGE_PREFIX_BYTES)) });
     return stream(requests.length === 1 ? [batch('a'), batch('b').subarray(0, 9)] : [batch('b')], 100);
   }, 'https://a.example,https://b.example');
-  const feed = db.watch({ prefix: '' });
+  const feed = db.watch({});
   const batches = await Promise.all([feed.next(), feed.next(), feed.next()]);
   expect(batches.map(({ value }) => `${value!.cursor} ${value!.synced}`)).toEqual(['a true', 'a false', 'b true']);
   expect(requests[1]).toMatchObject({ cursor: 'a', prefixes: [utf8('')] });
@@ -77,6 +77,6 @@ test('starts although every first response takes most of the timeout', async () 
     urls.add(url);
     return new Promise((resolve) => setTimeout(() => resolve(stream([batch('a')], 100)), 50_000));
   }, 'https://a.example,https://b.example');
-  expect(await timed(db.watch({ prefix: '' }).next())).toMatchObject({ code: 'OK' });
+  expect(await timed(db.watch({}).next())).toMatchObject({ code: 'OK' });
   expect(urls.size).toBe(2);
 });

@@ -62,21 +62,22 @@ const deleteKey = async (session: SessionOptions, key: string, ifVersion: string
 
 /** The ends of the range show a prefix that is too short: `t:1` also has `t:10:a`. */
 const previewKeys = async (session: SessionOptions, prefix: string): Promise<void> => {
+  const range = prefix === '' ? {} : { prefix };
   const [count, first, last] = await withClient(session, (client) => {
     const end = async (reverse: boolean): Promise<Uint8Array | undefined> => {
-      for await (const { key } of client.scan({ prefix, reverse, limit: 1, keysOnly: true })) return key;
+      for await (const { key } of client.scan({ ...range, reverse, limit: 1, keysOnly: true })) return key;
       return undefined;
     };
-    return Promise.all([client.count({ prefix }), end(false), end(true)]);
+    return Promise.all([client.count(range), end(false), end(true)]);
   });
   if (count === 0) warnOfWildcard(prefix);
   const cell = (key: Uint8Array | undefined): string => (key === undefined ? '-' : displayKey(key));
   const ends = first && last && { ...bytesField('first', first), ...bytesField('last', last) };
-  const range = ends ? `, from ${cell(first)} to ${cell(last)}` : '';
+  const span = ends ? `, from ${cell(first)} to ${cell(last)}` : '';
   await writeResult(session.output, {
     json: { prefix, dryRun: true, count, ...ends },
     table: { PREFIX: keyCell(prefix), KEYS: String(count), FIRST: cell(first), LAST: cell(last) },
-    plain: `Would delete ${count} ${count === 1 ? 'key' : 'keys'}${range}`,
+    plain: `Would delete ${count} ${count === 1 ? 'key' : 'keys'}${span}`,
   });
 };
 

@@ -57,10 +57,13 @@ export const watchCommand = (): Command =>
       const reportCursor = (): void => {
         if (!isJson && file === undefined && cursor !== undefined) writeError(`To resume, add --cursor ${cursor}`);
       };
+      const ranges = prefixes.includes('')
+        ? {}
+        : { ...(keys.length > 0 && { keys }), ...(prefixes.length > 0 && { prefixes }) };
       const signal = stopSignal(reportCursor);
       try {
         await withClient(session, async (client) => {
-          for await (const batch of client.watch({ keys, prefixes, initial, expiries, cursor, signal })) {
+          for await (const batch of client.watch({ ...ranges, initial, expiries, cursor, signal })) {
             await write(batch);
             await flushOut();
             if (batch.cursor !== undefined && batch.cursor !== cursor) await file?.save(batch.cursor);

@@ -79,7 +79,7 @@ test('load, snapshots, repair, backup, restore and a kill leave no marker', { ti
   await expect(launchNode(restored)).rejects.toThrow(`needs the encryption key ${idOf(KEY_B)}`);
   const node = await launchNode(restored, ['--encryption-key-file', `${keys}/b`, '--log-segment-mb', '4']);
   const client = await NoriClient.connect({ endpoints: [node.rpc], timeoutMs: 60_000 });
-  expect(await client.count({ prefix: '' }).finally(() => client.close())).toBe(KEYS.length);
+  expect(await client.count({}).finally(() => client.close())).toBe(KEYS.length);
   await node.kill();
 
   expect([...seen]).toContainEqual(expect.stringContaining('/snapshots/'));

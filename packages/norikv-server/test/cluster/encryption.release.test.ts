@@ -101,7 +101,7 @@ test('workers get the keys from the supervisor, also when they restart or retire
   expect(await status()).toContain(`No live data directory needs encryption key ${idOf(KEY_A)}. Copies`);
   await node.stop();
   await start(1, [KEY_B]);
-  expect(await withClient(node, (client) => client.count({ prefix: '' }))).toBe(KEYS.length);
+  expect(await withClient(node, (client) => client.count({}))).toBe(KEYS.length);
 });
 
 test('norikv cluster passes its encryption key file to the nodes', { timeout: 120_000 }, async () => {

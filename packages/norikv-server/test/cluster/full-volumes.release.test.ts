@@ -87,9 +87,9 @@ test.skipIf(skipping(!canMount, 'run as root on Linux, to mount a tmpfs')).each(
     const expectReads = async () => {
       expect(await Promise.all(acknowledged.slice(-100).map((key) => db.get(key)))).not.toContain(undefined);
       expect(await db.get(acknowledged.at(-1).replace('invoice', 'session'))).toBeUndefined();
-      expect(await db.count({ prefix: '' })).toBe(acknowledged.length);
+      expect(await db.count({})).toBe(acknowledged.length);
       const scanned = [];
-      for await (const { key } of db.scan({ prefix: '' })) scanned.push(new TextDecoder().decode(key));
+      for await (const { key } of db.scan({})) scanned.push(new TextDecoder().decode(key));
       expect(scanned).toEqual(acknowledged.toSorted());
       const { code, text, stderr } = await norikv(['export', '--prefix', 'order'], { env: one.commandEnv });
       expect([code, text.trim().split('\n').length], stderr).toEqual([0, acknowledged.length / 2]);
@@ -99,7 +99,7 @@ test.skipIf(skipping(!canMount, 'run as root on Linux, to mount a tmpfs')).each(
     await Promise.all(one.numbers.map((number) => one.kill(number)));
     for (const volume of volumes) leaveFree(volume, 0);
     await one.heal();
-    await expect.poll(() => db.count({ prefix: '' }), WAIT).toBe(acknowledged.length);
+    await expect.poll(() => db.count({}), WAIT).toBe(acknowledged.length);
     await expectReads();
 
     for (const volume of volumes) leaveFree(volume, 256 * MIB);

@@ -88,7 +88,7 @@ describe.each([
     });
     await snapshot[Symbol.asyncDispose]();
     await expect(snapshot.count()).rejects.toThrow(/is closed/);
-    await expect(db.getMany(keys, { snapshot: true } as never)).rejects.toThrow(/snapshot\(\)/);
+    await expect(db.getMany(keys, { snapshot: true } as never)).rejects.toThrow(/no option "snapshot"/);
     await expect(db.count({ snapshot: true, consistency: 'stale' })).rejects.toThrow(/never stale/);
   });
 
@@ -140,6 +140,24 @@ describe.each([
       return DELETE;
     });
     expect(result?.value).toBe(2);
+  });
+
+  test('8 callers that start from an absent key lose no update', async () => {
+    const results = await Promise.all(range(8).map(() => db.updateJson('updates', (list = []) => [...list, 1])));
+    expect(new Set(results.map(({ value }) => value.length)).size).toBe(8);
+    expect(await db.get('updates', { as: 'json' })).toEqual(results.find(({ value }) => value.length === 8));
+  });
+
+  test('an update keeps the TTL, also one that is set while its function runs, unless it is told otherwise', async () => {
+    const expiryAfter = async (options, during = async () => {}) => {
+      await db.update('session', () => during().then(() => 'v'), options);
+      return (await db.get('session')).expiresAtMs;
+    };
+    const expiresAtMs = await expiryAfter({ ttlMs: 3_600_000 });
+    expect([typeof expiresAtMs, await expiryAfter()]).toEqual(['number', expiresAtMs]);
+    expect(await expiryAfter({ ttlMs: null })).toBeUndefined();
+    expect(await expiryAfter({}, () => db.touch('session', { ttlMs: 3_600_000 }))).toBeTypeOf('number');
+    expect(await expiryAfter({ keepTtl: false })).toBeUndefined();
   });
 
   test('a refused increment says when to retry', async () => {

@@ -4,7 +4,7 @@ import { MemoryFileSystem } from 'nori-io/memory';
 import { inlineExecutor } from 'nori-lsm';
 import { freePorts, roundsFromEnv } from 'nori-testkit';
 import { NoriClient } from 'norikv-client';
-import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type RunningNode, startNode } from '../../src/node.js';
 import { silentLogger } from '../../src/ports/logger.js';
 import { testConfig } from '../../src/testing/test-config.js';
@@ -16,8 +16,6 @@ const LARGE = 'x'.repeat(600_000);
 let node: RunningNode;
 let db: NoriClient;
 beforeAll(async () => {
-  // Many of the random ranges and checks deserve one.
-  vi.spyOn(process, 'emitWarning').mockReturnValue();
   const [rpc, http, peer, gossip] = await freePorts(4);
   const config = { ...testConfig([{ rpc, http, peer, gossip }], 0, 'n1', '/data', undefined), replicationGroups: 4 };
   const fs = new MemoryFileSystem();
@@ -25,7 +23,6 @@ beforeAll(async () => {
   db = await NoriClient.connect({ endpoints: `127.0.0.1:${rpc}`, timeoutMs: 60_000 });
 });
 afterAll(async () => {
-  vi.restoreAllMocks();
   await db?.close();
   await node?.stop('the test has ended');
 });
@@ -104,6 +101,10 @@ const apply = async (tx, root, model, step) => {
   } else {
     const edges = [step.low, step.high].filter(Boolean).map(([name, key]) => [name, full(key)]);
     const range = { prefix: full(step.prefix), ...Object.fromEntries(edges) };
+    const { prefix, low, high } = step;
+    const isEndValid = !high || high[1].startsWith(prefix) || (prefix === 'a' && high[1] === 'b');
+    if ((low && !low[1].startsWith(prefix)) || !isEndValid || (low && high && low[1] > high[1]))
+      return expect(tx.count(range)).rejects.toThrow(/lacks the prefix|is above/);
     const keys = reverse ? keysIn(model, step).reverse() : keysIn(model, step);
     if (op === 'count') return expect(await tx.count(range)).toBe(keys.length);
     const options = { ...range, limit, reverse, keysOnly, withExpiry };
@@ -173,6 +174,8 @@ const keyModel = (value) => ({
   isWrittenSince: false,
   isKnown: false,
   isBlind: false,
+  isWritten: false,
+  isMissed: false,
 });
 
 /** Applies a step to `tx` and to the model. Returns the code with which it must fail the call, if any. */
@@ -186,18 +189,23 @@ const applyConditional = async (tx, key, version, model, { op, kind, value }) =>
     if (chosen === 'absent') return exists ? 'ALREADY_EXISTS' : undefined;
     return exists && !(isOwn && chosen === 'version') ? undefined : 'VERSION_MISMATCH';
   }
-  if (op === 'clientGet') expect(await db.getString(key)).toBe(model.stored);
-  else if (op === 'get' && model.isBlind) await expect(tx.get(key)).rejects.toThrow(/Read first/);
+  if (op === 'clientGet') {
+    expect(await db.getString(key)).toBe(model.stored);
+    model.isMissed = model.isWritten;
+  } else if (op === 'get' && model.isBlind) await expect(tx.get(key)).rejects.toThrow(/Read first/);
   else if (op === 'get') {
     expect(await tx.getString(key)).toBe(model.value);
     model.isKnown = true;
   } else if (op === 'increment') {
     tx.increment(key);
+    model.isWritten = true;
     Object.assign(model, { value: `${Number(model.value ?? 0) + 1}`, isWrittenSince: true, isBlind: !model.isKnown });
   } else {
     if (op === 'put') tx.put(key, value);
     else tx.delete(key);
-    Object.assign(model, { value, isWrittenSince: true, isKnown: true, isBlind: false });
+    Object.assign(model, { value, isWrittenSince: true, isKnown: true, isBlind: false, isWritten: true });
+    // The write may stem from a read through the client that has missed an earlier write.
+    if (model.isMissed) return 'INVALID_ARGUMENT';
   }
   return undefined;
 };

@@ -42,7 +42,7 @@ const upgrade = async ({ one, released }: ReleasedCluster): Promise<void> => {
     onTestFinished(() => web.close());
     clients.push(web);
   }
-  const openMaps = (): Promise<LiveMap[]> => Promise.all(clients.map((client) => client.liveMap({ prefix: '' })));
+  const openMaps = (): Promise<LiveMap[]> => Promise.all(clients.map((client) => client.liveMap({})));
   const restart = (number: number, args: string[] = []) =>
     one.upgrade(number, args).then(() => untilReady(one, number));
   const versions = await Promise.all(OLD_KEYS.map((key) => released.put(key, key, { ttlMs: HOUR_MS })));

@@ -155,7 +155,7 @@ export class UpgradeFeatures {
       [text(key), text(value), version.term, version.index, expiresAtMs].join();
     const scanned: string[] = [];
     for await (const entry of this.#client.scan({ withExpiry: true })) scanned.push(describe(entry));
-    const batches = this.#client.watch({ prefix: '', initial: true })[Symbol.asyncIterator]();
+    const batches = this.#client.watch({ initial: true })[Symbol.asyncIterator]();
     const next = async (): Promise<WatchBatch> => (await batches.next()).value!;
     const initial = new Set<string>();
     for (let batch: WatchBatch | undefined; batch?.cursor === undefined; ) {

@@ -39,7 +39,7 @@ test('a live map follows a restored cluster, and ends at an unrelated one', { ti
   const [dataDir, backups] = [join(one.dir, 'n1'), join(one.dir, 'backups')];
   /** Returns the codes with which a watch of each client ends. */
   const replace = async (prepare?: () => Promise<void>): Promise<unknown[]> => {
-    const feeds = clients.map((client) => client.watch({ prefix: '' }));
+    const feeds = clients.map((client) => client.watch({}));
     await Promise.all(feeds.map((feed) => feed.next()));
     const ends = feeds.map(async (feed) => {
       while (!(await feed.next()).done);
@@ -55,7 +55,7 @@ test('a live map follows a restored cluster, and ends at an unrelated one', { ti
   await db.put('saved', '');
   await run('backup', backups, '--endpoints', one.rpc(1));
   await db.put('lost', '');
-  const maps = await Promise.all(clients.map((client) => client.liveMap({ prefix: '', onError: () => {} })));
+  const maps = await Promise.all(clients.map((client) => client.liveMap({ onError: () => {} })));
   const states = (): Set<string> => new Set(maps.map((map) => `${[...map.keys()]} ${map.stale} ${map.error?.code}`));
 
   const restore = () => run('restore', backups, '--node-id', 'n1', '--data-dir', dataDir, '--replace');

@@ -68,7 +68,7 @@ export class LiveCluster implements UndoTarget {
     { client, session, scratch }: Connection,
   ): Promise<{ readonly archive: Archive; readonly cluster: LiveCluster }> {
     // Checks the grant, and has all groups record their changes from here on.
-    for await (const _ of client.watch({ prefix })) break;
+    for await (const _ of client.watch(prefix.length > 0 ? { prefix } : {})) break;
     const archive = await withBackupSource(session, (source) =>
       withLogTail(stored, scratch, { source, randomBytes, bytesPerSecond: LOG_BYTES_PER_SECOND }),
     ).catch((error: { readonly code?: unknown }) => {
@@ -133,7 +133,7 @@ export class LiveCluster implements UndoTarget {
     const timer = setTimeout(() => stall.abort(), STALL_MS);
     try {
       for await (const batch of this.#client.watch({
-        prefix: this.#prefix,
+        ...(this.#prefix.length > 0 && { prefix: this.#prefix }),
         cursor: this.#cursor,
         signal: stall.signal,
       })) {

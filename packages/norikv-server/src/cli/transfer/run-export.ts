@@ -75,7 +75,7 @@ export const runExport = async (
   }
   const keys = await (typeof source === 'string'
     ? (snapshot ? withSnapshotClient : withClient)(session, (client) =>
-        print(client.scan({ prefix: prefix ?? '', withExpiry: true, snapshot })),
+        print(client.scan({ ...(prefix !== undefined && { prefix }), withExpiry: true, snapshot })),
       )
     : withBackupKeys(source, prefix, print));
   if (keys === 0) warnOfWildcard(prefix);

@@ -27,7 +27,11 @@ export const runUsage = async (grouping: Grouping, bytesPerSecond: number, sessi
   try {
     // A stale read also works without a quorum, and when full disks stop the log.
     await withClient(session, (client) =>
-      tally.read(client.scan({ prefix, withExpiry: true, consistency: 'stale_ok' }), bytesPerSecond, systemClock),
+      tally.read(
+        client.scan({ ...(prefix !== '' && { prefix }), withExpiry: true, consistency: 'stale_ok' }),
+        bytesPerSecond,
+        systemClock,
+      ),
     );
   } catch (error) {
     const isDenied = (error as { readonly code?: unknown }).code === 'PERMISSION_DENIED';

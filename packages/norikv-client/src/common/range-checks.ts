@@ -1,0 +1,35 @@
+// Refuses a range that would not select what it appears to.
+import { invalidArgument } from './errors.js';
+import { binaryText } from './key-order.js';
+import type { ScanRange } from './scan-pages.js';
+import type { Bytes } from './types.js';
+import { keyText } from './values.js';
+
+/** The first key after all those with a prefix, both as {@link binaryText}. */
+const successorOf = (prefix: string): string =>
+  prefix.replace(/([^\xff])\xff*$/, (_, last: string) => String.fromCharCode(last.charCodeAt(0) + 1));
+
+/** An empty variable must not select the keys of every tenant. @throws NoriError `INVALID_ARGUMENT` */
+export const checkPrefix = (prefix: Bytes | undefined): void => {
+  if (prefix?.length === 0) throw invalidArgument('The prefix is empty. To select all keys, omit it');
+};
+
+/** @throws NoriError `INVALID_ARGUMENT` */
+export const checkBounds = (range: ScanRange): void => {
+  if ((range.start ?? range.end) === undefined) return;
+  const [prefix, start = '', end] = [range.prefix, range.start, range.end].map((bound) => bound && binaryText(bound));
+  const low = range.startExclusive ? 'gt' : 'gte';
+  const high = range.endInclusive ? 'lte' : 'lt';
+  const refuseBound = (name: string, bound: Uint8Array): never => {
+    throw invalidArgument(
+      `${name} ${keyText(bound)} lacks the prefix ${keyText(range.prefix)}, and so would select all of its keys or ` +
+        'none. A bound is a whole key: put the prefix before it',
+    );
+  };
+  if (start !== '' && !start.startsWith(prefix!)) refuseBound(low, range.start!);
+  if (end === undefined) return;
+  if (!end.startsWith(prefix!) && end !== successorOf(prefix!)) refuseBound(high, range.end!);
+  if (start <= end) return;
+  const bounds = `${low} ${keyText(range.start!)} is above ${high} ${keyText(range.end!)}`;
+  throw invalidArgument(`${bounds}, which would select no key. The lower bound is ${low}, also with reverse`);
+};

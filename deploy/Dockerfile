@@ -13,14 +13,13 @@ RUN version=$(node --print "require('/tmp/norikv/package.json').version") \
   && rm -r /tmp/norikv \
   && install --directory --owner=node --group=node --mode=700 /data
 
-# Anyone who can reach these ports can read and write all keys, unless NORIKV_CERTS_DIR names a mounted certificate
-# directory (docs/operations/security.md). NORIKV_INSECURE then has no effect.
+# On these addresses the node starts only with NORIKV_CERTS_DIR, a mounted certificate directory
+# (docs/operations/security.md), or with NORIKV_INSECURE=true, which gives full access to anyone who can reach them.
 ENV NORIKV_DATA_DIR=/data \
   NORIKV_RPC_ADDR=0.0.0.0:7447 \
   NORIKV_PEER_ADDR=0.0.0.0:7448 \
   NORIKV_GOSSIP_ADDR=0.0.0.0:7449 \
   NORIKV_HTTP_ADDR=0.0.0.0:8080 \
-  NORIKV_INSECURE=true \
   GLIBC_TUNABLES=glibc.malloc.hugetlb=1
 EXPOSE 7447 7448 7449 7449/udp 8080
 VOLUME /data
@@ -28,8 +27,9 @@ USER node
 
 # /readyz responds in plaintext and without a token, even on a secure node. A start may replay a long log or wait for
 # other nodes, and an orchestrator would kill an unhealthy container. The start period ends with the first success.
+# An agent of its own keeps the check away from an outbound proxy.
 HEALTHCHECK --interval=10s --timeout=5s --start-period=168h \
-  CMD ["node", "-e", "fetch(`http://127.0.0.1:${process.env.NORIKV_HTTP_ADDR.split(':').pop()}/readyz`).then(({ ok }) => process.exit(ok ? 0 : 1), () => process.exit(1))"]
+  CMD ["node", "-e", "http.get(`http://127.0.0.1:${process.env.NORIKV_HTTP_ADDR.split(':').pop()}/readyz`, { agent: new http.Agent() }, ({ statusCode }) => process.exit(statusCode === 200 ? 0 : 1)).on('error', () => process.exit(1))"]
 # A core dump would hold data and encryption keys, and Kubernetes cannot set that limit. The shell replaces itself, so
 # that SIGTERM reaches the node.
 ENTRYPOINT ["sh", "-c", "ulimit -c 0 && exec \"$@\"", "sh", \

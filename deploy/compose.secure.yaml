@@ -9,12 +9,15 @@ services:
   db1:
     environment:
       NORIKV_CERTS_DIR: /certs
+      NORIKV_INSECURE: "false"
     volumes: ["../certs/db1:/certs:ro"]
   db2:
     environment:
       NORIKV_CERTS_DIR: /certs
+      NORIKV_INSECURE: "false"
     volumes: ["../certs/db2:/certs:ro"]
   db3:
     environment:
       NORIKV_CERTS_DIR: /certs
+      NORIKV_INSECURE: "false"
     volumes: ["../certs/db3:/certs:ro"]

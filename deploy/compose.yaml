@@ -26,6 +26,8 @@ x-node: &node
 x-cluster: &cluster
   NORIKV_JOIN: db1:7449,db2:7449,db3:7449
   NORIKV_EXPECT: 3
+  # The ports are published to this machine only.
+  NORIKV_INSECURE: "true"
   # The default endpoints of `norikv` commands in the containers.
   NORIKV_ENDPOINTS: db1:7447,db2:7457,db3:7467
 

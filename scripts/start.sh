@@ -5,7 +5,7 @@ set -eu
 cd "$(dirname "$0")/.."
 sh scripts/bundle.sh --runtime-only
 
-data_dir_given=${NORIKV_DATA_DIR:-}${NORIKV_CONFIG:-}
+data_dir_given=${NORIKV_DATA_DIR+yes}${NORIKV_CONFIG+yes}
 for argument in "$@"; do
   case "$argument" in --data-dir | --data-dir=* | --config | --config=*) data_dir_given=yes ;; esac
 done

@@ -9,7 +9,7 @@ const IN_PROGRESS = 1000;
 const CLAIMS = 1000;
 const ROUNDS = 5;
 const BATCH = 400;
-const metrics = `${process.env.NORIKV_HTTP_URL ?? 'http://127.0.0.1:8080'}/metrics`;
+const metrics = `${process.env.NODE_HTTP_URL ?? 'http://127.0.0.1:8080'}/metrics`;
 const db = await NoriClient.connect({ endpoints: process.env.NORIKV_ENDPOINTS ?? '127.0.0.1:7447' });
 const times = (count, make) => Array.from({ length: count }, (_, i) => make(i));
 

@@ -7,7 +7,7 @@ import { readWorkDone } from './adapters/telemetry/monitoring-input.js';
 import { type Address, parseAddress } from './config/address.js';
 import { ConfigError } from './config/config-error.js';
 import type { NodeConfig } from './config/node-config.js';
-import { checkSecurityNames } from './config/security-names.js';
+import { checkStartArguments } from './config/start-arguments.js';
 import { Router } from './core/requests/router.js';
 import { linkedController } from './core/time/waiting.js';
 import { toHex } from './domain/codec/hex.js';
@@ -59,13 +59,27 @@ export interface RunningNode {
   stop(reason: string): Promise<void>;
 }
 
+const DEPENDENCY_NAMES: ReadonlySet<string> = new Set<keyof NodeDependencies>([
+  'logger',
+  'fs',
+  'encryptionKeys',
+  'clock',
+  'randomBytes',
+  'random',
+  'executor',
+  'tableReads',
+  'telemetry',
+  'signal',
+  'onProgress',
+]);
+
 /**
  * Starts a node and resolves when it serves. A node that bootstraps a cluster waits for the other initial members.
  * @throws StartupError, ListenError, CredentialsError or ConfigError, with one line for the operator. Everything that
  *   was opened is closed again.
  */
 export const startNode = async (config: NodeConfig, dependencies: NodeDependencies): Promise<RunningNode> => {
-  checkSecurityNames(config, dependencies);
+  checkStartArguments(config, dependencies, DEPENDENCY_NAMES);
   if ((config.workers ?? 1) === 1) return startNodeOn(withinFileLimit(systemHost, config), config, dependencies);
   throw new ConfigError('INVALID_CONFIG', ['workers: only the command `norikv start` can run several; set it to 1']);
 };

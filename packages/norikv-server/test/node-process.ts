@@ -23,6 +23,17 @@ export const environment = (extra: Variables = {}): NodeJS.ProcessEnv => ({
   ...extra,
 });
 
+/** Lets a test override the flags of its fixture. The command itself refuses a repeated flag. */
+const lastOfEach = (args: readonly string[]): string[] => {
+  const flags = new Map<string, string[]>();
+  let words: string[] = [];
+  for (const arg of args) {
+    if (String(arg).startsWith('--')) flags.set(arg.split('=')[0]!, (words = []));
+    words.push(arg);
+  }
+  return [...flags.values()].flat();
+};
+
 /** A fault to inject into a running node. */
 export interface FaultCommand {
   readonly disk?: 'fine' | 'stalled' | 'slow' | 'full' | 'failing';
@@ -148,7 +159,15 @@ export class NodeProcess {
   constructor(flags: readonly string[], options: NodeProcessOptions = {}) {
     const { binary = ENTRY, env, execArgv = [], wrapper = [], faults } = options;
     const preloads = faults === undefined ? [] : faultArguments(faults);
-    const [command, ...args] = [...wrapper, process.execPath, ...execArgv, ...preloads, binary, 'start', ...flags];
+    const [command, ...args] = [
+      ...wrapper,
+      process.execPath,
+      ...execArgv,
+      ...preloads,
+      binary,
+      'start',
+      ...lastOfEach(flags),
+    ];
     const carrier = PIPELINE_UPGRADE && binary === ENTRY ? { NORIKV_PIPELINE_UPGRADE: PIPELINE_UPGRADE } : {};
     const child = spawn(command!, args, {
       env: environment({ ...carrier, ...env, ...faultVariables(faults ?? {}) }),

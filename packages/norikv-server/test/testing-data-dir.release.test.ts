@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { startTestCluster } from '../src/testing.js';
+import { norikv } from './cli/norikv.js';
 
 const SMALL = { nodes: 1, replicationGroups: 2 };
 let scratch: string;
@@ -34,13 +35,24 @@ test.each([
 ])('data survives new starts at new ports, which take the layout from the directory: %o', async (layout) => {
   const tokens = new Set();
   for (let start = 1; start <= 3; start++) {
-    await using cluster = await startTestCluster({ dataDir, ...(start < 3 && layout) });
+    await using cluster = await startTestCluster({ dataDir, ...(start < 3 ? layout : { secure: layout.secure }) });
     expect(await cluster.client.increment('starts')).toBe(start);
     expect([cluster.endpoints.length, cluster.rootToken !== undefined]).toEqual([layout.nodes, layout.secure]);
     tokens.add(cluster.rootToken);
     if (start === 2) await cluster.restart('n1');
   }
   expect(tokens.size).toBe(1);
+});
+
+test.each([1, 3])('an open directory of %i nodes becomes secure at a start without the option', async (nodes) => {
+  {
+    await using cluster = await startTestCluster({ dataDir, nodes, replicationGroups: 2, secure: false });
+    await cluster.client.put('key', 'kept');
+  }
+  await using cluster = await startTestCluster({ dataDir });
+  expect(await cluster.client.getString('key')).toBe('kept');
+  const stranger = await norikv(['get', 'key', '--endpoints', cluster.endpoints[0]]);
+  expect([stranger.code === 0, stranger.text]).toEqual([false, '']);
 });
 
 test('three nodes keep what was written while one was down, and refuse to start without one of them', async () => {
@@ -72,8 +84,8 @@ test('a directory in use and another layout are refused, and a copy runs beside 
   await refused({ dataDir, nodes: 3 }, 'DATA_DIR_MISMATCH', 'Pass nodes: 1');
   await refused({ dataDir, zones: ['a', 'b'] }, 'DATA_DIR_MISMATCH', 'Pass nodes: 1');
   await refused({ dataDir, replicationGroups: 24 }, 'DATA_DIR_MISMATCH', 'Pass replicationGroups: 2');
-  await refused({ dataDir, secure: true }, 'DATA_DIR_MISMATCH', 'Pass secure: false');
-  expect(readdirSync(dataDir)).toEqual(['n1']);
+  await refused({ dataDir, secure: false }, 'DATA_DIR_MISMATCH', 'Pass secure: true');
+  expect(readdirSync(dataDir)).toEqual(['certs', 'n1']);
   cpSync(dataDir, join(scratch, 'copy'), { recursive: true });
   await using original = await startTestCluster({ dataDir });
   await using copy = await startTestCluster({ dataDir: join(scratch, 'copy') });
@@ -119,8 +131,9 @@ test('options and directories that would lose data are refused before anything i
   for (const name of ['datadir', 'data_dir', 'dataDirectory', 'dir', 'path', 'encryptionKeys']) {
     await refused({ [name]: dataDir }, 'INVALID_ARGUMENT', `no option "${name}"`);
   }
-  for (const value of ['', null, 7]) await refused({ dataDir: value }, 'INVALID_ARGUMENT', 'dataDir must be');
-  await refused(dataDir, 'INVALID_ARGUMENT', 'Pass an object');
+  for (const value of ['', undefined, null, 7])
+    await refused({ dataDir: value }, 'INVALID_ARGUMENT', 'dataDir must be');
+  await refused(dataDir, 'INVALID_ARGUMENT', 'must be an object');
   await refused({ dataDir, encrypted: true }, 'INVALID_ARGUMENT', 'never stored');
   writeFileSync(join(scratch, 'notes.txt'), '');
   await refused({ dataDir: scratch }, 'DATA_DIR_UNUSABLE', 'notes.txt');
@@ -129,10 +142,4 @@ test('options and directories that would lose data are refused before anything i
   mkdirSync(join(dataDir, 'certs'), { recursive: true });
   await refused({ dataDir }, 'DATA_DIR_UNUSABLE', 'n1 is missing');
   expect(readdirSync(dataDir)).toEqual(['certs']);
-});
-
-test('another unknown option causes a warning', async () => {
-  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
-  await using cluster = await startTestCluster({ ...SMALL, node: 3 });
-  expect([cluster.endpoints.length, warn.mock.calls[0]?.[0]]).toEqual([1, expect.stringContaining('no option "node"')]);
 });

@@ -46,11 +46,7 @@ export const takeText =
     );
   };
 
-/** For commands that take one `--prefix`. The parser would keep only the last, and the other keys would be missed. */
-export const takePrefix = (text: string, earlier: string | undefined): string => {
-  if (earlier === undefined || earlier === text) return takeText('--prefix')(text);
-  throw usageFailure('--prefix is given twice; run the command once for each prefix');
-};
+export const takePrefix: (text: string) => string = takeText('--prefix');
 
 /** A whole cluster ID. A part is refused, because the clusters of one lineage share half of their digits. */
 export const parseClusterId = (option: string, text: string): string => {
@@ -97,15 +93,13 @@ export const parseChoice = <T extends string>(option: string, text: string, choi
   throw usageFailure(`${option}: ${shown(text)} is not allowed; allowed: ${choices.join(', ')}`);
 };
 
-/** Parses `500`, `500ms`, `30s`, `5m`, `2h` or `1d` into at least 1 millisecond. */
+/** Parses `500ms`, `30s`, `5m`, `2h` or `1d` into at least 1 millisecond. */
 export const parseDurationMs = (option: string, text: string): number => {
-  const match = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)?$/.exec(asWord(text));
-  const durationMs =
-    match === null ? Number.NaN : Number(match[1]) * UNITS_MS[(match[2] ?? 'ms') as keyof typeof UNITS_MS];
+  const match = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)$/.exec(asWord(text));
+  const durationMs = match === null ? Number.NaN : Number(match[1]) * UNITS_MS[match[2] as keyof typeof UNITS_MS];
   if (durationMs >= 1 && durationMs <= Number.MAX_SAFE_INTEGER) return Math.round(durationMs);
   throw usageFailure(
-    `${option}: ${shown(text)} is not allowed; allowed: a positive duration such as 500ms, 30s, 5m, 2h, 1d ` +
-      '(milliseconds if there is no unit)',
+    `${option}: ${shown(text)} is not allowed; allowed: a positive duration with a unit, such as 500ms, 30s, 5m, 2h, 1d`,
   );
 };
 

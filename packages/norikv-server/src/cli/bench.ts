@@ -37,7 +37,7 @@ const DEFAULT_THREADS_MAX = 16;
 export const benchCommand = (): Command =>
   new Command('bench')
     .description('Measure throughput and latency; leaves its keys unless --clean is given')
-    .option('--mix <SHARES>', 'relative weights of the operations', 'put=50,get=50')
+    .option('--mix <KIND=WEIGHT,...>', 'relative weights of the operations', 'put=50,get=50')
     .option('--keys <N>', 'number of distinct keys', '100000')
     .option('--value-bytes <N>', 'value size in bytes', '1024')
     .option('--callers <N>', 'operations in flight; with --rate, the maximum', '256')

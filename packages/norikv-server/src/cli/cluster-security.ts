@@ -3,7 +3,6 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { expiryOf, initCaDirectory, writeNodeDirectory } from '../adapters/pki/ca-directory.js';
 import { DAY_MS, RENEW_DAYS } from '../adapters/pki/certificates.js';
-import { trimmed } from '../config/text.js';
 import { quoted } from './output.js';
 import { setVariable, unsetVariable } from './shell-syntax.js';
 
@@ -19,7 +18,7 @@ export const prepareCertificates = async (dir: string, nodeIds: readonly string[
 /** @param dir an absolute path */
 export const connectionHelp = (dir: string, endpoints: string, httpAddress: string): string => {
   const tokenFile = join(dir, 'root.token');
-  const unset = trimmed(process.env.NORIKV_TOKEN ?? '') === '' ? '' : `${unsetVariable('NORIKV_TOKEN')}\n`;
+  const unset = process.env.NORIKV_TOKEN === undefined ? '' : `${unsetVariable('NORIKV_TOKEN')}\n`;
   return `
 To use the cluster, paste this into ${process.platform === 'win32' ? 'PowerShell' : 'another shell'}:
 ${unset}${setVariable('NORIKV_ENDPOINTS', endpoints)}

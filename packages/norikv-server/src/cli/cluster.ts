@@ -9,7 +9,6 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { existsSync, readdirSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { Command, Option } from 'commander';
-import { refuseStrayKeyVariable } from '../adapters/credentials/stray-key-variable.js';
 import { isReadableAgain, realPathOf } from '../adapters/process/bounded-input.js';
 import { descriptorOf } from '../adapters/process/descriptors.js';
 import { machineCores } from '../adapters/process/machine-cores.js';
@@ -20,6 +19,7 @@ import { budgetBytesOf } from '../config/memory-budget.js';
 import { MEMORY_SIZE_ALLOWED, type MemorySize, parseMemorySize } from '../config/memory-size.js';
 import { AUTO } from '../config/settings.js';
 import { asWord, shown, trimmed } from '../config/text.js';
+import { nonEmptyVariable } from '../config/variables.js';
 import { autoWorkers, memoryForWorkers, PORTS_PER_WORKER } from '../config/workers.js';
 import { MEMBERS_MAX } from '../domain/cluster/hosts.js';
 import { parseInteger, parsePath } from './arguments.js';
@@ -100,7 +100,10 @@ export const clusterCommand = (): Command =>
       surviveBrokenPipe();
       const certsDir = flags.secure ? resolve(dataDir, 'certs') : undefined;
       if (certsDir === undefined && existsSync(join(dataDir, 'certs'))) {
-        writeError(`norikv: ${dataDir} has run with --secure. Without it, anyone can use its data.`);
+        throw usageFailure(
+          `${dataDir} has run with --secure; add --secure, or delete ${join(dataDir, 'certs')} to open its data to ` +
+            'every local user',
+        );
       }
       const keyArguments = await keyArgumentsOf(flags, dataDir);
       await runCluster({ nodes, workers, basePort, dataDir, budgetBytes, certsDir, keyArguments });
@@ -110,12 +113,10 @@ const idOf = (at: number): string => `n${at + 1}`;
 
 /** Loads the keys first, so that a key in place of a path never reaches the arguments of a node. */
 const keyArgumentsOf = async (flags: ClusterFlags, dataDir: string): Promise<string[]> => {
-  const file = flags.encryptionKeyFile ?? (trimmed(process.env.NORIKV_ENCRYPTION_KEY_FILE ?? '') || undefined);
-  const command = flags.encryptionKeyCommand ?? (process.env.NORIKV_ENCRYPTION_KEY_COMMAND?.trim() || undefined);
-  if (file === undefined && command === undefined) {
-    refuseStrayKeyVariable(process.env, 'NORIKV_');
-    return [];
-  }
+  const given = flags.encryptionKeyFile ?? nonEmptyVariable(process.env, 'NORIKV_ENCRYPTION_KEY_FILE');
+  const file = given && trimmed(given);
+  const command = flags.encryptionKeyCommand ?? nonEmptyVariable(process.env, 'NORIKV_ENCRYPTION_KEY_COMMAND');
+  if (file === undefined && command === undefined) return [];
   const { loadEncryptionKeys } = await import('../adapters/credentials/encryption-keys.js');
   await loadEncryptionKeys({ file, command }, { outside: dataDir });
   if (file === undefined) return ['--encryption-key-command', command!];

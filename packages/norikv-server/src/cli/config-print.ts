@@ -2,8 +2,7 @@
 import { Command } from 'commander';
 import { addSettingOptions, loadNodeConfig } from './node-options.js';
 import { formatTable, writeJson, writeOut, writeResult } from './output.js';
-import { sessionOptions } from './session.js';
-import { loadStartConfig } from './start.js';
+import { outputFormatOf } from './session.js';
 
 export const configCommand = (): Command =>
   new Command('config')
@@ -16,8 +15,8 @@ const checkCommand = (): Command =>
     .description('Check that a node could start with these settings, as this user; it changes nothing')
     .option('--running', 'the node runs now, so its ports may be in use')
     .action(async (flags: Readonly<Record<string, unknown>>, command: Command) => {
-      const { output } = sessionOptions(command);
-      const { config } = await loadStartConfig(flags);
+      const output = outputFormatOf(command);
+      const { config } = await loadNodeConfig(flags);
       const { checkStart } = await import('../adapters/restart/start-check.js');
       await checkStart(config, flags.running === true);
       const { nodeId } = config;
@@ -28,7 +27,7 @@ const printCommand = (): Command =>
   addSettingOptions(new Command('print'))
     .description('Show the effective value and source of every setting')
     .action(async (flags: Readonly<Record<string, unknown>>, command: Command) => {
-      const { output } = sessionOptions(command);
+      const output = outputFormatOf(command);
       const loaded = await loadNodeConfig(flags);
       const { configObject, configRows } = await import('../config/print.js');
       if (output === 'json') await writeJson(configObject(loaded));

@@ -1,4 +1,5 @@
 // TLS and the token of the calls that the CLI makes without the SDK's client: RPCs, HTTP requests and WebSockets.
+import type { Agent } from 'node:http';
 import type { ConnectionOptions } from 'node:tls';
 import type { WebSocket } from 'ws';
 import { CommandFailure, EXIT, usageFailure } from './failure.js';
@@ -19,12 +20,20 @@ export interface Connection {
   /** `http://HOST:PORT` or `https://HOST:PORT`. */
   readonly origin: string;
   /** For `http.request` and its relatives. */
-  readonly options: ConnectionOptions & { readonly headers: Readonly<Record<string, string>> };
+  readonly options: ConnectionOptions & { readonly agent: Agent; readonly headers: Readonly<Record<string, string>> };
   /** Explains a failed TLS handshake. Undefined for any other error. */
   readonly handshakeFailure: (error: unknown) => CommandFailure | undefined;
   /** Adds the missing options to the message of an `UNAUTHENTICATED` response. */
   readonly refusal: (message: string) => CommandFailure;
 }
+
+const agents: { http?: Agent; https?: Agent } = {};
+
+/** Like Node's global agent, except that the global one may use an outbound proxy, which would get the token. */
+const agentOf = async (scheme: 'http' | 'https'): Promise<Agent> => {
+  const { Agent } = await (scheme === 'http' ? import('node:http') : import('node:https'));
+  return (agents[scheme] ??= new Agent({ keepAlive: true, timeout: 5000 }));
+};
 
 /** @throws CommandFailure if the credentials are unusable, or the token would leave this machine in plaintext */
 export const connectionTo = async (session: SessionOptions, address: string): Promise<Connection> => {
@@ -36,9 +45,10 @@ export const connectionTo = async (session: SessionOptions, address: string): Pr
     throw usageFailure((error as Error).message);
   }
   const token = await credentials.token?.();
+  const agent = await agentOf(tls === undefined ? 'http' : 'https');
   return {
     origin: `${tls === undefined ? 'http' : 'https'}://${address}`,
-    options: { ...tls, headers: token === undefined ? {} : { authorization: `Bearer ${token}` } },
+    options: { ...tls, agent, headers: token === undefined ? {} : { authorization: `Bearer ${token}` } },
     handshakeFailure: (error) => {
       const failure = credentials.handshakeError(error);
       return failure && new HandshakeFailure(failure.code, failure.message);

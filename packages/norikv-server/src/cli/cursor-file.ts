@@ -27,7 +27,7 @@ const open = async (given: string): Promise<CursorFile> => {
   const text = new TextDecoder().decode(bytes);
   const { nodeFileSystem } = await import('nori-io');
   const replace = async (cursor: string): Promise<void> => {
-    await writeFile(`${path}.tmp`, `${cursor}\n`, { flush: true });
+    await writeFile(`${path}.tmp`, `${cursor}\n`, { flush: true, mode: 0o600 });
     // Unlike `node:fs`, it waits while a program on Windows reads the file.
     await nodeFileSystem.rename(`${path}.tmp`, path);
   };

@@ -8,10 +8,10 @@ import { displayKey } from '../domain/display-text.js';
 import { asSentence } from '../domain/punctuation.js';
 import { parseVersion, takePrefix, takeText } from './arguments.js';
 import { isTransient, withRetries } from './bulk.js';
-import { CommandFailure, EXIT, usageFailure } from './failure.js';
+import { CommandFailure, usageFailure } from './failure.js';
 import { keyCell, writeJson, writeResult } from './output.js';
 import { type SessionOptions, sessionOptions, withClient } from './session.js';
-import { warnOfWildcard } from './slips.js';
+import { keyNotFound, refuseWildcard } from './wildcards.js';
 
 interface DeleteFlags {
   readonly ifVersion?: string;
@@ -39,8 +39,6 @@ export const deleteCommand = (): Command =>
         return;
       }
       if (flags.ifVersion !== undefined) throw usageFailure('--if-version requires a key');
-      // An unset shell variable must not empty the store.
-      if (flags.prefix === '') throw usageFailure('--prefix is empty; to delete all keys, use --all');
       await (flags.dryRun ? previewKeys : deleteKeys)(session, flags.prefix ?? '');
     });
 
@@ -50,8 +48,7 @@ const deleteKey = async (session: SessionOptions, key: string, ifVersion: string
   const json = { key, deleted, version };
   if (!deleted) {
     if (session.output === 'json') await writeJson(json);
-    warnOfWildcard(key);
-    throw new CommandFailure('NOT_FOUND', `There is no key ${JSON.stringify(key)}.`, EXIT.notFound);
+    throw keyNotFound(key);
   }
   await writeResult(session.output, {
     json,
@@ -70,7 +67,7 @@ const previewKeys = async (session: SessionOptions, prefix: string): Promise<voi
     };
     return Promise.all([client.count(range), end(false), end(true)]);
   });
-  if (count === 0) warnOfWildcard(prefix);
+  if (count === 0) refuseWildcard(prefix);
   const cell = (key: Uint8Array | undefined): string => (key === undefined ? '-' : displayKey(key));
   const ends = first && last && { ...bytesField('first', first), ...bytesField('last', last) };
   const span = ends ? `, from ${cell(first)} to ${cell(last)}` : '';
@@ -92,7 +89,7 @@ const deleteKeys = async (session: SessionOptions, prefix: string): Promise<void
     throw new CommandFailure(code ?? 'INTERNAL', `${asSentence(message)} ${count}. Run the command again to continue.`);
   }
   const { deleted } = progress;
-  if (deleted === 0) warnOfWildcard(prefix);
+  if (deleted === 0) refuseWildcard(prefix);
   await writeResult(session.output, {
     json: { prefix, deleted },
     table: { PREFIX: keyCell(prefix), DELETED: String(deleted) },

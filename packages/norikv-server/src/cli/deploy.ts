@@ -48,6 +48,7 @@ export const deployCommand = (): Command =>
     .option('--downgrade', 'allow an --archive that is older than the installed release')
     .addOption(new Option('--no-start', 'start no node').conflicts('restart'))
     .action(async (flags: DeployFlags) => {
+      if (flags.downgrade && flags.archive === undefined) throw usageFailure('--downgrade needs --archive');
       const request = { starts: flags.start, restarts: flags.restart === true, downgrades: flags.downgrade === true };
       const { withFleet } = await import('./deploy/fleet.js');
       const { deploy } = await import('./deploy/deploy.js');

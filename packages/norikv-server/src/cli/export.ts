@@ -3,8 +3,8 @@ import { Command } from 'commander';
 import { takePrefix } from './arguments.js';
 import { addKeyOptions, type BackupKeyFlags } from './backup/keys.js';
 import { usageFailure } from './failure.js';
+import { restrictOutput } from './output.js';
 import { sessionOptions } from './session.js';
-import { warnOfEmptyPrefix } from './slips.js';
 import { parseTempDir } from './transfer/temp-dir.js';
 
 interface ExportFlags extends BackupKeyFlags {
@@ -37,8 +37,11 @@ export const exportCommand = (): Command =>
       if (from === undefined && (keyFlags.encryptionKeyFile ?? keyFlags.encryptionKeyCommand) !== undefined) {
         throw usageFailure('an encryption key requires --from DEST; it decrypts a backup, and the export is plaintext');
       }
+      if (from === undefined && (tempDir !== undefined || keyFlags.unencrypted)) {
+        throw usageFailure('--temp-dir and --unencrypted require --from DEST');
+      }
       const backup = from === undefined ? undefined : { ...keyFlags, from, at, tempDir: parseTempDir(tempDir) };
-      warnOfEmptyPrefix(flags.prefix);
+      restrictOutput();
       const { runExport } = await import('./transfer/run-export.js');
       await runExport(prefix, backup ?? (salvage ? 'salvage' : snapshot ? 'snapshot' : 'scan'), session);
     });

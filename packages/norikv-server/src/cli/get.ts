@@ -4,11 +4,11 @@ import { Command } from 'commander';
 import { bytesField, expiryField } from '../adapters/http/bytes-field.js';
 import { formatVersion } from '../adapters/http/version-text.js';
 import { takeText } from './arguments.js';
-import { CommandFailure, EXIT, usageFailure } from './failure.js';
+import { usageFailure } from './failure.js';
 import { addFreshness, type FreshnessFlags, parseFreshness } from './freshness.js';
 import { bytesCell, expiryText, formatTable, keyCell, writeJson, writeOut } from './output.js';
 import { sessionOptions, withClient } from './session.js';
-import { warnOfWildcard } from './slips.js';
+import { keyNotFound } from './wildcards.js';
 
 export const getCommand = (): Command =>
   addFreshness(new Command('get'))
@@ -22,8 +22,7 @@ export const getCommand = (): Command =>
       const found = await withClient(session, (client) => client.get(key, freshness));
       if (found === undefined) {
         if (session.output === 'json') await writeJson({ key, found: false });
-        warnOfWildcard(key);
-        throw new CommandFailure('NOT_FOUND', `There is no key ${JSON.stringify(key)}.`, EXIT.notFound);
+        throw keyNotFound(key);
       }
       const { value, version, expiresAtMs } = found;
       if (session.output === 'json') {

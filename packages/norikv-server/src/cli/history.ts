@@ -37,6 +37,8 @@ export const historyCommand = (): Command =>
     .action(async (key: string | undefined, flags: ArchiveFlags & { readonly interval?: string }, command: Command) => {
       if (key !== undefined && flags.prefix !== undefined)
         throw usageFailure('a key and --prefix are mutually exclusive');
+      if (key !== undefined && flags.interval !== undefined)
+        throw usageFailure('a key and --interval are mutually exclusive');
       if (key === '') throw usageFailure('the key is empty');
       checkPeriod(flags);
       const intervalMs = flags.interval === undefined ? undefined : parseDurationMs('--interval', flags.interval);
@@ -60,8 +62,7 @@ export const undoCommand = (): Command =>
     .action(async (flags: UndoFlags, command: Command) => {
       const session = sessionOptions(command);
       if (flags.all && flags.prefix !== undefined) throw usageFailure('--prefix and --all are mutually exclusive');
-      // An unset shell variable must not set the whole store back.
-      if (!flags.all && !flags.prefix) throw usageFailure('--prefix is missing or empty; for all keys, use --all');
+      if (!flags.all && !flags.prefix) throw usageFailure('--prefix is missing; for all keys, use --all');
       if (flags.until === undefined && flags.client === undefined) {
         throw usageFailure(
           'give --until or --client, which `norikv history` shows; `--until latest` undoes the writes of all clients up to the latest backup',

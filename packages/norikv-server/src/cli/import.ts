@@ -2,7 +2,6 @@
 import { Command } from 'commander';
 import { parsePath, takePrefix } from './arguments.js';
 import { sessionOptions } from './session.js';
-import { warnOfEmptyPrefix } from './slips.js';
 import { parseTempDir } from './transfer/temp-dir.js';
 
 interface ImportFlags {
@@ -29,7 +28,6 @@ export const importCommand = (): Command =>
         isDryRun: flags.dryRun === true,
         tempDir: parseTempDir(flags.tempDir),
       };
-      warnOfEmptyPrefix(flags.prefix);
       const { runImport } = await import('./transfer/run-import.js');
       await runImport(options, session);
     });

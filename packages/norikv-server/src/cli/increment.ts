@@ -3,11 +3,10 @@
 import { Command } from 'commander';
 import { outOfBoundsText, writeResultJson } from '../adapters/http/result-json.js';
 import { formatVersion } from '../adapters/http/version-text.js';
-import { parseAmount, takeText } from './arguments.js';
+import { parseAmount, parseDurationMs, takeText } from './arguments.js';
 import { CommandFailure, usageFailure } from './failure.js';
 import { expiryText, keyCell, writeResult } from './output.js';
 import { sessionOptions, withClient } from './session.js';
-import { parseTtlMs } from './slips.js';
 
 interface IncrementFlags {
   readonly min?: string;
@@ -29,7 +28,7 @@ export const incrementCommand = (): Command =>
       const min = flags.min === undefined ? undefined : parseAmount('--min', flags.min);
       const max = flags.max === undefined ? undefined : parseAmount('--max', flags.max);
       if (min !== undefined && max !== undefined && min > max) throw usageFailure(`--min ${min} is above --max ${max}`);
-      const ttlMs = flags.ttl === undefined ? undefined : parseTtlMs(flags.ttl);
+      const ttlMs = flags.ttl === undefined ? undefined : parseDurationMs('--ttl', flags.ttl);
       const write = { type: 'increment', key, by, min, max, ttlMs } as const;
       // Unlike `increment`, a transaction also returns the version and the expiry.
       const result = await withClient(session, (client) => client.txn({ writes: [write] }));

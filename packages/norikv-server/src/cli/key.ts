@@ -1,6 +1,5 @@
 // norikv key: creates, changes and checks encryption key files.
-import { fchmodSync, fstatSync } from 'node:fs';
-import { Command } from 'commander';
+import { Command, Option } from 'commander';
 import type { Keyring } from 'nori-io';
 import { keyPathProblem } from '../config/key-source.js';
 import { asWord, trimmed } from '../config/text.js';
@@ -8,7 +7,16 @@ import { parsePath } from './arguments.js';
 import { CommandFailure, EXIT, usageFailure } from './failure.js';
 import type { KeyUsers } from './key/needed-keys.js';
 import { addDataKeyOptions, addSettingOptions, loadNodeConfig } from './node-options.js';
-import { formatTable, type OutputFormat, quoted, writeError, writeJson, writeOut, writeResult } from './output.js';
+import {
+  formatTable,
+  type OutputFormat,
+  quoted,
+  restrictOutput,
+  writeError,
+  writeJson,
+  writeOut,
+  writeResult,
+} from './output.js';
 import { outputFormatOf, sessionOptions } from './session.js';
 
 export const keyCommand = (): Command =>
@@ -58,16 +66,6 @@ const newCommand = (): Command =>
       await writeOut(`${key}\n`);
       if (process.stderr.isTTY) writeError(`Key ID ${keyId}. Keep a copy of the key: its data is lost without it.`);
     });
-
-/** A shell creates the file of a redirection readable by everyone. */
-const restrictOutput = (): void => {
-  try {
-    const stats = fstatSync(1);
-    if (stats.isFile() && (stats.mode & 0o004) !== 0) fchmodSync(1, 0o600);
-  } catch {
-    // The file belongs to another user. The node warns if it stays readable.
-  }
-};
 
 const addCommand = (): Command =>
   new Command('add')
@@ -139,7 +137,12 @@ const dropCommand = (): Command =>
     .description('Remove an old key from an encryption key file, unless a cluster or its backups need it')
     .argument('<file>', 'the encryption key file')
     .argument('<id>', 'the ID of the key, or its first eight digits')
-    .option('--force', 'ask nothing; whatever still needs the key becomes unreadable')
+    .addOption(
+      new Option('--force', 'ask nothing; whatever still needs the key becomes unreadable').conflicts([
+        'backups',
+        'dataDir',
+      ]),
+    )
     .action(async (given: string, id: string, flags: UserFlags & { readonly force?: true }, command: Command) => {
       const output = outputFormatOf(command);
       const file = parseKeyPath('file', given);
@@ -176,6 +179,8 @@ const listCommand = (): Command =>
     .argument('[file]', 'short for --encryption-key-file')
     .action(async (file: string | undefined, flags: Readonly<Record<string, unknown>>, command: Command) => {
       const output = outputFormatOf(command);
+      if (file !== undefined && (flags.config ?? flags.encryptionKeyFile ?? flags.encryptionKeyCommand) !== undefined)
+        throw usageFailure('give either a file, or the options that name the keys');
       const { keySourceOf, loadEncryptionKeys } = await import('../adapters/credentials/encryption-keys.js');
       const source =
         file === undefined ? keySourceOf((await loadNodeConfig({ ...flags, insecure: true })).config) : { file };

@@ -12,7 +12,6 @@ import { SignalRelay } from './lock/signal-relay.js';
 import { supervise } from './lock/supervise.js';
 import { surviveBrokenPipe } from './output.js';
 import { sessionOptions, withClient } from './session.js';
-import { parseTtlMs } from './slips.js';
 
 interface LockFlags {
   readonly ttl: string;
@@ -88,14 +87,12 @@ const commandWords = (key: string, operands: readonly string[]): readonly string
 const parseTime = (option: string, text: string, minMs = 0): number => {
   const timeMs = /^0+(ms|[smhd])?$/i.test(text.trim()) ? 0 : parseDurationMs(option, text);
   if (timeMs >= minMs && timeMs <= DURATION_MAX_MS) return timeMs;
-  throw usageFailure(
-    `${option}: ${shown(text)} is not allowed; allowed: ${minMs / 1000}s to 24d (milliseconds if there is no unit)`,
-  );
+  throw usageFailure(`${option}: ${shown(text)} is not allowed; allowed: ${minMs / 1000}s to 24d`);
 };
 
 const lockRequest = (key: string, { ttl, wait, value }: LockFlags): LockRequest => ({
   key,
-  ttlMs: parseTtlMs(ttl, (option, text) => parseTime(option, text, TTL_MIN_MS)),
+  ttlMs: parseTime('--ttl', ttl, TTL_MIN_MS),
   waitMs: wait === undefined ? undefined : wait === false ? 0 : parseTime('--wait', wait),
   value: value ?? `${hostname()} pid ${process.pid}`,
 });

@@ -1,8 +1,9 @@
 // The node flags of `start`, `restore` and `config print`, generated from `SETTINGS`.
-import { existsSync } from 'node:fs';
+import { existsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Command, Option } from 'commander';
 import { readBoundedFile } from '../adapters/process/bounded-input.js';
+import { descriptorOf } from '../adapters/process/descriptors.js';
 import { machineCores } from '../adapters/process/machine-cores.js';
 import type { LoadedConfig } from '../config/load.js';
 import { allowedOf, environmentOf, flagOf, SETTINGS } from '../config/settings.js';
@@ -35,6 +36,8 @@ const CONFIG_BYTES_MAX = 1024 * 1024;
 const readText = async (path: string): Promise<string> => {
   const bytes = await readBoundedFile(path, CONFIG_BYTES_MAX);
   if (bytes === undefined) throw new Error('it is larger than 1 MiB; check that it is the right file');
+  if (bytes.length === 0 && (descriptorOf(path) !== undefined || statSync(path).isFIFO()))
+    throw new Error('it is empty, as after a failed command');
   return decodeText(bytes);
 };
 

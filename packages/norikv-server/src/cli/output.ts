@@ -3,7 +3,7 @@
 // A pipe or file gets every byte unchanged. A terminal never gets a control character from the data: `writeOut` and
 // `writeError` escape all text, and keys and values are quoted beforehand so that their escapes are unambiguous.
 import { once } from 'node:events';
-import { fstatSync, writeSync } from 'node:fs';
+import { fchmodSync, fstatSync, writeSync } from 'node:fs';
 import { bytesField } from '../adapters/http/bytes-field.js';
 import { displayKey, displayLine, displayLines, escapeCharacter, escapeControls } from '../domain/display-text.js';
 import { shellWord } from './shell-syntax.js';
@@ -56,6 +56,16 @@ export const writeOut = async (data: string | Uint8Array): Promise<void> => {
   if (stdout.isTTY) data = typeof data === 'string' ? escapeControls(data) : displayLines(data);
   else if (fstatSync(STDOUT).isFile()) return writeFile(data);
   if (!stdout.write(data)) await once(stdout, 'drain');
+};
+
+/** For a command that prints secrets or data: a shell creates the file of a redirection readable by everyone. */
+export const restrictOutput = (): void => {
+  try {
+    const stats = fstatSync(STDOUT);
+    if (stats.isFile() && (stats.mode & 0o004) !== 0) fchmodSync(STDOUT, 0o600);
+  } catch {
+    // The file belongs to another user, who has chosen its mode.
+  }
 };
 
 /** Writes a line to stderr. */

@@ -16,6 +16,7 @@ import { deleteCommand } from './delete.js';
 import { deployCommand, rehearseCommand, restoreClusterCommand } from './deploy.js';
 import { exportCommand } from './export.js';
 import { usageFailure } from './failure.js';
+import { addFlagRules, withoutConnection } from './flag-rules.js';
 import { getCommand } from './get.js';
 import { historyCommand, undoCommand } from './history.js';
 import { importCommand } from './import.js';
@@ -62,8 +63,7 @@ export const buildProgram = (): Command => {
     .version(version, '-V, --version')
     .addHelpText('after', `\n${EXIT_CODES}`);
   const commands = [
-    startCommand(),
-    clusterCommand(),
+    ...[startCommand(), clusterCommand()].map(withoutConnection),
     putCommand(),
     getCommand(),
     deleteCommand(),
@@ -79,10 +79,10 @@ export const buildProgram = (): Command => {
     verifyCommand(),
     historyCommand(),
     undoCommand(),
-    restoreCommand(),
+    withoutConnection(restoreCommand()),
     recoverCommand(),
     reinstateCommand(),
-    prepareCopyCommand(),
+    withoutConnection(prepareCopyCommand()),
     statusCommand(),
     topCommand(),
     usageCommand(),
@@ -94,13 +94,16 @@ export const buildProgram = (): Command => {
     decommissionCommand(),
     userCommand(),
     benchCommand(),
-    ...[prepareCommand(), deployCommand(), rehearseCommand(), restoreClusterCommand()].map(refusedOnWindows),
+    ...[prepareCommand(), deployCommand(), rehearseCommand(), restoreClusterCommand()]
+      .map(refusedOnWindows)
+      .map(withoutConnection),
     certCommand(),
     keyCommand(),
     configCommand(),
     debugCommand(),
   ];
   for (const command of commands) program.addCommand(command);
+  forEachCommand(program, addFlagRules);
   forEachCommand(program, (command) =>
     command
       .exitOverride()

@@ -3,11 +3,10 @@
 import { Command } from 'commander';
 import { formatVersion } from '../adapters/http/version-text.js';
 import { readBounded } from '../adapters/process/bounded-input.js';
-import { parseVersion, takeText } from './arguments.js';
+import { parseDurationMs, parseVersion, takeText } from './arguments.js';
 import { CommandFailure, usageFailure } from './failure.js';
-import { keyCell, writeError, writeResult } from './output.js';
+import { keyCell, writeResult } from './output.js';
 import { sessionOptions, withClient } from './session.js';
-import { parseTtlMs } from './slips.js';
 
 interface PutFlags {
   readonly ttl?: string;
@@ -21,7 +20,7 @@ export const putCommand = (): Command =>
     .description('Write a value and print its version')
     .argument('<key>', 'key, 1 to 1024 bytes', takeText('key'))
     .argument('<value>', 'value, or - to read it from stdin', takeText('value'))
-    .option('--ttl <TIME>', 'expire the key after 500ms, 30s, 5m, 2h, 1d, ...; milliseconds if there is no unit')
+    .option('--ttl <TIME>', 'expire the key after 500ms, 30s, 5m, 2h, 1d, ...')
     .option('--keep-ttl', 'keep the expiry of an existing key')
     .option('--if-absent', 'write only if the key does not exist')
     .option('--if-version <TERM.INDEX>', 'write only if the key has this version')
@@ -38,14 +37,14 @@ export const putCommand = (): Command =>
       if (flags.keepTtl && flags.ttl !== undefined) throw usageFailure('--keep-ttl and --ttl are mutually exclusive');
       const conditions = {
         keepTtl: flags.keepTtl,
-        ...(flags.ttl === undefined ? {} : { ttlMs: parseTtlMs(flags.ttl) }),
+        ...(flags.ttl === undefined ? {} : { ttlMs: parseDurationMs('--ttl', flags.ttl) }),
         ...(flags.ifAbsent ? { ifAbsent: true } : {}),
         ...(flags.ifVersion === undefined ? {} : { ifVersion: parseVersion('--if-version', flags.ifVersion) }),
       };
       const bytes = value === '-' ? await readStdin() : value;
       if (value === '-' && bytes.length === 0) {
-        writeError(
-          "WARNING: stdin was empty, as after a failed command, so the value is empty. If you mean that, give ''.",
+        throw usageFailure(
+          "stdin is empty, as after a failed command; nothing was written. For an empty value, give ''",
         );
       }
       const { version } = await withClient(session, (client) => client.put(key, bytes, conditions));

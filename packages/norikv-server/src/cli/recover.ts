@@ -28,6 +28,8 @@ export const recoverCommand = (): Command =>
     .action(async (dest: string | undefined, flags: RecoverFlags, command: Command) => {
       const session = sessionOptions(command);
       const { lost = [] } = flags;
+      if (flags.cancel && (dest !== undefined || Object.keys(flags).some((name) => !/^(cancel|certsDir)$/.test(name))))
+        throw usageFailure('--cancel takes no destination, and only the connection options');
       if (flags.cancel) return (await import('./recover/run.js')).runCancel(session);
       if (dest === undefined || lost.length === 0) {
         throw usageFailure(

@@ -1,6 +1,7 @@
 // norikv restore: writes a plan for a new cluster, or one node's data directory from a backup.
 import { Command, Option } from 'commander';
 import { addKeyOptions } from './backup/keys.js';
+import { usageFailure } from './failure.js';
 import { addSettingOptions } from './node-options.js';
 import type { RestoreFlags } from './restore/run.js';
 import { outputFormatOf } from './session.js';
@@ -25,9 +26,7 @@ export const restoreCommand = (): Command =>
       new Option(
         '--members <ID[=ZONE][:WORKERS],...>',
         'print a plan for a cluster of these nodes, and restore nothing',
-      )
-        .argParser((list, earlier?: string) => (earlier === undefined ? list : `${earlier},${list}`))
-        .conflicts(NODE_OPTIONS),
+      ).conflicts(NODE_OPTIONS),
     )
     .addOption(new Option('--plan <FILE>', "restore this node's share of that plan").conflicts(PLAN_OPTIONS))
     .option('--at <ID|TIME>', 'the backup with this ID, or the last one at or before this time (default: the latest)')
@@ -48,6 +47,7 @@ export const restoreCommand = (): Command =>
     .option('--data-unencrypted', 'write plaintext, although the cluster of the backup was encrypted at rest')
     .action(async (destination: string, flags: RestoreFlags, command: Command) => {
       const output = outputFormatOf(command);
+      if (flags.checkDataKey && flags.members === undefined) throw usageFailure('--check-data-key needs --members');
       const { runRestore } = await import('./restore/run.js');
       await runRestore(destination, flags, output);
     });

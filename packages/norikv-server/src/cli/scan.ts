@@ -3,7 +3,7 @@
 import { constants } from 'node:os';
 import { Command } from 'commander';
 import type { NoriClient, ScanOptions } from 'norikv-client';
-import { bytesField } from '../adapters/http/bytes-field.js';
+import { bytesField, expiryField } from '../adapters/http/bytes-field.js';
 import { formatVersion } from '../adapters/http/version-text.js';
 import { displayKey, displayLine } from '../domain/display-text.js';
 import type { ScanEntry } from '../domain/kv/read.js';
@@ -12,8 +12,8 @@ import { usageFailure } from './failure.js';
 import { addFreshness, type FreshnessFlags, parseFreshness } from './freshness.js';
 import { bytesCell, exitEarly, formatTable, type OutputFormat, writeOut, writeResult } from './output.js';
 import { sessionOptions, withClient, withSnapshotClient } from './session.js';
-import { warnOfEmptyPrefix, warnOfWildcard } from './slips.js';
 import { StopSignal } from './stop-signal.js';
+import { refuseWildcard } from './wildcards.js';
 
 interface ScanFlags extends FreshnessFlags {
   readonly prefix?: string;
@@ -58,17 +58,18 @@ export const scanCommand = (): Command =>
       if (flags.snapshot) void new StopSignal().received.then((name) => exitEarly(128 + constants.signals[name]));
       const { output } = session;
       const keysOnly = flags.keysOnly === true;
-      warnOfEmptyPrefix(flags.prefix);
       await (flags.snapshot ? withSnapshotClient : withClient)(session, async (client) => {
         const { prefix } = flags;
         if (prefix?.includes('*') && (await countKeys(client, { ...parseFreshness(flags), prefix, limit: 1 })) === 0) {
-          warnOfWildcard(prefix);
+          refuseWildcard(prefix);
         }
         if (flags.count) return writeCount(await countKeys(client, query), output);
         if (output === 'plain')
           return (process.stdout.isTTY ? writeQuoted : writePlain)(client.scan({ ...query, keysOnly }));
         // These formats have the versions, which are stored with the values.
-        return (output === 'json' ? writeArray : writeTable)(client.scan(query), keysOnly);
+        if (output === 'table') return writeTable(client.scan(query), keysOnly);
+        // `norikv import` takes this output, and would make a key without its expiry permanent.
+        return writeArray(client.scan({ ...query, withExpiry: !keysOnly }), keysOnly);
       });
     });
 
@@ -123,9 +124,11 @@ const writeQuoted = async (entries: AsyncIterable<Line>): Promise<void> => {
 /** Streams one JSON array, with one entry per line. */
 const writeArray = async (entries: AsyncIterable<ScanEntry>, keysOnly: boolean): Promise<void> => {
   let opening = '[\n';
-  for await (const { key, value, version } of entries) {
+  for await (const { key, value, version, expiresAtMs } of entries) {
     const valueField = keysOnly ? {} : bytesField('value', value);
-    await writeOut(`${opening}${JSON.stringify({ ...bytesField('key', key), ...valueField, version })}`);
+    await writeOut(
+      `${opening}${JSON.stringify({ ...bytesField('key', key), ...valueField, version, ...expiryField(expiresAtMs) })}`,
+    );
     opening = ',\n';
   }
   await writeOut(opening === '[\n' ? '[]\n' : '\n]\n');

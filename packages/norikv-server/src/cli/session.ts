@@ -2,7 +2,9 @@
 import { join } from 'node:path';
 import { type Command, Option } from 'commander';
 import type { Credentials, NoriClient } from 'norikv-client';
+import { ConfigError } from '../config/config-error.js';
 import { trimmed } from '../config/text.js';
+import { nonEmptyVariable, unknownVariables } from '../config/variables.js';
 import { parseChoice, parseEndpoints, parseInteger, parsePath, parseScheme } from './arguments.js';
 import { usageFailure } from './failure.js';
 import { type OutputFormat, withExitCleanup } from './output.js';
@@ -28,10 +30,8 @@ interface GlobalFlags {
 }
 
 /** Adds the global options. Commander accepts them before and after the command name. */
-export const addSessionOptions = (program: Command): Command => {
-  // An empty variable counts as unset. Commander would use it as the value.
-  if (trimmed(process.env.NORIKV_ENDPOINTS ?? '') === '') delete process.env.NORIKV_ENDPOINTS;
-  return program
+export const addSessionOptions = (program: Command): Command =>
+  program
     .addOption(
       new Option('--endpoints <HOST:PORT,...>', 'client addresses of the nodes to contact')
         .default('127.0.0.1:7447')
@@ -44,17 +44,20 @@ export const addSessionOptions = (program: Command): Command => {
     .option('--certs-dir <DIR>', 'use TLS, and trust ca.crt in this directory (env: NORIKV_CERTS_DIR)')
     .option('--token-file <FILE>', 'file with the token (env: NORIKV_TOKEN_FILE, or NORIKV_TOKEN for the token)')
     .hook('preAction', (_, command) => {
+      const unknown = unknownVariables(process.env);
+      if (unknown.length > 0) throw new ConfigError('INVALID_CONFIG', unknown);
       // `certs-dir` is also a node setting, and Commander gives the flag to the program alone.
       const { certsDir } = program.opts<GlobalFlags>();
       if (certsDir !== undefined) command.setOptionValueWithSource('certsDir', certsDir, 'cli');
     });
-};
 
 export const outputFormatOf = (command: Command): OutputFormat =>
   parseChoice('--output', command.optsWithGlobals<GlobalFlags>().output, ['plain', 'json', 'table']);
 
-/** Undefined if it is unset or blank. */
-const variable = (name: string): string | undefined => trimmed(process.env[name] ?? '') || undefined;
+const variable = (name: string): string | undefined => {
+  const value = nonEmptyVariable(process.env, name);
+  return value && trimmed(value);
+};
 
 export const certsDirOf = (command: Command): string | undefined => {
   const { certsDir } = command.optsWithGlobals<GlobalFlags>();
@@ -65,6 +68,7 @@ export const certsDirOf = (command: Command): string | undefined => {
 
 export const sessionOptions = (command: Command): SessionOptions => {
   const given = command.optsWithGlobals<GlobalFlags>();
+  if (command.getOptionValueSourceWithGlobals('endpoints') === 'env') variable('NORIKV_ENDPOINTS');
   let credentials: Promise<Credentials> | undefined;
   return {
     endpoints: parseEndpoints(given.endpoints),
@@ -86,12 +90,13 @@ const loadCredentials = async (command: Command): Promise<Credentials> => {
     tls: certsDir === undefined ? scheme === 'https' : { caFile: join(certsDir, 'ca.crt') },
     tokenFile: given.tokenFile === undefined ? undefined : parsePath('--token-file', given.tokenFile),
   };
+  const variables =
+    given.tokenFile === undefined
+      ? { NORIKV_TOKEN: variable('NORIKV_TOKEN'), NORIKV_TOKEN_FILE: variable('NORIKV_TOKEN_FILE') }
+      : {};
   const { Credentials } = await import('norikv-client');
   try {
-    return new Credentials(options, {
-      NORIKV_TOKEN: variable('NORIKV_TOKEN'),
-      NORIKV_TOKEN_FILE: variable('NORIKV_TOKEN_FILE'),
-    });
+    return new Credentials(options, variables);
   } catch (error) {
     throw usageFailure((error as Error).message);
   }

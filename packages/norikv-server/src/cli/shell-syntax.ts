@@ -20,4 +20,4 @@ export const unsetVariable = (name: string): string => (isWindows() ? `$env:${na
 
 /** PowerShell cannot clear a variable for one command only. */
 export const withoutVariable = (name: string, command: string): string =>
-  isWindows() ? `${unsetVariable(name)}; ${command}` : `${name}= ${command}`;
+  isWindows() ? `${unsetVariable(name)}; ${command}` : `env -u ${name} ${command}`;

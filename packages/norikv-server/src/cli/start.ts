@@ -10,7 +10,6 @@
 
 import { Command, Option } from 'commander';
 import { version } from '../../package.json';
-import { refuseStrayKeyVariable } from '../adapters/credentials/stray-key-variable.js';
 import { prepareHeap, SCAVENGES_TOO_LATE } from '../adapters/process/heap-settings.js';
 import { notifyReady, notifyStatus } from '../adapters/process/notify-systemd.js';
 import { threadPoolProblem } from '../adapters/process/thread-pool.js';
@@ -41,14 +40,14 @@ export const startCommand = (): Command =>
       // The stores of earlier releases may be open to other users, so each new file must be private by itself.
       process.umask(0o077);
       if (flags.supervisedWorker !== undefined) return runWorker();
-      const loaded = await loadStartConfig(flags);
+      const loaded = await loadNodeConfig(flags);
       const { withReachableAddresses } = await import('../adapters/membership/listen-addresses.js');
       const config = await withReachableAddresses(loaded.config);
       const file = loaded.file;
       await withLog(config, undefined, async (dependencies, problems) => {
         const { logger } = dependencies;
         const stopped = new StopSignal().received;
-        for (const problem of [...(loaded.warnings ?? []), ...problems]) logger.warn({}, problem);
+        for (const problem of problems) logger.warn({}, problem);
         if (config !== loaded.config) {
           logger.info(
             { name: loaded.config.gossipAddr.host, peers: config.gossipAddr.host },
@@ -77,13 +76,6 @@ export const startCommand = (): Command =>
       });
     });
 
-export const loadStartConfig = async (flags: Readonly<Record<string, unknown>>): Promise<LoadedConfig> => {
-  const loaded = await loadNodeConfig(flags);
-  const { encryptionKeyFile, encryptionKeyCommand } = loaded.config;
-  if (!encryptionKeyFile && !encryptionKeyCommand) refuseStrayKeyVariable(process.env, 'NORIKV_');
-  return loaded;
-};
-
 interface Start {
   readonly loaded: LoadedConfig;
   readonly dir: string;
@@ -99,7 +91,7 @@ const withRestartWatcher = async (
   const { systemClock: clock } = await import('nori-io');
   const { StartDryRun } = await import('../adapters/restart/start-dry-run.js');
   const ended = new AbortController();
-  const reload = () => loadStartConfig(flags);
+  const reload = () => loadNodeConfig(flags);
   const { run } = new StartDryRun({ loaded, dir, reload, env: process.env, clock, signal: ended.signal });
   const watcher = new (await import('../adapters/restart/restart-watcher.js')).RestartWatcher(clock, run, logger);
   try {

@@ -1,5 +1,5 @@
 // norikv status: the state and health problems of the nodes at --endpoints.
-import { Command, InvalidArgumentError, Option } from 'commander';
+import { Command, Option } from 'commander';
 import type { FeatureLevelStatus, StatusResponse, WorkerStatus } from 'norikv-protocol';
 import { trimmed } from '../config/text.js';
 import { isInFuture } from '../core/monitoring/backup-checks.js';
@@ -30,12 +30,6 @@ interface StatusFlags {
   readonly skipRestartCheck?: true;
 }
 
-/** A repeated option would check only the last node, and seem to approve stopping both. */
-const onlyOnce = (nodeId: string, previous: string | undefined): string => {
-  if (previous !== undefined) throw new InvalidArgumentError('Check and stop one node at a time.');
-  return nodeId;
-};
-
 export const statusCommand = (): Command =>
   new Command('status')
     .description('Show node status and health problems (exit code 1 if a node is unreachable or not ready)')
@@ -45,9 +39,7 @@ export const statusCommand = (): Command =>
       new Option(
         '--safe-to-stop <node-id>',
         'exit with 0 only if every Raft group keeps a caught-up majority without this node, and the node could start again',
-      )
-        .conflicts('failOnCritical')
-        .argParser(onlyOnce),
+      ).conflicts(['failOnCritical', 'cluster']),
     )
     .option('--skip-restart-check', 'with --safe-to-stop: do not ask whether the node could start again')
     .action(async (flags: StatusFlags, command: Command) => {

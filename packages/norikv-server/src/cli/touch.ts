@@ -3,11 +3,11 @@
 import { Command } from 'commander';
 import { stateText, writeResultJson } from '../adapters/http/result-json.js';
 import { formatVersion } from '../adapters/http/version-text.js';
-import { parseVersion, takeText } from './arguments.js';
-import { CommandFailure, EXIT, usageFailure } from './failure.js';
+import { parseDurationMs, parseVersion, takeText } from './arguments.js';
+import { CommandFailure, usageFailure } from './failure.js';
 import { expiryText, keyCell, writeJson, writeResult } from './output.js';
 import { sessionOptions, withClient } from './session.js';
-import { parseTtlMs, warnOfWildcard } from './slips.js';
+import { keyNotFound } from './wildcards.js';
 
 interface TouchFlags {
   readonly ttl?: string;
@@ -19,7 +19,7 @@ export const touchCommand = (): Command =>
   new Command('touch')
     .description('Replace the expiry of a key, and keep its value and version (exit code 3 if it does not exist)')
     .argument('<key>', 'key, 1 to 1024 bytes', takeText('key'))
-    .option('--ttl <TIME>', 'expire the key after 500ms, 30s, 5m, 2h, 1d, ...; milliseconds if there is no unit')
+    .option('--ttl <TIME>', 'expire the key after 500ms, 30s, 5m, 2h, 1d, ...')
     .option('--persist', 'remove the expiry')
     .option('--if-version <TERM.INDEX>', 'touch only if the key has this version')
     .action(async (key: string, flags: TouchFlags, command: Command) => {
@@ -27,7 +27,7 @@ export const touchCommand = (): Command =>
       if ((flags.ttl === undefined) === (flags.persist === undefined)) {
         throw usageFailure('give either --ttl TIME, or --persist to remove the expiry');
       }
-      const ttlMs = flags.ttl === undefined ? null : parseTtlMs(flags.ttl);
+      const ttlMs = flags.ttl === undefined ? null : parseDurationMs('--ttl', flags.ttl);
       const checks =
         flags.ifVersion === undefined ? [] : [{ key, version: parseVersion('--if-version', flags.ifVersion) }];
       // Unlike `touch`, a transaction also returns the version and the expiry.
@@ -39,8 +39,7 @@ export const touchCommand = (): Command =>
       }
       if (!result.ok) {
         if (session.output === 'json') await writeJson({ key, found: false });
-        warnOfWildcard(key);
-        throw new CommandFailure('NOT_FOUND', `There is no key ${JSON.stringify(key)}.`, EXIT.notFound);
+        throw keyNotFound(key);
       }
       const written = result.writes[0]!;
       const version = formatVersion(written.version);

@@ -7,19 +7,21 @@ import { hexToBytes, toHex } from '../domain/codec/hex.js';
 import { nameProblem, tokenIdProblem } from '../domain/users/user-names.js';
 import { parsePath, refuseToken, takeText } from './arguments.js';
 import { CommandFailure, describeFailure, usageFailure } from './failure.js';
-import { quoted, writeError, writeJson, writeOut, writeResult } from './output.js';
+import { quoted, restrictOutput, writeError, writeJson, writeOut, writeResult } from './output.js';
 import { type SessionOptions, sessionOptions } from './session.js';
 import { type Change, commitChange, findUser, laggingNodes, listUsers } from './user/calls.js';
 import { grantNotes, revokeNotes, userDetails, userJson, usersTable } from './user/display.js';
 import { readSavedToken, tokenFileExists } from './user/token-file.js';
 
 const PREFIX_HELP = `
-A prefix is compared byte by byte, and '' covers every key.
+A prefix is compared byte by byte.
 It is not a pattern, and 'shop:' does not cover '{shop}:1'.`;
 
 interface PermissionFlags {
   readonly read?: readonly string[];
   readonly write?: readonly string[];
+  readonly readAll?: true;
+  readonly writeAll?: true;
   readonly admin?: true;
 }
 
@@ -47,15 +49,17 @@ const addPermissionOptions = (command: Command): Command => {
   return command
     .option('--read <PREFIX>', 'access to read the keys with this prefix; repeatable', collect('--read'))
     .option('--write <PREFIX>', 'access to write and read the keys with this prefix; repeatable', collect('--write'))
+    .option('--read-all', 'access to read every key')
+    .option('--write-all', 'access to write and read every key')
     .option('--admin', 'access to every key, to administration and to users')
     .addHelpText('after', PREFIX_HELP);
 };
 
-const permissionsOf = ({ read = [], write = [], admin }: PermissionFlags) => ({
+const permissionsOf = ({ read = [], write = [], readAll, writeAll, admin }: PermissionFlags) => ({
   admin: admin === true,
   grants: [
-    ...read.map((prefix) => ({ prefix: Buffer.from(prefix), write: false })),
-    ...write.map((prefix) => ({ prefix: Buffer.from(prefix), write: true })),
+    ...(readAll ? [...read, ''] : read).map((prefix) => ({ prefix: Buffer.from(prefix), write: false })),
+    ...(writeAll ? [...write, ''] : write).map((prefix) => ({ prefix: Buffer.from(prefix), write: true })),
   ],
 });
 
@@ -110,6 +114,7 @@ const issueToken = async (
   );
   if (file !== undefined) await writeSaved(session, name, revision, id, file);
   else {
+    restrictOutput();
     await writeResult(session.output, {
       json: { name, revision, tokenId: id, token: text },
       table: { NAME: name, 'TOKEN ID': id, TOKEN: text },
@@ -196,7 +201,7 @@ const permissionCommand = (kind: 'grant' | 'revoke', description: string): Comma
       const session = sessionOptions(command);
       const value = permissionsOf(flags);
       const { admin, grants } = value;
-      if (!admin && grants.length === 0) throw usageFailure('give --read, --write or --admin');
+      if (!admin && grants.length === 0) throw usageFailure('give --read, --write, --read-all, --write-all or --admin');
       const { revision, before } = await commitChange(session, name, { case: kind, value });
       note(...(kind === 'grant' ? grantNotes(grants, before!.grants) : revokeNotes(before!, grants, admin)));
       await finish(session, name, revision);
@@ -206,11 +211,7 @@ const permissionCommand = (kind: 'grant' | 'revoke', description: string): Comma
 const tokenCommand = (): Command =>
   addSaveOption(commandOnUser('token', 'Add a token to a user, or drop one'))
     .option('--add', 'create another token and print it')
-    .option('--drop <ID>', 'invalidate the token with this ID', (text: string, earlier: string | undefined) => {
-      // Commander would keep only the last one, and the other token would stay valid.
-      if (earlier !== undefined) throw usageFailure('--drop: give one token at a time');
-      return parseTokenId(text);
-    })
+    .option('--drop <ID>', 'invalidate the token with this ID', parseTokenId)
     .action(async (name: string, { add, drop, saveToken }: TokenFlags, command: Command) => {
       const session = sessionOptions(command);
       if ((add === undefined) === (drop === undefined)) throw usageFailure('give either --add or --drop');

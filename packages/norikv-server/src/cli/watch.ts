@@ -30,8 +30,8 @@ const collect =
 export const watchCommand = (): Command =>
   new Command('watch')
     .description('Print the changes of keys and prefixes until interrupted')
-    .argument('[key...]', 'keys to watch', collect('key'))
-    .option('--prefix <TEXT>', "watch the keys with this prefix; '' is all keys; repeatable", collect('--prefix'))
+    .argument('[key...]', 'keys to watch (default: all keys, unless --prefix is given)', collect('key'))
+    .option('--prefix <TEXT>', 'watch the keys with this prefix; repeatable', collect('--prefix'))
     .option('--initial', 'print the existing keys first, unless there is a cursor')
     .option('--expiries', 'also print when a key expires, and the expiry time of each put')
     .option('--cursor <CURSOR>', 'resume after this cursor, with the same keys and prefixes')
@@ -39,7 +39,7 @@ export const watchCommand = (): Command =>
     .action(async (keys: readonly string[], flags: WatchFlags, command: Command) => {
       const session = sessionOptions(command);
       const { prefix: prefixes = [], initial = false, expiries = false } = flags;
-      if (keys.length + prefixes.length === 0) throw usageFailure("give a key or --prefix; --prefix '' is all keys");
+      const selection = { ...(keys.length > 0 && { keys }), ...(prefixes.length > 0 && { prefixes }) };
       if (flags.cursor !== undefined && flags.cursorFile !== undefined) {
         throw usageFailure('--cursor and --cursor-file are mutually exclusive');
       }
@@ -57,13 +57,10 @@ export const watchCommand = (): Command =>
       const reportCursor = (): void => {
         if (!isJson && file === undefined && cursor !== undefined) writeError(`To resume, add --cursor ${cursor}`);
       };
-      const ranges = prefixes.includes('')
-        ? {}
-        : { ...(keys.length > 0 && { keys }), ...(prefixes.length > 0 && { prefixes }) };
       const signal = stopSignal(reportCursor);
       try {
         await withClient(session, async (client) => {
-          for await (const batch of client.watch({ ...ranges, initial, expiries, cursor, signal })) {
+          for await (const batch of client.watch({ ...selection, initial, expiries, cursor, signal })) {
             await write(batch);
             await flushOut();
             if (batch.cursor !== undefined && batch.cursor !== cursor) await file?.save(batch.cursor);

@@ -1,16 +1,17 @@
 import { availableParallelism } from 'node:os';
+import { nearestName, optionsProblem } from 'nori-observe/option-names';
 import type { z } from 'zod';
 import { type Address, formatAddress, isIpAddress, isLoopback, parseAddress } from './address.js';
 import { ConfigError } from './config-error.js';
 import { shownKeyCommand, shownKeySource } from './key-source.js';
 import { type MachineMemory, machineMemory } from './machine-memory.js';
 import { budgetBytesOf, type GivenSizes, type MemoryPlan, pageCacheBytesOf, planMemory } from './memory-budget.js';
-import { nearMisses } from './near-misses.js';
 import type { AuthMode, NodeConfig, PortRange, TlsMode } from './node-config.js';
 import { partialConfigSchema } from './schema.js';
 import { securityModesOf } from './security-modes.js';
 import { AUTO, environmentOf, SETTINGS, type Setting } from './settings.js';
-import { nearestName, pathProblem, shown, trimmed, withoutKeys } from './text.js';
+import { pathProblem, shown, trimmed, withoutKeys } from './text.js';
+import { unknownVariables } from './variables.js';
 import { autoWorkers, checkWorkers, defaultGroups, nodeBudgetBytes, workerMemory } from './workers.js';
 import type { ConfigFile } from './yaml-file.js';
 
@@ -18,7 +19,10 @@ import type { ConfigFile } from './yaml-file.js';
 export interface ConfigSources {
   /** Command line flags by setting name, such as `data-dir`. `config` is the path of the YAML file. */
   readonly flags: Readonly<Record<string, unknown>>;
-  /** Environment variables. Blank ones count as unset. `NORIKV_CONFIG` is the path of the YAML file. */
+  /**
+   * Environment variables. `NORIKV_CONFIG` is the path of the YAML file. An unknown `NORIKV_*` variable is an error. So
+   * is a blank one for a directory or a security setting; other blank ones count as unset.
+   */
   readonly env: Readonly<Record<string, string | undefined>>;
   /** Overrides of the built-in defaults, by setting name. */
   readonly defaults?: Readonly<Record<string, unknown>>;
@@ -52,9 +56,9 @@ export interface LoadedConfig {
   readonly file: string | undefined;
   /** The memory sizes that were not derived from the budget. */
   readonly givenSizes: GivenSizes;
-  /** Empty settings and unknown variables that leave encryption or TLS off. */
-  readonly warnings?: readonly string[];
 }
+
+const SOURCE_NAMES: ReadonlySet<string> = new Set(['flags', 'env', 'defaults', 'memory', 'cores', 'readText']);
 
 /**
  * Loads and validates a node's configuration.
@@ -69,21 +73,17 @@ export interface LoadedConfig {
  * @throws ConfigError with all problems of the first step that failed
  */
 export const loadConfig = async (sources: ConfigSources): Promise<LoadedConfig> => {
+  const misuse = optionsProblem('loadConfig', sources, SOURCE_NAMES);
+  if (misuse !== undefined) throw new ConfigError('INVALID_CONFIG', [misuse]);
   const file = await readConfigFile(sources);
-  const problems: string[] = [];
+  const problems = unknownVariables(sources.env);
   const layers: Layer[] = [
     checkLayer(flagValues(sources.flags), (key) => ({ kind: 'flag', name: `--${key}` }), problems),
     checkLayer(environmentValues(sources.env), (key) => ({ kind: 'env', name: environmentName(key) }), problems),
     checkLayer(file?.values ?? {}, (key) => ({ kind: 'file', name: fileLocation(file, key) }), problems),
-    checkLayer({ ...defaultValues(), ...sources.defaults }, () => ({ kind: 'default', name: '' }), problems),
+    checkLayer(sources.defaults ?? {}, () => DEFAULT_SOURCE, problems),
+    parseLayer(defaultValues(), () => DEFAULT_SOURCE, problems),
   ];
-  // An unset shell variable must not turn security off.
-  if (layers[0]!.values.get('certs-dir') === '') {
-    problems.push('certs-dir (--certs-dir): the path is empty; to run without TLS, use --tls off');
-  }
-  for (const key of ['encryption-key-file', 'encryption-key-command']) {
-    if (layers[0]!.values.get(key) === '') problems.push(`${key} (--${key}): the value is empty`);
-  }
   if (problems.length > 0) throw new ConfigError('INVALID_CONFIG', problems);
   const layerOf = ({ key }: Setting): Layer | undefined => layers.find(({ values }) => values.has(key));
   const settings = SETTINGS.filter(layerOf);
@@ -116,12 +116,7 @@ export const loadConfig = async (sources: ConfigSources): Promise<LoadedConfig> 
     const both = `${named('encryption-key-file')}, ${named('encryption-key-command')}`;
     throw new ConfigError('INVALID_CONFIG', [`${both}: set only one of them`]);
   }
-  const warnings = nearMisses(
-    sources.env,
-    (key) => resolved.some(({ setting, value }) => setting.key === key && value !== ''),
-    (key) => (layers[2]!.values.get(key) === '' ? fileLocation(file, key) : undefined),
-  );
-  return { config: checked, resolved, file: file?.path, givenSizes, warnings };
+  return { config: checked, resolved, file: file?.path, givenSizes };
 };
 
 /** A setting's value, or undefined for `auto`. */
@@ -164,12 +159,13 @@ interface Layer {
   readonly sourceOf: (key: string) => SettingSource;
 }
 
+const DEFAULT_SOURCE: SettingSource = { kind: 'default', name: '' };
+
 const readConfigFile = async (sources: ConfigSources): Promise<ConfigFile | undefined> => {
   const given = sources.flags.config ?? sources.env.NORIKV_CONFIG;
-  const name = sources.flags.config === undefined ? 'NORIKV_CONFIG' : '--config';
-  if (typeof given !== 'string') return undefined;
-  const path = trimmed(given);
-  if (path === '' && sources.flags.config === undefined) return undefined;
+  const name = 'config' in sources.flags ? '--config' : 'NORIKV_CONFIG';
+  if (given === undefined && !('config' in sources.flags)) return undefined;
+  const path = typeof given === 'string' ? trimmed(given) : '';
   const problem = path === '' ? 'the path is empty' : pathProblem(path);
   if (problem !== undefined)
     throw new ConfigError('INVALID_CONFIG', [`config (${name}): ${shown(given)} is not allowed: ${problem}`]);
@@ -190,12 +186,11 @@ const flagValues = (flags: Readonly<Record<string, unknown>>): Record<string, un
   return settings;
 };
 
-// Unknown NORIKV_* variables are ignored, because container platforms set such names themselves.
 const environmentValues = (env: Readonly<Record<string, string | undefined>>): Record<string, unknown> => {
   const values: Record<string, unknown> = {};
   for (const setting of SETTINGS) {
     const value = env[environmentOf(setting)];
-    if (value !== undefined && trimmed(value) !== '') values[setting.key] = value;
+    if (value !== undefined && (setting.refusesEmpty || trimmed(value) !== '')) values[setting.key] = value;
   }
   return values;
 };
@@ -211,7 +206,20 @@ const environmentName = (key: string): string => {
 const fileLocation = (file: ConfigFile | undefined, key: string): string =>
   `${file?.path ?? ''}:${file?.lines.get(key) ?? 1}`;
 
-const checkLayer = (
+const isBlank = (value: unknown): boolean => trimmed(String(value ?? '')) === '';
+
+/** Validates a source other than the built-in defaults, in which an empty value stands for none. */
+const checkLayer: typeof parseLayer = (values, sourceOf, problems) => {
+  const others = { ...values };
+  for (const { key, refusesEmpty } of SETTINGS) {
+    if (!refusesEmpty || !(key in values) || !isBlank(values[key])) continue;
+    problems.push(`${key} (${sourceOf(key).name}): the value is empty; give one, or remove the setting`);
+    delete others[key];
+  }
+  return parseLayer(others, sourceOf, problems);
+};
+
+const parseLayer = (
   values: Readonly<Record<string, unknown>>,
   sourceOf: (key: string) => SettingSource,
   problems: string[],

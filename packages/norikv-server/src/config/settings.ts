@@ -47,6 +47,8 @@ export interface Setting {
   readonly kind: SettingKind;
   /** In YAML form. A setting whose default is {@link AUTO} also accepts that word. */
   readonly default: string | number | boolean | readonly string[];
+  /** An empty value is an error, because the default would mean plaintext or another directory. */
+  readonly refusesEmpty?: true;
   readonly unit?: string;
   /** The value's name in help output. Switches have none. */
   readonly placeholder?: string;
@@ -80,6 +82,7 @@ export const SETTINGS: readonly Setting[] = [
   {
     key: 'data-dir',
     field: 'dataDir',
+    refusesEmpty: true,
     kind: { type: 'text', pattern: /./, allowed: 'the path of a directory', isPath: true },
     default: './norikv-data',
     placeholder: 'DIR',
@@ -224,6 +227,7 @@ export const SETTINGS: readonly Setting[] = [
   {
     key: 'certs-dir',
     field: 'certsDir',
+    refusesEmpty: true,
     kind: { type: 'text', pattern: /^/, allowed: 'the path of a directory', isPath: true },
     default: '',
     placeholder: 'DIR',
@@ -232,6 +236,7 @@ export const SETTINGS: readonly Setting[] = [
   {
     key: 'tls',
     field: 'tls',
+    refusesEmpty: true,
     kind: { type: 'choice', choices: ['off', 'allow', 'prefer', 'require'], switched: ['off', 'require'] },
     default: AUTO,
     placeholder: 'MODE',
@@ -242,6 +247,7 @@ export const SETTINGS: readonly Setting[] = [
   {
     key: 'auth',
     field: 'auth',
+    refusesEmpty: true,
     kind: { type: 'choice', choices: ['off', 'permissive', 'require'], switched: ['off', 'require'] },
     default: AUTO,
     placeholder: 'MODE',
@@ -259,6 +265,7 @@ export const SETTINGS: readonly Setting[] = [
   {
     key: 'encryption-key-file',
     field: 'encryptionKeyFile',
+    refusesEmpty: true,
     kind: { type: 'key-source', isCommand: false },
     default: '',
     placeholder: 'FILE',
@@ -267,6 +274,7 @@ export const SETTINGS: readonly Setting[] = [
   {
     key: 'encryption-key-command',
     field: 'encryptionKeyCommand',
+    refusesEmpty: true,
     kind: { type: 'key-source', isCommand: true },
     default: '',
     placeholder: 'COMMAND',

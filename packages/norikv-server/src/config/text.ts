@@ -1,6 +1,5 @@
 // Normalizes settings and command line options. Real input has Windows line endings, trailing newlines from secret
 // files, and invisible characters from copy and paste.
-import { isWithinEdits } from 'nori-observe/option-names';
 
 /** Invisible characters: white space, byte order marks, and zero-width and control characters. */
 const INVISIBLE = '[\\s\\p{Cc}\\p{Cf}]';
@@ -58,15 +57,4 @@ const encodingOf = ([first, second]: Uint8Array): string => {
   if ((first === 0xff && second === 0xfe) || second === 0) return 'utf-16le';
   if ((first === 0xfe && second === 0xff) || first === 0) return 'utf-16be';
   return 'utf-8';
-};
-
-/** The name that was probably meant: one that is a few edits away, or else that begins with the same words. */
-export const nearestName = (given: string, names: readonly string[]): string | undefined => {
-  const bare = (name: string): string => name.toLowerCase().replace(/^norikv_|[^a-z0-9]/g, '');
-  const text = bare(given.slice(0, SHOWN_CHARS_MAX));
-  for (let edits = 0; edits <= Math.min(3, text.length / 3); edits++) {
-    const nearest = names.find((name) => isWithinEdits(text, bare(name), edits));
-    if (nearest !== undefined) return nearest;
-  }
-  return names.find((name) => text.length >= 4 && (bare(name).startsWith(text) || text.startsWith(bare(name))));
 };

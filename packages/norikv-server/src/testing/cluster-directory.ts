@@ -27,7 +27,7 @@ const DEFAULT_NODES = 3;
 const CERTS = 'certs';
 const CERTS_UNFINISHED = 'certs.unfinished';
 
-/** What a cluster keeps for life. */
+/** What a cluster keeps from one start to the next. */
 interface Layout {
   readonly nodes: number;
   readonly replicationGroups: number;
@@ -101,10 +101,10 @@ export const durableDirectory = async (path: string, wanted: WantedLayout): Prom
     const names = await ownNames(path);
     const stored = opened[0]!.identity;
     if (stored === undefined && names.some((name) => /^n[2-9]$/.test(name))) throw missingNode(path, 'n1');
-    const { nodes, replicationGroups, secure } = layoutOf(path, wanted, stored, names.includes(CERTS));
+    const hasCerts = stored !== undefined && names.includes(CERTS);
+    const { nodes, replicationGroups, secure } = layoutOf(path, wanted, stored, hasCerts);
     // Certificates without an identity are from an interrupted first start, which may have had other options.
     if (stored === undefined) await rm(join(path, CERTS), { recursive: true, force: true });
-    if (stored === undefined && secure) await createCertificates(path, nodes);
     const clusterId = stored?.clusterId ?? newClusterId();
     // No node starts before all have an identity, so an interrupted first start can be completed.
     const hasRun = stored?.start !== undefined;
@@ -123,6 +123,7 @@ export const durableDirectory = async (path: string, wanted: WantedLayout): Prom
         );
       }
     }
+    if (secure && !hasCerts) await createCertificates(path, nodes);
     const security = secure ? await securityOf(path) : undefined;
     const lost = Promise.race(opened.map((each) => each.lost));
     return { path, clusterId, nodes, replicationGroups, isDurable: true, security, lost, release, releaseSync() {} };
@@ -161,7 +162,8 @@ const layoutOf = (path: string, wanted: WantedLayout, stored: DataIdentity | und
   return {
     nodes: keep('nodes', wanted.nodes, stored?.members?.length) ?? DEFAULT_NODES,
     replicationGroups: keep('replicationGroups', wanted.replicationGroups, groups) ?? SHARD_COUNT,
-    secure: keep('secure', wanted.secure, stored && hasCerts) ?? false,
+    // An open cluster may become secure, but not the reverse.
+    secure: keep('secure', wanted.secure, hasCerts || undefined) ?? true,
   };
 };
 

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { join, resolve } from 'node:path';
 import { inspect } from 'node:util';
-import { misnamedSecurityOption } from 'nori-observe/security-options';
+import { optionsProblem } from 'nori-observe/option-names';
 import { type PortReservation, reservePorts } from 'nori-testkit';
 import { NoriClient, type NoriClientOptions } from 'norikv-client';
 import { ZONE_PATTERN } from '../config/settings.js';
@@ -19,13 +19,16 @@ import { HOST, testConfig } from './test-config.js';
 export interface TestClusterOptions {
   /**
    * Keeps the data in this directory, which is created if missing, and syncs every write. A later start with the same
-   * directory finds the data again, and takes `nodes`, `replicationGroups` and `secure` from there. Default: a
-   * temporary directory that is removed with the cluster.
+   * directory finds the data again, and takes `nodes` and `replicationGroups` from there. If it is omitted, the data is
+   * in a temporary directory that is removed with the cluster. `undefined` is refused.
    */
-  readonly dataDir?: string | undefined;
+  readonly dataDir?: string;
   /** The number of nodes, 1 to 9. Default: 3. */
   readonly nodes?: number;
-  /** Requires TLS and tokens, with a CA and a root token that are created for the cluster. Default: false. */
+  /**
+   * Requires TLS and tokens, with a CA and a root token that are created for the cluster. Default: true with `dataDir`,
+   * otherwise false.
+   */
   readonly secure?: boolean;
   /** Encrypts the nodes' files with a key that is never stored. Default: false. */
   readonly encrypted?: boolean;
@@ -49,8 +52,15 @@ export interface TestClusterOptions {
 const NODES_MAX = 9;
 /** A program that does not reserve its ports may take one before the node starts. */
 const START_TRIES = 3;
-/** Ignoring an unknown option with such a name would lose the data, or leave it in plaintext. */
-const ABOUT_STORAGE = /^data|^(db|storage)?_?(dir|directory|path|folder)$|^persist|encrypt/i;
+const OPTION_NAMES: ReadonlySet<string> = new Set<keyof TestClusterOptions>([
+  'dataDir',
+  'nodes',
+  'replicationGroups',
+  'secure',
+  'encrypted',
+  'zones',
+  'leaderPlacement',
+]);
 /** What the open clusters must do when the process exits. */
 const exitHooks = new Set<() => void>();
 const runExitHooks = (): void => {
@@ -62,7 +72,8 @@ const runExitHooks = (): void => {
  * @throws TestClusterError
  */
 export const startTestCluster = async (options: TestClusterOptions = {}): Promise<TestCluster> => {
-  if (typeof options !== 'object' || options === null) throw invalid("Pass an object, such as { dataDir: './data' }.");
+  const problem = optionsProblem('startTestCluster', options, OPTION_NAMES);
+  if (problem !== undefined) throw invalid(`${problem}.`);
   const {
     dataDir,
     zones,
@@ -71,11 +82,7 @@ export const startTestCluster = async (options: TestClusterOptions = {}): Promis
     encrypted = false,
     replicationGroups,
     leaderPlacement = DEFAULT_LEADER_PLACEMENT,
-    ...unknown
   } = options;
-  reportUnknown(Object.keys(unknown));
-  const misnamed = !options.secure && misnamedSecurityOption(unknown, 'traffic', []);
-  if (misnamed) throw invalid(`${misnamed}. Pass secure: true, or encrypted: true for the files.`);
   if (nodes !== undefined && !isCount(nodes, NODES_MAX)) {
     throw invalid(`nodes must be from 1 to ${NODES_MAX}, but is ${String(nodes)}.`);
   }
@@ -96,7 +103,7 @@ export const startTestCluster = async (options: TestClusterOptions = {}): Promis
       `leaderPlacement must be one of ${LEADER_PLACEMENTS.join(', ')}, but is ${inspect(leaderPlacement)}.`,
     );
   }
-  if (dataDir !== undefined && (typeof dataDir !== 'string' || dataDir.trim() === '')) {
+  if ('dataDir' in options && (typeof dataDir !== 'string' || dataDir.trim() === '')) {
     throw invalid(`dataDir must be the path of a directory, but is ${inspect(dataDir)}.`);
   }
   if (dataDir !== undefined && encrypted) {
@@ -120,17 +127,6 @@ export const startTestCluster = async (options: TestClusterOptions = {}): Promis
 };
 
 const invalid = (message: string): TestClusterError => new TestClusterError('INVALID_ARGUMENT', message);
-
-/** Most get only a warning, because a program may pass an object that also holds its own settings. */
-const reportUnknown = (names: readonly string[]): void => {
-  for (const name of names) {
-    const message =
-      `startTestCluster has no option ${JSON.stringify(name)}. ` +
-      'Its options are dataDir, nodes, replicationGroups, secure, encrypted, zones and leaderPlacement.';
-    if (ABOUT_STORAGE.test(name)) throw invalid(message);
-    process.emitWarning(message, { code: 'NORIKV_UNKNOWN_OPTION' });
-  }
-};
 
 const isCount = (value: number, max: number): boolean => Number.isInteger(value) && value >= 1 && value <= max;
 

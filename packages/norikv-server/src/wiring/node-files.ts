@@ -1,9 +1,9 @@
 // Opens a node's data directory, with its encryption keys.
 import { baseFileSystem, encryptedFileSystem, nodeFileSystem } from 'nori-io';
 import { findDataDir, openDataDir } from '../adapters/storage/data-dir.js';
-import { exposedDataWarning } from '../adapters/storage/exposed-data.js';
 import { KeySurvey } from '../adapters/storage/key-survey.js';
 import { loadNodeKeys } from '../adapters/storage/node-keys.js';
+import { restrictDataDir } from '../adapters/storage/private-data.js';
 import { shown } from '../config/text.js';
 import { EncryptionMonitor, keylessConditions } from '../core/monitoring/encryption-monitor.js';
 import { isMainWorker } from '../domain/cluster/hosts.js';
@@ -23,11 +23,15 @@ export const openFiles = async (node: NodeContext, given: NodeDependencies): Pro
     const signal = given.signal ?? new AbortController().signal;
     fs = encryptedFileSystem(fs, await loadNodeKeys(config, fs, dir, { signal, warn }));
   }
-  if (baseFileSystem(fs) === nodeFileSystem && isMainWorker(config.nodeId)) {
-    const exposure = await exposedDataWarning(dir);
-    if (exposure !== undefined) warn(exposure);
-  }
   const dataDir = await openDataDir({ fs, dir, nodeId: config.nodeId, nowMs: clock.now() });
+  if (baseFileSystem(fs) === nodeFileSystem && isMainWorker(config.nodeId)) {
+    for (const store of await restrictDataDir(dir)) {
+      warn(
+        `Every user of this machine can read ${shown(store)}, and the node cannot change that. ` +
+          "Give it to the node's user, or mount its file system with private modes",
+      );
+    }
+  }
   return {
     part: { ...node, fs, dir, dataDir },
     close: {

@@ -13,8 +13,8 @@ import { parseMix } from '../../src/cli/bench/plan.js';
 
 describe('accepts', () => {
   test('durations in several units', () => {
-    const times = ['500', '500ms', '30s', '5m', '2h', '1d', '1.5s'].map((text) => parseDurationMs('--ttl', text));
-    expect(times).toEqual([500, 500, 30_000, 300_000, 7_200_000, 86_400_000, 1500]);
+    const times = ['500ms', '30s', '5m', '2h', '1d', '1.5s'].map((text) => parseDurationMs('--ttl', text));
+    expect(times).toEqual([500, 30_000, 300_000, 7_200_000, 86_400_000, 1500]);
   });
 
   test('versions as term and index', () => {

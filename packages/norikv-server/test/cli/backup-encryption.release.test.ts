@@ -58,9 +58,9 @@ test('encrypted backups are followed, verified, pruned, exported and restored', 
       expect(await norikv(other, { env: stray })).toMatchObject({
         stderr: expect.stringContaining('unknown variable'),
       });
-      expect(await norikv([...other, '--unencrypted'], { env: stray })).toMatchObject({ code: 0 });
+      expect(await norikv([...other, '--unencrypted'])).toMatchObject({ code: 0 });
       const plain = ['restore', other[1], '--data-dir', join(dir, 'plain'), '--data-unencrypted'];
-      expect(await norikv(plain, { env: { NORIKV_KEY_FILE: key[1] } })).toMatchObject({ code: 0 });
+      expect(await norikv(plain)).toMatchObject({ code: 0 });
       for (const name of ['other', 'plain']) rmSync(join(dir, name), { recursive: true });
       const generating = ['--encryption-key-command', 'sh -c "head -c 32 /dev/urandom | base64"'];
       for (const command of [

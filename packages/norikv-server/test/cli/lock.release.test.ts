@@ -97,7 +97,8 @@ test.each([
   [['k', 'ls', '-l'], 'put -- before'],
   [['--', 'echo', 'a'], 'then --'],
   [['k', 'echo', '--', 'a'], 'then --'],
-  [['k', '--ttl', '30', '--', 'echo'], '1s to 24d'],
+  [['k', '--ttl', '30', '--', 'echo'], 'with a unit'],
+  [['k', '--ttl', '30ms', '--', 'echo'], '1s to 24d'],
 ])('refuses %j', async (args, message) => {
   expect(await run(...args)).toMatchObject({ code: 2, text: '', stderr: expect.stringContaining(message) });
 });

@@ -4,7 +4,8 @@ import { join } from 'node:path';
 import { nodeFileSystem } from 'nori-io';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { openDataDir } from '../../src/adapters/storage/data-dir.js';
-import { exposedDataWarning } from '../../src/adapters/storage/exposed-data.js';
+import { restrictDataDir } from '../../src/adapters/storage/private-data.js';
+import { openCursorFile } from '../../src/cli/cursor-file.js';
 import { NodeProcess } from '../node-process.js';
 import { norikv, withDirectory } from './norikv.js';
 
@@ -41,13 +42,18 @@ describe.skipIf(process.platform === 'win32')('in directories that everyone can 
           expect(shared(join(cwd, name)), name).toEqual([]);
         }
         expect(readFileSync(join(cwd, 'data/LOCK'), 'utf8')).not.toContain('--data-dir');
+        const redirected = await norikv(['export', '--endpoints', node.rpc], {
+          smallFile: join(cwd, 'bundles/export'),
+        });
+        await (await openCursorFile(join(cwd, 'bundles/cursor'))).save('cursor');
+        expect([redirected.code, shared(join(cwd, 'bundles'))], redirected.stderr).toEqual([0, []]);
         await node.stop();
-        expect(node.log).not.toContain('chmod');
 
-        chmodSync(join(cwd, 'data/store-0'), 0o755);
+        for (const name of readdirSync(join(cwd, 'data'), { recursive: true }))
+          chmodSync(join(cwd, 'data', name), 0o775);
         const again = await NodeProcess.start(join(cwd, 'data'));
         await again.stop();
-        expect(again.log).toContain(`Restrict it with chmod 700 ${join(cwd, 'data')}`);
+        expect(shared(join(cwd, 'data'))).toEqual([]);
       }),
     60_000,
   );
@@ -61,12 +67,18 @@ describe.skipIf(process.platform === 'win32')('in directories that everyone can 
       expect(shared(dir).filter((name) => !name.startsWith('store-0/'))).toEqual([]);
     }));
 
-  test("the warning covers a worker's store, and ends with its remedy", () =>
-    withDirectory(async (parent) => {
-      const dir = join(parent, 'my data');
-      mkdirSync(join(dir, 'worker-1/store-0'), { recursive: true });
-      expect(await exposedDataWarning(dir)).toContain(`chmod 700 '${dir}'`);
-      chmodSync(dir, 0o700);
-      expect(await exposedDataWarning(dir)).toBeUndefined();
+  test("a worker's store is restricted in a directory that cannot be, and other programs' files are left", () =>
+    withDirectory(async (dir) => {
+      for (const name of ['worker-1/store-0/raft', 'lost+found']) mkdirSync(join(dir, name), { recursive: true });
+      chmodSync(dir, 0o1777);
+      expect(await restrictDataDir(dir)).toEqual([]);
+      expect([shared(dir), lstatSync(dir).mode & 0o7777]).toEqual([['lost+found'], 0o1777]);
+    }));
+
+  test('a store that stays open is reported', () =>
+    withDirectory(async (dir) => {
+      mkdirSync(join(dir, 'store-0'));
+      for (const path of [dir, join(dir, 'store-0')]) chmodSync(path, 0o1777);
+      expect(await restrictDataDir(dir)).toEqual([join(dir, 'store-0')]);
     }));
 });

@@ -89,7 +89,7 @@ test('options override the variables, and a token file may come from PowerShell'
 
 test('a user without the grant, or who is no admin, gets exit code 5', async () => {
   const token = (await norikv(['user', 'add', 'shop', '--write', 'shop:'], { env: root })).text.trim();
-  const env = { ...root, NORIKV_TOKEN_FILE: '', NORIKV_TOKEN: token };
+  const env = { ...root, NORIKV_TOKEN_FILE: undefined, NORIKV_TOKEN: token };
   for (const command of ['get a', 'decommission n1']) {
     const { code, stderr } = await norikv(command.split(' '), { env });
     expect([code, stderr]).toEqual([5, expect.stringMatching(/^norikv: PERMISSION_DENIED: .*(grant|admin).*\n$/)]);
@@ -116,9 +116,9 @@ const expectFailure = async (env: Record<string, string>, exitCode: number, mess
 };
 
 test.each([
-  ['no token', { NORIKV_TOKEN_FILE: '' }, /Set NORIKV_TOKEN or NORIKV_TOKEN_FILE/],
-  ['a wrong token', { NORIKV_TOKEN_FILE: '', NORIKV_TOKEN: generateToken().text }, /UNAUTHENTICATED: .*token/],
-  ['plaintext', { NORIKV_CERTS_DIR: '' }, /[Ss]et NORIKV_CERTS_DIR/],
+  ['no token', { NORIKV_TOKEN_FILE: undefined }, /Set NORIKV_TOKEN or NORIKV_TOKEN_FILE/],
+  ['a wrong token', { NORIKV_TOKEN_FILE: undefined, NORIKV_TOKEN: generateToken().text }, /UNAUTHENTICATED: .*token/],
+  ['plaintext', { NORIKV_CERTS_DIR: undefined }, /[Ss]et NORIKV_CERTS_DIR/],
 ])('%s gets exit code 5 and the fix', (_, env, message) => expectFailure(env, 5, message));
 
 describe('exit code 1 and the fix, for a server with', () => {
@@ -146,14 +146,16 @@ describe('exit code 1 and the fix, for a server with', () => {
   ])('%s certificate', async (_, issue, message) => against(createServer(await issue()), message));
 });
 
-test('the next secure run reuses the certificates, and a plain run ignores the variables', async () => {
+test('the next secure run reuses the certificates, and a plain run needs them deleted and ignores the variables', async () => {
   const names = ['ca.crt', 'root.token', 'n1/tls.crt'];
   const before = names.map(certsFile);
   await cluster.stop();
   cluster = await startCluster(['--secure'], root);
   expect(names.map(certsFile)).toEqual(before);
   await cluster.stop();
+  const plain = await norikv(['cluster', '--nodes', '1', '--base-port', String(basePort), '--data-dir', dataDir]);
+  expect([plain.code, plain.stderr]).toEqual([2, expect.stringContaining('has run with --secure')]);
+  rmSync(certsDir, { recursive: true });
   cluster = await startCluster([], root);
-  expect(cluster.text).toContain('has run with --secure');
   expect((await norikv(['put', 'a', 'c', '--endpoints', root.NORIKV_ENDPOINTS!])).code).toBe(0);
 });

@@ -1,10 +1,10 @@
-// The warnings about slips, the dry run of a prefix delete, and `top --keys`, on a real node with one Raft group.
+// Mistaken arguments, the dry run of a prefix delete, and `top --keys`, on a real node with one Raft group.
+import { globalAgent } from 'node:http';
 import { Readable } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { buildProgram } from '../../src/cli/program.js';
 import { startTestCluster, type TestCluster } from '../../src/testing.js';
-import { norikv } from './norikv.js';
 
 const printed = vi.hoisted(() => []);
 vi.mock('../../src/cli/output.js', async (original) => ({
@@ -26,7 +26,7 @@ afterAll(() => cluster.close());
 const run = async (...args: string[]): Promise<string> => {
   await buildProgram()
     .parseAsync([...args, '--endpoints', cluster.endpoints[0]], { from: 'user' })
-    .catch(({ code }) => printed.push(code));
+    .catch(({ code, message }) => printed.push(`${code}: ${message}`));
   return printed.splice(0).join('');
 };
 
@@ -34,35 +34,50 @@ test('a dry run shows the count and both ends, and deletes nothing', async () =>
   expect(await run('delete', '--prefix', 't:1', '--dry-run')).toBe('Would delete 3 keys, from t:10:b to t:1:a');
   expect(await run('delete', '--prefix', 't:1:', '--dry-run')).toContain("from $'t:1:\\n' to");
   expect(await run('delete', '--all', '--dry-run')).toContain('4 keys');
-  expect(await run('delete', 't:1:a', '--dry-run')).toBe('USAGE');
+  expect(await run('delete', 't:1:a', '--dry-run')).toMatch(/^USAGE/);
   expect(await cluster.client.count({})).toBe(4);
 });
 
 test.each([
-  ['put n 1 --ttl 90000', /^WARNING: --ttl 90000 has no unit.*\(90 s\).*\nOK/],
-  ['touch n --ttl 90000', /no unit.*\nOK/],
-  ['increment n --ttl 90000', /no unit/],
-  ['touch n --ttl 90000ms', /^OK/],
-  ['delete --prefix t:*', /not a wildcard.*\nOK 0 deleted/],
-  ['delete t:*', /not a wildcard.*\nNOT_FOUND/],
-  ['get t:*', /not a wildcard.*\nNOT_FOUND/],
-  ['scan --prefix t:*', /not a wildcard/],
+  ['put n 1 --ttl 90000ms', /^OK/],
+  ['put n 2 --ttl 90000', /^USAGE.*with a unit/],
+  ['touch n --ttl 90000', /^USAGE.*with a unit/],
+  ['increment n --ttl 90000', /^USAGE.*with a unit/],
+  ['get n --consistency stale_ok --max-staleness 5', /^USAGE.*with a unit/],
+  ['history --from none --interval 5', /^USAGE.*with a unit/],
+  ['delete --prefix t:*', /^USAGE.*not a wildcard/],
+  ['delete t:*', /^NOT_FOUND.*not a wildcard/],
+  ['get t:*', /^NOT_FOUND.*not a wildcard/],
+  ['scan --prefix t:*', /^USAGE.*not a wildcard/],
   ['scan --prefix star*', /^star\*\tv\n$/],
-  ['scan --count --prefix ', /--prefix is empty.*\n5/],
 ])('%s', async (line, output) => expect(await run(...line.split(' '))).toMatch(output));
 
-test('empty input to put is written, with a warning', async () => {
+test.each([
+  ['put', 'n', '-'],
+  ['import', '-'],
+  ['txn', '-'],
+])('%s refuses an empty standard input', async (...args) => {
   const stdin = vi.spyOn(process, 'stdin', 'get').mockReturnValue(Readable.from([]));
-  expect(await run('put', 'n', '-').finally(() => stdin.mockRestore())).toMatch(/stdin was empty.*\nOK/);
-  expect(await run('put', 'n', '')).toMatch(/^OK/);
+  expect(await run(...args).finally(() => stdin.mockRestore())).toMatch(/is empty/);
+  expect(await cluster.client.getString('n')).toBe('1');
 });
 
-test('an empty prefix exports and imports all keys, with a warning', { timeout: 30_000 }, async () => {
-  const exported = await norikv(['export', '--prefix', '', '--endpoints', cluster.endpoints[0]]);
-  const imported = await norikv(['import', '-', '--prefix', '', '--dry-run'], { input: exported.stdout });
-  for (const { stderr } of [exported, imported]) expect(stderr).toContain('--prefix is empty');
-  expect(imported.text).toContain('5 of 5');
+test('an import of the JSON of a scan keeps the expiry', async () => {
+  const scanned = await run('scan', '--prefix', 'n', '-o', 'json');
+  const input = Readable.from([Buffer.from(scanned.replace('"n"', '"copy"'))]);
+  const stdin = vi.spyOn(process, 'stdin', 'get').mockReturnValue(input);
+  expect(await run('import', '-').finally(() => stdin.mockRestore())).toContain('1 of 1');
+  expect((await cluster.client.get('copy')).expiresAtMs).toBeGreaterThan(Date.now());
 });
+
+test('no request to a node goes through the global agent, which may use a proxy', async () => {
+  const request = vi.spyOn(globalAgent, 'addRequest');
+  onTestFinished(() => request.mockRestore());
+  expect(await run('status')).toContain('n1');
+  expect(await run('top', '--once')).toContain('n1');
+  expect(await run('top', '--keys', '--seconds', '1')).toContain('Busiest keys');
+  expect(request).not.toHaveBeenCalled();
+}, 30_000);
 
 test('a sample names the busy key and its conflicts', { timeout: 90_000 }, async () => {
   const db = cluster.client;

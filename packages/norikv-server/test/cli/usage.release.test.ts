@@ -39,17 +39,17 @@ describe('a usage error exits with 2, one line on stderr and nothing on stdout',
     [['put', 'a', 'b', '--if-version', '7'], /--if-version: "7" .*TERM\.INDEX/],
     [['put', 'a', 'b', '--if-version', '1.7', '--if-absent'], /are mutually exclusive/],
     [['get', 'a', '--raw', '-o', 'json'], /--raw requires --output plain$/],
-    [['delete', '--prefix', ''], /--prefix is empty; to delete all keys, use --all$/],
+    [['delete', '--prefix', ''], /--prefix is empty; for all keys, use --all$/],
     ...[['delete'], ['scan'], ['export'], ['import', '-']].map((command) => [
       [...command, '--prefix', 'a', '--prefix', 'b'],
-      /--prefix is given twice; run the command once for each prefix$/,
+      /--prefix is given twice, with different values/,
     ]),
     [['delete'], /missing required argument 'key', or --prefix$/],
     [['delete', 'a', '--prefix', 'a'], /mutually exclusive$/],
     [['delete', '--all', '--if-version', '1.1'], /--if-version requires a key$/],
     [['scan', '--limit', '0'], /--limit: "0" is not allowed; allowed: a whole number/],
     [['status', '-o', 'xml'], /--output: "xml" is not allowed; allowed: plain, json, table/],
-    [['--endpoints', 'nowhere', 'config', 'print'], /--endpoints: "nowhere" is not allowed; allowed: HOST:PORT/],
+    [['--endpoints', 'nowhere:', 'status'], /--endpoints: "nowhere:" is not allowed; allowed: HOST:PORT/],
     [['bench', '--mix', 'delete=1'], /--mix: "delete=1" is not allowed/],
     [['start', '--rpc-adr', 'x'], /unknown option '--rpc-adr' \(Did you mean --rpc-addr\?\)/],
     [['start', '--rpc-addr', 'x'], /^norikv: INVALID_CONFIG: rpc-addr \(--rpc-addr\): "x" is not allowed/],
@@ -168,7 +168,7 @@ describe('norikv config print', () => {
   });
 });
 
-test('an empty NORIKV_ENDPOINTS counts as not set', async () => {
+test('an empty NORIKV_ENDPOINTS does not matter to a command that contacts no node', async () => {
   const { code, stderr } = await norikv(['config', 'print'], { env: { NORIKV_ENDPOINTS: '' } });
   expect([code, stderr]).toEqual([0, '']);
 });

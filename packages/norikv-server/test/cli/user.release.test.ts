@@ -66,15 +66,11 @@ test('list and show print neither hashes nor control characters', async () => {
 
 test('concurrent changes are each applied once', async () => {
   const granted = await Promise.all(
-    ['', 'b*', 'c'].map((prefix) => user('grant', 'shop', '--read', prefix, '-o', 'json')),
+    ['--read-all', '--read=b*', '--read=c'].map((grant) => user('grant', 'shop', grant, '-o', 'json')),
   );
   const results = granted.map(({ text }) => JSON.parse(text)).sort((a, b) => a.revision - b.revision);
   expect(results).toEqual([2, 3, 4].map((revision) => ({ name: 'shop', revision, laggingNodes: [] })));
-  expect(granted.map(({ stderr }) => stderr)).toEqual([
-    expect.stringContaining('every key'),
-    expect.stringContaining('not a pattern'),
-    '',
-  ]);
+  expect(granted.map(({ stderr }) => stderr)).toEqual(['', expect.stringContaining('not a pattern'), '']);
 });
 
 test('revoke names the access that remains', async () => {

@@ -45,13 +45,17 @@ interface Ranges {
 
 const sdk = (client: () => Pick<WebClient, 'scan' | 'count' | 'deletePrefix'>): Ranges => ({
   list: async (prefix) =>
-    (await collect(client().scan({ prefix: bytes(prefix), keysOnly: true }))).map(({ key }) => text(key)),
+    (await collect(client().scan({ ...(prefix && { prefix: bytes(prefix) }), keysOnly: true }))).map(({ key }) =>
+      text(key),
+    ),
   count: (prefix) => client().count({ prefix: bytes(prefix) }),
   deletePrefix: (prefix) => client().deletePrefix(bytes(prefix)),
 });
 
 const rest = async (method: string, prefix: string, more = ''): Promise<string> => {
-  const response = await fetch(`${cluster.httpEndpoints[0]}/kv/?prefix=${escape(prefix)}${more}`, { method });
+  const response = await fetch(`${cluster.httpEndpoints[0]}/kv/?${prefix && `prefix=${escape(prefix)}`}${more}`, {
+    method,
+  });
   const body = await response.text();
   expect(response.status, body).toBe(200);
   return body;

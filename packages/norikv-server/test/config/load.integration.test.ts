@@ -304,6 +304,7 @@ describe('untidy input', () => {
       const yaml = `${setting.key}: ${JSON.stringify(text)}`;
       expect(await read({ yaml }), JSON.stringify(text)).toEqual(clean);
     }
+    if (setting.refusesEmpty) return;
     expect(await read({ env: { [environmentOf(setting)]: ' \r' } })).toEqual(await read({}));
   });
 

@@ -40,7 +40,6 @@ describe('modes', () => {
     [{ ...DIR, tls: 'off', auth: 'permissive' }, /^auth: permissive needs TLS/],
     [{ ...DIR, tls: 'required' }, /^tls \(--tls\).*allowed: auto, off, allow, prefer, require$/],
     [{ ...DIR, auth: 'constructor' }, /^auth \(--auth\).*allowed: auto, off, permissive, require$/],
-    [{ 'certs-dir': '', insecure: true }, /^certs-dir .*the path is empty; .*--tls off$/],
     [{ 'certs-dir': '~/certs' }, /^certs-dir .*~ was not expanded/],
   ])('%j is rejected', async (flags, message) => {
     await expect(load(flags)).rejects.toThrow(message);

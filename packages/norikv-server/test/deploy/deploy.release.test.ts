@@ -11,6 +11,7 @@ import { lacking, runs } from '../../../../test/support/prerequisites.js';
 import { initCaDirectory, writeNodeDirectory } from '../../src/adapters/pki/ca-directory.js';
 import { memoryEnvironment, memoryOptions } from '../../src/adapters/process/memory-options.js';
 import { EXIT, STARTUP_EXIT } from '../../src/cli/failure.js';
+import { loadConfig } from '../../src/config/load.js';
 import { environmentOf, SETTINGS } from '../../src/config/settings.js';
 import { withDirectory } from '../cli/norikv.js';
 import { ENTRY } from '../node-process.js';
@@ -145,6 +146,16 @@ describe.skipIf(platform() !== 'linux')('containers', () => {
       expect(run('')).toBe(`install --global ${dir}/norikv-0.10.0.tgz\n`);
       expect(run('other.tgz')).toBe('install --global other.tgz\n');
     });
+  });
+
+  test('start on their open addresses only with certificates, or with the consent that compose.yaml gives', async () => {
+    const load = (env: Environment) =>
+      loadConfig({ flags: {}, env: { ...image.env, ...env }, readText: async () => '' });
+    await expect(load({})).rejects.toThrow('--insecure');
+    for (const { environment } of Object.values(services)) {
+      const env = Object.fromEntries(Object.entries(environment).map(([name, value]) => [name, String(value)]));
+      expect((await load(env)).config.insecure).toBe(true);
+    }
   });
 
   test('of compose.yaml do not build the same tag twice', () => {

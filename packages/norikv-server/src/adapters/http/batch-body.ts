@@ -8,9 +8,9 @@ import { excerpt } from '../../domain/excerpt.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { ReadFreshness } from '../../ports/kv.js';
 import type { SingleWrite } from '../requests/single-operation.js';
-import { bytesOf, decodeBody, fieldsOf, jsonName, parseJson, shown } from './json-body.js';
+import { bytesOf, decodeBody, fieldsOf, jsonName, parseStrictJson, shown } from './json-body.js';
 import { expiryOf, freshnessOf, nodeConditionOf } from './operation-parameters.js';
-import { choiceParameter } from './query.js';
+import { allowedNames, choiceParameter } from './query.js';
 import { KEY_ROUTE } from './routes.js';
 
 /** One operation of a batch. */
@@ -18,7 +18,11 @@ export type BatchOperation =
   { readonly kind: 'get'; readonly key: Uint8Array; readonly freshness: ReadFreshness } | SingleWrite;
 
 const KINDS = ['get', 'put', 'delete'] as const;
-const PARAMETERS = { get: KEY_ROUTE.GET, put: KEY_ROUTE.PUT, delete: KEY_ROUTE.DELETE } as const;
+const PARAMETERS = {
+  get: KEY_ROUTE.GET.filter((name) => name !== 'view'),
+  put: KEY_ROUTE.PUT,
+  delete: KEY_ROUTE.DELETE,
+} as const;
 
 const invalid = (message: string): NodeError => new NodeError('INVALID_ARGUMENT', message);
 
@@ -51,7 +55,7 @@ const toOperation = (given: unknown): BatchOperation => {
   const allowed = [...known, ...PARAMETERS[kind].map(jsonName)];
   const unknown = [...fields.keys()].find((name) => !allowed.includes(name));
   if (unknown !== undefined)
-    throw invalid(`unknown field '${excerpt(unknown)}': a ${kind} may have ${allowed.join(', ')}`);
+    throw invalid(`unknown field '${excerpt(unknown)}' of a ${kind}: ${allowedNames(unknown, allowed)}`);
   const parameters = new Map<string, string>();
   for (const name of PARAMETERS[kind]) {
     const value = fields.get(jsonName(name));
@@ -65,7 +69,7 @@ const toOperation = (given: unknown): BatchOperation => {
 
 /** Parses a batch. @throws NodeError `INVALID_ARGUMENT`, with the operation's 0-based index */
 export const parseBatch = (body: Uint8Array): BatchOperation[] => {
-  const list = parseJson(decodeBody(body), 'The body');
+  const list = parseStrictJson(decodeBody(body), 'The body');
   if (!Array.isArray(list)) throw invalid(`The body is ${shown(list)}: must be an array of operations`);
   if (list.length > LIMITS.frameRowsMax) {
     throw invalid(`The batch has ${list.length} operations: the limit is ${LIMITS.frameRowsMax}`);

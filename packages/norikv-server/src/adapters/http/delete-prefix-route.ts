@@ -4,7 +4,7 @@ import { NO_TOKEN } from '../../core/scan/scan-range.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { ScanQuery } from '../../ports/kv.js';
 import type { DisconnectSignal, SingleOperations } from '../requests/single-operation.js';
-import { hasBody, refuseConditionHeaders } from './ignored-conditions.js';
+import { refuseBody, refuseIgnoredHeaders } from './ignored-input.js';
 import { bytesParameter, choiceParameter, parseQuery } from './query.js';
 import { disconnectSignal, errorBody, sendErrorBody, sendJson } from './reply.js';
 import { type RouteContext, TIMEOUT_MS } from './route-context.js';
@@ -28,7 +28,7 @@ const prefixOf = (search: string): Uint8Array => {
     return new Uint8Array(0);
   }
   const prefix = bytesParameter(search, 'prefix');
-  if (prefix === undefined) throw invalid('prefix is missing or empty; to delete all keys, use all=true instead');
+  if (prefix === undefined) throw invalid('prefix is missing; to delete all keys, use all=true instead');
   return prefix;
 };
 
@@ -49,10 +49,8 @@ const deleteKeys = async (
 
 /** Responds with `deleted`, also beside an error. @throws NodeError `INVALID_ARGUMENT` before anything is deleted */
 export const deletePrefix = async (response: ServerResponse, search: string, context: RouteContext): Promise<void> => {
-  refuseConditionHeaders(response.req, 'If-Match and If-None-Match apply to one key, not to a prefix');
-  if (hasBody(response.req)) {
-    throw invalid('The request has a body, but only its query selects the keys');
-  }
+  refuseIgnoredHeaders(response.req, 'If-Match and If-None-Match apply to one key, not to a prefix');
+  await refuseBody(response, context);
   const scan: Omit<ScanQuery, 'deadlineMs'> = {
     prefix: prefixOf(search),
     start: undefined,

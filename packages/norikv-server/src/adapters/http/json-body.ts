@@ -1,6 +1,7 @@
 // The parts that the parsers of JSON request bodies share. All failures are a `NodeError` with `INVALID_ARGUMENT`.
 import { excerpt } from '../../domain/excerpt.js';
 import { NodeError } from '../../domain/node-error.js';
+import { allowedNames } from './query.js';
 
 /** The fields of an object, by their names in JSON style. */
 export type Fields = ReadonlyMap<string, unknown>;
@@ -44,7 +45,7 @@ const adviceFor = (text: string, message: string): string => {
 };
 
 /** @param subject of the error message */
-export const parseJson = (text: string, subject: string): unknown => {
+const parseJson = (text: string, subject: string): unknown => {
   try {
     return JSON.parse(text);
   } catch (cause) {
@@ -120,7 +121,7 @@ export const knownFields = (given: unknown, allowed: readonly string[]): Fields 
   if (!isObject(given)) throw invalid(`${shown(given)} must be an object with the fields ${allowed.join(', ')}`);
   const fields = fieldsOf(given);
   const unknown = [...fields.keys()].find((name) => !allowed.includes(name));
-  if (unknown !== undefined) throw invalid(`Unknown field '${excerpt(unknown)}': allowed are ${allowed.join(', ')}`);
+  if (unknown !== undefined) throw invalid(`Unknown field '${excerpt(unknown)}': ${allowedNames(unknown, allowed)}`);
   return fields;
 };
 
@@ -161,6 +162,12 @@ export const bytesOf = (fields: Fields, name: string): Uint8Array => {
     return new Uint8Array(Buffer.from(base64, 'base64'));
   }
   throw invalid(`${name}Base64 is ${shown(base64)}: must be base64`);
+};
+
+/** Refuses the empty prefix, which would select all keys. */
+export const nonEmptyPrefix = (prefix: Uint8Array): Uint8Array => {
+  if (prefix.length > 0) return prefix;
+  throw invalid('prefix is empty, and would select all keys');
 };
 
 /** Reads an element of a list of keys or prefixes: a string, or an object with the field `name` or `nameBase64`. */

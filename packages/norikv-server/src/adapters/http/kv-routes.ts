@@ -12,7 +12,7 @@ import type { SingleWrite, Written } from '../requests/single-operation.js';
 import { parseBatch } from './batch-body.js';
 import { runAtomicBatch, runBatch, writtenBody, writtenStatus } from './batch-route.js';
 import { deletePrefix } from './delete-prefix-route.js';
-import { hasBody, refuseConditionHeaders, refuseConditionInBody } from './ignored-conditions.js';
+import { refuseBody, refuseIgnoredHeaders } from './ignored-input.js';
 import { decodeKey } from './key-path.js';
 import { expiryOf, freshnessOf, type NodeCondition, nodeConditionOf } from './operation-parameters.js';
 import { failedHeader, onlyVersion, type Preconditions, parseTags, type Tags } from './preconditions.js';
@@ -43,7 +43,7 @@ const headerTags = (request: IncomingMessage, name: 'if-match' | 'if-none-match'
 };
 
 const conditionOf = (query: ReadonlyMap<string, string>, request: IncomingMessage): Condition => {
-  refuseConditionHeaders(request);
+  refuseIgnoredHeaders(request);
   const { ifAbsent, ifVersion } = nodeConditionOf(query);
   const ifMatch = headerTags(request, 'if-match');
   const ifNoneMatch = headerTags(request, 'if-none-match');
@@ -93,6 +93,7 @@ export class KvRoutes {
         return;
       }
       if (keyPath === '' && isRead(request)) {
+        await refuseBody(response, this.#context);
         await sendScan(request, response, search, this.#context, TIMEOUT_MS);
         return;
       }
@@ -147,8 +148,6 @@ export class KvRoutes {
 
   async #put(request: IncomingMessage, response: ServerResponse, key: Uint8Array, search: string): Promise<void> {
     const query = parseQuery(search, KEY_ROUTE.PUT);
-    if (request.headers['content-range'] !== undefined)
-      throw invalid('Content-Range is not supported: a value is written whole');
     const expiry = expiryOf(query);
     const condition = conditionOf(query, request);
     const value = await readRouteBody(response, 'The value', LIMITS.valueBytesMax, this.#context);
@@ -162,7 +161,7 @@ export class KvRoutes {
     const isAtomic = choiceParameter('atomic', query.get('atomic'), ['true', 'false'], 'false') === 'true';
     const batch = parseBatch(await readJsonBody(response, 'batch', this.#context));
     if (batch.some(({ kind }) => kind !== 'get'))
-      refuseConditionHeaders(
+      refuseIgnoredHeaders(
         response.req,
         'A batch takes neither If-Match nor If-None-Match: give each write its condition',
       );
@@ -180,8 +179,7 @@ export class KvRoutes {
   async #delete(request: IncomingMessage, response: ServerResponse, key: Uint8Array, search: string): Promise<void> {
     const query = parseQuery(search, KEY_ROUTE.DELETE);
     const condition = conditionOf(query, request);
-    if (hasBody(request) && !('ifVersion' in condition && condition.ifVersion))
-      await refuseConditionInBody(response, this.#context);
+    await refuseBody(response, this.#context);
     const written = await this.#write({ kind: 'delete', key }, condition, response);
     if (written === undefined) {
       sendNotFound(response, { deleted: false });

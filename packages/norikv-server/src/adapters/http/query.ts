@@ -1,11 +1,18 @@
 // Strict parsing of query strings. Unknown and repeated parameters are errors, because silently dropping a condition is
 // worse than rejecting the request.
+import { nearestName } from 'nori-observe/option-names';
 import { LIMITS } from 'norikv-protocol';
 import { excerpt } from '../../domain/excerpt.js';
 import { NodeError } from '../../domain/node-error.js';
 import { decodeKey } from './key-path.js';
 
 const invalid = (message: string): NodeError => new NodeError('INVALID_ARGUMENT', message);
+
+/** Says which of the `allowed` names was probably meant, and lists them all. */
+export const allowedNames = (name: string, allowed: readonly string[]): string => {
+  const nearest = nearestName(name, allowed);
+  return `allowed are ${allowed.join(', ')}${nearest === undefined ? '' : `. Did you mean ${nearest}?`}`;
+};
 
 /**
  * Parses `search` (without `?`).
@@ -21,10 +28,15 @@ export const parseQuery = (
   const parameters = new Map<string, string>();
   for (const [name, value] of new URLSearchParams(search)) {
     if (!allowed.includes(name)) {
-      const names = allowed.length === 0 ? 'this path takes none' : `allowed are ${allowed.join(', ')}`;
+      const names = allowed.length === 0 ? 'this path takes none' : allowedNames(name, allowed);
       throw invalid(`Unknown parameter '${excerpt(name)}': ${names}`);
     }
     if (parameters.has(name) && !repeatable.includes(name)) throw invalid(`Parameter '${name}' is given twice`);
+    // An unset variable must not select all keys.
+    if (name === 'prefix' && value === '')
+      throw invalid(
+        `prefix is empty: ${allowed.includes('all') ? 'to delete all keys, use all=true instead' : 'omit it to select all keys'}`,
+      );
     parameters.set(name, value);
   }
   return parameters;

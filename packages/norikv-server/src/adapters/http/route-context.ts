@@ -2,6 +2,7 @@
 import type { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { LIMITS } from 'norikv-protocol';
+import { excerpt } from '../../domain/excerpt.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { BatchContext } from './batch-route.js';
 import { announcedLength, BodyTooLarge, readBody } from './read-body.js';
@@ -32,6 +33,12 @@ export const readRouteBody = (
   expansion = 1,
 ): Promise<Uint8Array> => {
   const request = response.req;
+  // Node.js decodes only `chunked`, and a read would return the encoded bytes as the value.
+  const { 'content-encoding': content = 'identity', 'transfer-encoding': transfer = 'chunked' } = request.headers;
+  if (content.toLowerCase() !== 'identity')
+    throw new UnsupportedMediaType(`Content-Encoding is '${excerpt(content)}': send the body uncompressed`);
+  if (transfer.toLowerCase() !== 'chunked')
+    throw new NodeError('INVALID_ARGUMENT', `Transfer-Encoding is '${excerpt(transfer)}': only chunked is supported`);
   const fits = !(announcedLength(request) > bytesMax);
   if (fits && request.headers.expect?.toLowerCase() === '100-continue') response.writeContinue();
   return readBody(request, subject, bytesMax, account, expansion);
@@ -39,10 +46,7 @@ export const readRouteBody = (
 
 /** The same for a body that must be JSON. @param noun what the body is, such as `batch` */
 export const readJsonBody = (response: ServerResponse, noun: string, context: RouteContext): Promise<Uint8Array> => {
-  const { 'content-type': type, 'content-encoding': encoding } = response.req.headers;
-  if (encoding !== undefined && encoding.toLowerCase() !== 'identity') {
-    throw new UnsupportedMediaType(`Content-Encoding is '${encoding}': send a ${noun} uncompressed`);
-  }
+  const type = response.req.headers['content-type'];
   if (type !== undefined && !JSON_BODY_TYPE.test(type)) {
     throw new UnsupportedMediaType(`Content-Type is '${type}': send a ${noun} as application/json`);
   }

@@ -20,6 +20,7 @@ import {
   isObject,
   knownFields,
   listOf,
+  nonEmptyPrefix,
   parseStrictJson,
   shown,
 } from './json-body.js';
@@ -117,13 +118,16 @@ const toRange = (given: unknown): KeyRange => {
   if (fields.size === 0 || (prefix !== undefined && fields.size > 1)) {
     throw invalid('A range needs either a prefix, or start and end as in the field covered of a page');
   }
-  return prefix === undefined ? { start, end } : { start: prefix, end: prefixEnd(prefix) ?? UNBOUNDED };
+  return prefix === undefined ? { start, end } : { start: nonEmptyPrefix(prefix), end: prefixEnd(prefix) ?? UNBOUNDED };
 };
 
 /** @throws NodeError `INVALID_ARGUMENT`, which names the field */
 export const parseTxn = (text: string): TxnMessage => {
   const names = ['checks', 'reads', 'writes', 'view', 'unchanged'];
   const fields = knownFields(parseStrictJson(text, 'The transaction'), names);
+  for (const name of ['checks', 'unchanged']) {
+    if (fields.get(name) === null) throw invalid(`${name} is null: omit it for a transaction without such conditions`);
+  }
   const view = parseView(fields.get('view'));
   const unchanged = listOf(fields, 'unchanged', LIMITS.txnOperationsMax, toRange);
   return {

@@ -7,7 +7,7 @@ import type { TxnResult, TxnSuccess } from '../../domain/kv/txn.js';
 import type { TxnMessage } from '../../domain/kv/txn-message.js';
 import { NodeError } from '../../domain/node-error.js';
 import { expiryField } from './bytes-field.js';
-import { refuseConditionHeaders, STRAY_BODY_BYTES_MAX } from './ignored-conditions.js';
+import { refuseBody, refuseIgnoredHeaders } from './ignored-input.js';
 import { INT64_RANGE, parseInt64 } from './int64-text.js';
 import { decodeBody } from './json-body.js';
 import { decodeKey } from './key-path.js';
@@ -24,7 +24,7 @@ import {
   setVersion,
 } from './reply.js';
 import { committedJson, outOfBoundsText, rejectedJson, stateText, writeResultJson } from './result-json.js';
-import { type RouteContext, readJsonBody, readRouteBody, sendFailure, TIMEOUT_MS } from './route-context.js';
+import { type RouteContext, readJsonBody, sendFailure, TIMEOUT_MS } from './route-context.js';
 import { type Methods, TXN_ROUTES } from './routes.js';
 import { parseTxn } from './txn-body.js';
 import { formatView, parseView } from './view-text.js';
@@ -139,15 +139,13 @@ export const serveTxn = async (
 ): Promise<void> => {
   try {
     const methods: Methods = TXN_ROUTES[route];
-    const parameters = methods[response.req.method!]!;
-    const query = parseQuery(search, parameters);
-    refuseConditionHeaders(
+    const query = parseQuery(search, methods[response.req.method!]!);
+    refuseIgnoredHeaders(
       response.req,
       `${route} takes neither If-Match nor If-None-Match: use the checks of a transaction`,
     );
     if (route === '/txn') return await sendTxn(response, context);
-    const body = await readRouteBody(response, 'The body', STRAY_BODY_BYTES_MAX, context);
-    if (body.length > 0) throw invalid(`${route} takes no body: pass ${parameters.join(', ')} in the query`);
+    await refuseBody(response, context);
     if (route === '/view') return await sendView(response, query, search, context);
     const key = decodeKey(keyPath);
     const problem = keyProblem(key);

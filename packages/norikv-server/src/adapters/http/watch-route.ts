@@ -7,7 +7,17 @@ import type { Holdings } from '../../domain/holders.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { ChangeBatch, WatchQuery } from '../../ports/change-feed.js';
 import { WatchCall, type Watches } from '../requests/watch-call.js';
-import { bytesElement, decodeBody, durationOf, knownFields, listOf, parseStrictJson, shown } from './json-body.js';
+import { refuseBody } from './ignored-input.js';
+import {
+  bytesElement,
+  decodeBody,
+  durationOf,
+  knownFields,
+  listOf,
+  nonEmptyPrefix,
+  parseStrictJson,
+  shown,
+} from './json-body.js';
 import { bytesParameters, choiceParameter, durationParameter, parseQuery } from './query.js';
 import { errorBody } from './reply.js';
 import { batchJson } from './result-json.js';
@@ -157,8 +167,11 @@ export class WatchRoute {
 const readQuery = async (response: ServerResponse, search: string, context: RouteContext): Promise<WatchQuery> => {
   const { method, headers } = response.req;
   if (method === 'POST') parseQuery(search, WATCH_ROUTE.POST);
+  else await refuseBody(response, context);
   const query = method === 'POST' ? watchOfBody(await readJsonBody(response, 'watch', context)) : watchOfQuery(search);
-  return { ...query, cursor: (headers['last-event-id'] as string | undefined) || query.cursor };
+  // In the protocol, the empty prefix stands for all keys.
+  const prefixes = query.keys.length + query.prefixes.length === 0 ? [new Uint8Array(0)] : query.prefixes;
+  return { ...query, prefixes, cursor: (headers['last-event-id'] as string | undefined) || query.cursor };
 };
 
 const invalid = (message: string): NodeError => new NodeError('INVALID_ARGUMENT', message);
@@ -196,9 +209,14 @@ const watchOfBody = (body: Uint8Array): WatchQuery => {
   const initial = flag('initial');
   const cursor = fields.get('cursor') ?? undefined;
   if (cursor !== undefined && typeof cursor !== 'string') throw invalid(`cursor is ${shown(cursor)}: must be a string`);
+  const selection = (name: string, convert: (given: unknown) => Uint8Array): Uint8Array[] => {
+    const list = listOf(fields, name, LIMITS.watchRangesMax, convert);
+    if (list.length === 0 && fields.has(name)) throw invalid(`${name} is empty: list at least one, or omit the field`);
+    return list;
+  };
   return {
-    keys: listOf(fields, 'keys', LIMITS.watchRangesMax, (given) => bytesElement(given, 'key')),
-    prefixes: listOf(fields, 'prefixes', LIMITS.watchRangesMax, (given) => bytesElement(given, 'prefix')),
+    keys: selection('keys', (given) => bytesElement(given, 'key')),
+    prefixes: selection('prefixes', (given) => nonEmptyPrefix(bytesElement(given, 'prefix'))),
     initial,
     expiries: flag('expiries'),
     cursor: toCursor(cursor, initial),

@@ -32,6 +32,7 @@ export const STORE_DIR = 'store-0';
 const BLANK_NAMES = new Set([IDENTITY_TEMPORARY, LOCK_FILE]);
 /** Files of operating systems and tools, which a blank directory may also contain. */
 const HARMLESS = /^(\..*|lost\+found|thumbs\.db|desktop\.ini|\$recycle\.bin|system volume information|@eadir)$/i;
+export const isForeignFile = (name: string): boolean => HARMLESS.test(name);
 /** Values may be stored unencrypted, so other local users must not be able to read the files. */
 export const OWNER_ONLY = 0o700;
 /** Allows for 1,024 initial members with ids of 63 characters. */

@@ -1,5 +1,6 @@
 import { type ImportRow, toImportRow } from './import-row.js';
 import { InputDecoder } from './input-decoder.js';
+import { InputError } from './input-error.js';
 import { JsonReader } from './json-reader.js';
 
 /**
@@ -14,12 +15,15 @@ export async function* readRows(
   const rows: ImportRow[] = [];
   const decoder = new InputDecoder();
   const reader = new JsonReader((fields, position) => rows.push(toImportRow(fields, position, nowMs)));
+  let isBlank = true;
   const read = (chunk: Uint8Array | undefined): ImportRow[] => {
     const { text, problem } = decoder.decode(chunk);
+    isBlank &&= text.trim() === '';
     reader.push(text);
     if (chunk === undefined || problem !== undefined) reader.end(problem);
     return rows.splice(0);
   };
   for await (const chunk of chunks) yield read(chunk);
   yield read(undefined);
+  if (isBlank) throw new InputError('the input is empty, as after a failed export; for no rows, give []');
 }

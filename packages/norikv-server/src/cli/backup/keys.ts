@@ -2,11 +2,11 @@
 import type { Command } from 'commander';
 import type { Keyring } from 'nori-io';
 import type { KeySource } from '../../adapters/credentials/encryption-keys.js';
-import { refuseStrayKeyVariable } from '../../adapters/credentials/stray-key-variable.js';
 import { BackupError } from '../../backup/backup-error.js';
 import type { BackupSummary } from '../../backup/repository/backup.js';
 import { plaintextBackupRefused, sourceEncryptionOf } from '../../backup/source-encryption.js';
 import type { ObjectStore } from '../../backup/stores/object-store.js';
+import { nonEmptyVariable } from '../../config/variables.js';
 import type { BackupSource, ClusterLayout } from '../../ports/backup.js';
 import { usageFailure } from '../failure.js';
 import { quoted, writeError } from '../output.js';
@@ -47,15 +47,19 @@ export const keyFlagsOf = ({ encryptionKeyFile, encryptionKeyCommand }: BackupKe
 ];
 
 export const loadBackupKeys = async (flags: BackupKeyFlags, store: ObjectStore): Promise<BackupKeys> => {
-  const { NORIKV_BACKUP_ENCRYPTION_KEY_FILE: file, NORIKV_BACKUP_ENCRYPTION_KEY_COMMAND: command } = process.env;
+  const [file, command] = ['FILE', 'COMMAND'].map((ending) =>
+    nonEmptyVariable(process.env, `NORIKV_BACKUP_ENCRYPTION_KEY_${ending}`)?.trim(),
+  );
   const source =
     (flags.encryptionKeyFile ?? flags.encryptionKeyCommand) === undefined
-      ? { file: file?.trim() || undefined, command: command?.trim() || undefined }
+      ? { file, command }
       : { file: flags.encryptionKeyFile, command: flags.encryptionKeyCommand };
   const { loadEncryptionKeys } = await import('../../adapters/credentials/encryption-keys.js');
   const warn = (message: string): void => writeError(`WARNING: ${message}`);
   const ring = await loadEncryptionKeys(source, { outside: store.location, warn });
-  if (ring === undefined && !flags.unencrypted) refuseStrayKeyVariable(process.env, 'NORIKV_BACKUP_');
+  if (ring === undefined && flags.encryptionKeyOnce) {
+    throw usageFailure('--encryption-key-once needs --encryption-key-file or --encryption-key-command');
+  }
   return {
     current: ring?.current,
     keys: ring?.keys ?? [],

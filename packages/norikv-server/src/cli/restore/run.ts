@@ -3,7 +3,6 @@
 import { randomBytes } from 'node:crypto';
 import { systemClock as clock, encryptedFileSystem, type Keyring, nodeFileSystem } from 'nori-io';
 import { assertKeyRetrievable, keySourceOf, loadEncryptionKeys } from '../../adapters/credentials/encryption-keys.js';
-import { refuseStrayKeyVariable } from '../../adapters/credentials/stray-key-variable.js';
 import { readBoundedFile } from '../../adapters/process/bounded-input.js';
 import { limitGarbage } from '../../adapters/process/garbage-limit.js';
 import { tableCompressionOf } from '../../adapters/storage/table-compression.js';
@@ -323,7 +322,8 @@ const loadDataKeys = async ({ flags, loaded: { config } }: Request, backup: Back
   if (flags.dataUnencrypted && keys?.current !== undefined) {
     throw usageFailure("--data-unencrypted contradicts the data key in the options or the node's configuration");
   }
-  if (keys === undefined && !flags.dataUnencrypted) refuseStrayKeyVariable(process.env, 'NORIKV_');
+  if (flags.dataEncryptionKeyOnce && keys === undefined)
+    throw usageFailure('--data-encryption-key-once needs a data key');
   checkRestoreKeys(backup, keys, flags.dataUnencrypted === true);
   return keys;
 };

@@ -10,8 +10,8 @@ import { ProgressLine } from '../backup/progress.js';
 import { CommandFailure, describeFailure } from '../failure.js';
 import { exitEarly, flushErrors, writeOut } from '../output.js';
 import { type SessionOptions, withClient, withSnapshotClient } from '../session.js';
-import { warnOfWildcard } from '../slips.js';
 import { StopSignal } from '../stop-signal.js';
+import { refuseWildcard } from '../wildcards.js';
 import { withOutcome } from './outcome.js';
 import { gapJson, gapLine, salvageFailure } from './salvage-report.js';
 import { withTempDir } from './temp-dir.js';
@@ -75,10 +75,10 @@ export const runExport = async (
   }
   const keys = await (typeof source === 'string'
     ? (snapshot ? withSnapshotClient : withClient)(session, (client) =>
-        print(client.scan({ ...(prefix !== undefined && { prefix }), withExpiry: true, snapshot })),
+        print(client.scan({ ...(prefix !== '' && { prefix }), withExpiry: true, snapshot })),
       )
     : withBackupKeys(source, prefix, print));
-  if (keys === 0) warnOfWildcard(prefix);
+  if (keys === 0) refuseWildcard(prefix);
   progress.note(session.output === 'json' ? JSON.stringify({ keys }) : countLine(keys));
 };
 

@@ -5,10 +5,10 @@ import { readRows } from '../../backup/transfer/read-rows.js';
 import { type PutTarget, RowWriter } from '../../backup/transfer/row-writer.js';
 import { ProgressLine } from '../backup/progress.js';
 import { CommandFailure } from '../failure.js';
-import { writeError, writeResult } from '../output.js';
+import { writeResult } from '../output.js';
 import { type SessionOptions, withClient } from '../session.js';
-import { warnOfWildcard } from '../slips.js';
 import { StopSignal } from '../stop-signal.js';
+import { refuseWildcard } from '../wildcards.js';
 import { ImportInput } from './import-input.js';
 import { withOutcome } from './outcome.js';
 
@@ -148,8 +148,7 @@ class Import {
 
 export const runImport = async (options: ImportOptions, session: SessionOptions): Promise<void> => {
   const { rows, written, existing, expired, outsidePrefix } = await new Import(options, session).run();
-  if (rows === 0) writeError('WARNING: The input has no rows. If an export wrote it, check that it succeeded.');
-  else if (outsidePrefix === rows) warnOfWildcard(options.prefix);
+  if (rows > 0 && outsidePrefix === rows) refuseWildcard(options.prefix);
   const { isDryRun } = options;
   const skipped = Object.entries({ existing, expired, 'outside the prefix': outsidePrefix })
     .filter(([, count]) => count > 0)

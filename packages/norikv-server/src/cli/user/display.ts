@@ -51,7 +51,6 @@ export const userDetails = ({ name, admin, grants, tokens }: User): string =>
 export const grantNotes = (added: readonly GrantFields[], existing: readonly GrantFields[]): string[] => {
   const notes = added.flatMap((grant) => {
     const { prefix } = grant;
-    if (prefix.length === 0) return `The empty prefix allows the user to ${accessOf(grant)} every key.`;
     if (prefix.at(-1) === ASTERISK) return `${prefixText(prefix)} is not a pattern: it covers keys with a literal *.`;
     const hasInvisibleEnd = /^[\s\p{Cc}\p{Cf}]|[\s\p{Cc}\p{Cf}]$/u.test(Buffer.from(prefix).toString());
     return hasInvisibleEnd ? `${prefixText(prefix)} includes an invisible character, which keys must have too.` : [];

@@ -6,7 +6,6 @@ import { inspect } from 'node:util';
 import { nodeFileSystem } from 'nori-io';
 import { expect, onTestFinished, test } from 'vitest';
 import { keySourceOf, loadEncryptionKeys } from '../../../src/adapters/credentials/encryption-keys.js';
-import { refuseStrayKeyVariable } from '../../../src/adapters/credentials/stray-key-variable.js';
 import { encodeIdentity, identityOf } from '../../../src/adapters/storage/data-dir.js';
 import { loadNodeKeys } from '../../../src/adapters/storage/node-keys.js';
 import { commandWords } from '../../../src/config/key-source.js';
@@ -56,7 +55,7 @@ test.each([
 
 test.each([
   [{ 'encryption-key-file': '' }, '', 'is empty'],
-  [{}, 'encryption-key-file:', 'the path of a file'],
+  [{}, 'encryption-key-file:', 'is empty'],
   [{ 'encryption-key-file': 'a' }, 'encryption-key-command: b', '(n.yaml:1): set only one'],
   [{ 'encryption-key-command': 'kms decrypt | base64 -d' }, '', 'without a shell'],
   [{ 'encryption-key-command': 'cat "a' }, '', 'quote is not closed'],
@@ -82,45 +81,21 @@ test('the printed configuration hides the arguments of a command', async () => {
   expect(rows.find(([name]) => name === 'encryption-key-command')[1]).toBe('openssl (arguments hidden)');
 });
 
-test('only a variable that was meant to give a key is stray', () => {
-  const check = (name) => () => refuseStrayKeyVariable({ [`NORIKV_${name}`]: 'a' }, 'NORIKV_');
-  for (const name of [
-    'ENCRYPTION_KEYS',
-    'ENCRYPTION_KEYFILE',
-    'ENCRYPTON_KEY_FILE',
-    'DATA_ENCRYPTION_KEY_FILE',
-    'KEY_FILE',
-    'DATA_KEY_FILE',
-    'DATA_KEY',
-  ]) {
-    expect(check(name)).toThrow(name);
-  }
-  for (const name of [
-    'ENCRYPTION_KEY_FILE',
-    'BACKUP_ENCRYPTION_KEY_FILE',
-    'ENCRYPTION_KEYS_PORT',
-    'KEY_FILES',
-    'ENCRYPTION_KEY_ONCE',
-  ]) {
-    expect(check(name)).not.toThrow();
-  }
-  const naming = (text: string) => () => refuseStrayKeyVariable({ NORIKV_KEY_FILE: fileWith(text) }, 'NORIKV_');
-  expect(naming(KEY_A)).toThrow('NORIKV_KEY_FILE');
-  expect(naming('-----BEGIN PRIVATE KEY-----\n')).not.toThrow();
-});
-
-test('commands refuse a key in an unknown variable, unless a key command may read it', async () => {
+test('commands refuse an unknown or empty key variable', async () => {
   const dir = directoryWith({});
   const golden = new URL('../../backup/repository/golden/backups-2.br', import.meta.url);
   await unpackGolden(fileURLToPath(golden), `${dir}/backups`);
-  const env = { NORIKV_ENCRYPTION_KEY: KEY_B, NORIKV_BACKUP_ENCRYPTION_KEY: KEY_A };
-  const refusal = (name) => ({ code: 2, stderr: expect.stringContaining(`${name}: unknown variable`) });
-  const restore = (...args) => norikv(['restore', `${dir}/backups`, '--data-dir', `${dir}/data`, ...args], { env });
-  expect(await restore()).toMatchObject(refusal('NORIKV_BACKUP_ENCRYPTION_KEY'));
-  const withBackupKey = await restore('--encryption-key-command', 'printenv NORIKV_BACKUP_ENCRYPTION_KEY');
-  expect(withBackupKey).toMatchObject(refusal('NORIKV_ENCRYPTION_KEY'));
-  const started = launchNode(`${dir}/data`, [], env).then((node) => node.kill());
-  await expect(started).rejects.toMatchObject(refusal('NORIKV_ENCRYPTION_KEY'));
+  for (const [name, value] of [
+    ['NORIKV_BACKUP_ENCRYPTION_KEY', KEY_A],
+    ['NORIKV_BACKUP_ENCRYPTION_KEY_FILE', ''],
+    ['NORIKV_ENCRYPTION_KEY_COMMAND', ''],
+  ]) {
+    const args = ['restore', `${dir}/backups`, '--data-dir', `${dir}/data`];
+    const { code, stderr } = await norikv(args, { env: { [name]: value } });
+    expect([code, stderr.includes(name), stderr.includes(KEY_A)]).toEqual([2, true, false]);
+  }
+  const started = launchNode(`${dir}/data`, [], { NORIKV_ENCRYPTION_KEY: KEY_B }).then((node) => node.kill());
+  await expect(started).rejects.toMatchObject({ code: 2, stderr: expect.stringContaining('unknown variable') });
   expect(existsSync(`${dir}/data`)).toBe(false);
 });
 
@@ -223,23 +198,6 @@ test('a new key from a pipe needs encryption-key-once', async () => {
   await expect(start({}, dirThatNeeds())).rejects.toThrow('is a pipe');
   expect(await start({ encryptionKeyOnce: true }, dirThatNeeds())).toBe(idOf(KEY_A));
   expect(await start({}, dirThatNeeds(KEY_A))).toBe(idOf(KEY_A));
-});
-
-test.each([
-  [{}, 'encryption-key-file: ""', ['encryption-key-file (n.yaml:1) is empty']],
-  [{}, 'encryption-key-command: " "', ['encryption-key-command (n.yaml:1) is empty']],
-  [
-    { NORIKV_ENCRYPTION_KEY_FILE: '\r', NORIKV_CERTS_DIR: '' },
-    '',
-    ['NORIKV_ENCRYPTION_KEY_FILE is empty', 'without TLS'],
-  ],
-  [{ norikv_encryption_key_file: 'a', NORIKV_ENCRYPT: '1' }, '', ['"norikv_encryption_key_file"', '"NORIKV_ENCRYPT"']],
-  [{ NORIKV_CERT_DIR: 'a' }, '', ['did you mean NORIKV_CERTS_DIR']],
-  [{ NORIKV_ENCRYPTION_KEY_COMMAND: '' }, 'encryption-key-file: a', []],
-  [{ NORIKV_BACKUP_ENCRYPTION_KEY_FILE: 'a', NORIKV_CERTS_PORT: '1', NORIKV_ZONE: '' }, '', []],
-])('the near miss %j %s warns', async (env, yaml, expected) => {
-  const { warnings } = await loadConfig({ flags: { config: 'n.yaml' }, env, readText: async () => yaml });
-  expect(warnings).toEqual(expected.map((text) => expect.stringContaining(text)));
 });
 
 test('a node warns about a key of zeros, and about one on the file system of its data', async () => {

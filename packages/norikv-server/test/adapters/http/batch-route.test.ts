@@ -132,7 +132,7 @@ test.each([
   [[{ op: 'get', key: 'a' }, { op: 'get' }], /Operation 1: key or keyBase64 is required/],
   [[{ op: 'put', key: 'a' }], /value or valueBase64 is required/],
   [[{ op: 'put', key: 'a', value: { b: 1 } }], /value is {"b":1}: must be a string/],
-  [[{ op: 'put', key: 'a', value: 'b', ttl: 5 }], /unknown field 'ttl': a put may have op, key, .*ttlMs/],
+  [[{ op: 'put', key: 'a', value: 'b', ttl: 5 }], /unknown field 'ttl' of a put: allowed are op, key, .*ttlMs/],
   [[{ op: 'put', key: 'a', value: 'b', ttlMs: 0 }], /ttl_ms is '0': must be an integer from 1/],
   [[{ op: 'put', key: 'a', value: 'b', ttlMs: 5, ttl_ms: 5 }], /'ttlMs' is given twice/],
   [[{ op: 'put', key: 'a', value: 'b', ifVersion: '7' }], /if_version is '7': must be term\.index/],

@@ -139,13 +139,6 @@ test.each([
   ['PUT', 'a', { ifmatch: '"1.1"' }, 'new'],
   ['PUT', 'a', { if_none_match: '*' }, 'new'],
   ['PUT', 'a', { 'x-if-match': '"1.1"' }, 'new'],
-  ['DELETE', 'a', {}, '{"ifVersion":"1.1"}'],
-  ['DELETE', 'a', {}, '{"by": "me", "version": {"term": 1, "index": 1}}'],
-  ...['cas=1.1', 'if_verison=1.1', 'expected_version=1.1'].map((body) => ['DELETE', 'a', {}, body]),
-  ['DELETE', 'a', {}, '{"params":{"if_version":"1.1"}}'],
-  ['DELETE', 'a', {}, '1.1'],
-  ['DELETE', 'a', {}, '{"term":1,"index":1}'],
-  ['DELETE', 'a', { 'if-match': '*' }, "{'if_version': '1.1'}"],
   ...['fi-match', 'i-match', 'iff-match', 'ifnotmatch'].map((name) => ['PUT', 'a', { [name]: '*' }, 'new']),
   ['PUT', 'a', { 'if-none-match': '"*"' }, 'new'],
 ])('%s /kv/%s with %o is refused, because its condition would be ignored', async (method, path, headers, body) => {
@@ -157,22 +150,10 @@ test.each([
   expect(server.node.writes).toHaveLength(0);
 });
 
-test('a write ignores the dates of RFC 9110, and a delete an unrelated body', async () => {
-  expect((await call('PUT', { 'if-unmodified-since': new Date(0).toUTCString() })).status).toBe(200);
-  for (const body of [
-    '{}',
-    '{"reason":"if_version", "check": false, "client": {"version": "1.4"}}',
-    '{"id":1,"term":"fall","condition":"used","absent":true,"version":3}',
-    'x'.repeat(70_000),
-    // Its length is not announced.
-    new Blob(['x'.repeat(200_000)]).stream(),
-  ]) {
-    await call('PUT', { 'iframe-id': '1' });
-    expect((await fetch(`${server.url}/kv/a`, { method: 'DELETE', body, duplex: 'half' })).status).toBe(200);
-  }
-  const tag = (await call('PUT')).headers.get('etag');
-  const repeated = { method: 'DELETE', headers: { 'if-match': tag }, body: `{"version":${tag}}` };
-  expect((await fetch(`${server.url}/kv/a`, repeated)).status).toBe(200);
+test('a write ignores the headers of proxies and HTTP clients, and a delete an empty chunked body', async () => {
+  expect((await call('PUT', { 'iframe-id': '1', 'x-api-version': '2', 'x-request-id': '3' })).status).toBe(200);
+  const body = new Blob([]).stream();
+  expect((await fetch(`${server.url}/kv/a`, { method: 'DELETE', body, duplex: 'half' })).status).toBe(200);
 });
 
 test('304 has the same headers as 200', async () => {

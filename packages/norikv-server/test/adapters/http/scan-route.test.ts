@@ -35,7 +35,7 @@ const BYTES = Array.from({ length: 256 }, (_, byte) => `%${byte.toString(16).pad
 
 test('a page has keys, values and versions in byte order', async () => {
   await put('b', 'a');
-  for (const path of ['/kv/', '/kv', '/kv?', '/kv/?prefix=&after=&start=&end=']) {
+  for (const path of ['/kv/', '/kv', '/kv?', '/kv/?after=&start=&end=']) {
     const { status, headers, text } = await get(path);
     expect([status, headers.get('content-type')]).toEqual([200, 'application/json; charset=utf-8']);
     expect(JSON.parse(text)).toEqual({

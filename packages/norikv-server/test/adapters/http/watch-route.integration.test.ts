@@ -42,7 +42,7 @@ test('sends batches as events, idle progress as comments, and a late failure as 
   server = await startHttpPort();
   const injected = '\r\n\nid: x\ndata: y';
   const changes = [put(injected, Uint8Array.of(0xff))];
-  const { response, feed } = await open('?prefix=', {}, { changes, reset: true, synced: false });
+  const { response, feed } = await open('', {}, { changes, reset: true, synced: false });
   for (const cursor of ['c1', 'c1', 'c2']) feed.push({ cursor });
   await until(() => feed.taken === 4);
   feed.close(new NodeError('COMPACTED', 'Too old'));
@@ -67,18 +67,19 @@ test('sends batches as events, idle progress as comments, and a late failure as 
 
 test('GET and POST give the same query, and Last-Event-ID overrides the cursor', async () => {
   server = await startHttpPort();
-  const search = '?key=a+b&key=%FF&prefix=&initial=true&expiries=true&cursor=old&progress_interval_ms=200';
+  const search = '?key=a+b&key=%FF&prefix=p&initial=true&expiries=true&cursor=old&progress_interval_ms=200';
   const body =
-    '{"keys":["a b",{"keyBase64":"/w=="}],"prefixes":[""],"initial":true,"expiries":true,"cursor":"old","progressIntervalMs":200}';
+    '{"keys":["a b",{"keyBase64":"/w=="}],"prefixes":["p"],"initial":true,"expiries":true,"cursor":"old","progressIntervalMs":200}';
   const keys = [Uint8Array.of(97, 32, 98), Uint8Array.of(0xff)];
   const query = {
     keys,
-    prefixes: [new Uint8Array()],
+    prefixes: [Uint8Array.of(112)],
     initial: true,
     expiries: true,
     cursor: 'old',
     progressIntervalMs: 200,
   };
+  expect((await open('')).feed.query.prefixes).toEqual([new Uint8Array()]);
   expect((await open(search)).feed.query).toEqual(query);
   expect((await open('', { method: 'POST', body })).feed.query).toEqual(query);
   expect((await open(search, { headers: { 'last-event-id': 'new' } })).feed.query.cursor).toBe('new');
@@ -131,7 +132,7 @@ test('watches leave half of the connections to probes, and a disconnect frees it
 test('needs a grant, and ends when the user is removed', async () => {
   server = await startHttpPort({}, { mode: 'require' });
   const headers = { authorization: `Bearer ${server.users.add('ann', permissions(['k']))}` };
-  expect((await fetch(`${server.url}/watch?prefix=`, { headers })).status).toBe(403);
+  expect((await fetch(`${server.url}/watch`, { headers })).status).toBe(403);
   for (const path of ['increment/k', 'touch/k?persist=true']) {
     expect((await fetch(`${server.url}/${path}`, { method: 'POST', headers })).status).toBe(403);
   }

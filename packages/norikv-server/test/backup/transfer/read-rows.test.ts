@@ -97,6 +97,7 @@ describe(`properties (seed ${seed})`, () => {
     const rng = new Rng(seed);
     for (let round = 0; round < ROUNDS; round++) {
       const entries = randomEntries(rng);
+      if (entries.length === 0) continue;
       const file = await randomFile(rng, entries);
       const sizeMax = rng.pick([1, 7, 200]);
       expect(contentOf(await read(split(file, () => 1 + rng.int(sizeMax))))).toEqual(contentOf(entries));

@@ -1,0 +1,16 @@
+// Other stores select keys by pattern. Here `*` is an ordinary character.
+import { CommandFailure, EXIT, usageFailure } from './failure.js';
+
+const ADVICE = '* is not a wildcard; to select the keys that begin with TEXT, use --prefix TEXT';
+
+export const keyNotFound = (key: string): CommandFailure =>
+  new CommandFailure(
+    'NOT_FOUND',
+    `There is no key ${JSON.stringify(key)}.${key.includes('*') ? ` ${ADVICE}.` : ''}`,
+    EXIT.notFound,
+  );
+
+/** For a prefix that has matched nothing. An empty result would pass for a complete export or delete. */
+export const refuseWildcard = (prefix: string | undefined): void => {
+  if (prefix?.includes('*')) throw usageFailure(`no key has this prefix, and ${ADVICE}`);
+};

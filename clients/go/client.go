@@ -111,8 +111,6 @@ type core struct {
 	latestConflict atomic.Pointer[contention]
 	// transactCount is the number of running calls of Transact.
 	transactCount atomic.Int64
-	// warned has the kinds of warnOnce as keys.
-	warned sync.Map
 	// lifetime is the parent of locks and watches. It is cancelled with the cause errClosed.
 	lifetime    context.Context
 	endLifetime context.CancelCauseFunc
@@ -175,7 +173,7 @@ func Connect(ctx context.Context, endpoints []string, options ...Option) (*Clien
 	if err != nil {
 		return nil, err
 	}
-	security, err := resolveSecurity(&set, addresses, scheme, os.Getenv)
+	security, err := resolveSecurity(&set, addresses, scheme, os.LookupEnv)
 	if err != nil {
 		return nil, err
 	}

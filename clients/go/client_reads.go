@@ -47,8 +47,8 @@ func readsOf(results []ReadResult, isWritten func(key string) bool) (reads []cli
 
 // checkReads returns the first read of each key that precedes a put or delete through tx. A read does not count if the
 // function has since written its key through the client: its check would fail in every run, and each would apply that
-// write again.
-func (r *reruns) checkReads(writes *keyed[Operation]) []clientRead {
+// write again. lost describes the first read between two writes through tx, which has missed the earlier one.
+func (r *reruns) checkReads(writes *keyed[Operation]) (_ []clientRead, lost *Error) {
 	reads, writtenAt := r.clientRequests()
 	var checked keyed[clientRead]
 	for _, read := range reads {
@@ -56,15 +56,15 @@ func (r *reruns) checkReads(writes *keyed[Operation]) []clientRead {
 		if !isWritten || read.at > write.replacedAt {
 			continue
 		}
-		if read.at > write.changedAt {
-			r.client.warnOnce("missed", "key %s was read through the client between two writes through tx, so it "+
-				"could lose an update. Read through tx", quoted(read.key))
+		if read.at > write.changedAt && lost == nil {
+			lost = invalid("Read key %s through tx. The function read it through the client between two writes "+
+				"through tx, which would lose the first write", quoted(read.key))
 		}
 		if first, ok := checked.get(read.key); read.since >= writtenAt[read.key] && (!ok || first.at > read.at) {
 			checked.set(read.key, read)
 		}
 	}
-	return checked.list
+	return checked.list, lost
 }
 
 // clientRequests returns the reads of the current run and, if there are any, when the function's latest write of each

@@ -332,7 +332,7 @@ func TestInvalidArgumentsAreRejected(t *testing.T) {
 		put("key", nil, nil),
 		func() error { _, err := db.Delete(ctx, "key", IfVersion(Version{1 << 53, 1})); return err }(),
 		func() error { _, err := db.Update(ctx, "key", appendMark, IfAbsent()); return err }(),
-		func() error { _, err := db.Update(ctx, "key", appendMark, IfVersion(Version{})); return err }(),
+		func() error { _, err := db.Update(ctx, "key", appendMark, IfVersion(Version{1, 1})); return err }(),
 		func() error { _, err := db.Update(ctx, "key", nil); return err }(),
 		func() error { _, err := db.Get(ctx, "key", Linearizable(), Stale(0)); return err }(),
 		func() error { _, err := db.Get(ctx, "key", Stale(-1)); return err }(),

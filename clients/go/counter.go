@@ -6,18 +6,28 @@ import (
 	"time"
 )
 
-type incrementOption func(*Operation)
+type boundOption struct {
+	isMax bool
+	bound int64
+}
 
-func (o incrementOption) applyToIncrement(increment *Operation) error {
-	o(increment)
+func (o boundOption) applyToIncrement(increment *Operation) error {
+	name, target := "Min", &increment.min
+	if o.isMax {
+		name, target = "Max", &increment.max
+	}
+	if *target != nil && **target != o.bound {
+		return invalid("%s is given with both %d and %d; pass only one", name, **target, o.bound)
+	}
+	*target = &o.bound
 	return nil
 }
 
 // Min rejects an increment whose result would be below the bound.
-func Min(bound int64) IncrementOption { return incrementOption(func(o *Operation) { o.min = &bound }) }
+func Min(bound int64) IncrementOption { return boundOption{bound: bound} }
 
 // Max rejects an increment whose result would be above the bound.
-func Max(bound int64) IncrementOption { return incrementOption(func(o *Operation) { o.max = &bound }) }
+func Max(bound int64) IncrementOption { return boundOption{isMax: true, bound: bound} }
 
 // Increment returns an increment for [Txn.Then]. See [Client.Increment].
 func Increment(key string, by int64, options ...IncrementOption) Operation {

@@ -27,7 +27,7 @@ func (c *Client) DeletePrefix(ctx context.Context, prefix string, options ...Del
 	if prefix == "" && !slices.Contains(options, AllowEmptyPrefix()) {
 		return 0, invalid("The prefix is empty; to delete all keys, pass norikv.AllowEmptyPrefix()")
 	}
-	s, err := newScan(Range{Prefix: prefix}, nil)
+	s, err := newScan(Range{Prefix: prefix, All: prefix == ""}, nil)
 	if err != nil {
 		return 0, err
 	}

@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// KeepTTL makes a put or an update keep the key's expiry. A key that did not exist gets none. It excludes [TTL], and
+// KeepTTL makes a put keep the key's expiry, as an update does. A new key gets none. It excludes [TTL], and
 // [Client.Atomic] refuses it. It fails with [ErrUnimplemented] if a node is too old, or holds the feature level.
 func KeepTTL() PutOption {
 	return putOption(func(r *row) error {

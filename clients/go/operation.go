@@ -29,8 +29,10 @@ type row struct {
 	key   string
 	value []byte
 	// For writes.
-	ttlMs      uint64
-	keepsTTL   bool
+	ttlMs    uint64
+	keepsTTL bool
+	// hasTTL tells a TTL of NoExpiry from none.
+	hasTTL     bool
 	ifAbsent   bool
 	hasVersion bool
 	ifVersion  Version

@@ -28,14 +28,20 @@ func (o putOption) applyToPut(r *row) error { return o(r) }
 
 func (o putOption) applyToIncrement(increment *Operation) error { return o(&increment.row) }
 
-// TTL makes the key expire after ttl, which must be at least 1ms. With an increment, it applies only if that
-// creates the key.
+// TTL makes the key expire after ttl, which is at least 1ms, or never with [NoExpiry]. With an increment, it applies
+// only if that creates the key.
+//
+// A TTL below one second must be whole milliseconds, because a number without its unit, such as 3600000, is
+// nanoseconds.
 func TTL(ttl time.Duration) PutOption {
 	return putOption(func(r *row) error {
-		if ttl < time.Millisecond {
-			return invalid("The time to live is %v; it must be at least 1ms", ttl)
+		if ttl < time.Second && (ttl <= 0 || ttl%time.Millisecond != 0) {
+			return invalid("The time to live is %v; it must be at least 1ms, and whole milliseconds below 1s. "+
+				"Give a number its unit, as in 3600*time.Second", ttl)
 		}
-		r.ttlMs = uint64(ttl.Milliseconds())
+		if r.hasTTL, r.ttlMs = true, 0; ttl != NoExpiry {
+			r.ttlMs = uint64(ttl.Milliseconds())
+		}
 		return nil
 	})
 }
@@ -53,7 +59,7 @@ type VersionOption struct{ version Version }
 
 // IfVersion writes or deletes only if the key has this version. Otherwise the call fails with [ErrVersionMismatch].
 //
-// An absent key has no version, so the zero Version never matches. [Client.Update] also handles absent keys.
+// An absent key has no version, and the zero Version is an [ErrInvalidArgument]. [Client.Update] handles absent keys.
 func IfVersion(version Version) VersionOption { return VersionOption{version} }
 
 func (o VersionOption) applyToPut(r *row) error {

@@ -45,7 +45,6 @@ func pageIn(ctx context.Context, source scanSource, keys Range, cursor string, o
 	if err != nil {
 		return Page{}, err
 	}
-	warnOfRange(source, "Page", keys)
 	if cursor = strings.TrimSpace(cursor); cursor != "" {
 		// Anyone can forge a cursor, so it may only narrow the range.
 		switch key := keys.keyOf(cursor); {

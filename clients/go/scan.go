@@ -3,6 +3,7 @@ package norikv
 import (
 	"context"
 	"iter"
+	"strings"
 	"sync/atomic"
 
 	"github.com/norikv/norikv/clients/go/norikvpb"
@@ -17,7 +18,8 @@ const (
 	pageDeletes = 256
 )
 
-// Range selects the keys of a scan or count. The zero value selects all keys.
+// Range selects the keys of a scan or count. It needs a Prefix, a bound or All, so that a prefix that is
+// empty by mistake does not select all keys. A bound is a whole key, which starts with the prefix.
 type Range struct {
 	// Prefix limits the scan to keys with this prefix.
 	Prefix string
@@ -29,6 +31,43 @@ type Range struct {
 	Limit int
 	// Reverse scans in descending order.
 	Reverse bool
+	// All selects all keys within the bounds, if there are any. It excludes Prefix.
+	All bool
+}
+
+func (r Range) check() error {
+	lacksPrefix := func(name, bound string) error {
+		return invalid("%s %s lacks the prefix %s. A bound is a whole key: put the prefix before it",
+			name, quoted(bound), quoted(r.Prefix))
+	}
+	switch longest := max(len(r.Prefix), len(r.Start), len(r.End)); {
+	case r.Limit < 0:
+		return invalid("The limit is %d; it must be positive, or 0 for none", r.Limit)
+	case longest > keyBytesMax:
+		return invalid("A bound has %d bytes; the limit is %d", longest, keyBytesMax)
+	case longest == 0 && !r.All:
+		return invalid("The range has an empty prefix and no bound. To select all keys, set All")
+	case r.All && r.Prefix != "":
+		return invalid("All and Prefix are mutually exclusive")
+	case r.Start != "" && !strings.HasPrefix(r.Start, r.Prefix):
+		return lacksPrefix("Start", r.Start)
+	case r.End != "" && !strings.HasPrefix(r.End, r.Prefix) && r.End != successorOf(r.Prefix):
+		return lacksPrefix("End", r.End)
+	case r.End != "" && r.Start > r.End:
+		return invalid("Start %s is above End %s, which selects no key. The lower bound is Start, also with Reverse",
+			quoted(r.Start), quoted(r.End))
+	}
+	return nil
+}
+
+// successorOf returns the first key after all those with the prefix, or "" if there is none.
+func successorOf(prefix string) string {
+	for at := len(prefix) - 1; at >= 0; at-- {
+		if prefix[at] != 0xff {
+			return prefix[:at] + string([]byte{prefix[at] + 1})
+		}
+	}
+	return ""
 }
 
 // Scan iterates over keys in byte order, fetching one page at a time. It reads at one instant only with [InSnapshot].
@@ -66,15 +105,12 @@ type pageFunc func(*norikvpb.ScanResponse) bool
 // scanSource is a Client, a Snapshot or a Tx.
 type scanSource interface {
 	runScan(context.Context, *scan, pageFunc) error
-	// identify returns the client, and the name of the type for messages.
-	identify() (*core, string)
 }
 
 func scanIn(ctx context.Context, source scanSource, keys Range, options []ReadOption) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
 		s, err := newScan(keys, options)
 		if err == nil {
-			warnOfRange(source, "Scan", keys)
 			err = source.runScan(ctx, s, s.eachEntry(yield))
 		}
 		if err != nil {
@@ -88,7 +124,6 @@ func countIn(ctx context.Context, source scanSource, keys Range, options []ReadO
 	if err != nil {
 		return 0, err
 	}
-	warnOfRange(source, "Count", keys)
 	s.request.CountOnly, s.request.KeysOnly, s.request.WithExpiry = true, false, false
 	var count int64
 	err = source.runScan(ctx, s, func(page *norikvpb.ScanResponse) bool {
@@ -187,13 +222,8 @@ func newScan(r Range, options []ReadOption) (*scan, error) {
 	if err := read.applyReadOptions(options); err != nil {
 		return nil, err
 	}
-	if r.Limit < 0 {
-		return nil, invalid("The limit is %d; it must be positive, or 0 for none", r.Limit)
-	}
-	for _, bound := range []string{r.Prefix, r.Start, r.End} {
-		if len(bound) > keyBytesMax {
-			return nil, invalid("A bound has %d bytes; the limit is %d", len(bound), keyBytesMax)
-		}
+	if err := r.check(); err != nil {
+		return nil, err
 	}
 	request := &norikvpb.ScanRequest{
 		Prefix:         []byte(r.Prefix),

@@ -20,13 +20,16 @@ type security struct {
 	staysOnGRPC bool
 }
 
+// lookupEnv is os.LookupEnv, which tells an empty variable from an unset one.
+type lookupEnv func(name string) (string, bool)
+
 // resolveSecurity checks the options against the endpoints and the environment. It dials nothing.
-func resolveSecurity(s *settings, addresses []string, scheme string, getenv func(string) string) (*security, error) {
-	trust, err := resolveTrust(s, scheme, getenv)
+func resolveSecurity(s *settings, addresses []string, scheme string, lookup lookupEnv) (*security, error) {
+	trust, err := resolveTrust(s, scheme, lookup)
 	if err != nil {
 		return nil, err
 	}
-	token, err := resolveToken(s, getenv)
+	token, err := resolveToken(s, lookup)
 	if err != nil {
 		return nil, err
 	}

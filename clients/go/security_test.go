@@ -92,7 +92,10 @@ func resolve(endpoint string, variables map[string]string, options ...Option) (*
 	if err != nil {
 		return nil, err
 	}
-	return resolveSecurity(&set, addresses, scheme, func(name string) string { return variables[name] })
+	return resolveSecurity(&set, addresses, scheme, func(name string) (string, bool) {
+		value, isSet := variables[name]
+		return value, isSet
+	})
 }
 
 func asSaved(text string) [][]byte {
@@ -133,6 +136,7 @@ func TestUnusableVariablesAreNamedWithoutTheToken(t *testing.T) {
 	for text, variables := range map[string]map[string]string{
 		"is not a token": {"NORIKV_TOKEN": "Bearer " + testToken},
 		"is empty":       {"NORIKV_TOKEN": "\r\n"},
+		"DIR is empty":   {"NORIKV_CERTS_DIR": ""},
 		"both set":       {"NORIKV_TOKEN": testToken, "NORIKV_TOKEN_FILE": "token"},
 		"not a path":     {"NORIKV_TOKEN_FILE": testToken},
 		"cannot be read": {"NORIKV_CERTS_DIR": t.TempDir()},

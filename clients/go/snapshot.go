@@ -57,6 +57,9 @@ func (c *Client) Snapshot(ctx context.Context) (*Snapshot, error) { return c.sna
 // SnapshotPrefix is like [Client.Snapshot], for the keys with a prefix. Other reads fail with [ErrInvalidArgument].
 // With a whole hash tag in the prefix, the snapshot needs only that tag's Raft group.
 func (c *Client) SnapshotPrefix(ctx context.Context, prefix string) (*Snapshot, error) {
+	if prefix == "" {
+		return nil, invalid("The prefix is empty; for a snapshot of all keys, call Snapshot")
+	}
 	if len(prefix) > keyBytesMax {
 		return nil, invalid("The prefix has %d bytes; the limit is %d", len(prefix), keyBytesMax)
 	}

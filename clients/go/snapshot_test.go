@@ -20,7 +20,7 @@ const (
 func (w *network) startSnapshotScan(ctx context.Context, tokens <-chan bool) <-chan error {
 	db := w.connect()
 	result := start(func() error {
-		for _, err := range db.Scan(ctx, Range{}, InSnapshot()) {
+		for _, err := range db.Scan(ctx, Range{All: true}, InSnapshot()) {
 			if err != nil || !<-tokens {
 				return err
 			}
@@ -105,7 +105,7 @@ func TestInSnapshotIsRefusedWhereItWouldHaveNoEffect(t *testing.T) {
 		db := w.connect()
 		_, err := db.GetMany(w.Context(), []string{"a", "b"}, InSnapshot())
 		wantCode(w.T, err, ErrInvalidArgument)
-		_, err = db.Count(w.Context(), Range{}, InSnapshot(), Stale(0))
+		_, err = db.Count(w.Context(), Range{All: true}, InSnapshot(), Stale(0))
 		wantCode(w.T, err, ErrInvalidArgument)
 	})
 }

@@ -36,7 +36,7 @@ func WithCA(pem []byte) Option {
 
 // WithServerName connects with TLS, and sets the name that the nodes' certificates must contain. By default, that is
 // the host of each endpoint.
-func WithServerName(name string) Option { return func(s *settings) { s.tls.serverName = name } }
+func WithServerName(name string) Option { return func(s *settings) { s.tls.serverName = &name } }
 
 // WithoutTLS connects in plaintext even if NORIKV_CERTS_DIR is set.
 func WithoutTLS() Option { return func(s *settings) { s.tls.off = true } }
@@ -45,7 +45,7 @@ type tlsSettings struct {
 	off        bool
 	config     *tls.Config
 	caFile, ca *string
-	serverName string
+	serverName *string
 }
 
 // trust holds the CAs and the name against which a client verifies nodes.
@@ -60,24 +60,31 @@ type trust struct {
 }
 
 // resolveTrust returns nil for plaintext. Options and the endpoints' scheme take precedence over the environment.
-func resolveTrust(s *settings, scheme string, getenv func(string) string) (*trust, error) {
+func resolveTrust(s *settings, scheme string, lookup lookupEnv) (*trust, error) {
 	set := s.tls
-	on := set.config != nil || set.caFile != nil || set.ca != nil || set.serverName != ""
-	directory := getenv("NORIKV_CERTS_DIR")
+	on := set.config != nil || set.caFile != nil || set.ca != nil || set.serverName != nil
+	directory, hasDirectory := lookup("NORIKV_CERTS_DIR")
 	switch {
+	case set.serverName != nil && *set.serverName == "":
+		return nil, invalid("The argument of WithServerName is empty; to verify the host of each endpoint, omit it")
 	case on && set.off:
 		return nil, invalid("WithoutTLS contradicts another TLS option; remove one of them")
 	case on && scheme == "http", set.off && scheme == "https":
 		return nil, invalid("The TLS options contradict the %s:// endpoints; remove one of them", scheme)
-	case set.off, scheme == "http", !on && scheme == "" && directory == "":
+	case set.off, scheme == "http", !on && scheme == "" && !hasDirectory:
 		return nil, nil
+	case !on && scheme == "" && directory == "":
+		return nil, invalid("NORIKV_CERTS_DIR is empty. Set it to the directory with the cluster's ca.crt, " +
+			"or unset it for plaintext")
 	}
 	t := &trust{
 		config:   cmp.Or(set.config.Clone(), &tls.Config{}),
 		source:   "the system's trust store",
 		explicit: on || scheme == "https",
 	}
-	t.config.ServerName = cmp.Or(set.serverName, t.config.ServerName)
+	if set.serverName != nil {
+		t.config.ServerName = *set.serverName
+	}
 	var err error
 	switch {
 	case set.ca != nil:

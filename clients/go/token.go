@@ -22,6 +22,10 @@ func WithToken(token string) Option {
 // WithTokenFunc authenticates with tokens that can change. The client calls fetch for each new stream, possibly from
 // several goroutines at once, and once more after a node has rejected the token. Closing the client cancels ctx.
 func WithTokenFunc(fetch func(ctx context.Context) (string, error)) Option {
+	if fetch == nil {
+		// Connect refuses a nil option.
+		return nil
+	}
 	return func(s *settings) { s.token, s.tokenFunc = nil, fetch }
 }
 
@@ -34,8 +38,9 @@ type tokenSource struct {
 }
 
 // resolveToken returns nil if there is no token. Options take precedence over the environment.
-func resolveToken(s *settings, getenv func(string) string) (*tokenSource, error) {
-	text, path := getenv("NORIKV_TOKEN"), getenv("NORIKV_TOKEN_FILE")
+func resolveToken(s *settings, lookup lookupEnv) (*tokenSource, error) {
+	text, _ := lookup("NORIKV_TOKEN")
+	path, _ := lookup("NORIKV_TOKEN_FILE")
 	switch {
 	case s.tokenFunc != nil:
 		return callbackToken(s.tokenFunc), nil

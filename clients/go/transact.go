@@ -1,6 +1,7 @@
 package norikv
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,7 +39,8 @@ type contention struct {
 // [Tx.Context]. It commits at most once, and repeats nothing after [ErrOutcomeUnknown]. A commit has up to 1,000 keys
 // read, pages scanned, checks and writes in all.
 //
-// Read through tx: a read through the client is protected only if work then puts or deletes that key.
+// Read through tx: a read through the client is protected only if work then puts or deletes that key. One
+// between two writes of its key through tx would lose an update, and is an [ErrInvalidArgument].
 //
 // Write through tx. If work changes what it has read through the client instead, each run applies that write again and
 // conflicts with it, so the second such conflict is an [ErrInvalidArgument].
@@ -225,7 +227,7 @@ type Tx struct {
 	touched []string
 	// isWrittenSinceCheck has the checked keys, and whether a put, delete or increment follows the latest check.
 	isWrittenSinceCheck map[string]bool
-	// rejection is the first check or increment that has failed against the function's own writes.
+	// rejection is the first check or increment that has failed against the function's own writes, or a lost update.
 	rejection *Error
 	// isInFailedRead reports whether the request that has failed the run asked for a key.
 	isInFailedRead func(key string) bool
@@ -320,17 +322,18 @@ func (tx *Tx) reportReads() {
 }
 
 func (tx *Tx) commit() ([]WriteResult, error) {
-	keys := len(tx.reads.list) + len(tx.checks) + len(tx.touched)
-	room := txnOperationsMax - keys - len(tx.pages) - len(tx.writes.list)
-	if room < 0 {
-		return nil, invalid("The transaction has %d keys read or checked, %d pages scanned and %d writes; the limit "+
-			"is %d in all. %s", keys, len(tx.pages), len(tx.writes.list), txnOperationsMax, tx.runs.outcome())
-	}
+	throughClient, lost := tx.runs.checkReads(&tx.writes)
+	tx.rejection = cmp.Or(tx.rejection, lost)
 	var added []Check
-	for _, read := range tx.runs.checkReads(&tx.writes) {
+	for _, read := range throughClient {
 		if seen, ok := tx.reads.get(read.key); !ok || seen.Version != read.version {
 			added = append(added, read.check())
 		}
+	}
+	keys := len(tx.reads.list) + len(added) + len(tx.checks) + len(tx.touched)
+	if keys+len(tx.pages)+len(tx.writes.list) > txnOperationsMax {
+		return nil, invalid("The transaction has %d keys read or checked, %d pages scanned and %d writes; the limit "+
+			"is %d in all. %s", keys, len(tx.pages), len(tx.writes.list), txnOperationsMax, tx.runs.outcome())
 	}
 	if tx.rejection != nil {
 		if _, err := tx.submit(added, nil); err != nil {
@@ -338,28 +341,7 @@ func (tx *Tx) commit() ([]WriteResult, error) {
 		}
 		return nil, &Error{Code: tx.rejection.Code, Message: tx.rejection.Message + ". " + tx.runs.outcome()}
 	}
-	written, err := tx.commitWith(added, room)
-	if len(added) > 0 && room > 0 && errors.Is(err, ErrInvalidArgument) {
-		// The added checks may have made the request too large.
-		return tx.commitWith(added, 0)
-	}
-	return written, err
-}
-
-// commitWith gives the checks of the client's reads that exceed room a request of their own, just before the commit.
-func (tx *Tx) commitWith(added []Check, room int) ([]WriteResult, error) {
-	if len(added) <= room {
-		return tx.submit(added, tx.writes.list)
-	}
-	if _, err := tx.request(tx.client.Txn(tx.ctx).If(added[room:]...), len(added)); err != nil {
-		return nil, err
-	}
-	written, err := tx.submit(added[:room], tx.writes.list)
-	if err == nil {
-		tx.client.warnOnce("limit", "a commit had no room to check key %s, which its function read through the "+
-			"client, so it could lose an update. Read through tx, and write fewer keys at once", quoted(added[room].key))
-	}
-	return written, err
+	return tx.submit(added, tx.writes.list)
 }
 
 func (tx *Tx) submit(added []Check, writes []Operation) ([]WriteResult, error) {
@@ -381,18 +363,14 @@ func (tx *Tx) submit(added []Check, writes []Operation) ([]WriteResult, error) {
 	for _, page := range tx.pages {
 		txn.request.Unchanged = append(txn.request.Unchanged, page.covered)
 	}
-	return tx.request(txn, len(tx.reads.list)+len(added))
-}
-
-// request sends txn, whose first readCount checks stem from reads.
-func (tx *Tx) request(txn *Txn, readCount int) ([]WriteResult, error) {
 	result, err := txn.Commit()
 	if err != nil || result.Succeeded {
 		return result.Writes, err
 	}
-	return nil, tx.explain(txn, result.Failure, readCount)
+	return nil, tx.explain(txn, result.Failure, len(tx.reads.list)+len(added))
 }
 
+// explain describes the rejection of txn, whose first readCount checks stem from reads.
 func (tx *Tx) explain(txn *Txn, failure TxnFailure, readCount int) error {
 	code, format := ErrVersionMismatch, "The check of key %s does not hold. %s"
 	switch own := failure.Index - readCount; {

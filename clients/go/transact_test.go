@@ -46,9 +46,9 @@ func (w *network) failNext(code norikvpb.ErrorCode) {
 
 func TestARerunDecodesAScannedEntryWithoutTheAbortedRunsData(t *testing.T) {
 	for _, first := range []func(*Tx) Entry{
-		func(tx *Tx) Entry { return must(tx.Page(Range{}, "")).Entries[0] },
+		func(tx *Tx) Entry { return must(tx.Page(Range{All: true}, "")).Entries[0] },
 		func(tx *Tx) (entry Entry) {
-			for entry = range tx.Scan(Range{}) {
+			for entry = range tx.Scan(Range{All: true}) {
 			}
 			return entry
 		},
@@ -181,10 +181,10 @@ func TestAnIgnoredInvalidReadOrWriteFailsTheTransaction(t *testing.T) {
 			func(tx *Tx) { tx.Increment("a", 1); tx.GetMany([]string{"a"}) },
 			func(tx *Tx) { tx.Put("a", []byte("{")); tx.GetJSON("a", new(any)) },
 			func(tx *Tx) { tx.Count(Range{Limit: -1}) },
-			func(tx *Tx) { tx.Page(Range{}, "damaged") },
+			func(tx *Tx) { tx.Page(Range{All: true}, "damaged") },
 			func(tx *Tx) {
 				tx.Increment("a", 1)
-				for range tx.Scan(Range{}) {
+				for range tx.Scan(Range{All: true}) {
 				}
 			},
 		} {
@@ -248,7 +248,7 @@ func TestTransactReturnsOnlyTheResultOfACommittedRun(t *testing.T) {
 		w.serveTxn(openAndGetA, foundA)
 		w.failNext(conflict)
 		wantCode(w.T, <-result, ErrConflict)
-		_, err := Transact(w.Context(), db, func(tx *Tx) (any, error) { return tx.Scan(Range{}), tx.Delete("b") })
+		_, err := Transact(w.Context(), db, func(tx *Tx) (any, error) { return tx.Scan(Range{All: true}), tx.Delete("b") })
 		wantCode(w.T, err, ErrInvalidArgument)
 		w.wantNoFrames(time.Second)
 	})
@@ -283,6 +283,7 @@ func TestScansOverBufferedWritesAgreeWithASortedMap(t *testing.T) {
 			}
 		}
 		keys := Range{Start: anyKey(), End: anyKey() + "~", Limit: random.IntN(6), Reverse: round%2 == 0}
+		keys.Start = min(keys.Start, keys.End)
 		inOrder := func(entries map[string]string) []string {
 			sorted := slices.DeleteFunc(slices.Sorted(maps.Keys(entries)), func(key string) bool {
 				return key < keys.Start || key >= keys.End

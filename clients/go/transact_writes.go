@@ -43,7 +43,7 @@ func (tx *Tx) Check(check Check) error {
 
 // judge decides a check that depends on the function's own write. The nodes see only the state before all writes.
 func (tx *Tx) judge(check Check) {
-	write, isWritten := tx.writes.get(check.key)
+	write, _ := tx.writes.get(check.key)
 	followsOwnWrite := tx.isWrittenSinceCheck[check.key]
 	if tx.isWrittenSinceCheck == nil {
 		tx.isWrittenSinceCheck = map[string]bool{}
@@ -58,10 +58,6 @@ func (tx *Tx) judge(check Check) {
 		// The call reports the first condition that fails.
 	case !followsOwnWrite:
 		tx.checks = append(tx.checks, check)
-		if isWritten && write.row.kind != kindTouch {
-			tx.client.warnOnce("check", "Tx.Check of key %s follows a write of it, but sees the stored state. Check "+
-				"before you write, or read the key with Tx.Get", quoted(check.key))
-		}
 	case check.kind != holding:
 		message := fmt.Sprintf("The check of key %s does not hold after the transaction's own write", quoted(check.key))
 		tx.rejection = &Error{Code: ErrVersionMismatch, Message: message}

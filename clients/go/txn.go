@@ -25,7 +25,7 @@ type Check struct {
 	version Version
 }
 
-// HasVersion holds if the key has this version. An absent key has no version, so the zero Version never matches.
+// HasVersion holds if the key has this version. The zero Version is an [ErrInvalidArgument]: use [Absent].
 func HasVersion(key string, version Version) Check {
 	return Check{norikvpb.TxnCheck_KIND_VERSION, key, version}
 }
@@ -39,6 +39,9 @@ func Present(key string) Check { return Check{kind: norikvpb.TxnCheck_KIND_PRESE
 func (c Check) validate() error {
 	if c.kind == 0 {
 		return invalid("It is empty; create it with norikv.HasVersion, norikv.Absent or norikv.Present")
+	}
+	if c.kind != norikvpb.TxnCheck_KIND_VERSION {
+		return checkKey(c.key)
 	}
 	return cmp.Or(checkKey(c.key), c.version.check())
 }

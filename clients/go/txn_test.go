@@ -181,7 +181,7 @@ func TestInvalidOrEmptyTxnSendsNothing(t *testing.T) {
 			"read 0: The key is empty":  txn().Get(""),
 			"write 0: It is empty":      txn().Then(Operation{}),
 			"to Txn.If":                 txn().Then(Put("a", nil, IfAbsent())),
-			"not apply to an increment": txn().Then(Increment("a", 1, IfVersion(Version{}))),
+			"not apply to an increment": txn().Then(Increment("a", 1, IfVersion(Version{1, 1}))),
 			"above Max":                 txn().Then(Increment("a", 1, Min(2), Max(1))),
 			"at least 1ms":              txn().Then(Touch("a", 0)),
 			"the limit is 1000":         txn().Get(slices.Repeat([]string{"a"}, txnOperationsMax)...).If(Absent("a")),
@@ -206,7 +206,7 @@ func TestOldNodeGetsNoTxnUntilItIsUpgraded(t *testing.T) {
 		wantCode(w.T, err, ErrUnimplemented)
 		wantCode(w.T, (<-w.watch(w.Context(), db, anyKey)).err, ErrUnimplemented)
 		result := start(func() (err error) {
-			for _, err = range db.Scan(w.Context(), Range{}, IncludeExpiry()) {
+			for _, err = range db.Scan(w.Context(), Range{All: true}, IncludeExpiry()) {
 			}
 			return err
 		})

@@ -31,8 +31,8 @@ var (
 //
 // If change returns an error, Update writes nothing and returns that error unchanged. A nil value is an
 // [ErrInvalidArgument]; return []byte{} for an empty one. The options are [TTL], [KeepTTL] and [MaxAttempts].
-// Without one of the first two, the key no longer expires. current has the key's expiry, but the returned entry
-// does not.
+// The key keeps its expiry, unless TTL replaces it, or removes it with [NoExpiry]. current has the key's expiry, but
+// the returned entry does not.
 //
 // After [KeepKey], Update returns current. After [DeleteKey], it returns the zero Entry.
 func (c *Client) Update(
@@ -48,7 +48,8 @@ func (c *Client) Update(
 			return Entry{}, err
 		}
 	}
-	switch template := Put(key, nil, putOptions...); {
+	template := Put(key, nil, putOptions...)
+	switch {
 	case template.err != nil:
 		return Entry{}, template.err
 	case template.row.hasCondition():
@@ -84,12 +85,11 @@ func (c *Client) Update(
 			return Entry{}, invalid("The function of Update returned nil. %s. Return []byte{} for an empty value, "+
 				"or norikv.KeepKey or norikv.DeleteKey as the error", runs.outcome())
 		default:
-			condition := IfAbsent()
-			if found {
-				condition = IfVersion(current.Version)
-			}
+			put := Put(key, value, putOptions...)
+			put.row.ifAbsent, put.row.hasVersion, put.row.ifVersion = !found, found, current.Version
+			put.row.keepsTTL = found && !template.row.hasTTL
 			stored = Entry{Key: key, Value: value}
-			stored.Version, err = c.Put(ctx, key, value, append([]PutOption{condition}, putOptions...)...)
+			stored.Version, err = c.put(ctx, put)
 		}
 		if err == nil {
 			return stored, nil

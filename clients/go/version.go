@@ -21,6 +21,10 @@ func versionOf(v *norikvpb.Version) Version { return Version{v.GetTerm(), v.GetI
 
 // check rejects a version that no node can have returned.
 func (v Version) check() error {
+	if v == (Version{}) {
+		return invalid("The version is zero, so nothing was sent. For a key that does not exist, use IfAbsent, " +
+			"Absent or Update")
+	}
 	if max(v.Term, v.Index) >= 1<<versionBits {
 		return invalid("The version %v is out of range; pass one that a read or write has returned", v)
 	}

@@ -21,7 +21,7 @@ const (
 
 // WatchRequest selects the changes of a watch.
 type WatchRequest struct {
-	// Keys and Prefixes have 1 to 1,024 elements in all. They may overlap. The empty prefix matches all keys.
+	// Keys and Prefixes have 1 to 1,024 elements in all, unless All is set. They may overlap, and none may be empty.
 	Keys, Prefixes []string
 	// Initial delivers the existing keys first, as puts. It is ignored if Cursor is set.
 	Initial bool
@@ -32,6 +32,8 @@ type WatchRequest struct {
 	// Expiries also delivers a [ChangeExpire] for each key that expires. The watch fails with [ErrUnimplemented] if a
 	// node is too old, or holds the feature level.
 	Expiries bool
+	// All selects all keys. It excludes Keys and Prefixes.
+	All bool
 }
 
 // WatchBatch is one step of a watch. The caller may keep and modify it.
@@ -103,8 +105,8 @@ func (c *Client) Watch(ctx context.Context, request WatchRequest) iter.Seq2[Watc
 }
 
 func (r WatchRequest) encode() (*norikvpb.WatchRequest, error) {
-	if count := len(r.Keys) + len(r.Prefixes); count == 0 || count > watchRangesMax {
-		return nil, invalid("The watch has %d keys and prefixes; it needs 1 to %d. The empty prefix matches all keys",
+	if count := len(r.Keys) + len(r.Prefixes); (count == 0) != r.All || count > watchRangesMax {
+		return nil, invalid("The watch has %d keys and prefixes; it needs either 1 to %d, or All for all keys",
 			count, watchRangesMax)
 	}
 	interval := cmp.Or(r.ProgressInterval, progressDefault)
@@ -132,7 +134,13 @@ func (r WatchRequest) encode() (*norikvpb.WatchRequest, error) {
 		}
 		message.Keys = append(message.Keys, bytesOf(key))
 	}
+	if r.All {
+		message.Prefixes = [][]byte{{}}
+	}
 	for _, prefix := range r.Prefixes {
+		if prefix == "" {
+			return nil, invalid("A prefix is empty; to watch all keys, set All instead")
+		}
 		if len(prefix) > keyBytesMax {
 			return nil, invalid("A prefix has %d bytes; the limit is %d", len(prefix), keyBytesMax)
 		}

@@ -17,7 +17,7 @@ import (
 	"github.com/norikv/norikv/clients/go/norikvpb"
 )
 
-var anyKey = WatchRequest{Prefixes: []string{""}}
+var anyKey = WatchRequest{All: true}
 
 type watchStep struct {
 	WatchBatch

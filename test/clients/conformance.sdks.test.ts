@@ -152,7 +152,7 @@ describe.concurrent.each(LAYOUTS)('one node with %s', (layout, flags) => {
   if (flags.length === 0 && !IS_LONG) return;
 
   // The layouts share the drivers. These tests concern only the SDK, and cannot run twice in one process: they name their
-  // clients, or expect warnings that a process logs once.
+  // clients or locks.
   const isFirstLayout = layout === LAYOUTS[0][0];
   if (isFirstLayout) {
     testEach(

@@ -70,7 +70,8 @@ export class Driver {
     variables: NodeJS.ProcessEnv = {},
   ) {
     const [program, ...args] = command;
-    const env = { ...process.env, NORIKV_CERTS_DIR: '', NORIKV_TOKEN: '', NORIKV_TOKEN_FILE: '', ...variables };
+    const unset = { NORIKV_CERTS_DIR: undefined, NORIKV_TOKEN: undefined, NORIKV_TOKEN_FILE: undefined };
+    const env = { ...process.env, ...unset, ...variables };
     this.#process = spawn(program!, [...args, ...addresses], { cwd, env, stdio: ['pipe', 'pipe', 'pipe'] });
     this.#process.stdin!.on('error', () => {});
     this.#process.stderr!.on('data', (chunk) => {

@@ -34,7 +34,7 @@ const counter = ({ by = '1', min, max, ...rest }) => ({ ...rest, by: int64(by), 
 const toCheck = ({ key, version, ...rest }) => ({
   ...rest,
   key: bytes(key),
-  version: version && parseVersion(version),
+  ...(version === undefined ? {} : { version: parseVersion(version) }),
 });
 const toWrite = (write) => {
   if (write.type === 'increment') return counter(withBytes(write));
@@ -216,7 +216,9 @@ const operations = {
   },
   async watchOpen({ name, keys, prefixes, ...options }, db) {
     try {
-      watches.set(name, { feed: db.watch({ ...options, keys: keys?.map(bytes), prefixes: prefixes?.map(bytes) }) });
+      if (keys !== undefined) options.keys = keys.map(bytes);
+      if (prefixes !== undefined) options.prefixes = prefixes.map(bytes);
+      watches.set(name, { feed: db.watch(options) });
     } catch (error) {
       watches.set(name, { error });
     }

@@ -26,7 +26,7 @@ type request struct {
 	Keys        [][]byte  `json:"keys"`
 	Value       []byte    `json:"value"`
 	TTLMs       *float64  `json:"ttlMs"`
-	KeepTTL     bool      `json:"keepTtl"`
+	KeepTTL     *bool     `json:"keepTtl"`
 	IfAbsent    bool      `json:"ifAbsent"`
 	IfVersion   *string   `json:"ifVersion"`
 	Consistency string    `json:"consistency"`
@@ -86,7 +86,7 @@ type request struct {
 	TLS                  *bool    `json:"tls"`
 	CAFile               *string  `json:"caFile"`
 	CAPem                *string  `json:"caPem"`
-	ServerName           string   `json:"serverName"`
+	ServerName           *string  `json:"serverName"`
 	Token                *string  `json:"token"`
 	Callback             bool     `json:"callback"`
 	Lazy                 bool     `json:"lazy"`
@@ -143,8 +143,10 @@ func (r request) forPut() ([]norikv.PutOption, error) {
 		}
 		options = append(options, norikv.TTL(ttl))
 	}
-	if r.KeepTTL {
+	if r.KeepTTL != nil && *r.KeepTTL {
 		options = append(options, norikv.KeepTTL())
+	} else if r.KeepTTL != nil && r.TTLMs == nil {
+		options = append(options, norikv.TTL(norikv.NoExpiry))
 	}
 	if r.IfAbsent {
 		options = append(options, norikv.IfAbsent())
@@ -242,14 +244,17 @@ func (r request) forScan() []norikv.ReadOption {
 
 func (r request) keyRange() norikv.Range {
 	return norikv.Range{Prefix: string(r.Prefix), Start: string(r.Start), End: string(r.End),
-		Limit: r.Limit, Reverse: r.Reverse}
+		Limit: r.Limit, Reverse: r.Reverse, All: r.Prefix == nil}
 }
 
 // By name: each client, what its token callback returns, and the function that cancels a call.
 var clients, tokens, cancels sync.Map
 
 func (r request) forConnect() []norikv.Option {
-	options := []norikv.Option{norikv.WithServerName(r.ServerName)}
+	var options []norikv.Option
+	if r.ServerName != nil {
+		options = append(options, norikv.WithServerName(*r.ServerName))
+	}
 	if r.TLS != nil && *r.TLS {
 		options = append(options, norikv.WithTLS(nil))
 	} else if r.TLS != nil {

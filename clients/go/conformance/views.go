@@ -46,7 +46,7 @@ func (r request) outside(inner request, isDetached bool) error {
 
 func snapshot(ctx context.Context, db *norikv.Client, r request) (response, error) {
 	open := db.Snapshot
-	if len(r.Prefix) > 0 {
+	if r.Prefix != nil {
 		open = func(ctx context.Context) (*norikv.Snapshot, error) { return db.SnapshotPrefix(ctx, string(r.Prefix)) }
 	}
 	s, err := open(ctx)

@@ -25,6 +25,7 @@ func openWatch(db *norikv.Client, r request) *watch {
 	selection := norikv.WatchRequest{
 		Keys: stringsOf(r.Keys), Prefixes: stringsOf(r.Prefixes), Initial: r.Initial, Cursor: r.Cursor,
 		ProgressInterval: time.Duration(r.ProgressIntervalMs) * time.Millisecond, Expiries: r.Expiries,
+		All: r.Keys == nil && r.Prefixes == nil,
 	}
 	go func() {
 		defer close(w.batches)

@@ -18,7 +18,8 @@ final class AllTests {
   private static final Logger LIBRARY_LOG = Logger.getLogger("io");
   private static final List<Class<?>> CLASSES = List.of(RetryTest.class, FailoverTest.class, RoutingTest.class,
       WorkersTest.class, CallerTest.class, ClassPathTest.class, TxnTest.class, WatchTest.class, LockTest.class,
-      ViewTest.class, TransactTest.class, ScanOverlayTest.class, SocketCarrierTest.class, UpgradeTest.class);
+      ViewTest.class, TransactTest.class, ScanOverlayTest.class, SocketCarrierTest.class, UpgradeTest.class,
+      RefusalTest.class);
 
   private AllTests() {}
 

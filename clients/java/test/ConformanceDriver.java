@@ -92,7 +92,7 @@ final class ConformanceDriver {
       long count = found.map(entry -> Long.parseLong(entry.value())).orElse(0L);
       return Long.toString(count + 1).getBytes(StandardCharsets.UTF_8);
     });
-    if (isSet(request, "keepTtl")) update = update.keepTtl();
+    if (request.has("keepTtl")) update = isSet(request, "keepTtl") ? update.keepTtl() : update.persist();
     return request.has("ttlMs") ? update.ttl(Duration.ofMillis(request.get("ttlMs").getAsLong())) : update;
   }
 

@@ -180,7 +180,7 @@ final class CoordinationRequests {
   private void openWatch(NoriClient db) {
     WATCH_ERRORS.remove(text("name"));
     try {
-      Watch watch = db.watch();
+      Watch watch = has("keys") || has("prefixes") ? db.watch() : db.watch().allKeys();
       for (JsonElement key : list("keys")) watch = watch.key(ConformanceDriver.bytes(key));
       for (JsonElement prefix : list("prefixes")) watch = watch.prefix(ConformanceDriver.bytes(prefix));
       if (isSet("initial")) watch = watch.withInitial();

@@ -79,6 +79,7 @@ final class SecurityTest {
 
   private static void unusableVariablesAreNamed(Path emptyDirectory) {
     checkInvalid("is not a token", "localhost", Map.of("NORIKV_TOKEN", "Bearer " + TOKEN));
+    checkInvalid("NORIKV_CERTS_DIR is empty", "localhost", Map.of("NORIKV_CERTS_DIR", ""));
     checkInvalid("both set", "localhost", Map.of("NORIKV_TOKEN", TOKEN, "NORIKV_TOKEN_FILE", "token"));
     checkInvalid("not a path", "localhost", Map.of("NORIKV_TOKEN_FILE", TOKEN));
     checkInvalid("cannot be read", "localhost", Map.of("NORIKV_CERTS_DIR", emptyDirectory.toString()));

@@ -33,7 +33,7 @@ final class WatchTest {
 
   static void aWatchResumesAndReportsEachInterruptionOnce(ScriptedNode node) {
     try (NoriClient db = builder(node).connect()) {
-      Watcher watcher = db.watch().prefix("").withInitial().open(new VirtualTimer(db));
+      Watcher watcher = db.watch().allKeys().withInitial().open(new VirtualTimer(db));
       node.nextFeed().fail(Code.UNAVAILABLE);
       Feed feed = node.nextFeed();
       feed.stream().onNext(Feed.response("", 1).setReset(true).build());

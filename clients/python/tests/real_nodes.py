@@ -55,7 +55,7 @@ class KeepTtlTest(NodesTest):
         expires_at = db.get(key).expires_at
         writes = (
             lambda: db.put(key, "0", keep_ttl=True, if_version=first),
-            lambda: db.update(key, lambda _: "1", keep_ttl=True).version,
+            lambda: db.update(key, lambda _: "1").version,
             lambda: db.txn(writes=[norikv.Put(key, "2", keep_ttl=True)]).writes[0].version,
             lambda: db.batch([norikv.Put(key, "3", keep_ttl=True)], atomic=False)[0],
             lambda: asyncio.run(with_asyncio()),
@@ -63,7 +63,7 @@ class KeepTtlTest(NodesTest):
         for number, write in enumerate(writes):
             version, entry = write(), db.get(key)
             self.assertEqual((entry.text, entry.version, entry.expires_at), (str(number), version, expires_at))
-        db.update(key, lambda _: "")
+        db.update(key, lambda _: "", ttl=None)
         self.assertIsNone(db.get(key).expires_at)
 
     def test_conditions_fail_as_for_a_plain_put(self) -> None:
@@ -80,7 +80,7 @@ class KeepTtlTest(NodesTest):
         self.assertRaisesRegex(invalid, "mutually exclusive", db.update, "a", self.fail, ttl=1, keep_ttl=True)
         self.assertRaisesRegex(invalid, "use txn", db.batch, [norikv.Put("a", "", keep_ttl=True)])
         self.assertRaisesRegex(TypeError, "True or False", db.put, "a", "", keep_ttl="false")
-        self.assertRaisesRegex(TypeError, "Use keep_ttl=True", db.put, "a", "", keepttl=True)
+        self.assertRaisesRegex(TypeError, "Did you mean .keep_ttl", db.put, "a", "", keepttl=True)
         self.assertRaisesRegex(TypeError, "Use expiries", db.watch, "a", expires=True)
 
     def test_a_held_level_refuses_the_new_options(self) -> None:

@@ -53,7 +53,7 @@ class ArgumentsTest(unittest.TestCase):
         db: Any = norikv.AsyncClient("localhost")
         wrong: Any
         for wrong, pattern in (
-            (lambda: norikv.Check("a", version=None), "exactly one"),
+            (lambda: norikv.Check("a"), "exactly one"),
             (lambda: norikv.Check("a", absent=True, present=True), "exactly one"),
             (lambda: db.txn(reads=["a"] * 1001), "limit is 1000"),
             (lambda: db.txn(reads="ab"), "reads must be a list"),
@@ -66,7 +66,7 @@ class ArgumentsTest(unittest.TestCase):
             (lambda: db.increment("a", min=2, max=1), "must not exceed"),
             (lambda: db.touch("a", ttl=0), "must be positive"),
             (lambda: db.touch("a"), "required keyword-only argument: 'ttl'"),
-            (lambda: db.watch(), "pass 1 to 1024"),
+            (lambda: db.watch(keys=["a"] * 1025), "limit is 1024"),
             (lambda: db.watch(keys="ab"), "keys must be a list"),
             (lambda: db.watch("a", progress_interval=0.1), "at least 0.2"),
             (lambda: db.watch("a", cursor=b"x"), "cursor must be the string"),
@@ -129,22 +129,16 @@ class VersionTest(unittest.TestCase):
 
 
 class OptionsTest(unittest.TestCase):
-    def test_a_wrong_option_shows_the_right_form(self) -> None:
+    def test_a_wrong_option_names_the_known_ones(self) -> None:
         db: Any = norikv.AsyncClient("localhost")
         put: Any = Put
         wrong: Any
         for wrong, hint in (
-            (lambda: db.put("a", "1", ttl_ms=5), "Use ttl=seconds"),
-            (lambda: db.put("a", "1", ex=5), "Use ttl=seconds"),
-            (lambda: db.put("a", "1", nx=True), "Use if_absent=True"),
-            (lambda: db.delete("a", ifVersion="1.1"), "Use if_version="),
-            (lambda: db.delete("a", if_absent=True), "an option of put"),
+            (lambda: db.put("a", "1", ttl_ms=5), "Did you mean 'ttl'"),
+            (lambda: db.put("a", "1", nx=True), "'nx'. The options are ttl, keep_ttl, if_absent"),
+            (lambda: db.delete("a", ifVersion="1.1"), "Did you mean 'if_version'"),
             (lambda: db.put("a", "1", 60), "by keyword. The options are ttl, keep_ttl"),
             (lambda: put("a", "1", {"ttl": 60}), "by keyword"),
-            (lambda: db.batch([], ttl=60), r"norikv.Put\(key, value, ttl=seconds\)"),
-            (lambda: db.scan(gte="a"), "Use start=key"),
-            (lambda: db.scan(prefx="a"), "Use prefix="),
-            (lambda: db.update("a", str, if_absent=True), "sets its own condition"),
             (lambda: db.put("a", 1), r"use str\(value\)$"),
         ):
             with self.assertRaisesRegex(TypeError, hint):

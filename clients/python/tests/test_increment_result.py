@@ -13,7 +13,6 @@ import norikv
 from norikv._aio_views import AsyncTransaction
 from norikv._operations import Scope
 from norikv._reruns import LatestConflict
-from norikv._slips import Slips
 from norikv._transact import Transact
 
 
@@ -29,7 +28,7 @@ class Receipt:
 
 def run(function: Callable[[Any], Any], kind: Any = norikv.Transaction) -> Any:
     """Runs a function up to its commit, and returns what ``transact`` would."""
-    transact = Transact(object(), LatestConflict(), Slips(), function, None, False, Scope(1, 1, None))
+    transact = Transact(object(), LatestConflict(), function, None, False, Scope(1, 1, None))
     with transact.running() as current:
         result = function(kind(None, current))
     current.check_failure()

@@ -71,6 +71,9 @@ class SecurityTest(unittest.TestCase):
             self.file.write_bytes(data)
             self.assert_invalid(pattern, "localhost", NORIKV_TOKEN_FILE=str(self.file))
         self.assert_invalid("no PEM certificate", "localhost", norikv.Tls(ca=TOKEN))
+        self.assert_invalid("NORIKV_CERTS_DIR is empty", "localhost", NORIKV_CERTS_DIR="")
+        self.assert_invalid("no PEM certificate", "localhost", norikv.Tls(ca=""))
+        self.assert_invalid("cannot be read", "localhost", norikv.Tls(ca_file=""))
 
     def test_options_and_schemes_override_the_variables(self) -> None:
         self.file.write_bytes(FIRST.encode())

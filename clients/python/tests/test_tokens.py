@@ -1,7 +1,9 @@
 """Token callbacks of both clients, against a server that refuses streams as a node does."""
 
 import asyncio
+import os
 import unittest
+from unittest import mock
 
 from fake_node import FakeNode
 
@@ -23,6 +25,14 @@ class TokenCallbackTest(unittest.TestCase):
         for token, pattern in ((lambda: "old", "Unknown token. .*callback"), (sealed, "the vault is sealed")):
             with self.assertRaisesRegex(norikv.UnauthenticatedError, pattern):
                 norikv.Client(self.address, token=token, connect_timeout=30)
+
+    def test_no_proxy_variable_diverts_a_plaintext_token(self) -> None:
+        # This server does not forward, so the client can only connect directly.
+        proxy = FakeNode(self).address
+        variables = dict.fromkeys(("grpc_proxy", "https_proxy", "http_proxy"), f"http://{proxy}")
+        variables |= {"GRPC_ADDRESS_HTTP_PROXY": proxy, "GRPC_ADDRESS_HTTP_PROXY_ENABLED_ADDRESSES": "127.0.0.1"}
+        with mock.patch.dict(os.environ, variables), norikv.Client(self.address, token="new", connect_timeout=30) as db:
+            self.assertEqual(db.put("a", "1"), norikv.Version(1, 1))
 
     def test_asyncio_awaits_it_once_more_after_a_rejection(self) -> None:
         tokens = ["new", "old"]

@@ -13,13 +13,12 @@ from typing import Any
 
 import norikv
 from norikv import Delete, Increment, InvalidArgumentError, Put, Touch
-from norikv._arguments import to_json
+from norikv._arguments import OMITTED, to_json
 from norikv._cursors import apply_cursor, encode_cursor
 from norikv._foreign_errors import add_note, contextmanager
 from norikv._json import _encode_at
 from norikv._reruns import ClientReads
 from norikv._rows import scan_request
-from norikv._slips import Slips
 from norikv._transactions import _encode_write, out_of_range
 from norikv._write_buffer import WriteBuffer
 
@@ -86,9 +85,9 @@ class ValuesTest(unittest.TestCase):
 
     def test_a_forged_cursor_never_widens_the_range(self) -> None:
         for reverse, key in ((False, b"a"), (False, b"c"), (True, b"z")):
-            request = scan_request("", None, "c", "e", reverse)
+            request = scan_request(OMITTED, None, "c", "e", reverse)
             apply_cursor(request, f" {encode_cursor(request, key)}\n")
-            self.assertEqual(request, scan_request("", None, "c", "e", reverse))
+            self.assertEqual(request, scan_request(OMITTED, None, "c", "e", reverse))
 
     def test_each_pair_of_writes_merges_as_specified(self) -> None:
         writes = {
@@ -121,7 +120,7 @@ class ValuesTest(unittest.TestCase):
         }
         for first, second in itertools.product(writes, writes):
             with self.subTest(first=first, second=second):
-                buffer = WriteBuffer(Slips(), ClientReads())
+                buffer = WriteBuffer(ClientReads())
                 buffer.add(writes[first](1))
                 if (first, second) in merged:
                     buffer.add(writes[second](2))
@@ -142,7 +141,7 @@ class ValuesTest(unittest.TestCase):
         bounds = [(None, None), (0, None), (None, 3), (1, 2)]
         increments = [Increment("a", by, min=low, max=high) for by in (-2, 3) for low, high in bounds]
         for pair in itertools.product(increments, increments):
-            buffer = WriteBuffer(Slips(), ClientReads())
+            buffer = WriteBuffer(ClientReads())
             expected = [value for value in range(-9, 9) if accepts(value, *pair)]
             buffer.add(pair[0])
             if expected:

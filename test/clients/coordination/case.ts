@@ -15,8 +15,6 @@ export interface CaseContext {
   connect(driver?: Driver): Promise<Session>;
   /** Another process of the SDK. It is ended after the case. */
   startDriver(): Driver;
-  /** The end of what the driver has written to standard error. */
-  log(): string;
   /** A cursor of another cluster, for the key `foreign`. */
   foreignCursor(): Promise<string>;
 }

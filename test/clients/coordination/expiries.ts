@@ -39,4 +39,20 @@ export const EXPIRIES: readonly CoordinationCase[] = [
       expect(writes.map((write) => write.expiresAtMs)).toEqual([expiresAtMs, undefined]);
     },
   },
+  {
+    name: 'an update keeps the expiry, unless it replaces or removes it',
+    async run({ db }) {
+      for (const [options, expiresAtMs] of [
+        [{}, undefined],
+        // The touch keeps the version, and follows the read of a key without an expiry.
+        [{ outside: { op: 'touch', key: 'session', ttlMs: HOUR_MS } }, inHours(1)],
+        [{}, inHours(1)],
+        [{ ttlMs: 2 * HOUR_MS }, inHours(2)],
+        [{ keepTtl: false }, undefined],
+      ] as const) {
+        await db.call({ op: 'update', key: 'session', ...options });
+        expect((await db.get('session'))!.expiresAtMs, JSON.stringify(options)).toEqual(expiresAtMs);
+      }
+    },
+  },
 ];

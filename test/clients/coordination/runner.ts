@@ -47,7 +47,6 @@ export class CaseRunner {
           drivers.push(started);
           return started;
         },
-        log: () => driver.stderr,
         foreignCursor: () => (this.#foreignCursor ??= this.#watchForeignNode(driver)),
       });
     } finally {

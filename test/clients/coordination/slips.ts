@@ -1,8 +1,8 @@
 // Mistakes that are easy to make in an application, and that must not pass in silence. clients/views.md has the rules.
 import { expect } from 'vitest';
-import { eventually, range } from '../scenarios/scenario.js';
+import { range } from '../scenarios/scenario.js';
 import type { Session } from '../session.js';
-import { type CaseContext, type CoordinationCase, HOUR_MS, inHours } from './case.js';
+import { type CoordinationCase, HOUR_MS, inHours } from './case.js';
 
 const get = (key: string, more = {}) => ({ op: 'get', key, ...more });
 const put = (key: string, value = 'new', more = {}) => ({ op: 'put', key, value, ...more });
@@ -19,15 +19,6 @@ const transact = (db: Session, steps: object[]) => db.call<{ runs: number; resul
 const failure = async (db: Session, steps: object[]) => (await db.send({ op: 'transact', steps })).error;
 const stored = async (db: Session, key: string) => (await db.get(key))?.value;
 const naming = (code: string, key: string) => ({ code, message: expect.stringContaining(key) });
-
-/** Expects the driver to have logged one warning for each pattern about the keys of the case, and no other. */
-const expectWarnings = ({ db, log }: CaseContext, ...patterns: RegExp[]) =>
-  eventually(() => {
-    const lines = log().split('\n');
-    const own = lines.filter((line) => line.includes(db.prefix));
-    expect(own).toHaveLength(patterns.length);
-    for (const pattern of patterns) expect(own).toContainEqual(expect.stringMatching(pattern));
-  });
 
 const CASES: readonly CoordinationCase[] = [
   {
@@ -61,16 +52,15 @@ const CASES: readonly CoordinationCase[] = [
     },
   },
   {
-    name: 'every other check sees the stored state, and one that follows a write warns once',
-    async run(context) {
-      const db = await context.connect();
+    name: 'every other check sees the stored state',
+    async run({ db }) {
       await db.put('old', '');
       await transact(db, [touch('old'), present('old'), absent('quiet'), absent('quiet'), put('quiet')]);
       for (const key of ['first', 'second']) await transact(db, [put(key), absent(key), absent(key)]);
       await transact(db, [absent('third'), put('third'), present('third'), absent('third')]);
       // Neither a touch nor a read through the client is a previous check.
       await transact(db, [viaClient(get('old')), touch('old'), remove('old'), present('old')]);
-      await expectWarnings(context, /first.*stored state/);
+      expect(await failure(db, [put('none'), present('none')])).toMatchObject(naming('VERSION_MISMATCH', 'none'));
     },
   },
   {
@@ -175,30 +165,37 @@ const CASES: readonly CoordinationCase[] = [
     },
   },
   {
-    name: 'a read through the client between two writes of its key through tx warns once',
-    async run(context) {
-      const db = await context.connect();
+    name: 'a read through the client between two writes of its key through tx fails the call',
+    async run({ db }) {
       const change = (key: string) => [viaClient(get(key)), put(key)];
       await transact(db, [...change('quiet'), put('quiet'), viaClient(get('quiet'))]);
       await transact(db, [touch('quiet'), ...change('quiet')]);
-      for (const key of ['first', 'second']) await transact(db, [...change(key), ...change(key)]);
-      await expectWarnings(context, /first.*between two writes/);
+      for (const steps of [
+        [...change('lost'), ...change('lost')],
+        [increment('lost'), viaClient({ op: 'getMany', keys: ['lost'] }), remove('lost')],
+        [remove('lost'), viaClient(get('lost')), put('lost', 'new', { catch: true })],
+      ]) {
+        const error = await failure(db, [put('other'), ...steps]);
+        expect(error).toMatchObject({ ...naming('INVALID_ARGUMENT', 'lost'), runs: 1 });
+      }
+      expect(await db.call({ op: 'count', prefix: '' })).toEqual({ count: 1 });
     },
   },
   {
-    name: 'the checks of reads through the client push no call over a limit',
-    async run(context) {
-      const db = await context.connect();
-      for (const count of [600, 1000]) {
-        const keys = range(count).map((i) => `${count}.${i}`);
-        const steps = [viaClient({ op: 'getMany', keys }), rival(put(keys[0]!), [1]), rival(put(keys.at(-1)!), [2])];
-        expect(await transact(db, [...steps, ...keys.map((key) => put(key))])).toMatchObject({ runs: 3 });
-      }
+    name: 'a call fails if the checks of its reads through the client do not fit into the commit',
+    async run({ db }) {
+      const rewrite = (keys: string[], value = '') => [
+        viaClient({ op: 'getMany', keys }),
+        ...keys.map((key) => put(key, value)),
+      ];
+      const keys = range(501).map(String);
       // The writes alone are just below 2 MiB.
-      const keys = range(40).map((i) => `${i}`.padEnd(1000, 'k'));
-      const writes = keys.map((key) => put(key, 'v'.repeat(51_000)));
-      await transact(db, [viaClient({ op: 'getMany', keys }), ...writes]);
-      await expectWarnings(context, /600\.400.*lose an update/);
+      const long = range(40).map((i) => `${i}`.padEnd(1000, 'k'));
+      for (const steps of [rewrite(keys), rewrite(long, 'v'.repeat(51_000))]) {
+        expect(await failure(db, steps)).toMatchObject({ code: 'INVALID_ARGUMENT', runs: 1 });
+      }
+      expect(await db.call({ op: 'count', prefix: '' })).toEqual({ count: 0 });
+      expect(await transact(db, rewrite(keys.slice(1)))).toMatchObject({ runs: 1 });
     },
   },
   {
@@ -244,34 +241,39 @@ const CASES: readonly CoordinationCase[] = [
     },
   },
   {
-    name: 'a bound without the prefix and swapped bounds warn once, and select what they always did',
-    async run(context) {
-      const db = await context.connect();
+    name: 'a bound without the prefix, swapped bounds and an empty prefix fail every kind of range read',
+    async run({ db, raw }) {
       await Promise.all(['day:1', 'day:2', 'day:3'].map((key) => db.put(key, '')));
       const size = async (request: object) => (await db.call({ op: 'scan', ...request })).entries.length;
       expect(await size({ prefix: 'day:', start: 'day:2', end: 'day;' })).toBe(2);
       expect(await size({ start: 'day:2', end: 'day:2' })).toBe(0);
-      for (const bound of ['2', '3']) {
-        expect(await size({ prefix: 'day:', start: bound })).toBe(3);
-        expect(await size({ prefix: 'day:', end: bound })).toBe(0);
-        expect(await size({ start: `day:${bound}`, end: 'day:1', reverse: true })).toBe(0);
+      for (const [session, range, message] of [
+        [db, { prefix: 'day:', start: '2' }, /lacks the prefix/],
+        [db, { prefix: 'day:', end: '2' }, /lacks the prefix/],
+        [db, { start: 'day:2', end: 'day:1' }, /no key/],
+        [raw, { prefix: '' }, /prefix is empty|empty prefix/],
+      ] as const) {
+        for (const read of ['scan', 'count', 'page'].map((op) => ({ op, ...range }))) {
+          for (const request of [read, { op: 'snapshot', steps: [read] }, { op: 'transact', steps: [read] }]) {
+            const { error } = await session.send(request);
+            const refusal = { code: 'INVALID_ARGUMENT', message: expect.stringMatching(message) };
+            expect(error, JSON.stringify(request)).toMatchObject(refusal);
+          }
+        }
       }
-      await expectWarnings(context, /}2.*lacks the prefix/, /}2.*lacks the prefix/, /day:2.*selects no key/);
     },
   },
   {
-    name: 'so do the ranges of counts, pages, snapshots and transactions',
-    async run(context) {
-      const wrong = (op: string, start: string) => ({ op, prefix: 'day:', start });
-      for (const request of [
-        wrong('count', '1'),
-        wrong('page', '2'),
-        { op: 'snapshot', steps: [wrong('scan', '3')] },
-        { op: 'transact', steps: [wrong('count', '4')] },
-      ]) {
-        await (await context.connect()).call(request);
+    name: 'a snapshot or a watch has all keys only if it names no prefix',
+    async run({ db, raw }) {
+      await raw.fails({ op: 'snapshot', prefix: '', steps: [] }, 'INVALID_ARGUMENT');
+      for (const selection of [{ prefixes: [''] }, { prefixes: ['a', ''] }, { prefixes: [] }, { keys: [] }]) {
+        await (await raw.watch(selection)).fails('INVALID_ARGUMENT');
       }
-      await expectWarnings(context, /}1/, /}2/, /}3/, /}4/);
+      const watch = await raw.started({});
+      await db.put('seen', '');
+      await watch.through(`${db.prefix}seen`);
+      await watch.close();
     },
   },
   {

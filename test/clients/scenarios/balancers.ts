@@ -13,7 +13,7 @@ type Kind = new (target: string) => Balancer;
 type Fault = (node: ScriptedNode, cluster: ScriptedCluster) => void;
 
 /** No stream is silent for long enough to count as lost. */
-const PATIENT = { prefixes: [''], progressIntervalMs: 60_000 };
+const PATIENT = { progressIntervalMs: 60_000 };
 
 const holdAll = (node: ScriptedNode, cluster: ScriptedCluster, reaction: Reaction = 'ignore'): void => {
   cluster.script = (attempt) => (attempt.node === node ? reaction : 'serve');

@@ -24,15 +24,6 @@ export const UPDATES: readonly Scenario[] = [
     },
   },
   {
-    name: 'an update writes its own TTL, or none',
-    async run(fixture) {
-      const { cluster, db } = await fixture.connected(1);
-      expectCode(await db.send({ ...UPDATE, ttlMs: 60_000 }), 'OK');
-      expectCode(await db.send(UPDATE), 'OK');
-      expect(cluster.store.writes.map(({ operations }) => operations[0]!.ttlMs)).toEqual([60_000, 0]);
-    },
-  },
-  {
     name: 'an update is not repeated after OUTCOME_UNKNOWN',
     async run(fixture) {
       const { cluster, db } = await fixture.connected(1);

@@ -8,7 +8,7 @@ import { type Batch, Session, type Watch } from '../session.js';
 import { eventually, type Fixture, range, SCENARIO_TIMEOUT_MS, type Scenario } from './scenario.js';
 
 /** No stream is silent for long enough to count as lost. */
-const PATIENT = { prefixes: [''], progressIntervalMs: 60_000 };
+const PATIENT = { progressIntervalMs: 60_000 };
 const TRANSIENT = [
   ...(['UNAVAILABLE', 'NOT_LEADER', 'QUORUM_UNAVAILABLE'] as const),
   ...(['RESOURCE_EXHAUSTED', 'DEADLINE_EXCEEDED', 'CANCELLED'] as const),
@@ -84,7 +84,7 @@ export const WATCH_FAULTS: readonly Scenario[] = [
     name: 'a watch leaves a silent node for another',
     async run(fixture) {
       const { watches, db } = await connected(fixture, 2);
-      const watch = await db.started({ prefixes: [''], progressIntervalMs: 200 });
+      const watch = await db.started({ progressIntervalMs: 200 });
       const silent = watches.streams.at(-1)!;
       watches.script = ({ node }) => (node === silent.node ? 'ignore' : 'serve');
       watches.silence();

@@ -22,7 +22,6 @@ from ._errors import (
 )
 from ._lock import AsyncLock, Lock
 from ._rows import Delete, Put
-from ._slips import NoriWarning
 from ._sync import Client
 from ._sync_views import Snapshot, Transaction
 from ._tls import Tls
@@ -72,7 +71,6 @@ __all__ = [
     "KeyEntry",
     "Lock",
     "NoriError",
-    "NoriWarning",
     "NotANumberError",
     "OutOfRangeError",
     "OutageError",

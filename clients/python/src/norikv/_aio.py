@@ -9,7 +9,7 @@ from typing import Any, Literal, Optional, Union, cast, overload
 
 from ._admission import BYTES_MAX, OPERATIONS_MAX
 from ._aio_views import AsyncSnapshot, AsyncTransaction, call_function
-from ._arguments import to_bound, to_flag, to_json
+from ._arguments import OMITTED, to_flag, to_json, to_prefix
 from ._changes import watch_request
 from ._core import Core
 from ._endpoints import Endpoints
@@ -143,7 +143,7 @@ class AsyncClient(Core):
         ttl: Optional[Seconds] = None,
         keep_ttl: bool = False,
         if_absent: bool = False,
-        if_version: Optional[VersionLike] = None,
+        if_version: VersionLike = OMITTED,
         timeout: Optional[Seconds] = None,
     ) -> Version:
         """Writes a value and returns its version. With ``ttl``, the key expires after that many seconds.
@@ -166,7 +166,7 @@ class AsyncClient(Core):
         ttl: Optional[Seconds] = None,
         keep_ttl: bool = False,
         if_absent: bool = False,
-        if_version: Optional[VersionLike] = None,
+        if_version: VersionLike = OMITTED,
         timeout: Optional[Seconds] = None,
     ) -> Version:
         """Like :meth:`put`, but stores the value as JSON.
@@ -213,8 +213,8 @@ class AsyncClient(Core):
         key: Bytes,
         function: Callable[[Optional[Entry]], Union[Bytes, UpdateAction, Awaitable[Union[Bytes, UpdateAction]]]],
         *,
-        ttl: Optional[Seconds] = None,
-        keep_ttl: bool = False,
+        ttl: Optional[Seconds] = OMITTED,
+        keep_ttl: bool = OMITTED,
         max_attempts: Optional[int] = None,
         timeout: Optional[Seconds] = None,
     ) -> Optional[Entry]:
@@ -222,7 +222,8 @@ class AsyncClient(Core):
 
         ``function`` gets ``None`` if the key does not exist, and may be a coroutine function.
         It runs again if another writer has changed the key. An exception from it propagates, and nothing is written.
-        Without ``ttl`` or ``keep_ttl``, the key no longer expires. ``timeout`` covers all attempts.
+        The key keeps its expiry, unless ``ttl`` replaces it, or ``ttl=None`` or ``keep_ttl=False`` removes it.
+        ``timeout`` covers all attempts.
 
         ``function`` may return ``norikv.DELETE`` or ``norikv.KEEP``. The result is ``None`` if the key is then absent.
 
@@ -237,8 +238,8 @@ class AsyncClient(Core):
         key: Bytes,
         function: Callable[[Any], object],
         *,
-        ttl: Optional[Seconds] = None,
-        keep_ttl: bool = False,
+        ttl: Optional[Seconds] = OMITTED,
+        keep_ttl: bool = OMITTED,
         max_attempts: Optional[int] = None,
         timeout: Optional[Seconds] = None,
     ) -> Optional[Entry]:
@@ -258,7 +259,7 @@ class AsyncClient(Core):
 
     @explained
     async def delete(
-        self, key: Bytes, *, if_version: Optional[VersionLike] = None, timeout: Optional[Seconds] = None
+        self, key: Bytes, *, if_version: VersionLike = OMITTED, timeout: Optional[Seconds] = None
     ) -> Deletion:
         """Deletes a key. The result is truthy if the key existed. Raises the same errors as :meth:`put`."""
         deletion: Deletion = (
@@ -354,7 +355,7 @@ class AsyncClient(Core):
     def scan(
         self,
         *,
-        prefix: Bytes = b"",
+        prefix: Bytes = OMITTED,
         start: Optional[Bytes] = None,
         start_after: Optional[Bytes] = None,
         end: Optional[Bytes] = None,
@@ -377,7 +378,6 @@ class AsyncClient(Core):
         request = scan_request(
             prefix, start, start_after, end, reverse, keys_only, with_expiry, consistency, max_staleness
         )
-        self._slips.check_range("scan", request)
         return self._scan(client_pages(self, request, limit, timeout, snapshot))
 
     @overload
@@ -441,7 +441,7 @@ class AsyncClient(Core):
     async def page(
         self,
         *,
-        prefix: Bytes = b"",
+        prefix: Bytes = OMITTED,
         start: Optional[Bytes] = None,
         start_after: Optional[Bytes] = None,
         end: Optional[Bytes] = None,
@@ -464,14 +464,13 @@ class AsyncClient(Core):
         request = scan_request(
             prefix, start, start_after, end, reverse, keys_only, with_expiry, consistency, max_staleness
         )
-        self._slips.check_range("page", request)
         return await self._drive(client_pages(self, request, None, timeout, snapshot).page(limit, cursor))
 
     @explained
     async def count(
         self,
         *,
-        prefix: Bytes = b"",
+        prefix: Bytes = OMITTED,
         start: Optional[Bytes] = None,
         start_after: Optional[Bytes] = None,
         end: Optional[Bytes] = None,
@@ -485,7 +484,6 @@ class AsyncClient(Core):
         ``timeout`` applies to each page. With ``snapshot``, all keys are counted at one instant.
         """
         request = scan_request(prefix, start, start_after, end, consistency=consistency, max_staleness=max_staleness)
-        self._slips.check_range("count", request)
         return await self._drive(client_pages(self, request, None, timeout, snapshot).count())
 
     async def _scan(self, pages: Pages) -> AsyncIterator[Union[Entry, KeyEntry]]:
@@ -495,14 +493,14 @@ class AsyncClient(Core):
                     yield entry
 
     @explained
-    def snapshot(self, *, prefix: Bytes = b"", timeout: Optional[Seconds] = None) -> Acquiring[AsyncSnapshot]:
+    def snapshot(self, *, prefix: Bytes = OMITTED, timeout: Optional[Seconds] = None) -> Acquiring[AsyncSnapshot]:
         """Opens a snapshot, which has every write acknowledged so far: ``async with db.snapshot() as snapshot``.
 
         Close it soon, because the nodes keep overwritten values for it. ``timeout`` applies only to opening it.
         With ``prefix``, it has only those keys, and other reads raise ``InvalidArgumentError``. If the prefix contains
         a whole hash tag, the snapshot needs only that tag's Raft group.
         """
-        return Acquiring(self._snapshot(to_bound("prefix", prefix), timeout))
+        return Acquiring(self._snapshot(to_prefix(prefix), timeout))
 
     async def _snapshot(self, prefix: bytes, timeout: Optional[Seconds]) -> AsyncSnapshot:
         return AsyncSnapshot(self, await self._drive(open_snapshot(self, self._scope(timeout), prefix)))
@@ -589,11 +587,11 @@ class AsyncClient(Core):
         :raises ConditionError: a ``tx.check`` does not hold
         :raises ConflictError: each of ``max_attempts`` runs had a conflict
         :raises DeadlineExceededError: the transaction did not commit in time
-        :raises InvalidArgumentError: ``function`` left work unfinished, or changes its own reads through the client
+        :raises InvalidArgumentError: ``function`` left work unfinished, or could lose an update through the client
         :raises OutcomeUnknownError: the transaction may or may not have been applied
         """
         scope = self._scope(timeout)
-        transact = Transact(self, self._latest_conflict, self._slips, function, max_attempts, with_versions, scope)
+        transact = Transact(self, self._latest_conflict, function, max_attempts, with_versions, scope)
         with transact.reruns:
             while True:
                 self._ready_engine()
@@ -684,7 +682,7 @@ class AsyncClient(Core):
         key: Bytes,
         *,
         ttl: Optional[Seconds],
-        if_version: Optional[VersionLike] = None,
+        if_version: VersionLike = OMITTED,
         timeout: Optional[Seconds] = None,
     ) -> bool:
         """Replaces a key's expiry, or removes it with ``ttl=None``. Returns whether the key exists.
@@ -696,18 +694,18 @@ class AsyncClient(Core):
     @explained
     def watch(
         self,
-        key: Optional[Bytes] = None,
+        key: Bytes = OMITTED,
         *,
-        keys: Iterable[Bytes] = (),
-        prefix: Optional[Bytes] = None,
-        prefixes: Iterable[Bytes] = (),
+        keys: Iterable[Bytes] = OMITTED,
+        prefix: Bytes = OMITTED,
+        prefixes: Iterable[Bytes] = OMITTED,
         initial: bool = False,
         expiries: bool = False,
         cursor: Optional[str] = None,
         progress_interval: Seconds = 5.0,
         timeout: Optional[Seconds] = None,
     ) -> AsyncWatch:
-        """Streams the changes of keys and prefixes, in order per shard.
+        """Streams the changes of keys and prefixes, or of all keys if it names none, in order per shard.
 
         The watch starts in ``async with`` or at its first iteration, and reconnects by itself. It raises
         :class:`CompactedError` if it cannot continue without a gap.

@@ -7,13 +7,12 @@ import inspect
 from collections.abc import AsyncIterator, Callable, Coroutine, Generator, Iterable
 from typing import Any, Literal, Optional, Protocol, Union, overload
 
-from ._arguments import to_flag, to_key
+from ._arguments import OMITTED, to_flag, to_key
 from ._options import explained
 from ._plans import Plan, Result
 from ._requests import Pages, check_keys
 from ._reruns import ENCLOSING
 from ._rows import scan_request
-from ._slips import Slips
 from ._snapshots import SnapshotView
 from ._transact import Run, Transact, is_unseen, items_of
 from ._tx_writes import TxWrites
@@ -24,17 +23,12 @@ _TASK_GRACE = 0.05  # asyncio only
 
 
 class _Client(Protocol):
-    _slips: Slips
-
     async def _drive(self, plan: Plan[Result]) -> Result: ...
 
     def _scan(self, pages: Pages) -> AsyncIterator[Union[Entry, KeyEntry]]: ...
 
 
 class _Reader:
-    _name: str
-    """For messages."""
-
     def __init__(self, client: _Client, view: View) -> None:
         self._client = client
         self._view = view
@@ -105,7 +99,7 @@ class _Reader:
     def scan(
         self,
         *,
-        prefix: Bytes = b"",
+        prefix: Bytes = OMITTED,
         start: Optional[Bytes] = None,
         start_after: Optional[Bytes] = None,
         end: Optional[Bytes] = None,
@@ -117,7 +111,6 @@ class _Reader:
     ) -> AsyncIterator[Union[Entry, KeyEntry]]:
         """Iterates over keys in byte order, like the client's ``scan``."""
         request = scan_request(prefix, start, start_after, end, reverse, keys_only, with_expiry)
-        self._client._slips.check_range(f"{self._name}.scan", request)
         return self._client._scan(self._view.pages(request, limit, timeout))
 
     @overload
@@ -172,7 +165,7 @@ class _Reader:
     async def page(
         self,
         *,
-        prefix: Bytes = b"",
+        prefix: Bytes = OMITTED,
         start: Optional[Bytes] = None,
         start_after: Optional[Bytes] = None,
         end: Optional[Bytes] = None,
@@ -185,14 +178,13 @@ class _Reader:
     ) -> Page[Any]:
         """Returns entries and the next cursor, like the client's ``page``."""
         request = scan_request(prefix, start, start_after, end, reverse, keys_only, with_expiry)
-        self._client._slips.check_range(f"{self._name}.page", request)
         return await self._client._drive(self._view.pages(request, None, timeout).page(limit, cursor))
 
     @explained
     async def count(
         self,
         *,
-        prefix: Bytes = b"",
+        prefix: Bytes = OMITTED,
         start: Optional[Bytes] = None,
         start_after: Optional[Bytes] = None,
         end: Optional[Bytes] = None,
@@ -200,7 +192,6 @@ class _Reader:
     ) -> int:
         """Counts the keys that :meth:`scan` would return."""
         request = scan_request(prefix, start, start_after, end)
-        self._client._slips.check_range(f"{self._name}.count", request)
         return await self._client._drive(self._view.pages(request, None, timeout).count())
 
 
@@ -211,7 +202,6 @@ class AsyncSnapshot(_Reader):
     """
 
     _view: SnapshotView
-    _name = "snapshot"
 
     async def close(self) -> None:
         """Lets the nodes free the snapshot's space. It is idempotent, and never fails."""
@@ -238,7 +228,6 @@ class AsyncTransaction(_Reader, TxWrites[Buffered]):
     """
 
     _view: Run
-    _name = "tx"
     _buffered = Buffered()
 
     @explained

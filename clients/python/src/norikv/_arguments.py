@@ -3,7 +3,7 @@
 import math
 from collections.abc import Iterable
 from datetime import timedelta
-from typing import Optional, TypeVar
+from typing import Any, Optional, TypeVar
 
 from ._errors import InvalidArgumentError, with_keys
 from ._json import encode
@@ -18,6 +18,21 @@ Item = TypeVar("Item")
 
 _CONSISTENCIES = {"lease": 0, "linearizable": 2, "stale": 3}
 STALE = _CONSISTENCIES["stale"]
+
+
+class _Omitted:
+    def __repr__(self) -> str:
+        return "<omitted>"
+
+
+OMITTED: Any = _Omitted()
+"""The default of a condition or prefix. ``None`` cannot be, because a failed lookup yields it by accident."""
+
+
+def missing(name: str, given: object, remedy: str) -> InvalidArgumentError:
+    """The error for a condition or selection that is given, but ``None`` or empty."""
+    state = "None" if given is None else "empty"
+    return InvalidArgumentError("INVALID_ARGUMENT", f"{name} is {state}, so nothing was sent. {remedy}")
 
 
 def to_bytes(name: str, given: Bytes) -> bytes:
@@ -59,6 +74,14 @@ def to_bound(name: str, given: Bytes) -> bytes:
     raise InvalidArgumentError("INVALID_ARGUMENT", f"{name} has {len(bound)} bytes; the limit is {KEY_BYTES_MAX}")
 
 
+def to_prefix(given: Bytes, name: str = "prefix") -> bytes:
+    if given is OMITTED:
+        return b""
+    if given is None or not (prefix := to_bound(name, given)):
+        raise missing(name, given, "To select all keys, omit it")
+    return prefix
+
+
 def to_seconds(name: str, given: Seconds, longest_ms: int = UINT32_MAX) -> float:
     """Converts a positive duration to seconds, and checks that it fits in its wire field."""
     seconds = given.total_seconds() if isinstance(given, timedelta) else given
@@ -79,6 +102,13 @@ def to_flag(name: str, given: bool) -> bool:
     if given is None or given in (False, True):
         return bool(given)
     raise TypeError(f"{name} must be True or False, not {given!r}")
+
+
+def to_condition(name: str, given: bool) -> bool:
+    """A flag for which ``None`` must not count as false, because that would remove a safeguard."""
+    if given is None:
+        raise missing(name, given, "Pass True or False")
+    return to_flag(name, given)
 
 
 def to_keep_ttl(keep_ttl: bool, ttl: Optional[Seconds]) -> bool:
@@ -110,9 +140,12 @@ def to_list(name: str, given: Iterable[Item]) -> list[Item]:
     return list(given)
 
 
-def to_version(given: Optional[VersionLike], name: str = "if_version") -> Optional[Version]:
-    if given is None:
+def to_version(given: VersionLike, name: str = "if_version") -> Optional[Version]:
+    if given is OMITTED:
         return None
+    if given is None:
+        absent = "if_absent=True or update" if name == "if_version" else "absent=True"
+        raise missing(name, given, f"For a key that does not exist, use {absent}. For no condition, omit it")
     if isinstance(given, str):
         return Version.parse(given)
     if isinstance(given, (tuple, list)) and [type(part) for part in given] == [int, int]:

@@ -4,7 +4,7 @@ from collections.abc import Iterable
 from itertools import repeat
 from typing import Any, Literal, NamedTuple, Optional
 
-from ._arguments import to_bound, to_flag, to_key, to_list, to_seconds
+from ._arguments import OMITTED, missing, to_flag, to_key, to_list, to_prefix, to_seconds
 from ._errors import error
 from ._messages import WatchRequest
 from ._rows import read_expiry
@@ -60,21 +60,20 @@ class WatchBatch(NamedTuple):
 
 
 def watch_request(
-    key: Optional[Bytes],
-    keys: Iterable[Bytes] = (),
-    prefix: Optional[Bytes] = None,
-    prefixes: Iterable[Bytes] = (),
+    key: Bytes,
+    keys: Iterable[Bytes] = OMITTED,
+    prefix: Bytes = OMITTED,
+    prefixes: Iterable[Bytes] = OMITTED,
     initial: bool = False,
     cursor: Optional[str] = None,
     progress_interval: Seconds = 5.0,
     expiries: bool = False,
 ) -> Any:
     """Checks the arguments of the client's ``watch``, and returns a ``WatchRequest``."""
-    keys = to_list("keys", keys) + ([] if key is None else [key])
-    prefixes = to_list("prefixes", prefixes) + ([] if prefix is None else [prefix])
-    if not 0 < (count := len(keys) + len(prefixes)) <= _RANGES_MAX:
-        message = f"The watch has {count} keys and prefixes; pass 1 to {_RANGES_MAX}. prefix='' matches all keys"
-        raise error("INVALID_ARGUMENT", message)
+    keys = [to_key(each) for each in _selected("key", key, "keys", keys)]
+    prefixes = [to_prefix(each) for each in _selected("prefix", prefix, "prefixes", prefixes)]
+    if (count := len(keys) + len(prefixes)) > _RANGES_MAX:
+        raise error("INVALID_ARGUMENT", f"The watch has {count} keys and prefixes; the limit is {_RANGES_MAX}")
     if cursor is not None and not isinstance(cursor, str):
         raise TypeError(f"cursor must be the string from a batch of this watch, not {type(cursor).__name__}")
     if cursor is not None and not (cursor := cursor.lstrip("\ufeff").strip()).isascii():
@@ -85,13 +84,23 @@ def watch_request(
     if (seconds := to_seconds("progress_interval", progress_interval, _PROGRESS_MS_MAX)) < _PROGRESS_MIN:
         raise error("INVALID_ARGUMENT", f"progress_interval is {seconds}; it must be at least {_PROGRESS_MIN} seconds")
     return WatchRequest(
-        keys=[to_key(each) for each in keys],
-        prefixes=[to_bound("prefix", each) for each in prefixes],
+        keys=keys,
+        prefixes=prefixes if count else [b""],
         initial=to_flag("initial", initial),
         expiries=to_flag("expiries", expiries),
         cursor=cursor,
         progress_interval_ms=round(seconds * 1000),
     )
+
+
+def _selected(name: str, one: Bytes, plural: str, several: Iterable[Bytes]) -> list[Bytes]:
+    remedy = "To watch all keys, name no key and no prefix"
+    if one is None:
+        raise missing(name, one, remedy)
+    listed = [] if several is OMITTED or several is None else to_list(plural, several)
+    if several is not OMITTED and not listed:
+        raise missing(plural, several, remedy)
+    return listed if one is OMITTED else [*listed, one]
 
 
 def read_batch(response: Any, expiries: bool) -> WatchBatch:

@@ -19,7 +19,6 @@ from ._operations import Call, Scope
 from ._process import this_process
 from ._reruns import LatestConflict
 from ._scheduler import Task
-from ._slips import Slips
 from ._tls import Tls
 from ._tokens import AsyncToken
 from ._tracing import current_traceparent
@@ -72,7 +71,6 @@ class Core:
         self._settings: Settings = state[0]
         self._sessions: Sessions = Sessions.create(self._settings, state[1], this_process())
         self._latest_conflict = LatestConflict()
-        self._slips = Slips()
         self._is_closed = state[2]
 
     def __del__(self, is_finalizing: Any = sys.is_finalizing) -> None:

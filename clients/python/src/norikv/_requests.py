@@ -5,7 +5,7 @@ import time
 from collections.abc import Callable, Iterable
 from typing import Any, Optional, Union
 
-from ._arguments import BATCH_BYTES_MAX, to_flag, to_json, to_keep_ttl, to_key, to_limit, to_ms
+from ._arguments import BATCH_BYTES_MAX, OMITTED, to_condition, to_json, to_keep_ttl, to_key, to_limit, to_ms
 from ._cursors import apply_cursor, encode_cursor
 from ._errors import ConditionError, NoriError, copy_error, error
 from ._operations import Scope, jittered
@@ -108,10 +108,10 @@ class Update:
     ) -> None:
         if not callable(function):
             raise TypeError(f"update takes a function from the entry to the new value, not {type(function).__name__}")
-        to_ms("ttl", ttl, INTEGER_MAX)
         self._key = to_key(key)
-        self._ttl = ttl
-        self._keep_ttl = to_keep_ttl(keep_ttl, ttl)
+        self._ttl = None if ttl is OMITTED else ttl
+        to_ms("ttl", self._ttl, INTEGER_MAX)
+        self._keep_ttl = ttl is OMITTED if keep_ttl in (OMITTED, None) else to_keep_ttl(keep_ttl, self._ttl)
         self._scope = scope
         self._is_json = is_json
         self.entry: Optional[Entry] = None
@@ -131,8 +131,8 @@ class Update:
             raise error(
                 "INVALID_ARGUMENT", f"The function passed to update returned None; {advice}. {self.reruns.outcome()}"
             )
-        version = None if self.entry is None else self.entry.version
-        if value is KEEP or (value is DELETE and version is None):
+        version = OMITTED if self.entry is None else self.entry.version
+        if value is KEEP or (value is DELETE and self.entry is None):
             return True
         try:
             if value is DELETE:
@@ -144,8 +144,8 @@ class Update:
                     self._key,
                     value,
                     ttl=self._ttl,
-                    keep_ttl=self._keep_ttl,
-                    if_absent=version is None,
+                    keep_ttl=self._keep_ttl and self.entry is not None,
+                    if_absent=self.entry is None,
                     if_version=version,
                 )
                 self.entry = Entry(self._key, put.value, (yield from send(to_row(put), self._scope)))
@@ -178,7 +178,7 @@ def check_keys(keys: Iterable[Bytes]) -> Iterable[Bytes]:
 
 def check_batch(operations: Iterable[Union[Put, Delete]], atomic: bool) -> list[Row]:
     """Checks that all operations are writes, and that an atomic batch fits in one request."""
-    rows, atomic = list(operations), to_flag("atomic", atomic)
+    rows, atomic = list(operations), to_condition("atomic", atomic)
     for row in rows:
         if not isinstance(row, (Put, Delete)):
             raise TypeError(f"batch takes norikv.Put and norikv.Delete, not {type(row).__name__}")

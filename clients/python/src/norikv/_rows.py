@@ -3,21 +3,24 @@
 from typing import Any, Optional, Protocol, Union
 
 from ._arguments import (
+    OMITTED,
     STALE,
     VALUE_BYTES_MAX,
     to_bound,
     to_bytes,
+    to_condition,
     to_consistency,
     to_flag,
     to_keep_ttl,
     to_key,
     to_ms,
+    to_prefix,
     to_version,
 )
 from ._errors import InvalidArgumentError, NoriError, error, with_keys
 from ._messages import ScanRequest, ScanResponse
 from ._options import explained
-from ._types import INTEGER_MAX, Bytes, Consistency, Deletion, Entry, KeyEntry, Seconds, Version, VersionLike
+from ._types import INTEGER_MAX, Bytes, Consistency, Deletion, Entry, KeyEntry, Seconds, Version, VersionLike, quoted
 
 
 class Columns:
@@ -132,19 +135,19 @@ class Put:
         ttl: Optional[Seconds] = None,
         keep_ttl: bool = False,
         if_absent: bool = False,
-        if_version: Optional[VersionLike] = None,
+        if_version: VersionLike = OMITTED,
     ) -> None:
         self.key = to_key(key)
         self.value = to_bytes("value", value)
         if len(self.value) > VALUE_BYTES_MAX:
             message = f"The value has {len(self.value)} bytes; the limit is {VALUE_BYTES_MAX}"
             raise InvalidArgumentError("INVALID_ARGUMENT", with_keys(message, [self.key]))
-        if if_absent and if_version is not None:
-            raise InvalidArgumentError("INVALID_ARGUMENT", "if_absent and if_version are mutually exclusive")
         self.ttl_ms = to_ms("ttl", ttl, INTEGER_MAX)
         self.keep_ttl = keep_ttl is not False and to_keep_ttl(keep_ttl, ttl)
-        self.if_absent = to_flag("if_absent", if_absent)
+        self.if_absent = if_absent is not False and to_condition("if_absent", if_absent)
         self.if_version = to_version(if_version)
+        if if_absent and if_version is not OMITTED:
+            raise InvalidArgumentError("INVALID_ARGUMENT", "if_absent and if_version are mutually exclusive")
         self.size = len(self.key) + len(self.value)
 
     def add_to(self, columns: Columns) -> None:
@@ -174,7 +177,7 @@ class Delete:
     revision = 0
 
     @explained
-    def __init__(self, key: Bytes, *, if_version: Optional[VersionLike] = None) -> None:
+    def __init__(self, key: Bytes, *, if_version: VersionLike = OMITTED) -> None:
         self.key = to_key(key)
         self.if_version = to_version(if_version)
         self.size = len(self.key)
@@ -255,7 +258,7 @@ def scan_request(
     max_staleness: Optional[Seconds] = None,
 ) -> Any:
     """Builds the request fields that all pages of a scan share."""
-    request = ScanRequest(prefix=to_bound("prefix", prefix), reverse=to_flag("reverse", reverse))
+    request = ScanRequest(prefix=to_prefix(prefix), reverse=to_flag("reverse", reverse))
     request.with_expiry = to_flag("with_expiry", with_expiry)
     request.keys_only = to_flag("keys_only", keys_only)
     if start_after is not None:
@@ -267,4 +270,31 @@ def scan_request(
     if end is not None:
         request.end = to_bound("end", end)
     request.consistency, request.max_staleness_ms = to_consistency(consistency, max_staleness)
+    _check_bounds(request)
     return request
+
+
+def _check_bounds(request: Any) -> None:
+    """Refuses bounds that would select all keys of the prefix, or none, whatever is stored."""
+    prefix, start, end = request.prefix, request.start, request.end
+    low = "start_after" if request.start_exclusive else "start"
+    if start and not start.startswith(prefix):
+        raise _lacks_prefix(low, start, prefix)
+    if not request.HasField("end"):
+        return
+    if not end.startswith(prefix) and end != _successor(prefix):
+        raise _lacks_prefix("end", end, prefix)
+    if start > end:
+        what = f"{low} {quoted(start)} is above end {quoted(end)}, which selects no key"
+        raise error("INVALID_ARGUMENT", f"{what}. The lower bound is {low}, also with reverse")
+
+
+def _lacks_prefix(name: str, bound: bytes, prefix: bytes) -> NoriError:
+    what = f"{name} {quoted(bound)} lacks the prefix {quoted(prefix)}"
+    return error("INVALID_ARGUMENT", f"{what}. A bound is a whole key: put the prefix before it")
+
+
+def _successor(prefix: bytes) -> bytes:
+    """The first key after all those with the prefix. If there is none, the prefix itself."""
+    stem = prefix.rstrip(b"\xff")
+    return stem[:-1] + bytes([stem[-1] + 1]) if stem else prefix

@@ -9,7 +9,7 @@ from types import TracebackType
 from typing import Any, Literal, Optional, Union, cast, overload
 
 from ._admission import BYTES_MAX, OPERATIONS_MAX
-from ._arguments import to_bound, to_flag, to_json
+from ._arguments import OMITTED, to_flag, to_json, to_prefix
 from ._changes import watch_request
 from ._core import Core
 from ._endpoints import Endpoints
@@ -156,7 +156,7 @@ class Client(Core):
         ttl: Optional[Seconds] = None,
         keep_ttl: bool = False,
         if_absent: bool = False,
-        if_version: Optional[VersionLike] = None,
+        if_version: VersionLike = OMITTED,
         timeout: Optional[Seconds] = None,
     ) -> Version:
         """Writes a value and returns its version. With ``ttl``, the key expires after that many seconds.
@@ -179,7 +179,7 @@ class Client(Core):
         ttl: Optional[Seconds] = None,
         keep_ttl: bool = False,
         if_absent: bool = False,
-        if_version: Optional[VersionLike] = None,
+        if_version: VersionLike = OMITTED,
         timeout: Optional[Seconds] = None,
     ) -> Version:
         """Like :meth:`put`, but stores the value as JSON.
@@ -226,8 +226,8 @@ class Client(Core):
         key: Bytes,
         function: Callable[[Optional[Entry]], Union[Bytes, UpdateAction]],
         *,
-        ttl: Optional[Seconds] = None,
-        keep_ttl: bool = False,
+        ttl: Optional[Seconds] = OMITTED,
+        keep_ttl: bool = OMITTED,
         max_attempts: Optional[int] = None,
         timeout: Optional[Seconds] = None,
     ) -> Optional[Entry]:
@@ -235,7 +235,8 @@ class Client(Core):
 
         ``function`` gets ``None`` if the key does not exist.
         It runs again if another writer has changed the key. An exception from it propagates, and nothing is written.
-        Without ``ttl`` or ``keep_ttl``, the key no longer expires. ``timeout`` covers all attempts.
+        The key keeps its expiry, unless ``ttl`` replaces it, or ``ttl=None`` or ``keep_ttl=False`` removes it.
+        ``timeout`` covers all attempts.
 
         ``function`` may return ``norikv.DELETE`` or ``norikv.KEEP``. The result is ``None`` if the key is then absent.
 
@@ -250,8 +251,8 @@ class Client(Core):
         key: Bytes,
         function: Callable[[Any], object],
         *,
-        ttl: Optional[Seconds] = None,
-        keep_ttl: bool = False,
+        ttl: Optional[Seconds] = OMITTED,
+        keep_ttl: bool = OMITTED,
         max_attempts: Optional[int] = None,
         timeout: Optional[Seconds] = None,
     ) -> Optional[Entry]:
@@ -269,9 +270,7 @@ class Client(Core):
                     return update.entry
 
     @explained
-    def delete(
-        self, key: Bytes, *, if_version: Optional[VersionLike] = None, timeout: Optional[Seconds] = None
-    ) -> Deletion:
+    def delete(self, key: Bytes, *, if_version: VersionLike = OMITTED, timeout: Optional[Seconds] = None) -> Deletion:
         """Deletes a key. The result is truthy if the key existed. Raises the same errors as :meth:`put`."""
         deletion: Deletion = (self._run(Call((Delete(key, if_version=if_version),), self._scope(timeout)))).result()
         return deletion
@@ -364,7 +363,7 @@ class Client(Core):
     def scan(
         self,
         *,
-        prefix: Bytes = b"",
+        prefix: Bytes = OMITTED,
         start: Optional[Bytes] = None,
         start_after: Optional[Bytes] = None,
         end: Optional[Bytes] = None,
@@ -387,7 +386,6 @@ class Client(Core):
         request = scan_request(
             prefix, start, start_after, end, reverse, keys_only, with_expiry, consistency, max_staleness
         )
-        self._slips.check_range("scan", request)
         return self._scan(client_pages(self, request, limit, timeout, snapshot))
 
     @overload
@@ -451,7 +449,7 @@ class Client(Core):
     def page(
         self,
         *,
-        prefix: Bytes = b"",
+        prefix: Bytes = OMITTED,
         start: Optional[Bytes] = None,
         start_after: Optional[Bytes] = None,
         end: Optional[Bytes] = None,
@@ -474,14 +472,13 @@ class Client(Core):
         request = scan_request(
             prefix, start, start_after, end, reverse, keys_only, with_expiry, consistency, max_staleness
         )
-        self._slips.check_range("page", request)
         return self._drive(client_pages(self, request, None, timeout, snapshot).page(limit, cursor))
 
     @explained
     def count(
         self,
         *,
-        prefix: Bytes = b"",
+        prefix: Bytes = OMITTED,
         start: Optional[Bytes] = None,
         start_after: Optional[Bytes] = None,
         end: Optional[Bytes] = None,
@@ -495,7 +492,6 @@ class Client(Core):
         ``timeout`` applies to each page. With ``snapshot``, all keys are counted at one instant.
         """
         request = scan_request(prefix, start, start_after, end, consistency=consistency, max_staleness=max_staleness)
-        self._slips.check_range("count", request)
         return self._drive(client_pages(self, request, None, timeout, snapshot).count())
 
     def _scan(self, pages: Pages) -> Iterator[Union[Entry, KeyEntry]]:
@@ -504,14 +500,14 @@ class Client(Core):
                 yield from pages.entries(page)
 
     @explained
-    def snapshot(self, *, prefix: Bytes = b"", timeout: Optional[Seconds] = None) -> Snapshot:
+    def snapshot(self, *, prefix: Bytes = OMITTED, timeout: Optional[Seconds] = None) -> Snapshot:
         """Opens a snapshot, which has every write acknowledged so far: ``with db.snapshot() as snapshot``.
 
         Close it soon, because the nodes keep overwritten values for it. ``timeout`` applies only to opening it.
         With ``prefix``, it has only those keys, and other reads raise ``InvalidArgumentError``. If the prefix contains
         a whole hash tag, the snapshot needs only that tag's Raft group.
         """
-        return self._snapshot(to_bound("prefix", prefix), timeout)
+        return self._snapshot(to_prefix(prefix), timeout)
 
     def _snapshot(self, prefix: bytes, timeout: Optional[Seconds]) -> Snapshot:
         return Snapshot(self, self._drive(open_snapshot(self, self._scope(timeout), prefix)))
@@ -568,11 +564,11 @@ class Client(Core):
         :raises ConditionError: a ``tx.check`` does not hold
         :raises ConflictError: each of ``max_attempts`` runs had a conflict
         :raises DeadlineExceededError: the transaction did not commit in time
-        :raises InvalidArgumentError: ``function`` left work unfinished, or changes its own reads through the client
+        :raises InvalidArgumentError: ``function`` left work unfinished, or could lose an update through the client
         :raises OutcomeUnknownError: the transaction may or may not have been applied
         """
         scope = self._scope(timeout)
-        transact = Transact(self, self._latest_conflict, self._slips, function, max_attempts, with_versions, scope)
+        transact = Transact(self, self._latest_conflict, function, max_attempts, with_versions, scope)
         with transact.reruns:
             while True:
                 self._ready_engine()
@@ -663,7 +659,7 @@ class Client(Core):
         key: Bytes,
         *,
         ttl: Optional[Seconds],
-        if_version: Optional[VersionLike] = None,
+        if_version: VersionLike = OMITTED,
         timeout: Optional[Seconds] = None,
     ) -> bool:
         """Replaces a key's expiry, or removes it with ``ttl=None``. Returns whether the key exists.
@@ -675,18 +671,18 @@ class Client(Core):
     @explained
     def watch(
         self,
-        key: Optional[Bytes] = None,
+        key: Bytes = OMITTED,
         *,
-        keys: Iterable[Bytes] = (),
-        prefix: Optional[Bytes] = None,
-        prefixes: Iterable[Bytes] = (),
+        keys: Iterable[Bytes] = OMITTED,
+        prefix: Bytes = OMITTED,
+        prefixes: Iterable[Bytes] = OMITTED,
         initial: bool = False,
         expiries: bool = False,
         cursor: Optional[str] = None,
         progress_interval: Seconds = 5.0,
         timeout: Optional[Seconds] = None,
     ) -> Watch:
-        """Streams the changes of keys and prefixes, in order per shard.
+        """Streams the changes of keys and prefixes, or of all keys if it names none, in order per shard.
 
         The watch starts in ``with`` or at its first iteration, and reconnects by itself. It raises
         :class:`CompactedError` if it cannot continue without a gap.

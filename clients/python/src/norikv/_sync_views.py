@@ -4,12 +4,11 @@
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any, Literal, Optional, Protocol, Union, overload
 
-from ._arguments import to_flag, to_key
+from ._arguments import OMITTED, to_flag, to_key
 from ._options import explained
 from ._plans import Plan, Result
 from ._requests import Pages, check_keys
 from ._rows import scan_request
-from ._slips import Slips
 from ._snapshots import SnapshotView
 from ._transact import Run, Transact
 from ._tx_writes import TxWrites
@@ -18,17 +17,12 @@ from ._views import View
 
 
 class _Client(Protocol):
-    _slips: Slips
-
     def _drive(self, plan: Plan[Result]) -> Result: ...
 
     def _scan(self, pages: Pages) -> Iterator[Union[Entry, KeyEntry]]: ...
 
 
 class _Reader:
-    _name: str
-    """For messages."""
-
     def __init__(self, client: _Client, view: View) -> None:
         self._client = client
         self._view = view
@@ -99,7 +93,7 @@ class _Reader:
     def scan(
         self,
         *,
-        prefix: Bytes = b"",
+        prefix: Bytes = OMITTED,
         start: Optional[Bytes] = None,
         start_after: Optional[Bytes] = None,
         end: Optional[Bytes] = None,
@@ -111,7 +105,6 @@ class _Reader:
     ) -> Iterator[Union[Entry, KeyEntry]]:
         """Iterates over keys in byte order, like the client's ``scan``."""
         request = scan_request(prefix, start, start_after, end, reverse, keys_only, with_expiry)
-        self._client._slips.check_range(f"{self._name}.scan", request)
         return self._client._scan(self._view.pages(request, limit, timeout))
 
     @overload
@@ -166,7 +159,7 @@ class _Reader:
     def page(
         self,
         *,
-        prefix: Bytes = b"",
+        prefix: Bytes = OMITTED,
         start: Optional[Bytes] = None,
         start_after: Optional[Bytes] = None,
         end: Optional[Bytes] = None,
@@ -179,14 +172,13 @@ class _Reader:
     ) -> Page[Any]:
         """Returns entries and the next cursor, like the client's ``page``."""
         request = scan_request(prefix, start, start_after, end, reverse, keys_only, with_expiry)
-        self._client._slips.check_range(f"{self._name}.page", request)
         return self._client._drive(self._view.pages(request, None, timeout).page(limit, cursor))
 
     @explained
     def count(
         self,
         *,
-        prefix: Bytes = b"",
+        prefix: Bytes = OMITTED,
         start: Optional[Bytes] = None,
         start_after: Optional[Bytes] = None,
         end: Optional[Bytes] = None,
@@ -194,7 +186,6 @@ class _Reader:
     ) -> int:
         """Counts the keys that :meth:`scan` would return."""
         request = scan_request(prefix, start, start_after, end)
-        self._client._slips.check_range(f"{self._name}.count", request)
         return self._client._drive(self._view.pages(request, None, timeout).count())
 
 
@@ -205,7 +196,6 @@ class Snapshot(_Reader):
     """
 
     _view: SnapshotView
-    _name = "snapshot"
 
     def close(self) -> None:
         """Lets the nodes free the snapshot's space. It is idempotent, and never fails."""
@@ -225,7 +215,6 @@ class Transaction(_Reader, TxWrites[None]):
     """
 
     _view: Run
-    _name = "tx"
     _buffered = None
 
     @explained

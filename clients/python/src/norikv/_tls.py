@@ -10,6 +10,7 @@ from typing import Optional, Union
 from ._credentials import CredentialFile, Unusable, decode, parse_ca
 from ._endpoints import split_address
 from ._errors import error
+from ._options import explained
 
 _PROBE_TIMEOUT = 2.0
 # OpenSSL's X509_V_ERR_CERT_NOT_YET_VALID and CERT_HAS_EXPIRED, and HOSTNAME_MISMATCH and IP_ADDRESS_MISMATCH.
@@ -32,6 +33,9 @@ class Tls:
     """The same as PEM text."""
     server_name: Optional[str] = None
     """The name that the nodes' certificates must contain. By default, the host of each endpoint."""
+
+
+Tls.__init__ = explained(Tls.__init__)  # type: ignore[method-assign]
 
 
 class Trust:
@@ -137,5 +141,8 @@ def resolve_trust(
     if tls is True:
         return Trust(Tls(), {})
     if tls is None and scheme is None and not environment.get("NORIKV_CERTS_DIR"):
+        if "NORIKV_CERTS_DIR" in environment:
+            remedy = "Set it to the directory with the cluster's ca.crt, or unset it for plaintext"
+            raise error("INVALID_ARGUMENT", f"NORIKV_CERTS_DIR is empty. {remedy}")
         return None
     return Trust(tls or Tls(), environment)

@@ -1,7 +1,6 @@
 """The logic of ``transact``, for both clients. clients/views.md has its rules."""
 
 import asyncio
-import contextlib
 import inspect
 import os
 import random
@@ -23,8 +22,7 @@ from ._requests import KEYS_PAGE, Pages
 from ._reruns import ENCLOSING, ClientReads, LatestConflict, Reruns, record, runs_of, tick
 from ._rows import Scan, ScanPage, read_expiry, read_version
 from ._scheduler import Notifier
-from ._slips import NoriWarning, Slips
-from ._transactions import TXN_OPERATIONS_MAX, Check, Write, out_of_range
+from ._transactions import TXN_OPERATIONS_MAX, Check, Write, check_of, out_of_range
 from ._types import Committed, Entry, KeyEntry, Seconds, Version, Versions, quoted
 from ._views import ViewTxn, opened_view, read_in_parts
 from ._write_buffer import UNCOMMITTED, Overlay, WriteBuffer, is_covered, is_in_scan
@@ -53,7 +51,6 @@ class Transact:
         self,
         client: object,
         latest_conflict: LatestConflict,
-        slips: Slips,
         function: Callable[..., object],
         max_attempts: Optional[int],
         with_versions: bool,
@@ -67,14 +64,13 @@ class Transact:
         self._with_versions = to_flag("with_versions", with_versions)
         self._conflict = ""
         self._latest_conflict = latest_conflict
-        self._slips = slips
         self._contended = latest_conflict.get()
         self._commit_time = 0.0
         self._started_at = tick()
 
     @contextmanager
     def running(self) -> Iterator["Run"]:
-        run = Run(self.scope, self.reruns, self._contended, self._slips)
+        run = Run(self.scope, self.reruns, self._contended)
         try:
             yield run
         except Exception as raised:
@@ -162,11 +158,11 @@ class Run(Notifier):
     - A run with a failed request never commits, even if the function has caught the error.
     """
 
-    def __init__(self, scope: Scope, reruns: Reruns, latest_conflict: bytes, slips: Slips) -> None:
+    def __init__(self, scope: Scope, reruns: Reruns, latest_conflict: bytes) -> None:
         super().__init__()
         self.reruns = reruns
         reruns.reads = ClientReads()
-        self.writes = WriteBuffer(slips, reruns.reads)
+        self.writes = WriteBuffer(reruns.reads)
         self.has_increments = False
         self.failure: Optional[NoriError] = None
         """Why the run cannot commit. After ``CONFLICT``, another run may."""
@@ -180,7 +176,6 @@ class Run(Notifier):
         self.on_use: Optional[Callable[[], None]] = None
         """Called by each thread or task that uses the run."""
         self._scope = scope
-        self._slips = slips
         self._hints: dict[str, Any] = {"run": reruns.conflicts + 1, "contended": latest_conflict}
         self._pid = os.getpid()
         self._view = b""
@@ -300,68 +295,34 @@ class Run(Notifier):
 
     def commit(self) -> Plan[None]:
         buffer, writes = self.writes, self.writes.all()
-        check_count = len(self._reads) + len(buffer.checks) + len(buffer.touched)
-        if (room := TXN_OPERATIONS_MAX - check_count - len(writes) - len(self._ranges)) < 0:
+        seen = {key: None if entry is None else entry.version for key, entry in self._reads.items()}
+        through_client = [read for read in self.reruns.checked_reads() if read not in seen.items()]
+        read = [check_of(key, version) for key, version in (*seen.items(), *through_client)]
+        check_count = len(read) + len(buffer.checks) + len(buffer.touched)
+        if check_count + len(writes) + len(self._ranges) > TXN_OPERATIONS_MAX:
             message = (
                 f"The transaction has {check_count} keys read or checked, {len(self._ranges)} pages scanned and "
                 f"{len(writes)} writes; the limit is {TXN_OPERATIONS_MAX} in all. {self.reruns.outcome()}"
             )
             raise error("INVALID_ARGUMENT", message)
-        read = [
-            Check(key, version=each.version) if each else Check(key, absent=True) for key, each in self._reads.items()
-        ]
-        if buffer.client_reads.checked or buffer.rejection is not None:
-            return self._commit_checked(read, room, writes)
-        return self._submit(read, writes)
-
-    def _commit_checked(self, read: list[Check], room: int, writes: list[Write]) -> Plan[None]:
-        """Commits a run that has a rejection, or has read keys through the client and then written them."""
-        buffer, seen = self.writes, {check.key: check.version for check in read}
-        added = [
-            Check(key, version=version, absent=version is None)
-            for key, version in self.reruns.checked_reads()
-            if (key, version) not in seen.items()
-        ]
-        if buffer.rejection is not None:
-            if read or added or buffer.checks or buffer.touched:
-                yield from self._submit([*read, *added], [])
-            raise error(buffer.rejection.code, f"{buffer.rejection.message}. {self.reruns.outcome()}")
-        try:
-            yield from self._commit_with(read, added, room, writes)
-        except InvalidArgumentError:
-            # The added checks may have made the request too large.
-            if not (added and room):
-                raise
-            yield from self._commit_with(read, added, 0, writes)
-
-    def _commit_with(self, read: list[Check], added: list[Check], room: int, writes: list[Write]) -> Plan[None]:
-        """The checks of the client's reads that exceed ``room`` get a request of their own, just before the commit."""
-        if excess := added[room:]:
-            yield from self._request(excess, len(excess), [])
-        yield from self._submit([*read, *added[:room]], writes)
-        if excess:
-            message = (
-                f"A commit had no room to check key {quoted(excess[0].key)}, which its function read through the "
-                "client, so it could lose an update. Read through tx, and write fewer keys at once"
-            )
-            # A filter may turn it into an exception, but the call has committed.
-            with contextlib.suppress(NoriWarning):
-                self._slips.warn("limit", message)
+        if buffer.rejection is None:
+            yield from self._submit(read, writes)
+            return
+        if check_count:
+            yield from self._submit(read, [])
+        raise error(buffer.rejection.code, f"{buffer.rejection.message}. {self.reruns.outcome()}")
 
     def _submit(self, read: list[Check], writes: list[Write]) -> Plan[None]:
         # The function's own checks are last: one that stems from an outdated read must cause a rerun, not an error.
         checks = [*read, *self.writes.checks, *(Check(key, present=True) for key in self.writes.touched)]
         unchanged = [covered for covered, _, _ in self._ranges]
-        return self._request(checks, len(read), writes, view=self._view, unchanged=unchanged)
-
-    def _request(self, checks: list[Check], read_count: int, writes: list[Write], **fields: Any) -> Plan[None]:
         try:
-            response = yield from send(ViewTxn(checks, (), writes, **fields), self._scope)
+            response = yield from send(ViewTxn(checks, (), writes, view=self._view, unchanged=unchanged), self._scope)
         except DeadlineExceededError as failure:
             self.failure = failure
             raise
         if response.HasField("failure"):
-            raise self._explain(response.failure, checks, read_count, writes)
+            raise self._explain(response.failure, checks, len(read), writes)
         self.versions = {write.key: read_version(result.version) for write, result in zip(writes, response.writes)}
 
     def _explain(self, failure: Any, checks: list[Check], read_count: int, writes: list[Write]) -> NoriError:

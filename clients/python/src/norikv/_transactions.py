@@ -4,7 +4,7 @@ import time
 from collections.abc import Iterable
 from typing import Any, Literal, NamedTuple, Optional, Union, cast
 
-from ._arguments import BATCH_BYTES_MAX, to_flag, to_int64, to_key, to_list, to_ms, to_version
+from ._arguments import BATCH_BYTES_MAX, OMITTED, to_condition, to_int64, to_key, to_list, to_ms, to_version
 from ._errors import NoriError, error, with_keys
 from ._messages import TxnRequest, TxnResponse
 from ._options import explained
@@ -24,14 +24,19 @@ class Check:
 
     @explained
     def __init__(
-        self, key: Bytes, *, version: Optional[VersionLike] = None, absent: bool = False, present: bool = False
+        self, key: Bytes, *, version: VersionLike = OMITTED, absent: bool = False, present: bool = False
     ) -> None:
         self.key = to_key(key)
         self.version = to_version(version, "version")
-        self.absent = to_flag("absent", absent)
-        self.present = to_flag("present", present)
+        self.absent = to_condition("absent", absent)
+        self.present = to_condition("present", present)
         if (self.version is not None) + self.absent + self.present != 1:
             raise error("INVALID_ARGUMENT", "A check takes exactly one of version=…, absent=True and present=True")
+
+
+def check_of(key: bytes, version: Optional[Version]) -> Check:
+    """The check that a key is as it was read. ``None`` means that it was absent."""
+    return Check(key, absent=True) if version is None else Check(key, version=version)
 
 
 class Increment:
@@ -190,7 +195,7 @@ class _PutKeepingTtl(Txn):
 
     def __init__(self, put: Put) -> None:
         is_conditional = put.if_absent or put.if_version is not None
-        checks = [Check(put.key, version=put.if_version, absent=put.if_absent)] if is_conditional else []
+        checks = [check_of(put.key, put.if_version)] if is_conditional else []
         super().__init__(checks, writes=[Put(put.key, put.value, keep_ttl=True)])
         self._code = "ALREADY_EXISTS" if put.if_absent else "VERSION_MISMATCH"
 
@@ -270,9 +275,9 @@ def incremented(result: TxnResult, increment: Increment, with_expiry: bool) -> U
     return CounterEntry(value or 0, version, expires_at) if with_expiry else value or 0
 
 
-def touching(key: Bytes, ttl: Optional[Seconds], if_version: Optional[VersionLike]) -> Txn:
+def touching(key: Bytes, ttl: Optional[Seconds], if_version: VersionLike) -> Txn:
     """Returns the transaction of the client's ``touch``."""
-    checks = [] if if_version is None else [Check(key, version=to_version(if_version))]
+    checks = [] if (version := to_version(if_version)) is None else [Check(key, version=version)]
     return Txn(checks, writes=[Touch(key, ttl=ttl)])
 
 

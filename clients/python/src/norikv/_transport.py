@@ -89,6 +89,9 @@ class Transport:
         """Creates a channel, which keeps its CA for life."""
         options: list[tuple[str, Any]] = [*_CHANNEL_OPTIONS, ("grpc.http2.lookahead_bytes", window_bytes)]
         if self.trust is None:
+            if self.token is not None:
+                # GRPC_ADDRESS_HTTP_PROXY applies despite enable_http_proxy, and its proxy could read the token.
+                options.append(("grpc.address_http_proxy_enabled_addresses", ""))
             return _plain_channel(grpc.insecure_channel, address, options)
         if self.trust.server_name is not None:
             options.append(("grpc.ssl_target_name_override", self.trust.server_name))

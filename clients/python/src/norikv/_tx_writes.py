@@ -67,6 +67,7 @@ class TxWrites(Generic[Result]):
         """Replaces a key's expiry. If the key does not exist, ``transact`` raises ``ConditionError``."""
         return self._write(Touch(key, ttl=ttl))
 
+    @explained
     def check(self, check: Check) -> Result:
         """Adds a condition, such as ``lock.check``. If it does not hold, ``transact`` raises ``ConditionError``.
 

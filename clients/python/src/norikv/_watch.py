@@ -8,6 +8,7 @@ from ._changes import WatchBatch
 from ._core import Core
 from ._errors import error
 from ._feed import Feed
+from ._options import explained
 from ._process import this_process
 from ._types import Seconds
 from ._waiting import deadline_after, wait, wait_async
@@ -52,6 +53,7 @@ class Watch(_Consumer):
             raise StopIteration
         return batch
 
+    @explained
     def poll(self, timeout: Seconds) -> Optional[WatchBatch]:
         """Returns the next batch, or ``None`` if there is none within ``timeout`` or the watch is closed."""
         return self._next(deadline_after(timeout))
@@ -95,6 +97,7 @@ class AsyncWatch(_Consumer):
             raise StopAsyncIteration
         return batch
 
+    @explained
     async def poll(self, timeout: Seconds) -> Optional[WatchBatch]:
         """Returns the next batch, or ``None`` if there is none within ``timeout`` or the watch is closed."""
         return await self._next(deadline_after(timeout))

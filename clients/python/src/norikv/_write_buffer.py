@@ -8,7 +8,6 @@ from typing import Any, Optional, Union, cast
 from ._errors import NoriError, error
 from ._reruns import ClientReads
 from ._rows import Delete, Put, ScanPage
-from ._slips import Slips
 from ._transactions import Check, Increment, Touch, Write
 from ._types import Entry, KeyEntry, Version, quoted
 
@@ -24,14 +23,13 @@ class WriteBuffer:
     So the buffer itself judges the checks and increments that depend on its writes.
     """
 
-    def __init__(self, slips: Slips, client_reads: ClientReads) -> None:
-        self._slips = slips
-        self.client_reads = client_reads
+    def __init__(self, client_reads: ClientReads) -> None:
+        self._client_reads = client_reads
         self._is_written_since_check: dict[bytes, bool] = {}
         self.checks: list[Check] = []
         """The function's conditions on the stored state."""
         self.rejection: Optional[NoriError] = None
-        """The first check or increment that has failed against the function's own writes."""
+        """The first check or increment that has failed against the function's own writes, or the first lost update."""
         self._writes: dict[bytes, Write] = {}
         self.touched: list[bytes] = []
         """The keys whose touch another write has replaced. They must still exist at the commit."""
@@ -41,20 +39,17 @@ class WriteBuffer:
 
     def check(self, check: Check) -> None:
         key, write = check.key, self._writes.get(check.key)
-        kind = type(write).__name__.lower()
         follows_own_write = self._is_written_since_check.get(key)
         self._is_written_since_check[key] = False
         if follows_own_write:
             if self.rejection is None and not (check.absent if isinstance(write, Delete) else check.present):
+                kind = type(write).__name__.lower()
                 message = f"The check of key {quoted(key)} does not hold after the transaction's own {kind}"
                 self.rejection = error("ALREADY_EXISTS" if check.absent else "VERSION_MISMATCH", message)
             return
         # The call reports the first condition that fails.
         if self.rejection is None:
             self.checks.append(check)
-        if isinstance(write, (Put, Delete, Increment)):
-            what = f"tx.check of key {quoted(key)} follows its {kind}, but sees the stored state"
-            self._slips.warn("check", f"{what}. Check before you write, or read the key with tx.get")
 
     def add(self, write: Write) -> None:
         earlier = self._writes.get(write.key)
@@ -70,9 +65,10 @@ class WriteBuffer:
             return
         if write.key in self._is_written_since_check:
             self._is_written_since_check[write.key] = True
-        if self.client_reads.on_buffered(write.key, not isinstance(write, Increment)):
-            what = f"Key {quoted(write.key)} was read through the client between two writes through tx"
-            self._slips.warn("missed", f"{what}, so it could lose an update. Read through tx")
+        if self._client_reads.on_buffered(write.key, not isinstance(write, Increment)):
+            what = "The function read it through the client between two writes through tx"
+            message = f"Read key {quoted(write.key)} through tx. {what}, which would lose the first write"
+            self.rejection = self.rejection or error("INVALID_ARGUMENT", message)
 
     def _merge(self, first: Write, second: Write) -> Optional[Write]:
         if not (isinstance(second, Increment) and isinstance(first, (Put, Delete))):

@@ -33,6 +33,12 @@ final class Bytes {
     return ByteString.copyFrom(bytes);
   }
 
+  /** @param forAllKeys what to do instead of passing the empty prefix */
+  static ByteString prefix(ByteString prefix, String forAllKeys) {
+    if (prefix.isEmpty()) throw NoriException.invalid("The prefix is empty; for all keys, " + forAllKeys);
+    return prefix;
+  }
+
   static String text(ByteString bytes) {
     if (bytes.isValidUtf8()) return bytes.toStringUtf8();
     throw NoriException.invalid("The bytes " + quote(bytes) + " are not valid UTF-8; use keyBytes");

@@ -44,6 +44,7 @@ public final class Delete implements Write {
    * @return a copy with this condition
    */
   public Delete ifVersion(Version version) {
+    if (request.hasIfVersion()) version.checkRepeats(Version.of(request.getIfVersion()));
     return new Delete(request.toBuilder().setIfVersion(version.toMessage()).build());
   }
 }

@@ -57,6 +57,7 @@ public final class Increment implements TxnWrite {
    * @return a copy with this bound
    */
   public Increment min(long min) {
+    if (message.hasMin() && message.getMin() != min) throw NoriException.givenTwice("min", message.getMin(), min);
     return new Increment(message.toBuilder().setMin(min));
   }
 
@@ -67,6 +68,7 @@ public final class Increment implements TxnWrite {
    * @return a copy with this bound
    */
   public Increment max(long max) {
+    if (message.hasMax() && message.getMax() != max) throw NoriException.givenTwice("max", message.getMax(), max);
     return new Increment(message.toBuilder().setMax(max));
   }
 

@@ -216,45 +216,49 @@ public final class NoriClient implements AutoCloseable {
    * {@link NoriException.Code#INVALID_ARGUMENT}. With a whole hash tag in the prefix, the snapshot needs only that
    * tag's Raft group.
    *
-   * @param prefix the prefix
+   * @param prefix the prefix, which must not be empty
    * @return the snapshot, which must be closed
    */
   @CheckReturnValue
   public NoriSnapshot snapshotPrefix(String prefix) {
-    return openSnapshot(Bytes.of(prefix));
+    return openSnapshot(snapshotted(Bytes.of(prefix)));
   }
 
   /**
    * Opens a snapshot of a binary prefix. See {@link #snapshotPrefix(String)}.
    *
-   * @param prefix the prefix
+   * @param prefix the prefix, which must not be empty
    * @return the snapshot, which must be closed
    */
   @CheckReturnValue
   public NoriSnapshot snapshotPrefix(byte[] prefix) {
-    return openSnapshot(Bytes.of(prefix));
+    return openSnapshot(snapshotted(Bytes.of(prefix)));
   }
 
   /**
    * Opens a snapshot of a prefix asynchronously. See {@link #snapshotPrefix(String)}.
    *
-   * @param prefix the prefix
+   * @param prefix the prefix, which must not be empty
    * @return a future of the snapshot, which must be closed
    */
   @CheckReturnValue
   public CompletableFuture<NoriSnapshot> snapshotPrefixAsync(String prefix) {
-    return NoriSnapshot.openAsync(session, timeoutMs, Bytes.of(prefix));
+    return NoriSnapshot.openAsync(session, timeoutMs, snapshotted(Bytes.of(prefix)));
   }
 
   /**
    * Opens a snapshot of a binary prefix asynchronously. See {@link #snapshotPrefix(String)}.
    *
-   * @param prefix the prefix
+   * @param prefix the prefix, which must not be empty
    * @return a future of the snapshot, which must be closed
    */
   @CheckReturnValue
   public CompletableFuture<NoriSnapshot> snapshotPrefixAsync(byte[] prefix) {
-    return NoriSnapshot.openAsync(session, timeoutMs, Bytes.of(prefix));
+    return NoriSnapshot.openAsync(session, timeoutMs, snapshotted(Bytes.of(prefix)));
+  }
+
+  private static ByteString snapshotted(ByteString prefix) {
+    return Bytes.prefix(prefix, "call snapshot()");
   }
 
   private NoriSnapshot openSnapshot(ByteString prefix) {
@@ -414,8 +418,7 @@ public final class NoriClient implements AutoCloseable {
   }
 
   private long deleteNonEmptyPrefix(ByteString prefix) {
-    if (prefix.isEmpty()) throw NoriException.invalid("The prefix is empty; to delete all keys, call deleteAllKeys()");
-    return new PrefixDelete(session, prefix, consistency, timeoutMs).run();
+    return new PrefixDelete(session, Bytes.prefix(prefix, "call deleteAllKeys()"), consistency, timeoutMs).run();
   }
 
   /**
@@ -473,6 +476,7 @@ public final class NoriClient implements AutoCloseable {
   /**
    * Reads a key, calls the function, and writes its result if the key is unchanged. Otherwise it starts again, until
    * the timeout. The function may run several times. If it throws, nothing is written and its exception propagates.
+   * The key keeps its expiry, unless the update has {@link Update#ttl} or {@link Update#persist}.
    *
    * @param update the key, function and time to live
    * @return the stored entry
@@ -503,7 +507,7 @@ public final class NoriClient implements AutoCloseable {
   }
 
   private UpdateLoop<Entry> updateLoop(Update update) {
-    return new UpdateLoop<>(session, update.key, update::decide, Optional::orElseThrow, consistency, timeoutMs,
+    return new UpdateLoop<>(session, update.key, update.decide, Optional::orElseThrow, consistency, timeoutMs,
         maxAttempts);
   }
 

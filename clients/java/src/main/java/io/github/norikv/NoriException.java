@@ -115,6 +115,11 @@ public final class NoriException extends RuntimeException {
     return new NoriException(Code.INVALID_ARGUMENT, message, null);
   }
 
+  /** For a condition that would replace another. */
+  static NoriException givenTwice(String name, Object first, Object second) {
+    return invalid(name + " is given with both " + first + " and " + second + "; pass only one");
+  }
+
   static NoriException timedOut(String message) {
     return new NoriException(Code.DEADLINE_EXCEEDED, message, null);
   }

@@ -111,6 +111,7 @@ public final class Put implements Write {
    * @return a copy with this condition
    */
   public Put ifVersion(Version version) {
+    if (request.hasIfVersion()) version.checkRepeats(Version.of(request.getIfVersion()));
     return new Put(request.toBuilder().setIfVersion(version.toMessage()).build(), keepsTtl);
   }
 }

@@ -24,7 +24,7 @@ import org.jspecify.annotations.Nullable;
  * <pre>{@code for (Entry entry : db.scan().prefix("user:").limit(10)) …}</pre>
  *
  * <p>Each iteration starts a new scan. It may see concurrent writes, unless it has {@link #snapshot} or belongs to a
- * {@link ReadView}.
+ * {@link ReadView}. A bound is a whole key, which starts with the prefix.
  */
 @CheckReturnValue
 public final class Scan implements Iterable<Entry> {
@@ -54,21 +54,29 @@ public final class Scan implements Iterable<Entry> {
    * Selects keys with a prefix. A prefix with a complete hash tag, such as <code>{user:42}:</code>, reads only one
    * shard and is much cheaper.
    *
-   * @param prefix the prefix
+   * @param prefix the prefix, which must not be empty
    * @return the modified scan
    */
   public Scan prefix(String prefix) {
-    return with(request.toBuilder().setPrefix(Bytes.of(prefix)));
+    return prefix(Bytes.of(prefix));
   }
 
   /**
    * Selects keys with a binary prefix.
    *
-   * @param prefix the prefix
+   * @param prefix the prefix, which must not be empty
    * @return the modified scan
    */
   public Scan prefix(byte[] prefix) {
-    return with(request.toBuilder().setPrefix(Bytes.of(prefix)));
+    return prefix(Bytes.of(prefix));
+  }
+
+  private Scan prefix(ByteString prefix) {
+    if (!Bytes.prefix(prefix, "omit prefix()").startsWith(request.getPrefix())) {
+      throw NoriException.invalid("The prefix " + Bytes.quote(prefix) + " would replace "
+          + Bytes.quote(request.getPrefix()) + ". A scan has one prefix, so a second must start with the first");
+    }
+    return with(request.toBuilder().setPrefix(prefix));
   }
 
   /**
@@ -205,7 +213,7 @@ public final class Scan implements Iterable<Entry> {
     }
     // One more entry shows whether this page is the last.
     Scan rest = with(PageCursor.rangeAfter(request, cursor)).limit(size + 1);
-    List<Entry> found = rest.new Pages("A page", request).stream().toList();
+    List<Entry> found = rest.new Pages(request).stream().toList();
     if (found.size() <= size) return new ScanPage(found, Optional.empty());
     String next = PageCursor.encode(request, found.get((int) size - 1).keyBytes());
     return new ScanPage(found.subList(0, (int) size), Optional.of(next));
@@ -223,7 +231,7 @@ public final class Scan implements Iterable<Entry> {
     String span = active != null ? active : traceparent;
     long count = 0;
     try (ScanSource source = sources.get()) {
-      source.checkRange("A count", request);
+      source.checkRange(request);
       while (count < limit) {
         // The node chooses the page size of an unlimited count.
         if (limit < Long.MAX_VALUE) message.setLimit((int) Math.min(limit - count, PAGE_KEYS));
@@ -283,15 +291,16 @@ public final class Scan implements Iterable<Entry> {
     private long left = limit;
     private final @Nullable String active = Tracing.traceparent();
     private final ScanSource source = sources.get();
-    private @Nullable Supplier<ScanResponse> next = limit > 0 ? fetch(ByteString.EMPTY) : null;
+    private @Nullable Supplier<ScanResponse> next;
 
     Pages() {
-      this("A scan", request);
+      this(request);
     }
 
     /** @param given the range without a page's cursor */
-    Pages(String call, ScanRequest given) {
-      source.checkRange(call, given);
+    Pages(ScanRequest given) {
+      source.checkRange(given);
+      if (limit > 0) next = fetch(ByteString.EMPTY);
       // Nothing else reveals that a loop was left early.
       if (source instanceof SnapshotPages) Session.CLEANER.register(this, source::close);
     }

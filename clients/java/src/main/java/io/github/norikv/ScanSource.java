@@ -22,18 +22,15 @@ interface ScanSource extends AutoCloseable {
         return page;
       };
     }
-
-    @Override
-    public void checkRange(String call, ScanRequest range) {
-      session.slips.checkRange(call, range);
-    }
   }
 
   /** Returns a function that waits for the page. The source decides whether to send the request before that call. */
   Supplier<ScanResponse> fetch(ScanRequest request, @Nullable String traceparent);
 
-  /** See {@link Slips#checkRange}. */
-  void checkRange(String call, ScanRequest range);
+  /** Called before the first page, with the range as the caller has given it. */
+  default void checkRange(ScanRequest range) {
+    ScanBounds.check(range);
+  }
 
   /** Called before the consumer gets an entry. It may throw. */
   default void onEntry() {}

@@ -33,7 +33,7 @@ final class Security {
   /** Checks the options, and throws {@code INVALID_ARGUMENT}. Dials nothing. */
   Security(Options options, Endpoints endpoints, Map<String, String> environment) {
     serverName = options.serverName;
-    trust = trust(options, endpoints.scheme(), environment.getOrDefault("NORIKV_CERTS_DIR", ""));
+    trust = trust(options, endpoints.scheme(), environment.get("NORIKV_CERTS_DIR"));
     token = options.token != null ? options.token.get() : TokenSource.of(environment);
     for (String node : endpoints.nodes()) {
       if (token != null && trust == null && !Endpoints.isLoopback(node)) {
@@ -43,7 +43,7 @@ final class Security {
     }
   }
 
-  private static @Nullable NodeTrustManager trust(Options options, String scheme, String directory) {
+  private static @Nullable NodeTrustManager trust(Options options, String scheme, @Nullable String directory) {
     boolean system = Boolean.TRUE.equals(options.tls);
     boolean on = system || options.caFile != null || options.ca != null || options.serverName != null;
     boolean off = Boolean.FALSE.equals(options.tls);
@@ -51,10 +51,15 @@ final class Security {
     if (on && scheme.equals("http") || off && scheme.equals("https")) {
       throw NoriException.invalid("The TLS options contradict the " + scheme + ":// endpoints; remove one of them");
     }
-    if (off || scheme.equals("http") || !on && scheme.isEmpty() && directory.isEmpty()) return null;
+    boolean variableDecides = !on && !off && scheme.isEmpty();
+    if (off || scheme.equals("http") || variableDecides && directory == null) return null;
+    if (variableDecides && directory.isEmpty()) {
+      throw NoriException.invalid(
+          "NORIKV_CERTS_DIR is empty. Set it to the directory with the cluster's ca.crt, or unset it for plaintext");
+    }
     if (options.ca != null) return NodeTrustManager.ofPem(options.ca);
     if (options.caFile != null) return NodeTrustManager.ofFile(options.caFile.toString(), options.caFile);
-    if (system || directory.isEmpty()) return NodeTrustManager.ofSystem();
+    if (system || directory == null || directory.isEmpty()) return NodeTrustManager.ofSystem();
     Path path = Path.of(directory, "ca.crt");
     return NodeTrustManager.ofFile(path + " (NORIKV_CERTS_DIR)", path);
   }

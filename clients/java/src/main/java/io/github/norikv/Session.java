@@ -28,7 +28,6 @@ final class Session {
   final ThreadPoolExecutor transactThreads = TransactLoop.newThreads();
   /** The running calls of {@code transact}. */
   final AtomicInteger transactCount = new AtomicInteger();
-  final Slips slips = new Slips();
   volatile TransactLoop.@Nullable Contention latestConflict;
   /** Weak, because a snapshot that the application drops ends by itself. */
   final Set<SnapshotView> snapshots = Collections.synchronizedSet(Collections.newSetFromMap(new WeakHashMap<>()));

@@ -29,11 +29,6 @@ final class SnapshotPages implements ScanSource {
   }
 
   @Override
-  public void checkRange(String call, ScanRequest range) {
-    direct.checkRange(call + " in a snapshot", range);
-  }
-
-  @Override
   public Supplier<ScanResponse> fetch(ScanRequest request, @Nullable String traceparent) {
     if (!request.getToken().isEmpty()) return closingOnFailure(send(request, traceparent));
     return closingOnFailure(() -> {

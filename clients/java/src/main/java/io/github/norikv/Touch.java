@@ -69,6 +69,7 @@ public final class Touch implements TxnWrite {
    * @return a copy with this condition
    */
   public Touch ifVersion(Version version) {
+    if (ifVersion != null) version.checkRepeats(ifVersion);
     return new Touch(key, ttlMs, Objects.requireNonNull(version, "version"));
   }
 }

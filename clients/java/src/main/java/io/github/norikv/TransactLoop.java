@@ -76,7 +76,7 @@ final class TransactLoop implements TransactRun.Sender {
           Time.pause(ThreadLocalRandom.current().nextLong(mostMs * Time.MS));
         }
         checkActive(0);
-        var run = new TransactRun(this, ownWrites, session.slips, rerun + 1, contended);
+        var run = new TransactRun(this, ownWrites, rerun + 1, contended);
         TransactResult<R> committed = attempt(run, work);
         if (committed != null) {
           if (!callerRuns.isEmpty()) run.reportReads(callerRuns);

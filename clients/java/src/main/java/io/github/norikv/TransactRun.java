@@ -56,7 +56,6 @@ final class TransactRun {
   private final Thread functionThread = Thread.currentThread();
   private final AtomicInteger callsRunning = new AtomicInteger();
   private final ReentrantLock lock = new ReentrantLock();
-  private final Slips slips;
   private final WriteBuffer writes;
   private final Map<ByteString, Optional<Entry>> reads = new LinkedHashMap<>();
   private final List<Scanned> pages = new ArrayList<>();
@@ -71,11 +70,10 @@ final class TransactRun {
   private volatile ByteString contended = ByteString.EMPTY;
   private volatile boolean hasEnded;
 
-  TransactRun(Sender sender, OwnWrites ownWrites, Slips slips, int number, ByteString latestConflict) {
+  TransactRun(Sender sender, OwnWrites ownWrites, int number, ByteString latestConflict) {
     this.sender = sender;
     this.ownWrites = ownWrites;
-    this.slips = slips;
-    writes = new WriteBuffer(slips, ownWrites.beginRun());
+    writes = new WriteBuffer(ownWrites.beginRun());
     queueHints = TxnRequest.newBuilder().setRun(number).setContended(latestConflict).build();
   }
 
@@ -176,8 +174,11 @@ final class TransactRun {
       }
 
       @Override
-      public void checkRange(String call, ScanRequest range) {
-        slips.checkRange(call + " in a transaction", range);
+      public void checkRange(ScanRequest range) {
+        call(() -> {
+          ScanBounds.check(range);
+          return null;
+        });
       }
 
       @Override
@@ -261,40 +262,20 @@ final class TransactRun {
   }
 
   private Map<ByteString, Version> apply() {
-    int checkCount = reads.size() + writes.checks.size() + writes.touched.size();
-    int room = TxnCodec.OPERATIONS_MAX - checkCount - pages.size() - writes.all().size();
-    if (room < 0) {
-      throw refusal("The transaction has " + checkCount + " keys read or checked, " + pages.size()
-          + " pages scanned and " + writes.all().size() + " writes",
-          "The limit is " + TxnCodec.OPERATIONS_MAX + " in all", null);
-    }
     var added = new ArrayList<TxnCheck>();
     for (TxnCheck check : writes.clientReads.checks(ownWrites.pendingKeys())) {
       if (!reads.containsKey(check.getKey()) || !checkOfRead(check.getKey()).equals(check)) added.add(check);
     }
+    int checkCount = reads.size() + added.size() + writes.checks.size() + writes.touched.size();
+    if (checkCount + pages.size() + writes.all().size() > TxnCodec.OPERATIONS_MAX) {
+      throw refusal("The transaction has " + checkCount + " keys read or checked, " + pages.size()
+          + " pages scanned and " + writes.all().size() + " writes",
+          "The limit is " + TxnCodec.OPERATIONS_MAX + " in all", null);
+    }
     NoriException rejection = writes.rejection();
-    if (rejection != null) {
-      if (checkCount + added.size() > 0) submit(added, List.of());
-      throw rejection.as(rejection.code(), rejection.getMessage() + notCommitted());
-    }
-    try {
-      return commitWith(added, room);
-    } catch (NoriException e) {
-      // The added checks may have made the request too large.
-      if (e.code() != Code.INVALID_ARGUMENT || added.isEmpty() || room == 0) throw e;
-      return commitWith(added, 0);
-    }
-  }
-
-  /** The checks of the client's reads that exceed {@code room} get a request of their own, just before the commit. */
-  private Map<ByteString, Version> commitWith(List<TxnCheck> added, int room) {
-    if (added.size() <= room) return submit(added, writes.all());
-    request(TxnRequest.newBuilder().addAllChecks(added.subList(room, added.size())), added.size());
-    var versions = submit(added.subList(0, room), writes.all());
-    slips.warn("limit", "A commit had no room to check key " + Bytes.quote(added.get(room).getKey())
-        + ", which its function read through the client, so it could lose an update. Read through tx, and write fewer"
-        + " keys at once");
-    return versions;
+    if (rejection == null) return submit(added, writes.all());
+    if (checkCount > 0) submit(added, List.of());
+    throw rejection.as(rejection.code(), rejection.getMessage() + notCommitted());
   }
 
   private TxnCheck checkOfRead(ByteString key) {

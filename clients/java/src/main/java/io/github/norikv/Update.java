@@ -11,16 +11,12 @@ import org.jspecify.annotations.Nullable;
 @CheckReturnValue
 public final class Update {
   final ByteString key;
-  private final Function<Optional<Entry>, ByteString> change;
-  private final @Nullable Duration ttl;
-  private final boolean keepsTtl;
+  /** Calls the function. */
+  final Function<Optional<Entry>, UpdateAction> decide;
 
-  private Update(ByteString key, Function<Optional<Entry>, ByteString> change, @Nullable Duration ttl,
-      boolean keepsTtl) {
+  private Update(ByteString key, Function<Optional<Entry>, UpdateAction> decide) {
     this.key = key;
-    this.change = change;
-    this.ttl = ttl;
-    this.keepsTtl = keepsTtl;
+    this.decide = decide;
   }
 
   /**
@@ -31,7 +27,7 @@ public final class Update {
    * @return the request
    */
   public static Update of(String key, Function<Optional<Entry>, String> change) {
-    return new Update(Bytes.of(key), change.andThen(value -> Bytes.of(required(value))), null, false);
+    return new Update(Bytes.of(key), change.andThen(value -> UpdateAction.put(required(value))));
   }
 
   /**
@@ -53,7 +49,7 @@ public final class Update {
    * @return the request
    */
   public static Update ofBytes(byte[] key, Function<Optional<Entry>, byte[]> change) {
-    return new Update(Bytes.of(key), change.andThen(value -> Bytes.of(required(value))), null, false);
+    return new Update(Bytes.of(key), change.andThen(value -> UpdateAction.put(required(value))));
   }
 
   static <T> T required(@Nullable T value) {
@@ -62,30 +58,31 @@ public final class Update {
   }
 
   /**
-   * Makes the key expire. Without this or {@link #keepTtl}, the updated key no longer expires.
+   * Makes the key expire. Without this or {@link #persist}, it keeps its expiry.
    *
    * @param ttl the time to live; at least 1 ms
    * @return a copy with this TTL
    */
   public Update ttl(Duration ttl) {
     Bytes.millis("time to live", ttl);
-    return new Update(key, change, ttl, keepsTtl);
+    return new Update(key, decide.andThen(action -> action.ttl(ttl)));
   }
 
   /**
-   * Keeps the key's expiry, as {@link Put#keepTtl} does. It excludes {@link #ttl}.
+   * Keeps the key's expiry, which is the default. It excludes {@link #ttl} and {@link #persist}.
    *
    * @return a copy that keeps the expiry
    */
   public Update keepTtl() {
-    return new Update(key, change, ttl, true);
+    return new Update(key, decide.andThen(UpdateAction::keepTtl));
   }
 
-  /** Calls the function. */
-  UpdateAction decide(Optional<Entry> found) {
-    ByteString value = change.apply(found);
-    var action = new UpdateAction(each -> Put.of(each, value));
-    if (ttl != null) action = action.ttl(ttl);
-    return keepsTtl ? action.keepTtl() : action;
+  /**
+   * Removes the key's expiry. It excludes {@link #ttl} and {@link #keepTtl}.
+   *
+   * @return a copy after which the key does not expire
+   */
+  public Update persist() {
+    return new Update(key, decide.andThen(UpdateAction::persist));
   }
 }

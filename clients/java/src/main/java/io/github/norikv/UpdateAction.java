@@ -10,13 +10,19 @@ import org.jspecify.annotations.Nullable;
 /** What the function of {@link NoriClient#compute(String, Function)} asks for. It is immutable. */
 @CheckReturnValue
 public final class UpdateAction {
-  private static final UpdateAction DELETE = new UpdateAction(null);
-  private static final UpdateAction KEEP = new UpdateAction(null);
+  private static final UpdateAction DELETE = new UpdateAction(null, false);
+  private static final UpdateAction KEEP = new UpdateAction(null, false);
 
   private final @Nullable Function<ByteString, Put> putOfKey;
+  private final boolean persists;
 
-  UpdateAction(@Nullable Function<ByteString, Put> putOfKey) {
+  private UpdateAction(Function<ByteString, Put> putOfKey) {
+    this(putOfKey, false);
+  }
+
+  private UpdateAction(@Nullable Function<ByteString, Put> putOfKey, boolean persists) {
     this.putOfKey = putOfKey;
+    this.persists = persists;
   }
 
   /** {@return the action that deletes the key, if it exists} */
@@ -63,7 +69,7 @@ public final class UpdateAction {
   }
 
   /**
-   * Makes the key of a put expire. Without this or {@link #keepTtl}, it no longer expires.
+   * Makes the key of a put expire. Without this or {@link #persist}, it keeps its expiry.
    *
    * @param ttl the time to live; at least 1 ms
    * @return a copy with this TTL
@@ -72,14 +78,23 @@ public final class UpdateAction {
     return with(put -> put.ttl(ttl));
   }
 
-  /** {@return a copy of a put that keeps the key's expiry} */
+  /** {@return a copy of a put that keeps the key's expiry} That is the default. */
   public UpdateAction keepTtl() {
     return with(Put::keepTtl);
   }
 
+  /** {@return a copy of a put after which the key does not expire} */
+  public UpdateAction persist() {
+    return new UpdateAction(requirePut(), true);
+  }
+
   private UpdateAction with(Function<Put, Put> option) {
-    if (putOfKey == null) throw NoriException.invalid("Only a put can have ttl or keepTtl; to renew a key, use touch");
-    return new UpdateAction(putOfKey.andThen(option));
+    return new UpdateAction(requirePut().andThen(option), persists);
+  }
+
+  private Function<ByteString, Put> requirePut() {
+    if (putOfKey != null) return putOfKey;
+    throw NoriException.invalid("Only a put can have ttl, keepTtl or persist; to renew a key, use touch");
   }
 
   /** Returns a write that succeeds only if the key is still as it was read, or null if none is needed. */
@@ -87,6 +102,10 @@ public final class UpdateAction {
     if (this == KEEP) return null;
     if (this == DELETE) return found.map(entry -> Delete.of(key).ifVersion(entry.version())).orElse(null);
     Put put = putOfKey.apply(key);
-    return found.isPresent() ? put.ifVersion(found.get().version()) : put.ifAbsent();
+    boolean hasExpiryOption = put.keepsTtl || put.request.getTtlMs() > 0;
+    if (persists && hasExpiryOption) throw NoriException.invalid("persist excludes ttl and keepTtl");
+    if (found.isEmpty()) return put.ifAbsent();
+    // A touch keeps the version, so even a key that was read without an expiry may have one by now.
+    return (persists || hasExpiryOption ? put : put.keepTtl()).ifVersion(found.get().version());
   }
 }

@@ -27,6 +27,11 @@ public record Version(long term, long index) {
     return new Version(version.getTerm(), version.getIndex());
   }
 
+  /** A second {@code ifVersion} must not replace the first. */
+  void checkRepeats(Version first) {
+    if (!equals(first)) throw NoriException.givenTwice("ifVersion", first, this);
+  }
+
   io.github.norikv.v1.Version toMessage() {
     return io.github.norikv.v1.Version.newBuilder().setTerm(term).setIndex(index).build();
   }

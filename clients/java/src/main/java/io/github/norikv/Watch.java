@@ -15,7 +15,7 @@ import java.util.Collection;
  * }
  * }</pre>
  *
- * <p>Order is per shard. A watch has 1 to 1,024 keys and prefixes, which may overlap.
+ * <p>Order is per shard. A watch has 1 to 1,024 keys and prefixes, which may overlap, or {@link #allKeys}.
  */
 @CheckReturnValue
 public final class Watch {
@@ -70,41 +70,56 @@ public final class Watch {
   /**
    * Adds keys.
    *
-   * @param keys the keys
+   * @param keys the keys; at least one
    * @return the modified watch
    */
   public Watch keys(Collection<String> keys) {
+    if (keys.isEmpty()) throw NoriException.invalid("The list of keys is empty; omit keys()");
     return with(request.toBuilder().addAllKeys(keys.stream().map(Bytes::of).toList()));
   }
 
   /**
    * Adds all keys with a prefix.
    *
-   * @param prefix the prefix; the empty one matches all keys
+   * @param prefix the prefix, which must not be empty
    * @return the modified watch
    */
   public Watch prefix(String prefix) {
-    return with(request.toBuilder().addPrefixes(Bytes.of(prefix)));
+    return with(request.toBuilder().addPrefixes(nonEmpty(Bytes.of(prefix))));
   }
 
   /**
    * Adds all keys with a binary prefix.
    *
-   * @param prefix the prefix
+   * @param prefix the prefix, which must not be empty
    * @return the modified watch
    */
   public Watch prefix(byte[] prefix) {
-    return with(request.toBuilder().addPrefixes(Bytes.of(prefix)));
+    return with(request.toBuilder().addPrefixes(nonEmpty(Bytes.of(prefix))));
   }
 
   /**
    * Adds all keys with one of several prefixes.
    *
-   * @param prefixes the prefixes
+   * @param prefixes the prefixes; at least one
    * @return the modified watch
    */
   public Watch prefixes(Collection<String> prefixes) {
-    return with(request.toBuilder().addAllPrefixes(prefixes.stream().map(Bytes::of).toList()));
+    if (prefixes.isEmpty()) throw NoriException.invalid("The list of prefixes is empty; omit prefixes()");
+    return with(request.toBuilder().addAllPrefixes(prefixes.stream().map(Bytes::of).map(Watch::nonEmpty).toList()));
+  }
+
+  private static ByteString nonEmpty(ByteString prefix) {
+    return Bytes.prefix(prefix, "call allKeys()");
+  }
+
+  /**
+   * Adds all keys of the cluster.
+   *
+   * @return the modified watch
+   */
+  public Watch allKeys() {
+    return with(request.toBuilder().addPrefixes(ByteString.EMPTY));
   }
 
   /**
@@ -166,7 +181,8 @@ public final class Watch {
   Watcher open(Timer timer) {
     int ranges = request.getKeysCount() + request.getPrefixesCount();
     if (ranges < 1 || ranges > RANGES_MAX) {
-      throw NoriException.invalid("The watch has " + ranges + " keys and prefixes; it needs 1 to " + RANGES_MAX);
+      throw NoriException.invalid("The watch has " + ranges + " keys and prefixes; it needs 1 to " + RANGES_MAX
+          + ", or allKeys()");
     }
     request.getKeysList().forEach(Request::checkKey);
     for (ByteString prefix : request.getPrefixesList()) {

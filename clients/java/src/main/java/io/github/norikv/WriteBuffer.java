@@ -24,7 +24,6 @@ import org.jspecify.annotations.Nullable;
 final class WriteBuffer {
   private static final Pattern COUNTER = Pattern.compile("-?[0-9]{1,20}");
 
-  private final Slips slips;
   /** For each checked key: whether it was put, deleted or incremented after its latest check. */
   private final Map<ByteString, Boolean> isWrittenSinceCheck = new HashMap<>();
   private final Map<ByteString, TxnWrite> writes = new LinkedHashMap<>();
@@ -35,12 +34,11 @@ final class WriteBuffer {
   final ClientReads clientReads;
   private @Nullable NoriException rejection;
 
-  WriteBuffer(Slips slips, ClientReads clientReads) {
-    this.slips = slips;
+  WriteBuffer(ClientReads clientReads) {
     this.clientReads = clientReads;
   }
 
-  /** The first check or increment that has failed against the function's own writes. */
+  /** The first check or increment that has failed against the function's own writes, or the first lost update. */
   @Nullable NoriException rejection() {
     return rejection;
   }
@@ -56,9 +54,6 @@ final class WriteBuffer {
     if (rejection != null) return;
     if (!followsOwnWrite) {
       checks.add(check);
-      if (!changes(key)) return;
-      slips.warn("check", "tx.check of key " + Bytes.quote(key) + " follows a write of it, but sees the stored state."
-          + " Check before you write, or read the key with tx.get");
       return;
     }
     boolean isDeleted = writes.get(key).getKind() == Kind.KIND_DELETE;
@@ -76,9 +71,9 @@ final class WriteBuffer {
     if (write.getKind() == Kind.KIND_TOUCH) return;
     if (first != null && first.getKind() == Kind.KIND_TOUCH) touched.add(key);
     isWrittenSinceCheck.replace(key, true);
-    if (clientReads.noteBuffered(key, isPutOrDelete(write))) {
-      slips.warn("missed", "Key " + Bytes.quote(key) + " was read through the client between two writes through tx,"
-          + " so it could lose an update. Read through tx");
+    if (clientReads.noteBuffered(key, isPutOrDelete(write)) && rejection == null) {
+      rejection = NoriException.invalid("Read key " + Bytes.quote(key) + " through tx. The function read it through the"
+          + " client between two writes through tx, which would lose the first write");
     }
   }
 

@@ -1,0 +1,37 @@
+package io.github.norikv;
+
+import com.google.protobuf.ByteString;
+import io.github.norikv.v1.ScanRequest;
+
+/** Refuses bounds that would select all keys of the prefix, or none, whatever is stored. */
+final class ScanBounds {
+  private ScanBounds() {}
+
+  static void check(ScanRequest range) {
+    ByteString prefix = range.getPrefix();
+    ByteString start = range.getStart();
+    ByteString end = range.getEnd();
+    String low = range.getStartExclusive() ? "after" : "from";
+    if (!start.isEmpty() && !start.startsWith(prefix)) throw lacksPrefix(low, start, prefix);
+    if (!range.hasEnd()) return;
+    if (!end.startsWith(prefix) && !end.equals(successorOf(prefix))) throw lacksPrefix("before", end, prefix);
+    if (Bytes.ORDER.compare(start, end) > 0) {
+      throw NoriException.invalid(low + "(" + Bytes.quote(start) + ") is above before(" + Bytes.quote(end)
+          + "), which selects no key. The lower bound is " + low + ", also with reverse");
+    }
+  }
+
+  private static NoriException lacksPrefix(String name, ByteString bound, ByteString prefix) {
+    return NoriException.invalid(name + "(" + Bytes.quote(bound) + ") lacks the prefix " + Bytes.quote(prefix)
+        + ". A bound is a whole key: put the prefix before it");
+  }
+
+  /** The first key after all those with the prefix. If there is none, the prefix itself. */
+  private static ByteString successorOf(ByteString prefix) {
+    byte[] bytes = prefix.toByteArray();
+    for (int at = bytes.length - 1; at >= 0; at--) {
+      if (++bytes[at] != 0) return ByteString.copyFrom(bytes, 0, at + 1);
+    }
+    return prefix;
+  }
+}

@@ -1,0 +1,153 @@
+package io.github.norikv;
+
+import static io.github.norikv.Checks.check;
+import static io.github.norikv.Checks.fails;
+
+import io.github.norikv.NoriException.Code;
+import java.lang.reflect.Array;
+import java.lang.reflect.InvocationTargetException;
+import java.lang.reflect.Method;
+import java.lang.reflect.Modifier;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.Arrays;
+import java.util.Collection;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.TreeSet;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Function;
+
+/**
+ * Every public call refuses a condition or prefix without a value, and an option that it cannot honour, before it sends
+ * anything. The compiler rejects an unknown option.
+ */
+final class RefusalTest {
+  private RefusalTest() {}
+
+  private static final Version VERSION = ScriptedNode.VERSION;
+  private static final Put PUT = Put.of("a", "1");
+
+  /** These get null in place of each of their objects. Those with a "!" also get an empty first argument. */
+  private static final Map<Class<?>, String> CALLS = Map.ofEntries(
+      Map.entry(NoriClient.class, "get! getAsync! getAll put! putAsync! delete! deleteAsync! deletePrefix! batch"
+          + " batchAsync writeAll update! updateAsync! compute! computeAsync! txn txnAsync increment! incrementAsync!"
+          + " incrementWithExpiry incrementWithExpiryAsync touch! touchAsync! lock! lockAsync tryLock! tryLockAsync"
+          + " snapshotPrefix! snapshotPrefixAsync! withTimeout withConsistency"),
+      Map.entry(NoriSnapshot.class, "get! getAsync! getAll"),
+      Map.entry(NoriTransaction.class, "get! getWithExpiry! getAll put! delete! increment! touch! write check"),
+      Map.entry(Scan.class, "prefix! from after before"),
+      Map.entry(Watch.class, "key keys! prefix! prefixes! after! progressInterval"),
+      Map.entry(Put.class, "of ttl ifVersion"),
+      Map.entry(Delete.class, "of ifVersion"),
+      Map.entry(Touch.class, "of persist ifVersion"),
+      Map.entry(Increment.class, "of ttl"),
+      Map.entry(Update.class, "of ofBytes ttl"),
+      Map.entry(Check.class, "version absent present"),
+      Map.entry(Txn.class, "check read write"),
+      Map.entry(LockRequest.class, "of ttl value timeout"));
+
+  /** These take no condition, prefix or duration. A null cursor selects the first page. */
+  private static final Set<String> OTHER_CALLS = Set.of("connect", "page", "forEach", "transact", "transactVoid",
+      "transactAsync", "transactWithVersions", "transactWithVersionsAsync");
+
+  private static Object valid(Class<?> type) {
+    Function<Object, Object> function = found -> "1";
+    return Map.of(String.class, "a", byte[].class, new byte[1], Duration.class, Duration.ofHours(1), Version.class,
+        VERSION, Function.class, function, Object.class, "1", ValueCodec.class,
+        ValueCodec.<String>of(text -> text, text -> text)).get(type);
+  }
+
+  private static void checkRefuses(Object target, Method method, int at, Object wrong) {
+    Object[] arguments = Arrays.stream(method.getParameterTypes()).map(RefusalTest::valid).toArray();
+    arguments[at] = wrong;
+    Throwable failure;
+    try {
+      Object result = method.invoke(target, arguments);
+      failure = result instanceof CompletableFuture<?> future ? future.handle((value, error) -> error).join() : null;
+    } catch (InvocationTargetException e) {
+      failure = e.getCause();
+    } catch (IllegalAccessException e) {
+      throw new AssertionError(e);
+    }
+    check(failure instanceof NullPointerException || failure instanceof NoriException e
+        && e.code() == Code.INVALID_ARGUMENT, method + " refuses " + wrong + " at " + at + ", not " + failure);
+  }
+
+  private static void checkMethods(Object target) {
+    var rows = new TreeSet<>(List.of(CALLS.get(target.getClass()).split(" ")));
+    var unused = new TreeSet<>(rows);
+    for (Method method : target.getClass().getMethods()) {
+      Class<?>[] types = method.getParameterTypes();
+      if (method.getDeclaringClass() == Object.class || OTHER_CALLS.contains(method.getName())
+          || Arrays.stream(types).allMatch(Class::isPrimitive)) {
+        continue;
+      }
+      boolean refusesEmpty = rows.contains(method.getName() + "!");
+      check(refusesEmpty || rows.contains(method.getName()), method + " has a row");
+      unused.remove(method.getName() + (refusesEmpty ? "!" : ""));
+      Object receiver = Modifier.isStatic(method.getModifiers()) ? null : target;
+      for (int at = 0; at < types.length; at++) {
+        // A codec may encode null.
+        if (types[at] != Object.class) checkRefuses(receiver, method, at, null);
+        if (types[at] == Collection.class) checkRefuses(receiver, method, at, Arrays.asList((Object) null));
+        if (types[at].isArray() && types[at] != byte[].class) {
+          checkRefuses(receiver, method, at, Array.newInstance(types[at].getComponentType(), 1));
+        }
+        if (types[at] != Duration.class) continue;
+        for (long nanos : new long[] {0, 3600, -Time.MS}) checkRefuses(receiver, method, at, Duration.ofNanos(nanos));
+      }
+      Object empty = Map.of(String.class, "", byte[].class, new byte[0], Collection.class, List.of()).get(types[0]);
+      if (refusesEmpty && empty != null) checkRefuses(receiver, method, 0, empty);
+    }
+    check(unused.isEmpty(), unused + " exist");
+  }
+
+  static void noCallSendsAnAbsentArgument(ScriptedNode node) {
+    try (NoriClient db = Checks.builder(node).connect()) {
+      var view = new SnapshotView(db.session, Bytes.of("view"), Bytes.of(""), null);
+      List.of(db, new NoriSnapshot(db.session, 1, view), db.scan(), db.watch(), PUT, Delete.of("a"),
+          Touch.persist("a"), Increment.of("a"), Update.of("a", found -> ""), Check.absent("a"), Txn.create(),
+          LockRequest.of("a")).forEach(RefusalTest::checkMethods);
+      db.transactVoid(RefusalTest::checkMethods);
+      checkNothingWasSent(db, node);
+    }
+  }
+
+  static void noCallIgnoresOrReplacesACondition(ScriptedNode node) {
+    var other = new Version(1, 1);
+    Touch touch = Touch.persist("a").ifVersion(VERSION);
+    try (NoriClient db = Checks.builder(node).connect()) {
+      List.<Runnable>of(
+          () -> db.put(PUT.ifVersion(VERSION).ifVersion(other)),
+          () -> db.put(PUT.ifVersion(VERSION).ifAbsent()),
+          () -> db.delete(Delete.of("a").ifVersion(VERSION).ifVersion(other)),
+          () -> db.touch(touch.ifVersion(other)),
+          () -> db.increment(Increment.of("a").min(1).min(0)),
+          () -> db.increment(Increment.of("a").max(0).max(1)),
+          () -> db.batch(List.of(PUT.keepTtl())),
+          () -> db.txn(Txn.create().write(PUT.ifAbsent())),
+          () -> db.txn(Txn.create().write(touch)),
+          () -> db.transactVoid(tx -> tx.put(PUT.ifVersion(VERSION))),
+          () -> db.transactVoid(tx -> tx.write(touch)),
+          () -> db.scan().prefix("tenant:").prefix("user:").count(),
+          () -> db.scan().prefix("day:").after("2").iterator(),
+          () -> db.watch().open(),
+          () -> Checks.builder(node).serverName("").connect(),
+          () -> Checks.builder(node).ca("").connect(),
+          () -> Checks.builder(node).caFile(Path.of("")).connect()).forEach(call -> fails(Code.INVALID_ARGUMENT, call));
+      checkNothingWasSent(db, node);
+    }
+  }
+
+  /** Rows arrive in order, so none can follow this one. */
+  private static void checkNothingWasSent(NoriClient db, ScriptedNode node) {
+    var last = db.putAsync("last", "");
+    ScriptedNode.Row row = node.next();
+    check(row.key().equals("last") && node.feeds.isEmpty(), "nothing was sent, not " + row.key());
+    node.onRow = each -> each.refuse(Code.INVALID_ARGUMENT);
+    row.succeed();
+    last.join();
+  }
+}

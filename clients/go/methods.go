@@ -202,7 +202,7 @@ func Put(key string, value []byte, options ...PutOption) Operation {
 	if put.row.ifAbsent && put.row.hasVersion {
 		put.err = invalid("IfAbsent and IfVersion are mutually exclusive")
 	}
-	if put.row.keepsTTL && put.row.hasTTL {
+	if put.row.keepsTTL && put.row.hasTTLOption() {
 		put.err = invalid("TTL and KeepTTL are mutually exclusive")
 	}
 	return put

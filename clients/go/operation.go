@@ -29,13 +29,13 @@ type row struct {
 	key   string
 	value []byte
 	// For writes.
-	ttlMs    uint64
-	keepsTTL bool
-	// hasTTL tells a TTL of NoExpiry from none.
-	hasTTL     bool
+	ttlMs      uint64
+	keepsTTL   bool
 	ifAbsent   bool
 	hasVersion bool
-	ifVersion  Version
+	// persists tells the option TTL(NoExpiry) from none.
+	persists  bool
+	ifVersion Version
 	// The result.
 	found       bool
 	payload     []byte
@@ -44,6 +44,8 @@ type row struct {
 }
 
 func (r *row) isPutOrDelete() bool { return r.kind == kindPut || r.kind == kindDelete }
+
+func (r *row) hasTTLOption() bool { return r.ttlMs > 0 || r.persists }
 
 func (r *row) hasCondition() bool { return r.ifAbsent || r.hasVersion }
 

@@ -39,7 +39,7 @@ func TTL(ttl time.Duration) PutOption {
 			return invalid("The time to live is %v; it must be at least 1ms, and whole milliseconds below 1s. "+
 				"Give a number its unit, as in 3600*time.Second", ttl)
 		}
-		if r.hasTTL, r.ttlMs = true, 0; ttl != NoExpiry {
+		if r.persists, r.ttlMs = ttl == NoExpiry, 0; !r.persists {
 			r.ttlMs = uint64(ttl.Milliseconds())
 		}
 		return nil

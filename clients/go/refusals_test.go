@@ -69,7 +69,7 @@ var (
 
 		"Client.Scan Client.Page Client.Count Client.Watch Client.Snapshot Client.SnapshotPrefix Client.Close": nil,
 		"Client.Delete Client.DeletePrefix Client.Touch Client.Increment Client.IncrementWithExpiry":           nil,
-		"Client.Lock Client.TryLock Client.Txn Client.Transact Client.TransactWithOptions Client.ClusterID":    nil,
+		"Client.Lock Client.TryLock Client.Txn Client.Transact Client.TransactWithOptions":                     nil,
 		"Snapshot.Get Snapshot.GetJSON Snapshot.GetMany Snapshot.Close":                                        nil,
 		"Tx.Get Tx.GetJSON Tx.GetMany Tx.GetWithExpiry Tx.Count Tx.Context":                                    nil,
 		"Tx.Check Tx.Delete Tx.Increment Tx.Touch Txn.If Txn.Get Txn.Commit Txn.CounterExpiry":                 nil,

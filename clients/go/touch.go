@@ -13,7 +13,7 @@ const NoExpiry time.Duration = math.MaxInt64
 // Touch returns a touch for [Txn.Then]. It rejects the transaction if the key does not exist. See [Client.Touch].
 func Touch(key string, ttl time.Duration) Operation {
 	touch := Operation{row: row{kind: kindTouch, key: key}, err: checkKey(key)}
-	if touch.err == nil {
+	if touch.err == nil && ttl != NoExpiry {
 		touch.err = TTL(ttl).applyToPut(&touch.row)
 	}
 	return touch

@@ -87,7 +87,7 @@ func (c *Client) Update(
 		default:
 			put := Put(key, value, putOptions...)
 			put.row.ifAbsent, put.row.hasVersion, put.row.ifVersion = !found, found, current.Version
-			put.row.keepsTTL = found && !template.row.hasTTL
+			put.row.keepsTTL = found && !template.row.hasTTLOption()
 			stored = Entry{Key: key, Value: value}
 			stored.Version, err = c.put(ctx, put)
 		}

@@ -49,7 +49,10 @@ func TestUpdateRepeatsOnlyConflictsAndOnlyUntilItsDeadline(t *testing.T) {
 	} {
 		simulate(t, oneNode, func(w *network) {
 			db, n := w.connect(WithTimeout(time.Second)), w.nodes[0]
-			result := start(func() error { _, err := db.Update(w.Context(), "key", appendMark); return err })
+			result := start(func() error {
+				_, err := db.Update(w.Context(), "key", appendMark, TTL(NoExpiry))
+				return err
+			})
 			for {
 				select {
 				case get := <-n.frames:
@@ -108,7 +111,7 @@ func TestARerunOfAnUpdateDecodesWithoutTheAbortedRunsData(t *testing.T) {
 		result := start(func() error {
 			_, err := db.Update(w.Context(), "key", func(current Entry, _ bool) ([]byte, error) {
 				return current.Value, current.DecodeJSON(&roles)
-			})
+			}, TTL(NoExpiry))
 			return err
 		})
 		n.value(<-n.frames, []byte(`{"bob": 1}`))

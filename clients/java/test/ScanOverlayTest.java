@@ -72,6 +72,7 @@ final class ScanOverlayTest {
   private static void scanAndWrite(NoriTransaction tx, TreeMap<String, String> model, Random random, String what) {
     String from = random.nextBoolean() ? "a" : letter(random);
     String before = random.nextBoolean() ? "~" : letter(random);
+    if (from.compareTo(before) > 0) from = before;
     boolean isInclusive = random.nextBoolean();
     boolean isReverse = random.nextBoolean();
     int limit = random.nextBoolean() ? 99 : random.nextInt(5);

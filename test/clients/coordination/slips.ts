@@ -264,16 +264,12 @@ const CASES: readonly CoordinationCase[] = [
     },
   },
   {
-    name: 'a snapshot or a watch has all keys only if it names no prefix',
-    async run({ db, raw }) {
+    name: 'a snapshot or a watch refuses an empty prefix or list',
+    async run({ raw }) {
       await raw.fails({ op: 'snapshot', prefix: '', steps: [] }, 'INVALID_ARGUMENT');
       for (const selection of [{ prefixes: [''] }, { prefixes: ['a', ''] }, { prefixes: [] }, { keys: [] }]) {
         await (await raw.watch(selection)).fails('INVALID_ARGUMENT');
       }
-      const watch = await raw.started({});
-      await db.put('seen', '');
-      await watch.through(`${db.prefix}seen`);
-      await watch.close();
     },
   },
   {

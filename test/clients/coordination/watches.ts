@@ -63,9 +63,9 @@ export const WATCHES: readonly CoordinationCase[] = [
     },
   },
   {
-    name: 'the empty prefix matches all keys',
+    name: 'a watch that names no key and no prefix has all keys',
     async run({ db, raw }) {
-      const watch = await raw.started(ALL);
+      const watch = await raw.started({});
       const version = await db.put('a', '');
       expect(await watch.through(`${db.prefix}a`)).toContainEqual({
         kind: 'put',

@@ -84,7 +84,12 @@ export const TRANSACTION_FAULTS: readonly Scenario[] = [
         await session.fails(request, 'INVALID_ARGUMENT');
       }
       for (const options of [
-        ...[{}, { keys: [''] }, { prefixes: ['k'.repeat(1025)] }, { keys: range(1024).map(String), prefixes: ['a'] }],
+        ...[
+          { keys: [] },
+          { keys: [''] },
+          { prefixes: ['k'.repeat(1025)] },
+          { keys: range(1024).map(String), prefixes: ['a'] },
+        ],
         ...[199, 60_001, -1].map((progressIntervalMs) => ({ keys: ['a'], progressIntervalMs })),
       ]) {
         await (await session.watch(options)).fails('INVALID_ARGUMENT');

@@ -107,7 +107,8 @@ func (l expiryLoad) eventDelay(interval, duration time.Duration) latencies {
 // load puts keys that expire at the given times, plus the time that their put takes to reach the log.
 func (l expiryLoad) load(prefix string, count int, expiry func() time.Time) (perSecond float64) {
 	return runCallers(l.callers, func(ctx context.Context, _ int, key string) error {
-		_, err := l.client.Put(ctx, prefix+key, l.value, norikv.TTL(max(time.Until(expiry()), time.Millisecond)))
+		ttl := max(time.Until(expiry()).Truncate(time.Millisecond), time.Millisecond)
+		_, err := l.client.Put(ctx, prefix+key, l.value, norikv.TTL(ttl))
 		return err
 	}, eachKey(count))
 }

@@ -14,6 +14,8 @@ import { missingHistory, RELEASES } from './releases.mjs';
 const SERVER = 'packages/norikv-server/src';
 const PYTHON = 'clients/python/src/norikv/__init__.py';
 const RELEVANT = /^(packages\/[^/]+\/)?package\.json$|^packages\/[^/]+\/src\/|^docs\/(cli|(operations\/)?metrics)\.md$/;
+/** Released names that were removed on purpose. A changelog has the upgrade step of each. */
+const REMOVED = ['export NoriWarning of the Python client'];
 const isRelevant = (path) => RELEVANT.test(path) || path === PYTHON;
 
 const git = (root, args, input) => execFileSync('git', args, { cwd: root, input, maxBuffer: 2 ** 28 });
@@ -205,7 +207,7 @@ export const publicNames = (tree) =>
 
 /** @type {(tree: Tree, released: ReadonlyMap<string, Set<string>>) => string[]} A line for each lost name. */
 export function losses(tree, released) {
-  const present = publicNames(tree);
+  const present = new Set([...publicNames(tree), ...REMOVED]);
   const lost = new Set([...released.values()].flatMap((names) => [...names].filter((name) => !present.has(name))));
   const commitsWith = (name) => [...released].flatMap(([commit, names]) => (names.has(name) ? commit : []));
   return [...lost].map((name) => `${name}, released in ${commitsWith(name).join(', ')}`);

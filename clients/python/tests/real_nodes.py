@@ -81,7 +81,7 @@ class KeepTtlTest(NodesTest):
         self.assertRaisesRegex(invalid, "use txn", db.batch, [norikv.Put("a", "", keep_ttl=True)])
         self.assertRaisesRegex(TypeError, "True or False", db.put, "a", "", keep_ttl="false")
         self.assertRaisesRegex(TypeError, "Did you mean .keep_ttl", db.put, "a", "", keepttl=True)
-        self.assertRaisesRegex(TypeError, "Use expiries", db.watch, "a", expires=True)
+        self.assertRaisesRegex(TypeError, "Did you mean .expiries", db.watch, "a", expires=True)
 
     def test_a_held_level_refuses_the_new_options(self) -> None:
         db = self.connect(HELD)

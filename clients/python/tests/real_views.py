@@ -144,7 +144,7 @@ class SnapshotTest(ViewsTest):
     def test_the_option_is_never_ignored(self) -> None:
         self.assertRaises(norikv.UnimplementedError, self.connect(HELD).count, snapshot=True)
         self.assertRaises(InvalidArgumentError, self.db.scan, snapshot=True, consistency="stale")
-        self.assertRaisesRegex(TypeError, r"db.snapshot\(\)", self.db.get_many, self.keys, snapshot=True)
+        self.assertRaisesRegex(TypeError, "keyword argument .snapshot", self.db.get_many, self.keys, snapshot=True)
 
 
 class TransactTest(ViewsTest):

@@ -24,7 +24,14 @@ const STATEMENTS = {
 const dir = `data/${ID}`;
 const machine = new SqliteMachine(dir, SCHEMA, STATEMENTS);
 const peers = Object.fromEntries(PEERS.split(',').map((peer) => peer.split('=')));
-const node = await RaftNode.open({ id: ID, dir, peers, machine, electionTimeoutMs: Number(ELECTION_TIMEOUT_MS) });
+const node = await RaftNode.open({
+  id: ID,
+  dir,
+  peers,
+  machine,
+  electionTimeoutMs: Number(ELECTION_TIMEOUT_MS),
+  bootstrapFrom: process.env.BOOTSTRAP_FROM,
+});
 
 // The node was removed, or SQLite or the disk has failed.
 node.failed.then((error) => {

@@ -24,7 +24,7 @@ const PACKAGE_IMPORTS: Readonly<Record<string, readonly string[]>> = {
   'nori-lsm': ['nori-wal', 'nori-sstable', 'nori-io', 'nori-observe'],
   'nori-raft': ['nori-observe'],
   'nori-swim': ['nori-observe'],
-  'nori-testkit': [],
+  'nori-testkit': ['nori-observe'],
   'norikv-protocol': [],
   'norikv-client': ['norikv-protocol', 'nori-observe'],
   'norikv-server': EVERYTHING_PUBLISHED,

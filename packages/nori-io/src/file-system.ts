@@ -92,14 +92,14 @@ export interface DirectoryLock {
 export interface FileSystem {
   /** Set by `encryptedFileSystem`: its keys, and the file system below it. */
   readonly encryption?: { readonly keys: Keyring; readonly base: FileSystem };
-  /** @param permissions of a new file, before the umask; 0o644 by default */
+  /** @param permissions of a new file, before the umask; 0o600 by default */
   open(path: string, mode: OpenMode, permissions?: number): Promise<File>;
   openSync(path: string, mode: OpenMode): File;
   /** Names in a directory, sorted. */
   readdir(path: string): Promise<string[]>;
   /**
    * Creates a directory and any missing parents. Durable after `syncDir` on the parents.
-   * @param mode permissions of a new directory; by default the umask decides
+   * @param mode permissions of a new directory, before the umask; 0o700 by default, and for its parents
    */
   mkdir(path: string, mode?: number): Promise<void>;
   stat(path: string): Promise<FileStat | undefined>;

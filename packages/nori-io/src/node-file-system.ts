@@ -63,7 +63,7 @@ async function guarded<T>(action: string, target: string, work: () => Promise<T>
  * Replaces recursive `mkdir`, which in Node 20 spins forever if a parent exists but cannot take entries (in /proc, or
  * in a deleted working directory). Tolerates other processes that create or remove the same directories.
  */
-const makeDirectories = async (target: string, mode?: number): Promise<void> => {
+const makeDirectories = async (target: string, mode = 0o700): Promise<void> => {
   for (let attempt = 1; ; attempt++) {
     try {
       // Windows denies the creation of a drive's root, although it exists.
@@ -104,7 +104,7 @@ const danglingLink = (target: string, cause: unknown): IoError =>
 
 /** The real file system, implemented with `node:fs`. */
 export const nodeFileSystem: FileSystem = Object.freeze({
-  async open(target: string, mode: OpenMode, permissions = 0o644): Promise<File> {
+  async open(target: string, mode: OpenMode, permissions = 0o600): Promise<File> {
     checkOpening(target, mode);
     try {
       const fd = await whileBusy(
@@ -121,7 +121,7 @@ export const nodeFileSystem: FileSystem = Object.freeze({
     checkOpening(target, mode);
     try {
       const fd = whileBusySync(
-        () => fs.openSync(target, FLAGS[mode], 0o644),
+        () => fs.openSync(target, FLAGS[mode], 0o600),
         () => isReadOnly(target, mode),
       );
       return openFile(target, fd, mode);

@@ -1,9 +1,11 @@
 // Entry point `nori-lsm/abstract-level`: a drop-in replacement for classic-level. Its helpers are in level-adapter/.
+
 import {
   type AbstractBatchOperation,
   type AbstractBatchOptions,
   type AbstractChainedBatch,
   type AbstractChainedBatchPutOptions,
+  type AbstractClearOptions,
   type AbstractDatabaseOptions,
   type AbstractDelOptions,
   type AbstractGetManyOptions,
@@ -22,19 +24,28 @@ import {
   type AbstractValueIteratorOptions,
 } from 'abstract-level';
 import { type Clock, systemClock } from 'nori-io';
+import { unknownName } from 'nori-observe/option-names';
 import type { Bytes } from './base/bytes.js';
-import type { LsmError } from './base/errors.js';
-import { rangeOf } from './base/key-range.js';
-import { checkOptions, hasKnownNames } from './base/option-check.js';
+import type { CallShape } from './base/call-shapes.js';
+import { invalid, type LsmError } from './base/errors.js';
+import { BOUND_NAMES, rangeOf } from './base/key-range.js';
+import { checkOptions } from './base/option-check.js';
 import type { LsmOptions } from './base/options.js';
-import type { Snapshot } from './base/read-types.js';
+import type { KeyBounds, Snapshot } from './base/read-types.js';
 import type { BatchOperation, WriteOptions } from './base/write-types.js';
 import { LevelChainedBatch } from './level-adapter/chained-batch.js';
 import type { Format, Stored } from './level-adapter/encoding.js';
 import { decode, keyOf, ownArgument, ownBytes, ownOperations } from './level-adapter/encoding.js';
 import { asLevelSync, levelError, levelErrorOf } from './level-adapter/level-error.js';
 import { LevelIterator, type LevelIteratorOptions, type LevelRange } from './level-adapter/level-iterator.js';
-import { LEVEL_CLEAR, LEVEL_ITERATOR, LEVEL_OPEN, LEVEL_WRITE } from './level-adapter/level-shapes.js';
+import {
+  LEVEL_CLEAR,
+  LEVEL_ITERATOR,
+  LEVEL_OPEN,
+  LEVEL_READ,
+  LEVEL_WRITE,
+  PASSED_ON,
+} from './level-adapter/level-shapes.js';
 import { arePlainOptions, deletionOf, plainBatch, putOf } from './level-adapter/plain-batch.js';
 import { Lsm } from './lsm.js';
 import { STEPS_MAX } from './read/scan.js';
@@ -44,8 +55,8 @@ const ONE_THREAD =
   'NoriLevel does not support multithreading. Only one thread can write; other ' +
   'threads can open the database with readOnly: true.';
 const NO_SETTINGS: NoriLevelWriteOptions = {};
-/** Methods inherited from abstract-level. They are wrapped only to copy their arguments while the database opens. */
-const INHERITED = ['getMany', 'has', 'hasMany', 'clear', 'iterator', 'keys', 'values'] as const;
+/** Methods inherited from abstract-level. The wrappers check options, and copy arguments while it opens. */
+const INHERITED = ['getMany', 'has', 'hasMany', 'iterator', 'keys', 'values'] as const;
 /** LevelDB's lower limit for `maxOpenFiles`. */
 const OPEN_FILES_MIN = 64;
 /** Keys that `clear` deletes per batch. */
@@ -94,7 +105,10 @@ export interface NoriLevelOpenOptions
 }
 
 /** Options of the constructor: encodings, and those of {@link NoriLevel.open}. */
-export interface NoriLevelOptions<K, V> extends AbstractDatabaseOptions<K, V>, Omit<NoriLevelOpenOptions, 'passive'> {}
+export interface NoriLevelOptions<K, V> extends AbstractDatabaseOptions<K, V>, Omit<NoriLevelOpenOptions, 'passive'> {
+  /** Names of options that your plugins, hooks or listeners read. All calls accept them, and `custom`. */
+  readonly extraOptions?: readonly string[] | undefined;
+}
 
 /** Options of `put`, `del` and `batch`, in addition to the encodings. */
 export interface NoriLevelWriteOptions {
@@ -169,11 +183,15 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
   #lsm: Lsm | undefined;
   #clock: Clock = systemClock;
   readonly #writes = new SharedPromises();
+  readonly #extraOptions: readonly string[];
 
   static {
     for (const name of INHERITED) {
       const inherited = AbstractLevel.prototype[name] as (...call: unknown[]) => unknown;
+      const isIterator = name === 'iterator' || name === 'keys' || name === 'values';
       const value = function (this: NoriLevel, ...call: unknown[]): unknown {
+        // An iterator attaches itself to the database before it reaches `_iterator`, and could then not be closed.
+        if (isIterator && call[0] != null) this.#check(call[0], LEVEL_ITERATOR);
         if (this.status === 'opening' && call.length > 0) call[0] = ownArgument(call[0]);
         return inherited.apply(this, call);
       };
@@ -201,6 +219,7 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
       options,
     );
     this.#location = location;
+    this.#extraOptions = [...PASSED_ON, ...(options?.extraOptions ?? [])];
   }
 
   /** The directory, as passed to the constructor. */
@@ -266,6 +285,17 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
     return (this.#plainBatch(call[0], call[1]) ?? super.batch(...(call as []))) as never;
   }
 
+  /** As in abstract-level, which would encode an undefined bound as text. */
+  override clear(): Promise<void>;
+  override clear<K = KDefault>(options: AbstractClearOptions<K>): Promise<void>;
+  override async clear(options: AbstractClearOptions<KDefault> = {}): Promise<void> {
+    const isRange = typeof options === 'object' && options !== null && !Array.isArray(options);
+    if (!isRange || BOUND_NAMES.some((name) => name in options && (options as KeyBounds)[name] == null)) {
+      throw levelErrorOf(invalid('Nothing was deleted: clear takes an object whose bounds, if given, have values'));
+    }
+    return super.clear(this.status === 'opening' ? (ownArgument(options) as typeof options) : options);
+  }
+
   /** Copies byte arguments if the call will be deferred until the database is open. */
   #kept(call: unknown[]): unknown[] {
     return this.status === 'opening' ? call.map(ownBytes) : call;
@@ -302,13 +332,24 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
   #plainSettings(options: unknown): NoriLevelWriteOptions | undefined {
     if (!this.#isPlain) return undefined;
     if (typeof options !== 'object' || options === null) return NO_SETTINGS;
-    return arePlainOptions(options) && hasKnownNames(options, LEVEL_WRITE) ? options : undefined;
+    return arePlainOptions(options) && unknownName(options, LEVEL_WRITE.names) === undefined ? options : undefined;
   }
 
-  /** Checks the options of a write, or one of its operations. A prewrite hook may implement any option. */
-  readonly #checkWrite = (options: object): void => {
-    if (!this.#hasPrewriteHook) checkOptions(options, LEVEL_WRITE);
-  };
+  /** Checks the options of a write, or one of its operations. */
+  readonly #checkWrite = (options: object): void => this.#check(options, LEVEL_WRITE);
+
+  /** Refuses unknown options, which abstract-level passes through. */
+  #check(options: object, call: CallShape): void {
+    if (unknownName(options, call.names) === undefined) return;
+    checkOptions(options, { ...call, names: new Set([...call.names, ...this.#extraOptions]) });
+  }
+
+  #checkedRead(options: ReadForm): ReadForm {
+    // Comparing with literals is cheaper than a lookup of each name.
+    for (const name in options)
+      if (name !== 'keyEncoding' && name !== 'valueEncoding') this.#check(options, LEVEL_READ);
+    return options;
+  }
 
   get #hasPrewriteHook(): boolean {
     return (this.hooks.prewrite as unknown as { readonly noop?: boolean }).noop !== true;
@@ -330,11 +371,11 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
 
   /** @internal */
   async _open(options: NoriLevelOpenOptions & Record<string, unknown>): Promise<void> {
-    const { passive: _passive, compression, maxOpenFiles, multithreading, ...rest } = options;
+    const { passive: _passive, extraOptions: _extra, compression, maxOpenFiles, multithreading, ...rest } = options;
     this.#clock = options.clock ?? systemClock;
     const own = { ...compressionOption(compression), ...openFilesOption(maxOpenFiles) };
     try {
-      checkOptions(rest, LEVEL_OPEN);
+      this.#check(rest, LEVEL_OPEN);
       this.#lsm = await Lsm.openChecked({ ...(rest as object), dir: this.#location, ...own });
     } catch (error) {
       if (multithreading !== true || (error as LsmError).code !== 'LSM_LOCKED') throw levelErrorOf(error);
@@ -351,13 +392,15 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
   }
 
   /** @internal */
-  async _get(key: Stored, { valueEncoding, snapshot }: ReadForm): Promise<Stored | undefined> {
+  async _get(key: Stored, options: ReadForm): Promise<Stored | undefined> {
+    const { valueEncoding, snapshot } = this.#checkedRead(options);
     const value = await asLevel(() => this.lsm.get(keyOf(key), readOptions(snapshot)));
     return value === undefined ? undefined : decode(value, valueEncoding);
   }
 
   /** @internal */
-  _getSync(key: Stored, { valueEncoding, snapshot }: ReadForm): Stored | undefined {
+  _getSync(key: Stored, options: ReadForm): Stored | undefined {
+    const { valueEncoding, snapshot } = this.#checkedRead(options);
     let value: Uint8Array | undefined;
     try {
       value = this.lsm.getSync(keyOf(key), readOptions(snapshot));
@@ -368,7 +411,8 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
   }
 
   /** @internal */
-  async _getMany(keys: readonly Stored[], { valueEncoding, snapshot }: ReadForm): Promise<(Stored | undefined)[]> {
+  async _getMany(keys: readonly Stored[], options: ReadForm): Promise<(Stored | undefined)[]> {
+    const { valueEncoding, snapshot } = this.#checkedRead(options);
     const values: (Stored | undefined)[] = await asLevel(() =>
       this.lsm.getMany(keys.map(keyOf), readOptions(snapshot)),
     );
@@ -380,13 +424,15 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
   }
 
   /** @internal */
-  async _has(key: Stored, { snapshot }: ReadForm): Promise<boolean> {
+  async _has(key: Stored, options: ReadForm): Promise<boolean> {
+    const { snapshot } = this.#checkedRead(options);
     const found = asLevelSync(() => this.lsm.readEntry(keyOf(key), readOptions(snapshot)));
     return (found instanceof Promise ? await asLevel(() => found) : found) !== undefined;
   }
 
   /** @internal */
-  async _hasMany(keys: readonly Stored[], { snapshot }: ReadForm): Promise<boolean[]> {
+  async _hasMany(keys: readonly Stored[], options: ReadForm): Promise<boolean[]> {
+    const { snapshot } = this.#checkedRead(options);
     // abstract-level holds the snapshot only until this method returns, unlike in its other reads.
     snapshot?.ref();
     try {
@@ -429,11 +475,10 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
   /** @internal */
   async _clear(options: LevelRange & { readonly limit: number; readonly snapshot?: LevelSnapshot }): Promise<void> {
     await asLevel(async () => {
-      checkOptions(options, LEVEL_CLEAR);
+      this.#check(options, LEVEL_CLEAR);
       if (options.limit < 0 && options.snapshot === undefined && this.#holdsMany(options)) {
-        const { gte, gt, lte, lt } = rangeOptions(options);
-        const isBounded = (gte ?? gt ?? lte ?? lt) !== undefined;
-        return this.lsm.deleteRange(isBounded ? { gte, gt, lte, lt } : { gte: '' });
+        const { lower, upper } = rangeOf(rangeOptions(options));
+        return this.lsm.deleteRange({ gte: lower, ...(upper && { lt: upper }) });
       }
       let batch: BatchOperation[] = [];
       const { limit, snapshot } = options;
@@ -465,7 +510,6 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
   _iterator(
     options: LevelIteratorOptions & { readonly snapshot?: LevelSnapshot },
   ): LevelIterator<this, KDefault, VDefault> {
-    checkOptions(options, LEVEL_ITERATOR);
     // Open the cursor first. An iterator attaches itself to the database when constructed, so a later failure would
     // leak it.
     const range = rangeOptions(options);
@@ -504,10 +548,7 @@ class LevelSnapshot extends AbstractSnapshot {
   }
 }
 
-/**
- * Picks only the bounds and the direction. Other options, such as `prefix`, mean nothing to abstract-level or
- * sublevels.
- */
+/** Picks the bounds and the direction. */
 const rangeOptions = ({ gte, gt, lte, lt, reverse }: LevelRange): LevelRange => ({
   gte: boundOf(gte),
   gt: boundOf(gt),

@@ -9,13 +9,14 @@ import {
   EXPORT,
   INGEST,
   MERGED_CURSOR,
+  noOptions,
   PUT,
   REPLACED_RANGE,
   SCAN,
   SIZE,
   SIZE_RANGE,
 } from './base/call-shapes.js';
-import { assertObject, invalid, LsmError, replacingRemedy } from './base/errors.js';
+import { invalid, LsmError, replacingRemedy } from './base/errors.js';
 import { decodeValue, encodeJson } from './base/formats.js';
 import { rangeOf, withOwnBounds } from './base/key-range.js';
 import { KIND_PUT, KIND_TOMBSTONE } from './base/limits.js';
@@ -26,7 +27,7 @@ import type {
   IngestOptions,
   IngestReport,
 } from './base/maintenance-types.js';
-import { checkOptions, checkRange, checkReadOptions, checkWriteOptions, hasKnownNames } from './base/option-check.js';
+import { checkOptions, checkRange, checkReadOptions, checkWriteOptions } from './base/option-check.js';
 import { describeValue } from './base/quote.js';
 import type {
   As,
@@ -54,7 +55,7 @@ import type { DbMergedCursor } from './read/merged/merged-cursor.js';
 import { prefixRanges } from './read/merged/prefix-range.js';
 import type { Reader, VisibleEntry } from './read/reader.js';
 import { type AnyScanOptions, entryReader, keyReader, scanCursor, scanCursorSync } from './read/scan.js';
-import { checkedKey, checkedValue, NO_VALUE, refuseConditions } from './write/operations.js';
+import { checkedKey, checkedValue, NO_VALUE } from './write/operations.js';
 
 const foundEntry = (found: VisibleEntry | undefined): FoundEntry | undefined =>
   found && { value: found.value, expiresAtMs: found.expiresAtMs, version: found.seq };
@@ -66,15 +67,6 @@ const checkCursorOptions = (options: CursorOptions): void => {
   // With zero steps a move would never finish.
   if (!(Number.isInteger(stepsMax) && stepsMax > 0))
     throw invalid(`stepsMax must be a whole number above 0, not ${describeValue(stepsMax)}`);
-};
-
-/** A limit or bound in the options of a batch is meant for its range deletes, if it has any. */
-const checkBatchOptions = (options: WriteOptions, operations: readonly BatchOperation[]): void => {
-  if (hasKnownNames(options, BATCH) || !Array.isArray(operations)) return;
-  refuseConditions(options, 'A batch');
-  const ranges = operations.filter((operation) => operation?.type === 'deleteRange');
-  for (const range of ranges) checkOptions(options, DELETE_RANGE, range);
-  if (ranges.length === 0) checkOptions(options, BATCH);
 };
 
 /**
@@ -96,8 +88,8 @@ export abstract class KeyedStore {
   // --- Reads.
 
   /**
-   * Returns the value of `key`, or undefined if it is absent. The value may share memory with the block cache and other
-   * values. Do not modify it, and copy it (`value.slice()`) before you transfer it or pass it to a byte stream.
+   * Returns a copy of the value of `key`, or undefined if it is absent. Small copies share a pool, as Buffers do, so
+   * use `value.slice()` to transfer one or to pass it to a byte stream.
    *
    * The result is the state at the time of the call, even if the read waits for the disk.
    */
@@ -175,7 +167,7 @@ export abstract class KeyedStore {
   cursor(options?: CursorOptions): Cursor;
   cursor(options: CursorOptions = {}, extra?: unknown): Cursor {
     checkRange(options, CURSOR);
-    if (extra !== undefined) checkOptions(extra, AFTER_RANGE, options);
+    checkOptions(extra, AFTER_RANGE);
     return this.openCursor(options);
   }
 
@@ -196,6 +188,8 @@ export abstract class KeyedStore {
    */
   mergedCursor(prefixes: readonly Uint8Array[], options: MergedCursorOptions = {}): MergedCursor {
     checkRange(options, MERGED_CURSOR);
+    // All prefixes have one length.
+    if (prefixes?.[0]?.length === 0) throw invalid('A prefix of mergedCursor is empty. To read all keys, use cursor');
     return this.#openMerged(prefixes, options);
   }
 
@@ -232,7 +226,7 @@ export abstract class KeyedStore {
     this.#checkScan(options, extra);
     return scanCursor(
       (how) => this.openCursor(how),
-      entryReader(options),
+      entryReader(options, this.#database.options.copyValues),
       this.#database.clock,
       withOwnBounds(options),
     );
@@ -250,7 +244,8 @@ export abstract class KeyedStore {
   scanSync(options?: ScanOptions): IterableIterator<[key: Uint8Array, value: Uint8Array]>;
   scanSync(options: AnyScanOptions = {}, extra?: unknown): IterableIterator<unknown> {
     this.#checkScan(options, extra);
-    return scanCursorSync((how) => this.openCursor(how), entryReader(options), withOwnBounds(options));
+    const itemOf = entryReader(options, this.#database.options.copyValues);
+    return scanCursorSync((how) => this.openCursor(how), itemOf, withOwnBounds(options));
   }
 
   /** As {@link scan}, but yields only the keys. It reads no values from tables that have a scan index. */
@@ -279,7 +274,9 @@ export abstract class KeyedStore {
   }
 
   /** Opens a snapshot of all keyspaces, which the caller must close. Pass it to any read as `{ snapshot }`. */
-  snapshot(): Snapshot {
+  snapshot(): Snapshot;
+  snapshot(extra?: unknown): Snapshot {
+    if (extra !== undefined) checkOptions(extra, noOptions('snapshot'));
     this.#database.assertOpen();
     return this.#reader.snapshot();
   }
@@ -329,15 +326,14 @@ export abstract class KeyedStore {
   /**
    * Deletes all keys in a range by writing one range tombstone, so the cost does not depend on the range's size.
    * Compaction frees the space, and drops fully covered tables without reading them. `{ gte: '' }` deletes everything.
-   * @throws LsmError `LSM_INVALID_ARGUMENT` if no bound is given, or with a `limit`
+   * @throws LsmError `LSM_INVALID_ARGUMENT` if no bound is given, or one is undefined, or the prefix is empty
    */
   deleteRange(range: KeyBounds, options?: WriteOptions): Promise<void> {
     try {
       this.#assertOpen();
       checkRange(range, DELETED_RANGE);
-      // A spread omits inherited bounds.
-      const { gte, gt, lte, lt, prefix } = range;
-      return this.batch([{ ...range, gte, gt, lte, lt, prefix, type: 'deleteRange' }], options);
+      checkOptions(options, DELETE_RANGE);
+      return this.batch([{ ...withOwnBounds(range), type: 'deleteRange' }], options);
     } catch (error) {
       return Promise.reject(error);
     }
@@ -351,7 +347,7 @@ export abstract class KeyedStore {
   batch(operations: readonly BatchOperation[], options?: WriteOptions): Promise<void> {
     try {
       this.#assertOpen();
-      if (options !== undefined) checkBatchOptions(options, operations);
+      checkOptions(options, BATCH);
       return this.#database.writeBatch(operations, options, this.#scope);
     } catch (error) {
       return Promise.reject(error);
@@ -375,9 +371,8 @@ export abstract class KeyedStore {
    */
   async ingest(paths: readonly string[], options: IngestOptions = {}): Promise<IngestReport> {
     this.#assertOpen();
-    assertObject(options, 'options');
-    if (options.replace !== undefined) for (const range of [options.replace].flat()) checkRange(range, REPLACED_RANGE);
     checkOptions(options, INGEST);
+    if (options.replace !== undefined) for (const range of [options.replace].flat()) checkRange(range, REPLACED_RANGE);
     return this.#database.ingest(paths, options, this.#scope).catch((error: unknown) => {
       if (!(error instanceof LsmError && error.code === 'LSM_CORRUPT_TABLE')) throw error;
       // The damage is in the input, so repairing the database would not help.
@@ -405,7 +400,7 @@ export abstract class KeyedStore {
   approximateSize(range: KeyBounds = {}, options: { readonly uncompressed?: boolean } = {}): number {
     this.#assertOpen();
     checkRange(range, SIZE_RANGE);
-    checkOptions(options, SIZE, range);
+    checkOptions(options, SIZE);
     return this.#database.approximateSize(
       this.#scope.keys.toStoredRange(rangeOf(range)),
       options?.uncompressed === true,
@@ -451,10 +446,8 @@ export abstract class KeyedStore {
 
   #checkScan(options: KeyBounds, extra: unknown): void {
     this.#assertOpen();
-    // Like other invalid values, these fail when the iteration starts.
-    if (typeof options !== 'object' || options === null) return;
     checkRange(options, SCAN);
-    if (extra !== undefined) checkOptions(extra, AFTER_RANGE, options);
+    checkOptions(extra, AFTER_RANGE);
   }
 
   /** Checks that the store is open, and encodes the key of a read. */

@@ -4,8 +4,9 @@
 import { readlinkSync } from 'node:fs';
 import { getPriority, setPriority } from 'node:os';
 import { parentPort, workerData } from 'node:worker_threads';
-import { encryptedFileSystem, nodeFileSystem, systemClock, useZlibGate } from 'nori-io';
+import { nodeFileSystem, systemClock, useZlibGate } from 'nori-io';
 import { codeOf, toLsmError } from './base/errors.js';
+import { withTaskKeys } from './fs/encryption.js';
 import { runKeyDirectoryTask } from './task/key-directory-task.js';
 import { taskClock } from './task/pacing.js';
 import { runTask } from './task/run-task.js';
@@ -46,7 +47,7 @@ const host = { clock: taskClock(systemClock), onNextTable: collectThreadGarbage 
 
 const handle = async ({ id, task }: TaskRequest): Promise<TaskReply> => {
   try {
-    const fs = encryptedFileSystem(nodeFileSystem, task.encryptionKeys);
+    const fs = withTaskKeys(nodeFileSystem, task);
     if (task.kind === 'keys') return { id, result: await runScanIndexTask(fs, task, host) };
     if (task.kind === 'directory') return { id, result: await runKeyDirectoryTask(fs, task, host) };
     return { id, result: await runTask(fs, task, host) };

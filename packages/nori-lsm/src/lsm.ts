@@ -3,13 +3,15 @@ import {
   AFTER_OPEN,
   COMPACT,
   COMPACTION_FILTER,
+  EXPIRY,
   KEYSPACE,
+  noOptions,
   OPEN,
   OPEN_KEYSPACE,
   SCRUB,
   WRITE_BATCH,
 } from './base/call-shapes.js';
-import { assertObject, LsmError, toLsmError } from './base/errors.js';
+import { LsmError, toLsmError } from './base/errors.js';
 import { LEVELS } from './base/limits.js';
 import type {
   CompactOptions,
@@ -59,8 +61,8 @@ export class Lsm extends KeyedStore {
    */
   static open(options: LsmOptions): Promise<Lsm>;
   static async open(options: LsmOptions, extra?: unknown): Promise<Lsm> {
-    if (typeof options === 'object') checkOptions(options, OPEN);
-    if (typeof extra === 'object') checkOptions(extra, AFTER_OPEN);
+    checkOptions(options, OPEN);
+    checkOptions(extra, AFTER_OPEN);
     return Lsm.openChecked(options);
   }
 
@@ -70,6 +72,8 @@ export class Lsm extends KeyedStore {
    */
   static async openChecked(options: LsmOptions): Promise<Lsm> {
     if (options?.compactionFilter) checkOptions(options.compactionFilter, COMPACTION_FILTER);
+    // An instance of the caller's class has state of its own.
+    if (options?.expiry?.constructor === Object) checkOptions(options.expiry, EXPIRY);
     return new Lsm(await openDatabase(options, defaultExecutor));
   }
 
@@ -95,7 +99,7 @@ export class Lsm extends KeyedStore {
    * @throws LsmError `LSM_UNKNOWN_KEYSPACE` if it does not exist and `createIfMissing` is false; `LSM_INVALID_ARGUMENT`
    *   for an invalid name, or a database created before keyspaces existed; `LSM_INVALID_OPTIONS`
    */
-  openKeyspace(name: string, options: KeyspaceOptions = {}): Promise<Keyspace> {
+  async openKeyspace(name: string, options: KeyspaceOptions = {}): Promise<Keyspace> {
     checkOptions(options, OPEN_KEYSPACE);
     return this.#serialized(() => this.#openKeyspace(checkKeyspaceName(name), options));
   }
@@ -125,7 +129,9 @@ export class Lsm extends KeyedStore {
    * rejected until this method or {@link openKeyspace} succeeds.
    * @throws LsmError `LSM_UNKNOWN_KEYSPACE`, `LSM_NO_SPACE`, `LSM_IO_FAILED`
    */
-  dropKeyspace(name: string): Promise<void> {
+  dropKeyspace(name: string): Promise<void>;
+  async dropKeyspace(name: string, extra?: unknown): Promise<void> {
+    checkOptions(extra, noOptions('dropKeyspace'));
     return this.#serialized(() => this.#dropKeyspace(name));
   }
 
@@ -253,7 +259,6 @@ export class Lsm extends KeyedStore {
   compact(): Promise<void>;
   compact(options: CompactOptions): Promise<CompactReport>;
   async compact(options?: CompactOptions): Promise<unknown> {
-    if (options !== undefined) assertObject(options, 'options');
     checkOptions(options, COMPACT);
     const report = await this.#database.compact(options ?? {});
     return options && report;
@@ -280,7 +285,9 @@ export class Lsm extends KeyedStore {
    * @throws LsmError `LSM_EXISTS` if `dir` is not empty; `LSM_NO_SPACE` or `LSM_IO_FAILED`, after removing partial
    *   output
    */
-  checkpoint(dir: string): Promise<void> {
+  checkpoint(dir: string): Promise<void>;
+  async checkpoint(dir: string, extra?: unknown): Promise<void> {
+    checkOptions(extra, noOptions('checkpoint'));
     return this.#database.checkpoint(dir);
   }
 
@@ -303,7 +310,6 @@ export class Lsm extends KeyedStore {
    */
   async scrub(options: ScrubOptions = {}): Promise<void> {
     this.#database.assertOpen();
-    assertObject(options, 'options');
     checkOptions(options, SCRUB);
     await scrubTree(this.#database.engine.background, options);
     await this.#database.engine.keyDirectories.verify();

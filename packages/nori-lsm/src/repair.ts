@@ -5,7 +5,7 @@
 
 import { resolve } from 'node:path';
 import type { EncryptionKeys, FileSystem } from 'nori-io';
-import type { CallShape } from './base/call-shapes.js';
+import { type CallShape, namesOf } from './base/call-shapes.js';
 import { LsmError, toLsmError } from './base/errors.js';
 import { checkOptions } from './base/option-check.js';
 import { fileSystemOf, isRealFileSystem } from './fs/encryption.js';
@@ -45,7 +45,8 @@ export interface RepairOptions {
 
 const REPAIR: CallShape<keyof RepairOptions> = {
   title: 'repair',
-  names: { dir: true, fs: true, encryptionKeys: true, onProgress: true },
+  code: 'LSM_INVALID_OPTIONS',
+  names: namesOf({ dir: true, fs: true, encryptionKeys: true, onProgress: true }),
 };
 
 /**

@@ -64,3 +64,43 @@ test('range deletes and marks keep their bytes when the Buffer is reused', async
   expect(text(db.durableMarks().get(1))).toBe('two');
   await db.close();
 });
+
+test.each([10, 300, 3000])('modifying a written or returned value of %i bytes changes no later read', async (size) => {
+  for (const diskReads of ['sync', 'async']) {
+    const db = await Lsm.open({ dir: '/db', fs: new MemoryFileSystem(), diskReads });
+    const given = Buffer.alloc(size, 'x');
+    const written = db.put('k', given);
+    given.fill(0);
+    await written;
+    const reads = [
+      () => db.get('k'),
+      () => db.getSync('k'),
+      () => db.getEntry('k').value,
+      () => db.getCachedEntry('k').value,
+      async () => (await db.readEntry('k')).value,
+      async () => (await db.getMany(['k']))[0],
+      () => [...db.scanSync()][0][1],
+      () => [...db.keysSync()][0],
+      async () => {
+        for await (const [, value] of db.scan()) return value;
+      },
+    ];
+    // From the memtable, then from a table, and then from the cache.
+    for (let round = 0; round < 3; round++) {
+      for (const read of reads) {
+        (await read()).fill(0);
+        expect(await db.getString('k'), String(read)).toBe('x'.repeat(size));
+      }
+      await db.flush();
+    }
+    await db.close();
+  }
+});
+
+test('with copyValues: false, gets return views of the cache', async () => {
+  const db = await open({ copyValues: false });
+  await db.flush();
+  const [, first, second] = [1, 2, 3].map(() => db.getEntry('a').value);
+  expect([first.buffer === second.buffer, first.byteOffset]).toEqual([true, second.byteOffset]);
+  await db.close();
+});

@@ -37,7 +37,7 @@ beforeEach(() => {
 afterEach(() => expect(recorder.violations, recorder.violations[0]).toEqual([]));
 
 const open = (fs, encryptionKeys, options = {}) =>
-  Lsm.open({ dir, fs: recorder.wrap(fs), encryptionKeys, keyFiles: 'always', ...options });
+  Lsm.open({ dir, fs: recorder.wrap(fs), ...(encryptionKeys && { encryptionKeys }), keyFiles: 'always', ...options });
 const entriesOf = (db: Lsm) => Array.from(db.scanSync(), (entry) => entry.map(text));
 const keysInUse = async (db: Lsm) => Object.keys(await db.bytesByKey()).sort();
 const rotated = (db: Lsm, key: string) =>
@@ -146,10 +146,10 @@ test.each([[[B]], [['plaintext']], [undefined]])('a missing key is named, and no
     for (const options of [{}, { readOnly: true }, { tolerateDamage: true }]) {
       await expect(open(fs, keys, options)).rejects.toMatchObject(error);
     }
-    await expect(repair({ dir, fs, encryptionKeys: keys })).rejects.toMatchObject(error);
+    await expect(repair({ dir, fs, ...(keys && { encryptionKeys: keys }) })).rejects.toMatchObject(error);
     expect(fs.stats().mutations).toBe(mutations);
     await fs.unlink('/db/CURRENT');
-    await expect(repair({ dir, fs, encryptionKeys: keys })).rejects.toMatchObject(error);
+    await expect(repair({ dir, fs, ...(keys && { encryptionKeys: keys }) })).rejects.toMatchObject(error);
   }
 });
 

@@ -86,6 +86,7 @@ test('keys of the default keyspace may start with any byte and keep their order'
       expect(Array.from(db.scanSync({ lt: bound }), ([found]) => hex(found))).toEqual(
         keys.filter((each) => each < key),
       );
+      if (key === '') continue;
       const prefixed = keys.filter((each) => each.startsWith(key));
       expect(Array.from(db.scanSync({ prefix: bound }), ([found]) => hex(found))).toEqual(prefixed);
     }

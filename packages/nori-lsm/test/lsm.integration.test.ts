@@ -151,12 +151,12 @@ test('arguments of the wrong type are rejected by name', async () => {
     ['options', () => db.exportTables('/out', null as never)],
     ['options', () => db.ingest([], null as never)],
     ['options', async () => db.cursor(null as never)],
-    ['options', () => db.scan(null as never).next()],
+    ['options', async () => db.scan(null as never).next()],
   ];
   for (const [said, call] of wrong) {
     await expect(call()).rejects.toMatchObject({
       code: 'LSM_INVALID_ARGUMENT',
-      message: expect.stringContaining(`${said} must`),
+      message: expect.stringMatching(`${said}( of \\w+)? must`),
     });
   }
   expect(keysOf(db)).toEqual([]);

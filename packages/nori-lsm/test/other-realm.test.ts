@@ -24,7 +24,6 @@ test('accepts bytes, arrays and options from another realm', async () => {
   for (const range of [
     { gte: bytes('a'), lte: bytes('b') },
     { gt: bytes(' '), lt: bytes('c') },
-    { prefix: bytes('') },
   ]) {
     expect(Array.from(db.scanSync(range), ([key]) => text(key))).toEqual(['a', 'b']);
   }

@@ -80,7 +80,7 @@ test('a scan that meets a bad key block among the versions of a key returns the 
     for (const reverse of [false, true]) {
       for (const share of [0.1, 0.25, 0.4]) {
         flipBit(fs, path, Math.floor(share * length));
-        const cursor = db.mergedCursor([new Uint8Array(0)], { snapshot, reverse });
+        const cursor = db.openKeyCursor({ snapshot, reverse });
         const versions: number[] = [];
         for (cursor.first(); cursor.valid; cursor.next()) versions.push(cursor.valueLength);
         cursor.close();

@@ -1,3 +1,4 @@
+import { checkMetricOptions, checkOptions } from './check-options.js';
 import type { VizEvent } from './events.js';
 import {
   type Counter,
@@ -193,6 +194,7 @@ export class MetricRegistry implements Meter {
   readonly #collectors = new Set<() => void>();
 
   constructor(options: MetricRegistryOptions = {}) {
+    checkOptions('MetricRegistry', options, ['onEvent']);
     if (options.onEvent !== undefined) checkFunction('onEvent', options.onEvent);
     this.#onEvent = options.onEvent;
     this.wantsEvents = options.onEvent !== undefined;
@@ -275,6 +277,7 @@ export class MetricRegistry implements Meter {
   }
 
   #family(name: string, type: MetricType, options?: MetricOptions, buckets?: readonly number[]): Family {
+    checkMetricOptions(type, options);
     if (options?.help !== undefined && typeof options.help !== 'string') {
       throw new ObserveError('OBSERVE_INVALID_OPTION', `The help of ${String(name)} must be a string.`);
     }

@@ -1,5 +1,6 @@
 // The OpenMetrics 1.0 text format. Unlike the Prometheus format it has exemplars, names a counter family without
 // `_total`, declares units, writes bucket bounds in a canonical form, and ends with `# EOF`.
+import { checkOptions } from './check-options.js';
 import {
   escapeLabelValue,
   escapeText,
@@ -18,6 +19,7 @@ const UNIT = /_(seconds|bytes)$/;
 
 /** Renders all metrics as OpenMetrics text, including histogram exemplars. */
 export function renderOpenMetrics(registry: Pick<MetricRegistry, 'snapshot'>, options: RenderOptions = {}): string {
+  checkOptions('renderOpenMetrics', options, ['namesOf']);
   const lines: string[] = [];
   for (const metric of shownMetrics(registry, options)) renderMetric(metric, lines);
   lines.push('# EOF');

@@ -1,5 +1,6 @@
 // Adapter for applications that already use the OpenTelemetry SDK. It declares the types it needs and imports nothing
 // from OpenTelemetry. To export without the SDK, use `nori-observe/otlp`.
+import { checkMetricOptions } from './check-options.js';
 import { DURATION_BUCKETS_SECONDS, type Gauge, type Labels, type Meter } from './meter.js';
 import type { MetricType } from './metric-registry.js';
 import { instrumentName } from './otlp/instrument.js';
@@ -52,12 +53,14 @@ export function openTelemetryMeter(meter: OpenTelemetryMeter): Meter {
     wantsEvents: false,
     event() {},
     counter(metric, labels, options) {
+      checkMetricOptions('counter', options);
       const counter = once('counter', metric, options?.help, (name, described) => meter.createCounter(name, described));
       // Export the series before its first increment.
       counter.add(0, labels);
       return { inc: (amount = 1) => counter.add(amount, labels) };
     },
     gauge(metric, labels, options) {
+      checkMetricOptions('gauge', options);
       const key = metric + labelKey(sortedLabels(metric, labels));
       let handle = gauges.get(key);
       if (handle === undefined) {
@@ -74,6 +77,7 @@ export function openTelemetryMeter(meter: OpenTelemetryMeter): Meter {
       return handle;
     },
     histogram(metric, labels, options) {
+      checkMetricOptions('histogram', options);
       const explicitBucketBoundaries = [...(options?.buckets ?? DURATION_BUCKETS_SECONDS)];
       const histogram = once('histogram', metric, options?.help, (name, described) =>
         meter.createHistogram(name, { ...described, advice: { explicitBucketBoundaries } }),

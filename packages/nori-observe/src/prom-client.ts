@@ -1,4 +1,5 @@
 // Adapter for applications that already use prom-client. It declares the types it needs and imports nothing from it.
+import { checkMetricOptions } from './check-options.js';
 import { type Counter, DURATION_BUCKETS_SECONDS, type Gauge, type Labels, type Meter } from './meter.js';
 
 /** Configuration passed to prom-client when a metric is created. */
@@ -55,6 +56,7 @@ export function promClientMeter<R extends PromClientRegistry>(
     wantsEvents: false,
     event() {},
     counter(name, labels = {}, options): Counter {
+      checkMetricOptions('counter', options);
       const { Counter } = client;
       const series = (known(Counter, name) ?? new Counter(described(name, labels, options?.help))).labels(labels);
       // Export the series before its first increment.
@@ -62,6 +64,7 @@ export function promClientMeter<R extends PromClientRegistry>(
       return series;
     },
     gauge(name, labels = {}, options): Gauge {
+      checkMetricOptions('gauge', options);
       const { Gauge } = client;
       const metric = known(Gauge, name) ?? new Gauge(described(name, labels, options?.help));
       const series = metric.labels(labels);
@@ -73,6 +76,7 @@ export function promClientMeter<R extends PromClientRegistry>(
       return handle;
     },
     histogram(name, labels = {}, options) {
+      checkMetricOptions('histogram', options);
       const { Histogram } = client;
       const buckets = [...(options?.buckets ?? DURATION_BUCKETS_SECONDS)];
       const series = (

@@ -1,5 +1,6 @@
 // The Prometheus text exposition format, version 0.0.4. Metrics are sorted by name and series by labels, so two scrapes
 // of the same state are byte-identical.
+import { checkOptions } from './check-options.js';
 import { escapeText, type RenderOptions, renderLabels, renderNumber, shownMetrics } from './exposition.js';
 import type { MetricRegistry, MetricSnapshot } from './metric-registry.js';
 
@@ -11,6 +12,7 @@ export const PROMETHEUS_CONTENT_TYPE = 'text/plain; version=0.0.4; charset=utf-8
 
 /** Renders all metrics as Prometheus text, ending with a newline. Returns an empty string if there are none. */
 export function renderPrometheus(registry: Pick<MetricRegistry, 'snapshot'>, options: RenderOptions = {}): string {
+  checkOptions('renderPrometheus', options, ['namesOf']);
   const lines: string[] = [];
   for (const metric of shownMetrics(registry, options)) renderMetric(metric, lines);
   return lines.length === 0 ? '' : `${lines.join('\n')}\n`;

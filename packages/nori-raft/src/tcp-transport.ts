@@ -1,11 +1,14 @@
 // The `nori-raft/tcp-transport` entry point. docs/formats/peer-connection.md has the protocol, and docs/decisions.md
 // the reasons for using plain sockets.
+
 import type { AddressInfo } from 'node:net';
+import { checkOptions } from './check-options.js';
 import { RaftError } from './errors.js';
 import { IDENTITY_LINKS, type IdentityLinks } from './multi/identity/identity-ports.js';
 import type { Lane, NodeId, PeerReceiver, PeerTransport } from './multi/ports.js';
 import { ConnectionRenewer } from './tcp/connection-renewer.js';
 import { CrashDetector } from './tcp/crash-detector.js';
+import { checkExposure, TLS_NAMES } from './tcp/exposure.js';
 import { IncomingConnection } from './tcp/incoming-connection.js';
 import { type PeerCertificates, resolveTcpOptions, type TcpTransportOptions } from './tcp/options.js';
 import { OutgoingLink } from './tcp/outgoing-link.js';
@@ -122,7 +125,10 @@ export class TcpTransport implements PeerTransport {
    * @throws RaftError RAFT_INVALID_OPTION, in which case nothing changes
    */
   setPeers(addresses: ReadonlyMap<NodeId, string>): void {
-    for (const address of addresses.values()) parsePeerAddress(address);
+    for (const address of addresses.values()) {
+      parsePeerAddress(address);
+      checkExposure(this.#context.options, address);
+    }
     this.#addresses = new Map(addresses);
     if (!this.#started || this.#closed !== undefined) return;
     const added: Peer[] = [];
@@ -150,7 +156,10 @@ export class TcpTransport implements PeerTransport {
    * are replaced one at a time, so a peer whose CA was removed, or that does not trust `cert`, loses them.
    * @throws RaftError RAFT_INVALID_OPTION, in which case nothing changes; RAFT_MISUSE if the transport has no TLS
    */
-  setCertificates({ ca, cert, key }: PeerCertificates): void {
+  setCertificates(certificates: PeerCertificates): void {
+    // The object of the option `tls` may be passed again.
+    checkOptions('setCertificates', certificates, TLS_NAMES);
+    const { ca, cert, key } = certificates;
     const { tls, connectTimeoutMs } = this.#context.options;
     if (tls === undefined) throw new RaftError('RAFT_MISUSE', 'The transport was created without the option tls.');
     this.#context.tls = new PeerTls({ ...tls, ca, cert, key }, connectTimeoutMs, this.#gate);

@@ -16,6 +16,8 @@ const POOLED_BYTES_MAX = 2048;
 
 let pool = new Uint8Array(0);
 let used = 0;
+let poolBuffer = pool.buffer;
+let poolView = new DataView(poolBuffer);
 
 /**
  * Copies `source[start..end)`, which may be in a SharedArrayBuffer. Copies of up to 2 KiB share a 16 KiB pool, because
@@ -35,7 +37,7 @@ export function copyOut(source: Uint8Array, start: number, end: number): Uint8Ar
   used = placeAlike(used, source, start);
   // An empty pool is either unallocated or was detached by a caller.
   if (pool.length === 0 || used + length > pool.length) {
-    pool = sharedMemory(POOL_BYTES);
+    renewPool();
     used = shift;
   }
   // Creating a view costs as much as the copy, so avoid it where possible.
@@ -43,6 +45,25 @@ export function copyOut(source: Uint8Array, start: number, end: number): Uint8Ar
   const copy = pool.subarray(used, used + length);
   used += length;
   return copy;
+}
+
+/** As {@link copyOut}. For a short value it creates only the view that it returns, which halves the cost. */
+export function copyOutOfView(source: DataView, start: number, length: number): Uint8Array {
+  if (length > VIEW_COPY_BYTES_MAX) {
+    return copyOut(new Uint8Array(source.buffer, source.byteOffset + start, length), 0, length);
+  }
+  if (used + length >= pool.length) renewPool();
+  copyView(poolView, used, source, start, length);
+  const copy = new Uint8Array(poolBuffer, used, length);
+  used += length;
+  return copy;
+}
+
+function renewPool(): void {
+  pool = sharedMemory(POOL_BYTES);
+  poolBuffer = pool.buffer;
+  poolView = new DataView(poolBuffer);
+  used = 0;
 }
 
 /** Copies `source[start..end)` to `target` at `offset`. Short ranges use a loop, which is faster than `set`. */

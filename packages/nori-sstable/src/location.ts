@@ -14,8 +14,7 @@ export interface TableLocation {
 export function fileSystemOf(options: TableLocation): FileSystem {
   checkLocation({ fs: options?.fs ?? nodeFileSystem, path: options?.path });
   try {
-    // `keyFile` is the scan index.
-    return selectFileSystem(options, ['keyFile']);
+    return selectFileSystem(options);
   } catch (error) {
     throw error instanceof IoError ? new SSTableError('SSTABLE_INVALID_OPTION', error.message) : error;
   }

@@ -74,7 +74,9 @@ test('entries returns copies of the newest values in any range', () => {
     lt: (key, bound) => compareKeys(key, bound) < 0,
   };
   for (let round = 0; round < 200; round++) {
-    const bounds = Object.keys(conditions).flatMap((name) => (rng.chance(0.3) ? [[name, randomKey()]] : []));
+    const bounds = Object.keys(conditions)
+      .flatMap((name) => (rng.chance(0.3) ? [[name, randomKey()]] : []))
+      .filter(([name, bound]) => name !== 'prefix' || bound.length > 0);
     const expected = model.filter(([key]) => bounds.every(([name, bound]) => conditions[name](key, bound)));
     const reverse = rng.chance(0.5);
     expect([...table.entries({ ...Object.fromEntries(bounds), reverse })]).toEqual(

@@ -29,3 +29,16 @@ export function parseHostPort(text: string, what: string): HostPort {
 export function formatHostPort(host: string, port: number): string {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
 }
+
+/** Whether a host is this machine's loopback. Other names than `localhost` may resolve to anything. */
+export function isLoopback(host: string): boolean {
+  return /^(localhost|::1|0:0:0:0:0:0:0:1|(::ffff:)?127(\.(25[0-5]|2[0-4]\d|1?\d?\d)){3})$/i.test(host);
+}
+
+/** For a node that does not encrypt. @throws SwimError SWIM_INVALID_OPTION unless `address` is on loopback */
+export function requireLoopback(address: string, what: string): void {
+  if (isLoopback(parseHostPort(address, what).host)) return;
+  const problem = `${what} is ${address}, which is beyond loopback, where anyone could read and forge plaintext gossip`;
+  const remedy = 'Pass keys and require encryption, or accept the risk with insecure: true';
+  throw new SwimError('SWIM_INVALID_OPTION', `${problem}. ${remedy}.`);
+}

@@ -1,3 +1,4 @@
+import { checkOptions } from './check-options.js';
 import { SwimError, shown } from './errors.js';
 import { RECORDS_MAX } from './wire/limits.js';
 
@@ -124,6 +125,7 @@ const MESSAGE_OVERHEAD_BYTES = 256;
  */
 export function resolveProtocol(given: Partial<ProtocolOptions> = {}): ProtocolOptions {
   if (!isObject(given)) throw invalid(`protocol must be an object, not ${shown(given)}.`);
+  checkOptions('protocol', given, Object.keys(DEFAULT_PROTOCOL));
   const options: Record<string, unknown> = { ...DEFAULT_PROTOCOL };
   for (const name of Object.keys(DEFAULT_PROTOCOL) as (keyof ProtocolOptions)[]) {
     const value = given[name];
@@ -137,6 +139,7 @@ export function resolveProtocol(given: Partial<ProtocolOptions> = {}): ProtocolO
   }
   const { lifeguard = {} } = given;
   if (!isObject(lifeguard)) throw invalid(`lifeguard must be an object, not ${shown(lifeguard)}.`);
+  checkOptions('lifeguard', lifeguard, Object.keys(DEFAULT_PROTOCOL.lifeguard));
   for (const [name, value] of Object.entries(lifeguard)) checkSwitch(`lifeguard.${name}`, value);
   const resolved = { ...options, lifeguard: { ...DEFAULT_PROTOCOL.lifeguard, ...lifeguard } };
   const protocol = resolved as unknown as ProtocolOptions;

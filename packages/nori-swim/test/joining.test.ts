@@ -25,7 +25,7 @@ afterEach(async () => {
 });
 
 async function start(id: string, options: { bind?: string; advertise?: string } = {}): Promise<Swim> {
-  const swim = await Swim.start({ id, bind: '127.0.0.1:0', ...options });
+  const swim = await Swim.start({ id, bind: '127.0.0.1:0', insecure: true, ...options });
   running.push(swim);
   return swim;
 }

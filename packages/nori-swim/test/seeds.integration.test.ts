@@ -78,7 +78,7 @@ test('start fails with the ID of a live member, and frees its port', async () =>
   expect((await start('b', { bind, seeds })).members()).toHaveLength(2);
 });
 
-test('a wrong key, no keys and a misspelt option cause one warning each, and an absent seed none', async () => {
+test('a wrong key causes one warning, and an absent seed none', async () => {
   const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
   onTestFinished(() => warn.mockRestore());
   const seeds = [(await start('a', { keys: [new Uint8Array(32)] })).address, ...(await freeAddresses(1))];
@@ -86,12 +86,7 @@ test('a wrong key, no keys and a misspelt option cause one warning each, and an 
   await start('b', { seeds });
   await start('c', { seeds, onSeedError });
   await until(() => onSeedError.mock.calls.length > 8 && warn.mock.calls.length > 0, WAIT);
-  await start('d', { seed: seeds, keys: [] });
-  expect(warn.mock.calls.map(([text]) => text)).toEqual([
-    expect.stringContaining('wrong key'),
-    expect.stringContaining('keys is empty'),
-    expect.stringContaining('ignores "seed"'),
-  ]);
+  expect(warn.mock.calls.map(([text]) => text)).toEqual([expect.stringContaining('wrong key')]);
 });
 
 test('no call hangs during or after leave', async () => {

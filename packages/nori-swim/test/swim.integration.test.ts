@@ -26,7 +26,7 @@ afterEach(async () => {
 const FAST = { probeIntervalMs: 100, probeTimeoutMs: 50, gossipIntervalMs: 40 } as const;
 
 async function start(id: string, options: Partial<SwimOptions> = {}): Promise<Swim> {
-  const swim = await Swim.start({ id, bind: '127.0.0.1:0', ...options });
+  const swim = await Swim.start({ id, bind: '127.0.0.1:0', insecure: true, ...options });
   running.push(swim);
   return swim;
 }
@@ -224,7 +224,9 @@ describe('bad options', () => {
     [{ id: 'a', advertise: '0.0.0.0:7449' }, 'SWIM_INVALID_OPTION', /advertise: 0\.0\.0\.0 is a wildcard/],
     [{ id: 'a', bind: '192.0.2.1:0' }, 'SWIM_LISTEN_FAILED', /Cannot listen on 192\.0\.2\.1/],
   ])('%o: %s', async (options, code, message) => {
-    const failed = await Swim.start({ bind: '127.0.0.1:0', ...options }).catch((error: unknown) => error);
+    const failed = await Swim.start({ bind: '127.0.0.1:0', insecure: true, ...options }).catch(
+      (error: unknown) => error,
+    );
     expect(failed).toMatchObject({ code, message: expect.stringMatching(message) });
   });
 

@@ -1,5 +1,6 @@
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Server, Socket } from 'node:net';
+import { checkOptions } from './check-options.js';
 
 /**
  * - `open`: traffic passes.
@@ -110,6 +111,7 @@ export class FaultProxy {
   }
 
   static async open(options: FaultProxyOptions = {}): Promise<FaultProxy> {
+    checkOptions('FaultProxy.open', options, ['senderOf', 'link', 'random', 'onBytes']);
     const proxy = new FaultProxy(options);
     proxy.#server.listen(0, '127.0.0.1');
     await once(proxy.#server, 'listening');

@@ -3,10 +3,12 @@
 // A port is reserved by binding its guard, a UDP port at a fixed offset. The kernel grants each guard to one socket, so
 // no two workers or test runs on a machine hold the same port, even while nothing listens on it. It also frees the
 // guards of a process that dies. norikv-server bundles this file for its test cluster.
+
 import { randomInt } from 'node:crypto';
 import { createSocket, type Socket } from 'node:dgram';
 import { once } from 'node:events';
 import { createServer } from 'node:net';
+import { checkOptions } from './check-options.js';
 
 const LOOPBACK = '127.0.0.1';
 /** Ports and guards are below the ephemeral range, where an outgoing connection cannot take them. */
@@ -67,6 +69,7 @@ const isFree = async (port: number, host: string): Promise<boolean> => {
  * @throws Error if too few ports are free, or `host` is not an address of this machine
  */
 export const reservePorts = async (count: number, options: PortOptions = {}): Promise<PortReservation> => {
+  checkOptions('reservePorts', options, ['host', 'consecutive']);
   const { host = LOOPBACK, consecutive = false } = options;
   const ports: number[] = [];
   const guards: Socket[] = [];

@@ -1,3 +1,5 @@
+import { checkOptions } from './check-options.js';
+
 export const SECTOR_BYTES = 512;
 
 export type DiskOperation = 'write' | 'sync' | 'sync-directory';
@@ -115,6 +117,7 @@ export class SimulatedDisk {
   #failing: DiskOperation | undefined;
 
   constructor(options: SimulatedDiskOptions) {
+    checkOptions('SimulatedDisk', options, ['random', 'schedule', 'latency']);
     this.#random = options.random;
     this.#schedule = options.schedule;
     this.latency = options.latency ?? SSD_LATENCY;

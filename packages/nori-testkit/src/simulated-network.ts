@@ -1,3 +1,5 @@
+import { checkOptions } from './check-options.js';
+
 /** Behaviour of a link. Delays are uniform in [min, max], except for the tail. */
 export interface LinkQuality {
   readonly delayMinMs: number;
@@ -74,6 +76,7 @@ export class SimulatedNetwork<M> {
   readonly #arrivals = new Map<number, number>();
 
   constructor(options: SimulatedNetworkOptions<M>) {
+    checkOptions('SimulatedNetwork', options, ['random', 'schedule', 'quality']);
     this.#random = options.random;
     this.#schedule = options.schedule;
     this.#quality = options.quality ?? CALM_LINK;

@@ -1,3 +1,4 @@
+import { checkOptions } from './check-options.js';
 import { EventHeap } from './event-heap.js';
 
 interface Timer {
@@ -35,6 +36,7 @@ export class VirtualClock {
   readonly #needsTurn: () => boolean;
 
   constructor(options: VirtualClockOptions = {}) {
+    checkOptions('VirtualClock', options, ['startMs', 'needsTurn']);
     this.#wallOffsetMs = options.startMs ?? Date.UTC(2025, 0, 1);
     this.#needsTurn = options.needsTurn ?? (() => false);
   }

@@ -1,4 +1,5 @@
 // Waits in real time. A test with a virtual clock advances that clock instead.
+import { checkOptions } from './check-options.js';
 
 /** Options of {@link eventually} and {@link until}. */
 export interface WaitOptions {
@@ -22,6 +23,7 @@ export const sleep = (ms: number): Promise<void> => new Promise((resolve) => set
  * deadline, so a pause of this process does not fail the wait by itself.
  */
 export const until = async (condition: () => boolean | Promise<boolean>, options: UntilOptions = {}): Promise<void> => {
+  checkOptions('until', options, ['describe', 'timeoutMs', 'intervalMs']);
   const { timeoutMs = 10_000, intervalMs = 5, describe } = options;
   const deadlineMs = performance.now() + timeoutMs;
   for (;;) {
@@ -34,6 +36,7 @@ export const until = async (condition: () => boolean | Promise<boolean>, options
 
 /** Repeats `check` until it does not throw, and returns its result. After the timeout it throws the last error. */
 export const eventually = async <T>(check: () => T | Promise<T>, options: WaitOptions = {}): Promise<T> => {
+  checkOptions('eventually', options, ['timeoutMs', 'intervalMs']);
   let result!: T;
   let lastError: unknown;
   const passes = async (): Promise<boolean> => {

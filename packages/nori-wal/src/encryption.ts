@@ -22,9 +22,12 @@ const ROOM_FACTOR = 1.125;
 
 /** The file system that the options select. @throws WalError `WAL_INVALID_OPTION` */
 export function fileSystemOf(options: {
+  readonly dir: string;
   readonly fs?: FileSystem;
   readonly encryptionKeys?: EncryptionKeys | undefined;
 }): FileSystem {
+  if (typeof options?.dir !== 'string' || options.dir === '')
+    throw new WalError('WAL_INVALID_OPTION', 'dir must be a path');
   try {
     return selectFileSystem(options);
   } catch (error) {

@@ -15,6 +15,7 @@
 // it at the same offset.
 
 import type { EncryptionKeys, FileSystem } from 'nori-io';
+import { checkOptions } from './check-options.js';
 import { fileSystemOf } from './encryption.js';
 import { checkSink, failureOf, guardedSink, type RecordSink } from './record-sink.js';
 import { type Inspection, inspect } from './recovery.js';
@@ -69,6 +70,7 @@ export interface LogReading {
  * `WAL_UNSUPPORTED_COMPRESSION`, `WAL_IO_FAILED`
  */
 export async function readLog(options: ReadLogOptions): Promise<LogReading> {
+  checkOptions('readLog', options, ['dir', 'fs', 'encryptionKeys', 'recordBytesMax', 'from', 'onRecords']);
   const { dir, recordBytesMax = 64 * MIB, from: sinkFrom = 0, onRecords } = options;
   const fs = fileSystemOf(options);
   checkSink(onRecords);

@@ -17,6 +17,7 @@ import {
   VarintCursor,
   withCorrectedHeaders,
 } from 'nori-io';
+import { checkOptions } from './check-options.js';
 import { fileSystemOf } from './encryption.js';
 import type { WalRecord } from './log-reader.js';
 import {
@@ -68,6 +69,7 @@ export interface LogSalvage {
  * @throws WalError `WAL_UNSUPPORTED_VERSION`, `WAL_UNSUPPORTED_COMPRESSION`, `WAL_IO_FAILED` if a file cannot be opened
  */
 export async function salvageLog(options: LogSalvageOptions): Promise<LogSalvage> {
+  checkOptions('salvageLog', options, ['dir', 'fs', 'encryptionKeys', 'recordBytesMax', 'onRecords']);
   const { dir, recordBytesMax = RECORD_BYTES_MAX, onRecords } = options;
   const fs = withCorrectedHeaders(fileSystemOf(options));
   checkSink(onRecords);

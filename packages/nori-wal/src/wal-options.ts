@@ -9,12 +9,19 @@ import {
   systemClock,
 } from 'nori-io';
 import { type Meter, noopMeter } from 'nori-observe';
+import { checkOptions } from './check-options.js';
 import { fileSystemOf } from './encryption.js';
 import type { WalRecord } from './log-reader.js';
 import { writingCodec } from './record-compression.js';
 import { checkSink } from './record-sink.js';
 import { HEADER_BYTES } from './segment-format.js';
 import { WalError } from './wal-error.js';
+
+const NAMES = (
+  'dir fs encryptionKeys clock meter segmentBytesMax fsync recordBytesMax stagingBytesMax compression ' +
+  'preallocateBytes spareSegmentsMax syncIntervalMs syncBehindBytes slowSyncMs onRecords onRecordsFrom lock ' +
+  'lockWaitMs'
+).split(' ');
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
@@ -105,9 +112,9 @@ const COMPRESSIONS: readonly Compression[] = ['none', 'lz4', 'deflate', 'zstd'];
 
 /** Checks options and fills in the defaults. @throws WalError `WAL_INVALID_OPTION`, `WAL_UNSUPPORTED_COMPRESSION` */
 export function resolveOptions(options: WalOptions): ResolvedWalOptions {
-  const { dir } = options ?? {};
-  if (typeof dir !== 'string' || dir === '') invalidOption('dir must be a path');
+  checkOptions('Wal.open', options, NAMES);
   const fs = fileSystemOf(options);
+  const { dir } = options;
   const resolved = {
     // The process may change its working directory while the log is open.
     dir: baseFileSystem(fs) === nodeFileSystem ? resolve(dir) : dir,
@@ -144,15 +151,7 @@ export function resolveOptions(options: WalOptions): ResolvedWalOptions {
     invalidOption(`compression must be one of ${COMPRESSIONS.join(', ')}`);
   writingCodec(resolved.compression);
   if (typeof resolved.meter.counter !== 'function') invalidOption('meter must be a Meter, such as a MetricRegistry');
-  warnOfUnknown(options, [...Object.keys(resolved).filter((name) => name !== 'durability'), 'fsync', 'encryptionKeys']);
   return Object.freeze(resolved);
-}
-
-function warnOfUnknown(options: WalOptions, names: readonly string[]): void {
-  const unknown = Object.keys(options).filter((name) => !names.includes(name));
-  if (unknown.length === 0) return;
-  const message = `nori-wal: Wal.open ignores ${JSON.stringify(unknown).slice(1, -1)}. It takes ${names.join(', ')}.`;
-  process.emitWarning(message, { type: 'NoriWarning', code: 'WAL_INVALID_OPTION' });
 }
 
 function checkRange(name: string, value: number, min: number, max: number): void {

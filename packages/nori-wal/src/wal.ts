@@ -1,4 +1,6 @@
 import { bytesByKey, type DirectoryLock, type FileSystem, nodeFileSystem, syncParents, waitForLock } from 'nori-io';
+import { optionsProblem } from 'nori-observe/option-names';
+import { checkOptions } from './check-options.js';
 import { LateRekeyer, rekeySegments, requireSegmentKeys } from './encryption.js';
 import { type FollowOptions, LogFollower } from './log-follower.js';
 import { type ReadSource, readBatches, readRecords, type WalRecord } from './log-reader.js';
@@ -13,6 +15,10 @@ import { findTruncationPoint } from './truncation-point.js';
 import { asWalError, invalidPosition, WalError } from './wal-error.js';
 import { WalMetrics } from './wal-metrics.js';
 import { type Durability, type ResolvedWalOptions, resolveOptions, type WalOptions } from './wal-options.js';
+
+const APPEND_NAMES: ReadonlySet<string> = new Set(['durability']);
+const DROP_NAMES: ReadonlySet<string> = new Set(['keepSpares']);
+const NO_NAMES: ReadonlySet<string> = new Set();
 
 /** A byte offset from the creation of the log. Positions increase strictly and stay below 2^53. */
 export type WalPosition = number;
@@ -169,7 +175,7 @@ export class Wal {
     if (this.#closing) return Promise.reject(closed());
     const durability = options?.durability ?? this.#options.durability;
     if (!isDurability(durability)) return Promise.reject(noDurability(durability));
-    return this.#writer.append(record, durability);
+    return refusalOf('append', options, APPEND_NAMES) ?? this.#writer.append(record, durability);
   }
 
   /** Like {@link append}, but atomic: all of the records survive a crash, or none. Resolves to their positions. */
@@ -177,7 +183,7 @@ export class Wal {
     if (this.#closing) return Promise.reject(closed());
     const durability = options?.durability ?? this.#options.durability;
     if (!isDurability(durability)) return Promise.reject(noDurability(durability));
-    return this.#writer.appendBatch(records, durability);
+    return refusalOf('appendBatch', options, APPEND_NAMES) ?? this.#writer.appendBatch(records, durability);
   }
 
   /** Resolves when all earlier appends are durable. @throws WalError `WAL_POISONED`, `WAL_CLOSED` */
@@ -192,13 +198,17 @@ export class Wal {
    * @throws WalError `WAL_INVALID_POSITION`, `WAL_TRUNCATED` (the next record was truncated meanwhile),
    * `WAL_CORRUPT_RECORD`, `WAL_UNSUPPORTED_COMPRESSION`, `WAL_IO_FAILED`, `WAL_CLOSED`
    */
-  async *readFrom(position: WalPosition): AsyncGenerator<WalRecord, void, undefined> {
+  readFrom(position: WalPosition): AsyncGenerator<WalRecord, void, undefined>;
+  async *readFrom(position: WalPosition, extra?: unknown): AsyncGenerator<WalRecord, void, undefined> {
+    checkOptions('readFrom', extra, NO_NAMES);
     this.#checkReadable(position);
     yield* readRecords(this.#source, position, this.end);
   }
 
   /** Like {@link readFrom}, but yields arrays of records. Several times faster for small records. */
-  async *readBatches(position: WalPosition): AsyncGenerator<WalRecord[], void, undefined> {
+  readBatches(position: WalPosition): AsyncGenerator<WalRecord[], void, undefined>;
+  async *readBatches(position: WalPosition, extra?: unknown): AsyncGenerator<WalRecord[], void, undefined> {
+    checkOptions('readBatches', extra, NO_NAMES);
     this.#checkReadable(position);
     yield* readBatches(this.#source, position, this.end);
   }
@@ -210,6 +220,7 @@ export class Wal {
    * an earlier one; `WAL_POISONED`; the errors of {@link readFrom}; the reason of `signal`
    */
   follow(position: WalPosition, options: FollowOptions = {}): AsyncGenerator<WalRecord, void, undefined> {
+    checkOptions('follow', options, ['signal']);
     const isClosed = (): boolean => this.#closing !== undefined;
     const log = { ...this.#source, writer: this.#writer, clock: this.#options.clock, isClosed };
     return new LogFollower(log, position, options.signal).iterate(() => this.#checkReadable(position));
@@ -252,9 +263,12 @@ export class Wal {
   }
 
   /** The older name of {@link dropSegmentsBefore}. It also accepts a position past the end. */
-  truncateBefore(position: WalPosition, { keepSpares = true }: TruncateOptions = {}): Promise<void> {
+  truncateBefore(position: WalPosition, options: TruncateOptions = {}): Promise<void> {
     if (this.#closing) return Promise.reject(closed());
     if (!isPosition(position)) return Promise.reject(noPosition(position));
+    const refusal = refusalOf('dropSegmentsBefore', options, DROP_NAMES);
+    if (refusal !== undefined) return refusal;
+    const { keepSpares = true } = options;
     return this.#afterTruncations(() => this.#removeBefore(position, keepSpares));
   }
 
@@ -265,15 +279,17 @@ export class Wal {
    * @throws WalError `WAL_INVALID_POSITION`, `WAL_TRUNCATED` (already dropped), `WAL_NO_SPACE` (nothing was dropped;
    * retry), `WAL_POISONED`, `WAL_CLOSED`
    */
-  truncateFrom(position: WalPosition): Promise<void> {
+  truncateFrom(position: WalPosition): Promise<void>;
+  truncateFrom(position: WalPosition, extra?: unknown): Promise<void> {
     if (this.#closing) return Promise.reject(closed());
     if (!isPosition(position)) return Promise.reject(noPosition(position));
-    return this.#writer.exclusive(() => this.#afterTruncations(() => this.#cutAt(position)));
+    const cut = (): Promise<void> => this.#afterTruncations(() => this.#cutAt(position));
+    return refusalOf('truncateFrom', extra, NO_NAMES) ?? this.#writer.exclusive(cut);
   }
 
   /** @deprecated Use {@link truncateFrom}, which does the same: it also drops the record at `position`. */
-  truncateAfter(position: WalPosition): Promise<void> {
-    return this.truncateFrom(position);
+  truncateAfter(...call: [position: WalPosition]): Promise<void> {
+    return this.truncateFrom(...call);
   }
 
   /**
@@ -395,4 +411,10 @@ async function makeDirectory(fs: FileSystem, dir: string): Promise<void> {
 
 function closed(): WalError {
   return new WalError('WAL_CLOSED', 'The log is closed. Open it again');
+}
+
+/** As {@link checkOptions}, for the methods that return a promise without being async. */
+function refusalOf(call: string, options: unknown, names: ReadonlySet<string>): Promise<never> | undefined {
+  const problem = options === undefined ? undefined : optionsProblem(call, options, names);
+  return problem === undefined ? undefined : Promise.reject(new WalError('WAL_INVALID_OPTION', problem));
 }

@@ -21,7 +21,8 @@ beforeEach(() => {
 });
 afterEach(() => expect(recorder.violations, recorder.violations[0]).toEqual([]));
 
-const open = (fs, encryptionKeys, options = {}) => openMemory(recorder.wrap(fs), { encryptionKeys, ...options });
+const open = (fs, encryptionKeys, options = {}) =>
+  openMemory(recorder.wrap(fs), { ...(encryptionKeys && { encryptionKeys }), ...options });
 const RECORDS = Array.from({ length: 8 }, (_, i) => `secret ${i}`.padEnd(1000, '.'));
 
 const filled = async (keys, options = {}) => {
@@ -215,7 +216,7 @@ test.each([[[B]], [['plaintext']], [undefined]])('a missing key is named, and no
   const { fs, wal } = await filled([A]);
   await wal.close();
   const before = await contents(fs, DIR);
-  const options = { dir: DIR, fs, encryptionKeys: keys };
+  const options = { dir: DIR, fs, ...(keys && { encryptionKeys: keys }) };
   const error = { code: 'WAL_KEY_MISSING', message: expect.stringContaining(idOf(A)) };
   for (const use of [() => open(fs, keys), () => open(fs, keys, { lock: false }), readLog, salvageLog]) {
     await expect(use(options)).rejects.toMatchObject(error);

@@ -2,7 +2,7 @@ import { generateEncryptionKey } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
 import { Rng, sleep } from 'nori-testkit';
 import { readLog } from 'nori-wal';
-import { expect, onTestFinished, test, vi } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { bytes, DIR, openMemory, readAll, replaceAll, segmentFiles } from './helpers.js';
 
 const TRUNCATED = { code: 'WAL_TRUNCATED' };
@@ -88,7 +88,7 @@ test.each([1, 2, 3, 4])(
   'delivers each record once through crashes and truncations ahead of it (seed %i)',
   async (seed) => {
     const rng = new Rng(seed);
-    const options = { encryptionKeys: seed % 2 === 0 ? [generateEncryptionKey()] : undefined };
+    const options = seed % 2 === 0 ? { encryptionKeys: [generateEncryptionKey()] } : {};
     let { wal, fs } = await filled(0, options);
     let stored = 0;
     let follower = wal.follow(stored);
@@ -132,18 +132,23 @@ test.each([[undefined], [[generateEncryptionKey()]]])(
   'readLog returns the records from any position on (%#)',
   async (encryptionKeys) => {
     const rng = new Rng(1);
-    const { wal, fs, positions } = await filled(0, { encryptionKeys, segmentBytesMax: 200_000 });
+    const { wal, fs, positions } = await filled(0, {
+      ...(encryptionKeys && { encryptionKeys }),
+      segmentBytesMax: 200_000,
+    });
     for (let n = 0; n < 20; n++) {
       const batch = [rng.pick([0, 100, 70_000]), 10].map((size) => new Uint8Array(size));
       positions.push(...(await wal.appendBatch(batch, { durability: rng.pick(['os', 'sync']) })));
       if (n % 7 === 6) await wal.truncateFrom(positions.splice(-3)[0]);
     }
     await wal.close();
-    const { end } = await readLog({ dir: DIR, fs, encryptionKeys });
+    const { end } = await readLog({ dir: DIR, fs, ...(encryptionKeys && { encryptionKeys }) });
     for (const from of [...positions, ...positions.map(() => rng.int(end)), end, end + 1000]) {
       const read = [];
       const onRecords = (records) => void read.push(...records.map(({ position }) => position));
-      expect((await readLog({ dir: DIR, fs, encryptionKeys, from, onRecords })).end).toBe(end);
+      expect((await readLog({ dir: DIR, fs, ...(encryptionKeys && { encryptionKeys }), from, onRecords })).end).toBe(
+        end,
+      );
       expect(read).toEqual(positions.filter((position) => position >= from));
     }
   },
@@ -159,11 +164,6 @@ test('a stored position past the end drops nothing, except under the released na
 });
 
 test('a wrong option is named', async () => {
-  const warn = vi.spyOn(process, 'emitWarning').mockReturnValue();
-  onTestFinished(() => warn.mockRestore());
-  await filled(0, { durability: 'sync' });
-  expect(warn.mock.calls.map(([text]) => text)).toEqual([expect.stringContaining('ignores "durability". It takes')]);
   await expect(filled(0, { segmentBytesMax: '4096' })).rejects.toThrow('not a string');
   await expect(filled(0, { meter: {} })).rejects.toThrow('meter must be');
-  await expect(filled(0, { psk: [generateEncryptionKey()] })).rejects.toThrow('plaintext');
 });

@@ -21,10 +21,10 @@ let zeros: Uint8Array | undefined;
  * salt. Bytes that were never written read as noise instead of zeros.
  *
  * Opening throws `IO_KEY_MISSING`, or `IO_CORRUPT` for a damaged header. A refused write throws `IO_INVALID_ARGUMENT`.
- * If `fs` is encrypted already, `keys` replace its keys. Without `keys`, the result is `fs`.
+ * If `fs` is encrypted already, `keys` replace its keys.
  */
-export function encryptedFileSystem(fs: FileSystem, keys: EncryptionKeys | undefined): FileSystem {
-  return keys === undefined ? fs : layerOver(baseFileSystem(fs), Keyring.from(keys), { corrects: false });
+export function encryptedFileSystem(fs: FileSystem, keys: EncryptionKeys): FileSystem {
+  return layerOver(baseFileSystem(fs), Keyring.from(keys), { corrects: false });
 }
 
 /**

@@ -1,4 +1,5 @@
 // Finds the keys that files need, from their headers alone, and moves a file to the current key.
+import { checkOptions } from '../check-options.js';
 import type { FileSystem } from '../file-system.js';
 import { IoError } from '../io-error.js';
 import { decodeHeader, HEADER_BYTES } from './header.js';
@@ -69,8 +70,10 @@ export async function requireKeys(fs: FileSystem, paths: readonly string[]): Pro
 export async function bytesByKey(
   fs: FileSystem,
   dir: string,
-  { skip, sync = false }: BytesByKeyOptions = {},
+  options: BytesByKeyOptions = {},
 ): Promise<Record<string, number>> {
+  checkOptions('bytesByKey', options, ['skip', 'sync']);
+  const { skip, sync = false } = options;
   const base = fs.encryption?.base ?? fs;
   const bytes: Record<string, number> = {};
   const visit = async (parent: string): Promise<void> => {

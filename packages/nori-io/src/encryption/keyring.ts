@@ -62,6 +62,7 @@ export class Keyring {
     const refuse = (what: string): never => {
       throw new IoError('IO_INVALID_ARGUMENT', `Cannot use ${source}: ${what}`, { path: '' });
     };
+    if (input === undefined) refuse('it is undefined. To store plaintext, omit it');
     const entries = entriesOf(input, refuse);
     if (entries.length === 0) refuse('it holds no key');
     const encrypts = !isPlaintext(entries[0]!.value);

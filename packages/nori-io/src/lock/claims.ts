@@ -56,10 +56,11 @@ export async function createClaim(temporary: string, claim: string): Promise<boo
 
 async function createClaimDirectory(temporary: string, claim: string): Promise<boolean> {
   const directory = `${temporary}.claim`;
-  await whileBusy(() => fs.promises.mkdir(directory));
+  await whileBusy(() => fs.promises.mkdir(directory, 0o700));
   try {
     await fs.promises.writeFile(`${directory}/${RECORD}`, await whileBusy(() => fs.promises.readFile(temporary)), {
       flush: true,
+      mode: 0o600,
     });
     await whileBusy(
       () => fs.promises.rename(directory, claim),

@@ -39,7 +39,7 @@ export async function takeKernelLock(path: string): Promise<HeldFile | undefined
   const exclusive = process.platform === 'win32' ? WINDOWS_EXLOCK : DARWIN_EXLOCK | O_NONBLOCK;
   let file: fs.promises.FileHandle;
   try {
-    file = await fs.promises.open(path, O_RDWR | O_CREAT | O_EXCL | exclusive, 0o644);
+    file = await fs.promises.open(path, O_RDWR | O_CREAT | O_EXCL | exclusive, 0o600);
   } catch {
     // macOS creates the file before it tries the lock.
     await removeLeftover(path);

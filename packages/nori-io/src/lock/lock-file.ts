@@ -142,7 +142,7 @@ class OwnLock implements DirectoryLock {
   /** Starts the liveness signals and writes the temporary record. */
   static async prepare(path: string, nonce: string, own: OwnProcess): Promise<OwnLock> {
     const temporary = temporaryPath(path, nonce);
-    const file = await whileBusy(() => openHandle(temporary, 'wx', 0o644));
+    const file = await whileBusy(() => openHandle(temporary, 'wx', 0o600));
     let socket: ListeningSocket | undefined;
     let held: HeldFile | undefined;
     try {

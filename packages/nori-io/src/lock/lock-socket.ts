@@ -39,7 +39,7 @@ function replaceSockets(): void {
   for (const path of listening) {
     try {
       const temporary = path.replace(/sock$/, 'tmp');
-      fs.writeFileSync(temporary, '');
+      fs.writeFileSync(temporary, '', { mode: 0o600 });
       fs.renameSync(temporary, path);
     } catch {
       // The directory is gone, or full. The next holder removes what is left.
@@ -95,15 +95,16 @@ export async function listenAt(address: string): Promise<ListeningSocket | undef
   const server = builtinModule('node:net').createServer((connection) => connection.destroy());
   server.on('error', () => undefined);
   try {
-    // `exclusive` stops a node:cluster primary from listening on our behalf. The socket is world-writable so that any
-    // user with access to the directory can probe it.
-    server.listen({ path: address, exclusive: true, readableAll: true, writableAll: true });
+    // `exclusive` stops a node:cluster primary from listening on our behalf.
+    server.listen({ path: address, exclusive: true });
   } catch {
     return undefined;
   }
   // Binding a Unix socket succeeds or fails synchronously.
   if (!server.listening) return undefined;
   server.unref();
+  // Some file systems have no permissions. The socket carries no data.
+  await fs.promises.chmod(address, 0o600).catch(() => {});
   return {
     async close() {
       server.close();

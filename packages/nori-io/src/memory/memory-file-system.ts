@@ -1,4 +1,5 @@
 import { posix } from 'node:path';
+import { checkOptions } from '../check-options.js';
 import { checkOpening } from '../file-arguments.js';
 import type { DirectoryLock, File, FileStat, FileSystem, OpenMode } from '../file-system.js';
 import { busyError, IoError, ioError } from '../io-error.js';
@@ -64,6 +65,7 @@ export class MemoryFileSystem implements FileSystem {
   readonly #host: MemoryHost;
 
   constructor(options: MemoryFileSystemOptions = {}) {
+    checkOptions('MemoryFileSystem', options, ['capacityBytes', 'platform']);
     this.capacityBytes = options.capacityBytes ?? Number.POSITIVE_INFINITY;
     this.platform = options.platform ?? 'posix';
     this.#sharing = this.platform === 'windows' ? new SharingRules() : undefined;

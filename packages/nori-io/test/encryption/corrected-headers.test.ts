@@ -6,7 +6,7 @@ import { A, B, flipAt, idOf, readFile, writeAt } from './helpers.js';
 
 const stored = async (keys: string[] | undefined, content = 'content'.repeat(20)) => {
   const base = new MemoryFileSystem();
-  await writeAt(encryptedFileSystem(base, keys), '/file', Buffer.from(content));
+  await writeAt(keys ? encryptedFileSystem(base, keys) : base, '/file', Buffer.from(content));
   const read = (given = [B, A]) => readFile(withCorrectedHeaders(encryptedFileSystem(base, given)), '/file').toString();
   return { base, content, read };
 };
@@ -32,7 +32,7 @@ test.each([[[B, A]], [['plaintext', A]]])('a file is read after any flipped bit 
   for (let bit = 0; bit < 512; bit++) {
     await flipAt(base, '/file', bit >> 3, 1 << (bit & 7));
     expect(read(keys), `bit ${bit}`).toBe(content);
-    expect(() => readFile(encryptedFileSystem(base, keys), '/file')).toThrow('is damaged');
+    expect(() => readFile(keys ? encryptedFileSystem(base, keys) : base, '/file')).toThrow('is damaged');
     await flipAt(base, '/file', bit >> 3, 1 << (bit & 7));
   }
 });

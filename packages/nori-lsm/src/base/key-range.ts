@@ -13,6 +13,8 @@ export interface KeyRange {
 
 const NO_BYTES = new Uint8Array(0);
 
+export const BOUND_NAMES = ['gte', 'gt', 'lte', 'lt', 'prefix'] as const;
+
 export const EVERY_KEY: KeyRange = { lower: NO_BYTES, upper: undefined };
 
 /**
@@ -43,14 +45,9 @@ export const boundOf = (bound: Bytes): Uint8Array => checkBytes(toBytes(bound), 
 
 /** Copies the options and their bounds, for a scan that reads them after the call has returned. */
 export const withOwnBounds = <T extends KeyBounds>(options: T): T => {
-  if (typeof options !== 'object' || options === null) return options;
   const own: { -readonly [Name in keyof KeyBounds]: KeyBounds[Name] } = { ...options };
-  const { gte, gt, lte, lt, prefix } = options;
-  if (gte !== undefined) own.gte = ownBound(gte);
-  if (gt !== undefined) own.gt = ownBound(gt);
-  if (lte !== undefined) own.lte = ownBound(lte);
-  if (lt !== undefined) own.lt = ownBound(lt);
-  if (prefix !== undefined) own.prefix = ownBound(prefix);
+  // A spread omits inherited bounds.
+  for (const name of BOUND_NAMES) if (name in options) own[name] = ownBound(options[name]!);
   return own as T;
 };
 

@@ -117,6 +117,11 @@ export interface LsmOptions {
    * and so does a `maxOpenFiles` below 128. Default true.
    */
   readonly readThreads?: boolean;
+  /**
+   * If false, gets and scans may return views of the block cache, as cursors do. That saves a copy, but modifying a
+   * result then changes later reads. Default true.
+   */
+  readonly copyValues?: boolean;
   /** Number of sorted runs in L0 that triggers a compaction. Each flush adds one. Default 8. */
   readonly l0Trigger?: number;
   /**

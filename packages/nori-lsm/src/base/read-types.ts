@@ -178,7 +178,7 @@ export interface LastWrite {
 
 /** The result of {@link Lsm.getEntry}. */
 export interface FoundEntry {
-  /** Do not modify it, and copy it before transferring it. It is never in a SharedArrayBuffer. */
+  /** A copy, which may share its buffer with others. It is never in a SharedArrayBuffer. */
   readonly value: Uint8Array;
   /** Absolute expiry in milliseconds; 0: never. */
   readonly expiresAtMs: number;

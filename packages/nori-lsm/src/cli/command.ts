@@ -3,6 +3,7 @@
 import { readFileSync } from 'node:fs';
 import { type ParseArgsConfig, parseArgs } from 'node:util';
 import { encryptedFileSystem, type FileSystem, IoError, Keyring, nodeFileSystem } from 'nori-io';
+import { nearestName } from 'nori-observe/option-names';
 import { codeOf } from '../base/errors.js';
 import { type ExitCode, usageFailure } from './failure.js';
 
@@ -49,9 +50,12 @@ export const readArguments = (name: string, command: Command, args: readonly str
   if (positionals.length !== command.positionals.length) {
     throw usageFailure(`${name} requires ${command.positionals.join(' ')}; see nori-lsm ${name} --help`);
   }
+  const empty = positionals.indexOf('');
+  if (empty >= 0) throw usageFailure(`${command.positionals[empty]} is empty`);
+  const keys = readKeys(values[KEY_OPTION]);
   return {
     positionals,
-    fs: encryptedFileSystem(nodeFileSystem, readKeys(values[KEY_OPTION])),
+    fs: keys ? encryptedFileSystem(nodeFileSystem, keys) : nodeFileSystem,
     text: (option) => {
       const value = values[option];
       return typeof value === 'string' ? value : undefined;
@@ -78,9 +82,20 @@ const parse = (
 ): { readonly values: Readonly<Record<string, OptionValue>>; readonly positionals: readonly string[] } => {
   const options = { ...command.options, [KEY_OPTION]: { type: 'string' as const } };
   try {
-    const { values, positionals } = parseArgs({ args: [...args], options, allowPositionals: true });
+    const { values, positionals, tokens } = parseArgs({
+      args: [...args],
+      options,
+      allowPositionals: true,
+      tokens: true,
+    });
+    const given = tokens.flatMap((token) => (token.kind === 'option' && token.value !== undefined ? token.name : []));
+    const repeated = given.find((name, i) => given.indexOf(name) < i);
+    if (repeated !== undefined) throw new Error(`--${repeated} is given more than once`);
     return { values: values as Record<string, OptionValue>, positionals };
   } catch (error) {
-    throw usageFailure((error as Error).message.split('. ')[0]!);
+    const problem = (error as Error).message.split('. ')[0]!;
+    const unknown = /^Unknown option '(.*)'/.exec(problem)?.[1];
+    const nearest = unknown && nearestName(unknown, Object.keys(options));
+    throw usageFailure(nearest ? `${problem}; did you mean --${nearest}?` : problem);
   }
 };

@@ -85,7 +85,9 @@ const rangeOf = (args: Arguments, encoding: TextEncoding): CursorOptions => {
     const text = args.text(name);
     return text === undefined ? undefined : read(text, encoding);
   };
-  return { prefix: bytes('prefix'), gte: bytes('gte'), lt: bytes('lt'), reverse: args.has('reverse') };
+  const prefix = bytes('prefix');
+  if (prefix?.length === 0) throw usageFailure('--prefix is empty; to print all keys, omit it');
+  return { ...(prefix && { prefix }), gte: bytes('gte'), lt: bytes('lt'), reverse: args.has('reverse') };
 };
 
 const limitOf = (text: string | undefined): number => {

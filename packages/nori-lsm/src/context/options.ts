@@ -38,6 +38,7 @@ export interface ResolvedOptions {
   readonly diskReads: DiskReadMode;
   readonly concurrentReadsMax: number | undefined;
   readonly readThreads: boolean;
+  readonly copyValues: boolean;
   readonly l0Trigger: number;
   /** Number of L0 runs from which writes are slowed. */
   readonly l0Slowdown: number;
@@ -113,6 +114,7 @@ export const resolveOptions = (options: LsmOptions, workerExecutor: () => TaskEx
     concurrentReadsMax:
       options.concurrentReadsMax === undefined ? undefined : integer(options, 'concurrentReadsMax', 0, 1, 1_024),
     readThreads: options.readThreads ?? true,
+    copyValues: options.copyValues !== false,
     l0Trigger,
     l0Slowdown: l0Trigger + Math.ceil((l0Stop - l0Trigger) / 3),
     l0Stop,

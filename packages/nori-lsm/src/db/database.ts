@@ -24,7 +24,7 @@ import type { VersionEdit } from '../manifest/version-edit.js';
 import type { VersionSet } from '../manifest/version-set.js';
 import { type Condition, ConditionEvaluator, conditionOf } from '../write/conditions.js';
 import { readLogHeader } from '../write/log-record.js';
-import { addOperations, refuseConditions, sinkOf } from '../write/operations.js';
+import { addOperations, sinkOf } from '../write/operations.js';
 import { WriteBatch } from '../write/write-batch.js';
 import { WritePipeline, type WriteTarget } from '../write/write-pipeline.js';
 import { catchUp } from './catch-up.js';
@@ -163,7 +163,6 @@ export class Database {
   ): Promise<void> {
     this.assertWritable();
     if (!Array.isArray(operations)) throw invalid('operations must be an array');
-    if (options !== undefined) refuseConditions(options, 'A batch');
     const durability = this.#durability(options);
     const pipeline = this.#pipeline;
     const context = {
@@ -261,7 +260,7 @@ export class Database {
     await this.flush();
     this.assertOpen();
     const { current } = this.versions;
-    const { logPosition: _, ...edit } = this.versions.snapshotEdit();
+    const { logPosition: _, logEnd: __, ...edit } = this.versions.snapshotEdit();
     current.retain();
     try {
       await this.#track(writeCheckpoint(this.options.fs, { dir: this.options.dir, edit }, dir));
@@ -426,7 +425,7 @@ export class Database {
       await this.#reclaimOnClose();
       await this.engine.stop();
       await Promise.allSettled(this.#activeOperations);
-      await this.#wal?.close();
+      if (this.#wal !== undefined) await this.#closeLog(this.#wal);
     } catch (error) {
       throw toLsmError(error, `Cannot close ${this.options.dir} cleanly`);
     } finally {
@@ -435,6 +434,19 @@ export class Database {
       this.options.executor.release();
       await this.#lock.release();
     }
+  }
+
+  /** Closes the WAL and records its end, by which the next open detects a missing or shortened WAL. */
+  async #closeLog(wal: Wal): Promise<void> {
+    // Closing appends a marker, which the next open does not count.
+    const { end } = wal;
+    await wal.close();
+    if (this.#directoryLost !== undefined) return;
+    const { manifest } = this.versions;
+    const logEnd = Math.min(end, wal.stats().synced);
+    const hasWrites = this.engine.lastSeq > manifest.state.flushedSeq;
+    // A full disk must not fail the close.
+    if (hasWrites && logEnd > manifest.state.logEnd) await manifest.append({ logEnd }).catch(() => {});
   }
 
   /** Reclaims space that is cheap to reclaim before closing. Failures are ignored. */

@@ -9,6 +9,7 @@ import {
   selectFileSystem,
 } from 'nori-io';
 import { LsmError } from '../base/errors.js';
+import type { Task } from '../base/task.js';
 
 /** The file system that the options select. @throws LsmError `LSM_INVALID_OPTIONS` */
 export const fileSystemOf = (options: {
@@ -27,7 +28,11 @@ export const isRealFileSystem = (fs: FileSystem): boolean => baseFileSystem(fs) 
 
 /** Applies `wrap` below the encryption of `fs`, if it has any. */
 export const belowEncryption = (fs: FileSystem, wrap: (base: FileSystem) => FileSystem): FileSystem =>
-  encryptedFileSystem(wrap(baseFileSystem(fs)), fs.encryption?.keys);
+  fs.encryption ? encryptedFileSystem(wrap(fs.encryption.base), fs.encryption.keys) : wrap(fs);
+
+/** The file system of a task. */
+export const withTaskKeys = (fs: FileSystem, { encryptionKeys }: Pick<Task, 'encryptionKeys'>): FileSystem =>
+  encryptionKeys === undefined ? fs : encryptedFileSystem(fs, encryptionKeys);
 
 /** The field that gives a task its keys. Databases with different keys share executors. */
 export const taskKeys = ({ encryption }: FileSystem): { readonly encryptionKeys?: EncryptionKeys } =>

@@ -1,52 +1,33 @@
-// The option names of NoriLevel. abstract-level forwards unknown options to hooks and plugins, so only a name that
-// stands for one of ours causes a warning. Only a write's condition and a bound of `clear` are refused, because
-// ignoring them destroys data.
+// The option names of NoriLevel.
 import { type CallShape, OPEN } from '../base/call-shapes.js';
 
-const ENCODINGS = { keyEncoding: true, valueEncoding: true } as const;
-const RANGE = {
-  ...ENCODINGS,
-  gte: true,
-  gt: true,
-  lte: true,
-  lt: true,
-  reverse: true,
-  limit: true,
-  snapshot: true,
-} as const;
+const ENCODINGS = ['keyEncoding', 'valueEncoding'];
+const RANGE = [...ENCODINGS, 'gte', 'gt', 'lte', 'lt', 'reverse', 'limit', 'snapshot'];
+const OF_CLASSIC_LEVEL = ['cacheSize', 'writeBufferSize', 'blockSize', 'blockRestartInterval', 'maxFileSize'];
 
 export const LEVEL_OPEN: CallShape = {
+  ...OPEN,
   title: 'NoriLevel',
-  names: {
-    ...OPEN.names,
-    ...ENCODINGS,
-    // Of classic-level.
-    cacheSize: true,
-    writeBufferSize: true,
-    blockSize: true,
-    maxFileSize: true,
-    // Of browser-level, which portable programs pass to every store.
-    prefix: true,
-    version: true,
-  },
-  isExtensible: true,
+  names: new Set([...[...OPEN.names].filter((name) => name !== 'dir'), ...ENCODINGS, ...OF_CLASSIC_LEVEL]),
+};
+
+export const LEVEL_READ: CallShape = {
+  title: 'a read of NoriLevel',
+  names: new Set([...ENCODINGS, 'snapshot', 'fillCache']),
 };
 
 export const LEVEL_WRITE: CallShape = {
   title: 'a write of NoriLevel',
-  names: { ...ENCODINGS, type: true, key: true, value: true, sublevel: true, sync: true, ttlMs: true },
-  refused: ['condition'],
-  // A sublevel's hook or a listener may use these for data of its own.
-  tolerated: /^(version|rev(ision)?|etag|checks?)$/,
-  advice: 'For conditions and ranges, use the methods of db.lsm',
-  isExtensible: true,
+  names: new Set([...ENCODINGS, 'type', 'key', 'value', 'sublevel', 'sync', 'ttlMs']),
+  advice: 'For conditions and ranges, use the methods of db.lsm. List the options of hooks and plugins in extraOptions',
 };
 
 export const LEVEL_ITERATOR: CallShape = {
   title: 'an iterator of NoriLevel',
-  names: { ...RANGE, keys: true, values: true, signal: true, fillCache: true, highWaterMarkBytes: true },
-  advice: 'Use the bounds gte, gt, lte and lt',
-  isExtensible: true,
+  names: new Set([...RANGE, 'keys', 'values', 'signal', 'fillCache', 'highWaterMarkBytes', 'highWaterMark']),
 };
 
-export const LEVEL_CLEAR: CallShape = { ...LEVEL_ITERATOR, title: 'clear', names: RANGE, refused: ['bound'] };
+export const LEVEL_CLEAR: CallShape = { title: 'clear', names: new Set(RANGE) };
+
+/** abstract-level's conformance suite requires a store to pass these on. They have no effect of their own. */
+export const PASSED_ON = ['custom', 'userland', 'arbitraryOption'];

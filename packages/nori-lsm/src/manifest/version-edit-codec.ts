@@ -29,6 +29,8 @@ const FIELD = {
   mappedKeys: 27,
   lastKeyspace: 29,
   removedKeyspace: 31,
+  /** Even, so that earlier versions skip it. */
+  logEnd: 32,
 } as const;
 
 /** IDs of the trailing fields of a table. */
@@ -92,6 +94,7 @@ export const encodeEdit = (edit: VersionEdit): Uint8Array => {
   out.number(FIELD.flushedSeq, edit.flushedSeq);
   out.number(FIELD.usedSeq, edit.usedSeq);
   out.number(FIELD.logPosition, edit.logPosition);
+  out.number(FIELD.logEnd, edit.logEnd);
   if (edit.ownLog !== undefined) out.number(FIELD.ownLog, edit.ownLog ? 1 : 0);
   if (edit.mappedKeys !== undefined) out.number(FIELD.mappedKeys, edit.mappedKeys ? 1 : 0);
   out.number(FIELD.lastKeyspace, edit.lastKeyspace);
@@ -200,6 +203,7 @@ export const decodeEdit = (payload: Uint8Array): VersionEdit => {
     if (id === FIELD.nextNumber) edit.nextNumber = only(field);
     else if (id === FIELD.flushedSeq) edit.flushedSeq = only(field);
     else if (id === FIELD.logPosition) edit.logPosition = only(field);
+    else if (id === FIELD.logEnd) edit.logEnd = only(field);
     else if (id === FIELD.ownLog) edit.ownLog = only(field) !== 0;
     else if (id === FIELD.added) added.push(decodeTable(field));
     else if (id === FIELD.removed) removed.push({ level: field.varint(), number: only(field) });

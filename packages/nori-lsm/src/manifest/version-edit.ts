@@ -25,6 +25,8 @@ export interface VersionEdit {
   readonly usedSeq?: number;
   /** WAL position of the last flushed record, or of the segment that starts after it. */
   readonly logPosition?: number;
+  /** The WAL's end at the last close. Positions only grow, so a WAL that ends earlier has lost records. */
+  readonly logEnd?: number;
   /** Whether keys use the keyspace encoding (base/key-codec.ts). */
   readonly mappedKeys?: boolean;
   /** The largest keyspace ID ever used. */
@@ -49,6 +51,7 @@ export class ManifestState {
   flushedSeq = 0;
   usedSeq = 0;
   logPosition: number | undefined;
+  logEnd = 0;
   ownLog = true;
   mappedKeys = false;
   lastKeyspace = 0;
@@ -70,6 +73,7 @@ export class ManifestState {
     if (edit.flushedSeq !== undefined) this.flushedSeq = Math.max(this.flushedSeq, edit.flushedSeq);
     if (edit.usedSeq !== undefined) this.usedSeq = Math.max(this.usedSeq, edit.usedSeq);
     if (edit.logPosition !== undefined) this.logPosition = edit.logPosition;
+    if (edit.logEnd !== undefined) this.logEnd = edit.logEnd;
     if (edit.mappedKeys !== undefined) this.mappedKeys = edit.mappedKeys;
     if (edit.lastKeyspace !== undefined) this.lastKeyspace = Math.max(this.lastKeyspace, edit.lastKeyspace);
     for (const id of edit.removedKeyspaces ?? []) this.keyspaces.delete(id);
@@ -99,6 +103,7 @@ export class ManifestState {
       flushedSeq: this.flushedSeq,
       ...(this.usedSeq === 0 ? {} : { usedSeq: this.usedSeq }),
       ...(this.logPosition === undefined ? {} : { logPosition: this.logPosition }),
+      ...(this.logEnd === 0 ? {} : { logEnd: this.logEnd }),
       ownLog: this.ownLog,
       ...(this.mappedKeys ? { mappedKeys: true } : {}),
       ...(this.lastKeyspace === 0 ? {} : { lastKeyspace: this.lastKeyspace }),

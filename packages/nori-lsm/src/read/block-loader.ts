@@ -8,7 +8,7 @@ type Allocate = (length: number) => Uint8Array;
 export type LookupSource = BlockSource<typeof READ_DEFERRED>;
 
 /** A source that never reads. */
-export const CACHE_ONLY: LookupSource = { read: () => READ_DEFERRED };
+export const cacheOnly = (acceptsViews: boolean): LookupSource => ({ read: () => READ_DEFERRED, acceptsViews });
 
 /**
  * The `BlockSource` of one operation that can wait. It lets blocking and asynchronous reads share one lookup path.
@@ -23,6 +23,7 @@ export const CACHE_ONLY: LookupSource = { read: () => READ_DEFERRED };
 export class LookupLoader implements LookupSource {
   /** Set while the operation cannot wait. */
   mustBlock = false;
+  readonly acceptsViews: boolean;
   protected readonly isScan: boolean = false;
   readonly #disk: DiskReads;
   #reads: ReadSet | undefined;
@@ -31,6 +32,7 @@ export class LookupLoader implements LookupSource {
 
   constructor(disk: DiskReads) {
     this.#disk = disk;
+    this.acceptsViews = disk.acceptsViews;
   }
 
   read(file: BlockFile, offset: number, length: number, allocate: Allocate): Uint8Array | typeof READ_DEFERRED {

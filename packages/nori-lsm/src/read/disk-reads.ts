@@ -20,6 +20,7 @@ export interface DiskReadOptions {
   readonly diskReads: DiskReadMode;
   readonly concurrentReadsMax: number | undefined;
   readonly readThreads: boolean;
+  readonly copyValues: boolean;
   readonly openFiles: { readonly max: number };
   readonly pageCacheBytes: number;
 }
@@ -37,6 +38,7 @@ export interface DiskReadOptions {
 export class DiskReads implements BlockSource {
   /** True while operations that can wait should defer their reads. */
   isAsync: boolean;
+  readonly acceptsViews: boolean;
   readonly #clock: Clock;
   readonly #queue: ReadQueue;
   /** For a fast device. Undefined if the options or the file system rule out read threads. */
@@ -59,6 +61,7 @@ export class DiskReads implements BlockSource {
   constructor(options: DiskReadOptions, tableBytes: () => number) {
     const { fs, clock, meter, diskReads, concurrentReadsMax, readThreads, pageCacheBytes } = options;
     this.isAsync = diskReads === 'async';
+    this.acceptsViews = options.copyValues === false;
     this.#clock = clock;
     this.#decryptMs = fs.encryption === undefined ? 0 : DECRYPT_MS;
     this.#queue = readQueueFor(fs, concurrentReadsMax);

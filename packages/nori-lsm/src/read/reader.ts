@@ -31,7 +31,7 @@ import type { SortedRun } from '../table/sorted-run.js';
 import type { Table } from '../table/table.js';
 import { firstEndingAtOrAfter, type IterableTable, TableIterator } from '../table/table-iterator.js';
 import type { Condition, PrefetchedVersion } from '../write/conditions.js';
-import { BlockLoader, CACHE_ONLY, LookupLoader, type LookupSource } from './block-loader.js';
+import { BlockLoader, cacheOnly, LookupLoader, type LookupSource } from './block-loader.js';
 import { CursorPin, DbCursor } from './db-cursor.js';
 import type { DiskReads } from './disk-reads.js';
 import type { LiveRangeTombstones } from './live-range-tombstones.js';
@@ -118,6 +118,7 @@ export class Reader {
   readonly #onFailure: ReaderDependencies['onFailure'];
   readonly #clock: Clock;
   readonly #disk: DiskReads;
+  readonly #cacheOnly: LookupSource;
   readonly #skips: SkipListener;
   readonly #directories: KeyDirectories;
   /** Point reads that wait for the disk. */
@@ -149,6 +150,7 @@ export class Reader {
     this.#onFailure = onFailure;
     this.#clock = clock;
     this.#disk = disk;
+    this.#cacheOnly = cacheOnly(disk.acceptsViews);
     this.#skips = skips;
     this.#directories = directories;
   }
@@ -198,7 +200,7 @@ export class Reader {
 
   /** As {@link Reader.get}, but never reads from disk. */
   getCached(key: Uint8Array, seq = this.#state.lastSeq): VisibleEntry | undefined | typeof NOT_CACHED {
-    const found = this.#lookUp(key, seq, CACHE_ONLY);
+    const found = this.#lookUp(key, seq, this.#cacheOnly);
     return found === READ_DEFERRED ? NOT_CACHED : found;
   }
 
@@ -218,7 +220,7 @@ export class Reader {
       if (at !== 0) found = { kind: entries.kindOf(at), seq: entries.seqOf(at), expiresAtMs: entries.expiresAtOf(at) };
     }
     try {
-      found ??= findInTables(this.#versions.current, key, lastSeq, deletedSeq, CACHE_ONLY);
+      found ??= findInTables(this.#versions.current, key, lastSeq, deletedSeq, this.#cacheOnly);
     } catch (error) {
       throw this.#failure(error, this.#versions.current);
     }

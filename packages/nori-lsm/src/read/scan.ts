@@ -1,7 +1,9 @@
 // Scans: iterators over a cursor. The asynchronous one yields to the event loop between time slices and
 // during asynchronous disk reads.
+
 import type { Clock } from 'nori-io';
-import { assertObject, closedError, LsmError } from '../base/errors.js';
+import { copyOut } from 'nori-sstable';
+import { closedError, LsmError } from '../base/errors.js';
 import { decodeEntry, decodeKey, toFormat } from '../base/formats.js';
 import { describeValue } from '../base/quote.js';
 import type { As, CursorOptions, MergedCursor, ScanOptions } from '../base/read-types.js';
@@ -16,6 +18,10 @@ type ScanCursor = DbCursor | MergedCursor;
 export type AnyScanOptions = ScanOptions | As<ScanOptions>;
 
 const entryOf = (cursor: DbCursor): [key: Uint8Array, value: Uint8Array] => [cursor.key, cursor.value];
+const copiedEntryOf = ({ key, value }: DbCursor): [key: Uint8Array, value: Uint8Array] => [
+  key,
+  copyOut(value, 0, value.length),
+];
 const textEntryOf = (cursor: DbCursor): unknown => decodeEntry(cursor.key, cursor.value, 'text');
 const jsonEntryOf = (cursor: DbCursor): unknown => decodeEntry(cursor.key, cursor.value, 'json');
 
@@ -23,9 +29,10 @@ const keyOf = (cursor: ScanCursor): Uint8Array => cursor.key;
 const textKeyOf = (cursor: ScanCursor): string => decodeKey(cursor.key);
 
 /** Returns the function that reads a cursor's entry in the scan's format. */
-export const entryReader = (options: AnyScanOptions): ((cursor: DbCursor) => unknown) => {
+export const entryReader = (options: AnyScanOptions, copyValues: boolean): ((cursor: DbCursor) => unknown) => {
   const format = toFormat(options?.as);
-  return format === undefined ? entryOf : format === 'text' ? textEntryOf : jsonEntryOf;
+  if (format === undefined) return copyValues ? copiedEntryOf : entryOf;
+  return format === 'text' ? textEntryOf : jsonEntryOf;
 };
 
 /** As {@link entryReader}, for the key alone. */
@@ -93,7 +100,6 @@ const assertOpen = (cursor: ScanCursor): void => {
 };
 
 const limitOf = (options: AnyScanOptions): number => {
-  assertObject(options, 'options');
   const { limit } = options;
   if (limit === undefined || limit === -1) return Infinity;
   if (Number.isInteger(limit) && limit >= 0) return limit;

@@ -14,14 +14,14 @@ export interface LogExtent {
   readonly records: number;
 }
 
-/** @throws LsmError `LSM_CORRUPT_LOG` if the WAL does not continue where the tables end */
+/** @throws LsmError `LSM_CORRUPT_LOG` if the WAL does not continue where the tables end, or is too short */
 export const checkLogContinuity = (
   log: LogExtent,
-  { logPosition, flushedSeq }: ManifestState,
+  { logPosition, logEnd, flushedSeq }: ManifestState,
   { firstMissing }: LogReplay,
 ): void => {
   const isCut = logPosition === undefined && log.start > 0 && firstMissing === flushedSeq + 1;
-  const gap = isCut ? lostBefore(log) : gapBeforeLog(log, logPosition);
+  const gap = isCut ? lostBefore(log) : (gapBeforeLog(log, logPosition) ?? gapAfterLog(log, logEnd));
   if (gap !== undefined) throw new LsmError('LSM_CORRUPT_LOG', withRemedy(gap, RESTORE_DATABASE));
 };
 
@@ -36,6 +36,13 @@ export const gapBeforeLog = (log: LogExtent, logPosition: number | undefined): s
     `spans ${start} to ${end}. Part of the WAL is lost.`
   );
 };
+
+/** Describes what the WAL has lost since the database was closed, if anything. */
+export const gapAfterLog = ({ end }: LogExtent, logEnd = 0): string | undefined =>
+  end >= logEnd
+    ? undefined
+    : `The WAL ends at position ${end}, but it reached ${logEnd} when the database was closed. Its last writes are ` +
+      'lost, or the wal folder was not copied whole.';
 
 const lostBefore = ({ start }: LogExtent): string =>
   `The manifest records no flush, but the WAL starts at position ${start}. Either the ` +

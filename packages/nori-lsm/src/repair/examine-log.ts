@@ -5,12 +5,12 @@ import { codeOf, LsmError, toLsmError } from '../base/errors.js';
 import { LOG_RECORD_BYTES_MAX } from '../base/limits.js';
 import { isBusy } from '../fs/busy-files.js';
 import { LOG_DIR } from '../manifest/directory.js';
-import { gapBeforeLog } from '../recovery/replay.js';
+import { gapAfterLog, gapBeforeLog } from '../recovery/replay.js';
 import { LogScan } from './log-scan.js';
 
 /** The condition of the WAL. */
 export interface LogFinding {
-  /** `apart`: it is intact, but does not continue where the tables end. */
+  /** `apart`: it is intact, but does not continue where the tables end, or lacks its end. */
   readonly state: 'none' | 'sound' | 'damaged' | 'apart';
   readonly problems: readonly LsmError[];
   readonly segments: number;
@@ -36,6 +36,7 @@ export interface TablesKnown {
   readonly flushedSeq: number;
   readonly usedSeq: number;
   readonly logPosition: number | undefined;
+  readonly logEnd?: number;
 }
 
 export const NO_LOG: LogFinding = {
@@ -70,7 +71,7 @@ export const examineLog = async (fs: FileSystem, dir: string, tables: TablesKnow
     const walk = newWalk();
     const reading = await readLog(options(walk));
     const { segments, records, start } = reading;
-    const gap = gapBeforeLog(reading, tables?.logPosition);
+    const gap = gapBeforeLog(reading, tables?.logPosition) ?? gapAfterLog(reading, tables?.logEnd);
     const apart = gap === undefined ? [] : [new LsmError('LSM_CORRUPT_LOG', gap, { file: log })];
     const problems = [...walk.problems, ...apart];
     const state = walk.problems.length > 0 ? 'damaged' : gap === undefined ? 'sound' : 'apart';

@@ -80,8 +80,8 @@ const examineListed = async (
   numbers: readonly number[],
   onProgress: ((progress: RepairProgress) => void) | undefined,
 ): Promise<Pick<Examination, 'tables' | 'unlisted' | 'log'> | undefined> => {
-  const { flushedSeq, usedSeq, logPosition } = state;
-  const known = { flushedSeq, usedSeq, logPosition };
+  const { flushedSeq, usedSeq, logPosition, logEnd } = state;
+  const known = { flushedSeq, usedSeq, logPosition, logEnd };
   const log = state.ownLog ? await examineLog(fs, dir, known) : NO_LOG;
   const listed: TableToExamine[] = [];
   state.levels.forEach((tables, level) => {

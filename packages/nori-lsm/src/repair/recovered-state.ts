@@ -50,7 +50,7 @@ export const recoveredState = (
 };
 
 const withoutTables = (state: ManifestState): VersionEdit => {
-  const { added: _, logPosition: __, ...rest } = state.snapshot();
+  const { added: _, logPosition: __, logEnd: ___, ...rest } = state.snapshot();
   return rest;
 };
 

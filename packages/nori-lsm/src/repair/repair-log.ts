@@ -21,7 +21,7 @@ export const repairLog = async (
 ): Promise<void> => {
   const manifest = await Manifest.open(fs, dir, number);
   await manifest.close();
-  const { logPosition: _, ...before } = manifest.state.snapshot();
+  const { logPosition: _, logEnd: __, ...before } = manifest.state.snapshot();
   const state = new ManifestState();
   state.apply(before);
   const { flushedSeq } = state;

@@ -1,5 +1,7 @@
-import { type Clock, encryptedFileSystem, type FileSystem } from 'nori-io';
+import type { Clock, FileSystem } from 'nori-io';
+import { checkOptions } from '../base/option-check.js';
 import type { Task, TaskExecutor, TaskResult } from '../base/task.js';
+import { withTaskKeys } from '../fs/encryption.js';
 import { taskClock } from './pacing.js';
 import { runTask, type TaskHost } from './run-task.js';
 
@@ -22,9 +24,10 @@ export const inlineHost = (clock: Clock | undefined): TaskHost => ({
  * thread, as in tests and simulations, or where worker threads are unavailable.
  */
 export const inlineExecutor = (fs: FileSystem, options: InlineExecutorOptions = {}): TaskExecutor => {
+  checkOptions(options, { title: 'inlineExecutor', names: new Set(['clock']) });
   const host = inlineHost(options.clock);
   return {
-    run: (task: Task): Promise<TaskResult> => runTask(encryptedFileSystem(fs, task.encryptionKeys), task, host),
+    run: (task: Task): Promise<TaskResult> => runTask(withTaskKeys(fs, task), task, host),
     acquire: () => {},
     release: () => {},
   };

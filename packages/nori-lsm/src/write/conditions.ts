@@ -46,7 +46,7 @@ const SHOWN_BYTES_MAX = 40;
 export const conditionOf = (key: Uint8Array, conditions: WriteConditions, keys: KeyCodec): Condition | undefined => {
   assertObject(conditions, 'options');
   const { ifAbsent, ifVersion } = conditions;
-  if (ifAbsent !== undefined && typeof ifAbsent !== 'boolean')
+  if (typeof ifAbsent !== 'boolean' && 'ifAbsent' in conditions)
     throw invalid(`ifAbsent must be a boolean, not ${describeValue(ifAbsent)}`);
   if (ifVersion === undefined && 'ifVersion' in conditions) {
     // Usually the result of `getEntry(key)?.version` for an absent key. The caller does not want an unconditional

@@ -5,7 +5,7 @@ import { checkBytes, toBytes, valueToBytes } from '../base/bytes.js';
 import { DELETED_RANGE } from '../base/call-shapes.js';
 import { assertObject, invalid } from '../base/errors.js';
 import type { KeyCodec } from '../base/key-codec.js';
-import { rangeOf } from '../base/key-range.js';
+import { BOUND_NAMES, rangeOf } from '../base/key-range.js';
 import {
   checkBatchSize,
   checkEntrySize,
@@ -59,7 +59,6 @@ export const addOperations = (
     const { keyspace } = operation;
     const { keys, settings } = context.scopeOf(keyspace);
     if (operation.type === 'deleteRange') {
-      refuseConditions(operation, 'A range delete');
       checkRange(operation, DELETED_RANGE);
       addRangeDelete(operation, keys, target);
     } else {
@@ -97,16 +96,9 @@ const addKeyOperation = (
 };
 
 const conditionIn = (key: Uint8Array, operation: KeyOperation, keys: KeyCodec): Condition | undefined => {
-  if (operation.ifAbsent !== undefined || 'ifVersion' in operation) return conditionOf(key, operation, keys);
+  if ('ifAbsent' in operation || 'ifVersion' in operation) return conditionOf(key, operation, keys);
   if (operation.type === 'check') throw invalid('A check must have ifAbsent or ifVersion');
   return undefined;
-};
-
-/** @throws LsmError `LSM_INVALID_ARGUMENT` if `from` has conditions */
-export const refuseConditions = (from: object, what: string): void => {
-  assertObject(from, 'options');
-  if ('ifAbsent' in from || 'ifVersion' in from)
-    throw invalid(`${what} does not accept conditions. Put them on put, delete or check operations`);
 };
 
 /** Adds a range delete, unless the range is empty. */
@@ -118,14 +110,16 @@ const addRangeDelete = (bounds: KeyBounds, keys: KeyCodec, target: OperationSink
 /**
  * Returns the stored start and end key of a range delete, or undefined for an empty range. An empty end key means no
  * upper bound.
- * @throws LsmError `LSM_INVALID_ARGUMENT` if no bound is given
+ * @throws LsmError `LSM_INVALID_ARGUMENT` if no bound is given, or one is undefined
  */
 export const deletedRange = (
   bounds: KeyBounds,
   keys: KeyCodec,
 ): readonly [start: Uint8Array, end: Uint8Array] | undefined => {
-  const { gte, gt, lte, lt, prefix } = bounds;
-  if ((gte ?? gt ?? lte ?? lt ?? prefix) === undefined) {
+  const given = BOUND_NAMES.filter((name) => name in bounds);
+  const unset = given.find((name) => bounds[name] === undefined);
+  if (unset !== undefined) throw invalid(`Nothing was deleted: the bound ${unset} is undefined. For none, omit it`);
+  if (given.length === 0) {
     throw invalid("A range delete requires a bound or a prefix. Use { gte: '' } to delete everything");
   }
   const range = rangeOf(bounds);

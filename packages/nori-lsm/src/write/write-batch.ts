@@ -1,5 +1,5 @@
 import { checkBytes } from '../base/bytes.js';
-import { WRITE_BATCH, WRITE_BATCH_RANGE } from '../base/call-shapes.js';
+import { WRITE_BATCH } from '../base/call-shapes.js';
 import { LsmError } from '../base/errors.js';
 import { checkEntrySize, clampRange, KIND_PUT, KIND_RANGE_TOMBSTONE, KIND_TOMBSTONE } from '../base/limits.js';
 import { checkOptions } from '../base/option-check.js';
@@ -70,7 +70,7 @@ export class WriteBatch {
   /** Adds a delete of [`start`, `end`). An empty `end` means no upper bound. An empty range adds nothing. */
   deleteRange(start: Uint8Array, end: Uint8Array): this;
   deleteRange(start: Uint8Array, end: Uint8Array, extra?: unknown): this {
-    checkOptions(extra, WRITE_BATCH_RANGE);
+    checkOptions(extra, WRITE_BATCH);
     checkBytes(start, 'The start of a range', BYTES);
     checkBytes(end, 'The end of a range', BYTES);
     const fitting = clampRange(start, end);

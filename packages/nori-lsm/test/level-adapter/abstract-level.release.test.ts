@@ -143,14 +143,14 @@ describe('iterators', () => {
     await db.close();
   });
 
-  test('accept bounds, direction and limit, and ignore the other options of nori-lsm', async () => {
+  test('accept bounds, direction and limit, and refuse the other options of nori-lsm', async () => {
     const db = await filled();
     const sublevel = db.sublevel('x');
     await sublevel.batch([...'abc'].map((key) => ({ type: 'put' as const, key, value: key })));
-    expect(await sublevel.keys({ prefix: 'a' } as object).all()).toEqual(['a', 'b', 'c']);
-    await sublevel.clear({ prefix: 'a', gt: 'b' } as object);
+    expect(() => sublevel.keys({ prefix: 'a' } as object)).toThrow('no option "prefix"');
+    await expect(sublevel.clear({ prefix: 'a', gt: 'b' } as object)).rejects.toThrow('no option "prefix"');
+    await sublevel.clear({ gt: 'b' });
     expect(await sublevel.keys().all()).toEqual(['a', 'b']);
-    await db.iterator({ prefix: 5 } as object).close();
     await db.close();
   });
 

@@ -191,15 +191,15 @@ describe('writes', () => {
     await db.close();
   });
 
-  test("ignore nori-lsm's own operation fields on every path", async () => {
+  test("refuse nori-lsm's own operation fields on every path", async () => {
     const db = await open();
     const sublevel = db.sublevel('sub');
     await db.lsm.openKeyspace('users');
     for (const more of [{ keyspace: 'users' }, { ifAbsent: false }, { ifVersion: undefined }]) {
       for (const store of [db, sublevel]) {
         await store.put('a', 'old');
-        await store.batch([{ type: 'put', key: 'a', value: 'new', ...more }]);
-        expect(await store.get('a')).toBe('new');
+        await expect(store.batch([{ type: 'put', key: 'a', value: 'new', ...more }])).rejects.toThrow('no option');
+        expect(await store.get('a')).toBe('old');
       }
     }
     await db.close();

@@ -322,7 +322,8 @@ const randomRange = (run: Run, rng: Rng): RangeOptions => {
   if (rng.chance(0.15)) options.gt = rng.pick(run.keys);
   if (rng.chance(0.3)) options.lte = rng.pick(run.keys);
   if (rng.chance(0.15)) options.lt = rng.pick(run.keys);
-  if (rng.chance(0.2)) options.prefix = rng.pick(run.keys).slice(0, rng.int(4));
+  const prefix = rng.chance(0.2) ? rng.pick(run.keys).slice(0, rng.int(4)) : [];
+  if (prefix.length > 0) options.prefix = prefix;
   return options;
 };
 

@@ -1,11 +1,12 @@
 // Compares merged cursors with one ordinary cursor per prefix, on random databases.
+
 import { MemoryFileSystem } from 'nori-io/memory';
 import { Rng, roundsFromEnv, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { compareKeys } from '../../src/base/bytes.js';
 import { type BatchOperation, type KeyedStore, Lsm, type MergedCursorOptions, type Snapshot } from '../../src/index.js';
 import { hardKeys, hex, TestClock } from '../support.js';
-import { drain, expectedRows, joined } from './merged-support.js';
+import { drain, expectedRows, joined, openMerged } from './merged-support.js';
 
 const PREFIX_SETS = [
   [[]],
@@ -50,7 +51,7 @@ test.each(seeds)('returns what ordinary cursors return, seed %i', async (seed) =
     if (rng.chance(0.4)) snapshots.push(db.snapshot());
     if (rng.chance(0.4)) {
       const [gte, lte] = bounds().map((key) => joined(prefixes[round % prefixes.length]!, key));
-      await store.deleteRange({ gte, lte: rng.chance(0.8) ? lte : undefined });
+      await store.deleteRange({ gte, ...(rng.chance(0.8) && { lte }) });
     }
     if (rng.chance(0.7)) await (rng.chance(0.2) ? db.compact() : db.flush());
     clock.nowMs += 100;
@@ -71,7 +72,7 @@ test.each(seeds)('returns what ordinary cursors return, seed %i', async (seed) =
       };
       const chosen = prefixes.filter(() => rng.chance(0.9));
       const expected = expectedRows(store, chosen, options);
-      const cursor = store.mergedCursor(chosen, options);
+      const cursor = openMerged(store, chosen, options);
       await store.batch([change(), change()]);
       const rows = await drain(cursor, async (count) => {
         const { passedKey } = cursor;

@@ -25,7 +25,7 @@ export const expectedRows = (
     const [gt, gte, lt, lte] = [options.gt, options.gte, options.lt, options.lte].map(
       (key) => key && joined(prefix, key),
     );
-    const cursor = store.cursor({ prefix, gt, gte, lt, lte, snapshot, showExpired });
+    const cursor = store.cursor({ ...(prefix.length > 0 && { prefix }), gt, gte, lt, lte, snapshot, showExpired });
     for (; cursor.valid; cursor.next()) {
       const { value, expiresAtMs } = cursor;
       const key = hex(cursor.key.slice(prefix.length));
@@ -43,7 +43,7 @@ export const provideDirectories = async (
   prefixes: readonly Uint8Array[],
   store: KeyedStore = db,
 ): Promise<void> => {
-  const cursor = store.mergedCursor(prefixes);
+  const cursor = openMerged(store, prefixes, {});
   cursor.first();
   cursor.close();
   await db.buildKeyFiles();
@@ -65,3 +65,7 @@ export const drain = async (cursor: MergedCursor, between?: (count: number) => u
   }
   return rows.map((row, n) => ({ ...row, value: hex(cursor.keptValue(n)) }));
 };
+
+/** Only the cursor of `keys` has an empty prefix. */
+export const openMerged = (store, prefixes, options) =>
+  prefixes[0]?.length === 0 ? store.openKeyCursor(options) : store.mergedCursor(prefixes, options);

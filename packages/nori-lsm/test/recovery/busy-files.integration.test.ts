@@ -51,12 +51,12 @@ test('a database reopens while a viewer holds its deleted tables', async () => {
 
 test('an encrypted database reopens while a viewer holds its deleted tables', async () => {
   const [fs, encryptionKeys] = [windows(), [new Uint8Array(32).map((_, i) => i)]];
-  const first = await open(fs, { encryptionKeys });
+  const first = await open(fs, { ...(encryptionKeys && { encryptionKeys }) });
   await fill(first, 'a');
-  await open(fs, { encryptionKeys, readOnly: true });
+  await open(fs, { ...(encryptionKeys && { encryptionKeys }), readOnly: true });
   await fill(first, 'b');
   await first.close();
-  await fill(await open(fs, { encryptionKeys }), 'c');
+  await fill(await open(fs, { ...(encryptionKeys && { encryptionKeys }) }), 'c');
 });
 
 test('a database recovers while its old manifests are busy', async () => {

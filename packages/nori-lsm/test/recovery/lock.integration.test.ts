@@ -49,10 +49,12 @@ test('a waiter finds the database that the holder creates, and checks its keys',
   await fs.mkdir(DIR);
   const lock = await fs.lock(`${DIR}/LOCK`);
   const waiters = Promise.allSettled([
-    open(fs, { lockWaitMs: Infinity, createIfMissing: false, encryptionKeys }).then((db) => db.close()),
+    open(fs, { lockWaitMs: Infinity, createIfMissing: false, ...(encryptionKeys && { encryptionKeys }) }).then((db) =>
+      db.close(),
+    ),
     open(fs, { lockWaitMs: Infinity }),
   ]);
-  await (await open(fs, { lock: false, encryptionKeys })).close();
+  await (await open(fs, { lock: false, ...(encryptionKeys && { encryptionKeys }) })).close();
   await lock.release();
   expect(await waiters).toMatchObject([{ status: 'fulfilled' }, { reason: { code: 'LSM_KEY_MISSING' } }]);
 });

@@ -1,11 +1,12 @@
 // What opening accepts, rejects and cleans up.
-import { IoError } from 'nori-io';
+import { generateEncryptionKey, IoError } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
 import { Rng } from 'nori-testkit';
-import { expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { Lsm, type LsmOptions } from '../../src/index.js';
 import { inspectDirectory, readWhole } from '../../src/manifest/directory.js';
 import { Manifest } from '../../src/manifest/manifest.js';
+import { repair } from '../../src/repair.js';
 import { text } from '../support.js';
 
 const DIR = '/data/db';
@@ -324,4 +325,44 @@ test('a database that an earlier version filled from the top opens and drains to
   for (let i = 0; i < 1000; i++) expect(text(db.getSync(`key${i}`))).toBe((i % 3 === 0 ? 'new' : 'old').repeat(50));
   expect((await db.verify()).problems).toEqual([]);
   await db.close();
+});
+
+describe.each([{}, { durability: 'none' }, { encryptionKeys: [generateEncryptionKey()] }])(
+  'a closed store (%#)',
+  (options) => {
+    const shorten = async (fs: MemoryFileSystem, path: string): Promise<void> => {
+      const bytes = await readWhole(fs, path);
+      await writeFile(fs, path, bytes.subarray(0, bytes.length - 200));
+    };
+
+    test.each([
+      ['missing', (fs: MemoryFileSystem, path: string) => fs.unlink(path), 0],
+      ['short', shorten, 9],
+    ])('whose WAL is %s opens only after a repair', async (_, damage, kept) => {
+      const fs = new MemoryFileSystem();
+      const settings = { ...options, memtableBytes: 2 ** 20 };
+      const db = await open(fs, settings);
+      for (let i = 0; i < 10; i++) await db.put(`key${i}`, 'v'.repeat(300));
+      await db.close();
+      for (const name of await fs.readdir(`${DIR}/wal`)) await damage(fs, `${DIR}/wal/${name}`);
+      for (const readOnly of [true, false, false]) {
+        const opening = open(fs, readOnly ? { ...settings, durability: undefined, readOnly } : settings);
+        await expect(opening).rejects.toEqual(refusal('LSM_CORRUPT_LOG'));
+      }
+      const { durability: __, ...keys } = options;
+      expect((await repair({ dir: DIR, fs, ...keys })).damaged).toBe(true);
+      const repaired = await open(fs, settings);
+      expect([...repaired.keysSync()]).toHaveLength(kept);
+      await repaired.close();
+    });
+  },
+);
+
+test('a store without a WAL records no end of one', async () => {
+  const fs = new MemoryFileSystem();
+  const db = await open(fs, { wal: false });
+  await db.put('key', 'value');
+  await db.close();
+  const { manifest } = await inspectDirectory(fs, DIR);
+  expect((await Manifest.read(fs, DIR, manifest)).state.snapshot()).not.toHaveProperty('logEnd');
 });

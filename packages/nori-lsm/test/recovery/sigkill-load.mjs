@@ -49,7 +49,7 @@ const writeUntilKilled = async (dir, first, seed, encryptionKeys) => {
   const { Lsm } = await import('../../dist/index.js');
   const db = await Lsm.open({
     dir,
-    encryptionKeys,
+    ...(encryptionKeys && { encryptionKeys }),
     memtableBytes: 64 * 1024,
     tableBytes: 64 * 1024,
     levelBytesBase: 128 * 1024,

@@ -47,7 +47,7 @@ const writeAndKill = async (first: number, rng: Rng, keys: string[] = []): Promi
 
 /** Throws unless the database holds a prefix of the batches that reaches `promised`. Returns its length. */
 const checkPrefix = async (promised: number, encryptionKeys?: string[]): Promise<number> => {
-  const db = await Lsm.open({ dir, encryptionKeys });
+  const db = await Lsm.open({ dir, ...(encryptionKeys && { encryptionKeys }) });
   const count = Number(text(db.getSync(COUNTER)) ?? 0);
   expect(count).toBeGreaterThanOrEqual(promised);
   const expected = new Map<string, string>();

@@ -1,7 +1,8 @@
 // Random scans of a run, compared with its model. The database and its scan indexes change while they are open.
+
 import { expect } from 'vitest';
 import type { MergedCursor, RangeOptions } from '../../src/index.js';
-import { provideDirectories } from '../read/merged-support.js';
+import { openMerged, provideDirectories } from '../read/merged-support.js';
 import { hex, type Model } from '../support.js';
 import { type Run, unhex } from './run.js';
 
@@ -164,7 +165,7 @@ export const checkMergedCursor = async (run: Run): Promise<void> => {
   const share = keyFiles.tables === 0 ? 'no' : keyFiles.tables < tables ? 'some' : 'all';
   if (tables > 0) run.count(`scan with ${share} scan indexes`);
   if (keyDirectories.runs > 0) run.count('scan with key directories');
-  const cursor = run.store.mergedCursor(prefixes.map(unhex), { ...bytesOf(bounds), ...options, snapshot });
+  const cursor = openMerged(run.store, prefixes.map(unhex), { ...bytesOf(bounds), ...options, snapshot });
   await new MergedWalk(run, cursor, rows, options).check().catch((error: Error) => {
     const scan = JSON.stringify({ prefixes, ...bounds, ...options, snapshot: snapshot?.seq });
     throw new Error(`The merged cursor ${scan}: ${error.message}`, { cause: error });
@@ -181,7 +182,7 @@ export const checkKeys = async (run: Run): Promise<void> => {
     .map(({ key }) => key)
     .filter((key) => key.startsWith(prefix ?? ''))
     .slice(0, options.limit);
-  const range = { ...bytesOf(bounds), prefix: prefix === undefined ? undefined : unhex(prefix), snapshot };
+  const range = { ...bytesOf(bounds), ...(prefix && { prefix: unhex(prefix) }), snapshot };
   const disturb = disturbances(run);
   const found: Uint8Array[] = [];
   for await (const key of run.store[rng.pick(['keys', 'keysSync'] as const)]({ ...range, ...options })) {

@@ -1,4 +1,5 @@
-import { misnamedSecurityOption } from '../security-options.js';
+import { checkOptions } from '../check-options.js';
+
 import { clearTimeout, setTimeout } from '../time.js';
 import { type CollectorTls, Endpoint } from './endpoint.js';
 import type { Delivery, Send } from './library/sender.js';
@@ -28,6 +29,10 @@ export interface CollectorOptions {
   readonly onFailure?: (error: Error) => void;
 }
 
+const NAMES = ['url', 'headers', 'tls', 'compress', 'timeoutMs', 'resource', 'onFailure'];
+const METRICS_NAMES = ['intervalMs', 'temporality', 'namesOf'];
+const BATCH_NAMES = ['delayMs', 'batchMax', 'queueMax', 'onDrop'];
+
 const BACKOFF_MS_MAX = 60_000;
 const JITTER = 0.2;
 /** A mistaken `Retry-After` must not stop the export until the next restart. */
@@ -48,7 +53,13 @@ export class Collector<S extends Signal> {
   #failures = 0;
   #retryAfterMs = 0;
 
+  /** @throws ObserveError `OBSERVE_INVALID_OPTION` for an option that the signal's exporter does not have */
   constructor(signal: S, options: CollectorOptions) {
+    checkOptions(`the ${signal.toLowerCase()} exporter`, options, [
+      ...NAMES,
+      ...(signal === 'Metrics' ? METRICS_NAMES : BATCH_NAMES),
+    ]);
+    checkOptions('tls', options?.tls, ['ca', 'cert', 'key']);
     this.#signal = signal;
     this.#options = options;
     // Loading blocks the event loop, which does less harm now than at the first export or during shutdown.
@@ -59,8 +70,6 @@ export class Collector<S extends Signal> {
     const { url, headers, tls = {}, compress = false, timeoutMs = 10_000 } = this.#options;
     const endpoint = new Endpoint(url, headers);
     this.#endpoint = endpoint;
-    const problem = endpoint.url.startsWith('http:') && misnamedSecurityOption(this.#options, 'traffic', ['tls']);
-    if (problem) throw new Error(`${problem}. Use an https URL, and the option tls for certificates`);
     const { createSender } = await import('./library/sender.js').catch(({ message }: Error) => {
       throw new Error(`opentelemetry-js cannot be loaded: ${message}`);
     });

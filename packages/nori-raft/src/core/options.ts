@@ -1,8 +1,17 @@
 // Options of the core, their defaults and their validation.
+import { checkOptions } from '../check-options.js';
 import { RaftError } from '../errors.js';
 import type { LogReader, Message } from '../types.js';
 import { type Behaviour, type EtcdOptions, resolveBehaviour } from './behaviour.js';
 import type { FollowerProgress, InflightLimits } from './progress.js';
+
+const NAMES = (
+  'id storage random appliedIndex electionTicks heartbeatTicks preVote checkQuorum stepDownOnRemoval ' +
+  'forwardProposals appendBytesMax inflightAppendsMax inflightBytesMax uncommittedBytesMax applyingBytesMax ' +
+  'entryBytesMax lease commitsWithHeartbeats sendHeartbeat candidacy flow etcd'
+).split(' ');
+
+const LEASE_NAMES = 'electionTimeoutMinMs electionTimeoutMaxMs maxClockDrift nowMs leaseEndMs isFirstStart'.split(' ');
 
 /**
  * Leader leases (MULTI-RAFT.md). A lease lasts `electionTimeoutMinMs * (1 - maxClockDrift)` from the start of a
@@ -143,6 +152,8 @@ export interface ResolvedOptions extends Pick<RaftOptions, 'id' | 'storage' | 'r
 
 /** @throws RaftError RAFT_INVALID_OPTION */
 export function resolveOptions(options: RaftOptions): ResolvedOptions {
+  checkOptions('RaftCore', options, NAMES);
+  checkOptions('lease', options?.lease, LEASE_NAMES);
   const { id, storage, random, appliedIndex, lease, sendHeartbeat, candidacy, flow } = options;
   // List each property: objects built by spreading get different shapes, which slows the code that reads them.
   const settings: Settings = {

@@ -1,11 +1,18 @@
 // Options of MultiRaft and their defaults.
 
 import { type Meter, noopMeter } from 'nori-observe';
-import { misnamedSecurityOption } from 'nori-observe/security-options';
+import { checkOptions } from '../check-options.js';
 import type { RaftOptions } from '../core/options.js';
 import { entryBytesWith } from '../entry-size.js';
 import { RaftError } from '../errors.js';
 import type { DriverClock, NodeId, PeerTransport, RaftEvent, RaftStorage } from './ports.js';
+
+const NAMES = (
+  'nodeId clock storage transport random heartbeatMs electionTimeoutMs electionRank leaseMarginMs maxClockDrift ' +
+  'timeoutMs entryBytesMax proposalBytesMax unappliedBytesMax uncommittedBytesMax pendingReadsMax ' +
+  'peerInflightBytesMax snapshotLagBytes snapshotsMax snapshotChunkBytes snapshotBytesPerSecond ' +
+  'snapshotRateShare keepLogMs transfersPerSecond onUnknownGroup onEvent meter'
+).split(' ');
 
 const MIB = 1024 * 1024;
 
@@ -118,6 +125,7 @@ export type ResolvedMultiOptions = Required<MultiRaftOptions> & {
 
 /** @throws RaftError RAFT_INVALID_OPTION */
 export function resolveMultiOptions(options: MultiRaftOptions): ResolvedMultiOptions {
+  checkOptions('MultiRaft.open', options, NAMES);
   const heartbeatMs = options.heartbeatMs ?? 150;
   const electionTimeoutMs = options.electionTimeoutMs ?? 1000;
   const unappliedBytesMax = options.unappliedBytesMax ?? 64 * MIB;
@@ -154,7 +162,6 @@ export function resolveMultiOptions(options: MultiRaftOptions): ResolvedMultiOpt
   for (const name of ['clock', 'storage', 'transport'] as const) {
     if (typeof resolved[name] !== 'object') refuse(`${name} is missing`);
   }
-  checkEncryption(options);
   if (resolved.transport.nodeId !== resolved.nodeId) {
     refuse(`the transport belongs to node ${resolved.transport.nodeId}, not to ${resolved.nodeId}`);
   }
@@ -247,13 +254,4 @@ export function coreOptions(
 
 function refuse(what: string): never {
   throw new RaftError('RAFT_INVALID_OPTION', `Cannot start: ${what}.`);
-}
-
-/** Encryption belongs to the storage and the transport. Its options may be here too, as in an object that they share. */
-function checkEncryption(options: MultiRaftOptions): void {
-  const isPlaintext = (part: object): boolean => 'isEncrypted' in part && part.isEncrypted === false;
-  const data = isPlaintext(options.storage) && misnamedSecurityOption(options, 'data', []);
-  if (data) refuse(`${data}. Pass encryptionKeys to WalStorage.open, or tls to TcpTransport`);
-  const traffic = isPlaintext(options.transport) && misnamedSecurityOption(options, 'traffic', ['encryptionKeys']);
-  if (traffic) refuse(`${traffic}. Pass tls: { ca, cert, key } to TcpTransport`);
 }

@@ -1,3 +1,4 @@
+import { checkOptions } from '../check-options.js';
 import { RaftError } from '../errors.js';
 import { warn } from '../warn.js';
 import { FailureNotice } from './failure-notice.js';
@@ -34,6 +35,9 @@ import { SnapshotSender } from './snapshot/snapshot-sender.js';
 import { SnapshotSlots } from './snapshot/snapshot-slots.js';
 import { Inbox } from './wire/inbox.js';
 import { Outbox } from './wire/outbox.js';
+
+const GROUP_NAMES =
+  'groupId replicaId stateMachine peers bootstrap preferredLeader isCorruption onHalt pauseAtStart'.split(' ');
 
 /** Ticks between log compactions and metric updates. */
 const HOUSEKEEPING_TICKS = 10;
@@ -271,6 +275,7 @@ export class MultiRaft {
 
   /** @internal */
   async createDriver<Result>(options: GroupOptions<Result>): Promise<GroupDriver> {
+    checkOptions('createGroup', options, GROUP_NAMES);
     const { groupId } = options;
     this.#checkOpen();
     if (this.#inbox.isParking(groupId)) throw groupExists(groupId, 'it is being created');
@@ -478,6 +483,7 @@ export class MultiRaft {
     penalties: ReadonlyMap<NodeId, number>,
     options: { readonly declinesTransfers?: boolean } = {},
   ): void {
+    checkOptions('setLeaderPenalties', options, ['declinesTransfers']);
     this.#transfers.penalties = new Map(penalties);
     this.#candidacy.penalty = this.#transfers.penaltyOf(this.options.nodeId);
     this.#declinesForPenalty = options.declinesTransfers ?? false;

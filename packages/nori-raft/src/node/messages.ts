@@ -93,12 +93,10 @@ export interface InitialState {
   readonly checksum: number;
   /** The number of values, or of bytes, that are not empty or zero. */
   readonly size: number;
-  /** It may be no more than what every new machine has. */
+  /** Only 0.7.0 reads this and the next three. */
   readonly mayBeBlank: boolean;
-  /** A hash of all values that ignores seeds and times, and the hashes of the first ones. */
   readonly shape: number;
   readonly samples: readonly number[];
-  /** How many values inside collections have counted as seeds. */
   readonly seedItems: number;
   /** Its option `bootstrapFrom`; empty if it has none. */
   readonly source: string;

@@ -1,8 +1,11 @@
 // Options of RaftNode, their defaults and their validation.
+
 import { type Clock, crc32c, type FileSystem, nodeFileSystem, systemClock } from 'nori-io';
 import { type Meter, noopMeter } from 'nori-observe';
+import { checkOptions } from '../check-options.js';
 import { RaftError } from '../errors.js';
 import type { CallOptions } from '../multi/requests/waiter.js';
+import { checkExposure, checkSecurity } from '../tcp/exposure.js';
 import { type Net, systemNet } from '../tcp/net.js';
 import type { PeerTlsOptions } from '../tcp/options.js';
 import { parsePeerAddress } from '../tcp/peer-address.js';
@@ -22,7 +25,9 @@ export interface NodeOptions {
   /** The address to listen on, such as `0.0.0.0:7001`. Default: this node's address in `peers`. */
   readonly listen?: string | undefined;
   /** Mutual TLS, in which each certificate names its node's ID. Default: plaintext, without authentication. */
-  readonly tls?: PeerTlsOptions | undefined;
+  readonly tls?: PeerTlsOptions;
+  /** Allows addresses beyond loopback without `tls`, or with a `tls.mode` that accepts plaintext. Default false. */
+  readonly insecure?: boolean | undefined;
   /** Default timeout of calls. Default 10,000. */
   readonly timeoutMs?: number | undefined;
   /** Followers replace a leader that has been silent for this long. Use one value on all nodes. Default 1,000. */
@@ -38,8 +43,8 @@ export interface NodeOptions {
    */
   readonly keptLogBytes?: number | undefined;
   /**
-   * For the first start: the ID of the node whose machine has the cluster's data. Needed only if several have data.
-   * Default: the one that has data.
+   * For the first start: the ID of the node whose machine has the cluster's data. Needed unless all states that are
+   * not empty are equal.
    */
   readonly bootstrapFrom?: string | undefined;
   /** For the first start: a file of `node.backup`, with which the new cluster begins. One node needs it. */
@@ -102,22 +107,24 @@ export type NodeSettings = {
 };
 
 const NAMES = (
-  'id dir peers machine codec listen tls timeoutMs electionTimeoutMs snapshotEveryBytes keptLogBytes bootstrapFrom ' +
-  'restoreFrom testRestore meter fs clock random net'
+  'id dir peers machine codec listen tls insecure timeoutMs electionTimeoutMs snapshotEveryBytes keptLogBytes ' +
+  'bootstrapFrom restoreFrom testRestore meter fs clock random net'
 ).split(' ');
-const CALL_NAMES = ['timeoutMs', 'signal'];
+const CALL_NAMES: ReadonlySet<string> = new Set(['timeoutMs', 'signal']);
 const PRINTABLE = /^[!-~]{1,255}$/;
 
 /** @throws RaftError RAFT_INVALID_OPTION */
 export function resolveSettings(options: NodeOptions, ...furtherNames: string[]): NodeSettings {
-  checkNames(options, [...NAMES, ...furtherNames]);
+  checkOptions('RaftNode', options ?? null, [...NAMES, ...furtherNames]);
   const { id, dir, tls, bootstrapFrom, restoreFrom, testRestore = true, clock = systemClock } = options;
   checkId(id);
   if (typeof dir !== 'string' || dir === '') refuse('dir must be the path of a directory');
   const peers = resolvePeers(options.peers);
   const address =
     peers.get(id) ?? refuse(`peers must include this node, ${id}; it has ${[...peers.keys()].join(', ')}`);
-  if (tls !== undefined && !(tls?.ca && tls.cert && tls.key)) refuse('tls needs ca, cert and key, each as PEM');
+  const listen = options.listen ?? address;
+  checkSecurity(options);
+  for (const each of [listen, ...peers.values()]) checkExposure(options, each);
   if (bootstrapFrom !== undefined) checkId(bootstrapFrom);
   if (restoreFrom !== undefined) checkPath('restoreFrom', restoreFrom);
   if (typeof testRestore !== 'boolean') refuse('testRestore must be true or false');
@@ -131,7 +138,8 @@ export function resolveSettings(options: NodeOptions, ...furtherNames: string[])
     bootstrapFrom,
     restoreFrom,
     testRestore,
-    listen: options.listen ?? address,
+    listen,
+    insecure: options.insecure ?? false,
     timeoutMs: atLeast('timeoutMs', options.timeoutMs ?? 10_000, 1),
     electionTimeoutMs: atLeast('electionTimeoutMs', options.electionTimeoutMs ?? 1000, 20),
     snapshotEveryBytes,
@@ -205,7 +213,7 @@ export function checkAddress(id: string, address: string): void {
 
 /** @throws RaftError RAFT_INVALID_OPTION; the signal's reason if it is aborted */
 export function checkCall(options: CallOptions): void {
-  checkNames(options, CALL_NAMES);
+  checkOptions('this call', options, CALL_NAMES);
   const { timeoutMs, signal } = options;
   if (timeoutMs !== undefined && timeoutMs !== Number.POSITIVE_INFINITY) atLeast('timeoutMs', timeoutMs, 0);
   if (signal !== undefined && typeof signal?.addEventListener !== 'function') refuse('signal must be an AbortSignal');
@@ -215,13 +223,6 @@ export function checkCall(options: CallOptions): void {
 /** @throws RaftError RAFT_INVALID_OPTION */
 export function checkPath(name: string, path: string): void {
   if (typeof path !== 'string' || path === '') refuse(`${name} must be the path of a file, not ${shown(path)}`);
-}
-
-function checkNames(options: object, names: readonly string[]): void {
-  if (typeof options !== 'object' || options === null) refuse(`The options must be an object, not ${shown(options)}`);
-  for (const name in options) {
-    if (!names.includes(name)) refuse(`There is no option ${shown(name)}. The options are ${names.join(', ')}`);
-  }
 }
 
 function atLeast(name: string, value: number, min: number): number {

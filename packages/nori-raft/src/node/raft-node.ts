@@ -1,5 +1,7 @@
+import { checkOptions } from '../check-options.js';
 import { RaftError } from '../errors.js';
 import type { CallOptions } from '../multi/requests/waiter.js';
+import { checkExposure } from '../tcp/exposure.js';
 import type { PeerCertificates } from '../tcp/options.js';
 import { warn } from '../warn.js';
 import { transferLeadership } from './leadership-transfer.js';
@@ -170,6 +172,7 @@ export class RaftNode<Command = unknown, Result = unknown> {
     this.#check(options);
     checkId(id);
     checkAddress(id, address);
+    checkExposure(this.#driver.settings, address);
     await addMember(this.#driver, id, address, options);
   }
 
@@ -280,6 +283,7 @@ export class RaftNode<Command = unknown, Result = unknown> {
     // It may be a listener, whose argument is the name of a signal or an event.
     const timeoutMs = options?.timeoutMs ?? this.#driver.settings.timeoutMs;
     try {
+      if (options?.constructor === Object) checkOptions('close', options, ['timeoutMs']);
       checkCall({ timeoutMs });
     } catch (error) {
       return Promise.reject(error);

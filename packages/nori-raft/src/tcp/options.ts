@@ -1,11 +1,19 @@
 // Options of the TCP transport, their defaults and their validation.
-import { misnamedSecurityOption } from 'nori-observe/security-options';
+
+import { checkOptions } from '../check-options.js';
 import { RaftError } from '../errors.js';
 import type { DriverClock, NodeId } from '../multi/ports.js';
+import { checkExposure, checkSecurity } from './exposure.js';
 import { checkHandshakeString } from './handshake-codec.js';
 import { type Net, systemNet } from './net.js';
 import { parsePeerAddress } from './peer-address.js';
 import type { PeerEvent } from './peer-events.js';
+
+const NAMES = (
+  'nodeId clusterId incarnation listen clock random tls insecure acceptIncarnation deferIncarnation ' +
+  'acceptsUnknownPeers onEvent frameBytesMax controlQueueBytesMax bulkQueueBytesMax connectTimeoutMs ' +
+  'retryDelayMinMs retryDelayMaxMs lifeIntervalMs handshakesMax closeTimeoutMs net'
+).split(' ');
 
 /** Certificates for mutual TLS 1.3. */
 export interface PeerCertificates {
@@ -55,6 +63,8 @@ export interface TcpTransportOptions {
   /** A source of randomness in [0, 1). */
   readonly random: () => number;
   readonly tls?: PeerTlsOptions;
+  /** Allows addresses beyond loopback without `tls`, or with a `tls.mode` that accepts plaintext. Default false. */
+  readonly insecure?: boolean | undefined;
   /**
    * Whether to accept `peer` with `incarnation`. `known` is the incarnation that this transport last saw for it, if
    * any. By default, a `MultiRaft` with a `WalStorage` checks its peers' logs and first members against a durable
@@ -104,13 +114,14 @@ export interface ResolvedTcpOptions extends Required<Omit<TcpTransportOptions, '
 
 /** @throws RaftError RAFT_INVALID_OPTION */
 export function resolveTcpOptions(options: TcpTransportOptions): ResolvedTcpOptions {
+  checkOptions('TcpTransport', options, NAMES);
   const { tls, acceptIncarnation } = options;
-  const problem = tls === undefined && misnamedSecurityOption(options, 'traffic', ['tls']);
-  if (problem) throw new RaftError('RAFT_INVALID_OPTION', `${problem}. To encrypt, pass tls: { ca, cert, key }.`);
+  checkSecurity(options);
   const frameBytesMax = options.frameBytesMax ?? 8 * MIB;
   const resolved: ResolvedTcpOptions = {
     ...options,
     tls: tls === undefined ? undefined : resolveTls(tls),
+    insecure: options.insecure ?? false,
     onEvent: options.onEvent,
     acceptIncarnation:
       acceptIncarnation ?? ((_peer, incarnation, known) => known === undefined || known === incarnation),
@@ -132,6 +143,7 @@ export function resolveTcpOptions(options: TcpTransportOptions): ResolvedTcpOpti
   checkHandshakeString('clusterId', options.clusterId);
   checkHandshakeString('incarnation', options.incarnation);
   parsePeerAddress(options.listen);
+  checkExposure(resolved, options.listen);
   checkRange('frameBytesMax', frameBytesMax, 1, 0xffff_ffff);
   checkRange('controlQueueBytesMax', resolved.controlQueueBytesMax, frameBytesMax, Number.MAX_SAFE_INTEGER);
   checkRange('bulkQueueBytesMax', resolved.bulkQueueBytesMax, frameBytesMax, Number.MAX_SAFE_INTEGER);

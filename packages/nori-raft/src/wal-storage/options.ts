@@ -1,8 +1,15 @@
 // Options of WalStorage, their defaults and their validation.
+
 import { type Clock, type EncryptionKeys, type FileSystem, selectFileSystem, systemClock } from 'nori-io';
 import { type Meter, noopMeter } from 'nori-observe';
+import { checkOptions } from '../check-options.js';
 import { RaftError } from '../errors.js';
 import type { NodeId } from '../multi/ports.js';
+
+const NAMES = (
+  'dir nodeId clusterId random fs encryptionKeys clock meter segmentBytesMax durability pinnedBytesMax ' +
+  'keptBytesMax historyBytes lock onProgress'
+).split(' ');
 
 const MIB = 1024 * 1024;
 
@@ -65,6 +72,7 @@ export type ResolvedWalOptions = Readonly<Required<Omit<WalStorageOptions, 'encr
 
 /** @throws RaftError `RAFT_INVALID_OPTION` */
 export function resolveWalOptions(options: WalStorageOptions): ResolvedWalOptions {
+  checkOptions('WalStorage.open', options, NAMES);
   const segmentBytesMax = options.segmentBytesMax ?? 128 * MIB;
   const resolved: ResolvedWalOptions = {
     dir: options.dir,
@@ -82,6 +90,7 @@ export function resolveWalOptions(options: WalStorageOptions): ResolvedWalOption
     lock: options.lock ?? true,
   };
   const { nodeId, clusterId, random, durability, pinnedBytesMax, keptBytesMax, historyBytes } = resolved;
+  if (typeof resolved.dir !== 'string' || resolved.dir === '') refuse('dir must be the path of a directory');
   if (typeof nodeId !== 'string' || nodeId === '') refuse('nodeId must be a non-empty string');
   if (typeof clusterId !== 'string') refuse('clusterId must be a string');
   if (typeof random !== 'function') refuse('random must be a function that returns a number in [0, 1)');

@@ -93,7 +93,7 @@ test.each([
   expect(warnings).toHaveLength(count);
 });
 
-test.each([false, true])('promises among the results get one warning (exactlyOnce: %s)', async (isWrapped) => {
+test.each([false, true])('a promise among the results fails the group (exactlyOnce: %s)', async (isWrapped) => {
   const node = await startLeader({ size: 1, groups: 0 });
   const machine = new ListMachine({ list: [], mark: { term: 1, index: 1, config: c.config } });
   machine.apply = (entries) => entries.map(({ index }) => (index % 2 === 0 ? Promise.resolve(1) : null));
@@ -102,8 +102,8 @@ test.each([false, true])('promises among the results get one warning (exactlyOnc
   await c.run(100);
   const session = new OutcomeSession(new Uint8Array(16), 2);
   const propose = () => group.propose(session.request(bytes('a')).attempt(1, 1));
-  for (let i = 0; i < 2; i++) await c.settled(Promise.all([propose(), propose()]));
-  expect(warnings).toEqual([expect.stringContaining('promise')]);
+  await c.settled(Promise.allSettled([propose(), propose()]));
+  expect((await group.failed).message).toMatch(/is a promise.*Make apply async/);
 });
 
 test('a state machine that has lost an installed snapshot is told that install must be durable', async () => {

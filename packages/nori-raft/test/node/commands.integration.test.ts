@@ -304,9 +304,9 @@ test.each([
 
 test('calls refuse mistaken arguments', async () => {
   const [, n1] = await Cluster.start(1);
-  expect(await errorOf(n1.propose('key', 'value'))).toMatch(/options must be an object/);
+  expect(await errorOf(n1.propose('key', 'value'))).toMatch(/must be an object/);
   expect(await errorOf(n1.propose('a', { timeout: 1 }))).toMatch(/no option "timeout"/);
-  expect(await errorOf(n1.node.read('key'))).toMatch(/options must be an object/);
+  expect(await errorOf(n1.node.read('key'))).toMatch(/must be an object/);
   expect(await errorOf(n1.propose({ f() {} }))).toMatch(/^RAFT_INVALID_COMMAND/);
   expect(() => n1.node.on('error', () => {})).toThrow(/no event "error"/);
 });

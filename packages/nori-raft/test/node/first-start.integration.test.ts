@@ -42,14 +42,11 @@ describe('a new cluster', () => {
     ['the one with records', [new Map(), new Map(), records(100)], 2],
     ['one of two with the same records', [new Map(), records(100), records(100)], 1],
     ['the one with a key whose value is empty', [new Map(), records(1, 0)], 1],
-    ['the one with a count', [{ count: 1 }, { count: 500 }, { count: 1 }], 1],
-    ['the one with records beside a seed', [seeded(0.1), seeded(0.2, records(100, 0.5)), seeded(0.3)], 1],
+    ['the one with a count', [{ count: 0 }, { count: 500 }, { count: 0 }], 1],
     ['the one that has any state', [undefined, ['a']], 1],
     ['the one that streams values', [new Set(), new Set([{ a: 1 }])], 1],
-    ['the one whose pages have a row', [pages(''), pages(''), pages('a row')], 2],
-    ['the first, if seeds differ', [0.1, 0.2, 0.3].map((seed) => seeded(seed, records(100))), 0],
-    ['the first, if times in a Map differ', [timed(1e12), timed(1e12 + 1)], 0],
-    ['any, if streamed seeds differ', ['{"seed":0.12}', '{"seed":0.3}'].map((text) => Buffer.from(text)), 0],
+    ['the one with a zero in a list', [[], [0]], 1],
+    ['all, if they are equal', [pages(''), pages(''), pages('')], 0],
   ])('begins with the state of %s', async (_, states, source) => {
     for (const host of await started(states)) {
       expect(await host.cluster.run(host.node.read(() => host.state))).toEqual(states[source]);
@@ -57,18 +54,10 @@ describe('a new cluster', () => {
   });
 
   test.each([
-    ['nothing', [new Map(), new Map(), records(100)], []],
-    ['only seeds', [seeded(0.1), seeded(0.2, records(100)), seeded(0.3)], []],
-    ['what another node has too', [pages(''), pages(''), pages('a row')], []],
-    ['a count', [{ count: 0 }, { count: 5 }, { count: 9 }], ['n3']],
-    ['a short row', [pages('a'), pages('b'), pages('c')], ['n2', 'n3']],
-  ])('warns only where it may replace data: %s', async (_, states, warned) => {
-    const hosts = await started(states);
-    for (const host of hosts) await host.propose('a');
-    expect(hosts.filter(({ warnings }) => /replaces/.test(warnings)).map(({ id }) => id)).toEqual(warned);
-  });
-
-  test.each([
+    ['other counts', [{ nextInvoice: 1 }, { nextInvoice: 700_000 }, { nextInvoice: 700_000 }]],
+    ['other seeds', [seeded(0.1), seeded(0.2, records(100))]],
+    ['other times', [timed(1e12), timed(1e12 + 1)]],
+    ['a row beside a schema', [pages(''), pages('a row')]],
     ['other keys', [{ a: 1 }, { b: 1 }]],
     ['other values', [records(2, 100), records(2, 70)]],
     ['other fractions', [records(100, 0.5), records(100, 0.25)]],
@@ -81,7 +70,9 @@ describe('a new cluster', () => {
     ['few bytes beside none', [Buffer.from('a'), Buffer.from('bb'), Buffer.alloc(0)]],
   ])('waits if nodes have %s', async (_, states) => {
     const hosts = await started(states);
-    expect(await errorOf(hosts[0].propose('a', SHORT))).toMatch(/n1, n2 start with different data.*bootstrapFrom/);
+    expect(await errorOf(hosts[0].propose('a', SHORT))).toMatch(
+      /n1, n2(, n3)? start with different data.*bootstrapFrom/,
+    );
     expect(hosts.map(({ state }) => state)).toEqual(states);
   });
 
@@ -98,12 +89,6 @@ describe('a new cluster', () => {
     n2.kill();
     await (await restart(n1, { dir: '/other', peers: {}, restoreFrom: `${DIR}/raft-initial` })).propose('a');
     expect(n1.state).toEqual(['one']);
-  });
-
-  test('warns if it replaces bytes that may have been data', async () => {
-    const [n1] = await started([pages('a row'), pages('many rows'.repeat(20))]);
-    await n1.propose('a');
-    expect(n1.warnings.at(-1)).toMatch(/If that had data, \/data\/raft-initial/);
   });
 
   test('does not replace a state that cannot be read', async () => {
@@ -141,10 +126,21 @@ describe('a backup', () => {
       ['a', 'c'],
       ['a', 'b'],
     ]);
-    expect(others[1].warnings).toEqual([
-      expect.stringMatching(/begins with \/backup/),
-      expect.stringMatching(/restoreFrom is ignored/),
-    ]);
+    expect(others[1].warnings.at(-1)).toMatch(/begins with \/backup/);
+  });
+
+  test('is refused by a node of a cluster that did not begin with it', async () => {
+    const [cluster, n1] = await Cluster.start(1, QUICK);
+    await n1.propose('a');
+    await cluster.run(n1.node.backup('/backup'));
+    const n2 = cluster.host('n2');
+    await copy(n1, '/backup', n2);
+    await n2.start({ restoreFrom: '/backup' });
+    await errorOf(cluster.run(n1.node.addMember('n2', 'n2:7000', SHORT)));
+    expect(n2.failure.message).toMatch(/exists already, so restoreFrom cannot be restored/);
+    expect(await errorOf(n1.kill().start({ restoreFrom: '/backup' }))).toMatch(
+      /^RAFT_INVALID_OPTION.*belongs to a cluster/,
+    );
   });
 
   test('that is missing, damaged, newer or no backup is refused', async () => {

@@ -1,5 +1,6 @@
 import { roundsFromEnv, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
+import { simulateFirstStart } from './first-start-simulation.js';
 import { MISTAKES, simulateMistake } from './mistake-simulation.js';
 import { Simulation } from './simulation.js';
 
@@ -17,6 +18,11 @@ test.each(Array.from({ length: count }, (_, i) => seedFromEnv() + i))(
 test.each(
   Array.from({ length: count }, (_, i) => [MISTAKES[(seedFromEnv() + i) % MISTAKES.length], seedFromEnv() + i]),
 )('%s is neither silent nor permanent with seed %i', simulateMistake);
+
+test.each(Array.from({ length: count }, (_, i) => seedFromEnv() + i))(
+  'a first start loses no data with seed %i',
+  simulateFirstStart,
+);
 
 test.runIf(count >= 8)('the seeds cover every kind of event', () => {
   if (process.env.NORI_VERBOSE) console.log(totals);

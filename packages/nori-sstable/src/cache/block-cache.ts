@@ -1,3 +1,4 @@
+import { checkOptions } from '../check-options.js';
 import { SSTableError } from '../errors.js';
 import { DataBlock } from '../format/data-block.js';
 import type { KeyBlock } from '../keys/key-block.js';
@@ -123,6 +124,7 @@ export class BlockCache {
    * @throws SSTableError `SSTABLE_INVALID_OPTION`
    */
   constructor(options: { readonly bytesMax: number; readonly totalBytesMax?: number }) {
+    checkOptions('BlockCache', options, ['bytesMax', 'totalBytesMax']);
     const { totalBytesMax = Number.POSITIVE_INFINITY } = options;
     if (!(options.bytesMax >= 0)) {
       throw new SSTableError('SSTABLE_INVALID_OPTION', `bytesMax must be 0 or more, not ${options.bytesMax}`);

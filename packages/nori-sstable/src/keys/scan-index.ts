@@ -1,4 +1,5 @@
 import { type FileSystem, readU32LE } from 'nori-io';
+import { checkOptions } from '../check-options.js';
 import { compareRanges } from '../compare.js';
 import { checkLocation } from '../errors.js';
 import { BLOCK_TRAILER_BYTES } from '../format/constants.js';
@@ -76,6 +77,7 @@ export class KeyFile {
    * @throws SSTableError `SSTABLE_INVALID_KEY_FILE`; IoError
    */
   static async open(options: KeyFileOptions): Promise<KeyFile> {
+    checkOptions('KeyFile.open', options, ['fs', 'path', 'table']);
     checkLocation(options);
     const file = new ScanIndexHandle(await options.fs.open(options.path, 'read'), options.path);
     try {

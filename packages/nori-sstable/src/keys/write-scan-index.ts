@@ -1,5 +1,7 @@
 // Scan indexes are written without a sync: a reader detects an incomplete one, and it can be built again.
+
 import type { FileSystem } from 'nori-io';
+import { checkOptions } from '../check-options.js';
 import { checkLocation } from '../errors.js';
 import { deriveScanIndex } from './derive.js';
 import { performSync } from './read-steps.js';
@@ -11,6 +13,7 @@ import type { KeyFileOptions } from './scan-index.js';
  * @throws SSTableError `SSTABLE_CORRUPT_*` for the table; IoError, which may leave an incomplete file
  */
 export function* buildKeyFile(options: KeyFileOptions): Generator<number, number, void> {
+  checkOptions('buildKeyFile', options, ['fs', 'path', 'table']);
   checkLocation(options);
   const bytes = yield* performSync(deriveScanIndex(options.table.file));
   writeScanIndexSync(options.fs, options.path, bytes);

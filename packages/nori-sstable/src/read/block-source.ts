@@ -29,6 +29,8 @@ export interface BlockFile {
  * whole lookup.
  */
 export interface BlockSource<Deferred extends typeof READ_DEFERRED = never> {
+  /** If true, a lookup may return a view of the cached block, which must not be modified. Default: it returns a copy. */
+  readonly acceptsViews?: boolean;
   /**
    * Returns `length` bytes from `offset`, or fewer at the end of the file.
    * @param allocate returns the buffer for `file.readSync`

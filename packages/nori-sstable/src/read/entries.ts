@@ -1,4 +1,5 @@
 // Iterates over a table as a sorted map. Unlike a cursor, it returns copies, and only the current value of each key.
+import { checkOptions } from '../check-options.js';
 import { compareKeys } from '../compare.js';
 import { SSTableError } from '../errors.js';
 import { KIND_PUT } from '../format/constants.js';
@@ -42,10 +43,8 @@ function checkRange(range: EntryRange): void {
   const refuse = (message: string): never => {
     throw new SSTableError('SSTABLE_INVALID_OPTION', message);
   };
-  if (typeof range !== 'object' || range === null) refuse("entries takes an object, such as { prefix: 'user:' }");
-  for (const name in range) {
-    if (!NAMES.includes(name)) refuse(`entries has no option ${JSON.stringify(name)}. It takes ${NAMES.join(', ')}`);
-  }
+  checkOptions('entries', range, NAMES);
+  if ('prefix' in range && !range.prefix?.length) refuse('The prefix is empty or undefined. To read all keys, omit it');
   if (![undefined, 'bytes', 'text'].includes(range.as)) refuse("as must be 'bytes' or 'text'");
 }
 

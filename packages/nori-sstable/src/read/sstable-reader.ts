@@ -1,7 +1,8 @@
 import type { File, FileSystem } from 'nori-io';
 import type { Meter } from 'nori-observe';
 import type { BlockCache } from '../cache/block-cache.js';
-import { copyOut } from '../copy.js';
+import { checkOptions } from '../check-options.js';
+import { copyOut, copyOutOfView } from '../copy.js';
 import { checkBytes, type SSTableError } from '../errors.js';
 import { KIND_PUT } from '../format/constants.js';
 import { EntryView } from '../format/data-block.js';
@@ -21,6 +22,18 @@ import { TableCursor, type TableCursorOptions } from './table-cursor.js';
 import { TableFile } from './table-file.js';
 import { loadMetadata, metadataOf, type TableLayout, type TableMetadata } from './table-metadata.js';
 import { type TableVerification, verifyTable } from './verify.js';
+
+const CURSOR_NAMES: ReadonlySet<string> = new Set<keyof TableCursorOptions>([
+  'maxSeq',
+  'fillCache',
+  'readAheadBytes',
+  'reuseMemory',
+  'adaptiveReadAheadBytesMax',
+  'source',
+  'skipDamage',
+]);
+
+const OPEN_NAMES = 'path fs encryptionKeys cache meter tolerateDamage onDamageChange layout'.split(' ');
 
 /** Options of {@link SSTableReader.open}. */
 export interface SSTableReaderOptions extends TableLocation {
@@ -89,6 +102,7 @@ export class SSTableReader {
    * `SSTABLE_CORRUPT_*`; IoError
    */
   static async open(options: SSTableReaderOptions): Promise<SSTableReader> {
+    checkOptions('SSTableReader.open', options, OPEN_NAMES);
     const fs = fileSystemOf(options);
     const file = await openTableFile(fs, options.path);
     try {
@@ -109,6 +123,7 @@ export class SSTableReader {
 
   /** Synchronous {@link SSTableReader.open}, for worker threads. */
   static openSync(options: SSTableReaderOptions): SSTableReader {
+    checkOptions('SSTableReader.openSync', options, OPEN_NAMES);
     const fs = fileSystemOf(options);
     const file = openTableFileSync(fs, options.path);
     try {
@@ -174,7 +189,7 @@ export class SSTableReader {
 
   /**
    * Returns the newest version of `key` with a sequence number of at most `maxSeq`, which may be a tombstone. The
-   * entry's `key` is the argument itself. To search several tables, compute `hash` once with `hashKey`.
+   * entry's `key` is the argument itself, and its `value` a copy. To search several tables, compute `hash` once with `hashKey`.
    * @throws SSTableError `SSTABLE_CORRUPT_BLOCK`, `SSTABLE_CLOSED`; IoError
    */
   get<Deferred extends typeof READ_DEFERRED = never>(
@@ -212,6 +227,7 @@ export class SSTableReader {
 
   /** A new cursor, not yet positioned. */
   cursor(options: TableCursorOptions = {}): TableCursor {
+    checkOptions('cursor', options, CURSOR_NAMES);
     this.#table.assertOpen();
     return new TableCursor(this.#table, options);
   }
@@ -233,7 +249,8 @@ export class SSTableReader {
    * cache and reads asynchronously.
    * @throws SSTableError for the first corruption found; the abort reason of `signal`
    */
-  verify(options: { readonly signal?: AbortSignal } = {}): Promise<TableVerification> {
+  async verify(options: { readonly signal?: AbortSignal } = {}): Promise<TableVerification> {
+    checkOptions('verify', options, ['signal']);
     return verifyTable(this.#table, options.signal);
   }
 
@@ -297,9 +314,10 @@ export class SSTableReader {
     const entry = this.#entry;
     if (findEntry(block, key, maxSeq, entry) < 0 || !entry.matches) return undefined;
     const { valueStart, end } = entry;
-    const value = table.isTransient(block)
-      ? copyOut(block.data, valueStart, end)
-      : block.data.subarray(valueStart, end);
+    let value: Uint8Array;
+    if (table.isTransient(block)) value = copyOut(block.data, valueStart, end);
+    else if (source.acceptsViews === true) value = block.data.subarray(valueStart, end);
+    else value = copyOutOfView(block.view, valueStart, end - valueStart);
     return { key, seq: entry.seq, kind: entry.kind, expiresAtMs: entry.expiresAtMs, value };
   }
 

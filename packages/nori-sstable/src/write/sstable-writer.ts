@@ -1,5 +1,6 @@
 import types from 'node:util/types';
 import { crc32c, type File, type FileSystem, varintSize, writeU32LE, writeVarint } from 'nori-io';
+import { checkOptions } from '../check-options.js';
 import { copyBytes, copyView } from '../copy.js';
 import { checkBytes, SSTableError } from '../errors.js';
 import { BloomFilterBuilder } from '../format/bloom-filter.js';
@@ -120,7 +121,9 @@ export class SSTableWriter {
    * Appends a key and its value. Keys must be unique and ascend bytewise.
    * @throws SSTableError as {@link SSTableWriter.add}
    */
-  put(key: BytesOrText, value: BytesOrText): void {
+  put(key: BytesOrText, value: BytesOrText): void;
+  put(key: BytesOrText, value: BytesOrText, extra?: unknown): void {
+    if (extra !== undefined) checkOptions('put', extra, []);
     this.add(toBytes('key', key), 0, KIND_PUT, 0, toBytes('value', value));
   }
 

@@ -1,11 +1,12 @@
 import { dirname } from 'node:path';
+import { checkOptions } from '../check-options.js';
 import { compareKeys } from '../compare.js';
 import { SSTableError } from '../errors.js';
 import { fileSystemOf } from '../location.js';
 import { type BytesOrText, toBytes } from '../text.js';
 import type { TableProperties } from '../types.js';
 import { SSTableWriter } from './sstable-writer.js';
-import type { SSTableWriterOptions } from './writer-options.js';
+import { type SSTableWriterOptions, TABLE_NAMES } from './writer-options.js';
 
 type Pair<T> = readonly [key: T, value: T];
 type Pairs = Iterable<Pair<BytesOrText>> | AsyncIterable<Pair<BytesOrText>>;
@@ -22,20 +23,21 @@ export interface WriteTableOptions extends Omit<SSTableWriterOptions, 'keyFile'>
  * @throws SSTableError as `SSTableWriter`; IoError, such as `IO_LOCKED` while another call writes the same path
  */
 export async function writeTable(options: WriteTableOptions, entries: Pairs): Promise<TableProperties> {
+  checkOptions('writeTable', options, [...TABLE_NAMES, 'sorted']);
   const fs = fileSystemOf(options);
   if (typeof entries !== 'object' || entries === null) throw notPairs();
   if (!(Symbol.iterator in entries || Symbol.asyncIterator in entries)) throw notPairs();
   // Iteration starts before any await, because a source such as readline drops what it emits earlier.
   const source = Symbol.asyncIterator in entries ? entries[Symbol.asyncIterator]() : entries[Symbol.iterator]();
   const started = { [Symbol.asyncIterator]: () => source } as Pairs;
-  const { path } = options;
+  const { path, sorted, ...settings } = options;
   const partial = `${path}.partial`;
   const lock = await fs.lock(`${path}.lock`);
   let writer: SSTableWriter | undefined;
   try {
     if (await fs.stat(partial)) await fs.unlink(partial);
-    writer = await SSTableWriter.create({ ...options, path: partial });
-    for await (const entry of options.sorted ? started : await sortedByKey(started)) {
+    writer = await SSTableWriter.create({ ...settings, path: partial });
+    for await (const entry of sorted ? started : await sortedByKey(started)) {
       writer.put(...checked(entry));
       if (writer.needsDrain) await writer.drain();
     }

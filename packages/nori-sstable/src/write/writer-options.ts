@@ -1,8 +1,15 @@
 import { type Codec, type Compression, codecFor, type FileSystem } from 'nori-io';
+import { checkOptions } from '../check-options.js';
 import { checkBytes, SSTableError } from '../errors.js';
 import { BLOCK_BYTES_MAX, COMPRESSION_NAMES, RESTART_INTERVAL_MAX } from '../format/constants.js';
 import { isUserPropertyName } from '../format/properties-block.js';
 import { fileSystemOf, type TableLocation } from '../location.js';
+
+/** The options that `writeTable` shares. */
+export const TABLE_NAMES = (
+  'path fs encryptionKeys blockBytes restartInterval bloomBitsPerKey compression indexPartitionBytes level ' +
+  'properties'
+).split(' ');
 
 const BLOCK_BYTES_DEFAULT = 4096;
 const BLOCK_BYTES_MIN = 64;
@@ -63,8 +70,10 @@ export interface WriterSettings {
  * `SSTABLE_UNSUPPORTED_COMPRESSION`
  */
 export function resolveWriterOptions(options: SSTableWriterOptions): WriterSettings {
+  checkOptions('SSTableWriter', options, [...TABLE_NAMES, 'keyFile']);
   const fs = fileSystemOf(options);
   if (options.keyFile !== undefined) {
+    checkOptions('keyFile', options.keyFile, ['path', 'entryBytesMin']);
     const { path, entryBytesMin = 0 } = options.keyFile ?? {};
     if (typeof path !== 'string' || path === '' || path === options.path || !(entryBytesMin >= 0)) {
       const message = "keyFile needs a path other than the table's, and its entryBytesMin must be 0 or more";

@@ -1,5 +1,7 @@
+import { checkOptions } from '../check-options.js';
 import type { Address, MemberState, NodeId, SwimView } from '../member.js';
 import type { ProtocolOptions } from '../protocol-options.js';
+import { DEFAULT_PROTOCOL } from '../protocol-options.js';
 import { messageBytes } from '../wire/message-size.js';
 import { CoreContext, type SelfOptions } from './context.js';
 import { IndirectProber } from './indirect-prober.js';
@@ -59,6 +61,17 @@ export class SwimCore {
     random: Random,
     known: readonly MemberRecord[] = [],
   ) {
+    checkOptions('SwimCore', self, [
+      'id',
+      'address',
+      'boot',
+      'incarnation',
+      'zone',
+      'metadata',
+      'cluster',
+      'admission',
+    ]);
+    checkOptions('SwimCore', options, Object.keys(DEFAULT_PROTOCOL));
     this.#c = new CoreContext(self, options, nowMs);
     this.#c.random = random;
     this.#membership = new Membership(this.#c);

@@ -1,6 +1,6 @@
 import { isIPv4, isIPv6 } from 'node:net';
 import { clearTimeout, monotonic, setImmediate, setTimeout } from 'nori-observe/time';
-import { formatHostPort, type HostPort, parseHostPort } from '../address.js';
+import { formatHostPort, type HostPort, isLoopback, parseHostPort } from '../address.js';
 import type { Message, Refusal, StreamReply, StreamRequest } from '../core/messages.js';
 import { WIRE_VERSION } from '../core/messages.js';
 import type { CoreAction, CoreInput } from '../core/step.js';
@@ -34,6 +34,8 @@ export interface DriverDependencies {
   readonly onKeyMismatch?: ((mismatch: KeyMismatch) => void) | undefined;
   readonly onProbe?: ((from: NodeId) => void) | undefined;
   readonly routes?: LocalRoutes | undefined;
+  /** Sends nothing to a member whose address is beyond loopback. */
+  readonly isLoopbackOnly?: boolean;
   readonly sockets: Sockets;
   readonly server: StreamServer;
   readonly metrics: Metrics;
@@ -236,6 +238,10 @@ export class Driver implements StreamReceiver {
 
   #send(to: Address, packet: Uint8Array): void {
     const { host, port } = this.#destination(to);
+    if (this.#isForbidden(host)) {
+      this.metrics.dropped('send-failed');
+      return;
+    }
     this.metrics.sent(packet.length);
     const target = this.#isV6 && isIPv4(host) ? `::ffff:${host}` : host;
     this.#dependencies.sockets.udp.send(packet, port, target, (error) => {
@@ -249,7 +255,15 @@ export class Driver implements StreamReceiver {
       this.#requestDone(exchange, to, outcome);
     };
     const frame = this.#codec.encode([message]);
-    this.#requests.set(exchange, requestFrame(this.#destination(to), frame, timeoutMs, done));
+    const destination = this.#destination(to);
+    if (this.#isForbidden(destination.host)) {
+      const timer = setTimeout(() => done({ failure: 'failed', message: 'plaintext is limited to loopback' }), 0);
+      this.#requests.set(exchange, () => clearTimeout(timer));
+    } else this.#requests.set(exchange, requestFrame(destination, frame, timeoutMs, done));
+  }
+
+  #isForbidden(host: string): boolean {
+    return this.#dependencies.isLoopbackOnly === true && !isLoopback(host);
   }
 
   #requestDone(exchange: number, to: Address, outcome: RequestOutcome): void {

@@ -1,6 +1,7 @@
 import { types } from 'node:util';
 import type { Meter } from 'nori-observe';
-import { misnamedSecurityOption } from 'nori-observe/security-options';
+import { requireLoopback } from '../address.js';
+import { checkOptions } from '../check-options.js';
 import type { AdmissionPolicy } from '../core/realms.js';
 import { SwimError, shown } from '../errors.js';
 import type { Address, NodeId } from '../member.js';
@@ -56,6 +57,8 @@ export interface SwimOptions {
   readonly encryptOutgoing?: boolean;
   /** With keys, whether to drop plaintext. Enable it in the last step of a rollout. Default: `encryptOutgoing`. */
   readonly requireEncrypted?: boolean;
+  /** Allows plaintext beyond loopback, where anyone who can reach the port can read and forge gossip. Default false. */
+  readonly insecure?: boolean | undefined;
   /**
    * Called when a packet or an exchange fails because keys differ. Any host can cause calls, so limit what you log.
    * Must not throw.
@@ -90,6 +93,7 @@ const NAMES: readonly string[] = Object.keys({
   keys: true,
   encryptOutgoing: true,
   requireEncrypted: true,
+  insecure: true,
   onKeyMismatch: true,
   stateFile: true,
   connectionsMax: true,
@@ -117,12 +121,15 @@ export interface ResolvedOptions {
   readonly keys: readonly Uint8Array[];
   readonly encryptOutgoing: boolean;
   readonly requireEncrypted: boolean;
+  /** The node uses plaintext without `insecure`. */
+  readonly isLoopbackOnly: boolean;
   readonly stateFile: string | undefined;
   readonly protocol: ProtocolOptions;
 }
 
 /** @throws SwimError SWIM_INVALID_OPTION or SWIM_METADATA_TOO_LARGE */
 export function resolveOptions(options: SwimOptions): ResolvedOptions {
+  checkOptions('Swim.start', options, NAMES);
   const { id, keys = [], encryptOutgoing = true, zone = '', cluster = '', metadata = new Uint8Array() } = options ?? {};
   if (typeof id !== 'string' || !isValidId(id) || utf8Bytes(id) > ID_BYTES_MAX || SURROGATE.test(id)) {
     const what = `1 to ${ID_BYTES_MAX} bytes of UTF-8 without control characters`;
@@ -137,7 +144,10 @@ export function resolveOptions(options: SwimOptions): ResolvedOptions {
   checkMetadata(metadata, admission);
   // An empty string, as from an unset variable, would otherwise mean no keys and silently disable encryption.
   if (!Array.isArray(keys)) throw new SwimError('SWIM_INVALID_OPTION', `keys must be an array, not ${kindOf(keys)}.`);
-  for (const name of ['encryptOutgoing', 'requireEncrypted'] as const) {
+  if (keys.length === 0 && 'keys' in options) {
+    throw new SwimError('SWIM_INVALID_OPTION', 'keys is empty or undefined. To gossip in plaintext, omit it.');
+  }
+  for (const name of ['encryptOutgoing', 'requireEncrypted', 'insecure'] as const) {
     const value: unknown = options[name];
     if (value === undefined || typeof value === 'boolean') continue;
     throw new SwimError('SWIM_INVALID_OPTION', `${name} must be true or false, not ${shown(value)}.`);
@@ -159,12 +169,20 @@ export function resolveOptions(options: SwimOptions): ResolvedOptions {
     throw new SwimError('SWIM_INVALID_OPTION', 'encryptOutgoing and requireEncrypted need keys.');
   }
   const requireEncrypted = options.requireEncrypted ?? encryptOutgoing;
-  checkNames(options, keys.length > 0 && encryptOutgoing && requireEncrypted);
+  const isLoopbackOnly = !options.insecure && !(keys.length > 0 && encryptOutgoing && requireEncrypted);
+  const { bind = '127.0.0.1:7449', advertise } = options;
+  const joining = resolveSeeds(options);
+  if (isLoopbackOnly) {
+    requireLoopback(bind, 'bind');
+    if (advertise !== undefined) requireLoopback(advertise, 'advertise');
+    for (const seed of joining.seeds) requireLoopback(seed, 'A seed');
+  }
   return Object.freeze({
-    ...resolveSeeds(options),
+    ...joining,
     id,
-    bind: options.bind ?? '127.0.0.1:7449',
-    advertise: options.advertise,
+    bind,
+    advertise,
+    isLoopbackOnly,
     zone,
     metadata: new Uint8Array(metadata),
     cluster,
@@ -175,25 +193,6 @@ export function resolveOptions(options: SwimOptions): ResolvedOptions {
     stateFile,
     protocol: resolveProtocol(options.protocol),
   });
-}
-
-/** Refuses an unknown option that asks for encryption, and warns of any other: `seed` would leave the node alone. */
-function checkNames(options: SwimOptions, isEncrypted: boolean): void {
-  if (!isEncrypted) {
-    const problem =
-      misnamedSecurityOption(options, 'traffic', NAMES) ??
-      misnamedSecurityOption(options.protocol ?? {}, 'traffic', []);
-    if (problem)
-      throw new SwimError('SWIM_INVALID_OPTION', `${problem}. To encrypt, call Swim.start({ keys: [key] }).`);
-  }
-  if (options.keys?.length === 0) {
-    const message = 'nori-swim: keys is empty, so gossip is in plaintext. If that is meant, leave the option out.';
-    process.emitWarning(message, { type: 'NoriWarning', code: 'SWIM_INVALID_OPTION' });
-  }
-  const unknown = Object.keys(options).filter((name) => !NAMES.includes(name));
-  if (unknown.length === 0) return;
-  const message = `nori-swim: Swim.start ignores ${unknown.map(shown).join(', ')}. It takes ${NAMES.join(', ')}.`;
-  process.emitWarning(message, { type: 'NoriWarning', code: 'SWIM_INVALID_OPTION' });
 }
 
 function resolveSeeds(options: SwimOptions): Pick<ResolvedOptions, 'seeds' | 'seedRetryMs' | 'onSeedError'> {

@@ -72,7 +72,7 @@ export class StateFile {
     this.#next = undefined;
     const temporary = `${this.#path}.tmp`;
     try {
-      const file = await open(temporary, 'w');
+      const file = await open(temporary, 'w', 0o600);
       try {
         await file.writeFile(`${JSON.stringify({ format: FORMAT, ...state })}\n`);
         // The handles of Yarn's Plug'n'Play cannot sync.

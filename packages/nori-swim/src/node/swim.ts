@@ -2,6 +2,8 @@ import { randomInt } from 'node:crypto';
 import { types } from 'node:util';
 import { noopMeter } from 'nori-observe';
 import { monotonic, now } from 'nori-observe/time';
+import { requireLoopback } from '../address.js';
+import { checkOptions } from '../check-options.js';
 import type { AdmissionPolicy } from '../core/realms.js';
 import { SwimCore } from '../core/swim-core.js';
 import { SwimError, shown } from '../errors.js';
@@ -29,6 +31,7 @@ export class Swim implements AsyncDisposable {
   readonly #driver: Driver;
   readonly #keyring: Keyring | undefined;
   readonly #bindHost: string;
+  readonly #isLoopbackOnly: boolean;
   readonly #admission: AdmissionPolicy | undefined;
   readonly #streams = new Set<EventStream>();
   /** By ticket. */
@@ -49,6 +52,7 @@ export class Swim implements AsyncDisposable {
     this.#driver = driver;
     this.#keyring = keyring;
     this.#bindHost = bindHost;
+    this.#isLoopbackOnly = options.isLoopbackOnly;
     this.#retrier = new SeedRetrier(
       {
         intervalMs: options.seedRetryMs,
@@ -108,7 +112,7 @@ export class Swim implements AsyncDisposable {
       const hasRealms = admission !== undefined;
       const encryption = { keyring, onKeyMismatch: given.onKeyMismatch };
       const routes = given.localPorts && new LocalRoutes(address, bind.host, given.localPorts);
-      const network = { sockets, server, routes, onProbe: given.onProbe };
+      const network = { sockets, server, routes, onProbe: given.onProbe, isLoopbackOnly: options.isLoopbackOnly };
       const driver = new Driver({ core, protocol, cluster, hasRealms, ...encryption, ...network, metrics, state });
       return new Swim(driver, keyring, bind.host, options);
     } catch (error) {
@@ -135,6 +139,7 @@ export class Swim implements AsyncDisposable {
    * SwimError SWIM_CLOSED after `leave` or `close`
    */
   async join(seeds: readonly string[], options: { readonly signal?: AbortSignal } = {}): Promise<JoinResult> {
+    checkOptions('join', options, ['signal']);
     const result = await this.#join(seeds, options.signal);
     this.#retrier.add(seeds);
     return result;
@@ -159,7 +164,7 @@ export class Swim implements AsyncDisposable {
     if (signal?.aborted) throw reasonOf(signal);
     if (!Array.isArray(seeds))
       throw new SwimError('SWIM_INVALID_OPTION', `seeds must be an array, not ${shown(seeds)}.`);
-    for (const seed of seeds) checkSeed(seed);
+    for (const seed of seeds) this.#checkSeed(seed);
     const join = new Join();
     this.#pendingJoins.add(join);
     const abort = () => join.abandon(signal === undefined ? undefined : reasonOf(signal));
@@ -183,7 +188,7 @@ export class Swim implements AsyncDisposable {
    * `onForeign` reports it. Does nothing once this node has left or is closed.
    */
   inspect(address: string): void {
-    checkSeed(address);
+    this.#checkSeed(address);
     if (this.#driver.core.phase === 'running') this.#driver.step({ type: 'inspect', to: address });
   }
 
@@ -302,6 +307,11 @@ export class Swim implements AsyncDisposable {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
+  }
+
+  #checkSeed(seed: string): void {
+    checkSeed(seed);
+    if (this.#isLoopbackOnly) requireLoopback(seed, 'A seed');
   }
 
   async #contactSeed(join: Join, seed: string): Promise<void> {

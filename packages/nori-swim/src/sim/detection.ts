@@ -1,4 +1,5 @@
 // Measures failure detection time.
+import { checkOptions } from '../check-options.js';
 import type { ProtocolOptions } from '../protocol-options.js';
 import type { NetworkQuality } from './network.js';
 import { percentile } from './percentile.js';
@@ -25,6 +26,7 @@ export interface Detection {
 
 /** Kills one node of a healthy cluster at a random moment, `runs` times, and measures the detection time. */
 export function measureDetection(options: DetectionOptions): Detection {
+  checkOptions('measureDetection', options, ['nodes', 'runs', 'seed', 'protocol', 'network']);
   const firsts: number[] = [];
   const everywhere: number[] = [];
   for (let run = 0; run < options.runs; run++) {

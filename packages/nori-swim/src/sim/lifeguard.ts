@@ -1,6 +1,7 @@
 // The experiment from "Lifeguard: local health awareness for more accurate failure detection" (Dadgar, Phillips,
 // Currey, 2017). Some members are slow, and it counts how often healthy ones are declared dead. As in the paper, a slow
 // member's messages are repeatedly blocked while its timers run. Alternatively its whole process pauses.
+import { checkOptions } from '../check-options.js';
 import type { ProtocolOptions } from '../protocol-options.js';
 import { Simulation } from './simulation.js';
 
@@ -44,6 +45,17 @@ export interface LifeguardResult {
 
 /** Runs a cluster in which `slow` members stall repeatedly. */
 export function tryLifeguard(options: LifeguardOptions): LifeguardResult {
+  checkOptions('tryLifeguard', options, [
+    'nodes',
+    'slow',
+    'seconds',
+    'seed',
+    'parts',
+    'slowness',
+    'heldUpMs',
+    'freeMs',
+    'protocol',
+  ]);
   const { nodes, slow, seconds, seed, parts, heldUpMs = [500, 8_000], freeMs = [1, 50] } = options;
   const { localHealth, suspicion, buddy, pauseDetection, recheckSuspects } = parts;
   const isSlow = (node: number) => node < slow;

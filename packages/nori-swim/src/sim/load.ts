@@ -1,4 +1,5 @@
 // Measures idle network load and gossip dissemination time.
+import { checkOptions } from '../check-options.js';
 import type { Message } from '../core/messages.js';
 import type { ProtocolOptions } from '../protocol-options.js';
 import type { NetworkQuality } from './network.js';
@@ -25,7 +26,9 @@ export interface Load {
 }
 
 /** Measures the traffic of an idle, healthy cluster. */
-export function measureLoad({ nodes, seed, seconds, protocol, network }: LoadOptions): Load {
+export function measureLoad(options: LoadOptions): Load {
+  checkOptions('measureLoad', options, ['nodes', 'seed', 'seconds', 'protocol', 'network']);
+  const { nodes, seed, seconds, protocol, network } = options;
   const sim = new Simulation({ seed, nodes, ...(protocol && { protocol }), ...(network && { network }) });
   sim.run(2 * sim.protocol.probeIntervalMs);
   const before = { ...sim.stats };
@@ -48,6 +51,7 @@ export interface Spread {
 
 /** Changes one node's metadata, `runs` times, and measures how long the update takes to reach all others. */
 export function measureSpread(options: Omit<LoadOptions, 'seconds'> & { readonly runs: number }): Spread {
+  checkOptions('measureSpread', options, ['nodes', 'seed', 'runs', 'protocol', 'network']);
   const { nodes, seed, runs, protocol, network } = options;
   const times: number[] = [];
   let retransmissionsMax = 0;

@@ -1,3 +1,4 @@
+import { checkOptions } from '../check-options.js';
 import type { SelfOptions } from '../core/context.js';
 import type { MemberRecord, Message, StreamReply, StreamRequest } from '../core/messages.js';
 import type { CoreAction, CoreInput } from '../core/step.js';
@@ -11,6 +12,8 @@ import { PacketCodec } from '../wire/packet-codec.js';
 import { EventHeap } from './event-heap.js';
 import { type CutKind, LAN, type NetworkQuality, SimulatedNetwork } from './network.js';
 import { seededRandom } from './rng.js';
+
+const NAMES = 'seed nodes protocol network formed zone wakeOrder throughCodec persistent onEvent onStep'.split(' ');
 
 /** Options of {@link Simulation}. */
 export interface SimulationOptions extends SimulationObserver {
@@ -112,6 +115,15 @@ export class Simulation {
   #ticket = 0;
 
   constructor(options: SimulationOptions) {
+    checkOptions('Simulation', options, NAMES);
+    checkOptions('network', options?.network, [
+      'delayMinMs',
+      'delayMaxMs',
+      'lossRate',
+      'duplicateRate',
+      'tailRate',
+      'tailMaxMs',
+    ]);
     this.#options = options;
     this.protocol = resolveProtocol(options.protocol);
     this.#observers.push(options);

@@ -1,3 +1,4 @@
+import { checkOptions } from '../check-options.js';
 import { explain } from './explanation.js';
 import { assertTimes, FAILED, type Operation } from './history.js';
 import type { SequentialModel } from './model.js';
@@ -68,6 +69,7 @@ export const checkLinearizability = <State, Input, Output>(
   history: readonly Operation<Input, Output>[],
   options: CheckOptions = {},
 ): Verdict<Input, Output> => {
+  checkOptions('checkLinearizability', options, ['stepsMax']);
   assertTimes(history);
   let steps = 0;
   let undecided: { partition: string | number | undefined } | undefined;

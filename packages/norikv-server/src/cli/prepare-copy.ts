@@ -32,7 +32,7 @@ export const prepareCopyCommand = (): Command =>
       // A copy in plaintext stays so, because it may be meant for an earlier release.
       const isEncrypted = (await neededKeyIds(nodeFileSystem, dir)).length > 0;
       const keys = isEncrypted ? await loadNodeKeys(config, nodeFileSystem, dir) : undefined;
-      const fs = encryptedFileSystem(nodeFileSystem, keys);
+      const fs = keys ? encryptedFileSystem(nodeFileSystem, keys) : nodeFileSystem;
       await becomeOwnerOf(dir);
       process.umask(0o077);
       const prepared = await prepareCopy({ dir, minTerm, fs, clock, random: () => randomInt(2 ** 32) / 2 ** 32 });

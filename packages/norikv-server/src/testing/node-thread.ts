@@ -14,7 +14,8 @@ import { initialIdentity } from './test-config.js';
 
 const port = parentPort!;
 const { clusterId, index, config, encryptionKey, ports, shared, isDurable } = workerData as ThreadData;
-const fs = encryptedFileSystem(isDurable ? durableFiles : temporaryFiles, encryptionKey);
+const files = isDurable ? durableFiles : temporaryFiles;
+const fs = encryptionKey === undefined ? files : encryptedFileSystem(files, encryptionKey);
 const send = (report: ThreadReport) => port.postMessage(report);
 
 const owners = new Map(

@@ -13,7 +13,8 @@ import type { Served } from './subsystems.js';
 /** Checks and locks the directory. */
 export const openFiles = async (node: NodeContext, given: NodeDependencies): Promise<Served<NodeWithFiles>> => {
   const { config, clock, logger } = node;
-  let fs = encryptedFileSystem(given.fs ?? nodeFileSystem, given.encryptionKeys);
+  let fs = given.fs ?? nodeFileSystem;
+  if (given.encryptionKeys !== undefined) fs = encryptedFileSystem(fs, given.encryptionKeys);
   const dir = await findDataDir(fs, config.dataDir);
   const warn = (message: string): void => logger.warn({}, message);
   if (dir !== config.dataDir) {
@@ -21,7 +22,8 @@ export const openFiles = async (node: NodeContext, given: NodeDependencies): Pro
   }
   if (fs.encryption === undefined) {
     const signal = given.signal ?? new AbortController().signal;
-    fs = encryptedFileSystem(fs, await loadNodeKeys(config, fs, dir, { signal, warn }));
+    const keys = await loadNodeKeys(config, fs, dir, { signal, warn });
+    if (keys !== undefined) fs = encryptedFileSystem(fs, keys);
   }
   const dataDir = await openDataDir({ fs, dir, nodeId: config.nodeId, nowMs: clock.now() });
   if (baseFileSystem(fs) === nodeFileSystem && isMainWorker(config.nodeId)) {

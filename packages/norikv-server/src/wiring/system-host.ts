@@ -26,7 +26,8 @@ const cpuTimes = (loopBusyMs: number, processMs: number): CpuTimes => {
 export const systemHost: NodeHost = {
   ports: (deps) => new Listeners(deps),
   membership: (options) => SwimMembership.start(options),
-  peers: (options) => new TcpTransport(options),
+  // The node's configuration has already refused plaintext beyond loopback, unless its owner allows that.
+  peers: (options) => new TcpTransport({ ...options, insecure: true }),
   eventLoopBusyMs: () => performance.eventLoopUtilization().active,
   machineIdleMs,
   memory: () => ({ usableBytes: machineMemory().usableBytes, heapBytes: heapLimitBytes() }),

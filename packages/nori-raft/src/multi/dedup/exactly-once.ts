@@ -1,8 +1,9 @@
+import { checkOptions } from '../../check-options.js';
 import { corruptState, RaftError } from '../../errors.js';
 import { isPromise } from '../../realms.js';
 import type { Entry } from '../../types.js';
 import type { ApplyMark, Mark, SnapshotSource, StagedSnapshot, StateMachine } from '../ports.js';
-import { warnOfPromises } from '../ready/promised-results.js';
+import { refusePromises } from '../ready/promised-results.js';
 import { decodeOutcomes, encodeOutcomes } from './outcome-codec.js';
 import {
   EMPTY_OUTCOME_STATE,
@@ -52,6 +53,7 @@ export function exactlyOnce<Result>(
   machine: StateMachine<Result>,
   options: ExactlyOnceOptions<Result>,
 ): StateMachine<Outcome<Result>> {
+  checkOptions('exactlyOnce', options, ['encodeResult', 'decodeResult']);
   return new ExactlyOnceMachine(machine, options);
 }
 
@@ -71,7 +73,6 @@ export class ExactlyOnceMachine<Result> implements StateMachine<Outcome<Result>>
   #table: OutcomeTable;
   /** Index of the last mark, which is the index of the table's settled state. */
   #markIndex: number;
-  #hasWarned = false;
 
   constructor(machine: StateMachine<Result>, options: ExactlyOnceOptions<Result>, limits = OUTCOME_LIMITS) {
     this.#machine = machine;
@@ -150,7 +151,7 @@ export class ExactlyOnceMachine<Result> implements StateMachine<Outcome<Result>>
   }
 
   #fill(slots: readonly (OutcomeSlot | undefined)[], results: readonly Result[]): void {
-    this.#hasWarned ||= warnOfPromises(results);
+    refusePromises(results);
     if (results.length !== slots.length) {
       throw new RaftError(
         'RAFT_MISUSE',

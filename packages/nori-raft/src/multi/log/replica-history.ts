@@ -1,3 +1,4 @@
+import { checkOptions } from '../../check-options.js';
 import type { RaftCore } from '../../core/raft-core.js';
 import { entriesBytes } from '../../entry-size.js';
 import { RaftError } from '../../errors.js';
@@ -62,6 +63,7 @@ export class ReplicaHistory implements GroupHistory {
   }
 
   pin(index: number, options?: { readonly isReserved?: boolean }): LogPin {
+    checkOptions('pin', options, ['isReserved']);
     checkIndex(index);
     const pins = this.#pins;
     const pin: LogPin = {

@@ -6,7 +6,7 @@ import { none, withLast } from '../../short-list.js';
 import type { ConfState, Entry } from '../../types.js';
 import type { GroupHost } from '../group-host.js';
 import type { Mark, StateMachine } from '../ports.js';
-import { warnOfPromises } from './promised-results.js';
+import { refusePromises } from './promised-results.js';
 
 /** Limits of one slice. The clock is checked between slices, because one entry may hold hundreds of operations. */
 const SLICE_ENTRIES = 64;
@@ -46,7 +46,6 @@ export class Applier {
   isApplying = false;
   /** The entries of the `apply` in progress. */
   #entries: readonly Entry[] | undefined;
-  #hasWarned = false;
   /** Waiting for `StateMachine.backpressure`. */
   #isHeldBack = false;
   /** Callers of {@link Applier.settled}. */
@@ -217,8 +216,8 @@ export class Applier {
 
   #complete(mark: Mark, normal: readonly Entry[], results: readonly unknown[]): void {
     if (this.#ended) return;
+    refusePromises(results);
     this.#applied(mark, undefined);
-    this.#hasWarned ||= warnOfPromises(results);
     for (let i = 0; i < normal.length; i++) this.#listener.onResult(normal[i]!, results[i]);
   }
 

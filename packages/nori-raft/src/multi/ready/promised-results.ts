@@ -1,16 +1,15 @@
+import { RaftError } from '../../errors.js';
 import { isPromise } from '../../realms.js';
-import { warn } from '../../warn.js';
 
-/** Warns if a result of `apply` is a promise, and returns whether it did. A correct state machine may return one. */
-export function warnOfPromises(results: readonly unknown[]): boolean {
+/** @throws RaftError RAFT_MISUSE if a result of `apply` is a promise, whose effects would happen out of order */
+export function refusePromises(results: readonly unknown[]): void {
   for (let i = 0; i < results.length; i++) {
     const result = results[i];
     if (typeof result !== 'object' || result === null || !isPromise(result)) continue;
-    warn(
-      'A result of StateMachine.apply is a promise, which is not awaited. If it changes the state, entries are ' +
-        'applied out of order and the replicas diverge. Make apply async, and await each entry before the next.',
+    throw new RaftError(
+      'RAFT_MISUSE',
+      'A result of StateMachine.apply is a promise, so entries could be applied out of order. Make apply async, and ' +
+        'await each entry before the next. To pass a promise to the caller, wrap it in an object.',
     );
-    return true;
   }
-  return false;
 }

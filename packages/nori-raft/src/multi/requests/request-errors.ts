@@ -1,10 +1,13 @@
 // Validation of requests to a group, and the errors with which they are rejected.
+import { optionsProblem } from 'nori-observe/option-names';
 import { RaftError } from '../../errors.js';
 import { isBytes } from '../../realms.js';
 import type { Entry } from '../../types.js';
 import type { ResolvedMultiOptions } from '../multi-options.js';
 import type { ApplyState, RaftGroup } from '../raft-group.js';
 import type { CallOptions } from './waiter.js';
+
+const CALL_NAMES: ReadonlySet<string> = new Set<keyof CallOptions>(['timeoutMs', 'signal']);
 
 export function notLeader(
   { groupId, leader, leaderNode, term }: RaftGroup,
@@ -40,7 +43,10 @@ export function checkProposalData(data: Uint8Array, { entryBytesMax }: ResolvedM
 }
 
 /** Returns an error if the signal is already aborted or the timeout is invalid. */
-export function checkCallOptions({ signal, timeoutMs }: CallOptions): Error | undefined {
+export function checkCallOptions(options: CallOptions): Error | undefined {
+  const problem = optionsProblem('this call', options, CALL_NAMES);
+  if (problem !== undefined) return new RaftError('RAFT_INVALID_OPTION', `${problem}.`);
+  const { signal, timeoutMs } = options;
   if (signal?.aborted === true) return signal.reason as Error;
   if (timeoutMs === undefined || timeoutMs >= 0) return undefined;
   return new RaftError('RAFT_MISUSE', `timeoutMs must be at least 0, not ${timeoutMs}.`);

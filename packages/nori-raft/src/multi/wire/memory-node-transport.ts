@@ -1,3 +1,4 @@
+import { checkOptions } from '../../check-options.js';
 import { RaftError } from '../../errors.js';
 import type { Lane, NodeId, PeerReceiver, PeerTransport } from '../ports.js';
 
@@ -29,6 +30,7 @@ export class MemoryNodeNetwork {
   readonly #cut = new Set<string>();
 
   constructor(options: MemoryNodeNetworkOptions = {}) {
+    checkOptions('MemoryNodeNetwork', options, ['schedule', 'queueBytesMax']);
     this.#schedule = options.schedule ?? queueMicrotask;
     this.#queueBytesMax = options.queueBytesMax ?? 64 * 1024 * 1024;
   }

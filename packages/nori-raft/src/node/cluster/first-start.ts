@@ -10,7 +10,7 @@ import { EMPTY_STATE } from '../replicated-state.js';
 import { verifyFile } from '../storage/checked-file.js';
 import type { NodeDirectory } from '../storage/node-directory.js';
 import { type SnapshotFile, type SnapshotMeta, snapshotBytes } from '../storage/snapshot-store.js';
-import { describeState, NO_STATE, needsNoWarning, type OwnDescription } from './initial-state.js';
+import { type Description, describe, describeState, NO_STATE } from './initial-state.js';
 import type { JoinStep } from './joining.js';
 
 const INITIAL_FILE = 'raft-initial';
@@ -30,7 +30,7 @@ export class FirstStart {
   readonly #runner: MachineRunner;
   readonly #directory: NodeDirectory;
   readonly #warn: (message: string) => void;
-  #own: OwnDescription = NO_STATE;
+  #own: Description = NO_STATE;
   #backup: SnapshotFile | undefined;
   /** The other nodes' states, as they last announced them. */
   readonly #others = new Map<string, InitialState>();
@@ -46,18 +46,21 @@ export class FirstStart {
   async checkBackup(): Promise<void> {
     const { fs, dir, restoreFrom: path } = this.#settings;
     if (path === undefined) return;
-    if (this.#directory.identity !== undefined) {
-      this.#warn(
-        `restoreFrom is ignored, because ${dir} belongs to a cluster. If that cluster was started from the backup, it ` +
-          'has the data, and you can remove the option. Another restore needs empty directories.',
-      );
-      return;
-    }
+    const { identity } = this.#directory;
+    // The option may stay after the restore, and outlive the file.
+    if (identity?.restoredFrom !== undefined && (await fs.stat(path)) === undefined) return;
     const trailer = await verifyFile<SnapshotMeta>(fs, path).catch((error: unknown) => {
       if (error instanceof RaftError && error.code === 'RAFT_UNSUPPORTED_FORMAT') throw error;
       return refuse(`restoreFrom cannot be read: ${messageOf((error as RaftError).diagnosis ?? error)}`);
     });
     if (trailer.meta?.state === undefined) refuse(`restoreFrom must be a backup or a snapshot, which ${path} is not`);
+    if (identity !== undefined) {
+      if (identity.restoredFrom === trailer.contentChecksum) return;
+      refuse(
+        `${path} cannot be restored, because ${dir} belongs to a cluster. A restore needs empty directories. To ` +
+          "continue with the cluster's data, remove restoreFrom",
+      );
+    }
     this.#backup = { ...trailer, path };
     this.#runner.snapshots.checkVersion(this.#backup);
   }
@@ -65,9 +68,7 @@ export class FirstStart {
   async describe(): Promise<void> {
     const backup = this.#backup;
     this.#own = await describeState(this.#runner.snapshots);
-    const { hasOnlySeeds: _, ...state } = backup
-      ? { ...NO_STATE, origin: 'backup' as const, checksum: backup.contentChecksum }
-      : this.#own;
+    const state = backup ? describe('backup', backup.contentChecksum, 0) : this.#own;
     this.initial = { ...state, source: this.#settings.bootstrapFrom ?? '' };
   }
 
@@ -79,6 +80,13 @@ export class FirstStart {
     const settings = this.#settings;
     const { table } = step;
     const backup = step.type === 'bootstrap' ? this.#backup : undefined;
+    const restoredFrom = this.#backup?.contentChecksum;
+    if (step.type === 'join' && restoredFrom !== undefined) {
+      const source = this.#others.get(table.members[0]!.id);
+      if (source?.origin !== 'backup' || source.checksum !== restoredFrom) {
+        throw new Error('it exists already, so restoreFrom cannot be restored. To join it, remove that option');
+      }
+    }
     if (step.type === 'join' || backup !== undefined) await this.#saveOwnState(table);
     if (step.type === 'bootstrap') await this.#storeFirstSnapshot(table, backup);
     await this.#directory.createIdentity({
@@ -86,14 +94,13 @@ export class FirstStart {
       table,
       replicaId: memberById(table, settings.id)!.replicaId,
       code: this.#runner.code,
+      ...(restoredFrom !== undefined && { restoredFrom }),
     });
     if (backup !== undefined) await this.#runner.snapshots.restore();
     this.#runner.history.clear();
     if (step.type === 'bootstrap') {
       this.#runner.adoptLatest();
       await this.#directory.keepInitial();
-    } else if (this.#backup !== undefined && this.#others.get(table.members[0]!.id)?.origin !== 'backup') {
-      this.#warn('restoreFrom is ignored, because this node has joined a cluster with other data.');
     }
   }
 
@@ -124,7 +131,6 @@ export class FirstStart {
     if (own.size === 0 || own.checksum === source?.checksum) return;
     const path = `${this.#settings.dir}/${INITIAL_FILE}`;
     await this.#runner.snapshots.saveAs(path);
-    if (needsNoWarning(own, source, [...this.#others.values()])) return;
     this.#warn(
       `The cluster's state replaces the one with which this node started. If that had data, ${path} is its backup.`,
     );

@@ -1,4 +1,5 @@
 import type { Lane, PeerReceiver, PeerTransport } from '../../multi/ports.js';
+import { mayUse } from '../../tcp/exposure.js';
 import { ownCertificateProblem } from '../../tcp/own-certificate.js';
 import { type PeerCertificates, type PeerEvent, TcpTransport } from '../../tcp-transport.js';
 import { isRemoved, type Member, type MemberTable, memberById, NO_MEMBERS } from '../members.js';
@@ -101,6 +102,7 @@ export class PeerNetwork implements PeerTransport {
       random,
       net,
       ...(tls && { tls }),
+      insecure: settings.insecure,
       acceptsUnknownPeers: true,
       retryDelayMinMs: electionTimeoutMs / 10,
       retryDelayMaxMs: electionTimeoutMs / 2,
@@ -258,7 +260,14 @@ export class PeerNetwork implements PeerTransport {
   }
 
   #chooseAddress(id: string, peer: Peer): void {
-    const addresses = this.#addressesOf(id);
+    const known = this.#addressesOf(id);
+    // A member with `insecure` may have added or announced an address that this node must not dial.
+    const addresses = known.filter((address) => mayUse(this.#settings, address));
+    if (addresses.length === 0 && known.length > 0) {
+      this.#listener.warn(
+        `This node does not dial ${id} at ${known[0]}: beyond loopback it needs tls or insecure: true.`,
+      );
+    }
     const position = addresses.indexOf(peer.address!);
     const { out } = peer.processes;
     const report = this.reportOf(id);

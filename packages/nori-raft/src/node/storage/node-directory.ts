@@ -32,6 +32,8 @@ export interface Identity {
   readonly fence: { readonly code: RaftErrorCode; readonly message: string } | null;
   /** Identifies the `apply` of the last start. Absent from 0.6.0. */
   readonly code?: string;
+  /** The content checksum of the backup that this node had as `restoreFrom` at its first start. */
+  readonly restoredFrom?: number;
   /** A rewind is due to overwrite a machine with its own disk, which the next start saves first. */
   readonly isRewound?: boolean;
   /** This node's outcomes of commands that only some members have rejected, so that a restart does not forget them. */
@@ -111,7 +113,7 @@ export class NodeDirectory {
   }
 
   /** Stores the identity of a node that has bootstrapped or joined a cluster. */
-  createIdentity(member: Pick<Identity, 'clusterId' | 'replicaId' | 'table' | 'code'>): Promise<void> {
+  createIdentity(member: Pick<Identity, 'clusterId' | 'replicaId' | 'table' | 'code' | 'restoredFrom'>): Promise<void> {
     return this.updateIdentity({ ...member, incarnation: this.log.incarnation, isRestoring: false, fence: null });
   }
 

@@ -9,7 +9,13 @@ import { IdentityRecords } from '../../../src/multi/identity/identity-records.js
 import { GuardedCluster } from './guarded-cluster.js';
 
 async function open(fs: MemoryFileSystem, encryptionKeys?) {
-  const storage = await WalStorage.open({ dir: '/d', nodeId: 'n1', random: () => 0, fs, encryptionKeys });
+  const storage = await WalStorage.open({
+    dir: '/d',
+    nodeId: 'n1',
+    random: () => 0,
+    fs,
+    ...(encryptionKeys && { encryptionKeys }),
+  });
   const records = new IdentityRecords(storage[IDENTITY_STORE](), { saved() {}, async pause() {}, failed() {} });
   await records.load(() => true);
   return records;

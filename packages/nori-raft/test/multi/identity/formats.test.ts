@@ -86,7 +86,8 @@ test('a power cut leaves the old or the new records, and the new ones once they 
 test('opening the log rotates the key of the file', async () => {
   const fs = new MemoryFileSystem();
   const [a, b] = [generateEncryptionKey(), generateEncryptionKey()];
-  const open = (encryptionKeys) => WalStorage.open({ dir: '/d', nodeId: 'n1', random: () => 0, fs, encryptionKeys });
+  const open = (encryptionKeys) =>
+    WalStorage.open({ dir: '/d', nodeId: 'n1', random: () => 0, fs, ...(encryptionKeys && { encryptionKeys }) });
   const first = await open([a]);
   await first[IDENTITY_STORE]().save([RECORD]);
   await first.close();

@@ -155,7 +155,8 @@ export class SwimMembership implements Membership {
       const hooks = { admission: admission(policy, foreignNodes), onKeyMismatch, onProbe };
       const location = { zone: given.zone ?? '', localPorts, ...(advertise === undefined ? {} : { advertise }) };
       // The node decides itself when to contact its seeds.
-      const limits = { connectionsMax, seedRetryMs: 0 };
+      // The node's configuration has already refused plaintext beyond loopback, unless its owner allows that.
+      const limits = { connectionsMax, seedRetryMs: 0, insecure: true };
       const swim = await Swim.start({ ...options, ...location, ...encryption(security), ...hooks, ...limits });
       membership = new SwimMembership(swim, foreignNodes);
       membership.#inside = inside;

@@ -49,9 +49,11 @@ const checkData = async (config: NodeConfig): Promise<void> => {
   });
   const skipsKeys = encryptionKeyOnce || isCredential(file) || (file && !(await isReadableAgain(file)));
   const keys = skipsKeys ? undefined : await loadNodeKeys(config, nodeFileSystem, dir);
-  await inspectDataDir({ fs: encryptedFileSystem(nodeFileSystem, keys), dir, nodeId }).catch((error: unknown) => {
-    if (!(skipsKeys && error instanceof StartupError && error.code === 'KEY_MISSING')) throw error;
-  });
+  await inspectDataDir({ fs: keys ? encryptedFileSystem(nodeFileSystem, keys) : nodeFileSystem, dir, nodeId }).catch(
+    (error: unknown) => {
+      if (!(skipsKeys && error instanceof StartupError && error.code === 'KEY_MISSING')) throw error;
+    },
+  );
 };
 
 const resolveAll = async (addresses: readonly string[]): Promise<Set<string>> => {

@@ -150,7 +150,11 @@ export class StartDryRun {
     if ((await neededKeyIds(nodeFileSystem, dir).catch(() => undefined)) === undefined) return undefined;
     const run = async (): Promise<void> => {
       const keys = await loadNodeKeys(config, nodeFileSystem, dir, { signal });
-      requireKeyIds(encryptedFileSystem(nodeFileSystem, keys), dir, await neededKeyIds(nodeFileSystem, dir));
+      requireKeyIds(
+        keys ? encryptedFileSystem(nodeFileSystem, keys) : nodeFileSystem,
+        dir,
+        await neededKeyIds(nodeFileSystem, dir),
+      );
     };
     if (!command) return run().then(() => undefined);
     const failure = await (await this.#probe).check({ fingerprint: () => fingerprintOf(config), run }, isFresh);

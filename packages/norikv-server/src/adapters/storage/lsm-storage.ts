@@ -190,6 +190,8 @@ export class LsmStorage implements Storage {
       readThreads: options.readThreads ?? true,
       ...(options.maxOpenFiles === undefined ? {} : { maxOpenFiles: options.maxOpenFiles }),
       compression,
+      // The node never modifies a value that it has read.
+      copyValues: false,
       wal: false,
       lock: false,
       // A table with both keys and records would overlap all groups in between, and so would its corruption.

@@ -218,7 +218,8 @@ const checkNode = async (request: Request, { reader, plan, wasRestored }: NodeRe
   const { dataDir, nodeId } = request.loaded.config;
   checkFeatureLevel(backup);
   checkPlannedBackup(plan, backup);
-  const fs = encryptedFileSystem(nodeFileSystem, await loadDataKeys(request, backup));
+  const dataKeys = await loadDataKeys(request, backup);
+  const fs = dataKeys ? encryptedFileSystem(nodeFileSystem, dataKeys) : nodeFileSystem;
   const share = new Share(backup, plan, workersOf(checkPlan(plan, nodeId, clock.now())));
   const clusterId = clusterIdOf(plan);
   const inspect = (bytes: number): Promise<DirectoryState> => inspectDirectory(dataDir, { clusterId, nodeId }, bytes);
@@ -257,7 +258,7 @@ const restore = async (
   const { backup } = reader;
   const { dataDir, nodeId } = loaded.config;
   const dataKeys = await loadDataKeys(request, backup);
-  const fs = encryptedFileSystem(nodeFileSystem, dataKeys);
+  const fs = dataKeys ? encryptedFileSystem(nodeFileSystem, dataKeys) : nodeFileSystem;
   const owner = await planOwnerChange(dataDir);
   process.umask(0o077);
   limitGarbage();

@@ -1,0 +1,17 @@
+import { ObserveError } from './observe-error.js';
+import { optionsProblem } from './option-names.js';
+
+/** Refuses options that `call` does not have. */
+export function checkOptions(call: string, options: unknown, names: Iterable<string>): void {
+  if (options === undefined) return;
+  const problem = optionsProblem(call, options, names instanceof Set ? names : new Set(names));
+  if (problem !== undefined) throw new ObserveError('OBSERVE_INVALID_OPTION', `${problem}.`);
+}
+
+const METRIC_NAMES: ReadonlySet<string> = new Set(['help']);
+const HISTOGRAM_NAMES: ReadonlySet<string> = new Set(['help', 'buckets']);
+
+/** {@link checkOptions} for the methods of a `Meter`. */
+export function checkMetricOptions(type: string, options: unknown): void {
+  checkOptions(type, options, type === 'histogram' ? HISTOGRAM_NAMES : METRIC_NAMES);
+}

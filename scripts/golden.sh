@@ -28,6 +28,12 @@
 #   sh scripts/golden.sh 5df5dea6 packages/norikv-server/test/backup/repository backups-1-level-13-5df5dea6-split \
 #     backups-2-level-13-5df5dea6-split-successor
 #   sh scripts/golden.sh 5df5dea6 packages/norikv-server/test/cli prepared-5df5dea6
+#   sh scripts/golden.sh 41c0147a packages/nori-raft/test/node value-41c0147a stream-41c0147a rewound-41c0147a
+#   sh scripts/golden.sh 41c0147a packages/norikv-server/test/cluster level-14
+#   sh scripts/golden.sh 41c0147a packages/norikv-server/test/wiring level-14-41c0147a
+#   sh scripts/golden.sh 41c0147a packages/norikv-server/test/backup/repository backups-2-level-14-41c0147a-five
+#   sh scripts/golden.sh 41c0147a packages/norikv-server/test/cli prepared-41c0147a held-41c0147a five-41c0147a \
+#     undo-41c0147a damaged-41c0147a
 #
 # Existing golden data is never overwritten: remove it first.
 set -eu

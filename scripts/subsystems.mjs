@@ -76,7 +76,7 @@ export const SUBSYSTEMS = {
   ],
   tooling: ['check-languages', 'bench-ycsb'],
   transactions: ['/snapshots.', 'lock', 'watch', 'views', 'coordination'],
-  upgrade: ['upgrade', 'level-hold', 'prepare-copy'],
+  upgrade: ['upgrade', 'level-hold', 'prepare-copy', 'operations-golden'],
   workers: ['/workers'],
 };
 

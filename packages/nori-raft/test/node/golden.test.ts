@@ -1,6 +1,6 @@
 // Members' directories. NORI_UPDATE_GOLDEN=1 writes v1 and deploys if they are missing. With value-NAME or
-// stream-NAME, it writes a set with that kind of snapshot, and `scripts/golden.sh` does that with a release. Existing
-// sets are never changed.
+// stream-NAME, it writes a set with that kind of snapshot, and with rewound-NAME a member that has yet to start after a
+// rewind. `scripts/golden.sh` does that with a release. Existing sets are never changed.
 import assert from 'node:assert/strict';
 import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { Readable } from 'node:stream';
@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
 import { decodeMessage, encodeMessage } from '../../src/node/messages.js';
 import { readRange, writeFile } from '../../src/node/storage/checked-file.js';
-import { Cluster, DIR, listMachine, using } from './cluster.js';
+import { Cluster, DIR, listMachine, using, withOwnDisk } from './cluster.js';
 import { LATER_MESSAGES } from './messages.js';
 
 const SETS = fileURLToPath(new URL('./golden', import.meta.url));
@@ -174,3 +174,27 @@ test.each(readdirSync(SETS).filter(isSet))(
     }
   },
 );
+
+/** A machine with its own disk applied a command wrongly. Its directory, with kept snapshots, was then rewound. */
+async function writeRewound(name) {
+  const [, n1] = await Cluster.start(1, withOwnDisk());
+  await n1.propose('a');
+  await n1.deploy({
+    machine: (host) => ({ ...withOwnDisk((list) => list.push('wrong')).machine(host), applyVersion: 1 }),
+  });
+  await n1.propose('b');
+  await (await n1.close()).rewind();
+  await save(n1.fs, DIR, `${SETS}/${name}/n1`);
+  writeFileSync(`${SETS}/${name}/disk`, JSON.stringify(n1.disk));
+}
+
+const isRewound = (name) => name.startsWith('rewound-');
+if (isRewound(set) && !existsSync(`${SETS}/${set}`)) await writeRewound(set);
+
+test.each(readdirSync(SETS).filter(isRewound))("%s saves the machine's own disk, and rebuilds it", async (name) => {
+  const [n1] = new Cluster(1, withOwnDisk()).hosts;
+  await load(n1.fs, `${SETS}/${name}/n1`, DIR);
+  n1.disk = JSON.parse(readFileSync(`${SETS}/${name}/disk`, 'utf8'));
+  expect(await (await n1.start()).read()).toEqual(['a', 'b']);
+  expect(await n1.fs.readdir(DIR)).toContain('raft-replaced-2');
+});

@@ -1,6 +1,6 @@
 // The data directories of five nodes of feature level 14, which lost power just after the replication factor was
-// lowered. NORI_UPDATE_GOLDEN=level-14 writes the file if it is missing.
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+// lowered. NORI_UPDATE_GOLDEN=level-14-NAME writes a missing set, and `scripts/golden.sh` does that with a release.
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { brotliCompressSync, brotliDecompressSync } from 'node:zlib';
 import { parentOf } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
@@ -10,13 +10,13 @@ import { filesBelow } from '../encryption-keys.js';
 import { KEYS, TopologyCluster } from './topology-cluster.js';
 import { isReady } from './virtual-cluster.js';
 
-const FILE = new URL('./golden/level-14.br', import.meta.url);
+const FOLDER = new URL('./golden/', import.meta.url);
 const ZONES = 'aabbc';
 const GROUPS = 2;
 /** After the last write of the directories. */
 const WRITTEN_MS = 60_000;
 
-const makeGolden = async () => {
+const makeGolden = async (file) => {
   const cluster = await TopologyCluster.open(ZONES, GROUPS);
   await cluster.setReplicas(5);
   await cluster.change({ leaderZones: ['c', 'b'] });
@@ -26,25 +26,32 @@ const makeGolden = async () => {
   for (const [id, disk] of Object.entries(cluster.nodes).map(([id, node]) => [id, node.kill()])) {
     golden[id] = Array.from(await filesBelow(disk, '/data'), ([path, bytes]) => [path, bytes.toString('base64')]);
   }
-  writeFileSync(FILE, brotliCompressSync(JSON.stringify(golden)));
+  writeFileSync(file, brotliCompressSync(JSON.stringify(golden)));
 };
 
-test('directories of level 14 keep their keys and leader zones, and finish the lowering', async () => {
-  if (process.env.NORI_UPDATE_GOLDEN === 'level-14' && !existsSync(FILE)) await makeGolden();
-  const golden = JSON.parse(brotliDecompressSync(readFileSync(FILE)).toString());
-  const cluster = new TopologyCluster(ZONES.length, GROUPS);
-  onTestFinished(() => cluster.close());
-  await cluster.run(WRITTEN_MS);
-  for (const [at, [id, files]] of Object.entries(golden).entries()) {
-    const disk = new MemoryFileSystem();
-    for (const [path, content] of files) {
-      await disk.mkdir(parentOf(path));
-      await replaceFile(disk, path, [Buffer.from(content, 'base64')]);
+const isSet = (name) => name.startsWith('level-14');
+const names = [...readdirSync(FOLDER).map((name) => name.replace(/\.br$/, '')), process.env.NORI_UPDATE_GOLDEN ?? ''];
+
+test.each([...new Set(names)].filter(isSet))(
+  '%s keeps its keys and leader zones, and finishes the lowering',
+  async (name) => {
+    const file = new URL(`${name}.br`, FOLDER);
+    if (!existsSync(file)) await makeGolden(file);
+    const golden = JSON.parse(brotliDecompressSync(readFileSync(file)).toString());
+    const cluster = new TopologyCluster(ZONES.length, GROUPS);
+    onTestFinished(() => cluster.close());
+    await cluster.run(WRITTEN_MS);
+    for (const [at, [id, files]] of Object.entries(golden).entries()) {
+      const disk = new MemoryFileSystem();
+      for (const [path, content] of files) {
+        await disk.mkdir(parentOf(path));
+        await replaceFile(disk, path, [Buffer.from(content, 'base64')]);
+      }
+      cluster.start(id, { disk, config: { zone: ZONES[at] } });
     }
-    cluster.start(id, { disk, config: { zone: ZONES[at] } });
-  }
-  await cluster.until(() => Object.values(cluster.nodes).every(isReady));
-  expect(await cluster.untilSettled()).toMatchObject({ replicationFactor: 3, leaderZones: ['c', 'b'] });
-  await cluster.until(() => cluster.leaders.every((id) => id === 'n5'));
-  expect([cluster.state.level, await cluster.keys('n1')]).toEqual([14, KEYS.toSorted()]);
-});
+    await cluster.until(() => Object.values(cluster.nodes).every(isReady));
+    expect(await cluster.untilSettled()).toMatchObject({ replicationFactor: 3, leaderZones: ['c', 'b'] });
+    await cluster.until(() => cluster.leaders.every((id) => id === 'n5'));
+    expect([cluster.state.level, await cluster.keys('n1')]).toEqual([14, KEYS.toSorted()]);
+  },
+);

@@ -1,5 +1,6 @@
 // The thread of one test node. Starts the node and injects the faults that the test requests. Exiting the thread has
 // the effect of SIGKILL on a process.
+import { uptime } from 'node:os';
 import { parentPort, workerData } from 'node:worker_threads';
 import { type Clock, encryptedFileSystem, systemClock } from 'nori-io';
 import { inlineExecutor } from 'nori-lsm';
@@ -46,7 +47,10 @@ port.on('message', (command: ThreadCommand) => {
 });
 
 /** Only the wall clock, which expires keys, is advanced. Elections and timeouts use the monotonic clock. */
-const clock: Clock = { ...systemClock, now: () => systemClock.now() + Number(Atomics.load(shared.aheadMs, 0)) };
+const aheadMs = (): number => Number(Atomics.load(shared.aheadMs, 0));
+const clock: Clock = { ...systemClock, now: () => systemClock.now() + aheadMs() };
+/** A single node takes `advanceTime` for a suspension of its machine, and so follows it at once. */
+const uptimeMs = (): number => 1000 * uptime() + aheadMs();
 
 const fail = (error: unknown) => {
   const { code, message } = error as { readonly code?: string; readonly message: string };
@@ -62,7 +66,13 @@ const bootstrap = async (): Promise<void> => {
 
 const run = async (): Promise<void> => {
   if (!isDurable) await bootstrap();
-  const node = await startNode(config, { logger: silentLogger, fs, clock, executor: inlineExecutor(fs, { clock }) });
+  const node = await startNode(config, {
+    logger: silentLogger,
+    fs,
+    clock,
+    uptimeMs,
+    executor: inlineExecutor(fs, { clock }),
+  });
   send({ type: 'ready' });
   fail(await node.failed);
 };

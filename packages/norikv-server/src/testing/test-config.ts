@@ -55,8 +55,8 @@ export const testConfig = (
     drainTimeoutMs: 0,
     // A node that a test has killed keeps its place until it is restarted.
     replaceAfterMs: 86_400_000,
-    // The nodes share one clock, and `advanceTime` must take effect at once.
-    maxClockSkewMs: 0,
+    // Several nodes share one clock, and `advanceTime` must take effect at once.
+    ...(ports.length > 1 && { maxClockSkewMs: 0 }),
     memoryBudgetBytes: plan.memoryBudgetBytes,
     memtableBytes: Math.min(plan.memtableBytes, 16 * MIB),
     blockCacheBytes: Math.min(plan.blockCacheBytes, 16 * MIB),

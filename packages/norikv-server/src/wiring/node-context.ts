@@ -1,6 +1,7 @@
 // What a node has before it opens anything, and what its subsystems are started with.
 
 import { randomBytes as systemRandomBytes } from 'node:crypto';
+import { uptime } from 'node:os';
 import { type Clock, type EncryptionKeys, type FileSystem, systemClock } from 'nori-io';
 import type { LsmOptions, TaskExecutor } from 'nori-lsm';
 import { type Meter, MetricRegistry } from 'nori-observe';
@@ -43,6 +44,8 @@ export interface NodeDependencies {
   /** The keys of the data directory. Default: those of `encryptionKeyFile` or `encryptionKeyCommand`. */
   readonly encryptionKeys?: EncryptionKeys | undefined;
   readonly clock?: Clock;
+  /** Elapsed time that includes suspensions. Default: the system's uptime, or the monotonic time of a given `clock`. */
+  readonly uptimeMs?: () => number;
   readonly randomBytes?: (length: number) => Uint8Array;
   /** Source of randomness in [0, 1). */
   readonly random?: () => number;
@@ -111,6 +114,7 @@ export const createContext = (host: NodeHost, config: NodeConfig, dependencies: 
   const time: ClusterClock = new ClusterClock({
     nodeId,
     clock,
+    uptimeMs: dependencies.uptimeMs ?? (clock === systemClock ? () => 1000 * uptime() : undefined),
     maxSkewMs: config.maxClockSkewMs ?? MAX_CLOCK_SKEW_MS,
     members: () => parts.cluster?.members ?? [],
     calls: () => parts.cluster?.calls,

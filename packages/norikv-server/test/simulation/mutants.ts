@@ -185,7 +185,6 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
     'wrongClocks',
     'A node uses its own clock, whatever the others say (rule 8).',
     patch('core/time/cluster-clock', 'this.#trustsOwnClock = options.maxSkewMs === 0;', 'this.#trustsOwnClock = true;'),
-    patch('core/time/cluster-clock', 'this.#trustsOwnClock = false;', ''),
   ),
   mutant(
     'jump-used-before-next-round',

@@ -5,7 +5,7 @@
 import { REPLICATION_FACTOR } from '../../domain/cluster/groups.js';
 import { hostOf, isMainWorker, workerNumberOf } from '../../domain/cluster/hosts.js';
 import { asSentence } from '../../domain/punctuation.js';
-import { describeSkew } from '../time/clock-reporter.js';
+import { describeJump, describeSkew } from '../time/clock-reporter.js';
 import { backupConditions } from './backup-checks.js';
 import type { Condition } from './condition.js';
 import { connectionConditions } from './connection-checks.js';
@@ -286,6 +286,10 @@ const eventLoopBlocked: Check = ({ measures: { lateMs }, groupCount }) => {
 };
 
 const clockSkewed: Check = ({ clock }) => {
+  if (clock.state === 'jumped') {
+    const advice = 'If the clock is wrong, correct it before then, and do not restart the node meanwhile.';
+    return [{ code: 'CLOCKS_APART', subject: '', isCritical: false, message: describeJump(clock), advice }];
+  }
   if (clock.state !== 'skewed' && clock.state !== 'disputed') return NONE;
   const skew = `The clock of this node is ${describeSkew(clock.aheadMs)}`;
   return [

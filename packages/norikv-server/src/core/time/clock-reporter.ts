@@ -16,6 +16,10 @@ export const describeSkew = (aheadMs: number): string => {
   return `${amount} ${aheadMs > 0 ? 'ahead of' : 'behind'}`;
 };
 
+export const describeJump = ({ aheadMs, adoptsInMs }: Extract<ClockStatus, { state: 'jumped' }>): string =>
+  `The clock of this node has jumped, and is ${describeSkew(aheadMs)} the elapsed time. Keys expire by the elapsed ` +
+  `time, until the node adopts the clock in ${Math.ceil(adoptsInMs / 60_000)} min.`;
+
 /** Returns a function that exports each clock status as a metric and logs its changes. */
 export const clockReporter = (meter: Meter, logger: Logger): ((status: ClockStatus) => void) => {
   const help = "How far this node's clock is ahead of the majority's (negative: behind); 0 within max-clock-skew-ms.";
@@ -30,6 +34,7 @@ export const clockReporter = (meter: Meter, logger: Logger): ((status: ClockStat
       const other = status.state === 'skewed' ? "the majority's" : `that of node ${status.nodeId}`;
       const fields = { aheadMs: Math.round(status.aheadMs) };
       logger.warn(fields, `The clock of this node is ${describeSkew(status.aheadMs)} ${other}. Synchronize the clocks`);
-    } else logger.info({}, 'The clock of this node agrees with the other nodes again');
+    } else if (status.state === 'jumped') logger.warn({ aheadMs: Math.round(status.aheadMs) }, describeJump(status));
+    else logger.info({}, "The clock of this node agrees with the cluster's time again");
   };
 };

@@ -4,6 +4,7 @@ import type { ClockReading } from '../../domain/peer-calls/clock-reading.js';
 import type { ClusterTime } from '../../ports/cluster-time.js';
 import type { PeerCalls } from '../../ports/peer-calls.js';
 import { fallbackTime, majorityTime, type PeerClock } from './clock-vote.js';
+import { OwnClock } from './own-clock.js';
 import { readPeerClock } from './read-peer-clock.js';
 
 /** The interval between rounds while the clocks agree. */
@@ -20,12 +21,16 @@ export type ClockStatus =
   | { readonly state: 'agreed' | 'unconfirmed' }
   /** `aheadMs` is negative for a clock that is behind. */
   | { readonly state: 'skewed'; readonly aheadMs: number }
+  /** The clock of the only host has jumped. The node follows it if it still differs after `adoptsInMs`. */
+  | { readonly state: 'jumped'; readonly aheadMs: number; readonly adoptsInMs: number }
   /** It differs from the clock of `nodeId`, and too few nodes respond to decide which is right. */
   | { readonly state: 'disputed'; readonly aheadMs: number; readonly nodeId: MemberId };
 
 export interface ClusterClockOptions {
   readonly nodeId: MemberId;
   readonly clock: Clock;
+  /** Elapsed time that includes the suspensions of the machine. Default: the monotonic clock. */
+  readonly uptimeMs?: (() => number) | undefined;
   /** The largest tolerated difference from the majority's time. 0: the node trusts its own clock. */
   readonly maxSkewMs: number;
   /** All members, this node included. Empty while they are unknown. */
@@ -54,12 +59,14 @@ export interface ClusterClockOptions {
  * - The held time moves only by readings of one round, during which the local wall clock did not jump.
  * - The time is unconfirmed from a start or a jump until a round picks one. A jump cannot be told from a suspended
  *   machine, whose monotonic clock has paused, so the held time is only a lower bound meanwhile.
- * - A host has one vote, because its workers share a clock. The only host of a cluster trusts its wall clock.
+ * - A host has one vote, because its workers share a clock. The only host of a cluster asks {@link OwnClock}.
  */
 export class ClusterClock implements ClusterTime {
   readonly #options: ClusterClockOptions;
   readonly #clock: Clock;
-  #trustsOwnClock: boolean;
+  readonly #trustsOwnClock: boolean;
+  /** Set while this host is the only one. */
+  #own: OwnClock | undefined;
   /** The cluster's time minus the monotonic clock. Undefined until the first confirmation. */
   #heldMs: number | undefined;
   /** The wall clock minus the monotonic clock, at the last confirmation. */
@@ -83,7 +90,8 @@ export class ClusterClock implements ClusterTime {
     const heldMs = this.#clock.monotonic() + this.#heldMs;
     if (this.#isNear(wallMs, heldMs)) return wallMs;
     if (!this.isConfirmed()) void this.confirming();
-    return Math.floor(heldMs);
+    // The only host has just finished a round, which may have found a suspension.
+    return Math.floor(this.#clock.monotonic() + this.#heldMs);
   }
 
   isConfirmed(): boolean {
@@ -95,6 +103,10 @@ export class ClusterClock implements ClusterTime {
 
   confirming(): Promise<void> | undefined {
     if (this.#isClosed || this.isConfirmed()) return undefined;
+    if (this.#own !== undefined) {
+      void this.synchronize();
+      if (this.isConfirmed()) return undefined;
+    }
     if (this.#wait !== undefined) return this.#wait.done;
     let resolve!: () => void;
     const done = new Promise<void>((given) => {
@@ -121,8 +133,10 @@ export class ClusterClock implements ClusterTime {
     if (this.#trustsOwnClock) return { state: 'agreed' };
     const wallMs = this.#wallOffsetMs();
     const isConfirmed = this.isConfirmed();
-    if (isConfirmed && !this.#isNear(wallMs, this.#heldMs!))
-      return { state: 'skewed', aheadMs: wallMs - this.#heldMs! };
+    if (isConfirmed && !this.#isNear(wallMs, this.#heldMs!)) {
+      const aheadMs = wallMs - this.#heldMs!;
+      return this.#own ? { state: 'jumped', aheadMs, adoptsInMs: this.#own.adoptsInMs } : { state: 'skewed', aheadMs };
+    }
     const peer = this.#dispute;
     if (peer !== undefined) return { state: 'disputed', aheadMs: wallMs - peer.wallMs, nodeId: peer.nodeId };
     return { state: isConfirmed ? 'agreed' : 'unconfirmed' };
@@ -141,9 +155,9 @@ export class ClusterClock implements ClusterTime {
     if (!this.isConfirmed()) void this.synchronize();
   }
 
-  /** A node that was the only member stops trusting its own clock as soon as another one has joined. */
+  /** A node that was the only member compares its clock as soon as another one has joined. */
   onMembersChanged(): void {
-    if (this.#trustsOwnClock && countHosts(this.#options.members()) > 1) void this.synchronize();
+    if (this.#own !== undefined && countHosts(this.#options.members()) > 1) void this.synchronize();
   }
 
   close(): void {
@@ -153,7 +167,7 @@ export class ClusterClock implements ClusterTime {
   }
 
   async #compare(): Promise<void> {
-    const { maxSkewMs } = this.#options;
+    const { maxSkewMs, uptimeMs = () => this.#clock.monotonic() } = this.#options;
     const members = this.#options.members();
     const hosts = countHosts(members);
     const calls = this.#options.calls();
@@ -161,12 +175,11 @@ export class ClusterClock implements ClusterTime {
     if (calls !== undefined && !members.includes(this.#options.nodeId)) return;
     const beganMs = this.#wallOffsetMs();
     if (calls === undefined || hosts === 1) {
-      this.#trustsOwnClock = true;
-      this.#hold(beganMs, undefined);
+      this.#own ??= new OwnClock(this.#clock, uptimeMs, maxSkewMs);
+      this.#hold(this.#own.choose(beganMs, this.#heldMs), undefined);
       return;
     }
-    if (this.#trustsOwnClock) this.#hold(beganMs, undefined);
-    this.#trustsOwnClock = false;
+    this.#own = undefined;
     const majorityOf = (peers: readonly PeerClock[]): number | undefined =>
       majorityTime(beganMs, peers, hosts, maxSkewMs);
     const ownMain = mainWorkerOf(hostOf(this.#options.nodeId));

@@ -29,6 +29,7 @@ const clusterOf = (
         setTimer: (...given) => real.setTimer(...given),
         nextTurn: (fn) => real.nextTurn(fn),
       },
+      uptimeMs: () => 1000 * Math.floor(real.monotonic() / 1000),
       maxSkewMs,
       members: () => ids,
       calls: () => ({
@@ -211,13 +212,46 @@ test('peers of older releases vote through their reports, or else agree', async 
   expect([silent.states(), silent.errorMs()]).toEqual([['agreed'], 0]);
 });
 
-test('a single node, and one with the check disabled, follow their own clocks', async () => {
-  for (const { nodes, start, errorMs } of [clusterOf([0]), clusterOf([0, 0, 0], [], 0)]) {
-    await start();
-    nodes[0]!.skewMs = YEAR_MS;
-    expect([nodes[0]!.time.isConfirmed(), errorMs()]).toEqual([true, YEAR_MS]);
-  }
+test('a node with the check disabled follows its own clock', async () => {
+  const { nodes, start, errorMs } = clusterOf([0, 0, 0], [], 0);
+  await start();
+  nodes[0]!.skewMs = YEAR_MS;
+  expect([nodes[0]!.time.isConfirmed(), errorMs()]).toEqual([true, YEAR_MS]);
 });
+
+test.each([YEAR_MS, -YEAR_MS])(
+  'a single node adopts a jump by %d ms only once it has lasted (rule 8)',
+  async (jumpMs) => {
+    const { real, nodes, start, errorMs } = clusterOf([0]);
+    await start();
+    for (const skewMs of [jumpMs, 0, 2 * jumpMs, jumpMs]) {
+      nodes[0].skewMs = skewMs;
+      expect([nodes[0].time.confirming(), nodes[0].time.isConfirmed(), errorMs()]).toEqual([undefined, true, 0]);
+      await real.advanceAsync(9 * 60_000);
+      expect(errorMs()).toBe(0);
+      expect(nodes[0].time.status).toEqual(
+        skewMs ? { state: 'jumped', aheadMs: skewMs, adoptsInMs: 60_000 } : { state: 'agreed' },
+      );
+    }
+    await real.advanceAsync(61_000);
+    expect([nodes[0].time.status, errorMs()]).toEqual([{ state: 'agreed' }, YEAR_MS]);
+  },
+);
+
+test.each([0, YEAR_MS])(
+  'a single node counts a suspension at once, but no jump by %d ms beside it (rule 8)',
+  async (skewMs) => {
+    const { real, nodes, start, errorMs } = clusterOf([0]);
+    await start();
+    Object.assign(nodes[0], { skewMs, suspendedMs: 3_600_000 });
+    // No timer runs while the machine is suspended.
+    const monotonic = real.monotonic.bind(real);
+    real.monotonic = () => monotonic() + 3_600_000;
+    real.jumpWallTime(3_600_000);
+    expect(errorMs()).toBeLessThan(1000);
+    expect(nodes[0].time.status.state).toBe(skewMs === 0 ? 'agreed' : 'jumped');
+  },
+);
 
 test('a reading survives encoding, and arbitrary bytes give a reading or a RangeError', () => {
   const rng = new Rng(7);

@@ -39,6 +39,7 @@ const INTEGRATION = tests('integration', 'integration', 'per-core');
 const SIMULATIONS = tests('simulations', 'integration', 'background');
 const SDKS = tests('sdks', 'sdks', 'alone');
 const OLDEST_NODE = step('oldest-node', 'tests', 'sh scripts/oldest-node.sh');
+const NEWEST_NODE = step('newest-node', 'tests', 'sh scripts/newest-node.sh');
 
 /** @type {(tiers: string) => Step[]} */
 const clusters = (tiers) => [tests('alone', tiers), tests('side-by-side', tiers)];
@@ -75,6 +76,7 @@ export const SUITES = {
       ...clusters('e2e'),
       { ...SDKS, after: LANGUAGES.name },
       OLDEST_NODE,
+      NEWEST_NODE,
     ],
   },
   release: {
@@ -89,6 +91,7 @@ export const SUITES = {
       UNIT,
       INTEGRATION,
       OLDEST_NODE,
+      NEWEST_NODE,
       { ...tests('per-core', 'release'), after: LANGUAGES.name },
       background(tests('background', 'integration,release')),
       ...clusters('e2e,sdks,release'),

@@ -301,6 +301,7 @@ const listen = async (node: NodeContext, security: NodeSecurity | undefined): Pr
     ...node,
     link,
     node: service,
+    readiness: () => health.readiness(),
     watch: health.watcher,
     contention: async () => parts.txns?.contention.survey() ?? { keys: [], missing: [config.nodeId] },
     activity: (durationMs) =>

@@ -9,7 +9,7 @@ import { listenOnBoth } from '../adapters/net/listener.js';
 import type { TlsFrontEnd } from '../adapters/net/tls-front-end.js';
 import type { PortName } from '../adapters/net/tls-reporter.js';
 import type { WorkerLink } from '../adapters/process/worker-link.js';
-import { Readiness } from '../adapters/requests/readiness.js';
+import { Readiness, type ReadinessSource } from '../adapters/requests/readiness.js';
 import { ClientPort } from '../adapters/rpc/client-port.js';
 import { RequestMetrics } from '../adapters/telemetry/request-metrics.js';
 import { hashToken } from '../adapters/users/tokens.js';
@@ -38,6 +38,7 @@ export interface ListenerDependencies {
   readonly config: NodeConfig;
   /** Serves callers that route requests to leaders themselves. */
   readonly node: KvNode & { role(): NodeRole };
+  readonly readiness: ReadinessSource['status'];
   /** Serves all other callers, by forwarding. */
   readonly forwarder: KvOperations;
   readonly admission: Admission;
@@ -123,7 +124,12 @@ export class Listeners {
       logger,
       tracing,
       metrics: new RequestMetrics(meter, slow),
-      readiness: new Readiness(node, clock, this.#access, requiresTls ? deps.credentials : undefined),
+      readiness: new Readiness(
+        { status: deps.readiness },
+        clock,
+        this.#access,
+        requiresTls ? deps.credentials : undefined,
+      ),
       tls: deps.tls,
       connectionLimits: deps.connectionLimits,
       allowedHosts: [...config.allowedHosts, ...advertised],

@@ -226,14 +226,11 @@ export class NodeHealth {
   status(): NodeStatus {
     const { clock, config, monitor, version } = this.#deps;
     const { cluster, opened, router } = this.#deps.parts;
-    const reason = this.#whyNotReady();
-    const workers = this.#deps.workers();
     return {
       nodeId: config.nodeId,
       version,
       uptimeMs: Math.floor(clock.monotonic() - this.#startedMs),
-      ready: reason === undefined,
-      reasons: reason === undefined ? [] : [reason],
+      ...this.readiness(),
       problems: this.join.problem === undefined ? monitor.problems : [this.join.problem],
       votingShards: opened && cluster && shardBounds(cluster.groupOfShard, (group) => opened.log.health.votesIn(group)),
       unlinkedMembers: cluster?.links?.unlinked,
@@ -247,7 +244,16 @@ export class NodeHealth {
       log: opened?.log.stats() ?? { segments: 0, bytes: 0 },
       encryption: NOT_ENCRYPTED,
       ...this.#deps.subsystems.gather('status'),
-      ...(workers !== undefined && { worker: workerNumberOf(config.nodeId), workers }),
+    };
+  }
+
+  readiness(): Pick<NodeStatus, 'ready' | 'reasons' | 'worker' | 'workers'> {
+    const reason = this.#whyNotReady();
+    const workers = this.#deps.workers();
+    return {
+      ready: reason === undefined,
+      reasons: reason === undefined ? [] : [reason],
+      ...(workers !== undefined && { worker: workerNumberOf(this.#deps.config.nodeId), workers }),
     };
   }
 

@@ -4,6 +4,7 @@ import type { Account } from '../../core/admission/account.js';
 import { LIGHT } from '../../domain/memory-limits.js';
 import { NodeError } from '../../domain/node-error.js';
 import { pauseUntilAdmitted } from '../requests/admitted-body.js';
+import { BodyBuffer } from '../requests/body-buffer.js';
 
 /** The body exceeds the limit. */
 export class BodyTooLarge extends Error {
@@ -35,7 +36,7 @@ export const readBody = (
       reject(new BodyTooLarge(`${name} has ${announced} bytes: the limit is ${bytesMax}`));
       return;
     }
-    const chunks: Buffer[] = [];
+    const body = new BodyBuffer();
     let bytes = 0;
     const stop = () => {
       account.keepRequest(0);
@@ -52,7 +53,7 @@ export const readBody = (
       bytes += chunk.length;
       account.received(chunk.length);
       if (bytes <= bytesMax) {
-        chunks.push(chunk);
+        body.push(chunk, announced || bytesMax);
         // A body of unknown length may have any size.
         if (Number.isNaN(announced) && bytes > LIGHT.bytes && bytes - chunk.length <= LIGHT.bytes) admit(bytesMax);
         return;
@@ -63,8 +64,8 @@ export const readBody = (
     const done = () => {
       stop();
       account.keepRequest(bytes * expansion);
-      const body = Buffer.concat(chunks, bytes);
-      resolve(new Uint8Array(body.buffer, body.byteOffset, body.length));
+      const { buffer, byteOffset } = body.bytes;
+      resolve(new Uint8Array(buffer, byteOffset, bytes));
     };
     const gone = () => {
       stop();

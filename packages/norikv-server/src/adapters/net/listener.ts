@@ -15,6 +15,7 @@ import { type Connection, isTls } from './is-tls.js';
 import { RequestTracker } from './request-tracker.js';
 import type { TlsFrontEnd } from './tls-front-end.js';
 import type { PortName } from './tls-reporter.js';
+import { TurnLimiter } from './turn-limiter.js';
 
 const BACKLOG = 1024;
 const KEEP_ALIVE_TIMEOUT_MS = 75_000;
@@ -53,7 +54,8 @@ export interface PortCapacity {
 export class Listener {
   /** One socket per connection: the TCP socket, until a `TLSSocket` replaces it at the end of a handshake. */
   readonly sockets = new Set<Socket>();
-  readonly requests = new RequestTracker();
+  readonly turns: TurnLimiter;
+  readonly requests: RequestTracker;
   /** Replaced by `listen`, which learns the bound address. */
   hosts: HostPolicy;
   readonly #name: PortName;
@@ -70,6 +72,8 @@ export class Listener {
   #onEmpty: (() => void) | undefined;
 
   constructor(name: PortName, options: ListenerOptions, connections: Gauge, capacity: PortCapacity) {
+    this.turns = new TurnLimiter(options.clock);
+    this.requests = new RequestTracker(this.turns);
     this.#capacity = capacity;
     this.#name = name;
     this.#options = options;

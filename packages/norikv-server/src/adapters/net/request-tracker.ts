@@ -1,5 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
+import type { TurnLimiter } from './turn-limiter.js';
 
 /** Pipelined requests that may be queued on one connection. Beyond it the connection is closed. */
 const WAITING_MAX = 1000;
@@ -16,18 +17,26 @@ const WAITING_MAX = 1000;
 export class RequestTracker {
   /** Connections with a request in flight, and their queued requests. */
   readonly #busy = new Map<Socket, (() => void)[]>();
+  readonly #turns: TurnLimiter;
   #draining = false;
+
+  constructor(turns: TurnLimiter) {
+    this.#turns = turns;
+  }
 
   /** Calls `serve` once the earlier requests on the connection are complete, which is usually at once. */
   take(request: IncomingMessage, response: ServerResponse, serve: () => void): void {
     const { socket } = request;
     // The connection's final response has been sent.
     if (socket.writableEnded) return;
-    const start = () => {
-      if (this.#draining) response.shouldKeepAlive = false;
-      response.once('close', () => this.#next(socket));
-      serve();
-    };
+    const start = () =>
+      this.#turns.run(() => {
+        // The response of a closed connection would emit no `close` event.
+        if (socket.destroyed) return;
+        if (this.#draining) response.shouldKeepAlive = false;
+        response.once('close', () => this.#next(socket));
+        serve();
+      });
     const waiting = this.#busy.get(socket);
     if (waiting === undefined) {
       this.#busy.set(socket, []);

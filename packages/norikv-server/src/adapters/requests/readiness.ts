@@ -2,9 +2,14 @@ import type { Clock, TimerHandle } from 'nori-io';
 import type { Access } from '../../core/access/access.js';
 import { workerReasons } from '../../core/monitoring/host-status.js';
 import type { Credentials } from '../../ports/credentials.js';
-import type { KvNode } from '../../ports/kv.js';
+import type { NodeStatus } from '../../ports/kv.js';
 
 const POLL_INTERVAL_MS = 250;
+
+/** Pings and probes ask for the readiness, so it must be cheaper than the node's whole status. */
+export interface ReadinessSource {
+  status(): Pick<NodeStatus, 'ready' | 'reasons' | 'worker' | 'workers'>;
+}
 
 /** `reasons` is empty if the node is ready. */
 export interface Verdict {
@@ -17,7 +22,7 @@ export interface Verdict {
  * It is shared by the transports, and polls the node only while there are watchers.
  */
 export class Readiness {
-  readonly #node: Pick<KvNode, 'status'>;
+  readonly #node: ReadinessSource;
   readonly #clock: Clock;
   readonly #access: Pick<Access, 'unreadyReason'> | undefined;
   readonly #credentials: Pick<Credentials, 'expiresMs'> | undefined;
@@ -28,7 +33,7 @@ export class Readiness {
 
   /** @param credentials only if clients cannot connect without TLS */
   constructor(
-    node: Pick<KvNode, 'status'>,
+    node: ReadinessSource,
     clock: Clock,
     access?: Pick<Access, 'unreadyReason'>,
     credentials?: Pick<Credentials, 'expiresMs'>,

@@ -39,6 +39,7 @@ import { asksForFrames, PipelineUpgrades } from './pipeline-upgrades.js';
 import { PIPELINE_PATH, Pipelines } from './pipelines.js';
 import { type HttpVersion, sniffProtocol } from './protocol-sniffer.js';
 import { accountKindOf, createRpcHandler, end, hasSingleRequest, type RpcHandler } from './rpc-handler.js';
+import { isGone } from './send-response.js';
 import { type StreamWindow, StreamWindows, WINDOW_BYTES_MAX, WINDOW_BYTES_MIN } from './stream-windows.js';
 import { UNARY_METHODS } from './unary-methods.js';
 import { failCall, UnaryDeadlines, UnaryStream } from './unary-stream.js';
@@ -131,8 +132,9 @@ interface Session extends Http2Connection {
  * for the token in the call's headers, before it reads a message.
  *
  * No client can hold resources indefinitely: connections and streams are limited, `Admission` bounds their buffers,
- * and a periodic sweep closes silent connections and stalled requests. A drain sends GOAWAY, ends the watches,
- * completes the other requests in flight, and destroys what remains after the timeout.
+ * `TurnLimiter` spreads a burst of requests for Connect over several iterations, and a periodic sweep closes silent
+ * connections and stalled requests. A drain sends GOAWAY, ends the watches, completes the other requests in flight,
+ * and destroys what remains after the timeout.
  */
 export class ClientPort implements Transport {
   readonly #options: ClientPortOptions;
@@ -202,6 +204,7 @@ export class ClientPort implements Transport {
     });
     this.#handler = createRpcHandler({
       gate: this.#gate,
+      turns: this.#listener.turns,
       clock,
       metrics,
       tracing,
@@ -300,7 +303,8 @@ export class ClientPort implements Transport {
       });
     });
     server.on('upgrade', (request, duplex, following) => {
-      const socket = duplex as net.Socket;
+      // While a body is incomplete, Node.js 26 passes a wrapper of the socket, which emits errors of its own.
+      const socket = duplex.on('error', ignore) as net.Socket;
       this.#listener.requests.handOver(socket, () => {
         if (!asksForFrames(request)) serveWithoutOffer(server, request, socket, following);
         else if (!socket.destroyed && this.#upgrades.accept(request, socket, following)) this.#streaming.add(socket);
@@ -442,10 +446,16 @@ export class ClientPort implements Transport {
     }
     const serve = (): void => {
       if (headers.expect === '100-continue') stream.additionalHeaders({ ':status': 100 });
+      // Created before the wait, or the request would miss the end of an empty body.
       const request = new http2.Http2ServerRequest(stream, headers, {}, rawHeaders);
       const response = new http2.Http2ServerResponse(stream);
       const host = headers[':authority'] ?? headers.host;
-      if (!this.#refuse(host, headers.origin, response)) this.#handler(request, response, account, overload);
+      const start = (): void => {
+        if (isGone(stream)) stream.destroy();
+        else if (!this.#refuse(host, headers.origin, response)) this.#handler(request, response, account, overload);
+      };
+      stream.on('close', () => this.#listener.turns.cancel(start));
+      this.#listener.turns.run(start);
     };
     if (path === HEALTH_CHECK_PATH && isUncompressedGrpcCall(headers)) {
       // A health check is never refused, but its token admits the connection.

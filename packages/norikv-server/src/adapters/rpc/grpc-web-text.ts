@@ -12,7 +12,8 @@ async function* decode(body: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Arr
     const text = rest + Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length).toString('latin1');
     const whole = text.length - (text.length % 4);
     rest = text.slice(whole);
-    for (const [piece] of text.slice(0, whole).matchAll(/[^=]+=*/g)) yield new Uint8Array(Buffer.from(piece, 'base64'));
+    const pieces = text.slice(0, whole).match(/[^=]+=*/g) ?? [];
+    yield new Uint8Array(Buffer.concat(pieces.map((piece) => Buffer.from(piece, 'base64'))));
   }
 }
 

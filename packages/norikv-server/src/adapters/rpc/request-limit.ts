@@ -5,6 +5,8 @@ import { compressionGzip } from '@connectrpc/connect-node';
 import { LIMITS, MESSAGE_PREFIX_BYTES } from 'norikv-protocol';
 import type { Account } from '../../core/admission/account.js';
 import { LIGHT } from '../../domain/memory-limits.js';
+import type { TurnLimiter } from '../net/turn-limiter.js';
+import { BodyBuffer } from '../requests/body-buffer.js';
 import { connectError, toConnectError } from './error-details.js';
 
 /** The message for an oversized request. `bytes` is "more" if counting stopped at the limit. */
@@ -63,15 +65,21 @@ const fromCaller = (body: AsyncIterable<Uint8Array>, account: Account): AsyncIte
 /**
  * Wraps the body so that it throws `INVALID_ARGUMENT`, with the size and limit, at an oversized message. The underlying
  * stream is left open, because ending it would close the connection before the response is sent.
+ *
+ * Connect gets each message in one piece, because it takes quadratic time to assemble one from many.
  */
-export const limitRequestBody = (request: UniversalServerRequest, account: Account): UniversalServerRequest['body'] => {
+export const limitRequestBody = (
+  request: UniversalServerRequest,
+  account: Account,
+  turns: TurnLimiter,
+): UniversalServerRequest['body'] => {
   const { body, header } = request;
   if (typeof body !== 'object' || body === null || !(Symbol.asyncIterator in body)) return body;
   const source = fromCaller(body as AsyncIterable<Uint8Array>, account);
   const type = header.get('content-type') ?? '';
-  if (ENVELOPED.test(type)) return limitEnvelopes(source, account);
+  if (ENVELOPED.test(type)) return limitEnvelopes(source, account, turns);
   const announced = Number(header.get('content-length') ?? 0);
-  return limitWhole(source, announced, (header.get('content-encoding') ?? 'identity') !== 'identity', account);
+  return limitWhole(source, announced, (header.get('content-encoding') ?? 'identity') !== 'identity', account, turns);
 };
 
 /** A compressed message may grow about this much. */
@@ -91,9 +99,11 @@ async function* limitWhole(
   announced: number,
   isCompressed: boolean,
   account: Account,
+  turns: TurnLimiter,
 ): AsyncGenerator<Uint8Array> {
   if (announced > LIMITS.requestBytesMax) throw refuse(source, announced);
   if (announced > 0) await admit(source, account, roomOf(announced, isCompressed));
+  const body = new BodyBuffer();
   let bytes = 0;
   for (let next = await source.next(); next.done !== true; next = await source.next()) {
     bytes += next.value.length;
@@ -101,43 +111,44 @@ async function* limitWhole(
     // A body of unknown length may have any size.
     const isLarge = roomOf(bytes, isCompressed) > LIGHT.bytes;
     if (isLarge && !account.isReceiving) await admit(source, account, LIMITS.requestBytesMax);
-    yield next.value;
+    body.push(next.value, announced || LIMITS.requestBytesMax);
   }
   account.keepRequest(roomOf(bytes, isCompressed));
+  await turns.beforeDecoding(bytes);
+  yield body.bytes;
 }
 
-async function* limitEnvelopes(source: AsyncIterator<Uint8Array>, account: Account): AsyncGenerator<Uint8Array> {
-  let isCompressed = false;
-  let prefixBytes = 0;
-  let length = 0;
-  let missing = 0;
+async function* limitEnvelopes(
+  source: AsyncIterator<Uint8Array>,
+  account: Account,
+  turns: TurnLimiter,
+): AsyncGenerator<Uint8Array> {
+  let message = new BodyBuffer();
+  /** The size of the message with its prefix, or of the prefix until that has arrived. */
+  let expected = MESSAGE_PREFIX_BYTES;
   for (let next = await source.next(); next.done !== true; next = await source.next()) {
-    const chunk = next.value;
-    let passed = 0;
-    for (let at = 0; at < chunk.length; ) {
-      if (missing > 0) {
-        const taken = Math.min(missing, chunk.length - at);
-        missing -= taken;
-        at += taken;
-        if (missing > 0) continue;
-        // The service takes this message over before the next one asks for room.
-        account.isReceiving = false;
-        yield chunk.subarray(passed, at);
-        passed = at;
-        continue;
+    for (let rest = next.value; rest.length > 0; ) {
+      const missing = expected - message.length;
+      message.push(rest.subarray(0, missing), expected);
+      rest = rest.subarray(missing);
+      if (message.length === MESSAGE_PREFIX_BYTES) {
+        // Byte 0 of the prefix is flags, the others the length, big-endian.
+        const prefix = Buffer.from(message.bytes);
+        const length = prefix.readUInt32BE(1);
+        if (length > LIMITS.requestBytesMax) throw refuse(source, length);
+        if (length > 0) await admit(source, account, roomOf(length, (prefix[0]! & 1) === 1));
+        expected += length;
       }
-      // Byte 0 of the prefix is flags, the others the length, big-endian.
-      if (prefixBytes > 0) length = length * 256 + chunk[at]!;
-      else isCompressed = (chunk[at]! & 1) === 1;
-      at++;
-      if (++prefixBytes < MESSAGE_PREFIX_BYTES) continue;
-      if (length > LIMITS.requestBytesMax) throw refuse(source, length);
-      if (length > 0) await admit(source, account, roomOf(length, isCompressed));
-      missing = length;
-      prefixBytes = length = 0;
+      if (message.length < expected) continue;
+      // The service takes this message over before the next one asks for room.
+      account.isReceiving = false;
+      await turns.beforeDecoding(expected);
+      yield message.bytes;
+      message = new BodyBuffer();
+      expected = MESSAGE_PREFIX_BYTES;
     }
-    if (passed < chunk.length) yield chunk.subarray(passed);
   }
+  if (message.length > 0) yield message.bytes;
 }
 
 /** gzip, with the same error for an oversized request as without compression. */

@@ -43,6 +43,7 @@ import type { Tracing } from '../../ports/trace.js';
 import { backupHandlers } from '../backup/messages.js';
 import type { Connection } from '../net/is-tls.js';
 import { splitTarget } from '../net/request-target.js';
+import type { TurnLimiter } from '../net/turn-limiter.js';
 import { bearerToken } from '../requests/bearer-token.js';
 import type { Gate } from '../requests/gate.js';
 import type { Readiness } from '../requests/readiness.js';
@@ -67,6 +68,7 @@ import { inSlices, WATCH_PATH } from './watch-stream.js';
 
 export interface RpcContext {
   readonly gate: Gate;
+  readonly turns: TurnLimiter;
   readonly clock: Clock;
   readonly metrics: RequestMetrics;
   readonly tracing?: Tracing | undefined;
@@ -106,6 +108,9 @@ const STREAMED_PATHS = new Set(
       .map(({ name }) => `/${typeName}/${name}`),
   ),
 );
+
+/** For the services that need no token. Their requests hold only a name. */
+const PUBLIC_LIMIT = { readMaxBytes: 16 * 1024 };
 
 const BATCH_PATH = `/${Kv.typeName}/Batch`;
 
@@ -217,17 +222,30 @@ const addServices = (router: ConnectRouter, context: RpcContext): void => {
   );
   addGuarded(Users, ({ users }) => usersService(users));
   addGuarded(Backup, ({ backup }) => backupHandlers(backup));
-  router.service(Health, healthService(readiness, quorum, names(DEPENDENT), names(INDEPENDENT), drainSignal));
+  router.service(
+    Health,
+    healthService(readiness, quorum, names(DEPENDENT), names(INDEPENDENT), drainSignal),
+    PUBLIC_LIMIT,
+  );
   const reflection = reflectionService(SERVICES, ALIASES);
-  router.service(ServerReflection, reflection);
-  router.service(ServerReflectionV1Alpha, reflection as unknown as ServiceImpl<typeof ServerReflectionV1Alpha>);
+  router.service(ServerReflection, reflection, PUBLIC_LIMIT);
+  router.service(
+    ServerReflectionV1Alpha,
+    reflection as unknown as ServiceImpl<typeof ServerReflectionV1Alpha>,
+    PUBLIC_LIMIT,
+  );
 };
 
 /** Builds the handler of the client port. */
 export const createRpcHandler = (context: RpcContext): RpcHandler => {
   const { gate, logger } = context;
+  const decompress: typeof gzip.decompress = async (...args) => {
+    const message = await gzip.decompress(...args);
+    await context.turns.beforeDecoding(message.length);
+    return message;
+  };
   const router = createConnectRouter({
-    acceptCompression: [gzip],
+    acceptCompression: [{ ...gzip, decompress }],
     readMaxBytes: LIMITS.requestBytesMax,
     // The services enforce the limit themselves. The same response is larger in JSON.
     writeMaxBytes: 2 * LIMITS.responseBytesMax,
@@ -280,7 +298,7 @@ export const createRpcHandler = (context: RpcContext): RpcHandler => {
       body = refusedBody(verdict);
       request.resume();
     } else {
-      body = limitRequestBody(universal, account);
+      body = limitRequestBody(universal, account, context.turns);
       const timeoutMs = hasSingleRequest(handler.requestPath) ? callTimeoutMs(universal.header) : undefined;
       if (timeoutMs !== undefined) body = withinTimeout(body as AsyncIterable<Uint8Array>, timeoutMs, context.clock);
       if (verdict !== undefined && handler.method.methodKind !== 'unary') signal = untilRevoked(signal, verdict);

@@ -131,7 +131,9 @@ export class SocketCarrier extends Http1Link implements PipelineCarrier {
   }
 
   #sendOwed(): void {
-    if (this.#owesPong) this.#owesPong = !this.#send(this.#deps.isReady() ? PONG_READY : PONG_UNREADY);
+    // One pong answers all pings that arrive while another is unsent, and those need no check of the readiness.
+    if (this.#owesPong && !this.#unsent.has(CONTROL.pong))
+      this.#owesPong = !this.#send(this.#deps.isReady() ? PONG_READY : PONG_UNREADY);
     const { bytes } = this.#window;
     const creditBytes = Math.max(0, this.#creditBytes);
     if (2 * creditBytes < bytes && this.#send(creditMessage(bytes - creditBytes))) this.#creditBytes = bytes;

@@ -19,7 +19,7 @@ import {
   UPGRADE_OFFER_HEADER,
   UPGRADE_PROTOCOL,
 } from 'norikv-protocol';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { permissions } from '../support/access.js';
 import { busyBudgets, fill, testAdmission } from '../support/admission.js';
 import { PipelineClient, utf8 } from '../support/pipeline-client.js';
@@ -254,4 +254,23 @@ test('no corruption of an upgrade stops the node or leaves anything held', async
   const client = connect(server, valid);
   await until(() => client.trailers !== undefined);
   expect([client.ids.sort(), client.trailers['grpc-status']]).toEqual([[1, 2], '0']);
+});
+
+test('a burst of pings checks the readiness once per pong', async () => {
+  const server = await start();
+  const client = await responded(server);
+  const verdict = vi.spyOn(server.readiness, 'verdict');
+  client.socket.write(Buffer.concat([...new Array(13_000).fill(PING), framed(get(7))]));
+  await until(() => client.ids.includes(7));
+  expect(verdict.mock.calls.length).toBeLessThanOrEqual(client.pongs.length + 2);
+});
+
+test('a reset after the refusal of a request with an incomplete body ends only that connection', async () => {
+  const server = await start();
+  const socket = net.connect({ port: server.port, host: '127.0.0.1', allowHalfOpen: true }).on('error', () => {});
+  socket.write(`${head({ 'content-length': '50' }, 'POST /norikv.v1.Kv/Pipeline')}hello`);
+  expect(String(await once(socket, 'data'))).toMatch(/^HTTP\/1\.1 400/);
+  socket.resetAndDestroy();
+  await until(() => server.meter.value('rpc_connections') === 0);
+  expect((await responded(server)).status).toBe(101);
 });

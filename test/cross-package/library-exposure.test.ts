@@ -8,7 +8,7 @@ import { Lsm } from 'nori-lsm';
 import { RaftNode } from 'nori-raft/node';
 import { writeTable } from 'nori-sstable';
 import { Swim } from 'nori-swim';
-import { freePort } from 'nori-testkit';
+import { freePort, until } from 'nori-testkit';
 import { Wal } from 'nori-wal';
 import { expect, onTestFinished, test } from 'vitest';
 import { mayUse } from '../../packages/nori-raft/src/tcp/exposure.js';
@@ -63,9 +63,16 @@ test('RaftNode needs TLS or insecure to listen or dial beyond loopback', async (
   await expect(RaftNode.open({ ...options, listen: other })).rejects.toThrow(REFUSAL);
   await expect(RaftNode.open({ ...options, peers: { ...peers, b: other } })).rejects.toThrow(REFUSAL);
   expect(await options.fs.readdir('/')).toEqual([]);
-  const node = (await RaftNode.open(options)).on('warning', () => {});
+  const warnings = [];
+  const node = (await RaftNode.open({ ...options, electionTimeoutMs: 50 })).on('warning', (text) =>
+    warnings.push(text),
+  );
   onTestFinished(() => node.close());
   await expect(node.addMember('b', other)).rejects.toThrow(REFUSAL);
+  const insecure = { id: 'b', dir: '/b', peers: { ...peers, b: other }, insecure: true };
+  const announcing = (await RaftNode.open({ ...options, ...insecure })).on('warning', () => {});
+  onTestFinished(() => announcing.close());
+  await until(() => warnings.some((text) => text.includes(`does not dial b at ${other}`)));
 });
 
 test.each(REMOTE)('Swim needs required keys or insecure for %s', (address) => {

@@ -46,7 +46,7 @@ const damagedKeys = (store: KeyedStore): string[] =>
   KEYS.filter((key) => damagedRanges(store).some((range) => contains(range, utf8(key))));
 
 const keysIn = (db: Lsm, prefix: string, reverse = false): unknown[] =>
-  Array.from(db.scanSync({ prefix, reverse }), ([key]) => text(key));
+  Array.from(db.scanSync({ ...(prefix && { prefix }), reverse }), ([key]) => text(key));
 
 const gone = (fs: FileSystem, path: string): Promise<void> =>
   vi.waitFor(async () => expect(await fs.stat(path)).toBeUndefined(), { timeout: 20_000 });
@@ -235,7 +235,7 @@ test('each keyspace reports its own keys, and the table goes when all have delet
   const path = `${DIR}/${(await namesOf(fs, /\.sst$/))[0]}`;
   flipBit(fs, path, 0);
   await db.scrub();
-  expect(damagedRanges(db)).toEqual([{ gte: utf8('z'), lt: undefined }]);
+  expect(damagedRanges(db)).toEqual([{ gte: utf8('z') }]);
   expect(damagedRanges(other)).toEqual([{ gte: utf8(''), lt: utf8('b\0') }]);
   for (const store of [db, other]) await store.deleteRange(damagedRanges(store)[0]!);
   await gone(fs, path);

@@ -81,8 +81,8 @@ export interface VerifyReport {
 /** Keys that may be unreadable. It can be passed to `deleteRange`, or to `ingest` as `replace`. */
 export interface DamagedRange {
   readonly gte: Uint8Array;
-  /** Undefined: to the end of the keyspace. */
-  readonly lt: Uint8Array | undefined;
+  /** Absent: to the end of the keyspace. */
+  readonly lt?: Uint8Array;
 }
 
 /** An element of {@link Lsm.damage}. */

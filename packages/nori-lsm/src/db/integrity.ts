@@ -19,7 +19,7 @@ export const damageIn = (report: readonly StoredDamage[], keys: KeyCodec): Damag
     // An index separator can be shorter than the keyspace's prefix, or than the escape sequence of the byte 0xff.
     if (keys.id === 0 && upper.length === 1) return { gte, lt: upper.slice() };
     const lt = keys.toKey(upper, upper.length);
-    return { gte, lt: compareKeys(keys.toBound(lt), upper) === 0 ? lt : undefined };
+    return compareKeys(keys.toBound(lt), upper) === 0 ? { gte, lt } : { gte };
   };
   return report.flatMap(({ file, error, ranges: stored }) => {
     const own = stored.map((range) => intersect(range, keyspace));

@@ -78,7 +78,8 @@ export class GuardedCluster {
     const host = this.hosts[n];
     const process = { name: `n${n}`, hasEnded: false, run: (fn: () => void) => void (process.hasEnded || fn()) };
     host.process = process;
-    const common = { nodeId, clusterId: 'c', clock: this.clock, random: () => this.rng.next() };
+    const ofNode = { nodeId, clock: this.clock, random: () => this.rng.next() };
+    const common = { ...ofNode, clusterId: 'c' };
     const storage = await build.WalStorage.open({ ...common, dir: '/raft', fs: host.fs, segmentBytesMax: 65_536 });
     const { incarnation } = storage;
     const transport = new build.TcpTransport({
@@ -91,7 +92,7 @@ export class GuardedCluster {
     host.transport = transport;
     transport.setPeers(new Map(knows.map((each) => [`n${each}`, `n${each}:1`])));
     const onEvent = options.isDeaf ? undefined : (event: RaftEvent) => host.events.push(event);
-    host.raft = await build.MultiRaft.open({ ...common, storage, transport, onEvent });
+    host.raft = await build.MultiRaft.open({ ...ofNode, storage, transport, onEvent });
     const bootstrap = voters.length > 0;
     const config = { voters, votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
     // Until a machine has flushed or installed a snapshot, its mark comes from the program's list.

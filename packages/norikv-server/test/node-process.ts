@@ -24,7 +24,7 @@ export const environment = (extra: Variables = {}): NodeJS.ProcessEnv => ({
 });
 
 /** Lets a test override the flags of its fixture. The command itself refuses a repeated flag. */
-const lastOfEach = (args: readonly string[]): string[] => {
+export const lastOfEach = (args: readonly string[]): string[] => {
   const flags = new Map<string, string[]>();
   let words: string[] = [];
   for (const arg of args) {

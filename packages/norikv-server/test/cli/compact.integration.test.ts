@@ -35,7 +35,7 @@ const start = async () => {
   node = await startNode({ ...config, replicationGroups: 2 }, { logger, executor: inlineExecutor(nodeFileSystem) });
 };
 
-const compact = (...args: string[]) => norikv(['compact', '--endpoints', endpoint, ...args]);
+const compact = (...args: string[]) => norikv(['compact', ...args], { env: { NORIKV_ENDPOINTS: endpoint } });
 const untilLogged = (text: string) => expect.poll(() => logs.join('\n'), PATIENT).toContain(text);
 
 /** A compaction now waits for the returned snapshot. */

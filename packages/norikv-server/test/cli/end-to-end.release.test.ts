@@ -8,12 +8,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { NoriClient } from 'norikv-client';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { ENTRY, NodeProcess } from '../node-process.js';
+import { ENTRY, lastOfEach, NodeProcess } from '../node-process.js';
 import { norikv, norikvCutOff, withDirectory } from './norikv.js';
 
 const startFailure = async (dataDir: string, flags: readonly string[] = []) => {
-  const ports = flags.includes('--rpc-addr') ? [] : ['--rpc-addr', '127.0.0.1:0'];
-  return norikv(['start', '--data-dir', dataDir, '--http-addr', '127.0.0.1:0', ...ports, ...flags]);
+  const ports = ['--rpc-addr', '127.0.0.1:0', '--http-addr', '127.0.0.1:0'];
+  return norikv(['start', ...lastOfEach(['--data-dir', dataDir, ...ports, ...flags])]);
 };
 
 describe('commands', () => {
@@ -188,10 +188,10 @@ describe('commands', () => {
     expect(await countKeys('only:')).toBe(0);
   });
 
-  const TARGETS = 'bench --targets --scale 0.01 --threads 2 --keys 60 --duration-s 0.4 --warmup-s 0'.split(' ');
+  const TARGETS = 'bench --targets --scale 0.01 --threads 2 --duration-s 0.4 --warmup-s 0'.split(' ');
 
   test('bench --targets offers each rate from several threads', async () => {
-    const { code, text } = await run(...TARGETS, '--key-prefix', 'targets:', '--clean', '-o', 'json');
+    const { code, text } = await run(...TARGETS, '--keys', '60', '--key-prefix', 'targets:', '--clean', '-o', 'json');
     const { nodes, targets } = JSON.parse(text);
     expect(nodes).toBe(1);
     expect(targets.map(({ offeredPerS }) => offeredPerS)).toEqual([500, 1000, 2000, 10]);

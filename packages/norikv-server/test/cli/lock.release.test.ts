@@ -38,7 +38,11 @@ afterAll(async () => {
   await node.stop('the test has ended');
 });
 
-const lockArgs = (args: readonly string[]): string[] => ['--endpoints', node.rpcAddress, 'lock', ...args];
+const lockArgs = (args: readonly string[]): string[] => [
+  ...(args.includes('--endpoints') ? [] : ['--endpoints', node.rpcAddress]),
+  'lock',
+  ...args,
+];
 const run = (...args: string[]) => norikv(lockArgs(args));
 
 /** Starts a program as the leader of a process group. */

@@ -172,7 +172,9 @@ test.skipIf(lacksSeaweedFs())('encrypted nodes with workers restore 24 groups as
   await cluster.plan(backups, ['--at', 'b1', '--replication-groups', '72']);
   await cluster.restore(backups, cluster.ids, undefined, key);
   expect(statSync(join(cluster.dir, 'db1/worker-1/store-0/meta')).mode & 0o077).toBe(0);
-  const again = [...cluster.restoreArgs(backups, 'db3'), ...key, '--data-dir', join(cluster.dir, 'again')];
+  const again = [...cluster.restoreArgs(backups, 'db3'), ...key].map((arg) =>
+    arg === join(cluster.dir, 'db3') ? join(cluster.dir, 'again') : arg,
+  );
   expect((await norikv(again, { env })).stderr).toContain('already been restored');
   await cluster.start(...cluster.ids);
   expect(await cluster.check()).toBe(0);

@@ -5,15 +5,15 @@ import { join } from 'node:path';
 import { systemClock as clock } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
 import { Lsm } from 'nori-lsm';
-import { RaftNode } from 'nori-raft/node';
-import { writeTable } from 'nori-sstable';
-import { Swim } from 'nori-swim';
 import { freePort, until } from 'nori-testkit';
-import { Wal } from 'nori-wal';
 import { expect, onTestFinished, test } from 'vitest';
+import { RaftNode } from '../../packages/nori-raft/src/node.js';
 import { mayUse } from '../../packages/nori-raft/src/tcp/exposure.js';
 import { TcpTransport } from '../../packages/nori-raft/src/tcp-transport.js';
+import { writeTable } from '../../packages/nori-sstable/src/index.js';
+import { Swim } from '../../packages/nori-swim/src/index.js';
 import { resolveOptions } from '../../packages/nori-swim/src/node/options.js';
+import { Wal } from '../../packages/nori-wal/src/index.js';
 
 const machine = { apply() {}, snapshot: () => [], restore() {} };
 /** Only for options that are checked without a socket. */

@@ -35,9 +35,9 @@ class Service {
     services.push(this);
   }
 
-  start(peers: readonly Service[]): Promise<void> {
+  start(peers: readonly Service[], more = {}): Promise<void> {
     const PEERS = peers.map(({ id, address }) => `${id}=${address}`).join();
-    const variables = { ...env, ID: this.id, PEERS, PORT: '0', ELECTION_TIMEOUT_MS: '300' };
+    const variables = { ...env, ID: this.id, PEERS, PORT: '0', ELECTION_TIMEOUT_MS: '300', ...more };
     const child = spawn('node', ['server.js'], { cwd: this.#cwd, env: variables });
     this.#child = child;
     this.output = '';
@@ -172,7 +172,7 @@ sqliteTest.concurrent(
     CREATE TABLE counters (name TEXT PRIMARY KEY CHECK (name <> ''), value INTEGER) STRICT;
     INSERT INTO counters VALUES ('a', 7)`);
     db.close();
-    await Promise.all(all.map((each) => each.start(all)));
+    await Promise.all(all.map((each) => each.start(all, { BOOTSTRAP_FROM: 'm3' })));
     for (const each of all) expect(await each.ask('GET', '/counters')).toBe('200 [{"name":"a","value":7}]');
   },
 );

@@ -59,19 +59,22 @@ export interface RunningNode {
   stop(reason: string): Promise<void>;
 }
 
-const DEPENDENCY_NAMES: ReadonlySet<string> = new Set<keyof NodeDependencies>([
-  'logger',
-  'fs',
-  'encryptionKeys',
-  'clock',
-  'randomBytes',
-  'random',
-  'executor',
-  'tableReads',
-  'telemetry',
-  'signal',
-  'onProgress',
-]);
+const DEPENDENCY_NAMES: ReadonlySet<string> = new Set(
+  Object.keys({
+    logger: true,
+    fs: true,
+    encryptionKeys: true,
+    clock: true,
+    uptimeMs: true,
+    randomBytes: true,
+    random: true,
+    executor: true,
+    tableReads: true,
+    telemetry: true,
+    signal: true,
+    onProgress: true,
+  } satisfies Record<keyof NodeDependencies, true>),
+);
 
 /**
  * Starts a node and resolves when it serves. A node that bootstraps a cluster waits for the other initial members.

@@ -100,8 +100,8 @@ test('undo refuses slips, other clusters and a period before the archive (rule 2
   const undo = 'undo --yes --from b --prefix=t: --since b1 --until b2';
   expect(await run(undo.replace('=t:', '='), 2)).toContain('use --all');
   expect(await run(undo.replace(' --until b2', ''), 2)).toContain('give --until or --client');
-  expect(await run(`${undo} --since b2 --until b1`, 2)).toContain('is after --until');
-  expect(await run(`${undo} --since 1h`, 1)).toMatch(/ARCHIVE_GAP: .*use --since 2/);
+  expect(await run(undo.replace('b1 --until b2', 'b2 --until b1'), 2)).toContain('is after --until');
+  expect(await run(undo.replace('b1', '1h'), 1)).toMatch(/ARCHIVE_GAP: .*use --since 2/);
   expect(await run(`${undo} --endpoints ${other.env.NORIKV_ENDPOINTS}`, 1)).toContain('REPOSITORY_FOREIGN');
   expect(await run(undo.replace('t:', 't:*'))).toContain('no wildcards');
   expect(await run('get t:0')).toBe('bad\n');
@@ -202,7 +202,7 @@ test('an undo fails if another has torn a transaction since its plan (rule 26)',
   // Its list of keys exceeds the buffers of the pipe, so it waits until that is read.
   await Promise.all(Array.from({ length: 600 }, (_, at) => db.put(`t:${'x'.repeat(1000)}${at}`, '')));
   await run('backup b');
-  const waiting = launch([...undo, '--until', 'b3', '--verbose'], env, cwd);
+  const waiting = launch([...undo.slice(0, -1), 'b3', '--verbose'], env, cwd);
   await once(waiting.stdout, 'readable');
   const killed = launch(undo, env, cwd);
   const closed = once(killed, 'close');

@@ -12,6 +12,7 @@ import { text } from './support.js';
 const golden = (name: string): string => fileURLToPath(new URL(`./golden/${name}`, import.meta.url));
 const GOLDEN = {
   'v1-own-log': writeOwnLog,
+  'v1-log-end': writeOwnLog,
   'v1-marks': writeMarks,
   'v1-compressed': writeCompressed,
   'v1-keyspaces': writeKeyspaces,
@@ -42,6 +43,15 @@ test('reads a version 1 database with a WAL', async () => {
   expect(text(db.getSync('tail'))).toBe('only in the log');
   expect(db.getEntry(new TextEncoder().encode('expiring'))?.expiresAtMs).toBe(FAR_MS);
   expect((await db.verify()).problems).toEqual([]);
+  await db.close();
+});
+
+test('reads a database whose manifest has the end of its log, and refuses it without that log', async () => {
+  const dir = join(work, 'v1-log-end');
+  await cp(dir, `${dir}-cut`, { recursive: true, filter: (path) => !path.endsWith('wal') });
+  await expect(Lsm.open({ dir: `${dir}-cut` })).rejects.toMatchObject({ code: 'LSM_CORRUPT_LOG' });
+  const db = await Lsm.open({ dir, createIfMissing: false });
+  expect(text(db.getSync('tail'))).toBe('only in the log');
   await db.close();
 });
 

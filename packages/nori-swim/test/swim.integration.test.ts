@@ -1,7 +1,7 @@
 // The public API of `Swim` on real sockets, including bad input.
 
 import { randomBytes } from 'node:crypto';
-import { createSocket } from 'node:dgram';
+import { createSocket, Socket } from 'node:dgram';
 import { mkdtemp, readFile, rm, truncate, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { RecordingMeter } from 'nori-observe';
 import { type KeyMismatch, type MembershipEvent, PacketCodec, Swim, SwimJoinError, type SwimOptions } from 'nori-swim';
 import { freePort, sleep, until } from 'nori-testkit';
-import { afterEach, describe, expect, test } from 'vitest';
+import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { WAIT } from './helpers/processes.js';
 
 /** A listener was opened there and closed again. */
@@ -594,4 +594,16 @@ test('a closed node rejects all calls, releases its port, and can be closed agai
   expect(() => b.broadcast(new Uint8Array(1))).toThrow(expect.objectContaining({ code: 'SWIM_CLOSED' }));
   expect(() => b.setMetadata(new Uint8Array(1))).toThrow(expect.objectContaining({ code: 'SWIM_CLOSED' }));
   await start('c', { bind: b.address });
+});
+
+test('a node in plaintext sends nothing to a member that advertises an address beyond loopback', async () => {
+  const send = vi.spyOn(Socket.prototype, 'send');
+  onTestFinished(() => send.mockRestore());
+  const port = await freePort();
+  // A spelling of 127.0.0.1 that the node does not take for loopback.
+  const host = '::ffff:7f00:1';
+  const strict = await start('strict', { protocol: FAST, insecure: false });
+  await (await start('other', { bind: `127.0.0.1:${port}`, advertise: `[${host}]:${port}` })).join([strict.address]);
+  await until(() => strict.stats().dropped['send-failed'] > 0);
+  expect(send.mock.calls.filter((args) => args.includes(host))).toEqual([]);
 });

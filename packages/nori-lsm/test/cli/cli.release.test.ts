@@ -112,6 +112,15 @@ test('help, version and invalid usage', async () => {
   }
 });
 
+test.each([
+  [['dump', '.', '--prefix', ''], '--prefix is empty'],
+  [['dump', '.', '--prefix', 'a', '--prefix', 'b'], 'more than once'],
+  [['dump', '.', '--prefx', 'a'], 'did you mean --prefix?'],
+  [['compact', ''], 'is empty'],
+])('%j is invalid usage', async (args, message) => {
+  expect(await run(args, sample)).toMatchObject({ code: 2, out: '', err: expect.stringContaining(message) });
+});
+
 test('every option of every command is in the reference', async () => {
   const page = await readFile(join(PACKAGE, 'REFERENCE.md'), 'utf8');
   const section = page.slice(page.indexOf('## Command line'));

@@ -198,3 +198,21 @@ test.each(readdirSync(SETS).filter(isRewound))("%s saves the machine's own disk,
   expect(await (await n1.start()).read()).toEqual(['a', 'b']);
   expect(await n1.fs.readdir(DIR)).toContain('raft-replaced-2');
 });
+
+const RESTORED = `${SETS}/restored`;
+
+test('a directory remembers the backup that it was restored from', async () => {
+  const [cluster, n1] = await Cluster.start(1);
+  if (set === 'restored' && !existsSync(RESTORED)) {
+    await n1.propose('a');
+    await cluster.run(n1.node.backup('/backup'));
+    mkdirSync(RESTORED);
+    await save(n1.fs, '/backup', `${RESTORED}/backup`);
+    await load(n1.wipe().fs, `${RESTORED}/backup`, '/backup');
+    await (await n1.start({ restoreFrom: '/backup' })).propose('b');
+    await save((await n1.close()).fs, DIR, `${RESTORED}/n1`);
+  }
+  await load(n1.wipe().fs, `${RESTORED}/n1`, DIR);
+  await load(n1.fs, `${RESTORED}/backup`, '/backup');
+  expect(await (await n1.start({ restoreFrom: '/backup' })).read()).toEqual(['a', 'b']);
+});

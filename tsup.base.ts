@@ -18,7 +18,6 @@ const PATHS = {
   'nori-observe/invariants': ['../nori-observe/src/invariants.ts'],
   'nori-observe/json': ['../nori-observe/src/json.ts'],
   'nori-observe/option-names': ['../nori-observe/src/option-names.ts'],
-  'nori-observe/security-options': ['../nori-observe/src/security-options.ts'],
 };
 
 /**

@@ -12,7 +12,7 @@ test.each(workspacePackages())('the imports of $folder point the right way', ({ 
     for (const specifier of imports) {
       const name = /^(nori(?:kv)?-[a-z-]+)(\/|$)/.exec(specifier)?.[1];
       // The build inlines these. A private package cannot be a dependency.
-      const isInlined = name === 'nori-testkit' || /^nori-observe\/(option-names|security-options)$/.test(specifier);
+      const isInlined = name === 'nori-testkit' || specifier === 'nori-observe/option-names';
       if (name !== undefined && !isInlined && manifest.dependencies?.[name] === undefined) {
         wrong.push(`${path} imports ${specifier}: not among the dependencies of ${folder}`);
       }

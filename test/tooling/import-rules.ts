@@ -180,7 +180,7 @@ function packageViolation(
   const added = FILE_IMPORTS.filter((rule) => rule.path.test(path)).flatMap((rule) => rule.adds);
   if (![...allowed, ...added].includes(imported)) return `${name} may not import ${imported} here`;
   // Builds remove or inline these modules, so every layer may have them.
-  if (/^nori-observe\/(invariants|json|option-names|security-options)$/.test(specifier)) return undefined;
+  if (/^nori-observe\/(invariants|json|option-names)$/.test(specifier)) return undefined;
   if (layer !== undefined && layer.packages !== 'any' && !layer.packages.includes(imported)) {
     return `${from} may not import ${imported}`;
   }

@@ -57,7 +57,12 @@ const entriesOf = async (nodes: readonly NodeProcess[]): Promise<[string, string
 
 /** The expiry times of the keys in a stopped node's tables. */
 const expiriesOf = async (dataDir: string, encryptionKeys): Promise<Map<string, number>> => {
-  const tables = await Lsm.open({ dir: join(dataDir, 'store-0/tables'), readOnly: true, wal: false, encryptionKeys });
+  const tables = await Lsm.open({
+    dir: join(dataDir, 'store-0/tables'),
+    readOnly: true,
+    wal: false,
+    ...(encryptionKeys && { encryptionKeys }),
+  });
   const found = Array.from(tables.scanSync(), ([stored]) => {
     return [Buffer.from(stored.subarray(2)).toString(), tables.getEntry(stored)!.expiresAtMs] as const;
   });

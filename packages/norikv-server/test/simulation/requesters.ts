@@ -146,8 +146,9 @@ export const sdkRequester = async (shared: SharedState, process: Process): Promi
     }
     if (request.kind === 'txn') return sendSdkTxn(client, request.txn, timeoutMs);
     if (request.kind !== 'put') throw new Error(`A ${request.kind} needs a plain caller`);
-    const { key, value, ttlMs, ifAbsent, ifVersion } = request;
-    const { version } = await client.put(key, value, { ttlMs: ttlMs || undefined, ifAbsent, ifVersion, timeoutMs });
+    const { key, value, ttlMs, ifAbsent = false, ifVersion } = request;
+    const options = { ttlMs: ttlMs || undefined, ifAbsent, ...(ifVersion && { ifVersion }), timeoutMs };
+    const { version } = await client.put(key, value, options);
     return { kind: 'written', version, existed: true };
   };
   return {

@@ -77,14 +77,15 @@ export const textResultOf = (result: TxnResult): TextTxnResult => {
 
 /** @throws NoriError */
 export const sendSdkTxn = async (client: NoriClient, txn: TextTxn, timeoutMs: number): Promise<TextTxnResult> => {
-  const checks = txn.checks?.map(({ key, is }) => {
+  const checks = (txn.checks ?? []).map(({ key, is }) => {
     if (typeof is !== 'string') return { key, version: is };
     return is === 'absent' ? ({ key, absent: true } as const) : ({ key, present: true } as const);
   });
   const writes = txn.writes?.map((write) => {
     const [key, ttlMs] = [write.key, write.ttlMs || undefined];
     if (write.kind === 'put') return { type: write.kind, key, value: write.value, ttlMs, keepTtl: write.keepTtl };
-    if (write.kind === 'increment') return { type: write.kind, key, by: write.by, min: write.min, ttlMs };
+    if (write.kind === 'increment')
+      return { type: write.kind, key, by: write.by, ttlMs, ...(write.min !== undefined && { min: write.min }) };
     return write.kind === 'touch' ? { type: write.kind, key, ttlMs: ttlMs ?? null } : { type: write.kind, key };
   });
   const result = await client.txn({ checks, reads: txn.reads, writes }, { timeoutMs });

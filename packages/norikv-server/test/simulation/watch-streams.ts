@@ -50,9 +50,12 @@ const textBatchOf = ({ changes, cursor, synced, reset }: Batch): TextBatch => ({
 });
 
 /** Reconnects by itself. */
-export const sdkWatch = (client: NoriClient, request: WatchRequest): WatchStream => {
+export const sdkWatch = (client: NoriClient, { keys, prefixes, ...request }: WatchRequest): WatchStream => {
   const abort = new AbortController();
-  const batches = client.watch({ ...request, signal: abort.signal });
+  const ranges = prefixes.includes('')
+    ? {}
+    : { ...(keys.length > 0 && { keys }), ...(prefixes.length > 0 && { prefixes }) };
+  const batches = client.watch({ ...request, ...ranges, signal: abort.signal });
   return { next: async () => textBatchOf((await batches.next()).value!), close: () => abort.abort() };
 };
 

@@ -15,7 +15,9 @@ const pem = (text: PeerCertificates['ca']): string =>
 export function ownCertificateProblem(nodeId: string, tls: PeerTlsOptions, nowMs: number): string | undefined {
   const { checkNodeName = true, nameOf } = tls;
   const certificate = new X509Certificate(pem(tls.cert));
-  const { subjectAltName, keyUsage, validFrom, validTo } = certificate;
+  const { subjectAltName, validFrom, validTo } = certificate;
+  // Deno's `keyUsage` differs from that of Node.js.
+  const keyUsage = certificate.toLegacyObject().ext_key_usage;
   const name = nameOf?.(nodeId) ?? nodeId;
   const isNamed =
     checkNodeName === 'exact'

@@ -164,8 +164,8 @@ const namesProblem = (leaf: X509Certificate, path: string, user: CertificateUser
 };
 
 const usageProblem = (leaf: X509Certificate, path: string, user: CertificateUser): string | undefined => {
-  // Despite its name, `keyUsage` lists the extended key usages. Without that extension, every use is allowed.
-  const usages: readonly string[] = leaf.keyUsage ?? [SERVER_AUTH, CLIENT_AUTH];
+  // Deno's `keyUsage` differs from that of Node.js. Without the extension, every use is allowed.
+  const usages: readonly string[] = leaf.toLegacyObject().ext_key_usage ?? [SERVER_AUTH, CLIENT_AUTH];
   const lacks = (usage: string, why: string) =>
     `${path} lacks the extended key usage ${usage}, ${why}; ` +
     `have it issued with extendedKeyUsage=serverAuth,clientAuth, or ${reissue(user)}`;

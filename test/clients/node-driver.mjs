@@ -28,9 +28,13 @@ const withBounds = ({ prefix, start, end, ...options }) => ({
   ...(start === undefined ? {} : { gte: bytes(start) }),
   ...(end === undefined ? {} : { lt: bytes(end) }),
 });
-const int64 = (text) => (text === undefined ? undefined : BigInt(text));
 /** A bigint as `by` selects the full 64-bit range. */
-const counter = ({ by = '1', min, max, ...rest }) => ({ ...rest, by: int64(by), min: int64(min), max: int64(max) });
+const counter = ({ by = '1', min, max, ...rest }) => ({
+  ...rest,
+  by: BigInt(by),
+  ...(min !== undefined && { min: BigInt(min) }),
+  ...(max !== undefined && { max: BigInt(max) }),
+});
 const toCheck = ({ key, version, ...rest }) => ({
   ...rest,
   key: bytes(key),

@@ -33,14 +33,15 @@ CALLS: dict[str, dict[str, Any]] = {
 ABSENT: dict[str, list[Any]] = {
     **{name: [None, ""] for name in ("if_version", "version", "if_absent", "absent", "present", "atomic", "check")},
     **{name: [None, "", b""] for name in ("key", "prefix")},
+    **{name: [None] for name in ("min", "max", "end")},
     "keys": [None, [None], [""]],
     "prefixes": [None, [], [None], ["a", ""]],
     "checks": [None, [None]],
 }
 OTHER_PARAMETERS = {
-    *("self", "value", "default", "function", "operations", "reads", "writes", "by", "min", "max", "all", "cursor"),
+    *("self", "value", "default", "function", "operations", "reads", "writes", "by", "all", "cursor"),
     *("ttl", "keep_ttl", "timeout", "consistency", "max_staleness", "max_attempts", "progress_interval", "limit"),
-    *("start", "start_after", "end", "reverse", "keys_only", "snapshot", "with_expiry", "with_versions", "initial"),
+    *("start", "start_after", "reverse", "keys_only", "snapshot", "with_expiry", "with_versions", "initial"),
     *("expiries", "endpoints", "connect_timeout", "tls", "token", "cluster_id", "lazy", "pipeline_upgrade"),
     *("pending_operations_max", "pending_bytes_max", "ca", "ca_file", "server_name"),
 }

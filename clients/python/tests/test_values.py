@@ -139,7 +139,8 @@ class ValuesTest(unittest.TestCase):
             return True
 
         bounds = [(None, None), (0, None), (None, 3), (1, 2)]
-        increments = [Increment("a", by, min=low, max=high) for by in (-2, 3) for low, high in bounds]
+        given = [{name: bound for name, bound in zip(("min", "max"), pair) if bound is not None} for pair in bounds]
+        increments = [Increment("a", by, **limits) for by in (-2, 3) for limits in given]
         for pair in itertools.product(increments, increments):
             buffer = WriteBuffer(ClientReads())
             expected = [value for value in range(-9, 9) if accepts(value, *pair)]

@@ -64,6 +64,12 @@ async function guarded<T>(action: string, target: string, work: () => Promise<T>
  * in a deleted working directory). Tolerates other processes that create or remove the same directories.
  */
 const makeDirectories = async (target: string, mode = 0o700): Promise<void> => {
+  // Only a shell expands a tilde.
+  if (/(^|[/\\])~$/.test(target) && (await kindOf(target)) === undefined) {
+    throw new IoError('IO_INVALID_ARGUMENT', `${target} is not the home directory; give its whole path`, {
+      path: target,
+    });
+  }
   for (let attempt = 1; ; attempt++) {
     try {
       // Windows denies the creation of a drive's root, although it exists.

@@ -50,3 +50,14 @@ test('mkdir reports a broken symbolic link as such', async () => {
     await rm(dir, { recursive: true });
   }
 });
+
+test('mkdir creates no directory named ~, which only a shell expands', async () => {
+  const dir = await mkdtemp(path.join(os.tmpdir(), 'nori-io-'));
+  try {
+    await expect(nodeFileSystem.mkdir(`${dir}/~/data`)).rejects.toThrow('is not the home directory');
+    await mkdir(`${dir}/~`);
+    await nodeFileSystem.mkdir(`${dir}/~/data`);
+  } finally {
+    await rm(dir, { recursive: true });
+  }
+});

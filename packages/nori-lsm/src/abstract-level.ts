@@ -27,15 +27,16 @@ import { type Clock, systemClock } from 'nori-io';
 import { unknownName } from 'nori-observe/option-names';
 import type { Bytes } from './base/bytes.js';
 import type { CallShape } from './base/call-shapes.js';
-import { invalid, type LsmError } from './base/errors.js';
-import { BOUND_NAMES, rangeOf } from './base/key-range.js';
+import type { LsmError } from './base/errors.js';
+import { rangeOf } from './base/key-range.js';
 import { checkOptions } from './base/option-check.js';
 import type { LsmOptions } from './base/options.js';
-import type { KeyBounds, Snapshot } from './base/read-types.js';
+import type { Snapshot } from './base/read-types.js';
 import type { BatchOperation, WriteOptions } from './base/write-types.js';
 import { LevelChainedBatch } from './level-adapter/chained-batch.js';
 import type { Format, Stored } from './level-adapter/encoding.js';
 import { decode, keyOf, ownArgument, ownBytes, ownOperations } from './level-adapter/encoding.js';
+import { checkClear, guardSublevel, writeRefusal } from './level-adapter/guarded-level.js';
 import { asLevelSync, levelError, levelErrorOf } from './level-adapter/level-error.js';
 import { LevelIterator, type LevelIteratorOptions, type LevelRange } from './level-adapter/level-iterator.js';
 import {
@@ -249,7 +250,7 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
     options: AbstractPutOptions<K, V> & NoriLevelWriteOptions,
   ): Promise<void>;
   override put(...call: unknown[]): Promise<void> {
-    const done = this.#plainPut(call[0], call[1], call[2]);
+    const done = writeRefusal(call[2]) ?? this.#plainPut(call[0], call[1], call[2]);
     return done ?? super.put(...(this.#kept(call) as Parameters<AbstractLevel<Stored, KDefault, VDefault>['put']>));
   }
 
@@ -259,7 +260,10 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
     options: AbstractDelOptions<K> & Omit<NoriLevelWriteOptions, 'ttlMs'>,
   ): Promise<void>;
   override del(...call: unknown[]): Promise<void> {
-    return super.del(...(this.#kept(call) as Parameters<AbstractLevel<Stored, KDefault, VDefault>['del']>));
+    return (
+      writeRefusal(call[1]) ??
+      super.del(...(this.#kept(call) as Parameters<AbstractLevel<Stored, KDefault, VDefault>['del']>))
+    );
   }
 
   /** As in abstract-level. While reads block, it skips the inner promise, which costs as much as a cached read. */
@@ -289,11 +293,14 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
   override clear(): Promise<void>;
   override clear<K = KDefault>(options: AbstractClearOptions<K>): Promise<void>;
   override async clear(options: AbstractClearOptions<KDefault> = {}): Promise<void> {
-    const isRange = typeof options === 'object' && options !== null && !Array.isArray(options);
-    if (!isRange || BOUND_NAMES.some((name) => name in options && (options as KeyBounds)[name] == null)) {
-      throw levelErrorOf(invalid('Nothing was deleted: clear takes an object whose bounds, if given, have values'));
-    }
+    checkClear(options);
     return super.clear(this.status === 'opening' ? (ownArgument(options) as typeof options) : options);
+  }
+
+  /** @internal */
+  _sublevel(...call: unknown[]): unknown {
+    const { _sublevel: create } = AbstractLevel.prototype as unknown as { _sublevel(...call: unknown[]): NoriLevel };
+    return guardSublevel(create.apply(this, call));
   }
 
   /** Copies byte arguments if the call will be deferred until the database is open. */
@@ -482,7 +489,10 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
       }
       let batch: BatchOperation[] = [];
       const { limit, snapshot } = options;
-      for await (const [key] of this.lsm.scan({ ...rangeOptions(options), ...readOptions(snapshot), limit })) {
+      const range = Object.fromEntries(
+        Object.entries(rangeOptions(options)).filter(([, value]) => value !== undefined),
+      );
+      for await (const [key] of this.lsm.scan({ ...range, ...readOptions(snapshot), limit })) {
         batch.push({ type: 'delete', key });
         if (batch.length < CLEAR_KEYS) continue;
         await this.lsm.batch(batch);

@@ -27,7 +27,14 @@ import type {
   IngestOptions,
   IngestReport,
 } from './base/maintenance-types.js';
-import { checkOptions, checkRange, checkReadOptions, checkWriteOptions } from './base/option-check.js';
+import {
+  checkOptions,
+  checkRange,
+  checkReadOptions,
+  checkScanEnd,
+  checkWriteOptions,
+  refuseSurplus,
+} from './base/option-check.js';
 import { describeValue } from './base/quote.js';
 import type {
   As,
@@ -287,11 +294,12 @@ export abstract class KeyedStore {
    * Writes one entry. Waits during a write stall. Key and value are copied before the call returns.
    * @throws LsmError `LSM_CONDITION_FAILED` if `ifAbsent` or `ifVersion` does not hold
    */
-  put(key: Bytes, value: Bytes, options?: ConditionalWriteOptions): Promise<void> {
+  put(key: Bytes, value: Bytes, options?: ConditionalWriteOptions, extra?: never): Promise<void> {
     try {
       this.#assertOpen();
       const stored = this.#scope.keys.toStored(checkedKey(key));
       if (options !== undefined) checkWriteOptions(options, PUT);
+      if (extra !== undefined) refuseSurplus();
       return this.#database.write(KIND_PUT, stored, checkedValue(value), options, this.#scope);
     } catch (error) {
       return Promise.reject(error);
@@ -302,21 +310,22 @@ export abstract class KeyedStore {
    * As {@link put}, with the value as JSON. A bigint is written as its digits.
    * @throws LsmError `LSM_INVALID_ARGUMENT` if JSON would lose a part of the value, such as a Map, a Promise or NaN
    */
-  putJson(key: Bytes, value: unknown, options?: ConditionalWriteOptions): Promise<void> {
+  putJson(key: Bytes, value: unknown, options?: ConditionalWriteOptions, extra?: never): Promise<void> {
     try {
       const bytes = checkedKey(key);
-      return this.put(bytes, encodeJson(bytes, value), options);
+      return this.put(bytes, encodeJson(bytes, value), options, extra);
     } catch (error) {
       return Promise.reject(error);
     }
   }
 
   /** Deletes a key, which need not exist. Accepts the same conditions as {@link put}. */
-  delete(key: Bytes, options?: ConditionalWriteOptions): Promise<void> {
+  delete(key: Bytes, options?: ConditionalWriteOptions, extra?: never): Promise<void> {
     try {
       this.#assertOpen();
       const stored = this.#scope.keys.toStored(checkedKey(key));
       if (options !== undefined) checkWriteOptions(options, DELETE);
+      if (extra !== undefined) refuseSurplus();
       return this.#database.write(KIND_TOMBSTONE, stored, NO_VALUE, options, this.#scope);
     } catch (error) {
       return Promise.reject(error);
@@ -447,6 +456,7 @@ export abstract class KeyedStore {
   #checkScan(options: KeyBounds, extra: unknown): void {
     this.#assertOpen();
     checkRange(options, SCAN);
+    checkScanEnd(options);
     checkOptions(extra, AFTER_RANGE);
   }
 

@@ -19,7 +19,10 @@ const commonLength = (a: string, b: string): number => {
 /** Messages show this much of a name, and comparisons read no more. */
 const NAME_LENGTH_MAX = 64;
 
-/** The known name that resembles `name` most, if they share at least half of their letters. Case does not count. */
+/** `expectedVersion` resembles `ifVersion`, but `ttlMs` does not resemble `timeoutMs`, nor `limit` `lt`. */
+const SHARE_MIN = 0.58;
+
+/** The known name that resembles `name` most, if they share most of their letters. Case does not count. */
 export const nearestName = (name: string, known: Iterable<string>): string | undefined => {
   const given = plainName(name.slice(0, NAME_LENGTH_MAX));
   let nearest: string | undefined;
@@ -27,7 +30,7 @@ export const nearestName = (name: string, known: Iterable<string>): string | und
   for (const candidate of known) {
     const plain = plainName(candidate);
     const share = (2 * commonLength(given, plain)) / (given.length + plain.length);
-    if (share < 0.5 || share <= highest) continue;
+    if (share < SHARE_MIN || share <= highest) continue;
     nearest = candidate;
     highest = share;
   }

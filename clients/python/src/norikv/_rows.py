@@ -6,6 +6,7 @@ from ._arguments import (
     OMITTED,
     STALE,
     VALUE_BYTES_MAX,
+    missing,
     to_bound,
     to_bytes,
     to_condition,
@@ -261,6 +262,12 @@ def scan_request(
     request = ScanRequest(prefix=to_prefix(prefix), reverse=to_flag("reverse", reverse))
     request.with_expiry = to_flag("with_expiry", with_expiry)
     request.keys_only = to_flag("keys_only", keys_only)
+    # The bound at which the scan starts may be None, as it is for the first page of a loop.
+    far = {"start": start, "start_after": start_after} if reverse else {"end": end}
+    unset = [name for name, bound in far.items() if bound is None]
+    if unset and not request.prefix and all(bound is None or bound is OMITTED for bound in far.values()):
+        raise missing(unset[0], None, "The range would reach to the last key. Add a prefix, or omit it")
+    start, start_after, end = (None if bound is OMITTED else bound for bound in (start, start_after, end))
     if start_after is not None:
         if start is not None:
             raise error("INVALID_ARGUMENT", "start and start_after are mutually exclusive")

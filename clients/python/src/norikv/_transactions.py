@@ -50,15 +50,15 @@ class Increment:
         key: Bytes,
         by: int = 1,
         *,
-        min: Optional[int] = None,
-        max: Optional[int] = None,
+        min: int = OMITTED,
+        max: int = OMITTED,
         ttl: Optional[Seconds] = None,
     ) -> None:
         self.key = to_key(key)
         self.by = to_int64("by", by)
-        self.min = None if min is None else to_int64("min", min)
-        self.max = None if max is None else to_int64("max", max)
-        if min is not None and max is not None and min > max:
+        self.min = None if min is OMITTED else to_int64("min", min)
+        self.max = None if max is OMITTED else to_int64("max", max)
+        if self.min is not None and self.max is not None and min > max:
             raise error("INVALID_ARGUMENT", f"min is {min}; it must not exceed max, which is {max}")
         self.ttl_ms = to_ms("ttl", ttl, INTEGER_MAX)
 

@@ -3,7 +3,7 @@
 import copy
 from typing import Generic, Optional, cast
 
-from ._arguments import to_json
+from ._arguments import OMITTED, to_json
 from ._errors import InvalidArgumentError
 from ._increment_result import AwaitableIncrementResult, IncrementResult, refuse_if_caused
 from ._options import explained
@@ -48,8 +48,8 @@ class TxWrites(Generic[Result]):
         key: Bytes,
         by: int = 1,
         *,
-        min: Optional[int] = None,
-        max: Optional[int] = None,
+        min: int = OMITTED,
+        max: int = OMITTED,
         ttl: Optional[Seconds] = None,
     ) -> Result:
         """Adds to a counter without reading it. Outside its bounds, ``transact`` raises ``OutOfRangeError``.

@@ -57,6 +57,9 @@ export const addOperations = (
   for (const operation of operations) {
     assertObject(operation, 'An operation');
     const { keyspace } = operation;
+    if (keyspace === undefined && 'keyspace' in operation) {
+      throw invalid('Nothing was written: the keyspace of an operation is undefined. For this one, omit it');
+    }
     const { keys, settings } = context.scopeOf(keyspace);
     if (operation.type === 'deleteRange') {
       checkRange(operation, DELETED_RANGE);

@@ -17,7 +17,7 @@ export interface CallShape {
   readonly restrictions: readonly string[];
 }
 
-const RESTRICTIONS = ['ifAbsent', 'ifVersion', 'checks', 'key', 'keys', 'prefix', 'prefixes'];
+const RESTRICTIONS = ['ifAbsent', 'ifVersion', 'checks', 'min', 'max', 'key', 'keys', 'prefix', 'prefixes'];
 
 export const shape = (form: string, own: string, ignored = ''): CallShape => {
   const names = own.match(/\w+/g) ?? [];

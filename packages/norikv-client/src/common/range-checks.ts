@@ -2,7 +2,7 @@
 import { invalidArgument } from './errors.js';
 import { binaryText } from './key-order.js';
 import type { ScanRange } from './scan-pages.js';
-import type { Bytes } from './types.js';
+import type { Bytes, KeyRange } from './types.js';
 import { keyText } from './values.js';
 
 /** The first key after all those with a prefix, both as {@link binaryText}. */
@@ -14,8 +14,16 @@ export const checkPrefix = (prefix: Bytes | undefined): void => {
   if (prefix?.length === 0) throw invalidArgument('The prefix is empty. To select all keys, omit it');
 };
 
-/** @throws NoriError `INVALID_ARGUMENT` */
-export const checkBounds = (range: ScanRange): void => {
+/**
+ * @param given the options from which `range` was converted
+ * @throws NoriError `INVALID_ARGUMENT`
+ */
+export const checkBounds = (range: ScanRange, given: KeyRange): void => {
+  // The other bound may be undefined, as it is for the first page of a loop.
+  const unset = (range.reverse ? ['gte', 'gt'] : ['lte', 'lt']).find((name) => name in given);
+  if (unset && range.prefix.length === 0 && (range.reverse ? range.start : range.end) === undefined) {
+    throw invalidArgument(`${unset} is undefined, so the range would reach to the last key. Add a prefix, or omit it`);
+  }
   if ((range.start ?? range.end) === undefined) return;
   const [prefix, start = '', end] = [range.prefix, range.start, range.end].map((bound) => bound && binaryText(bound));
   const low = range.startExclusive ? 'gt' : 'gte';

@@ -58,7 +58,7 @@ export class RangeReader {
     checkSignal(signal);
     const range = scanRange(options, this.#rows.toBytes);
     checkPrefix(prefix);
-    checkBounds(range);
+    checkBounds(range, options);
     return range;
   }
 

@@ -91,7 +91,7 @@ export class TransactHandle extends ViewReader {
   #write(given: Record<string, unknown>, options: object, shape: CallShape, extra: unknown): void {
     this.#run.checkUsable();
     const checked = checkCall(options, shape, extra) as Record<string, unknown>;
-    for (const name of shape.names) given[name] = checked[name];
+    for (const name of shape.names) if (name in checked) given[name] = checked[name];
     this.#run.incrementResult?.refuseAmong(given);
     this.#run.buffer.write(this.#host.convert({ writes: [given as TxnWrite] }).writes[0]!);
   }

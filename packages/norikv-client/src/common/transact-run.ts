@@ -65,7 +65,7 @@ const SPREAD = Symbol('await');
  * end of a chain of `then`. It is a subclass, because `await` does not call the `then` of a plain promise.
  */
 class WatchedRead<Result> extends Promise<Result> {
-  usage = { isHandled: false };
+  usage = { isUsed: false, isHandled: false };
 
   [Symbol.toPrimitive](): never {
     return refuseUnawaited();
@@ -76,6 +76,7 @@ class WatchedRead<Result> extends Promise<Result> {
     onValue?: ((value: Result) => Value | PromiseLike<Value>) | null,
     onError?: ((error: unknown) => Caught | PromiseLike<Caught>) | null,
   ): Promise<Value | Caught> {
+    this.usage.isUsed = true;
     if (onError) this.usage.isHandled = true;
     const next = super.then(onValue, onError) as WatchedRead<Value | Caught>;
     next.usage = this.usage;
@@ -92,7 +93,8 @@ class WatchedRead<Result> extends Promise<Result> {
  *   changed since, so the function sees one state.
  * - A read becomes a condition of the commit before the function sees its result.
  * - A run with a failed request never commits, even if the function has caught the error.
- * - Nor does a run with a refused read that the function has neither awaited nor caught.
+ * - Nor does a run with a refused read that the function has neither awaited nor caught, or with a read whose promise
+ *   it has never used.
  */
 export class TransactRun {
   readonly buffer: TransactBuffer;
@@ -112,6 +114,7 @@ export class TransactRun {
   readonly #reruns: Reruns;
   readonly #queueHints: QueueHints;
   readonly #refused: { readonly error: NoriError; readonly usage: WatchedRead<unknown>['usage'] }[] = [];
+  readonly #usages: WatchedRead<unknown>['usage'][] = [];
   readonly #reads = new Map<string, Promise<Read>>();
   readonly #readChecks = new Map<string, TxnCheckFields>();
   readonly #ranges: { readonly covered: KeyRangeFields; readonly range: ScanRange }[] = [];
@@ -152,12 +155,17 @@ export class TransactRun {
       remove();
     });
     this.pending.add(ended);
+    this.#usages.push(watched.usage);
     return watched;
   }
 
-  /** The error of a read whose failure the function cannot have seen. */
+  /** The error of a read whose failure the function cannot have seen, or that it has not awaited before a write. */
   get ignoredError(): NoriError | undefined {
-    return this.#refused.find(({ usage }) => !usage.isHandled)?.error;
+    const refusal = this.#refused.find(({ usage }) => !usage.isHandled)?.error;
+    if (refusal !== undefined || this.buffer.writes.size === 0 || this.#usages.every(({ isUsed }) => isUsed))
+      return refusal;
+    // As in `if (tx.get(key))`, which is always true.
+    return invalidArgument(`A read of tx was never awaited, so ${this.#reruns.outcome}. Add await`);
   }
 
   /** Returns copies, because the function may modify them. */

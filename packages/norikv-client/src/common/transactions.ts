@@ -158,8 +158,9 @@ export class Transactions {
   async increment(key: Bytes, options: IncrementOptions | ExpiryIncrementOptions, extra?: unknown): Promise<unknown> {
     const { by, min, max, ttlMs, withExpiry } = checkCall(options, INCREMENT, extra);
     checkFlag('withExpiry', withExpiry);
+    const bounds = { ...(min !== undefined && { min }), ...(max !== undefined && { max }) };
     const response = await this.run(
-      this.convert({ writes: [{ type: 'increment', key, by, min, max, ttlMs }] }),
+      this.convert({ writes: [{ type: 'increment', key, by, ttlMs, ...bounds }] }),
       options,
     );
     if (response.ok) {

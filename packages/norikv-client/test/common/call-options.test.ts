@@ -3,7 +3,7 @@ import { runInNewContext } from 'node:vm';
 import fc from 'fast-check';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { BaseClient } from '../../src/common/base-client.js';
-import { checkCall, PUT } from '../../src/common/call-options.js';
+import { CLIENT_READS, checkCall, PUT } from '../../src/common/call-options.js';
 import { unpooledRows } from '../../src/common/rows.js';
 import { Credentials, formatVersion, NoriClient, parseVersion } from '../../src/index.js';
 import { KeyvNori } from '../../src/keyv.js';
@@ -16,6 +16,8 @@ const EMPTY = [undefined, null, '', new Uint8Array(0)];
 const PREFIX = { prefix: EMPTY };
 const VERSION = { ifVersion: [undefined, null, '', {}] };
 const CONDITIONS = { ...VERSION, ifAbsent: [undefined, null, ''] };
+const BOUNDS = { min: [undefined, null], max: [undefined, null] };
+const RANGE = { ...PREFIX, lt: [undefined], lte: [undefined] };
 const WATCHED = {
   ...PREFIX,
   key: EMPTY,
@@ -32,9 +34,9 @@ const READS = {
   getString: last({}, 'k'),
   getJson: last({}, 'k'),
   getMany: last({}, ['k']),
-  scan: last(PREFIX),
-  page: last(PREFIX),
-  count: last(PREFIX),
+  scan: last(RANGE),
+  page: last(RANGE),
+  count: last(RANGE),
 };
 const touch = (absent) => [[(options) => ['k', { ttlMs: 1, ...options }], absent]];
 const CLIENT = {
@@ -43,7 +45,7 @@ const CLIENT = {
   putJson: last(CONDITIONS, 'k', 1),
   delete: last(VERSION, 'k'),
   touch: touch(VERSION),
-  increment: last({}, 'k'),
+  increment: last(BOUNDS, 'k'),
   update: last({}, 'k', updater),
   updateJson: last({}, 'k', updater),
   transact: last({}, updater),
@@ -84,7 +86,7 @@ const TX = {
   put: last({}, 'k', 'v'),
   putJson: last({}, 'k', 1),
   delete: last({}, 'k'),
-  increment: last({}, 'k'),
+  increment: last(BOUNDS, 'k'),
   touch: touch({}),
   check: [[(options) => [{ key: 'k', version, ...options }], { version: VERSION.ifVersion }]],
 };
@@ -162,6 +164,10 @@ test.each([
   ['timeout', 'timeoutMs'],
 ])('the refusal of %s names %s', (name, nearest) => {
   expect(() => checkCall({ [name]: 1 }, PUT)).toThrow(`Did you mean ${nearest}?`);
+});
+
+test.each(['ttlMs', 'limit'])('the refusal of %s offers no option of another meaning', (name) => {
+  expect(() => checkCall({ [name]: 1 }, CLIENT_READS.count)).toThrow(`no option "${name}". It takes`);
 });
 
 test('a refusal escapes the name, and lists the options', () => {

@@ -127,7 +127,7 @@ describe('transact', () => {
     const conflict = new NoriError('CONFLICT', 'changed');
     for (const read of [
       (tx: Transaction) => tx.get('a').catch(() => Promise.reject(new Error('wrapped'))),
-      (tx: Transaction) => void tx.getJson('a'),
+      (tx: Transaction) => void tx.getJson('a').catch(() => {}),
     ]) {
       txn.mockClear().mockRejectedValueOnce(conflict);
       let runs = 0;
@@ -458,6 +458,17 @@ describe('transact', () => {
     expect(sent()).toEqual([]);
   });
 
+  test('a run that writes must have awaited each of its reads', async () => {
+    const { db, commits } = start();
+    const work = async (tx) => {
+      const found = tx.get('a');
+      await tx.get('b');
+      if (found) tx.delete('b');
+    };
+    await expect(db.transact(work)).rejects.toThrow('never awaited');
+    expect(commits()).toEqual([]);
+  });
+
   test('a bound or a condition is never dropped silently', async () => {
     const { db } = start();
     await db.transact((tx) => {
@@ -481,7 +492,9 @@ test('a bound must have the prefix, and the lower one must not be above the uppe
     await expect(db.count(range)).rejects.toThrow(/lacks the prefix|is above/);
   }
   expect(page).not.toHaveBeenCalled();
-  await db.count({ gte: undefined, lt: undefined });
+  await expect(db.page({ gte: undefined, reverse: true })).rejects.toThrow('gte is undefined');
+  await db.count({ prefix: 'a', gte: undefined, lt: undefined });
+  await db.count({ gt: undefined });
   await db.count({ gt: 'a', lt: 'a' });
   await db.count({ prefix: 'a\u00e9', gt: '', lt: 'a\u00ea' });
   await db.count({ prefix: Uint8Array.of(1, 255), lt: Uint8Array.of(2) });

@@ -95,7 +95,8 @@ export const parseChoice = <T extends string>(option: string, text: string, choi
 
 /** Parses `500ms`, `30s`, `5m`, `2h` or `1d` into at least 1 millisecond. */
 export const parseDurationMs = (option: string, text: string): number => {
-  const match = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)$/.exec(asWord(text));
+  // Elsewhere, a capital M means months.
+  const match = /\dM\s*$/.test(text) ? null : /^(\d+(?:\.\d+)?)(ms|s|m|h|d)$/.exec(asWord(text));
   const durationMs = match === null ? Number.NaN : Number(match[1]) * UNITS_MS[match[2] as keyof typeof UNITS_MS];
   if (durationMs >= 1 && durationMs <= Number.MAX_SAFE_INTEGER) return Math.round(durationMs);
   throw usageFailure(

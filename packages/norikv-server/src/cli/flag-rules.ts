@@ -28,7 +28,8 @@ const emptyAdvice = (command: Command, flag: string): string =>
 const isList = ({ flags }: Option): boolean => flags.endsWith(',...>');
 
 /**
- * 1. An empty value fails, because it usually comes from an unset variable.
+ * 1. An empty value fails, because it usually comes from an unset variable. So does one that is itself a flag, unless
+ *    it follows an equals sign.
  * 2. A repeated list flag adds to the list. A flag whose help says "repeatable" has a parser that does so.
  * 3. Any other flag fails if it is repeated with a different value, or given with its negation.
  */
@@ -39,6 +40,11 @@ export const addFlagRules = (command: Command): void => {
     const name = option.attributeName();
     command.on(`option:${option.name()}`, (text: string | null | undefined) => {
       if (text === '' && !MAY_BE_EMPTY.has(flag)) throw usageFailure(`${flag} is empty; ${emptyAdvice(command, flag)}`);
+      if (text?.match(/^--[a-z]/) && !process.argv.includes(`${flag}=${text}`)) {
+        throw usageFailure(
+          `${flag} has no value, because another flag follows it; if that is its value, use ${flag}=VALUE`,
+        );
+      }
       const earlier = given.get(name);
       let value = text ?? !option.negate;
       if (isList(option) && option.parseArg === undefined) {

@@ -29,12 +29,19 @@ export const incrementCommand = (): Command =>
       const max = flags.max === undefined ? undefined : parseAmount('--max', flags.max);
       if (min !== undefined && max !== undefined && min > max) throw usageFailure(`--min ${min} is above --max ${max}`);
       const ttlMs = flags.ttl === undefined ? undefined : parseDurationMs('--ttl', flags.ttl);
-      const write = { type: 'increment', key, by, min, max, ttlMs } as const;
+      const write = {
+        type: 'increment',
+        key,
+        by,
+        ttlMs,
+        ...(min !== undefined && { min }),
+        ...(max !== undefined && { max }),
+      } as const;
       // Unlike `increment`, a transaction also returns the version and the expiry.
       const result = await withClient(session, (client) => client.txn({ writes: [write] }));
       if (!result.ok) {
         const expiry = result.expiresAtMs ? ` It expires at ${expiryText(result.expiresAtMs)}.` : '';
-        throw new CommandFailure('OUT_OF_RANGE', `${outOfBoundsText(write)}.${expiry}`);
+        throw new CommandFailure('OUT_OF_RANGE', `${outOfBoundsText({ by, min, max })}.${expiry}`);
       }
       const written = result.writes[0]!;
       await writeResult(session.output, {

@@ -74,7 +74,8 @@ export const scanCommand = (): Command =>
     });
 
 /** As in the REST API. An empty key is no bound, so that a script's first page needs no special case. */
-const boundsOf = ({ start, after, reverse }: ScanFlags): Pick<ScanOptions, 'gt' | 'gte' | 'lt'> => {
+const boundsOf = ({ prefix, start, after, reverse }: ScanFlags): Pick<ScanOptions, 'gt' | 'gte' | 'lt'> => {
+  if (reverse && start === '' && prefix === undefined) throw usageFailure('--start is empty; add --prefix, or omit it');
   const lower = start ? { gte: start } : {};
   if (!after) return lower;
   if (reverse) return { ...lower, lt: after };

@@ -118,8 +118,11 @@ const toClientWrite = (write: TxnWrite): ClientWrite => {
       return { type: 'put', key, value: write.value, ttlMs: write.ttlMs || undefined, keepTtl: write.keepTtl };
     case 'delete':
       return { type: 'delete', key };
-    case 'increment':
-      return { type: 'increment', key, by: write.by, min: write.min, max: write.max, ttlMs: write.ttlMs || undefined };
+    case 'increment': {
+      const { by, min, max } = write;
+      const bounds = { ...(min !== undefined && { min }), ...(max !== undefined && { max }) };
+      return { type: 'increment', key, by, ttlMs: write.ttlMs || undefined, ...bounds };
+    }
     case 'touch':
       return { type: 'touch', key, ttlMs: write.ttlMs || null };
   }

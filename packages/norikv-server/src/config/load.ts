@@ -116,6 +116,9 @@ export const loadConfig = async (sources: ConfigSources): Promise<LoadedConfig> 
     const both = `${named('encryption-key-file')}, ${named('encryption-key-command')}`;
     throw new ConfigError('INVALID_CONFIG', [`${both}: set only one of them`]);
   }
+  if (checked.encryptionKeyOnce && !checked.encryptionKeyFile && !checked.encryptionKeyCommand) {
+    throw new ConfigError('INVALID_CONFIG', [`${named('encryption-key-once')}: it needs an encryption key setting`]);
+  }
   return { config: checked, resolved, file: file?.path, givenSizes };
 };
 

@@ -83,3 +83,17 @@ test('a command refuses an unknown variable', async () => {
   await expect(parse(['config', 'print'])).rejects.toThrow('did you mean NORIKV_ENDPOINTS');
   await expect(parse(['key', 'list', 'a'])).rejects.toThrow('did you mean NORIKV_ENDPOINTS');
 });
+
+test('a flag is no value, unless it follows an equals sign', () => {
+  expect(() => flagsAfter(['delete'], '--prefix', '--dry-run')).toThrow('--prefix has no value');
+  vi.spyOn(process, 'argv', 'get').mockReturnValueOnce(['--prefix=--dry-run']);
+  expect(flagsAfter(['delete'], '--prefix=--dry-run')).toMatchObject({ prefix: '--dry-run' });
+});
+
+test.each([
+  [['put', 'k', 'v', '--ttl', '1M'], '--ttl'],
+  [['scan', '--reverse', '--start', ''], '--start is empty'],
+  [['config', 'check', '--encryption-key-once'], 'needs an encryption key'],
+])('%j is refused before anything is sent', async (words, message) => {
+  await expect(parse(words)).rejects.toThrow(message);
+});

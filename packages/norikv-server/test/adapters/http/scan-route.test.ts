@@ -179,3 +179,9 @@ test('count=true counts the whole range', async () => {
     expect((await get(`/kv/?${search}`)).status).toBe(400);
   }
 });
+
+test('a range without a prefix refuses an empty bound to end at', async () => {
+  const statusOf = async (query) => (await get(`/kv/?${query}`)).status;
+  const queries = ['start=a&end=', 'start=&end=b&reverse=true', 'start=&end=b', 'prefix=a&start=a&end='];
+  expect(await Promise.all(queries.map(statusOf))).toEqual([400, 400, 200, 200]);
+});

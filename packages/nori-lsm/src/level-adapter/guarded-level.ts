@@ -1,0 +1,43 @@
+// Refuses the arguments that abstract-level would replace by its defaults, on a database and on its sublevels.
+import type { AbstractLevel } from 'abstract-level';
+import { invalid } from '../base/errors.js';
+import { BOUND_NAMES } from '../base/key-range.js';
+import { levelErrorOf } from './level-error.js';
+
+type Method = (...call: unknown[]) => unknown;
+type Guarded = Record<'put' | 'del' | 'clear' | 'sublevel', Method>;
+
+const isObject = (options: unknown): options is Readonly<Record<string, unknown>> =>
+  typeof options === 'object' && options !== null && !Array.isArray(options);
+
+/** abstract-level would encode an undefined bound as text, and take an invalid limit for none. */
+export const checkClear = (options: unknown = {}): void => {
+  const hasLimit = isObject(options) && 'limit' in options && options.limit !== Number.POSITIVE_INFINITY;
+  if (hasLimit && !(Number.isInteger(options.limit) && (options.limit as number) >= -1)) {
+    throw levelErrorOf(invalid('Nothing was deleted: the limit of clear must be an integer'));
+  }
+  if (!isObject(options) || BOUND_NAMES.some((name) => name in options && options[name] == null)) {
+    throw levelErrorOf(invalid('Nothing was deleted: clear takes an object whose bounds, if given, have values'));
+  }
+};
+
+/** A number in place of a write's options may be meant as its TTL. */
+export const writeRefusal = (options: unknown): Promise<never> | undefined =>
+  options === undefined || options === null || isObject(options)
+    ? undefined
+    : Promise.reject(levelErrorOf(invalid('Nothing was written: the options must be an object, as in { ttlMs }')));
+
+/** A sublevel has normalized its arguments by the time it calls the database. */
+export const guardSublevel = <Sublevel extends Pick<AbstractLevel<never>, 'status'>>(sublevel: Sublevel): Sublevel => {
+  const { put, del, clear, sublevel: nested } = sublevel as unknown as Guarded;
+  const guarded: Guarded = {
+    put: (...call) => writeRefusal(call[2]) ?? put.apply(sublevel, call),
+    del: (...call) => writeRefusal(call[1]) ?? del.apply(sublevel, call),
+    clear: async (options) => {
+      checkClear(options);
+      return clear.call(sublevel, options);
+    },
+    sublevel: (...call) => guardSublevel(nested.apply(sublevel, call) as Sublevel),
+  };
+  return Object.assign(sublevel, guarded);
+};

@@ -1,6 +1,5 @@
 // Real nodes in virtual time, with the SDK's `transact` loop. Its requests go to the leaders, like the Node.js SDK's.
 import { Rng } from 'nori-testkit';
-import { optionChecker } from '../../../norikv-client/src/common/call-options.js';
 import { ClientScope } from '../../../norikv-client/src/common/client-scope.js';
 import { NoriError } from '../../../norikv-client/src/common/errors.js';
 import { unpooledRows } from '../../../norikv-client/src/common/rows.js';

@@ -72,7 +72,6 @@ export class TransactCluster extends VirtualCluster {
     };
     const time = { now: () => clock.monotonic(), wallNow: () => clock.now(), after, random: () => this.rng.next() };
     const scope = new ClientScope(time, TIMEOUT_MS, () => {});
-    const checkCall = optionChecker(() => {});
     const send = async (given, { timeoutMs }) => {
       const unchanged = given.unchanged?.length > 0 ? given.unchanged : undefined;
       const txn = { ...given, unchanged, ...(kind === 'current' ? {} : { run: undefined, contended: undefined }) };
@@ -88,7 +87,7 @@ export class TransactCluster extends VirtualCluster {
       },
     });
     const rows = unpooledRows;
-    const host = { scope, checkCall, rows, convert: txnConverter(rows, checkCall), send, scanSource };
+    const host = { scope, rows, convert: txnConverter(rows), send, scanSource };
     return async (work, options = {}) => {
       const counted = (tx) => {
         this.runs++;

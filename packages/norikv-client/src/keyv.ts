@@ -56,8 +56,9 @@ export class KeyvNori extends EventEmitter {
   #reads = 0;
 
   /** @param source a client, which stays open, or the endpoints or options of one that connects on first use */
-  constructor(source: NoriClient | NoriClientOptions | string | readonly string[]) {
+  constructor(source: NoriClient | NoriClientOptions | string | readonly string[], extra?: never) {
     super();
+    if (extra !== undefined) throw invalidArgument('KeyvNori takes one argument. Pass the namespace and TTL to Keyv');
     if (source === undefined || source === null) throw invalidArgument("Pass an address such as '127.0.0.1:7447'");
     const isEndpoints = typeof source === 'string' || Array.isArray(source);
     this.#connection = new KeyvConnection(
@@ -105,6 +106,8 @@ export class KeyvNori extends EventEmitter {
    */
   async set(key: string, value: string, ttl?: number): Promise<boolean> {
     if (typeof value !== 'string') throw invalidArgument('Keyv must serialize values to strings');
+    if (Number.isNaN(ttl) || typeof (ttl ?? 0) !== 'number')
+      throw invalidArgument('The TTL must be a number of milliseconds');
     const { stored, isHashed } = this.#locate(key);
     const text = isHashed ? `${JSON.stringify(key)}\n${value}` : value;
     const bytes = Buffer.byteLength(text);

@@ -134,6 +134,16 @@ test('stores a value of exactly the limit, unless a hashed key is stored with it
   expect([await store.set('key', value), await store.set('k'.repeat(2000), value)]).toEqual([true, false]);
 });
 
+test('refuses options and a TTL that it would ignore', async () => {
+  expect(() => new KeyvNori(client, { namespace: 'a' })).toThrow('one argument');
+  const store = new KeyvNori(client);
+  for (const ttl of [Number.NaN, '1h', { ttl: 1000 }]) {
+    await expect(store.set('k', 'v', ttl)).rejects.toThrow('milliseconds');
+    await expect(store.setMany([{ key: 'k', value: 'v', ttl }])).rejects.toThrow('milliseconds');
+  }
+  expect(await store.has('k')).toBe(false);
+});
+
 test('serves cache-manager from an address, and closes only a client of its own', async () => {
   const cache = createCache({ stores: [new Keyv({ store: new KeyvNori(node.rpc) })] });
   expect([await cache.wrap('page', () => 1, 60_000), await cache.wrap('page', () => 2)]).toEqual([1, 1]);

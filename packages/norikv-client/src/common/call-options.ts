@@ -13,11 +13,11 @@ export interface CallShape {
   readonly names: readonly string[];
   /** `names`, and those of a put that the call ignores, so that one object can serve both. */
   readonly accepted: ReadonlySet<string>;
-  /** The conditions and prefixes among `names`. Left out, they mean "none", so undefined is a mistake. */
+  /** The conditions, amounts and prefixes among `names`. Their default would hide that a value is missing. */
   readonly restrictions: readonly string[];
 }
 
-const RESTRICTIONS = ['ifAbsent', 'ifVersion', 'checks', 'min', 'max', 'key', 'keys', 'prefix', 'prefixes'];
+const RESTRICTIONS = ['ifAbsent', 'ifVersion', 'checks', 'by', 'min', 'max', 'key', 'keys', 'prefix', 'prefixes'];
 
 export const shape = (form: string, own: string, ignored = ''): CallShape => {
   const names = own.match(/\w+/g) ?? [];
@@ -129,7 +129,7 @@ export const checkCall = <Options>(options: Options, call: CallShape, extra?: un
   for (const name of call.restrictions) {
     if (given[name] !== undefined || !(name in given)) continue;
     const advice = name === 'ifVersion' ? 'For a key that was absent, use ifAbsent or update. ' : '';
-    refuse(`${call.method} got ${name}: undefined. ${advice}To mean none, omit the property`, call);
+    refuse(`${call.method} got ${name}: undefined. ${advice}For the default, omit the property`, call);
   }
   return options;
 };

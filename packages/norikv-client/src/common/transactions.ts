@@ -158,11 +158,12 @@ export class Transactions {
   async increment(key: Bytes, options: IncrementOptions | ExpiryIncrementOptions, extra?: unknown): Promise<unknown> {
     const { by, min, max, ttlMs, withExpiry } = checkCall(options, INCREMENT, extra);
     checkFlag('withExpiry', withExpiry);
-    const bounds = { ...(min !== undefined && { min }), ...(max !== undefined && { max }) };
-    const response = await this.run(
-      this.convert({ writes: [{ type: 'increment', key, by, ttlMs, ...bounds }] }),
-      options,
-    );
+    const given = {
+      ...(by !== undefined && { by }),
+      ...(min !== undefined && { min }),
+      ...(max !== undefined && { max }),
+    };
+    const response = await this.run(this.convert({ writes: [{ type: 'increment', key, ttlMs, ...given }] }), options);
     if (response.ok) {
       const { value, version, expiresAtMs } = response.writes[0]!;
       const counter = typeof by === 'bigint' ? value : Number(value);

@@ -16,7 +16,7 @@ const EMPTY = [undefined, null, '', new Uint8Array(0)];
 const PREFIX = { prefix: EMPTY };
 const VERSION = { ifVersion: [undefined, null, '', {}] };
 const CONDITIONS = { ...VERSION, ifAbsent: [undefined, null, ''] };
-const BOUNDS = { min: [undefined, null], max: [undefined, null] };
+const BOUNDS = { by: [undefined, null], min: [undefined, null], max: [undefined, null] };
 const RANGE = { ...PREFIX, lt: [undefined], lte: [undefined] };
 const WATCHED = {
   ...PREFIX,

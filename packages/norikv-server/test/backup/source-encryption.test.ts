@@ -1,5 +1,5 @@
 import { Keyring } from 'nori-io';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { Repository } from '../../src/backup/repository/repository.js';
 import { checkRestoreKeys } from '../../src/backup/source-encryption.js';
 import { takeBackup } from '../../src/backup/take/take-backup.js';
@@ -36,6 +36,16 @@ test('a plaintext backup is refused if a member other than the contacted one enc
   await finish(checkKeysToWrite({ ...keys, allowsPlaintext: true }, store, cluster, layout));
   await expect(finish(takeBackup({ ...options, refusesEncryptedSource: true }))).rejects.toMatchObject(REFUSAL);
   expect(await list()).toEqual([]);
+});
+
+test.each(['FILE', 'COMMAND'])("a node's key variable _%s gives no plaintext backup", async (ending) => {
+  const { cluster, finish, store } = await setUp(2);
+  const keys = { current: undefined, keys: [], source: {}, allowsPlaintext: false };
+  const layout = await finish(cluster.layout());
+  vi.stubEnv(`NORIKV_ENCRYPTION_KEY_${ending}`, 'key');
+  onTestFinished(() => vi.unstubAllEnvs());
+  await expect(finish(checkKeysToWrite(keys, store, cluster, layout))).rejects.toThrow(`${ending} names a key`);
+  await finish(checkKeysToWrite({ ...keys, allowsPlaintext: true }, store, cluster, layout));
 });
 
 test('only the backup of an encrypted source needs data keys, which may begin with plaintext', () => {

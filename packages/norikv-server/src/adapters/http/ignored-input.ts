@@ -10,10 +10,11 @@ const STRAY_BODY_BYTES_MAX = 64 * 1024;
 
 /**
  * The headers that would change what a write does: conditions, this API's response headers, expiry, deduplication,
- * ranges and method overrides. Other unknown headers must pass, because proxies and HTTP clients add their own.
+ * ranges, dry runs and method overrides. Other unknown headers must pass, because proxies and HTTP clients add their
+ * own.
  */
 const WRITE_HEADER =
-  /^(x-)?(if(?!rame)|only-?if|norikv|expect.|expir|idempoten|(etag|cas|nx|ttl|(content-)?range)$)|(match|method-override)$/;
+  /^(x-)?(if(?!rame)|only-?if|norikv|expect.|expir|idempoten|(etag|cas|nx|(content-)?range)$)|(match|method-override|dry-?run)$|\bttl\b/;
 
 const invalid = (message: string): NodeError => new NodeError('INVALID_ARGUMENT', message);
 

@@ -39,6 +39,8 @@ export const readRouteBody = (
     throw new UnsupportedMediaType(`Content-Encoding is '${excerpt(content)}': send the body uncompressed`);
   if (transfer.toLowerCase() !== 'chunked')
     throw new NodeError('INVALID_ARGUMENT', `Transfer-Encoding is '${excerpt(transfer)}': only chunked is supported`);
+  if (/^multipart\/form-data\b/i.test(request.headers['content-type'] ?? ''))
+    throw new UnsupportedMediaType('The body is a multipart form: send the bare value, as curl --data-binary does');
   const fits = !(announcedLength(request) > bytesMax);
   if (fits && request.headers.expect?.toLowerCase() === '100-continue') response.writeContinue();
   return readBody(request, subject, bytesMax, account, expansion);

@@ -23,6 +23,9 @@ export interface BackupKeys extends Pick<Keyring, 'current' | 'keys'> {
   readonly allowsPlaintext: boolean;
 }
 
+/** These variables do not encrypt a backup, but whoever sets one may expect that. */
+const NODE_KEY_VARIABLES = ['NORIKV_ENCRYPTION_KEY_FILE', 'NORIKV_ENCRYPTION_KEY_COMMAND'];
+
 const UNENCRYPTED = {
   write: 'write plaintext, although a node or the previous backup is encrypted',
   read: 'accept a backup that is not encrypted, although a key is given',
@@ -96,9 +99,10 @@ export const checkKeysToWrite = async (
     const surveys = await surveyMembers(source, layout.members, systemClock).catch((error: unknown) =>
       isTransient(error) ? new Map() : Promise.reject(error),
     );
+    const nodeKey = NODE_KEY_VARIABLES.find((name) => process.env[name]);
     const reason =
       previousId === undefined
-        ? sourceEncryptionOf(layout, surveys, previous)
+        ? (sourceEncryptionOf(layout, surveys, previous) ?? (nodeKey && `${nodeKey} names a key for nodes`))
         : `The latest backup in ${store.location} is encrypted with key ${previousId}`;
     if (reason !== undefined) throw plaintextBackupRefused(reason);
   } else if (current.id !== previousId) {

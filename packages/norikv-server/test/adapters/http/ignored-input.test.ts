@@ -51,7 +51,7 @@ test.each(ROUTES)(
 test.each(WRITES)('$method $path refuses the headers that it would ignore', async (route) => {
   const body = route.hasBody ? (BODIES[route.path] ?? 'v') : '';
   const names = ['etag', 'norikv-version', 'norikv-expires-at-ms', 'idempotency-key', 'if-unmodified-since', 'x-ttl'];
-  for (const name of [...names, 'content-range', 'x-http-method-override']) {
+  for (const name of [...names, 'content-range', 'x-http-method-override', 'ttl-ms', 'x-cache-ttl', 'x-dry-run']) {
     expect(await send(route.method, targetOf(route), { [name]: '1' }, body)).toMatch(new RegExp(`^400 .*${name}`));
   }
   for (const headers of [{ 'if-match': '' }, { 'if-none-match': '' }, { 'if-none-match': '""' }]) {
@@ -74,6 +74,7 @@ test.each(ROUTES.filter(({ hasBody }) => hasBody))(
   '$method $path refuses an encoded body',
   async ({ method, path }) => {
     expect(await send(method, path, { 'content-encoding': 'gzip' }, 'v')).toMatch(/^415 /);
+    expect(await send(method, path, { 'content-type': 'multipart/form-data; boundary=b' }, 'v')).toMatch(/^415 /);
     expect(await send(method, path, { 'transfer-encoding': 'gzip, chunked' }, 'v')).toMatch(/^400 .*only chunked/);
   },
 );

@@ -81,13 +81,12 @@ const print = async <T>(items: Iterable<T>, limit: number, lineOf: (item: T) => 
 };
 
 const rangeOf = (args: Arguments, encoding: TextEncoding): CursorOptions => {
-  const bytes = (name: string) => {
+  const given = ['prefix', 'gte', 'lt'].flatMap((name): [string, Uint8Array][] => {
     const text = args.text(name);
-    return text === undefined ? undefined : read(text, encoding);
-  };
-  const prefix = bytes('prefix');
-  if (prefix?.length === 0) throw usageFailure('--prefix is empty; to print all keys, omit it');
-  return { ...(prefix && { prefix }), gte: bytes('gte'), lt: bytes('lt'), reverse: args.has('reverse') };
+    if (text === '' && name === 'prefix') throw usageFailure('--prefix is empty; to print all keys, omit it');
+    return text === undefined ? [] : [[name, read(text, encoding)]];
+  });
+  return { ...Object.fromEntries(given), reverse: args.has('reverse') };
 };
 
 const limitOf = (text: string | undefined): number => {

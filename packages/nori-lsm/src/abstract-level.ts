@@ -292,8 +292,8 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
   /** As in abstract-level, which would encode an undefined bound as text. */
   override clear(): Promise<void>;
   override clear<K = KDefault>(options: AbstractClearOptions<K>): Promise<void>;
-  override async clear(options: AbstractClearOptions<KDefault> = {}): Promise<void> {
-    checkClear(options);
+  override async clear(options: AbstractClearOptions<KDefault> = {}, extra?: unknown): Promise<void> {
+    checkClear(options, extra);
     return super.clear(this.status === 'opening' ? (ownArgument(options) as typeof options) : options);
   }
 

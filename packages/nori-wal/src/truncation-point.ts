@@ -33,6 +33,9 @@ export async function findTruncationPoint(
     segments.findLastIndex(({ base }) => base <= position),
   );
   const segment = segments[index];
+  // A record's number, taken for its position, would otherwise drop the whole log.
+  if ([position, position - (segment?.base ?? 0)].some((at) => at > 0 && at < HEADER_BYTES))
+    throw invalidPosition(position, 'no record starts there. Pass a position that an append or a read has returned');
   if (!segment || (segment === last && position <= end && isEmptyAfter(segment, position))) return undefined;
   const offset = Math.max(position - segment.base, HEADER_BYTES);
   if (offset > segment.endOffset) throw truncated(position);

@@ -97,7 +97,7 @@ describe('truncateAfter', () => {
 
   test('rejects positions that are not record starts or were dropped', async () => {
     const { wal, positions } = await filled();
-    for (const wrong of [positions[7]! + 1, wal.end + 1, -1, Number.NaN]) {
+    for (const wrong of [1, 5, positions[0]! - 1, positions[7]! + 1, wal.end + 1, -1, Number.NaN]) {
       await expect(wal.truncateAfter(wrong)).rejects.toMatchObject({ code: 'WAL_INVALID_POSITION' });
     }
     await wal.truncateAfter(positions[7]!);

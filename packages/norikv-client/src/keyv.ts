@@ -155,7 +155,8 @@ export class KeyvNori extends EventEmitter {
   }
 
   /** Deletes the keys of the namespace. It is not atomic. */
-  async clear(): Promise<void> {
+  async clear(extra?: never): Promise<void> {
+    if (extra !== undefined) throw invalidArgument('clear takes no argument, because it deletes the whole namespace');
     if (this.#earlier.length > 0) throw sharingRefusal('nothing was cleared');
     const prefix = this.#prefix;
     await this.#connection.run((client, signal) => client.deletePrefix(prefix, { signal }));

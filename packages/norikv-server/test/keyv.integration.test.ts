@@ -142,6 +142,7 @@ test('refuses options and a TTL that it would ignore', async () => {
     await expect(store.setMany([{ key: 'k', value: 'v', ttl }])).rejects.toThrow('milliseconds');
   }
   expect(await store.has('k')).toBe(false);
+  await expect(store.clear('k')).rejects.toThrow('no argument');
 });
 
 test('serves cache-manager from an address, and closes only a client of its own', async () => {

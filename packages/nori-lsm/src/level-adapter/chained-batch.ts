@@ -1,6 +1,7 @@
 import { AbstractChainedBatch } from 'abstract-level';
 import type { BatchOperation } from '../base/write-types.js';
 import { ownBytes, type Stored } from './encoding.js';
+import { writeRefusal } from './guarded-level.js';
 import { deletionOf, putOf } from './plain-batch.js';
 
 /** Writes operations atomically. */
@@ -40,6 +41,6 @@ export class LevelChainedBatch<TDatabase, K, V, Options extends object> extends 
   /** @internal */
   _write(options: Options): Promise<void> {
     this.#checkOptions(options);
-    return this.#writeAll(this.#operations, options);
+    return writeRefusal(options) ?? this.#writeAll(this.#operations, options);
   }
 }

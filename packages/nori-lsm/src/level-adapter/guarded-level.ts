@@ -11,7 +11,8 @@ const isObject = (options: unknown): options is Readonly<Record<string, unknown>
   typeof options === 'object' && options !== null && !Array.isArray(options);
 
 /** abstract-level would encode an undefined bound as text, and take an invalid limit for none. */
-export const checkClear = (options: unknown = {}): void => {
+export const checkClear = (options: unknown = {}, extra?: unknown): void => {
+  if (extra !== undefined) throw levelErrorOf(invalid('Nothing was deleted: clear takes one object'));
   const hasLimit = isObject(options) && 'limit' in options && options.limit !== Number.POSITIVE_INFINITY;
   if (hasLimit && !(Number.isInteger(options.limit) && (options.limit as number) >= -1)) {
     throw levelErrorOf(invalid('Nothing was deleted: the limit of clear must be an integer'));
@@ -21,11 +22,15 @@ export const checkClear = (options: unknown = {}): void => {
   }
 };
 
-/** A number in place of a write's options may be meant as its TTL. */
-export const writeRefusal = (options: unknown): Promise<never> | undefined =>
-  options === undefined || options === null || isObject(options)
-    ? undefined
-    : Promise.reject(levelErrorOf(invalid('Nothing was written: the options must be an object, as in { ttlMs }')));
+const refused = (problem: string): Promise<never> =>
+  Promise.reject(levelErrorOf(invalid(`Nothing was written: ${problem}`)));
+
+/** A number in place of a write's options may be meant as its TTL. Only a batch's operations honour `sublevel`. */
+export const writeRefusal = (options: unknown): Promise<never> | undefined => {
+  if (options === undefined || options === null) return undefined;
+  if (!isObject(options)) return refused('the options must be an object, as in { ttlMs }');
+  return options.sublevel == null ? undefined : refused("only a batch's operations take a sublevel. Write through it");
+};
 
 /** A sublevel has normalized its arguments by the time it calls the database. */
 export const guardSublevel = <Sublevel extends Pick<AbstractLevel<never>, 'status'>>(sublevel: Sublevel): Sublevel => {
@@ -33,8 +38,8 @@ export const guardSublevel = <Sublevel extends Pick<AbstractLevel<never>, 'statu
   const guarded: Guarded = {
     put: (...call) => writeRefusal(call[2]) ?? put.apply(sublevel, call),
     del: (...call) => writeRefusal(call[1]) ?? del.apply(sublevel, call),
-    clear: async (options) => {
-      checkClear(options);
+    clear: async (options, extra) => {
+      checkClear(options, extra);
       return clear.call(sublevel, options);
     },
     sublevel: (...call) => guardSublevel(nested.apply(sublevel, call) as Sublevel),

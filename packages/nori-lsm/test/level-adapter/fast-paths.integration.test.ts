@@ -191,6 +191,21 @@ describe('writes', () => {
     await db.close();
   });
 
+  test('refuse a sublevel or a second range that abstract-level would ignore', async () => {
+    const db = await open();
+    const sublevel = db.sublevel('sub');
+    for (const store of [db, db.sublevel('other')]) {
+      await store.put('a', 'old');
+      await expect(store.put('a', 'new', { sublevel })).rejects.toThrow('take a sublevel');
+      await expect(store.del('a', { sublevel })).rejects.toThrow('take a sublevel');
+      await expect(store.clear({ gte: '0' }, { lt: '1' })).rejects.toThrow('one object');
+      expect(await store.get('a')).toBe('old');
+    }
+    await expect(db.batch().del('a').write({ sublevel })).rejects.toThrow('take a sublevel');
+    expect(await db.get('a')).toBe('old');
+    await db.close();
+  });
+
   test("refuse nori-lsm's own operation fields on every path", async () => {
     const db = await open();
     const sublevel = db.sublevel('sub');

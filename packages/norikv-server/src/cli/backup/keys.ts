@@ -23,7 +23,7 @@ export interface BackupKeys extends Pick<Keyring, 'current' | 'keys'> {
   readonly allowsPlaintext: boolean;
 }
 
-/** These variables do not encrypt a backup, but whoever sets one may expect that. */
+/** These variables do not encrypt a backup, but a user who sets one may expect that. */
 const NODE_KEY_VARIABLES = ['NORIKV_ENCRYPTION_KEY_FILE', 'NORIKV_ENCRYPTION_KEY_COMMAND'];
 
 const UNENCRYPTED = {

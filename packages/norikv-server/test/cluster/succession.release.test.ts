@@ -39,7 +39,8 @@ const setUp = async () => {
   };
   writeFileSync(join(dir, 'backup.key'), KEY_A);
   const envOf = (nodes: readonly number[]) => ({
-    ...{ NORIKV_TOKEN: ROOT_TOKEN, NORIKV_CERTS_DIR: dir, NORIKV_ENDPOINTS: nodes.map((at) => rpc[at]).join() },
+    ...{ NORIKV_TOKEN: ROOT_TOKEN, NORIKV_CERTS_DIR: dir },
+    ...(nodes.length > 0 && { NORIKV_ENDPOINTS: nodes.map((at) => rpc[at]).join() }),
     NORIKV_BACKUP_ENCRYPTION_KEY_FILE: join(dir, 'backup.key'),
   });
   const run = (nodes: readonly number[], ...args: string[]) => norikv(args, { env: envOf(nodes), cwd: dir });

@@ -19,7 +19,8 @@ const between = (minMs, maxMs) => expect.toSatisfy((ms) => ms >= minMs && ms <= 
 
 const expectAllFailAtOnce = async (store) => {
   const calls = [
-    ...['get', 'has', 'delete', 'clear'].map((method) => store[method]('key')),
+    ...['get', 'has', 'delete'].map((method) => store[method]('key')),
+    store.clear(),
     ...['getMany', 'hasMany', 'deleteMany'].map((method) => store[method](['key'])),
     store.set('key', 'lost'),
     store.setMany([{ key: 'key', value: 'lost' }]),

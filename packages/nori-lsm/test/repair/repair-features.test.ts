@@ -19,7 +19,10 @@ const entriesOf = (store: Lsm | Keyspace): string[] =>
 /** Puts `from` to `to`, both included, all in one batch. */
 const putAll = (db: Lsm, from: number, to: number, value: string, keyspace?: string): Promise<void> =>
   db.batch(
-    Array.from({ length: to - from + 1 }, (_, i) => ({ type: 'put', key: `k${from + i}`, value, keyspace }) as const),
+    Array.from(
+      { length: to - from + 1 },
+      (_, i) => ({ type: 'put', key: `k${from + i}`, value, ...(keyspace && { keyspace }) }) as const,
+    ),
   );
 
 /** A table whose entries have sequence numbers of another database, from `seq` on. */

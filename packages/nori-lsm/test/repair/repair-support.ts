@@ -88,13 +88,14 @@ class RandomLoad {
       if (rng.chance(0.03)) {
         const [from, to] = [randomKey(rng), rng.chance(0.2) ? LAST_KEY : randomKey(rng)];
         if (from >= to) continue;
-        operations.push({ type: 'deleteRange', keyspace, gte: from, lt: to });
+        operations.push({ type: 'deleteRange', ...(keyspace && { keyspace }), gte: from, lt: to });
         this.history.push({ type: 'range', seq: lastSequence + operations.length, space, from, to });
         continue;
       }
       const key = randomKey(rng);
       const value = rng.chance(0.2) ? undefined : this.#value();
-      operations.push(value === undefined ? { type: 'delete', keyspace, key } : { type: 'put', keyspace, key, value });
+      const target = { key, ...(keyspace && { keyspace }) };
+      operations.push(value === undefined ? { type: 'delete', ...target } : { type: 'put', ...target, value });
       const seq = lastSequence + operations.length;
       this.history.push({ type: 'write', seq, space, key, value, isIngested: false });
     }

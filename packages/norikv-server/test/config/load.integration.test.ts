@@ -70,10 +70,12 @@ const samples = (setting: Setting): [string, string, string] => {
   }
 };
 
+const keyFor = ({ key }: Setting) => (key === 'encryption-key-once' ? { 'encryption-key-file': 'key' } : {});
+
 describe('precedence', () => {
   for (const setting of SETTINGS) {
     const [flag, env, file = env] = samples(setting);
-    const base = ['tls', 'auth'].includes(setting.key) ? { 'certs-dir': 'certs' } : {};
+    const base = ['tls', 'auth'].includes(setting.key) ? { 'certs-dir': 'certs' } : keyFor(setting);
     const inFlags = { ...base, [setting.key]: flag };
     const inEnv = { [environmentOf(setting)]: env };
     const yaml = `# first line\n${setting.key}: "${file}"\n`;
@@ -296,7 +298,8 @@ describe('untidy input', () => {
   const unseen = ['\r', '\n', ' ', '\t', '\u00a0', '\ufeff', '\u200b'];
   test.each(SETTINGS)('$key may be quoted or surrounded by invisible characters', async (setting) => {
     const [value] = samples(setting);
-    const read = async (given: Given) => (await load(given)).config[setting.field];
+    const read = async (given: Given) =>
+      (await load({ ...given, flags: { ...keyFor(setting), ...given.flags } })).config[setting.field];
     const clean = await read({ flags: { [setting.key]: value } });
     for (const text of [`"${value}"`, `'${value}' `, ...unseen.flatMap((one) => [one + value, value + one])]) {
       expect(await read({ flags: { [setting.key]: text } }), JSON.stringify(text)).toEqual(clean);

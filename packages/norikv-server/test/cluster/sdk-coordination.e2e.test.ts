@@ -228,7 +228,7 @@ describe.each(['node', 'web'])('the %s client', (kind) => {
     await put({ ifVersion: created.version }).toMatchObject({ code: 'VERSION_MISMATCH', details });
     await put({ ttlMs: 1 }).toThrow('mutually exclusive');
     await put({ keepTtl: 'no' }).toThrow('true or false');
-    await put({ keepTtl: undefined, KEEPTTL: true }).toThrow('Use { keepTtl: true }');
+    await put({ keepTtl: undefined, KEEPTTL: true }).toThrow('Did you mean keepTtl');
     await expect(writer.batch([write])).rejects.toThrow('Use txn');
   });
 

@@ -137,6 +137,7 @@ public final class NoriClient implements AutoCloseable {
    * @return the object, or empty if the key does not exist
    */
   public <T> Optional<T> get(String key, ValueCodec<T> codec) {
+    Objects.requireNonNull(codec, "codec");
     return get(key).map(entry -> entry.valueAs(codec));
   }
 
@@ -833,6 +834,7 @@ public final class NoriClient implements AutoCloseable {
   }
 
   private LockCalls lockCalls(LockRequest request) {
+    Objects.requireNonNull(request, "request");
     return new LockCalls(session, session.dispatcher.loop, request, timeoutMs, Tracing.traceparent());
   }
 

@@ -7,6 +7,7 @@ import java.util.Collection;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.function.Supplier;
 
@@ -58,6 +59,7 @@ public abstract sealed class ReadView permits NoriSnapshot, NoriTransaction {
    * @return the object, or empty if the key does not exist
    */
   public <T> Optional<T> get(String key, ValueCodec<T> codec) {
+    Objects.requireNonNull(codec, "codec");
     return call(() -> get(key).map(entry -> entry.valueAs(codec)));
   }
 

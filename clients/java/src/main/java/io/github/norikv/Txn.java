@@ -4,6 +4,7 @@ import com.google.errorprone.annotations.CheckReturnValue;
 import com.google.protobuf.ByteString;
 import java.util.Collection;
 import java.util.List;
+import java.util.Objects;
 import java.util.stream.Stream;
 
 /**
@@ -38,7 +39,7 @@ public final class Txn {
   }
 
   private static <T> List<T> concat(List<T> first, Stream<? extends T> second) {
-    return Stream.concat(first.stream(), second).toList();
+    return Stream.<T>concat(first.stream(), second).map(Objects::requireNonNull).toList();
   }
 
   /**

@@ -96,20 +96,21 @@ export const CORE_FOLDERS: readonly string[] = [
   'state-machine',
   'proposals',
   'expiry',
-  'history',
+  'changes',
   'store',
   // Operations on keys.
   'scan',
   'locks',
   'forwarding',
   'txn',
-  'views',
+  'transact',
   'watch',
   'cut',
   'snapshots',
   // Maintenance.
   'backup',
   'integrity',
+  'compaction',
   'split',
   // The entrance of requests.
   'service',

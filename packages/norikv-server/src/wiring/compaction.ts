@@ -1,8 +1,8 @@
 // Assembles a node's side of `norikv compact`: its participant, its coordinator and their peer calls.
 import { protobufCaller, protobufHandler } from '../adapters/peer/protobuf-call.js';
 import { hasSplitFiles } from '../adapters/storage/split-files.js';
-import { CompactionCoordinator } from '../core/integrity/compaction-coordinator.js';
-import { CompactionParticipant } from '../core/integrity/compaction-participant.js';
+import { CompactionCoordinator } from '../core/compaction/compaction-coordinator.js';
+import { CompactionParticipant } from '../core/compaction/compaction-participant.js';
 import type { MemberId } from '../domain/cluster/hosts.js';
 import { PEER_CALLS } from '../domain/peer-calls/call-table.js';
 import type { CompactionMember, CompactState } from '../ports/compaction.js';

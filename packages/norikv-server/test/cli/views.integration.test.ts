@@ -11,7 +11,7 @@ import { Kv, ViewKind } from 'norikv-protocol';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { ViewDispatcher } from '../../src/core/service/view-dispatcher.js';
 import { SnapshotCuts } from '../../src/core/snapshots/snapshot-cuts.js';
-import { ContentionControl } from '../../src/core/views/contention-control.js';
+import { ContentionControl } from '../../src/core/transact/contention-control.js';
 import { type RunningNode, startNode } from '../../src/node.js';
 import { silentLogger } from '../../src/ports/logger.js';
 import { testConfig } from '../../src/testing/test-config.js';

@@ -55,7 +55,7 @@ export const AGEING_MUTANTS: readonly WorldMutant[] = [
   ageing(
     'effect-records-stay',
     'Effect records outlive their log entries.',
-    patch('core/history/history-retention', 'this.#trim();', ''),
+    patch('core/changes/history-retention', 'this.#trim();', ''),
   ),
   ageing(
     'expiry-index-grows',

@@ -62,7 +62,7 @@ export const CONTENTION_MUTANTS: readonly DirectedMutant[] = [
     'stuck-lock-stays-synced',
     cluster('only where it is watched'),
     'A watch with expiries stays synced although a failure keeps one of its keys locked.',
-    patch('core/history/replica-changes', 'if (table?.hasLocks)', 'if (false)'),
+    patch('core/changes/replica-changes', 'if (table?.hasLocks)', 'if (false)'),
   ),
   directed(
     'retry-delay-dropped',

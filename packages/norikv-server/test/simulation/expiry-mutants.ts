@@ -19,7 +19,7 @@ export const EXPIRY_MUTANTS: readonly WorldMutant[] = [
     'txnExpiries',
     'The stored effect record lacks the expiries, so a watch that resumes misses them.',
     patch(
-      'core/history/replica-changes',
+      'core/changes/replica-changes',
       'encodeEffectRecord(record)',
       'encodeEffectRecord({ ...record, expired: undefined })',
     ),

@@ -15,7 +15,7 @@ import { SMALL_SWEEP_PATCHES } from './small-sweeps.js';
 import { TABLE_OPTIONS_PATCH } from './small-tables.js';
 
 /** Effect records are trimmed once a minute, and most runs are shorter. */
-const FREQUENT_TRIMS = patch('core/history/history-retention', 'TRIM_INTERVAL_MS = 60_000', 'TRIM_INTERVAL_MS = 1000');
+const FREQUENT_TRIMS = patch('core/changes/history-retention', 'TRIM_INTERVAL_MS = 60_000', 'TRIM_INTERVAL_MS = 1000');
 
 /** A history has only four keys, which would always fit into one page of a view. */
 const SHORT_VIEW_PAGES = patch(

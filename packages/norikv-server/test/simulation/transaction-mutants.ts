@@ -62,7 +62,7 @@ export const TRANSACTION_MUTANTS: readonly WorldMutant[] = [
     'txnMixed',
     'An entry with a rejected or repeated write stores no effect record, so the history shows that write (rule 15).',
     patch(
-      'core/history/replica-changes',
+      'core/changes/replica-changes',
       'if (record !== undefined) this.#effects.stage(',
       'if (record !== undefined && record.computed.length > 0) this.#effects.stage(',
     ),
@@ -72,7 +72,7 @@ export const TRANSACTION_MUTANTS: readonly WorldMutant[] = [
     'txnCorruption',
     'A replica serves the entries of its log whose effect records it has deleted (rule 15).',
     patch(
-      'core/history/replica-changes',
+      'core/changes/replica-changes',
       'after.index >= (this.#effects.floor(group) ?? Number.POSITIVE_INFINITY);',
       'true;',
     ),

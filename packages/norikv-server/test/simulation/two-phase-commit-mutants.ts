@@ -369,7 +369,7 @@ export const TWO_PHASE_COMMIT_MUTANTS: readonly DirectedMutant[] = [
     'watch-starts-before-a-resolve',
     oneStore('delays a reverse page'),
     "A watch's read barrier does not wait for the parts of acknowledged transactions.",
-    patch('core/history/replica-changes', 'awaited.length > 0', 'false'),
+    patch('core/changes/replica-changes', 'awaited.length > 0', 'false'),
   ),
   directed(
     'restore-commits-undecided',

@@ -5,14 +5,14 @@ const views = testsOf('wiring/txn-views.integration');
 
 const partial = testsOf('wiring/partial-views.integration');
 const contention = testsOf('wiring/transact-contention.integration');
-const queues = testsOf('core/views/contention-queues');
+const queues = testsOf('core/transact/contention-queues');
 
-const PARTIAL = 'core/views/partial-views';
-const QUEUES = 'core/views/contention-queues';
-const CONTENTION = 'core/views/contention-control';
-const VIEWS = 'core/views/txn-views';
-const BASELINES = 'core/views/baselines';
-const DETECTOR = 'core/views/change-detector';
+const PARTIAL = 'core/transact/partial-views';
+const QUEUES = 'core/transact/contention-queues';
+const CONTENTION = 'core/transact/contention-control';
+const VIEWS = 'core/transact/txn-views';
+const BASELINES = 'core/transact/baselines';
+const DETECTOR = 'core/transact/change-detector';
 const COORDINATOR = 'core/txn/coordinator';
 const SCAN = 'await this.#deps.forwarder.scan(query)';
 
@@ -285,13 +285,13 @@ export const TXN_VIEW_MUTANTS: readonly DirectedMutant[] = [
     'part-read-by-an-older-view',
     views('reads an unresolved part'),
     'A get returns the write of a part that has committed after its view was opened.',
-    patch('core/views/current-values', 'baseline.serial', 'Infinity'),
+    patch('core/transact/current-values', 'baseline.serial', 'Infinity'),
   ),
   directed(
     'part-read-without-a-lease',
     views('does not read its unresolved part'),
     'A deposed leader returns the write of a committed part.',
-    patch('core/views/current-values', 'this.#store.reads.leases()(group) && ', ''),
+    patch('core/transact/current-values', 'this.#store.reads.leases()(group) && ', ''),
   ),
   directed(
     'no-lease',

@@ -16,9 +16,9 @@ import type { ReplicatedStateMachine } from '../../ports/replicated-log.js';
 import type { GroupStateMachine } from '../state-machine/group-state-machine.js';
 import type { Store } from '../store/store.js';
 import type { StoreListener } from '../store/store-listener.js';
+import { ExpiringSessions } from '../time/expiring-sessions.js';
 import { type Capture, captureGroup, captureMeta, type Hasher } from './check-hash.js';
 import type { CheckRecord } from './check-record.js';
-import { ExpiringSessions } from './expiring-sessions.js';
 
 /** A session ends after this long without a step, as when its coordinator has died. */
 export const SESSION_IDLE_MS = 30_000;

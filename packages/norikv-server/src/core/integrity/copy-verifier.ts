@@ -1,7 +1,7 @@
 import type { Clock } from 'nori-io';
 import type { StorageIntegrity } from '../../ports/storage-integrity.js';
+import { ExpiringSessions } from '../time/expiring-sessions.js';
 import { sleep } from '../time/waiting.js';
-import { ExpiringSessions } from './expiring-sessions.js';
 
 /** A result is forgotten when its caller has not asked for this long. */
 const IDLE_MS = 30_000;

@@ -4,7 +4,6 @@ import { afterEach, expect, test, vi } from 'vitest';
 import { indexRangeOf } from '../../../src/adapters/storage/lsm-expiry-index.js';
 import { startOf } from '../../../src/ports/expiry-index.js';
 import { watchKeyStreams } from '../../key-streams.js';
-import { text, utf8 } from '../fixture.js';
 import {
   batchOf,
   deleteOf,
@@ -14,7 +13,8 @@ import {
   RecordedGroup,
   summaryOf,
   txnOf,
-} from '../history/recorded-group.js';
+} from '../changes/recorded-group.js';
+import { text, utf8 } from '../fixture.js';
 
 const DAY_MS = 86_400_000;
 let group: RecordedGroup;

@@ -9,8 +9,8 @@ import { LsmEffects } from '../../../src/adapters/storage/lsm-effects.js';
 import { hexToBytes, toHex } from '../../../src/domain/codec/hex.js';
 import { changesOf, type LoggedEntry } from '../../../src/domain/watch/changes-of.js';
 import { decodeEffectRecord, type EffectRecord, encodeEffectRecord } from '../../../src/domain/watch/effect-record.js';
+import { batchOf, deleteOf, GROUP, incrementOf, putOf, txnOf } from '../../core/changes/recorded-group.js';
 import { utf8 } from '../../core/fixture.js';
-import { batchOf, deleteOf, GROUP, incrementOf, putOf, txnOf } from '../../core/history/recorded-group.js';
 
 const TIME_MS = 1_800_000_000_000;
 const VERSION = { term: 3, index: 300 };

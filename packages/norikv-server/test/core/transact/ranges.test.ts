@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { loadKeyHasher } from 'norikv-protocol';
 import { expect, test } from 'vitest';
 import { Router } from '../../../src/core/requests/router.js';
-import { groupsOf, withoutOverlaps } from '../../../src/core/views/ranges.js';
+import { groupsOf, withoutOverlaps } from '../../../src/core/transact/ranges.js';
 import { evenRanges, SHARD_COUNT } from '../../../src/domain/cluster/groups.js';
 
 const ALL = Array.from({ length: 24 }, (_, at) => at + 1);

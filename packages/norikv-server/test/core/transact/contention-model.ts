@@ -1,6 +1,6 @@
 // Concurrent read-modify-write transactions on one key, through a first-come pool of connections, in virtual time.
 import { VirtualClock } from 'nori-testkit';
-import { ContentionQueues } from '../../../src/core/views/contention-queues.js';
+import { ContentionQueues } from '../../../src/core/transact/contention-queues.js';
 
 const TIMEOUT_MS = 10_000;
 const COMMIT_MS = 3;

@@ -1,6 +1,6 @@
 import { VirtualClock } from 'nori-testkit';
 import { describe, expect, test } from 'vitest';
-import { ContentionQueues } from '../../../src/core/views/contention-queues.js';
+import { ContentionQueues } from '../../../src/core/transact/contention-queues.js';
 import { contend } from './contention-model.js';
 
 const NAME = 7;

@@ -5,8 +5,8 @@ import type { CompactionMember, CompactProgress, CompactState } from '../../port
 import type { Logger } from '../../ports/logger.js';
 import type { Store } from '../store/store.js';
 import type { StoreListener } from '../store/store-listener.js';
+import { ExpiringSessions } from '../time/expiring-sessions.js';
 import { abortable, sleep, within } from '../time/waiting.js';
-import { ExpiringSessions } from './expiring-sessions.js';
 
 /** A run ends on a member that has not heard of it for this long. */
 export const RESERVATION_MS = 15_000;

@@ -1,8 +1,8 @@
 import { Rng } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { replaceFile } from '../../../src/adapters/storage/atomic-file.js';
-import { GroupTimelines } from '../../../src/core/history/group-timelines.js';
-import { decodeAnchors, encodeAnchors } from '../../../src/core/history/time-anchors.js';
+import { GroupTimelines } from '../../../src/core/changes/group-timelines.js';
+import { decodeAnchors, encodeAnchors } from '../../../src/core/changes/time-anchors.js';
 import { areDisjoint, exactly } from '../../../src/domain/kv/timed-position.js';
 import { batchOf, GROUP, putOf, RecordedGroup } from './recorded-group.js';
 

@@ -1,8 +1,8 @@
 // What one member asks of, and reports to, the member that owns the contention queues.
 import { VirtualClock } from 'nori-testkit';
 import { expect, test, vi } from 'vitest';
-import { ContentionControl } from '../../../src/core/views/contention-control.js';
-import { hashOf } from '../../../src/core/views/ranges.js';
+import { ContentionControl } from '../../../src/core/transact/contention-control.js';
+import { hashOf } from '../../../src/core/transact/ranges.js';
 
 const [HOT, OTHER] = ['hot', 'other'].map((text) => new TextEncoder().encode(text));
 const PERMIT = 9;

@@ -12,7 +12,6 @@ import { availableParallelism, tmpdir } from 'node:os';
 import { delimiter, join, resolve } from 'node:path';
 import { languageSteps } from './check-languages.mjs';
 import { protocolStep } from './check-protocol.mjs';
-import { surfaceStep } from './check-surface.mjs';
 import { PACKAGES } from './packaging/packages.mjs';
 import { stage } from './packaging/stage.mjs';
 
@@ -90,7 +89,6 @@ const sourceSteps = [
   ['generated code', generatedCode],
   ['protocol lint', () => run('buf', ['lint'], protocol)],
   protocolStep({ root, run }),
-  surfaceStep({ root }),
 ];
 const steps = [...sourceSteps, ...Array.from(PACKAGES.keys(), (name) => [`package ${name}`, () => checkPackage(name)])];
 

@@ -1,5 +1,5 @@
-// The released commits, whose protocol, programs and data must keep working. The compatibility checks, the
-// rolling-upgrade tests and the golden tests all read this list.
+// The released commits. The data of each must stay readable, and the protocol of the last must keep working. The
+// protocol check, the upgrade tests and the golden tests all read this list.
 import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 
@@ -24,10 +24,3 @@ export const RELEASES = [
 /** @type {(commit: string, root?: string) => boolean} False in a shallow clone or a source archive, and without git. */
 export const hasReleased = (commit, root = ROOT) =>
   spawnSync('git', ['-C', root, 'cat-file', '-e', `${commit}^{commit}`], { stdio: 'ignore' }).status === 0;
-
-/** @type {(root: string) => string | undefined} How to get the released commits, if any is missing. */
-export function missingHistory(root) {
-  const missing = RELEASES.map(({ commit }) => commit).filter((commit) => !hasReleased(commit, root));
-  if (missing.length === 0) return undefined;
-  return `use a git clone with the full history (git fetch --unshallow), which has ${missing.join(', ')}`;
-}

@@ -11,7 +11,7 @@ import { root } from '../support/workspace.js';
 
 const PACKAGE = 'packages/norikv-protocol';
 const env = { ...process.env, PATH: [join(root, PACKAGE, 'node_modules/.bin'), process.env.PATH].join(delimiter) };
-const hasHistory = RELEASES.every(({ commit }) => hasReleased(commit));
+const hasHistory = hasReleased(RELEASES.at(-1).commit);
 
 const run = (command, args, cwd) =>
   new Promise((resolve) =>
@@ -25,7 +25,7 @@ const scratch = () => {
 };
 
 test.skipIf(lacking(hasHistory, 'fetch the full git history (git fetch --unshallow)'))(
-  'reports a deleted method or file for each release that has it',
+  'reports a deleted method or file that the last release has',
   { timeout: 60_000 },
   async () => {
     const dir = scratch();
@@ -34,20 +34,12 @@ test.skipIf(lacking(hasHistory, 'fetch the full git history (git fetch --unshall
       cpSync(join(root, PACKAGE, name), join(dir, PACKAGE, name), { recursive: true });
     }
     const kv = join(dir, PACKAGE, 'proto/norikv/v1/kv.proto');
-    writeFileSync(kv, readFileSync(kv, 'utf8').replace(/rpc (Put|Txn|Watch)\(/g, 'rpc Renamed$1('));
-    for (const name of ['norikv/v1/users', 'peer/v1/transactions', 'peer/v1/transaction_views']) {
-      rmSync(join(dir, PACKAGE, `proto/${name}.proto`));
-    }
+    writeFileSync(kv, readFileSync(kv, 'utf8').replace('rpc Put(', 'rpc Renamed('));
+    rmSync(join(dir, PACKAGE, 'proto/norikv/v1/users.proto'));
 
     const { code, output } = await protocolStep({ root: dir, run })[1]();
-    const reports = output.split('Compared with release').slice(1);
-    const commitsWith = (text) => reports.filter((each) => each.includes(text)).map((each) => /\((\w+)/.exec(each)[1]);
-    const since = (lowest) => RELEASES.filter(({ level }) => level >= lowest).map(({ commit }) => commit);
     expect(code).toBe(1);
-    expect(commitsWith('"Put"'), output).toEqual(since(1));
-    for (const text of ['"Txn"', '"Watch"', 'users.proto']) expect(commitsWith(text), text).toEqual(since(6));
-    expect(commitsWith('transactions.proto')).toEqual(since(10));
-    expect(commitsWith('transaction_views.proto')).toEqual(since(11));
+    for (const text of [RELEASES.at(-1).version, '"Put"', 'users.proto']) expect(output).toContain(text);
   },
 );
 

@@ -38,7 +38,6 @@ function packageNamed(word) {
 /** @param {readonly string[]} names */
 function build(names) {
   const components = names.filter((name) => name !== 'norikv');
-  run('line-endings.mjs');
   run('install.mjs', components.length === 0 ? 'norikv' : '');
   if (names.includes('norikv')) run('bundle.mjs');
   for (const name of components) buildComponent(name);

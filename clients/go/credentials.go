@@ -1,10 +1,8 @@
 package norikv
 
 import (
-	"bytes"
 	"crypto/x509"
 	"encoding/base64"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -14,7 +12,7 @@ import (
 	"regexp"
 	"strings"
 	"sync"
-	"unicode/utf16"
+	"unicode/utf8"
 )
 
 // The errors in this file continue a sentence that starts with the source of the token or CA. None contains a token.
@@ -24,26 +22,13 @@ const (
 	tokenLengthMax = 4096
 )
 
-// decodeText decodes UTF-8, or UTF-16 with a byte order mark, which Windows PowerShell writes.
-func decodeText(data []byte) string {
-	var order binary.ByteOrder
-	switch {
-	case bytes.HasPrefix(data, []byte{0xff, 0xfe}):
-		order = binary.LittleEndian
-	case bytes.HasPrefix(data, []byte{0xfe, 0xff}):
-		order = binary.BigEndian
-	default:
-		return string(data)
-	}
-	units := make([]uint16, len(data)/2)
-	for i := range units {
-		units[i] = order.Uint16(data[2*i:])
-	}
-	return string(utf16.Decode(units))
-}
+var errNotUTF8 = errors.New("is not UTF-8 text; save it as UTF-8")
 
 // parseToken strips a byte order mark and surrounding white space.
 func parseToken(text string) (string, error) {
+	if !utf8.ValidString(text) {
+		return "", errNotUTF8
+	}
 	token := strings.TrimSpace(strings.TrimLeft(text, "\ufeff"))
 	if token == "" {
 		return "", errors.New("is empty; it must hold a token, as printed by `norikv user add`")
@@ -62,6 +47,9 @@ var certificatePattern = regexp.MustCompile(beginCertificate + `([A-Za-z0-9+/=\s
 // parseCA reads the certificates of a PEM bundle, and ignores text around them. Unlike AppendCertsFromPEM, it does not
 // skip a damaged certificate.
 func parseCA(text string) (*x509.CertPool, error) {
+	if !utf8.ValidString(text) {
+		return nil, errNotUTF8
+	}
 	if !strings.Contains(text, beginCertificate) {
 		return nil, errors.New("contains no PEM certificate; use the cluster's ca.crt")
 	}
@@ -133,5 +121,5 @@ func readText(path string) (string, error) {
 	if len(data) > fileBytesMax {
 		return "", errors.New("is larger than 1 MiB; check the path")
 	}
-	return decodeText(data), nil
+	return string(data), nil
 }

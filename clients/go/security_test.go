@@ -7,7 +7,6 @@ import (
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/binary"
 	"encoding/pem"
 	"errors"
 	"fmt"
@@ -19,7 +18,6 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
-	"unicode/utf16"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -100,12 +98,20 @@ func resolve(endpoint string, variables map[string]string, options ...Option) (*
 
 func asSaved(text string) [][]byte {
 	windows := "\ufeff" + strings.ReplaceAll(text, "\n", "\r\n")
-	units := utf16.Encode([]rune(windows))
-	return [][]byte{[]byte(text), []byte(windows),
-		must(binary.Append(nil, binary.LittleEndian, units)), must(binary.Append(nil, binary.BigEndian, units))}
+	return [][]byte{[]byte(text), []byte(windows)}
 }
 
-func TestFilesMayHaveABOMCRLFOrUTF16(t *testing.T) {
+func TestFilesInUTF16AreRefused(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "file")
+	writeFile(t, path, []byte("\xff\xfen\x00"))
+	_, tokenErr := newCredentialFile(path, parseToken).read()
+	_, caErr := newCredentialFile(path, parseCA).read()
+	if !errors.Is(tokenErr, errNotUTF8) || !errors.Is(caErr, errNotUTF8) {
+		t.Errorf("got %v and %v", tokenErr, caErr)
+	}
+}
+
+func TestFilesMayHaveABOMAndCRLF(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "file")
 	for _, data := range asSaved(testToken + "\n") {
 		writeFile(t, path, data)

@@ -30,7 +30,7 @@ func WithCAFile(path string) Option {
 
 // WithCA connects with TLS, and trusts these CA certificates in PEM format.
 func WithCA(pem []byte) Option {
-	text := decodeText(pem)
+	text := string(pem)
 	return func(s *settings) { s.tls.caFile, s.tls.ca = nil, &text }
 }
 

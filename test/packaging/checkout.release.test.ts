@@ -1,4 +1,4 @@
-// Builds a checkout as a user of Windows has it: with CRLF, and without sh on the PATH.
+// Builds a checkout as a user of Windows has it: with core.autocrlf, and without sh on the PATH.
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -16,10 +16,6 @@ describe.skipIf(skipping(!IS_CI, 'set CI=true (needs the npm registry)'))('a che
   const at = (...names: string[]): string => join(scratch, ...names);
   const git = (dir: string, args: string): string =>
     execFileSync('git', args.split(' '), { cwd: at(dir), encoding: 'utf8' });
-  const commit = (): void => {
-    git('origin', 'add --all');
-    git('origin', '-c user.name=test -c user.email=test@localhost commit --quiet --message all');
-  };
   const which = (name: string): string => execFileSync('sh', ['-c', `command -v ${name}`], { encoding: 'utf8' }).trim();
 
   const npm = async (dir: string, ...args: string[]): Promise<string> => {
@@ -47,23 +43,20 @@ describe.skipIf(skipping(!IS_CI, 'set CI=true (needs the npm registry)'))('a che
     for (const name of ['node', 'npm', 'git', 'basename', 'sed', 'uname']) symlinkSync(which(name), at('path', name));
     copyWorkingTree(at('origin'));
     git('origin', 'init --quiet');
-    commit();
-    git('.', 'clone --quiet --config core.autocrlf=true origin protected');
-    rmSync(at('origin/.gitattributes'));
-    commit();
-    git('.', 'clone --quiet --config core.autocrlf=true origin converted');
+    git('origin', 'add --all');
+    git('origin', '-c user.name=test -c user.email=test@localhost commit --quiet --message all');
+    git('.', 'clone --quiet --config core.autocrlf=true origin clone');
   }, 600_000);
 
   test('keeps its line endings with core.autocrlf', () => {
-    expect(git('protected', 'ls-files --eol')).not.toContain('w/crlf');
+    expect(git('clone', 'ls-files --eol')).not.toContain('w/crlf');
   });
 
   test('installs from its git URL', () =>
-    expectToInstall('from-git', '--allow-git=root', `git+${pathToFileURL(at('protected'))}`));
+    expectToInstall('from-git', '--allow-git=root', `git+${pathToFileURL(at('clone'))}`));
 
-  test('with CRLF packs an archive whose commands work', async () => {
-    expect(readFileSync(at('converted/bin/norikv.js'), 'utf8')).toContain('\r\n');
-    const archive = (await npm('converted', 'pack')).trim().split('\n').at(-1)!;
-    await expectToInstall('from-archive', at('converted', archive));
+  test('packs an archive whose commands work', async () => {
+    const archive = (await npm('clone', 'pack')).trim().split('\n').at(-1)!;
+    await expectToInstall('from-archive', at('clone', archive));
   });
 });

@@ -37,11 +37,10 @@ final class SecurityTest {
 
   private static List<byte[]> asSaved(String text) {
     String windows = "\uFEFF" + text.replace("\n", "\r\n");
-    return List.of(text.getBytes(StandardCharsets.UTF_8), windows.getBytes(StandardCharsets.UTF_8),
-        windows.getBytes(StandardCharsets.UTF_16LE), windows.getBytes(StandardCharsets.UTF_16BE));
+    return List.of(text.getBytes(StandardCharsets.UTF_8), windows.getBytes(StandardCharsets.UTF_8));
   }
 
-  private static void tokenFilesMayHaveABomCrlfOrUtf16(Path file) throws IOException {
+  private static void tokenFilesMayHaveABomAndCrlf(Path file) throws IOException {
     var variables = Map.of("NORIKV_TOKEN_FILE", file.toString(), "NORIKV_TOKEN", "");
     for (byte[] data : asSaved(TOKEN + "\n")) {
       Files.write(file, data);
@@ -51,11 +50,13 @@ final class SecurityTest {
     Files.writeString(file, "");
     check(token.fetch().equals(TOKEN), "an empty file keeps the last token");
     checkInvalid("is empty", "localhost", variables);
+    Files.writeString(file, TOKEN, StandardCharsets.UTF_16);
+    checkInvalid(file + " (NORIKV_TOKEN_FILE) is not UTF-8", "localhost", variables);
     Files.writeString(file, "new");
     check(token.fetch().equals("new"), "the file is read again");
   }
 
-  private static void bundlesMayHaveABomCrlfOrUtf16(Path file) throws Exception {
+  private static void bundlesMayHaveABomAndCrlf(Path file) throws Exception {
     // Any two certificates will do.
     X509Certificate[] cas = Arrays.copyOf(NodeTrustManager.ofSystem().getAcceptedIssuers(), 2);
     String bundle = "";
@@ -107,8 +108,8 @@ final class SecurityTest {
     Path file = directory.resolve("ca.crt");
     try {
       unusableVariablesAreNamed(directory);
-      tokenFilesMayHaveABomCrlfOrUtf16(file);
-      bundlesMayHaveABomCrlfOrUtf16(file);
+      tokenFilesMayHaveABomAndCrlf(file);
+      bundlesMayHaveABomAndCrlf(file);
       aTokenNeedsTlsBeyondLoopback();
       aCallOnAClosingConnectionIsRetryable();
     } finally {

@@ -21,7 +21,7 @@ FIRST, SECOND = (part + END for part in ROOTS.split(END)[:2])
 
 def as_saved(text: str) -> list[bytes]:
     windows = "\ufeff" + text.replace("\n", "\r\n")
-    return [text.encode(), *(windows.encode(encoding) for encoding in ("utf-8", "utf-16-le", "utf-16-be"))]
+    return [text.encode(), windows.encode()]
 
 
 class SecurityTest(unittest.TestCase):
@@ -36,7 +36,7 @@ class SecurityTest(unittest.TestCase):
             Transport(endpoints, tls, token, env)
         self.assertNotIn("secret", str(raised.exception))
 
-    def test_files_may_have_a_bom_crlf_or_utf16(self) -> None:
+    def test_files_may_have_a_bom_and_crlf(self) -> None:
         for data in as_saved(f"{TOKEN}\n"):
             self.file.write_bytes(data)
             self.assertEqual(CredentialFile(str(self.file), parse_token).read(), TOKEN)
@@ -67,7 +67,8 @@ class SecurityTest(unittest.TestCase):
         self.assert_invalid("both set", "localhost", NORIKV_TOKEN=TOKEN, NORIKV_TOKEN_FILE=str(self.file))
         self.assert_invalid("not a path", "localhost", NORIKV_TOKEN_FILE=TOKEN)
         self.assert_invalid("ca.crt .* cannot be read", "localhost", NORIKV_CERTS_DIR=self.directory)
-        for data, pattern in ((b"\n", "is empty"), (b"x" * 2**21, "larger than")):
+        utf16 = (TOKEN.encode("utf-16"), "ca.crt .*is not UTF-8")
+        for data, pattern in ((b"\n", "is empty"), (b"x" * 2**21, "larger than"), utf16):
             self.file.write_bytes(data)
             self.assert_invalid(pattern, "localhost", NORIKV_TOKEN_FILE=str(self.file))
         self.assert_invalid("no PEM certificate", "localhost", norikv.Tls(ca=TOKEN))

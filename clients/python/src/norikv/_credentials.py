@@ -1,7 +1,6 @@
 """Reads tokens and CA certificates. No message contains a token."""
 
 import base64
-import codecs
 import re
 import ssl
 from collections.abc import Callable
@@ -19,9 +18,10 @@ class Unusable(Exception):
 
 
 def decode(data: bytes) -> str:
-    """Decodes UTF-8, or UTF-16 with a byte order mark, which Windows PowerShell writes."""
-    is_utf16 = data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
-    return data.decode("utf-16" if is_utf16 else "utf-8", errors="replace")
+    try:
+        return data.decode()
+    except UnicodeDecodeError:
+        raise Unusable("is not UTF-8 text; save it as UTF-8") from None
 
 
 def parse_token(text: str) -> str:

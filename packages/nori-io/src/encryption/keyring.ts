@@ -143,7 +143,7 @@ function entriesOf(input: unknown, refuse: Refuse): { readonly place: string; re
   return refuse('it must be an array of keys, or the content of an encryption key file');
 }
 
-/** Windows PowerShell saves redirected output as UTF-16. */
+/** Releases up to 0.7.0 rewrote a key file in the encoding that it had, so UTF-16 is stored data here. */
 function decodeText(bytes: Uint8Array): string {
   const copy = Buffer.from(new Uint8Array(bytes).buffer);
   if (copy[0] === 0xfe && copy[1] === 0xff && copy.length % 2 === 0) copy.swap16();

@@ -30,11 +30,13 @@ const readBytes = (path: string): Buffer => {
   }
 };
 
-/** Decodes UTF-8, or UTF-16 with a byte order mark, which is what PowerShell writes. */
-export const decodeText = (bytes: Uint8Array): string => {
-  const copy = Buffer.from(bytes);
-  if (copy[0] === 0xfe && copy[1] === 0xff && copy.length % 2 === 0) copy.swap16();
-  return copy.toString(copy[0] === 0xff && copy[1] === 0xfe ? 'utf16le' : 'utf8');
+/** Decodes UTF-8, without a byte order mark. @throws NoriError `INVALID_ARGUMENT` */
+export const decodeText = (source: string, bytes: Uint8Array): string => {
+  try {
+    return new TextDecoder('utf-8', { fatal: true }).decode(bytes);
+  } catch {
+    throw invalidArgument(`${source} is not UTF-8 text; save it as UTF-8`);
+  }
 };
 
 const readText = (source: string, path: string): string => {
@@ -46,7 +48,7 @@ const readText = (source: string, path: string): string => {
     throw invalidArgument(`${source} ${CAUSES[code] ?? `cannot be read (${code})`}`);
   }
   if (bytes.length > FILE_BYTES_MAX) throw invalidArgument(`${source} is larger than ${FILE_BYTES_MAX} bytes`);
-  return decodeText(bytes);
+  return decodeText(source, bytes);
 };
 
 /**

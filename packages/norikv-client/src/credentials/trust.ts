@@ -83,7 +83,7 @@ export class Trust {
       this.#context = followFile(source, path, (pem) => contextOf(source, pem));
       this.#trusted = `a CA in ${path}. Use the ca.crt of this cluster`;
     } else if (ca !== undefined) {
-      const context = contextOf('tls.ca', typeof ca === 'string' ? ca : decodeText(ca));
+      const context = contextOf('tls.ca', typeof ca === 'string' ? ca : decodeText('tls.ca', ca));
       this.#context = () => context;
       this.#trusted = 'a CA in tls.ca. Use the ca.crt of this cluster';
     } else {

@@ -40,11 +40,10 @@ const fileWith = (contents: string | Uint8Array): string => {
   return path;
 };
 
-/** The encodings that editors and shells produce. */
+/** The forms that editors and shells produce. */
 const savedForms = (text: string): (string | Uint8Array)[] => {
   const windows = `\uFEFF${text.trim()}\n`.replaceAll('\n', '\r\n');
-  const utf16 = () => Buffer.from(windows, 'utf16le');
-  return [text.trim(), `\n  ${text.replaceAll('\n', '\n  ')}\n\n`, windows, utf16(), utf16().swap16()];
+  return [text.trim(), `\n  ${text.replaceAll('\n', '\n  ')}\n\n`, windows, Buffer.from(windows)];
 };
 
 test('an option or a scheme overrides NORIKV_CERTS_DIR', () => {
@@ -96,7 +95,7 @@ test('invalid options are named', () => {
   }
 });
 
-test('token and CA files may have a BOM, CRLF, indentation or UTF-16', async () => {
+test('token and CA files may have a BOM, CRLF or indentation', async () => {
   for (const form of savedForms(TOKEN)) expect(await resolve({ tokenFile: fileWith(form) }).token!()).toBe(TOKEN);
   for (const form of savedForms(ca.cert)) {
     for (const tls of [{ caFile: fileWith(form) }, { ca: form }]) {
@@ -108,6 +107,9 @@ test('token and CA files may have a BOM, CRLF, indentation or UTF-16', async () 
 test('an unusable file is named with its fault', () => {
   expect(complaint({}, { NORIKV_CERTS_DIR: join(dir, 'none') })).toMatch(/none.ca\.crt does not exist/);
   expect(complaint({}, { NORIKV_CERTS_DIR: caFile })).toMatch(/is a file, not a directory/);
+  const utf16 = Buffer.from(`\uFEFF${TOKEN}`, 'utf16le');
+  expect(complaint({ tokenFile: fileWith(utf16) })).toMatch(/scratch is not UTF-8/);
+  expect(complaint({ tls: { ca: utf16 } })).toMatch(/tls.ca is not UTF-8/);
   expect(complaint({ tokenFile: dir })).toMatch(/is a directory/);
   expect(complaint({ tokenFile: fileWith('\n') })).toMatch(/scratch is empty/);
   expect(complaint({ tokenFile: fileWith(`${TOKEN}\n${TOKEN}\n`) })).toMatch(/one token and nothing else/);

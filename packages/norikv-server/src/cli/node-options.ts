@@ -7,7 +7,7 @@ import { descriptorOf } from '../adapters/process/descriptors.js';
 import { machineCores } from '../adapters/process/machine-cores.js';
 import type { LoadedConfig } from '../config/load.js';
 import { allowedOf, environmentOf, flagOf, SETTINGS } from '../config/settings.js';
-import { decodeText } from '../config/text.js';
+import { decodeText, NOT_UTF8 } from '../config/text.js';
 import { IDENTITY_FILE } from '../domain/cluster/identity-file.js';
 
 /** Adds `--config` and one flag per setting. @param keys of the settings; default: all */
@@ -38,7 +38,9 @@ const readText = async (path: string): Promise<string> => {
   if (bytes === undefined) throw new Error('it is larger than 1 MiB; check that it is the right file');
   if (bytes.length === 0 && (descriptorOf(path) !== undefined || statSync(path).isFIFO()))
     throw new Error('it is empty, as after a failed command');
-  return decodeText(bytes);
+  const text = decodeText(bytes);
+  if (text === undefined) throw new Error(`it ${NOT_UTF8}`);
+  return text;
 };
 
 /** Loads the configuration from parsed flags, the environment and the file they name. */

@@ -22,8 +22,7 @@ const peekConfig = (args: readonly string[], env: NodeJS.ProcessEnv): string | u
     // After a plain `statSync` of a pipe, the module loader of Node.js 20 stops resolving symbolic links.
     const stats = statSync(path, { bigint: true });
     if (!stats.isFile()) return undefined;
-    // Without its zero bytes, the ASCII of a UTF-16 file is readable too.
-    return stats.size > CONFIG_BYTES_MAX ? '' : readFileSync(path, 'utf8').replaceAll('\0', '');
+    return stats.size > CONFIG_BYTES_MAX ? '' : readFileSync(path, 'utf8');
   } catch {
     return '';
   }

@@ -16,7 +16,7 @@ import { CommandFailure } from './failure.js';
 import { bytesCell, expiryText, formatTable, type KeyLine, writeJson, writeKeyLines, writeOut } from './output.js';
 import { type SessionOptions, sessionOptions, withClient } from './session.js';
 
-/** Room for the largest transaction with every byte escaped, in UTF-16. */
+/** Room for the largest transaction with every byte escaped. */
 const INPUT_BYTES_MAX = 32 * 1024 * 1024;
 
 const MAY_HAVE_WRITTEN = new Set(['UNAVAILABLE', 'DEADLINE_EXCEEDED', 'COMMIT_TIMEOUT', 'CANCELLED', 'INTERNAL']);
@@ -95,10 +95,14 @@ const readDocument = async (source: string): Promise<string> => {
   }
   const decoder = new InputDecoder('norikv txn -');
   let document = '';
-  for (const chunk of [bytes, undefined]) {
-    const { text, problem } = decoder.decode(chunk);
-    document += text;
-    if (problem !== undefined) throw new InputError(problem, { line: document.split(/\r\n?|\n/).length, column: 1 });
+  try {
+    for (const chunk of [bytes, undefined]) {
+      const { text, problem } = decoder.decode(chunk);
+      document += text;
+      if (problem !== undefined) throw new InputError(problem, { line: document.split(/\r\n?|\n/).length, column: 1 });
+    }
+  } catch (error) {
+    throw new InputError(`${source === '-' ? 'stdin' : source}: ${(error as InputError).message}`);
   }
   // Trimming also removes byte order marks. `copy` on Windows appends Ctrl-Z.
   const trimmed = document.trim();

@@ -1,5 +1,6 @@
 // Normalizes settings and command line options. Real input has Windows line endings, trailing newlines from secret
 // files, and invisible characters from copy and paste.
+import { isUtf8 } from 'node:buffer';
 
 /** Invisible characters: white space, byte order marks, and zero-width and control characters. */
 const INVISIBLE = '[\\s\\p{Cc}\\p{Cf}]';
@@ -50,11 +51,9 @@ const windowsPathProblem = (path: string): string | undefined => {
   return character && `Windows allows no ${character} in a file name`;
 };
 
-/** Decodes UTF-8, or UTF-16 as Windows tools write it. Invalid bytes become U+FFFD. */
-export const decodeText = (bytes: Uint8Array): string => new TextDecoder(encodingOf(bytes)).decode(bytes);
+/** Follows the name of a file that {@link decodeText} refuses. */
+export const NOT_UTF8 = 'is not UTF-8 text; save it as UTF-8';
 
-const encodingOf = ([first, second]: Uint8Array): string => {
-  if ((first === 0xff && second === 0xfe) || second === 0) return 'utf-16le';
-  if ((first === 0xfe && second === 0xff) || first === 0) return 'utf-16be';
-  return 'utf-8';
-};
+/** Decodes UTF-8, without a byte order mark. Returns undefined for other bytes, and for NUL, which no text has. */
+export const decodeText = (bytes: Uint8Array): string | undefined =>
+  isUtf8(bytes) && !bytes.includes(0) ? new TextDecoder().decode(bytes) : undefined;

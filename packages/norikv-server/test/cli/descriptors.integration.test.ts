@@ -36,7 +36,7 @@ describe.skipIf(process.platform !== 'linux')('on Linux', { timeout: 30_000 }, (
         [[`--encryption-key-file=${link}`], {}, true],
         [[], { NORIKV_ENCRYPTION_KEY_FILE: `"${link}"\r` }, true],
         [['--config', file('a', `{ encryption-key-file: "${link}" }`)], {}, true],
-        [[], { NORIKV_CONFIG: file('b', '\ufeffencryption-key-file: /dev/fd/3\r\n', 'utf16le') }, true],
+        [[], { NORIKV_CONFIG: file('b', '\ufeffencryption-key-file: /dev/fd/3\r\n') }, true],
         [['--config', file('c', 'zone: a # or /dev/fd/3\n')], { OTHER: '/dev/fd/3' }, false],
         [['--encryption-key-file', '/dev/stdin', '--config', join(dir, 'missing')], {}, false],
       ] as const) {

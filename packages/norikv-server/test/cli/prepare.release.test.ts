@@ -67,8 +67,11 @@ test('a repeated run keeps secrets and edits, and a refusal changes nothing', { 
     appendFileSync(path('nodes/a/norikv.yaml'), 'wrkers: 2\n');
     await refuses('nodes/a/norikv.yaml');
 
+    writeFileSync(path('nodes/a/norikv.yaml'), `\uFEFF${yaml}`, 'utf16le');
+    await refuses('nodes/a/norikv.yaml is not UTF-8');
+
     const edited = `${yaml}# mine\nzone: r1\nmemory-budget: 512GiB\n`;
-    writeFileSync(path('nodes/a/norikv.yaml'), `\uFEFF${edited.replaceAll('\n', '\r\n')}`, 'utf16le');
+    writeFileSync(path('nodes/a/norikv.yaml'), `\uFEFF${edited.replaceAll('\n', '\r\n')}`);
     writeFileSync(path('backup.token'), generateToken().text);
     await run('key', 'add', 'data.key');
     expect((await norikv(['prepare', 'c=127.0.0.3'], { cwd })).stderr).toMatch(/Not copied.*zone, memory-budget/);

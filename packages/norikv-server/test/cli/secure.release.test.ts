@@ -79,9 +79,9 @@ test('cluster --secure prints lines that admit every command, and no token', asy
   }
 });
 
-test('options override the variables, and a token file may come from PowerShell', async () => {
-  const file = join(scratch, 'utf16.token');
-  writeFileSync(file, `\ufeff${certsFile('root.token').trim()}\r\n`, 'utf16le');
+test('options override the variables, and a token file may have a BOM and CRLF', async () => {
+  const file = join(scratch, 'windows.token');
+  writeFileSync(file, `\ufeff${certsFile('root.token').trim()}\r\n`);
   const env = { NORIKV_CERTS_DIR: scratch, NORIKV_TOKEN: 'wrong' };
   const args = ['--endpoints', `https://${root.NORIKV_ENDPOINTS}`, '--certs-dir', certsDir, '--token-file', file];
   expect(await norikv(['put', 'a', 'b', ...args], { env })).toMatchObject({ code: 0, stderr: '' });

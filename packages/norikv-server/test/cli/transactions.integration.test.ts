@@ -151,20 +151,16 @@ test('the CLI and REST report the same results and rejections', async () => {
   expect(await run('txn', reads)).toBe("read\t{a}1\t$'v\\n\\x1b'\nabsent\t{a}3\n");
 });
 
-test('txn reads files in UTF-8 and UTF-16, and refuses Latin-1', () =>
+test('txn reads files in UTF-8, and refuses UTF-16 and Latin-1', () =>
   withDirectory(async (dir) => {
     const path = join(dir, 'txn.json');
     const text = '\ufeff{\r\n"reads": ["ü"]}\r\n\x1a';
-    for (const bytes of [
-      Buffer.from(text),
-      Buffer.from(text, 'utf16le'),
-      Buffer.from(text.slice(1), 'utf16le').swap16(),
-    ]) {
-      await writeFile(path, bytes);
-      expect(await run('txn', path)).toBe('absent\tü\n');
-    }
+    await writeFile(path, text);
+    expect(await run('txn', path)).toBe('absent\tü\n');
+    await writeFile(path, text, 'utf16le');
+    expect(await run('txn', path)).toMatch(/^1 norikv: INVALID_INPUT: .*txn.json: the input is UTF-16/);
     await writeFile(path, text.slice(1), 'latin1');
-    expect(await run('txn', path)).toMatch(/^1 norikv: INVALID_INPUT: line 2: byte 0xfc/);
+    expect(await run('txn', path)).toMatch(/^1 norikv: INVALID_INPUT: .*txn.json: line 2: byte 0xfc/);
   }));
 
 /** Starts `norikv watch`. */

@@ -88,7 +88,7 @@ test('import counts the rows that it skips, and leaves their keys unchanged', as
     { keyBase64: btoa('in:twice'), value: 'second' },
     { key: 'out', value: 'new' },
   ];
-  await writeFile(file, `\ufeff${jsonLines(rows).replaceAll('\n', '\r\n')}`, 'utf16le');
+  await writeFile(file, `\ufeff${jsonLines(rows).replaceAll('\n', '\r\n')}`);
   const values = () => Promise.all(['in:existing', 'in:expired', 'in:twice', 'out'].map((key) => db.getString(key)));
 
   expect((await run(['import', file, '--dry-run'])).text).toBe(

@@ -359,21 +359,10 @@ describe('untidy input', () => {
     expect((await load({ flags: { 'data-dir': './~' } })).config.dataDir).toBe('./~');
   });
 
-  test('files may be UTF-8 or UTF-16, with or without a byte order mark', () => {
+  test('files must be UTF-8, with or without a byte order mark', () => {
     const text = 'data-dir: /müller\n';
-    const swapped = (bytes: Buffer): Buffer => Buffer.from(bytes).swap16();
-    const utf16 = Buffer.from(text, 'utf16le');
-    const marked = Buffer.from(`\ufeff${text}`, 'utf16le');
-    for (const bytes of [
-      Buffer.from(text),
-      Buffer.from(`\ufeff${text}`),
-      utf16,
-      marked,
-      swapped(utf16),
-      swapped(marked),
-    ]) {
-      expect(decodeText(bytes)).toBe(text);
-    }
+    for (const saved of [text, `\ufeff${text}`]) expect(decodeText(Buffer.from(saved))).toBe(text);
+    for (const encoding of ['latin1', 'utf16le']) expect(decodeText(Buffer.from(text, encoding))).toBeUndefined();
   });
 });
 

@@ -1,17 +1,20 @@
 // Reads one file of a certificates directory as text.
 import { constants, open } from 'node:fs/promises';
-import { decodeText } from '../../config/text.js';
+import { decodeText, NOT_UTF8 } from '../../config/text.js';
 import { CredentialsError } from '../../ports/credentials.js';
 
 /** Several times the size of an operating system's whole CA bundle. */
 const FILE_BYTES_MAX = 1024 * 1024;
 const READABLE_BY_OTHERS = 0o004;
+const BINARY_FIX =
+  'If it is binary, convert DER with `openssl x509 -inform der` or `openssl pkey -inform der`, and PKCS#12 with ' +
+  '`openssl pkcs12 -nodes`';
 
 /** A file of certificates, keys or tokens. */
 export interface CredentialFile {
   /** For messages. */
   readonly path: string;
-  /** Decoded from UTF-8 or UTF-16, without a BOM. Bytes that are not text become U+FFFD. */
+  /** Without a byte order mark. */
   readonly text: string;
   /** Whether its permissions let every user read it. */
   readonly isPublic?: boolean;
@@ -35,7 +38,9 @@ export const readCredentialFile = async (path: string): Promise<CredentialFile |
         throw new CredentialsError(`${path} is larger than 1 MiB; check that it is the right file`);
       }
       const isPublic = process.platform !== 'win32' && (stats.mode & READABLE_BY_OTHERS) !== 0;
-      return { path, text: decodeText(await file.readFile()), isPublic };
+      const text = decodeText(await file.readFile());
+      if (text === undefined) throw new CredentialsError(`${path} ${NOT_UTF8}. ${BINARY_FIX}`);
+      return { path, text, isPublic };
     } finally {
       await file.close();
     }

@@ -1,4 +1,5 @@
 // Parses PEM files as tools and people write them: with any line endings or indentation, and with text between blocks.
+// `PemConverter` of @peculiar/x509 silently skips a block that is cut off, damaged or indented, which would drop a CA.
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { CredentialsError } from '../../ports/credentials.js';
 import type { CredentialFile } from './credential-file.js';
@@ -40,8 +41,8 @@ const canonical = ({ label, body }: Block): string => {
   return `-----BEGIN ${label}-----\n${base64.match(/.{1,64}/g)!.join('\n')}\n-----END ${label}-----\n`;
 };
 
-/** Explains a file without the wanted kind of block. @param tool the openssl command that converts it from DER */
-const lacking = ({ path, text }: CredentialFile, blocks: readonly Block[], wanted: string, tool: string) => {
+/** Explains a file without the wanted kind of block. */
+const lacking = ({ path, text }: CredentialFile, blocks: readonly Block[], wanted: string) => {
   const has = (label: RegExp): boolean => blocks.some((block) => label.test(block.label));
   const explain = (): string => {
     if (text.trim() === '') return `is empty; ${RECOPY}`;
@@ -50,10 +51,6 @@ const lacking = ({ path, text }: CredentialFile, blocks: readonly Block[], wante
     if (has(/^OPENSSH /)) return 'holds an SSH key; use the key that the certificate was issued for';
     if (blocks.length > 0) return `holds a ${blocks[0]!.label} but no ${wanted}; check that the files are not swapped`;
     if (ENCODED_TWICE.test(text)) return 'is base64 of a PEM file; decode it with `base64 --decode`';
-    if (/[\0\ufffd]/.test(text)) {
-      const fromDer = `\`openssl ${tool} -inform der\``;
-      return `is binary, not PEM; convert DER with ${fromDer}, or PKCS#12 with \`openssl pkcs12 -nodes\``;
-    }
     return `holds no ${wanted}; it must be in PEM format, with a -----BEGIN line`;
   };
   return new CredentialsError(`${path} ${explain()}`);
@@ -63,7 +60,7 @@ const lacking = ({ path, text }: CredentialFile, blocks: readonly Block[], wante
 export const parseCertificates = (file: CredentialFile): X509Certificate[] => {
   const blocks = blocksOf(file);
   const certificates = blocks.filter(({ label }) => label.endsWith('CERTIFICATE'));
-  if (certificates.length === 0) throw lacking(file, blocks, 'certificate', 'x509');
+  if (certificates.length === 0) throw lacking(file, blocks, 'certificate');
   return certificates.map((block, at) => {
     try {
       const certificate = new X509Certificate(canonical(block));
@@ -80,7 +77,7 @@ export const parseCertificates = (file: CredentialFile): X509Certificate[] => {
 export const parsePrivateKey = (file: CredentialFile): KeyObject => {
   const blocks = blocksOf(file);
   const [key, second] = blocks.filter(({ label }) => /^(?!OPENSSH).*PRIVATE KEY$/.test(label));
-  if (key === undefined) throw lacking(file, blocks, 'private key', 'pkey');
+  if (key === undefined) throw lacking(file, blocks, 'private key');
   if (second !== undefined) {
     throw new CredentialsError(`${file.path} holds several private keys; keep only that of the certificate`);
   }

@@ -29,9 +29,8 @@ export const decodeBody = (body: Uint8Array): string => {
   try {
     return decoder.decode(body);
   } catch (cause) {
-    const isWide = (body[0] === 0xff && body[1] === 0xfe) || (body[0] === 0xfe && body[1] === 0xff);
-    const more = isWide ? ': it looks like UTF-16' : '; send binary data as keyBase64 and valueBase64';
-    throw new NodeError('INVALID_ARGUMENT', `The body is not UTF-8${more}`, { cause });
+    const advice = 'encode text as UTF-8, and send binary data as keyBase64 and valueBase64';
+    throw new NodeError('INVALID_ARGUMENT', `The body is not UTF-8; ${advice}`, { cause });
   }
 };
 

@@ -1,5 +1,5 @@
-// Creates and edits encryption key files. An edit changes only the lines of the keys concerned, so comments, line
-// endings and the encoding stay as they are.
+// Creates and edits encryption key files. An edit changes only the lines of the keys concerned, so comments and line
+// endings stay as they are. A file in UTF-16, which releases up to 0.7.0 kept in that encoding, becomes UTF-8.
 import { readFile, realpath, stat } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -80,20 +80,20 @@ interface Line {
   readonly id: string | undefined;
 }
 
-/** Splits a valid file without loss. Unless it is UTF-16, each character of a line stands for one byte. */
-const parse = (bytes: Buffer): { lines: Line[]; newline: string; encode: (lines: readonly Line[]) => Buffer } => {
-  const bom = ['fffe', 'feff', 'efbbbf'].find((hex) => bytes.toString('hex', 0, 3).startsWith(hex)) ?? '';
-  const encoding = bom.length === 4 ? 'utf16le' : 'latin1';
-  const swapped = (part: Buffer): Buffer => (bom === 'feff' ? Buffer.from(part).swap16() : part);
-  const text = swapped(bytes.subarray(bom.length / 2)).toString(encoding);
-  const lines = text.split(/(?<=\n|\r(?!\n))/).map((line) => {
-    const value = (encoding === 'latin1' ? Buffer.from(line, encoding).toString() : line).split('#', 1)[0]!.trim();
-    return { text: line, id: value === '' ? undefined : Keyring.from(value).currentId };
+const UTF16_MARKS: Readonly<Record<string, string>> = { fffe: 'utf-16le', feff: 'utf-16be' };
+
+/** Splits a valid file. Each character of a line stands for one byte, so that a comment in any code page survives. */
+const parse = (bytes: Buffer): Line[] => {
+  const utf16 = UTF16_MARKS[bytes.toString('hex', 0, 2)];
+  const utf8 = utf16 === undefined ? bytes : Buffer.from(new TextDecoder(utf16).decode(bytes));
+  const content = utf8.toString('latin1').replace(/^\xef\xbb\xbf/, '');
+  return content.split(/(?<=\n|\r(?!\n))/).map((text) => {
+    const value = Buffer.from(text, 'latin1').toString().split('#', 1)[0]!.trim();
+    return { text, id: value === '' ? undefined : Keyring.from(value).currentId };
   });
-  const encode = (kept: readonly Line[]): Buffer =>
-    Buffer.concat([Buffer.from(bom, 'hex'), swapped(Buffer.from(kept.map((line) => line.text).join(''), encoding))]);
-  return { lines, newline: /\r\n|\r|\n/.exec(text)?.[0] ?? '\n', encode };
 };
+
+const encode = (lines: readonly Line[]): Buffer => Buffer.from(lines.map(({ text }) => text).join(''), 'latin1');
 
 /** A comment after a removed key stays, on a line of its own. */
 const without = (lines: readonly Line[], id: string): Line[] =>
@@ -101,9 +101,10 @@ const without = (lines: readonly Line[], id: string): Line[] =>
 
 /** New lines go to the very top, so that each comment stays beside the key that it describes. */
 export const withKeys = (bytes: Buffer, added: Keyring): Buffer => {
-  const { lines, newline, encode } = parse(bytes);
+  const lines = parse(bytes);
+  const newline = /[\r\n]+$/.exec(lines[0]!.text)?.[0] ?? '\n';
   const isCurrent = Keyring.from(bytes).currentId === added.currentId;
-  const given = parse(Buffer.from(added.reveal())).lines;
+  const given = parse(Buffer.from(added.reveal()));
   const missing = given.filter(({ id }) => !lines.some((line) => line.id === id));
   if (isCurrent && missing.length === 0) return bytes;
   const first = lines.find(({ id }) => id === added.currentId) ?? given[0]!;
@@ -116,6 +117,6 @@ export const withKeys = (bytes: Buffer, added: Keyring): Buffer => {
 };
 
 export const withoutKey = (bytes: Buffer, keyId: string): Buffer => {
-  const { lines, encode } = parse(bytes);
-  return encode(without(lines, keyId));
+  const lines = parse(bytes);
+  return lines.some(({ id }) => id === keyId) ? encode(without(lines, keyId)) : bytes;
 };

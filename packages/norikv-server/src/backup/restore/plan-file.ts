@@ -2,7 +2,7 @@
 import { LIMITS, successorClusterId } from 'norikv-protocol';
 import { sha256 } from '../../adapters/process/sha256.js';
 import { NODE_ID, ZONE_PATTERN } from '../../config/settings.js';
-import { decodeText, trimmed } from '../../config/text.js';
+import { decodeText } from '../../config/text.js';
 import { SHARD_COUNT } from '../../domain/cluster/groups.js';
 import { countHosts, MEMBERS_MAX } from '../../domain/cluster/hosts.js';
 import { asClusterId, asCount, asFields, asList, asText, type Fields, optional } from '../repository/sealed-json.js';
@@ -38,7 +38,8 @@ export const encodePlan = (plan: RestorePlan): Fields => ({ ...fieldsOf(plan), s
 
 /** @param name of the file, for messages. @throws BackupError `RESTORE_REFUSED` */
 export const decodePlan = (bytes: Uint8Array, name: string): RestorePlan => {
-  const text = trimmed(decodeText(bytes));
+  const text = decodeText(bytes)?.trim();
+  if (text === undefined) throw planRefusal(`${name} is not UTF-8 text`, 'Save it as UTF-8');
   if (text === '') throw planRefusal(`${name} is empty, as after a failed norikv restore --members`, COPY_ADVICE);
   const { sha256: checksum, ...fields } = parse(text, name);
   const { restorePlan: format } = fields;

@@ -1,8 +1,6 @@
 import { isAscii, isUtf8 } from 'node:buffer';
 import { InputError } from './input-error.js';
 
-type Encoding = 'utf-8' | 'utf-16le' | 'utf-16be';
-
 /** The text of a chunk. With a problem, the text ends where the problem is. */
 interface DecodedText {
   readonly text: string;
@@ -25,18 +23,8 @@ const SIGNATURES: readonly (readonly [RegExp, string])[] = [
   [/^fd377a58/, compressed('xz', 'xz -dc')],
   [/^425a683/, compressed('bzip2', 'bzip2 -dc')],
   [/^504b0304/, 'the input is a zip archive or a spreadsheet; import the JSON file itself'],
-  [/^(fffe0000|0000feff|(?!00)..000000|000000(?!00)..)/, 'the input is UTF-32; save it as UTF-8'],
+  [/^(fffe|feff|00|..00)/, 'the input is UTF-16, UTF-32 or binary; save it as UTF-8'],
 ];
-
-/** JSON begins with an ASCII character, so a zero byte reveals UTF-16 that has no byte order mark. */
-const detectEncoding = (bytes: Buffer, reader: string): Encoding => {
-  const start = bytes.toString('hex', 0, SIGNATURE_BYTES);
-  for (const [signature, problem] of SIGNATURES) {
-    if (signature.test(start)) throw new InputError(problem.replace(READER, reader));
-  }
-  if (/^(fffe|..00)/.test(start)) return 'utf-16le';
-  return /^(feff|00)/.test(start) ? 'utf-16be' : 'utf-8';
-};
 
 /** The length of `bytes` without a last UTF-8 sequence that is incomplete. */
 const completeUtf8Length = (bytes: Buffer): number => {
@@ -64,13 +52,13 @@ const decodeUtf8 = (bytes: Buffer): DecodedText => {
 };
 
 /**
- * Decodes UTF-8 or UTF-16 from chunks that may end anywhere. Unlike `TextDecoder`, it locates invalid bytes. It never
- * replaces or drops a character: byte order marks and lone surrogates are left to the caller.
+ * Decodes UTF-8 from chunks that may end anywhere. Unlike `TextDecoder`, it locates invalid bytes, so that an error can
+ * name their line. It never replaces or drops a character: byte order marks are left to the caller.
  */
 export class InputDecoder {
   readonly #reader: string;
-  #encoding: Encoding | undefined;
-  /** The start of a character that the next chunk completes, or the first bytes while the encoding is unknown. */
+  #isStart = true;
+  /** The start of a character that the next chunk completes, or the first bytes until they fill a signature. */
   #rest: Buffer = NO_BYTES;
 
   /** @param reader the command that reads stdin, for the advice in errors */
@@ -85,15 +73,16 @@ export class InputDecoder {
   decode(chunk: Uint8Array | undefined): DecodedText {
     const bytes = Buffer.concat([this.#rest, chunk ?? NO_BYTES]);
     this.#rest = bytes;
-    if (this.#encoding === undefined && chunk !== undefined && bytes.length < SIGNATURE_BYTES) return { text: '' };
-    this.#encoding ??= detectEncoding(bytes, this.#reader);
-    const length = this.#encoding === 'utf-8' ? completeUtf8Length(bytes) : bytes.length - (bytes.length % 2);
-    const complete = bytes.subarray(0, length);
+    if (this.#isStart) {
+      if (chunk !== undefined && bytes.length < SIGNATURE_BYTES) return { text: '' };
+      const [, problem] = SIGNATURES.find(([start]) => start.test(bytes.toString('hex', 0, SIGNATURE_BYTES))) ?? [];
+      if (problem !== undefined) throw new InputError(problem.replace(READER, this.#reader));
+      this.#isStart = false;
+    }
+    const length = completeUtf8Length(bytes);
     this.#rest = bytes.subarray(length);
-    if (this.#encoding === 'utf-16be') complete.swap16();
-    const decoded = this.#encoding === 'utf-8' ? decodeUtf8(complete) : { text: complete.toString('utf16le') };
-    // `copy /a` and `echo` append one byte, also to UTF-16.
-    const isCut = chunk === undefined && this.#rest.some((byte) => byte !== 0x1a && byte !== 0x0a);
+    const decoded = decodeUtf8(bytes.subarray(0, length));
+    const isCut = chunk === undefined && this.#rest.length > 0;
     return isCut ? { problem: 'the input ends inside a character, so it is probably truncated', ...decoded } : decoded;
   }
 }

@@ -42,11 +42,9 @@ const LITERALS: ReadonlyMap<string, JsonValue> = new Map([
   ['null', null],
 ]);
 
-const MIXED_ENCODINGS = 'The input is binary or damaged, or it mixes UTF-8 and UTF-16';
-/** What an unexpected character suggests. U+227B is the UTF-8 of `{"`, read as UTF-16. */
+/** What an unexpected character suggests. */
 const CAUSES: ReadonlyMap<string | undefined, string> = new Map([
-  ['\0', MIXED_ENCODINGS],
-  ['\u227b', MIXED_ENCODINGS],
+  ['\0', 'The input is binary or damaged, or it mixes UTF-8 and UTF-16'],
   ['/', 'JSON has no comments'],
   ['#', 'JSON has no comments'],
   ['`', 'Remove the Markdown fences'],
@@ -58,7 +56,8 @@ const END_OF_TEXT = Symbol('end of text');
 /**
  * Reads the rows of an import, which are JSON objects, from text that arrives in pieces. Rows may stand alone or in
  * arrays, with any layout. `JSON.parse` cannot do this: it needs a whole document, accepts a repeated field, and does
- * not reliably locate an error.
+ * not reliably locate an error. @streamparser/json is several times slower, counts no lines, accepts a repeated field,
+ * and drops a U+FEFF that begins a string.
  *
  * 1. Between rows, skip white space, commas, byte order marks, Ctrl-Z and the brackets of arrays.
  * 2. Parse one row as strict JSON, by recursive descent. A row in the layout of an export takes a shortcut.

@@ -2,7 +2,7 @@
 import { fileURLToPath } from 'node:url';
 import { readBoundedFile } from '../../adapters/process/bounded-input.js';
 import type { ObjectStore } from '../../backup/stores/object-store.js';
-import { decodeText, shown, trimmed } from '../../config/text.js';
+import { decodeText, NOT_UTF8, shown, trimmed } from '../../config/text.js';
 import { parsePath } from '../arguments.js';
 import { usageFailure } from '../failure.js';
 
@@ -53,6 +53,7 @@ const readCa = async (path: string): Promise<string> => {
   });
   if (bytes === undefined) throw usageFailure(`AWS_CA_BUNDLE: ${path} is larger than ${CA_BYTES_MAX / 2 ** 20} MiB`);
   const pem = decodeText(bytes);
+  if (pem === undefined) throw usageFailure(`AWS_CA_BUNDLE: ${path} ${NOT_UTF8}`);
   if (!pem.includes('-----BEGIN CERTIFICATE-----')) throw usageFailure(`AWS_CA_BUNDLE: ${path} has no PEM certificate`);
   return pem;
 };

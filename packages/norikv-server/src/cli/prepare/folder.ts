@@ -26,9 +26,13 @@ export interface Folder {
 export const refusal = (problem: string, advice: string): CommandFailure =>
   new CommandFailure('FAILED_PRECONDITION', `${problem}. Nothing was changed. ${advice}`);
 
-/** systemd and the install script read these files, and accept neither UTF-16 nor Windows line endings. */
-export const readText = async (path: string): Promise<string | undefined> =>
-  existsSync(path) ? decodeText(await readFile(path)).replace(/\r\n?/g, '\n') : undefined;
+/** systemd and the install script read these files, and accept no Windows line endings. */
+export const readText = async (path: string): Promise<string | undefined> => {
+  if (!existsSync(path)) return undefined;
+  const text = decodeText(await readFile(path));
+  if (text === undefined) throw refusal(`${path} is not UTF-8 text`, 'Save it as UTF-8.');
+  return text.replace(/\r\n?/g, '\n');
+};
 
 export const endpointOf = ({ rpcAdvertise, rpcAddr }: NodeConfig): string => rpcAdvertise || formatAddress(rpcAddr);
 

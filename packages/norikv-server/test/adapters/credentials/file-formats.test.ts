@@ -10,25 +10,28 @@ import { directoryWith, nodeFiles, openDirectory, sha256 } from '../support/cert
 const ca = await createCa();
 const good = { ...(await nodeFiles(ca)), 'ca.crt': (await createCa()).cert + ca.cert };
 const file = (text: string) => ({ path: 'file', text });
-const utf16 = (text: string): Buffer => Buffer.from(text.replaceAll('\n', '\r\n'), 'utf16le');
 
 test.each<[string, (text: string) => string | Uint8Array]>([
   ['CRLF', (text) => text.replaceAll('\n', '\r\n')],
   ['CR', (text) => text.replaceAll('\n', '\r')],
   ['a BOM', (text) => `\ufeff${text}`],
-  ['UTF-16LE', (text) => utf16(`\ufeff${text}`)],
-  ['UTF-16BE', (text) => utf16(`\ufeff${text}`).swap16()],
-  ['UTF-16 without a BOM', utf16],
   ['no final newline', (text) => text.trimEnd()],
   ['indentation and blank lines', (text) => `\n${text.replace(/^/gm, '    ').replaceAll('\n', ' \n\n')}`],
   ['comments', (text) => `# Zürich\n${text.replace(/(END .*\n)/g, '$1subject=CN = n1\n# ---- next ----\n')}`],
-  ['a Latin-1 comment', (text) => Buffer.from(`# Zürich\n${text}`, 'latin1')],
   ['spaces for line breaks', (text) => text.replaceAll('\n', ' ')],
   ['quotes and escaped line breaks', (text) => JSON.stringify(text.trimEnd())],
 ])('files with %s give the same credentials', async (_, rewrite) => {
   const rewritten = Object.fromEntries(Object.entries(good).map(([name, text]) => [name, rewrite(text)]));
   const [clean, other] = [await openDirectory(directoryWith(good)), await openDirectory(directoryWith(rewritten))];
   expect(other.credentials.current).toEqual(clean.credentials.current);
+});
+
+test.each([
+  ['UTF-16', Buffer.from(`\ufeff${good['ca.crt']}`, 'utf16le')],
+  ['UTF-16 without a BOM', Buffer.from(good['ca.crt'], 'utf16le')],
+  ['Latin-1', Buffer.from(`# Zürich\n${good['ca.crt']}`, 'latin1')],
+])('a file in %s is refused by name', async (_, bytes) => {
+  await expect(openDirectory(directoryWith({ ...good, 'ca.crt': bytes }))).rejects.toThrow('ca.crt is not UTF-8');
 });
 
 describe('root-token.sha256', () => {

@@ -98,9 +98,9 @@ test('a certificate expires no later than its CA', async () => {
   );
 });
 
-test('files that PowerShell has saved work', async () => {
+test('files with a BOM and CRLF work', async () => {
   for (const path of ['ca.crt', 'ca.key', 'gossip.key', 'root-token.sha256', 'db1/tls.crt', 'db1/tls.key']) {
-    await writeFile(join(dir, path), `\ufeff${(await text(path)).replaceAll('\n', '\r\n')}`, 'utf16le');
+    await writeFile(join(dir, path), `\ufeff${(await text(path)).replaceAll('\n', '\r\n')}`);
   }
   await writeNodeDirectory(dir, 'db1');
   await rotate(dir, 'gossip-key', 'add');

@@ -19,16 +19,20 @@ const ENCODINGS: Record<string, (text: string) => Buffer> = {
   'UTF-16BE': (text) => Buffer.from(`\uFEFF${text}`, 'utf16le').swap16(),
 };
 
-test.each(Object.entries(ENCODINGS))('an edit changes no other byte of a file in %s', (_, encode) => {
-  for (const eol of ['\n', '\r\n', '\r']) {
-    const file = (...lines: string[]): Buffer => encode(lines.join(eol));
-    const before = file('# clé à Åre', ` ${KEY_A}\t# März`, '', KEY_B);
-    const added = withKeys(before, Keyring.from(KEY_C));
-    expect(added).toEqual(file(KEY_C, '# clé à Åre', ` ${KEY_A}\t# März`, '', KEY_B));
-    expect(withoutKey(added, idOf(KEY_A))).toEqual(file(KEY_C, '# clé à Åre', '# März', '', KEY_B));
-    expect(withKeys(before, Keyring.from(KEY_B))).toEqual(file(KEY_B, '# clé à Åre', ` ${KEY_A}\t# März`, '', ''));
-  }
-});
+test.each(Object.entries(ENCODINGS))(
+  'an edit changes no other line of a file in %s, and writes no UTF-16',
+  (name, encode) => {
+    for (const eol of ['\n', '\r\n', '\r']) {
+      const file = (...lines: string[]): Buffer => Buffer.from(lines.join(eol), name === 'Latin-1' ? 'latin1' : 'utf8');
+      const before = encode(['# clé à Åre', ` ${KEY_A}\t# März`, '', KEY_B].join(eol));
+      expect(withoutKey(before, idOf(KEY_C))).toEqual(before);
+      const added = withKeys(before, Keyring.from(KEY_C));
+      expect(added).toEqual(file(KEY_C, '# clé à Åre', ` ${KEY_A}\t# März`, '', KEY_B));
+      expect(withoutKey(added, idOf(KEY_A))).toEqual(file(KEY_C, '# clé à Åre', '# März', '', KEY_B));
+      expect(withKeys(before, Keyring.from(KEY_B))).toEqual(file(KEY_B, '# clé à Åre', ` ${KEY_A}\t# März`, '', ''));
+    }
+  },
+);
 
 test('adding loses no key and can be repeated, and dropping removes exactly one', () => {
   const rng = new Rng(92);

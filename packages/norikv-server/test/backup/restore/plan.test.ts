@@ -219,14 +219,13 @@ describe('a plan file', async () => {
 
   test.each([
     ['a byte order mark and CRLF', `\ufeff${text.replaceAll('\n', '\r\n')}`],
-    ['UTF-16', Buffer.from(`\ufeff${text}`, 'utf16le')],
-    ['big-endian UTF-16 without a mark', Buffer.from(text, 'utf16le').swap16()],
     ['other key order', JSON.stringify(Object.fromEntries(Object.entries(JSON.parse(text)).reverse()))],
     ['an escaped plus', text.replace('+', '\\u002B')],
   ])('may be saved with %s', (_, saved) => expect(decode(saved)).toEqual(plan));
 
   test.each([
     ['', 'is empty'],
+    [Buffer.from(`\ufeff${text}`, 'utf16le'), 'is not UTF-8'],
     [text.slice(0, -9), 'cut off'],
     [`Using the latest backup\n${text}`, 'other text around the plan'],
     ['node-id: db1', 'is not a restore plan'],

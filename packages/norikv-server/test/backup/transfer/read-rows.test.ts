@@ -77,11 +77,6 @@ const LAYOUTS: readonly ((lines: readonly string[]) => string)[] = [
   (lines) => lines.map((line) => `\ufeff${line}\n`).join(''),
   (lines) => lines.map((line) => `\ufeff[${line}]\n\x1a`).join(''),
 ];
-const ENCODINGS: readonly ((text: string) => Buffer)[] = [
-  (text) => Buffer.from(text),
-  (text) => Buffer.from(text, 'utf16le'),
-  (text) => Buffer.from(text, 'utf16le').swap16(),
-];
 
 /** An export as a person might have saved it. */
 const randomFile = async (rng: Rng, entries: readonly ScanEntry[]): Promise<Buffer> => {
@@ -89,11 +84,11 @@ const randomFile = async (rng: Rng, entries: readonly ScanEntry[]): Promise<Buff
   const text = rng
     .pick(LAYOUTS)(lines)
     .replaceAll('\n', rng.pick(['\n', '\r\n', '\r']));
-  return Buffer.concat([rng.pick(ENCODINGS)(rng.pick(['', '\ufeff']) + text), Buffer.from(rng.pick(['', '', '\x1a']))]);
+  return Buffer.from(rng.pick(['', '\ufeff']) + text + rng.pick(['', '', '\x1a']));
 };
 
 describe(`properties (seed ${seed})`, () => {
-  test('an export reads back exactly in every layout and encoding, wherever the chunks end', async () => {
+  test('an export reads back exactly in every layout, wherever the chunks end', async () => {
     const rng = new Rng(seed);
     for (let round = 0; round < ROUNDS; round++) {
       const entries = randomEntries(rng);
@@ -209,7 +204,8 @@ test.each([
   ['Latin-1', Buffer.from(`${ROW}\n{"key":"é","value":""}`, 'latin1'), 'line 2, column 9: byte 0xe9 is not valid'],
   ['UTF-32', Buffer.of(0xff, 0xfe, 0, 0, 0x7b, 0, 0, 0), 'UTF-32'],
   ['UTF-16 appended to UTF-8', Buffer.concat([Buffer.from(ROW), Buffer.from(ROW, 'utf16le')]), 'mixes UTF-8 and'],
-  ['UTF-8 appended to UTF-16', Buffer.concat([Buffer.from(ROW, 'utf16le'), Buffer.from(ROW)]), 'mixes UTF-8 and'],
+  ['UTF-16', Buffer.from(`\ufeff${ROW}`, 'utf16le'), 'the input is UTF-16'],
+  ['UTF-16 without a BOM', Buffer.from(ROW, 'utf16le').swap16(), 'the input is UTF-16'],
 ])('names the cause for %s', async (_name, file, message) => {
   expect(await outcomeOf([file])).toContain(message);
 });

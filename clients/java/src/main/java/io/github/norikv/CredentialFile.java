@@ -2,6 +2,8 @@ package io.github.norikv;
 
 import java.io.FileInputStream;
 import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.nio.charset.CharacterCodingException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.util.function.BiFunction;
@@ -43,10 +45,11 @@ final class CredentialFile<T> {
       throw NoriException.invalid(name + " cannot be read: " + e.getMessage() + ". Check the path and its permissions");
     }
     if (data.length > BYTES_MAX) throw NoriException.invalid(name + " is larger than 1 MiB; check the path");
-    // Windows PowerShell writes UTF-16 with a byte order mark.
-    int mark = data.length < 2 ? 0 : (data[0] & 0xff) << 8 | data[1] & 0xff;
-    boolean isUtf16 = mark == 0xfffe || mark == 0xfeff;
-    return parse.apply(name, new String(data, isUtf16 ? StandardCharsets.UTF_16 : StandardCharsets.UTF_8));
+    try {
+      return parse.apply(name, StandardCharsets.UTF_8.newDecoder().decode(ByteBuffer.wrap(data)).toString());
+    } catch (CharacterCodingException e) {
+      throw NoriException.invalid(name + " is not UTF-8 text; save it as UTF-8");
+    }
   }
 
   /** Reads the file again, and returns the last good value. */

@@ -57,6 +57,9 @@ importers:
       hdr-histogram-js:
         specifier: 3.0.1
         version: 3.0.1
+      modern-tar:
+        specifier: 0.8.7
+        version: 0.8.7
       pino:
         specifier: 10.4.0
         version: 10.4.0
@@ -250,13 +253,13 @@ importers:
 
   packages/nori-swim:
     dependencies:
+      '@msgpack/msgpack':
+        specifier: 3.1.3
+        version: 3.1.3
       nori-observe:
         specifier: workspace:*
         version: link:../nori-observe
     devDependencies:
-      '@msgpack/msgpack':
-        specifier: 3.1.3
-        version: 3.1.3
       nori-testkit:
         specifier: workspace:*
         version: link:../nori-testkit
@@ -358,6 +361,9 @@ importers:
       hdr-histogram-js:
         specifier: 3.0.1
         version: 3.0.1
+      modern-tar:
+        specifier: 0.8.7
+        version: 0.8.7
       nori-io:
         specifier: workspace:*
         version: link:../nori-io
@@ -4632,6 +4638,10 @@ packages:
   mock-property@1.1.2:
     resolution: {integrity: sha512-Rw0vY0wBdNtm3sbANVMDUgO5Htew9xotKoqcdK/a4rW8jf5KEl6MAWGMBhjKng6gpPjX8SmO8f+65ssnxNroTw==}
     engines: {node: '>= 0.4'}
+
+  modern-tar@0.8.7:
+    resolution: {integrity: sha512-q17gyzLiCw2wf/Rcl5c3EA5ynB2hOHb5+qMpbaILOQBaTiBx9bumfXC5sMk0wQrVoLtlBhW77dJTnLArlczsGg==}
+    engines: {node: '>=18.0.0'}
 
   module-error@1.0.2:
     resolution: {integrity: sha512-0yuvsqSCv8LbaOKhnsQ/T5JhyFlCYLPXK3U2sgV10zoKQwzs/MyfuQUOZQ1V/6OCOJsK/TRgNVrPuPDqtdMFtA==}
@@ -10448,6 +10458,8 @@ snapshots:
       hasown: 2.0.4
       isarray: 2.0.5
       object-inspect: 1.14.0
+
+  modern-tar@0.8.7: {}
 
   module-error@1.0.2: {}
 

@@ -8,7 +8,6 @@ import type { Address, NodeId } from '../member.js';
 import { METADATA_BYTES_MAX, type ProtocolOptions, resolveProtocol } from '../protocol-options.js';
 import { CLUSTER_BYTES_MAX, ID_BYTES_MAX, REALM_BYTES_MAX, ZONE_BYTES_MAX } from '../wire/limits.js';
 import { isValidId } from '../wire/message-codec.js';
-import { utf8Bytes } from '../wire/msgpack-writer.js';
 import type { JoinAttempt } from './joins.js';
 import type { KeyMismatch } from './key-mismatch.js';
 import { checkSeed } from './resolver.js';
@@ -131,7 +130,7 @@ export interface ResolvedOptions {
 export function resolveOptions(options: SwimOptions): ResolvedOptions {
   checkOptions('Swim.start', options, NAMES);
   const { id, keys = [], encryptOutgoing = true, zone = '', cluster = '', metadata = new Uint8Array() } = options ?? {};
-  if (typeof id !== 'string' || !isValidId(id) || utf8Bytes(id) > ID_BYTES_MAX || SURROGATE.test(id)) {
+  if (typeof id !== 'string' || !isValidId(id) || Buffer.byteLength(id) > ID_BYTES_MAX || SURROGATE.test(id)) {
     const what = `1 to ${ID_BYTES_MAX} bytes of UTF-8 without control characters`;
     throw new SwimError('SWIM_INVALID_OPTION', `id must be ${what}, not ${shown(id)}.`);
   }
@@ -230,6 +229,6 @@ function kindOf(value: unknown): string {
 }
 
 function checkText(name: string, text: unknown, maxBytes: number): void {
-  if (typeof text === 'string' && !SURROGATE.test(text) && utf8Bytes(text) <= maxBytes) return;
+  if (typeof text === 'string' && !SURROGATE.test(text) && Buffer.byteLength(text) <= maxBytes) return;
   throw new SwimError('SWIM_INVALID_OPTION', `${name} must be text of at most ${maxBytes} bytes, not ${shown(text)}.`);
 }

@@ -23,11 +23,10 @@ export interface Sealer {
 const PLAIN = 0;
 const SEALED = 1;
 /** Bytes before the payload of a plain packet. */
-export const PLAIN_HEAD_BYTES = 6;
+const PLAIN_HEAD_BYTES = 6;
 
-/** Completes the envelope of a payload that has {@link PLAIN_HEAD_BYTES} of space before it. */
-export function wrap(bytes: Uint8Array, sealer: Sealer | undefined): Uint8Array {
-  const payload = bytes.subarray(PLAIN_HEAD_BYTES);
+/** Returns a copy of the payload in its envelope. */
+export function wrap(payload: Uint8Array, sealer: Sealer | undefined): Uint8Array {
   if (sealer?.sealsOutgoing) {
     const sealed = sealer.seal(payload);
     const out = new Uint8Array(2 + sealed.length);
@@ -36,9 +35,11 @@ export function wrap(bytes: Uint8Array, sealer: Sealer | undefined): Uint8Array 
     out.set(sealed, 2);
     return out;
   }
+  const bytes = new Uint8Array(PLAIN_HEAD_BYTES + payload.length);
+  bytes.set(payload, PLAIN_HEAD_BYTES);
   bytes[0] = WIRE_VERSION;
   bytes[1] = PLAIN;
-  new DataView(bytes.buffer, bytes.byteOffset).setUint32(2, crc32(payload));
+  new DataView(bytes.buffer).setUint32(2, crc32(payload));
   return bytes;
 }
 
@@ -49,7 +50,7 @@ export function isPlain(bytes: Uint8Array): boolean {
 
 /** The reply to a request that cannot be decrypted: an empty payload. Its envelope shows how this node encrypts. */
 export function emptyEnvelope(sealer: Sealer | undefined): Uint8Array {
-  return wrap(new Uint8Array(PLAIN_HEAD_BYTES), sealer);
+  return wrap(new Uint8Array(), sealer);
 }
 
 /** Whether a valid envelope has no payload. */

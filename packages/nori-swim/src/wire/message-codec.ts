@@ -19,7 +19,6 @@ import {
   ZONE_BYTES_MAX,
 } from './limits.js';
 import type { MsgpackReader } from './msgpack-reader.js';
-import type { MsgpackWriter } from './msgpack-writer.js';
 
 const STATES: readonly MemberState[] = ['alive', 'suspect', 'dead', 'left'];
 const REFUSALS: readonly RefusalReason[] = ['id-conflict', 'version'];
@@ -43,118 +42,41 @@ const TYPE = {
   refusal: 18,
 } as const satisfies Record<AnyMessage['type'], number>;
 
-/** Writes one message. */
-export function writeMessage(w: MsgpackWriter, m: AnyMessage): void {
+/** The array that stands for a message. Its numbers must be unsigned integers, or peers reject the packet. */
+export function fieldsOf(m: AnyMessage): unknown[] {
+  const type = TYPE[m.type];
   switch (m.type) {
     case 'ping':
-      head(w, 6, TYPE.ping);
-      w.uint(m.seq);
-      w.text(m.target);
-      w.uint(m.boot);
-      w.uint(m.incarnation);
-      w.text(m.from);
-      return;
+      return [type, m.seq, m.target, m.boot, m.incarnation, m.from];
     case 'ack':
-      head(w, 6, TYPE.ack);
-      w.uint(m.seq);
-      w.text(m.from);
-      w.uint(m.boot);
-      w.uint(m.incarnation);
-      w.text(m.via);
-      return;
+      return [type, m.seq, m.from, m.boot, m.incarnation, m.via];
     case 'nack':
-      head(w, 3, TYPE.nack);
-      w.uint(m.seq);
-      w.text(m.from);
-      return;
+      return [type, m.seq, m.from];
     case 'ping-request':
-      head(w, 8, TYPE['ping-request']);
-      w.uint(m.seq);
-      w.text(m.target);
-      w.text(m.address);
-      w.uint(m.boot);
-      w.uint(m.incarnation);
-      w.uint(m.waitMs);
-      w.text(m.from);
-      return;
+      return [type, m.seq, m.target, m.address, m.boot, m.incarnation, m.waitMs, m.from];
     case 'alive':
-      writeAlive(w, m);
-      return;
+      return [type, m.id, m.address, m.boot, m.incarnation, m.zone, m.metadata, m.versionMin, m.versionMax];
     case 'suspect':
-      head(w, 6, TYPE.suspect);
-      w.text(m.id);
-      w.uint(m.incarnation);
-      w.text(m.from);
-      w.uint(m.helpers);
-      w.uint(m.nacks);
-      return;
+      return [type, m.id, m.incarnation, m.from, m.helpers, m.nacks];
     case 'dead':
-      head(w, 5, TYPE.dead);
-      w.text(m.id);
-      w.uint(m.incarnation);
-      w.text(m.from);
-      w.array(m.suspectedBy.length);
-      for (const id of m.suspectedBy) w.text(id);
-      return;
+      return [type, m.id, m.incarnation, m.from, m.suspectedBy];
     case 'left':
-      head(w, 3, TYPE.left);
-      w.text(m.id);
-      w.uint(m.incarnation);
-      return;
+      return [type, m.id, m.incarnation];
     case 'user':
-      head(w, 5, TYPE.user);
-      w.text(m.from);
-      w.uint(m.boot);
-      w.uint(m.seq);
-      w.binary(m.data);
-      return;
+      return [type, m.from, m.boot, m.seq, m.data];
     case 'conflict':
-      head(w, 4, TYPE.conflict);
-      w.text(m.id);
-      w.uint(m.boot);
-      w.text(m.address);
-      return;
+      return [type, m.id, m.boot, m.address];
     case 'push-pull':
-      head(w, 3, TYPE['push-pull']);
-      w.uint(m.join ? 1 : 0);
-      writeRecords(w, m.records);
-      return;
+      return [type, m.join ? 1 : 0, m.records.map(recordFields)];
     case 'push-pull-reply':
-      head(w, 2, TYPE['push-pull-reply']);
-      writeRecords(w, m.records);
-      return;
+      return [type, m.records.map(recordFields)];
     case 'refusal':
-      head(w, 3, TYPE.refusal);
-      w.uint(REFUSALS.indexOf(m.reason));
-      w.text(m.address);
+      return [type, REFUSALS.indexOf(m.reason), m.address];
   }
 }
 
-function head(w: MsgpackWriter, fields: number, type: number): void {
-  w.array(fields);
-  w.uint(type);
-}
-
-function writeAlive(w: MsgpackWriter, m: Alive): void {
-  head(w, 9, TYPE.alive);
-  w.text(m.id);
-  w.text(m.address);
-  w.uint(m.boot);
-  w.uint(m.incarnation);
-  w.text(m.zone);
-  w.binary(m.metadata);
-  w.uint(m.versionMin);
-  w.uint(m.versionMax);
-}
-
-function writeRecords(w: MsgpackWriter, records: readonly MemberRecord[]): void {
-  w.array(records.length);
-  for (const { alive, state, ageMs } of records) {
-    w.array(3);
-    w.uint(STATES.indexOf(state));
-    w.uint(Math.max(0, Math.floor(ageMs)));
-    writeAlive(w, alive);
-  }
+function recordFields({ alive, state, ageMs }: MemberRecord): unknown[] {
+  return [STATES.indexOf(state), Math.max(0, Math.floor(ageMs)), fieldsOf(alive)];
 }
 
 /** Reads one message of a packet. @throws SwimError SWIM_BAD_PACKET */

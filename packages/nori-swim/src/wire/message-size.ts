@@ -1,6 +1,5 @@
 // Computes message sizes without encoding, so that packets can be filled up to their limit.
 import type { Message } from '../core/messages.js';
-import { binaryBytes, textBytes, uintBytes } from './msgpack-writer.js';
 
 /** Encoded size of a message. The header is two bytes, because there are under 16 fields and 128 types. */
 export function messageBytes(m: Message): number {
@@ -57,4 +56,21 @@ function stamp(m: { readonly boot: number; readonly incarnation: number }): numb
 /** Size of a payload without its messages: the array header and the cluster name. */
 export function payloadOverhead(cluster: string): number {
   return 3 + textBytes(cluster);
+}
+
+function uintBytes(value: number): number {
+  if (value < 0x80) return 1;
+  if (value < 0x100) return 2;
+  if (value < 0x1_0000) return 3;
+  return value < 0x1_0000_0000 ? 5 : 9;
+}
+
+function textBytes(value: string): number {
+  const length = Buffer.byteLength(value);
+  if (length < 32) return 1 + length;
+  return (length < 0x100 ? 2 : 3) + length;
+}
+
+function binaryBytes(value: Uint8Array): number {
+  return (value.length < 0x100 ? 2 : 3) + value.length;
 }

@@ -1,16 +1,16 @@
+import { Encoder } from '@msgpack/msgpack';
 import type { Message, StreamReply, StreamRequest } from '../core/messages.js';
 import { SwimError } from '../errors.js';
-import { PLAIN_HEAD_BYTES, type Sealer, unwrap, wrap } from './envelope.js';
+import { type Sealer, unwrap, wrap } from './envelope.js';
 import { CLUSTER_BYTES_MAX, MESSAGES_PER_PACKET_MAX } from './limits.js';
-import { type AnyMessage, readMessage, readReply, readRequest, writeMessage } from './message-codec.js';
+import { type AnyMessage, fieldsOf, readMessage, readReply, readRequest } from './message-codec.js';
 import { MsgpackReader } from './msgpack-reader.js';
-import { MsgpackWriter } from './msgpack-writer.js';
 
 /** Encodes and decodes packets and frames. A payload is an array of the cluster name followed by the messages. */
 export class PacketCodec {
   readonly #cluster: string;
   readonly #sealer: Sealer | undefined;
-  readonly #writer = new MsgpackWriter();
+  readonly #encoder = new Encoder();
 
   /** @param cluster packets with another cluster name are rejected */
   constructor(cluster: string, sealer?: Sealer) {
@@ -20,10 +20,8 @@ export class PacketCodec {
 
   /** @param realm the tag of a datagram; empty for none */
   encode(messages: readonly AnyMessage[], realm = ''): Uint8Array {
-    this.#writer.array(1 + messages.length);
-    this.#writer.text(realm === '' ? this.#cluster : `${this.#cluster}/${realm}`);
-    for (const message of messages) writeMessage(this.#writer, message);
-    return wrap(this.#writer.finish(PLAIN_HEAD_BYTES), this.#sealer);
+    const cluster = realm === '' ? this.#cluster : `${this.#cluster}/${realm}`;
+    return wrap(this.#encoder.encodeSharedRef([cluster, ...messages.map(fieldsOf)]), this.#sealer);
   }
 
   /** @throws SwimError, see {@link unwrap} */

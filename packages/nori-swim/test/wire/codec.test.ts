@@ -6,7 +6,6 @@ import { describe, expect, test } from 'vitest';
 import type { MemberRecord } from '../../src/core/messages.js';
 import type { AnyMessage } from '../../src/wire/message-codec.js';
 import { messageBytes, payloadOverhead } from '../../src/wire/message-size.js';
-import { utf8Bytes } from '../../src/wire/msgpack-writer.js';
 
 const TYPES = ['ping', 'ack', 'nack', 'ping-request', 'alive', 'suspect', 'dead', 'left', 'user', 'conflict'] as const;
 const PLAIN_HEAD_BYTES = 6;
@@ -111,15 +110,6 @@ test('the bytes of a packet are those of docs/formats/swim-packet.md', () => {
   const suspect = { type: 'suspect', id: 'c', incarnation: 200, from: 'a', helpers: 3, nacks: 2 } as const;
   const hex = Buffer.from(new PacketCodec('x').encode([ping, suspect])).toString('hex');
   expect(hex).toBe('01006bae8fd493a1789600cd012ca1620701a1619605a163ccc8a1610302');
-});
-
-test('utf8Bytes matches the encoded length', () => {
-  const rng = new Rng(seedFromEnv());
-  const pieces = ['a', 'é', '€', '🦑', '\ud800', '\udc00', 'z'];
-  for (let i = 0; i < 2_000; i++) {
-    const text = Array.from({ length: rng.int(12) }, () => rng.pick(pieces)).join('');
-    expect(utf8Bytes(text), JSON.stringify(text)).toBe(Buffer.byteLength(text));
-  }
 });
 
 describe('the decoder rejects', () => {

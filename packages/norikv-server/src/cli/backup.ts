@@ -88,7 +88,10 @@ const checkOperands = ([first = '', ...others]: readonly string[]): void => {
   throw usageFailure(`${shown(first)} is not a command of \`norikv backup\`${asDirectory}; ${advice}`);
 };
 
-/** Whether at most one letter is wrong, missing or extra, or two neighbours are swapped. */
+/**
+ * Whether at most one letter is wrong, missing or extra, or two neighbours are swapped. A Levenshtein distance counts a
+ * swap as two edits, and allowing two would refuse directories such as `test`.
+ */
 const isTypoOf = (word: string, name: string): boolean => {
   if (!/^[a-z]+$/.test(word)) return false;
   let at = 0;

@@ -24,10 +24,10 @@ const bundleCommand = (): Command =>
     .option('--config <FILE>', 'YAML configuration of the node on this machine (env: NORIKV_CONFIG)')
     .action(async (given: string | undefined, flags: { readonly config?: string }, command: Command) => {
       const session = sessionOptions(command);
-      const [{ collectDiagnostics }, { describeMachine }, { tarOf }] = await Promise.all([
+      const [{ collectDiagnostics }, { describeMachine }, { packTar }] = await Promise.all([
         import('./debug/collect.js'),
         import('./debug/machine.js'),
-        import('./debug/tar.js'),
+        import('modern-tar'),
       ]);
       const nowMs = Date.now();
       const name = `norikv-debug-${new Date(nowMs).toISOString().replace(/[-:]|\.\d+/g, '')}`;
@@ -42,7 +42,11 @@ const bundleCommand = (): Command =>
           Array.from(node.files, ([path, content]) => ({ path: `nodes/${folderOf(node.name)}/${path}`, content })),
         ),
       ];
-      await save(file, await promisify(gzip)(tarOf(name, files, nowMs)));
+      const entries = files.map(({ path, content }) => ({
+        header: { name: `${name}/${path}`, size: Buffer.byteLength(content), mode: 0o600, mtime: new Date(nowMs) },
+        body: content,
+      }));
+      await save(file, await promisify(gzip)(await packTar(entries)));
       const summary = nodes.map((node) => ({ node: node.name, missing: Object.fromEntries(node.missing) }));
       if (session.output === 'json') await writeJson({ file: resolve(file), nodes: summary });
       else if (session.output === 'table') {

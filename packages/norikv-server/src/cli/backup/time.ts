@@ -9,14 +9,12 @@ import { formatDuration } from '../units.js';
 
 /** A cut that precedes the requested time by more than this deserves a warning. */
 const GAP_WARNING_MS = 5 * 60_000;
-const TEXT_CHARS_MAX = 100;
 const MINUTE_MS = 60_000;
 
 const ID = /^(?:([0-9A-F]{8,32})\/)?B0*(\d{1,15})$/;
-const DATE_AND_TIME =
-  /^(\d{4})[-/](\d\d?)[-/](\d\d?)(?:(?: ?T ?|[ _])(\d\d?):(\d\d)(?::(\d\d)(?:[.,](\d+))?)?)? ?(.*)$/;
-/** Go prints the zone's name after the offset. */
-const ZONE = /^(?:Z|UTC|GMT|(?:UTC|GMT)? ?([+-])(\d\d|\d(?!\d))(?::?(\d\d))?(?: [A-Z]{3,5})?)$/;
+/** ISO 8601, also with spaces. `Date.parse` alone would guess at other forms, and take a missing zone for the local one. */
+const TIME = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d)(?::(\d\d)(?:[.,](\d+))?)?(?!\d) ?(.*))?$/;
+const ZONE = /^(?:Z|UTC|GMT|([+-]\d\d)(?::?(\d\d))?)$/;
 
 /** RFC 3339 in UTC. It has milliseconds, so that `--at` with the time of a backup selects that backup. */
 export const formatTime = (timeMs: number): string => new Date(timeMs).toISOString();
@@ -24,58 +22,36 @@ export const formatTime = (timeMs: number): string => new Date(timeMs).toISOStri
 /** Undefined for the latest backup. @throws CommandFailure */
 export const parseAt = (text = 'latest', option = '--at', otherForms = ''): BackupSelector | undefined => {
   const refusal = (reason: string): CommandFailure => usageFailure(`${option}: ${shown(text)} ${reason}`);
-  const clean = text.length > TEXT_CHARS_MAX ? '' : normalized(text);
+  const clean = trimmed(text).toUpperCase();
   if (clean === 'LATEST') return undefined;
   const [, cluster, sequence] = ID.exec(clean) ?? [];
   if (sequence !== undefined) return { id: `b${sequence}`, ...(cluster && { cluster: cluster.toLowerCase() }) };
 
-  const match = DATE_AND_TIME.exec(clean);
-  // Without a time of day, nothing may follow the date.
-  if (match === null || (match[4] === undefined && match[8] !== '')) {
+  const [, date, minute, second = '00', fraction = '', zone] = TIME.exec(clean) ?? [];
+  if (date === undefined) {
     throw refusal(
       `is not allowed; allowed: ${otherForms}a backup ID such as b17, or a time with a zone, such as ` +
         '2026-03-01T14:30:00Z or "2026-03-01 15:30 +01:00"',
     );
   }
-  const [, year = '', month = '', day = '', hour, minute = '0', second = '0', fraction = '', zone = ''] = match;
-  const two = (digits: string): string => digits.padStart(2, '0');
-  // A leap second counts as the last millisecond of its minute.
-  const seconds = second === '60' ? '59.999' : `${two(second)}.${fraction.padEnd(3, '0').slice(0, 3)}`;
-  const wallClock = `${year}-${two(month)}-${two(day)}T${two(hour ?? '0')}:${two(minute)}:${seconds}`;
-  const wallClockMs = Date.parse(`${wallClock}Z`);
-  // Date.parse turns February 30 into March 2.
-  if (Number.isNaN(wallClockMs) || formatTime(wallClockMs) !== `${wallClock}Z`) {
+  const wallClock = `${date}T${minute ?? '00:00'}:${second}.${fraction.padEnd(3, '0').slice(0, 3)}`;
+  // Date turns February 30 into March 2.
+  if (new Date(`${wallClock}Z`).toJSON() !== `${wallClock}Z`) {
     throw refusal('is not a possible date and time; the order is YEAR-MONTH-DAY HOUR:MINUTE:SECOND');
   }
   const stem = wallClock.replace(/\.000$/, '');
-  if (hour === undefined) {
+  if (zone === undefined) {
     const [start, end] = [stem, stem.replace('00:00:00', '23:59:59')].map(inLocalZone);
     throw refusal(
       `has no time of day; write ${start} for the start of that day on this machine, or ${end} for its end`,
     );
   }
   if (zone === '') throw refusal(`has no time zone; write ${spellings(stem)}`);
-  const offsetMinutes = offsetOf(zone);
-  if (offsetMinutes !== undefined) return { timeMs: wallClockMs - offsetMinutes * MINUTE_MS };
+  const offset = ZONE.exec(zone);
+  const timeMs = offset === null ? Number.NaN : Date.parse(`${wallClock}${offset[1] ?? '+00'}:${offset[2] ?? '00'}`);
+  if (!Number.isNaN(timeMs)) return { timeMs };
   if (/^[AP]\.?M\b/.test(zone)) throw refusal('has AM or PM; write the hour from 0 to 23, and then a zone such as Z');
   throw refusal(`has an unknown or ambiguous time zone; write ${spellings(stem)}`);
-};
-
-/** Undoes what word processors and chat programs do to spaces and hyphens. */
-const normalized = (text: string): string =>
-  trimmed(text)
-    .replace(/\p{Cf}/gu, '')
-    .replace(/\s+/g, ' ')
-    .replace(/[\u2010-\u2015\u2212]/g, '-')
-    .toUpperCase();
-
-/** Minutes east of UTC. */
-const offsetOf = (zone: string): number | undefined => {
-  const match = ZONE.exec(zone);
-  if (match === null) return undefined;
-  const [, sign, hours = '0', minutes = '0'] = match;
-  if (Number(hours) > 23 || Number(minutes) > 59) return undefined;
-  return (sign === '-' ? -1 : 1) * (60 * Number(hours) + Number(minutes));
 };
 
 /** Appends the offset that this machine has at that time. */

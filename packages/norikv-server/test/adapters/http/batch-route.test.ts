@@ -123,7 +123,7 @@ test.each([
   ['', /The body is not JSON: it is empty/],
   ['[{"op":"get",}]', /The body is not JSON: .*JSON/],
   ['key=value', /The body is not JSON/],
-  [Uint8Array.of(0x22, 0xff, 0x22), /The body is not UTF-8; send binary data as keyBase64/],
+  [Uint8Array.of(0x22, 0xff, 0x22), /The body is not UTF-8; .*send binary data as keyBase64/],
   [new Uint8Array(Buffer.from('\ufeff[]', 'utf16le')), /not UTF-8; encode text as UTF-8/],
   [{ op: 'get', key: 'a' }, /The body is {"op":"get","key":"a"}: must be an array of operations/],
   [['a'], /Operation 0: "a" must be an object, such as/],

@@ -5,9 +5,9 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { defineConfig, type Options } from 'tsup';
 // @ts-expect-error a script without declarations
-import { writeCommonJs } from './scripts/commonjs.mjs';
+import { writeCommonJs } from './scripts/build/commonjs.mjs';
 // @ts-expect-error a script without declarations
-import { embedLz4 } from './scripts/embed-lz4.mjs';
+import { embedLz4 } from './scripts/build/embed-lz4.mjs';
 
 type Entries = Readonly<Record<string, string>>;
 const DIST = 'dist';

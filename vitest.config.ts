@@ -1,6 +1,6 @@
 // One configuration covers the whole repository, with projects for each lane of test/runner/lanes.ts. Packages import
 // each other's sources, so a test never runs against a stale build. Tests that start a process or a worker thread use
-// dist/, which scripts/test.mjs builds first.
+// dist/, which scripts/test/test.mjs builds first.
 import { fileURLToPath } from 'node:url';
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';

@@ -1,8 +1,5 @@
 #!/bin/sh
-# Installs dependencies if needed, then builds all packages. See build.mjs.
+# Builds all packages. Tests and benchmarks build other commits too, so this command is the same in every release.
 #
 #   sh scripts/build.sh [--no-declarations]     without declarations the code runs, but cannot be published
-set -eu
-cd "$(dirname "$0")/.."
-. scripts/setup.sh
-exec node scripts/build.mjs "$@"
+exec sh "$(dirname "$0")/run.sh" build "$@"

@@ -19,7 +19,7 @@ import {
 import { tmpdir } from 'node:os';
 import { basename, dirname, join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { writeArchives } from './packaging/archives.mjs';
+import { writeArchives } from './release/archives.mjs';
 
 const root = resolve(import.meta.dirname, '..');
 /** Files that running an example leaves in its folder. */

@@ -61,7 +61,7 @@ case "$tests" in "$server"/*)
     cluster/handshake.ts cluster/https-fetch.ts cluster/child/routes.cjs | tar -x -C "$server"
   ;;
 esac
-. scripts/setup.sh
+PATH="$PWD/node_modules/.bin:$PATH"
 for name in "$@"; do
   # shellcheck disable=SC2086 # It may be a pattern.
   NORI_UPDATE_GOLDEN=$name vitest run $files -t "^${name}[ /.]"

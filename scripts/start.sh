@@ -3,7 +3,7 @@
 # arguments of `norikv start`. The data directory defaults to ./data.
 set -eu
 cd "$(dirname "$0")/.."
-sh scripts/bundle.sh --runtime-only
+sh scripts/run.sh bundle --runtime-only
 
 data_dir_given=${NORIKV_DATA_DIR+yes}${NORIKV_CONFIG+yes}
 for argument in "$@"; do

@@ -51,7 +51,7 @@ jobs:
           post-cleanup: none
       - name: Fetch etcd's recorded Raft tests
         run: |
-          sh scripts/etcd-testdata.sh "$RUNNER_TEMP/etcd-raft-testdata"
+          sh scripts/test/etcd-testdata.sh "$RUNNER_TEMP/etcd-raft-testdata"
           echo "NORI_ETCD_TESTDATA=$RUNNER_TEMP/etcd-raft-testdata" >>"$GITHUB_ENV"
       - run: .ci/run ${{ matrix.suite }}
 

@@ -37,8 +37,8 @@ jobs:
           # The cache would need pnpm, which the build installs later.
           package-manager-cache: false
       - run: npm run build
-      - run: node scripts/check.mjs package
+      - run: node scripts/check/check.mjs package
       - name: Publish
-        run: node scripts/publish.mjs "$NPM_REGISTRY"
+        run: node scripts/release/publish.mjs "$NPM_REGISTRY"
         env:
           NPM_REGISTRY: ${{ vars.NPM_REGISTRY }}

@@ -1,7 +1,7 @@
 // Generates the API reference from the doc comments, for every entry point of the package `norikv`.
 import { join, posix, relative } from 'node:path';
 import { Application, Converter, DeclarationReflection, OptionDefaults, PageEvent, ReflectionKind } from 'typedoc';
-import { entriesOfBundle } from '../../scripts/bundle.mjs';
+import { entriesOfBundle } from '../../scripts/build/bundle.mjs';
 import { compact } from './compact.mjs';
 import { ROOT, SITE, STAGE } from './paths.mjs';
 import { SiteError } from './site-error.mjs';

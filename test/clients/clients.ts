@@ -6,7 +6,7 @@ import { promisify } from 'node:util';
 import { type DirectoryLock, nodeFileSystem } from '../../packages/nori-io/src/index.js';
 import { until } from '../../packages/nori-testkit/src/index.js';
 // @ts-expect-error a script without declarations
-import { TOOLCHAINS } from '../../scripts/toolchains.mjs';
+import { TOOLCHAINS } from '../../scripts/test/toolchains.mjs';
 import { lacking, runs } from '../support/prerequisites.js';
 import { root } from '../support/workspace.js';
 

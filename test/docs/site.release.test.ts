@@ -86,7 +86,10 @@ describe.skipIf(skipping(!IS_CI, 'set CI=true (needs the npm registry)') || lack
     await run('npm', 'run', 'site', '--', '--base', BASE);
     pages = readdirSync(built(''), { recursive: true }).filter((path) => /^(?!files\/|404).*\.html$/.test(path));
 
-    server = spawn('sh', ['scripts/site.sh', 'serve', '--port', '0'], { cwd: clone, stdio: ['pipe', 'pipe', 2] });
+    server = spawn('sh', ['scripts/run.sh', 'site', 'serve', '--port', '0'], {
+      cwd: clone,
+      stdio: ['pipe', 'pipe', 2],
+    });
     for await (const line of createInterface(server.stdout)) if ((url = /http:\S+/.exec(line)?.[0])) break;
     expect(url).toMatch(/^http:\/\/127\.0\.0\.1:\d+\/some\/manual\/$/);
     browser = await chromium.launch({ executablePath: chromiumPath ?? 'chromium' });

@@ -8,7 +8,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { seal } from '../../packages/norikv-server/src/backup/repository/sealed-json.js';
 import { unpackGolden } from '../../packages/norikv-server/test/backup/repository/golden-repository.js';
 import { idOf, KEY_A, KEY_B } from '../../packages/norikv-server/test/encryption-keys.js';
-import { TOOLCHAINS } from '../../scripts/toolchains.mjs';
+import { TOOLCHAINS } from '../../scripts/test/toolchains.mjs';
 import { lacking } from '../support/prerequisites.js';
 
 const inRoot = (path) => fileURLToPath(new URL(`../../${path}`, import.meta.url));

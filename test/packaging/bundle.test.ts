@@ -6,11 +6,11 @@ import { join } from 'node:path';
 import { compileFunction } from 'node:vm';
 import { expect, onTestFinished, test } from 'vitest';
 // @ts-expect-error a script without declarations
-import { entriesOfBundle } from '../../scripts/bundle.mjs';
+import { entriesOfBundle } from '../../scripts/build/bundle.mjs';
 // @ts-expect-error a script without declarations
-import { writeCommonJs } from '../../scripts/commonjs.mjs';
+import { writeCommonJs } from '../../scripts/build/commonjs.mjs';
 // @ts-expect-error a script without declarations
-import { outdatedFiles } from '../../scripts/version.mjs';
+import { outdatedFiles } from '../../scripts/release/version.mjs';
 import { filesBelow, type Manifest, readText, root, workspacePackages } from '../support/workspace.js';
 
 interface RootManifest extends Manifest {

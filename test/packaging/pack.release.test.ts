@@ -6,8 +6,8 @@ import { tmpdir } from 'node:os';
 import { join, posix } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { NodeProcess } from '../../packages/norikv-server/test/node-process.js';
-import { writeArchives } from '../../scripts/packaging/archives.mjs';
-import { PACKAGES } from '../../scripts/packaging/packages.mjs';
+import { writeArchives } from '../../scripts/release/archives.mjs';
+import { PACKAGES } from '../../scripts/release/packages.mjs';
 import { bareEnvironment } from '../support/bare-environment.js';
 import { commandRunner } from '../support/command-runner.js';
 import { IS_CI, skipping } from '../support/prerequisites.js';
@@ -39,7 +39,7 @@ test('every link in an archive leads to a file in it', { timeout: TIMEOUT_MS }, 
 });
 
 test('a mistyped name lists the packages', async () => {
-  const packing = run(process.execPath, ['scripts/pack.mjs', 'nori-rfat'], { cwd: root });
+  const packing = run(process.execPath, ['scripts/release/pack.mjs', 'nori-rfat'], { cwd: root });
   await expect(packing).rejects.toThrow(/no package "nori-rfat".*nori-raft/s);
 });
 

@@ -1,5 +1,5 @@
 // Vitest writes its report when it ends, so an interrupted step of an hour would have to start again. This reporter
-// records each file as it passes, and `scripts/test.mjs SUITE --failed` resumes the step without those files. It
+// records each file as it passes, and `scripts/test/test.mjs SUITE --failed` resumes the step without those files. It
 // also records each failure at once, in `failures.txt`.
 import { appendFileSync, existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';

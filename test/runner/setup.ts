@@ -19,7 +19,7 @@ if (!Reflect.has(globalThis, ADDED)) {
   expect.addEqualityTesters([equalBytes]);
 }
 
-// Records the file's times, its imports included, for scripts/test-summary.mjs. Fake timers leave the uptime alone.
+// Records the file's times, its imports included, for scripts/test/summary.mjs. Fake timers leave the uptime alone.
 const { NORI_REPORTS } = process.env;
 if (NORI_REPORTS) {
   const startS = process.uptime();

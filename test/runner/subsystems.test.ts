@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { SUBSYSTEMS, selectFiles } from '../../scripts/subsystems.mjs';
-import { SUITES } from '../../scripts/test-suites.mjs';
+import { SUBSYSTEMS, selectFiles } from '../../scripts/test/subsystems.mjs';
+import { SUITES } from '../../scripts/test/suites.mjs';
 import { readText } from '../support/workspace.js';
 import { testFiles } from './suites.js';
 
@@ -8,7 +8,7 @@ const paths = testFiles().map(({ path }) => path);
 const select = (...words: string[]) => selectFiles(words, paths, SUITES.release.subsystemTiers);
 const NAMES = Object.keys(SUBSYSTEMS);
 
-test('every release file belongs to a subsystem of scripts/subsystems.mjs', () => {
+test('every release file belongs to a subsystem of scripts/test/subsystems.mjs', () => {
   const selected = select(...NAMES);
   expect(paths.filter((path) => path.endsWith('.release.test.ts') && !selected.includes(path))).toEqual([]);
 });

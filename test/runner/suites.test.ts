@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
-import { SUITES } from '../../scripts/test-suites.mjs';
+import { SUITES } from '../../scripts/test/suites.mjs';
 import { workspacePackages } from '../support/workspace.js';
 import { LISTS } from './lanes.js';
 import { classify, testFiles } from './suites.js';

@@ -1,4 +1,4 @@
-// scripts/test.mjs, in a repository of its own whose steps are shell scripts that leave reports.
+// scripts/test/test.mjs, in a repository of its own whose steps are shell scripts that leave reports.
 import { spawnSync } from 'node:child_process';
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -33,17 +33,17 @@ const STEPS = [
 const createRepository = (steps = STEPS) => {
   const dir = mkdtempSync(join(tmpdir(), 'norikv-test-script-'));
   onTestFinished(() => rmSync(dir, { recursive: true }));
-  for (const name of ['test', 'test-summary', 'subsystems']) {
-    cpSync(join(root, `scripts/${name}.mjs`), join(dir, `scripts/${name}.mjs`));
+  for (const name of ['test', 'summary', 'subsystems']) {
+    cpSync(join(root, `scripts/test/${name}.mjs`), join(dir, `scripts/test/${name}.mjs`));
   }
   mkdirSync(join(dir, 'packages'));
   writeFileSync(join(dir, 'step.sh'), STEP);
   const suites = JSON.stringify({ all: { steps } });
-  writeFileSync(join(dir, 'scripts/test-suites.mjs'), `export const SUITES = ${suites}, selectionOf = undefined;`);
+  writeFileSync(join(dir, 'scripts/test/suites.mjs'), `export const SUITES = ${suites}, selectionOf = undefined;`);
   return (broken, ...args) => {
     writeFileSync(join(dir, 'ran'), '');
     for (const name of broken) writeFileSync(join(dir, `${name}.broken`), '');
-    const { status, stdout } = spawnSync(process.execPath, ['scripts/test.mjs', 'all', ...args], { cwd: dir });
+    const { status, stdout } = spawnSync(process.execPath, ['scripts/test/test.mjs', 'all', ...args], { cwd: dir });
     for (const name of broken) rmSync(join(dir, `${name}.broken`));
     const ran = readFileSync(join(dir, 'ran'), 'utf8').match(/.+/g) ?? [];
     return { status, ran, last: stdout.toString().trimEnd().split('\n').at(-1) };

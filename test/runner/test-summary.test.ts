@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { count, failedIn, failures, skips, summarize } from '../../scripts/test-summary.mjs';
+import { count, failedIn, failures, skips, summarize } from '../../scripts/test/summary.mjs';
 
 const file = (status: string, ...statuses: string[]) => ({
   status,

@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { appendFileSync } from 'node:fs';
 import { expect } from 'vitest';
 
-/** Set by scripts/test.mjs. */
+/** Set by scripts/test/test.mjs. */
 const REPORTS = process.env.NORI_REPORTS;
 
 /** CI installs every prerequisite, so a missing one fails its tests there instead of skipping them. */
@@ -15,7 +15,7 @@ export function runs(command: string, ...args: readonly string[]): boolean {
 }
 
 /**
- * For `test.skipIf`: returns `isSkipped`, and records `remedy` for the summary of scripts/test-summary.mjs.
+ * For `test.skipIf`: returns `isSkipped`, and records `remedy` for the summary of scripts/test/summary.mjs.
  * Use it for tests that CI may skip as well, such as long forms.
  * @param remedy what to do so that the tests run, such as `set NORI_SEEDS=1000`
  */

@@ -1,13 +1,13 @@
-// The linters of scripts/check-languages.mjs, on a repository of its own.
+// The linters of scripts/check/languages.mjs, on a repository of its own.
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 // @ts-expect-error a script without declarations
-import { languageSteps } from '../../scripts/check-languages.mjs';
+import { languageSteps } from '../../scripts/check/languages.mjs';
 // @ts-expect-error a script without declarations
-import { TOOLCHAINS } from '../../scripts/toolchains.mjs';
+import { TOOLCHAINS } from '../../scripts/test/toolchains.mjs';
 import { lacking, runs } from '../support/prerequisites.js';
 
 interface Result {
@@ -53,7 +53,6 @@ const LANGUAGES = [
     id: 'shell',
     step: 'shell files',
     paths: ['scripts/added.sh', 'bin/without-extension'],
-    exempt: 'scripts/setup.sh',
     clean: '#!/bin/sh\necho "$1"\n',
     faulty: '#!/bin/sh\necho $1\n',
     findings: ['SC2086'],
@@ -76,7 +75,7 @@ for (const { id, step, paths, exempt, clean, faulty, findings } of LANGUAGES) {
     execFileSync('git', ['init', '--quiet'], { cwd: root });
     write('.gitignore', '/ignored/\n');
     write('bench/src/go/go.mod', 'module bench\n\ngo 1.26.0\n');
-    for (const path of [exempt, `ignored/${paths[0]}`]) write(path, faulty);
+    for (const path of [exempt ?? [], `ignored/${paths[0]}`].flat()) write(path, faulty);
     expect(steps().has(step)).toBe(false);
 
     for (const path of paths) write(path, clean);
@@ -89,6 +88,6 @@ for (const { id, step, paths, exempt, clean, faulty, findings } of LANGUAGES) {
     const { code, output } = await steps().get(step)!();
     expect(code).not.toBe(0);
     for (const text of [...paths, ...findings]) expect(output).toContain(text);
-    expect(output).not.toContain(`${basename(exempt)}:`);
+    if (exempt !== undefined) expect(output).not.toContain(`${basename(exempt)}:`);
   });
 }

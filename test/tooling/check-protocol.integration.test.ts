@@ -4,7 +4,7 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:f
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { protocolStep } from '../../scripts/check-protocol.mjs';
+import { protocolStep } from '../../scripts/check/protocol.mjs';
 import { hasReleased, RELEASES } from '../../scripts/releases.mjs';
 import { lacking } from '../support/prerequisites.js';
 import { root } from '../support/workspace.js';

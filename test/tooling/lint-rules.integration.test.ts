@@ -90,7 +90,7 @@ function write(path: string, text: string): void {
 }
 
 beforeAll(async () => {
-  for (const path of ['biome.json', 'scripts/lint']) {
+  for (const path of ['biome.json', 'scripts/check/lint']) {
     cpSync(join(root, path), join(directory, path), { recursive: true });
   }
   for (const folder of FOLDERS_UNDER_RULE) {

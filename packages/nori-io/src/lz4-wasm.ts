@@ -1,4 +1,4 @@
-// Builds replace this module with one that contains the bytes: see scripts/embed-lz4.mjs.
+// Builds replace this module with one that contains the bytes: see scripts/build/embed-lz4.mjs.
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
-import { bundleRuntime, entriesOfBundle } from '../../../../scripts/bundle.mjs';
+import { bundleRuntime, entriesOfBundle } from '../../../../scripts/build/bundle.mjs';
 import { root } from '../../../../test/support/workspace.js';
 
 /** The code around an assertion may catch its error, so a violation ends the process. */

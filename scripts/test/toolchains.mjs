@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 
-const GO_MIN = /^go (\d+\.\d+)/m.exec(readFileSync(new URL('../clients/go/go.mod', import.meta.url), 'utf8'))[1];
+const GO_MIN = /^go (\d+\.\d+)/m.exec(readFileSync(new URL('../../clients/go/go.mod', import.meta.url), 'utf8'))[1];
 
 /**
  * What a command prints, or undefined if it is missing or fails.

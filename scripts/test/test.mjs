@@ -1,19 +1,19 @@
-// Runs a suite of test-suites.mjs. Every step runs even if one fails, so that one run reports everything. Each leaves
-// its reports in .reports/SUITE/STEP, and test-summary.mjs ends the output.
+// Runs a suite of suites.mjs. Every step runs even if one fails, so that one run reports everything. Each leaves
+// its reports in .reports/SUITE/STEP, and summary.mjs ends the output.
 //
-//   sh scripts/test.sh SUITE [options of vitest]
-//   sh scripts/test.sh SUITE WORD… [options of vitest]   only these subsystems, or the files with a word in their path
-//   sh scripts/test.sh SUITE --failed                    only what the last run of the suite failed or did not reach
+//   sh scripts/run.sh test SUITE [options of vitest]
+//   sh scripts/run.sh test SUITE WORD… [options of vitest]   only these subsystems, or files with a word in their path
+//   sh scripts/run.sh test SUITE --failed                    only what the last run of the suite failed or did not reach
 import { spawn } from 'node:child_process';
 import { closeSync, existsSync, mkdirSync, openSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { selectFiles } from './subsystems.mjs';
-import { SUITES, selectionOf } from './test-suites.mjs';
-import { failedIn, summarize } from './test-summary.mjs';
+import { SUITES, selectionOf } from './suites.mjs';
+import { failedIn, summarize } from './summary.mjs';
 
-/** @typedef {import('./test-suites.mjs').Step} Step */
+/** @typedef {import('./suites.mjs').Step} Step */
 
-const root = resolve(import.meta.dirname, '..');
+const root = resolve(import.meta.dirname, '../..');
 /** Vitest leaves out the files that this lists: see test/runner/progress.ts. */
 const PASSED_FILES = 'passed.txt';
 /** Linux may schedule by session first, and each node of a test has its own. So a session needs a low priority too. */

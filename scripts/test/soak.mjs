@@ -95,7 +95,7 @@ if (steps.length === 0) {
     mkdirSync('.reports', { recursive: true });
     writeFileSync(SEED_FILE, String(first));
   }
-  const args = ['scripts/test.sh', 'soak', ...(isRerun ? ['--failed'] : words)];
+  const args = ['scripts/run.sh', 'test', 'soak', ...(isRerun ? ['--failed'] : words)];
   console.log(`soak  NORI_FIRST_SEED=${first} sh ${args.join(' ')}`);
   process.exit(
     spawnSync('sh', args, { stdio: 'inherit', env: { ...process.env, NORI_FIRST_SEED: first } }).status ?? 1,

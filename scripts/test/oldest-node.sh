@@ -1,6 +1,6 @@
 #!/bin/sh
 # Repeats tests on the oldest supported Node.js, whose `node` is in the folder NORI_OLDEST_NODE: those that are
-# sensitive to the version, or in a soak the unit tier. Arguments select other files. scripts/test.mjs runs this.
+# sensitive to the version, or in a soak the unit tier. Arguments select other files. scripts/test/test.mjs runs this.
 set -eu
 
 if [ -z "${NORI_OLDEST_NODE:-}" ]; then

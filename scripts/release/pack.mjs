@@ -8,8 +8,8 @@ import { spawnSync } from 'node:child_process';
 import { rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { writeArchives } from './packaging/archives.mjs';
-import { PACKAGES, root, withDependencies } from './packaging/packages.mjs';
+import { writeArchives } from './archives.mjs';
+import { PACKAGES, root, withDependencies } from './packages.mjs';
 
 /** @type {(problem: string) => never} */
 function refuse(problem) {
@@ -20,7 +20,7 @@ function refuse(problem) {
 
 /** @type {(script: string, ...args: string[]) => void} */
 function run(script, ...args) {
-  const { status } = spawnSync(process.execPath, [`scripts/${script}`, ...args], {
+  const { status } = spawnSync(process.execPath, [`scripts/build/${script}`, ...args], {
     cwd: root,
     stdio: ['ignore', 2, 2],
   });

@@ -1,21 +1,21 @@
 // Runs the static checks, one per core at a time. All of them run even if one fails, and the output of failed checks is
 // printed. The results are written to checks.json in the folder NORI_REPORTS, if that is set.
 //
-//   node scripts/check.mjs [name …]     only the steps whose name contains one of the given words
-//   node scripts/check.mjs --except …   all other steps
-//   node scripts/check.mjs --no-languages   all but the linters of Go, Java, Python and shell, which `SDK files` selects
-//   node scripts/check.mjs package      the archives of the built packages, which are not checked by default
+//   node scripts/check/check.mjs [name …]     only the steps whose name contains one of the given words
+//   node scripts/check/check.mjs --except …   all other steps
+//   node scripts/check/check.mjs --no-languages   all but the linters of Go, Java, Python and shell, which `SDK files` selects
+//   node scripts/check/check.mjs package      the archives of the built packages, which are not checked by default
 
 import { spawn } from 'node:child_process';
 import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { availableParallelism, tmpdir } from 'node:os';
 import { delimiter, join, resolve } from 'node:path';
-import { languageSteps } from './check-languages.mjs';
-import { protocolStep } from './check-protocol.mjs';
-import { PACKAGES } from './packaging/packages.mjs';
-import { stage } from './packaging/stage.mjs';
+import { PACKAGES } from '../release/packages.mjs';
+import { stage } from '../release/stage.mjs';
+import { languageSteps } from './languages.mjs';
+import { protocolStep } from './protocol.mjs';
 
-const root = resolve(import.meta.dirname, '..');
+const root = resolve(import.meta.dirname, '../..');
 /** Bounds memory on machines with many cores. */
 const STEPS_AT_ONCE_MAX = 4;
 const IS_CI = !['', '0', 'false'].includes(process.env.CI ?? '');
@@ -46,7 +46,7 @@ async function findInvariants(tarball) {
 /** Packs a package as it would be published, and checks the archive. */
 async function checkPackage(name) {
   const target = mkdtempSync(join(scratch, 'pack-'));
-  const bundled = name === 'norikv' && (await run(process.execPath, ['scripts/bundle.mjs']));
+  const bundled = name === 'norikv' && (await run(process.execPath, ['scripts/build/bundle.mjs']));
   if (bundled && bundled.code !== 0) return bundled;
   stage(name, target, { target: 'registry' });
   const packed = await run('npm', ['pack'], target);

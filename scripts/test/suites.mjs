@@ -26,20 +26,20 @@ const background = (each) => ({ ...each, isBackground: true });
 const BUILD = step('build', 'build', 'sh scripts/build.sh --no-declarations');
 const FULL_BUILD = step('build', 'build', 'sh scripts/build.sh');
 /** The README's examples import the package `norikv`. */
-const BUNDLE = step('bundle', 'build', 'node scripts/bundle.mjs --runtime-only');
-const FULL_BUNDLE = step('bundle', 'build', 'node scripts/bundle.mjs');
+const BUNDLE = step('bundle', 'build', 'node scripts/build/bundle.mjs --runtime-only');
+const FULL_BUNDLE = step('bundle', 'build', 'node scripts/build/bundle.mjs');
 
-const CHECKS = step('checks', 'checks', 'node scripts/check.mjs --no-languages');
+const CHECKS = step('checks', 'checks', 'node scripts/check/check.mjs --no-languages');
 /** These linters share build folders with the SDKs' tests, so the two must not overlap. */
-const LANGUAGES = step('languages', 'checks', 'node scripts/check.mjs SDK files');
-const ARCHIVES = step('archives', 'checks', 'node scripts/check.mjs package');
+const LANGUAGES = step('languages', 'checks', 'node scripts/check/check.mjs SDK files');
+const ARCHIVES = step('archives', 'checks', 'node scripts/check/check.mjs package');
 
 const UNIT = tests('unit', 'unit', 'per-core');
 const INTEGRATION = tests('integration', 'integration', 'per-core');
 const SIMULATIONS = tests('simulations', 'integration', 'background');
 const SDKS = tests('sdks', 'sdks', 'alone');
-const OLDEST_NODE = step('oldest-node', 'tests', 'sh scripts/oldest-node.sh');
-const NEWEST_NODE = step('newest-node', 'tests', 'sh scripts/newest-node.sh');
+const OLDEST_NODE = step('oldest-node', 'tests', 'sh scripts/test/oldest-node.sh');
+const NEWEST_NODE = step('newest-node', 'tests', 'sh scripts/test/newest-node.sh');
 
 /** @type {(tiers: string) => Step[]} */
 const clusters = (tiers) => [tests('alone', tiers), tests('side-by-side', tiers)];

@@ -1,7 +1,7 @@
 // Checks the Node.js version, and installs what pnpm-lock.yaml lists unless it is installed. It needs no POSIX shell,
 // and the network only to install. Prints to stderr.
 //
-//   node scripts/install.mjs [PACKAGE]    with PACKAGE, only its dependencies, and no development tools
+//   node scripts/build/install.mjs [PACKAGE]    with PACKAGE, only its dependencies, and no development tools
 import { spawnSync } from 'node:child_process';
 import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
@@ -17,7 +17,7 @@ const fail = (message) => {
 const [major, minor] = process.versions.node.split('.').map(Number);
 if (major < 20 || (major === 20 && minor < 19)) fail(`Node 20.19 or newer is required; found ${process.version}.`);
 
-process.chdir(fileURLToPath(new URL('..', import.meta.url)));
+process.chdir(fileURLToPath(new URL('../..', import.meta.url)));
 // A clone that has the development tools keeps them up to date.
 const onlyPackage = existsSync('node_modules/.bin/pnpm') ? undefined : process.argv[2];
 /** Written last, by pnpm or by `install`, so that an interrupted installation is retried. */

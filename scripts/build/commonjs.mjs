@@ -9,7 +9,7 @@ const GLOBALS = fileURLToPath(new URL('commonjs-globals.mjs', import.meta.url));
 const FOREIGN_IMPORT = /\bimport\((?!\s*['"](\.\/|node:|https?['"]))/;
 /** The OTLP transport calls `import('http')`, so the copies contain a converted one, with its own dependencies. */
 const INLINED = /@opentelemetry[\\/](otlp-exporter-base|core|semantic-conventions)\b/;
-const INLINED_LICENSES = new URL('../packages/nori-observe/THIRD-PARTY-NOTICES.txt', import.meta.url);
+const INLINED_LICENSES = new URL('../../packages/nori-observe/THIRD-PARTY-NOTICES.txt', import.meta.url);
 
 /**
  * Converts built ES modules and the chunks they import to CommonJS files of the same names, ending in `.cjs`.

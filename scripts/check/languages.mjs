@@ -4,7 +4,7 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, dirname, extname, join, resolve } from 'node:path';
-import { TOOLCHAINS } from './toolchains.mjs';
+import { TOOLCHAINS } from '../test/toolchains.mjs';
 
 /**
  * @typedef {{ code: number, output: string }} Result
@@ -15,9 +15,9 @@ import { TOOLCHAINS } from './toolchains.mjs';
  */
 
 /** @type {(path: string) => string} The tools and their settings come from this repository, whatever is checked. */
-const own = (path) => resolve(import.meta.dirname, '..', path);
+const own = (path) => resolve(import.meta.dirname, '../..', path);
 
-const EXEMPT = new Set(readFileSync(own('scripts/lint/exempt-files.txt'), 'utf8').match(/^[^#\n].*/gm));
+const EXEMPT = new Set(readFileSync(own('scripts/check/lint/exempt-files.txt'), 'utf8').match(/^[^#\n].*/gm));
 const GO_SDK_MODULES = ['clients/go', 'clients/go/conformance'];
 const SHELL_SHEBANG = /^#!.*\b(ba|da)?sh\b/;
 
@@ -79,10 +79,10 @@ async function lintJava(files, { root, run }) {
   try {
     const classpath = join(scratch, 'classpath');
     const goal = ['dependency:build-classpath', `-Dmdep.outputFile=${classpath}`];
-    const fetched = await run('mvn', ['-B', '-q', '-f', own('scripts/lint/checkstyle-pom.xml'), ...goal], root);
+    const fetched = await run('mvn', ['-B', '-q', '-f', own('scripts/check/lint/checkstyle-pom.xml'), ...goal], root);
     if (fetched.code !== 0) return fetched;
     const checkstyle = ['-cp', readFileSync(classpath, 'utf8'), 'com.puppycrawl.tools.checkstyle.Main'];
-    const rules = ['-c', own('scripts/lint/checkstyle.xml')];
+    const rules = ['-c', own('scripts/check/lint/checkstyle.xml')];
     const linted = await run('java', ['-XX:TieredStopAtLevel=1', ...checkstyle, ...rules, ...files], root);
     // The exit code is the number of findings, modulo 256.
     return linted.output.includes('[ERROR]') ? { ...linted, code: 1 } : linted;

@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- Pins Checkstyle for scripts/check-languages.mjs. Version 13 needs Java 21. -->
+<!-- Pins Checkstyle for scripts/check/languages.mjs. Version 13 needs Java 21. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>io.github.norikv</groupId>

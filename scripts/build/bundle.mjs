@@ -2,9 +2,9 @@
 // `prepublish` when NoriKV is installed from git. Only the root's dependencies exist then, so it uses neither pnpm nor
 // turbo.
 //
-//   node scripts/bundle.mjs                    builds what dist/ lacks for the present sources
-//   node scripts/bundle.mjs --runtime-only     … except CommonJS copies and declarations, which a node does not need
-//   node scripts/bundle.mjs --force            builds everything again
+//   node scripts/build/bundle.mjs                    builds what dist/ lacks for the present sources
+//   node scripts/build/bundle.mjs --runtime-only     … except CommonJS copies and declarations, which a node does not need
+//   node scripts/build/bundle.mjs --force            builds everything again
 import { createHash } from 'node:crypto';
 import {
   cpSync,
@@ -20,7 +20,7 @@ import {
 import { dirname, join, relative, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 
-const root = resolve(import.meta.dirname, '..');
+const root = resolve(import.meta.dirname, '../..');
 const packages = join(root, 'packages');
 const dist = join(root, 'dist');
 const readJson = (file) => JSON.parse(readFileSync(file, 'utf8'));
@@ -77,7 +77,7 @@ function hashOfSources() {
 export async function bundleRuntime(entries, { outdir = dist, hasChecks = false } = {}) {
   const { build } = await import('esbuild');
   const { embedLz4 } = await import('./embed-lz4.mjs');
-  const { buildDashboard } = await import('../packages/norikv-server/dashboard/build.mjs');
+  const { buildDashboard } = await import('../../packages/norikv-server/dashboard/build.mjs');
   const programs = {
     cli: 'norikv-server/src/cli/main.ts',
     norikv: 'norikv-server/src/cli/launch.ts',

@@ -1,10 +1,10 @@
 #!/bin/sh
 # Fetches etcd's recorded Raft tests into a folder for NORI_ETCD_TESTDATA. See packages/nori-raft/TRANSCRIPTS.md.
 #
-#   sh scripts/etcd-testdata.sh DIR [GIT_URL]
+#   sh scripts/test/etcd-testdata.sh DIR [GIT_URL]
 set -eu
 commit=d8f50e0dd69384f7754ec9a1116f071e2b8b07c4
-target=${1:?usage: sh scripts/etcd-testdata.sh DIR [GIT_URL]}
+target=${1:?usage: sh scripts/test/etcd-testdata.sh DIR [GIT_URL]}
 clone=$(mktemp -d)
 trap 'rm -rf "$clone"' EXIT
 

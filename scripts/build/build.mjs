@@ -1,5 +1,5 @@
 // Builds all packages. Unchanged packages come from turbo's cache. The dependencies must be installed, and
-// node_modules/.bin on the PATH, as after `npm run build` or build.sh has started this.
+// node_modules/.bin on the PATH, as after `npm run build` or run.sh has started this.
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, openSync, readFileSync, utimesSync } from 'node:fs';
 

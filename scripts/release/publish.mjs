@@ -1,6 +1,6 @@
 // Publishes each package whose version a registry lacks, after `npm run build`. See docs/release.md.
 //
-//   node scripts/publish.mjs REGISTRY_URL
+//   node scripts/release/publish.mjs REGISTRY_URL
 //
 // Changesets never publishes the root of a workspace, which is `norikv`. So it runs in a temporary workspace that has
 // all packages as members. The registry has no default, because changesets ignores the one in .npmrc.
@@ -8,8 +8,8 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { cpSync, existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { PACKAGES, root } from './packaging/packages.mjs';
-import { stage } from './packaging/stage.mjs';
+import { PACKAGES, root } from './packages.mjs';
+import { stage } from './stage.mjs';
 
 /** @type {(problem: string) => never} */
 function refuse(problem) {
@@ -19,14 +19,15 @@ function refuse(problem) {
 
 const [registry = '', ...rest] = process.argv.slice(2);
 if (!/^https?:\/\//.test(registry) || !URL.canParse(registry) || rest.length > 0) {
-  refuse('Usage: node scripts/publish.mjs REGISTRY_URL');
+  refuse('Usage: node scripts/release/publish.mjs REGISTRY_URL');
 }
 const { version } = PACKAGES.get('norikv').manifest;
 for (const [name, { folder, manifest }] of PACKAGES) {
-  if (manifest.version !== version) refuse(`${name} and norikv differ in version. Run node scripts/version.mjs.`);
+  if (manifest.version !== version)
+    refuse(`${name} and norikv differ in version. Run node scripts/release/version.mjs.`);
   if (name !== 'norikv' && !existsSync(join(root, folder, manifest.types))) refuse('Run npm run build first.');
 }
-execFileSync(process.execPath, [join(root, 'scripts/bundle.mjs')], { stdio: 'inherit' });
+execFileSync(process.execPath, [join(root, 'scripts/build/bundle.mjs')], { stdio: 'inherit' });
 
 const { GITHUB_SERVER_URL: host, GITHUB_REPOSITORY: path, GITHUB_SHA: commit } = process.env;
 const repository = host && path && commit ? { url: `${host}/${path}`, commit } : undefined;

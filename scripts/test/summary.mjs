@@ -9,7 +9,7 @@ const OTHER_SKIP = 'for another platform or Node.js version, or not selected';
 
 /**
  * @param report vitest's JSON report, undefined if there is none
- * @param checks the results of scripts/check.mjs, undefined if there are none
+ * @param checks the results of scripts/check/check.mjs, undefined if there are none
  */
 export function count(report, checks) {
   let passed = 0;

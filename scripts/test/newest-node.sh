@@ -1,6 +1,6 @@
 #!/bin/sh
 # Repeats the tests of the listeners on the newest supported Node.js, whose `node` is in the folder NORI_NEWEST_NODE.
-# Each version changes what its HTTP servers pass to their handlers. scripts/test.mjs runs this.
+# Each version changes what its HTTP servers pass to their handlers. scripts/test/test.mjs runs this.
 set -eu
 
 if [ -z "${NORI_NEWEST_NODE:-}" ]; then

@@ -2,11 +2,11 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { hasReleased, RELEASES } from './releases.mjs';
+import { hasReleased, RELEASES } from '../releases.mjs';
 
 const PACKAGE = 'packages/norikv-protocol';
 
-/** @type {(context: import('./check-languages.mjs').Context) => import('./check-languages.mjs').Step} */
+/** @type {(context: import('./languages.mjs').Context) => import('./languages.mjs').Step} */
 export function protocolStep({ root, run }) {
   const { commit, version } = RELEASES.at(-1);
   const compare = async () => {

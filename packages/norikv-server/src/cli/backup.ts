@@ -1,4 +1,5 @@
 // norikv backup DEST, and its subcommands.
+
 import { Command } from 'commander';
 import { asWord, shown } from '../config/text.js';
 import { parseInteger, parseNumber } from './arguments.js';
@@ -7,6 +8,7 @@ import { listCommand } from './backup/list.js';
 import { pruneCommand } from './backup/prune.js';
 import type { BackupRequest } from './backup/take.js';
 import { usageFailure } from './failure.js';
+import { withoutConnection } from './flag-rules.js';
 import { sessionOptions } from './session.js';
 
 const DAY_S = 86_400;
@@ -46,8 +48,8 @@ export const backupCommand = (): Command =>
       '600',
     )
     .option('--take-over', "make this cluster the destination's current one again, although another has replaced it")
-    .addCommand(listCommand())
-    .addCommand(pruneCommand())
+    .addCommand(withoutConnection(listCommand()))
+    .addCommand(withoutConnection(pruneCommand()))
     .hook('preSubcommand', forwardOptions)
     .allowExcessArguments()
     .action(async (dest: string, flags: BackupFlags, command: Command) => {

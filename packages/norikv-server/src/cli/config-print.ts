@@ -1,6 +1,6 @@
 // norikv config: the effective configuration with the source of each value, and whether a node could start with it.
 import { Command } from 'commander';
-import { addSettingOptions, loadNodeConfig } from './node-options.js';
+import { addSettingOptions, loadNodeConfig, loadStartConfig } from './node-options.js';
 import { formatTable, writeJson, writeOut, writeResult } from './output.js';
 import { outputFormatOf } from './session.js';
 
@@ -16,7 +16,7 @@ const checkCommand = (): Command =>
     .option('--running', 'the node runs now, so its ports may be in use')
     .action(async (flags: Readonly<Record<string, unknown>>, command: Command) => {
       const output = outputFormatOf(command);
-      const { config } = await loadNodeConfig(flags);
+      const { config } = await loadStartConfig(flags);
       const { checkStart } = await import('../adapters/restart/start-check.js');
       await checkStart(config, flags.running === true);
       const { nodeId } = config;

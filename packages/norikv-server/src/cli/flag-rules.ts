@@ -61,9 +61,10 @@ export const addFlagRules = (command: Command): void => {
 
 /** For a command that chooses its cluster or directory by other means, so that these flags would mislead. */
 export const withoutConnection = (command: Command): Command =>
-  command.hook('preAction', () => {
+  command.hook('preAction', (_, action) => {
+    const words = action.parent?.parent ? `${action.parent.name()} ${action.name()}` : action.name();
     for (const [name, flag] of Object.entries({ endpoints: '--endpoints', tokenFile: '--token-file' })) {
       if (command.getOptionValueSourceWithGlobals(name) === 'cli')
-        throw usageFailure(`${flag} has no effect on \`norikv ${command.name()}\`; remove it`);
+        throw usageFailure(`${flag} has no effect on \`norikv ${words}\`; remove it`);
     }
   });

@@ -1,10 +1,12 @@
 // norikv key: creates, changes and checks encryption key files.
+
 import { Command, Option } from 'commander';
 import type { Keyring } from 'nori-io';
 import { keyPathProblem } from '../config/key-source.js';
 import { asWord, trimmed } from '../config/text.js';
 import { parsePath } from './arguments.js';
 import { CommandFailure, EXIT, usageFailure } from './failure.js';
+import { withoutConnection } from './flag-rules.js';
 import type { KeyUsers } from './key/needed-keys.js';
 import { addDataKeyOptions, addSettingOptions, loadNodeConfig } from './node-options.js';
 import {
@@ -22,11 +24,11 @@ import { outputFormatOf, sessionOptions } from './session.js';
 export const keyCommand = (): Command =>
   new Command('key')
     .description('Manage the keys for encryption at rest')
-    .addCommand(newCommand())
-    .addCommand(addCommand())
+    .addCommand(withoutConnection(newCommand()))
+    .addCommand(withoutConnection(addCommand()))
     .addCommand(dropCommand())
     .addCommand(checkCommand())
-    .addCommand(listCommand());
+    .addCommand(withoutConnection(listCommand()));
 
 const KEEP_A_COPY = 'Store a copy of the file somewhere else before you use it: its data is lost without it.';
 

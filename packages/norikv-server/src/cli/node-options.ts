@@ -5,6 +5,7 @@ import { type Command, Option } from 'commander';
 import { readBoundedFile } from '../adapters/process/bounded-input.js';
 import { descriptorOf } from '../adapters/process/descriptors.js';
 import { machineCores } from '../adapters/process/machine-cores.js';
+import { ConfigError } from '../config/config-error.js';
 import type { LoadedConfig } from '../config/load.js';
 import { allowedOf, environmentOf, flagOf, SETTINGS } from '../config/settings.js';
 import { decodeText, NOT_UTF8 } from '../config/text.js';
@@ -48,6 +49,20 @@ export const loadNodeConfig = async (options: Readonly<Record<string, unknown>>)
   const { loadConfig } = await import('../config/load.js');
   const defaults = { 'data-dir': dataDir() };
   return loadConfig({ flags: settingFlags(options), env: process.env, readText, defaults, cores: machineCores() });
+};
+
+/** As {@link loadNodeConfig}, for a node that is to run. Its owner may take a client's token for a password. */
+export const loadStartConfig = async (options: Readonly<Record<string, unknown>>): Promise<LoadedConfig> => {
+  const loaded = await loadNodeConfig(options);
+  const variable = ['NORIKV_TOKEN', 'NORIKV_TOKEN_FILE'].find((name) => process.env[name]);
+  const isChosen = loaded.resolved.some(
+    ({ setting, source }) => ['certs-dir', 'tls', 'auth'].includes(setting.key) && source.kind !== 'default',
+  );
+  if (variable === undefined || isChosen) return loaded;
+  throw new ConfigError('INVALID_CONFIG', [
+    `${variable} does not protect a node, because only clients read it. ` +
+      'To require tokens, set certs-dir. For an open node, unset the variable or pass --auth off',
+  ]);
 };
 
 /** The data directory of `npm start` in a clone. */

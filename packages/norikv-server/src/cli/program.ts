@@ -76,8 +76,8 @@ export const buildProgram = (): Command => {
     exportCommand(),
     importCommand(),
     backupCommand(),
-    verifyCommand(),
-    historyCommand(),
+    withoutConnection(verifyCommand()),
+    withoutConnection(historyCommand()),
     undoCommand(),
     withoutConnection(restoreCommand()),
     recoverCommand(),
@@ -97,9 +97,9 @@ export const buildProgram = (): Command => {
     ...[prepareCommand(), deployCommand(), rehearseCommand(), restoreClusterCommand()]
       .map(refusedOnWindows)
       .map(withoutConnection),
-    certCommand(),
+    withoutConnection(certCommand()),
     keyCommand(),
-    configCommand(),
+    withoutConnection(configCommand()),
     debugCommand(),
   ];
   for (const command of commands) program.addCommand(command);

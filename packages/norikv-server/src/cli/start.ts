@@ -28,7 +28,7 @@ import type { NodeDependencies, RunningNode } from '../node.js';
 import type { Logger } from '../ports/logger.js';
 import type { SupervisorOptions } from '../supervisor/supervisor.js';
 import { describeFailure, ExitStatus } from './failure.js';
-import { addSettingOptions, loadNodeConfig } from './node-options.js';
+import { addSettingOptions, loadNodeConfig, loadStartConfig } from './node-options.js';
 import { surviveBrokenPipe } from './output.js';
 import { StopSignal } from './stop-signal.js';
 
@@ -40,7 +40,7 @@ export const startCommand = (): Command =>
       // The stores of earlier releases may be open to other users, so each new file must be private by itself.
       process.umask(0o077);
       if (flags.supervisedWorker !== undefined) return runWorker();
-      const loaded = await loadNodeConfig(flags);
+      const loaded = await loadStartConfig(flags);
       const { withReachableAddresses } = await import('../adapters/membership/listen-addresses.js');
       const config = await withReachableAddresses(loaded.config);
       const file = loaded.file;

@@ -209,12 +209,14 @@ const environmentName = (key: string): string => {
 const fileLocation = (file: ConfigFile | undefined, key: string): string =>
   `${file?.path ?? ''}:${file?.lines.get(key) ?? 1}`;
 
-const isBlank = (value: unknown): boolean => trimmed(String(value ?? '')) === '';
+const isBlank = (value: unknown): boolean => trimmed(String(value ?? '').replaceAll(',', '')) === '';
 
 /** Validates a source other than the built-in defaults, in which an empty value stands for none. */
 const checkLayer: typeof parseLayer = (values, sourceOf, problems) => {
   const others = { ...values };
-  for (const { key, refusesEmpty } of SETTINGS) {
+  for (const { key, kind, refusesEmpty } of SETTINGS) {
+    // No unset variable results in an empty list.
+    if (kind.type === 'addresses' && Array.isArray(values[key]) && values[key].length === 0) continue;
     if (!refusesEmpty || !(key in values) || !isBlank(values[key])) continue;
     problems.push(`${key} (${sourceOf(key).name}): the value is empty; give one, or remove the setting`);
     delete others[key];

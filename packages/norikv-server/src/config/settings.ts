@@ -47,7 +47,7 @@ export interface Setting {
   readonly kind: SettingKind;
   /** In YAML form. A setting whose default is {@link AUTO} also accepts that word. */
   readonly default: string | number | boolean | readonly string[];
-  /** An empty value is an error, because the default would mean plaintext or another directory. */
+  /** An empty value is an error, because the default would mean plaintext, another directory or another cluster. */
   readonly refusesEmpty?: true;
   readonly unit?: string;
   /** The value's name in help output. Switches have none. */
@@ -181,6 +181,7 @@ export const SETTINGS: readonly Setting[] = [
   {
     key: 'join',
     field: 'join',
+    refusesEmpty: true,
     kind: { type: 'addresses' },
     default: [],
     placeholder: 'HOST:PORT,...',

@@ -154,7 +154,7 @@ describe('a client that does not read is disconnected for one that waits', () =>
     await untilFree();
   });
 
-  test.each(['/kv/k', '/kv/'])('GET %s (rule 24)', async (path) => {
+  test.each(['/kv/k', '/kv/?limit=1000'])('GET %s (rule 24)', async (path) => {
     const { admission, timers, port, store, untilFree } = await start(READS.REST);
     await store();
     const socket = net.connect(port, '127.0.0.1').on('error', () => {});

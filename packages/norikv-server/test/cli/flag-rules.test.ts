@@ -1,5 +1,6 @@
 // Enumerates all commands and flags, so that a new one is covered without a change here.
 import { afterEach, expect, test, vi } from 'vitest';
+import { loadStartConfig } from '../../src/cli/node-options.js';
 import { buildProgram } from '../../src/cli/program.js';
 import { sessionOptions } from '../../src/cli/session.js';
 import { SETTINGS } from '../../src/config/settings.js';
@@ -61,6 +62,9 @@ test.each([
   ['restore a --check-data-key', 'needs --members'],
   ['restore a --endpoints a', 'has no effect'],
   ['restore a --token-file a', 'has no effect'],
+  ...['verify a', 'history --from a', 'backup list a', 'backup prune a', 'cert show a', 'config print', 'key list a']
+    .concat('key new a', 'key add a')
+    .map((line) => [`${line} --endpoints a`, 'has no effect']),
   ['status --cluster --safe-to-stop a', 'cannot be used with'],
   ['key drop a b --force --backups a', 'cannot be used with'],
   ['key list a --encryption-key-file b', 'either a file'],
@@ -77,6 +81,13 @@ test.each(['NORIKV_ENDPOINTS', 'NORIKV_CERTS_DIR', 'NORIKV_TOKEN', 'NORIKV_TOKEN
     await expect(program.parseAsync(['status'], { from: 'user' })).rejects.toThrow(`${name}: the variable is empty`);
   },
 );
+
+test.each(['NORIKV_TOKEN', 'NORIKV_TOKEN_FILE'])('%s is refused for a node that is open by default', async (name) => {
+  vi.stubEnv(name, 'a');
+  await expect(parse(['config', 'check'])).rejects.toThrow(`${name} does not protect a node`);
+  await expect(loadStartConfig({ insecure: true })).rejects.toThrow(`${name} does not protect a node`);
+  for (const flags of [{ tls: 'off' }, { auth: 'off' }, { certsDir: 'a', tls: 'allow' }]) await loadStartConfig(flags);
+});
 
 test('a command refuses an unknown variable', async () => {
   vi.stubEnv('NORIKV_ENDPOINT', 'a');

@@ -94,7 +94,7 @@ describe('snapshots over REST', () => {
     await put('new', '{tag}1', 'untagged');
     expect((await get(`/kv/untagged?view=${view}`)).body).toBe('old');
     expect((await get(`/kv/${tag}1?view=${own}`)).body).toBe('old');
-    for (const path of [`/kv/untagged?view=${own}`, `/kv/?view=${own}`])
+    for (const path of [`/kv/untagged?view=${own}`, `/kv/?limit=9&view=${own}`])
       expect(await get(path)).toMatchObject({ status: 400, message: expect.stringContaining("the snapshot's prefix") });
     expect(await send('POST', `/view?kind=transaction&prefix=${tag}`)).toMatchObject({ status: 200 });
     for (const each of [view, own]) await send('DELETE', `/view?view=${each}`);
@@ -133,10 +133,10 @@ describe('snapshots over REST', () => {
     const unchanged = [{ prefix: 'a' }];
     for (const [request, message] of [
       ['/kv/?snapshot=true&after=a', 'needs the view of the previous page'],
-      ['/kv/?snapshot=true&consistency=stale_ok', 'never stale'],
-      [`/kv/?view=${view}&consistency=stale_ok`, 'never stale'],
+      ['/kv/?limit=9&snapshot=true&consistency=stale_ok', 'never stale'],
+      [`/kv/?limit=9&view=${view}&consistency=stale_ok`, 'never stale'],
       [`/kv/a?view=${view}&consistency=stale_ok`, 'never stale'],
-      ['/kv/?view=', 'view is empty'],
+      ['/kv/?limit=9&view=', 'view is empty'],
       ['/kv/a?view=undefined', 'malformed'],
       [`/kv/a?view=${view.slice(0, -4)}`, 'malformed'],
       [{ view: null, reads: ['a'] }, 'malformed'],

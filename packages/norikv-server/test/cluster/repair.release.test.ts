@@ -74,7 +74,7 @@ describe('three nodes', () => {
       (await collect(cluster.client.scan(options))).find((entry) => Buffer.from(entry.key).toString() === key),
     ).toMatchObject({ value });
   const restScan = async (node: DamagedNode, { key }: StoredKey, query: string): Promise<void> => {
-    const response = await node.fetch(`/kv/?${query}`);
+    const response = await node.fetch(`/kv/?limit=1000&${query}`);
     expect([response.status, await response.text()]).toEqual([200, expect.stringContaining(key)]);
   };
 

@@ -21,6 +21,18 @@ test.each(GUARDED)('%s is refused if it is empty, in every source', async (key) 
   }
 });
 
+test('an empty join is refused, unless it is a list', async () => {
+  const file = (text) => ({ flags: { config: 'n.yaml' }, readText: async () => text });
+  for (const sources of [
+    { env: { NORIKV_JOIN: '' } },
+    { flags: { join: '' } },
+    { flags: { join: ',' } },
+    file('join:'),
+  ])
+    await expect(load(sources), JSON.stringify(sources)).rejects.toThrow(/^join .*is empty/);
+  expect((await load(file('join: []'))).config.join).toEqual([]);
+});
+
 test.each([{ env: { NORIKV_CONFIG: '' } }, { flags: { config: undefined } }])('%o names no file', (sources) =>
   expect(load(sources)).rejects.toThrow('the path is empty'),
 );

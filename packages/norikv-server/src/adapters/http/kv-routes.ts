@@ -150,6 +150,8 @@ export class KvRoutes {
     const query = parseQuery(search, KEY_ROUTE.PUT);
     const expiry = expiryOf(query);
     const condition = conditionOf(query, request);
+    if (request.headers['content-length'] === undefined && request.headers['transfer-encoding'] === undefined)
+      throw invalid('The request has no body, and nothing was written. For an empty value, send Content-Length: 0');
     const value = await readRouteBody(response, 'The value', LIMITS.valueBytesMax, this.#context);
     const written = (await this.#write({ kind: 'put', key, value, ...expiry }, condition, response))!;
     setVersion(response, written.version);

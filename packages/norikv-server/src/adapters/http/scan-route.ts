@@ -21,7 +21,7 @@ import { bytesParameter, choiceParameter, countParameter, parseQuery } from './q
 import { disconnectSignal, JSON_TYPE, sendBytes, sendJson, sendText } from './reply.js';
 import { rangeJson } from './result-json.js';
 import type { RouteContext } from './route-context.js';
-import { KEYS_ROUTE } from './routes.js';
+import { KEY_ROUTE, KEYS_ROUTE } from './routes.js';
 import { formatView, parseView } from './view-text.js';
 
 const NO_BYTES = new Uint8Array(0);
@@ -158,6 +158,9 @@ export const sendScan = async (
 ): Promise<void> => {
   const { operations, account } = context;
   const query = parseQuery(search, KEYS_ROUTE.GET);
+  // Without a parameter of its own, the request may be a get with an unset variable as its key.
+  if ([...query.keys()].every((name) => KEY_ROUTE.GET.some((known) => known === name)))
+    throw new NodeError('INVALID_ARGUMENT', 'The key is empty. To scan, pass a prefix, or for all keys a limit');
   const isOn = (name: string) => choiceParameter(name, query.get(name), SWITCH, 'false') === 'true';
   const keysOnly = isOn('keys_only');
   const format = choiceParameter('format', query.get('format'), FORMATS, 'json');

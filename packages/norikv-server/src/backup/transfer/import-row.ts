@@ -15,8 +15,16 @@ export interface ImportRow {
   readonly line: number;
 }
 
-/** `version` is ignored: the cluster assigns a new one. */
-const FIELDS: ReadonlySet<string> = new Set(['key', 'keyBase64', 'value', 'valueBase64', 'version', 'expiresAtMs']);
+/** `version` is ignored, because the cluster assigns a new one. So is the `found` of `get -o json`. */
+const FIELDS: ReadonlySet<string> = new Set([
+  'key',
+  'keyBase64',
+  'value',
+  'valueBase64',
+  'version',
+  'expiresAtMs',
+  'found',
+]);
 /** March 1973. A smaller number is a duration, or a time in seconds before the year 5138. */
 const EXPIRY_MS_MIN = 1e11;
 const LONE_SURROGATE = /\p{Surrogate}/u;

@@ -1,4 +1,5 @@
 import type { Clock } from 'nori-io';
+import { ttlUntil } from '../../core/requests/validation.js';
 import { sleep } from '../../core/time/waiting.js';
 import type { ImportRow } from './import-row.js';
 
@@ -145,7 +146,7 @@ export class RowWriter {
     }
     const { target, clock, ifAbsent } = this.#options;
     const { key, value, expiresAtMs } = write.row;
-    const ttlMs = expiresAtMs === 0 ? undefined : Math.max(1, expiresAtMs - clock.now());
+    const ttlMs = expiresAtMs === 0 ? undefined : ttlUntil(expiresAtMs, clock.now());
     this.#inFlight++;
     target.put(key, value, { ttlMs, ifAbsent }).then(
       () => this.#succeeded(write, ifAbsent ? 1 : write.rowCount),

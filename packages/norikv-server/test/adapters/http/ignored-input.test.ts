@@ -1,5 +1,6 @@
 // Enumerates the routes of openapi.json, which openapi.test.ts compares with those that the port serves.
 import { request } from 'node:http';
+import { connect } from 'node:net';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import openapi from '../../../src/adapters/http/openapi.json' with { type: 'json' };
 import { startHttpPort } from '../support/ports.js';
@@ -35,7 +36,7 @@ const WRITES = ROUTES.filter(({ method, path }) => /PUT|POST|DELETE/.test(method
 /** The bounds of a read, and a switch that needs no value. */
 const MAY_BE_EMPTY = ['start', 'end', 'after', 'verbose', 'key'];
 const BODIES = { '/kv/': '[{"op":"delete","key":"a"}]', '/txn': '{"writes":[{"type":"delete","key":"a"}]}' };
-const targetOf = ({ method, path }) => (method === 'DELETE' && path === '/kv/' ? '/kv/?prefix=a' : path);
+const targetOf = ({ method, path }) => (method !== 'POST' && path === '/kv/' ? '/kv/?prefix=a' : path);
 
 test.each(ROUTES)(
   '$method $path refuses an unknown, empty or repeated parameter',
@@ -95,4 +96,25 @@ test.each([
   ['/watch', '{"prefix":"a"}', 'Did you mean prefixes'],
 ])('POST %s refuses %s', async (path, body, message) =>
   expect(await send('POST', path, {}, body)).toMatch(new RegExp(`^400 .*${message}`)),
+);
+
+test.each(['1.1', '1.0'])('a PUT without a length has no value, in HTTP/%s', async (version) => {
+  const { host, hostname, port } = new URL(server.url);
+  const socket = connect(Number(port), hostname);
+  socket.write(`PUT /kv/a HTTP/${version}\r\nHost: ${host}\r\nConnection: close\r\n\r\n`);
+  expect((await socket.toArray()).join('')).toMatch(/^HTTP\S+ 400 .*Content-Length: 0/s);
+});
+
+test.each([
+  'GET /kv/',
+  'GET /kv',
+  'GET /kv/?consistency=stale_ok&max_staleness_ms=5',
+  'GET /kv/?view=AAAA',
+  'PUT /kv/',
+  'DELETE /kv/',
+  'DELETE /kv/?if_version=1.1',
+  'POST /increment/',
+  'POST /touch/?ttl_ms=1',
+])('%s is refused, because its key is missing', async (line) =>
+  expect(await send(...line.split(' '))).toMatch(/^400 .*key (has 0 bytes|is empty)/),
 );

@@ -132,6 +132,7 @@ const OCCASIONS: Readonly<
 /** What a successful request needs, by operation. */
 const VALID: Readonly<Record<string, { readonly body?: string; readonly search?: string }>> = {
   'POST /kv/': { body: '[{"op":"put","key":"there","value":"1"}]', search: '?atomic=true' },
+  'GET /kv/': { search: '?limit=9' },
   'DELETE /kv/': { search: '?prefix=there' },
   'PUT /kv/{key}': { body: '1' },
   'POST /txn': { body: '{"reads":["there"]}' },

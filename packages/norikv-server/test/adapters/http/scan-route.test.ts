@@ -35,7 +35,7 @@ const BYTES = Array.from({ length: 256 }, (_, byte) => `%${byte.toString(16).pad
 
 test('a page has keys, values and versions in byte order', async () => {
   await put('b', 'a');
-  for (const path of ['/kv/', '/kv', '/kv?', '/kv/?after=&start=&end=']) {
+  for (const path of ['/kv/?limit=9', '/kv?limit=9', '/kv/?after=&start=&end=']) {
     const { status, headers, text } = await get(path);
     expect([status, headers.get('content-type')]).toEqual([200, 'application/json; charset=utf-8']);
     expect(JSON.parse(text)).toEqual({
@@ -127,7 +127,7 @@ test.each([
   ['keys_only', /keys_only is '': allowed are true, false/],
   [`after=${'k'.repeat(1025)}`, /The key has 1025 bytes; the limit is 1024/],
   ['format=xml', /format is 'xml': allowed are json, text/],
-  ['consistency=strong', /consistency is 'strong'/],
+  ['limit=9&consistency=strong', /consistency is 'strong'/],
 ])('%s is rejected with the cause', async (search, expected) => {
   const { status, text } = await get(`/kv/?${search}`);
   expect(status).toBe(400);
@@ -144,7 +144,9 @@ test('a scan uses the requested consistency and ends when its client disconnects
     });
   };
   const controller = new AbortController();
-  const gone = fetch(`${server.url}/kv/?consistency=stale_ok&max_staleness_ms=5`, { signal: controller.signal });
+  const gone = fetch(`${server.url}/kv/?limit=9&consistency=stale_ok&max_staleness_ms=5`, {
+    signal: controller.signal,
+  });
   await until(() => asked !== undefined);
   expect(asked).toMatchObject({ consistency: 'stale_ok', maxStalenessMs: 5 });
   controller.abort();
@@ -158,7 +160,7 @@ test('empty pages are followed until one has an entry, except within a hash tag'
     const step = token.length === 0 ? 0 : token[1]! - 96;
     return { entries: step === 3 ? [entry] : [], nextToken: Uint8Array.of(1, 97 + step) };
   };
-  expect(await page('/kv/')).toMatchObject({ entries: [{ key: 'd' }], after: 'd', next: '/kv/?after=d' });
+  expect(await page('/kv/?after=')).toMatchObject({ entries: [{ key: 'd' }], after: 'd', next: '/kv/?after=d' });
   expect((await get('/kv/?format=text')).text).toBe('d\tv\n');
   expect(await page('/kv/?prefix=%7Bt%7D')).toEqual({ entries: [], after: 'a', next: '/kv/?prefix=%7Bt%7D&after=a' });
 });

@@ -86,7 +86,7 @@ export const READS = {
   'gRPC-web': grpc(get, { key }, 'application/grpc-web'),
   "Connect's Pipeline": grpc(pipeline, GETS, 'application/connect+proto'),
   REST: rest('GET', '/kv/k'),
-  'a REST scan': rest('GET', '/kv/'),
+  'a REST scan': rest('GET', '/kv/?limit=1000'),
   'a REST batch': rest('POST', '/kv/', JSON.stringify(new Array(3).fill({ op: 'get', key: 'k' }))),
 };
 

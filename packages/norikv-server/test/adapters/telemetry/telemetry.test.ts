@@ -65,7 +65,7 @@ test("every transport joins its caller's trace, and names its method and status"
   const put = { 'http.request.method': 'PUT', 'http.route': '/kv/{key}' };
   await rest('/kv/a', { method: 'PUT', headers: traced(put).headers });
   await rest('/kv/a?if_absent=true', { method: 'PUT', headers: traced(put, 'ALREADY_EXISTS').headers });
-  await rest('/kv/', { headers: traced({ 'http.request.method': 'GET', 'http.route': '/kv/' }).headers });
+  await rest('/kv/?limit=9', { headers: traced({ 'http.request.method': 'GET', 'http.route': '/kv/' }).headers });
   const baseUrl = `http://${node.rpcAddress}`;
   const sessionManager = new Http2SessionManager(baseUrl);
   for (const [system, transport] of [

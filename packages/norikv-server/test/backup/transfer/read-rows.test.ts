@@ -181,6 +181,7 @@ test.each([
   [`{"version":${'['.repeat(99)}`, 'nested more than 32 deep'],
   ['{"key":"a","key":"b","value":"1"}', 'the field "key" is repeated'],
   ['{"key":"a","value":"1","ttl":5}', 'line 3: unknown field "ttl"; give the expiry as expiresAtMs'],
+  ['{"key":"a","found":false}', 'the row has no value'],
   ['{"Key":"a","value":"1"}', 'unknown field "Key"; the fields are key,'],
   ['{"\\u001b[2J":1}', 'unknown field "\\u001b[2J"'],
   ['{"key":"a","keyBase64":"YQ==","value":"1"}', 'both key and keyBase64'],

@@ -3,6 +3,7 @@ import { Rng, seedFromEnv, VirtualClock } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import type { ImportRow } from '../../../src/backup/transfer/import-row.js';
 import { type PutTarget, RowWriter, type RowWriterOptions } from '../../../src/backup/transfer/row-writer.js';
+import { ttlProblem } from '../../../src/core/requests/validation.js';
 
 const seed = seedFromEnv();
 
@@ -90,6 +91,15 @@ test.each([
   void writer.write(rowsOf(count, String, value));
   await clock.runUntilIdleAsync();
   expect(sent).toHaveLength(inFlightMax);
+});
+
+test('an expiry whose TTL would look like a Unix time is rounded up to whole years', async () => {
+  const clock = new VirtualClock();
+  const ttls: number[] = [];
+  const row = { key: 'k', value: '', expiresAtMs: clock.now() + Date.UTC(2027, 0, 5), line: 1 };
+  await run([row], clock, { put: async (_key, _value, { ttlMs }) => void ttls.push(ttlMs!) });
+  expect(ttls).toEqual([58 * 365 * 86_400_000]);
+  expect(ttlProblem(ttls[0]!)).toBeUndefined();
 });
 
 test('a retry shortens the TTL by the time that has passed', async () => {

@@ -329,7 +329,7 @@ test.each(
     ['GET /kv/other:1', 'may not read the key "other:1".'],
     ['PUT /kv/shop:%1B%FF', "may not write the key $'shop:\\x1b\\xff'."],
     [`GET /kv/${'x'.repeat(5000)}`, 'xxx"…. An admin can'],
-    ['GET /kv/', 'may not scan all keys:'],
+    ['GET /kv/?limit=9', 'may not scan all keys:'],
     ['GET /kv/?start=a&end=z', 'may not scan the keys from "a" to "z":'],
     ['DELETE /kv/?prefix=shop:', 'may not delete the prefix "shop:":'],
     ['GET /watch?key=shop:1&prefix=other:', 'may not watch the key or prefix "other:".'],

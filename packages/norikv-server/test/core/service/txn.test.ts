@@ -45,6 +45,7 @@ test('an invalid or empty transaction changes nothing, and does not raise the fe
     [{ writes: [putOf('k', `${LARGEST}x`)] }, 'Write 0: The value has'],
     [{ writes: [putOf('{t}a', LARGEST), putOf('{t}b', LARGEST)] }, 'The transaction has 2097160 bytes'],
     [{ writes: [touchOf('k', TTL_MS_MAX + 1)] }, 'time to live'],
+    [{ writes: [touchOf('k', Date.UTC(2027, 0, 5))] }, 'looks like a Unix time'],
     [{ writes: [incrementOf('k', 1n, { ttlMs: 0.5 })] }, 'time to live'],
     [{ writes: [incrementOf('k', INT64_MAX + 1n)] }, '64-bit'],
     [{ writes: [incrementOf('k', 1n, { min: 2n, max: 1n })] }, 'above its maximum'],

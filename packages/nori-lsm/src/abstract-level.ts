@@ -36,7 +36,7 @@ import type { BatchOperation, WriteOptions } from './base/write-types.js';
 import { LevelChainedBatch } from './level-adapter/chained-batch.js';
 import type { Format, Stored } from './level-adapter/encoding.js';
 import { decode, keyOf, ownArgument, ownBytes, ownOperations } from './level-adapter/encoding.js';
-import { checkClear, guardSublevel, writeRefusal } from './level-adapter/guarded-level.js';
+import { checkClear, checkSublevel, checkValue, guardSublevel, writeRefusal } from './level-adapter/guarded-level.js';
 import { asLevelSync, levelError, levelErrorOf } from './level-adapter/level-error.js';
 import { LevelIterator, type LevelIteratorOptions, type LevelRange } from './level-adapter/level-iterator.js';
 import {
@@ -303,6 +303,11 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
     return guardSublevel(create.apply(this, call));
   }
 
+  /** @internal */
+  _assertValidValue(value: unknown): void {
+    checkValue(value);
+  }
+
   /** Copies byte arguments if the call will be deferred until the database is open. */
   #kept(call: unknown[]): unknown[] {
     return this.status === 'opening' ? call.map(ownBytes) : call;
@@ -324,9 +329,9 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
   /** The fast path of `put`; see `#plainBatch`. */
   #plainPut(key: unknown, value: unknown, options: unknown): Promise<void> | undefined {
     const settings = this.#plainSettings(options);
-    if (settings === undefined || (key ?? undefined) === undefined || (value ?? undefined) === undefined)
-      return undefined;
+    if (settings === undefined || (key ?? undefined) === undefined) return undefined;
     try {
+      checkValue(value);
       const itsKey = this.keyEncoding().encode(key as KDefault);
       const itsValue = this.valueEncoding().encode(value as VDefault);
       return this.#writes.of(this.lsm.put(keyOf(itsKey), itsValue, writeOptions(settings)));
@@ -343,7 +348,10 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
   }
 
   /** Checks the options of a write, or one of its operations. */
-  readonly #checkWrite = (options: object): void => this.#check(options, LEVEL_WRITE);
+  readonly #checkWrite = (options: object): void => {
+    checkSublevel(options);
+    this.#check(options, LEVEL_WRITE);
+  };
 
   /** Refuses unknown options, which abstract-level passes through. */
   #check(options: object, call: CallShape): void {

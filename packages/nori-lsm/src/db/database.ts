@@ -16,6 +16,7 @@ import type {
 } from '../base/maintenance-types.js';
 import type { Durability, KeyspaceSettings } from '../base/options.js';
 import { FragmentedRangeTombstones } from '../base/range-tombstones.js';
+import { refuseTimestamp } from '../base/ttl-check.js';
 import type { BatchOperation, ConditionalWriteOptions, WriteOptions } from '../base/write-types.js';
 import { freedBytesOf } from '../compaction/space-picker.js';
 import { absolutePath, checkDurability, type ResolvedOptions } from '../context/options.js';
@@ -138,7 +139,7 @@ export class Database {
     this.assertWritable();
     checkEntrySize(key.length, value.length);
     const durability = this.#durability(options);
-    const expiresAtMs = kind === KIND_PUT ? this.#expiryOf(options?.ttlMs ?? settings.ttlMs) : 0;
+    const expiresAtMs = kind === KIND_PUT ? this.#expiryOf(options?.ttlMs, settings) : 0;
     const condition = options === undefined ? undefined : conditionOf(key, options, keys);
     const pipeline = this.#pipeline;
     if (pipeline === undefined) {
@@ -167,7 +168,7 @@ export class Database {
     const pipeline = this.#pipeline;
     const context = {
       expiryOf: (ttlMs: number | undefined, settings: KeyspaceSettings) =>
-        this.#expiryOf(ttlMs ?? options?.ttlMs ?? settings.ttlMs),
+        this.#expiryOf(ttlMs ?? options?.ttlMs, settings),
       scopeOf: (keyspace: BatchOperation['keyspace']) =>
         keyspace === undefined ? scope : this.keyspaces.find(keyspace),
     };
@@ -557,11 +558,13 @@ export class Database {
     return durability === undefined ? this.options.durability : checkDurability(durability, this.options.wal);
   }
 
-  #expiryOf(ttlMs: number | undefined): number {
+  #expiryOf(given: number | undefined, settings: KeyspaceSettings): number {
+    const ttlMs = given ?? settings.ttlMs;
     if (ttlMs === undefined) return 0;
     if (!(typeof ttlMs === 'number' && ttlMs > 0 && ttlMs <= Number.MAX_SAFE_INTEGER)) {
       throw invalid(`ttlMs must be a number above 0, not ${JSON.stringify(ttlMs)}`);
     }
+    refuseTimestamp(given);
     return Math.min(Math.ceil(this.clock.now() + ttlMs), Number.MAX_SAFE_INTEGER);
   }
 }

@@ -2,10 +2,10 @@
 import type { AbstractLevel } from 'abstract-level';
 import { invalid } from '../base/errors.js';
 import { BOUND_NAMES } from '../base/key-range.js';
-import { levelErrorOf } from './level-error.js';
+import { levelError, levelErrorOf } from './level-error.js';
 
 type Method = (...call: unknown[]) => unknown;
-type Guarded = Record<'put' | 'del' | 'clear' | 'sublevel', Method>;
+type Guarded = Record<'put' | 'del' | 'clear' | 'sublevel' | '_assertValidValue', Method>;
 
 const isObject = (options: unknown): options is Readonly<Record<string, unknown>> =>
   typeof options === 'object' && options !== null && !Array.isArray(options);
@@ -20,6 +20,20 @@ export const checkClear = (options: unknown = {}, extra?: unknown): void => {
   if (!isObject(options) || BOUND_NAMES.some((name) => name in options && options[name] == null)) {
     throw levelErrorOf(invalid('Nothing was deleted: clear takes an object whose bounds, if given, have values'));
   }
+};
+
+/** Replaces the check of abstract-level, whose encodings would store a promise as `[object Promise]` or `{}`. */
+export const checkValue = (value: unknown): void => {
+  if (value === null || value === undefined)
+    throw levelError('LEVEL_INVALID_VALUE', 'Value cannot be null or undefined');
+  if (typeof value === 'function' || typeof (value as PromiseLike<unknown>).then === 'function')
+    throw levelError('LEVEL_INVALID_VALUE', 'Value cannot be a promise or a function');
+};
+
+/** abstract-level would write to the parent instead. It uses null for an operation that it has already prefixed. */
+export const checkSublevel = (options: object): void => {
+  if ('sublevel' in options && options.sublevel === undefined)
+    throw levelErrorOf(invalid('Nothing was written: sublevel is undefined. To write to the parent, omit it'));
 };
 
 const refused = (problem: string): Promise<never> =>
@@ -42,6 +56,7 @@ export const guardSublevel = <Sublevel extends Pick<AbstractLevel<never>, 'statu
       checkClear(options, extra);
       return clear.call(sublevel, options);
     },
+    _assertValidValue: checkValue,
     sublevel: (...call) => guardSublevel(nested.apply(sublevel, call) as Sublevel),
   };
   return Object.assign(sublevel, guarded);

@@ -4,6 +4,7 @@
 import { checkKeyOperation } from '../base/option-check.js';
 import type { BatchOperation } from '../base/write-types.js';
 import { keyOf, type Stored } from './encoding.js';
+import { checkValue } from './guarded-level.js';
 import { LEVEL_WRITE } from './level-shapes.js';
 
 /** The part of an abstract-level encoding that is used here. */
@@ -36,7 +37,8 @@ export const plainBatch = (
     checkKeyOperation(given, LEVEL_WRITE);
     const { type, key, value, ttlMs } = given as GivenOperation;
     if (key === null || key === undefined) return undefined;
-    if (type === 'put' && value !== null && value !== undefined) {
+    if (type === 'put') {
+      checkValue(value);
       batch.push(putOf(keyEncoding.encode(key), valueEncoding.encode(value), ttlMs));
     } else if (type === 'del') batch.push(deletionOf(keyEncoding.encode(key)));
     else return undefined;

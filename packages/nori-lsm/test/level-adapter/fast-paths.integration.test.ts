@@ -206,6 +206,24 @@ describe('writes', () => {
     await db.close();
   });
 
+  test('refuse an undefined sublevel, and a promise or function as a value', async () => {
+    const db = await open();
+    const put = { type: 'put', key: 'a', value: 'v' };
+    for (const store of [db, db.sublevel('sub'), db.sublevel('sub').sublevel('nested', { valueEncoding: 'json' })]) {
+      const unset = { sublevel: undefined };
+      await expect(store.batch([{ ...put, ...unset }])).rejects.toThrow('sublevel is undefined');
+      await expect(store.batch([put], unset)).rejects.toThrow('sublevel is undefined');
+      await expect(async () => store.batch().del('a', unset).write()).rejects.toThrow('sublevel is undefined');
+      for (const value of [Promise.resolve('v'), () => 'v']) {
+        await expect(store.put('a', value)).rejects.toMatchObject({ code: 'LEVEL_INVALID_VALUE' });
+        await expect(store.batch([{ ...put, value }])).rejects.toMatchObject({ code: 'LEVEL_INVALID_VALUE' });
+        expect(() => store.batch().put('a', value)).toThrow('promise or a function');
+      }
+    }
+    expect(await db.keys().all()).toEqual([]);
+    await db.close();
+  });
+
   test("refuse nori-lsm's own operation fields on every path", async () => {
     const db = await open();
     const sublevel = db.sublevel('sub');

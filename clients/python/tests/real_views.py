@@ -468,6 +468,12 @@ class ClientTest(ViewsTest):
 
         self.assertEqual(self.db.update_json(self.a, delete_if_one).json(), [2])
 
+    def test_an_update_refuses_a_scalar_in_place_of_an_object(self) -> None:
+        self.db.put_json(self.a, {"n": 1})
+        with self.assertRaisesRegex(norikv.InvalidArgumentError, "whole value"):
+            self.db.update_json(self.a, lambda record: record.pop("n"))
+        self.assertEqual(self.db.get_json(self.a), {"n": 1})
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -139,7 +139,7 @@ class Update:
                 yield from send(Delete(self._key, if_version=version), self._scope)
                 self.entry = None
             else:
-                value = to_json(self._key, value) if self._is_json else value
+                value = self._encode(value) if self._is_json else value
                 put = Put(
                     self._key,
                     value,
@@ -156,6 +156,17 @@ class Update:
         self.reruns.count_conflict(conflict, lambda key, is_touch: key == self._key and not is_touch)
         yield self._backoff()
         return False
+
+    def _encode(self, value: object) -> bytes:
+        encoded = to_json(self._key, value)
+        was_container = self.entry is not None and self.entry.value.lstrip(b"\xef\xbb\xbf \t\r\n")[:1] in (b"{", b"[")
+        if was_container and encoded[:1] not in (b"{", b"["):
+            message = (
+                f"The function passed to update_json returned a scalar for the dict or list at {quoted(self._key)}, "
+                f"as pop does. Return the whole value. To change its type, use update. {self.reruns.outcome()}"
+            )
+            raise error("INVALID_ARGUMENT", message)
+        return encoded
 
     def _backoff(self) -> float:
         """Returns the seconds to wait after a conflict."""

@@ -132,8 +132,15 @@ export const runUpdate = async (
 export const jsonUpdater = <T>(key: Bytes, updater: ActionUpdater<T, T>): Updater => {
   if (typeof updater !== 'function') return updater;
   return async (entry) => {
-    const value = await updater(entry && (decodeValue(key, entry.value, 'json') as T));
+    const current = entry && (decodeValue(key, entry.value, 'json') as T);
+    const value = await updater(current);
     // The loop explains a missing result.
-    return value === KEEP || value === DELETE || value === undefined ? (value as UpdateAction) : encodeJson(key, value);
+    if (value === KEEP || value === DELETE || value === undefined) return value as UpdateAction;
+    const text = encodeJson(key, value);
+    if (typeof current !== 'object' || current === null || /^([[{]|null)/.test(text)) return text;
+    throw invalidArgument(
+      `The update function returned a scalar for the object or array at key ${keyText(key)}, as push or an assignment ` +
+        'does, and it was not written. Return the whole value. To change its type, use update',
+    );
   };
 };

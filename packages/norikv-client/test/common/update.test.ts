@@ -38,6 +38,20 @@ test('a function that throws or returns no value writes nothing', async () => {
   expect(puts()).toEqual([]);
 });
 
+test('updateJson refuses a scalar in place of an object or array', async () => {
+  const { db, puts } = await start();
+  await db.putJson('list', []);
+  await db.putJson('record', { n: 1 });
+  const invalid = [
+    db.updateJson('list', (list) => list.push(1)),
+    ...['text', true, 1n, new Date()].map((n) => db.updateJson('record', (record) => (record.n = n))),
+  ];
+  for (const error of await Promise.all(invalid.map(failure))) expect(error.message).toContain('whole value');
+  expect(puts()).toHaveLength(2);
+  await db.updateJson('list', () => ({}), { ttlMs: null });
+  await db.updateJson('record', () => null, { ttlMs: null });
+});
+
 test('an unknown outcome is not repeated', async () => {
   const { node, db, puts } = await start();
   node.onRow = ({ kind }) => (kind === OPERATION_KIND.put ? errorDetail('OUTCOME_UNKNOWN') : undefined);

@@ -16,14 +16,14 @@ func TestCallsWaitForRoomInOrder(t *testing.T) {
 		simulate(t, oneNode, func(w *network) {
 			db := w.connect(limit)
 			batch := start(func() error {
-				_, err := db.Batch(w.Context(), Put("one", nil), Put("two", nil))
+				_, err := db.Batch(w.Context(), Put("one", []byte{}), Put("two", []byte{}))
 				return err
 			})
 			n, frame := w.arrival()
 
 			ctx, cancel := context.WithTimeout(w.Context(), time.Second)
 			defer cancel()
-			_, err := db.Put(ctx, "late", nil)
+			_, err := db.Put(ctx, "late", []byte{})
 			wantError(w.T, err, ErrDeadlineExceeded, "waiting for room")
 
 			results := []<-chan error{batch}
@@ -70,7 +70,7 @@ func TestCancelledCallSendsNothingMore(t *testing.T) {
 	simulate(t, oneNode, func(w *network) {
 		db := w.connect()
 		ctx, cancel := context.WithCancel(w.Context())
-		put := func() error { _, err := db.Put(ctx, "key", nil); return err }
+		put := func() error { _, err := db.Put(ctx, "key", []byte{}); return err }
 		result := start(put)
 		n, frame := w.arrival()
 		n.fail(frame, &norikvpb.ErrorDetail{Code: norikvpb.ErrorCode_ERROR_CODE_UNAVAILABLE, RetryAfterMs: 1000})

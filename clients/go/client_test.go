@@ -70,7 +70,7 @@ func TestCommitTimeoutInABatchThatIsCancelledHasAnUnknownOutcome(t *testing.T) {
 		defer cancel()
 		var results []Result
 		ended := start(func() (err error) {
-			results, err = db.Batch(ctx, Put("a", nil), Put("b", nil))
+			results, err = db.Batch(ctx, Put("a", []byte{}), Put("b", []byte{}))
 			return err
 		})
 		n.fail(<-n.frames, &norikvpb.ErrorDetail{Code: norikvpb.ErrorCode_ERROR_CODE_COMMIT_TIMEOUT})
@@ -103,7 +103,7 @@ func TestWriteWithoutAResponseHasAnUnknownOutcomeAndIsAbandoned(t *testing.T) {
 		// The late result must not be matched to the next write, and the floor must pass the abandoned one.
 		ctx, cancel := context.WithTimeout(w.Context(), 10*time.Second)
 		defer cancel()
-		result := start(func() error { _, err := db.Put(ctx, "key", nil); return err })
+		result := start(func() error { _, err := db.Put(ctx, "key", []byte{}); return err })
 		next := <-n.frames
 		if next.Floor != 2 || next.Sequences[0] != 2 {
 			w.Errorf("floor %v, sequence %v; want 2 and 2", next.Floor, next.Sequences)
@@ -149,7 +149,7 @@ func TestOnlyTransientErrorsAreRetried(t *testing.T) {
 
 func TestAmbiguousWriteIsRetriedUntilThereIsAQuorum(t *testing.T) {
 	n, db := connect(t)
-	result := start(func() error { _, err := db.Put(t.Context(), "key", nil); return err })
+	result := start(func() error { _, err := db.Put(t.Context(), "key", []byte{}); return err })
 	<-n.frames
 	n.cut <- struct{}{}
 	n.fail(<-n.frames, &norikvpb.ErrorDetail{Code: norikvpb.ErrorCode_ERROR_CODE_QUORUM_UNAVAILABLE})
@@ -162,7 +162,7 @@ func TestAmbiguousWriteIsRetriedUntilThereIsAQuorum(t *testing.T) {
 func TestFailedConditionReportsTheCurrentVersion(t *testing.T) {
 	n, db := connect(t)
 	result := start(func() error {
-		_, err := db.Put(t.Context(), "key", nil, IfVersion(Version{3, 14}))
+		_, err := db.Put(t.Context(), "key", []byte{}, IfVersion(Version{3, 14}))
 		return err
 	})
 	frame := <-n.frames
@@ -247,7 +247,7 @@ func TestCloseFailsOperationsInFlight(t *testing.T) {
 	n, db := connect(t)
 	read := start(func() error { _, err := db.Get(t.Context(), "key"); return err })
 	<-n.frames
-	write := start(func() error { _, err := db.Put(t.Context(), "key", nil); return err })
+	write := start(func() error { _, err := db.Put(t.Context(), "key", []byte{}); return err })
 	<-n.frames
 	db.Close()
 	wantCode(t, <-read, ErrClientClosed)
@@ -338,7 +338,7 @@ func TestInvalidArgumentsAreRejected(t *testing.T) {
 		func() error { _, err := db.Get(ctx, "key", Stale(-1)); return err }(),
 		try(t, n, WithPendingOperationsMax(0)),
 		func() error { _, err := db.Batch(ctx, Operation{}); return err }(),
-		func() error { _, err := db.Atomic(ctx, Put("a", nil), Put("", nil)); return err }(),
+		func() error { _, err := db.Atomic(ctx, Put("a", []byte{}), Put("", []byte{})); return err }(),
 	} {
 		wantCode(t, err, ErrInvalidArgument)
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"math"
 	"reflect"
@@ -159,6 +160,13 @@ func reset(v reflect.Value, seen visits) {
 
 // encodeJSON is json.Marshal, but also refuses what that would silently lose, and its error has the path.
 func encodeJSON(value any) ([]byte, error) {
+	if _, isBytes := value.([]byte); isBytes {
+		return nil, errors.New("$ is a []byte, which would become base64; use Put, or json.RawMessage")
+	}
+	raw, isRaw := value.(json.RawMessage)
+	if v := reflect.ValueOf(value); value == nil || v.Kind() == reflect.Pointer && v.IsNil() || isRaw && raw == nil {
+		return nil, errors.New(`$ is nil; to store null, pass json.RawMessage("null")`)
+	}
 	text, err := json.Marshal(value)
 	// These are the traces of a struct without exported fields, and of invalid UTF-8.
 	if err == nil && !bytes.Contains(text, []byte("{}")) && !bytes.Contains(text, []byte(`\ufffd`)) {

@@ -146,7 +146,7 @@ func TestBoundsInAViewSelectALeader(t *testing.T) {
 		publish(w.view(1, 1, 2, 2), w.nodes...)
 		scan := func(start, end string) func(context.Context) {
 			return func(ctx context.Context) {
-				_, _ = (&Snapshot{db, &snapshotView{bytes: []byte("view")}}).Count(ctx, Range{Start: start, End: end})
+				_, _ = (&Snapshot{db, &snapshotView{bytes: []byte("view")}}).Count(ctx, Range{All: true, Start: start, End: end})
 			}
 		}
 		w.wantReceivers(scan("user:42", "user:42"), w.nodes[0])

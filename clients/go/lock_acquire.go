@@ -39,7 +39,7 @@ func (c *Client) newWaiter(key string, options []LockOption) (*waiter, error) {
 	}
 	// A claim may outlive the call.
 	w.value = slices.Clone(w.value)
-	return w, Put(key, w.value).err
+	return w, Put(key, orEmpty(w.value)).err
 }
 
 // TryLock acquires a lock without waiting for it. It fails with [ErrLocked] if the lock is held or has waiters. Both

@@ -192,7 +192,7 @@ func (w *waiter) claim(ctx context.Context, via *Client, value []byte, request *
 	sent := currentInstant()
 	ctx, cancel := context.WithDeadline(context.WithoutCancel(ctx), time.Now().Add(via.timeout).Add(waitOf(request)))
 	defer cancel()
-	txn := via.Txn(ctx).If(Absent(w.key)).Then(Put(w.key, value, TTL(w.ttl)))
+	txn := via.Txn(ctx).If(Absent(w.key)).Then(Put(w.key, orEmpty(value), TTL(w.ttl)))
 	txn.request.Lock = request
 	result, err := txn.Commit()
 	return claimOutcome{result, txn.ticket, sent, err}

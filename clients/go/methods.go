@@ -37,6 +37,14 @@ func expiryOf(unixMs uint64) time.Time {
 	return time.UnixMilli(int64(unixMs))
 }
 
+// orEmpty restores an empty value that protobuf has decoded as nil, which means no value.
+func orEmpty(value []byte) []byte {
+	if value == nil {
+		return []byte{}
+	}
+	return value
+}
+
 func (r *row) entry() Entry {
 	return Entry{Key: r.key, Value: r.payload, Version: r.version, ExpiresAt: expiryOf(r.expiresAtMs)}
 }
@@ -51,7 +59,7 @@ type Result struct {
 	Err error
 }
 
-// Put writes a value and returns its version.
+// Put writes a value and returns its version. It refuses nil; an empty value is []byte{}.
 func (c *Client) Put(ctx context.Context, key string, value []byte, options ...PutOption) (Version, error) {
 	return c.put(ctx, Put(key, value, options...))
 }
@@ -186,10 +194,13 @@ type Operation struct {
 	changedAt int64
 }
 
-// Put returns a put for [Txn.Then], [Client.Atomic] or [Client.Batch].
+// Put returns a put for [Txn.Then], [Client.Atomic] or [Client.Batch]. It refuses a nil value.
 func Put(key string, value []byte, options ...PutOption) Operation {
 	put := Operation{row: row{kind: kindPut, key: key, value: value}, err: checkKey(key)}
-	if len(value) > valueBytesMax {
+	if value == nil {
+		put.err = invalid("The value is nil, as after a failed lookup or a scan with KeysOnly, and was not written. " +
+			"For an empty value, pass []byte{}").withKeys(key)
+	} else if len(value) > valueBytesMax {
 		put.err = invalid("The value has %d bytes; the limit is %d", len(value), valueBytesMax).withKeys(key)
 	}
 	for _, option := range options {

@@ -124,7 +124,7 @@ func (w *network) refuseReplacements(n *node) { n.unready.Store(true) }
 
 // put starts a write in the background.
 func (w *network) put(db *Client, key string) <-chan error {
-	return start(func() error { _, err := db.Put(w.Context(), key, nil); return err })
+	return start(func() error { _, err := db.Put(w.Context(), key, []byte{}); return err })
 }
 
 // arrival waits for the next frame at any node.

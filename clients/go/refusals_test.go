@@ -2,6 +2,7 @@ package norikv
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"maps"
 	"reflect"
@@ -9,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/norikv/norikv/clients/go/norikvpb"
 )
 
 // The compiler rejects an unknown option. These are the options that it accepts for a call which cannot honour them,
@@ -31,15 +34,18 @@ var (
 		[][]TransactOption{{nil}, {MaxAttempts(0)}, {VersionsTo(nil)}},
 		[][]LockOption{{nil}, {LockTTL(10)}},
 		[][]Operation{
-			{{}}, {Put("a", nil, IfVersion(Version{}))}, {Delete("a", IfVersion(Version{}))},
+			{{}}, {Put("a", []byte{}, IfVersion(Version{}))}, {Delete("a", IfVersion(Version{}))},
 			{PutJSON("a", 1, MaxAttempts(1))}, {Increment("a", 1, IfAbsent())}, {Touch("a", 0)},
+			{Put("a", nil)}, {PutJSON("a", nil)}, {PutJSON("a", (*int)(nil))}, {PutJSON("a", []byte("1"))},
+			{PutJSON("a", json.RawMessage(nil))},
 		},
 		[]Check{{}, HasVersion("a", Version{}), Absent(""), Present("")},
 		[][]Check{{{}}, {HasVersion("a", Version{})}},
 		[]Range{
 			{}, {Limit: 1, Reverse: true}, {All: true, Prefix: "a"}, {Prefix: "day:", Start: "2"},
-			{Prefix: "day:", End: "2"}, {Start: "b", End: "a", Reverse: true},
+			{Prefix: "day:", End: "2"}, {Start: "b", End: "a", Reverse: true}, {Start: "a"}, {End: "a"},
 		},
+		[][]byte{nil},
 		[]WatchRequest{{}, {Prefixes: []string{"a", ""}}, {Keys: []string{""}}, {All: true, Keys: []string{"a"}}},
 		[][]string{{"a", ""}},
 		[]string{""},
@@ -47,12 +53,13 @@ var (
 	)
 	validArguments = byType(
 		[]string{"a"}, [][]string{{"a"}}, []time.Duration{time.Hour}, []Range{{Prefix: "a"}},
+		[][]byte{{}}, []any{new(int)},
 		[]func(*Tx) error{func(tx *Tx) error { return tx.Delete("a") }},
 		[]func(Entry, bool) ([]byte, error){appendMark},
 	)
 	// These parameters hold no option, condition or prefix. An empty DeletePrefixOption allows nothing.
 	otherParameters = []string{
-		"context.Context", "[]uint8", "int64", "interface {}", "[]norikv.DeletePrefixOption",
+		"context.Context", "int64", "interface {}", "[]norikv.DeletePrefixOption",
 		"func(*norikv.Tx) error", "func(norikv.Entry, bool) ([]uint8, error)",
 	}
 	// callRows has a row for each method, with what only that method must refuse.
@@ -60,9 +67,9 @@ var (
 		"Client.Get Client.GetJSON Client.GetMany":   {[]ReadOption{KeysOnly()}, []ReadOption{InSnapshot()}},
 		"Client.Put Client.PutJSON":                  {[]PutOption{MaxAttempts(1)}},
 		"Client.Update":                              {[]PutOption{IfAbsent()}, []PutOption{IfVersion(Version{1, 1})}},
-		"Client.Atomic":                              {[]Operation{Put("a", nil, KeepTTL())}, []Operation{Increment("a", 1)}},
+		"Client.Atomic":                              {[]Operation{Put("a", []byte{}, KeepTTL())}, []Operation{Increment("a", 1)}},
 		"Client.Batch":                               {[]Operation{Touch("a", time.Hour)}},
-		"Txn.Then":                                   {[]Operation{Put("a", nil, IfAbsent())}, []Operation{Delete("a", IfVersion(Version{1, 1}))}},
+		"Txn.Then":                                   {[]Operation{Put("a", []byte{}, IfAbsent())}, []Operation{Delete("a", IfVersion(Version{1, 1}))}},
 		"Tx.Put Tx.PutJSON":                          {[]PutOption{IfAbsent()}, []PutOption{MaxAttempts(1)}},
 		"Tx.Scan Tx.Page":                            {[]ReadOption{Stale(0)}, []ReadOption{InSnapshot()}},
 		"Snapshot.Scan Snapshot.Page Snapshot.Count": {[]ReadOption{Stale(0)}},
@@ -190,5 +197,30 @@ func TestAnEmptySecuritySettingIsRefused(t *testing.T) {
 	for _, option := range []Option{WithCAFile(""), WithCA(nil), WithServerName(""), WithTokenFunc(nil)} {
 		_, err := Connect(t.Context(), []string{n.address}, option)
 		wantCode(t, err, ErrInvalidArgument)
+	}
+}
+
+// Protobuf decodes an empty field as nil, which Put would refuse when an entry is copied.
+func TestAStoredEmptyValueIsNotNil(t *testing.T) {
+	n, db := connect(t)
+	var got Entry
+	result := start(func() (err error) { got, err = db.Get(t.Context(), "a"); return err })
+	n.value(<-n.frames, nil)
+	if err := <-result; err != nil {
+		t.Fatal(err)
+	}
+	values := [][]byte{got.Value, readResultOf("a", &norikvpb.GetResponse{Found: true}).Value}
+	page := &norikvpb.ScanResponse{Entries: []*norikvpb.ScanEntry{{Key: []byte("a")}}}
+	(&scan{request: &norikvpb.ScanRequest{}}).eachEntry(func(entry Entry, _ error) bool {
+		values = append(values, entry.Value)
+		return true
+	})(page)
+	for i, value := range values {
+		if value == nil {
+			t.Errorf("value %d is nil", i)
+		}
+	}
+	if readResultOf("a", &norikvpb.GetResponse{}).Value != nil {
+		t.Error("an absent key has a value")
 	}
 }

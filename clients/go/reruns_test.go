@@ -46,16 +46,16 @@ func atDepth(frames int, function func()) {
 func TestOnlyAFunctionsOwnWritesThroughTheClientEndItsCall(t *testing.T) {
 	simulate(t, oneNode, func(w *network) {
 		db, other, ctx := w.connect(), w.connect(), w.Context()
-		put := func(db *Client, ctx context.Context) error { _, err := db.Put(ctx, "a", nil); return err }
+		put := func(db *Client, ctx context.Context) error { _, err := db.Put(ctx, "a", []byte{}); return err }
 		for name, each := range map[string]struct {
 			isOwn bool
 			write func(*Tx)
 		}{
 			"the outer context": {true, func(*Tx) { put(db, ctx) }},
 			"a deep stack":      {true, func(*Tx) { atDepth(300, func() { put(db, ctx) }) }},
-			"an atomic batch":   {true, func(*Tx) { db.Atomic(ctx, Put("x", nil), Put("a", nil)) }},
-			"a batch":           {true, func(*Tx) { db.Batch(ctx, Put("a", nil)) }},
-			"a nested commit":   {true, func(*Tx) { db.Transact(ctx, func(tx *Tx) error { return tx.Put("a", nil) }) }},
+			"an atomic batch":   {true, func(*Tx) { db.Atomic(ctx, Put("x", []byte{}), Put("a", []byte{})) }},
+			"a batch":           {true, func(*Tx) { db.Batch(ctx, Put("a", []byte{})) }},
+			"a nested commit":   {true, func(*Tx) { db.Transact(ctx, func(tx *Tx) error { return tx.Put("a", []byte{}) }) }},
 			"a nested function": {true, func(*Tx) { other.Transact(ctx, func(*Tx) error { return put(db, ctx) }) }},
 			"a nested panic": {true, func(*Tx) {
 				defer func() { recover() }()
@@ -69,7 +69,7 @@ func TestOnlyAFunctionsOwnWritesThroughTheClientEndItsCall(t *testing.T) {
 				<-start(func() error { return db.Transact(ctx, func(*Tx) error { return put(db, ctx) }) })
 			}},
 			"another client": {false, func(tx *Tx) { put(other, tx.Context()) }},
-			"another key":    {false, func(*Tx) { db.Put(ctx, "x", nil) }},
+			"another key":    {false, func(*Tx) { db.Put(ctx, "x", []byte{}) }},
 			"a touch":        {false, func(*Tx) { db.Touch(ctx, "a", NoExpiry) }},
 		} {
 			runs := 0
@@ -94,7 +94,7 @@ func TestAWriteBeforeTheFirstReadIsNoOwnConflictButIsReported(t *testing.T) {
 		db := w.connect()
 		err := w.conflictAlways(start(func() error {
 			return db.TransactWithOptions(w.Context(), func(tx *Tx) error {
-				db.Put(w.Context(), "a", nil)
+				db.Put(w.Context(), "a", []byte{})
 				tx.Get("a")
 				return tx.Delete("b")
 			}, MaxAttempts(3))

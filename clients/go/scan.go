@@ -18,8 +18,8 @@ const (
 	pageDeletes = 256
 )
 
-// Range selects the keys of a scan or count. It needs a Prefix, a bound or All, so that a prefix that is
-// empty by mistake does not select all keys. A bound is a whole key, which starts with the prefix.
+// Range selects the keys of a scan or count. It needs a Prefix, both bounds or All, so that a prefix or bound
+// that is empty by mistake does not select other keys. A bound is a whole key, which starts with the prefix.
 type Range struct {
 	// Prefix limits the scan to keys with this prefix.
 	Prefix string
@@ -45,8 +45,8 @@ func (r Range) check() error {
 		return invalid("The limit is %d; it must be positive, or 0 for none", r.Limit)
 	case longest > keyBytesMax:
 		return invalid("A bound has %d bytes; the limit is %d", longest, keyBytesMax)
-	case longest == 0 && !r.All:
-		return invalid("The range has an empty prefix and no bound. To select all keys, set All")
+	case r.Prefix == "" && (r.Start == "" || r.End == "") && !r.All:
+		return invalid("The range has an empty prefix and lacks a bound. To select all keys, or to leave an end open, set All")
 	case r.All && r.Prefix != "":
 		return invalid("All and Prefix are mutually exclusive")
 	case r.Start != "" && !strings.HasPrefix(r.Start, r.Prefix):
@@ -199,7 +199,7 @@ func (s *scan) eachEntry(yield func(Entry, error) bool) pageFunc {
 			entry := Entry{Key: string(e.Key), ExpiresAt: expiryOf(e.GetExpiresAtMs())}
 			// An older node sends values even if they were not requested.
 			if !s.request.KeysOnly {
-				entry.Value, entry.Version = e.Value, versionOf(e.Version)
+				entry.Value, entry.Version = orEmpty(e.Value), versionOf(e.Version)
 			}
 			s.idleRenewals.Store(0)
 			if !yield(entry, nil) {

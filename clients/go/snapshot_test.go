@@ -84,7 +84,7 @@ func TestASnapshotSplitsLargeReadsAndEndsWithItsClient(t *testing.T) {
 	simulate(t, oneNode, func(w *network) {
 		db := w.connect()
 		var s *Snapshot
-		result := returning(w, map[string]Entry{"b": {Key: "b"}}, func() (map[string]Entry, error) {
+		result := returning(w, map[string]Entry{"b": {Key: "b", Value: []byte{}}}, func() (map[string]Entry, error) {
 			defer db.Close()
 			s = must(db.Snapshot(w.Context()))
 			return s.GetMany(w.Context(), []string{"a", "b"})

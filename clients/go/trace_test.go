@@ -18,8 +18,8 @@ func TestEveryAttemptCarriesTheCallersSpan(t *testing.T) {
 			rows []uint32
 			call func() error
 		}{
-			"put":      {[]uint32{0}, func() error { _, err := db.Put(ctx, "a", nil); return err }},
-			"untraced": {nil, func() error { _, err := db.Put(w.Context(), "a", nil); return err }},
+			"put":      {[]uint32{0}, func() error { _, err := db.Put(ctx, "a", []byte{}); return err }},
+			"untraced": {nil, func() error { _, err := db.Put(w.Context(), "a", []byte{}); return err }},
 			"getMany":  {[]uint32{0, 1}, func() error { _, err := db.GetMany(ctx, []string{"a", "b"}); return err }},
 			"atomic":   {[]uint32{0}, func() error { _, err := db.Atomic(ctx, Delete("a"), Delete("b")); return err }},
 		} {

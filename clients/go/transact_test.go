@@ -171,8 +171,8 @@ func TestTxCopiesValuesAndEndsWithItsFunction(t *testing.T) {
 func TestAnIgnoredInvalidReadOrWriteFailsTheTransaction(t *testing.T) {
 	simulate(t, oneNode, func(w *network) {
 		for _, write := range []func(*Tx){
-			func(tx *Tx) { tx.Put("", nil) },
-			func(tx *Tx) { tx.Put("a", nil, IfAbsent()) },
+			func(tx *Tx) { tx.Put("", []byte{}) },
+			func(tx *Tx) { tx.Put("a", []byte{}, IfAbsent()) },
 			func(tx *Tx) { tx.PutJSON("a", math.NaN()) },
 			func(tx *Tx) { tx.Check(Check{}) },
 			func(tx *Tx) { tx.Touch("a", time.Hour); tx.Increment("a", 1) },
@@ -334,7 +334,7 @@ func TestTwoWritesOfAKeyMergeOrAreRefused(t *testing.T) {
 	value, hour, refused := []byte("new"), TTL(time.Hour), Operation{}
 	keep, touch, add := Put("k", value, KeepTTL()), Touch("k", time.Hour), Increment("k", 1)
 	for i, each := range [][3]Operation{
-		{Put("k", nil, hour), keep, Put("k", value, hour)},
+		{Put("k", []byte{}, hour), keep, Put("k", value, hour)},
 		{keep, keep, keep},
 		{keep, touch, Put("k", value, hour)},
 		{touch, keep, Put("k", value, hour)},

@@ -1,6 +1,7 @@
 package norikv
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"regexp"
@@ -12,7 +13,7 @@ import (
 
 // Put buffers a put of a copy of the value. The options are [TTL] and [KeepTTL].
 func (tx *Tx) Put(key string, value []byte, options ...PutOption) error {
-	return tx.write(Put(key, append([]byte{}, value...), options...))
+	return tx.write(Put(key, bytes.Clone(value), options...))
 }
 
 // Delete buffers a delete.

@@ -64,7 +64,11 @@ type ReadResult struct {
 }
 
 func readResultOf(key string, read *norikvpb.GetResponse) ReadResult {
-	return ReadResult{Entry{key, read.Value, versionOf(read.Version), expiryOf(read.ExpiresAtMs)}, read.Found}
+	value := read.Value
+	if read.Found {
+		value = orEmpty(value)
+	}
+	return ReadResult{Entry{key, value, versionOf(read.Version), expiryOf(read.ExpiresAtMs)}, read.Found}
 }
 
 // WriteResult is the result of one write of a transaction.

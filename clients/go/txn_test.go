@@ -180,7 +180,7 @@ func TestInvalidOrEmptyTxnSendsNothing(t *testing.T) {
 			"check 0: The version":      txn().If(HasVersion("a", Version{Term: 1 << 53})),
 			"read 0: The key is empty":  txn().Get(""),
 			"write 0: It is empty":      txn().Then(Operation{}),
-			"to Txn.If":                 txn().Then(Put("a", nil, IfAbsent())),
+			"to Txn.If":                 txn().Then(Put("a", []byte{}, IfAbsent())),
 			"not apply to an increment": txn().Then(Increment("a", 1, IfVersion(Version{1, 1}))),
 			"above Max":                 txn().Then(Increment("a", 1, Min(2), Max(1))),
 			"at least 1ms":              txn().Then(Touch("a", 0)),

@@ -48,7 +48,7 @@ func (c *Client) Update(
 			return Entry{}, err
 		}
 	}
-	template := Put(key, nil, putOptions...)
+	template := Put(key, []byte{}, putOptions...)
 	switch {
 	case template.err != nil:
 		return Entry{}, template.err

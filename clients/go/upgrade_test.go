@@ -81,7 +81,7 @@ func (n *upgradingNode) connectAndOffer(options ...Option) *Client {
 }
 
 func startPut(t *testing.T, db *Client) <-chan error {
-	return start(func() error { _, err := db.Put(t.Context(), "key", nil); return err })
+	return start(func() error { _, err := db.Put(t.Context(), "key", []byte{}); return err })
 }
 
 // move accepts the upgrade, and serves puts until one arrives on the socket. It leaves that one unanswered.

@@ -325,6 +325,9 @@ func perform(ctx context.Context, r request) (response, error) {
 		if err != nil {
 			return nil, err
 		}
+		if r.JSON == nil {
+			r.JSON = json.RawMessage("null")
+		}
 		version, err := db.PutJSON(ctx, string(r.Key), r.JSON, options...)
 		return response{"version": version}, err
 	case "put":

@@ -164,7 +164,7 @@ func probeOtherKinds(p *probes, client *norikv.Client, job faultJob) {
 			if _, err := tx.GetMany(accounts); err != nil {
 				return err
 			}
-			return tx.Put(accounts[0], nil)
+			return tx.Put(accounts[0], []byte{})
 		})
 	})
 	// This is the request with which a lock renews itself.

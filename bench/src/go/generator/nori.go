@@ -33,7 +33,7 @@ func connectNori(endpoints []string, valueBytes, callers, keys int) store {
 			return err
 		},
 		"scan": func(ctx context.Context, _ int, key string) error {
-			for _, err := range client.Scan(ctx, norikv.Range{Start: key, Limit: 50}) {
+			for _, err := range client.Scan(ctx, norikv.Range{All: true, Start: key, Limit: 50}) {
 				if err != nil {
 					return err
 				}
@@ -129,7 +129,7 @@ func noriRecords(client *norikv.Client) records {
 			return entry.Value, err
 		},
 		scan: func(ctx context.Context, _ int, start, _ string, limit int) (entries []scanned, _ error) {
-			for entry, err := range client.Scan(ctx, norikv.Range{Start: start, Limit: limit}) {
+			for entry, err := range client.Scan(ctx, norikv.Range{All: true, Start: start, Limit: limit}) {
 				if err != nil {
 					return nil, err
 				}

@@ -250,7 +250,7 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
     options: AbstractPutOptions<K, V> & NoriLevelWriteOptions,
   ): Promise<void>;
   override put(...call: unknown[]): Promise<void> {
-    const done = writeRefusal(call[2]) ?? this.#plainPut(call[0], call[1], call[2]);
+    const done = writeRefusal(call[2], this) ?? this.#plainPut(call[0], call[1], call[2]);
     return done ?? super.put(...(this.#kept(call) as Parameters<AbstractLevel<Stored, KDefault, VDefault>['put']>));
   }
 
@@ -261,7 +261,7 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
   ): Promise<void>;
   override del(...call: unknown[]): Promise<void> {
     return (
-      writeRefusal(call[1]) ??
+      writeRefusal(call[1], this) ??
       super.del(...(this.#kept(call) as Parameters<AbstractLevel<Stored, KDefault, VDefault>['del']>))
     );
   }

@@ -5,6 +5,7 @@ import { BOUND_NAMES } from '../base/key-range.js';
 import { levelError, levelErrorOf } from './level-error.js';
 
 type Method = (...call: unknown[]) => unknown;
+type Hooked = { readonly hooks: { readonly prewrite: { readonly noop: boolean } } };
 type Guarded = Record<'put' | 'del' | 'clear' | 'sublevel' | '_assertValidValue', Method>;
 
 const isObject = (options: unknown): options is Readonly<Record<string, unknown>> =>
@@ -39,19 +40,23 @@ export const checkSublevel = (options: object): void => {
 const refused = (problem: string): Promise<never> =>
   Promise.reject(levelErrorOf(invalid(`Nothing was written: ${problem}`)));
 
-/** A number in place of a write's options may be meant as its TTL. Only a batch's operations honour `sublevel`. */
-export const writeRefusal = (options: unknown): Promise<never> | undefined => {
+/**
+ * A number in place of a write's options may be meant as its TTL. Only a batch's operations honour `sublevel`.
+ * @param db the receiver of a put or delete, which a prewrite hook turns into a batch
+ */
+export const writeRefusal = (options: unknown, db?: object): Promise<never> | undefined => {
   if (options === undefined || options === null) return undefined;
   if (!isObject(options)) return refused('the options must be an object, as in { ttlMs }');
-  return options.sublevel == null ? undefined : refused("only a batch's operations take a sublevel. Write through it");
+  if (options.sublevel == null || (db as Hooked | undefined)?.hooks.prewrite.noop === false) return undefined;
+  return refused("only a batch's operations take a sublevel. Write through it");
 };
 
 /** A sublevel has normalized its arguments by the time it calls the database. */
 export const guardSublevel = <Sublevel extends Pick<AbstractLevel<never>, 'status'>>(sublevel: Sublevel): Sublevel => {
   const { put, del, clear, sublevel: nested } = sublevel as unknown as Guarded;
   const guarded: Guarded = {
-    put: (...call) => writeRefusal(call[2]) ?? put.apply(sublevel, call),
-    del: (...call) => writeRefusal(call[1]) ?? del.apply(sublevel, call),
+    put: (...call) => writeRefusal(call[2], sublevel) ?? put.apply(sublevel, call),
+    del: (...call) => writeRefusal(call[1], sublevel) ?? del.apply(sublevel, call),
     clear: async (options, extra) => {
       checkClear(options, extra);
       return clear.call(sublevel, options);

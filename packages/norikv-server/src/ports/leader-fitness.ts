@@ -7,6 +7,8 @@ import type { ContactReport } from './contact.js';
 export interface Standing {
   readonly nodeId: MemberId;
   readonly penalty: number;
+  /** The reason of the impairment with that penalty. Empty if there is none. */
+  readonly reason: string;
   readonly waivesPacing: boolean;
 }
 

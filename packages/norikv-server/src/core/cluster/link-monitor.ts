@@ -118,7 +118,7 @@ export class LinkMonitor {
   constructor(deps: LinkMonitorDependencies) {
     this.#deps = deps;
     this.#nodeId = deps.directory.nodeId;
-    this.standing = { nodeId: this.#nodeId, penalty: 0, waivesPacing: false };
+    this.standing = { nodeId: this.#nodeId, penalty: 0, reason: '', waivesPacing: false };
   }
 
   subscribe(listener: LinkListener): void {

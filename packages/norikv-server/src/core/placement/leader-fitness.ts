@@ -8,6 +8,7 @@ import type { Logger } from '../../ports/logger.js';
 import type { ReplicatedLog } from '../../ports/replicated-log.js';
 import { type LinkMonitor, OLDER_RELEASE } from '../cluster/link-monitor.js';
 import { BulkLaneCheck } from './bulk-lane-check.js';
+import { Cooldown } from './cooldown.js';
 import { DiskComparison } from './disk-comparison.js';
 import { QuorumProbation, type QuorumProbationDependencies } from './quorum-probation.js';
 
@@ -19,11 +20,11 @@ const STANDING_LIFETIME_MS = 5_000;
  * How long an impairment outlasts its fault. It doubles if the fault returns within `RELAPSE_MS`. A probe of full size
  * proves the end of the last two faults, so they need less.
  */
-const COOLDOWNS_MS: Readonly<Record<Impairment['reason'], { readonly min: number; readonly max: number }>> = {
-  link: { min: 10_000, max: 80_000 },
-  disk: { min: 10_000, max: 80_000 },
-  replication: { min: 1_000, max: 80_000 },
-  quorum: { min: 0, max: 0 },
+const COOLDOWNS_MS: Readonly<Record<Impairment['reason'], { readonly minMs: number; readonly maxMs: number }>> = {
+  link: { minMs: 10_000, maxMs: 80_000 },
+  disk: { minMs: 10_000, maxMs: 80_000 },
+  replication: { minMs: 1_000, maxMs: 80_000 },
+  quorum: { minMs: 0, maxMs: 0 },
 };
 const RELAPSE_MS = 5 * 60_000;
 /** A slow disk delays requests, a missing link fails some, and lost entries stop all writes. */
@@ -97,6 +98,8 @@ export class LeaderFitness {
   }
 
   handleProbe({ requestedBy, padding, echoesPadding, ...standing }: ProbeRequest): ProbeResponse {
+    // Release 0.7.0 sends no reason.
+    if (standing.reason === '' && standing.penalty === PENALTIES.replication) standing.reason = 'replication';
     if (standing.penalty === 0) this.#impairedPeers.delete(standing.nodeId);
     else this.#impairedPeers.set(standing.nodeId, { standing, atMs: this.#deps.clock.monotonic() });
     // If only this node's frames are lost, it still hears the other node and has no symptom of its own.
@@ -150,9 +153,12 @@ export class LeaderFitness {
     disk.update(isSlow ? describeDisk(syncMs, peersMs) : undefined, nowMs);
     replication.update(describeLanes(this.#lanes.blocked) ?? (fault === 'large' ? ONLY_SMALL : undefined), nowMs);
     quorum.update(fault === 'silent' ? NO_RESPONSES : undefined, nowMs);
+    const { impairments } = this.status;
+    const penalty = Math.max(0, ...impairments.map(({ reason }) => PENALTIES[reason]));
     return {
       nodeId: standing.nodeId,
-      penalty: Math.max(0, ...this.status.impairments.map(({ reason }) => PENALTIES[reason])),
+      penalty,
+      reason: impairments.find((each) => PENALTIES[each.reason] === penalty)?.reason ?? '',
       // A disk that is only busy with a backlog needs pacing in order to recover.
       waivesPacing: isSlow && (standing.waivesPacing || this.#deps.log.health.catchingUp === 0),
     };
@@ -171,12 +177,12 @@ export class LeaderFitness {
     // Treat peers without a link as impaired. Their own reports may not arrive, and a leadership transfer that gets no
     // response blocks its group for an election timeout.
     for (const nodeId of this.#links.unlinked.filter((id) => !this.#impairedPeers.has(id))) {
-      standings.push({ nodeId, penalty: PENALTIES.link, waivesPacing: false });
+      standings.push(withoutLink(nodeId));
     }
     // Only a leader notices that its entries are lost, so the host's other workers would each have to lead and fail.
-    const cutOff = standings.filter(({ penalty }) => penalty === PENALTIES.replication).map((it) => hostOf(it.nodeId));
+    const cutOff = standings.filter(({ reason }) => reason === 'replication').map((it) => hostOf(it.nodeId));
     for (const nodeId of this.#links.others.filter((id) => cutOff.includes(hostOf(id)))) {
-      if (!this.#impairedPeers.has(nodeId)) standings.push({ nodeId, penalty: PENALTIES.link, waivesPacing: false });
+      if (!this.#impairedPeers.has(nodeId)) standings.push(withoutLink(nodeId));
     }
     // An older release would keep returning leaderships. Any other node offers one only as a last resort.
     const hasOlderPeer = isImpaired && this.#links.others.some((id) => this.#olderPeers.has(id));
@@ -191,6 +197,13 @@ export class LeaderFitness {
     for (const group of state().groupIds()) if (log.isBlank(group)) log.awaitLeader(group)?.catch(() => {});
   }
 }
+
+const withoutLink = (nodeId: string): Standing => ({
+  nodeId,
+  penalty: PENALTIES.link,
+  reason: 'link',
+  waivesPacing: false,
+});
 
 const NO_RESPONSES = 'it receives no responses from a majority of the nodes';
 const ONLY_SMALL = 'small packets pass between it and a majority of the nodes, but large ones do not';
@@ -215,12 +228,12 @@ class ImpairmentCooldown {
   readonly #logger: Logger;
   readonly #gauge: Gauge;
   readonly #counter: Counter;
-  #faultMs = Number.NEGATIVE_INFINITY;
-  #cooldownMs = 0;
+  readonly #cooldown: Cooldown;
 
   constructor(reason: Impairment['reason'], { meter, logger }: Pick<LeaderFitnessDependencies, 'meter' | 'logger'>) {
     this.#reason = reason;
     this.#logger = logger;
+    this.#cooldown = new Cooldown({ ...COOLDOWNS_MS[reason], relapseMs: RELAPSE_MS });
     this.#gauge = meter.gauge(
       'cluster_leader_impaired',
       { reason },
@@ -238,14 +251,13 @@ class ImpairmentCooldown {
     const reason = this.#reason;
     if (detail !== undefined) {
       if (this.impairment === undefined) {
-        const { min, max } = COOLDOWNS_MS[reason];
-        this.#cooldownMs = nowMs - this.#faultMs < RELAPSE_MS ? Math.min(2 * this.#cooldownMs, max) : min;
+        this.#cooldown.start(nowMs);
         this.#counter.inc();
         this.#logger.warn({ reason }, `This node leaves leadership to other nodes, because ${detail}`);
       }
       this.impairment = { reason, detail };
-      this.#faultMs = nowMs;
-    } else if (this.impairment !== undefined && nowMs - this.#faultMs >= this.#cooldownMs) {
+      this.#cooldown.extend(nowMs);
+    } else if (this.impairment !== undefined && !this.#cooldown.isRunning(nowMs)) {
       this.impairment = undefined;
       this.#logger.info({ reason }, `The ${reason} fault no longer keeps this node from leading`);
     }

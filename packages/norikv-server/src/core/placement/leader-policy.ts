@@ -2,12 +2,11 @@ import type { Clock } from 'nori-io';
 import { addCount } from '../../domain/cluster/balance.js';
 import { hostOf, workerNumberOf } from '../../domain/cluster/hosts.js';
 import { canGather, gatheredHosts, type LeaderPlacement } from '../../domain/cluster/leader-plan.js';
-import type { LeaderStanding } from '../../domain/cluster/leader-zones.js';
 import type { MetaState } from '../../domain/cluster/meta-state.js';
 import type { LeaderGoal } from '../../domain/cluster/placement-plan.js';
 import type { LoadReport } from '../../ports/load-reports.js';
 import type { Logger } from '../../ports/logger.js';
-import { FAULT_MS, LeaderStandings } from './leader-standings.js';
+import { LeaderStandings } from './leader-standings.js';
 import { REPORT_INTERVAL_MS } from './load-reporter.js';
 
 /** A report counts for this long, and a new meta leader waits as long for the first ones. */
@@ -35,8 +34,15 @@ interface Tenure {
   /** Since when some live member has had no report. One that has just started has none yet. */
   silentSinceMs?: number | undefined;
   urgentUntilMs: number;
-  /** Since when each member has lagged or had a fault. */
-  unfitSinceMs: ReadonlyMap<string, number>;
+}
+
+interface Sample {
+  readonly nowMs: number;
+  readonly reports: readonly LoadReport[];
+  /** The members that lag or have a fault now. */
+  readonly unfit: readonly string[];
+  /** The members that must give up their groups. */
+  readonly failed: readonly string[];
 }
 
 /**
@@ -53,7 +59,8 @@ interface Tenure {
  * - It spreads as soon as gets overload a node while another has CPU time to spare, a node's tables exceed its page
  *   cache, or a live member does not report.
  * - It gathers again once every member has been up, healthy and reporting, under a low load, for a while.
- * - The Raft log moves leaderships off a node with a fault by itself. If the fault lasts, they gather on another host.
+ * - The Raft log moves leaderships off a node with a fault by itself. Once {@link LeaderStandings} counts that
+ *   node as failed, they gather on another host.
  *
  * Invariants:
  * - The result only sets preferred leaders. A lost, late or repeated report can cost speed, but never safety.
@@ -65,9 +72,9 @@ interface Tenure {
 export class LeaderPolicy {
   readonly #deps: LeaderPolicyDependencies;
   readonly #reports = new Map<string, { readonly report: LoadReport; readonly atMs: number }>();
+  readonly #standings = new LeaderStandings();
   #tenure: Tenure | undefined;
   #calmMs = CALM_MS.min;
-  #standings: LeaderStandings | undefined;
   /** The results of the passes over all groups, which change only with the epoch. */
   #layout: { readonly epoch: number; readonly canGather: boolean; readonly hosts: readonly string[] } | undefined;
 
@@ -79,23 +86,22 @@ export class LeaderPolicy {
     this.#reports.set(report.nodeId, { report, atMs: this.#deps.clock.monotonic() });
   }
 
-  /** This node does not lead the meta group. */
-  resign(): void {
-    this.#tenure = undefined;
-  }
-
-  /** Call it about twice a second on every node. Undefined without leader zones. */
-  standing(state: MetaState, isUp: (nodeId: string) => boolean): LeaderStanding | undefined {
-    this.#standings = state.topology.leaderZones.length === 0 ? undefined : (this.#standings ?? new LeaderStandings());
-    if (this.#standings === undefined) return undefined;
+  /** Call it about twice a second on every node. Undefined unless this node leads the meta group. */
+  decide(state: MetaState, isUp: (nodeId: string) => boolean, leadsMeta: boolean): LeaderGoal | undefined {
     const nowMs = this.#deps.clock.monotonic();
     const reports = this.#currentReports(nowMs, isUp);
     const unfit = unfitOf(reports);
-    return this.#standings.update(state, nowMs, (id) => {
+    const standing = this.#standings.update(state, nowMs, (id) => {
       if (!isUp(id)) return 'down';
       if (unfit.includes(id)) return 'unfit';
       return this.#reports.has(id) ? 'well' : 'unknown';
     });
+    if (!leadsMeta) {
+      this.#tenure = undefined;
+      return undefined;
+    }
+    const goal = this.#place(state, isUp, { nowMs, reports, unfit, failed: standing.failed });
+    return state.topology.leaderZones.length === 0 ? goal : { ...goal, standing };
   }
 
   #currentReports(nowMs: number, isUp: (nodeId: string) => boolean): LoadReport[] {
@@ -103,13 +109,10 @@ export class LeaderPolicy {
     return Array.from(this.#reports.values(), ({ report }) => report).filter(({ nodeId }) => isUp(nodeId));
   }
 
-  /** Call it about twice a second while this node leads the meta group. */
-  decide(state: MetaState, isUp: (nodeId: string) => boolean): LeaderGoal {
-    const { placement, clock } = this.#deps;
+  #place(state: MetaState, isUp: (nodeId: string) => boolean, sample: Sample): LeaderGoal {
+    const { placement } = this.#deps;
+    const { nowMs, reports, unfit } = sample;
     if (placement === 'spread') return SPREAD;
-    const nowMs = clock.monotonic();
-    const reports = this.#currentReports(nowMs, isUp);
-    const unfit = unfitOf(reports);
     if (placement === 'gather') return { type: 'gather', avoided: unfit };
 
     if (this.#layout?.epoch !== state.epoch) {
@@ -122,7 +125,6 @@ export class LeaderPolicy {
     }
     this.#tenure ??= this.#beginTenure(state, nowMs);
     const tenure = this.#tenure;
-    tenure.unfitSinceMs = new Map(unfit.map((id) => [id, tenure.unfitSinceMs.get(id) ?? nowMs]));
     if (tenure.gatheredAtMs === undefined) {
       const isHealthy = reports.length === state.nodes.size && unfit.length === 0;
       this.#considerGathering(tenure, nowMs, isHealthy && isCalm(reports));
@@ -133,7 +135,7 @@ export class LeaderPolicy {
       const reason = isOverdue ? `node ${silent} does not report its load` : reasonToSpread(reports);
       if (reason !== undefined) this.#spread(tenure, nowMs, reason);
     }
-    return this.#goal(tenure, nowMs);
+    return this.#goal(tenure, sample);
   }
 
   /** Only leaders that are spread although they could be gathered show an earlier decision to spread them. */
@@ -142,15 +144,14 @@ export class LeaderPolicy {
     const isNew = [...state.nodes.values()].every(({ capabilities }) => !capabilities.isKnown);
     const wasSpread = !isNew && this.#layout!.canGather && this.#layout!.hosts.length === 0;
     const gatheredAtMs = wasSpread ? undefined : nowMs;
-    return { gatheredAtMs, urgentUntilMs: Number.NEGATIVE_INFINITY, unfitSinceMs: new Map() };
+    return { gatheredAtMs, urgentUntilMs: Number.NEGATIVE_INFINITY };
   }
 
-  #goal({ gatheredAtMs, urgentUntilMs, unfitSinceMs }: Tenure, nowMs: number): LeaderGoal {
+  #goal({ gatheredAtMs, urgentUntilMs }: Tenure, { nowMs, unfit, failed }: Sample): LeaderGoal {
     if (gatheredAtMs === undefined) return nowMs < urgentUntilMs ? { type: 'spread', isUrgent: true } : SPREAD;
     if (!this.#layout!.canGather) return SPREAD;
-    const isAvoided = (id: string): boolean =>
-      !this.#layout!.hosts.includes(hostOf(id)) || nowMs - unfitSinceMs.get(id)! >= FAULT_MS;
-    return { type: 'gather', avoided: [...unfitSinceMs.keys()].filter(isAvoided) };
+    const isAvoided = (id: string): boolean => !this.#layout!.hosts.includes(hostOf(id)) || failed.includes(id);
+    return { type: 'gather', avoided: [...new Set(unfit)].filter(isAvoided) };
   }
 
   #considerGathering(tenure: Tenure, nowMs: number, mayGather: boolean): void {

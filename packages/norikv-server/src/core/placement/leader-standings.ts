@@ -2,13 +2,12 @@ import type { MemberId } from '../../domain/cluster/hosts.js';
 import type { LeaderStanding } from '../../domain/cluster/leader-zones.js';
 import type { MetaState } from '../../domain/cluster/meta-state.js';
 import { FAILOVER_MS } from '../../domain/timing.js';
+import { Cooldown } from './cooldown.js';
 
 /** A preferred leader stays preferred through a shorter fault, such as its catch-up after a restart. */
-export const FAULT_MS = 10_000;
+const FAULT_MS = 10_000;
 /** How long a member must be well after a fault before it gains leaderships. Each further fault doubles the time. */
-const PROBATION_MS = { min: 6_000, max: 48_000 };
-/** A fault that comes this long after the last probation counts as the first. */
-const FORGIVEN_MS = 10 * 60_000;
+const PROBATION = { minMs: 6_000, maxMs: 48_000, relapseMs: 10 * 60_000 };
 
 /** `unknown`: it is up, but has not reported to this node. */
 export type MemberHealth = 'well' | 'unknown' | 'unfit' | 'down';
@@ -16,12 +15,11 @@ export type MemberHealth = 'well' | 'unknown' | 'unfit' | 'down';
 interface History {
   incarnation: string;
   unwellSinceMs: number | undefined;
-  probationMs: number;
-  probationEndMs: number;
+  readonly probation: Cooldown;
 }
 
 /**
- * Decides which members may lead while the cluster has leader zones.
+ * Decides which members may lead, both for leader zones and for the host on which leaders are gathered.
  *
  * Following each member's present health would make leaders flap. For example, a node in the first zone crashes every
  * twenty seconds. It would get its groups back after each start, and each crash would cost a failover. So:
@@ -40,7 +38,11 @@ export class LeaderStandings {
     const failed: MemberId[] = [];
     for (const id of this.#histories.keys()) if (!nodes.has(id)) this.#histories.delete(id);
     for (const { id, incarnation } of nodes.values()) {
-      const history = this.#histories.get(id) ?? newHistory(incarnation);
+      const history = this.#histories.get(id) ?? {
+        incarnation,
+        unwellSinceMs: undefined,
+        probation: new Cooldown(PROBATION),
+      };
       this.#histories.set(id, history);
       const health = healthOf(id);
       const isUnwell = health === 'down' || health === 'unfit';
@@ -48,24 +50,14 @@ export class LeaderStandings {
       const hasFailed = nowMs - (history.unwellSinceMs ?? nowMs) >= (health === 'down' ? FAILOVER_MS : FAULT_MS);
       const hasRestarted = history.incarnation !== '' && history.incarnation !== incarnation;
       history.incarnation = incarnation;
-      const sinceEndMs = nowMs - history.probationEndMs;
-      if (sinceEndMs >= 0 && (hasFailed || hasRestarted)) {
-        const doubledMs = Math.min(2 * history.probationMs, PROBATION_MS.max);
-        history.probationMs = sinceEndMs > FORGIVEN_MS ? PROBATION_MS.min : doubledMs;
-      }
-      if (hasFailed || hasRestarted || (isUnwell && sinceEndMs < 0))
-        history.probationEndMs = nowMs + history.probationMs;
-      const isOnProbation = nowMs < history.probationEndMs;
-      if (hasFailed || (isOnProbation && history.probationMs > PROBATION_MS.min)) failed.push(id);
+      const { probation } = history;
+      if (!probation.isRunning(nowMs)) {
+        if (hasFailed || hasRestarted) probation.start(nowMs);
+      } else if (isUnwell || hasRestarted) probation.extend(nowMs);
+      const isOnProbation = probation.isRunning(nowMs);
+      if (hasFailed || (isOnProbation && probation.isDoubled)) failed.push(id);
       else if (health === 'well' && !isOnProbation) fit.push(id);
     }
     return { fit, failed };
   }
 }
-
-const newHistory = (incarnation: string): History => ({
-  incarnation,
-  unwellSinceMs: undefined,
-  probationMs: 0,
-  probationEndMs: Number.NEGATIVE_INFINITY,
-});

@@ -169,13 +169,7 @@ export class PlacementReconciler extends PeriodicTask {
     const control = log.control(META_GROUP);
     leaders?.reporter?.sample(control?.leaderNode, lags);
     const isUp = (id: string): boolean => state.nodes.has(id) && this.#availabilityForPlan(id) === 'up';
-    const standing = leaders?.policy.standing(state, isUp);
-    if (control?.leads === true) {
-      const goal = leaders?.policy.decide(state, isUp);
-      return standing === undefined ? goal : { ...goal!, standing };
-    }
-    leaders?.policy.resign();
-    return undefined;
+    return leaders?.policy.decide(state, isUp, control?.leads === true);
   }
 
   /** A fingerprint of everything that a run depends on. */

@@ -58,7 +58,7 @@ const open = (placement, zones = ['', '', ''], groups = 24, workers = 1) => {
         counters.machineIdleMs += STEP_MS * world.idleCores;
         if (!world.down.has(nodeId)) reporter.sample('n1', world.lags);
       }
-      const goal = world.policy.decide(cluster.state, (id) => !world.down.has(id));
+      const goal = world.policy.decide(cluster.state, (id) => !world.down.has(id), true);
       const availabilityOf = (id) => (world.down.has(id) ? 'down' : 'up');
       for (const command of planChanges(cluster.state, availabilityOf, 64, goal)) cluster.apply(command);
     }
@@ -151,6 +151,16 @@ test('auto keeps a leading node through a brief fault, and gathers on another in
   expect(world.run(3)).toEqual(GATHERED);
   world.impaired.clear();
   expect(world.run(60)).toEqual(GATHERED);
+  expect(world.leader()).not.toBe(first);
+});
+
+test('auto times a fault only once, although the meta group elects again meanwhile', () => {
+  const world = gathered();
+  const first = world.leader();
+  world.impaired.add(first);
+  world.run(9);
+  expect(world.policy.decide(world.cluster.state, () => true, false)).toBeUndefined();
+  world.run(3);
   expect(world.leader()).not.toBe(first);
 });
 
